@@ -6,6 +6,9 @@
  *     extent      0         1                  2                      3 ...
  *     arena   | 1 MiB | 8 x 128 KiB | 128 KiB, 128 KiB, ... | 256 x 4 KiB | not used yet
  *
+ * The upper half of the arena is in huge pages, two extents to a page. The two large classes come
+ * from there in a process that asked for it.
+ *
  * Free lists are last in, first out, which keeps them in the processor's cache. An extent that is
  * free as a whole serves another class when there are no fresh ones. One short mutex protects all.
  *
@@ -36,6 +39,9 @@ enum {
     EXTENT_BYTES = BUF_BYTES_MAX,
     EXTENTS_MAX = 16384, /* 16 GiB of address space */
     LIMIT_DEFAULT = 256, /* extents */
+    HUGE_FIRST = EXTENTS_MAX / 2,
+    HUGE_EXTENTS = 2, /* of one huge page */
+    HUGE_CLASS_MIN = 2,
 };
 static const uint32_t class_bytes[CLASSES] = { 4096, 32768, 131072, BUF_BYTES_MAX };
 
@@ -44,13 +50,15 @@ struct extent {
     uint32_t class_;
     uint32_t used;  /* buffers that are not free */
     bool is_dirty;  /* has been touched since it was last given back to the kernel */
-    bool is_recent; /* used since the last tidying */
+    bool is_recent; /* in use, or was since the last tidying */
 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static char *arena;
 static struct extent *extents; /* reserved like the arena, touched as they come */
 static uint32_t extent_count, extent_limit = LIMIT_DEFAULT;
+static uint32_t huge_count; /* those of extent_count that are in the upper half */
+static bool wants_huge;
 static struct buf *free_bufs[CLASSES];
 static uint64_t used_bytes, waits;
 
@@ -76,6 +84,12 @@ static struct extent *extent_of(const struct buf *buf)
     return &extents[(size_t)((char *)buf->data - arena) / EXTENT_BYTES];
 }
 
+/* Of the nth extent in use, n < extent_count. */
+static uint32_t extent_index(uint32_t n)
+{
+    return n < huge_count ? HUGE_FIRST + n : n - huge_count;
+}
+
 /* Between two pages that nobody may touch: who writes beyond its ends is caught, and the kernel
  * does not make one mapping of it and a heap beside it, whose memory could not be told apart. */
 static void *reserve(size_t bytes)
@@ -92,7 +106,12 @@ static void *reserve(size_t bytes)
 
 static void arena_reserve(void)
 {
-    arena = reserve((size_t)EXTENTS_MAX * EXTENT_BYTES);
+    const size_t half = (size_t)HUGE_FIRST * EXTENT_BYTES, page = HUGE_EXTENTS * EXTENT_BYTES;
+
+    arena = reserve(2 * half + page);
+    arena += -(uintptr_t)arena % page;
+    (void)madvise(arena, half, MADV_NOHUGEPAGE); /* both refused where the kernel has none: fine */
+    (void)madvise(arena + half, half, MADV_HUGEPAGE);
     extents = reserve(EXTENTS_MAX * sizeof(*extents));
 }
 
@@ -131,18 +150,31 @@ static void extent_uncut(struct extent *extent)
     extent->bufs = NULL;
 }
 
+static bool extent_add(uint32_t class_)
+{
+    bool is_huge = wants_huge && class_ >= HUGE_CLASS_MIN;
+
+    if (!extent_cut(is_huge ? HUGE_FIRST + huge_count : extent_count - huge_count, class_))
+        return false;
+    extent_count++;
+    huge_count += is_huge;
+    return true;
+}
+
 /* Makes free buffers of the class: of a fresh extent, or of one that another class left free. */
 static bool class_grow_locked(uint32_t class_)
 {
     if (!arena)
         arena_reserve();
     if (extent_count < extent_limit)
-        return extent_cut(extent_count, class_) && ++extent_count;
-    for (uint32_t i = 0; i < extent_count; i++)
+        return extent_add(class_);
+    for (uint32_t n = 0; n < extent_count; n++) {
+        uint32_t i = extent_index(n);
         if (extents[i].used == 0 && extents[i].class_ != class_) {
             extent_uncut(&extents[i]);
             return extent_cut(i, class_);
         }
+    }
     return false;
 }
 
@@ -274,18 +306,31 @@ void buf_set_limit(uint64_t bytes)
 {
     HOLD(&mutex);
     uint64_t limit = MAX(bytes / EXTENT_BYTES, (uint64_t)PAYLOAD_SEGS_MAX);
-    extent_limit = (uint32_t)MIN(limit, (uint64_t)EXTENTS_MAX);
+    extent_limit = (uint32_t)MIN(limit, (uint64_t)HUGE_FIRST);
     serve_line_locked();
 }
 
-static void extent_tidy_locked(uint32_t index)
+void buf_use_huge_pages(void)
 {
-    struct extent *extent = &extents[index];
-    if (extent->is_dirty && extent->used == 0 && !extent->is_recent) {
-        madvise(arena + (size_t)index * EXTENT_BYTES, EXTENT_BYTES, MADV_DONTNEED);
-        extent->is_dirty = false;
+    HOLD(&mutex);
+    wants_huge = true;
+}
+
+/* Extents that share a page go back together or not at all: the kernel would split it. */
+static void extents_tidy_locked(uint32_t first, uint32_t count)
+{
+    bool is_dirty = false, is_recent = false;
+
+    for (struct extent *extent = &extents[first]; extent < &extents[first + count]; extent++) {
+        is_dirty |= extent->is_dirty;
+        is_recent |= extent->is_recent;
+        extent->is_recent = extent->used > 0;
     }
-    extent->is_recent = extent->used > 0;
+    if (!is_dirty || is_recent)
+        return;
+    madvise(arena + (size_t)first * EXTENT_BYTES, (size_t)count * EXTENT_BYTES, MADV_DONTNEED);
+    for (uint32_t i = first; i < first + count; i++)
+        extents[i].is_dirty = false;
 }
 
 bool buf_tidy(uint64_t now_ns)
@@ -296,9 +341,10 @@ bool buf_tidy(uint64_t now_ns)
     bool is_due = now_ns >= next_ns;
     if (is_due)
         next_ns = now_ns + LANE_TIDY_S * NS_PER_S;
-    for (uint32_t i = 0; i < extent_count; i++) {
-        if (is_due)
-            extent_tidy_locked(i);
+    for (uint32_t n = 0; n < extent_count; n++) {
+        uint32_t i = extent_index(n), together = i < HUGE_FIRST ? 1 : HUGE_EXTENTS;
+        if (is_due && i % together == 0)
+            extents_tidy_locked(i, together);
         more = more || (extents[i].is_dirty && extents[i].used == 0);
     }
     return more;

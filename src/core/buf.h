@@ -40,6 +40,9 @@ struct buf_stats {
 };
 void buf_get_stats(struct buf_stats *ret_stats) nowait;
 void buf_set_limit(uint64_t bytes) nowait; /* default 256 MiB */
+/* New buffers of 128 KiB and more are in huge pages from now on, where the kernel has some. A disk
+ * takes such a MiB as one piece, and not as 256, which is more than many take in one request. */
+void buf_use_huge_pages(void) nowait;
 
 /* A message's bulk bytes: references to pieces of buffers, in order. Zero-initialised is empty. */
 struct payload {

@@ -30,7 +30,7 @@ import time
 # warm up, and little more than a leak at every operation is found.
 GROWTH = {"check": {"memory": 12 << 20, "descriptors": 20, "buffers": 32 << 20},
           "soak": {"memory": 2 << 20, "descriptors": 8, "buffers": 8 << 20}}
-BUFFERS_BYTES = 16 << 30    # of address space, in one piece (core/buf.c): nothing else is as big
+BUFFERS_BYTES = 8 << 30     # of address space, in each half (core/buf.c): nothing else is as big
 REST_LIMIT_S = 60           # until the kernel has written what the load left behind
 KEPT_BYTES = 1 << 20        # of buffers that nobody uses, after that: their memory goes by the MiB
 

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <sys/mman.h>
 
 #include "core/lane.h"
 
@@ -265,6 +266,41 @@ static void idle_memory_goes_back_to_the_kernel(void)
     check(resident_bytes() < before + (2 << 20));
 }
 
+static bool is_resident(const struct buf *buf)
+{
+    unsigned char page;
+    return mincore(buf->data, 1, &page) == 0 && page & 1;
+}
+
+/* The last case: the arena is larger afterwards. */
+static void a_huge_page_goes_back_when_both_halves_are_idle(void)
+{
+    struct buf *plain[LIMIT >> 20];
+    for (unsigned i = 0; i < ARRAY_SIZE(plain); i++)
+        plain[i] = buf_get(1 << 20);
+    buf_use_huge_pages();
+    buf_set_limit(LIMIT + (2 << 20));
+    struct buf *first = buf_get(1 << 20), *second = buf_get(128 << 10);
+    check_equal((uintptr_t)first->data % (2 << 20), 0);
+    check(second->data == (char *)first->data + (1 << 20));
+    *(char *)first->data = *(char *)second->data = 7;
+    buf_unref(first);
+    tidy();
+    tidy();
+    check(is_resident(first));
+    check_equal(*(char *)second->data, 7);
+    buf_unref(second);
+    tidy();
+    tidy();
+    check(!is_resident(first) && !is_resident(second));
+    for (unsigned i = 0; i < ARRAY_SIZE(plain); i++)
+        buf_unref(plain[i]);
+}
+
+static const struct fiber_case last_cases[] = {
+    FIBER_CASE(a_huge_page_goes_back_when_both_halves_are_idle, PLAIN_ONLY),
+};
+
 static const struct fiber_case cases[] = {
     FIBER_CASE(classes_fit, ALL),
     FIBER_CASE(buffers_do_not_overlap, ALL),
@@ -280,5 +316,6 @@ static const struct fiber_case cases[] = {
 int main(void)
 {
     buf_set_limit(LIMIT);
-    return on_backends(cases, ARRAY_SIZE(cases));
+    return on_backends(cases, ARRAY_SIZE(cases)) ||
+           on_backends(last_cases, ARRAY_SIZE(last_cases));
 }

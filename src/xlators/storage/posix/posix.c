@@ -206,6 +206,8 @@ static int posix_init(struct xlator *xl)
     struct posix *posix = xl->state;
 
     prepare(posix, xl);
+    if (env_kind() != ENV_SIM)
+        buf_use_huge_pages();
     posix->root_path = without_trailing_slashes(posix->directory);
     if (!posix->root_path)
         return -ENOMEM;
