@@ -71,6 +71,9 @@ must_check int env_openat2(int dir, const char *path, uint64_t flags, uint64_t m
 int env_close(int fd);
 must_check int env_dup(int fd); /* the same open description */
 must_check int env_fstat(int fd, struct stat *ret_stat);
+/* Leaves the times 0. Since Linux 6.13 who looks at them makes the next write take a new one and
+ * journal it, where otherwise one would do for all writes of a clock tick. */
+must_check int env_fstat_timeless(int fd, struct stat *ret_stat);
 must_check int env_fstatat(int dir, const char *path, struct stat *ret_stat, int flags);
 must_check int env_statx(int dir, const char *path, int flags, unsigned mask,
                          struct statx *ret_statx);

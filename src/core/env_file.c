@@ -10,6 +10,7 @@
 #include <sys/fsuid.h>
 #include <sys/ioctl.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
 #include "core/env_internal.h"
@@ -48,6 +49,24 @@ int env_statx(int dir, const char *path, int flags, unsigned mask, struct statx 
 {
     return (int)env_watched(statx(dir, path, flags, mask, ret_statx), .deed = DEED_STAT, .fd = dir,
                             .path = path, .statx = ret_statx);
+}
+
+int env_fstat_timeless(int fd, struct stat *ret_stat)
+{
+    const unsigned mask = STATX_BASIC_STATS & ~(STATX_ATIME | STATX_MTIME | STATX_CTIME);
+    struct statx st;
+
+    int ret = env_statx(fd, "", AT_EMPTY_PATH, mask, &st);
+    if (ret < 0)
+        return ret;
+    *ret_stat = (struct stat){
+        .st_dev = makedev(st.stx_dev_major, st.stx_dev_minor),
+        .st_rdev = makedev(st.stx_rdev_major, st.stx_rdev_minor),
+        .st_ino = st.stx_ino, .st_mode = st.stx_mode, .st_nlink = st.stx_nlink,
+        .st_uid = st.stx_uid, .st_gid = st.stx_gid, .st_size = (off_t)st.stx_size,
+        .st_blksize = st.stx_blksize, .st_blocks = (blkcnt_t)st.stx_blocks,
+    };
+    return 0;
 }
 
 int env_fstatvfs(int fd, struct statvfs *ret_statvfs)

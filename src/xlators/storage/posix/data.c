@@ -57,9 +57,20 @@ static bool recall_shared(struct node *node, uint64_t end, struct iatt *ret_iatt
     return is_shared;
 }
 
+/* Where the times are those that we keep, the file's own are not asked for. */
 static int stat_io(struct posix *posix, const struct io *io, struct iatt *ret_iatt)
 {
     struct object object = object_fd(io->fd);
+    struct mdata times;
+    struct stat st;
+
+    if (mdata_get(posix, io->node, &times) && env_fstat_timeless(io->fd, &st) == 0) {
+        st.st_atim = (struct timespec){ times.atime.sec, times.atime.nsec };
+        st.st_mtim = (struct timespec){ times.mtime.sec, times.mtime.nsec };
+        st.st_ctim = (struct timespec){ times.ctime.sec, times.ctime.nsec };
+        iatt_fill(posix, io->node, &st, ret_iatt);
+        return 0;
+    }
     return stat_iatt(posix, io->node, &object, ret_iatt);
 }
 

@@ -405,13 +405,23 @@ void mdata_merge(struct posix *posix, struct node *node, const struct mdata *mda
         dirty_list(posix, node);
 }
 
-bool mdata_value(struct posix *posix, struct node *node, uint8_t bytes[MDATA_BYTES])
+bool mdata_get(struct posix *posix, struct node *node, struct mdata *ret_mdata)
 {
     if (!posix->ctime)
         return false;
     HOLD(&node->mutex);
     if (node->mdata_state != MDATA_PRESENT)
         return false;
-    mdata_encode(&node->mdata, bytes);
+    *ret_mdata = node->mdata;
     return true;
+}
+
+bool mdata_value(struct posix *posix, struct node *node, uint8_t bytes[MDATA_BYTES])
+{
+    struct mdata mdata;
+    bool is_there = mdata_get(posix, node, &mdata);
+
+    if (is_there)
+        mdata_encode(&mdata, bytes);
+    return is_there;
 }

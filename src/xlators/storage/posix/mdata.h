@@ -50,3 +50,5 @@ void mdata_store(struct posix *posix, struct node *node);
 bool mdata_is_dirty(struct node *node) nowait;
 /* Stores everything (stop). */
 void mdata_store_all(struct posix *posix);
+/* The times that stand in the place of the object's own. false: there are none. */
+bool mdata_get(struct posix *posix, struct node *node, struct mdata *ret_mdata) nowait;
