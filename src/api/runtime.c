@@ -31,7 +31,7 @@ static struct {
     pthread_t threads[CALLBACK_THREADS_MAX];
     unsigned count, resting; /* of threads */
     uint64_t begun;          /* callbacks so far */
-    bool is_watched, is_ending;
+    bool is_watched, is_announced, is_ending;
 } calls = { .mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER,
             .last = &calls.first };
 
@@ -97,11 +97,23 @@ static void callbacks_watch(void *arg)
     while (goes_on) {
         env_sleep(LOOK_MS * NS_PER_MS);
         HOLD(&calls.mutex);
-        if (calls.first && calls.begun == begun && callback_thread_add_locked() < 0)
+        if (calls.first && !calls.resting && calls.begun == begun &&
+            callback_thread_add_locked() < 0)
             log_debug("glfs", 0, "callbacks wait for one another");
         begun = calls.begun;
         goes_on = calls.is_watched = calls.first && !calls.is_ending;
     }
+}
+
+/* Behind all fibers that were ready: what they have done meanwhile goes with the same wake. */
+static void callbacks_announce(void *arg)
+{
+    (void)arg;
+    {
+        HOLD(&calls.mutex);
+        calls.is_announced = false;
+    }
+    pthread_cond_broadcast(&calls.changed); /* who wakes finds the mutex free */
 }
 
 void callback_push(struct callback *callback)
@@ -111,9 +123,13 @@ void callback_push(struct callback *callback)
     callback->next = NULL;
     *calls.last = callback;
     calls.last = &callback->next;
-    if (calls.resting)
-        pthread_cond_signal(&calls.changed);
-    else if (!calls.is_watched)
+    if (calls.resting && !calls.is_announced) {
+        calls.is_announced = fiber_self() &&
+                             fiber_start("glfs announce", callbacks_announce, NULL) == 0;
+        if (!calls.is_announced)
+            pthread_cond_broadcast(&calls.changed);
+    }
+    if (!calls.is_watched) /* also when a thread rests: it may be needed for one before this */
         calls.is_watched = fiber_start_on(lane_get(0), "glfs callbacks", callbacks_watch,
                                           NULL) == 0;
 }
@@ -123,6 +139,7 @@ static int callbacks_begin(void)
     HOLD(&calls.mutex);
 
     calls.is_ending = false;
+    calls.is_announced = false;
     calls.is_watched = false; /* who watched went with the lane before, perhaps in its sleep */
     return callback_thread_add_locked();
 }

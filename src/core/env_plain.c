@@ -15,6 +15,7 @@
 
 enum {
     EVENTS_PER_TURN = 64,
+    BLIND_TURNS_MAX = 3,
     FDS_STEP = 256
 };
 
@@ -28,6 +29,7 @@ LIST_HEAD(plain_waiters, plain_waiter);
 struct plain {
     int epoll, kick;
     bool has_pwait2;
+    unsigned blind_turns; /* since the kernel was asked */
     unsigned fds_count;
     struct plain_waiters *fds; /* who waits, by descriptor */
 };
@@ -192,10 +194,14 @@ static int plain_wait(struct plain *plain, struct epoll_event *events, uint64_t 
                       until_ns == UINT64_MAX ? -1 : (int)MIN(left_ms, (uint64_t)60000));
 }
 
+/* A request passes several fibers, a turn each: while some are ready, not every turn asks. */
 static void plain_lane_turn(struct lane *lane, uint64_t until_ns)
 {
     struct plain *plain = lane->backend;
     struct epoll_event events[EVENTS_PER_TURN];
+    if (!until_ns && ++plain->blind_turns <= BLIND_TURNS_MAX)
+        return;
+    plain->blind_turns = 0;
     int n = plain_wait(plain, events, until_ns);
     assert(n >= 0 || errno == EINTR);
     for (int i = 0; i < n; i++)

@@ -62,9 +62,6 @@ static void callbacks_that_wait_for_one_another_meet_also_after_a_new_begin(void
     struct callback first = { .run = waits }, second = { .run = lets_go };
 
     (void)state;
-    sem_init(&has_begun, 0, 0);
-    sem_init(&may_end, 0, 0);
-    sem_init(&has_met, 0, 0);
     end_early();
     assert_true(await(&has_met));
     assert_int_equal(met, 1);
@@ -77,10 +74,39 @@ static void callbacks_that_wait_for_one_another_meet_also_after_a_new_begin(void
     assert_int_equal(met, 2);
 }
 
+static void push_both(void *arg)
+{
+    struct callback *both = arg;
+
+    callback_push(&both[0]);
+    callback_push(&both[1]);
+}
+
+/* Both come while the only thread rests, as the answers of one receive do. */
+static void callbacks_of_one_burst_may_wait_for_one_another(void **state)
+{
+    (void)state;
+    for (int round = 0; round < 20; round++) {
+        struct callback both[] = { { .run = waits }, { .run = lets_go } };
+        met = 0;
+        assert_int_equal(runtime_begin(), 0);
+        env_sleep(5 * NS_PER_MS);
+        assert_int_equal(runtime_errand(push_both, both), 0);
+        assert_true(await(&has_begun));
+        assert_true(await(&has_met));
+        runtime_end();
+        assert_int_equal(met, 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(callbacks_that_wait_for_one_another_meet_also_after_a_new_begin),
+        cmocka_unit_test(callbacks_of_one_burst_may_wait_for_one_another),
     };
+    sem_init(&has_begun, 0, 0);
+    sem_init(&may_end, 0, 0);
+    sem_init(&has_met, 0, 0);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
