@@ -15,6 +15,7 @@ enum {
     GUEST_SENDS_MAX = 4, /* that a thread makes for others */
     READS_AT_ONCE = 64,
     TURNS_AT_ONCE = 64,
+    LARGE_BYTES = 128 << 10, /* such a record is worked on before the next one is received */
     FRAGMENTS_MAX = 256, /* of a record: empty ones would never end it */
     REST_MS = 20,        /* after this the reader looks whether threads still come */
 };
@@ -715,8 +716,9 @@ static void reader(void *arg)
     struct conn *conn = arg;
     int ret = 0;
     for (unsigned turns = 1; ret == 0 && conn_is_open(conn); turns++) {
+        uint64_t before = conn->received_bytes;
         ret = reader_turn(conn);
-        if (turns % TURNS_AT_ONCE == 0)
+        if (turns % TURNS_AT_ONCE == 0 || conn->received_bytes - before >= LARGE_BYTES)
             fiber_yield(); /* to those who work on what came */
     }
     if (ret < 0)
