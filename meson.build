@@ -14,6 +14,7 @@ add_project_arguments('-D_GNU_SOURCE', '-D_FILE_OFFSET_BITS=64', language: 'c')
 add_project_arguments(cc.get_supported_arguments(
     '-Wshadow', '-Wvla', '-Wno-error=maybe-uninitialized',
     '-fno-strict-aliasing', '-fno-omit-frame-pointer',
+    '-fno-semantic-interposition', # nobody replaces our functions: they may be inlined
     '-fstack-clash-protection', # so that a fiber's overflow meets its guard pages
 ), language: 'c')
 if get_option('fuzz')
