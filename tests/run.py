@@ -350,6 +350,7 @@ def integration(runner, soak):
         ("gfapi/nbd", [py, "tests/gfapi/nbd.py"], (180, 180), None),
         ("gfapi/sectors", [py, "tests/gfapi/sectors.py"], (180, 180), None),
         ("gfapi/leases", [py, "tests/gfapi/leases.py"], (180, 180), None),
+        ("gfapi/mandatory", [py, "tests/gfapi/mandatory.py"], (240, 240), None),
         ("gfapi/live", [py, "tests/gfapi/live.py"], (180, 900), None),
     ]
     if soak:

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/api.h"
+#include "fop/lock_keys.h"
 #include "graph/gate.h"
 
 enum { CMD_GET = 0, CMD_SET = 1, CMD_SET_WAIT = 2 }; /* lk_args.cmd */
@@ -74,9 +75,9 @@ static void found_fill(const struct lock *lock, struct flock *ret_flock)
     ret_flock->l_pid = (pid_t)lock->pid;
 }
 
-static int lock_do(struct guest *guest, uint32_t cmd, struct flock *flock)
+static int lock_do(struct guest *guest, uint32_t cmd, struct flock *flock, struct dict *xdata)
 {
-    struct lk_args args = { .fd = guest->file->fd, .cmd = cmd };
+    struct lk_args args = { .fd = guest->file->fd, .cmd = cmd, .xdata = xdata };
     struct lk_reply out = { 0 };
     int ret = range_of(guest, flock, &args.lock);
 
@@ -101,26 +102,34 @@ static int cmd_of(int cmd)
                                                                                  : -EINVAL;
 }
 
-int glfs_posix_lock(glfs_fd_t *fd, int cmd, struct flock *flock)
+/* *ret_xdata is the caller's, also after a failure; an advisory lock has none. */
+static int mode_xdata(glfs_lock_mode_t mode, struct dict **ret_xdata)
 {
+    if (mode != GLFS_LK_MANDATORY)
+        return mode == GLFS_LK_ADVISORY ? 0 : -EINVAL;
+    *ret_xdata = dict_new();
+    return *ret_xdata ? dict_set_uint(*ret_xdata, MANDATORY_KEY, 1) : -ENOMEM;
+}
+
+int glfs_file_lock(glfs_fd_t *fd, int cmd, struct flock *flock, glfs_lock_mode_t lk_mode)
+{
+    AUTO(dict) xdata = NULL;
     struct guest guest;
     int ret = guest_enter_file(&guest, fd);
 
+    if (ret == 0)
+        ret = mode_xdata(lk_mode, &xdata);
     if (ret == 0)
         ret = flock ? cmd_of(cmd) : -EINVAL;
     if (ret >= 0) {
         caller_fill_file(guest.file, &guest.call);
         guest.call.owner = guest.file->owner;
-        ret = lock_do(&guest, (uint32_t)ret, flock);
+        ret = lock_do(&guest, (uint32_t)ret, flock, xdata);
     }
     return (int)guest_answer(&guest, ret);
 }
 
-/* Bricks do not enforce locks on who has none. */
-int glfs_file_lock(glfs_fd_t *fd, int cmd, struct flock *flock, glfs_lock_mode_t lk_mode)
+int glfs_posix_lock(glfs_fd_t *fd, int cmd, struct flock *flock)
 {
-    if (lk_mode == GLFS_LK_ADVISORY)
-        return glfs_posix_lock(fd, cmd, flock);
-    errno = lk_mode == GLFS_LK_MANDATORY ? ENOTSUP : EINVAL;
-    return -1;
+    return glfs_file_lock(fd, cmd, flock, GLFS_LK_ADVISORY);
 }

@@ -742,12 +742,26 @@ def locks_are_their_owners(s):
     fails(errno.EINVAL, s.api.fd_set_lkowner, s.api.open(s.fs, "lock", os.O_RDWR), b"", 0)
 
 
+@check
+def mandatory_locks_are_advisory_unless_the_volume_says_otherwise(s):
+    s.make("duty")
+    one, two = (s.api.open(s.fs, "duty", os.O_RDWR | os.O_SYNC) for _ in range(2))
+    f_setlk, mandatory = 6, 1
+    s.api.fd_set_lkowner(one, b"owner1", 6)
+    s.api.fd_set_lkowner(two, b"owner2", 6)
+    s.api.file_lock(one, f_setlk, byref(glfs.Flock(1, 0, 0, 10, 0)), mandatory)
+    fails(errno.EAGAIN, s.api.posix_lock, two, f_setlk, byref(glfs.Flock(1, 0, 5, 10, 0)))
+    equal(s.api.put(two, b"x"), 1, "another's write")
+    s.api.close(one)
+    s.api.close(two)
+
+
 @check_of_ours
-def locks_are_advisory(s):
+def unknown_kinds_of_locks_are_refused(s):
     s.make("advice")
-    fd, f_setlk, advisory, mandatory = s.api.open(s.fs, "advice", os.O_RDWR), 6, 0, 1
+    fd, f_setlk, advisory = s.api.open(s.fs, "advice", os.O_RDWR), 6, 0
     s.api.file_lock(fd, f_setlk, byref(glfs.Flock(1, 0, 0, 10, 0)), advisory)
-    fails(errno.ENOTSUP, s.api.file_lock, fd, f_setlk, byref(glfs.Flock(1, 0, 0, 10, 0)), mandatory)
+    fails(errno.EINVAL, s.api.file_lock, fd, f_setlk, byref(glfs.Flock(1, 0, 0, 10, 0)), 2)
     fails(errno.EINVAL, s.api.posix_lock, fd, 99, byref(glfs.Flock(1, 0, 0, 10, 0)))
     s.api.close(fd)
 

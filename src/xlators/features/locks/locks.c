@@ -25,6 +25,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/lock_keys.h"
+
 enum lk_cmd { LK_GET, LK_SET, LK_SET_WAIT, LK_GET_FD = 6 };
 enum inodelk_cmd { INODELK_GET, INODELK_SET, INODELK_SET_WAIT };
 enum entrylk_cmd { ENTRYLK_LOCK, ENTRYLK_UNLOCK, ENTRYLK_LOCK_NB };
@@ -44,10 +46,6 @@ static int range_of(const struct lock *lock, struct held *held)
 /* flock(2) and fcntl(2) locks do not see each other. The wire knows one kind only: our mounts say
  * in xdata that a lock is flock's, which a genuine brick passes over. Locks of a genuine client may
  * be either, and exclude both. */
-#define FLOCK_KEY "mortar.flock"
-/* A lock that its client had before this brick was started. */
-#define RECLAIM_KEY "mortar.reclaim"
-
 static enum held_kind kind_of(const struct lk_args *in)
 {
     return dict_get(in->xdata, FLOCK_KEY) ? HELD_FLOCK : HELD_POSIX;

@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "fop/lock_keys.h"
 #include "xlators/mount/fuse/notify.h"
 
 /* --- owners ----------------------------------------------------------------------------------- */
@@ -86,7 +87,7 @@ static int lock_do(struct fuse *fuse, struct call *call, struct fd *fd, uint32_t
     struct lk_reply out = {};
 
     /* for our bricks: the wire itself does not tell flock from fcntl */
-    if (is_flock && (!xdata || dict_set_int(xdata, "mortar.flock", 1) < 0))
+    if (is_flock && (!xdata || dict_set_int(xdata, FLOCK_KEY, 1) < 0))
         return -ENOLCK;
     args.lock.owner = call->owner;
     int ret = fop_lk(fuse_child(fuse), call, &args, &out);

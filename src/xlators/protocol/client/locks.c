@@ -8,11 +8,10 @@
 
 #include "core/env.h"
 #include "fop/fop_codec.h"
+#include "fop/lock_keys.h"
 #include "xlators/protocol/client/remote.h"
 
 enum { RECLAIMS_AT_ONCE = 32, DOUBTS_MAX = 4096 };
-#define FLOCK_KEY "mortar.flock"
-#define RECLAIM_KEY "mortar.reclaim" /* to our bricks: only if nobody had it meanwhile */
 
 static struct remote_locks *bucket_of(struct remote *remote, const gfid_t *gfid)
 {
@@ -72,7 +71,7 @@ static void make_room_locked(struct remote *remote, struct remote_lock *want, co
             continue;
         bool overlaps = lock->start <= want->end && want->start <= lock->end;
         if (lock->type == want->type && lock->rfd == want->rfd &&
-            (overlaps || touches(lock, want))) {
+            lock->is_mandatory == want->is_mandatory && (overlaps || touches(lock, want))) {
             want->start = MIN(want->start, lock->start);
             want->end = MAX(want->end, lock->end);
         } else if (!overlaps) {
@@ -107,7 +106,7 @@ struct remote_lock remote_lock_wanted(const struct call *call, const struct lk_a
     return (struct remote_lock){
         .owner = call->owner, .type = lock->type, .pid = lock->pid, .is_flock = is_flock(in),
         .start = lock->start, .end = lock->len ? lock->start + lock->len - 1 : UINT64_MAX,
-        .era = era,
+        .is_mandatory = dict_get(in->xdata, MANDATORY_KEY) != NULL, .era = era,
     };
 }
 
@@ -195,6 +194,8 @@ static int lock_xdata(const struct remote_lock *lock, bool reclaims, struct dict
         ret = dict_set_int(xdata, RECLAIM_KEY, 1);
     if (ret == 0 && lock->is_flock)
         ret = dict_set_int(xdata, FLOCK_KEY, 1);
+    if (ret == 0 && lock->is_mandatory)
+        ret = dict_set_uint(xdata, MANDATORY_KEY, 1);
     if (ret == 0)
         *ret_xdata = TAKE(xdata);
     return ret;
@@ -340,6 +341,7 @@ static void restore_locked(struct remote *remote, const struct remote_lock *late
         piece.end = is_own ? MIN(own->end, late->end) : own ? own->start - 1 : late->end;
         piece.type = is_own ? own->type : RANGE_UNLOCK;
         piece.pid = is_own ? own->pid : late->pid;
+        piece.is_mandatory = is_own ? own->is_mandatory : late->is_mandatory;
         piece.rfd = is_own ? own->rfd : late->rfd;
         is_last = piece.end == late->end;
         send_piece_locked(remote, &piece, fd, generation);

@@ -42,7 +42,7 @@ struct remote_lock {
     struct lkowner owner;
     uint64_t start, end;    /* inclusive */
     uint32_t type, pid;
-    bool is_flock;
+    bool is_flock, is_mandatory;
     uint32_t era;           /* remote->era in which it was granted */
 };
 LIST_HEAD(remote_locks, remote_lock);

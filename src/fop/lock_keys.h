@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What LK has no field for goes among its extra data. A genuine brick passes over "mortar.". */
+#pragma once
+
+/* The lock is flock(2)'s, not fcntl(2)'s. */
+#define FLOCK_KEY "mortar.flock"
+/* Its client had it before the brick was started, and wants it only if nobody had it meanwhile. */
+#define RECLAIM_KEY "mortar.reclaim"
+/* 1: mandatory, on a brick with `mandatory-locking optimal` (seen on the wire). */
+#define MANDATORY_KEY "glusterfs.lk.lkmode"
