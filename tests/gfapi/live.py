@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import harness
@@ -14,6 +15,7 @@ import volumes
 from genuine import read
 
 WAIT_S = 60
+AWAY_S = 24         # longer than calls wait by default
 
 
 class Disk:
@@ -37,6 +39,9 @@ class Disk:
 
     def end(self):
         return self.process.communicate("quit\n", timeout=WAIT_S)[0]
+
+    def forget_log(self):
+        os.truncate(self.log, 0)
 
     def logged(self, text):
         def has():
@@ -71,6 +76,7 @@ def story(test):
         test.check(harness.wait_for(lambda: os.path.exists(folder + "/load"), WAIT_S)[0], "fio runs")
     for number in range(test.number(1, 10)):
         with test.step("options change, the brick dies", limit=240):
+            disk.forget_log()
             value = ("off", "on")[number % 2]
             glusterd.ask("volume-set", volume="test", pairs=[["performance.quick-read", value]])
             test.check(disk.logged("the graph was edited"), "the disk follows its volume file")
@@ -78,13 +84,24 @@ def story(test):
             test.check(brick_dies(glusterd, folder), "the brick is back")
             disk.ask("write -P 3 2M 1M")
             disk.ask("read -P 1 0 1M")
-    with test.step("what was written", limit=240):
-        for pattern in (1, 2, 3):
+    with test.step("what fio wrote", limit=240):
+        said = fio.communicate(timeout=2 * WAIT_S)[0]
+        test.check(fio.returncode == 0 and "err= 0" in said, "fio had no failure\n" + said[-1500:])
+    with test.step("with a longer ping-timeout, a flush outlasts a server's restart", limit=240):
+        disk.forget_log()
+        glusterd.ask("volume-set", volume="test", pairs=[["network.ping-timeout", "300"],
+                                                         ["performance.open-behind", "off"]])
+        test.check(disk.logged("the graph was edited"), "the disk follows its volume file")
+        glusterd.ask("volume-stop", volume="test")
+        disk.ask("write -P 4 3M 1M")
+        disk.ask("flush")
+        time.sleep(AWAY_S)
+        glusterd.ask("volume-start", volume="test")
+    with test.step("what QEMU wrote", limit=240):
+        for pattern in (1, 2, 3, 4):
             disk.ask("read -P %d %dM 1M" % (pattern, pattern - 1))
         said = disk.end()
         test.check("failed" not in said and "rror" not in said, "QEMU had no failure\n" + said)
-        said = fio.communicate(timeout=2 * WAIT_S)[0]
-        test.check(fio.returncode == 0 and "err= 0" in said, "fio had no failure\n" + said[-1500:])
 
 
 harness.main(story, __doc__)

@@ -381,7 +381,8 @@ static const struct option client_options[] = {
                 .help = "A call without an answer fails after this."),
     OPTION_TIME(struct remote, ping_timeout_ns, "ping-timeout", .fallback = "42", .min = 0,
                 .max = 1013 * (double)NS_PER_S, .flags = OPTION_LIVE,
-                .help = "A brick that is silent for so long is given up; 0: never."),
+                .help = "A brick that is silent for so long is given up; 0: never. Above 42, "
+                        "calls wait as long for one that is gone."),
     OPTION_TIME(struct remote, transport_timeout_ns, "transport-timeout", .min = 0,
                 .max = 86400 * (double)NS_PER_S,
                .flags = OPTION_LIVE, .help = "ping-timeout, as volfiles of 1.x and 2.x say it."),

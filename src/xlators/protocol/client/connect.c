@@ -29,6 +29,7 @@ enum { SETVOLUME = 1, SET_LK_VER = 4, SETVOLUME_REPLY_MAX = 64 << 10, ERRNO_MAX 
 enum { ADDRESS_TEXT = 256 };
 #define HANDSHAKE_NS (20 * NS_PER_S)  /* for one attempt, all steps together */
 #define PATIENCE_NS (20 * NS_PER_S)   /* so long calls wait for a brick that was lost */
+#define USUAL_PING_NS (42 * NS_PER_S) /* ping-timeout's default */
 #define LOOK_NS (250 * NS_PER_MS)     /* a caller that waits is looked at so often: it may leave */
 #define HEARTBEAT_NS (2 * NS_PER_S)   /* a brick that keeps sessions hears from us so often */
 #define SILENCE_NS (4 * NS_PER_S)     /* and is tried anew when it says nothing: that is cheap */
@@ -240,13 +241,21 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
     remote_fds_forget(remote, generation);
 }
 
+/* Who raises ping-timeout would rather wait than fail, also for a server that restarts: QEMU closes
+ * a disk for good when one flush fails. */
+static uint64_t patience_of(struct remote *remote)
+{
+    uint64_t ping_ns = rpc_client_ping_timeout(remote->rpc);
+    return ping_ns > USUAL_PING_NS ? ping_ns : PATIENCE_NS;
+}
+
 /* Nobody uses the connection any more: from here on calls wait, for so long. */
 static void stop_serving_locked(struct remote *remote)
 {
     if (remote->generation) {
         remote->generation = 0;
         remote->left_ns = env_now_ns();
-        remote->patience_ns = remote->left_ns + PATIENCE_NS;
+        remote->patience_ns = remote->left_ns + patience_of(remote);
     }
     fcond_wake_all(&remote->changed);
 }
@@ -454,7 +463,7 @@ static void follow_child(struct remote *remote, uint32_t generation, bool is_dow
     if (is_down)
         log_error(remote->xl, 0, "the brick at %s is down, its log says why: calls wait for it for "
                   "%u s, then they fail", rpc_client_peer(remote->rpc),
-                  (unsigned)(PATIENCE_NS / NS_PER_S));
+                  (unsigned)(patience_of(remote) / NS_PER_S));
     else if (!remote->generation && begin_serving(remote, generation) < 0)
         return; /* the connection ended */
     tell(remote, is_down ? TOLD_DOWN : TOLD_UP);
