@@ -38,9 +38,9 @@ bench: deps-check
 	$(MAKE) build
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/bench.py
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/blocks.py
-	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/gfapi.py
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/commands.py
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/server_cpu.py
+	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/gfapi.py
 
 # The build may have been set up with another prefix.
 install: build

@@ -71,7 +71,10 @@ class Exported(File):
 
 
 def measure(target, row, seconds):
-    """Operations per second and mean completion latency in microseconds."""
+    """Operations per second and mean completion latency in microseconds. target: a path, a File, or
+    a function that does the same without fio."""
+    if callable(target):
+        return target(row, seconds)
     file = target if isinstance(target, File) else File(target)
     command = ["fio", "--output-format=json", "--name=x", *file.engine(row), "--rw=" + row.rw,
                "--bs=" + row.bs, "--numjobs=%d" % row.jobs, "--thread",
