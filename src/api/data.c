@@ -136,9 +136,10 @@ static long chunk_do(struct file *file, struct call *call, struct deed *deed,
                      struct cursor *cursor, uint64_t done, chunk_fn *fn)
 {
     uint64_t bytes = MIN(cursor->left, (uint64_t)CHUNK_BYTES_MAX);
+    bool was_known = file->has_large_sectors; /* another request may learn it while we wait */
     long ret = fn(file, call, deed, cursor, done);
 
-    if (ret != -EINVAL || file->has_large_sectors || is_aligned(file, deed->offset + done, bytes))
+    if (ret != -EINVAL || was_known || is_aligned(file, deed->offset + done, bytes))
         return ret;
     file->has_large_sectors = true;
     return fn(file, call, deed, cursor, done);
@@ -308,6 +309,14 @@ static bool is_too_much(const struct deed *deed)
     return overflows || bytes > INT64_MAX;
 }
 
+bool deed_lacks_memory(const struct deed *deed)
+{
+    for (int i = 0; i < deed->iov_count; i++)
+        if (!deed->iov[i].iov_base && deed->iov[i].iov_len > 0)
+            return true;
+    return false;
+}
+
 int deed_check(const struct file *file, const struct deed *deed)
 {
     uint32_t access = file->fd->flags & O_ACCMODE;
@@ -319,11 +328,13 @@ int deed_check(const struct file *file, const struct deed *deed)
         return -EBADF;
     if (deed->op == FOP_READV && access == O_WRONLY)
         return -EBADF;
+    if (deed->iov_count > 0 && !deed->iov)
+        return -EFAULT;
     if (is_too_much(deed) || (int64_t)deed->offset < 0 || (int64_t)deed->size < 0)
         return -EINVAL;
     if (deed->op == FOP_FALLOCATE || deed->op == FOP_DISCARD || deed->op == FOP_ZEROFILL)
         return deed->size == 0 || add_overflows(deed->offset, deed->size, &end) ? -EINVAL : 0;
-    return 0;
+    return deed_lacks_memory(deed) ? -EFAULT : 0;
 }
 
 /* A transfer leaves the file's own offset behind it. */

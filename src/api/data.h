@@ -22,3 +22,5 @@ struct deed {
 must_check int deed_check(const struct file *file, const struct deed *deed) nowait;
 /* A count of bytes, or 0; or -errno. */
 must_check long deed_do(struct file *file, struct call *call, struct deed *deed);
+/* Whether a buffer is NULL that has a length. */
+bool deed_lacks_memory(const struct deed *deed) nowait;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/api.h"
+#include "api/place.h"
 #include "fop/lock_keys.h"
 #include "graph/gate.h"
 
@@ -75,6 +76,26 @@ static void found_fill(const struct lock *lock, struct flock *ret_flock)
     ret_flock->l_pid = (pid_t)lock->pid;
 }
 
+static bool is_closed(const struct file *file)
+{
+    if (!place_enter(PLACE_FILE, file->handle))
+        return true;
+    place_leave(file->handle);
+    return false;
+}
+
+/* Granted after another thread closed the file: as Linux, we give it back. */
+static int lock_undo(struct guest *guest, struct lk_args args)
+{
+    struct lk_reply out = { 0 };
+
+    args.cmd = CMD_SET;
+    args.type = args.lock.type = F_UNLCK;
+    int ret = graph_call(guest->volume->graph, &guest->top, &guest->call, FOP_LK, &args, &out);
+    lk_reply_fini(&out);
+    return ret < 0 ? ret : -EBADF;
+}
+
 static int lock_do(struct guest *guest, uint32_t cmd, struct flock *flock, struct dict *xdata)
 {
     struct lk_args args = { .fd = guest->file->fd, .cmd = cmd, .xdata = xdata };
@@ -93,6 +114,8 @@ static int lock_do(struct guest *guest, uint32_t cmd, struct flock *flock, struc
     if (ret >= 0 && cmd == CMD_GET)
         found_fill(&out.lock, flock);
     lk_reply_fini(&out);
+    if (ret >= 0 && cmd != CMD_GET && args.type != F_UNLCK && is_closed(guest->file))
+        return lock_undo(guest, args);
     return MIN(ret, 0);
 }
 

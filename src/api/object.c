@@ -281,6 +281,8 @@ static long object_transfer(struct guest *guest, const struct spot *spot, void *
     AUTO(fd) fd = fd_anonymous(spot->inode);
     struct file file = { .volume = guest->volume, .top = guest->top, .fd = fd };
 
+    if (deed_lacks_memory(arg))
+        return -EFAULT;
     return fd ? deed_do(&file, &guest->call, arg) : -ENOMEM;
 }
 

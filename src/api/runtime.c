@@ -12,7 +12,7 @@
 #include "api/place.h"
 
 enum {
-    CALLBACK_THREADS_MAX = 8,
+    CALLBACK_THREADS_MAX = 64,
     CALLBACK_STACK_BYTES = 1 << 20, /* for the program's functions */
     LOOK_MS = 20,                   /* so long a callback may keep others waiting */
 };
@@ -87,7 +87,7 @@ static int callback_thread_add_locked(void)
     return ret;
 }
 
-/* One more thread whenever nothing has begun for a while though something waits. */
+/* Another thread, resting or new, when something waits and nothing has begun for a while. */
 static void callbacks_watch(void *arg)
 {
     uint64_t begun = 0;
@@ -97,8 +97,10 @@ static void callbacks_watch(void *arg)
     while (goes_on) {
         env_sleep(LOOK_MS * NS_PER_MS);
         HOLD(&calls.mutex);
-        if (calls.first && !calls.resting && calls.begun == begun &&
-            callback_thread_add_locked() < 0)
+        bool is_stuck = calls.first && calls.begun == begun;
+        if (is_stuck && calls.resting)
+            pthread_cond_signal(&calls.changed);
+        else if (is_stuck && callback_thread_add_locked() < 0)
             log_debug("glfs", 0, "callbacks wait for one another");
         begun = calls.begun;
         goes_on = calls.is_watched = calls.first && !calls.is_ending;
@@ -113,7 +115,7 @@ static void callbacks_announce(void *arg)
         HOLD(&calls.mutex);
         calls.is_announced = false;
     }
-    pthread_cond_broadcast(&calls.changed); /* who wakes finds the mutex free */
+    pthread_cond_signal(&calls.changed); /* who wakes finds the mutex free */
 }
 
 void callback_push(struct callback *callback)
@@ -127,7 +129,7 @@ void callback_push(struct callback *callback)
         calls.is_announced = fiber_self() &&
                              fiber_start("glfs announce", callbacks_announce, NULL) == 0;
         if (!calls.is_announced)
-            pthread_cond_broadcast(&calls.changed);
+            pthread_cond_signal(&calls.changed);
     }
     if (!calls.is_watched) /* also when a thread rests: it may be needed for one before this */
         calls.is_watched = fiber_start_on(lane_get(0), "glfs callbacks", callbacks_watch,

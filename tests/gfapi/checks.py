@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What libgfapi answers, function by function, on a volume that runs.
 
-    checks.py LIBRARY VOLUME HOST MOUNT [--genuine]
+    checks.py LIBRARY VOLUME HOST MOUNT [--genuine] [--genuine-brick]
 
 Prints the name of each check, and what was wrong. The volume's features.cache-invalidation is on, and it
 is mounted on MOUNT, by our glusterfs.
 --genuine: GlusterFS's own library, whose known mistakes are not asked for."""
+import concurrent.futures
 import ctypes
 import errno
 import os
@@ -41,6 +42,11 @@ def check_of_ours(function):
     """What the genuine library does otherwise, or not at all."""
     CHECKS.append((function, False))
     return function
+
+
+def check_on_our_bricks(function):
+    """What takes our library, and genuine bricks refuse."""
+    return function if "--genuine-brick" in sys.argv else check_of_ours(function)
 
 
 def equal(got, expected, what=""):
@@ -330,6 +336,53 @@ def answers_come_once_for_each_request(s):
     s.api.close(fd)
     time.sleep(0.05)
     equal(len(answers.got), 2, "no more answers")
+
+
+@check_on_our_bricks
+def direct_requests_of_any_size_go_side_by_side(s):
+    """Some suit the disk and some do not; neighbours share pages."""
+    sizes = [512, 100, 412, 3072, 4096, 1000, 3096, 65536] * 16
+    offsets = [sum(sizes[:i]) for i in range(len(sizes))]
+    s.make("odd", bytes(sum(sizes)))
+    for _ in range(10):
+        answers, parts = Answers(), [os.urandom(size) for size in sizes]
+        fd = s.api.open(s.fs, "odd", os.O_RDWR | os.O_DIRECT)
+        for i, part in enumerate(parts):
+            s.api.pwrite_async(fd, part, len(part), offsets[i], 0, answers.callback, i)
+        equal([one[1] for one in answers.wait(len(sizes))], sizes, "writes")
+        s.api.fsync(fd, None, None)
+        equal([i for i, part in enumerate(parts) if s.api.get(fd, len(part), offsets[i]) != part], [],
+              "pieces that differ")
+        s.api.close(fd)
+
+
+@check_on_our_bricks
+def direct_writers_do_not_undo_their_neighbours(s):
+    """What suits the disk passes the page cache, while the rest of the same page goes through it."""
+    def write_and_read(offset, size):
+        fs = s.api.connect(s.volume, s.host)
+        fd = s.api.open(fs, "neighbours", os.O_RDWR | os.O_DIRECT)
+        until = time.monotonic() + 1.5
+        while time.monotonic() < until:
+            data = os.urandom(size)
+            s.api.pwrite(fd, data, size, offset, 0, None, None)
+            equal(s.api.get(fd, size, offset) == data, True, "what was written at %d" % offset)
+        s.api.fsync(fd, None, None)
+        s.api.fini(fs)
+
+    s.make("neighbours", bytes(MIB))
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        list(threads.map(write_and_read, (0, 600, 1024, 4000, 8192), (512, 100, 1024, 200, 4096)))
+
+
+@check_of_ours
+def no_buffer_is_a_fault(s):
+    fd = s.api.creat(s.fs, "fault", os.O_RDWR, 0o644)
+    fails(errno.EFAULT, s.api.pwrite, fd, None, 10, 0, 0, None, None)
+    fails(errno.EFAULT, s.api.pread, fd, None, 10, 0, 0, None)
+    fails(errno.EFAULT, s.api.pwritev, fd, None, 1, 0, 0)
+    equal(s.api.pwrite(fd, None, 0, 0, 0, None, None), 0, "nothing of nothing")
+    s.api.close(fd)
 
 
 @check_of_ours
@@ -792,6 +845,26 @@ def closing_leaves_what_was_locked_through_others(s):
     equal(is_free(0), True, "after the last one")
     s.api.close(theirs)
     s.api.fini(file_of_others)
+
+
+@check_of_ours
+def a_lock_that_comes_after_the_close_is_given_back(s):
+    f_setlk, f_setlkw, lock = 6, 7, byref(glfs.Flock(1, 0, 0, 10, 0))
+    s.make("late")
+    holder, waiter = (s.api.open(s.fs, "late", os.O_RDWR) for _ in range(2))
+    duplicate = s.api.dup(waiter)       # keeps it open at the brick
+    s.api.fd_set_lkowner(holder, b"holder", 6)
+    s.api.posix_lock(holder, f_setlk, lock)
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        wait = threads.submit(s.api.posix_lock, waiter, f_setlkw, lock)
+        time.sleep(0.2)
+        s.api.close(waiter)
+        s.api.posix_lock(holder, f_setlk, byref(glfs.Flock(2, 0, 0, 10, 0)))
+        # a genuine brick ends the wait at the close
+        equal(wait.exception().errno in (errno.EBADF, errno.EAGAIN), True, "the wait fails")
+    s.api.posix_lock(holder, f_setlk, lock)
+    s.api.close(holder)
+    s.api.close(duplicate)
 
 
 @check

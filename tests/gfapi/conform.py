@@ -114,7 +114,8 @@ def story(test):
         test.run([harness.program_path("ours", "glusterfs"), "-s", harness.ADDRESS, "--volfile-id=test",
                   "-l", test.scratch + "/mount.log", mount])
         done = test.run([sys.executable, HERE + "/checks.py", volumes.library(test.args.library), "test",
-                         harness.ADDRESS, mount] + ["--genuine"] * (test.args.library == "genuine"),
+                         harness.ADDRESS, mount] + ["--genuine"] * (test.args.library == "genuine")
+                        + ["--genuine-brick"] * (test.args.brick == "genuine"),
                         limit=LIMIT_S, ok=None)
         test.run(["umount", mount])
         for line in done.text.splitlines():
