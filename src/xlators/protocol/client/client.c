@@ -279,6 +279,8 @@ static int client_reconfigure(struct xlator *xl, const struct option_set *set)
     rpc_client_set_timeouts(remote->rpc, remote->frame_timeout_ns, ping_timeout(remote, set));
     rpc_client_set_tcp(remote->rpc, &tcp);
     hold_begin(&remote->mutex);
+    if (remote->patience_ns)
+        remote_patience_set_locked(remote);
     old = remote->target;
     remote->target = target;
     bool moves = !same_place(&old, &target);

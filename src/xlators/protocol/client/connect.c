@@ -249,13 +249,22 @@ static uint64_t patience_of(struct remote *remote)
     return ping_ns > USUAL_PING_NS ? ping_ns : PATIENCE_NS;
 }
 
+void remote_patience_set_locked(struct remote *remote)
+{
+    remote->patience_ns = remote->left_ns + patience_of(remote);
+    if (remote->silent_ns) /* tried early, but given up no earlier than the option says */
+        remote->patience_ns = MAX(remote->patience_ns, remote->silent_ns + PATIENCE_NS +
+                                                           rpc_client_ping_timeout(remote->rpc));
+}
+
 /* Nobody uses the connection any more: from here on calls wait, for so long. */
 static void stop_serving_locked(struct remote *remote)
 {
     if (remote->generation) {
         remote->generation = 0;
         remote->left_ns = env_now_ns();
-        remote->patience_ns = remote->left_ns + patience_of(remote);
+        remote->silent_ns = rpc_client_silent_since(remote->rpc);
+        remote_patience_set_locked(remote);
     }
     fcond_wake_all(&remote->changed);
 }
@@ -599,13 +608,8 @@ void remote_connector(void *arg)
 void remote_disconnected(struct rpc_client *rpc)
 {
     struct remote *remote = rpc_client_arg(rpc);
-    uint64_t silent_ns = rpc_client_silent_since(rpc);
     HOLD(&remote->mutex);
-    bool has_served = remote->generation != 0;
     stop_serving_locked(remote);
-    if (has_served && silent_ns) /* tried early, but given up no earlier than the option says */
-        remote->patience_ns = MAX(remote->patience_ns, silent_ns + PATIENCE_NS +
-                                                           rpc_client_ping_timeout(rpc));
 }
 
 static void tell_upcall(struct remote *remote, uint32_t procedure, struct reader *body)

@@ -130,6 +130,7 @@ struct remote {
     bool child_is_down;               /* the brick said so (CHILD_DOWN callback) */
     uint32_t handshakes, life;        /* life: the handshake with which our session began */
     uint64_t left_ns;                 /* when the latest connection that served ended */
+    uint64_t silent_ns;               /* since when that one had been silent; 0: it was not */
     uint64_t patience_ns;             /* calls wait for a connection until then; 0: they do not */
     struct fcond changed;             /* generation, child_is_down, is_stopping, connector_runs */
     char *volume_id;                  /* as the brick told it; text. The connector's */
@@ -153,6 +154,8 @@ must_check int remote_wait_moment(const struct call *call, bool can_interrupt,
 /* What serves now, if anything does. */
 struct visit remote_visit(const struct remote *remote) nowait;
 void remote_disconnected(struct rpc_client *rpc);
+/* Until when calls wait for the brick that was lost, by the options of now. */
+void remote_patience_set_locked(struct remote *remote) nowait;
 void remote_callback(struct rpc_client *rpc, const struct rpc_header *header, struct reader *body);
 
 /* upcall.c */
