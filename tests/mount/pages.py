@@ -290,11 +290,32 @@ def the_kernel_is_left_alone(test):
     mount.umount()
 
 
+def who_opens_sees_what_was_closed(test):
+    """On another mount, however long this one's kernel believes attributes."""
+    brick = test.brick("ours")
+    writer = test.mount("ours", brick)
+    looks = {"read": lambda fd: len(os.read(fd, 9999)), "fstat": lambda fd: os.fstat(fd).st_size,
+             "seek": lambda fd: os.lseek(fd, 0, os.SEEK_END)}
+    for flags in ([], ["--fopen-keep-cache"]):
+        reader = test.mount("ours", brick, extra_args=["--attribute-timeout=600", "--entry-timeout=600", *flags])
+        for name, look in looks.items():
+            for data in (b"", b"old", b"new", b"new and longer", b"x" * 5000, b"short"):
+                harness.write_text(writer.dir + "/" + name, data.decode())
+                with open(reader.dir + "/" + name, "rb", buffering=0) as file:
+                    test.equal(look(file.fileno()), len(data), "the size by %s %s" % (name, flags))
+                    test.equal(os.pread(file.fileno(), 9999, 0), data, "the contents %s" % flags)
+                    os.fstat(file.fileno())         # the kernel knows all of it again
+        reader.umount()
+    writer.umount()
+
+
 def can_forget_some():
     return [int(part) for part in os.uname().release.split(".")[:2]] >= [6, 18]
 
 
 def story(test):
+    with test.step("who opens sees what was closed", limit=120):
+        who_opens_sees_what_was_closed(test)
     with test.step("a direct reader finds the end", limit=120):
         a_direct_reader_finds_the_end(test)
     with test.step("a name that is replaced can be opened", limit=120):

@@ -7,6 +7,7 @@
 #include <math.h>
 #include <string.h>
 #include <sys/sysmacros.h>
+#include <xxhash.h>
 
 #include "core/env.h"
 #include "xlators/mount/fuse/notify.h"
@@ -18,6 +19,24 @@ enum {
 
 #define STATX_BTIME_BIT 0x800u
 #define STATX_BASIC_BITS 0x7ffu
+
+/* --- what the kernel knows -------------------------------------------------------------------- */
+static _Atomic uint64_t *told_of(struct fuse *fuse, const struct iatt *stat)
+{
+    return &fuse->told[gfid_ino(&stat->gfid) % FUSE_TOLD_MAX];
+}
+
+static uint64_t digest_of(const struct iatt *stat)
+{
+    const uint64_t facts[] = { stat->size, (uint64_t)stat->mtime.sec, stat->mtime.nsec,
+                               (uint64_t)stat->ctime.sec, stat->ctime.nsec };
+    return XXH64(facts, sizeof(facts), gfid_ino(&stat->gfid));
+}
+
+bool attr_is_told(struct fuse *fuse, const struct iatt *stat)
+{
+    return *told_of(fuse, stat) == digest_of(stat);
+}
 
 /* --- forms ------------------------------------------------------------------------------------ */
 uint64_t attr_ino(const struct fuse *fuse, const struct iatt *stat)
@@ -44,8 +63,9 @@ static uint32_t rdev_encode(const struct iatt *stat)
     return (minor & 0xff) | major << 8 | (minor & ~0xffu) << 12;
 }
 
-void attr_fill(const struct fuse *fuse, const struct iatt *stat, struct fuse_attr *ret_attr)
+static void attr_fill(struct fuse *fuse, const struct iatt *stat, struct fuse_attr *ret_attr)
 {
+    *told_of(fuse, stat) = digest_of(stat);
     *ret_attr = (struct fuse_attr){
         .ino = attr_ino(fuse, stat),
         .size = stat->size,
@@ -157,8 +177,9 @@ static struct wire_sx_time sx_time(const struct iatt_time *time)
     return (struct wire_sx_time){ .sec = time->sec, .nsec = time->nsec };
 }
 
-static void statx_fill(const struct fuse *fuse, const struct iatt *stat, struct wire_statx_out *out)
+static void statx_fill(struct fuse *fuse, const struct iatt *stat, struct wire_statx_out *out)
 {
+    *told_of(fuse, stat) = digest_of(stat);
     timeout_fill(fuse->options.attribute_timeout, &out->attr_valid, &out->attr_valid_nsec);
     out->mask = STATX_BASIC_BITS | (stat->flags & IATT_BTIME ? STATX_BTIME_BIT : 0);
     out->blksize = BLOCK_BYTES;

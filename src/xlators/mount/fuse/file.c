@@ -92,14 +92,49 @@ static int open_file(struct request *req, struct fd *fd)
     return ret;
 }
 
+struct revalidation {
+    struct fuse *fuse;
+    struct inode *inode;
+    struct call call;
+    bool is_valid;
+};
+
+static void revalidate_leg(void *arg)
+{
+    struct revalidation *leg = arg;
+    struct stat_args args = { .inode = leg->inode };
+    struct stat_reply out = {};
+
+    leg->is_valid = fop_stat(fuse_child(leg->fuse), &leg->call, &args, &out) >= 0 &&
+                    attr_is_told(leg->fuse, &out.stat);
+    stat_reply_fini(&out);
+}
+
+/* Close-to-open: the kernel reads up to the size that it remembers, which another host may have
+ * changed. The question travels beside the OPEN. Making the kernel forget each time would cost a
+ * round trip, and void the answers that other openers are waiting for. */
+static int open_revalidated(struct request *req, struct fd *fd)
+{
+    struct revalidation leg = { .fuse = req->fuse, .inode = fd->inode, .call = req->call };
+    struct fgroup group;
+
+    if (fd->flags & O_TRUNC)
+        return open_file(req, fd);
+    fgroup_init(&group, 0);
+    int ret = fgroup_start(&group, "fuse revalidate", revalidate_leg, &leg);
+    if (ret == 0)
+        ret = open_file(req, fd);
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    if (ret >= 0 && !leg.is_valid)
+        kernel_forget_attributes(req->fuse, fd->inode);
+    return ret;
+}
+
 static int open_reply_send(struct request *req, struct handle *handle)
 {
     struct fuse_open_out out = { .fh = (uint64_t)(uintptr_t)handle,
                                  .open_flags = fuse_open_flags(req->fuse, handle->fd->flags) };
-
-    /* what passes the cache on the kernel's own account ends where it takes the file to end */
-    if ((handle->fd->flags & O_DIRECT) && !(out.open_flags & FOPEN_DIRECT_IO))
-        kernel_forget_attributes(req->fuse, handle->fd->inode);
     int ret = request_reply(req, &out, sizeof(out));
 
     if (ret < 0)
@@ -110,7 +145,7 @@ static int open_reply_send(struct request *req, struct handle *handle)
 static int open_new(struct request *req, uint32_t flags, struct fd **ret_fd)
 {
     AUTO(fd) fd = fd_new(request_inode(req), flags, req->call.pid);
-    int ret = fd ? open_file(req, fd) : -ENOMEM;
+    int ret = fd ? open_revalidated(req, fd) : -ENOMEM;
 
     if (ret == -ESTALE || ret == -ENOENT)
         replaced_note(req, flags);

@@ -25,6 +25,7 @@ enum {
     FUSE_DEVICES_MAX = 64,
     FUSE_PENDING_BUCKETS = 64,
     FUSE_REPLACED_MAX = 64,
+    FUSE_TOLD_MAX = 4096,
     FUSE_CALLERS_KNOWN = 256,    /* of more we cannot tell whose they were, once they are gone */
     FUSE_COPY_BELOW = 32 * 1024, /* smaller WRITEs are copied out of the landing buffer */
 };
@@ -144,6 +145,7 @@ struct fuse {
     _Atomic unsigned replaced_count;
     struct caller callers[FUSE_CALLERS_KNOWN]; /* of one chore */
     bool replaced_is_swept;                    /* under mutex */
+    _Atomic uint64_t told[FUSE_TOLD_MAX];      /* see attr_is_told */
     _Atomic uint64_t requests, interrupts, bytes_read, bytes_written;
 };
 
