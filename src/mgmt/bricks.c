@@ -189,6 +189,8 @@ static bool process_answers(const struct brick_process *process)
         ret = process->pid && !port_is_free(process->port) ? 0 : -ENOTCONN;
     else if (request)
         ret = socket_ask(process->socket, request, until_ns, &reply);
+    if (ret == 0 && command_number(reply, "ret", -1) != 0)
+        ret = -EAGAIN; /* it is starting, which may yet fail, or ending */
     json_decref(request);
     json_decref(reply);
     return ret == 0 || ret == -EREMOTEIO;
@@ -409,7 +411,8 @@ static int keeper_bring_up(struct keeper *keeper, char error[BRICKS_ERROR_SIZE])
     keeper->ended_ns = keeper->ping_ns = keeper->lost_ns = 0;
     keeper->phase = PHASE_RUNNING;
     keeper->is_answering = is_new;
-    keeper->has_died = keeper->is_kicked = false;
+    keeper->has_died = false;
+    keeper->is_kicked &= !is_new; /* one that was found may be about to fail */
     keeper->error[0] = '\0';
     fcond_wake_all(&keeper->bricks->changed);
     return 0;

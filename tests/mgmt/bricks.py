@@ -266,6 +266,28 @@ def glusterd_dies_starting(scene):
     test.equal(len(watch.end()), 1, "one at a time")
 
 
+def a_start_is_no_answer(scene):
+    """A brick that a new glusterd finds while it waits for its volume file, and which then fails."""
+    test, glusterd = scene.test, scene.glusterd
+    with open("/proc/%d/cmdline" % scene.pid(), encoding="utf-8") as data:
+        argv = data.read().split("\0")[:-1]
+    glusterd.stop()
+    old = scene.kill_brick()
+    with socket.create_server((harness.ADDRESS, 0)) as silent:
+        starter = subprocess.Popen(argv + ["--volfile-server-port=%d" % silent.getsockname()[1]],
+                                   stderr=subprocess.DEVNULL)
+        with silent.accept()[0]:
+            early = scene.pid()
+            test.check(early not in (0, old), "it has a pid file")
+            glusterd.start()
+            test.check(not harness.wait_for(lambda: glusterd.port_of(scene.brick) and scene.pid() == early,
+                                            1)[0], "nobody is sent to it")
+    glusterd.ask("volume-start", volume="v", force=True)
+    test.check(scene.pid() not in (0, early) and glusterd.port_of(scene.brick), "another one serves")
+    starter.wait()
+    scene.check_worker("a start that failed")
+
+
 def run_is_emptied(scene):
     """Under a running brick, by somebody who cleans up: one process serves in the end, and glusterd
     knows it; whether it was there meanwhile or not."""
@@ -521,6 +543,7 @@ def story(test):
             ("glusterd is killed, and stopped", glusterd_dies, 400),
             ("everything is killed", all_dies, 300),
             ("glusterd is killed while a brick starts", glusterd_dies_starting, 3600),
+            ("a brick that is found while it starts", a_start_is_no_answer, 200),
             ("the run directory is emptied", run_is_emptied, 400),
             ("somebody else serves the brick", somebody_else_serves, 300),
             ("strangers ask", strangers_ask, 200),
