@@ -23,6 +23,7 @@ endif
 
 # What distributions have, and we do not write again (DESIGN section 15).
 threads = dependency('threads')
+libm = cc.find_library('m')
 liburing = dependency('liburing', version: '>=2.3')
 boost_context = cc.find_library('boost_context')
 libxxhash = dependency('libxxhash')

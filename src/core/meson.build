@@ -28,9 +28,9 @@ core_lib = static_library('core',
     'timer.c',
     'uuid.c',
     include_directories: src,
-    dependencies: [threads, liburing, boost_context])
+    dependencies: [threads, libm, liburing, boost_context])
 core = declare_dependency(link_with: core_lib, include_directories: src,
-    dependencies: [threads, liburing, boost_context])
+    dependencies: [threads, libm, liburing, boost_context])
 # Of the daemons alone.
 metrics = declare_dependency(link_with: static_library('metrics', 'metrics.c',
     include_directories: src, dependencies: [core, libmicrohttpd]), dependencies: libmicrohttpd)
