@@ -136,9 +136,16 @@ FILE_TIMES_CASE(read_moves_neither_mtime_nor_ctime, NOTHING)
 {
     fd_reads(fd, 0, "some text");
 }
-FILE_TIMES_CASE(open_and_close_move_nothing, NOTHING)
+/* Not after a link: a genuine brick answers that with too old a ctime, which an open corrects. */
+CASE(open_and_close_move_nothing)
 {
+    int fd = open_file_with("f", "some text");
+    struct stat before = stat_of("f");
+
+    nap();
     OK(close((int)OK(open("f", O_RDWR))));
+    times_moved(before, fstat_of(fd), NOTHING);
+    times_moved(before, stat_of("f"), NOTHING);
 }
 FILE_TIMES_CASE(write_of_no_bytes_moves_nothing, NOTHING)
 {
