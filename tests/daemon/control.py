@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What the management daemon asks of a brick over its socket (-S), against a brick that works: the
 numbers agree with what programs did, orders are carried out, and nonsense harms nobody."""
+import contextlib
 import fcntl
 import os
 import re
@@ -49,6 +50,17 @@ class World:
         self.test.require(answer and answer["ret"] == 0, "%s %s answers: %.300r"
                           % (command, fields, answer))
         return answer
+
+    def start_again(self):
+        """A port that answers says too little: the sockets of a process with an io_uring outlive it for
+        a moment."""
+        def answers():
+            with contextlib.suppress(OSError):
+                return (self.control.ask("ping") or {}).get("ret") == 0
+            return False
+
+        self.brick.start()
+        self.brick.await_true("answer to a ping", answers)
 
 
 def is_for_root_only(test, world):
@@ -286,14 +298,13 @@ def ends_and_begins(test, world):
     world.ask("ping")
     world.brick.kill9()
     test.check(os.path.exists(world.socket), "a killed brick leaves its socket")
-    world.brick.start()
-    world.ask("ping")
+    world.start_again()
     for _ in range(test.number(5, 50)):
         world.brick.expected = {0}
         world.ask("terminate")
         world.brick.await_end()
         test.check(not os.path.exists(world.socket), "a clean end takes it away")
-        world.brick.start()
+        world.start_again()
 
 
 def story(test):
