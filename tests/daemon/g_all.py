@@ -32,6 +32,7 @@ DOWN_S = 1
 STILL_S = 1
 CUT_S = {"check": (0.5, 2), "soak": (1, 5)}
 SIEGE_S = {"check": 2, "soak": 4}           # a small part of the time: what it takes is given back
+GIVEN_BACK_S = 10                           # so long idle buffers may keep their memory
 ATTACKERS = 40
 VISITOR = """
 import fcntl, os, sys
@@ -103,8 +104,11 @@ def disturb(scene, end):
             visit(scene.test, scene.visitor)
             stand_still(staying, scene.crews[1])
             cut(scene.test, scene.host, scene.crews[1])
-            besiege(scene)
+            if rhythm > GIVEN_BACK_S:
+                besiege(scene)
             next_kill = max(next_kill, time.monotonic()) + rhythm
+    if rhythm <= GIVEN_BACK_S:      # after the readings, or each would tell of the latest siege
+        besiege(scene)
 
 
 def kill(brick, crew):
