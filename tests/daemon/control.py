@@ -59,6 +59,7 @@ class World:
                 return (self.control.ask("ping") or {}).get("ret") == 0
             return False
 
+        harness.wait_for(lambda: not harness.socket_answers(self.socket), harness.STOP_LIMIT_S)
         self.brick.start()
         self.brick.await_true("answer to a ping", answers)
 

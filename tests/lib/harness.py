@@ -532,6 +532,13 @@ def port_answers(port):
         return one.connect_ex((ADDRESS, port)) == 0
 
 
+def socket_answers(path):
+    """That of a killed process with an io_uring still does for a moment."""
+    with socket.socket(socket.AF_UNIX) as one:
+        one.settimeout(1)
+        return one.connect_ex(path) == 0
+
+
 def mount_points():
     """Paths as in mountinfo, the latest last."""
     with open("/proc/self/mountinfo", encoding="utf-8", errors="surrogateescape") as lines:

@@ -273,7 +273,10 @@ def a_start_is_no_answer(scene):
         argv = data.read().split("\0")[:-1]
     glusterd.stop()
     old = scene.kill_brick()
+    test.require(harness.wait_for(lambda: not harness.socket_answers(argv[argv.index("-S") + 1]),
+                                  BACK_S)[0], "the former one is gone")
     with socket.create_server((harness.ADDRESS, 0)) as silent:
+        silent.settimeout(BACK_S)
         starter = subprocess.Popen(argv + ["--volfile-server-port=%d" % silent.getsockname()[1]],
                                    stderr=subprocess.DEVNULL)
         with silent.accept()[0]:
