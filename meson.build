@@ -35,7 +35,7 @@ jansson = dependency('jansson', version: '>=2.13')
 libxml2 = dependency('libxml-2.0')
 libedit = dependency('libedit')
 libmicrohttpd = dependency('libmicrohttpd')
-libraft = dependency('raft')
+libraft = dependency('raft', version: '>=0.22')
 libuv = dependency('libuv')
 cmocka = dependency('cmocka', required: get_option('tests'))
 

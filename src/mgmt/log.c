@@ -253,6 +253,7 @@ static int raft_begin(struct pool_log *log)
 {
     raft_set_election_timeout(&log->raft, ELECTION_MS);
     raft_set_heartbeat_timeout(&log->raft, HEARTBEAT_MS);
+    raft_set_capacity_threshold(&log->raft, 0); /* the default exceeds our prepared segments */
     raft_set_snapshot_threshold(&log->raft, POOL_LOG_ENTRIES_MAX);
     raft_set_snapshot_trailing(&log->raft, POOL_LOG_ENTRIES_KEPT);
     int status = found(log, bootstrap(log), "begin the log");
@@ -264,6 +265,7 @@ static int raft_begin(struct pool_log *log)
 static int raft_prepare(struct pool_log *log)
 {
     log->transport = (struct raft_uv_transport){
+        .version = 1,
         .init = alone_init,
         .listen = alone_listen,
         .connect = alone_connect,
