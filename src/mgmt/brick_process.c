@@ -19,6 +19,7 @@
 
 #include "core/log.h"
 #include "core/process.h"
+#include "mgmt/unsupported.h"
 #include "mgmt/volume_option.h"
 #include "rpc/mgmt.h"
 
@@ -556,6 +557,8 @@ int brick_process_start(const struct paths *paths, const struct volume *volume, 
                         const struct brick_files *files, const struct brick_start *start,
                         char error[BRICKS_ERROR_SIZE])
 {
+    if (unsupported_check(volume, error, BRICKS_ERROR_SIZE) < 0)
+        return -EOPNOTSUPP;
     AUTO_FD output = memfd_create("output", MFD_CLOEXEC);
     struct words words;
     pid_t pid;
