@@ -1,0 +1,8 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The table of steps that server_call runs. */
+#include "mgmt/commands/commands.h"
+#include "mgmt/commands/servers.h"
+
+const struct command server_commands[] = {
+    { 0 },
+};

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Runs one step of a command on a given server of the pool, or on all of them.
+ *
+ *     { "heal-count", heal_count_here, 0 },                        // in server_commands.c
+ *
+ *     json_t *request = json_pack("{s:s, s:s}", "command", "heal-count", "volume", volume->name);
+ *     json_t *replies = servers_call(glusterd, volume, request, until_ns);
+ *
+ * A step is a command_fn whose argument is the struct glusterd of the server that runs it. That
+ * server has applied at least the configuration that the caller had. A step must not take
+ * glusterd->changing or call change_run: its caller may be in the middle of a change. */
+#pragma once
+
+#include "mgmt/glusterd.h"
+
+/* The steps that members of the pool may request from one another. */
+extern const struct command server_commands[];
+
+/* Takes the request and returns the step's reply (owned), with "node" (UUID) and "host" added;
+ * "host" is "localhost" for this server. For a server that is disconnected or does not reply in
+ * time the reply is an error that names it, with "unreachable": true. NULL: no memory. */
+json_t *server_call(struct glusterd *glusterd, const gfid_t *node, json_t *request,
+                    uint64_t until_ns);
+/* The same in parallel on each server that has a brick of volume (NULL: on every server of the
+ * pool). Returns an array with one reply per server, this server's first. */
+json_t *servers_call(struct glusterd *glusterd, const struct volume *volume, json_t *request,
+                     uint64_t until_ns);
+
+/* The server of the pool that has this name or address. -ENOENT. Waits for the name service. */
+must_check int server_of_host(struct glusterd *glusterd, const char *host, gfid_t *ret_node);
+/* bricks_wait on every connected server that has a brick of volume. */
+must_check int servers_wait_bricks(struct glusterd *glusterd, const struct volume *volume,
+                                   uint64_t until_ns, char error[BRICKS_ERROR_SIZE]);
