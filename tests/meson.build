@@ -6,6 +6,4 @@ foreach folder : ['posix', 'tools', 'sim', 'mgmt']
         subdir(folder)
     endif
 endforeach
-if get_option('fuzz')
-    subdir('fuzz')
-endif
+subdir('fuzz')

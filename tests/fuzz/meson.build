@@ -1,6 +1,11 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 # libFuzzer targets (meson setup -Dfuzz=true with CC=clang): fuzz-NAME, from NAME.c; tests/fuzz/run.py
-# runs one on its corpus/NAME.
+# runs one on its corpus/NAME. In other builds the same targets only replay their corpus.
+if get_option('fuzz')
+    fuzz_main = declare_dependency(link_args: '-fsanitize=fuzzer')
+else
+    fuzz_main = declare_dependency(link_with: static_library('replay', '../tools/fuzz_replay.c'))
+endif
 fuzz_targets = {
     'change': [mgmt, rpc, core],
     'cli_names': [cli_names],
@@ -18,9 +23,10 @@ fuzz_targets = {
 }
 
 foreach name, needs : fuzz_targets
-    executable('fuzz-' + name, name + '.c', dependencies: needs, link_args: '-fsanitize=fuzzer')
+    executable('fuzz-' + name, name + '.c', dependencies: [needs, fuzz_main],
+        build_by_default: false)
 endforeach
 
 # What the commands use is a double.
 executable('fuzz-commands', 'commands.c', '..' / 'unit' / 'mgmt' / 'commands_doubles.c',
-    dependencies: [mgmt, graph, fop, rpc, core], link_args: '-fsanitize=fuzzer')
+    dependencies: [mgmt, graph, fop, rpc, core, fuzz_main], build_by_default: false)
