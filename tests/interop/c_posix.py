@@ -10,6 +10,7 @@ import os
 import re
 
 import common
+import cluster
 import harness
 
 LIMIT_S = 1800
@@ -37,6 +38,13 @@ def mounted(test):
     """(the directory, what it is)"""
     if test.args.local:
         return test.fresh_dir("local"), "a local directory"
+    if test.args.volume:
+        pool, volume = cluster.from_arguments(test)
+        mount = pool.mount(volume.name, test.args.client, pool[0] if test.args.same_host else None,
+                           test.args.flags.split())
+        if test.args.one_down:
+            pool[-1].kill()
+        return mount.dir, test.args.volume
     brick = test.brick(test.args.brick, stack=test.args.stack)
     mount = test.mount(test.args.client, brick, stack=test.args.client_stack,
                        extra_args=test.args.flags.split())
@@ -86,6 +94,9 @@ def count(test, result):
 
 
 def add_arguments(parser):
+    cluster.add_arguments(parser)
+    parser.add_argument("--same-host", action="store_true", help="with --volume: mount on a server")
+    parser.add_argument("--one-down", action="store_true", help="with --volume: kill one server")
     parser.add_argument("--only", help="cases, as posix-cases takes them")
     parser.add_argument("--local", action="store_true", help="no mount: a directory")
     parser.add_argument("--entries", type=int, help="of the large directories (%d)" % ENTRIES)

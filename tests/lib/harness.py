@@ -295,7 +295,9 @@ class Test:
         self.made = collections.Counter()       # of the fresh directories, by name
         self.port = 49152
         self.rounds = os.environ.get("MORTAR_ROUNDS", "check")
-        self.seed = int(os.environ.get("MORTAR_SEED") or random.randrange(1, 1 << 31))
+        self.is_timed = self.rounds == "soak"   # a check asserts nothing about speed
+        self.seed = int(os.environ.get("MORTAR_SEED")
+                        or (random.randrange(1, 1 << 31) if self.rounds == "soak" else 1))
         self.random = random.Random(self.seed)
         print("seed %d, rounds %s" % (self.seed, self.rounds), flush=True)
 
@@ -360,7 +362,12 @@ class Test:
         text = "%s: %.2f s, at most %.2f s, of %d; promised are %g s, at most %.2f are allowed" % (
             what, median, worst, len(times_s), promised_s, limit_s)
         print("  " + text, flush=True)
-        self.check(median <= promised_s and worst <= limit_s, text)
+        self.timed(median <= promised_s and worst <= limit_s, text)
+
+    def timed(self, is_true, message):
+        """An upper bound on elapsed time. Only the soak asserts it."""
+        if self.is_timed:
+            self.check(is_true, message)
 
     def require(self, is_true, message):
         """A check without which the step makes no sense."""
