@@ -58,10 +58,10 @@ def label_of(path):
 def no_trace(test, shell):
     """A command that is refused, or killed with glusterd, leaves the disk as it was."""
     home = test.fresh_dir("bricks")
-    bricks = ["%s:%s/%s" % (harness.ADDRESS, home, name) for name in ("a", "b")]
+    bricks = ["%s:%s/%s" % (harness.ADDRESS, home, name) for name in ("a", "a/b")]
     shell.fails("volume create v %s %s force" % tuple(bricks),
-                "volume create: v: failed: A volume of several bricks needs cluster/distribute, "
-                "which this version does not have")
+                "volume create: v: failed: Brick: %s not available. Brick may be containing or be "
+                "contained by an existing brick." % bricks[1])
     shell.fails("volume create v transport rdma %s force" % bricks[0],
                 "volume create: v: failed: transport rdma needs InfiniBand or RoCE verbs, which "
                 "this version does not have: use transport tcp")

@@ -135,8 +135,8 @@ REFUSED = """
     volume create x HOST:USED force
     volume create x HOST:USED/below force
     volume create x 10.99.0.9:NEW force
-    volume create x HOST:NEW HOST:NEW-too force
-    volume create x replica 2 HOST:NEW HOST:NEW-too force
+    volume create x HOST:NEW HOST:USED force
+    volume create x replica 2 HOST:NEW HOST:NEW-too
     volume create x transport rdma HOST:NEW force
     volume create x HOST:NEW/a/b/c
     volume create x HOST:FILE/below force

@@ -8,8 +8,7 @@
 #include <string.h>
 
 #include "core/env.h"
-#include "mgmt/commands/brick_dir.h"
-#include "mgmt/commands/brick_name.h"
+#include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
 
@@ -49,12 +48,31 @@ static int type_check(struct change *change)
     if (command_number(request, "disperse", 0) != 0 ||
         command_number(request, "redundancy", 0) != 0)
         return refuse(change, "A dispersed volume needs cluster/disperse%s", not_here);
-    if (command_number(request, "replica", 1) > 1 || command_number(request, "arbiter", 0) != 0 ||
-        command_number(request, "thin-arbiter", 0) != 0)
-        return refuse(change, "A replicated volume needs cluster/replicate%s", not_here);
-    if (json_array_size(json_object_get(request, "bricks")) > 1)
-        return refuse(change, "A volume of several bricks needs cluster/distribute%s", not_here);
     return 0;
+}
+
+/* Sets the volume's type. count: the bricks named, including a thin arbiter. */
+static int layout_take(struct change *change, struct volume *volume, size_t count)
+{
+    int64_t replica = command_number(change->request, "replica", 1);
+    int64_t arbiter = command_number(change->request, "arbiter", 0);
+    int64_t thin = command_number(change->request, "thin-arbiter", 0);
+
+    if (replica < 1 || replica > REPLICA_COUNT_MAX)
+        return refuse(change, "The replica count must be between 1 and %d", REPLICA_COUNT_MAX);
+    if (arbiter != 0 && (arbiter != 1 || replica != 3))
+        return refuse(change, "An arbiter volume has two data bricks and one arbiter in each set");
+    if (thin != 0 && (thin != 1 || replica != 2))
+        return refuse(change, "A thin arbiter needs replica 2");
+    if (count <= (size_t)thin || (count - (size_t)thin) % (size_t)replica != 0)
+        return refuse(change, "number of bricks is not a multiple of replica count");
+    if (replica == 1)
+        return 0;
+    volume->type = VOLUME_REPLICATE;
+    volume->replica = (unsigned)replica;
+    volume->arbiter = (unsigned)arbiter;
+    volume->thin_arbiter = (unsigned)thin;
+    return volume_set_option(volume, "performance.client-io-threads", "off");
 }
 
 /* --- what it becomes -------------------------------------------------------------------------- */
@@ -77,7 +95,7 @@ static struct volume *volume_make(const struct change *change)
     volume->id = change->id;
     volume->username = secret_make();
     volume->password = secret_make();
-    if (!volume->username || !volume->password || volume_set_always(volume) < 0)
+    if (!volume->username || !volume->password)
         return NULL;
     return TAKE(volume);
 }
@@ -93,23 +111,23 @@ static int family_choose(struct volume *volume, const char *host)
     return volume_set_option(volume, "transport.address-family", "inet6");
 }
 
-static int brick_add(struct change *change, struct volume *volume, const char *name)
+static int volume_fill(struct change *change, struct volume *volume, const json_t *names)
 {
-    AUTO_FREE char *host = NULL, *path = NULL;
-    bool is_forced = command_truth(change->request, "force");
+    int ret = layout_take(change, volume, json_array_size(names));
+    size_t count = json_array_size(names) - volume->thin_arbiter;
 
-    int ret = brick_name_parse(change, name, &host, &path);
     if (ret == 0)
-        ret = brick_name_check(change, host, path);
+        ret = volume_set_always(volume);
+    for (size_t i = 0; i < count && ret == 0; i++)
+        ret = brick_list_append(change, volume, json_string_value(json_array_get(names, i)));
+    if (ret == 0 && volume->thin_arbiter)
+        ret = brick_list_set_thin_arbiter(change, volume,
+                                          json_string_value(json_array_get(names, count)));
     if (ret == 0)
-        ret = family_choose(volume, host);
-    if (ret < 0)
-        return ret;
-    struct brick *brick = volume_add_brick(volume, host, path);
-    if (!brick || asprintf(&brick->id, "%s-client-%u", volume->name, volume->brick_count - 1) < 0)
-        return -ENOMEM;
-    brick->node = change->next->node;
-    return brick_dir_make(change, brick, is_forced);
+        ret = family_choose(volume, volume->bricks[0].host);
+    if (ret == 0)
+        ret = brick_list_check_spread(change, volume, 0);
+    return ret < 0 ? ret : brick_list_prepare(change, volume, 0);
 }
 
 static int create_prepare(struct change *change)
@@ -131,8 +149,8 @@ static int create_prepare(struct change *change)
     AUTO(volume) volume = volume_make(change);
     if (!volume)
         return -ENOMEM;
-    ret = brick_add(change, volume, name);
-    return ret < 0 ? ret : config_put_volume(change->next, TAKE(volume));
+    ret = config_put_volume(change->next, volume_ref(volume));
+    return ret < 0 ? ret : volume_fill(change, volume, names);
 }
 
 json_t *volume_create(const json_t *request, void *arg)

@@ -4,6 +4,7 @@
 
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/store_text.h"
 
 const char *transport_name(enum volume_transport transport)
 {
@@ -37,6 +38,10 @@ static json_t *bricks_view(const struct volume *volume)
                               json_pack("{s:o, s:s, s:b}", "name", brick_name_view(brick), "node",
                                         gfid_format(&brick->node, node), "is-arbiter", is_arbiter));
     }
+    const char *host = option_set_get(&volume->others, STORE_THIN_ARBITER "/hostname");
+    const char *path = option_set_get(&volume->others, STORE_THIN_ARBITER "/path");
+    if (host && path)
+        json_array_append_new(list, json_pack("{s:s++}", "name", host, ":", path));
     return list;
 }
 

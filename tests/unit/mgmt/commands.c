@@ -148,11 +148,11 @@ static void create_refuses_names_and_types(void)
           "transport rdma needs InfiniBand or RoCE verbs, which this version does not have: use "
           "transport tcp" },
         { "{\"volume\": \"v\", \"replica\": 3, \"bricks\": [\"h1:/x\"]}",
-          "A replicated volume needs cluster/replicate, which this version does not have" },
+          "number of bricks is not a multiple of replica count" },
         { "{\"volume\": \"v\", \"disperse\": 3, \"bricks\": [\"h1:/x\"]}",
           "A dispersed volume needs cluster/disperse, which this version does not have" },
-        { "{\"volume\": \"v\", \"bricks\": [\"h1:/x\", \"h1:/y\"]}",
-          "A volume of several bricks needs cluster/distribute, which this version does not have" },
+        { "{\"volume\": \"v\", \"replica\": 99, \"bricks\": [\"h1:/x\"]}",
+          "The replica count must be between 1 and 8" },
     };
 
     stage_begin();
