@@ -106,6 +106,11 @@ static json_t *ask(struct control *control, const char *what, const json_t *requ
     return ret == -EAGAIN ? not_running() : failed(ret, what);
 }
 
+static json_t *ask_translators(const json_t *request, void *arg)
+{
+    return ask(arg, command_text(request, "what", ""), request);
+}
+
 static json_t *profile(const json_t *request, void *arg)
 {
     return ask(arg, "profile", request);
@@ -330,6 +335,7 @@ static const struct command commands[] = {
     { "ping", ping, COMMAND_READS },
     { "status", status, COMMAND_READS },
     { "metrics", metrics, COMMAND_READS },
+    { "ask", ask_translators, 0 },
     { "profile", profile, 0 },
     { "top", top, 0 },
     { "statedump", statedump, 0 },

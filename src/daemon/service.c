@@ -193,6 +193,8 @@ static int graph_make(struct service *service, struct volfile *volfile)
     service->graph->on_event = graph_event;
     service->graph->on_event_arg = service;
     service->graph->command_line = service->args->command_line;
+    if (!service->args->mount_point)
+        service->graph->client_kind = service->args->process_name;
     ret = layers_push(service);
     if (ret == 0)
         ret = graph_init(service->graph);

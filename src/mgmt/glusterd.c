@@ -248,6 +248,7 @@ static void config_changed(const struct config *before, const struct config *now
     if (!glusterd->bricks || !glusterd->watchers) /* read from the disk: nobody is served yet */
         return;
     bricks_follow(glusterd->bricks, now);
+    services_follow(glusterd->services, now);
     watchers_tell(glusterd->watchers, before, now);
 }
 
@@ -299,6 +300,8 @@ static int daemon_start(struct daemon *daemon)
     if (ret == 0)
         ret = bricks_new(&glusterd->paths, &glusterd->bricks);
     if (ret == 0)
+        ret = services_new(&glusterd->paths, &glusterd->services);
+    if (ret == 0)
         ret = watchers_new(glusterd, &glusterd->watchers);
     if (ret == 0)
         ret = remote_listen(daemon);
@@ -316,6 +319,7 @@ static void daemon_serve(struct daemon *daemon)
     {
         AUTO(config) config = pool_get(glusterd->pool);
         bricks_follow(glusterd->bricks, config);
+        services_follow(glusterd->services, config);
         log_info("management", 0, "serving on port %u; %u volumes", glusterd->paths.listen_port,
                  config->volume_count);
     }
@@ -343,6 +347,7 @@ static void daemon_stop(struct daemon *daemon)
     }
     pool_close(glusterd->pool);
     watchers_free(glusterd->watchers);
+    services_free(glusterd->services);
     bricks_free(glusterd->bricks);
 }
 

@@ -6,6 +6,7 @@
 #include "core/sync.h"
 #include "mgmt/bricks.h"
 #include "mgmt/pool.h"
+#include "mgmt/services.h"
 #include "rpc/command.h"
 
 struct watchers;
@@ -27,6 +28,7 @@ struct glusterd {
     struct paths paths;
     struct pool *pool;
     struct bricks *bricks;
+    struct services *services;
     struct watchers *watchers; /* clients that have a volume file of ours (handshake.h) */
     struct fmutex changing; /* held by a command from its checks to its commit */
     struct fmutex hooking;  /* held while the scripts run that follow one change */

@@ -30,6 +30,9 @@ mgmt_lib = static_library('mgmt',
     'metrics.c',
     'pool.c',
     'portmap.c',
+    'service_kinds.c',
+    'service_process.c',
+    'services.c',
     'settings.c',
     'store.c',
     'store_dir.c',
@@ -55,6 +58,8 @@ glusterd = executable('glusterd', 'main.c',
     include_directories: src,
     dependencies: mgmt,
     install: true, install_dir: get_option('sbindir'))
-# glusterd runs the glusterfsd that is beside it.
+# glusterd runs the glusterfsd and glusterfs that are beside it.
 glusterfsd_beside = custom_target('glusterfsd-beside', input: glusterfsd, output: 'glusterfsd',
+    depends: custom_target('glusterfs-beside', input: glusterfsd, output: 'glusterfs',
+        command: ['ln', '-sf', '../daemon/glusterfsd', '@OUTPUT@']),
     command: ['ln', '-sf', '../daemon/glusterfsd', '@OUTPUT@'], build_by_default: true)

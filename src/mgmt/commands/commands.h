@@ -13,7 +13,7 @@ command_fn volume_list, volume_info;
 /* options.c */
 command_fn volume_set, volume_reset, volume_get, volume_options;
 /* status.c */
-command_fn volume_status, get_state;
+command_fn volume_status, get_state, service_status_here;
 /* bricks.c */
 command_fn volume_add_bricks, volume_remove_bricks;
 /* exchange.c */

@@ -15,6 +15,7 @@
 enum {
     START_LIMIT_S = 60, /* until all bricks answer; gluster itself waits for 120 s */
     STOP_LIMIT_S = 60,
+    SERVICES_LIMIT_S = 25,
 };
 
 /* --- start ------------------------------------------------------------------------------------ */
@@ -100,8 +101,11 @@ static int start_settle(struct starting *starting)
     if (before->status == VOLUME_STARTED)
         bricks_kick(bricks, change->volume);
     int ret = bricks_wait(bricks, change->volume, env_now_ns() + START_LIMIT_S * NS_PER_S, error);
-    if (ret == 0)
+    if (ret == 0) {
+        services_wait(change->glusterd->services, change->volume,
+                      env_now_ns() + SERVICES_LIMIT_S * NS_PER_S);
         return 0;
+    }
     if (before->status != VOLUME_STARTED || has_brick_out(before))
         start_undo(starting);
     return refuse(change, "%s", error[0] ? error : strerror(-ret));
@@ -142,6 +146,8 @@ json_t *volume_stop(const json_t *request, void *arg)
         return change_answer(&change, ret);
     ret = bricks_wait(change.glusterd->bricks, change.volume,
                       env_now_ns() + STOP_LIMIT_S * NS_PER_S, error);
+    services_wait(change.glusterd->services, change.volume,
+                  env_now_ns() + SERVICES_LIMIT_S * NS_PER_S);
     if (ret < 0)
         ret = refuse(&change, "The volume is stopped, but not all of its bricks have ended: %s",
                      error[0] ? error : strerror(-ret));

@@ -4,5 +4,6 @@
 #include "mgmt/commands/servers.h"
 
 const struct command server_commands[] = {
+    { "service-status", service_status_here, 0 },
     { 0 },
 };

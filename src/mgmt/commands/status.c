@@ -12,6 +12,7 @@
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/fs_detail.h"
+#include "mgmt/commands/servers.h"
 #include "mgmt/commands/view.h"
 
 enum {
@@ -22,6 +23,7 @@ struct asked { /* what is to be shown */
     struct glusterd *glusterd;
     const char *view;
     int only; /* index of the brick, or ALL_BRICKS */
+    const char *daemon; /* show only this kind of service; NULL: everything */
 };
 
 /* --- one volume ------------------------------------------------------------------------------- */
@@ -97,6 +99,46 @@ static const char *view_of_brick(const char *view)
     return strcmp(view, "client-list") == 0 ? "clients" : view;
 }
 
+json_t *service_status_here(const json_t *request, void *arg)
+{
+    struct glusterd *glusterd = arg;
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, command_text(request, "volume", ""));
+
+    if (!volume)
+        return command_ok();
+    services_wait(glusterd->services, volume, env_now_ns() + NS_PER_S);
+    return json_pack("{s:i, s:o}", "ret", 0, "nodes",
+                     services_status(glusterd->services, config, volume,
+                                     command_text(request, "daemon", "")));
+}
+
+/* daemon: "" for any kind. */
+static bool has_service(struct glusterd *glusterd, const struct volume *volume, const char *daemon)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    json_auto_t *rows = services_status(NULL, config, volume, daemon);
+
+    return json_array_size(rows) > 0;
+}
+
+static void services_add(const struct asked *asked, const struct volume *volume, json_t *nodes)
+{
+    json_t *request = json_pack("{s:s, s:s, s:s*}", "command", "service-status", "volume",
+                                volume->name, "daemon", asked->daemon);
+    json_auto_t *replies = servers_call(asked->glusterd, NULL, request,
+                                        env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+    size_t i, j;
+    json_t *reply, *node;
+
+    json_array_foreach(replies, i, reply) {
+        json_array_foreach(json_object_get(reply, "nodes"), j, node) {
+            json_object_set(node, "host", json_object_get(reply, "host"));
+            json_array_append(nodes, node);
+        }
+    }
+}
+
 static json_t *status_view(const struct asked *asked, const struct volume *volume)
 {
     json_t *nodes = json_array();
@@ -106,11 +148,13 @@ static json_t *status_view(const struct asked *asked, const struct volume *volum
         return json_pack("{s:s, s:o, s:[], s:[]}", "name", volume->name, "message",
                          json_sprintf("Volume %s is not started", volume->name), "nodes", "tasks");
     }
-    for (unsigned i = 0; i < volume->brick_count; i++)
+    for (unsigned i = 0; i < volume->brick_count && !asked->daemon; i++)
         if (asked->only == ALL_BRICKS || (unsigned)asked->only == i)
             json_array_append_new(nodes, node_view(asked, volume, i));
     if (asked->view[0] && strcmp(asked->view, "tasks") != 0)
         nodes_fill(asked, volume, nodes);
+    if (!asked->view[0] && asked->only == ALL_BRICKS && has_service(asked->glusterd, volume, ""))
+        services_add(asked, volume, nodes);
     return json_pack("{s:s, s:o, s:[]}", "name", volume->name, "nodes", nodes, "tasks");
 }
 
@@ -154,8 +198,8 @@ static json_t *status_views(const struct asked *asked, const struct config *conf
 
 /* --- the question ----------------------------------------------------------------------------- */
 
-/* Of the daemons beside the bricks this version has none; why there is none to be shown. NULL: the
- * bricks are shown, as where the program is not installed. */
+/* Why the volume has no such daemon. NULL: the bricks are shown, as where the program is not
+ * installed. */
 static json_t *daemon_refusal(const struct volume *volume, const char *daemon)
 {
     static const struct {
@@ -169,6 +213,9 @@ static json_t *daemon_refusal(const struct volume *volume, const char *daemon)
                    "is enabled" },
     };
 
+    if (strcmp(daemon, "shd") == 0 && volume->type == VOLUME_REPLICATE)
+        return command_error(-1, ERROR_MANAGEMENT, "Self-heal Daemon is disabled for volume %s",
+                             volume->name);
     for (unsigned i = 0; i < ARRAY_SIZE(rows); i++)
         if (strcmp(rows[i].daemon, daemon) == 0)
             return command_error(-1, ERROR_MANAGEMENT, "Volume %s %s", volume->name, rows[i].why);
@@ -177,7 +224,7 @@ static json_t *daemon_refusal(const struct volume *volume, const char *daemon)
 
 /* Against a question for one volume. NULL: nothing. */
 static json_t *status_refusal(const json_t *request, const char *name, const struct volume *volume,
-                              int *ret_only)
+                              struct asked *asked)
 {
     const char *brick = command_text(request, "brick", "");
 
@@ -189,9 +236,16 @@ static json_t *status_refusal(const json_t *request, const char *name, const str
         int index = brick_name_find(volume, brick);
         if (index < 0)
             return command_error(-1, ERROR_MANAGEMENT, "No brick %s in volume %s", brick, name);
-        *ret_only = index;
+        asked->only = index;
     }
-    return daemon_refusal(volume, command_text(request, "daemon", ""));
+    const char *daemon = command_text(request, "daemon", "");
+    if (!daemon[0] || !has_service(asked->glusterd, volume, daemon))
+        return daemon_refusal(volume, daemon);
+    if (asked->view[0])
+        return command_error(-1, ERROR_MANAGEMENT, "The %s view is available for bricks only",
+                             asked->view);
+    asked->daemon = daemon;
+    return NULL;
 }
 
 json_t *volume_status(const json_t *request, void *arg)
@@ -203,7 +257,7 @@ json_t *volume_status(const json_t *request, void *arg)
     AUTO(config) config = pool_get(asked.glusterd->pool);
 
     if (name) {
-        json_t *error = status_refusal(request, name, config_volume(config, name), &asked.only);
+        json_t *error = status_refusal(request, name, config_volume(config, name), &asked);
         if (error)
             return error;
     }
