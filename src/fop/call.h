@@ -45,6 +45,14 @@ struct call {
     /* Of readv: memory for what is read, or NULL. Whoever has the bytes may put them there; the
      * reply's payload then is that memory. Who makes more than one READ of a call clears it. */
     const struct payload *landing;
+    /* For translators that handle a brick's failure themselves. protocol/client sends the request
+     * at most once and never waits for a connection. -ENOTCONN then means that the connection has
+     * ended, and that the request may or may not have run. */
+    bool fail_fast;
+    /* With fail_fast: -ENOTCONN on any connection but this one (xlator_link). 0: any. Pinning a
+     * call to the connection that took an inodelk or entrylk ensures that it runs under that lock,
+     * because bricks release those locks only after the connection has ended and drained. */
+    uint32_t connection;
 };
 
 /* How a call is answered that waits for somebody's unlock and holds no fiber meanwhile. Where

@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Makes C from fops.def: types and vtable (fop_types.h), wire codec (fop_codec.h, .c), callers and
-forwarding (fop_call.h, .c).  usage: gen.py fops.def DIRECTORY fop|graph"""
+forwarding (fop_call.h, .c), typed fan-out (fop_fanout.h).
+usage: gen.py fops.def DIRECTORY fop|graph"""
 import os
 import sys
 
 
 class Fop:
-    def __init__(self, name, proc, replay, klass):
+    def __init__(self, name, proc, replay, klass, modifies):
+        self.modifies = modifies
         self.name, self.proc, self.replay, self.klass = name, int(proc), replay, klass
         self.ins, self.outs = [], []
 
@@ -18,7 +20,7 @@ def parse(path):
         words = line.split('#')[0].split()
         if not words:
             continue
-        if words[0] == 'fop' and len(words) == 5:
+        if words[0] == 'fop' and len(words) == 6:
             fops.append(Fop(*words[1:]))
         elif words[0] in ('in', 'out') and len(words) == 3 and fops:
             (fops[-1].ins if words[0] == 'in' else fops[-1].outs).append((words[1], words[2]))
@@ -56,6 +58,8 @@ def types_h(fops):
            'const gfid_t *fd_gfid(const struct fd *fd) nowait; /* null gfid: not bound */\n\n'
            'enum fop_replay { REPLAY_AGAIN, REPLAY_JUDGE, REPLAY_FAIL };\n'
            'enum fop_class { CLASS_ENTRY, CLASS_INODE, CLASS_FD, CLASS_LOCK, CLASS_DATA };\n\n'
+           'enum fop_modifies { MODIFIES_NOTHING, MODIFIES_DATA, MODIFIES_METADATA, '
+           'MODIFIES_ENTRY };\n\n'
            'enum fop {\n']
     out += [f'    FOP_{f.name.upper()},\n' for f in fops]
     out.append('    FOP_COUNT,\n};\n\n')
@@ -77,7 +81,8 @@ def types_h(fops):
     out.append('struct fop_info {\n    const char *name;  /* "writev" */\n'
                '    const char *title; /* "WRITE", as statistics and traces say it */\n'
                '    uint32_t procedure;\n    enum fop_replay replay;\n    enum fop_class class_;\n'
-               '    size_t args_size, reply_size;\n    size_t vtable_offset; /* in struct fops */\n};\n'
+               '    size_t args_size, reply_size;\n    size_t vtable_offset; /* in struct fops */\n'
+               '    enum fop_modifies modifies;\n};\n'
                'extern const struct fop_info fop_info[FOP_COUNT];\n'
                '/* FOP_COUNT: no such procedure. */\nenum fop fop_of_procedure(uint32_t procedure) nowait;\n'
                '/* By name or title, any case; FOP_COUNT: unknown. */\nenum fop fop_of_name(const char *name) nowait;\n'
@@ -104,7 +109,7 @@ def types_c(fops):
         out.append(f'    [FOP_{f.name.upper()}] = {{ "{f.name}", "{title}", {f.proc}, '
                    f'REPLAY_{f.replay.upper()}, CLASS_{f.klass.upper()},\n        '
                    f'sizeof(struct {f.name}_args), sizeof(struct {f.name}_reply), '
-                   f'offsetof(struct fops, {f.name}) }},\n')
+                   f'offsetof(struct fops, {f.name}), MODIFIES_{f.modifies.upper()} }},\n')
     out.append('};\n\nenum fop fop_of_procedure(uint32_t procedure)\n{\n'
                '    static const uint8_t of[] = {\n')
     out += [f'        [{f.proc}] = FOP_{f.name.upper()} + 1,\n' for f in fops]
@@ -181,6 +186,11 @@ struct payload *fop_args_payload(enum fop op, const void *args) nowait;
 struct payload *fop_reply_payload(enum fop op, const void *reply) nowait;
 /* Where the request's extra data are, for all that have any. */
 struct dict **fop_args_xdata(enum fop op, const void *args) nowait;
+/* The reply's member of that name, or NULL where the operation has none. */
+struct dict **fop_reply_xdata(enum fop op, const void *reply) nowait;
+struct iatt *fop_reply_stat(enum fop op, const void *reply) nowait;
+struct iatt *fop_reply_prestat(enum fop op, const void *reply) nowait;
+struct iatt *fop_reply_poststat(enum fop op, const void *reply) nowait;
 
 /* ret: what the operation returned. Always the complete structure (spec/wire.md 1.4). */
 void fop_encode_reply(enum fop op, int ret, const void *reply, struct writer *w);
@@ -353,6 +363,10 @@ def codec_c(fops):
                          'args', 'ins', 'dict', 'xdata'))
     out.append(member_of(fops, 'struct fd **fop_new_fd(enum fop op, void *args)', 'args', 'ins',
                          'newfd'))
+    for kind, pointer, name in (('dict', '**', 'xdata'), ('iatt', '*', 'stat'),
+                                ('iatt', '*', 'prestat'), ('iatt', '*', 'poststat')):
+        head = f'struct {kind} {pointer}fop_reply_{name}(enum fop op, const void *reply)'
+        out.append(member_of(fops, head, 'reply', 'outs', kind, name))
     return ''.join(out)
 
 
@@ -424,12 +438,21 @@ def call_c(fops):
     return ''.join(out)
 
 
+def fanout_h(fops):
+    out = [HEAD, '/* Included by graph/fanout.h. */\n#pragma once\n\n']
+    for f in fops:
+        out.append(f'static inline void fop_{f.name}_start(struct fanout *fan, unsigned index,\n'
+                   f'    struct xlator *child, const struct {f.name}_args *in)\n{{\n'
+                   f'    fanout_start(fan, index, child, FOP_{f.name.upper()}, in);\n}}\n\n')
+    return ''.join(out)
+
+
 def main():
     fops, to = parse(sys.argv[1]), sys.argv[2]
     files = {
         'fop': {'fop_types.h': types_h, 'fop_types.c': types_c, 'fop_codec.h': codec_h,
                 'fop_codec.c': codec_c},
-        'graph': {'fop_call.h': call_h, 'fop_call.c': call_c},
+        'graph': {'fop_call.h': call_h, 'fop_call.c': call_c, 'fop_fanout.h': fanout_h},
     }[sys.argv[3]]
     for name, make in files.items():
         with open(os.path.join(to, name), 'w') as out:

@@ -98,6 +98,11 @@ static int check_children(const struct volfile_volume *volume, const struct xlat
                   "Volume '%s', line %u: type '%s' takes at most %u subvolume(s), has %u",
                   volume->name, volume->line, volume->type, type->children_max,
                   volume->child_count);
+    else if (volume->child_count > 1 && strncmp(type->name, "cluster/", 8) == 0 &&
+             !type->empty_because && !xlator_type_is_complete(type))
+        log_error("graph", 0,
+                  "Volume '%s', line %u: type '%s' would send some operations to its first "
+                  "subvolume only", volume->name, volume->line, volume->type);
     else
         return 0;
     return -EINVAL;

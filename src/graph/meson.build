@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 graph_gen = custom_target('graph-gen',
     input: ['../fop/gen.py', '../fop/fops.def'],
-    output: ['fop_call.h', 'fop_call.c'],
+    output: ['fop_call.h', 'fop_call.c', 'fop_fanout.h'],
     command: [python, '@INPUT0@', '@INPUT1@', '@OUTDIR@', 'graph'])
 graph_sources = files(
     'dump.c',
     'empty.c',
+    'fanout.c',
     'gate.c',
     'halt.c',
     'inode.c',
@@ -20,7 +21,7 @@ graph_sources = files(
 graph_lib = static_library('graph', graph_sources, graph_gen,
     include_directories: src,
     dependencies: [fop, jansson])
-graph = declare_dependency(link_with: graph_lib, sources: [graph_gen[0]],
+graph = declare_dependency(link_with: graph_lib, sources: [graph_gen[0], graph_gen[2]],
     include_directories: src, dependencies: [fop, jansson])
 # For who has a page of metrics, of his own graph or of others'.
 graph_page = declare_dependency(link_with: static_library('graph-page', 'page.c',

@@ -28,6 +28,39 @@ void xlator_resolve(struct xlator *xl)
     }
 }
 
+bool xlator_type_is_complete(const struct xlator_type *type)
+{
+    for (enum fop op = 0; op < FOP_COUNT; op++)
+        if (!own_fn(type, op))
+            return false;
+    return type->event != NULL;
+}
+
+/* --- connections ------------------------------------------------------------------------------ */
+static struct xlator *link_owner(struct xlator *xl)
+{
+    while (!xl->type->link && xl->child_count == 1)
+        xl = first_child(xl);
+    return xl->type->link ? xl : NULL;
+}
+
+struct xlator_link xlator_link(struct xlator *xl)
+{
+    struct xlator *owner = link_owner(xl);
+
+    if (!owner)
+        return (struct xlator_link){ .connection = 1, .is_mortar = true, .is_local = true };
+    return owner->type->link(owner);
+}
+
+void xlator_disconnect(struct xlator *xl, uint32_t connection)
+{
+    struct xlator *owner = link_owner(xl);
+
+    if (owner)
+        owner->type->disconnect(owner, connection);
+}
+
 /* --- events ----------------------------------------------------------------------------------- */
 static void event_enter(struct xlator *xl, struct xlator *child, enum xlator_event event,
                         void *data)

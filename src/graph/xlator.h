@@ -37,6 +37,14 @@ struct dump;
 void dump_section(struct dump *dump, const char *format, ...) printf_like(2, 3);
 void dump_value(struct dump *dump, const char *key, const char *format, ...) printf_like(3, 4);
 
+/* The state of the connection to one brick. */
+struct xlator_link {
+    uint32_t connection;  /* differs for every connection; 0: disconnected */
+    uint32_t boot;        /* changes when the brick's host reboots; 0: unknown */
+    bool is_mortar;       /* the brick supports Mortar's protocol extensions */
+    bool is_local;        /* the brick runs on this host */
+};
+
 struct xlator_type {
     const char *name;                  /* "storage/posix" */
     const char *aliases[4];            /* other type names that mean this one */
@@ -59,6 +67,13 @@ struct xlator_type {
      * down what it had put off, for its successor. -EBUSY: it holds what would be lost (locks), and
      * the edit has to be tried later. It serves on then. */
     int (*detach)(struct xlator *xl);
+    /* The graph's shape is about to change and no operation is under way. Finishes background work
+     * that uses children, such as delayed unlocks. Called parents first; may wait. Not called
+     * before stop. */
+    void (*quiesce)(struct xlator *xl);
+    /* Of a translator that owns a connection: see xlator_link and xlator_disconnect. */
+    struct xlator_link (*link)(struct xlator *xl);
+    void (*disconnect)(struct xlator *xl, uint32_t connection);
     /* An edit gave it other children. Never waits; no operation is under way. */
     void (*resume)(struct xlator *xl);
     /* From a child. NULL: passed on to the parents. */
@@ -124,6 +139,13 @@ void xlator_resolve(struct xlator *xl) nowait;
 /* Sends an event to all parents (their event hook, or further up). At the top: the graph's
  * on_event. */
 void xlator_notify(struct xlator *xl, enum xlator_event event, void *data);
+/* Whether the type handles every operation and event itself, as a cluster translator must. */
+bool xlator_type_is_complete(const struct xlator_type *type) nowait;
+/* The connection at or below xl, following only children. Where there is none, as with a brick in
+ * this process, the connection is always 1. */
+struct xlator_link xlator_link(struct xlator *xl) nowait;
+/* Ends that connection if it is still the current one, so that calls pinned to it fail. */
+void xlator_disconnect(struct xlator *xl, uint32_t connection) nowait;
 /* Tells xl what its child told before they met. */
 void xlator_catch_up(struct xlator *xl, struct xlator *child);
 /* client_gone on every translator of the graph below and including xl, top down. */

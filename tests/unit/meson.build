@@ -23,7 +23,7 @@ unit_tests = {
                  [fixture, sample, xlators, graph, fop, rpc, core]],
     'fop': [['codec', 'name_hash'], [sample, graph, fop, rpc, core]],
     'fuse': [['packets', 'tree'], [xlators, graph, fop, rpc, core]],
-    'graph': [['edit', 'graph', 'inode', 'layers', 'volfile'],
+    'graph': [['edit', 'fanout', 'graph', 'inode', 'layers', 'volfile'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
     'server': [['auth', 'fdtable', 'gids', 'serve', 'sessions'],
                [fixture, sample, xlators, graph, fop, rpc, core]],

@@ -447,7 +447,8 @@ int remote_attempt(struct remote *remote, struct call *call, enum fop op, const 
     if (result < 0)
         return result;
     remote_note_names(remote, op, args, reply);
-    unsynced_note(remote, op, args, visit->boot);
+    if (!call->fail_fast)
+        unsynced_note(remote, op, args, visit->boot);
     ret = keep_answer(remote, call, op, args, reply, visit, ret_fate);
     if (ret < 0)
         fop_reply_fini(op, reply);
@@ -514,6 +515,25 @@ static bool is_forgotten(enum fop op, const void *args, uint32_t boot, const str
     return op == FOP_WRITEV && is_append(args) && boot != visit->boot;
 }
 
+/* A fail-fast call. The connection ends whenever the outcome is unknown, so that the brick releases
+ * any internal lock that the request may have taken or failed to release. */
+static int run_once(struct remote *remote, struct call *call, enum fop op, const void *args,
+                    void *reply, struct visit *visit)
+{
+    enum fate fate;
+    int ret;
+    *visit = remote_visit(remote);
+    if (!visit->generation || (call->connection && call->connection != visit->generation))
+        return -ENOTCONN;
+    do /* the descriptor was reopened, which happens once per connection */
+        ret = remote_attempt(remote, call, op, args, reply, visit, &fate);
+    while (ret == -EBADFD && fate == UNSENT);
+    if (fate == ANSWERED && ret != -ENOTCONN)
+        return ret;
+    remote_disconnect(remote->xl, visit->generation);
+    return -ENOTCONN;
+}
+
 /* *visit: the latest connection that it was tried on; its generation is 0 where there is none. */
 static int run_on(struct remote *remote, struct call *call, enum fop op, const void *args,
                   void *reply, struct visit *visit)
@@ -522,6 +542,8 @@ static int run_on(struct remote *remote, struct call *call, enum fop op, const v
     struct moments moments = { 0 };
     union fop_args again;
     AUTO(dict) xdata = NULL;
+    if (call->fail_fast)
+        return run_once(remote, call, op, args, reply, visit);
     for (unsigned losses = 0;;) {
         enum fate fate;
         int ret = remote_wait_serving(remote, call, lock_may_wait(op, args), visit);
@@ -673,6 +695,8 @@ static int run_flush(struct remote *remote, const struct call *caller,
     int ret = 0;
     if (remote_locks_flushed(remote, &call, args->fd))
         return run_lock(remote, &call, FOP_FLUSH, args, reply);
+    if (call.fail_fast)
+        return run(remote, &call, FOP_FLUSH, args, reply);
     uint64_t until_ns = env_now_ns() + FLUSH_NS;
     call.deadline_ns = call.deadline_ns ? MIN(call.deadline_ns, until_ns) : until_ns;
     if (visit.generation)
@@ -701,12 +725,14 @@ int remote_any(struct xlator *xl, struct call *call, enum fop op, const void *ar
     struct remote *remote = xl->state;
     if (op == FOP_NAMELINK) /* kills genuine bricks, and nobody needs it */
         return -EOPNOTSUPP;
-    if (op == FOP_WRITEV && is_append(args) && remote->has_session)
+    if (call->fail_fast)
+        remote_watch_closely(remote);
+    if (op == FOP_WRITEV && is_append(args) && remote->has_session && !call->fail_fast)
         return run_append(remote, call, args, reply);
-    if ((op == FOP_REMOVEXATTR || op == FOP_FREMOVEXATTR) &&
+    if ((op == FOP_REMOVEXATTR || op == FOP_FREMOVEXATTR) && !call->fail_fast &&
         look_for_attribute(remote, call, op, args) < 0)
         return -ENODATA;
-    if (op == FOP_FSYNC || op == FOP_FSYNCDIR)
+    if ((op == FOP_FSYNC || op == FOP_FSYNCDIR) && !call->fail_fast)
         return run_fsync(remote, call, op, args, reply);
     if (op == FOP_FLUSH)
         return end_flush(remote, args, reply, run_flush(remote, call, args, reply));
@@ -714,6 +740,8 @@ int remote_any(struct xlator *xl, struct call *call, enum fop op, const void *ar
         remote_lock_dropped(remote, call, args);
     else if (op == FOP_LK)
         watch_locks(remote);
+    else if (fop_info[op].class_ == CLASS_LOCK)
+        remote_watch_closely(remote);
     return op == FOP_LK ? run_lock(remote, call, op, args, reply)
                         : run(remote, call, op, args, reply);
 }

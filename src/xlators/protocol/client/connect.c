@@ -33,6 +33,8 @@ enum { ADDRESS_TEXT = 256 };
 #define LOOK_NS (250 * NS_PER_MS)     /* a caller that waits is looked at so often: it may leave */
 #define HEARTBEAT_NS (2 * NS_PER_S)   /* a brick that keeps sessions hears from us so often */
 #define SILENCE_NS (4 * NS_PER_S)     /* and is tried anew when it says nothing: that is cheap */
+#define CLOSE_HEARTBEAT_NS (800 * NS_PER_MS) /* the same two after remote_watch_closely */
+#define CLOSE_SILENCE_NS (2500 * NS_PER_MS)
 #define MOMENT_NS (10 * NS_PER_MS)    /* doubled each time, up to LOOK_NS */
 #define LASTING_NS (3 * NS_PER_S)     /* a connection that lived so long was a good one */
 static const uint64_t back_off_ns[] = { /* a brick that is started anew is there within seconds */
@@ -225,6 +227,23 @@ static void note_boot(struct remote *remote, const struct dict *answer)
     unsynced_report(remote);
 }
 
+static void set_heartbeat(struct remote *remote)
+{
+    HOLD(&remote->mutex);
+    if (remote->is_watched_closely)
+        rpc_client_set_heartbeat(remote->rpc, CLOSE_HEARTBEAT_NS, CLOSE_SILENCE_NS);
+    else
+        rpc_client_set_heartbeat(remote->rpc, remote->has_session ? HEARTBEAT_NS : 0, SILENCE_NS);
+}
+
+void remote_watch_closely(struct remote *remote)
+{
+    if (remote->is_watched_closely || atomic_exchange(&remote->is_watched_closely, true))
+        return;
+    set_heartbeat(remote);
+    rpc_client_stay_heard(remote->rpc);
+}
+
 /* What the brick has of us. *ret_is_kept: files and locks are as we left them. */
 static void note_session(struct remote *remote, const struct dict *answer, uint32_t generation,
                          bool *ret_is_kept)
@@ -233,7 +252,7 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
     note_boot(remote, answer);
     *ret_is_kept = remote->life && session && strcmp(session, "resumed") == 0;
     remote->has_session = session != NULL;
-    rpc_client_set_heartbeat(remote->rpc, session ? HEARTBEAT_NS : 0, SILENCE_NS);
+    set_heartbeat(remote);
     if (*ret_is_kept)
         return;
     remote->life = 0; /* until all of it is there again */
@@ -610,6 +629,22 @@ void remote_disconnected(struct rpc_client *rpc)
     struct remote *remote = rpc_client_arg(rpc);
     HOLD(&remote->mutex);
     stop_serving_locked(remote);
+}
+
+void remote_disconnect(struct xlator *xl, uint32_t connection)
+{
+    struct remote *remote = xl->state;
+    HOLD(&remote->mutex);
+    if (connection && rpc_client_generation(remote->rpc) == connection)
+        rpc_client_disconnect(remote->rpc);
+}
+
+struct xlator_link remote_link(struct xlator *xl)
+{
+    const struct remote *remote = xl->state;
+    struct visit visit = remote_visit(remote);
+    return (struct xlator_link){ .connection = visit.generation, .boot = visit.boot,
+                                 .is_mortar = remote->has_session, .is_local = remote->is_local };
 }
 
 static void tell_upcall(struct remote *remote, uint32_t procedure, struct reader *body)

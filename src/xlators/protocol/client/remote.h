@@ -112,6 +112,8 @@ struct remote {
     uint64_t boot_end_ns[BOOTS_KNOWN]; /* when we last saw the host in boot n % BOOTS_KNOWN */
     _Atomic bool has_session;         /* the brick keeps ours when a connection ends */
     _Atomic bool uses_locks;
+    _Atomic bool is_watched_closely;
+    _Atomic bool is_local;            /* the brick runs on this host */
     struct names *names;              /* what names lately meant */
 
     pthread_mutex_t mutex;            /* what follows */
@@ -153,6 +155,12 @@ must_check int remote_wait_moment(const struct call *call, bool can_interrupt,
                                   struct moments *moments);
 /* What serves now, if anything does. */
 struct visit remote_visit(const struct remote *remote) nowait;
+/* From now on pings at least once a second and drops a connection that is silent for 3.5 s: another
+ * replica can take over, or other clients may be waiting for our internal locks. */
+void remote_watch_closely(struct remote *remote) nowait;
+/* The translator's link and disconnect hooks. */
+struct xlator_link remote_link(struct xlator *xl) nowait;
+void remote_disconnect(struct xlator *xl, uint32_t connection) nowait;
 void remote_disconnected(struct rpc_client *rpc);
 /* Until when calls wait for the brick that was lost, by the options of now. */
 void remote_patience_set_locked(struct remote *remote) nowait;
