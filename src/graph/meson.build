@@ -4,6 +4,7 @@ graph_gen = custom_target('graph-gen',
     output: ['fop_call.h', 'fop_call.c', 'fop_fanout.h'],
     command: [python, '@INPUT0@', '@INPUT1@', '@OUTDIR@', 'graph'])
 graph_sources = files(
+    'bypass.c',
     'dump.c',
     'empty.c',
     'fanout.c',

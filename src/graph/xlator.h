@@ -22,6 +22,7 @@
 struct graph;
 struct json_t;
 struct latency;
+struct lease_ops;
 struct xlator;
 
 enum xlator_event {
@@ -96,6 +97,12 @@ struct xlator_type {
      * fields to answer. On a fiber, may wait. -EOPNOTSUPP: `what` is nothing that it knows. */
     int (*ask)(struct xlator *xl, const char *what, const struct json_t *request,
                struct json_t *answer);
+
+    /* Which I/O on this file need not pass through this translator: enum bypass, or 0 if it must
+     * see all data (graph/bypass.h has the default). With several children it also sets *child to
+     * the one that holds the data. Called for every leased read and write; never waits. */
+    unsigned (*bypass)(struct xlator *xl, struct inode *inode, struct xlator **child);
+    const struct lease_ops *lease_ops; /* of a leaf that grants or holds descriptor leases */
 
     struct fops fops;
     /* Takes every operation that fops leaves out (trace, statistics, errors, ...). args and reply

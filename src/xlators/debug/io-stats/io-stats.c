@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "graph/bypass.h"
 #include "xlators/debug/io-stats/busy.h"
 #include "xlators/debug/io-stats/tally.h"
 
@@ -495,6 +496,14 @@ static const char *const dump_formats[] = { "text", "json", "dict", "samples", N
 #define NO_DUMP_FILES "Statedumps show the counters; no files are written at intervals."
 #define NO_POOLS "Lanes and workers are the process's own (io-threads sizes the workers)."
 
+static unsigned io_stats_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
+{
+    const struct io_stats *stats = xl->state;
+
+    (void)inode, (void)child;
+    return is_profiling(stats) ? 0 : BYPASS_ALL;
+}
+
 static const struct option io_stats_options[] = {
     OPTION_BOOL(struct io_stats, measure_latency, "latency-measurement", .fallback = "off",
                 .flags = OPTION_LIVE, .help = "Take the time of every operation."),
@@ -541,6 +550,7 @@ const struct xlator_type xlator_debug_io_stats = {
     .options = io_stats_options,
     .children_min = 1,
     .children_max = 1,
+    .bypass = io_stats_bypass,
     .init = io_stats_init,
     .fini = io_stats_fini,
     .reconfigure = io_stats_reconfigure,

@@ -13,6 +13,7 @@
 
 #include "core/env.h"
 #include "core/sync.h"
+#include "graph/bypass.h"
 #include "graph/fop_call.h"
 
 enum { LOOK_MS = 250 }; /* whether the brick is ending */
@@ -194,6 +195,14 @@ static void barrier_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "held", "%u", barrier->held);
 }
 
+static unsigned barrier_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
+{
+    const struct barrier *barrier = xl->state;
+
+    (void)inode, (void)child;
+    return barrier->is_up ? BYPASS_ALL & ~BYPASS_WRITE : BYPASS_ALL;
+}
+
 static const struct option barrier_options[] = {
     OPTION_BOOL(struct barrier, wanted, "barrier", .fallback = "disable", .flags = OPTION_BY_HOOK,
                 .help = "Hold answers back."),
@@ -209,6 +218,7 @@ const struct xlator_type xlator_features_barrier = {
     .options = barrier_options,
     .children_min = 1,
     .children_max = 1,
+    .bypass = barrier_bypass,
     .init = barrier_init,
     .stop = barrier_stop,
     .fini = barrier_fini,

@@ -24,6 +24,7 @@
 #include <string.h>
 
 #include "fop/fop_codec.h"
+#include "graph/bypass.h"
 
 enum {
     TOUCHES_MAX = 2
@@ -264,6 +265,14 @@ static int leases_ask(struct xlator *xl, const char *what, const json_t *request
                : 0;
 }
 
+static unsigned leases_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
+{
+    const struct leases *leases = xl->state;
+
+    (void)inode, (void)child;
+    return leases->is_on ? 0 : BYPASS_ALL;
+}
+
 static const struct option leases_options[] = {
     OPTION_BOOL(struct leases, is_on, "leases", .fallback = "off", .flags = OPTION_LIVE,
                 .help = "Clients can have leases of files."),
@@ -279,6 +288,7 @@ const struct xlator_type xlator_features_leases = {
     .options = leases_options,
     .children_min = 1,
     .children_max = 1,
+    .bypass = leases_bypass,
     .init = leases_init,
     .stop = leases_end,
     .fini = leases_fini,

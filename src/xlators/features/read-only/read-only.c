@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "graph/bypass.h"
 #include "graph/fop_call.h"
 
 struct read_only {
@@ -41,6 +42,14 @@ static int read_only_any(struct xlator *xl, struct call *call, enum fop op, cons
     return fop_call(first_child(xl), call, op, args, reply);
 }
 
+static unsigned read_only_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
+{
+    const struct read_only *state = xl->state;
+
+    (void)inode, (void)child;
+    return state->on ? BYPASS_ALL & ~BYPASS_WRITE : BYPASS_ALL;
+}
+
 static const struct option read_only_options[] = {
     OPTION_BOOL(struct read_only, on, "read-only", .fallback = "off", .flags = OPTION_LIVE,
                 .help = "Refuse changes with EROFS."),
@@ -53,5 +62,6 @@ const struct xlator_type xlator_features_read_only = {
     .options = read_only_options,
     .children_min = 1,
     .children_max = 1,
+    .bypass = read_only_bypass,
     .any = read_only_any,
 };

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 
 #include "core/env.h"
+#include "graph/bypass.h"
 #include "graph/fop_call.h"
 
 struct utime {
@@ -92,6 +93,15 @@ static int utime_any(struct xlator *xl, struct call *call, enum fop op, const vo
     return ret;
 }
 
+/* The brick derives mtime from leased writes, but not atime from leased reads. */
+static unsigned utime_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
+{
+    const struct utime *utime = xl->state;
+
+    (void)inode, (void)child;
+    return utime->noatime ? BYPASS_ALL : BYPASS_ALL & ~BYPASS_READ;
+}
+
 static const struct option utime_options[] = {
     OPTION_BOOL(struct utime, noatime, "noatime", .fallback = "on", .flags = OPTION_LIVE,
                 .help = "Reads do not change the access time."),
@@ -104,5 +114,6 @@ const struct xlator_type xlator_features_utime = {
     .options = utime_options,
     .children_min = 1,
     .children_max = 1,
+    .bypass = utime_bypass,
     .any = utime_any,
 };

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "graph/bypass.h"
 #include "graph/fop_call.h"
 
 struct worm {
@@ -108,6 +109,15 @@ static int worm_init(struct xlator *xl)
 
 #define BY_FILE "Read with worm-file-level only, which is not in this version."
 
+/* A writable descriptor would also allow truncation. */
+static unsigned worm_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
+{
+    const struct worm *worm = xl->state;
+
+    (void)inode, (void)child;
+    return worm->on ? BYPASS_ALL & ~BYPASS_WRITE : BYPASS_ALL;
+}
+
 static const struct option worm_options[] = {
     OPTION_BOOL(struct worm, on, "worm", .fallback = "off", .flags = OPTION_LIVE,
                 .help = "Files can be written once: no change of what is there, no removal."),
@@ -126,6 +136,7 @@ const struct xlator_type xlator_features_worm = {
     .options = worm_options,
     .children_min = 1,
     .children_max = 1,
+    .bypass = worm_bypass,
     .init = worm_init,
     .any = worm_any,
 };

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Which translators let file data bypass them, so that a client on the brick's host can read and
+ * write on a leased descriptor (docs/spec/mortar-leases.md).
+ *
+ *     struct xlator *leaf;
+ *     if (bypass_allowed(top, inode, &leaf) & BYPASS_READ) ...
+ *
+ * A translator without a bypass hook allows everything if it has one child and handles neither
+ * READ nor WRITE, and nothing otherwise. */
+#pragma once
+
+#include "graph/xlator.h"
+
+enum bypass {
+    BYPASS_READ = 1,
+    BYPASS_WRITE = 2,
+    BYPASS_PINNED = 4, /* also with a lease that cannot be recalled (FUSE passthrough) */
+    BYPASS_ALL = BYPASS_READ | BYPASS_WRITE | BYPASS_PINNED,
+};
+
+/* What every translator from top down to the file's leaf allows. *ret_leaf is valid if the result
+ * is not 0. Call inside the graph's gate. */
+unsigned bypass_allowed(struct xlator *top, struct inode *inode, struct xlator **ret_leaf) nowait;
+/* Whether a leaf may serve a WRITE that reached it without sending it to the brick: every ancestor
+ * with several children must allow BYPASS_WRITE. */
+bool bypass_leaf_may_write(struct xlator *leaf, struct inode *inode) nowait;
+/* The hook of a translator that never needs to see data. */
+unsigned bypass_always(struct xlator *xl, struct inode *inode, struct xlator **child) nowait;
