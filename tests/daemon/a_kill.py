@@ -162,7 +162,8 @@ def client_killed(test, rounds):
             text = "a killed client's %s lock is free after %.2f s, %.2f are allowed" % (
                 kind, took_s, limit_s)
             print("  " + text, flush=True)
-            test.check(0 < took_s < limit_s, text)
+            test.check(took_s > 0, text)
+            test.timed(took_s < limit_s, text)
         for one in theirs:
             one.kill()
             one.wait(harness.STOP_LIMIT_S)

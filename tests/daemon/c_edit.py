@@ -289,7 +289,7 @@ def judge_workers(test, workers, machine, excused_s):
     for worker, one in zip(workers, told):
         print("  %-10s %7d steps, the longest %.2f s" % (worker.name, one["steps"],
                                                          one["longest_s"]), flush=True)
-        test.check(one["longest_s"] < limit_s, "%s: no pause over %.1f s (%.1f)"
+        test.timed(one["longest_s"] < limit_s, "%s: no pause over %.1f s (%.1f)"
                    % (worker.name, limit_s, one["longest_s"]))
 
 

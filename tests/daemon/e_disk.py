@@ -193,7 +193,7 @@ def full_and_slow(test):
         finally:
             test.run(["fsfreeze", "-u", below.dir])
         writer.join()
-    test.check(took_s < 0.5, "others have their answers at once (%.1f s)" % took_s)
+    test.timed(took_s < 0.5, "others have their answers at once (%.1f s)" % took_s)
     test.equal(answers, ["ENOSPC"], "who writes is told")
     mount.umount()
     brick.stop()

@@ -136,7 +136,7 @@ def compare(test, honest, before, after):
                  one.rounds), flush=True)
         test.check(after[number][0] < SLOWER_MAX * max(before[number][0], 0.002),
                    "mount %d is not much slower: %r, %r" % (number, before[number], after[number]))
-        test.check(after[number][1] < PAUSE_S_MAX, "no long pause: %r" % (after[number],))
+        test.timed(after[number][1] < PAUSE_S_MAX, "no long pause: %r" % (after[number],))
 
 
 def log_of(brick):

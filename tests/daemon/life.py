@@ -211,7 +211,7 @@ def a_start_can_be_given_up(test):
     began = time.monotonic()
     waiting.send_signal(signal.SIGINT)
     test.check(waiting.wait(timeout=30) != 0, "the command fails")
-    test.check(time.monotonic() - began < 10, "at once")
+    test.timed(time.monotonic() - began < 10, "at once")
     test.check(harness.wait_for(lambda: is_gone(pid), 10)[0], "the daemon is gone")
     test.check(not harness.is_mount_point(target), "nothing is mounted")
 

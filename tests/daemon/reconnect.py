@@ -284,7 +284,7 @@ def who_waits_can_be_killed(test, brick, mount):
     waiting.kill()
     began = time.monotonic()
     waiting.wait(timeout=60)
-    test.check(time.monotonic() - began < 5, "a killed process does not wait any more")
+    test.timed(time.monotonic() - began < 5, "a killed process does not wait any more")
     brick.start()
 
 
@@ -297,7 +297,7 @@ def a_brick_that_stays_away_is_said(test, brick, mount):
             test.fail("a file of no brick")
         except OSError as error:
             test.equal(error.errno, errno.ENOTCONN, "one honest error")
-        test.check(time.monotonic() - began < limit_s, "in time")
+        test.timed(time.monotonic() - began < limit_s, "in time")
         began = time.monotonic()
     brick.start()
     test.check(harness.wait_for(lambda: os.path.isdir(mount.dir), 20)[0], "and it is back")

@@ -81,7 +81,8 @@ def volumes_end_without_their_server(test, glusterd):
         program.stdin.flush()
     took = [one for program in programs for one in program.communicate(timeout=100)[0].split()]
     print("  glfs_fini took %s s" % ", ".join(took))
-    test.check(len(took) == 6 and all(float(one) < END_S for one in took), "they end though the server is gone")
+    test.check(len(took) == 6, "they end though the server is gone")
+    test.timed(all(float(one) < END_S for one in took), "promptly")
     glusterd.ask("volume-stop", volume="named")
     glusterd.ask("volume-delete", volume="named")
     test.run(["umount", "/etc/hosts"])

@@ -178,7 +178,8 @@ def files_tell(test, one, two):
     test.check(harness.wait_for(lambda: one.by_file, WAIT_S)[0], "the function is called")
     test.equal(one.by_file, [A], "once, with the id")
     deed = Deed(two.under, B, "truncate", two.fs, "/file", 1)
-    test.check(deed.ends() and deed.seconds < TIMEOUT_S, "and gives the lease back")
+    test.check(deed.ends(), "and gives the lease back")
+    test.timed(deed.seconds < TIMEOUT_S, "before the recall times out")
     read_only = one.under(None, "open", one.fs, "/file", os.O_RDONLY)
     test.equal(one.lease(read_only, SET, WRITE, A, True), "EINVAL", "not what it is open for")
     one.api.close(read_only)
@@ -206,7 +207,7 @@ def mounts_wait(test, one, glusterd):
     deed = Deed(harness.errno_of, lambda: open(mount.dir + "/mounted", "rb").read())
     test.check(deed.waits(), "a mount's read waits")
     glusterd.ask("volume-set", volume="test", pairs=[["features.cache-invalidation", "on"]])
-    test.check(longest_look(one) < SOON_S, "an edit of the brick's graph does not wait for it")
+    test.timed(longest_look(one) < SOON_S, "an edit of the brick's graph does not wait for it")
     test.check(deed.waits(), "it waits on")
     one.lease(file, UNLOCK, WRITE, A)
     test.check(deed.ends(), "and goes on")
@@ -227,7 +228,7 @@ def killed_holder(test, two):
     os.waitpid(pid, 0)
     deed = Deed(two.under, B, "truncate", two.fs, "/killed", 1)
     test.check(deed.ends(), "a dead holder keeps nobody waiting for long")
-    test.check(deed.seconds < 10, "%.1f s" % deed.seconds)
+    test.timed(deed.seconds < 10, "%.1f s" % deed.seconds)
 
 
 def brick_dies(test, one, glusterd, folder):

@@ -73,7 +73,7 @@ def images(scene):
     said = run("qemu-img", "info", url("q1"), says="64 MiB (67108864 bytes)")
     scene.test.check("file format: raw" in said, "its format is found: " + said)
     if scene.test.args.library == "ours":
-        scene.test.check(any(is_quick(scene, url("q1")) for _ in range(3)), "qemu-img info is quick")
+        scene.test.timed(any(is_quick(scene, url("q1")) for _ in range(3)), "qemu-img info is quick")
     source = scene.home + "/src"
     with open(source, "wb") as out:
         out.truncate(16 << 20)

@@ -136,7 +136,7 @@ def stress(test, directory):
                            "--" + name, "2"], limit=90, ok=None)
         test.check(result.status == 0, "stress-ng --%s: status %d\n%s"
                    % (name, result.status, result.text[-1500:]))
-        test.check(time.monotonic() - began < 60, "stress-ng --%s ends in time" % name)
+        test.timed(time.monotonic() - began < 60, "stress-ng --%s ends in time" % name)
 
 
 def add_arguments(parser):

@@ -299,6 +299,7 @@ class Test:
         self.seed = int(os.environ.get("MORTAR_SEED")
                         or (random.randrange(1, 1 << 31) if self.rounds == "soak" else 1))
         self.random = random.Random(self.seed)
+        random.seed(self.seed)
         print("seed %d, rounds %s" % (self.seed, self.rounds), flush=True)
 
     # -- numbers, directories, ports

@@ -508,7 +508,7 @@ def bricks_hang(scene):
         glusterd.ask("volume-stop", volume=name, force=True)
     spent = time.monotonic() - began
     print("  all are stopped after %.1f s" % spent, flush=True)
-    test.check(spent < BACK_S, "a stop does not wait for a start that hangs: %.1f s" % spent)
+    test.timed(spent < BACK_S, "a stop does not wait for a start that hangs: %.1f s" % spent)
     for start in starts:
         start.join(BACK_S)
     test.equal(said, ["the volume was stopped meanwhile"] * TURNS, "who started them is told")

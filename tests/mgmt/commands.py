@@ -177,7 +177,7 @@ def same_name_again(test, shell):
     for act in (os.listdir, os.stat):
         number, took_s = error_of(act, mount)
         test.equal(number, errno.ENOTCONN, "it fails")
-        test.check(took_s < FAIL_LIMIT_S, "after %.1f s" % took_s)
+        test.timed(took_s < FAIL_LIMIT_S, "after %.1f s" % took_s)
     test.run(["umount", mount])
     shell.run("volume stop again")
     shell.run("volume delete again")

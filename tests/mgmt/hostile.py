@@ -214,7 +214,7 @@ class Honest(threading.Thread):
             "%s %.2f s" % pair for pair in self.longest.items())), flush=True)
         self.scene.test.check(not self.errors, "who manages and works sees no error: %s" %
                               self.errors[:3])
-        self.scene.test.check(max(self.longest.values()) < PAUSE_S_MAX, "nor a long pause: %r" %
+        self.scene.test.timed(max(self.longest.values()) < PAUSE_S_MAX, "nor a long pause: %r" %
                               self.longest)
 
 

@@ -217,7 +217,7 @@ def glusterd_is_killed(scene):
     print("  killed at " + ", ".join("%s %d" % pair for pair in sorted(hit.items())), flush=True)
     test.equal(glusterd.brick_pid("stays", scene.home + "/stays"), pid, "the brick beside it stays")
     test.check(scene.worker.goes_on(), "and so does its mount (%s)" % scene.worker.error)
-    test.check(scene.worker.longest_s < PAUSE_S_MAX, "%d rounds of a mount beside it, the longest "
+    test.timed(scene.worker.longest_s < PAUSE_S_MAX, "%d rounds of a mount beside it, the longest "
                "%.2f s" % (scene.worker.rounds, scene.worker.longest_s))
     for lost in ("another program has changed", "damaged", "are gone"):
         test.check(lost not in read(glusterd.log), "no start found that files or log " + lost)

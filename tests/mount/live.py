@@ -94,7 +94,7 @@ def wrong_mounts(test, home):
     done = mount(test, harness.ADDRESS + ":/none", target, "log-file=%s/none.log" % home, ok=None)
     test.equal(done.status, 1, "an unknown volume: " + done.text)
     test.check("failed to fetch volume file '/none'" in done.text, "says so: " + done.text)
-    test.check(time.monotonic() - began < 30, "and does not wait")
+    test.timed(time.monotonic() - began < 30, "and does not wait")
     done = mount(test, DEVICE + "/nowhere", target, "log-file=%s/sub.log" % home, ok=None)
     test.equal(done.status, 1, "a subdirectory that is not there: " + done.text)
     test.check("is there a directory /nowhere in the volume" in done.text, "says so: " + done.text)

@@ -76,7 +76,7 @@ def a_brick_that_is_back_is_found(test):
     harness.write_text(stop, "")
     failed = sum(os.waitpid(user, 0)[1] != 0 for user in users)
     test.equal(failed, 0, "users who failed")
-    test.check(time.monotonic() - began < BACK_LIMIT_S, "they went on after %.1f s"
+    test.timed(time.monotonic() - began < BACK_LIMIT_S, "they went on after %.1f s"
                % (time.monotonic() - began))
     mount.umount()
 
