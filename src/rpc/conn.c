@@ -459,9 +459,20 @@ struct pieces { /* of a record in several fragments, put together on the heap */
     uint32_t bytes;
 };
 
+/* Fragments are collected before admission control sees their record. What exceeds the usual limit
+ * comes from a budget that all connections share. */
+enum { FRAGMENTS_EXCESS_BYTES_MAX = 16 << 20 };
+static _Atomic uint32_t fragments_excess_bytes;
+
+static uint32_t excess_of(uint32_t bytes)
+{
+    return bytes > CONN_FRAGMENTS_BYTES_MAX ? bytes - CONN_FRAGMENTS_BYTES_MAX : 0;
+}
+
 static int append_fragment(struct conn *conn, struct pieces *pieces, uint32_t bytes)
 {
-    if (bytes > CONN_FRAGMENTS_BYTES_MAX || bytes + pieces->bytes > CONN_FRAGMENTS_BYTES_MAX)
+    uint32_t limit = MAX(conn->fragments_bytes_max, (uint32_t)CONN_FRAGMENTS_BYTES_MAX);
+    if (bytes > limit || bytes + pieces->bytes > limit)
         return malformed(conn, "a record is larger than we accept");
     if (bytes == 0)
         return 0;
@@ -470,7 +481,10 @@ static int append_fragment(struct conn *conn, struct pieces *pieces, uint32_t by
         return -ENOMEM;
     pieces->data = data;
     struct iovec iov = { data + pieces->bytes, bytes };
+    uint32_t excess = excess_of(pieces->bytes + bytes) - excess_of(pieces->bytes);
     pieces->bytes += bytes;
+    if (excess && (fragments_excess_bytes += excess) > FRAGMENTS_EXCESS_BYTES_MAX)
+        return malformed(conn, "too many large records are arriving in fragments");
     return receive(conn, &iov, 1);
 }
 
@@ -491,7 +505,7 @@ static int deliver_pieces(struct conn *conn, const struct pieces *pieces)
         return ret;
     check_landing(&landing, pieces->bytes);
     if (landing.body)
-        copy_to_landing(&landing, pieces->data); /* copy: nobody but tests sends fragments */
+        copy_to_landing(&landing, pieces->data); /* copy: its size was not known in advance */
     conn->ops->deliver(conn, &landing);
     return 0;
 }
@@ -512,6 +526,7 @@ static int receive_fragments(struct conn *conn, uint32_t mark)
     }
     if (ret == 0)
         ret = deliver_pieces(conn, &pieces);
+    fragments_excess_bytes -= excess_of(pieces.bytes);
     free(pieces.data);
     return ret;
 }

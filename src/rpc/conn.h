@@ -31,7 +31,7 @@ enum {
     CONN_INPUT_BYTES = 16 * 1024,
     CONN_PREFIX_BYTES = 1024,              /* every header and the fixed part of a body fit */
     CONN_BODY_BYTES_MAX = 9 << 20,         /* a volfile, a directory's entries */
-    CONN_FRAGMENTS_BYTES_MAX = 128 << 10,  /* a record in several: nobody but tests sends those */
+    CONN_FRAGMENTS_BYTES_MAX = 128 << 10,  /* a record in several fragments */
     CONN_RECORD_BYTES_MAX = 18 << 20,      /* the largest payload and more than its body */
     CONN_QUEUE_BYTES_MAX = 32 << 20,       /* to be sent: above it we stop reading, callers wait */
     CONN_STRANGER_QUEUE_BYTES_MAX = 1 << 20, /* the same, while record_bytes_max is lowered */
@@ -86,6 +86,7 @@ struct conn {
     struct tls *tls;       /* NULL: bytes go out as they are */
     char peer[112];
     _Atomic uint32_t record_bytes_max; /* CONN_RECORD_BYTES_MAX, or less for whom we do not know */
+    uint32_t fragments_bytes_max;      /* raises CONN_FRAGMENTS_BYTES_MAX */
     uint8_t *input;
     uint32_t input_start, input_end;
     bool is_readers;       /* the reader's own: it reads alone, and waits while it reads */

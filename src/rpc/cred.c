@@ -254,6 +254,13 @@ void rpc_encode_reply(struct writer *w, uint32_t xid, enum rpc_accept accept)
         writer_u64(w, 0); /* low and high, as genuine servers say */
 }
 
+void rpc_encode_mismatch(struct writer *w, uint32_t xid, uint32_t version)
+{
+    rpc_encode_reply(w, xid, RPC_PROG_MISMATCH);
+    writer_patch_u32(w, w->used - 8, version);
+    writer_patch_u32(w, w->used - 4, version);
+}
+
 void rpc_encode_denied(struct writer *w, uint32_t xid, enum rpc_auth_stat stat)
 {
     writer_u32(w, xid);

@@ -68,6 +68,8 @@ void rpc_encode_call(struct writer *w, uint32_t xid, uint32_t program, uint32_t 
                      uint32_t procedure, const struct rpc_cred *cred) nowait;
 /* 24 bytes; PROG_MISMATCH gets its low and high (0, 0) as well. */
 void rpc_encode_reply(struct writer *w, uint32_t xid, enum rpc_accept accept) nowait;
+/* RPC_PROG_MISMATCH, with the one version that is served. */
+void rpc_encode_mismatch(struct writer *w, uint32_t xid, uint32_t version) nowait;
 void rpc_encode_denied(struct writer *w, uint32_t xid, enum rpc_auth_stat stat) nowait;
 /* A reply's header. 0: body follows. -EBADMSG: malformed. -EREMOTEIO: the peer's RPC layer refused
  * the call; *ret_accept says how (-1: denied). */

@@ -50,6 +50,7 @@ struct request {
     const struct rpc_procedure *procedure;
     enum verdict verdict;
     uint32_t reason;        /* enum rpc_accept or rpc_auth_stat, by verdict */
+    uint32_t known_version; /* reported with RPC_PROG_MISMATCH */
     bool is_answered, is_begun, is_kept, gives_back;
     bool has_place;         /* among those of its connection that run */
     _Atomic unsigned refs;  /* the handler's and the reply's; the keeper's */
@@ -218,7 +219,11 @@ static struct writer *reply_restart(struct request *request)
 void rpc_reply_error(struct rpc_request *req, enum rpc_accept accept)
 {
     struct request *request = request_of(req);
-    rpc_encode_reply(reply_restart(request), req->xid, accept);
+    struct writer *w = reply_restart(request);
+    if (accept == RPC_PROG_MISMATCH)
+        rpc_encode_mismatch(w, req->xid, request->known_version);
+    else
+        rpc_encode_reply(w, req->xid, accept);
     reply_send(request);
 }
 
@@ -414,7 +419,7 @@ static struct request *request_new(struct rpc_conn *conn)
     request->cost = 0;
     request->gives_back = request->has_place = false;
     request->verdict = SERVE;
-    request->reason = 0;
+    request->reason = request->known_version = 0;
     request->is_answered = request->is_begun = request->is_kept = false;
     request->refs = 2;
     request->body_heap = NULL;
@@ -436,6 +441,8 @@ static void find_procedure(struct request *request, const struct rpc_header *hea
     for (unsigned i = 0; i < server->program_count; i++) {
         const struct rpc_program *program = server->programs[i];
         is_known |= program->number == header->program;
+        if (program->number == header->program && server->config.reports_versions)
+            request->known_version = program->version;
         if (program->number == header->program && program->version == header->version)
             request->pub.program = program;
     }
@@ -508,7 +515,9 @@ static int request_enter(struct request *request, struct reader begin, uint32_t 
     if (body > BODY_ROOM)
         cost += (uint64_t)body * BODY_COST;
     if (request->procedure) {
-        uint32_t reply = body_word(begin, request->procedure->reply_size_at);
+        uint32_t reply = request->procedure->reply_size
+                             ? request->procedure->reply_size(begin)
+                             : body_word(begin, request->procedure->reply_size_at);
         cost += buf_room(MIN(reply, (uint32_t)PAYLOAD_BYTES_MAX));
         request->gives_back = gives_back(request, begin);
     }
@@ -1065,6 +1074,7 @@ static struct rpc_conn *conn_new(struct rpc_server *server, int fd, const struct
     conn->guest.waits = keep_up;
     conn->since_ns = env_now_ns();
     conn->conn.record_bytes_max = server->config.stranger_bytes_max;
+    conn->conn.fragments_bytes_max = server->config.fragments_bytes_max;
     env_address_format(peer, conn->conn.peer, sizeof(conn->conn.peer));
     return conn;
 }

@@ -57,6 +57,8 @@ struct rpc_procedure {
     uint32_t reply_size_at;
     /* A lock request gives back (see RPC_GIVES_BACK) when the word at gives_back_at is this. */
     uint32_t gives_back_at, gives_back_if;
+    /* Replaces reply_size_at where the position varies. `body` may be only its beginning. */
+    uint32_t (*reply_size)(struct reader body);
 };
 
 struct rpc_program { /* const, outlives the server */
@@ -92,6 +94,8 @@ struct rpc_server_config {
     /* Lanes are added with connections until there are so many. 0: those that the process has. */
     unsigned lanes_max;
     bool refuse_insecure;         /* the opposite of allow-insecure: ports >= 1024 are denied */
+    bool reports_versions;        /* in RPC_PROG_MISMATCH; GlusterFS's programs report 0 */
+    uint32_t fragments_bytes_max; /* of a record in fragments; 0: CONN_FRAGMENTS_BYTES_MAX */
     struct env_tcp tcp;           /* of connections that are */
     /* Both run on a fiber of the connection's lane. disconnected: the reader has ended, no request
      * starts any more, those that run go on and hold their reference; may wait. */
