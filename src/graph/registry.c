@@ -73,7 +73,7 @@ static const struct {
     { "features/snapview-client", LATER },
     { "features/snapview-server", LATER },
     { "mgmt/glusterd", LATER },
-    { "nfs/server", LATER },
+    { "nfs/server", "it must be the last volume of a volfile that glusterfs(8) serves" },
     { "mount/fuse", "it is made from the command line's mount point, never from a volfile" },
     { "mount/api", "it is made by libgfapi, never from a volfile" },
     { "cluster/ha", GONE },
@@ -109,8 +109,20 @@ static bool has_alias(const char *const *aliases, unsigned count, const char *na
     return false;
 }
 
+static const struct xlator_type *added;
+
+void registry_add(const struct xlator_type *type)
+{
+    assert(!added);
+    added = type;
+}
+
 static int find_real(const char *name, const struct xlator_type **ret_type)
 {
+    if (added && strcmp(added->name, name) == 0) {
+        *ret_type = added;
+        return 0;
+    }
     for (unsigned i = 0; i < ARRAY_SIZE(real); i++) {
         if (strcmp(real[i].name, name) != 0 &&
             !has_alias(real[i].aliases, ARRAY_SIZE(real[i].aliases), name))

@@ -13,6 +13,8 @@ struct xlator_type;
  * are followed. */
 must_check int registry_find(const char *name, const struct xlator_type **ret_type,
                              const char **ret_reason) nowait;
+/* Adds the one type that only this program links. Call it before the first graph is built. */
+void registry_add(const struct xlator_type *type) nowait;
 /* All that can be loaded, for documentation and tests; NULL at the end. */
 const struct xlator_type *registry_at(unsigned index) nowait;
 /* Refused ones: their names, NULL at the end. */
