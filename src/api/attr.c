@@ -21,25 +21,24 @@ static dev_t rdev_of(const struct iatt *iatt)
     return makedev((unsigned)(iatt->rdev >> 32), (unsigned)(iatt->rdev & 0xffffffff));
 }
 
+/* Named fields only: language bindings declare struct stat without its reserved tail. */
 void stat_fill(const struct volume *volume, const struct iatt *iatt, struct stat *ret_stat)
 {
     if (!ret_stat)
         return;
-    *ret_stat = (struct stat){
-        .st_dev = volume->dev,
-        .st_ino = gfid_is_null(&iatt->gfid) ? iatt->ino : gfid_ino(&iatt->gfid),
-        .st_mode = iatt->mode,
-        .st_nlink = iatt->nlink,
-        .st_uid = iatt->uid,
-        .st_gid = iatt->gid,
-        .st_rdev = rdev_of(iatt),
-        .st_size = (off_t)iatt->size,
-        .st_blksize = BLOCK_BYTES,
-        .st_blocks = (blkcnt_t)iatt->blocks,
-        .st_atim = time_of(&iatt->atime),
-        .st_mtim = time_of(&iatt->mtime),
-        .st_ctim = time_of(&iatt->ctime),
-    };
+    ret_stat->st_dev = volume->dev;
+    ret_stat->st_ino = gfid_is_null(&iatt->gfid) ? iatt->ino : gfid_ino(&iatt->gfid);
+    ret_stat->st_mode = iatt->mode;
+    ret_stat->st_nlink = iatt->nlink;
+    ret_stat->st_uid = iatt->uid;
+    ret_stat->st_gid = iatt->gid;
+    ret_stat->st_rdev = rdev_of(iatt);
+    ret_stat->st_size = (off_t)iatt->size;
+    ret_stat->st_blksize = BLOCK_BYTES;
+    ret_stat->st_blocks = (blkcnt_t)iatt->blocks;
+    ret_stat->st_atim = time_of(&iatt->atime);
+    ret_stat->st_mtim = time_of(&iatt->mtime);
+    ret_stat->st_ctim = time_of(&iatt->ctime);
 }
 
 void glfs_stat_fill(const struct volume *volume, const struct iatt *iatt,
@@ -127,20 +126,19 @@ long space_get(struct guest *guest, const struct spot *spot, void *arg)
     struct statfs_reply out = { 0 };
     int ret = fop_statfs(guest_top(guest), &guest->call, &args, &out);
     const struct fsstat *stat = &out.statfs;
+    struct statvfs *space = arg; /* named fields only, as in stat_fill */
 
-    *(struct statvfs *)arg = (struct statvfs){
-        .f_bsize = stat->bsize,
-        .f_frsize = stat->frsize ? stat->frsize : stat->bsize,
-        .f_blocks = stat->blocks,
-        .f_bfree = stat->bfree,
-        .f_bavail = stat->bavail,
-        .f_files = stat->files,
-        .f_ffree = stat->ffree,
-        .f_favail = stat->favail,
-        .f_fsid = guest->volume->dev,
-        .f_flag = stat->flag,
-        .f_namemax = stat->namemax,
-    };
+    space->f_bsize = stat->bsize;
+    space->f_frsize = stat->frsize ? stat->frsize : stat->bsize;
+    space->f_blocks = stat->blocks;
+    space->f_bfree = stat->bfree;
+    space->f_bavail = stat->bavail;
+    space->f_files = stat->files;
+    space->f_ffree = stat->ffree;
+    space->f_favail = stat->favail;
+    space->f_fsid = guest->volume->dev;
+    space->f_flag = stat->flag;
+    space->f_namemax = stat->namemax;
     statfs_reply_fini(&out);
     return MIN(ret, 0);
 }

@@ -95,7 +95,7 @@ static void stat_of(struct guest *guest, const struct dirent_entry *entry, struc
 {
     const struct spot spot = { .fd = guest->file->fd };
 
-    *ret_stat = (struct stat){ 0 };
+    memset(ret_stat, 0, offsetof(struct stat, st_ctim) + sizeof(ret_stat->st_ctim));
     if (has_stat(entry)) {
         stat_fill(guest->volume, entry->stat, ret_stat);
     } else if (strcmp(entry->name, ".") == 0) {

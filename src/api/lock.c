@@ -3,6 +3,7 @@
  * glfs_t. */
 #include <errno.h>
 #include <fcntl.h>
+#include <openssl/sha.h>
 #include <string.h>
 
 #include "api/api.h"
@@ -14,11 +15,17 @@ enum { CMD_GET = 0, CMD_SET = 1, CMD_SET_WAIT = 2 }; /* lk_args.cmd */
 
 int glfs_fd_set_lkowner(glfs_fd_t *glfd, void *data, int len)
 {
+    unsigned char digest[SHA256_DIGEST_LENGTH];
     struct guest guest;
     int ret = guest_enter_file(&guest, glfd);
 
-    if (ret == 0 && (!data || len < 1 || len > LKOWNER_BYTES_MAX))
+    if (ret == 0 && (!data || len < 1 || len > GFAPI_MAX_LOCK_OWNER_LEN))
         ret = -EINVAL;
+    if (ret == 0 && len > LKOWNER_BYTES_MAX) { /* more than a call carries */
+        data = SHA256(data, (size_t)len, digest);
+        len = sizeof(digest);
+        ret = data ? 0 : -ENOMEM;
+    }
     if (ret == 0) {
         HOLD(&guest.file->mutex);
         guest.file->owner.bytes = (uint32_t)len;
