@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
+    'ancestry.c',
     'appends.c',
     'attr.c',
     'brick.c',

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "xlators/storage/posix/ancestry.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/xattr.h"
 
@@ -137,7 +138,14 @@ static int get_one_path(const struct query *query)
 
 static int get_ancestry(const struct query *query)
 {
-    return S_ISDIR(query->st->st_mode) ? get_one_path(query) : -ENODATA;
+    AUTO_FREE char *found = NULL;
+
+    if (S_ISDIR(query->st->st_mode))
+        return get_one_path(query);
+    int ret = ancestry_paths(query->posix, query->object, query->st->st_ino, &found);
+    if (ret == -ENODATA && query->posix->update_link_count_parent)
+        return get_one_path(query); /* the file is older than the option */
+    return ret < 0 ? ret : answer_text(query, found);
 }
 
 static int get_pathinfo(const struct query *query)

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/storage/posix/ancestry.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "xlators/storage/posix/handle.h"
+
+static int path_append(char **paths, const char *dir, const char *name)
+{
+    char *longer;
+
+    if (asprintf(&longer, "%s%s%s/%s", *paths ? *paths : "", *paths ? ":" : "",
+                 strcmp(dir, "/") == 0 ? "" : dir, name) < 0)
+        return -ENOMEM;
+    free(*paths);
+    *paths = longer;
+    return 0;
+}
+
+static int directory_search(int fd, const char *dir, ino_t ino, char **paths)
+{
+    union {
+        struct dirent64 alignment;
+        char bytes[8192];
+    } buffer;
+    ssize_t bytes;
+
+    while ((bytes = env_getdents(fd, buffer.bytes, sizeof(buffer.bytes))) > 0)
+        for (ssize_t at = 0; at < bytes;) {
+            const struct dirent64 *entry = (const void *)(buffer.bytes + at);
+            int ret = entry->d_ino == ino ? path_append(paths, dir, entry->d_name) : 0;
+            if (ret < 0)
+                return ret;
+            at += entry->d_reclen;
+        }
+    return (int)bytes;
+}
+
+static int parent_search(struct posix *posix, const gfid_t *parent, ino_t ino, char **paths)
+{
+    AUTO(inode) inode = inode_get(posix->xl->graph->inodes, parent);
+    AUTO(desc) dir = NULL;
+    AUTO_FREE char *path = NULL;
+
+    int ret = inode ? dir_get(posix, inode, &dir) : -ENOMEM;
+    if (ret == 0)
+        ret = dir_path(posix, parent, &path);
+    if (ret != 0) /* the xattr may name a directory that was removed while the option was off */
+        return ret == -ESTALE || ret == -ENOENT ? 0 : ret;
+    AUTO_FD fd = env_openat(dir->fd, ".", O_RDONLY | O_DIRECTORY, 0);
+    return fd < 0 ? fd : directory_search(fd, path, ino, paths);
+}
+
+int ancestry_paths(struct posix *posix, const struct object *object, ino_t ino, char **ret_paths)
+{
+    const size_t prefix = strlen(XATTR_PGFID);
+    AUTO_FREE char *names = NULL;
+    AUTO_FREE char *paths = NULL;
+    size_t bytes = 0;
+    gfid_t parent;
+
+    int ret = object_listxattr_all(object, &names, &bytes);
+    for (size_t at = 0; ret >= 0 && at < bytes; at += strlen(names + at) + 1)
+        if (strncmp(names + at, XATTR_PGFID, prefix) == 0 &&
+            gfid_parse(names + at + prefix, &parent) == 0)
+            ret = parent_search(posix, &parent, ino, &paths);
+    if (ret < 0)
+        return ret;
+    *ret_paths = TAKE(paths);
+    return *ret_paths ? 0 : -ENODATA;
+}
