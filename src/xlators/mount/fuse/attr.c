@@ -363,12 +363,28 @@ static int32_t setattr_read(const struct fuse_setattr_in *in, struct iatt *stat)
     return valid;
 }
 
+/* truncate(2), whose path may be /proc/PID/fd/N of an unlinked file: see replaced.h. */
+static int size_set_by_path(struct request *req, uint64_t size, struct iatt *ret_stat)
+{
+    enum attempt attempt = replaced_attempt(req);
+    AUTO(fd) fd = NULL;
+
+    replaced_over(req);
+    int ret = attempt == ATTEMPT_BY_DESCRIPTOR ? replaced_open_unlinked(req, O_WRONLY, &fd) : 0;
+    if (ret == 0)
+        ret = size_set(req, fd, size, ret_stat);
+    if (ret == -ESTALE && attempt == ATTEMPT_FIRST)
+        replaced_note_refused(req, O_WRONLY | O_TRUNC);
+    return ret;
+}
+
 static int setattr_size(struct request *req, const struct fuse_setattr_in *in, struct fd *fd,
                         struct iatt *ret_stat)
 {
     if (in->valid & FATTR_LOCKOWNER)
         request_owner(req, in->lock_owner);
-    int ret = size_set(req, fd, in->size, ret_stat);
+    int ret = fd ? size_set(req, fd, in->size, ret_stat)
+                 : size_set_by_path(req, in->size, ret_stat);
     if (ret == 0 && (in->valid & FATTR_KILL_SUIDGID))
         ret = privileges_drop(req, request_inode(req), fd, ret_stat);
     return ret;

@@ -12,6 +12,7 @@
 #include "xlators/mount/fuse/file.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
+#include "xlators/mount/fuse/whiteout.h"
 
 /* --- answers that name an inode --------------------------------------------------------------- */
 /* Counts a look-up. 0: no memory. */
@@ -331,8 +332,13 @@ int rmdir_run(struct request *req)
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 
-static int rename_do(struct request *req, uint64_t newdir, size_t offset, struct dict *xdata)
+static int rename_do(struct request *req, uint64_t newdir, size_t offset, uint32_t flags)
 {
+    uint32_t brick_flags = flags & (RENAME_NOREPLACE | RENAME_EXCHANGE);
+    AUTO(dict) xdata = brick_flags ? dict_new() : NULL;
+
+    if (brick_flags && (!xdata || dict_set_int(xdata, RENAME_FLAGS_KEY, brick_flags) < 0))
+        return -ENOMEM;
     struct rename_args args = { .oldparent = request_inode(req),
                                 .newparent = nodeid_inode(req->fuse, newdir),
                                 .xdata = xdata };
@@ -343,7 +349,8 @@ static int rename_do(struct request *req, uint64_t newdir, size_t offset, struct
         return ret;
 
     struct rename_reply out = {};
-    ret = fop_rename(fuse_child(req->fuse), &req->call, &args, &out);
+    ret = flags & RENAME_WHITEOUT ? whiteout_rename(req, &args)
+                                  : fop_rename(fuse_child(req->fuse), &req->call, &args, &out);
     rename_reply_fini(&out);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
@@ -351,19 +358,16 @@ static int rename_do(struct request *req, uint64_t newdir, size_t offset, struct
 int rename_run(struct request *req)
 {
     const struct fuse_rename_in *in = request_in(req);
-    return rename_do(req, in->newdir, sizeof(*in), NULL);
+    return rename_do(req, in->newdir, sizeof(*in), 0);
 }
 
 int rename2_run(struct request *req)
 {
     const struct fuse_rename2_in *in = request_in(req);
-    AUTO(dict) xdata = in->flags ? dict_new() : NULL;
 
-    if (in->flags & ~(uint32_t)(RENAME_NOREPLACE | RENAME_EXCHANGE))
+    if (in->flags & ~(uint32_t)(RENAME_NOREPLACE | RENAME_EXCHANGE | RENAME_WHITEOUT))
         return -EINVAL;
-    if (in->flags && (!xdata || dict_set_int(xdata, RENAME_FLAGS_KEY, in->flags) < 0))
-        return -ENOMEM;
-    return rename_do(req, in->newdir, sizeof(*in), xdata);
+    return rename_do(req, in->newdir, sizeof(*in), in->flags);
 }
 
 int link_run(struct request *req)

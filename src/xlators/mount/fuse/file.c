@@ -158,9 +158,15 @@ int open_run(struct request *req)
 {
     const struct fuse_open_in *in = request_in(req);
     uint32_t flags = fuse_child_flags(req->fuse, in->flags);
+    enum attempt attempt = replaced_attempt(req);
     AUTO(fd) fd = replaced_take(req, request_inode(req), flags);
-    int ret = fd ? 0 : open_new(req, flags, &fd);
+    int ret = 0;
 
+    if (!fd)
+        ret = attempt == ATTEMPT_BY_DESCRIPTOR ? replaced_open_unlinked(req, flags, &fd)
+                                               : open_new(req, flags, &fd);
+    if (ret == -ESTALE && attempt == ATTEMPT_FIRST)
+        replaced_note_refused(req, flags);
     if (ret == -EACCES && cannot_read(req->fuse, in->flags))
         ret = open_new(req, in->flags, &fd);
     if (ret < 0)

@@ -20,5 +20,6 @@ xlator_sources += files(
     'subjects.c',
     'traffic.c',
     'tree.c',
+    'whiteout.c',
     'xattr.c',
 )

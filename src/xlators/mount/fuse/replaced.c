@@ -100,9 +100,8 @@ void replaced_note(struct request *req, uint32_t flags)
 {
     struct fuse *fuse = req->fuse;
 
-    /* what O_TRUNC does must not be done before the kernel has allowed it; all threads that the
-     * mount's process cannot see have the number 0 */
-    if ((flags & O_TRUNC) || !req->in.pid || !slot_make(fuse, (int32_t)req->in.pid, flags))
+    /* all threads that the mount's process cannot see have the number 0 */
+    if (!req->in.pid || !slot_make(fuse, (int32_t)req->in.pid, flags))
         return;
     fuse_fiber_enter(fuse);
     if (fiber_start("fuse replaced", sweep_run, fuse) == 0)
@@ -122,7 +121,8 @@ static bool slot_wanted(struct fuse *fuse, int32_t pid, const gfid_t *gfid, uint
         return false;
     HOLD(&fuse->mutex);
     struct replaced *slot = slot_of_locked(fuse, pid);
-    if (!slot || (slot->fd && gfid_equal(&slot->fd->inode->gfid, gfid)))
+    /* what O_TRUNC does must not be done before the kernel has allowed it */
+    if (!slot || (slot->flags & O_TRUNC) || (slot->fd && gfid_equal(&slot->fd->inode->gfid, gfid)))
         return false;
     former = TAKE(slot->fd);
     *ret_flags = slot->flags;
@@ -155,10 +155,21 @@ static int file_open(struct request *req, const gfid_t *gfid, uint32_t flags)
     return ret;
 }
 
+static void slot_set_refused(struct request *req, const gfid_t *gfid)
+{
+    if (req->fuse->replaced_count == 0)
+        return;
+    HOLD(&req->fuse->mutex);
+    struct replaced *slot = slot_of_locked(req->fuse, (int32_t)req->in.pid);
+    if (slot)
+        slot->refused = *gfid;
+}
+
 int replaced_lookup(struct request *req, const struct lookup_args *args, struct iatt *stat)
 {
     uint32_t flags;
 
+    slot_set_refused(req, &gfid_null);
     if (!S_ISREG(stat->mode) || !slot_wanted(req->fuse, (int32_t)req->in.pid, &stat->gfid, &flags))
         return 0;
     for (int i = 0; i < TRIES_MAX && S_ISREG(stat->mode); i++) {
@@ -197,4 +208,41 @@ struct fd *replaced_take(struct request *req, const struct inode *inode, uint32_
 void replaced_over(struct request *req)
 {
     fd_unref(replaced_take(req, NULL, 0));
+}
+
+enum attempt replaced_attempt(struct request *req)
+{
+    if (req->fuse->replaced_count == 0)
+        return ATTEMPT_FIRST;
+    const gfid_t *gfid = &request_inode(req)->gfid;
+    HOLD(&req->fuse->mutex);
+    const struct replaced *slot = slot_of_locked(req->fuse, (int32_t)req->in.pid);
+    if (!slot)
+        return ATTEMPT_FIRST;
+    return gfid_equal(&slot->refused, gfid) ? ATTEMPT_BY_DESCRIPTOR : ATTEMPT_BY_NAME;
+}
+
+void replaced_note_refused(struct request *req, uint32_t flags)
+{
+    replaced_note(req, flags);
+    slot_set_refused(req, &request_inode(req)->gfid);
+}
+
+int replaced_open_unlinked(struct request *req, uint32_t flags, struct fd **ret_fd)
+{
+    AUTO(fd) holder = handle_fd_of(req->fuse, request_inode(req));
+    if (!holder)
+        return -ESTALE;
+    AUTO(fd) fd = fd_new(holder->inode, flags, req->call.pid);
+    AUTO(dict) xdata = dict_new();
+    if (!fd || !xdata || dict_set_int(xdata, "mortar.again", 1) < 0)
+        return -ENOMEM;
+    struct open_args args = { .inode = fd->inode, .fd = fd, .flags = flags, .xdata = xdata };
+    struct open_reply out = {};
+    int ret = fop_open(fuse_child(req->fuse), &req->call, &args, &out);
+
+    open_reply_fini(&out);
+    if (ret >= 0)
+        *ret_fd = TAKE(fd);
+    return MIN(ret, 0);
 }

@@ -24,5 +24,16 @@ must_check int replaced_lookup(struct request *req, const struct lookup_args *ar
 struct fd *replaced_take(struct request *req, const struct inode *inode, uint32_t flags);
 /* The thread does something else: no OPEN follows. */
 void replaced_over(struct request *req);
+
+/* An unlinked file can be opened through /proc/PID/fd, but must not be through an outdated name.
+ * Both arrive as the same request. After ESTALE, Linux looks a name up again; a request that is
+ * repeated without a LOOKUP therefore came through a descriptor. */
+enum attempt { ATTEMPT_FIRST, ATTEMPT_BY_NAME, ATTEMPT_BY_DESCRIPTOR };
+enum attempt replaced_attempt(struct request *req) nowait;
+/* A first attempt is about to fail with ESTALE. */
+void replaced_note_refused(struct request *req, uint32_t flags);
+/* -ESTALE unless this mount has the file open. *ret_fd is owned. */
+must_check int replaced_open_unlinked(struct request *req, uint32_t flags, struct fd **ret_fd);
+
 /* At the end of the mount. */
 void replaced_drop_all(struct fuse *fuse);

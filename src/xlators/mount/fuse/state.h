@@ -85,6 +85,7 @@ struct replaced {
     uint32_t flags;
     uint64_t until_ns; /* 0: free */
     struct fd *fd;     /* of its second try */
+    gfid_t refused;    /* the file of its first try, until it looks a name up */
 };
 
 struct caller { /* see requests_of_killed_end */

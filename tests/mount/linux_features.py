@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Features of Linux that programs expect of a local file system, on a mount."""
+import errno
+import os
+import pathlib
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster
+import harness
+
+
+def shell(test, folder, script):
+    return test.run(["bash", "-ec", script], cwd=folder).text
+
+
+def unlinked_file_opens_through_its_descriptor(test, pool, mount):
+    test.equal(shell(test, mount.dir, """
+        echo one >f; exec 3<f; rm f; cat /dev/fd/3
+        echo two >/dev/fd/3; echo three >>/dev/fd/3; chmod 600 /dev/fd/3; cat /dev/fd/3"""),
+        "one\ntwo\nthree\n", "read, overwrite and append")
+    with open(mount.dir + "/f", "wb") as file:
+        os.unlink(file.name)
+        os.truncate(f"/proc/self/fd/{file.fileno()}", 7)
+        test.equal(os.fstat(file.fileno()).st_size, 7, "truncate")
+
+
+def outdated_name_does_not_open_an_unlinked_file(test, pool, mount):
+    path = pathlib.Path(pool.mount("v", args=["--entry-timeout=600"]).dir, "name")
+    for _ in range(test.number(5, 300)):
+        path.write_text("old")
+        with path.open() as old:
+            shell(test, mount.dir, "echo other >new; mv new name")
+            path.write_text("latest")
+            test.equal((old.read(), path.read_text()), ("old", "latest"), "both files")
+
+
+def overlayfs_takes_the_mount_as_its_upper_layer(test, pool, mount):
+    test.equal(shell(test, test.fresh_dir("overlay"), f"""
+        mkdir -p lower/d merged {mount.dir}/upper {mount.dir}/work
+        for name in moved removed edited d/f; do echo $name >lower/$name; done
+        options=lowerdir=lower,upperdir={mount.dir}/upper,workdir={mount.dir}/work
+        mount -t overlay -o $options overlay merged
+        (cd merged; mv moved new; rm -r removed d; mkdir d; echo more >>edited)
+        umount merged
+        mount -t overlay -o $options overlay merged
+        (cd merged; ls -A; ls -A d; cat new edited)
+        umount merged""").split(), "d edited new moved edited more".split(), "the merged tree")
+    test.equal(sorted(os.listdir(mount.dir + "/upper")), "d edited moved new removed".split(),
+               "the upper layer")
+
+
+def ancestry_path_lists_the_names_of_a_file(test, pool, mount):
+    def paths(name):
+        value = os.getxattr(mount.dir + name, "glusterfs.ancestry.path")
+        return sorted(value.rstrip(b"\0").decode().split(":"))
+
+    shell(test, mount.dir, "mkdir d; touch d/old")
+    test.equal(harness.errno_of(paths, "/d/old"), errno.ENODATA, "without build-pgfid")
+    pool[0].gluster("volume", "set", "v", "storage.build-pgfid", "on")
+    harness.wait_for(lambda: harness.errno_of(paths, "/d/old") == 0, 60)
+    test.equal(paths("/d/old"), ["/d/old"], "a file that is older than the option")
+    shell(test, mount.dir, "touch d/f")
+    test.equal(paths("/d/f"), ["/d/f"], "a new file")
+    shell(test, mount.dir, "ln d/f g; mv d/f d/h")
+    test.equal(paths("/g"), ["/d/h", "/g"], "after a link and a rename")
+
+
+def story(test):
+    pool, _ = cluster.from_arguments(test)
+    mount = pool.mount("v")
+    for case in (unlinked_file_opens_through_its_descriptor,
+                 outdated_name_does_not_open_an_unlinked_file,
+                 overlayfs_takes_the_mount_as_its_upper_layer,
+                 ancestry_path_lists_the_names_of_a_file):
+        with test.step(case.__name__, limit=300):
+            case(test, pool, mount)
+
+
+harness.main(story, __doc__, lambda parser: cluster.add_arguments(parser, "distribute 1"))
