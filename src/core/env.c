@@ -143,7 +143,7 @@ ssize_t env_preadv(int fd, const struct iovec *iov, int count, uint64_t offset)
 
 ssize_t env_pwritev(int fd, const struct iovec *iov, int count, uint64_t offset, int rwf_flags)
 {
-    return fiber_self() ? env_ops->writev_file(fd, iov, count, offset, 0, rwf_flags)
+    return fiber_self() ? env_ops->writev_file(fd, iov, count, offset, ENV_ON_LANE, rwf_flags)
                         : env_direct_writev_file(fd, iov, count, offset, rwf_flags);
 }
 

@@ -53,8 +53,8 @@ bool env_timer_cancel(struct env_timer *timer) nowait;
 /* --- file data: these may use the ring ------------------------------------------------------- */
 ssize_t env_preadv(int fd, const struct iovec *iov, int count, uint64_t offset);
 ssize_t env_pwritev(int fd, const struct iovec *iov, int count, uint64_t offset, int rwf_flags);
-/* flags for what the caller knows: direct (O_DIRECT descriptor) goes to the ring, buffered writes
- * go to pwritev2 or, when they are large or may wait for the disk, to a worker (perf-lab 0.5). */
+/* These two never block the lane, as a small env_pwritev may. ENV_DIRECT (O_DIRECT) uses the ring;
+ * so does a small buffered write, unless ENV_MAY_WAIT (required for O_APPEND) asks for a worker. */
 enum {
     ENV_DIRECT = 1,
     ENV_MAY_WAIT = 2

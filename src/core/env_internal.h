@@ -15,6 +15,7 @@
 enum {
     ENV_INLINE_WRITE_MAX = 128 * 1024, /* larger buffered writes go to a worker (perf-lab 0.5) */
     ENV_INLINE_READ_MAX = 128 * 1024,
+    ENV_ON_LANE = 0x100, /* flag of env_pwritev: a small write may block the lane */
     ENV_WINDOW = 32, /* iovecs that a continued transfer passes at once */
 };
 
@@ -125,10 +126,10 @@ extern const struct env_watch *env_watch; /* NULL: nobody */
     })
 
 uint64_t env_iov_bytes(const struct iovec *iov, int count) nowait;
-/* A write that ends in the page cache: nobody needs to wait for another thread. */
+/* Whether the lane makes the system call itself. */
 static inline bool env_writes_at_once(const struct iovec *iov, int count, int flags, int rwf_flags)
 {
-    return !(flags & (ENV_DIRECT | ENV_MAY_WAIT)) && !(rwf_flags & (RWF_SYNC | RWF_DSYNC)) &&
+    return (flags & ENV_ON_LANE) && !(rwf_flags & (RWF_SYNC | RWF_DSYNC)) &&
            env_iov_bytes(iov, count) <= ENV_INLINE_WRITE_MAX;
 }
 /* Who does the others. */

@@ -383,6 +383,17 @@ static ssize_t uring_readv_file(int fd, const struct iovec *iov, int count, uint
     return job.ret;
 }
 
+/* Whether all of it went into the page cache without waiting. Only the ring can try that: on a
+ * frozen file system pwritev2 blocks even with RWF_NOWAIT. A partial write is simply repeated. */
+static bool uring_write_cached(const struct file_job *job, uint64_t bytes)
+{
+    if (bytes > ENV_INLINE_WRITE_MAX)
+        return false;
+    struct io_uring_sqe *sqe = uring_sqe(uring_self());
+    io_uring_prep_writev2(sqe, job->fd, job->iov, (unsigned)job->count, job->offset, RWF_NOWAIT);
+    return uring_do(sqe, "file write") == (int)bytes;
+}
+
 static ssize_t uring_writev_file(int fd, const struct iovec *iov, int count, uint64_t offset,
                                  int flags, int rwf_flags)
 {
@@ -393,7 +404,10 @@ static ssize_t uring_writev_file(int fd, const struct iovec *iov, int count, uin
         write_job(&job);
         return job.ret;
     }
-    /* buffered ones not: the ring tries them on this thread, and XFS syncs them right there */
+    uint64_t bytes = env_iov_bytes(iov, count);
+    if (flags == 0 && uring_write_cached(&job, bytes))
+        return (ssize_t)bytes;
+    /* not buffered O_DSYNC: the ring tries it on this thread, and XFS syncs it right there */
     if (flags & ENV_DIRECT) {
         struct io_uring_sqe *sqe = uring_sqe(uring_self());
         io_uring_prep_writev2(sqe, fd, iov, (unsigned)count, offset, rwf_flags);

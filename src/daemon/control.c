@@ -232,7 +232,7 @@ static int log_rename_free(const struct rotation *rotation)
         int bytes = snprintf(to, sizeof(to), "%s.%lld", rotation->from, rotation->time_s + after);
         if (bytes >= (int)sizeof(to))
             return -ENAMETOOLONG;
-        ret = env_renameat2(AT_FDCWD, rotation->from, AT_FDCWD, to, RENAME_NOREPLACE);
+        ret = env_rename_noreplace(AT_FDCWD, rotation->from, AT_FDCWD, to);
     }
     return ret;
 }

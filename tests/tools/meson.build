@@ -5,3 +5,4 @@ executable('fsdiff', 'fsdiff.c', 'fsdiff_ops.c', 'fsdiff_run.c', 'fsdiff_tree.c'
 
 # Runs a program as a hardened host would: for tests/interop/b_confined.py.
 executable('confine', 'confine.c', c_args: '-D_GNU_SOURCE')
+shared_module('like-zfs', 'like_zfs.c', name_prefix: '', override_options: ['b_sanitize=none'])

@@ -252,6 +252,7 @@ int brick_attach(struct posix *posix)
         ret = check_root_gfid(posix);
     if (ret < 0)
         return ret;
+    posix->fs_kind = env_fs_kind(posix->root_fd);
     ret = open_handle_dirs(posix);
     if (ret == 0)
         ret = check_root_handle(posix);

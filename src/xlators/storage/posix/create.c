@@ -203,7 +203,8 @@ static int make_node(const struct birth *birth, int dir, const char *name, dev_t
 {
     if (target)
         return env_symlinkat(target, dir, name);
-    if ((S_ISCHR(birth->mode) || S_ISBLK(birth->mode)) && birth->call->uid != 0)
+    bool is_whiteout = S_ISCHR(birth->mode) && dev == 0; /* Linux lets anyone create one */
+    if ((S_ISCHR(birth->mode) || S_ISBLK(birth->mode)) && birth->call->uid != 0 && !is_whiteout)
         return -EPERM;
     return env_mknodat(dir, name, birth->mode, dev);
 }
@@ -319,14 +320,11 @@ static int conceive_node(struct birth *birth, dev_t dev, const char *target)
     return open_node(birth, dir, birth->temp);
 }
 
-/* Without O_TMPFILE (some network and overlay file systems) a file is made as nodes are. */
-static int conceive_file_without_tmpfile(struct birth *birth, int flags)
+/* Replaces the O_PATH descriptor of a regular file with one for I/O. */
+static int reopen_node(struct birth *birth, int flags)
 {
     char path[32];
 
-    int ret = conceive_node(birth, 0, NULL);
-    if (ret < 0)
-        return ret;
     snprintf(path, sizeof(path), "/proc/self/fd/%d", birth->fd);
     int fd = env_openat(AT_FDCWD, path, flags, 0);
     if (fd < 0)
@@ -337,9 +335,17 @@ static int conceive_file_without_tmpfile(struct birth *birth, int flags)
     return 0;
 }
 
+/* Without O_TMPFILE (some network and overlay file systems) a file is made as nodes are. */
+static int conceive_file_without_tmpfile(struct birth *birth, int flags)
+{
+    int ret = conceive_node(birth, 0, NULL);
+    return ret < 0 ? ret : reopen_node(birth, flags);
+}
+
 static int conceive_file(struct birth *birth, int flags)
 {
-    flags = (flags & ~(O_ACCMODE | O_TRUNC | O_NOFOLLOW)) | O_RDWR | O_CLOEXEC;
+    if (birth->posix->fs_kind == ENV_FS_ZFS) /* linking an O_TMPFILE syncs the whole pool */
+        return conceive_file_without_tmpfile(birth, flags);
     birth->fd = open_as_caller(birth, flags | O_TMPFILE, birth->mode & 07777);
     if (birth->fd == -EOPNOTSUPP || birth->fd == -EISDIR)
         return conceive_file_without_tmpfile(birth, flags);
@@ -443,10 +449,16 @@ static int node_in_place(struct birth *birth, dev_t dev, const char *target)
 
 static int file_new(struct birth *birth, int flags)
 {
+    flags = (flags & ~(O_ACCMODE | O_TRUNC | O_NOFOLLOW)) | O_RDWR | O_CLOEXEC;
     int ret = conceive_file(birth, flags);
     if (ret == 0)
         ret = label(birth);
-    return ret < 0 ? ret : deliver(birth);
+    if (ret == 0)
+        ret = deliver(birth);
+    if (ret != -EXDEV)
+        return ret;
+    ret = node_in_place(birth, 0, NULL);
+    return ret < 0 ? ret : reopen_node(birth, flags);
 }
 
 static int node_new(struct birth *birth, dev_t dev, const char *target)

@@ -15,7 +15,11 @@
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/unlinked.h"
 
-enum { DIRECT_ALIGN = 512 };
+enum {
+    SECTOR_BYTES = 512,
+    PAGE_BYTES = 4096,
+    FLAGS_GIVEN = 0100000, /* the kernel's O_LARGEFILE; flags of 0 would mean "as opened" */
+};
 
 static bool may_read(const struct io *io)
 {
@@ -25,6 +29,17 @@ static bool may_read(const struct io *io)
 static bool may_write(const struct io *io)
 {
     return (io->flags & O_ACCMODE) != O_RDONLY;
+}
+
+/* Clients align O_DIRECT to 512 bytes and cannot know that the brick's disk needs more. */
+static bool needs_page_cache(const struct io *io, ssize_t ret, uint64_t offset, uint32_t bytes)
+{
+    return ret == -EINVAL && io->is_direct && (offset | bytes) % SECTOR_BYTES == 0;
+}
+
+static uint32_t buffered_flags(uint32_t call_flags)
+{
+    return (call_flags & ~(uint32_t)O_DIRECT) | FLAGS_GIVEN;
 }
 
 /* turn: in which they were asked for. */
@@ -91,6 +106,19 @@ static int stat_after(struct posix *posix, const struct io *io, struct iatt *ret
 }
 
 /* --- READ ------------------------------------------------------------------------------------- */
+static ssize_t read_bytes(struct posix *posix, const struct io *io, const struct readv_args *in,
+                          const struct payload *to)
+{
+    IO buffered = {};
+
+    ssize_t ret = env_readv_file(io->fd, to->iov, (int)to->segs, in->offset,
+                                 io->is_direct ? ENV_DIRECT : 0);
+    if (!needs_page_cache(io, ret, in->offset, to->bytes))
+        return ret;
+    ret = io_begin(posix, in->fd, buffered_flags(in->flags), &buffered);
+    return ret < 0 ? ret : env_readv_file(buffered.fd, to->iov, (int)to->segs, in->offset, 0);
+}
+
 int brick_readv(struct xlator *xl, struct call *call, const struct readv_args *in,
                 struct readv_reply *out)
 {
@@ -108,8 +136,7 @@ int brick_readv(struct xlator *xl, struct call *call, const struct readv_args *i
     ret = payload_alloc(&out->payload, size);
     if (ret < 0)
         return ret;
-    ssize_t bytes = env_readv_file(io.fd, out->payload.iov, (int)out->payload.segs, in->offset,
-                                   io.is_direct ? ENV_DIRECT : 0);
+    ssize_t bytes = read_bytes(posix, &io, in, &out->payload);
     if (bytes < 0)
         return (int)bytes;
     payload_truncate(&out->payload, (uint32_t)bytes);
@@ -126,9 +153,10 @@ int brick_readv(struct xlator *xl, struct call *call, const struct readv_args *i
 /* --- WRITE ------------------------------------------------------------------------------------ */
 static bool is_aligned(const struct payload *payload)
 {
+    size_t unit = payload->bytes % PAGE_BYTES ? SECTOR_BYTES : PAGE_BYTES; /* ZFS needs pages */
+
     for (uint32_t i = 0; i < payload->segs; i++)
-        if ((uintptr_t)payload->iov[i].iov_base % DIRECT_ALIGN ||
-            payload->iov[i].iov_len % DIRECT_ALIGN)
+        if ((uintptr_t)payload->iov[i].iov_base % unit || payload->iov[i].iov_len % unit)
             return false;
     return true;
 }
@@ -159,7 +187,7 @@ static ssize_t write_direct(const struct io *io, const struct writev_args *in)
 {
     struct payload aligned = {};
 
-    if (in->payload.bytes % DIRECT_ALIGN || is_aligned(&in->payload))
+    if (in->payload.bytes % SECTOR_BYTES || is_aligned(&in->payload))
         return env_writev_file(io->fd, in->payload.iov, (int)in->payload.segs, in->offset,
                                ENV_DIRECT);
     int ret = payload_alloc(&aligned, in->payload.bytes);
@@ -171,12 +199,14 @@ static ssize_t write_direct(const struct io *io, const struct writev_args *in)
     return bytes;
 }
 
-/* One that waits for the disk must not do so on the lane: O_DSYNC, and who may meet the end of a
- * quota or of the disk. Before XFS says ENOSPC, it writes out all that is dirty there. */
+/* Any buffered write can block (fsfreeze, dirty-page throttling), so it goes to a worker. Only XFS
+ * can try one without blocking, except near the end of a quota or of the disk: before it returns
+ * ENOSPC, it writes out all that is dirty there. */
 static ssize_t write_once(struct posix *posix, const struct io *io, const struct writev_args *in)
 {
     const struct payload *payload = &in->payload;
-    bool may_wait = io->flags & O_DSYNC || io->node->is_limited || posix->is_short;
+    bool may_wait = posix->fs_kind != ENV_FS_XFS || io->flags & (O_DSYNC | O_APPEND) ||
+                    io->node->is_limited || posix->is_short;
 
     if (io->is_direct)
         return write_direct(io, in);
@@ -239,21 +269,6 @@ static int write_and_stat(struct posix *posix, struct call *call, const struct i
 }
 
 /* --- appends with an id ----------------------------------------------------------------------- */
-struct append {
-    struct posix *posix;
-    struct call *call;
-    const struct io *io;
-    const struct writev_args *in;
-    struct writev_reply *out;
-    int ret;
-};
-
-static void append_hop(void *arg)
-{
-    struct append *append = arg;
-    append->ret = write_and_stat(append->posix, append->call, append->io, append->in, append->out);
-}
-
 /* What was answered before, and the file as it is now. */
 static int answer_again(struct posix *posix, struct call *call, const struct io *io,
                         const struct writev_args *in, int answer, struct writev_reply *out)
@@ -297,15 +312,39 @@ static int append_once(struct posix *posix, struct call *call, const struct io *
     ret = appends_begin(posix, id, gfid, at_end.offset, in->payload.bytes, &slot);
     if (ret < 0)
         return ret;
-    struct append append = { posix, call, io, &at_end, out, 0 };
-    if (io->is_direct)
-        /* by a thread: what is in a ring may reach the disk after our own end */
-        hop(pool_data(), append_hop, &append);
-    else
-        append_hop(&append);
-    appends_end(posix, slot, append.ret,
-                append.ret > 0 || has_grown(posix, io, at_end.offset));
-    return append.ret;
+    ret = write_and_stat(posix, call, io, &at_end, out);
+    appends_end(posix, slot, ret, ret > 0 || has_grown(posix, io, at_end.offset));
+    return ret;
+}
+
+struct append {
+    struct posix *posix;
+    struct call *call;
+    const struct io *io;
+    const struct writev_args *in;
+    const struct append_id *id;
+    struct writev_reply *out;
+    int ret;
+};
+
+/* On a worker: writing the journal can block, and a write in a ring could outlive this process. */
+static void append_hop(void *arg)
+{
+    struct append *append = arg;
+    append->ret = append_once(append->posix, append->call, append->io, append->in, append->id,
+                              append->out);
+}
+
+struct hole {
+    int fd;
+    int64_t offset;
+};
+
+/* On a worker: for a dirty file ZFS syncs the pool first. */
+static void hole_hop(void *arg)
+{
+    struct hole *hole = arg;
+    hole->offset = env_lseek(hole->fd, hole->offset, SEEK_HOLE);
 }
 
 /* What has blocks of its own can be written over, however full the disk is: machines that renew
@@ -320,30 +359,44 @@ static bool has_blocks(const struct io *io, const struct writev_args *in)
         return false;
     if ((uint64_t)st.st_blocks * 512 >= (uint64_t)st.st_size)
         return true;
-    return env_lseek(io->fd, (int64_t)in->offset, SEEK_HOLE) >= (int64_t)end;
+    struct hole hole = { io->fd, (int64_t)in->offset };
+    hop(pool_default(), hole_hop, &hole);
+    return hole.offset >= (int64_t)end;
 }
 
 static int write_in_turn(struct posix *posix, struct call *call, const struct io *io,
-                         const struct writev_args *in, struct writev_reply *out)
+                         const struct writev_args *in, bool is_exclusive, struct writev_reply *out)
 {
     struct append_id id;
 
     int ret = (in->flags | io->flags) & O_APPEND ? append_id_get(in->xdata, &id) : 0;
     if (ret > 0) {
+        struct append append = { posix, call, io, in, &id, out, 0 };
         CHANGES_ALONE(io->node);
-        return append_once(posix, call, io, in, &id, out);
+        hop(pool_small(), append_hop, &append);
+        return append.ret;
     }
     if (ret == 0)
         ret = posix_room(posix, call, in->xdata);
     if (ret < 0 && !(ret == -ENOSPC && has_blocks(io, in)))
         return ret;
-    if (in->xdata && (dict_get(in->xdata, "glusterfs.write-is-append") ||
-                      dict_get(in->xdata, "glusterfs.write-update-atomic"))) {
+    if (is_exclusive || dict_get(in->xdata, "glusterfs.write-is-append") ||
+        dict_get(in->xdata, "glusterfs.write-update-atomic")) {
         CHANGES_ALONE(io->node); /* the size before and the write are one step */
         return write_and_stat(posix, call, io, in, out);
     }
     CHANGES(io->node);
     return write_and_stat(posix, call, io, in, out);
+}
+
+/* Exclusive: a cached page must not become dirty while a direct write to it is in flight. */
+static int write_partial_sector(struct posix *posix, struct call *call,
+                                const struct writev_args *in, struct writev_reply *out)
+{
+    IO io = {};
+
+    int ret = io_begin_write(posix, in->fd, buffered_flags(in->flags), &io);
+    return ret < 0 ? ret : write_in_turn(posix, call, &io, in, true, out);
 }
 
 int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
@@ -359,7 +412,9 @@ int brick_writev(struct xlator *xl, struct call *call, const struct writev_args 
         return -EBADF;
     if (in->offset > INT64_MAX)
         return -EINVAL;
-    ret = write_in_turn(posix, call, &io, in, out);
+    ret = write_in_turn(posix, call, &io, in, false, out);
+    if (needs_page_cache(&io, ret, in->offset, in->payload.bytes))
+        ret = write_partial_sector(posix, call, in, out);
     if (ret < 0 || !in->xdata)
         return ret;
     int answer = answer_write(posix, &io, in, out);

@@ -403,13 +403,13 @@ static int remove_tree(struct victim *victim)
     char name[UUID_TEXT_SIZE];
     gfid_t fresh = victim->gfid;
 
-    int ret = env_renameat2(victim->object.at, victim->name, posix->landfill_fd,
-                            gfid_format(&fresh, name), RENAME_NOREPLACE);
+    int ret = env_rename_noreplace(victim->object.at, victim->name, posix->landfill_fd,
+                                   gfid_format(&fresh, name));
     if (ret != -EEXIST)
         return ret;
     gfid_generate(&fresh); /* an older one of that gfid still waits for the janitor */
-    return env_renameat2(victim->object.at, victim->name, posix->landfill_fd,
-                         gfid_format(&fresh, name), RENAME_NOREPLACE);
+    return env_rename_noreplace(victim->object.at, victim->name, posix->landfill_fd,
+                                gfid_format(&fresh, name));
 }
 
 static int remove_empty(struct victim *victim)

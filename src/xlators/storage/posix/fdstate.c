@@ -116,7 +116,9 @@ void open_file_release(struct posix *posix, struct fd *fd, struct open_file *fil
     bool is_gone = opens_end(node);
     if (is_gone)
         hop(pool_default(), forget_hop, file);
-    if (is_gone || node->is_cut)
+    /* XFS frees preallocated blocks at close, which blocks while it is frozen. */
+    bool may_trim = posix->fs_kind == ENV_FS_XFS && (file->flags & O_ACCMODE) != O_RDONLY;
+    if (is_gone || node->is_cut || may_trim)
         close_slowly(posix, file);
     else
         close_all(file);

@@ -61,6 +61,7 @@ struct probe {
     struct posix *posix;
     _Atomic uint32_t refs;
     _Atomic bool is_done;
+    _Atomic pid_t thread;
     int ret;
     const char *step;
 };
@@ -119,6 +120,7 @@ static int probe_file(struct probe *probe)
 static void probe_hop(void *arg)
 {
     struct probe *probe = arg;
+    probe->thread = env_thread_id();
     probe->ret = probe_path(probe);
     if (probe->ret == 0)
         probe->ret = probe_file(probe);
@@ -156,6 +158,18 @@ static void probe_fiber(void *arg)
     posix_fiber_ends(posix);
 }
 
+static int probe_wait(struct posix *posix, const struct probe *probe)
+{
+    uint64_t timeout_s = (uint64_t)posix->health_timeout_s;
+    uint64_t until_ns = timeout_s ? env_now_ns() + timeout_s * NS_PER_S : UINT64_MAX;
+    int ret = 0;
+
+    HOLD(&posix->mutex);
+    while (ret == 0 && !probe->is_done && !posix->stopping)
+        ret = fcond_wait_until(&posix->wake, &posix->mutex, "health check", until_ns);
+    return ret;
+}
+
 /* 0, the check's failure, or -ETIMEDOUT. */
 static int health_check(struct posix *posix, const char **ret_step)
 {
@@ -167,13 +181,13 @@ static int health_check(struct posix *posix, const char **ret_step)
         free(probe);
         return 0;
     }
-    uint64_t timeout_s = (uint64_t)posix->health_timeout_s;
-    uint64_t until_ns = timeout_s ? env_now_ns() + timeout_s * NS_PER_S : UINT64_MAX;
-    int ret = 0;
-    {
-        HOLD(&posix->mutex);
-        while (ret == 0 && !probe->is_done && !posix->stopping)
-            ret = fcond_wait_until(&posix->wake, &posix->mutex, "health check", until_ns);
+    int ret = probe_wait(posix, probe);
+    if (ret == -ETIMEDOUT && env_thread_awaits_thaw(probe->thread)) {
+        log_warn(posix->xl, 0, "the file system of brick directory %s is frozen: changes wait "
+                 "until it is thawed", posix->directory);
+        while (env_thread_awaits_thaw(probe->thread) && posix_pause(posix, NS_PER_S, "thaw"))
+            ;
+        ret = 0; /* the next check tests the disk */
     }
     if (probe->is_done)
         ret = probe->ret;

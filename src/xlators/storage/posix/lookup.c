@@ -262,7 +262,9 @@ int brick_lookup(struct xlator *xl, struct call *call, const struct lookup_args 
 {
     struct posix *posix = xl->state;
 
-    if (in->name && in->name[0] && dict_count(in->xdata) <= LANE_KEYS_MAX) {
+    /* On ZFS an xattr may be a file of its own, which a cached name does not keep in memory. */
+    if (in->name && in->name[0] && dict_count(in->xdata) <= LANE_KEYS_MAX &&
+        posix->fs_kind != ENV_FS_ZFS) {
         int ret = lookup_entry(posix, call, in, ON_LANE, out);
         if (ret != -EAGAIN)
             return ret;

@@ -8,6 +8,7 @@
 
 #include "core/buf.h"
 #include "core/env.h"
+#include "core/env_fs.h"
 #include "core/sync.h"
 #include "graph/xlator.h"
 
@@ -53,6 +54,7 @@ struct posix {
     bool is_owner;
     TAILQ_ENTRY(posix) owner_link;
     struct timespec started;
+    enum env_fs_kind fs_kind;
     dev_t root_dev;
     ino_t root_ino, handle_ino;
     struct appends *appends;             /* appends.c */

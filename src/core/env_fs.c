@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "core/env_fs.h"
+
+#include <errno.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "core/env.h"
+
+enum {
+    ZFS_MAGIC = 0x2fc12fc1
+};
+
+enum env_fs_kind env_fs_kind(int fd)
+{
+    struct statfs fs;
+
+    if (env_kind() == ENV_SIM || fstatfs(fd, &fs) < 0)
+        return ENV_FS_OTHER;
+    if (fs.f_type == XFS_SUPER_MAGIC)
+        return ENV_FS_XFS;
+    return fs.f_type == ZFS_MAGIC ? ENV_FS_ZFS : ENV_FS_OTHER;
+}
+
+int env_rename_noreplace(int from_dir, const char *from, int to_dir, const char *to)
+{
+    struct stat st;
+
+    int ret = env_renameat2(from_dir, from, to_dir, to, RENAME_NOREPLACE);
+    if (ret != -EINVAL)
+        return ret;
+    ret = env_fstatat(to_dir, to, &st, AT_SYMLINK_NOFOLLOW);
+    if (ret != -ENOENT)
+        return ret < 0 ? ret : -EEXIST;
+    return env_renameat2(from_dir, from, to_dir, to, 0);
+}
+
+pid_t env_thread_id(void)
+{
+    return gettid();
+}
+
+/* Linux has no call that reports a freeze. Writers wait for its end on a per-CPU semaphore, and
+ * a thread that waits for a disk does not. */
+bool env_thread_awaits_thaw(pid_t thread)
+{
+    char path[64], function[64] = "";
+
+    snprintf(path, sizeof(path), "/proc/self/task/%d/wchan", (int)thread);
+    AUTO_FD fd = open(path, O_RDONLY | O_CLOEXEC);
+    return fd >= 0 && read(fd, function, sizeof(function) - 1) > 0 &&
+           strstr(function, "percpu_rwsem_wait") != NULL;
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Differences between the file systems that hold bricks and logs.
+ *
+ *     if (env_fs_kind(root_fd) == ENV_FS_ZFS)
+ *         ...
+ */
+#pragma once
+
+#include <sys/types.h>
+
+#include "core/auto.h"
+
+enum env_fs_kind {
+    ENV_FS_OTHER,
+    ENV_FS_XFS,
+    ENV_FS_ZFS,
+};
+
+/* Always ENV_FS_OTHER in the simulator, whose runs must not depend on the host. */
+enum env_fs_kind env_fs_kind(int fd);
+
+/* RENAME_NOREPLACE. Where the file system lacks it (ZFS before 2.2, NFS), the check and the rename
+ * are two steps, so the caller must be the only one that creates `to`. */
+must_check int env_rename_noreplace(int from_dir, const char *from, int to_dir, const char *to);
+
+pid_t env_thread_id(void) nowait;
+/* Whether that thread of this process is blocked on a frozen file system (fsfreeze, LVM). */
+bool env_thread_awaits_thaw(pid_t thread);
