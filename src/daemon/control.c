@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "core/env_fs.h"
 #include "core/env.h"
 #include "core/process.h"
 #include "daemon/metrics.h"
