@@ -331,6 +331,8 @@ void xlator_fini(struct xlator *xl)
 
 static void graph_fini(struct graph *graph)
 {
+    if (graph->inodes)
+        inode_table_set_lru_limit(graph->inodes, 0);
     for (uint32_t i = graph->count; i > 0; i--)
         xlator_fini(graph->xlators[i - 1]);
 }
@@ -383,6 +385,7 @@ void graph_stop(struct graph *graph)
     graph->is_stopping = true;
     for (uint32_t i = graph->count; i > 0; i--)
         xlator_stop(graph->xlators[i - 1]);
+    inode_table_set_lru_limit(graph->inodes, 0);
 }
 
 void graph_free(struct graph *graph)

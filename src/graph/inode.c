@@ -9,6 +9,7 @@
 
 #include "core/dict.h"
 #include "graph/client.h"
+#include "graph/inode_lru.h"
 #include "graph/xlator.h"
 
 /* --- slots ----------------------------------------------------------------------------------- */
@@ -110,7 +111,13 @@ struct shard {
 
 struct inode_table {
     struct shard shards[SHARDS];
+    struct inode_lru lru;
 };
+
+struct inode_lru *inode_table_lru(struct inode_table *table)
+{
+    return &table->lru;
+}
 
 static uint64_t gfid_hash(const gfid_t *gfid)
 {
@@ -138,6 +145,7 @@ int inode_table_new(struct inode_table **ret_table)
     memset(table, 0, sizeof(*table));
     for (int i = 0; i < SHARDS; i++)
         pthread_mutex_init(&table->shards[i].mutex, NULL);
+    inode_lru_init(&table->lru);
     *ret_table = table;
     return 0;
 }
@@ -151,6 +159,7 @@ void inode_table_free(struct inode_table *table)
         free(table->shards[i].buckets);
         pthread_mutex_destroy(&table->shards[i].mutex);
     }
+    inode_lru_fini(&table->lru);
     free(table);
 }
 

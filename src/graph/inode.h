@@ -49,6 +49,8 @@ struct inode {
     struct slots slots;         /* ended by xlator_type.forget */
     struct inode *next;         /* in its hash chain */
     LIST_HEAD(, fd) fds;        /* open files of it, but anonymous ones; under slots.mutex */
+    _Atomic bool is_retained, is_recent; /* inode_lru.c */
+    TAILQ_ENTRY(inode) in_lru;
 };
 
 must_check int inode_table_new(struct inode_table **ret_table);
@@ -67,6 +69,15 @@ uint64_t inode_table_count(struct inode_table *table) nowait;
 /* Calls fn on every inode, referenced meanwhile. Others run in between. */
 void inode_table_each(struct inode_table *table, void (*fn)(struct inode *inode, void *arg),
                       void *arg);
+
+enum { INODE_LRU_DEFAULT = 16384, INODE_LRU_MAX = 1048576 };
+
+/* Keeps the inode and its slots after its last user, until the table's LRU limit evicts it. Call it
+ * on each use of cached state. It may run the forget hooks of other inodes. */
+void inode_retain(struct inode *inode) nowait;
+/* Evicts down to limit. With 0 nothing is retained: set that before translators are freed. */
+void inode_table_set_lru_limit(struct inode_table *table, uint32_t limit) nowait;
+uint32_t inode_table_retained(struct inode_table *table) nowait;
 
 struct fd {
     struct inode *_Atomic inode; /* NULL only between fd_new for create and fd_bind */

@@ -11,6 +11,7 @@ graph_sources = files(
     'gate.c',
     'halt.c',
     'inode.c',
+    'inode_lru.c',
     'latency.c',
     'meta.c',
     'oplist.c',

@@ -157,6 +157,7 @@ void fixture_free(struct fixture *fx)
     for (uint32_t i = fx->graph.count; i-- > 0;)
         if (fx->graph.xlators[i]->inited && fx->graph.xlators[i]->type->stop)
             fx->graph.xlators[i]->type->stop(fx->graph.xlators[i]);
+    inode_table_set_lru_limit(fx->graph.inodes, 0);
     check_equal(inode_table_count(fx->graph.inodes), 0);
     inode_table_free(fx->graph.inodes);
     for (uint32_t i = fx->graph.count; i-- > 0;)

@@ -3,8 +3,8 @@
  * Promises: with `cache-invalidation on`, whoever has used an inode within the last
  *           cache-invalidation-timeout seconds hears when another client changes it, its names or
  *           what is in it. It is told when the change is done, and nobody waits for it: a client
- *           may use what it knew for as long as the message takes. What the brick has forgotten for
- *           want of room (network.inode-lru-limit) is not told.
+ *           may use what it knew for as long as the message takes. When the brick evicts an inode
+ *           (network.inode-lru-limit), its watchers are told to forget it.
  * Keeps:    for each inode who used it, and until when that counts.
  * Locks:    a mutex for each inode's list; nothing is called under it. */
 #include "graph/upcall.h"
@@ -22,6 +22,7 @@
 struct upcalls {
     _Atomic bool is_on; /* live, as the next */
     _Atomic int64_t timeout_s;
+    _Atomic bool is_stopped;
 };
 
 struct watcher {
@@ -49,12 +50,6 @@ static void watchers_free(struct watchers *watchers)
     pthread_mutex_destroy(&watchers->mutex);
     free(watchers->list);
     free(watchers);
-}
-
-static void upcall_forget(struct xlator *xl, struct inode *inode, void *state)
-{
-    (void)xl, (void)inode;
-    watchers_free(state);
 }
 
 static struct watchers *watchers_of(struct xlator *xl, struct inode *inode)
@@ -98,6 +93,7 @@ static void watch(struct xlator *xl, struct inode *inode, const struct client *c
 
     if (!watchers)
         return;
+    inode_retain(inode);
     HOLD(&watchers->mutex);
     struct watcher *watcher = watcher_get_locked(watchers, client, now_ns);
     if (watcher)
@@ -130,12 +126,10 @@ static const struct client **others(struct watchers *watchers, const struct clie
     return found;
 }
 
-static void tell(struct xlator *xl, const struct call *call, struct inode *inode,
-                 struct upcall upcall)
+static void notify_watchers(struct xlator *xl, const struct inode *inode, struct watchers *watchers,
+                            const struct client *except, struct upcall upcall)
 {
-    struct watchers *watchers = inode ? slot_get(&inode->slots, xl) : NULL;
-    const struct client **clients =
-        watchers ? others(watchers, call->client, &upcall.client_count) : NULL;
+    const struct client **clients = others(watchers, except, &upcall.client_count);
 
     if (clients && upcall.client_count > 0) {
         upcall.gfid = inode->gfid;
@@ -144,6 +138,32 @@ static void tell(struct xlator *xl, const struct call *call, struct inode *inode
         xlator_notify(xl, EVENT_UPCALL, &upcall);
     }
     free(clients);
+}
+
+static void tell(struct xlator *xl, const struct call *call, struct inode *inode,
+                 struct upcall upcall)
+{
+    struct watchers *watchers = inode ? slot_get(&inode->slots, xl) : NULL;
+
+    if (watchers)
+        notify_watchers(xl, inode, watchers, call->client, upcall);
+}
+
+/* Later changes cannot be reported, so the watchers must drop what they have cached. */
+static void upcall_forget(struct xlator *xl, struct inode *inode, void *state)
+{
+    const struct upcalls *upcalls = xl->state;
+
+    if (!upcalls->is_stopped && !xl->graph->is_stopping)
+        notify_watchers(xl, inode, state, NULL, (struct upcall){ .flags = UPCALL_FORGET });
+    watchers_free(state);
+}
+
+static void upcall_stop(struct xlator *xl)
+{
+    struct upcalls *upcalls = xl->state;
+
+    upcalls->is_stopped = true;
 }
 
 static void tell_directory(struct xlator *xl, const struct call *call, struct inode *inode,
@@ -302,6 +322,10 @@ static void watch_all_found(struct xlator *xl, const struct client *client, enum
         watch_found(xl, client, &REPLY(create)->stat);
     if (op == FOP_MKDIR)
         watch_found(xl, client, &REPLY(mkdir)->stat);
+    if (op == FOP_MKNOD)
+        watch_found(xl, client, &REPLY(mknod)->stat);
+    if (op == FOP_SYMLINK)
+        watch_found(xl, client, &REPLY(symlink)->stat);
     if (op == FOP_READDIRP)
         for (const struct dirent_entry *at = REPLY(readdirp)->entries.first; at; at = at->next)
             watch_found(xl, client, at->stat);
@@ -341,6 +365,7 @@ const struct xlator_type xlator_features_upcall = {
     .options = upcall_options,
     .children_min = 1,
     .children_max = 1,
+    .stop = upcall_stop,
     .forget = upcall_forget,
     .any = upcall_any,
 };

@@ -30,7 +30,7 @@ static void inode_look(struct inode *inode, void *arg)
         REFS = 2 /* the kernel's, and that of this walk */
     };
 
-    if (inode->lookups > 0 && inode->refs == REFS)
+    if (inode->lookups > 0 && inode->refs == REFS + (uint32_t)inode->is_retained)
         idle_add(inode_nodeid(inode), arg);
 }
 

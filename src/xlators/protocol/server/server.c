@@ -246,6 +246,14 @@ static void note_boot(struct xlator *xl)
     gfid_format(&boot, server->boot);
 }
 
+static void lru_limit_apply(struct xlator *xl)
+{
+    const struct server *server = xl->state;
+    uint32_t limit = (uint32_t)server->inode_lru_limit;
+
+    inode_table_set_lru_limit(xl->graph->inodes, limit ? limit : INODE_LRU_MAX);
+}
+
 static int server_start(struct xlator *xl)
 {
     struct server *server = xl->state;
@@ -256,6 +264,7 @@ static int server_start(struct xlator *xl)
         return ret;
     }
     note_boot(xl);
+    lru_limit_apply(xl);
     auth_report_strays(xl);
     ret = transport_is(server, "unix") ? listen_unix(xl) : listen_tcp(xl);
     if (ret < 0)
@@ -288,6 +297,7 @@ static int server_reconfigure(struct xlator *xl, const struct option_set *set)
 
     int ret = tls_take(xl, set);
     server->rules++;
+    lru_limit_apply(xl);
     rpc_server_set_outstanding(server->rpc, (unsigned)server->outstanding_max);
     rpc_server_set_insecure(server->rpc, !server->allow_insecure);
     rpc_server_set_lanes(server->rpc, lanes_wanted(server));
@@ -396,8 +406,9 @@ static const struct option server_options[] = {
     OPTION_INT(struct server, gid_timeout_s, "gid-timeout", .fallback = "300", .min = 0,
                .max = INT32_MAX, .flags = OPTION_LIVE | OPTION_CLAMPED,
                .help = "How long they are remembered, in seconds."),
-    OPTION_NONE(OPT_INT, "inode-lru-limit", .min = 0, .max = 1048576,
-                .help = "Inodes live as long as they are used; nothing else is cached."),
+    OPTION_INT(struct server, inode_lru_limit, "inode-lru-limit", .fallback = "16384", .min = 0,
+               .max = INODE_LRU_MAX, .flags = OPTION_LIVE,
+               .help = "Idle inodes kept for cache invalidation; 0 means the maximum."),
     OPTION_NONE(OPT_PATH, "statedump-path", .help = "Where statedumps of this process go."),
     OPTION_NONE(OPT_SIZE, "tcp-window-size", .aliases = { "transport.window-size" }, .min = 0,
                 .max = 1048576, .help = KERNEL_TUNES),
