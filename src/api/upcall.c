@@ -130,6 +130,8 @@ void upcall_deliver(struct volume *volume, const struct upcall *upcall)
     void *data = NULL;
     bool is_asked_for;
 
+    if (upcall->contention)
+        return;
     if (upcall->is_recall)
         leases_recall(volume, upcall);
     {

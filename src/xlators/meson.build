@@ -20,6 +20,8 @@ xlator_sources = files(
     'features/leases/grants.c',
     'features/leases/leases.c',
     'features/locks/clear.c',
+    'features/locks/contention.c',
+    'features/locks/counts.c',
     'features/locks/held.c',
     'features/locks/journal.c',
     'features/locks/locks.c',

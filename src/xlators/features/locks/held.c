@@ -52,6 +52,8 @@ void locks_hold_end(struct locks **locks)
 {
     struct wait_list answers = STAILQ_HEAD_INITIALIZER(answers);
     pthread_mutex_t *mutex = &(*locks)->mutex;
+    struct notice *notices = TAKE((*locks)->notices);
+    struct xlator *xl = (*locks)->xl;
     struct wait *wait;
 
     STAILQ_CONCAT(&answers, &(*locks)->answers);
@@ -60,6 +62,7 @@ void locks_hold_end(struct locks **locks)
         STAILQ_REMOVE_HEAD(&answers, next);
         wait_answer(wait);
     }
+    contention_send(xl, notices);
 }
 
 /* --- state of inodes and clients -------------------------------------------------------------- */
@@ -103,6 +106,7 @@ struct locks_client *locks_client_of(struct xlator *xl, struct client *client)
     if (!lc)
         return NULL;
     locks_client_init(lc, locks, client->uid, client->session);
+    lc->identity = client;
     lc->is_vague = !client->session;
     struct locks_client *kept = slot_add(&client->slots, xl, lc);
     if (kept != lc)
@@ -190,6 +194,23 @@ static struct held *blocker_of(const struct locks_inode *li, const struct held *
         if (!held->client->is_silent && conflict(held, want))
             return held;
     return NULL;
+}
+
+static void notify_blockers_locked(struct locks *locks, const struct held *want)
+{
+    struct held *held;
+    TAILQ_FOREACH (held, &want->inode->granted, in_inode)
+        if (conflict(held, want))
+            contention_note_locked(locks, held);
+}
+
+static bool is_waited_for(const struct held *held)
+{
+    const struct held *want;
+    TAILQ_FOREACH (want, &held->inode->waiting, in_inode)
+        if (conflict(held, want))
+            return true;
+    return false;
 }
 
 /* --- deadlock: would `want` (not yet queued) close a ring of waiting posix owners? ------------ */
@@ -455,9 +476,10 @@ static bool grant_locked(struct locks *locks, struct locks_inode *li, struct hel
     count_add(&locks->granted, 1);
     bool makes_room = take_from_silent_locked(locks, li, want);
     if (held_is_range(want))
-        makes_room |= posix_apply_locked(li, want);
-    else
-        held_grant_locked(want);
+        return posix_apply_locked(li, want) || makes_room;
+    held_grant_locked(want);
+    if (is_waited_for(want))
+        contention_note_locked(locks, want);
     return makes_room;
 }
 
@@ -708,6 +730,8 @@ static int take_locked(struct locks *locks, struct held *want, struct wait *wait
             locks_grant_locked(locks, li, all);
         return 0;
     }
+    if (!held_is_range(want) && (wait || want->mode == HELD_NOW))
+        notify_blockers_locked(locks, want);
     if (verdict == IS_TAKEN && want->mode == HELD_NOW) {
         count_add(&locks->refused, 1);
         return -EAGAIN;

@@ -26,6 +26,7 @@
 #include <string.h>
 
 #include "fop/lock_keys.h"
+#include "graph/bypass.h"
 
 enum lk_cmd { LK_GET, LK_SET, LK_SET_WAIT, LK_GET_FD = 6 };
 enum inodelk_cmd { INODELK_GET, INODELK_SET, INODELK_SET_WAIT };
@@ -177,7 +178,7 @@ static int locks_flush(struct xlator *xl, struct call *call, const struct flush_
         struct held caller = { .client = locks_client_of(xl, call->client), .owner = call->owner };
         drop_posix(xl, in->fd->inode, is_callers, &caller);
     }
-    return fop_flush(first_child(xl), call, in, out);
+    return locks_forward(xl, call, FOP_FLUSH, in, out);
 }
 
 static bool is_through_fd(const struct held *held, const void *arg)
@@ -301,82 +302,6 @@ static int locks_fentrylk(struct xlator *xl, struct call *call, const struct fen
 }
 
 /* --- what others ask about locks ------------------------------------------------------------- */
-static int64_t count_kind(struct xlator *xl, struct inode *inode, enum held_kind kind,
-                          const char *domain)
-{
-    struct locks *locks = xl->state;
-    struct locks_inode *li = inode ? slot_get(&inode->slots, xl) : NULL;
-    struct held *held;
-    int64_t count = 0;
-
-    if (!li)
-        return 0;
-    HOLD(&locks->mutex);
-    TAILQ_FOREACH (held, &li->granted, in_inode)
-        if (held->kind == kind && (!domain || strcmp(held->domain->name, domain) == 0))
-            count++;
-    return count;
-}
-
-static bool parent_entry_locked(struct xlator *xl, struct inode *parent, const char *name)
-{
-    struct locks *locks = xl->state;
-    struct locks_inode *li = parent ? slot_get(&parent->slots, xl) : NULL;
-    struct held *held;
-
-    if (!li || !name)
-        return false;
-    HOLD(&locks->mutex);
-    TAILQ_FOREACH (held, &li->granted, in_inode)
-        if (held->kind == HELD_ENTRYLK && (!held->name || strcmp(held->name, name) == 0))
-            return true;
-    return false;
-}
-
-/* Keys of spec/wire.md 4.3 that a look-up may carry. */
-static int add_counts(struct xlator *xl, const struct lookup_args *in, struct inode *inode,
-                      struct lookup_reply *out)
-{
-    static const struct {
-        const char *key;
-        enum held_kind kind;
-    } counts[] = { { "glusterfs.inodelk-count", HELD_INODELK },
-                   { "glusterfs.entrylk-count", HELD_ENTRYLK },
-                   { "glusterfs.posixlk-count", HELD_POSIX } };
-    const char *domain = dict_get_str(in->xdata, "glusterfs.inodelk-dom-count");
-    bool parent = dict_get(in->xdata, "glusterfs.parent-entrylk") != NULL, any = parent || domain;
-    int ret = 0;
-
-    for (size_t i = 0; i < ARRAY_SIZE(counts); i++)
-        any |= dict_get(in->xdata, counts[i].key) != NULL;
-    if (!any)
-        return 0;
-    if (!out->xdata && !(out->xdata = dict_new()))
-        return -ENOMEM;
-    for (size_t i = 0; i < ARRAY_SIZE(counts) && ret == 0; i++)
-        if (dict_get(in->xdata, counts[i].key))
-            ret = dict_set_int(out->xdata, counts[i].key,
-                               count_kind(xl, inode, counts[i].kind, NULL));
-    if (ret == 0 && domain)
-        ret = dict_set_int(out->xdata, "glusterfs.inodelk-count",
-                           count_kind(xl, inode, HELD_INODELK, domain));
-    if (ret == 0 && parent)
-        ret = dict_set_int(out->xdata, "glusterfs.parent-entrylk",
-                           parent_entry_locked(xl, in->parent, in->name));
-    return ret;
-}
-
-static int locks_lookup(struct xlator *xl, struct call *call, const struct lookup_args *in,
-                        struct lookup_reply *out)
-{
-    int ret = fop_lookup(first_child(xl), call, in, out);
-    if (ret < 0 || dict_count(in->xdata) == 0)
-        return ret;
-    AUTO(inode) inode = inode_find(xl->graph->inodes, &out->stat.gfid);
-    int added = add_counts(xl, in, inode, out);
-    return added < 0 ? added : ret;
-}
-
 static int locks_getactivelk(struct xlator *xl, struct call *call,
                              const struct getactivelk_args *in, struct getactivelk_reply *out)
 {
@@ -457,7 +382,7 @@ static int locks_getxattr(struct xlator *xl, struct call *call, const struct get
     if (asks_interrupt(in->name))
         return interrupt_wait(xl, call, in->inode, in->name + sizeof(INTERRUPT_KEY) - 1,
                               &out->dict);
-    return fop_getxattr(first_child(xl), call, in, out);
+    return locks_forward(xl, call, FOP_GETXATTR, in, out);
 }
 
 static int locks_fgetxattr(struct xlator *xl, struct call *call, const struct fgetxattr_args *in,
@@ -466,7 +391,7 @@ static int locks_fgetxattr(struct xlator *xl, struct call *call, const struct fg
     if (asks_interrupt(in->name))
         return interrupt_wait(xl, call, in->fd->inode, in->name + sizeof(INTERRUPT_KEY) - 1,
                               &out->dict);
-    return fop_fgetxattr(first_child(xl), call, in, out);
+    return locks_forward(xl, call, FOP_FGETXATTR, in, out);
 }
 
 /* --- ends ------------------------------------------------------------------------------------ */
@@ -655,7 +580,6 @@ static void locks_dump(struct xlator *xl, struct dump *dump)
 static const char *const mandatory_modes[] = { "off", "file", "forced", "optimal", NULL };
 
 #define NO_REVOCATION "Locks are not revoked: a holder that is gone loses them."
-#define NO_CONTENTION "Holders are not told of contention in this version."
 
 static const struct option locks_options[] = {
     OPTION_STR(struct locks, mandatory, "mandatory-locking", .fallback = "off",
@@ -666,8 +590,12 @@ static const struct option locks_options[] = {
     OPTION_NONE(OPT_BOOL, "revocation-clear-all", .help = NO_REVOCATION),
     OPTION_NONE(OPT_INT, "revocation-max-blocked", .min = 0, .max = 2147483647,
                 .help = NO_REVOCATION),
-    OPTION_NONE(OPT_BOOL, "notify-contention", .help = NO_CONTENTION),
-    OPTION_NONE(OPT_INT, "notify-contention-delay", .min = 0, .max = 60, .help = NO_CONTENTION),
+    OPTION_BOOL(struct locks, notifies_contention, "notify-contention", .fallback = "yes",
+                .flags = OPTION_LIVE,
+                .help = "Notify the holder of an inodelk or entrylk that another owner wants."),
+    OPTION_INT(struct locks, contention_delay_s, "notify-contention-delay", .fallback = "5",
+               .min = 0, .max = 60, .flags = OPTION_LIVE,
+               .help = "Minimum seconds between two notices about one lock."),
     OPTION_BOOL(struct locks, enforce_mandatory, "enforce-mandatory-lock", .fallback = "off",
                 .help = "Only off is served."),
     OPTION_NONE(OPT_BOOL, "mandatory-locks", .aliases = { "mandatory" },
@@ -697,6 +625,8 @@ const struct xlator_type xlator_features_locks = {
     .client_free = locks_client_free,
     .dump = locks_dump,
     .ask = locks_ask,
+    .any = locks_forward,
+    .bypass = bypass_always,
     .fops = {
         .lk = locks_lk,
         .flush = locks_flush,

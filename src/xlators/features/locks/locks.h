@@ -31,6 +31,7 @@ struct held {
     TAILQ_ENTRY(held) in_search; /* waiting: while a ring is looked for */
     TAILQ_ENTRY(held) in_postponed; /* waiting: until the journal allows an answer */
     uint64_t search;             /* the latest search that met it */
+    uint64_t next_notice_ns;     /* granted: no contention notice before this time */
     enum held_kind kind;
     enum held_mode mode;
     struct locks_client *client;
@@ -67,6 +68,7 @@ STAILQ_HEAD(wait_list, wait);
 
 struct locks_client { /* in the client's slot */
     struct locks *locks;
+    const struct client *identity; /* NULL: calls without a client */
     const char *uid, *session;
     struct held_list all, waiting[OWNER_BUCKETS]; /* waiting: by owner */
     uint32_t count, waits;
@@ -112,6 +114,9 @@ struct locks {
     struct wait_list answers;     /* decided while the mutex is held */
     uint64_t searches;            /* for rings, so far */
     uint64_t losses;              /* how often locks of an inode were taken away */
+    struct notice *notices;       /* of contention, queued while the mutex is held */
+    _Atomic bool notifies_contention;
+    _Atomic int64_t contention_delay_s;
     char *mandatory;
     bool enforce_mandatory;
     _Atomic uint64_t granted, blocked, refused, lost;
@@ -178,6 +183,14 @@ void client_yields_locked(struct locks *locks, struct locks_client *lc) nowait;
  * now. */
 bool posix_apply_locked(struct locks_inode *li, struct held *want) nowait;
 bool posix_splits_locked(const struct locks_inode *li, const struct held *want) nowait;
+
+/* contention.c: queues a notice for the holder; sends and frees a list of them. */
+void contention_note_locked(struct locks *locks, struct held *held) nowait;
+void contention_send(struct xlator *xl, struct notice *notices) nowait;
+
+/* counts.c: pass an operation on and add the lock counts that it requests. */
+fop_lookup_fn locks_lookup;
+int locks_forward(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply);
 
 /* clear.c */
 int locks_ask(struct xlator *xl, const char *what, const struct json_t *request,

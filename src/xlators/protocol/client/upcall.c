@@ -4,9 +4,10 @@
 #include <errno.h>
 #include <string.h>
 
+#include "fop/codec_parts.h"
 #include "xlators/protocol/client/remote.h"
 
-enum { OLD_IATT_BYTES = 100, TEXT_MAX = 64 };
+enum { OLD_IATT_BYTES = 100, TEXT_MAX = 64, LOCK_TEXT_MAX = 4096 };
 
 static uint32_t u32_at(const uint8_t *bytes)
 {
@@ -83,10 +84,35 @@ static int recall_read(struct reader *body, struct upcall *upcall)
     return ret;
 }
 
+/* The texts point into body. */
+static int contention_read(struct reader *body, uint32_t procedure, struct upcall *upcall)
+{
+    bool is_entry = procedure == CONTENTION_ENTRYLK;
+    char *name = NULL, *domain = NULL;
+    struct lock lock = { 0 };
+    int ret = reader_gfid(body, &upcall->gfid);
+
+    if (ret == 0)
+        ret = is_entry ? reader_u32(body, &lock.type) : decode_lock(body, &lock);
+    if (ret == 0)
+        ret = reader_i32(body, &upcall->lock_pid);
+    if (ret == 0 && is_entry)
+        ret = reader_str(body, LOCK_TEXT_MAX, &name);
+    if (ret == 0)
+        ret = reader_str(body, LOCK_TEXT_MAX, &domain);
+    upcall->contention = procedure;
+    upcall->lock_type = lock.type;
+    upcall->name = name ? name : "";
+    upcall->domain = domain;
+    return ret;
+}
+
 int upcall_read(struct reader *body, uint32_t procedure, struct upcall *ret_upcall)
 {
     *ret_upcall = (struct upcall){ 0 };
     if (procedure == CALLBACK_INVALIDATION)
         return change_read(body, ret_upcall);
+    if (procedure == CONTENTION_INODELK || procedure == CONTENTION_ENTRYLK)
+        return contention_read(body, procedure, ret_upcall);
     return procedure == CALLBACK_RECALL ? recall_read(body, ret_upcall) : -EOPNOTSUPP;
 }

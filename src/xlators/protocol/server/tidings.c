@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/codec_parts.h"
 #include "graph/upcall.h"
 #include "xlators/protocol/server/session.h"
 
@@ -13,7 +14,7 @@ enum { CALLBACK_INVALIDATION = 5, CALLBACK_RECALL = 8, TIDINGS_MAX = 10000 };
 struct tiding {
     TAILQ_ENTRY(tiding) link;
     struct upcall upcall;
-    const struct client *clients[]; /* compared, never followed */
+    const struct client *clients[]; /* compared, never followed; then the upcall's texts */
 };
 
 void tidings_init(struct tidings *tidings)
@@ -73,6 +74,33 @@ void tidings_write_change(struct writer *body, const struct upcall *upcall)
     writer_u32(body, 0); /* no extended attributes */
 }
 
+static void contention_write(struct writer *body, const struct upcall *upcall)
+{
+    bool is_entry = upcall->contention == CONTENTION_ENTRYLK;
+
+    writer_gfid(body, &upcall->gfid);
+    if (is_entry)
+        writer_u32(body, upcall->lock_type);
+    else
+        encode_lock(body, &(struct lock){ .type = upcall->lock_type });
+    writer_u32(body, (uint32_t)upcall->lock_pid);
+    if (is_entry)
+        writer_str(body, upcall->name);
+    writer_str(body, upcall->domain);
+    writer_u32(body, 0); /* no extra data */
+}
+
+/* Returns the callback's procedure. */
+static uint32_t upcall_write(struct writer *body, const struct upcall *upcall)
+{
+    if (upcall->contention) {
+        contention_write(body, upcall);
+        return upcall->contention;
+    }
+    (upcall->is_recall ? recall_write : tidings_write_change)(body, upcall);
+    return upcall->is_recall ? CALLBACK_RECALL : CALLBACK_INVALIDATION;
+}
+
 /* --- telling ---------------------------------------------------------------------------------- */
 
 struct telling {
@@ -89,6 +117,8 @@ void client_tell(struct rpc_conn *conn, uint32_t procedure, const void *body, ui
 
     if (ret == 0 || !rpc_conn_is_open(conn))
         return;
+    if (procedure == CONTENTION_INODELK || procedure == CONTENTION_ENTRYLK)
+        return; /* only a hint */
     bool can_miss = procedure == CALLBACK_INVALIDATION; /* it may have old data for a while */
     log_warn(xl, ret, "client %s does not read what it is told of changes%s", rpc_conn_peer(conn),
              can_miss ? ": its caches may be old" : ": closing its connection");
@@ -129,10 +159,8 @@ static void tidings_run(void *arg)
     struct tiding *tiding;
 
     while ((tiding = next_take(&server->tidings))) {
-        bool is_recall = tiding->upcall.is_recall;
-        struct telling telling = { tiding, is_recall ? CALLBACK_RECALL : CALLBACK_INVALIDATION,
-                                   writer_into(NULL, 0) };
-        (is_recall ? recall_write : tidings_write_change)(&telling.body, &tiding->upcall);
+        struct telling telling = { .tiding = tiding, .body = writer_into(NULL, 0) };
+        telling.procedure = upcall_write(&telling.body, &tiding->upcall);
         if (!writer_ok(&telling.body) || rpc_server_visit(server->rpc, tell, &telling) < 0)
             log_warn(xl, -ENOMEM, "some clients are not told of a change");
         writer_fini(&telling.body);
@@ -144,6 +172,7 @@ static void tidings_run(void *arg)
 static bool is_repeated(const struct tiding *last, const struct upcall *upcall)
 {
     return last && !last->upcall.is_recall && !upcall->is_recall &&
+           !last->upcall.contention && !upcall->contention &&
            memcmp(&last->upcall.gfid, &upcall->gfid, sizeof(upcall->gfid)) == 0 &&
            last->upcall.flags == upcall->flags && !(upcall->flags & UPCALL_RENAMED) &&
            last->upcall.client_count == upcall->client_count &&
@@ -151,10 +180,27 @@ static bool is_repeated(const struct tiding *last, const struct upcall *upcall)
                   upcall->client_count * sizeof(last->clients[0])) == 0;
 }
 
+static struct tiding *tiding_new(const struct upcall *upcall)
+{
+    size_t bytes = upcall->client_count * sizeof(upcall->clients[0]);
+    size_t domain_bytes = upcall->contention ? strlen(upcall->domain) + 1 : 0;
+    size_t name_bytes = upcall->contention ? strlen(upcall->name) + 1 : 0;
+    struct tiding *tiding = malloc(sizeof(*tiding) + bytes + domain_bytes + name_bytes);
+
+    if (!tiding)
+        return NULL;
+    tiding->upcall = *upcall;
+    char *text = mempcpy(tiding->clients, upcall->clients, bytes);
+    if (upcall->contention) {
+        tiding->upcall.domain = memcpy(text, upcall->domain, domain_bytes);
+        tiding->upcall.name = memcpy(text + domain_bytes, upcall->name, name_bytes);
+    }
+    return tiding;
+}
+
 void tidings_add(struct xlator *xl, const struct upcall *upcall)
 {
     struct tidings *tidings = &((struct server *)xl->state)->tidings;
-    size_t bytes = upcall->client_count * sizeof(upcall->clients[0]);
 
     HOLD(&tidings->mutex);
     struct tiding *last = TAILQ_LAST(&tidings->list, tiding_list);
@@ -162,13 +208,11 @@ void tidings_add(struct xlator *xl, const struct upcall *upcall)
         last->upcall = *upcall;
         return;
     }
-    struct tiding *tiding = tidings->count < TIDINGS_MAX ? malloc(sizeof(*tiding) + bytes) : NULL;
+    struct tiding *tiding = tidings->count < TIDINGS_MAX ? tiding_new(upcall) : NULL;
     if (!tiding) {
         log_warn(xl, -ENOBUFS, "clients are not told of a change: too much has changed");
         return;
     }
-    tiding->upcall = *upcall;
-    memcpy(tiding->clients, upcall->clients, bytes);
     TAILQ_INSERT_TAIL(&tidings->list, tiding, link);
     tidings->count++;
     if (!tidings->runs)

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Lock counts that a request asks for in its xdata (spec/wire.md 4.3). Waiting locks count too:
+ * a count above one is how the holder of an eager lock learns that it must let go. */
+#include <errno.h>
+#include <string.h>
+
+#include "fop/fop_codec.h"
+#include "xlators/features/locks/locks.h"
+
+#define INODELK_COUNT_KEY "glusterfs.inodelk-count"
+#define DOMAIN_COUNT_KEY "glusterfs.inodelk-dom-count"
+#define DOMAIN_PREFIX "glusterfs.inodelk-dom-prefix:" /* followed by a domain */
+#define PARENT_ENTRYLK_KEY "glusterfs.parent-entrylk"
+
+static int64_t count_list(const struct held_list *list, enum held_kind kind, const char *domain)
+{
+    const struct held *held;
+    int64_t count = 0;
+
+    TAILQ_FOREACH(held, list, in_inode)
+    count += held->kind == kind && (!domain || strcmp(held->domain->name, domain) == 0);
+    return count;
+}
+
+static int64_t count_locks(struct xlator *xl, struct inode *inode, enum held_kind kind,
+                           const char *domain)
+{
+    struct locks *locks = xl->state;
+    struct locks_inode *li = inode ? slot_get(&inode->slots, xl) : NULL;
+
+    if (!li)
+        return 0;
+    HOLD(&locks->mutex);
+    return count_list(&li->granted, kind, domain) + count_list(&li->waiting, kind, domain);
+}
+
+static bool name_is_locked(struct xlator *xl, struct inode *parent, const char *name)
+{
+    struct locks *locks = xl->state;
+    struct locks_inode *li = parent ? slot_get(&parent->slots, xl) : NULL;
+    const struct held *held;
+
+    if (!li || !name)
+        return false;
+    HOLD(&locks->mutex);
+    TAILQ_FOREACH(held, &li->granted, in_inode)
+    if (held->kind == HELD_ENTRYLK && (!held->name || strcmp(held->name, name) == 0))
+        return true;
+    return false;
+}
+
+/* The operation has already taken effect, so a lack of memory only omits the count. */
+static void reply_put(struct dict **xdata, const char *key, int64_t count)
+{
+    if (!*xdata)
+        *xdata = dict_new();
+    if (*xdata)
+        (void)!dict_set_int(*xdata, key, count);
+}
+
+static void reply_counts(struct xlator *xl, struct inode *inode, const struct dict *request,
+                         struct dict **xdata)
+{
+    const char *domain = dict_get_str(request, DOMAIN_COUNT_KEY), *key;
+    const struct dict_value *value;
+
+    for (uint32_t i = 0; (key = dict_at(request, i, &value)) != NULL; i++) {
+        if (strcmp(key, INODELK_COUNT_KEY) == 0 || strcmp(key, DOMAIN_COUNT_KEY) == 0)
+            reply_put(xdata, INODELK_COUNT_KEY, count_locks(xl, inode, HELD_INODELK, domain));
+        else if (strcmp(key, "glusterfs.entrylk-count") == 0)
+            reply_put(xdata, key, count_locks(xl, inode, HELD_ENTRYLK, NULL));
+        else if (strcmp(key, "glusterfs.posixlk-count") == 0)
+            reply_put(xdata, key, count_locks(xl, inode, HELD_POSIX, NULL));
+        else if (strncmp(key, DOMAIN_PREFIX, strlen(DOMAIN_PREFIX)) == 0)
+            reply_put(xdata, key,
+                      count_locks(xl, inode, HELD_INODELK, key + strlen(DOMAIN_PREFIX)));
+    }
+}
+
+int locks_lookup(struct xlator *xl, struct call *call, const struct lookup_args *in,
+                 struct lookup_reply *out)
+{
+    int ret = fop_lookup(first_child(xl), call, in, out);
+
+    if (dict_get(in->xdata, PARENT_ENTRYLK_KEY) && (ret >= 0 || ret == -ENOENT))
+        reply_put(&out->xdata, PARENT_ENTRYLK_KEY, name_is_locked(xl, in->parent, in->name));
+    if (ret < 0 || dict_count(in->xdata) == 0)
+        return ret;
+    AUTO(inode) inode = inode_find(xl->graph->inodes, &out->stat.gfid);
+    reply_counts(xl, inode, in->xdata, &out->xdata);
+    return ret;
+}
+
+int locks_forward(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply)
+{
+    int ret = fop_call(first_child(xl), call, op, args, reply);
+    if (ret < 0)
+        return ret;
+    const struct dict *request = *fop_args_xdata(op, args);
+    if (request)
+        reply_counts(xl, fop_subject(op, args), request, fop_reply_xdata(op, reply));
+    return ret;
+}
