@@ -272,7 +272,7 @@ static void unknown_rename_flags_are_refused(void)
     } packet = { .in = { .newdir = 1 }, .names = "a\0b" };
     char out[8];
 
-    for (packet.in.flags = 4; packet.in.flags; packet.in.flags *= 2)
+    for (packet.in.flags = 8; packet.in.flags; packet.in.flags *= 2)
         check_equal(kernel_ask(kernel, FUSE_RENAME2, 1, &packet, sizeof(packet), out, 8), -EINVAL);
     check_equal(kernel->calls, 0);
     for (; packet.in.flags <= 2; packet.in.flags++) {

@@ -486,7 +486,8 @@ static void permission_is_checked_and_owner_given_as_the_caller(void)
     check_equal(do_create(&brick, private, "f", O_RDWR, 0100600, NULL, &stat), -EACCES);
     check_equal(do_mkdir(&brick, private, "d", 0755, &stat), -EACCES);
     check_equal(do_symlink(&brick, private, "s", "x", &stat), -EACCES);
-    check_equal(do_mknod(&brick, brick.root, "null", S_IFCHR | 0666, &stat), -EPERM);
+    check_equal(do_mknod(&brick, brick.root, "disk", S_IFBLK | 0666, &stat), -EPERM);
+    check_equal(do_mknod(&brick, shared, "whiteout", S_IFCHR, &stat), 0);
     check_equal(do_create(&brick, shared, "secret", O_RDONLY, 0100600, NULL, &stat), -EACCES);
     check_equal(do_create(&brick, shared, "notice", O_RDONLY, 0100600, NULL, &stat), 0);
     check_equal(do_create(&brick, shared, "notice", O_RDWR, 0100600, NULL, &stat), -EACCES);
