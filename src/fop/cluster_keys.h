@@ -4,3 +4,9 @@
 
 /* XATTROP: the new values and their index entries are on disk before the reply. */
 #define DURABLE_KEY "mortar.durable"
+
+/* An XATTROP type on 64-bit words: the first becomes the larger of the stored and the given value,
+ * the others are added. Bricks that do not know it reply EINVAL and change nothing. */
+enum {
+    XATTROP_RAISE_AND_ADD = 64
+};

@@ -119,14 +119,13 @@ static int apply_change(const struct change *change)
     bool owns = valid & (VALID_UID | VALID_GID);
     int ret = 0;
 
+    if (S_ISLNK(change->before.st_mode) && (valid & VALID_MODE) && !owns && change->call->pid >= 0)
+        return -EOPNOTSUPP; /* lchmod; heal sends a mode with the owner, and it is skipped */
     if (owns || valid == 0)
         ret = object_chown(change->object, valid & VALID_UID ? change->stat->uid : (uid_t)-1,
                            valid & VALID_GID ? change->stat->gid : (gid_t)-1);
-    if (ret == 0 && (valid & VALID_MODE)) {
-        if (S_ISLNK(change->before.st_mode))
-            return -EOPNOTSUPP;
+    if (ret == 0 && (valid & VALID_MODE) && !S_ISLNK(change->before.st_mode))
         ret = object_chmod(change->object, change->stat->mode & 07777);
-    }
     if (ret == 0 && (valid & (VALID_ATIME | VALID_MTIME))) {
         struct timespec times[2] = {
             time_or_omit(valid & VALID_ATIME, change->stat->atime),
@@ -149,7 +148,8 @@ static void change_times(const struct change *change)
         mdata_touch(change->posix, change->node, change->call, change->xdata, 0);
 }
 
-static int change_attributes(struct change *change, struct iatt *ret_pre, struct iatt *ret_post)
+static int change_attributes(struct change *change, struct iatt *ret_pre, struct iatt *ret_post,
+                             struct dict **ret_xdata)
 {
     int ret = object_stat(change->object, &change->before);
     if (ret < 0)
@@ -160,7 +160,9 @@ static int change_attributes(struct change *change, struct iatt *ret_pre, struct
         return ret;
     change_times(change);
     node_changed(change->node);
-    return stat_iatt(change->posix, change->node, change->object, ret_post);
+    ret = xattr_answer(change->posix, change->call, change->node, change->object, change->xdata,
+                       ret_xdata);
+    return ret < 0 ? ret : stat_iatt(change->posix, change->node, change->object, ret_post);
 }
 
 static int setattr_work(struct posix *posix, struct call *call, const struct setattr_args *in,
@@ -175,7 +177,7 @@ static int setattr_work(struct posix *posix, struct call *call, const struct set
         .posix = posix, .call = call, .node = located.node, .object = &located.object,
         .stat = &in->stat, .valid = in->valid, .xdata = in->xdata,
     };
-    return change_attributes(&change, &out->prestat, &out->poststat);
+    return change_attributes(&change, &out->prestat, &out->poststat, &out->xdata);
 }
 POSIX_HOP(setattr)
 
@@ -192,7 +194,7 @@ static int fsetattr_work(struct posix *posix, struct call *call, const struct fs
         .posix = posix, .call = call, .node = io.node, .object = &object, .stat = &in->stat,
         .valid = in->valid, .xdata = in->xdata,
     };
-    return change_attributes(&change, &out->prestat, &out->poststat);
+    return change_attributes(&change, &out->prestat, &out->poststat, &out->xdata);
 }
 POSIX_HOP(fsetattr)
 

@@ -23,6 +23,7 @@
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/migration.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
 
@@ -554,6 +555,7 @@ static int name_is_taken(struct birth *birth)
     struct stat st;
     int dir = birth->parent.dir->fd;
 
+    linkto_replace(birth->posix, dir, &birth->parent.inode->gfid, birth->name, birth->xdata);
     int ret = env_fstatat(dir, birth->name, &st, AT_SYMLINK_NOFOLLOW);
     if (ret == -ENOENT)
         return 0;

@@ -13,7 +13,12 @@
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/migration.h"
 #include "xlators/storage/posix/unlinked.h"
+#include "xlators/storage/posix/xattr.h"
+
+#define IS_APPEND_KEY "glusterfs.write-is-append"
+#define ATOMIC_KEY "glusterfs.write-update-atomic"
 
 enum {
     SECTOR_BYTES = 512,
@@ -232,24 +237,16 @@ static ssize_t write_bytes(struct posix *posix, const struct io *io, const struc
     return bytes;
 }
 
-static int answer_write(struct posix *posix, const struct io *io, const struct writev_args *in,
-                        struct writev_reply *out)
+static int answer_write(struct posix *posix, struct call *call, const struct io *io,
+                        const struct writev_args *in, struct writev_reply *out)
 {
-    bool wants_append = dict_get(in->xdata, "glusterfs.write-is-append") != NULL;
-    bool wants_count = dict_get(in->xdata, "glusterfs.open-active-fd-count") != NULL;
-    int ret = 0;
+    const struct object object = object_fd(io->fd);
 
-    (void)posix;
-    if (!wants_append && !wants_count)
-        return 0;
-    if (!out->xdata && !(out->xdata = dict_new()))
-        return -ENOMEM;
-    if (wants_append)
-        ret = dict_set_uint(out->xdata, "glusterfs.write-is-append",
-                            (io->flags & O_APPEND) || in->offset == out->prestat.size);
-    if (ret == 0 && wants_count)
-        ret = dict_set_uint(out->xdata, "glusterfs.open-active-fd-count", io->node->opens);
-    return ret;
+    int ret = xattr_answer(posix, call, io->node, &object, in->xdata, &out->xdata);
+    if (ret < 0 || !dict_get(in->xdata, IS_APPEND_KEY))
+        return ret;
+    return dict_set_uint(out->xdata, IS_APPEND_KEY,
+                         (io->flags & O_APPEND) || out->prestat.size == in->offset);
 }
 
 static int write_and_stat(struct posix *posix, struct call *call, const struct io *io,
@@ -364,6 +361,22 @@ static bool has_blocks(const struct io *io, const struct writev_args *in)
     return hole.offset >= (int64_t)end;
 }
 
+/* Replicate and shard need the size, and shard the block count, exactly as the write found them.
+ * Overwrites change neither, so they run in parallel. The caller shares the content lock. */
+static bool may_share_lock(struct posix *posix, const struct io *io, const struct writev_args *in)
+{
+    bool counts_blocks = dict_get(in->xdata, ATOMIC_KEY) != NULL;
+    struct iatt now;
+
+    if (!counts_blocks && !dict_get(in->xdata, IS_APPEND_KEY))
+        return true;
+    if ((io->flags & O_APPEND) || stat_before(posix, io, &now) < 0 ||
+        in->offset + in->payload.bytes > now.size)
+        return false;
+    return !counts_blocks || now.blocks * SECTOR_BYTES >= now.size ||
+           (posix->fs_kind != ENV_FS_ZFS && has_blocks(io, in));
+}
+
 static int write_in_turn(struct posix *posix, struct call *call, const struct io *io,
                          const struct writev_args *in, bool is_exclusive, struct writev_reply *out)
 {
@@ -380,13 +393,14 @@ static int write_in_turn(struct posix *posix, struct call *call, const struct io
         ret = posix_room(posix, call, in->xdata);
     if (ret < 0 && !(ret == -ENOSPC && has_blocks(io, in)))
         return ret;
-    if (is_exclusive || dict_get(in->xdata, "glusterfs.write-is-append") ||
-        dict_get(in->xdata, "glusterfs.write-update-atomic")) {
-        CHANGES_ALONE(io->node); /* the size before and the write are one step */
-        return write_and_stat(posix, call, io, in, out);
+    if (!is_exclusive && !migration_is_guarded(in->xdata)) {
+        CHANGES(io->node);
+        if (may_share_lock(posix, io, in))
+            return write_and_stat(posix, call, io, in, out);
     }
-    CHANGES(io->node);
-    return write_and_stat(posix, call, io, in, out);
+    CHANGES_ALONE(io->node); /* the size before and the write are one step */
+    ret = migration_guard(io->fd, in->xdata);
+    return ret < 0 ? ret : write_and_stat(posix, call, io, in, out);
 }
 
 /* Exclusive: a cached page must not become dirty while a direct write to it is in flight. */
@@ -399,10 +413,9 @@ static int write_partial_sector(struct posix *posix, struct call *call,
     return ret < 0 ? ret : write_in_turn(posix, call, &io, in, true, out);
 }
 
-int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
-                 struct writev_reply *out)
+static int write_file(struct posix *posix, struct call *call, const struct writev_args *in,
+                      struct writev_reply *out)
 {
-    struct posix *posix = xl->state;
     IO io = {};
 
     int ret = io_begin_write(posix, in->fd, in->flags, &io);
@@ -417,8 +430,20 @@ int brick_writev(struct xlator *xl, struct call *call, const struct writev_args 
         ret = write_partial_sector(posix, call, in, out);
     if (ret < 0 || !in->xdata)
         return ret;
-    int answer = answer_write(posix, &io, in, out);
+    int answer = answer_write(posix, call, &io, in, out);
     return answer < 0 ? answer : ret;
+}
+
+/* GlusterFS's disperse opens without O_APPEND and chooses the offsets itself, yet passes on the
+ * application's flags. So only Mortar's clients can switch O_APPEND on with a WRITE. */
+int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
+                 struct writev_reply *out)
+{
+    if (!(in->flags & ~in->fd->flags & O_APPEND) || !call->client || call->client->session)
+        return write_file(xl->state, call, in, out);
+    struct writev_args at_offset = *in;
+    at_offset.flags &= ~(uint32_t)O_APPEND;
+    return write_file(xl->state, call, &at_offset, out);
 }
 
 /* --- FSYNC ------------------------------------------------------------------------------------ */
@@ -484,6 +509,7 @@ struct space {
     uint64_t offset, size;
     uint32_t times;
     struct iatt *ret_pre, *ret_post;
+    struct dict **ret_xdata;
     int ret;
 };
 
@@ -504,6 +530,10 @@ static void space_hop(void *arg)
         mdata_touch(space->posix, space->io.node, space->call, space->xdata, space->times);
         ret = stat_after(space->posix, &space->io, space->ret_post);
     }
+    const struct object object = object_fd(space->io.fd);
+    if (ret == 0)
+        ret = xattr_answer(space->posix, space->call, space->io.node, &object, space->xdata,
+                           space->ret_xdata);
     space->ret = ret;
 }
 
@@ -513,7 +543,11 @@ static int space_change_open(struct space *space)
         return space->mode < 0 ? -EINVAL : -EBADF; /* as ftruncate(2), fallocate(2) */
     if (space->offset > INT64_MAX || space->size > INT64_MAX)
         return -EINVAL;
-    CHANGES(space->io.node);
+    bool is_exclusive = dict_get(space->xdata, ATOMIC_KEY) || migration_is_guarded(space->xdata);
+    CHANGES_HELD((is_exclusive ? frwlock_write : frwlock_read), space->io.node);
+    int ret = migration_guard(space->io.fd, space->xdata);
+    if (ret < 0)
+        return ret;
     hop(pool_default(), space_hop, space);
     return space->ret;
 }
@@ -534,7 +568,7 @@ int brick_ftruncate(struct xlator *xl, struct call *call, const struct ftruncate
     struct space space = {
         .posix = xl->state, .call = call, .xdata = in->xdata, .fd = in->fd, .mode = -1,
         .offset = in->offset, .times = TIMES_CTIME | TIMES_MTIME,
-        .ret_pre = &out->prestat, .ret_post = &out->poststat,
+        .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
     };
     return space_change(&space);
 }
@@ -546,7 +580,7 @@ int brick_fallocate(struct xlator *xl, struct call *call, const struct fallocate
         .posix = xl->state, .call = call, .xdata = in->xdata, .fd = in->fd,
         .mode = (int)(in->flags & FALLOC_FL_KEEP_SIZE), .offset = in->offset, .size = in->size,
         .times = TIMES_CTIME | TIMES_MTIME,
-        .ret_pre = &out->prestat, .ret_post = &out->poststat,
+        .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
     };
     int ret = posix_room(xl->state, call, in->xdata);
     return ret < 0 ? ret : space_change(&space);
@@ -559,7 +593,7 @@ int brick_discard(struct xlator *xl, struct call *call, const struct discard_arg
         .posix = xl->state, .call = call, .xdata = in->xdata, .fd = in->fd,
         .mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, .offset = in->offset,
         .size = in->size, .times = TIMES_CTIME | TIMES_MTIME,
-        .ret_pre = &out->prestat, .ret_post = &out->poststat,
+        .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
     };
     return space_change(&space);
 }
@@ -571,7 +605,7 @@ int brick_zerofill(struct xlator *xl, struct call *call, const struct zerofill_a
         .posix = xl->state, .call = call, .xdata = in->xdata, .fd = in->fd,
         .mode = FALLOC_FL_ZERO_RANGE, .offset = in->offset, .size = in->size,
         .times = TIMES_CTIME | TIMES_MTIME,
-        .ret_pre = &out->prestat, .ret_post = &out->poststat,
+        .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
     };
     int ret = posix_room(xl->state, call, in->xdata);
     return ret < 0 ? ret : space_change(&space);
@@ -594,7 +628,7 @@ static int truncate_work(struct posix *posix, struct call *call, const struct tr
     struct space space = {
         .posix = posix, .call = call, .xdata = in->xdata, .mode = -1, .offset = in->offset,
         .times = TIMES_CTIME | TIMES_MTIME, .io = { .fd = fd, .node = node },
-        .ret_pre = &out->prestat, .ret_post = &out->poststat,
+        .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
     };
     space_hop(&space);
     return space.ret;
@@ -689,6 +723,11 @@ static int strong_sum(bool is_sha256, const void *bytes, size_t count, struct fo
     return 0;
 }
 
+static bool is_all_zero(const char *bytes, size_t count)
+{
+    return count == 0 || (bytes[0] == 0 && memcmp(bytes, bytes + 1, count - 1) == 0);
+}
+
 static int rchecksum_work(struct posix *posix, struct call *call, const struct rchecksum_args *in,
                           struct rchecksum_reply *out)
 {
@@ -711,10 +750,11 @@ static int rchecksum_work(struct posix *posix, struct call *call, const struct r
         return (int)count;
     out->weak = (uint32_t)adler32(0, bytes, (uInt)count); /* from 0, not from adler32's own 1 */
     ret = strong_sum(is_sha256, owned, (size_t)count, &out->strong);
-    if (ret < 0 || !is_sha256)
-        return ret;
-    out->flags = 1;
-    out->xdata = dict_new();
-    return out->xdata ? dict_set_int(out->xdata, "fips-mode-rchecksum", 1) : -ENOMEM;
+    if (ret < 0 || !(out->xdata = dict_new()))
+        return ret < 0 ? ret : -ENOMEM;
+    if (dict_get(in->xdata, "check-zero-filled")) /* heal keeps holes */
+        ret = dict_set_uint(out->xdata, "buf-has-zeroes", is_all_zero(bytes, (size_t)count));
+    out->flags = is_sha256;
+    return ret < 0 || !is_sha256 ? ret : dict_set_int(out->xdata, "fips-mode-rchecksum", 1);
 }
 POSIX_HOP(rchecksum)

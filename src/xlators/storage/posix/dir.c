@@ -218,6 +218,8 @@ static int add_entry(const struct reading *reading, const struct dirent64 *from)
 
 static bool is_hidden(const struct reading *reading, const struct dirent64 *entry)
 {
+    if (entry->d_type == DT_DIR && dict_get(reading->xdata, "readdir-filter-directories"))
+        return true;
     return reading->is_root && strcmp(entry->d_name, HANDLE_DIR) == 0;
 }
 
@@ -249,27 +251,19 @@ static int read_entries(const struct reading *reading, struct listing *listing)
     return ret < 0 ? ret : (int)reading->entries->count;
 }
 
-static int read_dir(struct reading *reading, uint64_t offset)
+static int read_listing(struct reading *reading, struct listing *listing, int fd, uint64_t offset)
 {
-    IO io = {};
-
-    int ret = io_begin(reading->posix, reading->fd, 0, &io);
-    if (ret < 0)
-        return ret;
-    if (!io.file)
-        return -EBADF; /* a place in a directory cannot be anonymous */
-    struct listing *listing = listing_of(reading->posix, io.file);
     if (!listing)
         return -ENOMEM;
     if (offset >= COOKIE_LAST) {
         *reading->ret_eof = true;
         return 0;
     }
-    reading->dir = io.fd;
-    reading->gfid = &io.node->inode->gfid;
-    reading->is_root = gfid_is_root(&io.node->inode->gfid);
+    reading->dir = fd;
+    reading->gfid = &reading->fd->inode->gfid;
+    reading->is_root = gfid_is_root(reading->gfid);
     pthread_mutex_lock(&listing->mutex);
-    ret = listing_seek(listing, io.fd, offset);
+    int ret = listing_seek(listing, fd, offset);
     if (ret == 0)
         ret = buffer_need(reading->posix, listing);
     if (ret == 0)
@@ -277,6 +271,25 @@ static int read_dir(struct reading *reading, uint64_t offset)
     if (ret < 0 || *reading->ret_eof || reading->posix->listing_buffers > LISTING_BUFFERS_MAX)
         buffer_drop(reading->posix, listing);
     pthread_mutex_unlock(&listing->mutex);
+    return ret;
+}
+
+static int read_dir(struct reading *reading, uint64_t offset)
+{
+    IO io = {};
+
+    int ret = io_begin(reading->posix, reading->fd, 0, &io);
+    if (ret < 0)
+        return ret;
+    if (io.file)
+        return read_listing(reading, listing_of(reading->posix, io.file), io.fd, offset);
+    /* Anonymous fds share a descriptor, so each request needs a position of its own. */
+    AUTO_FD fd = env_openat(io.fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    if (fd < 0)
+        return fd;
+    struct listing *listing = listing_new();
+    ret = read_listing(reading, listing, fd, offset);
+    listing_free(reading->posix, listing);
     return ret;
 }
 

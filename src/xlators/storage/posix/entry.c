@@ -12,6 +12,7 @@
 #include "xlators/storage/posix/claim.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/migration.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
 
@@ -291,8 +292,7 @@ static void victim_gone(struct victim *victim)
 /* --- UNLINK ----------------------------------------------------------------------------------- */
 static int is_kept_by_request(const struct victim *victim, const struct dict *xdata)
 {
-    bool is_linkto = (victim->st.st_mode & 07777) == 01000 &&
-                     object_getxattr(&victim->object, "trusted.glusterfs.dht.linkto", NULL, 0) > 0;
+    bool is_linkto = object_is_linkto(&victim->object, &victim->st);
 
     if (dict_get(xdata, "unlink-only-if-dht-linkto-file") && !is_linkto)
         return -EBUSY;
@@ -342,9 +342,15 @@ static void answer_iatt(struct victim *victim, const struct dict *asked, struct 
     uint8_t wire[IATT_WIRE_BYTES];
     struct iatt iatt;
 
-    if (!dict_get(asked, "dht-get-iatt-in-xattr") || (!*ret_xdata && !(*ret_xdata = dict_new())))
+    if (!asked || (!*ret_xdata && !(*ret_xdata = dict_new())))
         return;
     iatt_fill(victim->posix, victim->node, &victim->st, &iatt);
+    if (dict_get(asked, "gf_get_file_block_count")) /* the name is gone in any case */
+        best_effort(dict_set_uint(*ret_xdata, "gf_get_file_block_count", iatt.blocks));
+    if (dict_get(asked, "get-link-count"))
+        best_effort(dict_set_uint(*ret_xdata, "get-link-count", iatt.nlink));
+    if (!dict_get(asked, "dht-get-iatt-in-xattr"))
+        return;
     if (iatt.nlink > 0)
         iatt.nlink--;
     iatt_to_wire(&iatt, wire);
@@ -371,6 +377,9 @@ static int unlink_work(struct posix *posix, struct call *call, const struct unli
         return -EISDIR;
     if (victim.is_labelled)
         ret = unlink_labelled(&victim, call, in->xdata);
+    else if (dict_get(in->xdata, "unlink-only-if-dht-linkto-file") &&
+             !object_is_linkto(&victim.object, &victim.st))
+        ret = -EBUSY;
     else
         ret = env_unlinkat(parent.dir->fd, in->name, 0);
     if (ret < 0)
@@ -493,6 +502,7 @@ static int link_work(struct posix *posix, struct call *call, const struct link_a
                               * name that means another by now looks again */
         return call->client && !inode_is_open_by(in->inode, call->client) ? -ESTALE : -ENOENT;
     STRIPES_HELD held = names_lock(posix, &in->newparent->gfid, in->newname);
+    linkto_replace(posix, parent.dir->fd, &in->newparent->gfid, in->newname, in->xdata);
     ret = entry_clear(posix, parent.dir->fd, in->newname, false);
     if (ret < 0)
         return ret;

@@ -180,10 +180,6 @@ static void first_use_hop(void *arg)
 {
     struct first_use *frame = arg;
     frame->fd = open_inode(frame->posix, frame->inode, frame->flags, &frame->node);
-    if (frame->fd >= 0 && frame->inode->type == S_IFDIR) {
-        env_close(frame->fd);
-        frame->fd = -EISDIR;
-    }
     if (frame->fd >= 0)
         node_opened(frame->node, frame->fd, (uint32_t)frame->flags);
 }

@@ -12,6 +12,7 @@
 #include "xlators/storage/posix/entry.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/migration.h"
 #include "xlators/storage/posix/xattr.h"
 
 /* What is answered from caches on the lane must not wait: -EAGAIN then means "ask a worker".
@@ -28,6 +29,7 @@ static int answer_xdata(struct posix *posix, struct call *call, struct node *nod
 
     if (!in->xdata)
         return 0;
+    migration_unguard(object, in->xdata);
     int ret = xattr_answer(posix, call, node, object, in->xdata, &out->xdata);
     if (ret < 0 || !S_ISREG(stat->mode) ||
         dict_get_int(in->xdata, "glusterfs.content", &content_max) < 0)

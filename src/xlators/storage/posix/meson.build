@@ -15,6 +15,7 @@ xlator_sources += files(
     'holders.c',
     'lookup.c',
     'mdata.c',
+    'migration.c',
     'node.c',
     'object.c',
     'owner.c',

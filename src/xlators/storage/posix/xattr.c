@@ -9,6 +9,7 @@
 #include <sys/xattr.h>
 #include <xxhash.h>
 
+#include "graph/xattr.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
@@ -220,12 +221,26 @@ static int answer_opens(struct answer *answer, const char *key)
     return dict_set_uint(*answer->dict, key, answer->node ? answer->node->opens : 0);
 }
 
+static int answer_attribute(struct answer *answer, const char *key)
+{
+    struct stat st;
+
+    if (object_stat(answer->object, &st) < 0)
+        return 0; /* gone meanwhile */
+    if (strcmp(key, "get-size") == 0)
+        return dict_set_uint(*answer->dict, key, (uint64_t)st.st_size);
+    return dict_set_int(*answer->dict, key, st.st_mode);
+}
+
 static int answer_key(struct answer *answer, const char *key)
 {
     if (strcmp(key, "list-xattr") == 0)
         return answer_all(answer);
-    if (strcmp(key, "glusterfs.open-fd-count") == 0)
+    if (strcmp(key, "glusterfs.open-fd-count") == 0 ||
+        strcmp(key, "glusterfs.open-active-fd-count") == 0)
         return answer_opens(answer, key);
+    if (strcmp(key, "get-size") == 0 || strcmp(key, "dht-get-mode-in-xattr") == 0)
+        return answer_attribute(answer, key);
     if (!xattr_is_storable(key) && strcmp(key, XATTR_MDATA) != 0 && !strpbrk(key, "*?["))
         return 0;
     int ret = answer_list(answer);
@@ -246,7 +261,7 @@ int xattr_answer(struct posix *posix, struct call *call, struct node *node,
     };
     const struct dict_value *value;
     const char *key;
-    int ret = 0;
+    int ret = asked ? answer_room(&answer) : 0; /* disperse needs a dict, even an empty one */
 
     for (uint32_t i = 0; ret == 0 && (key = dict_at(asked, i, &value)); i++)
         ret = answer_key(&answer, key);
@@ -417,8 +432,13 @@ static int set_one(const struct setting *setting, const char *key, const struct 
     if (!xattr_is_storable(key) && !begins(key, XATTR_PGFID))
         return -EOPNOTSUPP;
     const void *data = bytes_of(value, &bytes);
-    if (!data)
-        return -EINVAL;
+    struct xattr_value number;
+    if (!data) { /* a number is stored as decimal text with its NUL */
+        if (!xattr_value_get(setting->dict, key, &number))
+            return -EINVAL;
+        data = number.data;
+        bytes = number.bytes + 1;
+    }
     if (!xattr_may_set(key, setting->call))
         return -EPERM;
     return object_setxattr(setting->object, key, data, bytes, setting->flags);
@@ -451,6 +471,21 @@ static int setting_end(const struct setting *setting, struct dict **ret_xdata)
     int ret = answer_iatt(setting, "virt-gf-poststat", ret_xdata);
     if (ret == 0 && dict_get(setting->xdata, "dht-get-iatt-in-xattr"))
         ret = answer_iatt(setting, "dht-get-iatt-in-xattr", ret_xdata);
+    return ret < 0 ? ret
+                   : xattr_answer(setting->posix, setting->call, setting->node, setting->object,
+                                  setting->xdata, ret_xdata);
+}
+
+/* Distribute repairs a directory's user xattrs by sending the complete set. */
+static int remove_other_user_xattrs(const struct setting *setting)
+{
+    AUTO_FREE char *names = NULL;
+    size_t bytes = 0;
+
+    int ret = object_listxattr_all(setting->object, &names, &bytes);
+    FOR_EACH_NAME(name, names, bytes)
+        if (ret == 0 && begins(name, "user.") && !dict_get(setting->dict, name))
+            ret = object_removexattr(setting->object, name);
     return ret;
 }
 
@@ -463,6 +498,8 @@ static int set_all(const struct setting *setting, struct dict **ret_xdata)
     int ret = setting_begin(setting, ret_xdata);
     for (uint32_t i = 0; ret == 0 && (key = dict_at(setting->dict, i, &value)); i++)
         ret = set_one(setting, key, value);
+    if (ret == 0 && dict_get(setting->xdata, "sync_backend_xattrs"))
+        ret = remove_other_user_xattrs(setting);
     return ret < 0 ? ret : setting_end(setting, ret_xdata);
 }
 
@@ -654,7 +691,8 @@ static int getxattr_work(struct posix *posix, struct call *call, const struct ge
         .posix = posix, .call = call, .node = located.node, .object = &located.object,
         .st = &located.st,
     };
-    return get_any(&getting, in->name, &out->dict);
+    ret = xattr_answer(posix, call, located.node, &located.object, in->xdata, &out->xdata);
+    return ret < 0 ? ret : get_any(&getting, in->name, &out->dict);
 }
 POSIX_HOP(getxattr)
 
@@ -674,6 +712,7 @@ static int fgetxattr_work(struct posix *posix, struct call *call, const struct f
         .posix = posix, .call = call, .node = io.node, .object = &object, .st = &st,
         .by_fd = true,
     };
-    return get_any(&getting, in->name, &out->dict);
+    ret = xattr_answer(posix, call, io.node, &object, in->xdata, &out->xdata);
+    return ret < 0 ? ret : get_any(&getting, in->name, &out->dict);
 }
 POSIX_HOP(fgetxattr)

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/cluster_keys.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
@@ -12,7 +13,7 @@
 
 enum xattrop_type {
     ADD_ARRAY, ADD_ARRAY64, OR_ARRAY, AND_ARRAY, GET_AND_SET, ADD_ARRAY_WITH_DEFAULT,
-    ADD_ARRAY64_WITH_DEFAULT, XATTROP_TYPES,
+    ADD_ARRAY64_WITH_DEFAULT, XATTROP_TYPES, RAISE_AND_ADD = XATTROP_RAISE_AND_ADD,
 };
 
 struct operation {
@@ -60,6 +61,15 @@ static void add_64(uint8_t *stored, const uint8_t *delta, const uint8_t *fallbac
     }
 }
 
+static void raise_and_add(uint8_t *stored, const uint8_t *asked, size_t bytes)
+{
+    if (bytes < 8)
+        return;
+    if (memcmp(asked, stored, 8) > 0) /* big-endian numbers compare as bytes */
+        memcpy(stored, asked, 8);
+    add_64(stored + 8, asked + 8, NULL, bytes - 8);
+}
+
 static void combine(enum xattrop_type type, uint8_t *stored, const uint8_t *asked, size_t bytes)
 {
     const uint8_t *fallback = has_default(type) ? asked + bytes : NULL;
@@ -67,6 +77,8 @@ static void combine(enum xattrop_type type, uint8_t *stored, const uint8_t *aske
     if (type == OR_ARRAY || type == AND_ARRAY)
         for (size_t i = 0; i < bytes; i++)
             stored[i] = type == OR_ARRAY ? stored[i] | asked[i] : stored[i] & asked[i];
+    else if (type == RAISE_AND_ADD)
+        raise_and_add(stored, asked, bytes);
     else if (is_64(type))
         add_64(stored, asked, fallback, bytes);
     else
@@ -133,7 +145,7 @@ static int operate_all(struct operation *operation, struct dict **ret_dict)
     const char *key;
     int ret = 0;
 
-    if (operation->type >= XATTROP_TYPES)
+    if (operation->type >= XATTROP_TYPES && operation->type != RAISE_AND_ADD)
         return -EINVAL;
     operation->ret_dict = *ret_dict = dict_new();
     if (!*ret_dict)
@@ -149,17 +161,35 @@ static int operate_all(struct operation *operation, struct dict **ret_dict)
     return ret;
 }
 
-static int answer_size(const struct operation *operation, struct dict **ret_xdata)
+/* Symlinks and devices cannot be opened for an fsync: the journal commits them with their index. */
+static int sync_values(const struct object *object, mode_t mode)
 {
-    struct stat st;
-
-    if (!dict_get(operation->xdata, "get-size"))
+    if (!S_ISREG(mode) && !S_ISDIR(mode))
         return 0;
-    int ret = object_stat(operation->object, &st);
-    if (ret < 0)
+    if (S_ISREG(mode) && object->form == OBJECT_FD)
+        return env_fsync(object->at, false);
+    AUTO_FD fd = env_openat(object->at, object->form == OBJECT_AT ? object->path : ".",
+                            O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+    return fd < 0 ? fd : env_fsync(fd, false);
+}
+
+static int operate_and_reply(struct operation *operation, struct dict **ret_dict,
+                             struct dict **ret_xdata, struct iatt *ret_stat)
+{
+    uint8_t wire[IATT_WIRE_BYTES];
+
+    int ret = operate_all(operation, ret_dict);
+    if (ret == 0)
+        ret = stat_iatt(operation->posix, operation->node, operation->object, ret_stat);
+    if (ret == 0 && dict_get(operation->xdata, DURABLE_KEY))
+        ret = sync_values(operation->object, ret_stat->mode);
+    if (ret == 0)
+        ret = xattr_answer(operation->posix, operation->call, operation->node, operation->object,
+                           operation->xdata, ret_xdata);
+    if (ret < 0 || !dict_get(operation->xdata, "dht-get-iatt-in-xattr"))
         return ret;
-    *ret_xdata = dict_new();
-    return *ret_xdata ? dict_set_uint(*ret_xdata, "get-size", (uint64_t)st.st_size) : -ENOMEM;
+    iatt_to_wire(ret_stat, wire);
+    return dict_set(*ret_xdata, "dht-get-iatt-in-xattr", DICT_IATT, wire, sizeof(wire));
 }
 
 static int xattrop_work(struct posix *posix, struct call *call, const struct xattrop_args *in,
@@ -174,11 +204,7 @@ static int xattrop_work(struct posix *posix, struct call *call, const struct xat
         .posix = posix, .call = call, .node = located.node, .object = &located.object,
         .type = in->op, .dict = in->dict, .xdata = in->xdata,
     };
-    ret = operate_all(&operation, &out->dict);
-    if (ret == 0)
-        ret = answer_size(&operation, &out->xdata);
-    return ret < 0 ? ret
-                   : stat_iatt(posix, located.node, &located.object, &out->poststat);
+    return operate_and_reply(&operation, &out->dict, &out->xdata, &out->poststat);
 }
 POSIX_HOP(xattrop)
 
@@ -195,9 +221,6 @@ static int fxattrop_work(struct posix *posix, struct call *call, const struct fx
         .posix = posix, .call = call, .node = io.node, .object = &object, .type = in->op,
         .dict = in->dict, .xdata = in->xdata,
     };
-    ret = operate_all(&operation, &out->dict);
-    if (ret == 0)
-        ret = answer_size(&operation, &out->xdata);
-    return ret < 0 ? ret : stat_iatt(posix, io.node, &object, &out->poststat);
+    return operate_and_reply(&operation, &out->dict, &out->xdata, &out->poststat);
 }
 POSIX_HOP(fxattrop)
