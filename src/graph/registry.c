@@ -12,11 +12,13 @@ REAL(xlator_storage_posix);
 REAL(xlator_protocol_client);
 REAL(xlator_protocol_server);
 REAL(xlator_features_access_control);
+REAL(xlator_features_arbiter);
 REAL(xlator_features_barrier);
 REAL(xlator_features_index);
 REAL(xlator_features_leases);
 REAL(xlator_features_locks);
 REAL(xlator_features_read_only);
+REAL(xlator_features_thin_arbiter);
 REAL(xlator_features_upcall);
 REAL(xlator_features_utime);
 REAL(xlator_features_worm);
@@ -36,11 +38,13 @@ static const struct {
     { "protocol/client", { 0 }, &xlator_protocol_client },
     { "protocol/server", { 0 }, &xlator_protocol_server },
     { "features/access-control", { "system/posix-acl" }, &xlator_features_access_control },
+    { "features/arbiter", { 0 }, &xlator_features_arbiter },
     { "features/barrier", { 0 }, &xlator_features_barrier },
     { "features/index", { 0 }, &xlator_features_index },
     { "features/leases", { 0 }, &xlator_features_leases },
     { "features/locks", { "features/posix-locks" }, &xlator_features_locks },
     { "features/read-only", { 0 }, &xlator_features_read_only },
+    { "features/thin-arbiter", { 0 }, &xlator_features_thin_arbiter },
     { "features/upcall", { 0 }, &xlator_features_upcall },
     { "features/utime", { 0 }, &xlator_features_utime },
     { "features/worm", { 0 }, &xlator_features_worm },
@@ -62,8 +66,6 @@ static const struct {
     { "cluster/afr", LATER ": a subvolume alone would miss the writes of the others" },
     { "cluster/disperse", LATER },
     { "cluster/ec", LATER },
-    { "features/arbiter", LATER ": without it the brick would store what it must not" },
-    { "features/thin-arbiter", LATER },
     { "features/bit-rot", LATER },
     { "features/cdc", LATER ": its peer would send what cannot be unpacked" },
     { "features/cloudsync", LATER ": files kept elsewhere would read as empty" },

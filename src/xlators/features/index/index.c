@@ -16,90 +16,6 @@
 
 #include "core/env.h"
 
-enum { DENTS_BYTES = 8192, ENTRY_BYTES = 64 };
-
-/* --- marks ----------------------------------------------------------------------------------- */
-static struct fmutex *order_of(struct xlator *xl, struct inode *inode)
-{
-    struct fmutex *order = slot_get(&inode->slots, xl);
-    if (order)
-        return order;
-    order = malloc(sizeof(*order));
-    if (!order)
-        return NULL;
-    fmutex_init(order);
-    struct fmutex *kept = slot_add(&inode->slots, xl, order);
-    if (kept != order) {
-        fmutex_fini(order);
-        free(order);
-    }
-    return kept;
-}
-
-static void index_forget(struct xlator *xl, struct inode *inode, void *state)
-{
-    (void)xl;
-    (void)inode;
-    fmutex_fini(state);
-    free(state);
-}
-
-struct marking {
-    struct xlator *xl;
-    const gfid_t *gfid;
-    const struct dict *values;
-    bool before;
-    int ret;
-};
-
-static void mark_kinds(void *arg)
-{
-    struct marking *marking = arg;
-    struct index *index = marking->xl->state;
-
-    for (enum kind_id id = KIND_PENDING; id <= KIND_DIRTY && marking->ret == 0; id++) {
-        enum watch_says says = watch_values(index, id, marking->values);
-        if (says == WATCH_NONZERO)
-            marking->ret = kind_link(marking->xl, &index->kinds[id], marking->gfid);
-        else if (says == WATCH_ZERO && !marking->before)
-            marking->ret = kind_unlink(marking->xl, &index->kinds[id], marking->gfid);
-    }
-}
-
-static bool is_watched(const struct index *index, const struct dict *values)
-{
-    return watch_values(index, KIND_PENDING, values) != WATCH_NOTHING ||
-           watch_values(index, KIND_DIRTY, values) != WATCH_NOTHING;
-}
-
-static int mark(struct xlator *xl, const struct inode *inode, const struct dict *values,
-                bool before)
-{
-    struct marking marking = { .xl = xl, .gfid = &inode->gfid, .values = values, .before = before };
-    hop(pool_default(), mark_kinds, &marking);
-    return marking.ret;
-}
-
-#define XATTROP(op_, inode_)                                                                       \
-    static int index_##op_(struct xlator *xl, struct call *call, const struct op_##_args *in,      \
-                           struct op_##_reply *out)                                                \
-    {                                                                                              \
-        if (!is_watched(xl->state, in->dict))                                                      \
-            return fop_##op_(first_child(xl), call, in, out);                                      \
-        struct fmutex *order = order_of(xl, in->inode_);                                           \
-        if (!order)                                                                                \
-            return -ENOMEM;                                                                        \
-        FLOCK(order);                                                                              \
-        int ret = mark(xl, in->inode_, in->dict, true);                                            \
-        if (ret == 0)                                                                              \
-            ret = fop_##op_(first_child(xl), call, in, out);                                       \
-        if (ret >= 0) /* an entry that stays too long is found clean by heal, and dropped then */  \
-            (void)!mark(xl, in->inode_, out->dict, false);                                         \
-        return ret;                                                                                \
-    }
-XATTROP(xattrop, inode)
-XATTROP(fxattrop, fd->inode)
-
 /* --- what others ask ------------------------------------------------------------------------- */
 struct counting {
     struct kind *kind;
@@ -115,7 +31,8 @@ static void count_links(void *arg)
 static int put_count(struct kind *kind, const char *key, struct dict *dict)
 {
     struct counting counting = { .kind = kind };
-    hop(pool_default(), count_links, &counting);
+    if (kind->base_count > 0)
+        hop(pool_default(), count_links, &counting);
     return counting.count < 0 ? (int)counting.count : dict_set_int(dict, key, counting.count);
 }
 
@@ -147,133 +64,35 @@ static int index_getxattr(struct xlator *xl, struct call *call, const struct get
     return ret < 0 ? ret : (int)sizeof(kind->gfid);
 }
 
-/* --- virtual directories --------------------------------------------------------------------- */
-static struct kind *kind_of_inode(struct xlator *xl, const struct inode *inode)
+/* Also beside an ENOENT; without it heal merely looks once more. */
+static void reply_link_count(struct xlator *xl, const struct dict *request, struct dict **xdata)
 {
-    struct index *index = xl->state;
-    for (int i = 0; inode && i < KINDS; i++)
-        if (gfid_equal(&inode->gfid, &index->kinds[i].gfid))
-            return &index->kinds[i];
-    return NULL;
-}
+    bool is_count;
+    struct kind *kind = kind_of_key(xl->state, dict_get_str(request, "link-count"), &is_count);
 
-static void virtual_stat(const struct stat *st, const gfid_t *gfid, struct iatt *iatt)
-{
-    iatt_from_stat(iatt, st, gfid);
-}
-
-/* An entry's name is the gfid of what it stands for. */
-static int lookup_in_kind(struct kind *kind, const struct lookup_args *in, struct lookup_reply *out)
-{
-    bool named = in->name && in->name[0];
-    gfid_t gfid = kind->gfid;
-    struct stat st;
-    int ret = named ? gfid_parse(in->name, &gfid) : 0;
-
-    if (ret < 0)
-        return -ENOENT;
-    ret = named ? env_fstatat(kind->dir, in->name, &st, AT_SYMLINK_NOFOLLOW)
-                : env_fstat(kind->dir, &st);
-    if (ret < 0)
-        return ret;
-    virtual_stat(&st, &gfid, &out->stat);
-    if (env_fstat(kind->dir, &st) == 0 && named)
-        virtual_stat(&st, &kind->gfid, &out->postparent);
-    return 0;
+    if (kind && is_count && (*xdata || (*xdata = dict_new())))
+        (void)!put_count(kind, "link-count", *xdata);
 }
 
 static int index_lookup(struct xlator *xl, struct call *call, const struct lookup_args *in,
                         struct lookup_reply *out)
 {
-    struct index *index = xl->state;
-    bool named = in->name && in->name[0], is_count;
-    struct kind *kind = kind_of_inode(xl, named ? in->parent : in->inode);
-    const char *asked = dict_get_str(in->xdata, "link-count");
+    const struct view view = view_of(xl, in->name && in->name[0] ? in->parent : in->inode);
 
-    if (kind)
-        return lookup_in_kind(kind, in, out);
+    if (view.kind)
+        return view_lookup(xl, &view, in, out);
     int ret = fop_lookup(first_child(xl), call, in, out);
-    if (asked && (kind = kind_of_key(index, asked, &is_count)) != NULL && is_count) {
-        if (!out->xdata)
-            out->xdata = dict_new();
-        if (out->xdata) /* also beside an ENOENT; without it heal merely looks once more */
-            (void)!put_count(kind, "link-count", out->xdata);
-    }
+    reply_link_count(xl, in->xdata, &out->xdata);
     return ret;
 }
 
-static int index_opendir(struct xlator *xl, struct call *call, const struct opendir_args *in,
-                         struct opendir_reply *out)
+static int index_fstat(struct xlator *xl, struct call *call, const struct fstat_args *in,
+                       struct fstat_reply *out)
 {
-    struct kind *kind = kind_of_inode(xl, in->inode);
-    return kind ? 0 : fop_opendir(first_child(xl), call, in, out);
-}
+    int ret = fop_fstat(first_child(xl), call, in, out);
 
-struct listing {
-    struct kind *kind;
-    uint64_t offset;
-    uint32_t size;
-    struct dirents *entries;
-    bool eof;
-    int ret;
-};
-
-static bool add_entry(struct listing *listing, const struct dirent64 *entry)
-{
-    gfid_t gfid;
-    if (gfid_parse(entry->d_name, &gfid) == 0)
-        listing->ret = dirents_add(listing->entries, entry->d_name, entry->d_ino,
-                                   (uint64_t)entry->d_off, entry->d_type, NULL, NULL);
-    return listing->ret == 0 &&
-           listing->entries->bytes + ENTRY_BYTES + UUID_TEXT_SIZE < listing->size;
-}
-
-static void list_kind(void *arg)
-{
-    struct listing *listing = arg;
-    _Alignas(struct dirent64) char dents[DENTS_BYTES];
-    AUTO_FD dir = env_openat(listing->kind->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    int64_t sought = dir < 0 ? dir : env_lseek(dir, (int64_t)listing->offset, SEEK_SET);
-
-    listing->ret = sought < 0 ? (int)sought : 0;
-    while (listing->ret == 0) {
-        ssize_t bytes = env_getdents(dir, dents, sizeof(dents));
-        if (bytes <= 0) {
-            listing->ret = (int)bytes;
-            listing->eof = bytes == 0;
-            return;
-        }
-        for (ssize_t at = 0; at < bytes;) {
-            struct dirent64 *entry = (struct dirent64 *)(void *)(dents + at);
-            at += entry->d_reclen;
-            if (!add_entry(listing, entry))
-                return;
-        }
-    }
-}
-
-static int index_readdir(struct xlator *xl, struct call *call, const struct readdir_args *in,
-                         struct readdir_reply *out)
-{
-    struct listing listing = { .kind = kind_of_inode(xl, in->fd->inode), .offset = in->offset,
-                               .size = in->size, .entries = &out->entries };
-
-    if (!listing.kind)
-        return fop_readdir(first_child(xl), call, in, out);
-    hop(pool_default(), list_kind, &listing);
-    out->eof = listing.eof;
-    return listing.ret < 0 ? listing.ret : (int)out->entries.count;
-}
-
-static int index_unlink(struct xlator *xl, struct call *call, const struct unlink_args *in,
-                        struct unlink_reply *out)
-{
-    struct kind *kind = kind_of_inode(xl, in->parent);
-    gfid_t gfid;
-
-    if (!kind)
-        return fop_unlink(first_child(xl), call, in, out);
-    return gfid_parse(in->name, &gfid) < 0 ? -ENOENT : kind_unlink(xl, kind, &gfid);
+    reply_link_count(xl, in->xdata, &out->xdata);
+    return ret;
 }
 
 /* --- life ------------------------------------------------------------------------------------ */
@@ -383,5 +202,7 @@ const struct xlator_type xlator_features_index = {
         .opendir = index_opendir,
         .readdir = index_readdir,
         .unlink = index_unlink,
+        .rmdir = index_rmdir,
+        .fstat = index_fstat,
     },
 };

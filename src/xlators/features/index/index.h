@@ -21,7 +21,7 @@ struct kind {
     int dir;
     pthread_mutex_t mutex;    /* over the rest */
     gfid_t base;              /* of the base file that links are made to; null: none yet */
-    uint32_t base_count;
+    _Atomic uint32_t base_count;
     gfid_t bases[BASES_MAX];  /* all that have links */
 };
 
@@ -35,9 +35,52 @@ struct index {
 /* On a worker or fiber alike; each does a few system calls. */
 must_check int kind_open(struct xlator *xl, int base_dir, struct kind *kind);
 must_check int kind_link(struct xlator *xl, struct kind *kind, const gfid_t *gfid);
+must_check int kind_link_at(struct xlator *xl, struct kind *kind, int dir, const char *text);
 must_check int kind_unlink(struct xlator *xl, struct kind *kind, const gfid_t *gfid);
 /* Links to base files, all of them; -errno. */
 must_check int64_t kind_count(struct kind *kind);
+
+/* changes.c: the changed names of a directory. Changes need the directory's order lock. */
+bool changes_name_is_valid(const char *name) nowait;
+must_check int changes_open(const struct kind *kind, const gfid_t *directory); /* a descriptor */
+must_check int changes_add(struct xlator *xl, struct kind *kind, const gfid_t *directory,
+                           const char *name);
+must_check int changes_remove(const struct kind *kind, const gfid_t *directory, const char *name);
+must_check int changes_sync(const struct kind *kind, const gfid_t *directory);
+must_check int changes_purge(const struct kind *kind, const gfid_t *directory);
+
+/* marks.c */
+enum { MARK_KINDS = KIND_DIRTY + 1 };
+enum membership { MEMBER_UNKNOWN, MEMBER_ABSENT, MEMBER_LINKED, MEMBER_SYNCED };
+
+struct index_inode { /* in the inode's slot */
+    struct fmutex order;
+    enum membership member[MARK_KINDS]; /* under order */
+    _Atomic bool is_view;               /* a virtual directory of changed names */
+};
+
+struct index_inode *index_inode_get(struct xlator *xl, struct inode *inode) nowait; /* or NULL */
+void index_forget(struct xlator *xl, struct inode *inode, void *state) nowait;
+/* Removes gfid from an index; with a name, only that one of the directory's changed names. */
+must_check int index_drop(struct xlator *xl, enum kind_id id, const gfid_t *gfid, const char *name);
+fop_xattrop_fn index_xattrop;
+fop_fxattrop_fn index_fxattrop;
+
+/* view.c */
+struct view {
+    struct kind *kind; /* NULL: the inode is not a virtual directory */
+    enum kind_id id;
+    bool has_names;    /* it lists the changed names of `directory` instead of gfids */
+    gfid_t directory;
+};
+
+struct view view_of(struct xlator *xl, struct inode *inode) nowait;
+must_check int view_lookup(struct xlator *xl, const struct view *view, const struct lookup_args *in,
+                           struct lookup_reply *out);
+fop_opendir_fn index_opendir;
+fop_readdir_fn index_readdir;
+fop_unlink_fn index_unlink;
+fop_rmdir_fn index_rmdir;
 
 /* watch.c: what a request's or reply's values say about an index. */
 enum watch_says { WATCH_NOTHING, WATCH_ZERO, WATCH_NONZERO };

@@ -40,16 +40,15 @@ static int make_base(struct kind *kind, const char *name)
     return 0;
 }
 
-int kind_link(struct xlator *xl, struct kind *kind, const gfid_t *gfid)
+int kind_link_at(struct xlator *xl, struct kind *kind, int dir, const char *text)
 {
-    char name[BASE_NAME_BYTES], text[UUID_TEXT_SIZE];
+    char name[BASE_NAME_BYTES];
     gfid_t base = base_of(kind, NULL);
     int ret = -ENOENT;
 
-    gfid_format(gfid, text);
     for (int tries = 0; tries < 4; tries++) {
         base_name(kind, &base, name);
-        ret = env_linkat(kind->dir, name, kind->dir, text, 0);
+        ret = env_linkat(kind->dir, name, dir, text, 0);
         if (ret == 0 || ret == -EEXIST)
             return 0;
         if (ret == -EMLINK) {
@@ -61,9 +60,16 @@ int kind_link(struct xlator *xl, struct kind *kind, const gfid_t *gfid)
         else
             break;
     }
-    log_error(xl, ret, "cannot index gfid %s in %s: heal will not find it by itself", text,
+    log_error(xl, ret, "cannot index %s in %s: heal will not find it by itself", text,
               kind->folder);
     return ret;
+}
+
+int kind_link(struct xlator *xl, struct kind *kind, const gfid_t *gfid)
+{
+    char text[UUID_TEXT_SIZE];
+
+    return kind_link_at(xl, kind, kind->dir, gfid_format(gfid, text));
 }
 
 int kind_unlink(struct xlator *xl, struct kind *kind, const gfid_t *gfid)

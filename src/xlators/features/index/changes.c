@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* entry-changes/<gfid of a directory>/<name>: the names that changed while a replica was away, so
+ * that heal need not compare whole directories. */
+#include <errno.h>
+#include <limits.h>
+#include <string.h>
+
+#include "core/env.h"
+#include "xlators/features/index/index.h"
+
+enum {
+    DENTS_BYTES = 4096
+};
+
+bool changes_name_is_valid(const char *name)
+{
+    return name[0] && !strchr(name, '/') && strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
+           strlen(name) <= NAME_MAX;
+}
+
+int changes_open(const struct kind *kind, const gfid_t *directory)
+{
+    char text[UUID_TEXT_SIZE];
+
+    return env_openat(kind->dir, gfid_format(directory, text),
+                      O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+}
+
+int changes_add(struct xlator *xl, struct kind *kind, const gfid_t *directory, const char *name)
+{
+    char text[UUID_TEXT_SIZE];
+
+    if (!changes_name_is_valid(name))
+        return -EINVAL;
+    int ret = env_mkdirat(kind->dir, gfid_format(directory, text), 0600);
+    if (ret < 0 && ret != -EEXIST)
+        return ret;
+    AUTO_FD dir = changes_open(kind, directory);
+    return dir < 0 ? dir : kind_link_at(xl, kind, dir, name);
+}
+
+int changes_remove(const struct kind *kind, const gfid_t *directory, const char *name)
+{
+    if (!changes_name_is_valid(name))
+        return -EINVAL;
+    AUTO_FD dir = changes_open(kind, directory);
+    int ret = dir < 0 ? dir : env_unlinkat(dir, name, 0);
+    return ret == -ENOENT ? 0 : ret;
+}
+
+int changes_sync(const struct kind *kind, const gfid_t *directory)
+{
+    AUTO_FD dir = changes_open(kind, directory);
+    int ret = dir < 0 ? dir : env_fsync(dir, false);
+
+    return ret < 0 ? ret : env_fsync(kind->dir, false);
+}
+
+static int remove_names(int dir)
+{
+    _Alignas(struct dirent64) char dents[DENTS_BYTES];
+    ssize_t bytes;
+
+    while ((bytes = env_getdents(dir, dents, sizeof(dents))) > 0) {
+        for (ssize_t at = 0; at < bytes;) {
+            const struct dirent64 *entry = (struct dirent64 *)(void *)(dents + at);
+            at += entry->d_reclen;
+            if (!changes_name_is_valid(entry->d_name))
+                continue;
+            int ret = env_unlinkat(dir, entry->d_name, 0);
+            if (ret < 0)
+                return ret;
+        }
+    }
+    return (int)bytes;
+}
+
+int changes_purge(const struct kind *kind, const gfid_t *directory)
+{
+    char text[UUID_TEXT_SIZE];
+    AUTO_FD dir = changes_open(kind, directory);
+
+    if (dir < 0)
+        return dir == -ENOENT ? 0 : dir;
+    int ret = remove_names(dir);
+    return ret < 0 ? ret : env_unlinkat(kind->dir, gfid_format(directory, text), AT_REMOVEDIR);
+}

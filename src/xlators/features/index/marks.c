@@ -1,0 +1,217 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Keeps the indices in step with XATTROP. An inode's slot caches which indices list it, so a
+ * worker is needed only when a link must be made or removed. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "core/env.h"
+#include "fop/cluster_keys.h"
+#include "xlators/features/index/index.h"
+
+#define ENTRY_CREATE_KEY "glusterfs.xattrop-entry-create"
+#define ENTRY_DELETE_KEY "glusterfs.xattrop-entry-delete"
+#define PURGE_KEY "glusterfs.xattrop-purge-index"
+
+void index_forget(struct xlator *xl, struct inode *inode, void *state)
+{
+    struct index_inode *cached = state;
+
+    (void)xl;
+    (void)inode;
+    fmutex_fini(&cached->order);
+    free(cached);
+}
+
+struct index_inode *index_inode_get(struct xlator *xl, struct inode *inode)
+{
+    struct index_inode *cached = slot_get(&inode->slots, xl);
+    if (cached)
+        return cached;
+    cached = calloc(1, sizeof(*cached));
+    if (!cached)
+        return NULL;
+    fmutex_init(&cached->order);
+    struct index_inode *stored = slot_add(&inode->slots, xl, cached);
+    if (stored != cached)
+        index_forget(xl, inode, cached);
+    return stored;
+}
+
+/* What one visit to a worker does. */
+struct update {
+    struct xlator *xl;
+    const gfid_t *gfid;
+    struct index_inode *cached;
+    enum membership wanted[MARK_KINDS]; /* MEMBER_UNKNOWN: leave it */
+    const char *name_added, *name_removed;
+    bool purges_names, syncs_names;
+    int ret;
+};
+
+static int update_kind(struct update *update, enum kind_id id)
+{
+    struct index *index = update->xl->state;
+    struct kind *kind = &index->kinds[id];
+    enum membership wanted = update->wanted[id], *member = &update->cached->member[id];
+    int ret = 0;
+
+    if (wanted == MEMBER_UNKNOWN)
+        return 0;
+    if (wanted == MEMBER_ABSENT)
+        ret = kind_unlink(update->xl, kind, update->gfid);
+    else if (*member < MEMBER_LINKED)
+        ret = kind_link(update->xl, kind, update->gfid);
+    if (ret == 0 && wanted == MEMBER_SYNCED)
+        ret = env_fsync(kind->dir, false);
+    *member = ret < 0 ? MEMBER_UNKNOWN : wanted;
+    return ret;
+}
+
+static void update_work(void *arg)
+{
+    struct update *update = arg;
+    struct index *index = update->xl->state;
+    struct kind *changes = &index->kinds[KIND_CHANGES];
+    int ret = 0;
+
+    if (update->name_added)
+        ret = changes_add(update->xl, changes, update->gfid, update->name_added);
+    for (enum kind_id id = KIND_PENDING; id <= KIND_DIRTY && ret == 0; id++)
+        ret = update_kind(update, id);
+    if (ret == 0 && update->name_removed)
+        ret = changes_remove(changes, update->gfid, update->name_removed);
+    if (ret == 0 && update->purges_names)
+        ret = changes_purge(changes, update->gfid);
+    if (ret == 0 && update->syncs_names)
+        ret = changes_sync(changes, update->gfid);
+    update->ret = ret;
+}
+
+static int update_run(struct update *update)
+{
+    if (update->wanted[KIND_PENDING] || update->wanted[KIND_DIRTY] || update->name_added ||
+        update->name_removed || update->purges_names || update->syncs_names)
+        hop(pool_default(), update_work, update);
+    return update->ret;
+}
+
+/* Before the values change: everything that they may make non-zero is listed. */
+static int update_before(struct update update, const struct dict *deltas, const struct dict *xdata)
+{
+    enum membership *member = update.cached->member;
+
+    for (enum kind_id id = KIND_PENDING; id <= KIND_DIRTY; id++) {
+        if (watch_values(update.xl->state, id, deltas) != WATCH_NONZERO)
+            continue;
+        if (id == KIND_PENDING) /* administrators delete these links by hand */
+            member[id] = MEMBER_UNKNOWN;
+        if (member[id] < MEMBER_LINKED)
+            update.wanted[id] = MEMBER_LINKED;
+    }
+    update.name_added = dict_get_str(xdata, ENTRY_CREATE_KEY);
+    return update_run(&update);
+}
+
+/* The index is synced last: on a journalling file system, syncing the values has committed it. */
+static int update_after(struct update update, const struct dict *values, const struct dict *xdata)
+{
+    const enum membership *member = update.cached->member;
+    bool is_durable = dict_get(xdata, DURABLE_KEY) != NULL;
+    enum membership listed = is_durable ? MEMBER_SYNCED : MEMBER_LINKED;
+
+    for (enum kind_id id = KIND_PENDING; id <= KIND_DIRTY; id++) {
+        enum watch_says says = watch_values(update.xl->state, id, values);
+        if (says == WATCH_NONZERO && member[id] < listed)
+            update.wanted[id] = listed;
+        if (says == WATCH_ZERO && member[id] != MEMBER_ABSENT)
+            update.wanted[id] = MEMBER_ABSENT;
+        if (says == WATCH_ZERO && id == KIND_PENDING)
+            update.purges_names = dict_get(xdata, PURGE_KEY) != NULL;
+    }
+    update.name_removed = dict_get_str(xdata, ENTRY_DELETE_KEY);
+    update.syncs_names = is_durable && dict_get(xdata, ENTRY_CREATE_KEY);
+    int ret = update_run(&update);
+    return is_durable ? ret : 0; /* heal drops an entry that stayed too long */
+}
+
+/* The inode was removed while it was dirty. Pending entries are left for heal to judge. */
+static void update_removed(struct update update)
+{
+    update.wanted[KIND_DIRTY] = MEMBER_ABSENT;
+    (void)update_run(&update); /* else heal drops it */
+}
+
+struct request {
+    enum fop op;
+    const void *args;
+    void *reply;
+    struct inode *inode;
+    const struct dict *deltas, *xdata;
+    struct dict *const *values; /* in the reply */
+};
+
+static bool is_watched(const struct index *index, const struct request *request)
+{
+    return watch_values(index, KIND_PENDING, request->deltas) != WATCH_NOTHING ||
+           watch_values(index, KIND_DIRTY, request->deltas) != WATCH_NOTHING ||
+           dict_get(request->xdata, ENTRY_CREATE_KEY) || dict_get(request->xdata, ENTRY_DELETE_KEY);
+}
+
+static int mark(struct xlator *xl, struct call *call, const struct request *request)
+{
+    if (!is_watched(xl->state, request))
+        return fop_call(first_child(xl), call, request->op, request->args, request->reply);
+    const struct update update = {
+        .xl = xl,
+        .gfid = &request->inode->gfid,
+        .cached = index_inode_get(xl, request->inode),
+    };
+    if (!update.cached)
+        return -ENOMEM;
+    FLOCK(&update.cached->order);
+    int ret = update_before(update, request->deltas, request->xdata);
+    if (ret == 0)
+        ret = fop_call(first_child(xl), call, request->op, request->args, request->reply);
+    if (ret == -ESTALE || ret == -ENOENT)
+        update_removed(update);
+    return ret < 0 ? ret : update_after(update, *request->values, request->xdata);
+}
+
+int index_xattrop(struct xlator *xl, struct call *call, const struct xattrop_args *in,
+                  struct xattrop_reply *out)
+{
+    const struct request request = {
+        FOP_XATTROP, in, out, in->inode, in->dict, in->xdata, &out->dict,
+    };
+
+    return mark(xl, call, &request);
+}
+
+int index_fxattrop(struct xlator *xl, struct call *call, const struct fxattrop_args *in,
+                   struct fxattrop_reply *out)
+{
+    const struct request request = {
+        FOP_FXATTROP, in, out, in->fd->inode, in->dict, in->xdata, &out->dict,
+    };
+
+    return mark(xl, call, &request);
+}
+
+int index_drop(struct xlator *xl, enum kind_id id, const gfid_t *gfid, const char *name)
+{
+    AUTO(inode) inode = inode_get(xl->graph->inodes, gfid);
+    struct update update = {
+        .xl = xl,
+        .gfid = gfid,
+        .cached = inode ? index_inode_get(xl, inode) : NULL,
+        .name_removed = name,
+        .purges_names = id == KIND_CHANGES && !name,
+    };
+
+    if (!update.cached)
+        return -ENOMEM;
+    if (id != KIND_CHANGES)
+        update.wanted[id] = MEMBER_ABSENT;
+    FLOCK(&update.cached->order);
+    return update_run(&update);
+}
