@@ -12,7 +12,6 @@ import glob
 import os
 import re
 import shlex
-import shutil
 import signal
 import sys
 import time
@@ -110,8 +109,6 @@ def build_job(args, build, parts, after):
     commands = [["ninja", "-C", folder, "--quiet", "-j", str(cores), *targets]]
     if not os.path.exists(os.path.join(folder, "build.ninja")):
         commands.insert(0, ["meson", "setup", folder, "--prefix=/usr", *options])
-    if build and shutil.which("mold"):
-        env = {**env, "CC_LD": "mold"}
     return schedule.Job(("build " + build).strip(), ["sh", "-c", " && ".join(map(shlex.join, commands))],
                         1, cores, SOAK_LIMIT_S, env, after, is_build=True)
 
