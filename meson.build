@@ -17,6 +17,9 @@ add_project_arguments(cc.get_supported_arguments(
     '-fno-semantic-interposition', # nobody replaces our functions: they may be inlined
     '-fstack-clash-protection', # so that a fiber's overflow meets its guard pages
 ), language: 'c')
+if get_option('optimization') == '0'
+    add_project_arguments('-DCHECK_NOWAIT', language: 'c')
+endif
 if get_option('fuzz')
     add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif

@@ -15,7 +15,13 @@
 #include <unistd.h>
 
 #define must_check __attribute__((warn_unused_result))
-#define nowait /* never parks the fiber, and callers rely on it */
+/* Never parks the fiber, and callers rely on it. Debug builds put such functions in one section
+ * and abort when a fiber parks with one of them on its stack. */
+#ifdef CHECK_NOWAIT
+#define nowait __attribute__((section("nowait_text")))
+#else
+#define nowait
+#endif
 #define printf_like(fmt, args) __attribute__((format(printf, fmt, args)))
 
 /* AUTO(x) declares a `struct x *` that AUTO_DEFINE's function ends at the end of the block. */

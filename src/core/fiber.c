@@ -190,13 +190,42 @@ int fiber_start(const char *name, fiber_fn *fn, void *arg)
 
 /* --- parking and waking ----------------------------------------------------------------------- */
 
+#ifdef CHECK_NOWAIT
+extern const char __start_nowait_text[] __attribute__((visibility("hidden")));
+extern const char __stop_nowait_text[] __attribute__((visibility("hidden")));
+
+/* Follows the frame pointers for as long as they stay on the fiber's stack. */
+__attribute__((no_sanitize("address", "undefined"))) static bool is_in_nowait(struct fiber *fiber)
+{
+    struct frame {
+        const struct frame *caller;
+        const char *return_address;
+    } const *frame = __builtin_frame_address(0), *top = stack_top(fiber);
+
+    for (; frame->caller > frame && frame->caller < top; frame = frame->caller)
+        if (frame->return_address >= __start_nowait_text &&
+            frame->return_address < __stop_nowait_text)
+            return true;
+    return false;
+}
+#endif
+
+static void check_may_park(struct fiber *fiber, const char *why)
+{
+    if (holds_held)
+        fiber_misuse(fiber, "parks while it holds a plain mutex", why);
+#ifdef CHECK_NOWAIT
+    if (is_in_nowait(fiber))
+        fiber_misuse(fiber, "parks inside a nowait function", why);
+#endif
+}
+
 /* Leaves until `token` is there, or the fiber is put back without it (expired): false. */
 static bool fiber_leave(struct fiber *fiber, unsigned state, unsigned token, const char *why)
 {
     if (!fiber->lane)
         return thread_leave(fiber, state, token, 0);
-    if (holds_held)
-        fiber_misuse(fiber, "parks while it holds a plain mutex", why);
+    check_may_park(fiber, why);
     unsigned old = fiber->state;
     while (!(old & token))
         if (atomic_compare_exchange_weak(&fiber->state, &old, (old & ~FIBER_STATE) | state)) {
@@ -294,8 +323,7 @@ void fiber_yield(void)
         sched_yield();
         return;
     }
-    if (holds_held)
-        fiber_misuse(fiber, "parks while it holds a plain mutex", "yield");
+    check_may_park(fiber, "yield");
     atomic_fetch_sub(&fiber->state, FIBER_RUNNING - FIBER_READY);
     lane_ready(fiber->lane, fiber);
     switch_out(fiber);

@@ -28,6 +28,14 @@ static void yields_with_a_plain_mutex(void *arg)
     fiber_yield();
 }
 
+#ifdef CHECK_NOWAIT
+static nowait void sleeps_despite_nowait(void *arg)
+{
+    (void)arg;
+    env_sleep(NS_PER_MS);
+}
+#endif
+
 static void ends_with_a_plain_mutex(void *arg)
 {
     (void)arg;
@@ -169,6 +177,9 @@ static void misuse_aborts_with_names(void **state)
     must_abort(yields_with_a_plain_mutex, "\"misuser\" parks while it holds a plain mutex",
                "yield");
     must_abort(ends_with_a_plain_mutex, "\"misuser\" ends with a plain mutex held", "");
+#ifdef CHECK_NOWAIT
+    must_abort(sleeps_despite_nowait, "\"misuser\" parks inside a nowait function", "");
+#endif
     must_abort(wakes_twice, "\"victim\" is woken twice", "long");
     must_abort(wakes_a_running_fiber_twice, "\"misuser\" is woken twice", "");
     must_abort(wakes_the_dead, "\"short\" is woken after its end", "");
