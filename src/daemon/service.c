@@ -10,6 +10,7 @@
 #include "core/env.h"
 #include "core/metrics.h"
 #include "core/process.h"
+#include "core/timeout.h"
 #include "daemon/control.h"
 #include "daemon/metrics.h"
 #include "daemon/source.h"
@@ -20,10 +21,11 @@
 
 enum {
     KERNEL_LIMIT_S = 30, /* for the kernel's first request after the mount */
-    BRICK_LIMIT_S = 20,  /* for a first answer from the brick */
     STOP_LIMIT_S = 60,
-    MANAGER_WAIT_S = 80, /* for both: less than systemd gives a mount, so the reason is told */
 };
+#define BRICK_LIMIT_S timeout_seconds(20) /* for a first answer from the brick */
+/* For both: less than systemd gives a mount, so the reason is told. */
+#define MANAGER_WAIT_S timeout_seconds(80)
 
 const int service_signals[SERVICE_SIGNALS_MAX] = { SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2 };
 const int service_signal_count = 5;

@@ -234,17 +234,16 @@ def mounts(test, case, brick):
 
 
 def no_brick(test, case):
+    os.environ["MORTAR_TIMEOUT_MAX"] = str(test.number(check=2, soak=80))
     client = ("volume c\n type protocol/client\n option transport-type tcp\n option remote-host %s\n"
               " option remote-port %d\n option remote-subvolume brick\nend-volume\n"
               % (harness.ADDRESS, test.fresh_port()))
     target = test.fresh_dir("target")
     began = time.monotonic()
     done = case.run("glusterfs", ["-f", case.file(client), target], limit=60)
-    test.check(time.monotonic() - began < 40, "no brick: told within 40 s")
+    test.timed(time.monotonic() - began < 40, "no brick: told within 40 s")
     case.refused("no brick", done, 1, "no brick could be reached", lines=2)
     test.check(not harness.is_mount_point(target), "no brick: nothing is mounted")
-    if not test.number(check=0, soak=1):
-        return                              # what follows waits 80 s for a daemon to come up
     case.refused("no management daemon",
                  case.run("glusterfs", ["-s", harness.ADDRESS, "--volfile-id=v", target],
                           limit=200), 1,

@@ -331,7 +331,7 @@ static void connect_is_refused_or_times_out(void)
     while (count < 20 && (ret = env_connect(&address, NULL, env_now_ns() + 50 * NS_PER_MS)) >= 0)
         fds[count++] = ret;
     check_equal(ret, -ETIMEDOUT);
-    check(env_now_ns() - start_ns < 5 * NS_PER_S);
+    check_timed(env_now_ns() - start_ns < 5 * NS_PER_S);
     while (count > 0)
         check_equal(env_close(fds[--count]), 0);
     check_equal(env_close(listener), 0);

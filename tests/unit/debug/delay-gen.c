@@ -58,7 +58,7 @@ static void waits_overlap(void)
     for (int i = 0; i < 20; i++)
         check_equal(fiber_start("stat", one_stat, &one), 0);
     await_count(&done, 20);
-    check(env_now_ns() - before < 20 * 100 * NS_PER_MS / 2);
+    check_timed(env_now_ns() - before < 20 * 100 * NS_PER_MS / 2);
     check_equal(atoi(fixture_dumped(fx, "delayed")), 20);
     fixture_free(fx);
 }
@@ -86,7 +86,7 @@ static void wrong_orders_delay_nothing(void)
     fixture_free(fx);
     fx = fixture_new(&xlator_debug_delay_gen,
                      (const char *[]){ "delay-percentage", "100", "delay-duration", "-5", NULL });
-    check(time_of_op(fx, FOP_STAT) < NS_PER_S);
+    check_timed(time_of_op(fx, FOP_STAT) < NS_PER_S);
     fixture_free(fx);
 }
 

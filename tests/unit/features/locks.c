@@ -684,7 +684,7 @@ static void looking_for_rings_is_bounded(void)
     }
     settle();
     check_equal(answers, MANY - 1); /* the first one waits, all others would close a ring */
-    check(env_now_ns() - before < 20 * NS_PER_S);
+    check_timed(env_now_ns() - before < 20 * NS_PER_S);
     client_goes(world, 0);
     client_goes(world, 1);
     settle();
@@ -1111,7 +1111,7 @@ static void fifty_thousand_waits_are_bounded(void)
     fprintf(stderr, "# %u wait, %zu bytes each, after %lu ms\n", waiting, bytes / waiting,
             (unsigned long)((env_now_ns() - start_ns) / NS_PER_MS));
     check(waiting >= 1000 && bytes < BYTES_MAX);
-    check(env_now_ns() - start_ns < 30 * NS_PER_S);
+    check_timed(env_now_ns() - start_ns < 30 * NS_PER_S);
     check_equal(later_lk(world, &other, 2, "other", SETLKW, RANGE_WRITE, 0), -FOP_LATER);
     client_goes(world, 1);
     check_equal(answers, waiting);
@@ -1300,7 +1300,7 @@ static void a_grace_ends_after_eight_seconds(void)
     world = brick_starts(); /* nobody has a lock: nobody waits */
     check_equal(reclaim(world, 0, "a", 0), -ESTALE);
     check_equal(lk(world, 1, "b", SETLK, RANGE_WRITE, 0, 1), 0);
-    check(env_now_ns() - start_ns < 10 * NS_PER_S);
+    check_timed(env_now_ns() - start_ns < 10 * NS_PER_S);
     world_free(world);
     brick_delete();
 }

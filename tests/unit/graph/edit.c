@@ -421,7 +421,7 @@ static void an_operation_that_does_not_end_delays_the_edit_only(void)
     check_stack(graph, "top slow leaf");
     begin_ns = env_now_ns();
     check_equal(call_top(graph, FOP_STAT, &(struct stat_args){ .inode = inode }), 0);
-    check(env_now_ns() - begin_ns < NS_PER_S); /* the gate is open */
+    check_timed(env_now_ns() - begin_ns < NS_PER_S); /* the gate is open */
     while (!one.is_through)
         env_sleep(NS_PER_MS);
     check_equal(edit(graph, without_locks), 0);

@@ -142,8 +142,9 @@ int main(int argc, char **argv)
         log_set_level(LOG_ERROR);
         return env_init(NULL, 1) < 0 || lanes_run(child, argv[2]) < 0;
     }
-    if (argc > 1)
-        seed = (unsigned)atoi(argv[1]);
+    const char *given = argc > 1 ? argv[1] : getenv("MORTAR_SEED");
+    if (given)
+        seed = (unsigned)atoi(given);
     printf("seed %u\n", seed);
     srandom(seed);
     folder_begin();

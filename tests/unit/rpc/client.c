@@ -623,10 +623,10 @@ static void calls_fail_while_there_is_no_brick(void)
     uint64_t begin_ns = env_now_ns();
     check_equal(read_file(fd), -ENOTCONN);
     check(env_now_ns() - begin_ns >= 19 * NS_PER_S); /* it might have been back */
-    check(env_now_ns() - begin_ns < 21 * NS_PER_S);
+    check_timed(env_now_ns() - begin_ns < 21 * NS_PER_S);
     begin_ns = env_now_ns();
     check_equal(read_file(fd), -ENOTCONN);
-    check(env_now_ns() - begin_ns < 5 * NS_PER_S); /* no more patience */
+    check_timed(env_now_ns() - begin_ns < 5 * NS_PER_S); /* no more patience */
     check_equal(brick.calls[11], 1);
     brick_start(port);
     wait_for(&ups, 2);
@@ -1545,7 +1545,7 @@ static void calls_fail_while_the_brick_has_no_disk(void)
     check_equal(waited, -ENOTCONN);
     begin_ns = env_now_ns();
     check_equal(read_file(fd), -ENOTCONN);
-    check(env_now_ns() - begin_ns < 5 * NS_PER_S);
+    check_timed(env_now_ns() - begin_ns < 5 * NS_PER_S);
     check_equal(brick.calls[12], 0);
     fiber_wake(brick.held);
     brick.setvolume_errno = 0;

@@ -643,7 +643,7 @@ static void a_mute_peer_is_given_up(void)
     struct rpc_client *client = client_of(&address, 200 * NS_PER_MS);
     uint64_t begin = env_now_ns();
     check_equal(call_plain(client, PROGRAM, VERSION, ECHO, &accept), -ENOTCONN);
-    check(env_now_ns() - begin < 2 * NS_PER_S);
+    check_timed(env_now_ns() - begin < 2 * NS_PER_S);
     check(env_now_ns() - begin >= 200 * NS_PER_MS);
     rpc_client_free(client);
     check_equal(lost, 1);
@@ -998,7 +998,7 @@ static void strangers_have_little_time_and_few_places(void)
     begin = env_now_ns();
     while (env_recv(fd, &byte, 1) > 0) /* some answers, and the end before its time is over */
         ;
-    check(env_now_ns() - begin < 900 * NS_PER_MS);
+    check_timed(env_now_ns() - begin < 900 * NS_PER_MS);
     env_close(fd);
     pair_free(&pair);
     are_strangers = false;
@@ -1058,7 +1058,7 @@ static void who_ends_waits_for_no_connection(void)
     while (attempt.ret == 1)
         env_sleep(NS_PER_MS);
     check_equal(attempt.ret, -ECANCELED);
-    check(env_now_ns() - start_ns < 20 * NS_PER_S);
+    check_timed(env_now_ns() - start_ns < 20 * NS_PER_S);
     connect_fiber(&attempt);
     check_equal(attempt.ret, -ECANCELED);
     rpc_client_free(attempt.client);

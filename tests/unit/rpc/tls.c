@@ -309,7 +309,7 @@ static void a_server_stops_in_the_middle_of_a_handshake(void)
     env_sleep(20 * NS_PER_MS);
     uint64_t began_ns = env_now_ns();
     server_end(server);
-    check(UNDER_SANITIZER || env_now_ns() - began_ns < 8 * NS_PER_S);
+    check_timed(UNDER_SANITIZER || env_now_ns() - began_ns < 8 * NS_PER_S);
     check_equal(env_close(fd), 0);
 }
 

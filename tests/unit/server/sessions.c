@@ -251,7 +251,7 @@ static void who_stays_away_loses_its_locks_within_two_seconds(void)
     rpc_client_free(anne);
     check_equal(lock(ben, 0, LK_WAIT, RANGE_WRITE), 0);
     if (env_kind() == ENV_SIM)
-        check(env_now_ns() - begin_ns < 2 * NS_PER_S);
+        check_timed(env_now_ns() - begin_ns < 2 * NS_PER_S);
     check_equal(heard.gone, 1);
     check_text(heard.session, ANNE);
     rpc_client_free(ben);

@@ -163,7 +163,7 @@ static void who_ends_while_the_daemon_is_away_ends_soon(void)
     env_sleep(NS_PER_S);
     uint64_t begin_ns = env_now_ns();
     manager_free(manager);
-    check(env_now_ns() < begin_ns + 2 * NS_PER_S);
+    check_timed(env_now_ns() < begin_ns + 2 * NS_PER_S);
     check_equal(changes, 0);
 }
 
