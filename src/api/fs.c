@@ -430,13 +430,14 @@ static int text_get(struct volume *volume)
     return start.ret;
 }
 
-static int text_parse(const char *text, struct volfile **ret_volfile)
+static int text_parse(const struct volume *volume, const char *text, struct volfile **ret_volfile)
 {
     char error[VOLFILE_ERROR_SIZE];
     int ret = volfile_parse(text, strlen(text), error, ret_volfile);
 
     if (ret < 0)
-        log_error("glfs", 0, "%s", error);
+        log_error("glfs", 0, "%s: %s", volume->volfile_path ? volume->volfile_path : volume->name,
+                  error);
     return ret;
 }
 
@@ -451,7 +452,7 @@ static int graph_make(struct volume *volume)
     static char kind[64]; /* the lane's alone */
     const struct graph_config config = config_of(volume);
     AUTO(volfile) volfile = NULL;
-    int ret = text_parse(volume->text, &volfile);
+    int ret = text_parse(volume, volume->text, &volfile);
 
     if (ret == 0)
         ret = graph_new(volfile, &config, &volume->graph);
@@ -536,7 +537,7 @@ static int renew(void *arg)
     AUTO_FREE char *text = NULL;
 
     if (text_fetch(volume, &text) < 0 || strcmp(text, volume->text) == 0 ||
-        text_parse(text, &volfile) < 0)
+        text_parse(volume, text, &volfile) < 0)
         return 0;
     int ret = graph_edit(volume->graph, volfile, &config);
     if (ret < 0)

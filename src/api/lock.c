@@ -21,7 +21,7 @@ int glfs_fd_set_lkowner(glfs_fd_t *glfd, void *data, int len)
 
     if (ret == 0 && (!data || len < 1 || len > GFAPI_MAX_LOCK_OWNER_LEN))
         ret = -EINVAL;
-    if (ret == 0 && len > LKOWNER_BYTES_MAX) { /* more than a call carries */
+    if (ret == 0 && len > (int)sizeof(digest)) { /* a call has little room, shared with groups */
         data = SHA256(data, (size_t)len, digest);
         len = sizeof(digest);
         ret = data ? 0 : -ENOMEM;

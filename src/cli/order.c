@@ -155,6 +155,9 @@ static int reply_show(const struct order *order)
         AUTO_FREE char *line = order_line(order, kind->done);
         say("%s", line);
     }
+    const char *notes = command_text(order->reply, "notes", "");
+    if (*notes)
+        complain("%s", notes); /* not on stdout, which scripts compare */
     return 0;
 }
 

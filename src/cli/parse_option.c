@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/parse.h"
+#include "core/bom.h"
 
 enum {
     GROUP_PAIRS_MAX = 1000
@@ -23,11 +24,26 @@ static void blanks_drop(char *value)
     *to = '\0';
 }
 
+/* Whether dropping the blanks joins two words, as in "Big Server" but not in "a, b". */
+static bool has_two_words(const char *value)
+{
+    for (const char *at = value; *at; at++) {
+        size_t blanks = strspn(at + 1, " \t");
+        if (blanks > 0 && !strchr(" \t,|", *at) && !strchr(",|\r\n", at[1 + blanks]))
+            return true;
+    }
+    return false;
+}
+
 /* false: there is no value. */
 static bool pair_add(json_t *pairs, const char *key, char *value)
 {
-    if (strncmp(key, "user.", 5) != 0) /* what users keep for themselves stays as it is */
+    if (strncmp(key, "user.", 5) != 0) { /* what users keep for themselves stays as it is */
+        bool joins_words = has_two_words(value);
         blanks_drop(value);
+        if (joins_words)
+            complain("Note: blanks are removed from the value of %s: it is '%s'", key, value);
+    }
     if (!*key || !*value)
         return false;
     json_t *pair = json_pack("[ss]", key, value);
@@ -50,6 +66,7 @@ static bool pair_ask(const struct order *order, const char *key, const char *val
 /* A line of a group's file: KEY=VALUE, a comment, or nothing. */
 static bool group_line_add(json_t *pairs, char *line)
 {
+    line += bom_bytes(line, strlen(line));
     line += strspn(line, " \t");
     line[strcspn(line, "\r\n")] = '\0';
     char *equals = strchr(line, '=');
@@ -66,6 +83,7 @@ static enum order_next group_read(struct order *order, const char *name, json_t 
 {
     AUTO_FREE char *path = NULL, *line = NULL;
     size_t size = 0;
+    unsigned number = 0;
     bool is_good = true;
 
     order_set(order, "group", json_string(name));
@@ -76,11 +94,11 @@ static enum order_next group_read(struct order *order, const char *name, json_t 
         complain("Unable to open file '%s'. Error: %s", path, strerror(errno));
         return ORDER_FAILED;
     }
-    while (is_good && getline(&line, &size, file) >= 0)
+    for (; is_good && getline(&line, &size, file) >= 0; number++)
         is_good = group_line_add(pairs, line);
     if (fclose(file) == 0 && is_good && json_array_size(pairs) > 0)
         return ORDER_SEND;
-    complain("%s is not made of lines KEY=VALUE", path);
+    complain("%s is not made of lines KEY=VALUE: see line %u", path, MAX(number, 1u));
     return ORDER_FAILED;
 }
 

@@ -11,6 +11,7 @@
 #include "cli/order.h"
 #include "cli/server.h"
 #include "cli/table.h"
+#include "core/bom.h"
 
 static int line_run(const struct cli *cli, char *line, bool *ret_is_over)
 {
@@ -48,7 +49,7 @@ static int pipe_run(const struct cli *cli)
             return STATUS_TIMED_OUT;
         }
         is_reached = true;
-        status = line_run(&script, line, &is_over);
+        status = line_run(&script, line + bom_bytes(line, strlen(line)), &is_over);
     }
     return status;
 }

@@ -54,7 +54,8 @@ int generic_xml(const struct order *order)
     struct xml *xml = xml_new(order->reply, has_failed(order) ? NULL : "");
 
     xml_text(xml, "cliOp", "%s", kind->element);
-    xml_text(xml, "output", "%s", output ? output : "");
+    const char *notes = command_text(order->reply, "notes", "");
+    xml_text(xml, "output", "%s%s%s", output ? output : "", *notes ? "\n" : "", notes);
     return xml_print(xml);
 }
 

@@ -54,10 +54,11 @@ bool env_timer_cancel(struct env_timer *timer) nowait;
 ssize_t env_preadv(int fd, const struct iovec *iov, int count, uint64_t offset);
 ssize_t env_pwritev(int fd, const struct iovec *iov, int count, uint64_t offset, int rwf_flags);
 /* These two never block the lane, as a small env_pwritev may. ENV_DIRECT (O_DIRECT) uses the ring;
- * so does a small buffered write, unless ENV_MAY_WAIT (required for O_APPEND) asks for a worker. */
+ * so does a small buffered write, unless one of the other flags asks for a worker. */
 enum {
     ENV_DIRECT = 1,
-    ENV_MAY_WAIT = 2
+    ENV_MAY_WAIT = 2, /* expected to wait for the disk */
+    ENV_NO_RING = 4,  /* required for O_APPEND; saves a futile attempt on all but XFS */
 };
 ssize_t env_readv_file(int fd, const struct iovec *iov, int count, uint64_t offset, int env_flags);
 ssize_t env_writev_file(int fd, const struct iovec *iov, int count, uint64_t offset, int env_flags);

@@ -132,10 +132,13 @@ static inline bool env_writes_at_once(const struct iovec *iov, int count, int fl
     return (flags & ENV_ON_LANE) && !(rwf_flags & (RWF_SYNC | RWF_DSYNC)) &&
            env_iov_bytes(iov, count) <= ENV_INLINE_WRITE_MAX;
 }
-/* Who does the others. */
-static inline struct pool *env_writers(const struct iovec *iov, int count)
+/* Who does the others. Writes into the page cache do not queue behind those that wait. */
+struct pool *pool_cached(void);
+static inline struct pool *env_writers(const struct iovec *iov, int count, int flags)
 {
-    return env_iov_bytes(iov, count) <= ENV_INLINE_WRITE_MAX ? pool_small() : pool_data();
+    if (env_iov_bytes(iov, count) > ENV_INLINE_WRITE_MAX)
+        return pool_data();
+    return flags & ~ENV_NO_RING ? pool_small() : pool_cached();
 }
 /* The part of iov after `skip` bytes, as at most ENV_WINDOW iovecs; returns their count. */
 int env_iov_window(const struct iovec *iov, int count, uint64_t skip,

@@ -269,7 +269,7 @@ static ssize_t plain_writev_file(int fd, const struct iovec *iov, int count, uin
     struct file_job job = {
         .fd = fd, .iov = iov, .count = count, .offset = offset, .rwf_flags = rwf_flags
     };
-    hop(env_writers(iov, count), writev_job, &job);
+    hop(env_writers(iov, count, flags), writev_job, &job);
     return job.ret;
 }
 

@@ -415,7 +415,7 @@ static ssize_t uring_writev_file(int fd, const struct iovec *iov, int count, uin
         if (ret != -EAGAIN && ret != -EINTR)
             return ret;
     }
-    hop(env_writers(iov, count), write_job, &job);
+    hop(env_writers(iov, count, flags), write_job, &job);
     return job.ret;
 }
 

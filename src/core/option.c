@@ -702,12 +702,25 @@ static int number_clamp(const struct option *row, const char *volume, struct opt
     return text_replace(&pair->value, text);
 }
 
+/* Ranges changed between releases. A well-formed number that nothing reads cannot do harm. */
+static bool is_harmless(const struct option *row, const char *value)
+{
+    const struct option unbounded = { .type = row->type, .values = row->values };
+    char error[OPTION_ERROR_SIZE];
+
+    return row->flags & OPTION_NO_EFFECT && option_validate(&unbounded, "", value, error) == 0;
+}
+
 static int value_check(const struct option *row, const char *volume, struct option_pair *pair,
                        char error[OPTION_ERROR_SIZE])
 {
     const char *key = row->flags & OPTION_PATTERN ? pair->key : row->name;
     int ret = option_validate(row, key, pair->value, error);
 
+    if (ret < 0 && is_harmless(row, pair->value)) {
+        log_warn(volume, 0, "%s: accepted, because the option has no effect", error);
+        return 0;
+    }
     return ret < 0 && row->flags & OPTION_CLAMPED ? number_clamp(row, volume, pair, error) : ret;
 }
 

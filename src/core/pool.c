@@ -18,6 +18,7 @@ enum {
     POOL_DEFAULT_THREADS = 16,
     POOL_DATA_THREADS = 16,
     POOL_SMALL_THREADS = 16,
+    POOL_CACHED_THREADS = 4, /* they only copy; more would contend for the same file */
     POOL_CLOSING_THREADS = 16,
     POOL_NAMES_THREADS = 16,
     POOL_IDLE_S = 10
@@ -50,7 +51,7 @@ struct pool {
 
 static pthread_mutex_t all_mutex = PTHREAD_MUTEX_INITIALIZER;
 static LIST_HEAD(, pool) all = LIST_HEAD_INITIALIZER(all);
-static struct pool *default_pool, *data_pool, *small_pool, *closing_pool, *names_pool;
+static struct pool *default_pool, *data_pool, *small_pool, *cached_pool, *closing_pool, *names_pool;
 
 /* --- workers ---------------------------------------------------------------------------------- */
 
@@ -252,6 +253,7 @@ static void own_pools_new(void)
     if (pool_new("worker", POOL_DEFAULT_THREADS, &default_pool) < 0 ||
         pool_new("data", POOL_DATA_THREADS, &data_pool) < 0 ||
         pool_new("small", POOL_SMALL_THREADS, &small_pool) < 0 ||
+        pool_new("cached", POOL_CACHED_THREADS, &cached_pool) < 0 ||
         pool_new("closing", POOL_CLOSING_THREADS, &closing_pool) < 0 ||
         pool_new("names", POOL_NAMES_THREADS, &names_pool) < 0)
         abort(); /* some hundred bytes, once */
@@ -279,6 +281,11 @@ struct pool *pool_data(void)
 struct pool *pool_small(void)
 {
     return own(&small_pool);
+}
+
+struct pool *pool_cached(void)
+{
+    return own(&cached_pool);
 }
 
 struct pool *pool_closing(void)

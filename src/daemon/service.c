@@ -77,13 +77,14 @@ static unsigned overrides_make(const struct args *args, struct graph_override *o
     return count;
 }
 
-static int volfile_load(const char *text, size_t bytes, struct volfile **ret_volfile)
+static int volfile_load(const struct args *args, const char *text, size_t bytes,
+                        struct volfile **ret_volfile)
 {
     char error[VOLFILE_ERROR_SIZE];
     int ret = volfile_parse(text, bytes, error, ret_volfile);
 
     if (ret < 0)
-        log_error("parser", 0, "%s", error);
+        log_error("parser", 0, "%s: %s", args->volfile ? args->volfile : args->volfile_id, error);
     return ret;
 }
 
@@ -242,12 +243,13 @@ static int manager_make(struct service *service)
         .arg = service,
     };
     const char *here = args->brick_name ? env_variable(MANAGER_VARIABLE) : NULL;
+    bool is_unix = args->transport && strcmp(args->transport, "unix") == 0;
     int ret = manager_new(&config, &service->manager);
 
     if (ret == 0 && here)
         manager_add_server(service->manager, here, args->server_port);
     for (unsigned i = 0; i < args->server_count && ret == 0; i++)
-        manager_add_server(service->manager, args->servers[i], args->server_port);
+        manager_add_server(service->manager, args->servers[i], is_unix ? 0 : args->server_port);
     return ret;
 }
 
@@ -268,7 +270,7 @@ static int graph_load(struct service *service)
         return ret;
     }
     service->status = 1;
-    ret = volfile_load(service->text, bytes, &volfile);
+    ret = volfile_load(service->args, service->text, bytes, &volfile);
     if (ret == 0)
         ret = graph_make(service, volfile);
     if (ret == 0 && service->manager)
@@ -309,9 +311,12 @@ static void mount_ended(void *arg)
 static const char *mount_source(const struct args *args)
 {
     static char source[1024];
+    const char *typed = env_variable("MORTAR_MOUNT_SOURCE"); /* set by mount.glusterfs */
 
     if (args->source)
         return args->source;
+    if (typed && *typed)
+        return typed;
     if (args->server_count > 0)
         snprintf(source, sizeof(source), "%.300s:%s%.300s%.300s", args->servers[0],
                  args->volfile_id[0] == '/' ? "" : "/", args->volfile_id,
@@ -418,7 +423,7 @@ static int volfile_renew(struct service *service, char **ret_text, struct volfil
         log_info("glusterfsd", 0, "No change in volfile,continuing");
         return -EALREADY;
     }
-    ret = volfile_load(*ret_text, bytes, ret_volfile);
+    ret = volfile_load(service->args, *ret_text, bytes, ret_volfile);
     return ret < 0 ? ret : command_line_put(service, *ret_volfile);
 }
 

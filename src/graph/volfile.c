@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/bom.h"
 #include "core/log.h"
 
 enum token { TOKEN_END_OF_TEXT, TOKEN_WORD, TOKEN_VOLUME, TOKEN_TYPE, TOKEN_OPTION,
@@ -336,7 +337,8 @@ static int volume_end(struct parser *p)
     if (!p->has_options && !p->has_subvolumes)
         return syntax_error(p);
     if (!p->volume->type)
-        return fail(p, -EINVAL, "\"type\" not specified for volume %.100s", p->volume->name);
+        return fail(p, -EINVAL, "\"type\" not specified for volume %.100s (line %u)",
+                    p->volume->name, p->volume->line);
     p->volume = NULL;
     next(p);
     return p->ret;
@@ -367,7 +369,9 @@ static int parse_volume(struct parser *p)
             (void)volume_end(p);
             break;
         case TOKEN_VOLUME:
-            fail(p, -EINVAL, "'end-volume' not defined for volume '%.100s'", p->volume->name);
+        case TOKEN_END_OF_TEXT:
+            fail(p, -EINVAL, "'end-volume' not defined for volume '%.100s' (line %u)",
+                 p->volume->name, p->volume->line);
             break;
         default:
             syntax_error(p);
@@ -381,8 +385,8 @@ int volfile_parse(const char *text, size_t bytes, char error[VOLFILE_ERROR_SIZE]
 {
     AUTO(volfile) volfile = calloc(1, sizeof(*volfile));
 
-    struct parser p = { .text = text, .pos = text, .end = text + bytes, .line = 1,
-                        .volfile = volfile, .error = error };
+    struct parser p = { .text = text, .pos = text + bom_bytes(text, bytes), .end = text + bytes,
+                        .line = 1, .volfile = volfile, .error = error };
 
     error[0] = '\0';
     if (bytes > VOLFILE_BYTES_MAX)

@@ -47,13 +47,14 @@ mgmt_lib = static_library('mgmt',
     'volgen_graph.c',
     'volume_option.c',
     'volume_option_check.c',
+    'volume_option_effect.c',
     options_table,
     groups_table,
     include_directories: src,
     c_args: ['-DMORTAR_VERSION="' + version + '"'],
     dependencies: [core, graph_page, rpc, fop, graph, libraft, libuv, libxxhash])
 mgmt = declare_dependency(link_with: [mgmt_commands_lib, mgmt_lib], include_directories: src,
-    dependencies: [core, graph_page, rpc, fop, graph, libraft, libuv, libxxhash])
+    dependencies: [xlators, core, graph_page, rpc, fop, graph, libraft, libuv, libxxhash])
 glusterd = executable('glusterd', 'main.c',
     include_directories: src,
     dependencies: mgmt,

@@ -14,7 +14,7 @@ TYPES = {
 FLAGS = {
     "shown": "is_documented", "listed": "is_listed", "written": "is_written",
     "clients": "is_of_clients", "pool": "is_of_pool", "everywhere": "is_everywhere",
-    "kept": "is_kept",
+    "kept": "is_kept", "acts": "acts",
 }
 
 
@@ -22,7 +22,7 @@ class Option:
     def __init__(self, key, xlator, option):
         self.key, self.xlator, self.option = key, xlator, option
         self.since, self.flags, self.type, self.words = "0", [], None, []
-        self.fallback = self.refused = None
+        self.fallback = self.refused = self.ignored = None
         self.help = []
 
 
@@ -57,6 +57,8 @@ def read(word, rest, options, reasons):
         options[-1].fallback = rest
     elif word == "refused":
         options[-1].refused = reasons[rest]
+    elif word == "ignored":
+        options[-1].ignored = reasons[rest]
     elif word == "|":
         options[-1].help.append(rest)
     else:
@@ -83,14 +85,14 @@ def limits(option):
 def row(option):
     return """    {
         .key = %s, .xlator = %s, .option = %s, .fallback = %s, .op_version = %d,
-        %s.refused_because = %s,
+        %s.refused_because = %s, .ignored_because = %s,
         .help = %s,
         .type = &(const struct option){ .name = %s, .type = %s%s },
     },
 """ % (quoted(option.key), quoted(option.xlator), quoted(option.option), quoted(option.fallback),
        int(option.since), "".join(".%s = true, " % flag for flag in option.flags),
-       quoted(option.refused), quoted(" ".join(option.help)), quoted(option.option.lstrip("!")),
-       option.type, limits(option))
+       quoted(option.refused), quoted(option.ignored), quoted(" ".join(option.help)),
+       quoted(option.option.lstrip("!")), option.type, limits(option))
 
 
 def main():

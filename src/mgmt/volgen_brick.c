@@ -41,6 +41,8 @@ static void add_storage(struct volgen *gen, const struct brick *brick, unsigned 
     if (gen->config->op_version >= OP_VERSION_RCHECKSUM)
         volgen_put(gen, "fips-mode-rchecksum", "on");
     volgen_put(gen, "shared-brick-count", "%u", shared_count(gen->volume, brick));
+    if (!volgen_is_on(gen, "features.acl"))
+        volgen_put(gen, "skip-permissions", "on"); /* GlusterFS ignores it */
     volgen_debug(gen, "posix");
     if (is_arbiter(gen->volume, index)) {
         volgen_layer(gen, "features/arbiter", "arbiter");

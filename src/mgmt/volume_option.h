@@ -26,9 +26,11 @@ struct volume_option {
     bool is_of_clients; /* they have to know it: counts for the client-op-version of a volume */
     bool is_everywhere; /* set for one volume, it is set for all */
     bool is_kept;       /* `volume reset` leaves it unless it is forced */
+    bool acts;          /* although its translator does not read it */
     const char *help;   /* in our own words */
     const struct option *type;   /* how its values are checked */
     const char *refused_because; /* why another value than the default is an error; or NULL */
+    const char *ignored_because; /* why it has no effect, where its translator cannot say */
 };
 
 /* Also by its name without domain, where that is unique. NULL: unknown, or user.*. */
@@ -41,6 +43,8 @@ const struct volume_option *volume_option_at(unsigned index) nowait;
 must_check int volume_option_check(const struct config *config, const struct volume *volume,
                                    const char *key, const char *value,
                                    char error[VOLUME_OPTION_ERROR_SIZE]);
+/* Why the option has no effect on that volume (NULL: the pool), or NULL if it has one. */
+const char *volume_option_no_effect(const struct volume *volume, const char *key) nowait;
 /* "a or b", for "Did you mean ...?" */
 void volume_option_hint(const char *key, char *text, size_t size) nowait;
 /* What is in force: the volume's value, the pool's, or the default (*ret_is_default); or NULL. */

@@ -184,7 +184,7 @@ static bool list_has(const char *list, const char *address)
     for (char *item; copy && (item = strsep(&rest, ",")) != NULL;) {
         bool matches = item[0] != '/' && strchr(item, '/') ? prefix_has(item, address)
                                                            : fnmatch(item, address, 0) == 0;
-        if (matches)
+        if (matches || strcasecmp(item, "all") == 0)
             return true;
     }
     return false;
@@ -463,9 +463,7 @@ static int check_rule(const struct check *check)
         { "cluster.data-self-heal", check_replicated },
         { "cluster.entry-self-heal", check_replicated },
         { "cluster.shd-max-threads", check_replicated },
-        { "cluster.shd-wait-qlength", check_replicated },
         { "disperse.shd-max-threads", check_dispersed },
-        { "disperse.shd-wait-qlength", check_dispersed },
         { "disperse.quorum-count", check_dispersed },
         { "cluster.quorum-count", check_quorum_count },
         { "cluster.subvols-per-directory", check_spread },

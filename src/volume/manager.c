@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/process.h"
 #include "rpc/mgmt.h"
 #include "rpc/server.h"
 
@@ -172,9 +173,31 @@ int manager_new(const struct manager_config *config, struct manager **ret_manage
     return 0;
 }
 
+static bool ends_in_port(const char *host, const char *last_colon)
+{
+    char *end;
+
+    if (!last_colon || last_colon == host ||
+        (last_colon[-1] != ']' && last_colon != strchr(host, ':')))
+        return false;
+    long port = strtol(last_colon + 1, &end, 10);
+    return *end == '\0' && port > 0 && port <= UINT16_MAX;
+}
+
 void manager_add_server(struct manager *manager, const char *host, uint16_t port)
 {
-    server_add(manager, host, strlen(host), port);
+    AUTO_FREE char *path = port == 0 ? process_path(host) : NULL;
+    const char *colon = strrchr(host, ':');
+    size_t bytes = strlen(host);
+
+    if (path)
+        server_add(manager, path, strlen(path), 0);
+    else if (host[0] == '[' && host[bytes - 1] == ']')
+        server_add(manager, host + 1, bytes - 2, port);
+    else if (host[0] != '/' && ends_in_port(host, colon))
+        servers_learn(manager, host);
+    else
+        server_add(manager, host, bytes, port);
 }
 
 static int ask(struct manager *manager, char **ret_text)

@@ -30,8 +30,8 @@ struct manager_config {       /* its texts outlive the manager */
 };
 
 must_check int manager_new(const struct manager_config *config, struct manager **ret_manager);
-/* host: a name, an address, or the path of a unix socket. One that is known, or no name, is passed
- * over. */
+/* host: NAME, ADDRESS, [IPV6], each but a bare IPv6 address with an optional :PORT; or the path of
+ * a unix socket, which may be relative if port is 0. A duplicate or empty one is ignored. */
 void manager_add_server(struct manager *manager, const char *host, uint16_t port) nowait;
 /* The first time from the first of the servers that gives it: waits until one can be reached,
  * patience_s at most; what one that is there says counts at once. Later from the one that we are

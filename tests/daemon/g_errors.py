@@ -110,7 +110,7 @@ def wrong_volfiles(case, brick):
                      " option transport-type %s\n option remote-host h\n"
                      " option remote-subvolume b\nend-volume" % transport, refusal)
     case.volfile("no end", "volume a\n type storage/posix\n option directory /x\n",
-                 "syntax error: line 4 (volume 'a'): \"\"")
+                 "'end-volume' not defined for volume 'a' (line 1)")
     case.volfile("an empty file", "", "syntax error in line 1: \"\"")
     case.volfile("a command in back-quotes", "volume a\n type `id`\nend-volume",
                  "line (2), column (7): commands in back-quotes are never run")

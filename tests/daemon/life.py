@@ -160,13 +160,13 @@ def follows_signals(test, local):
 
     os.kill(pid, signal.SIGHUP)
     test.check(local.logged("No change in volfile,continuing"), "no change is none")
-    local.write("601", "")
+    local.write("long", "")
     os.kill(pid, signal.SIGHUP)
-    test.check(local.logged("'601' in 'option md-cache-timeout 601' is out of range [0 - 600]"),
+    test.check(local.logged('invalid number format "long" in option "md-cache-timeout"'),
                "a wrong value is refused")
     with open(local.volfile, "a", encoding="ascii") as out:
         out.write("volume more type debug/trace subvolumes top end-volume\n")
-    local_text = read(local.volfile).replace("timeout 601", "timeout 5")
+    local_text = read(local.volfile).replace("timeout long", "timeout 5")
     with open(local.volfile, "w", encoding="ascii") as out:
         out.write(local_text)
     os.kill(pid, signal.SIGHUP)

@@ -555,7 +555,8 @@ def profiles(test, world):
     for name in os.listdir(groups):
         said = world.run("volume set v group " + name).splitlines()
         test.equal(said[0], "volume set: success", name)
-        test.check(all(line.startswith("Left out: ") for line in said[1:]), "\n".join(said))
+        test.check(all(line.startswith(("Left out: ", "Note: ")) for line in said[1:]),
+                   "\n".join(said))
         missing = "Left out: features.shard cannot be on: "
         test.equal(any(line.startswith(missing) for line in said), "features.shard=on" in
                    read(groups + "/" + name).splitlines(), name + " without shards says so")

@@ -283,6 +283,8 @@ def compare_files(test, names, what):
                    if name.endswith(".vol")}
         test.equal(sorted(made[volume]), sorted(genuine), "%s: the files of %s" % (what, volume))
         for name in sorted(set(genuine) & set(made[volume])):
+            # our own addition for features.acl off
+            made[volume][name] = made[volume][name].replace("    option skip-permissions on\n", "")
             test.check(made[volume][name] == genuine[name], "%s: %s/%s is the same%s" % (
                 what, volume, name, first_difference(made[volume][name], genuine[name])))
 

@@ -100,6 +100,7 @@ static int set_pool_option(struct config *next, const char *key, const char *val
 struct setting {
     struct change change;
     char *left_out; /* lines that say what, and why; NULL: nothing */
+    char *notes;    /* likewise, of options that are stored but have no effect */
 };
 
 /* Profiles (`volume set VOLUME group NAME`) are written for volumes of many kinds and versions.
@@ -162,6 +163,26 @@ static bool is_about_tls(const char *key)
                       strncmp(option->key, "ssl.", strlen("ssl.")) == 0);
 }
 
+/* After all pairs are set, because one may enable another. */
+static int notes_make(struct setting *setting, const json_t *pairs)
+{
+    const struct volume *volume = setting->change.volume;
+    char start[HINT_SIZE];
+    int ret = 0;
+
+    free(TAKE(setting->notes)); /* of an attempt before */
+    for (size_t i = 0; i < json_array_size(pairs) && ret == 0; i++) {
+        const char *key = json_string_value(json_array_get(json_array_get(pairs, i), 0));
+        const struct volume_option *option = volume_option_find(key);
+        const char *reason = volume_option_no_effect(volume, key);
+        if (!reason || (volume && !volume_option(volume, option->key)))
+            continue; /* it acts, or was left out */
+        snprintf(start, sizeof(start), "Note: %s has no effect in Mortar: ", option->key);
+        ret = lines_add(&setting->notes, start, reason);
+    }
+    return ret;
+}
+
 static int set_prepare(struct change *change)
 {
     bool asks_for_tls = false;
@@ -184,6 +205,8 @@ static int set_prepare(struct change *change)
         asks_for_tls |= is_about_tls(json_string_value(json_array_get(pair, 0)));
     }
     int ret = files_check(change);
+    if (ret == 0)
+        ret = notes_make(setting, pairs);
     /* A start looks at it too: files may come between the two. */
     if (ret == 0 && asks_for_tls && change->volume && change->volume->status == VOLUME_STARTED)
         ret = brick_tls_check(change);
@@ -198,6 +221,9 @@ json_t *volume_set(const json_t *request, void *arg)
     json_t *reply = change_answer(&setting.change, ret);
     if (ret == 0 && setting.left_out)
         json_object_set_new(reply, "message", json_string(setting.left_out));
+    if (ret == 0 && setting.notes)
+        json_object_set_new(reply, "notes", json_string(setting.notes));
+    free(setting.notes);
     free(setting.left_out);
     change_fini(&setting.change);
     return reply;

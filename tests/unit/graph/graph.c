@@ -75,10 +75,9 @@ static void what_cannot_be_is_refused_and_named(void **state)
           "Volume 'a', line 1: type 'debug/trace' needs 1 subvolume(s), has 0" },
         { SINK "volume a\n type debug/trace\n subvolumes leaf leaf\nend-volume\n",
           "type 'debug/trace' takes at most 1 subvolume(s), has 2" },
-        { SINK "volume t\n type performance/io-cache\n option cache-size 1MB\n subvolumes leaf\n"
+        { SINK "volume t\n type performance/io-cache\n option cache-size 1XB\n subvolumes leaf\n"
                "end-volume\n",
-          "0-t: validation failed: '1048576' in 'option cache-size 1MB' is out of range "
-          "[4194304 - inf]" },
+          "0-t: validation failed: invalid number format \"1XB\" in option \"cache-size\"" },
         { SINK "volume t\n type performance/io-cache\n option log-level LOUD\n subvolumes leaf\n"
                "end-volume\n",
           "option log-level LOUD: 'LOUD' is not valid (possible options are DEBUG, WARNING, "
@@ -230,7 +229,7 @@ static void life_story(void *arg)
                                      "subvolumes leaf end-volume\n"
                                      "volume top type debug/io-stats subvolumes cache end-volume");
     AUTO(volfile) wrong = parse(SINK "volume cache type performance/md-cache "
-                                     "option md-cache-timeout 601 subvolumes leaf end-volume\n"
+                                     "option md-cache-timeout long subvolumes leaf end-volume\n"
                                      "volume top type debug/io-stats subvolumes cache end-volume");
     struct graph_config config = { 0 };
     struct graph *graph;

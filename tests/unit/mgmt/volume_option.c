@@ -108,6 +108,8 @@ static bool takes_all(const struct volume_option *option, const struct option *t
     if (option->fallback && *option->fallback &&
         option_validate(theirs, option->option, option->fallback, error) < 0)
         return false;
+    if (theirs->flags & OPTION_CLAMPED)
+        return true;
     if (!is_bounded && theirs->min < theirs->max && !isinf(theirs->max)) {
         snprintf(error, OPTION_ERROR_SIZE, "has a limit there");
         return false;
@@ -144,7 +146,7 @@ static void each_translator_takes_what_the_table_takes(void **state)
     for (unsigned i = 0; (option = volume_option_at(i)) != NULL; i++) {
         const struct xlator_type *type;
         const char *reason;
-        if (option->option[0] == '!' || option->refused_because ||
+        if (option->option[0] == '!' || option->refused_because || option->ignored_because ||
             registry_find(option->xlator, &type, &reason) < 0)
             continue;
         compared++;

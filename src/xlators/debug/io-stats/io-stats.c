@@ -194,7 +194,7 @@ static void gather_locked(struct io_stats *stats)
             continue;
         HOLD(&lane->mutex);
         for (enum sum sum = 0; sum < SUMS; sum++)
-            tally_add(&stats->sums[sum], &lane->tally, sum == ALL_TIME || stats->is_profiled);
+            tally_sum(&stats->sums[sum], &lane->tally, sum == ALL_TIME || stats->is_profiled);
         tally_clear(&lane->tally, 0);
     }
     stats->is_profiled = is_profiling(stats);

@@ -55,7 +55,7 @@ static void fop_add(struct fop_tally *to, const struct fop_tally *more)
         to->times[i] += more->times[i];
 }
 
-void tally_add(struct tally *to, const struct tally *more, bool with_fops)
+void tally_sum(struct tally *to, const struct tally *more, bool with_fops)
 {
     to->read_bytes += more->read_bytes;
     to->written_bytes += more->written_bytes;

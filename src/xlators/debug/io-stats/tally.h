@@ -2,7 +2,7 @@
 /* What passed: a set of counters that one writer fills and others are added to.
  *
  *     tally_count(&lane->tally, FOP_READV, ret, ns);       // ns 0: the time was not taken
- *     tally_add(&sum, &lane->tally, true);
+ *     tally_sum(&sum, &lane->tally, true);
  *     answer = tally_json(&sum, json_string("cumulative"), now_ns);  // docs/management.md
  */
 #pragma once
@@ -34,7 +34,7 @@ struct tally {
 /* ret: what the operation returned; -FOP_LATER, -FOP_AGAIN: a call whose end is not seen. */
 void tally_count(struct tally *tally, enum fop op, int ret, uint64_t ns) nowait;
 /* Without operations: only bytes, block sizes and ends of files. */
-void tally_add(struct tally *to, const struct tally *more, bool with_fops) nowait;
+void tally_sum(struct tally *to, const struct tally *more, bool with_fops) nowait;
 void tally_clear(struct tally *tally, uint64_t now_ns) nowait;
 /* One of `intervals`; NULL: no memory. label is taken. */
 json_t *tally_json(const struct tally *tally, json_t *label, uint64_t now_ns) nowait;

@@ -124,9 +124,9 @@ static const struct option worm_options[] = {
     OPTION_BOOL(struct worm, file_level, "worm-file-level", .fallback = "off",
                 .help = "Only off is served."),
     OPTION_NONE(OPT_BOOL, "worm-files-deletable", .fallback = "on", .help = BY_FILE),
-    OPTION_NONE(OPT_TIME, "default-retention-period", .fallback = "120", .help = BY_FILE),
+    OPTION_NONE(OPT_ANY, "default-retention-period", .fallback = "120", .help = BY_FILE),
     OPTION_NONE(OPT_STR, "retention-mode", .fallback = "relax", .help = BY_FILE),
-    OPTION_NONE(OPT_TIME, "auto-commit-period", .fallback = "180", .help = BY_FILE),
+    OPTION_NONE(OPT_ANY, "auto-commit-period", .fallback = "180", .help = BY_FILE),
     OPTION_END,
 };
 

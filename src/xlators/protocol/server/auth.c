@@ -82,7 +82,7 @@ static bool item_matches(const char *item, const struct env_address *peer, const
     uint8_t bytes[16];
     const char *slash = strchr(item, '/');
 
-    if (strcmp(item, "*") == 0 || strcmp(item, peer_text) == 0)
+    if (strcmp(item, "*") == 0 || strcasecmp(item, "all") == 0 || strcmp(item, peer_text) == 0)
         return true;
     if (!address_bytes(&peer->sockaddr, bytes))
         return false;

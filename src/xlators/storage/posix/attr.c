@@ -235,7 +235,7 @@ static int access_work(struct posix *posix, struct call *call, const struct acce
     int ret = locate_for(posix, call, in->inode, &located);
     if (ret < 0)
         return ret;
-    if (S_ISLNK(located.st.st_mode))
+    if (S_ISLNK(located.st.st_mode) || posix->skip_permissions)
         return 0;
     /* by a descriptor: the caller may not search .glusterfs */
     AUTO_FD fd = located.desc ? -1

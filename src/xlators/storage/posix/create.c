@@ -40,6 +40,7 @@ struct birth {
     char temp[UUID_TEXT_SIZE + 4]; /* its name in unlink/, "" for none */
     struct mdata mdata;
     bool has_mdata;
+    bool skips_permissions;   /* the option, read once: it can change meanwhile */
 };
 
 static void drop_temp(struct birth *birth)
@@ -97,6 +98,7 @@ static int birth_begin(struct birth *birth, struct inode *parent, struct iatt *r
 {
     struct posix *posix = birth->posix;
 
+    birth->skips_permissions = posix->skip_permissions;
     int ret = posix_room(posix, birth->call, birth->xdata);
     if (ret == 0)
         ret = wanted_gfid(birth);
@@ -134,7 +136,7 @@ static mode_t directory_mode(const struct birth *birth, mode_t mode, mode_t umas
 /* Root may do anything, and so does the daemon for it: no other identity is needed. */
 static bool is_root(const struct birth *birth)
 {
-    return birth->call->uid == 0;
+    return birth->call->uid == 0 || birth->skips_permissions;
 }
 
 /* What the daemon makes has the caller's owner and group already. */

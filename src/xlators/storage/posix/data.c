@@ -210,13 +210,13 @@ static ssize_t write_direct(const struct io *io, const struct writev_args *in)
 static ssize_t write_once(struct posix *posix, const struct io *io, const struct writev_args *in)
 {
     const struct payload *payload = &in->payload;
-    bool may_wait = posix->fs_kind != ENV_FS_XFS || io->flags & (O_DSYNC | O_APPEND) ||
-                    io->node->is_limited || posix->is_short;
+    int flags = posix->fs_kind != ENV_FS_XFS || io->flags & O_APPEND ? ENV_NO_RING : 0;
+    bool may_wait = io->flags & O_DSYNC || io->node->is_limited || posix->is_short;
 
     if (io->is_direct)
         return write_direct(io, in);
     ssize_t bytes = env_writev_file(io->fd, payload->iov, (int)payload->segs, in->offset,
-                                    may_wait ? ENV_MAY_WAIT : 0);
+                                    may_wait ? ENV_MAY_WAIT : flags);
     if (bytes == -ENOSPC)
         posix->is_short = true; /* until the next look */
     return bytes;

@@ -416,6 +416,9 @@ static const struct option posix_options[] = {
                 .help = "Syncs are the kernel's to batch."),
     OPTION_NONE(OPT_BOOL, "span-devices", .help = "Of releases before 3.1."),
     OPTION_NONE(OPT_SIZE, "reserve-size", .fallback = "0", .help = "Of release 7; see reserve."),
+    OPTION_BOOL(struct posix, skip_permissions, "skip-permissions", .fallback = "off",
+                .flags = OPTION_LIVE,
+                .help = "Create entries and answer ACCESS without checking the caller's rights."),
     OPTION_END,
 };
 

@@ -36,7 +36,7 @@ struct posix {
     /* options */
     char *directory, *hostname, *volume_id, *glusterd_uuid, *batch_fsync_mode, *separator_option;
     _Atomic bool export_statfs, gfid2path, update_link_count_parent, disable_landfill_purge;
-    _Atomic bool node_uuid_pathinfo, fips_rchecksum, ctime;
+    _Atomic bool node_uuid_pathinfo, fips_rchecksum, ctime, skip_permissions;
     bool mandate_attribute, o_direct;
     _Atomic int64_t janitor_s, brick_uid, brick_gid, health_interval_s, health_timeout_s;
     _Atomic int64_t shared_brick_count, force_create_mode, force_directory_mode, create_mask;

@@ -1,0 +1,105 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Options and configuration files as users type them."""
+import errno
+import os
+import pathlib
+import subprocess
+import sys
+import xml.etree.ElementTree
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster
+import harness
+
+BOM = "\ufeff"
+WITHOUT_EFFECT = """config.brick-threads 0, network.compression.mem-level -1,
+    disperse.shd-wait-qlength 2048, cluster.shd-wait-qlength 2048, cluster.eager-lock on,
+    diagnostics.brick-sys-log-level ERROR, features.shard-block-size 512MB, storage.linux-aio on,
+    performance.cache-size 0, performance.io-cache on, features.trash-max-filesize 1GB"""
+WITH_EFFECT = """network.ping-timeout 20, diagnostics.brick-log-level INFO, features.ctime on,
+    server.statedump-path /var/tmp, transport.listen-backlog 100000, ssl.certificate-depth 2,
+    features.trash off, user.note text"""
+VOLFILE = """volume disk
+  type storage/posix
+  option directory {}
+end-volume
+volume cache
+  type performance/write-behind
+  option window-size 128KB
+  subvolumes disk
+"""
+
+
+def option_set(pool, *words):
+    return subprocess.run([*pool[0].prefix, cluster.program("ours", "gluster"), "--mode=script",
+                           "volume", "set", "v", *words], capture_output=True, text=True,
+                          timeout=cluster.LIMIT_S, check=False)
+
+
+def reply_names_options_without_effect(test, pool):
+    for pairs in WITHOUT_EFFECT, WITH_EFFECT:
+        for key, value in map(str.split, pairs.split(",")):
+            reply = option_set(pool, key, value)
+            test.equal(reply.stdout, "volume set: success\n", f"{key} {value}")
+            test.equal(reply.stderr.partition(" in Mortar: ")[0],
+                       f"Note: {key} has no effect" if pairs is WITHOUT_EFFECT else "", key)
+    reply = xml.etree.ElementTree.fromstring(option_set(pool, "linux-aio", "on", "--xml").stdout)
+    test.check("has no effect" in reply.findtext("output"), "the note is in the XML")
+
+
+def removed_blanks_are_reported(test, pool):
+    test.check("'BigServer'" in option_set(pool, "auth.ssl-allow", "Big Server").stderr, "a note")
+    test.equal(option_set(pool, "auth.ssl-allow", "one, two ").stderr, "", "blanks in a list")
+
+
+def all_means_every_host(test, pool):
+    pool.create("open", options={"auth.allow": "all"})
+    test.equal(os.listdir(pool.mount("open").dir), [], "another host mounts the volume")
+    test.check("would shut out" in option_set(pool, "auth.reject", "all").stderr, "auth.reject")
+
+
+def acl_off_ends_permission_checks(test, pool):
+    pool.create("squashed", options={"server.root-squash": "on"})
+    root = pool.mount("squashed").dir
+    test.equal(harness.errno_of(os.mkdir, root + "/d"), errno.EACCES, "mkdir by default")
+    pool[0].gluster("volume", "set", "squashed", "features.acl", "off")
+    test.require(harness.wait_for(lambda: not harness.errno_of(os.mkdir, root + "/d"), 60)[0],
+                 "mkdir with features.acl off")
+    harness.write_text(root + "/f", "")
+    os.symlink("f", root + "/l")
+    test.equal({os.lstat(f"{root}/{name}").st_uid for name in "dfl"}, {65534}, "the owner")
+
+
+def group_file_may_have_a_byte_order_mark(test, pool):
+    path = pool[0].work + "/groups/own"
+    harness.write_text(path, BOM + "network.ping-timeout=17\r\n")
+    option_set(pool, "group", "own")
+    test.check("ping-timeout: 17\n" in pool[0].gluster("volume", "info", "v"), "it is applied")
+    harness.write_text(path, BOM + "# comment\n\nnonsense\n")
+    error = option_set(pool, "group", "own").stderr
+    test.check("groups/own" in error and "line 3" in error, error)
+
+
+def old_volfile_may_have_a_byte_order_mark(test, pool):
+    home = pathlib.Path(test.fresh_dir("volfile"))
+    text = BOM + VOLFILE.format(test.fresh_dir("disk"))
+    test.equal(os.listdir(test.mount("ours", volfile=text + "end-volume\n").dir), [], "it mounts")
+    harness.write_text(home / "cut.vol", text)
+    for name, more in ("glusterfs", [test.fresh_dir("unused")]), ("glusterd", []):
+        error = test.run([cluster.program("ours", name), "-N", "-l", "/dev/stderr", "-f",
+                          f"{home}/cut.vol", *more], ok=None).text
+        test.check("cut.vol: 'end-volume' not defined for volume 'cache' (line 5)" in error, error)
+
+
+def story(test):
+    pool = cluster.Cluster(test, servers=1)
+    pool.create("v")
+    for case in (reply_names_options_without_effect, removed_blanks_are_reported,
+                 all_means_every_host, acl_off_ends_permission_checks,
+                 group_file_may_have_a_byte_order_mark, old_volfile_may_have_a_byte_order_mark):
+        with test.step(case.__name__, limit=300):
+            case(test, pool)
+
+
+harness.main(story, __doc__)
