@@ -948,7 +948,8 @@ static void link_install(struct rpc_client *client, struct link *link,
                          const struct env_address *address)
 {
     HOLD(&client->mutex);
-    env_address_format(address, client->peer, sizeof(client->peer));
+    if (address)
+        env_address_format(address, client->peer, sizeof(client->peer));
     memcpy(link->conn.peer, client->peer, sizeof(client->peer));
     client->links++;
     if (++client->generation == 0)
@@ -1002,12 +1003,9 @@ static int link_start(struct rpc_client *client, struct link *link)
     return ret;
 }
 
-static int connect_link(struct rpc_client *client, const struct env_address *address,
-                        enum rpc_bind bind, uint64_t until_ns)
+/* address NULL: the peer is that of the previous connection. */
+static int link_open(struct rpc_client *client, int fd, const struct env_address *address)
 {
-    int fd = connect_bound(address, bind, until_ns, &client->is_ending);
-    if (fd < 0)
-        return fd;
     struct link *link = link_new(client, fd);
     if (!link)
         return -ENOMEM;
@@ -1017,6 +1015,22 @@ static int connect_link(struct rpc_client *client, const struct env_address *add
         ret = link_start(client, link);
     if (ret < 0)
         link_unref(link);
+    return ret;
+}
+
+static int connect_link(struct rpc_client *client, const struct env_address *address,
+                        enum rpc_bind bind, uint64_t until_ns)
+{
+    int fd = connect_bound(address, bind, until_ns, &client->is_ending);
+    return fd < 0 ? fd : link_open(client, fd, address);
+}
+
+int rpc_client_switch(struct rpc_client *client, int fd)
+{
+    rpc_client_disconnect_wait(client);
+    int ret = link_open(client, fd, NULL);
+    if (client->is_ending)
+        rpc_client_disconnect(client); /* rpc_client_end may have missed the new connection */
     return ret;
 }
 

@@ -59,6 +59,9 @@ must_check int rpc_client_resolve(struct rpc_client *client, const char *host, u
 /* -EISCONN: it has a connection. -ETIMEDOUT, -ECONNREFUSED, ... */
 must_check int rpc_client_connect(struct rpc_client *client, const struct env_address *address,
                                   enum rpc_bind bind, uint64_t until_ns);
+/* Replaces the connection by a connected socket to the same peer, which it takes over. Only for the
+ * fiber that calls rpc_client_connect. */
+must_check int rpc_client_switch(struct rpc_client *client, int fd);
 /* Of connections from now on. NULL, as at first: they do not speak TLS. */
 void rpc_client_set_tls(struct rpc_client *client, struct tls_config *config) nowait;
 /* What was wrong with the latest connection beyond its ending, or "": a certificate, TLS that only

@@ -1196,23 +1196,30 @@ static void grow_lanes(struct rpc_server *server)
         hop(pool_default(), grow_job, &wanted);
 }
 
-static void conn_accepted(struct rpc_server *server, int fd, const struct env_address *peer)
+struct rpc_conn *rpc_server_adopt(struct rpc_server *server, int fd, const struct env_address *peer)
 {
     struct rpc_conn *conn = conn_new(server, fd, peer);
     if (!conn)
-        return;
+        return NULL;
     grow_lanes(server);
     int ret = conn_enlist(server, conn);
     if (ret < 0) {
         conn_log(warn, conn, ret, "refusing the connection from %s", conn->conn.peer);
         rpc_conn_unref(conn);
-        return;
+        return NULL;
     }
     doorman_call(server);
+    rpc_conn_ref(conn);
     if (fiber_start_on(lane_get(conn->lane), "rpc-accepted", conn_begin, conn) < 0) {
         server_log(warn, server, -ENOMEM, "cannot serve %s", conn->conn.peer);
         conn_live_drop(conn);
     }
+    return conn;
+}
+
+struct lane *rpc_conn_lane(const struct rpc_conn *conn)
+{
+    return lane_get(conn->lane);
 }
 
 /* --- the server ------------------------------------------------------------------------------- */
@@ -1274,7 +1281,7 @@ static void accept_fiber(void *arg)
         struct env_address peer;
         int fd = env_accept(listener->fd, &peer);
         if (fd >= 0) {
-            conn_accepted(server, fd, &peer);
+            rpc_conn_unref(rpc_server_adopt(server, fd, &peer));
             fiber_yield(); /* the next may be there already, and the next */
         } else if (!is_stopping(server)) {
             server_log(warn, server, fd, "cannot accept a connection: trying again");

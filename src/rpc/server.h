@@ -113,6 +113,10 @@ must_check int rpc_server_new(const struct rpc_server_config *config,
 must_check int rpc_server_register(struct rpc_server *server, const struct rpc_program *program);
 /* Any number of addresses. Connections are spread over the lanes. -EADDRINUSE, ... */
 must_check int rpc_server_listen(struct rpc_server *server, const struct env_address *address);
+/* Serves a connected socket, which it takes over, as if it had been accepted from peer. Returns a
+ * reference, or NULL if the connection is refused. */
+struct rpc_conn *rpc_server_adopt(struct rpc_server *server, int fd,
+                                  const struct env_address *peer);
 /* The address of the first listener (its port when 0 was asked for). -ENOENT. */
 must_check int rpc_server_address(struct rpc_server *server, struct env_address *ret_address);
 /* Stops accepting; ends all connections (disconnected hooks run) and waits until no request runs.
@@ -148,6 +152,7 @@ void rpc_conn_each_request(struct rpc_conn *conn,
 
 /* --- a connection ----------------------------------------------------------------------------- */
 struct rpc_server *rpc_conn_server(struct rpc_conn *conn) nowait;
+struct lane *rpc_conn_lane(const struct rpc_conn *conn) nowait;
 /* The user's pointer; NULL at first. Set it from a request; nothing frees it but the user. */
 void *rpc_conn_user(struct rpc_conn *conn) nowait;
 void rpc_conn_set_user(struct rpc_conn *conn, void *user) nowait;

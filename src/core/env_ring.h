@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* An io_uring for file I/O outside the lanes. One thread at a time may use it.
+ *
+ *     env_ring_add(ring, &io);
+ *     count = env_ring_run(ring, true, done);     // submits the batch and collects completions */
+#pragma once
+
+#include "core/env.h"
+
+enum {
+    ENV_RING_DEPTH = 127, /* the caller keeps at most this many in flight */
+};
+
+struct env_ring;
+
+struct env_ring_io {
+    int fd;
+    bool is_write;
+    const struct iovec *iov;
+    int iov_count;
+    uint64_t offset;
+    int result; /* bytes or -errno, once it is complete */
+};
+
+/* NULL: the kernel refuses io_uring, or MORTAR_ENV=plain is set. */
+struct env_ring *env_ring_new(void);
+void env_ring_free(struct env_ring *ring); /* NULL is fine */
+void env_ring_add(struct env_ring *ring, struct env_ring_io *io);
+/* With may_wait it blocks until something completes or env_ring_wake is called. */
+unsigned env_ring_run(struct env_ring *ring, bool may_wait,
+                      struct env_ring_io *ret_done[ENV_RING_DEPTH]);
+void env_ring_wake(struct env_ring *ring) nowait; /* from any thread */

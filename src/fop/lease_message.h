@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The packets of a lease channel (docs/spec/mortar-leases.md). They never leave the host, so they
+ * are in its byte order.
+ *
+ *     ret = lease_message_receive(channel, &message, &fd); */
+#pragma once
+
+#include "core/auto.h"
+#include "core/uuid.h"
+
+enum {
+    SAME_HOST_PROGRAM = 1297044076,
+    SAME_HOST_VERSION = 1,
+    SAME_HOST_TICKET = 1, /* its procedure */
+    LEASE_SOCKET_NAME_SIZE = 16 + UUID_TEXT_SIZE,
+};
+
+/* In the xdata of a STAT reply: the content can change without a change of the times. */
+#define WRITE_LEASED_KEY "mortar.write-leased"
+
+enum lease_message_type {
+    MESSAGE_HELLO = 1, /* client: uuid is the ticket */
+    MESSAGE_WELCOME,   /* brick: uuid is the proof; carries the RPC socket */
+    MESSAGE_REQUEST,   /* client: id, rights, fd_number; uuid is the gfid */
+    MESSAGE_GRANT,     /* brick: id, rights (0: refused), times; carries the descriptor */
+    MESSAGE_RECALL,    /* brick: id */
+    MESSAGE_RETURN,    /* client: id */
+};
+
+enum {
+    /* Beside enum bypass: the kernel lets this open map a file that is already in passthrough. */
+    RIGHT_MAPPED = 8,
+    RIGHTS_KNOWN = 15,
+};
+
+struct lease_time {
+    int64_t sec, nsec;
+};
+
+/* At the grant: the times that the volume shows, and those of the backing inode. */
+struct lease_times {
+    struct lease_time atime, mtime, ctime;
+    struct lease_time backing_mtime, backing_ctime;
+};
+
+struct lease_message {
+    uint32_t type;
+    uint32_t rights;
+    uint64_t id; /* chosen by the client, unique on its channel */
+    int64_t fd_number;
+    gfid_t uuid;
+    struct lease_times times;
+};
+static_assert(sizeof(struct lease_message) == 120, "wire size");
+
+void lease_socket_name(const gfid_t *socket_id, char ret_name[LEASE_SOCKET_NAME_SIZE]) nowait;
+/* -EBADMSG: not a packet of this protocol. */
+must_check int lease_message_decode(const void *data, size_t bytes,
+                                    struct lease_message *ret_message) nowait;
+/* -EAGAIN: nothing is waiting. -ENOTCONN: the peer has closed. ret_fd as for env_local_receive. */
+must_check int lease_message_receive(int channel, struct lease_message *ret_message, int *ret_fd)
+    nowait;
+/* Waits a few seconds at most for buffer space. fd may be -1. */
+must_check int lease_message_send(int channel, const struct lease_message *message, int fd);
