@@ -268,6 +268,11 @@ static json_t *barrier(const json_t *request, void *arg)
     return ask(arg, "barrier", request);
 }
 
+static json_t *recall(const json_t *request, void *arg)
+{
+    return ask(arg, "recall", request);
+}
+
 /* Below whatever serves clients. */
 static struct xlator *brick_of(const struct graph *graph)
 {
@@ -342,6 +347,7 @@ static const struct command commands[] = {
     { "statedump", statedump, 0 },
     { "log-rotate", log_rotate, 0 },
     { "barrier", barrier, 0 },
+    { "recall", recall, 0 },
     { "clear-locks", clear_locks, 0 },
     { "terminate", terminate, 0 },
     { 0 },

@@ -20,7 +20,7 @@ unsigned bypass_allowed(struct xlator *top, struct inode *inode, struct xlator *
     unsigned allowed = BYPASS_ALL;
 
     *ret_leaf = top;
-    for (struct xlator *xl = top; xl && allowed;) {
+    for (struct xlator *xl = top; xl;) {
         *ret_leaf = xl;
         allowed &= allowed_by(xl, inode, &xl);
     }

@@ -9,6 +9,8 @@
  * READ nor WRITE, and nothing otherwise. */
 #pragma once
 
+#include <fcntl.h>
+
 #include "graph/xlator.h"
 
 enum bypass {
@@ -18,8 +20,19 @@ enum bypass {
     BYPASS_ALL = BYPASS_READ | BYPASS_WRITE | BYPASS_PINNED,
 };
 
-/* What every translator from top down to the file's leaf allows. *ret_leaf is valid if the result
- * is not 0. Call inside the graph's gate. */
+/* The rights of an open with these flags. */
+static inline unsigned bypass_of_open(uint32_t flags)
+{
+    static const unsigned rights[O_ACCMODE + 1] = {
+        [O_RDONLY] = BYPASS_READ,
+        [O_WRONLY] = BYPASS_WRITE,
+        [O_RDWR] = BYPASS_READ | BYPASS_WRITE,
+    };
+    return rights[flags & O_ACCMODE];
+}
+
+/* What every translator from top down to the file's leaf allows. *ret_leaf is the last translator
+ * that could be determined. Call inside the graph's gate. */
 unsigned bypass_allowed(struct xlator *top, struct inode *inode, struct xlator **ret_leaf) nowait;
 /* Whether a leaf may serve a WRITE that reached it without sending it to the brick: every ancestor
  * with several children must allow BYPASS_WRITE. */

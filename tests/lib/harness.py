@@ -722,13 +722,17 @@ def parse_args(description, add_arguments):
     parser.add_argument("--client", choices=KINDS, default="ours", help="whose glusterfs")
     parser.add_argument("--limit", type=int, default=3600, help="seconds for the whole test")
     parser.add_argument("--verbose", action="store_true", help="print the checks that pass, too")
+    parser.add_argument("--leases", action="store_true",
+                        help="same-host clients use the unix socket and descriptor leases, as they "
+                             "do outside the tests; without it all traffic goes over TCP")
     if add_arguments:
         add_arguments(parser)
     return parser.parse_args()
 
 
-def main(story, description="", add_arguments=None):
+def main(story, description="", add_arguments=None, leases=False):
     args = parse_args(description, add_arguments)
+    os.environ["MORTAR_SAME_HOST"] = "on" if leases or args.leases else "off"
     if os.geteuid() != 0:
         sys.exit("0 passed, 0 failed, 1 skipped\n(integration tests need root)")
     enter_namespaces()

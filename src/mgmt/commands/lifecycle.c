@@ -11,6 +11,7 @@
 #include "mgmt/commands/brick_tls.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/recall.h"
 
 enum {
     START_LIMIT_S = 60, /* until all bricks answer; gluster itself waits for 120 s */
@@ -133,7 +134,7 @@ static int stop_prepare(struct change *change)
     if (change->volume->status != VOLUME_STARTED && !command_truth(change->request, "force"))
         return refuse(change, "Volume %s is not in the started state", change->name);
     change->volume->status = VOLUME_STOPPED;
-    return 0;
+    return command_truth(change->request, "force") ? 0 : leases_recall(change, RECALL_WRITERS);
 }
 
 json_t *volume_stop(const json_t *request, void *arg)

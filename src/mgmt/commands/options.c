@@ -2,6 +2,7 @@
 /* volume-set, volume-reset, volume-get, volume-options (spec/cli.md 7, volfile.md 7). What a key
  * means and which values it takes, the table of volume_option.h says. All pairs of a `volume set`
  * are set, or none. */
+#include "mgmt/commands/recall.h"
 #include "mgmt/volume_option.h"
 
 #include <errno.h>
@@ -210,7 +211,7 @@ static int set_prepare(struct change *change)
     /* A start looks at it too: files may come between the two. */
     if (ret == 0 && asks_for_tls && change->volume && change->volume->status == VOLUME_STARTED)
         ret = brick_tls_check(change);
-    return ret;
+    return ret < 0 ? ret : leases_recall_for_options(change);
 }
 
 json_t *volume_set(const json_t *request, void *arg)

@@ -9,6 +9,7 @@
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/recall.h"
 
 enum {
     DUMP_LIMIT_S = 60
@@ -112,6 +113,10 @@ json_t *volume_barrier(const json_t *request, void *arg)
 
     if (!volume)
         return error;
+    CHANGE change = change_of(glusterd, request, NULL);
+    int ret = command_truth(request, "enable") ? leases_recall(&change, RECALL_WRITERS) : 0;
+    if (ret < 0)
+        return change_answer(&change, ret);
     json_t *replies = bricks_ask_all(glusterd, volume, ALL_BRICKS, request_of(request, "barrier"),
                                      until_ns);
     bool is_done = replies_count(replies) == volume->brick_count;

@@ -7,6 +7,7 @@
  *           (network.inode-lru-limit), its watchers are told to forget it.
  * Keeps:    for each inode who used it, and until when that counts.
  * Locks:    a mutex for each inode's list; nothing is called under it. */
+#include "graph/bypass.h"
 #include "graph/upcall.h"
 
 #include <errno.h>
@@ -350,6 +351,15 @@ static int upcall_any(struct xlator *xl, struct call *call, enum fop op, const v
     return ret;
 }
 
+/* Writes cause invalidations, and reads keep a client subscribed to them. */
+static unsigned upcall_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
+{
+    const struct upcalls *upcalls = xl->state;
+
+    (void)inode, (void)child;
+    return upcalls->is_on ? 0 : BYPASS_ALL;
+}
+
 static const struct option upcall_options[] = {
     OPTION_BOOL(struct upcalls, is_on, "cache-invalidation", .fallback = "off",
                 .flags = OPTION_LIVE, .help = "Clients hear what others change."),
@@ -365,6 +375,7 @@ const struct xlator_type xlator_features_upcall = {
     .options = upcall_options,
     .children_min = 1,
     .children_max = 1,
+    .bypass = upcall_bypass,
     .stop = upcall_stop,
     .forget = upcall_forget,
     .any = upcall_any,

@@ -12,6 +12,7 @@
 #include "fop/rename_flags.h"
 #include "fop/write_flags.h"
 #include "rpc/dict_wire.h"
+#include "xlators/protocol/client/leased_io.h"
 #include "xlators/protocol/client/remote.h"
 
 enum { PROC_RELEASE = 41, PROC_RELEASEDIR = 42 };
@@ -723,6 +724,9 @@ static void watch_locks(struct remote *remote)
 int remote_any(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply)
 {
     struct remote *remote = xl->state;
+    int bytes;
+    if (leased_io_try(remote, call, op, args, reply, &bytes))
+        return bytes;
     if (op == FOP_NAMELINK) /* kills genuine bricks, and nobody needs it */
         return -EOPNOTSUPP;
     if (call->fail_fast)

@@ -23,6 +23,7 @@
 #include "core/env.h"
 #include "core/uuid.h"
 #include "graph/dump.h"
+#include "xlators/protocol/client/leased_io.h"
 #include "xlators/protocol/client/remote.h"
 
 enum { HOST_NAME_BYTES = 256 };
@@ -228,9 +229,12 @@ static void client_stop(struct xlator *xl)
     pthread_mutex_t *mutex = &remote->mutex;
     hold_end(&mutex);
     rpc_client_end(remote->rpc); /* with an attempt or a handshake that is under way */
-    HOLD(&remote->mutex);
-    while (remote->connector_runs)
-        fcond_wait(&remote->changed, &remote->mutex, "connector's end");
+    {
+        HOLD(&remote->mutex);
+        while (remote->connector_runs)
+            fcond_wait(&remote->changed, &remote->mutex, "connector's end");
+    }
+    lease_channels_stop(remote);
 }
 
 static void client_fini(struct xlator *xl)
@@ -307,8 +311,11 @@ static int client_detach(struct xlator *xl)
 
 static void client_release(struct xlator *xl, struct fd *fd, void *state)
 {
+    struct remote_fd *rfd = state;
+
     (void)fd;
-    remote_fd_release(xl->state, state);
+    held_lease_store(&rfd->lease, NULL);
+    remote_fd_release(xl->state, rfd);
 }
 
 static void client_forget(struct xlator *xl, struct inode *inode, void *state)
@@ -327,6 +334,7 @@ static void client_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "ping_timeout", "%lu",
                (unsigned long)(ping_timeout(remote, &xl->options) / NS_PER_S));
     dump_value(dump, "peer", "%s", rpc_client_peer(remote->rpc));
+    dump_value(dump, "same-host", "%d", remote->is_same_host);
     dump_value(dump, "connections-so-far", "%u", remote->handshakes);
     dump_value(dump, "open-files", "%u", remote_fds_count(remote));
     dump_value(dump, "locks", "%u", remote_locks_count(remote));
@@ -463,5 +471,7 @@ const struct xlator_type xlator_protocol_client = {
     .release = client_release,
     .forget = client_forget,
     .dump = client_dump,
+    .bypass = bypass_always,
+    .lease_ops = &client_lease_ops,
     .any = remote_any,
 };

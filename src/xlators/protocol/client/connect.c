@@ -24,6 +24,7 @@
 #include "core/env.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/same_host.h"
 
 enum { SETVOLUME = 1, SET_LK_VER = 4, SETVOLUME_REPLY_MAX = 64 << 10, ERRNO_MAX = 1023 };
 enum { ADDRESS_TEXT = 256 };
@@ -457,6 +458,8 @@ static int handshake(struct remote *remote, const struct remote_target *target,
         ret = go_to_brick(remote, target, until_ns, &programs);
     if (ret == 0)
         ret = check_programs(remote, &programs);
+    if (ret == 0)
+        ret = same_host_switch(remote, &programs, until_ns);
     uint32_t generation = rpc_client_generation(remote->rpc);
     if (ret == 0)
         ret = generation ? setvolume(remote, target, until_ns, generation, &is_kept) : -ENOTCONN;

@@ -22,7 +22,7 @@ struct remote_fd {
     gfid_t gfid;
     uint32_t flags;         /* of OPEN: without O_CREAT, O_EXCL, O_TRUNC */
     bool is_dir, is_released;
-    bool is_bad;            /* a lock that may have protected it is lost */
+    _Atomic bool is_bad;    /* a lock that may have protected it is lost */
     bool has_unknown_locks; /* there was no memory to remember one */
     int64_t number;
     uint32_t generation;    /* of the connection on which the number counts; 0: on none */
@@ -30,6 +30,9 @@ struct remote_fd {
     struct unsynced *_Atomic written; /* its inode's, once it was written through this one */
     uint32_t losses_before; /* of those, what was lost before that */
     uint32_t losses;        /* what its program has heard of */
+    struct held_lease *lease;       /* a cache pointer of graph/held_lease.h */
+    _Atomic unsigned unleased_uses; /* reads and writes that found no lease */
+    _Atomic uint64_t lease_due_ns;  /* no lease is requested before then */
     uint32_t uid, gid;      /* who opened it */
     uint32_t group_count, groups[];
 };
@@ -112,6 +115,7 @@ struct remote {
     uint64_t boot_end_ns[BOOTS_KNOWN]; /* when we last saw the host in boot n % BOOTS_KNOWN */
     _Atomic bool has_session;         /* the brick keeps ours when a connection ends */
     _Atomic bool uses_locks;
+    _Atomic bool is_same_host;        /* connected by a unix socket, with a lease channel */
     _Atomic bool is_watched_closely;
     _Atomic bool is_local;            /* the brick runs on this host */
     struct names *names;              /* what names lately meant */

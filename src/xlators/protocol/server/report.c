@@ -5,6 +5,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "xlators/protocol/server/lease_admin.h"
 #include "xlators/protocol/server/session.h"
 
 enum { FDS_MAX = 100000 }; /* that are told one by one */
@@ -119,7 +120,8 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
                     { "callpool", "callpool", calls_add, callpool } };
     struct server *server = xl->state;
 
-    (void)request;
+    if (strcmp(what, "recall") == 0)
+        return lease_admin_recall(xl, request, answer);
     if (strcmp(what, "metrics") == 0)
         return metrics(server, answer);
     for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {

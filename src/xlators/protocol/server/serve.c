@@ -12,6 +12,7 @@
 #include "graph/ipc.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/server/auth.h"
+#include "xlators/protocol/server/lease_grant.h"
 #include "xlators/protocol/server/session.h"
 
 enum { FD_ANONYMOUS = -2, PROC_NULL = 0, PROC_RELEASE = 41, PROC_RELEASEDIR = 42 };
@@ -507,6 +508,8 @@ static void serve_fop(struct rpc_request *req)
     if (!serving_init(&serving, req, &ret))
         return;
     bool is_kept = serving.session->identity.uuid[0] && is_remembered(serving.op, &serving.args);
+    if (ret >= 0 && serving.op == FOP_OPEN)
+        ret = lease_grant_before_open(&serving.call, serving.args.open.inode);
     if (ret >= 0)
         ret = is_kept ? serving_call_once(&serving, req->xid) : serving_call(&serving);
     if (ret >= 0 && serving.opened) {

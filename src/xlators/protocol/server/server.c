@@ -22,6 +22,8 @@
 #include "core/env.h"
 #include "rpc/flood.h"
 #include "xlators/protocol/server/auth.h"
+#include "xlators/protocol/server/lease_admin.h"
+#include "xlators/protocol/server/same_host.h"
 #include "xlators/protocol/server/session.h"
 
 enum { DEFAULT_PORT = 24007, CALLBACK_CHILD_UP = 6, CALLBACK_CHILD_DOWN = 7, ADDRESSES_MAX = 8 };
@@ -266,6 +268,7 @@ static int server_start(struct xlator *xl)
     note_boot(xl);
     lru_limit_apply(xl);
     auth_report_strays(xl);
+    same_host_start(xl);
     ret = transport_is(server, "unix") ? listen_unix(xl) : listen_tcp(xl);
     if (ret < 0)
         sessions_stop(xl);
@@ -277,6 +280,7 @@ static void server_stop(struct xlator *xl)
     struct server *server = xl->state;
     if (server->rpc)
         rpc_server_stop(server->rpc);
+    same_host_stop(xl);
     sessions_stop(xl);
     tidings_stop(&server->tidings);
 }
@@ -324,6 +328,7 @@ static void server_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "sessions-away", "%u", sessions_away(xl));
     dump_value(dump, "requests-so-far", "%lu", (unsigned long)server->requests);
     dump_value(dump, "child_up", "%d", server->child_is_up);
+    lease_admin_dump(dump);
 }
 
 /* --- options --------------------------------------------------------------------------------- */
@@ -401,6 +406,11 @@ static const struct option server_options[] = {
     OPTION_BOOL(struct server, uses_tls, "transport.socket.ssl-enabled", .fallback = "off",
                 .flags = OPTION_BY_HOOK,
                 .help = "Speak TLS with clients, from their next connection on."),
+    OPTION_BOOL(struct server, direct_lease, "direct-lease", .fallback = "on", .flags = OPTION_LIVE,
+                .help = "Lend the descriptors of open files to clients on this host."),
+    OPTION_BOOL(struct server, kernel_passthrough, "kernel-passthrough", .fallback = "on",
+                .flags = OPTION_LIVE,
+                .help = "Mounts may pass them to the kernel, from where they cannot be recalled."),
     OPTION_BOOL(struct server, manage_gids, "manage-gids", .fallback = "off",
                 .flags = OPTION_LIVE, .help = "A user's groups are those that this host knows."),
     OPTION_INT(struct server, gid_timeout_s, "gid-timeout", .fallback = "300", .min = 0,

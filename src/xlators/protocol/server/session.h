@@ -20,7 +20,7 @@ struct server {
     int64_t keepalive_s, keepalive_interval_s, keepalive_count, event_threads;
     uint64_t user_timeout_ns;
     _Atomic bool allow_insecure, root_squash, all_squash, manage_gids, strict_auth_accept;
-    _Atomic bool dynamic_auth;
+    _Atomic bool dynamic_auth, direct_lease, kernel_passthrough;
     bool keepalive, uses_tls;
 
     struct rpc_server *rpc;
@@ -32,6 +32,9 @@ struct server {
     char boot[UUID_TEXT_SIZE];     /* of this host, for clients */
     struct later_lane later[LANES_MAX]; /* those who wait for locks */
     struct tidings tidings;
+    struct same_host *same_host;   /* NULL: all clients use the configured transport */
+    _Atomic unsigned suspended_rights; /* enum bypass: not granted for a while after a recall */
+    _Atomic uint64_t suspended_until_ns;
     _Atomic uint64_t sessions, resumed, requests;
 };
 
@@ -46,6 +49,8 @@ struct session {
     char *subdir_path;             /* as it asked for it, or NULL */
     _Atomic uint32_t rules;        /* server->rules by which it was accepted */
     struct fdtable fds;
+    _Atomic bool is_local;         /* it has had a lease channel */
+    _Atomic int32_t local_pid;     /* of the process at its other end */
 
     struct identity identity;      /* of one that can come back; as all that follows */
     struct answers answers;

@@ -8,6 +8,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
+#include "xlators/protocol/server/lease_grant.h"
 #include "xlators/protocol/server/session.h"
 
 #define KEEPER_TICK_NS (250 * NS_PER_MS) /* while there is something to look at */
@@ -275,7 +276,8 @@ static bool keep_locked(struct sessions *all)
             continue;
         switch (task_locked(all, session, now)) {
         case CLOSE:
-            rpc_conn_close(session->conn); /* its end comes to sessions_leave */
+            if (!lease_grant_has_writer(session))
+                rpc_conn_close(session->conn); /* its end comes to sessions_leave */
             break;
         case TELL:
             session->is_claimed = true;

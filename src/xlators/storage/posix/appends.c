@@ -21,6 +21,7 @@
 #include <sys/file.h>
 
 #include "xlators/storage/posix/handle.h"
+#include "xlators/storage/posix/lease_journal.h"
 #include "xlators/storage/posix/unlinked.h"
 
 enum {
@@ -199,7 +200,7 @@ static int open_file(struct posix *posix, const gfid_t *gfid)
 }
 
 /* What became of a begun append; a part of it is taken back. */
-static enum state judge(struct posix *posix, const struct record *record)
+static enum state judge(struct posix *posix, struct record *record)
 {
     struct stat st;
 
@@ -207,6 +208,10 @@ static enum state judge(struct posix *posix, const struct record *record)
     if (fd < 0 || env_fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) ||
         (uint64_t)st.st_size <= record->offset)
         return FREE;
+    if (lease_journal_has_writer(posix, &record->gfid)) {
+        record->bytes = -EIO; /* the growth may be a lease holder's: neither confirm nor cut it */
+        return DONE;
+    }
     if ((uint64_t)st.st_size >= record->offset + (uint64_t)record->bytes)
         return DONE;
     int ret = env_ftruncate(fd, record->offset);

@@ -5,6 +5,7 @@
 #include <linux/openat2.h>
 #include <stdlib.h>
 
+#include "fop/lease_message.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
@@ -65,11 +66,24 @@ static void stat_hop(void *arg)
     frame->ret = stat_work(frame->posix, frame->call, frame->in, frame->out);
 }
 
+static int report_write_lease(struct posix *posix, struct inode *inode, struct dict **xdata)
+{
+    const struct node *node = node_find(posix, inode);
+
+    if (!node || !node->write_leases)
+        return 0;
+    if (!*xdata && !(*xdata = dict_new()))
+        return -ENOMEM;
+    return dict_set_int(*xdata, WRITE_LEASED_KEY, 1);
+}
+
 int brick_stat(struct xlator *xl, struct call *call, const struct stat_args *in,
                struct stat_reply *out)
 {
     struct posix *posix = xl->state;
-    int ret = stat_cached(posix, in, out);
+    int ret = report_write_lease(posix, in->inode, &out->xdata);
+    if (ret == 0)
+        ret = stat_cached(posix, in, out);
     if (ret != -EAGAIN)
         return ret;
     struct stat_frame frame = { .posix = posix, .call = call, .in = in, .out = out };

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* READ, WRITE and what else works on an open file's bytes. READ and WRITE run on the fiber: one
  * call of env for the data, one fstat; the stats before a write are those that the latest
- * operation on the inode left, for nobody but this brick writes its files. READs that came together
- * share an fstat. */
+ * operation on the inode left, unless a descriptor of it is lent for writing. READs that came
+ * together share an fstat. */
 #include <errno.h>
 #include <linux/falloc.h>
 #include <openssl/evp.h>
@@ -58,6 +58,8 @@ static void remember(struct node *node, const struct iatt *iatt, uint64_t turn)
 
 static bool recall(struct node *node, struct iatt *ret_iatt)
 {
+    if (node->write_leases)
+        return false;
     HOLD(&node->mutex);
     if (node->last_valid)
         *ret_iatt = node->last;
@@ -84,7 +86,8 @@ static int stat_io(struct posix *posix, const struct io *io, struct iatt *ret_ia
     struct mdata times;
     struct stat st;
 
-    if (mdata_get(posix, io->node, &times) && env_fstat_timeless(io->fd, &st) == 0) {
+    if (!io->node->write_leases && mdata_get(posix, io->node, &times) &&
+        env_fstat_timeless(io->fd, &st) == 0) {
         st.st_atim = (struct timespec){ times.atime.sec, times.atime.nsec };
         st.st_mtim = (struct timespec){ times.mtime.sec, times.mtime.nsec };
         st.st_ctim = (struct timespec){ times.ctime.sec, times.ctime.nsec };
@@ -475,9 +478,9 @@ int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *i
     int ret = io_begin(posix, in->fd, 0, &io);
     if (ret < 0)
         return ret;
+    ret = stat_before(posix, &io, &out->prestat); /* also notices leased writes */
     if (!in->datasync)
         store_times(posix, io.node);
-    ret = stat_before(posix, &io, &out->prestat);
     if (ret == 0)
         ret = env_fsync(io.fd, in->datasync != 0);
     return ret < 0 ? ret : stat_after(posix, &io, &out->poststat);

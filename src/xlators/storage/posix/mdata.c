@@ -115,10 +115,36 @@ bool mdata_is_known(struct posix *posix, struct node *node)
     return !posix->ctime || node->mdata_state != MDATA_UNKNOWN;
 }
 
+static void dirty_list(struct posix *posix, struct node *node);
+
+static bool is_same_time(struct iatt_time a, struct iatt_time b)
+{
+    return a.sec == b.sec && a.nsec == b.nsec;
+}
+
+/* Writes on a lent descriptor show only in the object's own times. true: the node became dirty. */
+static bool follow_leased_writes(struct node *node, const struct iatt *own)
+{
+    HOLD(&node->mutex);
+    if (is_same_time(own->mtime, node->backing_mtime) || node->mdata_state == MDATA_UNKNOWN)
+        return false;
+    node->backing_mtime = own->mtime;
+    if (node->mdata_state == MDATA_ABSENT || is_same_time(own->mtime, node->mdata.mtime))
+        return false;
+    if (is_same_time(own->mtime, own->ctime))
+        change_to(&node->mdata.mtime, own->mtime);
+    else /* possibly set by utimes, which must be exact */
+        node->mdata.mtime = own->mtime;
+    change_to(&node->mdata.ctime, own->ctime);
+    return !__atomic_exchange_n(&node->is_dirty, true, __ATOMIC_RELEASE);
+}
+
 void mdata_show(struct posix *posix, struct node *node, struct iatt *iatt)
 {
     if (!posix->ctime)
         return;
+    if (node->write_leases && follow_leased_writes(node, iatt))
+        dirty_list(posix, node);
     HOLD(&node->mutex);
     if (node->mdata_state == MDATA_ABSENT) /* the first stamp leaves those that it does not name */
         node->mdata = (struct mdata){ iatt->ctime, iatt->mtime, iatt->atime };

@@ -13,6 +13,8 @@ xlator_sources += files(
     'handle.c',
     'health.c',
     'holders.c',
+    'lease_journal.c',
+    'lend.c',
     'lookup.c',
     'mdata.c',
     'migration.c',

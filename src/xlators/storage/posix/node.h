@@ -48,6 +48,8 @@ struct node {
     _Atomic enum mdata_state mdata_state;
     bool is_dirty;                  /* mdata is newer than the disk's; in posix->dirty */
     struct mdata mdata;
+    _Atomic uint32_t write_leases;  /* lent descriptors through which others may write (lend.c) */
+    struct iatt_time backing_mtime; /* while there are any: the object's own, as last seen */
     bool last_valid;
     struct iatt last;               /* as the latest write or read of this inode left it */
     uint64_t last_turn;             /* fiber_turn() then */

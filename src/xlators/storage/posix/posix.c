@@ -37,6 +37,7 @@
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/health.h"
+#include "xlators/storage/posix/lend.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/unlinked.h"
 
@@ -227,6 +228,8 @@ static int posix_start(struct xlator *xl)
     if (ret == 0)
         ret = unlinked_start(xl->state);
     if (ret == 0)
+        ret = lend_start(xl->state);
+    if (ret == 0)
         xlator_notify(xl, EVENT_CHILD_UP, NULL);
     return ret;
 }
@@ -272,6 +275,8 @@ static void posix_stop(struct xlator *xl)
 
     if (!fibers_ended(posix))
         log_warn(xl, 0, "the disk under %s does not answer: stopping without it", posix->directory);
+    else
+        lend_stop(posix);
     files_closed(posix);
     hop(pool_default(), close_brick_hop, posix);
     nodes_drop(posix);
@@ -437,5 +442,7 @@ const struct xlator_type xlator_storage_posix = {
     .forget = posix_forget,
     .release = posix_release,
     .dump = posix_dump,
+    .bypass = posix_bypass,
+    .lease_ops = &posix_lease_ops,
     .fops = { POSIX_FOPS(POSIX_ROW) },
 };

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/protocol/client/leased_io.h"
+
+#include <errno.h>
+
+#include "core/env_local.h"
+#include "graph/lease_io.h"
+
+#define RETRY_NS NS_PER_S
+
+enum {
+    USES_BEFORE_LEASE = 3, /* a lease costs about as much as this many round trips */
+};
+
+/* --- obtaining leases ------------------------------------------------------------------------- */
+
+static uint32_t flags_at_brick(const struct remote *remote, uint32_t flags)
+{
+    return remote->filter_o_direct ? flags & ~(uint32_t)O_DIRECT : flags;
+}
+
+static struct remote_fd *leasable(const struct remote *remote, struct fd *fd)
+{
+    struct remote_fd *rfd = remote->is_same_host ? slot_get(&fd->slots, remote->xl) : NULL;
+
+    return rfd && !rfd->is_bad && !rfd->is_dir ? rfd : NULL;
+}
+
+static struct held_lease *request_lease(struct remote *remote, const struct remote_fd *rfd,
+                                        unsigned rights)
+{
+    struct lease_request request = {
+        .owner = remote,
+        .gfid = rfd->gfid,
+        .flags = flags_at_brick(remote, rfd->flags),
+        .rights = rights,
+    };
+    {
+        HOLD(&remote->mutex);
+        if (!remote->generation || rfd->generation != remote->generation)
+            return NULL;
+        request.generation = rfd->generation;
+        request.fd_number = rfd->number;
+    }
+    return held_lease_request(&request);
+}
+
+/* True for one caller at a time, and at most once in RETRY_NS. */
+static bool is_time_to_request(struct remote_fd *rfd)
+{
+    uint64_t due_ns = rfd->lease_due_ns;
+    uint64_t now_ns = env_now_ns();
+
+    return now_ns >= due_ns && ++rfd->unleased_uses > USES_BEFORE_LEASE &&
+           atomic_compare_exchange_strong(&rfd->lease_due_ns, &due_ns, now_ns + RETRY_NS);
+}
+
+static struct held_lease *obtain(struct remote *remote, struct fd *fd, unsigned right)
+{
+    struct remote_fd *rfd = leasable(remote, fd);
+
+    if (!rfd || (fd->flags & O_APPEND))
+        return NULL;
+    struct held_lease *lease = held_lease_load(&rfd->lease, right, remote->generation);
+    if (lease || !is_time_to_request(rfd))
+        return lease;
+    unsigned rights = bypass_of_open(fd->flags);
+    if (!bypass_leaf_may_write(remote->xl, fd->inode) || env_file_size_is_limited())
+        rights &= ~(unsigned)BYPASS_WRITE;
+    if (rights & right)
+        held_lease_store(&rfd->lease, request_lease(remote, rfd, rights));
+    return held_lease_load(&rfd->lease, right, remote->generation);
+}
+
+static struct held_lease *client_find(struct xlator *xl, struct fd *fd, unsigned right)
+{
+    const struct remote *remote = xl->state;
+    struct remote_fd *rfd = leasable(remote, fd);
+
+    return rfd ? held_lease_load(&rfd->lease, right, remote->generation) : NULL;
+}
+
+static struct held_lease *client_pin(struct xlator *xl, struct fd *fd, unsigned rights)
+{
+    struct remote *remote = xl->state;
+    const struct remote_fd *rfd = leasable(remote, fd);
+
+    /* The kernel opens the backing file with the application's flags, which we cannot filter. */
+    if (!rfd || (flags_at_brick(remote, fd->flags) != fd->flags && !(rights & RIGHT_MAPPED)))
+        return NULL;
+    return request_lease(remote, rfd, rights);
+}
+
+const struct lease_ops client_lease_ops = { .find = client_find, .pin = client_pin };
+
+/* --- I/O -------------------------------------------------------------------------------------- */
+
+/* flags are those of the request; 0 stands for those of the open. */
+static bool fits(const struct remote *remote, const struct held_lease *lease, uint32_t flags)
+{
+    return lease && (!flags || lease_io_fits(lease, flags_at_brick(remote, flags)));
+}
+
+static bool is_aligned(const struct held_lease *lease, const struct payload *payload)
+{
+    return lease_io_is_aligned(lease, payload->iov, (int)payload->segs);
+}
+
+static int env_flags_of(const struct held_lease *lease)
+{
+    return (lease->flags & O_DIRECT ? ENV_DIRECT : 0) | (lease->flags & O_DSYNC ? ENV_MAY_WAIT : 0);
+}
+
+static int read_leased(struct remote *remote, const struct call *call, const struct readv_args *in,
+                       struct readv_reply *out)
+{
+    const struct payload *landing = call->landing;
+    struct payload *payload = &out->payload;
+
+    if (in->xdata || call->times || in->offset > INT64_MAX)
+        return -EOPNOTSUPP;
+    AUTO(held_lease) lease = obtain(remote, in->fd, BYPASS_READ);
+    if (!fits(remote, lease, in->flags))
+        return -EOPNOTSUPP;
+    if (landing && landing->bytes == in->size && is_aligned(lease, landing))
+        payload_ref(payload, landing);
+    else if (payload_alloc(payload, in->size) < 0)
+        return -E2BIG;
+    ssize_t bytes = env_readv_file(lease->fd, payload->iov, (int)payload->segs, in->offset,
+                                   env_flags_of(lease));
+    if (bytes < 0 || lease_io_stat(lease, &out->stat) < 0) {
+        payload_fini(payload);
+        return -EIO;
+    }
+    payload_truncate(payload, (uint32_t)bytes);
+    out->eof = (uint64_t)bytes < in->size || in->offset + (uint64_t)bytes >= out->stat.size;
+    return (int)bytes;
+}
+
+static ssize_t write_payload(const struct held_lease *lease, const struct payload *payload,
+                             uint64_t offset)
+{
+    int flags = env_flags_of(lease);
+
+    if (is_aligned(lease, payload))
+        return env_writev_file(lease->fd, payload->iov, (int)payload->segs, offset, flags);
+    if (payload->bytes > BUF_BYTES_MAX)
+        return -E2BIG;
+    AUTO(buf) aligned = buf_get(payload->bytes);
+    const struct iovec iov = { aligned->data, payload->bytes };
+    payload_copy_out(payload, aligned->data); /* copy: O_DIRECT refuses the caller's memory */
+    return env_writev_file(lease->fd, &iov, 1, offset, flags);
+}
+
+/* unsynced.c need not know: a client on the brick's host does not outlive that host's memory. */
+static int write_leased(struct remote *remote, const struct writev_args *in,
+                        struct writev_reply *out)
+{
+    if (in->xdata || in->offset > INT64_MAX || !bypass_leaf_may_write(remote->xl, in->fd->inode))
+        return -EOPNOTSUPP;
+    AUTO(held_lease) lease = obtain(remote, in->fd, BYPASS_WRITE);
+    if (!fits(remote, lease, in->flags) || lease_io_stat(lease, &out->prestat) < 0)
+        return -EOPNOTSUPP;
+    ssize_t bytes = write_payload(lease, &in->payload, in->offset);
+    if (bytes < 0 || lease_io_stat(lease, &out->poststat) < 0)
+        return -EIO;
+    return (int)bytes;
+}
+
+bool leased_io_try(struct remote *remote, const struct call *call, enum fop op, const void *args,
+                   void *reply, int *ret_bytes)
+{
+    if ((op != FOP_READV && op != FOP_WRITEV) || !remote->is_same_host || call->pid < 0 ||
+        (call->connection && call->connection != remote->generation))
+        return false;
+    *ret_bytes = op == FOP_READV ? read_leased(remote, call, args, reply)
+                                 : write_leased(remote, args, reply);
+    return *ret_bytes >= 0;
+}

@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Descriptor leases as the administrator sees them: the recall command and the statedump. */
+#pragma once
+
+#include "graph/xlator.h"
+
+/* The control command "recall" (docs/spec/mortar-leases.md). */
+int lease_admin_recall(struct xlator *xl, const struct json_t *request, struct json_t *answer);
+void lease_admin_dump(struct dump *dump) nowait;
