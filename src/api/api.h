@@ -328,6 +328,7 @@ struct callback {
 };
 void callback_push(struct callback *callback) nowait;
 bool callback_is_here(void) nowait; /* whether this thread is one */
+bool callback_is_pending(void) nowait; /* whether any waits for a thread */
 
 /* An earlier version of a name, which code calls NAME_old. */
 #define OLD_VERSION(name, node) __asm__(".symver " #name "_old, " #name "@" #node)

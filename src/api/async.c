@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Data of open files, asked for by the program's thread and waited for by a fiber:
  *
- *     glfs_pread_async -> job -> a fiber of the lane: deed_do -> a callback thread: fn */
+ *     glfs_pread_async -> job -> a fiber of the lane: deed_do -> a callback thread: fn
+ *                          `--> with a descriptor lease: ring.h --^ */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/data.h"
+#include "api/leased.h"
 #include "api/place.h"
+#include "api/ring.h"
 #include "graph/gate.h"
 
 /* Earlier versions of the functions have this kind of callback. */
@@ -27,6 +30,8 @@ struct job {
     struct deed deed;
     struct call call;
     long ret;
+    struct held_lease *lease; /* while it is in the ring */
+    struct ring_job ring_job;
     struct iovec iov[];       /* a copy: the program's may be on its stack */
 };
 
@@ -57,6 +62,13 @@ static void job_answer(struct callback *callback)
     place_leave(fd);
 }
 
+static void job_end(struct job *job)
+{
+    if (job->deed.op != FOP_READV)
+        file_change_end(job->file);
+    callback_push(&job->callback);
+}
+
 static void job_run(void *arg)
 {
     struct job *job = arg;
@@ -65,9 +77,52 @@ static void job_run(void *arg)
     graph_enter(graph);
     job->ret = deed_do(job->file, &job->call, &job->deed);
     graph_leave(graph);
-    if (job->deed.op != FOP_READV)
-        file_change_end(job->file);
-    callback_push(&job->callback);
+    job_end(job);
+}
+
+static void job_complete_leased(struct ring_job *ring_job)
+{
+    struct job *job = container_of(ring_job, struct job, ring_job);
+    struct deed *deed = &job->deed;
+
+    job->ret = ring_job->io.result;
+    if (deed->op == FOP_WRITEV)
+        lease_io_note_write(job->lease);
+    bool is_done = leased_end(job->file, deed, job->ret) &&
+                   lease_io_stat_cheaply(job->lease, &deed->post) == 0;
+    held_lease_unref(TAKE(job->lease));
+    if (is_done) {
+        deed->is_at_end = deed->offset + (uint64_t)job->ret >= deed->post.size;
+        job_end(job);
+    } else if (fiber_start_on(lane_get(0), "glfs async", job_run, job) < 0) {
+        job_run(job);
+    }
+}
+
+/* false: it has to go through the graph. */
+static bool job_start_leased(struct job *job)
+{
+    struct graph *graph = job->file->volume->graph;
+    struct deed *deed = &job->deed;
+    bool is_write = deed->op == FOP_WRITEV;
+
+    if (gate_is_shut(graph)) /* an asynchronous call does not wait for an edit */
+        return false;
+    graph_enter(graph);
+    job->lease = leased_begin(job->file, &job->call, deed);
+    graph_leave(graph);
+    if (!job->lease)
+        return false;
+    job->ring_job = (struct ring_job){
+        .io = { .fd = job->lease->fd, .is_write = is_write, .iov = deed->iov,
+                .iov_count = deed->iov_count, .offset = deed->offset },
+        .complete = job_complete_leased,
+    };
+    if ((!is_write || lease_io_stat_cheaply(job->lease, &deed->pre) == 0) &&
+        ring_submit(&job->ring_job))
+        return true;
+    held_lease_unref(TAKE(job->lease));
+    return false;
 }
 
 static int job_start(struct guest *guest, const struct deed *deed, struct reply reply)
@@ -86,7 +141,7 @@ static int job_start(struct guest *guest, const struct deed *deed, struct reply 
     place_enter_again(job->file->handle);
     if (deed->op != FOP_READV)
         file_change_begin(job->file);
-    int ret = fiber_start_on(lane_get(0), "glfs async", job_run, job);
+    int ret = job_start_leased(job) ? 0 : fiber_start_on(lane_get(0), "glfs async", job_run, job);
     if (ret < 0) {
         if (deed->op != FOP_READV)
             file_change_end(job->file);

@@ -5,6 +5,7 @@
 #include <linux/falloc.h>
 
 #include "api/data.h"
+#include "api/leased.h"
 #include "graph/gate.h"
 
 enum { COPY_BYTES_MAX = 64 << 20 }; /* of one request: short is allowed */
@@ -28,7 +29,8 @@ static long do_here(glfs_fd_t *fd, struct deed *deed, bool is_here, struct wish 
         caller_fill_file(guest.file, &guest.call);
         guest.call.owner = guest.file->owner;
         graph_enter(guest.volume->graph);
-        ret = deed_do(guest.file, &guest.call, deed);
+        if (wish.pre || wish.post || !leased_transfer(guest.file, &guest.call, deed, &ret))
+            ret = deed_do(guest.file, &guest.call, deed);
         graph_leave(guest.volume->graph);
     }
     if (ret >= 0) {

@@ -31,10 +31,12 @@ gfapi_lib = shared_library('gfapi',
     'guest.c',
     'io.c',
     'lease.c',
+    'leased.c',
     'lock.c',
     'name.c',
     'object.c',
     'place.c',
+    'ring.c',
     'runtime.c',
     'tree.c',
     'upcall.c',
@@ -53,7 +55,8 @@ gfapi_lib = shared_library('gfapi',
 
 # For unit tests.
 api_parts = declare_dependency(sources: [api_headers], include_directories: src,
-    link_with: static_library('api-parts', 'place.c', 'runtime.c', api_headers,
+    dependencies: graph,
+    link_with: static_library('api-parts', 'place.c', 'ring.c', 'runtime.c', api_headers,
         include_directories: src, dependencies: [volume, graph, fop, rpc, core]))
 
 # The version that programs ask for: 7, and then GlusterFS's.

@@ -10,6 +10,8 @@
 
 #include "api/api.h"
 #include "api/place.h"
+#include "api/ring.h"
+#include "graph/held_lease.h"
 
 enum {
     CALLBACK_THREADS_MAX = 64,
@@ -40,6 +42,12 @@ static _Thread_local bool is_callback_thread;
 bool callback_is_here(void)
 {
     return is_callback_thread;
+}
+
+bool callback_is_pending(void)
+{
+    HOLD(&calls.mutex);
+    return calls.first != NULL;
 }
 
 static struct callback *callback_take_locked(void)
@@ -125,7 +133,10 @@ void callback_push(struct callback *callback)
     callback->next = NULL;
     *calls.last = callback;
     calls.last = &callback->next;
-    if (calls.resting && !calls.is_announced) {
+    if (!calls.resting)
+        ring_interrupt();
+    /* A callback thread takes what it has queued itself. */
+    if (calls.resting && !calls.is_announced && !is_callback_thread) {
         calls.is_announced = fiber_self() &&
                              fiber_start("glfs announce", callbacks_announce, NULL) == 0;
         if (!calls.is_announced)
@@ -213,6 +224,8 @@ static void lane_end(void)
 static void fork_before(void)
 {
     pthread_mutex_lock(&mutex);
+    ring_fork_before();
+    held_leases_fork_before();
     pthread_mutex_lock(&calls.mutex);
     places_fork_before();
     core_fork_before();
@@ -221,6 +234,8 @@ static void fork_before(void)
 static void fork_parent(void)
 {
     core_fork_parent();
+    held_leases_fork_after(false);
+    ring_fork_after(false);
     places_fork_after();
     pthread_mutex_unlock(&calls.mutex);
     pthread_mutex_unlock(&mutex);
@@ -230,6 +245,8 @@ static void fork_parent(void)
 static void fork_child(void)
 {
     core_fork_child();
+    held_leases_fork_after(true);
+    ring_fork_after(true);
     places_fork_after();
     calls.first = NULL;
     calls.last = &calls.first;
@@ -278,6 +295,7 @@ void runtime_end(void)
     if (--users == 0) {
         callbacks_end();
         lane_end();
+        ring_end();
     }
     pthread_mutex_unlock(&mutex);
 }

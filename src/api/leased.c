@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "api/leased.h"
+
+enum {
+    TRANSFER_BYTES_MAX = 1 << 30, /* Linux shortens transfers of 2 GiB */
+};
+
+static uint64_t bytes_of(const struct deed *deed)
+{
+    uint64_t bytes = 0;
+
+    for (int i = 0; i < deed->iov_count; i++)
+        bytes += deed->iov[i].iov_len;
+    return bytes;
+}
+
+struct held_lease *leased_begin(const struct file *file, const struct call *call,
+                                const struct deed *deed)
+{
+    bool is_write = deed->op == FOP_WRITEV;
+
+    if ((!is_write && deed->op != FOP_READV) || call->pid < 0 ||
+        bytes_of(deed) > TRANSFER_BYTES_MAX)
+        return NULL;
+    unsigned right = is_write ? BYPASS_WRITE : BYPASS_READ;
+    AUTO(held_lease) lease = held_lease_find(file->top, file->fd, right);
+    if (!lease || !lease_io_fits(lease, lease->flags | deed->flags) ||
+        !lease_io_is_aligned(lease, deed->iov, deed->iov_count))
+        return NULL;
+    return TAKE(lease);
+}
+
+bool leased_end(struct file *file, const struct deed *deed, long result)
+{
+    if (result < 0 || (deed->op == FOP_WRITEV && (uint64_t)result != bytes_of(deed)))
+        return false;
+    atomic_store_explicit(&file->offset, deed->offset + (uint64_t)result, memory_order_relaxed);
+    return true;
+}
+
+bool leased_transfer(struct file *file, const struct call *call, const struct deed *deed,
+                     long *ret_bytes)
+{
+    AUTO(held_lease) lease = leased_begin(file, call, deed);
+    if (!lease)
+        return false;
+    if (deed->op == FOP_WRITEV)
+        *ret_bytes = env_pwritev(lease->fd, deed->iov, deed->iov_count, deed->offset, 0);
+    else
+        *ret_bytes = env_preadv(lease->fd, deed->iov, deed->iov_count, deed->offset);
+    return leased_end(file, deed, *ret_bytes);
+}

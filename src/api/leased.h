@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Reads and writes that bypass the graph and use a leased descriptor. Anything unusual, including
+ * any failure, is left to the graph, which also obtains the lease.
+ *
+ *     if (!leased_transfer(file, call, deed, &ret))     // inside the gate
+ *         ret = deed_do(file, call, deed); */
+#pragma once
+
+#include "api/data.h"
+#include "graph/lease_io.h"
+
+/* Inside the gate: a reference to the lease on which the transfer can run as it is, or NULL. */
+struct held_lease *leased_begin(const struct file *file, const struct call *call,
+                                const struct deed *deed);
+/* Takes the system call's result. false: the transfer has to be repeated through the graph. */
+must_check bool leased_end(struct file *file, const struct deed *deed, long result) nowait;
+/* Both, with the system call on this thread. Does not fill in the attributes. */
+must_check bool leased_transfer(struct file *file, const struct call *call, const struct deed *deed,
+                                long *ret_bytes);
