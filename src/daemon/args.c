@@ -139,7 +139,7 @@ static const struct argp_option argp_options[] = {
     { "congestion-threshold", KEY_CONGESTION, "N", 0,
       "From which length that queue counts as congested, 12 to 65536 [default: 48]", 0 },
     { "fopen-keep-cache", KEY_KEEP_CACHE, "BOOL", MAYBE,
-      "Keep cached pages over open(2) [default: off]", 0 },
+      "Keep cached pages of unchanged files over open(2) [default: on]", 0 },
     { "kernel-writeback-cache", KEY_WRITEBACK, "BOOL", MAYBE,
       "Let the kernel gather writes [default: off]", 0 },
     { "attr-times-granularity", KEY_GRANULARITY, "NS", MAYBE, "Of file times, 0 to 1000000000", 0 },

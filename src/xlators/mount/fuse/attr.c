@@ -26,7 +26,7 @@ static _Atomic uint64_t *told_of(struct fuse *fuse, const struct iatt *stat)
     return &fuse->told[gfid_ino(&stat->gfid) % FUSE_TOLD_MAX];
 }
 
-static uint64_t digest_of(const struct iatt *stat)
+uint64_t attr_digest(const struct iatt *stat)
 {
     const uint64_t facts[] = { stat->size, (uint64_t)stat->mtime.sec, stat->mtime.nsec,
                                (uint64_t)stat->ctime.sec, stat->ctime.nsec };
@@ -35,7 +35,7 @@ static uint64_t digest_of(const struct iatt *stat)
 
 bool attr_is_told(struct fuse *fuse, const struct iatt *stat)
 {
-    return *told_of(fuse, stat) == digest_of(stat);
+    return *told_of(fuse, stat) == attr_digest(stat);
 }
 
 /* --- forms ------------------------------------------------------------------------------------ */
@@ -65,7 +65,7 @@ static uint32_t rdev_encode(const struct iatt *stat)
 
 static void attr_fill(struct fuse *fuse, const struct iatt *stat, struct fuse_attr *ret_attr)
 {
-    *told_of(fuse, stat) = digest_of(stat);
+    *told_of(fuse, stat) = attr_digest(stat);
     *ret_attr = (struct fuse_attr){
         .ino = attr_ino(fuse, stat),
         .size = stat->size,
@@ -179,7 +179,7 @@ static struct wire_sx_time sx_time(const struct iatt_time *time)
 
 static void statx_fill(struct fuse *fuse, const struct iatt *stat, struct wire_statx_out *out)
 {
-    *told_of(fuse, stat) = digest_of(stat);
+    *told_of(fuse, stat) = attr_digest(stat);
     timeout_fill(fuse->options.attribute_timeout, &out->attr_valid, &out->attr_valid_nsec);
     out->mask = STATX_BASIC_BITS | (stat->flags & IATT_BTIME ? STATX_BTIME_BIT : 0);
     out->blksize = BLOCK_BYTES;

@@ -227,10 +227,10 @@ static int create_reply_send(struct request *req, const struct iatt *stat, struc
     if (ret < 0)
         return ret;
     fd_bind(handle->fd, inode); /* the leaf has done it, or nobody */
-    out.open = (struct fuse_open_out){ .fh = (uint64_t)(uintptr_t)handle,
-                                       .open_flags = fuse_open_flags(req->fuse,
-                                                                     handle->fd->flags) };
-    ret = request_reply(req, &out, sizeof(out));
+    const struct opened_file file = { .size = stat->size };
+    ret = open_reply_fill(req->fuse, handle, &file, &out.open);
+    if (ret == 0)
+        ret = request_reply(req, &out, sizeof(out));
     if (ret < 0)
         nodeid_forget(req->fuse, out.entry.nodeid, 1);
     return ret;

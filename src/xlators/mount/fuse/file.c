@@ -10,6 +10,8 @@
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/lock.h"
 #include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/page_cache.h"
+#include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
 
@@ -55,15 +57,29 @@ static bool is_told_of_direct(const struct fuse *fuse, uint32_t flags)
            ((flags & O_ACCMODE) != O_RDONLY || (fuse->flags & FUSE_WRITEBACK_CACHE));
 }
 
-uint32_t fuse_open_flags(const struct fuse *fuse, uint32_t flags)
+static uint32_t cache_flags(const struct fuse *fuse, struct handle *handle, uint64_t version)
 {
+    uint32_t flags = handle->fd->flags;
     bool direct = fuse->direct == DIRECT_ALWAYS || cannot_read(fuse, flags) ||
                   (fuse->direct == DIRECT_AUTO &&
                    (is_told_of_direct(fuse, flags) || appends_directly(fuse, flags)));
 
     if (direct)
         return FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
-    return fuse->options.keep_cache ? FOPEN_KEEP_CACHE : 0;
+    return page_cache_open(fuse, handle, version);
+}
+
+int open_reply_fill(struct fuse *fuse, struct handle *handle, const struct opened_file *file,
+                    struct fuse_open_out *ret_out)
+{
+    *ret_out = (struct fuse_open_out){ .fh = (uint64_t)(uintptr_t)handle };
+    handle->inode_state = inode_state_get(fuse, handle->fd->inode);
+    if (!handle->inode_state)
+        return -ENOMEM;
+    if (!passthrough_open(fuse, handle, file->size, ret_out))
+        ret_out->open_flags = cache_flags(fuse, handle, file->version);
+    handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
+    return 0;
 }
 
 /* After O_TRUNC by somebody who may not keep set-user-id (the kernel says so). */
@@ -97,6 +113,7 @@ struct revalidation {
     struct inode *inode;
     struct call call;
     bool is_valid;
+    struct opened_file file;
 };
 
 static void revalidate_leg(void *arg)
@@ -105,15 +122,17 @@ static void revalidate_leg(void *arg)
     struct stat_args args = { .inode = leg->inode };
     struct stat_reply out = {};
 
-    leg->is_valid = fop_stat(fuse_child(leg->fuse), &leg->call, &args, &out) >= 0 &&
-                    attr_is_told(leg->fuse, &out.stat);
+    if (fop_stat(fuse_child(leg->fuse), &leg->call, &args, &out) >= 0) {
+        leg->is_valid = attr_is_told(leg->fuse, &out.stat);
+        leg->file = (struct opened_file){ out.stat.size, page_cache_version(&out) };
+    }
     stat_reply_fini(&out);
 }
 
 /* Close-to-open: the kernel reads up to the size that it remembers, which another host may have
  * changed. The question travels beside the OPEN. Making the kernel forget each time would cost a
  * round trip, and void the answers that other openers are waiting for. */
-static int open_revalidated(struct request *req, struct fd *fd)
+static int open_revalidated(struct request *req, struct fd *fd, struct opened_file *ret_file)
 {
     struct revalidation leg = { .fuse = req->fuse, .inode = fd->inode, .call = req->call };
     struct fgroup group;
@@ -126,26 +145,30 @@ static int open_revalidated(struct request *req, struct fd *fd)
         ret = open_file(req, fd);
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
+    *ret_file = leg.file;
     if (ret >= 0 && !leg.is_valid)
         kernel_forget_attributes(req->fuse, fd->inode);
     return ret;
 }
 
-static int open_reply_send(struct request *req, struct handle *handle)
+static int open_reply_send(struct request *req, struct handle *handle,
+                           const struct opened_file *file)
 {
-    struct fuse_open_out out = { .fh = (uint64_t)(uintptr_t)handle,
-                                 .open_flags = fuse_open_flags(req->fuse, handle->fd->flags) };
-    int ret = request_reply(req, &out, sizeof(out));
+    struct fuse_open_out out;
+    int ret = open_reply_fill(req->fuse, handle, file, &out);
 
+    if (ret == 0)
+        ret = request_reply(req, &out, sizeof(out));
     if (ret < 0)
         handle_free(req->fuse, handle); /* nobody will release it */
     return ret;
 }
 
-static int open_new(struct request *req, uint32_t flags, struct fd **ret_fd)
+static int open_new(struct request *req, uint32_t flags, struct fd **ret_fd,
+                    struct opened_file *ret_file)
 {
     AUTO(fd) fd = fd_new(request_inode(req), flags, req->call.pid);
-    int ret = fd ? open_revalidated(req, fd) : -ENOMEM;
+    int ret = fd ? open_revalidated(req, fd, ret_file) : -ENOMEM;
 
     if (ret == -ESTALE || ret == -ENOENT)
         replaced_note(req, flags);
@@ -159,23 +182,24 @@ int open_run(struct request *req)
     const struct fuse_open_in *in = request_in(req);
     uint32_t flags = fuse_child_flags(req->fuse, in->flags);
     enum attempt attempt = replaced_attempt(req);
+    struct opened_file file = {};
     AUTO(fd) fd = replaced_take(req, request_inode(req), flags);
     int ret = 0;
 
     if (!fd)
         ret = attempt == ATTEMPT_BY_DESCRIPTOR ? replaced_open_unlinked(req, flags, &fd)
-                                               : open_new(req, flags, &fd);
+                                               : open_new(req, flags, &fd, &file);
     if (ret == -ESTALE && attempt == ATTEMPT_FIRST)
         replaced_note_refused(req, flags);
     if (ret == -EACCES && cannot_read(req->fuse, in->flags))
-        ret = open_new(req, in->flags, &fd);
+        ret = open_new(req, in->flags, &fd, &file);
     if (ret < 0)
         return ret;
     struct handle *handle = handle_new(req->fuse, fd);
     if (!handle)
         return -ENOMEM;
     (void)TAKE(fd); /* the handle's now */
-    return open_reply_send(req, handle);
+    return open_reply_send(req, handle, &file);
 }
 
 int release_run(struct request *req)
@@ -198,6 +222,7 @@ int read_run(struct request *req)
                                .size = MIN(in->size, (uint32_t)FUSE_REQUEST_BYTES_MAX) };
     struct readv_reply out = {};
 
+    page_cache_note_read(handle_of(in->fh));
     if (in->read_flags & FUSE_READ_LOCKOWNER)
         request_owner(req, in->lock_owner);
     int ret = fop_readv(fuse_child(req->fuse), &req->call, &args, &out);
@@ -214,10 +239,8 @@ int read_run(struct request *req)
 static bool is_direct(const struct request *req)
 {
     const struct fuse_write_in *in = request_in(req);
-    uint32_t opened = handle_of(in->fh)->fd->flags;
 
-    return !(in->write_flags & FUSE_WRITE_CACHE) &&
-           (fuse_open_flags(req->fuse, opened) & FOPEN_DIRECT_IO);
+    return !(in->write_flags & FUSE_WRITE_CACHE) && handle_of(in->fh)->is_direct;
 }
 
 /* Pages of a mapping are written back through whichever open file of the inode the kernel finds:

@@ -2,7 +2,7 @@
 /* How files are opened.
  *
  *     AUTO(fd) fd = fd_new(inode, fuse_child_flags(fuse, in->flags), pid);
- *     out.open_flags = fuse_open_flags(fuse, fd->flags);
+ *     ret = open_reply_fill(fuse, handle, &file, &out);
  */
 #pragma once
 
@@ -11,5 +11,11 @@
 /* What the child is to open: with the kernel's write-back cache pages are read and written behind
  * the application's back. */
 uint32_t fuse_child_flags(const struct fuse *fuse, uint32_t flags) nowait;
-/* FOPEN_ bits for a file opened with these flags. */
-uint32_t fuse_open_flags(const struct fuse *fuse, uint32_t flags) nowait;
+
+struct opened_file { /* what an open has learned of its file; 0 where it has not */
+    uint64_t size;
+    uint64_t version; /* see page_cache.h */
+};
+/* Chooses passthrough, direct I/O or the page cache for a new handle. -ENOMEM. */
+must_check int open_reply_fill(struct fuse *fuse, struct handle *handle,
+                               const struct opened_file *file, struct fuse_open_out *ret_out);

@@ -21,6 +21,7 @@
 #include "core/env.h"
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/device.h"
+#include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/limit.h"
 #include "xlators/mount/fuse/mount.h"
 #include "xlators/mount/fuse/replaced.h"
@@ -310,6 +311,8 @@ static int fuse_init(struct xlator *xl)
     struct fuse *fuse = xl->state;
 
     fuse->xl = xl;
+    fuse->is_sole_writer = option_set_get(&xl->options, "fopen-keep-cache") &&
+                           !fuse->options.auto_invalidation;
     pthread_mutex_init(&fuse->mutex, NULL);
     fcond_init(&fuse->changed);
     fcond_init(&fuse->ending);
@@ -410,8 +413,8 @@ static const struct option fuse_options[] = {
                 .help = "No effect: the mount is always complete first."),
     OPTION_BOOL(struct fuse, FIELD(read_only), "read-only", .fallback = "false",
                 .help = "Mount read-only."),
-    OPTION_BOOL(struct fuse, FIELD(keep_cache), "fopen-keep-cache", .fallback = "false",
-                .help = "The page cache of a file outlives its last close."),
+    OPTION_BOOL(struct fuse, FIELD(keep_cache), "fopen-keep-cache", .fallback = "true",
+                .help = "Keep a file's cached pages across opens if it is unchanged."),
     OPTION_INT(struct fuse, FIELD(gid_timeout), "gid-timeout", .fallback = "300", .min = 0,
                .max = INT32_MAX,
                .help = "How long a process's supplementary groups are remembered, in seconds; a "
@@ -474,5 +477,6 @@ const struct xlator_type xlator_mount_fuse = {
     .init = fuse_init,
     .fini = fuse_fini,
     .event = fuse_event,
+    .forget = inode_state_forget,
     .dump = fuse_dump,
 };

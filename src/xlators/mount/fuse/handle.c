@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/state.h"
 
 /* --- inodes ----------------------------------------------------------------------------------- */
@@ -65,6 +66,7 @@ void handle_free(struct fuse *fuse, struct handle *handle)
         free(owner);
     }
     pthread_mutex_destroy(&handle->mutex);
+    passthrough_release(fuse, handle);
     fd_unref(handle->fd);
     free(handle);
 }

@@ -9,6 +9,7 @@
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/limit.h"
 #include "xlators/mount/fuse/lock.h"
+#include "xlators/mount/fuse/passthrough.h"
 
 enum {
     PAGE_BYTES = 4096,
@@ -32,6 +33,8 @@ static uint64_t flags_wanted(const struct fuse_options *options)
         flags |= FUSE_POSIX_ACL | FUSE_DONT_MASK;
     if (options->writeback_cache)
         flags |= FUSE_WRITEBACK_CACHE;
+    else /* the kernel allows only one of the two */
+        flags |= WIRE_INIT_PASSTHROUGH;
     if (env_has_commands())
         flags |= WIRE_INIT_OVER_IO_URING;
     return flags;
@@ -160,6 +163,7 @@ int init_run(struct request *req)
                  "this kernel does not check ACLs on FUSE: they are shown, not enforced");
     limit_check(fuse);
     init_fill(fuse, &in, &out);
+    passthrough_init_reply(fuse, &out);
     int ret = request_reply(req, &out, sizeof(out));
     if (ret == 0) {
         log_info(fuse->xl, 0, "serving the kernel with FUSE protocol 7.%u (it offers 7.%u)",

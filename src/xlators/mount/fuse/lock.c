@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "fop/lock_keys.h"
+#include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/notify.h"
 
 /* --- owners ----------------------------------------------------------------------------------- */
@@ -52,18 +53,19 @@ static bool handle_has_owner(struct handle *handle, uint64_t owner)
     return false;
 }
 
-static const char was_locked; /* what an inode's slot then points to */
-
 bool inode_was_locked(const struct fuse *fuse, struct inode *inode)
 {
-    return slot_get(&inode->slots, fuse->xl) == &was_locked;
+    const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+    return state && state->was_locked;
 }
 
 static int inode_mark_locked(const struct fuse *fuse, struct inode *inode)
 {
-    if (inode_was_locked(fuse, inode))
-        return 0;
-    return slot_add(&inode->slots, fuse->xl, (void *)&was_locked) ? 0 : -ENOMEM;
+    struct inode_state *state = inode_state_get(fuse, inode);
+    if (!state)
+        return -ENOMEM;
+    state->was_locked = true;
+    return 0;
 }
 
 /* --- the operation ---------------------------------------------------------------------------- */

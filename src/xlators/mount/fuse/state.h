@@ -63,6 +63,10 @@ struct handle { /* an open file or directory: fh of the protocol */
     pthread_mutex_t mutex;
     struct handle_owner *owners;
     _Atomic bool dirty;          /* written since the last FLUSH */
+    struct inode_state *inode_state; /* of a regular file, once its open is counted there */
+    struct held_lease *lease;    /* see passthrough.h; or NULL */
+    _Atomic uint64_t version;    /* see page_cache.h */
+    bool is_direct;              /* opened with FOPEN_DIRECT_IO */
     _Atomic uint64_t end_offset; /* of a directory: where the list ended; 0: not known */
     TAILQ_ENTRY(handle) link;
     LIST_ENTRY(handle) unlocking; /* see fuse.unlocking */
@@ -115,6 +119,8 @@ struct fuse {
         DIRECT_ALWAYS,
         DIRECT_NEVER
     } direct;
+    bool is_sole_writer; /* fopen-keep-cache is given and auto-invalidation is off */
+    _Atomic bool is_passthrough_refused;
 
     pthread_mutex_t mutex;
     struct fcond changed; /* one of these: */

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/inode_state.h"
+
+#include <stdlib.h>
+
+struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode)
+{
+    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+
+    if (state)
+        return state;
+    struct inode_state *fresh = calloc(1, sizeof(*fresh));
+    if (!fresh)
+        return NULL;
+    fmutex_init(&fresh->mutex);
+    state = slot_add(&inode->slots, fuse->xl, fresh);
+    if (state != fresh)
+        inode_state_forget(fuse->xl, inode, fresh);
+    return state;
+}
+
+void inode_state_forget(struct xlator *xl, struct inode *inode, void *slot)
+{
+    struct inode_state *state = slot;
+
+    (void)xl, (void)inode;
+    assert(state->opens == 0);
+    fmutex_fini(&state->mutex);
+    free(state);
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What a mount keeps of a file that has been opened or locked: its slot on the inode. */
+#pragma once
+
+#include "xlators/mount/fuse/state.h"
+
+struct inode_state {
+    _Atomic bool was_locked;
+    _Atomic uint64_t cached_version; /* see page_cache.h */
+
+    struct fmutex mutex; /* what follows; see passthrough.h */
+    unsigned opens;
+    int32_t backing_id; /* 0: the file is not in passthrough */
+};
+
+/* Creates it if necessary. NULL: no memory. */
+struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode) nowait;
+void inode_state_forget(struct xlator *xl, struct inode *inode, void *slot) nowait;

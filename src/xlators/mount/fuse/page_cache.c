@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/page_cache.h"
+
+#include <math.h>
+
+#include "core/env.h"
+#include "fop/lease_message.h"
+#include "xlators/mount/fuse/attr.h"
+
+/* Two changes within one tick of a file system's clock can have the same ctime. */
+#define CLOCK_TICK_S 0.02
+
+uint64_t page_cache_version(const struct stat_reply *reply)
+{
+    const struct iatt_time *ctime = &reply->stat.ctime;
+    struct timespec now = env_wallclock();
+    double age_s = (double)now.tv_sec - (double)ctime->sec +
+                   ((double)now.tv_nsec - ctime->nsec) / NS_PER_S;
+
+    if (fabs(age_s) < CLOCK_TICK_S || dict_get(reply->xdata, WRITE_LEASED_KEY))
+        return 0;
+    return attr_digest(&reply->stat);
+}
+
+uint32_t page_cache_open(const struct fuse *fuse, struct handle *handle, uint64_t version)
+{
+    if (!fuse->options.keep_cache)
+        return 0;
+    handle->version = version;
+    if (version && version == handle->inode_state->cached_version)
+        return FOPEN_KEEP_CACHE;
+    handle->inode_state->cached_version = 0;
+    return fuse->is_sole_writer ? FOPEN_KEEP_CACHE : 0;
+}
+
+void page_cache_note_read(struct handle *handle)
+{
+    /* Only once: a long-lived reader must not bring back its old version after a later open. */
+    uint64_t version = atomic_exchange(&handle->version, 0);
+
+    if (version)
+        handle->inode_state->cached_version = version;
+}

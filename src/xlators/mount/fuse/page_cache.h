@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Whether the kernel may keep a file's cached pages when the file is opened again. It may if size,
+ * mtime and ctime are what they were when the pages were last dropped. The kernel's own check
+ * ignores ctime and would miss a rewrite that restores mtime. */
+#pragma once
+
+#include "xlators/mount/fuse/inode_state.h"
+
+/* Identifies the file's content. 0: it could change without a change of its times. */
+uint64_t page_cache_version(const struct stat_reply *reply) nowait;
+/* Returns FOPEN_KEEP_CACHE or 0. */
+uint32_t page_cache_open(const struct fuse *fuse, struct handle *handle, uint64_t version) nowait;
+/* A READ proves that the kernel has completed the open, and with it dropped the older pages. */
+void page_cache_note_read(struct handle *handle) nowait;

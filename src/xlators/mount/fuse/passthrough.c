@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/passthrough.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/ioctl.h>
+
+#include "core/env.h"
+#include "graph/held_lease.h"
+
+/* Of <linux/fuse.h> 7.40, which is newer than the oldest header that we build with. */
+struct backing_map {
+    int32_t fd;
+    uint32_t flags;
+    uint64_t padding;
+};
+#define BACKING_OPEN _IOW(FUSE_DEV_IOC_MAGIC, 1, struct backing_map)
+#define BACKING_CLOSE _IOW(FUSE_DEV_IOC_MAGIC, 2, uint32_t)
+enum {
+    OPEN_OUT_BACKING_ID_OFFSET = 12,
+    INIT_OUT_STACK_DEPTH_OFFSET = 36,
+};
+
+enum {
+    SECTOR_BYTES = 512,
+    SMALL_FILE_BYTES = 128 * 1024, /* reading it costs no more than a lease, and it stays cached */
+};
+
+void passthrough_init_reply(const struct fuse *fuse, struct fuse_init_out *reply)
+{
+    const uint32_t depth = 1; /* leaves one level for overlayfs on top of the mount */
+
+    if (fuse->flags & WIRE_INIT_PASSTHROUGH)
+        memcpy((char *)reply + INIT_OUT_STACK_DEPTH_OFFSET, &depth, sizeof(depth));
+}
+
+static struct held_lease *pin(const struct fuse *fuse, struct fd *fd, bool is_for_mapping)
+{
+    unsigned rights = bypass_of_open(fd->flags) | BYPASS_PINNED;
+    struct xlator *leaf;
+    unsigned allowed = bypass_allowed(fuse_child(fuse), fd->inode, &leaf);
+    const struct lease_ops *ops = leaf->type->lease_ops;
+
+    if (!ops || !ops->pin)
+        return NULL;
+    if (is_for_mapping)
+        return rights & BYPASS_READ ? ops->pin(leaf, fd, rights | RIGHT_MAPPED) : NULL;
+    if ((rights & ~allowed) || (fd->flags & O_APPEND) || fd->pid < 0)
+        return NULL;
+    return ops->pin(leaf, fd, rights);
+}
+
+static bool has_large_sectors(const struct held_lease *lease)
+{
+    struct statx st;
+
+    return env_statx(lease->fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &st) == 0 &&
+           (st.stx_mask & STATX_DIOALIGN) && st.stx_dio_offset_align > SECTOR_BYTES;
+}
+
+/* In passthrough, fcntl cannot turn O_DIRECT off again. Programs that copy into a file, such as dd,
+ * do that for the last partial block, so only readers and in-place writers qualify. A volume also
+ * accepts direct I/O of 512 bytes on any disk, which takes the brick's help. */
+static struct held_lease *pin_for_io(const struct fuse *fuse, struct fd *fd, uint64_t file_size)
+{
+    bool is_direct = fd->flags & O_DIRECT;
+
+    if (is_direct && ((fd->flags & O_ACCMODE) == O_WRONLY || file_size == 0))
+        return NULL;
+    AUTO(held_lease) lease = pin(fuse, fd, false);
+    return lease && is_direct && has_large_sectors(lease) ? NULL : TAKE(lease);
+}
+
+/* Returns the backing ID, or 0. */
+static int32_t backing_open(struct fuse *fuse, const struct held_lease *lease)
+{
+    struct backing_map map = { .fd = lease->fd };
+    int id = ioctl(fuse->devices[0].fd, BACKING_OPEN, &map);
+
+    if (id < 0 && errno != ENOMEM) { /* no privilege, or the brick is on a stacked file system */
+        log_info(fuse->xl, -errno, "the kernel refuses passthrough: this process does the I/O");
+        fuse->is_passthrough_refused = true;
+    }
+    return MAX(id, 0);
+}
+
+static void open_first(struct fuse *fuse, struct handle *handle, uint64_t file_size)
+{
+    bool is_cached_reader = (handle->fd->flags & (O_ACCMODE | O_DIRECT)) == O_RDONLY;
+
+    if (!(fuse->flags & WIRE_INIT_PASSTHROUGH) || fuse->is_passthrough_refused ||
+        (is_cached_reader && file_size <= SMALL_FILE_BYTES))
+        return;
+    AUTO(held_lease) lease = pin_for_io(fuse, handle->fd, file_size);
+    if (lease)
+        handle->inode_state->backing_id = backing_open(fuse, lease);
+    if (handle->inode_state->backing_id)
+        handle->lease = TAKE(lease);
+}
+
+bool passthrough_open(struct fuse *fuse, struct handle *handle, uint64_t file_size,
+                      struct fuse_open_out *reply)
+{
+    struct inode_state *state = handle->inode_state;
+
+    FLOCK(&state->mutex);
+    if (state->opens++ == 0)
+        open_first(fuse, handle, file_size);
+    else if (state->backing_id)
+        handle->lease = pin_for_io(fuse, handle->fd, file_size);
+    if (!state->backing_id)
+        return false;
+    state->cached_version = 0;
+    reply->open_flags = WIRE_OPEN_PASSTHROUGH;
+    memcpy((char *)reply + OPEN_OUT_BACKING_ID_OFFSET, &state->backing_id, sizeof(int32_t));
+    if (!handle->lease) {
+        reply->open_flags |= FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
+        handle->lease = pin(fuse, handle->fd, true);
+    }
+    return true;
+}
+
+/* The descriptor may live on as the backing file of other opens, and its lock would tell the brick
+ * that this lease is still in use. When the mount is torn down with open files, that is true. */
+static void lease_unlock(struct fuse *fuse, const struct held_lease *lease)
+{
+    struct flock whole_file = { .l_type = F_UNLCK };
+
+    HOLD(&fuse->mutex);
+    if (!fuse->stopping) /* on failure the lease ends with the last open */
+        (void)!env_flock_ofd(lease->fd, F_OFD_SETLK, &whole_file);
+}
+
+void passthrough_release(struct fuse *fuse, struct handle *handle)
+{
+    struct inode_state *state = handle->inode_state;
+
+    if (!state)
+        return;
+    AUTO(held_lease) lease = TAKE(handle->lease);
+    FLOCK(&state->mutex);
+    assert(state->opens > 0);
+    if (--state->opens > 0 && lease)
+        lease_unlock(fuse, lease);
+    if (state->opens == 0 && state->backing_id) {
+        /* It fails only if the connection has ended, which closes all backing files. */
+        (void)ioctl(fuse->devices[0].fd, BACKING_CLOSE, &state->backing_id);
+        state->backing_id = 0;
+    }
+}

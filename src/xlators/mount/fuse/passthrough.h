@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* FUSE passthrough (Linux 6.9): the kernel reads, writes and maps the brick's file itself.
+ *
+ * The kernel requires that all concurrent opens of an inode use one backing file or none, so the
+ * first open decides. A later open that must not bypass the brick (O_APPEND, a refused lease) adds
+ * FOPEN_DIRECT_IO, which sends its reads and writes to us. */
+#pragma once
+
+#include "xlators/mount/fuse/inode_state.h"
+
+/* Counts the open. Returns true if it has set the reply's flags and backing ID. */
+bool passthrough_open(struct fuse *fuse, struct handle *handle, uint64_t file_size,
+                      struct fuse_open_out *reply);
+void passthrough_release(struct fuse *fuse, struct handle *handle);
+/* Completes the INIT reply. */
+void passthrough_init_reply(const struct fuse *fuse, struct fuse_init_out *reply) nowait;
