@@ -40,7 +40,6 @@ xlator_sources = files(
     'protocol/server/auth.c',
     'protocol/server/exports.c',
     'protocol/server/fdtable.c',
-    'protocol/server/gids.c',
     'protocol/server/handshake.c',
     'protocol/server/later.c',
     'protocol/server/lease_admin.c',

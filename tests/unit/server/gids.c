@@ -7,7 +7,7 @@
 #include <pwd.h>
 #include <unistd.h>
 
-#include "xlators/protocol/server/gids.h"
+#include "core/gids.h"
 
 enum { NOBODY_HAS_IT = 3999999999u, SLOW = 3000000000u, SLOW_MS = 300 };
 

@@ -3,11 +3,11 @@
  * shaken hands. See server.c for promises and order of locks. */
 #pragma once
 
+#include "core/gids.h"
 #include "graph/fop_call.h"
 #include "rpc/server.h"
 #include "xlators/protocol/server/answers.h"
 #include "xlators/protocol/server/fdtable.h"
-#include "xlators/protocol/server/gids.h"
 #include "xlators/protocol/server/later.h"
 #include "xlators/protocol/server/sessions.h"
 #include "xlators/protocol/server/tidings.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/server/gids.h"
+#include "core/gids.h"
 
 #include <grp.h>
 #include <pwd.h>
@@ -7,7 +7,10 @@
 
 #include "core/env.h"
 
-enum { USER_BYTES = 16384, GIDS_AT_FIRST = 128 };
+enum {
+    USER_BYTES = 16384,
+    GIDS_AT_FIRST = 128
+};
 
 static_assert(sizeof(gid_t) == sizeof(uint32_t), "lists are handed over as they are");
 
@@ -89,8 +92,7 @@ static bool find_locked(struct gids_cache *cache, uint32_t uid, uint64_t lifetim
     return true;
 }
 
-bool gids_find(struct gids_cache *cache, uint32_t uid, uint64_t lifetime_ns,
-               struct gids **ret_gids)
+bool gids_find(struct gids_cache *cache, uint32_t uid, uint64_t lifetime_ns, struct gids **ret_gids)
 {
     HOLD(&cache->mutex);
     return find_locked(cache, uid, lifetime_ns, ret_gids);
@@ -99,9 +101,9 @@ bool gids_find(struct gids_cache *cache, uint32_t uid, uint64_t lifetime_ns,
 static bool is_asked_locked(const struct gids_cache *cache, uint32_t uid)
 {
     const struct gids_question *other;
-    LIST_FOREACH (other, &cache->questions, link)
-        if (other->uid == uid)
-            return true;
+    LIST_FOREACH(other, &cache->questions, link)
+    if (other->uid == uid)
+        return true;
     return false;
 }
 

@@ -12,7 +12,10 @@
 
 #include "core/sync.h"
 
-enum { GIDS_MAX = 65536, GIDS_CACHED = 256 };
+enum {
+    GIDS_MAX = 65536,
+    GIDS_CACHED = 256
+};
 
 struct gids {
     _Atomic uint32_t refs;
@@ -24,9 +27,9 @@ struct gids_cache {
     pthread_mutex_t mutex;
     struct {
         uint32_t uid;
-        uint64_t since_ns; /* 0: free */
-        struct gids *gids; /* NULL: no such user */
-    } entries[GIDS_CACHED]; /* by uid, the latest of those that share a place */
+        uint64_t since_ns;                /* 0: free */
+        struct gids *gids;                /* NULL: no such user */
+    } entries[GIDS_CACHED];               /* by uid, the latest of those that share a place */
     LIST_HEAD(, gids_question) questions; /* that are asked now */
     struct fcond answered;
 };

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "core/address.h"
+
+#include <arpa/inet.h>
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    RESOLVED_MAX = 16
+};
+
+/* The peer's address in 16 bytes, IPv4 as ::ffff:a.b.c.d. false: not an internet address. */
+static bool address_bytes(const struct sockaddr_storage *sockaddr, uint8_t bytes[16])
+{
+    if (sockaddr->ss_family == AF_INET6) {
+        memcpy(bytes, &((const struct sockaddr_in6 *)sockaddr)->sin6_addr, 16);
+        return true;
+    }
+    if (sockaddr->ss_family == AF_INET) {
+        memset(bytes, 0, 10);
+        bytes[10] = bytes[11] = 0xff;
+        memcpy(bytes + 12, &((const struct sockaddr_in *)sockaddr)->sin_addr, 4);
+        return true;
+    }
+    return false;
+}
+
+static bool text_bytes(const char *text, uint8_t bytes[16], unsigned *ret_bits)
+{
+    struct sockaddr_storage storage = { .ss_family = AF_INET };
+    *ret_bits = 32;
+    if (inet_pton(AF_INET, text, &((struct sockaddr_in *)&storage)->sin_addr) == 1)
+        return address_bytes(&storage, bytes);
+    storage.ss_family = AF_INET6;
+    *ret_bits = 128;
+    if (inet_pton(AF_INET6, text, &((struct sockaddr_in6 *)&storage)->sin6_addr) == 1)
+        return address_bytes(&storage, bytes);
+    return false;
+}
+
+static bool same_prefix(const uint8_t a[16], const uint8_t b[16], unsigned bits)
+{
+    if (memcmp(a, b, bits / 8) != 0)
+        return false;
+    unsigned rest = bits % 8;
+    return rest == 0 || ((a[bits / 8] ^ b[bits / 8]) >> (8 - rest)) == 0;
+}
+
+static bool network_matches(const char *item, const char *slash, const uint8_t peer[16])
+{
+    char net[INET6_ADDRSTRLEN];
+    uint8_t bytes[16];
+    unsigned width;
+    char *end;
+    unsigned long bits = strtoul(slash + 1, &end, 10);
+
+    if ((size_t)(slash - item) >= sizeof(net) || *end || end == slash + 1)
+        return false;
+    memcpy(net, item, (size_t)(slash - item));
+    net[slash - item] = '\0';
+    if (!text_bytes(net, bytes, &width) || bits > width)
+        return false;
+    return same_prefix(peer, bytes, (unsigned)bits + (128 - width));
+}
+
+static bool host_matches(const char *item, const uint8_t peer[16])
+{
+    struct env_address found[RESOLVED_MAX];
+    int count = env_resolve(item, 0, AF_UNSPEC, found, RESOLVED_MAX);
+
+    for (int i = 0; i < count; i++) {
+        uint8_t bytes[16];
+        if (address_bytes(&found[i].sockaddr, bytes) && memcmp(bytes, peer, 16) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool address_matches(const char *item, const struct env_address *peer, const char *peer_text)
+{
+    uint8_t bytes[16];
+    const char *slash = strchr(item, '/');
+
+    if (strcmp(item, "*") == 0 || strcasecmp(item, "all") == 0 || strcmp(item, peer_text) == 0)
+        return true;
+    if (!address_bytes(&peer->sockaddr, bytes))
+        return false;
+    if (slash)
+        return network_matches(item, slash, bytes);
+    if (strpbrk(item, "*?["))
+        return fnmatch(item, peer_text, 0) == 0;
+    return host_matches(item, bytes);
+}
+
+bool address_is_unprivileged(const struct env_address *peer)
+{
+    const struct sockaddr_storage *sockaddr = &peer->sockaddr;
+    if (sockaddr->ss_family == AF_INET)
+        return ntohs(((const struct sockaddr_in *)sockaddr)->sin_port) >= 1024;
+    if (sockaddr->ss_family == AF_INET6)
+        return ntohs(((const struct sockaddr_in6 *)sockaddr)->sin6_port) >= 1024;
+    return false;
+}
+
+void address_host(const struct env_address *peer, char text[INET6_ADDRSTRLEN])
+{
+    static const uint8_t mapped[12] = { [10] = 0xff, [11] = 0xff };
+    uint8_t bytes[16];
+
+    text[0] = '\0';
+    if (!address_bytes(&peer->sockaddr, bytes))
+        return;
+    if (memcmp(bytes, mapped, sizeof(mapped)) == 0)
+        inet_ntop(AF_INET, bytes + 12, text, INET6_ADDRSTRLEN);
+    else
+        inet_ntop(AF_INET6, bytes, text, INET6_ADDRSTRLEN);
+}
