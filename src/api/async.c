@@ -106,6 +106,8 @@ static bool job_start_leased(struct job *job)
     struct deed *deed = &job->deed;
     bool is_write = deed->op == FOP_WRITEV;
 
+    if (is_write && (job->file->fd->flags & (O_DSYNC | O_DIRECT)) == O_DSYNC)
+        return false; /* XFS would sync on the thread that drives the ring */
     if (gate_is_shut(graph)) /* an asynchronous call does not wait for an edit */
         return false;
     graph_enter(graph);

@@ -15,6 +15,7 @@ graph_sources = files(
     'inode_lru.c',
     'latency.c',
     'lease_io.c',
+    'lease_record.c',
     'lease_table.c',
     'meta.c',
     'oplist.c',

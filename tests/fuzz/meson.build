@@ -15,6 +15,7 @@ fuzz_targets = {
     'fop_args': [sample, graph, fop, rpc, core],
     'fop_reply': [sample, graph, fop, rpc, core],
     'handshake_request': [mgmt],
+    'lease_message': [fop, core],
     'rpc_record': [graph, fop, rpc, core],
     'store': [mgmt, rpc, core],
     'upcall': [xlators, graph, fop, rpc, core],

@@ -6,7 +6,72 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "graph/bypass.h"
+#include "graph/lease_record.h"
 #include "mgmt/commands/ask.h"
+
+/* --- a brick that is down --------------------------------------------------------------------- */
+
+struct inspection {
+    const char *brick_path;
+    unsigned rights;
+    json_t *leases;
+};
+
+static void add_if_in_use(json_t *leases, int root, uint32_t slot,
+                          const struct lease_record *record)
+{
+    char gfid[UUID_TEXT_SIZE];
+    char path[32 + UUID_TEXT_SIZE];
+
+    gfid_format(&record->gfid, gfid);
+    snprintf(path, sizeof(path), ".glusterfs/%.2s/%.2s/%s", gfid, gfid + 2, gfid);
+    AUTO_FD fd = env_openat(root, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
+    if (fd < 0 || !lease_slot_is_locked(fd, slot))
+        return;
+    json_t *lease = json_pack("{s:o, s:s, s:i, s:i, s:b}", "file", json_sprintf("<gfid:%s>", gfid),
+                              "access", record->rights & BYPASS_WRITE ? "write" : "read", "holder",
+                              record->holder_pid, "opener", record->opener_pid, "passthrough",
+                              true);
+    json_array_append_new(leases, lease);
+}
+
+static void inspect_hop(void *arg)
+{
+    const struct inspection *inspection = arg;
+    AUTO_FREE struct lease_record *records = NULL;
+    AUTO_FD root = env_openat(AT_FDCWD, inspection->brick_path, O_PATH | O_CLOEXEC, 0);
+    int count = root < 0 ? 0 : lease_records_read(root, ".glusterfs/mortar/leases", &records);
+
+    for (int slot = 0; slot < count; slot++)
+        if ((records[slot].rights & BYPASS_PINNED) && (records[slot].rights & inspection->rights))
+            add_if_in_use(inspection->leases, root, (uint32_t)slot, &records[slot]);
+}
+
+/* Only passthrough outlives its brick, and only one-brick volumes have it. If that brick is ours
+ * and has not replied, its journal stands in for the reply. */
+static void inspect_down_brick(const struct change *change, const struct volume *volume,
+                               enum recall_scope scope, json_t *replies)
+{
+    struct brick_state state;
+
+    if (volume->brick_count != 1 || replies_count(replies) == 1)
+        return;
+    bricks_state(change->glusterd->bricks, volume, 0, &state);
+    if (!state.is_local)
+        return;
+    struct inspection inspection = {
+        .brick_path = volume->bricks[0].path,
+        .rights = scope == RECALL_ALL ? BYPASS_ALL : BYPASS_WRITE,
+        .leases = json_array(),
+    };
+    hop(pool_default(), inspect_hop, &inspection);
+    int count = (int)json_array_size(inspection.leases);
+    json_array_set_new(replies, 0,
+                       json_pack("{s:i, s:o}", "outstanding", count, "leases", inspection.leases));
+}
+
+/* --- the recall ------------------------------------------------------------------------------- */
 
 static void print_lease(FILE *out, const json_t *lease, const struct brick *brick)
 {
@@ -59,17 +124,28 @@ static int refuse_if_outstanding(struct change *change, const json_t *replies,
                   change->name, list);
 }
 
+static json_t *ask_bricks(const struct change *change, const struct volume *volume,
+                          enum recall_scope scope)
+{
+    json_t *request = json_pack("{s:s, s:b}", "command", "recall", "readers", scope == RECALL_ALL);
+
+    return bricks_ask_all(change->glusterd, volume, ALL_BRICKS, request,
+                          env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+}
+
 int leases_recall(struct change *change, enum recall_scope scope)
 {
     AUTO(config) config = pool_get(change->glusterd->pool);
     const struct volume *volume = config_volume(config, change->name);
 
-    if (!volume || volume->status != VOLUME_STARTED)
+    if (!volume)
         return 0;
-    json_t *request = json_pack("{s:s, s:b}", "command", "recall", "readers", scope == RECALL_ALL);
-    json_t *replies = bricks_ask_all(change->glusterd, volume, ALL_BRICKS, request,
-                                     env_now_ns() + ASK_LIMIT_S * NS_PER_S);
-    int ret = replies ? refuse_if_outstanding(change, replies, volume) : -ENOMEM;
+    json_t *replies = volume->status == VOLUME_STARTED ? ask_bricks(change, volume, scope)
+                                                       : json_pack("[n]");
+    if (!replies)
+        return -ENOMEM;
+    inspect_down_brick(change, volume, scope, replies);
+    int ret = refuse_if_outstanding(change, replies, volume);
     json_decref(replies);
     return ret;
 }

@@ -6,19 +6,17 @@
 
 #include "graph/bypass.h"
 
-/* Opened for each use: a writable descriptor would prevent a read-only remount of an idle brick. */
-static int journal_open(const struct posix *posix, int flags)
-{
-    return env_openat(posix->mortar_fd, "leases", flags | O_NOFOLLOW | O_CLOEXEC, 0600);
-}
+static const char name[] = "leases";
 
+/* Opened for each use: a writable descriptor would prevent a read-only remount of an idle brick. */
 int lease_journal_write(const struct posix *posix, uint32_t slot, const struct lease_record *record)
 {
     struct lease_record copy = *record;
     const struct iovec iov = { &copy, sizeof(copy) };
 
     assert(slot < LEASE_SLOTS);
-    AUTO_FD fd = journal_open(posix, O_WRONLY | O_CREAT);
+    AUTO_FD fd = env_openat(posix->mortar_fd, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
+                            0600);
     if (fd < 0)
         return fd;
     ssize_t bytes = env_pwritev(fd, &iov, 1, slot * sizeof(copy), 0);
@@ -29,18 +27,7 @@ int lease_journal_write(const struct posix *posix, uint32_t slot, const struct l
 
 int lease_journal_read(const struct posix *posix, struct lease_record **ret_records)
 {
-    *ret_records = NULL;
-    if (env_kind() == ENV_SIM) /* which lends nothing */
-        return 0;
-    AUTO_FD fd = journal_open(posix, O_RDONLY);
-    if (fd < 0)
-        return fd == -ENOENT ? 0 : fd;
-    *ret_records = calloc(LEASE_SLOTS, sizeof(**ret_records));
-    if (!*ret_records)
-        return -ENOMEM;
-    const struct iovec iov = { *ret_records, LEASE_SLOTS * sizeof(**ret_records) };
-    ssize_t bytes = env_preadv(fd, &iov, 1, 0);
-    return bytes < 0 ? (int)bytes : (int)((size_t)bytes / sizeof(**ret_records));
+    return lease_records_read(posix->mortar_fd, name, ret_records);
 }
 
 bool lease_journal_has_writer(const struct posix *posix, const gfid_t *gfid)

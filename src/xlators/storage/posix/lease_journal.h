@@ -3,21 +3,8 @@
  * sync, since no lease outlives the host. All functions run inside hop. */
 #pragma once
 
-#include "fop/lease_message.h"
+#include "graph/lease_record.h"
 #include "xlators/storage/posix/posix.h"
-
-enum {
-    LEASE_SLOTS = 8192,
-};
-
-struct lease_record { /* in host byte order */
-    gfid_t gfid;
-    struct lease_time backing_mtime; /* at the grant */
-    uint32_t rights;                 /* enum bypass; 0: the slot is free */
-    int32_t holder_pid, opener_pid;
-    uint8_t unused[20];
-};
-static_assert(sizeof(struct lease_record) == 64, "disk size");
 
 must_check int lease_journal_write(const struct posix *posix, uint32_t slot,
                                    const struct lease_record *record);

@@ -49,11 +49,6 @@ static void slot_release(struct posix *posix, uint32_t slot)
     posix->loans->used[slot / 64] &= ~(1ULL << slot % 64);
 }
 
-static struct flock lock_of(uint32_t slot, short type)
-{
-    return (struct flock){ .l_type = type, .l_start = INT64_MAX - LEASE_SLOTS + slot, .l_len = 1 };
-}
-
 static void loan_push(struct posix *posix, struct loan *loan)
 {
     HOLD(&posix->mutex);
@@ -106,14 +101,13 @@ static void loan_free(struct posix *posix, struct loan *loan)
 /* Whether nobody has the descriptor any more. If so, the times of its writes are stored. */
 static bool loan_settle(struct posix *posix, const struct loan *loan)
 {
-    struct flock lock = lock_of(loan->slot, F_WRLCK);
     struct node *node;
     struct iatt stat;
 
     AUTO_FD fd = open_inode(posix, loan->entry.inode, O_RDONLY | O_NONBLOCK | O_CLOEXEC, &node);
     if (fd < 0)
         return fd == -ESTALE || fd == -ENOENT;
-    if (env_flock_ofd(fd, F_OFD_GETLK, &lock) < 0 || lock.l_type != F_UNLCK)
+    if (lease_slot_is_locked(fd, loan->slot))
         return false;
     if (!(loan->entry.rights & BYPASS_WRITE))
         return true;
@@ -211,13 +205,12 @@ static int open_locked(const struct lending *lending)
 {
     unsigned rights = lending->wanted->rights;
     int flags = open_flags(lending->io->flags) & ~(O_ACCMODE | O_TRUNC);
-    struct flock lock = lock_of(lending->slot, rights & BYPASS_WRITE ? F_WRLCK : F_RDLCK);
 
     if (rights & BYPASS_WRITE)
         flags |= rights & BYPASS_READ ? O_RDWR : O_WRONLY;
     AUTO_FD fd = lending->is_confined ? env_reopen_read_only(lending->io->fd, flags)
                                       : env_reopen(lending->io->fd, flags);
-    int ret = fd < 0 ? fd : env_flock_ofd(fd, F_OFD_SETLK, &lock);
+    int ret = fd < 0 ? fd : lease_slot_lock(fd, lending->slot, rights & BYPASS_WRITE);
     return ret < 0 ? ret : TAKE_FD(fd);
 }
 
