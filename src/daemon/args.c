@@ -35,7 +35,7 @@ enum key {
     KEY_QLEN, KEY_CONGESTION, KEY_KEEP_CACHE, KEY_WRITEBACK, KEY_GRANULARITY, KEY_AUTO_INVAL,
     KEY_READDIRP, KEY_EVENT_HISTORY, KEY_READERS, KEY_NO_ROOT_SQUASH, KEY_MAP_ROOT, KEY_DUMP_FUSE,
     KEY_MOUNTOPTS, KEY_TABLE_SIZE, KEY_FLUSH_INTERRUPT, KEY_EPERM_RATELIMIT, KEY_METRICS_PORT,
-    KEY_DISPLAY_NAME,
+    KEY_HANDLE_LIMIT, KEY_DISPLAY_NAME,
 };
 
 #define HIDDEN OPTION_HIDDEN
@@ -131,6 +131,8 @@ static const struct argp_option argp_options[] = {
     { "resolve-gids", KEY_RESOLVE_GIDS, 0, 0, "Find more than 32 groups of a process", 0 },
     { "lru-limit", KEY_LRU_LIMIT, "N", 0,
       "How many unused files the kernel may remember; 0: no limit [default: 0]", 0 },
+    { "file-handle-limit", KEY_HANDLE_LIMIT, "N", 0,
+      "How many files that the kernel dropped keep their file handles [default: 131072]", 0 },
     { "inode-table-size", KEY_TABLE_SIZE, "N", 0, "Accepted: the table grows by itself", 0 },
     { "invalidate-limit", KEY_INVALIDATE_LIMIT, "N", 0,
       "How many of the others it forgets at once, up to 512 [default: 512]", 0 },
@@ -199,6 +201,8 @@ static const struct {
       0, INT32_MAX, NULL },
     { KEY_LRU_LIMIT, "lru-limit", FUSE_INT, NULL, "unknown LRU limit option %s",
       0, INT32_MAX, NULL },
+    { KEY_HANDLE_LIMIT, "file-handle-limit", FUSE_INT, NULL, "unknown file handle limit %s",
+      0, 1 << 24, NULL },
     { KEY_INVALIDATE_LIMIT, "invalidate-limit", FUSE_INT, NULL,
       "unknown invalidate limit option %s", 0, INT32_MAX, NULL },
     { KEY_QLEN, "background-qlen", FUSE_INT, NULL, "unknown background qlen option %s", 16, 65536,

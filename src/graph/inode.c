@@ -119,12 +119,21 @@ struct inode_lru *inode_table_lru(struct inode_table *table)
     return &table->lru;
 }
 
-static uint64_t gfid_hash(const gfid_t *gfid)
+uint64_t gfid_key(const gfid_t *gfid)
 {
     uint64_t half[2];
     memcpy(half, gfid, sizeof(half));
-    uint64_t hash = (half[0] ^ half[1]) * 0x9e3779b97f4a7c15ull; /* gfids are random already */
-    return hash ^ (hash >> 29);
+    return (half[0] ^ half[1]) * 0x9e3779b97f4a7c15ull >> 3; /* gfids are random already */
+}
+
+static uint64_t key_hash(uint64_t key)
+{
+    return key ^ (key >> 29);
+}
+
+static uint64_t gfid_hash(const gfid_t *gfid)
+{
+    return key_hash(gfid_key(gfid));
 }
 
 static struct shard *shard_of(struct inode_table *table, uint64_t hash)
@@ -196,6 +205,35 @@ static struct inode *find_locked(struct shard *shard, uint64_t hash, const gfid_
     return NULL;
 }
 
+static struct inode *key_owner_locked(struct shard *shard, uint64_t key)
+{
+    if (!shard->buckets)
+        return NULL;
+    for (struct inode *inode = *bucket_of(shard, key_hash(key)); inode; inode = inode->next)
+        if (inode->owns_key && gfid_key(&inode->gfid) == key)
+            return inode;
+    return NULL;
+}
+
+struct inode *inode_by_key(struct inode_table *table, uint64_t key)
+{
+    struct shard *shard = shard_of(table, key_hash(key));
+
+    HOLD(&shard->mutex);
+    return key_owner_locked(shard, key);
+}
+
+bool gfid_by_key(struct inode_table *table, uint64_t key, gfid_t *ret_gfid)
+{
+    struct shard *shard = shard_of(table, key_hash(key));
+
+    HOLD(&shard->mutex);
+    const struct inode *inode = key_owner_locked(shard, key);
+    if (inode)
+        *ret_gfid = inode->gfid;
+    return inode != NULL;
+}
+
 static struct inode *inode_new_locked(struct inode_table *table, struct shard *shard, uint64_t hash,
                                       const gfid_t *gfid)
 {
@@ -205,6 +243,7 @@ static struct inode *inode_new_locked(struct inode_table *table, struct shard *s
     if (!inode)
         return NULL;
     inode->gfid = *gfid;
+    inode->owns_key = !key_owner_locked(shard, gfid_key(gfid));
     inode->table = table;
     inode->refs = 1;
     inode->type = gfid_is_root(gfid) ? S_IFDIR : 0;

@@ -47,6 +47,7 @@ struct inode {
     _Atomic uint32_t type;      /* S_IFMT bits when known, 0 before */
     _Atomic uint64_t lookups; /* a front door's count (FUSE nlookup); it holds one ref while > 0 */
     struct slots slots;         /* ended by xlator_type.forget */
+    bool owns_key;              /* fixed: inode_by_key finds it */
     struct inode *next;         /* in its hash chain */
     LIST_HEAD(, fd) fds;        /* open files of it, but anonymous ones; under slots.mutex */
     _Atomic bool is_retained, is_recent; /* inode_lru.c */
@@ -58,6 +59,12 @@ void inode_table_free(struct inode_table *table); /* asserts that none is left r
 /* Shared reference to the inode of that gfid, made when needed. NULL: no memory. */
 struct inode *inode_get(struct inode_table *table, const gfid_t *gfid) nowait;
 struct inode *inode_find(struct inode_table *table, const gfid_t *gfid) nowait; /* NULL: unknown */
+/* A 61-bit digest of a gfid. Of the inodes in a table that share a key, at most one owns it. */
+uint64_t gfid_key(const gfid_t *gfid) nowait;
+/* Borrowed, so something else must keep it alive; NULL: none. */
+struct inode *inode_by_key(struct inode_table *table, uint64_t key) nowait;
+/* For a key whose owner may be freed at any time. false: it has none. */
+bool gfid_by_key(struct inode_table *table, uint64_t key, gfid_t *ret_gfid) nowait;
 struct inode *inode_ref(struct inode *inode) nowait;
 /* May run translators' forget hooks (which must not wait). */
 void inode_unref(struct inode *inode) nowait;

@@ -1,14 +1,18 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Features of Linux that programs expect of a local file system, on a mount."""
+import ctypes
 import errno
 import os
 import pathlib
+import struct
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cluster
 import harness
+
+LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def shell(test, folder, script):
@@ -34,6 +38,41 @@ def outdated_name_does_not_open_an_unlinked_file(test, pool, mount):
             shell(test, mount.dir, "echo other >new; mv new name")
             path.write_text("latest")
             test.equal((old.read(), path.read_text()), ("old", "latest"), "both files")
+
+
+def handle_of(path):
+    handle = ctypes.create_string_buffer(struct.pack("I", 128), 136)
+    if LIBC.name_to_handle_at(-1, path.encode(), handle, ctypes.byref(ctypes.c_int()), 0) < 0:
+        raise OSError(ctypes.get_errno(), path)
+    return handle.raw
+
+
+def through_handle(mount, handle, action):
+    root = os.open(mount.dir, os.O_RDONLY)
+    fd = LIBC.open_by_handle_at(root, handle, os.O_RDONLY)
+    os.close(root)
+    if fd < 0:
+        return errno.errorcode[ctypes.get_errno()]
+    try:
+        return action(pathlib.Path(f"/proc/self/fd/{fd}"))
+    finally:
+        os.close(fd)
+
+
+def file_handle_outlives_the_cached_inode(test, pool, mount):
+    def forget_inodes():
+        test.run(["mount", "-i", "-o", "remount", "unused", mount.dir])
+
+    shell(test, mount.dir, "mkdir -p a/b/c; echo text >a/b/f; touch gone")
+    file, folder, gone, meta = (handle_of(f"{mount.dir}/{name}")
+                                for name in ("a/b/f", "a/b/c", "gone", ".meta/version"))
+    shell(test, mount.dir, "mv a/b/f a/g; rm gone")
+    for _ in range(test.number(3, 200)):
+        forget_inodes()
+        test.equal(through_handle(mount, file, pathlib.Path.read_text), "text\n", "a file")
+        test.equal(through_handle(mount, folder, os.readlink), mount.dir + "/a/b/c", "a directory")
+        for handle in gone, meta, file[:8] + test.random.randbytes(128):
+            test.equal(through_handle(mount, handle, os.stat), "ESTALE", "an invalid handle")
 
 
 def overlayfs_takes_the_mount_as_its_upper_layer(test, pool, mount):
@@ -72,6 +111,7 @@ def story(test):
     mount = pool.mount("v")
     for case in (unlinked_file_opens_through_its_descriptor,
                  outdated_name_does_not_open_an_unlinked_file,
+                 file_handle_outlives_the_cached_inode,
                  overlayfs_takes_the_mount_as_its_upper_layer,
                  ancestry_path_lists_the_names_of_a_file):
         with test.step(case.__name__, limit=300):

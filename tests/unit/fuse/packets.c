@@ -59,7 +59,7 @@ static void init_honours_options(void)
     check(flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP);
     check(!(flags & FUSE_DO_READDIRPLUS));
     check(!(flags & FUSE_AUTO_INVAL_DATA));
-    check(!(flags & FUSE_EXPORT_SUPPORT)); /* it would name inodes that are forgotten */
+    check(flags & FUSE_EXPORT_SUPPORT);
     kernel_free(kernel);
 }
 

@@ -43,6 +43,23 @@ static void one_gfid_is_one_inode_while_anybody_holds_it(void **state)
     inode_table_free(table);
 }
 
+static void only_one_of_two_colliding_gfids_owns_their_key(void **state)
+{
+    const gfid_t one = { .bytes[3] = 7 }, two = { .bytes[11] = 7 };
+    struct inode_table *table;
+    (void)state;
+
+    assert_int_equal(gfid_key(&one), gfid_key(&two));
+    assert_int_equal(inode_table_new(&table), 0);
+    struct inode *first = inode_get(table, &one), *second = inode_get(table, &two);
+    assert_true(first->owns_key && !second->owns_key);
+    assert_ptr_equal(inode_by_key(table, gfid_key(&two)), first);
+    inode_unref(first);
+    assert_null(inode_by_key(table, gfid_key(&two)));
+    inode_unref(second);
+    inode_table_free(table);
+}
+
 static void count_one(struct inode *inode, void *arg)
 {
     assert_true(inode->refs >= 2);
@@ -289,6 +306,7 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_gfid_is_one_inode_while_anybody_holds_it),
+        cmocka_unit_test(only_one_of_two_colliding_gfids_owns_their_key),
         cmocka_unit_test(the_table_grows_with_what_is_in_it),
         cmocka_unit_test(slots_hold_one_state_a_translator),
         cmocka_unit_test(files_and_clients_end_theirs),

@@ -9,6 +9,7 @@
 #include "fop/rename_flags.h"
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/export.h"
 #include "xlators/mount/fuse/file.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
@@ -32,7 +33,7 @@ void nodeid_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count)
     else if (nodeid_is_alias(nodeid))
         alias_forget(fuse, nodeid, count);
     else if (nodeid != FUSE_ROOT_ID)
-        inode_lookups_drop(nodeid_inode(fuse, nodeid), count);
+        export_forget(fuse, nodeid_inode(fuse, nodeid), count);
 }
 
 int entry_fill(struct request *req, const struct iatt *stat, struct fuse_entry_out *ret_entry,

@@ -340,6 +340,7 @@ static void fuse_fini(struct xlator *xl)
     traffic_end(fuse);
     free(fuse->mountpoint);
     free(fuse->ring_queues);
+    free(fuse->forgotten);
     group_cache_fini(&fuse->groups);
     for (int i = 0; i < FUSE_PENDING_BUCKETS; i++)
         pthread_mutex_destroy(&fuse->pending[i].mutex);
@@ -458,6 +459,9 @@ static const struct option fuse_options[] = {
                .max = INT32_MAX,
                .help = "How many files that nobody has open the kernel may remember (Linux 6.18); "
                        "0: as many as it has memory for."),
+    OPTION_INT(struct fuse, FIELD(file_handle_limit), "file-handle-limit", .fallback = "131072",
+               .min = 0, .max = 1 << 24,
+               .help = "How many files that the kernel has dropped stay reachable by file handle."),
     OPTION_INT(struct fuse, FIELD(invalidate_limit), "invalidate-limit", .fallback = "0", .min = 0,
                .max = INT32_MAX, .help = "How many of them it is asked to forget at once; 0: 512."),
     OPTION_BOOL(struct fuse, FIELD(auto_invalidation), "auto-invalidation", .fallback = "true",

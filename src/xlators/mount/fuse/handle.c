@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* What the kernel's numbers stand for: nodeid an inode (its address; the root is 1), fh a handle.
+/* What the kernel's numbers stand for: nodeid an inode (the root is 1), fh a handle.
  * The kernel names only what we gave it and it did not give back: an inode lives while its count of
  * look-ups is not zero, a handle until RELEASE. Requests that last longer hold what they name
  * (subjects.h). */
@@ -11,14 +11,24 @@
 #include "xlators/mount/fuse/state.h"
 
 /* --- inodes ----------------------------------------------------------------------------------- */
+/* A nodeid derives from the gfid, so that file handles outlive the inode (export.h). If two gfids
+ * collide, the later inode uses its address. */
+#define ADDRESS_NODE (1ull << 61)
+
 uint64_t inode_nodeid(const struct inode *inode)
 {
-    return gfid_is_root(&inode->gfid) ? FUSE_ROOT_ID : (uint64_t)(uintptr_t)inode;
+    uint64_t key = gfid_key(&inode->gfid);
+
+    if (gfid_is_root(&inode->gfid))
+        return FUSE_ROOT_ID;
+    return inode->owns_key && key > FUSE_ROOT_ID ? key : ADDRESS_NODE | (uintptr_t)inode;
 }
 
 struct inode *nodeid_inode(const struct fuse *fuse, uint64_t nodeid)
 {
-    return nodeid == FUSE_ROOT_ID ? fuse->root : (struct inode *)(uintptr_t)nodeid;
+    if (nodeid & ADDRESS_NODE)
+        return (struct inode *)(uintptr_t)(nodeid & ~ADDRESS_NODE);
+    return nodeid == FUSE_ROOT_ID ? fuse->root : inode_by_key(fuse->root->table, nodeid);
 }
 
 /* The step from zero takes a reference, the step to zero gives it back; the caller holds one of its

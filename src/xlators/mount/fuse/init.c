@@ -25,6 +25,8 @@ static uint64_t flags_wanted(const struct fuse_options *options)
                      FUSE_MAX_PAGES | FUSE_CACHE_SYMLINKS | FUSE_HANDLE_KILLPRIV_V2 |
                      FUSE_SETXATTR_EXT | FUSE_INIT_EXT | WIRE_INIT_DIRECT_IO_ALLOW_MMAP;
 
+    if (options->file_handle_limit > 0)
+        flags |= FUSE_EXPORT_SUPPORT;
     if (options->auto_invalidation)
         flags |= FUSE_AUTO_INVAL_DATA;
     if (options->use_readdirp)

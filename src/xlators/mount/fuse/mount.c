@@ -9,15 +9,19 @@
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "xlators/mount/fuse/fuse_wire.h"
+#include "xlators/mount/fuse/fusermount.h"
 
 enum {
     DATA_SIZE = 4096
 };
+/* Of fspick(2) and fsconfig(2), which glibc declares only since 2.36. */
+enum { PICK_CLOEXEC = 1, PICK_NO_AUTOMOUNT = 4, CONFIG_RECONFIGURE = 7 };
 #define DEVICE "/dev/fuse"
 #define TYPE "fuse.glusterfs"
 
@@ -46,6 +50,8 @@ static const struct {
     { "nolazytime", 0, MS_LAZYTIME },
     { "lazyatime", MS_LAZYTIME, 0 },
     { "nolazyatime", 0, MS_LAZYTIME },
+    { "nosymfollow", MS_NOSYMFOLLOW, 0 },
+    { "symfollow", 0, MS_NOSYMFOLLOW },
     { "sync", MS_SYNCHRONOUS, 0 },
     { "async", 0, MS_SYNCHRONOUS },
     { "dirsync", MS_DIRSYNC, 0 },
@@ -210,23 +216,39 @@ static int mount_call(struct mount_request *request, mode_t mode)
     return fail(request, ret, strerror(-ret));
 }
 
+static int mount_as_root(struct mount_request *request, mode_t mode)
+{
+    int ret = device_open(request);
+
+    if (ret == 0 && (ret = mount_call(request, mode)) < 0)
+        close(TAKE_FD(request->fd));
+    return ret;
+}
+
+static int mount_as_user(struct mount_request *request)
+{
+    char data[DATA_SIZE] = "";
+    unsigned long flags = request->read_only ? MS_RDONLY : 0;
+
+    if (request->options && mount_options_split(request->options, &flags, data, sizeof(data)) < 0)
+        return fail(request, -E2BIG, "the mount options are too long");
+    if (fusermount_mount(request, flags, data) == 0)
+        return 0;
+    return fail(request, -EPERM,
+                "only root may mount, or a user with fusermount3 (package fuse3) who can write "
+                "to the directory and to " DEVICE);
+}
+
 int mount_do(struct mount_request *request)
 {
     mode_t mode = 0;
 
     request->fd = -1;
-    if (geteuid() != 0)
-        return fail(request, -EPERM, "only root may mount");
     int ret = mountpoint_check(request, &mode);
     if (ret == 0)
-        ret = device_open(request);
+        ret = geteuid() == 0 ? mount_as_root(request, mode) : mount_as_user(request);
     if (ret < 0)
         return ret;
-    ret = mount_call(request, mode);
-    if (ret < 0) {
-        close(TAKE_FD(request->fd));
-        return ret;
-    }
     if (mount_dev(request->path, &request->dev) < 0)
         request->dev = 0; /* not known: whoever unmounts must do it by hand */
     return 0;
@@ -272,6 +294,8 @@ int mount_undo(const char *mountpoint, uint64_t dev, bool force)
 {
     if (!is_mounted(mountpoint, dev))
         return 0; /* somebody has unmounted it: what is there now is another's */
+    if (geteuid() != 0)
+        return fusermount_unmount(mountpoint, force) < 0 ? -EBUSY : 0;
     pid_t child = fork();
     if (child < 0)
         return -errno;
@@ -286,8 +310,8 @@ int mount_undo(const char *mountpoint, uint64_t dev, bool force)
 static _Noreturn void forget_in_child(const char *mountpoint)
 {
     (void)close_range(STDERR_FILENO + 1, ~0U, 0);
-    int fd = fspick(AT_FDCWD, mountpoint, FSPICK_CLOEXEC | FSPICK_NO_AUTOMOUNT);
-    int ret = fd < 0 ? fd : fsconfig(fd, FSCONFIG_CMD_RECONFIGURE, NULL, NULL, 0);
+    long fd = syscall(SYS_fspick, AT_FDCWD, mountpoint, PICK_CLOEXEC | PICK_NO_AUTOMOUNT);
+    long ret = fd < 0 ? fd : syscall(SYS_fsconfig, fd, CONFIG_RECONFIGURE, NULL, NULL, 0);
     _exit(ret < 0 ? errno : 0);
 }
 

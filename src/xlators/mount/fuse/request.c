@@ -10,6 +10,7 @@
 #include "graph/gate.h"
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/device.h"
+#include "xlators/mount/fuse/export.h"
 #include "xlators/mount/fuse/subjects.h"
 #include "xlators/mount/fuse/tree.h"
 
@@ -613,7 +614,9 @@ static void request_admit(struct request *req)
     static const struct operation unknown = { "unknown", unsupported_run, 0, OP_EARLY };
 
     count_add(&req->fuse->requests, 1);
-    req->operation = tree_operation(req);
+    req->operation = export_operation(req);
+    if (!req->operation)
+        req->operation = tree_operation(req);
     if (!req->operation && req->fuse->options.gfid_access)
         req->operation = alias_operation(req);
     if (!req->operation)

@@ -24,6 +24,7 @@ enum operation_flags {
     OP_SIGNALS = 8, /* any signal of the caller ends the wait; others only end when it dies */
     OP_NO_REPLY = 16,
     OP_INODE = 32, /* names no entry: "no such file" is about the inode that the kernel knew */
+    OP_ANY_NODEID = 128, /* its nodeid need not name a live inode */
     OP_SPARE = 64, /* the kernel does well without it: after ENOSYS it does not ask again */
 };
 

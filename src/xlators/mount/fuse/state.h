@@ -37,6 +37,7 @@ struct fuse_options {
     int64_t client_pid, uid_map_root, gid_timeout;
     int64_t background_qlen, congestion_threshold, reader_threads, times_granularity;
     int64_t lru_limit, invalidate_limit;
+    int64_t file_handle_limit;
     bool read_only, keep_cache, acl, selinux, ino32, use_readdirp, no_root_squash, capability;
     bool writeback_cache, auto_invalidation, gfid_access;
 };
@@ -148,6 +149,8 @@ struct fuse {
     uint64_t alias_ways;
     /* Released, but not yet without locks: who asks for one of these files waits. Under mutex. */
     LIST_HEAD(, handle) unlocking;
+    gfid_t *forgotten; /* a ring of file_handle_limit entries (export.c); under mutex */
+    uint64_t forgotten_count;
     struct replaced replaced[FUSE_REPLACED_MAX]; /* under mutex */
     _Atomic unsigned replaced_count;
     struct caller callers[FUSE_CALLERS_KNOWN]; /* of one chore */

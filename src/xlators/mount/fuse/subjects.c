@@ -80,7 +80,7 @@ void subjects_hold(struct request *req)
     const struct places *at = req->in.opcode < ARRAY_SIZE(places) ? &places[req->in.opcode] : &none;
     struct subjects *subjects = &req->subjects;
 
-    if ((req->operation->flags & (OP_EARLY | OP_INLINE)) ||
+    if ((req->operation->flags & (OP_EARLY | OP_INLINE | OP_ANY_NODEID)) ||
         req->body_bytes < req->operation->body_min)
         return; /* these look at none */
     if (has_handle(req, at))

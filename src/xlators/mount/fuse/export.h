@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* File handles (open_by_handle_at, the kernel's NFS server) of inodes that the kernel has dropped.
+ *
+ * The kernel then sends LOOKUP "." with the old nodeid, which is too short to hold a gfid. So the
+ * mount keeps the gfids of the latest file-handle-limit forgotten inodes. */
+#pragma once
+
+#include "xlators/mount/fuse/request.h"
+
+/* NULL: the request is not such a LOOKUP. */
+const struct operation *export_operation(const struct request *req) nowait;
+/* Handles FORGET of an ordinary inode. */
+void export_forget(struct fuse *fuse, struct inode *inode, uint64_t count) nowait;
