@@ -7,3 +7,6 @@ configure_file(
     install: true,
     install_dir: get_option('sbindir'),
     install_mode: 'rwxr-xr-x')
+# A remount without an fstab line goes by the type in the mount table.
+install_symlink('mount.fuse.glusterfs', pointing_to: 'mount.glusterfs',
+    install_dir: get_option('sbindir'))

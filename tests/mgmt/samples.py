@@ -335,6 +335,9 @@ class Side:
         done = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               timeout=LIMIT_S, check=False)
         self.look(line, done.stdout)
+        # GlusterFS does not say which options have no effect
+        done.stderr = re.sub(r"Note: \S+ has no effect in Mortar: .*\n", "", done.stderr)
+        done.stdout = re.sub(r"\nNote: \S+ has no effect in Mortar: [^<\n]*", "", done.stdout)
         if is_compared:
             self.said.append("$ gluster %s%s\n%s--- stderr ---\n%s--- exit %d ---\n\n" % (
                 "--xml " if is_xml else "", line, normal(done.stdout), normal(done.stderr),

@@ -12,6 +12,7 @@ rows that say why not (`differs`). Nothing outlives the private mount and pid na
 """
 import ctypes
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -217,7 +218,9 @@ def device_rows():
     yield device("IPv6", "fe80::1,h2:/V", ["fe80::1", "h2"], "/V")
     yield device("IPv6 in brackets", "[fe80::1],h2:/V", ["fe80::1", "h2"], "/V",
                  differs="the other passes `[fe80:`")
-    yield device("a name too long is left out", "x" * 64 + ",h2:/V", ["h2"], "/V")
+    yield device("a name too long is left out", "x" * 256 + ",h2:/V", ["h2"], "/V")
+    yield device("a long name", "x" * 253 + ":/V", ["x" * 253], "/V",
+                 differs="the other takes 63 characters")
     yield device("63 characters are a name", "x" * 63 + ":/V", ["x" * 63], "/V")
     yield device("backup list", "h:/V", ["h", "a", "b"], "/V",
                  options="backup-volfile-servers=a:b")
@@ -412,6 +415,7 @@ def call(script, row, env):
         extra = [i for i, arg in enumerate(argv) if arg.startswith("--fuse-mountopts=")][:-1]
         argv = [arg for i, arg in enumerate(argv) if i not in extra]
     unmount_all(args[1] if len(args) > 1 and args[1].startswith(WORK) else mount_point)
+    done.stderr = re.sub(r"Note: mount option .*\n", "", done.stderr)   # fstab.py checks these
     return Outcome(argv, done.returncode,
                    done.stderr.replace(script, "ARGV0").replace(mount_point, "DIR"))
 

@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""mount(8), umount(8) and fstab with a real volume, and every way to name its server."""
+import errno
+import os
+import shutil
+import socket
+import stat
+import sys
+
+TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
+sys.path[:0] = [TESTS + "/lib", TESTS + "/gfapi"]
+import glfs
+import harness
+import management
+import volumes
+
+HOST = harness.ADDRESS
+LONG_NAME = "a" * 60 + ".storage.test"
+NOBODY = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
+
+
+def install(test):
+    """Into private views of /sbin, /etc and /dev/fuse."""
+    sbin, device = os.path.realpath("/sbin"), "/run/fuse"
+    for path in sbin, "/etc":
+        test.run(["mount", "-t", "overlay", "private", path, "-o", f"lowerdir={path},"
+                  f"upperdir={test.fresh_dir('upper')},workdir={test.fresh_dir('work')}"])
+    for name in "mount.glusterfs", "mount.fuse.glusterfs":
+        test.run(["install", TESTS + "/../scripts/mount.glusterfs", f"{sbin}/{name}"])
+    test.run(["install", harness.program_path("ours", "glusterfs"), sbin + "/glusterfs"])
+    harness.write_text("/etc/hosts", f"127.0.0.1 localhost\n{HOST} srv {LONG_NAME}\n")
+    os.mknod(device, stat.S_IFCHR, os.stat("/dev/fuse").st_rdev)
+    os.chmod(device, 0o666)
+    test.run(["mount", "--bind", device, "/dev/fuse"])
+
+
+def fstab(source, target, options="defaults"):
+    harness.write_text("/etc/fstab", f"{source} {target} glusterfs {options} 0 0\n")
+
+
+def mounted(test, target, column):
+    return test.run(["findmnt", "-n", "-o", column, target], ok=None).text.strip()
+
+
+def source_stays_as_typed(test, target, source, options="defaults"):
+    fstab(source, target, options)
+    for _ in range(2):
+        test.run(["mount", "-a"])
+    test.equal(mounted(test, target, "SOURCE"), source, "the mount table")
+    os.makedirs(target + "/sub", exist_ok=True)
+    test.run(["umount", source])
+
+
+def library_connects(test, transport, host):
+    api = glfs.Api(volumes.library("ours"))
+    fs = api.new("v")
+    api.set_volfile_server(fs, transport, host, 0)
+    test.equal(harness.errno_of(api.init, fs), 0, f"glfs_init with {transport} {host}")
+    api.fini(fs)
+
+
+def every_server_name_works(test, target, path):
+    hosts = ["srv", HOST, LONG_NAME, "srv:24007"]
+    hosts += ["::1", "[::1]", "[::1]:24007"] if has_ipv6() else []
+    for host in hosts:
+        source_stays_as_typed(test, target, host + ":/v")
+        library_connects(test, "tcp", host)
+    for source in "srv:v", "srv:/v/", "srv:v/sub", "srv:1,srv:/v":
+        source_stays_as_typed(test, target, source)
+    source_stays_as_typed(test, target, "srv:1:/v", "backupvolfile-server=" + hosts[-1])
+    source_stays_as_typed(test, target, "srv:/v", "transport=socket")
+    source_stays_as_typed(test, target, path + ":/v", "transport=unix")
+    os.chdir(os.path.dirname(path))
+    for name in path, os.path.basename(path):
+        library_connects(test, "unix", name)
+
+
+def remount_changes_the_flags(test, target):
+    fstab("srv:v", target, "ro,lazytime,user,log-level=INFO")
+    test.run(["mount", target])
+    for _ in "with an fstab line", "without":
+        for mode, expected in ("rw", 0), ("ro", errno.EROFS):
+            test.run(["mount", "-o", "remount," + mode, target])
+            test.equal(harness.errno_of(os.utime, target), expected, "a change when " + mode)
+            flags = mounted(test, target, "OPTIONS").split(",")
+            test.check({"lazytime", "nosuid"} <= set(flags), f"the other flags stay: {flags}")
+        harness.write_text("/etc/fstab", "")
+    test.run(["umount", target])
+
+
+def options_without_effect_say_so(test, target):
+    fstab("srv:v", target, "strictatime,volfile-max-fetch-attempts=2,file-handle-limit=9")
+    notes = test.run(["mount", target]).text.splitlines()
+    test.equal([note.split(" has no effect")[0].split()[-1] for note in notes],
+               ["fetch-attempts", "strictatime"], "the notes")
+    test.run(["umount", target])
+
+
+def a_user_mounts_and_unmounts(test, target):
+    if not shutil.which("fusermount3"):
+        test.skip("no fusermount3")
+        return
+    os.chown(target, 65534, 65534)
+    fstab("srv:v", target, "user,noauto")
+    test.run([*NOBODY, "mount", target])
+    test.equal(test.run([*NOBODY, "ls", target]).text, "sub\n", "the volume's contents")
+    test.run([*NOBODY, "umount", target])
+    test.equal(mounted(test, target, "SOURCE"), "", "the mount table")
+
+
+def has_ipv6():
+    return socket.has_ipv6 and os.path.exists("/proc/net/if_inet6")
+
+
+def story(test):
+    harness.disown_orphans()
+    install(test)
+    glusterd = management.Glusterd(test)
+    del glusterd.options["transport.socket.bind-address"]
+    glusterd.start().ask("volume-create", volume="v", force=True,
+                         bricks=[f"{HOST}:{test.fresh_dir('brick')}"])
+    glusterd.ask("volume-start", volume="v")
+    with test.step("every_server_name_works", limit=600):
+        every_server_name_works(test, test.fresh_dir("target"), glusterd.socket)
+    for case in (remount_changes_the_flags, options_without_effect_say_so,
+                 a_user_mounts_and_unmounts):
+        with test.step(case.__name__, limit=300):
+            case(test, test.fresh_dir("target"))
+
+
+harness.main(story, __doc__)
