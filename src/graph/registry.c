@@ -10,6 +10,7 @@
 #define REAL(name) extern const struct xlator_type name
 REAL(xlator_storage_posix);
 REAL(xlator_protocol_client);
+REAL(xlator_cluster_replicate);
 REAL(xlator_protocol_server);
 REAL(xlator_features_access_control);
 REAL(xlator_features_arbiter);
@@ -37,6 +38,7 @@ static const struct {
     { "storage/posix", { 0 }, &xlator_storage_posix },
     { "protocol/client", { 0 }, &xlator_protocol_client },
     { "protocol/server", { 0 }, &xlator_protocol_server },
+    { "cluster/replicate", { "cluster/afr" }, &xlator_cluster_replicate },
     { "features/access-control", { "system/posix-acl" }, &xlator_features_access_control },
     { "features/arbiter", { 0 }, &xlator_features_arbiter },
     { "features/barrier", { 0 }, &xlator_features_barrier },
@@ -62,8 +64,6 @@ static const struct {
 static const struct {
     const char *name, *reason;
 } refused[] = {
-    { "cluster/replicate", LATER ": a subvolume alone would miss the writes of the others" },
-    { "cluster/afr", LATER ": a subvolume alone would miss the writes of the others" },
     { "cluster/disperse", LATER },
     { "cluster/ec", LATER },
     { "features/bit-rot", LATER },

@@ -53,6 +53,7 @@ xlator_sources = files(
     'protocol/server/tidings.c',
 )
 subdir('storage/posix')
+subdir('cluster/replicate')
 subdir('mount/fuse')
 subdir('protocol/client')
 xlators_lib = static_library('xlators', xlator_sources,

@@ -647,7 +647,8 @@ struct xlator_link remote_link(struct xlator *xl)
     const struct remote *remote = xl->state;
     struct visit visit = remote_visit(remote);
     return (struct xlator_link){ .connection = visit.generation, .boot = visit.boot,
-                                 .is_mortar = remote->has_session, .is_local = remote->is_local };
+                                 .is_mortar = remote->has_session,
+                                 .is_local = remote->is_same_host };
 }
 
 static void tell_upcall(struct remote *remote, uint32_t procedure, struct reader *body)

@@ -117,7 +117,6 @@ struct remote {
     _Atomic bool uses_locks;
     _Atomic bool is_same_host;        /* connected by a unix socket, with a lease channel */
     _Atomic bool is_watched_closely;
-    _Atomic bool is_local;            /* the brick runs on this host */
     struct names *names;              /* what names lately meant */
 
     pthread_mutex_t mutex;            /* what follows */

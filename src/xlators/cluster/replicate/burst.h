@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A burst is a run of changes of one kind to one inode that share a lock and a dirty mark:
+ *
+ *     lock, mark dirty | change, change, ... | sync, clear dirty, unlock
+ *       first change     one round trip each   in the background, when idle or contended
+ *
+ * burst.c decides when a burst begins and ends. changelog.c keeps its marks on the bricks. */
+#pragma once
+
+#include "xlators/cluster/replicate/replicate.h"
+
+/* One operation's place in a burst. Claims that overlap run in order of arrival, so that every
+ * brick applies them in the same order. */
+struct claim {
+    struct inode *inode;
+    enum mark_kind kind;
+    uint64_t start, end; /* bytes or name hashes; end is exclusive */
+    struct burst *burst;
+    TAILQ_ENTRY(claim) link;
+};
+
+/* Acknowledged changes that were still unsynced when their burst lost quorum. */
+struct unsynced_changes {
+    replica_set holders;
+    uint32_t boot[REPLICAS_MAX];
+};
+
+/* The translator's state in an inode, under replicate.mutex. */
+struct replica_inode {
+    struct burst *burst[MARK_KINDS];
+    struct fcond changed;
+    struct unsynced_changes unsynced[MARK_KINDS];
+    uint64_t owner;         /* shared by its bursts, since data and metadata locks overlap */
+    _Atomic int sync_error; /* for the next fsync to report */
+    _Atomic bool is_new;    /* created by this client and not yet written */
+
+    /* sources.c */
+    replica_set readable[MARK_KINDS];
+    uint64_t epoch, checked_ns, invalidated_ns;
+    /* readdir.c: the brick whose cookies anonymous descriptors use */
+    _Atomic replica_set listed_from;
+};
+
+struct burst {
+    struct replicate *rep;
+    struct inode *inode;
+    struct replica_inode *state;
+    enum mark_kind kind;
+
+    /* Fixed once the burst is open. */
+    struct replica_view view;
+    struct replica_lock lock;
+    replica_set marked;  /* carry our dirty mark */
+    replica_set sources; /* were up to date at the start */
+    bool was_dirty;      /* an earlier burst did not finish */
+
+    struct fmutex blaming;
+    _Atomic replica_set active; /* have every change of this burst; shrinks under `blaming` */
+    _Atomic replica_set blamed; /* grows under `blaming` */
+    _Atomic bool may_differ;    /* a change failed halfway: the dirty mark stays for self-heal */
+    _Atomic uint64_t changes, synced; /* how many changes need a sync, and how many had one */
+    _Atomic uint64_t polled_ns;       /* when a write last asked whether others want the lock */
+    _Atomic uint64_t append_offset;   /* the file's size if the latest change was an append, or 0 */
+
+    /* Under replicate.mutex. */
+    TAILQ_ENTRY(burst) link;
+    TAILQ_HEAD(, claim) claims;
+    struct fcond closer;
+    bool is_open, is_closing, is_contended;
+    bool is_deferred; /* due to end, but too many others are ending */
+    uint64_t opened_ns, used_ns;
+};
+
+/* --- burst.c ---------------------------------------------------------------------------------- */
+
+/* Creates the state on first use. NULL: no memory. */
+struct replica_inode *replica_inode_of(struct replicate *rep, struct inode *inode) nowait;
+/* Joins the inode's burst or opens one, then waits for earlier overlapping claims. */
+must_check int burst_join(struct replicate *rep, struct claim *claim);
+void burst_leave(struct claim *claim) nowait;
+/* Admits no more claims. */
+void burst_retire(struct burst *burst) nowait;
+/* Whether this client has changes of that kind that a sync must account for. */
+bool burst_has_unsynced(struct replicate *rep, struct inode *inode, enum mark_kind kind);
+/* Ends the inode's burst soon, because somebody else wants its lock. */
+void burst_yield(struct replicate *rep, struct inode *inode, enum mark_kind kind) nowait;
+/* Yields if a brick counts more inodelks on the file than this client holds. */
+void burst_note_lock_count(struct burst *burst, int64_t count) nowait;
+void bursts_yield_all(struct replicate *rep) nowait;
+/* Ends every burst and waits for that. */
+void bursts_drain(struct replicate *rep);
+
+/* --- changelog.c ------------------------------------------------------------------------------ */
+
+/* The pre-op: locks, marks dirty and finds the sources. */
+must_check int changelog_open(struct burst *burst);
+/* Whether the active bricks among these are a quorum that includes a source. */
+bool changelog_is_viable(const struct burst *burst, replica_set survivors) nowait;
+/* Continues with the survivors only. On success every other brick is blamed on their disks. */
+must_check int changelog_settle(struct burst *burst, replica_set survivors);
+/* The post-op: syncs, clears the dirty mark and unlocks. Also follows a failed pre-op. */
+void changelog_close(struct burst *burst);

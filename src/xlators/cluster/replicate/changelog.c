@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The marks that a burst leaves on the bricks.
+ *
+ * Dirty means that the copies may differ in changes that no sync has acknowledged. It is set before
+ * the first change and cleared only after a sync, so it covers the death of the client and the
+ * power loss of any brick. Blame means that a brick has missed changes. Only a quorum that includes
+ * an up-to-date brick may blame, which is why some brick always stays free of it. */
+#include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/operations.h"
+
+#define RECONNECT_GRACE_NS (2 * NS_PER_S)
+#define RECONNECT_POLL_NS (50 * NS_PER_MS)
+
+/* --- blame ------------------------------------------------------------------------------------ */
+
+bool changelog_is_viable(const struct burst *burst, replica_set survivors)
+{
+    survivors &= burst->active;
+    return (survivors & burst->sources) && replica_is_quorum(burst->rep, survivors);
+}
+
+/* Returns where the blame is on disk. The thin arbiter stays locked until the brick has it too, so
+ * that self-heal cannot find the brick clean and clear the arbiter in between. */
+static replica_set write_blame(struct burst *burst, replica_set missing, int *ret_error)
+{
+    struct replicate *rep = burst->rep;
+    struct mark_delta delta = { .is_durable = true };
+    struct thin_arbiter arbiter = { 0 };
+    struct marks marks = { 0 };
+
+    for_each_replica(i, missing) {
+        delta.pending[i][burst->kind] = 1;
+        if (burst->kind == MARK_ENTRY && rep->granular_entry_heal)
+            delta.pending[i][MARK_DATA] = 1; /* no names are recorded: compare all of them */
+    }
+    if (rep->thin_arbiter_brick &&
+        (thin_arbiter_begin(rep, &arbiter) < 0 || thin_arbiter_add(&arbiter, &delta) < 0))
+        *ret_error = -ENOTCONN;
+    else
+        *ret_error = marks_add(&burst->view, burst->active, burst->inode, &delta, &marks);
+    thin_arbiter_end(&arbiter);
+    count_add(&rep->blames, 1);
+    if (missing & replica_connected(rep))
+        rep->epoch++;
+    return marks.known;
+}
+
+static int blame_all_but(struct burst *burst, replica_set survivors)
+{
+    replica_set missing = 0;
+    int error = -ENOTCONN;
+
+    FLOCK(&burst->blaming);
+    while (changelog_is_viable(burst, survivors)) {
+        burst->blamed |= missing;
+        burst->active &= survivors;
+        missing = burst->rep->all & ~burst->active & ~burst->blamed;
+        if (!missing)
+            return 0;
+        survivors = write_blame(burst, missing, &error);
+    }
+    return error < 0 ? error : -ENOTCONN;
+}
+
+int changelog_settle(struct burst *burst, replica_set survivors)
+{
+    if ((survivors | burst->blamed) == burst->rep->all)
+        return 0;
+    int ret = blame_all_but(burst, survivors);
+    if (ret < 0)
+        burst_retire(burst);
+    return ret;
+}
+
+/* --- changes that outlive their burst unsynced ------------------------------------------------ */
+
+static void report_loss(struct burst *burst, int error)
+{
+    char gfid[UUID_TEXT_SIZE];
+
+    log_error(burst->rep->xl, error,
+              "unsynced changes to gfid %s may be lost: its next fsync fails",
+              gfid_format(&burst->inode->gfid, gfid));
+    burst->state->sync_error = error;
+}
+
+static void set_unsynced(struct burst *burst, replica_set holders)
+{
+    struct unsynced_changes *unsynced = &burst->state->unsynced[burst->kind];
+
+    HOLD(&burst->rep->mutex);
+    unsynced->holders = holders;
+    for_each_replica(i, holders)
+        unsynced->boot[i] = burst->view.link[i].boot;
+}
+
+/* After an outage bricks reconnect one by one, and only a connected one can be vouched for. */
+static void await_holders(const struct burst *burst)
+{
+    replica_set holders = burst->state->unsynced[burst->kind].holders;
+    uint64_t until_ns = env_now_ns() + RECONNECT_GRACE_NS;
+
+    while ((holders & ~replica_connected(burst->rep)) && env_now_ns() < until_ns)
+        env_sleep(RECONNECT_POLL_NS);
+}
+
+/* A holder that rebooted has lost the changes. Blaming it is enough while another holder still has
+ * the old dirty mark. Otherwise self-heal may have copied the loss to all. */
+static int adopt_unsynced(struct burst *burst, replica_set dirty)
+{
+    const struct unsynced_changes *unsynced = &burst->state->unsynced[burst->kind];
+    replica_set suspects = unsynced->holders;
+
+    for_each_replica(i, unsynced->holders & burst->active)
+        if (burst->view.link[i].boot == unsynced->boot[i])
+            suspects &= ~REPLICA(i);
+    replica_set intact = unsynced->holders & ~suspects & burst->sources & dirty;
+    if (suspects && !(intact && changelog_is_viable(burst, ~suspects))) {
+        report_loss(burst, -EIO);
+    } else if (suspects) {
+        int ret = changelog_settle(burst, burst->active & ~suspects);
+        if (ret < 0)
+            return ret;
+    }
+    burst->changes++;
+    set_unsynced(burst, 0);
+    return 0;
+}
+
+/* --- pre-op ----------------------------------------------------------------------------------- */
+
+/* *ret_marks does not count our own mark. */
+static int mark_dirty(struct burst *burst, struct marks *ret_marks)
+{
+    const struct replica_view *view = &burst->view;
+    struct mark_delta delta = { 0 };
+
+    /* Only an overwrite can reach the disk before the mark. Names, attributes and a new file's
+     * size go through the file system's journal behind it. */
+    if (burst->kind == MARK_DATA && !atomic_exchange(&burst->state->is_new, false))
+        delta.is_durable = burst->rep->ensure_durability;
+    delta.dirty[burst->kind] = 1;
+    int ret = marks_add(view, view->members, burst->inode, &delta, ret_marks);
+    burst->marked = ret_marks->known;
+    if (ret == -ENOSPC) /* deleting must work on a brick that has no room for a mark */
+        ret = marks_add(view, view->members, burst->inode, &(struct mark_delta){ 0 }, ret_marks);
+    for_each_replica(i, burst->marked & ret_marks->known)
+        ret_marks->dirty[i][burst->kind]--;
+    if (replica_is_quorum(burst->rep, ret_marks->known))
+        return 0;
+    return ret < 0 ? ret : -ENOTCONN;
+}
+
+int changelog_open(struct burst *burst)
+{
+    struct replicate *rep = burst->rep;
+    struct marks marks;
+
+    await_holders(burst);
+    burst->view = replica_view_internal(rep, 0);
+    memcpy(burst->view.call.owner.data, &burst->state->owner, sizeof(burst->state->owner));
+    burst->lock = replica_lock_of(rep, burst->inode, burst->kind);
+    int ret = replica_lock(&burst->view, &burst->lock);
+    if (ret == 0)
+        ret = mark_dirty(burst, &marks);
+    if (ret < 0)
+        return ret;
+
+    replica_set dirty = marks_dirty(&marks, burst->kind);
+    burst->sources = sources_of(rep, &marks, burst->kind);
+    if (!burst->sources)
+        return sources_missing(rep, &burst->inode->gfid, marks.known);
+    burst->view.essential = burst->sources;
+    burst->active = marks.known;
+    burst->was_dirty = dirty || marks_blamed(&marks, burst->kind) == rep->all;
+    return burst->state->unsynced[burst->kind].holders ? adopt_unsynced(burst, dirty) : 0;
+}
+
+/* --- post-op ---------------------------------------------------------------------------------- */
+
+static struct fanout *sync_active(struct burst *burst)
+{
+    if (burst->kind != MARK_DATA)
+        return marks_fanout(&burst->view, burst->active, burst->inode,
+                            &(struct mark_delta){ .is_durable = true });
+    AUTO(fd) fd = fd_anonymous(burst->inode);
+    const struct fsync_args in = { .fd = fd, .datasync = 1 };
+    return fd ? replica_fanout(&burst->view, burst->active, FOP_FSYNC, &in) : NULL;
+}
+
+static void sync_changes(struct burst *burst)
+{
+    const struct replicate *rep = burst->rep;
+    AUTO(fanout) fan = sync_active(burst);
+    replica_set done = replica_succeeded(fan) | replica_absent(fan); /* absent: deleted since */
+
+    if (changelog_settle(burst, done) == 0)
+        return;
+    burst->may_differ = true;
+    int error = replica_error(fan, burst->active & ~done);
+    if (error == -ENOTCONN || error == -ENOMEM)
+        set_unsynced(burst,
+                     (burst->kind == MARK_DATA ? rep->data_bricks : rep->all) & ~burst->blamed);
+    else
+        report_loss(burst, error);
+}
+
+void changelog_close(struct burst *burst)
+{
+    struct mark_delta delta = { 0 };
+
+    if (burst->changes != burst->synced && burst->rep->ensure_durability)
+        sync_changes(burst);
+    delta.dirty[burst->kind] = -1;
+    if (burst->marked && !burst->may_differ) /* where this fails, self-heal clears the mark */
+        fanout_free(marks_fanout(&burst->view, burst->marked, burst->inode, &delta));
+    replica_unlock(&burst->view, &burst->lock);
+}

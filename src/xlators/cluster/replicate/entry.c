@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Changes to directories. They run in the bursts of their parents, so that two clients never change
+ * one directory at the same time and all bricks agree on the winner of a race. */
+#include <fcntl.h>
+
+#include "fop/fop_codec.h"
+#include "fop/name_hash.h"
+#include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/txn.h"
+
+enum {
+    RACE_ATTEMPTS = 8
+}; /* against other clients that keep removing the file behind a name */
+
+/* The names that an operation changes. The last one is that which it creates or removes. */
+struct entries {
+    unsigned count;
+    struct inode *parent[2];
+    const char *name[2];
+};
+
+static struct entries entries_of(enum fop op, const void *args)
+{
+    const struct rename_args *move = args;
+    const struct link_args *link = args;
+
+    if (op == FOP_RENAME)
+        return (struct entries){ 2,
+                                 { move->oldparent, move->newparent },
+                                 { move->oldname, move->newname } };
+    if (op == FOP_LINK)
+        return (struct entries){ 1, { link->newparent }, { link->newname } };
+    return (struct entries){ 1, { fop_subject(op, args) }, { fop_subject_name(op, args) } };
+}
+
+static bool creates_inode(enum fop op)
+{
+    return op == FOP_CREATE || op == FOP_MKDIR || op == FOP_MKNOD || op == FOP_SYMLINK;
+}
+
+/* The directory that an RMDIR or RENAME would remove, if any. It is claimed too: nothing may be
+ * created in it meanwhile, and only its own sources can tell that it is empty. */
+static int find_victim(struct replicate *rep, struct call *call, const struct entries *entries,
+                       struct inode **ret_victim)
+{
+    unsigned last = entries->count - 1;
+    const struct lookup_args in = { .parent = entries->parent[last], .name = entries->name[last] };
+    struct lookup_reply out = { 0 };
+    int ret = fop_lookup(rep->xl, call, &in, &out);
+
+    if (ret >= 0 && S_ISDIR(out.stat.mode)) {
+        *ret_victim = inode_get(in.parent->table, &out.stat.gfid);
+        ret = *ret_victim ? 0 : -ENOMEM;
+    }
+    lookup_reply_fini(&out);
+    return ret == -ENOENT ? 0 : MIN(ret, 0);
+}
+
+static int begin(struct txn *txn, struct call *call, enum fop op, const struct entries *entries,
+                 struct inode **victim)
+{
+    inode_unref(TAKE(*victim));
+    txn->count = 0;
+    if (op == FOP_RMDIR || op == FOP_RENAME) {
+        int ret = find_victim(txn->rep, call, entries, victim);
+        if (ret < 0)
+            return ret;
+    }
+    if (*victim)
+        txn_claim(txn, *victim, MARK_ENTRY, 0, UINT64_MAX);
+    for (unsigned i = 0; i < entries->count; i++) {
+        uint64_t hash = name_hash(entries->name[i]);
+        txn_claim(txn, entries->parent[i], MARK_ENTRY, hash, hash + 1);
+    }
+    return txn_begin(txn, call);
+}
+
+static struct replica_view internal_view(const struct txn *txn)
+{
+    struct replica_view view = txn->view;
+
+    view.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
+    return view;
+}
+
+/* In a directory that awaits healing, the operation must find the same name on every brick. */
+static int align_name(struct txn *txn, struct inode *parent, const char *name)
+{
+    const struct claim *claim = txn->claim;
+    replica_set agreeing = 0;
+
+    while (claim->inode != parent)
+        claim++;
+    const struct burst *burst = claim->burst;
+    if (!burst->was_dirty && !(txn->view.members & ~burst->sources))
+        return 0;
+    const struct replica_view view = internal_view(txn);
+    const struct locked_dir dir = { &view, parent, burst->sources, burst->was_dirty };
+    int ret = names_reconcile(&dir, name, &agreeing);
+    return ret < 0 ? ret : txn_settle(txn, agreeing);
+}
+
+/* Tells self-heal that the missing bricks need all of the new inode, not just its name. */
+static void note_created(struct txn *txn, const struct iatt *stat)
+{
+    struct replicate *rep = txn->rep;
+    AUTO(inode) inode = inode_get(rep->xl->graph->inodes, &stat->gfid);
+    struct replica_inode *state = inode ? replica_inode_of(rep, inode) : NULL;
+    struct mark_delta delta = { 0 };
+    bool is_dir = S_ISDIR(stat->mode);
+
+    if (state)
+        state->is_new = stat->size == 0;
+    if (!inode || txn->view.members == rep->all)
+        return;
+    for_each_replica(i, rep->all & ~txn->view.members) {
+        delta.pending[i][MARK_DATA] = S_ISREG(stat->mode) || (is_dir && rep->granular_entry_heal);
+        delta.pending[i][MARK_METADATA] = 1;
+        delta.pending[i][MARK_ENTRY] = is_dir;
+    }
+    /* If this fails, self-heal sets the same marks when it creates the name. */
+    const struct replica_view view = internal_view(txn);
+    fanout_free(marks_fanout(&view, view.members, inode, &delta));
+}
+
+/* Removes a name that too few bricks accepted. What remains is left to self-heal. */
+static void undo_creation(struct txn *txn, enum fop op, const struct entries *entries)
+{
+    const struct replica_view view = internal_view(txn);
+    const struct rmdir_args dir = { .parent = entries->parent[0], .name = entries->name[0] };
+    const struct unlink_args file = { .parent = entries->parent[0], .name = entries->name[0] };
+
+    if (op == FOP_MKDIR)
+        fanout_free(replica_fanout(&view, txn->applied, FOP_RMDIR, &dir));
+    else
+        fanout_free(replica_fanout(&view, txn->applied, FOP_UNLINK, &file));
+}
+
+static int run_entry(struct txn *txn, const struct entries *entries, enum fop op, const void *args,
+                     void *reply)
+{
+    int ret = 0;
+
+    for (unsigned i = 0; i < entries->count && ret == 0; i++)
+        ret = align_name(txn, entries->parent[i], entries->name[i]);
+    if (ret == 0)
+        ret = txn_run(txn, op, args, reply);
+    if (ret >= 0 && creates_inode(op))
+        note_created(txn, fop_reply_stat(op, reply));
+    /* After a lost connection others may have found the name and be using it. */
+    if (ret < 0 && txn->applied && (creates_inode(op) || op == FOP_LINK) &&
+        !replica_is_quorum(txn->rep, txn->applied) && ret != -ENOTCONN &&
+        replica_view_alive(&txn->view) == txn->view.members)
+        undo_creation(txn, op, entries);
+    return ret;
+}
+
+int replicate_entry(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                    void *reply)
+{
+    const struct entries entries = entries_of(op, args);
+    struct txn txn = { .rep = rep };
+    AUTO(inode) victim = NULL;
+    unsigned attempts = 0;
+    int ret;
+
+    for (unsigned i = 0; i < entries.count; i++)
+        if (names_is_private(call, entries.parent[i], entries.name[i]))
+            return -EPERM;
+    if (creates_inode(op) && !dict_get(*fop_args_xdata(op, args), "gfid-req"))
+        return -EPERM; /* the bricks would not agree on a gfid */
+    do
+        ret = begin(&txn, call, op, &entries, &victim);
+    while (victim && replica_is_absent(ret) && ++attempts < RACE_ATTEMPTS);
+    if (ret < 0)
+        return ret;
+    ret = run_entry(&txn, &entries, op, args, reply);
+    txn_end(&txn);
+    if (ret >= 0 && txn.sizes_differ && !creates_inode(op))
+        (void)!replicate_restat(rep, fop_reply_stat(op, reply)); /* the change itself is done */
+    return ret;
+}
+
+static int open_found(struct replicate *rep, struct call *call, const struct create_args *in,
+                      struct iatt *stat)
+{
+    if (!S_ISREG(stat->mode))
+        return S_ISDIR(stat->mode) ? -EISDIR : -EEXIST;
+    AUTO(inode) inode = inode_get(in->parent->table, &stat->gfid);
+    if (!inode)
+        return -ENOMEM;
+    const struct open_args args = {
+        .inode = inode,
+        .fd = in->fd,
+        .flags = in->flags & ~(uint32_t)O_CREAT,
+    };
+    struct open_reply out = { 0 };
+    fd_bind(in->fd, inode);
+    int ret = fop_open(rep->xl, call, &args, &out);
+    open_reply_fini(&out);
+    if (ret >= 0 && (in->flags & O_TRUNC))
+        ret = replicate_restat(rep, stat);
+    return ret == -ENOENT ? -ESTALE : ret;
+}
+
+/* -ENOENT: the name has gone again. */
+static int open_existing(struct replicate *rep, struct call *call, const struct create_args *in,
+                         struct create_reply *out)
+{
+    const struct lookup_args args = { .parent = in->parent, .name = in->name };
+    struct lookup_reply found = { 0 };
+    int ret = fop_lookup(rep->xl, call, &args, &found);
+
+    out->stat = found.stat;
+    out->preparent = out->postparent = found.postparent;
+    lookup_reply_fini(&found);
+    return ret < 0 ? ret : open_found(rep, call, in, &out->stat);
+}
+
+/* Bricks always get O_EXCL. An existing file is opened separately, so that O_TRUNC runs under the
+ * file's own lock. */
+int replicate_create(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                     void *reply)
+{
+    const struct create_args *in = args;
+    struct create_args exclusive = *in;
+
+    exclusive.flags = (in->flags ? in->flags : O_RDWR) | O_CREAT | O_EXCL;
+    for (unsigned attempt = 0; attempt < RACE_ATTEMPTS; attempt++) {
+        int ret = replicate_entry(rep, call, op, &exclusive, reply);
+        if (ret != -EEXIST || (in->flags & O_EXCL))
+            return ret;
+        create_reply_fini(reply);
+        ret = in->fd->inode ? -ESTALE : open_existing(rep, call, in, reply);
+        if (ret != -ENOENT)
+            return ret;
+    }
+    return -ESTALE;
+}

@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Locks and leases of applications and of translators above. One is granted when a quorum grants it
+ * and no brick reports a conflict. Bricks are asked one by one in child order, so that the first
+ * settles every race and clients cannot deadlock. */
+#include "xlators/cluster/replicate/operations.h"
+
+/* A later brick may not have processed an unlock that the first one already has. */
+enum {
+    CONFLICT_RETRIES = 6
+};
+
+enum action {
+    ACTION_TEST,
+    ACTION_TAKE,
+    ACTION_RELEASE
+};
+
+static enum action range_to_unlock(uint32_t *cmd, uint32_t *type, struct lock *lock)
+{
+    enum action action = lock->type == RANGE_UNLOCK ? ACTION_RELEASE : ACTION_TAKE;
+
+    if (*cmd == LOCK_CMD_GET)
+        return ACTION_TEST;
+    *cmd = LOCK_CMD_TRY;
+    *type = lock->type = RANGE_UNLOCK;
+    return action;
+}
+
+static enum action cmd_to_unlock(uint32_t *cmd, uint32_t unlock)
+{
+    enum action action = *cmd == unlock ? ACTION_RELEASE : ACTION_TAKE;
+
+    *cmd = unlock;
+    return action;
+}
+
+/* Turns a request into the one that undoes it, and returns what it asked for. */
+static enum action to_unlock(enum fop op, union fop_args *in)
+{
+    switch (op) {
+    case FOP_LK:
+        return range_to_unlock(&in->lk.cmd, &in->lk.type, &in->lk.lock);
+    case FOP_INODELK:
+        return range_to_unlock(&in->inodelk.cmd, &in->inodelk.type, &in->inodelk.lock);
+    case FOP_FINODELK:
+        return range_to_unlock(&in->finodelk.cmd, &in->finodelk.type, &in->finodelk.lock);
+    case FOP_ENTRYLK:
+        return cmd_to_unlock(&in->entrylk.cmd, ENTRY_CMD_UNLOCK);
+    case FOP_FENTRYLK:
+        return cmd_to_unlock(&in->fentrylk.cmd, ENTRY_CMD_UNLOCK);
+    default:
+        assert(op == FOP_LEASE);
+        if (in->lease.lease.cmd == LEASE_GET)
+            return ACTION_TEST;
+        return cmd_to_unlock(&in->lease.lease.cmd, LEASE_UNLOCK);
+    }
+}
+
+/* A brick that was down when a lock was taken does not know it, so any conflict counts. */
+static int test(const struct replica_view *view, enum fop op, const void *args, void *reply)
+{
+    AUTO(fanout) fan = replica_fanout(view, view->members, op, args);
+    replica_set done = replica_succeeded(fan);
+
+    if (!replica_is_quorum(view->rep, done))
+        return replica_error(fan, view->members);
+    for_each_replica(i, op == FOP_LK ? done : 0)
+        if (fan->leg[i].reply.lk.lock.type != RANGE_UNLOCK)
+            return fanout_take(fan, i, reply);
+    return fanout_take(fan, replica_first(done), reply);
+}
+
+/* Disconnected children are told too, so that they do not reclaim the lock when they return. */
+static int release(struct replica_view *view, enum fop op, const void *args, void *reply)
+{
+    memset(view->link, 0, sizeof(view->link));
+    AUTO(fanout) fan = replica_fanout(view, view->rep->all, op, args);
+    replica_set done = replica_succeeded(fan);
+
+    if (done)
+        return fanout_take(fan, replica_first(done), reply);
+    int ret = replica_error(fan, view->rep->all);
+    return ret == -ENOTCONN ? 0 : ret;
+}
+
+static int take_on(const struct replica_view *view, unsigned child, bool is_first, enum fop op,
+                   const void *args, void *reply)
+{
+    union fop_reply discarded;
+
+    if (is_first) {
+        fop_reply_fini(op, reply);
+        return replica_call(view, child, op, args, reply);
+    }
+    memset(&discarded, 0, sizeof(discarded));
+    for (unsigned attempt = 0;; attempt++) {
+        int ret = replica_call(view, child, op, args, &discarded);
+        fop_reply_fini(op, &discarded);
+        if (ret != -EAGAIN || attempt == CONFLICT_RETRIES)
+            return ret;
+        env_sleep(NS_PER_MS << attempt);
+    }
+}
+
+static int take(const struct replica_view *view, enum fop op, const void *args, void *reply,
+                replica_set *ret_granted)
+{
+    int error = -ENOTCONN;
+
+    for_each_replica(i, view->members) {
+        int ret = take_on(view, i, !*ret_granted, op, args, reply);
+        if (ret >= 0)
+            *ret_granted |= REPLICA(i);
+        else if (ret == -EAGAIN || ret == -EINTR || ret == -EDEADLK || ret == -EBUSY)
+            return ret;
+        else if (ret != -ENOTCONN)
+            error = ret;
+    }
+    return replica_confirm_quorum(view->rep, *ret_granted) < 0 ? error : 0;
+}
+
+int replicate_lock(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                   void *reply)
+{
+    struct replica_view view = replica_view_of(rep, call);
+    replica_set granted = 0;
+    union fop_args unlock;
+
+    memcpy(&unlock, args, fop_info[op].args_size);
+    enum action action = to_unlock(op, &unlock);
+    if (action == ACTION_RELEASE)
+        return release(&view, op, args, reply);
+    if (!replica_is_quorum(rep, view.members))
+        return -ENOTCONN;
+    if (action == ACTION_TEST)
+        return test(&view, op, args, reply);
+
+    view.call.cancel = call->cancel;
+    int ret = take(&view, op, args, reply, &granted);
+    if (ret == 0)
+        sources_invalidate(rep, fop_subject(op, args)); /* see the last holder's writes */
+    else if (granted)
+        fanout_free(replica_fanout(&view, granted, op, &unlock));
+    return ret;
+}
+
+/* No write is buffered here, so a flush only releases the caller's locks. */
+int replicate_flush(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                    void *reply)
+{
+    struct replica_view view = replica_view_of(rep, call);
+
+    return release(&view, op, args, reply);
+}

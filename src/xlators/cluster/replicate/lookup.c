@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* LOOKUP and STAT go to every brick with a request for the marks: one parallel round trip. */
+#include "fop/fop_codec.h"
+#include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/operations.h"
+
+static int check_quorum(struct replicate *rep, const struct fanout *fan)
+{
+    replica_set answered = replica_succeeded(fan) | replica_absent(fan);
+
+    if (!replica_is_quorum(rep, answered))
+        return replica_error(fan, rep->all & ~answered);
+    return replica_confirm_quorum(rep, answered);
+}
+
+static int absence_error(const struct fanout *fan)
+{
+    return replica_failed_with(fan, -ENOENT) ? -ENOENT : -ESTALE;
+}
+
+/* Also serves a LOOKUP by gfid. */
+int replicate_stat(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                   void *reply)
+{
+    AUTO(dict) xdata = marks_request(rep, *fop_args_xdata(op, args));
+    struct sources_stamp stamp = sources_stamp(rep);
+    struct replica_view view = replica_view_of(rep, call);
+    union fop_args in;
+
+    if (!xdata)
+        return -ENOMEM;
+    memcpy(&in, args, fop_info[op].args_size);
+    *fop_args_xdata(op, &in) = xdata;
+    AUTO(fanout) fan = replica_fanout(&view, view.members, op, &in);
+    int ret = check_quorum(rep, fan);
+    if (ret < 0)
+        return ret;
+
+    replica_set holders = replica_succeeded(fan), lacking = replica_absent(fan);
+    struct inode *inode = fop_subject(op, args);
+    /* features/shard deletes a file's blocks on this answer, so every brick must agree. */
+    if (dict_get(xdata, "unlinked-lookup") && lacking != rep->all)
+        return holders ? sources_take_reply(rep, fan, holders, stamp, reply) : -EAGAIN;
+    if (!holders)
+        return absence_error(fan);
+    /* Either the holders missed its deletion, or the others its creation: its path tells. */
+    if (replica_is_quorum(rep, lacking) && op != FOP_FSTAT && inode && !names_restore(rep, inode))
+        return -ESTALE;
+    return sources_take_reply(rep, fan, holders, stamp, reply);
+}
+
+int replicate_restat(struct replicate *rep, struct iatt *stat)
+{
+    AUTO(inode) inode = inode_get(rep->xl->graph->inodes, &stat->gfid);
+    const struct stat_args in = { .inode = inode };
+    struct stat_reply out = { 0 };
+    int ret = inode ? replicate_stat(rep, &(struct call){ 0 }, FOP_STAT, &in, &out) : -ENOMEM;
+
+    if (ret >= 0)
+        *stat = out.stat;
+    stat_reply_fini(&out);
+    return ret;
+}
+
+static int reconcile(struct replica_view *view, const struct lookup_args *in,
+                     replica_set *ret_agreeing)
+{
+    struct replicate *rep = view->rep;
+    struct marks marks;
+    int ret = marks_add(view, view->members, in->parent, &(struct mark_delta){ 0 }, &marks);
+
+    if (replica_confirm_quorum(rep, marks.known) < 0)
+        return replica_is_absent(ret) ? -ESTALE : ret < 0 ? ret : -ENOTCONN;
+    view->members = marks.known;
+    const struct locked_dir dir = {
+        .view = view,
+        .inode = in->parent,
+        .sources = sources_of(rep, &marks, MARK_ENTRY),
+        .is_dirty = marks_dirty(&marks, MARK_ENTRY),
+    };
+    if (!dir.sources)
+        return sources_missing(rep, &in->parent->gfid, marks.known);
+    return names_reconcile(&dir, in->name, ret_agreeing);
+}
+
+/* Under the name's lock, which also waits out an operation that has reached only some bricks. */
+static int lookup_disputed(struct replicate *rep, struct call *call, const struct lookup_args *in,
+                           struct lookup_reply *out)
+{
+    struct replica_view view = replica_view_internal(rep, PID_SELF_HEAL);
+    struct replica_lock lock = replica_lock_of(rep, in->parent, MARK_ENTRY);
+    replica_set agreeing = 0;
+
+    lock.name = in->name;
+    burst_yield(rep, in->parent, MARK_ENTRY);
+    int ret = replica_lock(&view, &lock);
+    if (ret == 0)
+        ret = reconcile(&view, in, &agreeing);
+    struct sources_stamp stamp = sources_stamp(rep);
+    struct replica_view caller = replica_view_of(rep, call);
+    AUTO(fanout) fan = ret < 0 ? NULL : replica_fanout(&caller, agreeing, FOP_LOOKUP, in);
+    replica_unlock(&view, &lock);
+    if (ret < 0)
+        return ret;
+
+    replica_set holders = replica_succeeded(fan);
+    if (!holders)
+        return replica_error(fan, agreeing);
+    if (replica_failed_with(fan, -ENOTCONN))
+        return -ENOTCONN;
+    holders = names_same_file(fan, replica_first(holders));
+    if (!replica_is_quorum(rep, holders))
+        stamp.epoch = 0; /* not for reads: bricks that have it under another name may blame these */
+    return sources_take_reply(rep, fan, holders, stamp, out);
+}
+
+int replicate_lookup_name(struct replicate *rep, struct call *call, const struct lookup_args *args,
+                          struct lookup_reply *out)
+{
+    AUTO(dict) xdata = marks_request(rep, args->xdata);
+    struct sources_stamp stamp = sources_stamp(rep);
+    struct replica_view view = replica_view_of(rep, call);
+    struct lookup_args in = *args;
+
+    if (!xdata)
+        return -ENOMEM;
+    /* Without the lock, this could give a second gfid to a file that is just being created. */
+    dict_remove(xdata, "gfid-req");
+    in.xdata = xdata;
+    AUTO(fanout) fan = replica_fanout(&view, view.members, FOP_LOOKUP, &in);
+    if (replica_failed_with(fan, -ENODATA))
+        return lookup_disputed(rep, call, &in, out);
+    int ret = check_quorum(rep, fan);
+    if (ret < 0)
+        return ret;
+
+    replica_set holders = replica_succeeded(fan);
+    if (!holders)
+        return absence_error(fan);
+    replica_set same = names_same_file(fan, replica_first(holders));
+    bool is_dot = strcmp(in.name, ".") == 0 || strcmp(in.name, "..") == 0;
+    if (!is_dot && (same != holders || replica_absent(fan)))
+        return lookup_disputed(rep, call, &in, out);
+    return sources_take_reply(rep, fan, same, stamp, out);
+}
+
+int replicate_lookup(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                     void *reply)
+{
+    const struct lookup_args *in = args;
+
+    if (!in->parent || !in->name || !in->name[0])
+        return replicate_stat(rep, call, op, args, reply);
+    if (names_is_private(call, in->parent, in->name))
+        return -EPERM;
+    int ret = replicate_lookup_name(rep, call, in, reply);
+    if (ret == -ESTALE && names_restore(rep, in->parent))
+        ret = replicate_lookup_name(rep, call, in, reply);
+    return ret;
+}

@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The changelog xattrs: three big-endian counters for each blamed brick, and for "dirty". */
+#include <endian.h>
+#include <string.h>
+
+#include "fop/cluster_keys.h"
+#include "fop/fop_codec.h"
+#include "xlators/cluster/replicate/replicate.h"
+
+enum {
+    MARK_BYTES = MARK_KINDS * sizeof(uint32_t)
+};
+
+struct dict *marks_request(const struct replicate *rep, const struct dict *xdata)
+{
+    AUTO(dict) request = dict_copy(xdata);
+    int ret = request ? dict_set_uint(request, rep->dirty_key, MARK_BYTES) : -ENOMEM;
+
+    for (unsigned i = 0; i < rep->count && ret == 0; i++)
+        ret = dict_set_uint(request, rep->pending_key[i], MARK_BYTES);
+    return ret < 0 ? NULL : TAKE(request);
+}
+
+static void parse_counters(const struct dict_value *value, uint32_t counters[MARK_KINDS])
+{
+    uint32_t stored[MARK_KINDS] = { 0 };
+
+    if (value && value->data)
+        memcpy(stored, value->data, MIN(value->bytes, sizeof(stored)));
+    for (unsigned kind = 0; kind < MARK_KINDS; kind++)
+        counters[kind] = be32toh(stored[kind]);
+}
+
+void marks_parse(const struct replicate *rep, struct marks *marks, unsigned child,
+                 const struct dict *dict)
+{
+    marks->known |= REPLICA(child);
+    parse_counters(dict_get(dict, rep->dirty_key), marks->dirty[child]);
+    for (unsigned i = 0; i < rep->count; i++)
+        parse_counters(dict_get(dict, rep->pending_key[i]), marks->pending[child][i]);
+}
+
+void marks_from_replies(const struct replicate *rep, const struct fanout *fan,
+                        struct marks *ret_marks)
+{
+    *ret_marks = (struct marks){ 0 };
+    for_each_replica(i, replica_succeeded(fan))
+        marks_parse(rep, ret_marks, i, *fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply));
+}
+
+static int encode_counters(struct dict *dict, const char *key, const int32_t delta[MARK_KINDS])
+{
+    uint32_t stored[MARK_KINDS];
+
+    for (unsigned kind = 0; kind < MARK_KINDS; kind++)
+        stored[kind] = htobe32((uint32_t)delta[kind]);
+    return dict_set_bytes(dict, key, stored, sizeof(stored));
+}
+
+/* Every key is sent, even with zeros: a brick drops its index entry when all that it sees are 0. */
+struct dict *marks_encode(const struct replicate *rep, const struct mark_delta *delta)
+{
+    AUTO(dict) dict = dict_new();
+    int ret = dict ? 0 : -ENOMEM;
+
+    for (unsigned i = 0; i < rep->count && ret == 0; i++)
+        ret = encode_counters(dict, rep->pending_key[i], delta->pending[i]);
+    if (ret == 0)
+        ret = encode_counters(dict, rep->dirty_key, delta->dirty);
+    return ret < 0 ? NULL : TAKE(dict);
+}
+
+struct fanout *marks_fanout(const struct replica_view *view, replica_set targets,
+                            struct inode *inode, const struct mark_delta *delta)
+{
+    AUTO(dict) dict = marks_encode(view->rep, delta);
+    AUTO(dict) xdata = dict_copy(delta->xdata);
+    const struct xattrop_args in = { .inode = inode, .dict = dict, .xdata = xdata };
+
+    if (!dict || !xdata || (delta->is_durable && dict_set_int(xdata, DURABLE_KEY, 1) < 0))
+        return NULL;
+    return replica_fanout(view, targets, FOP_XATTROP, &in);
+}
+
+int marks_add(const struct replica_view *view, replica_set targets, struct inode *inode,
+              const struct mark_delta *delta, struct marks *ret_marks)
+{
+    AUTO(fanout) fan = marks_fanout(view, targets, inode, delta);
+
+    *ret_marks = (struct marks){ 0 };
+    for_each_replica(i, replica_succeeded(fan))
+        marks_parse(view->rep, ret_marks, i, fan->leg[i].reply.xattrop.dict);
+    return ret_marks->known == targets ? 0 : replica_error(fan, targets);
+}
+
+/* Counters of a brick that blames itself are the pre-op of old GlusterFS releases, not blame. */
+static replica_set accusers_of(const struct marks *marks, unsigned child, enum mark_kind kind)
+{
+    replica_set accusers = 0;
+
+    for_each_replica(i, marks->known)
+        if (marks->pending[i][child][kind] && !marks->pending[i][i][kind])
+            accusers |= REPLICA(i);
+    return accusers;
+}
+
+replica_set marks_blamed(const struct marks *marks, enum mark_kind kind)
+{
+    replica_set blamed = 0;
+
+    for (unsigned i = 0; i < REPLICAS_MAX; i++)
+        if (accusers_of(marks, i, kind))
+            blamed |= REPLICA(i);
+    return blamed;
+}
+
+replica_set marks_dirty(const struct marks *marks, enum mark_kind kind)
+{
+    replica_set dirty = 0;
+
+    for_each_replica(i, marks->known)
+        if (marks->dirty[i][kind] || marks->pending[i][i][kind])
+            dirty |= REPLICA(i);
+    return dirty;
+}
+
+replica_set marks_sources(const struct replicate *rep, const struct marks *marks,
+                          enum mark_kind kind)
+{
+    replica_set candidates = marks->known & (kind == MARK_DATA ? rep->data_bricks : rep->all);
+    replica_set sources = candidates & ~marks_blamed(marks, kind);
+
+    if (sources || rep->count < 3 || rep->quorum_type != QUORUM_AUTO)
+        return sources;
+    /* Blame that cannot have reached a quorum belongs to a change that was never acknowledged. */
+    for_each_replica(i, candidates)
+        if (!replica_is_quorum(rep, accusers_of(marks, i, kind) | (rep->all & ~marks->known)))
+            sources |= REPLICA(i);
+    return sources;
+}

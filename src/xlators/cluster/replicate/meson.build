@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+xlator_sources += files(
+    'burst.c',
+    'changelog.c',
+    'entry.c',
+    'forward_locks.c',
+    'lock.c',
+    'lookup.c',
+    'marks.c',
+    'names.c',
+    'options.c',
+    'quorum.c',
+    'read.c',
+    'readdir.c',
+    'replicate.c',
+    'sources.c',
+    'thin_arbiter.c',
+    'txn.c',
+    'view.c',
+    'write.c',
+    'xattr.c',
+)

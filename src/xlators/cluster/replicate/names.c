@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Names on which the bricks disagree. The directory's sources decide what a name means. If they
+ * disagree among themselves, the change was never synced, and a name that exists is kept. */
+#include <stdlib.h>
+
+#include "xlators/cluster/replicate/operations.h"
+
+#define PRIVATE_PREFIX ".glusterfs-anonymous-inode"
+#define PATH_KEY "glusterfs.gfid2path"
+
+bool names_is_private(const struct call *call, const struct inode *parent, const char *name)
+{
+    return gfid_is_root(&parent->gfid) && call->pid != PID_SELF_HEAL &&
+           strncmp(name, PRIVATE_PREFIX, strlen(PRIVATE_PREFIX)) == 0;
+}
+
+replica_set names_same_file(const struct fanout *fan, unsigned child)
+{
+    const struct iatt *stat = &fan->leg[child].reply.lookup.stat;
+    replica_set same = 0;
+
+    for_each_replica(i, replica_succeeded(fan)) {
+        const struct iatt *other = &fan->leg[i].reply.lookup.stat;
+        if (gfid_equal(&other->gfid, &stat->gfid) && !((other->mode ^ stat->mode) & S_IFMT))
+            same |= REPLICA(i);
+    }
+    return same;
+}
+
+static unsigned newest(const struct fanout *fan, replica_set holders)
+{
+    unsigned best = replica_first(holders);
+
+    for_each_replica(i, holders) {
+        struct iatt_time a = fan->leg[i].reply.lookup.stat.ctime;
+        struct iatt_time b = fan->leg[best].reply.lookup.stat.ctime;
+        if (a.sec > b.sec || (a.sec == b.sec && a.nsec > b.nsec))
+            best = i;
+    }
+    return best;
+}
+
+/* The source whose reply counts, or -errno. */
+static int find_authority(const struct locked_dir *dir, const struct fanout *fan)
+{
+    const struct replicate *rep = dir->view->rep;
+    replica_set holders = replica_succeeded(fan) & dir->sources;
+    replica_set lacking = replica_absent(fan) & dir->sources;
+
+    if (!holders)
+        return lacking ? (int)replica_first(lacking) : replica_error(fan, dir->sources);
+    for_each_replica(i, holders)
+        if (names_same_file(fan, i) == (names_same_file(fan, i) | holders))
+            return (int)i;
+    /* Two files under one name. Only under quorum can one of them be an interrupted change. */
+    if (rep->quorum_type != QUORUM_AUTO)
+        return -EIO;
+    for_each_replica(i, holders)
+        if (2 * replica_count(names_same_file(fan, i) & holders) > replica_count(holders))
+            return (int)i;
+    return dir->is_dirty ? (int)newest(fan, holders) : -EIO;
+}
+
+/* An entry without a gfid gets that of its other copies, or a new one. */
+static struct fanout *look_up(const struct locked_dir *dir, const char *name)
+{
+    struct lookup_args in = { .parent = dir->inode, .name = name };
+    AUTO(fanout) fan = replica_fanout(dir->view, dir->view->members, FOP_LOOKUP, &in);
+    replica_set holders = replica_succeeded(fan);
+
+    if (!replica_failed_with(fan, -ENODATA))
+        return TAKE(fan);
+    AUTO(dict) xdata = gfid_request();
+    if (!xdata ||
+        (holders && dict_set_gfid(xdata, "gfid-req",
+                                  &fan->leg[newest(fan, holders)].reply.lookup.stat.gfid) < 0))
+        return NULL;
+    in.xdata = xdata;
+    return replica_fanout(dir->view, dir->view->members, FOP_LOOKUP, &in);
+}
+
+int names_reconcile(const struct locked_dir *dir, const char *name, replica_set *ret_agreeing)
+{
+    AUTO(fanout) fan = look_up(dir, name);
+    int ret = fan ? find_authority(dir, fan) : -ENOMEM;
+    char gfid[UUID_TEXT_SIZE];
+
+    if (ret == -EIO)
+        log_error(dir->view->rep->xl, ret, "cannot decide which file '%s' in gfid %s is", name,
+                  gfid_format(&dir->inode->gfid, gfid));
+    if (ret < 0)
+        return ret;
+    unsigned source = (unsigned)ret;
+    *ret_agreeing = fan->leg[source].ret < 0 ? replica_absent(fan) : names_same_file(fan, source);
+    return 0;
+}
+
+/* The caller frees it. NULL unless some bricks have the inode and others lack it. */
+static char *path_of_partial(struct replicate *rep, struct inode *inode)
+{
+    struct replica_view view = replica_view_internal(rep, PID_SELF_HEAL);
+    const struct getxattr_args in = { .inode = inode, .name = PATH_KEY };
+    AUTO(fanout) fan = replica_fanout(&view, view.members, FOP_GETXATTR, &in);
+
+    for_each_replica(i, replica_absent(fan) ? replica_succeeded(fan) : 0) {
+        const char *path = dict_get_str(fan->leg[i].reply.getxattr.dict, PATH_KEY);
+        if (path && path[0] == '/')
+            return strdup(path);
+    }
+    return NULL;
+}
+
+bool names_restore(struct replicate *rep, struct inode *inode)
+{
+    AUTO_FREE char *path = path_of_partial(rep, inode);
+    struct call call = { .pid = PID_SELF_HEAL };
+    gfid_t gfid = gfid_root;
+    char *rest = path;
+
+    if (!path)
+        return false;
+    for (const char *name; (name = strtok_r(rest, "/", &rest));) {
+        AUTO(inode) parent = inode_get(inode->table, &gfid);
+        const struct lookup_args in = { .parent = parent, .name = name };
+        struct lookup_reply out = { 0 };
+        int ret = parent ? replicate_lookup_name(rep, &call, &in, &out) : -ENOMEM;
+        gfid = out.stat.gfid;
+        lookup_reply_fini(&out);
+        if (ret < 0)
+            return false;
+    }
+    return gfid_equal(&gfid, &inode->gfid);
+}

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The I/O path of cluster/replicate: the handlers of its operations, and what they share. */
+#pragma once
+
+#include "xlators/cluster/replicate/replicate.h"
+
+/* --- sources.c: which bricks may be read ------------------------------------------------------ */
+
+/* When a query of the marks began. A result is only as fresh as that. */
+struct sources_stamp {
+    uint64_t epoch; /* 0: do not cache the result */
+    uint64_t ns;
+};
+
+struct sources_stamp sources_stamp(const struct replicate *rep) nowait;
+/* marks_sources, except that directories which all blame each other are merged, not refused. */
+replica_set sources_of(const struct replicate *rep, const struct marks *marks, enum mark_kind kind)
+    nowait;
+/* Logs why no known brick is a source, and returns -EIO (split-brain) or -ENOTCONN. */
+int sources_missing(const struct replicate *rep, const gfid_t *gfid, replica_set known);
+/* The preferred brick of a set: the configured one, a local one, or one by gfid. */
+unsigned sources_choose(const struct replicate *rep, const gfid_t *gfid, replica_set set) nowait;
+/* From the holders' replies to a LOOKUP, STAT or FSTAT with marks_request: caches the readable
+ * bricks and takes an up-to-date reply. */
+must_check int sources_take_reply(struct replicate *rep, struct fanout *fan, replica_set holders,
+                                  struct sources_stamp stamp, void *reply);
+/* The readable bricks, from the cache if it is at most a second old. fd is optional. */
+must_check int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd,
+                           enum mark_kind kind, replica_set *ret_sources);
+void sources_invalidate(struct replicate *rep, struct inode *inode) nowait;
+
+/* --- names.c: names on which the bricks disagree ---------------------------------------------- */
+
+/* A directory whose entry lock is held through the view. */
+struct locked_dir {
+    const struct replica_view *view;
+    struct inode *inode;
+    replica_set sources;
+    bool is_dirty;
+};
+
+/* The bricks whose reply to a LOOKUP names the same file as that child's. */
+replica_set names_same_file(const struct fanout *fan, unsigned child) nowait;
+/* Decides what the name means and repairs it on the other members where possible. */
+must_check int names_reconcile(const struct locked_dir *dir, const char *name,
+                               replica_set *ret_agreeing);
+/* Looks up the path of an inode that some bricks lack, which creates it there. Returns whether
+ * the path still leads to it. The caller holds no lock. */
+bool names_restore(struct replicate *rep, struct inode *inode);
+/* Self-heal's own directory in the root is not for applications. */
+bool names_is_private(const struct call *call, const struct inode *parent, const char *name) nowait;
+
+/* --- handlers --------------------------------------------------------------------------------- */
+
+typedef int replicate_fn(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                         void *reply);
+
+/* lookup.c */
+replicate_fn replicate_lookup, replicate_stat;
+/* A LOOKUP by name that does not call names_restore. */
+must_check int replicate_lookup_name(struct replicate *rep, struct call *call,
+                                     const struct lookup_args *args, struct lookup_reply *out);
+/* Replaces attributes that came from a single brick with current ones. */
+must_check int replicate_restat(struct replicate *rep, struct iatt *stat);
+/* read.c */
+replicate_fn replicate_read, replicate_on_all, replicate_open, replicate_statfs;
+/* readdir.c */
+replicate_fn replicate_readdir;
+void replicate_release_listing(struct xlator *xl, struct fd *fd, void *state);
+/* write.c */
+replicate_fn replicate_write, replicate_change, replicate_sync, replicate_copy;
+/* entry.c */
+replicate_fn replicate_entry, replicate_create;
+/* xattr.c */
+replicate_fn replicate_getxattr, replicate_change_xattr;
+/* forward_locks.c */
+replicate_fn replicate_lock, replicate_flush;
+
+/* --- options.c -------------------------------------------------------------------------------- */
+
+extern const struct option replicate_options[];
+/* Derives the sets of bricks and their xattr names from the children and the options. */
+must_check int replicate_read_layout(struct replicate *rep) nowait;
+void replicate_read_live_options(struct replicate *rep, const struct option_set *set) nowait;

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Operations that change nothing: reads from one up-to-date brick, and opens on all. */
+#include <fcntl.h>
+
+#include "xlators/cluster/replicate/operations.h"
+
+/* Whether another brick could do better. */
+static bool is_brick_failure(int ret)
+{
+    return ret == -ENOTCONN || ret == -EIO || ret == -EBADFD || ret == -EUCLEAN ||
+           replica_is_absent(ret);
+}
+
+int replicate_read(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                   void *reply)
+{
+    bool is_data = op == FOP_READV || op == FOP_SEEK || op == FOP_RCHECKSUM || op == FOP_READLINK;
+    struct inode *inode = fop_subject(op, args);
+    struct call direct = *call; /* keeps the caller's receive buffer */
+    replica_set sources = 0;
+    int ret = sources_get(rep, inode, fop_subject_fd(op, args), is_data ? MARK_DATA : MARK_METADATA,
+                          &sources);
+
+    if (ret < 0)
+        return ret;
+    direct.fail_fast = true;
+    direct.connection = 0;
+    for (;;) {
+        unsigned child = sources_choose(rep, &inode->gfid, sources);
+        ret = fop_call(rep->xl->children[child], &direct, op, args, reply);
+        if (!is_brick_failure(ret))
+            return ret;
+        if (ret == -ENOTCONN) /* the retry checks the marks, which may have changed meanwhile */
+            sources_invalidate(rep, inode);
+        sources &= ~REPLICA(child);
+        if (!sources || ret == -ENOTCONN)
+            return ret;
+        fop_reply_fini(op, reply);
+    }
+}
+
+/* A brick that does not have the file yet still counts toward quorum. */
+int replicate_on_all(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                     void *reply)
+{
+    struct replica_view view = replica_view_of(rep, call);
+    AUTO(fanout) fan = replica_fanout(&view, view.members, op, args);
+    replica_set done = replica_succeeded(fan), answered = done | replica_absent(fan);
+    const struct inode *inode = fop_subject(op, args);
+
+    if (!replica_is_quorum(rep, answered))
+        return replica_error(fan, rep->all & ~answered);
+    if (!(done & rep->data_bricks))
+        return replica_error(fan, rep->data_bricks);
+    return fanout_take(fan, sources_choose(rep, inode ? &inode->gfid : &gfid_root, done), reply);
+}
+
+static int truncate_opened(struct replicate *rep, struct call *call, const struct open_args *in)
+{
+    struct truncate_reply out = { 0 };
+    int ret = replicate_change(rep, call, FOP_TRUNCATE,
+                               &(struct truncate_args){ .inode = in->inode }, &out);
+
+    truncate_reply_fini(&out);
+    return ret;
+}
+
+/* Bricks that are down now open the file on first use. O_TRUNC is a transaction of its own. */
+int replicate_open(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                   void *reply)
+{
+    struct open_args in = *(const struct open_args *)args;
+    bool truncates = in.flags & O_TRUNC;
+    replica_set sources = 0;
+    int ret = sources_get(rep, in.inode, NULL, MARK_DATA, &sources);
+
+    if (ret < 0 && !replica_is_absent(ret)) /* the bricks decide about a file without a name */
+        return ret;
+    sources_invalidate(rep, in.inode);
+    in.flags &= ~(uint32_t)O_TRUNC;
+    ret = replicate_on_all(rep, call, op, &in, reply);
+    return ret >= 0 && truncates ? truncate_opened(rep, call, &in) : ret;
+}
+
+static uint64_t available_bytes(const struct fanout *fan, unsigned child)
+{
+    const struct fsstat *stat = &fan->leg[child].reply.statfs.statfs;
+
+    return stat->bavail * stat->frsize;
+}
+
+/* The fullest data brick limits the set. */
+int replicate_statfs(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                     void *reply)
+{
+    struct replica_view view = replica_view_of(rep, call);
+    AUTO(fanout) fan = replica_fanout(&view, view.members & rep->data_bricks, op, args);
+    replica_set done = replica_succeeded(fan);
+
+    if (!done)
+        return replica_error(fan, rep->all);
+    unsigned fullest = replica_first(done);
+    for_each_replica(i, done)
+        if (available_bytes(fan, i) < available_bytes(fan, fullest))
+            fullest = i;
+    return fanout_take(fan, fullest, reply);
+}

@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* cluster/replicate: keeps the same files on every child (docs/translators/cluster-replicate.md).
+ * Promises: a change is acknowledged when a quorum that includes an up-to-date brick has applied it
+ *           and has blamed, on disk, every brick that missed it. Reads come from a brick that no
+ *           member of a quorum blames. Locks and marks are those of GlusterFS.
+ * Keeps:    per inode its bursts and readable bricks; per open directory its listing.
+ * Locks:    on bricks: in gfid order, then child order. Here: listing.mutex or burst.blaming across
+ *           waits, then replicate.mutex for a few lines.
+ *
+ * To follow a write, read write.c, txn.c and changelog.c. */
+#include "xlators/cluster/replicate/replicate.h"
+
+#include <stdlib.h>
+
+#include "graph/dump.h"
+#include "graph/upcall.h"
+#include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/operations.h"
+
+/* --- operations ------------------------------------------------------------------------------- */
+
+/* ICREATE, NAMELINK and PUT have no handler; no frontend sends them. */
+static replicate_fn *const handlers[FOP_COUNT] = {
+    [FOP_LOOKUP] = replicate_lookup,
+    [FOP_STAT] = replicate_stat,
+    [FOP_FSTAT] = replicate_stat,
+    [FOP_STATFS] = replicate_statfs,
+    [FOP_OPEN] = replicate_open,
+    [FOP_OPENDIR] = replicate_on_all,
+    [FOP_IPC] = replicate_on_all,
+    [FOP_SETACTIVELK] = replicate_on_all,
+
+    [FOP_READV] = replicate_read,
+    [FOP_SEEK] = replicate_read,
+    [FOP_RCHECKSUM] = replicate_read,
+    [FOP_READLINK] = replicate_read,
+    [FOP_ACCESS] = replicate_read,
+    [FOP_GETACTIVELK] = replicate_read,
+    [FOP_GETXATTR] = replicate_getxattr,
+    [FOP_FGETXATTR] = replicate_getxattr,
+    [FOP_READDIR] = replicate_readdir,
+    [FOP_READDIRP] = replicate_readdir,
+
+    [FOP_WRITEV] = replicate_write,
+    [FOP_COPY_FILE_RANGE] = replicate_copy,
+    [FOP_TRUNCATE] = replicate_change,
+    [FOP_FTRUNCATE] = replicate_change,
+    [FOP_FALLOCATE] = replicate_change,
+    [FOP_DISCARD] = replicate_change,
+    [FOP_ZEROFILL] = replicate_change,
+    [FOP_SETATTR] = replicate_change,
+    [FOP_FSETATTR] = replicate_change,
+    [FOP_XATTROP] = replicate_change,
+    [FOP_FXATTROP] = replicate_change,
+    [FOP_SETXATTR] = replicate_change_xattr,
+    [FOP_FSETXATTR] = replicate_change_xattr,
+    [FOP_REMOVEXATTR] = replicate_change_xattr,
+    [FOP_FREMOVEXATTR] = replicate_change_xattr,
+    [FOP_FSYNC] = replicate_sync,
+    [FOP_FSYNCDIR] = replicate_sync,
+
+    [FOP_CREATE] = replicate_create,
+    [FOP_MKNOD] = replicate_entry,
+    [FOP_MKDIR] = replicate_entry,
+    [FOP_SYMLINK] = replicate_entry,
+    [FOP_LINK] = replicate_entry,
+    [FOP_RENAME] = replicate_entry,
+    [FOP_UNLINK] = replicate_entry,
+    [FOP_RMDIR] = replicate_entry,
+
+    [FOP_LK] = replicate_lock,
+    [FOP_INODELK] = replicate_lock,
+    [FOP_FINODELK] = replicate_lock,
+    [FOP_ENTRYLK] = replicate_lock,
+    [FOP_FENTRYLK] = replicate_lock,
+    [FOP_LEASE] = replicate_lock,
+    [FOP_FLUSH] = replicate_flush,
+};
+
+/* An operation that changes nothing is simply tried again when it loses its bricks. Transactions
+ * decide that themselves. */
+static int replicate_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                         void *reply)
+{
+    struct replicate *rep = xl->state;
+
+    if (!handlers[op])
+        return -EOPNOTSUPP;
+    for (uint64_t until_ns = 0;;) {
+        int ret = handlers[op](rep, call, op, args, reply);
+        if (ret != -ENOTCONN || fop_info[op].modifies != MODIFIES_NOTHING ||
+            !replica_may_retry(rep, &until_ns))
+            return ret;
+        fop_reply_fini(op, reply);
+    }
+}
+
+/* --- events ----------------------------------------------------------------------------------- */
+
+/* Returns whether the upcall was about a lock of ours. */
+static bool yield_to_contender(struct replicate *rep, const struct upcall *upcall)
+{
+    if (!upcall->contention || strcmp(upcall->domain, rep->xl->name) != 0)
+        return false;
+    AUTO(inode) inode = inode_find(rep->xl->graph->inodes, &upcall->gfid);
+    if (inode && upcall->contention == CONTENTION_ENTRYLK) {
+        burst_yield(rep, inode, MARK_ENTRY);
+    } else if (inode) {
+        burst_yield(rep, inode, MARK_DATA);
+        burst_yield(rep, inode, MARK_METADATA);
+    }
+    return true;
+}
+
+static void replicate_event(struct xlator *xl, struct xlator *child, enum xlator_event event,
+                            void *data)
+{
+    struct replicate *rep = xl->state;
+
+    (void)child;
+    if (event == EVENT_CHILD_UP)
+        bursts_yield_all(rep); /* the next ones include the brick */
+    if (event == EVENT_CHILD_UP || event == EVENT_CHILD_DOWN)
+        replica_update_quorum(rep);
+    else if (event != EVENT_UPCALL || !yield_to_contender(rep, data))
+        xlator_notify(xl, event, data);
+}
+
+/* --- life cycle ------------------------------------------------------------------------------- */
+
+static void replicate_fini(struct xlator *xl)
+{
+    struct replicate *rep = xl->state;
+
+    assert(rep->burst_count == 0);
+    for (size_t i = 0; i < ARRAY_SIZE(rep->pending_key); i++)
+        free(rep->pending_key[i]);
+    pthread_mutex_destroy(&rep->mutex);
+}
+
+static int replicate_init(struct xlator *xl)
+{
+    struct replicate *rep = xl->state;
+    uint64_t first_owner;
+
+    env_random(&first_owner, sizeof(first_owner)); /* unlike those of other translators */
+    rep->next_owner = first_owner;
+    rep->xl = xl;
+    rep->epoch = 1;
+    pthread_mutex_init(&rep->mutex, NULL);
+    fcond_init(&rep->changed);
+    fcond_init(&rep->burst_ended);
+    TAILQ_INIT(&rep->bursts);
+    int ret = replicate_read_layout(rep);
+    if (ret < 0)
+        replicate_fini(xl);
+    return ret;
+}
+
+static int replicate_start(struct xlator *xl)
+{
+    return replica_start_announcer(xl->state);
+}
+
+static void replicate_stop(struct xlator *xl)
+{
+    replica_stop_announcer(xl->state);
+    bursts_drain(xl->state);
+}
+
+static int replicate_reconfigure(struct xlator *xl, const struct option_set *set)
+{
+    replicate_read_live_options(xl->state, set);
+    replica_update_quorum(xl->state);
+    return 0;
+}
+
+static void replicate_quiesce(struct xlator *xl)
+{
+    bursts_drain(xl->state);
+}
+
+/* With afr-pending-xattr, other children make the graph replace the whole translator. */
+static void replicate_resume(struct xlator *xl)
+{
+    struct replicate *rep = xl->state;
+    bool is_unchanged = rep->pending_names &&
+                        xl->child_count == rep->count + (rep->thin_arbiter_brick != NULL);
+
+    if (!is_unchanged && replicate_read_layout(rep) < 0)
+        rep->all = 0; /* logged; without bricks every operation fails */
+    rep->epoch++;
+}
+
+static void replicate_forget(struct xlator *xl, struct inode *inode, void *state)
+{
+    (void)xl, (void)inode;
+    free(state);
+}
+
+static void replicate_dump(struct xlator *xl, struct dump *dump)
+{
+    struct replicate *rep = xl->state;
+    replica_set connected = replica_connected(rep);
+    char key[32];
+
+    dump_value(dump, "child_count", "%u", rep->count);
+    for_each_replica(i, rep->all) {
+        snprintf(key, sizeof(key), "child_up[%u]", i);
+        dump_value(dump, key, "%d", (connected & REPLICA(i)) != 0);
+        snprintf(key, sizeof(key), "pending_key[%u]", i);
+        dump_value(dump, key, "%s", rep->pending_key[i]);
+    }
+    dump_value(dump, "up", "%d", replica_is_quorum(rep, connected));
+    dump_value(dump, "bursts-opened", "%lu", (unsigned long)rep->bursts_opened);
+    dump_value(dump, "blames", "%lu", (unsigned long)rep->blames);
+    dump_value(dump, "slow-brick-disconnects", "%lu", (unsigned long)rep->slow_disconnects);
+    HOLD(&rep->mutex);
+    dump_value(dump, "bursts", "%u", rep->burst_count);
+}
+
+const struct xlator_type xlator_cluster_replicate = {
+    .name = "cluster/replicate",
+    .aliases = { "cluster/afr" },
+    .state_size = sizeof(struct replicate),
+    .options = replicate_options,
+    .children_min = 1,
+    .children_max = REPLICAS_MAX,
+    .init = replicate_init,
+    .start = replicate_start,
+    .stop = replicate_stop,
+    .fini = replicate_fini,
+    .reconfigure = replicate_reconfigure,
+    .quiesce = replicate_quiesce,
+    .resume = replicate_resume,
+    .event = replicate_event,
+    .forget = replicate_forget,
+    .release = replicate_release_listing,
+    .dump = replicate_dump,
+    .any = replicate_any,
+};

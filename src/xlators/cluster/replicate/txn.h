@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A transaction: one change on every brick, inside the bursts of the inodes that it touches.
+ *
+ *     struct txn txn = { .rep = rep };
+ *     txn_claim(&txn, inode, MARK_DATA, offset, offset + bytes);
+ *     ret = txn_begin(&txn, call);
+ *     if (ret == 0)
+ *         ret = txn_run(&txn, FOP_WRITEV, in, out);
+ *     txn_end(&txn);
+ */
+#pragma once
+
+#include "xlators/cluster/replicate/burst.h"
+
+enum {
+    TXN_CLAIMS_MAX = 3
+}; /* a rename's two parents and the directory that it replaces */
+
+struct txn {
+    struct replicate *rep;
+    struct claim claim[TXN_CLAIMS_MAX]; /* in gfid order, which is the order of locking */
+    unsigned count;
+    bool is_stable;           /* the operation leaves nothing to sync */
+    struct replica_view view; /* the caller's identity on the bursts' connections */
+
+    /* Results of txn_run. */
+    bool sizes_differ;   /* the size in the reply may be that of a stale copy or of an arbiter */
+    int64_t lock_count;  /* the most inodelks on any brick, if the request asked */
+    replica_set applied; /* where the operation succeeded, even if the transaction failed */
+};
+
+void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64_t start,
+               uint64_t end) nowait;
+/* Waits for quorum, joins the bursts and blames the bricks that cannot take part. */
+must_check int txn_begin(struct txn *txn, const struct call *call);
+/* Continues with these bricks only, and blames the others. */
+must_check int txn_settle(struct txn *txn, replica_set survivors);
+/* Succeeds if a quorum that includes a source has applied the operation and blamed the rest.
+ * -ENOTCONN: quorum was lost, and the operation may or may not take effect. */
+must_check int txn_run(struct txn *txn, enum fop op, const void *args, void *reply);
+/* The transaction may be begun again afterwards. */
+void txn_end(struct txn *txn) nowait;

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Calls to the bricks of a replica set, pinned to their connections. */
+#include <string.h>
+
+#include "xlators/cluster/replicate/replicate.h"
+
+/* A brick may take this many times as long as the quorum did, plus slow-brick-timeout. */
+enum {
+    SLOW_FACTOR = 4
+};
+#define SLOW_CHECK_NS (250 * NS_PER_MS)
+
+struct replica_view replica_view_of(struct replicate *rep, const struct call *call)
+{
+    struct replica_view view = {
+        .rep = rep,
+        .call = call_clone(call),
+        .essential = rep->data_bricks,
+    };
+
+    view.call.fail_fast = true;
+    view.call.deadline_ns = 0; /* a request that timed out could still run after the unlock */
+    for_each_replica(i, replica_connected(rep)) {
+        view.link[i] = xlator_link(rep->xl->children[i]);
+        if (view.link[i].connection)
+            view.members |= REPLICA(i);
+    }
+    return view;
+}
+
+struct replica_view replica_view_internal(struct replicate *rep, int32_t pid)
+{
+    uint64_t owner = ++rep->next_owner;
+    struct call call = { .pid = pid, .owner.bytes = sizeof(owner) };
+
+    memcpy(call.owner.data, &owner, sizeof(owner));
+    return replica_view_of(rep, &call);
+}
+
+replica_set replica_view_alive(const struct replica_view *view)
+{
+    replica_set alive = 0;
+
+    for_each_replica(i, view->members)
+        if (xlator_link(view->rep->xl->children[i]).connection == view->link[i].connection)
+            alive |= REPLICA(i);
+    return alive;
+}
+
+int replica_call(const struct replica_view *view, unsigned child, enum fop op, const void *args,
+                 void *reply)
+{
+    struct call call = view->call;
+
+    call.connection = view->link[child].connection;
+    return fop_call(view->rep->xl->children[child], &call, op, args, reply);
+}
+
+/* The legs that are still running long after a quorum has replied. */
+static replica_set stragglers(const struct replica_view *view, const struct fanout *fan,
+                              replica_set targets, uint64_t start_ns)
+{
+    replica_set running = 0, replied = 0;
+    uint64_t last_ns = start_ns;
+
+    for_each_replica(i, targets) {
+        uint64_t done_ns = fan->leg[i].done_ns;
+        if (!done_ns) {
+            running |= REPLICA(i);
+        } else if (fan->leg[i].ret >= 0 || replica_is_absent(fan->leg[i].ret)) {
+            replied |= REPLICA(i);
+            last_ns = MAX(last_ns, done_ns);
+        }
+    }
+    if (!replica_is_quorum(view->rep, replied) || !(replied & view->essential))
+        return 0;
+    uint64_t allowed_ns = SLOW_FACTOR * (last_ns - start_ns) + view->rep->slow_brick_ns;
+    return env_now_ns() >= start_ns + allowed_ns ? running : 0;
+}
+
+static void disconnect_stragglers(const struct replica_view *view, struct fanout *fan,
+                                  replica_set targets, uint64_t start_ns)
+{
+    struct replicate *rep = view->rep;
+    uint64_t until_ns = start_ns + rep->slow_brick_ns;
+    replica_set slow = 0;
+
+    while (!slow && fanout_wait_until(fan, until_ns) < 0) {
+        slow = stragglers(view, fan, targets, start_ns);
+        until_ns = env_now_ns() + SLOW_CHECK_NS;
+    }
+    for_each_replica(i, slow) {
+        log_warn(rep->xl, 0, "%s is far behind the other bricks with %s: continuing without it",
+                 rep->xl->children[i]->name, fop_info[fan->leg[i].op].title);
+        count_add(&rep->slow_disconnects, 1);
+        xlator_disconnect(rep->xl->children[i], view->link[i].connection);
+    }
+}
+
+struct fanout *replica_fanout(const struct replica_view *view, replica_set targets, enum fop op,
+                              const void *args)
+{
+    struct replicate *rep = view->rep;
+    struct fanout *fan = fanout_new(&view->call, rep->count);
+    uint64_t start_ns = env_now_ns();
+
+    if (!fan)
+        return NULL;
+    for_each_replica(i, targets) {
+        fan->leg[i].call.connection = view->link[i].connection;
+        fanout_start(fan, i, rep->xl->children[i], op, args);
+    }
+    /* Without enforced quorum, dropping a live brick would invite split-brain. */
+    if (rep->slow_brick_ns && rep->quorum_type != QUORUM_NONE)
+        disconnect_stragglers(view, fan, targets, start_ns);
+    fanout_wait(fan);
+    return fan;
+}
+
+replica_set replica_succeeded(const struct fanout *fan)
+{
+    replica_set set = 0;
+
+    for (unsigned i = 0; fan && i < fan->count; i++)
+        if (fan->leg[i].ret >= 0)
+            set |= REPLICA(i);
+    return set;
+}
+
+replica_set replica_failed_with(const struct fanout *fan, int error)
+{
+    replica_set set = 0;
+
+    for (unsigned i = 0; fan && i < fan->count; i++)
+        if (fan->leg[i].child && fan->leg[i].ret == error)
+            set |= REPLICA(i);
+    return set;
+}
+
+replica_set replica_absent(const struct fanout *fan)
+{
+    return replica_failed_with(fan, -ENOENT) | replica_failed_with(fan, -ESTALE);
+}
+
+int replica_error(const struct fanout *fan, replica_set among)
+{
+    unsigned most = 0;
+    int error = -ENOTCONN;
+
+    if (!fan)
+        return -ENOMEM;
+    for_each_replica(i, among) {
+        int ret = fan->leg[i].ret;
+        unsigned count = replica_count(replica_failed_with(fan, ret) & among);
+        if (ret < 0 && ret != -ENOTCONN && count > most) {
+            most = count;
+            error = ret;
+        }
+    }
+    return error;
+}

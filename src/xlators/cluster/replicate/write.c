@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Changes to the data and metadata of one inode, and syncs. */
+#include <fcntl.h>
+
+#include "fop/fop_codec.h"
+#include "fop/write_flags.h"
+#include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/txn.h"
+
+#define POLL_NS (250 * NS_PER_MS)
+#define LOCK_COUNT_REQUEST "glusterfs.inodelk-dom-count"
+
+/* Whether applying it a second time, under a new lock, has the effect of applying it once. */
+static bool is_repeatable(enum fop op, const void *args)
+{
+    const struct writev_args *write = args;
+
+    switch (op) {
+    case FOP_WRITEV:
+        return !write_appends(write->fd->flags, write->flags);
+    case FOP_FALLOCATE:
+        return !(((const struct fallocate_args *)args)->flags &
+                 (FALLOC_FL_COLLAPSE_RANGE | FALLOC_FL_INSERT_RANGE));
+    case FOP_SETXATTR:
+        return ((const struct setxattr_args *)args)->flags == 0;
+    case FOP_FSETXATTR:
+        return ((const struct fsetxattr_args *)args)->flags == 0;
+    case FOP_REMOVEXATTR:
+    case FOP_FREMOVEXATTR:
+        return false;
+    default:
+        return fop_info[op].replay == REPLAY_AGAIN;
+    }
+}
+
+typedef int txn_body_fn(struct txn *txn, enum fop op, const void *args, void *reply);
+
+static int transact(struct txn *txn, const struct call *call, txn_body_fn *body, enum fop op,
+                    const void *args, void *reply)
+{
+    for (uint64_t until_ns = 0;;) {
+        int ret = txn_begin(txn, call);
+        if (ret < 0)
+            return ret;
+        ret = body(txn, op, args, reply);
+        txn_end(txn);
+        if (ret != -ENOTCONN || !is_repeatable(op, args) || !replica_may_retry(txn->rep, &until_ns))
+            return ret;
+    }
+}
+
+/* --- writes ----------------------------------------------------------------------------------- */
+
+/* Contention notices can be lost or turned off, so a few writes a second ask for the number of
+ * locks as well. Returns the xdata for such a write, or NULL. */
+static struct dict *contention_poll(struct burst *burst, const struct dict *xdata)
+{
+    uint64_t now_ns = env_now_ns();
+
+    if (now_ns < burst->polled_ns + POLL_NS)
+        return NULL;
+    burst->polled_ns = now_ns;
+    AUTO(dict) poll = dict_copy(xdata);
+    if (!poll || dict_set_str(poll, LOCK_COUNT_REQUEST, burst->lock.domain) < 0)
+        return NULL;
+    return TAKE(poll);
+}
+
+static int run_write(struct txn *txn, enum fop op, const void *args, void *reply)
+{
+    struct burst *burst = txn->claim[0].burst;
+    struct writev_args in = *(const struct writev_args *)args;
+    AUTO(dict) poll = contention_poll(burst, in.xdata);
+
+    if (poll)
+        in.xdata = poll;
+    burst->append_offset = 0;
+    int ret = txn_run(txn, op, &in, reply);
+    if (poll)
+        burst_note_lock_count(burst, txn->lock_count);
+    return ret;
+}
+
+static int find_end(struct txn *txn, struct fd *fd, uint64_t *ret_offset)
+{
+    replica_set sources = txn->view.members & txn->view.essential;
+    AUTO(fanout)
+    fan = replica_fanout(&txn->view, sources, FOP_FSTAT, &(struct fstat_args){ .fd = fd });
+
+    *ret_offset = 0;
+    for_each_replica(i, replica_succeeded(fan))
+        *ret_offset = MAX(*ret_offset, fan->leg[i].reply.fstat.stat.size);
+    return replica_succeeded(fan) ? 0 : replica_error(fan, sources);
+}
+
+/* The offset is chosen here, under the lock: a stale brick would append elsewhere. */
+static int run_append(struct txn *txn, enum fop op, const void *args, void *reply)
+{
+    struct burst *burst = txn->claim[0].burst;
+    struct writev_args in = *(const struct writev_args *)args;
+
+    if (!(in.flags & O_ACCMODE))
+        in.flags |= (in.fd->flags & (O_DIRECT | O_SYNC)) | O_WRONLY;
+    in.flags &= ~(uint32_t)O_APPEND;
+    in.offset = burst->append_offset;
+    int ret = in.offset ? 0 : find_end(txn, in.fd, &in.offset);
+    if (ret == 0)
+        ret = run_write(txn, op, &in, reply);
+    if (ret == (int)in.payload.bytes)
+        burst->append_offset = in.offset + in.payload.bytes;
+    return ret;
+}
+
+static void claim_range(struct txn *txn, struct inode *inode, uint64_t offset, uint64_t bytes)
+{
+    txn_claim(txn, inode, MARK_DATA, offset, offset + MIN(bytes, UINT64_MAX - offset));
+}
+
+int replicate_write(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                    void *reply)
+{
+    const struct writev_args *in = args;
+    struct txn txn = { .rep = rep, .is_stable = (in->flags | in->fd->flags) & O_DSYNC };
+
+    if (write_appends(in->fd->flags, in->flags)) {
+        claim_range(&txn, in->fd->inode, 0, UINT64_MAX);
+        return transact(&txn, call, run_append, op, args, reply);
+    }
+    claim_range(&txn, in->fd->inode, in->offset, in->payload.bytes);
+    return transact(&txn, call, run_write, op, args, reply);
+}
+
+/* The data passes through the client, because a brick's own copy of the source may be stale. */
+int replicate_copy(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                   void *reply)
+{
+    const struct copy_file_range_args *in = args;
+    struct copy_file_range_reply *out = reply;
+    const struct readv_args from = {
+        .fd = in->in,
+        .offset = in->in_offset,
+        .size = MIN(in->size, (uint32_t)BUF_BYTES_MAX),
+    };
+    struct call reader = call_clone(call);
+    struct readv_reply read = { 0 };
+    struct writev_reply written = { 0 };
+
+    (void)op;
+    if (in->out->flags & O_APPEND)
+        return -EBADF;
+    if (in->flags ||
+        (in->in->inode == in->out->inode && in->in_offset < in->out_offset + in->size &&
+         in->out_offset < in->in_offset + in->size))
+        return -EINVAL;
+    reader.times = 0;
+    int ret = fop_readv(rep->xl, &reader, &from, &read);
+    if (ret >= 0) {
+        const struct writev_args to = {
+            .fd = in->out,
+            .offset = in->out_offset,
+            .xdata = in->xdata,
+            .payload = read.payload,
+        };
+        ret = replicate_write(rep, call, FOP_WRITEV, &to, &written);
+    }
+    out->stat = read.stat;
+    out->preparent = written.prestat; /* the wire's names for the destination's attributes */
+    out->postparent = written.poststat;
+    readv_reply_fini(&read);
+    writev_reply_fini(&written);
+    return ret;
+}
+
+/* --- other changes ---------------------------------------------------------------------------- */
+
+static int run_change(struct txn *txn, enum fop op, const void *args, void *reply)
+{
+    txn->claim[0].burst->append_offset = 0;
+    return txn_run(txn, op, args, reply);
+}
+
+int replicate_change(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                     void *reply)
+{
+    const struct discard_args *discard = args;
+    const struct zerofill_args *zerofill = args;
+    struct inode *inode = fop_subject(op, args);
+    struct txn txn = { .rep = rep };
+
+    if (fop_info[op].modifies == MODIFIES_METADATA)
+        txn_claim(&txn, inode, MARK_METADATA, 0, UINT64_MAX);
+    else if (op == FOP_DISCARD)
+        claim_range(&txn, inode, discard->offset, discard->size);
+    else if (op == FOP_ZEROFILL)
+        claim_range(&txn, inode, zerofill->offset, zerofill->size);
+    else
+        claim_range(&txn, inode, 0, UINT64_MAX);
+    int ret = transact(&txn, call, run_change, op, args, reply);
+    if (ret >= 0 && txn.sizes_differ && (op == FOP_SETATTR || op == FOP_FSETATTR))
+        return replicate_restat(rep, fop_reply_poststat(op, reply));
+    return ret;
+}
+
+/* --- syncs ------------------------------------------------------------------------------------ */
+
+static int run_sync(struct txn *txn, enum fop op, const void *args, void *reply)
+{
+    struct burst *burst = txn->claim[0].burst;
+    uint64_t changes = burst->changes;
+    int ret = txn_run(txn, op, args, reply);
+
+    if (ret >= 0)
+        burst->synced = changes; /* if a later sync overtook this one, the post-op syncs again */
+    return ret;
+}
+
+/* Inside the burst, so that a brick which has lost its connection, and perhaps its page cache,
+ * since the changes is blamed before the sync is acknowledged. */
+static int sync_burst(struct replicate *rep, struct call *call, enum mark_kind kind, enum fop op,
+                      const void *args, void *reply)
+{
+    struct txn txn = { .rep = rep, .is_stable = true };
+
+    txn_claim(&txn, fop_subject(op, args), kind, 0, 0);
+    return transact(&txn, call, run_sync, op, args, reply);
+}
+
+/* Also for fdatasync: features/shard keeps a file's size in an xattr. */
+static int sync_metadata(struct replicate *rep, struct call *call, enum fop op, struct fd *fd)
+{
+    struct fsync_reply file = { 0 };
+    struct fsyncdir_reply dir = { 0 };
+    int ret;
+
+    if (op == FOP_FSYNC)
+        ret = sync_burst(rep, call, MARK_METADATA, op, &(struct fsync_args){ .fd = fd }, &file);
+    else
+        ret = sync_burst(rep, call, MARK_METADATA, op, &(struct fsyncdir_args){ .fd = fd }, &dir);
+    fsync_reply_fini(&file);
+    fsyncdir_reply_fini(&dir);
+    return ret;
+}
+
+int replicate_sync(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                   void *reply)
+{
+    struct fd *fd = fop_subject_fd(op, args);
+    enum mark_kind kind = op == FOP_FSYNCDIR || fd->is_dir ? MARK_ENTRY : MARK_DATA;
+    struct replica_inode *state = replica_inode_of(rep, fd->inode);
+    int ret;
+
+    if (!state)
+        return -ENOMEM;
+    if (burst_has_unsynced(rep, fd->inode, kind))
+        ret = sync_burst(rep, call, kind, op, args, reply);
+    else
+        ret = replicate_on_all(rep, call, op, args, reply);
+    if (ret >= 0 && burst_has_unsynced(rep, fd->inode, MARK_METADATA))
+        ret = sync_metadata(rep, call, op, fd);
+    return ret < 0 ? ret : atomic_exchange(&state->sync_error, 0);
+}
