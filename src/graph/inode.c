@@ -558,7 +558,7 @@ static struct fd **fds_of(struct inode *inode, const struct xlator *xl)
     count = 0;
     if (list)
         LIST_FOREACH(fd, &inode->fds, of_inode)
-            if (slot_get(&fd->slots, xl) && refs_raise(&fd->refs))
+            if ((!xl || slot_get(&fd->slots, xl)) && refs_raise(&fd->refs))
                 list[count++] = fd;
     return list;
 }
@@ -572,6 +572,11 @@ static void fds_visit(struct inode *inode, void *arg)
         walk->fn(*at, walk->arg);
         fd_unref(*at);
     }
+}
+
+void inode_fds_each(struct inode *inode, void (*fn)(struct fd *fd, void *arg), void *arg)
+{
+    fds_visit(inode, &(struct fds_walk){ .fn = fn, .arg = arg });
 }
 
 void fds_each_with(struct inode_table *table, const struct xlator *xl,

@@ -45,6 +45,7 @@ struct inode {
     struct inode_table *table;
     _Atomic uint32_t refs;
     _Atomic uint32_t type;      /* S_IFMT bits when known, 0 before */
+    _Atomic uint32_t fence;     /* on a brick: requests in flight and flags (server/fence.h) */
     _Atomic uint64_t lookups; /* a front door's count (FUSE nlookup); it holds one ref while > 0 */
     struct slots slots;         /* ended by xlator_type.forget */
     bool owns_key;              /* fixed: inode_by_key finds it */
@@ -109,6 +110,8 @@ struct fd *fd_ref(struct fd *fd) nowait;
 /* The last one runs release hooks, which may wait: call on a fiber, with no lock held. */
 void fd_unref(struct fd *fd);
 AUTO_DEFINE(fd, fd_unref)
+/* Calls fn on every open file of the inode, referenced meanwhile. */
+void inode_fds_each(struct inode *inode, void (*fn)(struct fd *fd, void *arg), void *arg);
 /* Whether that client has it open. */
 must_check bool inode_is_open_by(struct inode *inode, const struct client *client) nowait;
 

@@ -17,8 +17,10 @@ static void (*own_fn(const struct xlator_type *type, enum fop op))(void)
 
 void xlator_resolve(struct xlator *xl)
 {
+    bool is_skipped = xl->type->passes_through && xl->type->passes_through(xl);
+
     for (enum fop op = 0; op < FOP_COUNT; op++) {
-        void (*fn)(void) = own_fn(xl->type, op);
+        void (*fn)(void) = is_skipped ? NULL : own_fn(xl->type, op);
         if (fn)
             xl->target[op] = (struct fop_target){ .xl = xl, .fn = fn };
         else if (xl->child_count)

@@ -75,6 +75,8 @@ struct xlator_type {
     /* Of a translator that owns a connection: see xlator_link and xlator_disconnect. */
     struct xlator_link (*link)(struct xlator *xl);
     void (*disconnect)(struct xlator *xl, uint32_t connection);
+    /* Whether all operations go straight to the only child. Asked whenever the shape changes. */
+    bool (*passes_through)(const struct xlator *xl);
     /* An edit gave it other children. Never waits; no operation is under way. */
     void (*resume)(struct xlator *xl);
     /* From a child. NULL: passed on to the parents. */
