@@ -118,40 +118,67 @@ static int disk_try(void)
 
 /* --- requests --------------------------------------------------------------------------------- */
 
+struct handle {
+    glfs_fd_t *fd;
+    bool can_write;
+};
+
+static glfs_fd_t *fd_of(const struct handle *handle)
+{
+    return handle->fd;
+}
+
+/* A file that may not be written is exported read-only. */
 static void *disk_open(int readonly)
 {
-    glfs_fd_t *fd = glfs_open(disk.fs, disk.path, readonly ? O_RDONLY : O_RDWR);
+    struct handle *handle = calloc(1, sizeof(*handle));
 
-    if (!fd)
-        (void)fails(disk.path);
-    return fd;
+    if (handle) {
+        handle->fd = readonly ? NULL : glfs_open(disk.fs, disk.path, O_RDWR);
+        handle->can_write = handle->fd != NULL;
+        if (!handle->fd && (readonly || errno == EROFS || errno == EACCES || errno == EPERM))
+            handle->fd = glfs_open(disk.fs, disk.path, O_RDONLY);
+        if (handle->fd)
+            return handle;
+    }
+    (void)fails(disk.path);
+    free(handle);
+    return NULL;
 }
 
-static void disk_close(void *fd)
+static void disk_close(void *arg)
 {
-    glfs_close(fd);
+    glfs_close(fd_of(arg));
+    free(arg);
 }
 
-static int64_t disk_size(void *fd)
+static int disk_can_write(void *arg)
+{
+    const struct handle *handle = arg;
+
+    return handle->can_write;
+}
+
+static int64_t disk_size(void *arg)
 {
     struct stat stat;
 
-    return glfs_fstat(fd, &stat) < 0 ? fails("size") : stat.st_size;
+    return glfs_fstat(fd_of(arg), &stat) < 0 ? fails("size") : stat.st_size;
 }
 
-static int disk_multi_conn(void *fd)
+static int disk_multi_conn(void *arg)
 {
-    (void)fd;
+    (void)arg;
     return 1;
 }
 
-static int disk_read(void *fd, void *buffer, uint32_t count, uint64_t offset, uint32_t flags)
+static int disk_read(void *arg, void *buffer, uint32_t count, uint64_t offset, uint32_t flags)
 {
     char *to = buffer;
 
     (void)flags;
     while (count > 0) {
-        ssize_t bytes = glfs_pread(fd, to, count, (off_t)offset, 0, NULL);
+        ssize_t bytes = glfs_pread(fd_of(arg), to, count, (off_t)offset, 0, NULL);
         if (bytes < 0)
             return fails("read");
         if (bytes == 0) { /* somebody made the file shorter */
@@ -163,13 +190,14 @@ static int disk_read(void *fd, void *buffer, uint32_t count, uint64_t offset, ui
     return 0;
 }
 
-static int disk_write(void *fd, const void *buffer, uint32_t count, uint64_t offset, uint32_t flags)
+static int disk_write(void *arg, const void *buffer, uint32_t count, uint64_t offset,
+                      uint32_t flags)
 {
     const char *from = buffer;
 
     (void)flags;
     while (count > 0) {
-        ssize_t bytes = glfs_pwrite(fd, from, count, (off_t)offset, 0, NULL, NULL);
+        ssize_t bytes = glfs_pwrite(fd_of(arg), from, count, (off_t)offset, 0, NULL, NULL);
         if (bytes < 0)
             return fails("write");
         from += bytes, offset += (uint64_t)bytes, count -= (uint32_t)bytes;
@@ -177,23 +205,23 @@ static int disk_write(void *fd, const void *buffer, uint32_t count, uint64_t off
     return 0;
 }
 
-static int disk_flush(void *fd, uint32_t flags)
+static int disk_flush(void *arg, uint32_t flags)
 {
     (void)flags;
-    return glfs_fdatasync(fd, NULL, NULL) < 0 ? fails("flush") : 0;
+    return glfs_fdatasync(fd_of(arg), NULL, NULL) < 0 ? fails("flush") : 0;
 }
 
-static int disk_trim(void *fd, uint32_t count, uint64_t offset, uint32_t flags)
+static int disk_trim(void *arg, uint32_t count, uint64_t offset, uint32_t flags)
 {
     (void)flags;
-    return glfs_discard(fd, (off_t)offset, count) < 0 ? fails("trim") : 0;
+    return glfs_discard(fd_of(arg), (off_t)offset, count) < 0 ? fails("trim") : 0;
 }
 
 /* On EOPNOTSUPP nbdkit writes zeros itself. */
-static int disk_zero(void *fd, uint32_t count, uint64_t offset, uint32_t flags)
+static int disk_zero(void *arg, uint32_t count, uint64_t offset, uint32_t flags)
 {
-    int ret = flags & NBDKIT_FLAG_MAY_TRIM ? glfs_discard(fd, (off_t)offset, count) :
-                                             glfs_zerofill(fd, (off_t)offset, count);
+    int ret = flags & NBDKIT_FLAG_MAY_TRIM ? glfs_discard(fd_of(arg), (off_t)offset, count) :
+                                             glfs_zerofill(fd_of(arg), (off_t)offset, count);
 
     return ret < 0 && errno != EOPNOTSUPP ? fails("zero") : ret;
 }
@@ -210,15 +238,15 @@ static int64_t boundary(glfs_fd_t *fd, uint64_t from, uint64_t end, int whence)
     return found < 0 || (uint64_t)found > end ? (int64_t)end : found;
 }
 
-static int disk_extents(void *fd, uint32_t count, uint64_t offset, uint32_t flags,
+static int disk_extents(void *arg, uint32_t count, uint64_t offset, uint32_t flags,
                         struct nbdkit_extents *extents)
 {
     uint64_t end = offset + count;
 
     while (offset < end) {
-        int64_t data = boundary(fd, offset, end, SEEK_DATA);
+        int64_t data = boundary(fd_of(arg), offset, end, SEEK_DATA);
         bool is_hole = data > (int64_t)offset;
-        int64_t until = data < 0 || is_hole ? data : boundary(fd, offset, end, SEEK_HOLE);
+        int64_t until = data < 0 || is_hole ? data : boundary(fd_of(arg), offset, end, SEEK_HOLE);
         if (until < 0 ||
             nbdkit_add_extent(extents, offset, (uint64_t)until - offset,
                               is_hole ? NBDKIT_EXTENT_HOLE | NBDKIT_EXTENT_ZERO : 0) < 0)
@@ -243,6 +271,7 @@ static struct nbdkit_plugin plugin = {
     .open = disk_open,
     .close = disk_close,
     .get_size = disk_size,
+    .can_write = disk_can_write,
     .can_multi_conn = disk_multi_conn,
     .pread = disk_read,
     .pwrite = disk_write,

@@ -17,7 +17,7 @@ def story(test):
         test.skip("no nbdkit")
         return
     with test.step("a volume", limit=120):
-        volumes.start(test, "ours", "test")
+        _, glusterd = volumes.start(test, "ours", "test")
         url = volumes.url("test", "disk")
         test.run(["qemu-img", "create", "-q", "-f", "raw", url, "8M"], env=volumes.environment())
 
@@ -35,6 +35,13 @@ def story(test):
         found = [(one["start"], one["length"]) for one in json.loads(said[said.index("[{"):])
                  if one["data"]]
         test.equal(found, [(1032 << 10, 56 << 10), (2 << 20, 4 << 10)], "extents")
+    with test.step("a read-only volume is exported read-only", limit=240):
+        glusterd.ask("volume-stop", volume="test")
+        glusterd.ask("volume-set", volume="test", pairs=[["features.read-only", "on"]])
+        glusterd.ask("volume-start", volume="test")
+        said = nbdkit(url, "qemu-io -r -f raw -c 'read -P 6 2M 4k' \"$uri\"")
+        test.check("read 4096/4096" in said and "ailed" not in said, said)
+        nbdkit(url, "qemu-io -f raw -c 'write 0 4k' \"$uri\"", ok=(1,))
     with test.step("refusals", limit=120):
         for disk, says in ((volumes.url("test", "none"), "No such file"),
                           ("gluster://%s/none/x" % harness.ADDRESS, "No such file"),
