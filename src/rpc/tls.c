@@ -395,7 +395,8 @@ static int dh_load(struct tls *tls, SSL_CTX *context)
 static int rules_set(struct tls *tls, SSL_CTX *context)
 {
     const struct tls_config *config = tls->config;
-    SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+    if (SSL_CTX_get_min_proto_version(context) < TLS1_2_VERSION) /* the host may demand more */
+        SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                      SSL_OP_NO_TICKET);
     SSL_CTX_set_num_tickets(context, 0);

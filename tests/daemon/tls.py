@@ -165,6 +165,18 @@ def refuse_all(test, files):
            "it cannot speak TLS just now", "nobody.pem cannot be used: No such file")
 
 
+def host_minimum_version_is_kept(test, files):
+    path = test.fresh_dir("openssl") + "/openssl.cnf"
+    harness.write_text(path, "openssl_conf = init\n[init]\nssl_conf = ssl\n[ssl]\n"
+                       "system_default = default\n[default]\nMinProtocol = TLSv1.3\n")
+    for env in {}, {"OPENSSL_CONF": path}:
+        brick = test.brick("ours", options={"server": files.options("brick")}, env=env)
+        reply = test.run(["openssl", "s_client", "-tls1_2", "-connect",
+                          "%s:%d" % (harness.ADDRESS, brick.port)], ok=None).text
+        test.equal("BEGIN CERTIFICATE" in reply, not env, "TLS 1.2 is spoken with %s" % env)
+        brick.stop()
+
+
 def names(test, files):
     """auth.ssl-allow; and a certificate that is renewed counts from the next connection on."""
     brick = harness.Brick(test, "ours")
@@ -240,6 +252,7 @@ def story(test):
             talk(test, files, brick, mount)
     with test.step("refusals", limit=600):
         refuse_all(test, files)
+        host_minimum_version_is_kept(test, files)
     with test.step("names", limit=300):
         names(test, files)
     with test.step("kill -9 of the brick", limit=600):
