@@ -38,7 +38,9 @@ jansson = dependency('jansson', version: '>=2.13')
 libxml2 = dependency('libxml-2.0')
 libedit = dependency('libedit')
 libmicrohttpd = dependency('libmicrohttpd')
-libraft = dependency('raft', version: '>=0.22')
+# Static where possible, so that the packages install on a Debian 12 without backports.
+libraft = declare_dependency(dependencies: [dependency('raft', version: '>=0.22', static: true),
+    dependency('libuv'), dependency('liblz4')])
 libuv = dependency('libuv')
 cmocka = dependency('cmocka', required: get_option('tests'))
 

@@ -157,6 +157,8 @@ def judge_take_over(test, system):
 def judge_dependencies(test, system):
     """What our scripts call is there on a host that has nothing but what it needs."""
     depends = system.run("dpkg-query", "-W", "-f", "${Depends}", "mortar-client")
+    test.check("libraft" not in system.run("dpkg-query", "-W", "-f", "${Depends}", "mortar-server"),
+               "the server needs no package of Debian's backports")
     for program in "getfattr", "mount", "pkill":
         owner = system.run("dpkg", "-S", "*bin/" + program).split(":")[0]
         test.check(owner in depends.split(", "), "%s, of %s, is depended on: %s"

@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""On a bare Debian 13: build the packages, install them beside fio, create a volume and use it."""
+import os
+import shutil
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import bare
+import harness
+
+LIMIT_S = 1800
+# The lists at the top of install-packages, without what it does with them.
+RESOLVE = """eval "$(sed -n '/^build=/,/^guest=/p' scripts/install-packages)"
+apt-get install --simulate --no-install-recommends $build $deb $demo $check $soak $guest"""
+BUILD = """meson setup build --prefix=/usr -Doptimization=0 -Ddebug=false -Dtests=false
+make deb"""
+INSTALL = """printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d
+DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ./build/deb/*.deb fio
+apt-get install --simulate --no-remove --no-install-recommends qemu-block-extra \\
+    samba-vfs-glusterfs nfs-ganesha-gluster"""
+USE = f"""glusterd
+gluster volume create v {harness.ADDRESS}:/brick force
+gluster volume start v
+echo '{harness.ADDRESS}:v /mnt glusterfs defaults 0 0' >/etc/fstab
+mount -a; mount -a
+fio --name=f --ioengine=gfapi --brick={harness.ADDRESS} --volume=v --filename=f --size=1M \\
+    --rw=write --verify=crc32c
+mount -o remount,ro /mnt
+touch /mnt/refused || echo result: read-only
+: >/etc/fstab
+mount -o remount,rw /mnt
+cp /mnt/f /mnt/copy
+umount {harness.ADDRESS}:v
+echo result: $(stat -c %s /brick/copy)"""
+
+
+def story(test):
+    def shell(script, outside=()):
+        return system.run(["sh", "-ec", "cd /mortar\n" + script], LIMIT_S, outside)
+
+    if not shutil.which("debootstrap"):
+        test.skip("no debootstrap")
+        return
+    system = bare.System(test)
+    with test.step("a bare system", limit=LIMIT_S):
+        system.install("trixie")
+        test.run(["rsync", "-a", "--exclude=/build*", "--exclude=/.git", bare.ROOT + "/",
+                  system.root + "/mortar/"])
+        shell("make deps-deb", system.outside)
+    with test.step("the packages that the tests need exist", limit=LIMIT_S):
+        shell(RESOLVE)
+    with test.step("build, install and use", limit=2 * LIMIT_S):
+        shell(BUILD)
+        shell(INSTALL, system.outside)
+        results = [line for line in shell(USE).splitlines() if line.startswith("result: ")]
+        test.equal(results, ["result: read-only", "result: 1048576"], "the volume works")
+
+
+bare.keep_network()
+harness.main(story, __doc__)
