@@ -48,6 +48,21 @@ static int answer_read(const union answer *answer, ssize_t bytes, uid_t *ret_uid
     return 0;
 }
 
+/* The kernel also answers ENOENT when the module inet_diag or tcp_diag is missing. Listing the
+ * sockets that are in no state tells the two apart: only with the modules does that succeed. */
+static bool is_supported(int fd, struct question question)
+{
+    union answer answer;
+    const int *status = NLMSG_DATA(&answer.head);
+
+    question.head.nlmsg_flags |= NLM_F_DUMP;
+    question.what.idiag_states = 0;
+    if (send(fd, &question, sizeof(question), MSG_DONTWAIT) < 0)
+        return true; /* unknown: the first answer stands */
+    ssize_t bytes = recv(fd, &answer, sizeof(answer), MSG_DONTWAIT);
+    return bytes < (ssize_t)NLMSG_LENGTH(sizeof(*status)) || *status != -ENOENT;
+}
+
 int env_owner(const struct env_address *peer, const struct env_address *own, uid_t *ret_uid)
 {
     int family = peer->sockaddr.ss_family;
@@ -69,5 +84,6 @@ int env_owner(const struct env_address *peer, const struct env_address *own, uid
     AUTO_FD fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
     if (fd < 0 || send(fd, &question, sizeof(question), MSG_DONTWAIT) < 0)
         return -EOPNOTSUPP;
-    return answer_read(&answer, recv(fd, &answer, sizeof(answer), MSG_DONTWAIT), ret_uid);
+    int ret = answer_read(&answer, recv(fd, &answer, sizeof(answer), MSG_DONTWAIT), ret_uid);
+    return ret == -ENOENT && !is_supported(fd, question) ? -EOPNOTSUPP : ret;
 }

@@ -13,11 +13,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <xxhash.h>
 
 #include "core/log.h"
+#include "core/pidfd.h"
 #include "core/process.h"
 #include "mgmt/unsupported.h"
 #include "mgmt/volume_option.h"

@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/wait.h>
 
 #include "core/env.h"
 #include "core/log.h"
+#include "core/pidfd.h"
 #include "core/process.h"
 #include "mgmt/commands/change.h"
 

@@ -446,7 +446,7 @@ static void direct_opens_bypass_the_page_cache(void)
         uint64_t nodeid = file_lookup(kernel);
         kernel->answer = NULL;
         for (unsigned direct = 0; direct < 2; direct++) {
-            struct fuse_open_in in = { .flags = O_RDWR | (direct ? O_DIRECT : 0) };
+            struct fuse_open_in in = { .flags = O_WRONLY | (direct ? O_DIRECT : 0) };
             struct fuse_open_out out;
             check_equal(kernel_ask(kernel, FUSE_OPEN, nodeid, &in, sizeof(in), &out, sizeof(out)),
                         16);

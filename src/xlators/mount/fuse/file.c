@@ -50,11 +50,15 @@ static bool cannot_read(const struct fuse *fuse, uint32_t flags)
 
 /* Who only reads passes the kernel's cache without our saying so, and then all requests of a large
  * read are on their way at once. Not where the kernel gathers writes: there it believes nobody how
- * large a file is, and would end such a read too early. */
+ * large a file is, and would end such a read too early. Before Linux 6.6 saying so forbids shared
+ * mappings, so it is not said of O_RDWR either. */
 static bool is_told_of_direct(const struct fuse *fuse, uint32_t flags)
 {
-    return (flags & O_DIRECT) &&
-           ((flags & O_ACCMODE) != O_RDONLY || (fuse->flags & FUSE_WRITEBACK_CACHE));
+    bool needs_mappings = (flags & (O_ACCMODE | O_APPEND)) == O_RDWR &&
+                          !(fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP);
+
+    return (flags & O_DIRECT) && (((flags & O_ACCMODE) != O_RDONLY && !needs_mappings) ||
+                                  (fuse->flags & FUSE_WRITEBACK_CACHE));
 }
 
 static uint32_t cache_flags(const struct fuse *fuse, struct handle *handle, uint64_t version)
