@@ -106,6 +106,15 @@ def ancestry_path_lists_the_names_of_a_file(test, pool, mount):
     test.equal(paths("/g"), ["/d/h", "/g"], "after a link and a rename")
 
 
+def bricks_see_the_first_87_groups(test, pool, mount):
+    groups = ",".join(map(str, range(5001, 5101)))
+    for number, status in (87, 0), (88, 1):
+        shell(test, mount.dir, f"install -m 040 -g {5000 + number} /dev/null group{number}")
+        result = test.run(["setpriv", "--reuid=65534", "--regid=65534", "--groups=" + groups,
+                           "cat", f"{mount.dir}/group{number}"], ok=None)
+        test.equal(result.status, status, f"access through group number {number}")
+
+
 def story(test):
     pool, _ = cluster.from_arguments(test)
     mount = pool.mount("v")
@@ -113,7 +122,8 @@ def story(test):
                  outdated_name_does_not_open_an_unlinked_file,
                  file_handle_outlives_the_cached_inode,
                  overlayfs_takes_the_mount_as_its_upper_layer,
-                 ancestry_path_lists_the_names_of_a_file):
+                 ancestry_path_lists_the_names_of_a_file,
+                 bricks_see_the_first_87_groups):
         with test.step(case.__name__, limit=300):
             case(test, pool, mount)
 
