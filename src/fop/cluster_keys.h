@@ -10,3 +10,8 @@
 enum {
     XATTROP_RAISE_AND_ADD = 64
 };
+
+/* RCHECKSUM: a block size. The reply's xdata then has, under the same key, one big-endian XXH3-64
+ * for each block that was read, in place of the usual checksums. */
+#define BLOCK_SUMS_KEY "mortar.block-sums"
+#define BLOCK_SEED_KEY "mortar.block-seed"

@@ -7,8 +7,10 @@
 #include <linux/falloc.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
+#include <xxhash.h>
 #include <zlib.h>
 
+#include "fop/cluster_keys.h"
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
@@ -731,6 +733,26 @@ static bool is_all_zero(const char *bytes, size_t count)
     return count == 0 || (bytes[0] == 0 && memcmp(bytes, bytes + 1, count - 1) == 0);
 }
 
+static int block_sums(const struct dict *asked, const char *data, size_t bytes,
+                      struct dict **ret_xdata)
+{
+    int64_t block, seed;
+
+    if (dict_get_int(asked, BLOCK_SUMS_KEY, &block) < 0 || block < BUF_BYTES_MIN ||
+        block > PAYLOAD_BYTES_MAX || dict_get_int(asked, BLOCK_SEED_KEY, &seed) < 0)
+        return -EINVAL;
+    AUTO_FREE XXH64_canonical_t *sums = calloc(bytes / (size_t)block + 1, sizeof(*sums));
+    uint32_t count = 0;
+    if (!sums || !(*ret_xdata = dict_new()))
+        return -ENOMEM;
+    for (size_t at = 0; at < bytes; at += (size_t)block) {
+        size_t part = MIN(bytes - at, (size_t)block);
+        XXH64_canonicalFromHash(&sums[count++],
+                                XXH3_64bits_withSeed(data + at, part, (uint64_t)seed));
+    }
+    return dict_set_bytes(*ret_xdata, BLOCK_SUMS_KEY, sums, count * sizeof(*sums));
+}
+
 static int rchecksum_work(struct posix *posix, struct call *call, const struct rchecksum_args *in,
                           struct rchecksum_reply *out)
 {
@@ -751,6 +773,8 @@ static int rchecksum_work(struct posix *posix, struct call *call, const struct r
     ssize_t count = env_preadv(io.fd, &iov, 1, in->offset);
     if (count < 0)
         return (int)count;
+    if (dict_get(in->xdata, BLOCK_SUMS_KEY))
+        return block_sums(in->xdata, owned, (size_t)count, &out->xdata);
     out->weak = (uint32_t)adler32(0, bytes, (uInt)count); /* from 0, not from adler32's own 1 */
     ret = strong_sum(is_sha256, owned, (size_t)count, &out->strong);
     if (ret < 0 || !(out->xdata = dict_new()))
