@@ -3,15 +3,15 @@
  * disagree among themselves, the change was never synced, and a name that exists is kept. */
 #include <stdlib.h>
 
+#include "xlators/cluster/replicate/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 
-#define PRIVATE_PREFIX ".glusterfs-anonymous-inode"
 #define PATH_KEY "glusterfs.gfid2path"
 
 bool names_is_private(const struct call *call, const struct inode *parent, const char *name)
 {
     return gfid_is_root(&parent->gfid) && call->pid != PID_SELF_HEAL &&
-           strncmp(name, PRIVATE_PREFIX, strlen(PRIVATE_PREFIX)) == 0;
+           strncmp(name, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0;
 }
 
 replica_set names_same_file(const struct fanout *fan, unsigned child)
@@ -27,7 +27,7 @@ replica_set names_same_file(const struct fanout *fan, unsigned child)
     return same;
 }
 
-static unsigned newest(const struct fanout *fan, replica_set holders)
+unsigned names_newest(const struct fanout *fan, replica_set holders)
 {
     unsigned best = replica_first(holders);
 
@@ -58,7 +58,7 @@ static int find_authority(const struct locked_dir *dir, const struct fanout *fan
     for_each_replica(i, holders)
         if (2 * replica_count(names_same_file(fan, i) & holders) > replica_count(holders))
             return (int)i;
-    return dir->is_dirty ? (int)newest(fan, holders) : -EIO;
+    return dir->is_dirty ? (int)names_newest(fan, holders) : -EIO;
 }
 
 /* An entry without a gfid gets that of its other copies, or a new one. */
@@ -71,9 +71,9 @@ static struct fanout *look_up(const struct locked_dir *dir, const char *name)
     if (!replica_failed_with(fan, -ENODATA))
         return TAKE(fan);
     AUTO(dict) xdata = gfid_request();
-    if (!xdata ||
-        (holders && dict_set_gfid(xdata, "gfid-req",
-                                  &fan->leg[newest(fan, holders)].reply.lookup.stat.gfid) < 0))
+    if (!xdata || (holders &&
+                   dict_set_gfid(xdata, "gfid-req",
+                                 &fan->leg[names_newest(fan, holders)].reply.lookup.stat.gfid) < 0))
         return NULL;
     in.xdata = xdata;
     return replica_fanout(dir->view, dir->view->members, FOP_LOOKUP, &in);
@@ -92,6 +92,9 @@ int names_reconcile(const struct locked_dir *dir, const char *name, replica_set 
         return ret;
     unsigned source = (unsigned)ret;
     *ret_agreeing = fan->leg[source].ret < 0 ? replica_absent(fan) : names_same_file(fan, source);
+    for_each_replica(i, dir->view->members & ~*ret_agreeing)
+        if (heal_name(dir->view, dir->inode, name, source, REPLICA(i)) == 0)
+            *ret_agreeing |= REPLICA(i);
     return 0;
 }
 

@@ -47,6 +47,8 @@ must_check int names_reconcile(const struct locked_dir *dir, const char *name,
 /* Looks up the path of an inode that some bricks lack, which creates it there. Returns whether
  * the path still leads to it. The caller holds no lock. */
 bool names_restore(struct replicate *rep, struct inode *inode);
+/* Of these replies to LOOKUP, the one with the latest ctime. */
+unsigned names_newest(const struct fanout *fan, replica_set holders) nowait;
 /* Self-heal's own directory in the root is not for applications. */
 bool names_is_private(const struct call *call, const struct inode *parent, const char *name) nowait;
 

@@ -15,6 +15,7 @@
 #include "graph/dump.h"
 #include "graph/upcall.h"
 #include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 
 /* --- operations ------------------------------------------------------------------------------- */
@@ -118,8 +119,10 @@ static void replicate_event(struct xlator *xl, struct xlator *child, enum xlator
     struct replicate *rep = xl->state;
 
     (void)child;
-    if (event == EVENT_CHILD_UP)
+    if (event == EVENT_CHILD_UP) {
         bursts_yield_all(rep); /* the next ones include the brick */
+        healer_wake(rep->heal);
+    }
     if (event == EVENT_CHILD_UP || event == EVENT_CHILD_DOWN)
         replica_update_quorum(rep);
     else if (event != EVENT_UPCALL || !yield_to_contender(rep, data))
@@ -128,11 +131,17 @@ static void replicate_event(struct xlator *xl, struct xlator *child, enum xlator
 
 /* --- life cycle ------------------------------------------------------------------------------- */
 
+static struct healer *healer_of(const struct xlator *xl)
+{
+    return ((const struct replicate *)xl->state)->heal;
+}
+
 static void replicate_fini(struct xlator *xl)
 {
     struct replicate *rep = xl->state;
 
     assert(rep->burst_count == 0);
+    healer_free(rep->heal);
     for (size_t i = 0; i < ARRAY_SIZE(rep->pending_key); i++)
         free(rep->pending_key[i]);
     pthread_mutex_destroy(&rep->mutex);
@@ -152,6 +161,8 @@ static int replicate_init(struct xlator *xl)
     fcond_init(&rep->burst_ended);
     TAILQ_INIT(&rep->bursts);
     int ret = replicate_read_layout(rep);
+    if (ret == 0)
+        ret = healer_new(xl, &rep->heal);
     if (ret < 0)
         replicate_fini(xl);
     return ret;
@@ -159,11 +170,15 @@ static int replicate_init(struct xlator *xl)
 
 static int replicate_start(struct xlator *xl)
 {
-    return replica_start_announcer(xl->state);
+    struct replicate *rep = xl->state;
+    int ret = replica_start_announcer(rep);
+
+    return ret < 0 ? ret : healer_start(rep->heal);
 }
 
 static void replicate_stop(struct xlator *xl)
 {
+    healer_stop(healer_of(xl));
     replica_stop_announcer(xl->state);
     bursts_drain(xl->state);
 }
@@ -172,6 +187,7 @@ static int replicate_reconfigure(struct xlator *xl, const struct option_set *set
 {
     replicate_read_live_options(xl->state, set);
     replica_update_quorum(xl->state);
+    healer_wake(healer_of(xl));
     return 0;
 }
 
@@ -219,6 +235,12 @@ static void replicate_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "bursts", "%u", rep->burst_count);
 }
 
+static int replicate_ask(struct xlator *xl, const char *what, const struct json_t *request,
+                         struct json_t *answer)
+{
+    return healer_ask(healer_of(xl), what, request, answer);
+}
+
 const struct xlator_type xlator_cluster_replicate = {
     .name = "cluster/replicate",
     .aliases = { "cluster/afr" },
@@ -237,5 +259,6 @@ const struct xlator_type xlator_cluster_replicate = {
     .forget = replicate_forget,
     .release = replicate_release_listing,
     .dump = replicate_dump,
+    .ask = replicate_ask,
     .any = replicate_any,
 };

@@ -53,7 +53,7 @@ enum quorum_type {
 };
 
 struct burst;
-struct heal;
+struct healer;
 
 struct replicate {
     /* Options. Strings keep their initial value; reconfigure reads new ones from the set. */
@@ -70,7 +70,7 @@ struct replicate {
     unsigned count;                      /* children, without a thin arbiter */
     replica_set all, data_bricks;        /* data_bricks: all but an arbiter */
     char *pending_key[REPLICAS_MAX + 1]; /* "trusted.afr.<id>", by child */
-    struct heal *heal;
+    struct healer *heal;
 
     _Atomic uint64_t epoch; /* advancing it discards every cached choice of a brick to read from */
     _Atomic uint64_t next_owner;

@@ -3,6 +3,7 @@
  * the values of all bricks. */
 #include <stdlib.h>
 
+#include "xlators/cluster/replicate/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 
 #define CHANGELOG_PREFIX "trusted.afr."
@@ -33,6 +34,10 @@ int replicate_change_xattr(struct replicate *rep, struct call *call, enum fop op
         (op == FOP_FSETXATTR && find_changelog(((const struct fsetxattr_args *)args)->dict)) ||
         is_changelog(fop_subject_name(op, args)))
         return -EPERM;
+    const struct dict *set = op == FOP_SETXATTR ? ((const struct setxattr_args *)args)->dict : NULL;
+    if (dict_get(set, HEAL_FINALIZE_KEY))
+        return heal_finalize(rep->heal, call, fop_subject(op, args),
+                             dict_get_str(set, HEAL_FINALIZE_KEY));
     return replicate_change(rep, call, op, args, reply);
 }
 
@@ -99,6 +104,8 @@ int replicate_getxattr(struct replicate *rep, struct call *call, enum fop op, co
 
     if (is_changelog(name))
         return -ENODATA;
+    if (name && strcmp(name, HEAL_STATUS_KEY) == 0)
+        return heal_get_status(rep->heal, fop_subject(op, args), dict);
     if (name && (is_pathinfo(name) || strcmp(name, NODE_UUID_KEY) == 0 ||
                  strcmp(name, NODE_UUIDS_KEY) == 0))
         return get_combined(rep, call, fop_subject(op, args), name, dict);

@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Self-heal of one inode: lock, choose a source, copy, sync, clear the changelog.
+ * Promises: marks are cleared only with every brick connected and the copy on disk, and only the
+ *           marks that were there at the start. A heal may be interrupted at any point.
+ *           A split-brain is left untouched unless a policy or an administrator picks a side.
+ * Keeps:    nothing between heals. heal_daemon.c has the state of the crawls.
+ * Locks:    see heal_job.h. */
+#include "xlators/cluster/replicate/heal.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "graph/gate.h"
+#include "xlators/cluster/replicate/heal_daemon.h"
+
+bool heal_must_yield(const struct heal *heal)
+{
+    const struct graph *graph = heal->xl->graph;
+
+    return heal->healer->is_stopping || graph->is_ending || gate_is_shut(graph);
+}
+
+bool heal_is_needed(const struct heal *heal)
+{
+    if (!heal->present)
+        return false;
+    for (unsigned type = 0; type < MARK_KINDS; type++)
+        if (!heal_is_clean(&heal->marks[type]))
+            return true;
+    unsigned first = replica_first(heal->present);
+    const struct iatt *stat = heal_stat(heal, first);
+    for_each_replica(i, heal->present) {
+        bool has_data = S_ISREG(stat->mode) && !(heal->settings.arbiter & REPLICA(i));
+        if (!heal_metadata_matches(heal, first, i) ||
+            (has_data && heal_stat(heal, i)->size != stat->size))
+            return true;
+    }
+    return heal->present != heal->up;
+}
+
+bool heal_is_locked(const struct heal *heal)
+{
+    static const char *const keys[] = { "glusterfs.inodelk-count", "glusterfs.entrylk-count" };
+    bool is_locked = false;
+    int64_t locks;
+
+    for_each_replica(i, heal->present) {
+        for (unsigned k = 0; k < ARRAY_SIZE(keys); k++)
+            is_locked |= dict_get_int(heal_xattrs(heal, i), keys[k], &locks) == 0 && locks > 0;
+    }
+    return is_locked;
+}
+
+/* Rewrites the changelog so that the winner is the only source. The choice then survives an
+ * interruption, though the copy changes the sizes and times on which it was based. */
+static int split_brain_resolve(struct heal *heal, enum mark_kind type, unsigned winner)
+{
+    struct heal_marks losers = { 0 }, against_winner = { 0 };
+    const struct heal_marks *delta[MARK_KINDS] = { 0 };
+    char gfid[UUID_TEXT_SIZE];
+
+    for_each_replica(i, heal->present) {
+        losers.pending[winner][i] = i != winner;
+        against_winner.pending[i][winner] = heal->marks[type].pending[i][winner];
+    }
+    log_warn(heal->xl, 0, "resolving the split-brain of gfid %s in favor of %s",
+             gfid_format(&heal->inode->gfid, gfid), heal->xl->children[winner]->name);
+    delta[type] = &losers;
+    int ret = heal_mark(heal, delta);
+    delta[type] = &against_winner;
+    if (ret == 0)
+        ret = heal_unmark(heal, delta);
+    return ret < 0 ? ret : heal_inspect_all(heal);
+}
+
+static int policy_apply(struct heal *heal)
+{
+    int winner = heal_favorite(heal, heal->settings.policy, heal->present);
+    int ret = 0;
+
+    if (winner >= 0 && S_ISREG(heal_stat(heal, 0)->mode) && !heal_sources(heal, MARK_DATA))
+        ret = split_brain_resolve(heal, MARK_DATA, (unsigned)winner);
+    if (winner >= 0 && ret == 0 && !heal_sources(heal, MARK_METADATA))
+        ret = split_brain_resolve(heal, MARK_METADATA, (unsigned)winner);
+    return ret;
+}
+
+/* Marks the sinks that a copy would leave looking like sources if it were interrupted: one that is
+ * about to be extended with zeros, or to lose its file capabilities to a write. */
+static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
+{
+    struct heal_marks shorter = { 0 }, stripped = { 0 };
+    unsigned source = data->source;
+    bool has_capability = dict_get(heal_xattrs(heal, source), "security.capability") &&
+                          heal_sources(heal, MARK_METADATA) & REPLICA(source);
+
+    for_each_replica(sink, data->sinks & ~heal->settings.arbiter) {
+        shorter.pending[source][sink] = heal_sources(heal, MARK_DATA) & REPLICA(sink) &&
+                                        heal_stat(heal, sink)->size < heal_stat(heal, source)->size;
+        stripped.pending[source][sink] = has_capability;
+    }
+    if (heal_is_clean(&shorter) && heal_is_clean(&stripped))
+        return 0;
+    int ret = heal_mark(heal, (const struct heal_marks *[]){ &shorter, &stripped, NULL });
+    if (ret == 0)
+        ret = heal_inspect_all(heal);
+    data->marks = heal->marks[MARK_DATA];
+    return ret;
+}
+
+static int data_step(struct heal *heal, struct heal_verdict *data, struct heal_lock *whole)
+{
+    int ret = heal_decide(heal, MARK_DATA, data);
+
+    if (ret == 0)
+        ret = sinks_accuse(heal, data);
+    if (ret == 0)
+        ret = heal_data(heal, data, whole);
+    if (ret == 0 && dict_get(heal_xattrs(heal, data->source), "security.capability"))
+        ret = heal_inspect_all(heal);
+    return ret;
+}
+
+static int inode_sync(struct heal *heal, replica_set set)
+{
+    uint32_t mode = heal_stat(heal, 0)->mode;
+
+    if (S_ISREG(mode))
+        return heal_send(heal, set, FOP_FSYNC, fsync, .fd = heal->fd);
+    if (S_ISDIR(mode))
+        return heal_send(heal, set, FOP_FSYNCDIR, fsyncdir, .fd = heal->fd);
+    return heal_refresh_index(heal, set, true);
+}
+
+static int contents_commit(struct heal *heal, const struct heal_verdict *data,
+                           const struct heal_verdict *metadata)
+{
+    replica_set sinks = data->sinks | metadata->sinks;
+    unsigned source = data->sinks ? data->source : metadata->source;
+    bool is_dirty = heal_dirty(&data->marks) || heal_dirty(&metadata->marks);
+
+    if (!sinks && heal_is_clean(&data->marks) && heal_is_clean(&metadata->marks))
+        return 0;
+    int ret = heal_times(heal, source, sinks & ~REPLICA(source));
+    if (ret == 0)
+        ret = inode_sync(heal, is_dirty ? heal->present : sinks);
+    if (ret == 0)
+        ret = heal_unmark(heal,
+                          (const struct heal_marks *[]){ &data->marks, &metadata->marks, NULL });
+    return ret < 0 ? ret : 1;
+}
+
+/* Data and metadata, with one lock, one sync and one update of the changelog for both. */
+static int contents_heal(struct heal *heal)
+{
+    HEAL_LOCK healer = { .heal = heal, .domain = DOMAIN_HEALER };
+    HEAL_LOCK whole = { .heal = heal };
+    struct heal_verdict data = { 0 }, metadata = { 0 };
+    int ret = heal_lock(&healer);
+
+    if (ret == 0)
+        ret = heal_lock(&whole);
+    if (ret == 0)
+        ret = heal_inspect_all(heal);
+    if (ret == 0 && heal_is_split(heal))
+        ret = policy_apply(heal);
+    if (ret < 0)
+        return ret;
+    if (S_ISREG(heal_stat(heal, 0)->mode))
+        ret = data_step(heal, &data, &whole);
+    else if (!S_ISDIR(heal_stat(heal, 0)->mode))
+        data.marks = heal->marks[MARK_DATA]; /* there is nothing to copy */
+    if (ret < 0)
+        return ret;
+    int decided = heal_decide(heal, MARK_METADATA, &metadata);
+    ret = heal_metadata(heal, &metadata);
+    if (ret == 0)
+        ret = contents_commit(heal, &data, &metadata);
+    return decided < 0 ? decided : ret;
+}
+
+int heal_run(struct heal *heal)
+{
+    if (heal->up != heal->settings.all)
+        return -ENOTCONN;
+    if (heal->present != heal->up)
+        return -ENOENT;
+    uint32_t type = heal_stat(heal, 0)->mode & S_IFMT;
+    for_each_replica(i, heal->present)
+        if ((heal_stat(heal, i)->mode & S_IFMT) != type)
+            return -EIO;
+
+    int ret = heal_is_needed(heal) ? contents_heal(heal) : 0;
+    if (type != S_IFDIR || heal->skips_names || (ret < 0 && ret != -EIO))
+        return ret;
+    int entries = heal_entries(heal);
+    return ret < 0 || entries == 0 ? ret : entries;
+}
+
+int heal_run_with_ancestry(struct heal *heal)
+{
+    int ret = heal_run(heal);
+    if (ret != -ENOENT || !heal->present)
+        return ret;
+
+    ret = heal_ancestry(heal, replica_first(heal->present));
+    if (ret >= 0)
+        ret = heal_inspect(heal, NULL);
+    if (ret < 0)
+        return ret;
+    return heal->present ? heal_run(heal) : 1;
+}
+
+int heal_inode(struct healer *healer, struct inode *inode)
+{
+    AUTO(heal) heal = NULL;
+    int ret = heal_new(healer, &inode->gfid, &heal);
+
+    if (ret == 0)
+        ret = heal_inspect(heal, NULL);
+    return ret < 0 ? ret : heal_run_with_ancestry(heal);
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Self-heal of one replica set. It talks to the children directly and shares no state with the
+ * transactions of the I/O path: the two meet only in the bricks' locks and changelog xattrs.
+ *
+ *     ret = healer_new(xl, &healer);
+ *     ret = healer_start(healer);            // in the heal daemon, crawls in the background
+ *     ret = heal_inode(healer, inode);
+ */
+#pragma once
+
+#include "xlators/cluster/replicate/replicate.h"
+
+#define PARKING_PREFIX ".glusterfs-anonymous-inode" /* see heal_park.c */
+#define HEAL_STATUS_KEY "replica.split-brain-status"
+#define HEAL_FINALIZE_KEY "replica.split-brain-heal-finalize"
+
+struct healer;
+
+must_check int healer_new(struct xlator *xl, struct healer **ret_healer);
+void healer_free(struct healer *healer); /* accepts NULL */
+must_check int healer_start(struct healer *healer);
+/* Interrupts background heals and waits for them. */
+void healer_stop(struct healer *healer);
+/* The options have changed, or a child has come up. */
+void healer_wake(struct healer *healer) nowait;
+/* For xlator_type.ask. */
+must_check int healer_ask(struct healer *healer, const char *what, const struct json_t *request,
+                          struct json_t *answer);
+
+/* The callers of the following must be inside the graph's gate and hold no lock on the bricks. */
+
+/* Heals data, metadata and entries. Returns 1 if it healed something and 0 if nothing was needed.
+ * -EIO: split-brain. -ENOTCONN: a brick is down. -EAGAIN: another healer is at work. */
+must_check int heal_inode(struct healer *healer, struct inode *inode);
+/* The virtual xattrs above. child: the name of the subvolume whose copy is to win. */
+must_check int heal_get_status(struct healer *healer, struct inode *inode, struct dict **ret_dict);
+must_check int heal_finalize(struct healer *healer, const struct call *call, struct inode *inode,
+                             const char *child);
+
+/* Makes one name on the sinks what it is on the source. Here the caller holds the name's lock. */
+must_check int heal_name(const struct replica_view *view, struct inode *parent, const char *name,
+                         unsigned source, replica_set sinks);
+
+/* One pass over the index of every connected brick; call it from outside the gate. Returns the
+ * number of entries that it found, so 0 means that nothing was pending. */
+must_check int heal_sweep(struct healer *healer);

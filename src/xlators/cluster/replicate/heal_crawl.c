@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Finds what needs healing: in a brick's indexes, or by walking its whole tree. A crawl is inside
+ * the graph's gate only for one listing or one inode at a time, so graph edits can proceed. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "graph/gate.h"
+#include "xlators/cluster/replicate/heal_daemon.h"
+
+enum {
+    PARALLEL_INODES = 32,
+    PARALLEL_DIRECTORIES = 4
+};
+
+struct directory {
+    SLIST_ENTRY(directory) link;
+    gfid_t gfid;
+};
+
+/* The fibers of one walk all run on one lane. */
+struct walk {
+    struct crawl *crawl;
+    const char *index; /* the key of the index that is listed; NULL: a directory of the volume */
+    gfid_t listed;
+    struct fgroup group;
+    struct fmutex directory_turns[PARALLEL_DIRECTORIES]; /* a directory's heal takes many fibers */
+    SLIST_HEAD(, directory) unvisited;
+    int error;
+};
+
+struct item {
+    struct walk *walk;
+    char name[];
+};
+
+static int directory_push(struct walk *walk, const gfid_t *gfid)
+{
+    struct directory *directory = malloc(sizeof(*directory));
+    if (!directory)
+        return -ENOMEM;
+
+    directory->gfid = *gfid;
+    SLIST_INSERT_HEAD(&walk->unvisited, directory, link);
+    return 0;
+}
+
+static bool is_directory(const struct heal *heal)
+{
+    return heal->present && S_ISDIR(heal_stat(heal, replica_first(heal->present))->mode);
+}
+
+static void inode_visit(struct walk *walk, struct heal *heal, int inspected)
+{
+    struct fmutex *turn = &walk->directory_turns[heal->inode->gfid.bytes[0] % PARALLEL_DIRECTORIES];
+    bool takes_turn = is_directory(heal);
+
+    heal->origin = walk->crawl->brick;
+    if (takes_turn)
+        fmutex_lock(turn);
+    walk->crawl->visit(walk->crawl, heal, inspected);
+    if (takes_turn)
+        fmutex_unlock(turn);
+}
+
+static bool accuses(const struct heal *heal, unsigned brick)
+{
+    for (unsigned type = 0; type < MARK_KINDS; type++)
+        if (heal_accused(&heal->marks[type], REPLICA(brick)))
+            return true;
+    return false;
+}
+
+/* Whether its marks are only those of a transaction that is still running. */
+static bool is_left_alone(const struct crawl *crawl, const struct heal *heal)
+{
+    for_each_replica(i, heal->present)
+        for (unsigned type = 0; type < MARK_KINDS; type++)
+            if (accuses(heal, i) || heal->marks[type].dirty[i] > 1)
+                return false;
+    return !crawl->visits_busy && heal_is_locked(heal);
+}
+
+static int index_entry_prune(const struct walk *walk, struct heal *heal, const char *name)
+{
+    replica_set brick = REPLICA(walk->crawl->brick);
+
+    if (heal->present & brick)
+        return heal_refresh_index(heal, brick, false);
+    AUTO(inode) index = inode_get(heal->xl->graph->inodes, &walk->listed);
+    return index ? heal_send(heal, brick, FOP_UNLINK, unlink, .parent = index, .name = name)
+                 : -ENOMEM;
+}
+
+static int index_entry_visit(struct walk *walk, const char *name)
+{
+    const struct crawl *crawl = walk->crawl;
+    AUTO(heal) heal = NULL;
+    gfid_t gfid;
+
+    if (gfid_parse(name, &gfid) < 0)
+        return 0;
+    int ret = heal_new(crawl->healer, &gfid, &heal);
+    if (ret < 0 || !(heal->up & REPLICA(crawl->brick)))
+        return ret < 0 ? ret : -ENOTCONN;
+    ret = heal_inspect(heal, NULL);
+    if (ret == 0 && (!(heal->present & REPLICA(crawl->brick)) || !heal_is_needed(heal))) {
+        if (crawl->prunes)
+            (void)index_entry_prune(walk, heal, name); /* otherwise the next crawl does */
+        return 0;
+    }
+    bool was_visited = gfid_is_root(&gfid) ||
+                       (strcmp(walk->index, INDEX_DIRTY) == 0 && accuses(heal, crawl->brick));
+    if (!was_visited && !is_left_alone(crawl, heal))
+        inode_visit(walk, heal, ret);
+    return 0;
+}
+
+/* The root is looked at whether or not it is in an index: glusterd marks it directly. */
+static int unindexed_visit(struct walk *walk, const gfid_t *gfid, bool is_full, bool descends)
+{
+    AUTO(heal) heal = NULL;
+    int ret = heal_new(walk->crawl->healer, gfid, &heal);
+    if (ret < 0)
+        return ret;
+
+    ret = heal_inspect(heal, NULL);
+    bool has_children = is_directory(heal);
+    bool is_marked = accuses(heal, walk->crawl->brick);
+    for (unsigned type = 0; type < MARK_KINDS; type++)
+        is_marked |= heal->marks[type].dirty[walk->crawl->brick] &&
+                     !is_left_alone(walk->crawl, heal);
+    heal->is_full = is_full && heal->up == heal->settings.all;
+    if (is_marked || heal->is_full)
+        inode_visit(walk, heal, ret);
+    return descends && has_children ? directory_push(walk, gfid) : 0;
+}
+
+static int tree_entry_visit(struct walk *walk, const char *name)
+{
+    AUTO(heal) dir = NULL;
+    gfid_t gfid;
+    int ret = heal_new(walk->crawl->healer, &walk->listed, &dir);
+
+    if (ret == 0 && dir->up != dir->settings.all)
+        ret = -ENOTCONN;
+    if (ret < 0 || heal_find(dir, walk->crawl->brick, &walk->listed, name, &gfid) < 0)
+        return ret;
+    return unindexed_visit(walk, &gfid, true, true);
+}
+
+static void item_run(void *arg)
+{
+    AUTO_FREE struct item *item = arg;
+    struct walk *walk = item->walk;
+    struct healer *healer = walk->crawl->healer;
+
+    graph_enter(healer->xl->graph);
+    int ret = healer->is_stopping ? -ECANCELED
+              : walk->index       ? index_entry_visit(walk, item->name)
+                                  : tree_entry_visit(walk, item->name);
+    graph_leave(healer->xl->graph);
+    if (ret < 0)
+        walk->error = ret;
+}
+
+static void item_start(struct walk *walk, const char *name)
+{
+    struct item *item = malloc(sizeof(*item) + strlen(name) + 1);
+
+    if (!item) {
+        walk->error = -ENOMEM;
+        return;
+    }
+    item->walk = walk;
+    memcpy(item->name, name, strlen(name) + 1);
+    if (fgroup_start(&walk->group, "heal", item_run, item) < 0)
+        item_run(item);
+}
+
+static int page_read(struct walk *walk, uint64_t *offset, struct dirents *page)
+{
+    AUTO(heal) heal = NULL;
+    AUTO(heal) index = NULL;
+    int ret = heal_new(walk->crawl->healer, &walk->listed, &heal);
+
+    if (ret == 0 && walk->index && *offset == 0)
+        ret = heal_open_index(heal, walk->crawl->brick, walk->index, &index);
+    if (index)
+        walk->listed = index->inode->gfid;
+    return ret < 0 ? ret : heal_list(index ? index : heal, walk->crawl->brick, offset, page);
+}
+
+static void listing_visit(struct walk *walk)
+{
+    struct graph *graph = walk->crawl->healer->xl->graph;
+    DIRENTS page = { 0 };
+    uint64_t offset = 0;
+    int ret = 1;
+
+    while (ret > 0 && walk->error == 0) {
+        graph_enter(graph);
+        ret = page_read(walk, &offset, &page);
+        graph_leave(graph);
+        for (const struct dirent_entry *entry = page.first; ret > 0 && entry; entry = entry->next)
+            item_start(walk, entry->name);
+    }
+    fgroup_wait(&walk->group, NULL, NULL);
+    if (ret < 0 && (walk->index || !replica_is_absent(ret)))
+        walk->error = ret;
+}
+
+static void walk_begin(struct walk *walk, struct crawl *crawl, bool is_tree)
+{
+    *walk = (struct walk){ .crawl = crawl, .listed = gfid_root };
+    fgroup_init(&walk->group, PARALLEL_INODES);
+    for (unsigned i = 0; i < PARALLEL_DIRECTORIES; i++)
+        fmutex_init(&walk->directory_turns[i]);
+    graph_enter(crawl->healer->xl->graph);
+    walk->error = unindexed_visit(walk, &gfid_root, is_tree || crawl->compares_root, is_tree);
+    graph_leave(crawl->healer->xl->graph);
+}
+
+static int walk_end(struct walk *walk)
+{
+    for (unsigned i = 0; i < PARALLEL_DIRECTORIES; i++)
+        fmutex_fini(&walk->directory_turns[i]);
+    fgroup_fini(&walk->group);
+    return walk->error;
+}
+
+int crawl_index(struct crawl *crawl)
+{
+    struct walk walk;
+
+    walk_begin(&walk, crawl, false);
+    walk.index = INDEX_PENDING;
+    listing_visit(&walk);
+    walk.index = INDEX_DIRTY;
+    listing_visit(&walk);
+    return walk_end(&walk);
+}
+
+int crawl_tree(struct crawl *crawl)
+{
+    struct walk walk;
+
+    walk_begin(&walk, crawl, true);
+    while (!SLIST_EMPTY(&walk.unvisited)) {
+        struct directory *directory = SLIST_FIRST(&walk.unvisited);
+        SLIST_REMOVE_HEAD(&walk.unvisited, link);
+        walk.listed = directory->gfid;
+        free(directory);
+        listing_visit(&walk);
+    }
+    return walk_end(&walk);
+}

@@ -1,0 +1,285 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Copies the contents of a file from its source to its sinks, one window at a time.
+ *
+ * A window is compared without a lock. That is safe because a client's write either reaches the
+ * sink too or accuses it again, and the bytes that nobody writes do not change. Only a window that
+ * differs is locked, and only its differing pages are copied. Pages of zeros become holes. */
+#include <errno.h>
+#include <fcntl.h>
+
+#include "core/env.h"
+#include "fop/cluster_keys.h"
+#include "xlators/cluster/replicate/heal_daemon.h"
+
+enum {
+    PAGE = 4096,
+    COARSE_BLOCK = 128 * 1024,
+    WINDOW = 4 << 20,
+    SMALL_FILE = 128 * 1024, /* copied whole, under one lock */
+    LARGE_FILE = 1 << 20,    /* above this, only a few files are copied at a time */
+    SEEK_FOR_DATA = 0,
+};
+
+struct copy {
+    struct heal *heal;
+    const struct heal_verdict *verdict;
+    unsigned source;
+    replica_set sinks; /* the sinks that hold data */
+    uint64_t size;
+    uint32_t read_bytes;
+    bool is_sparse, sinks_were_empty;
+    uint64_t window; /* its offset */
+    unsigned pages;  /* in the window */
+    bool differs[WINDOW / PAGE];
+};
+
+/* Finds the next run of differing pages from *first on. Returns its length, 0 at the end. */
+static unsigned run_next(const struct copy *copy, unsigned *first, unsigned count_max)
+{
+    unsigned count = 0;
+
+    while (*first < copy->pages && !copy->differs[*first])
+        ++*first;
+    while (count < count_max && *first + count < copy->pages && copy->differs[*first + count])
+        count++;
+    return count;
+}
+
+/* --- comparing -------------------------------------------------------------------------------- */
+
+/* A brick that does not know BLOCK_SUMS_KEY returns one checksum for the whole request. */
+static bool sums_match(const struct rchecksum_reply *a, const struct rchecksum_reply *b,
+                       size_t block)
+{
+    const struct dict_value *of_a = dict_get(a->xdata, BLOCK_SUMS_KEY);
+    const struct dict_value *of_b = dict_get(b->xdata, BLOCK_SUMS_KEY);
+    size_t at = block * sizeof(uint64_t);
+
+    if (!of_a || !of_b)
+        return a->strong.bytes > 0 && a->strong.bytes == b->strong.bytes &&
+               memcmp(a->strong.data, b->strong.data, a->strong.bytes) == 0;
+    return of_a->data && of_b->data && at + sizeof(uint64_t) <= MIN(of_a->bytes, of_b->bytes) &&
+           memcmp((const char *)of_a->data + at, (const char *)of_b->data + at, sizeof(uint64_t)) ==
+               0;
+}
+
+/* Narrows copy->differs down to the blocks whose checksums differ. */
+static int window_narrow(struct copy *copy, unsigned block_bytes, struct dict *xdata)
+{
+    struct heal *heal = copy->heal;
+    unsigned block_pages = block_bytes / PAGE, count;
+    unsigned count_max = xdata ? copy->pages : block_pages;
+
+    if (xdata && dict_set_uint(xdata, BLOCK_SUMS_KEY, block_bytes) < 0)
+        return -ENOMEM;
+    for (unsigned first = 0; (count = run_next(copy, &first, count_max)); first += count) {
+        int ret = heal_send(heal, copy->sinks | REPLICA(copy->source), FOP_RCHECKSUM, rchecksum,
+                            .fd = heal->fd, .offset = copy->window + (uint64_t)first * PAGE,
+                            .size = count * PAGE, .xdata = xdata);
+        if (ret < 0)
+            return ret;
+        for (unsigned page = 0; page < count; page += block_pages) {
+            bool differs = false;
+            for_each_replica(sink, copy->sinks)
+                differs |= !sums_match(&heal_reply(heal, copy->source)->rchecksum,
+                                       &heal_reply(heal, sink)->rchecksum, page / block_pages);
+            memset(&copy->differs[first + page], differs, MIN(block_pages, count - page));
+        }
+    }
+    return 0;
+}
+
+static int window_compare(struct copy *copy)
+{
+    const struct heal *heal = copy->heal;
+    uint32_t seed;
+
+    if (copy->sinks_were_empty)
+        return 0;
+    if ((copy->sinks | REPLICA(copy->source)) & ~heal->mortar)
+        return heal->settings.copies_in_full ? 0 : window_narrow(copy, COARSE_BLOCK, NULL);
+
+    AUTO(dict) xdata = dict_new();
+    env_random(&seed, sizeof(seed));
+    int ret = xdata ? dict_set_uint(xdata, BLOCK_SEED_KEY, seed) : -ENOMEM;
+    if (ret == 0)
+        ret = window_narrow(copy, COARSE_BLOCK, xdata);
+    return ret < 0 ? ret : window_narrow(copy, PAGE, xdata);
+}
+
+/* Skips what is a hole on the source and on all sinks. */
+static uint64_t next_data(const struct copy *copy, uint64_t offset)
+{
+    struct heal *heal = copy->heal;
+    replica_set set = copy->sinks | REPLICA(copy->source);
+    uint64_t next = UINT64_MAX;
+
+    if (!copy->is_sparse || offset >= copy->size)
+        return offset;
+    (void)!heal_send(heal, set, FOP_SEEK, seek, .fd = heal->fd, .offset = offset,
+                     .what = SEEK_FOR_DATA); /* each result is looked at below */
+    for_each_replica(i, set) {
+        int ret = heal->fan->leg[i].ret;
+        if (ret >= 0)
+            next = MIN(next, heal_reply(heal, i)->seek.offset);
+        else if (ret != -ENXIO)
+            return offset;
+    }
+    return MAX(offset, next - next % PAGE);
+}
+
+/* --- copying ---------------------------------------------------------------------------------- */
+
+static bool is_zero(const char *data, size_t bytes)
+{
+    return data[0] == 0 && memcmp(data, data + 1, bytes - 1) == 0;
+}
+
+static int extent_write(const struct copy *copy, uint64_t offset, char *data, uint32_t bytes)
+{
+    struct heal *heal = copy->heal;
+    struct writev_args args = { .fd = heal->fd, .offset = offset };
+
+    payload_add_borrowed(&args.payload, data, bytes);
+    int ret = heal_call(heal, copy->sinks, FOP_WRITEV, &args);
+    if (ret < 0)
+        return ret;
+    for_each_replica(sink, copy->sinks)
+        if (heal->fan->leg[sink].ret != (int)bytes)
+            return -ENOSPC;
+    count_add(&heal->healer->progress[heal->origin].bytes, bytes);
+    return 0;
+}
+
+static int extent_punch(const struct copy *copy, uint64_t offset, char *zeros, uint32_t bytes)
+{
+    if (copy->sinks_were_empty)
+        return 0;
+    int ret = heal_send(copy->heal, copy->sinks, FOP_DISCARD, discard, .fd = copy->heal->fd,
+                        .offset = offset, .size = bytes);
+    return ret == -EOPNOTSUPP ? extent_write(copy, offset, zeros, bytes) : ret;
+}
+
+static int segment_store(const struct copy *copy, uint64_t offset, char *data, uint32_t bytes)
+{
+    int ret = 0;
+
+    if (!copy->is_sparse) /* a preallocated file stays so */
+        return extent_write(copy, offset, data, bytes);
+    for (uint32_t start = 0, end = 0; start < bytes && ret == 0; start = end) {
+        bool is_hole = is_zero(data + start, MIN(PAGE, bytes - start));
+        while (end < bytes && is_zero(data + end, MIN(PAGE, bytes - end)) == is_hole)
+            end = MIN(end + PAGE, bytes);
+        ret = (is_hole ? extent_punch : extent_write)(copy, offset + start, data + start,
+                                                      end - start);
+    }
+    return ret;
+}
+
+static int range_copy(const struct copy *copy, uint64_t offset, uint64_t end)
+{
+    struct heal *heal = copy->heal;
+    int ret = 0;
+
+    while (offset < end && ret == 0) {
+        ret = heal_send(heal, REPLICA(copy->source), FOP_READV, readv, .fd = heal->fd,
+                        .offset = offset, .size = (uint32_t)MIN(end - offset, copy->read_bytes));
+        const struct payload *data = &heal_reply(heal, copy->source)->readv.payload;
+        if (data->bytes == 0) /* a client has truncated the file */
+            break;
+        for (uint32_t i = 0; i < data->segs && ret == 0; i++) {
+            ret = segment_store(copy, offset, data->iov[i].iov_base,
+                                (uint32_t)data->iov[i].iov_len);
+            offset += data->iov[i].iov_len;
+        }
+    }
+    return ret;
+}
+
+/* -EAGAIN: while the file was unlocked the source missed a write, or marks were taken back. */
+static int lock_and_recheck(const struct copy *copy, struct heal_lock *lock)
+{
+    struct heal *heal = copy->heal;
+    const struct heal_marks *then = &copy->verdict->marks, *now = &heal->marks[MARK_DATA];
+    int ret = heal_lock(lock);
+
+    if (ret == 0)
+        ret = heal_inspect_all(heal);
+    if (ret < 0)
+        return ret;
+    for_each_replica(i, heal->present)
+        if (now->pending[i][copy->source] != then->pending[i][copy->source] ||
+            now->dirty[i] < then->dirty[i])
+            return -EAGAIN;
+    return 0;
+}
+
+static int window_heal(struct copy *copy)
+{
+    HEAL_LOCK lock = { .heal = copy->heal, .start = copy->window, .length = WINDOW };
+    unsigned first = 0, count;
+
+    copy->pages = (unsigned)((MIN(copy->size - copy->window, WINDOW) + PAGE - 1) / PAGE);
+    memset(copy->differs, true, sizeof(copy->differs));
+    int ret = window_compare(copy);
+    if (ret == 0 && run_next(copy, &first, 1))
+        ret = lock_and_recheck(copy, &lock);
+    for (; ret == 0 && (count = run_next(copy, &first, copy->pages)); first += count) {
+        uint64_t offset = copy->window + (uint64_t)first * PAGE;
+        ret = range_copy(copy, offset, MIN(offset + (uint64_t)count * PAGE, copy->size));
+    }
+    return ret;
+}
+
+static int windows_heal(struct copy *copy)
+{
+    struct heal *heal = copy->heal;
+    struct heal_transfer transfer = { .heal = heal, .size = copy->size };
+    int ret = 0;
+
+    if (copy->size > LARGE_FILE)
+        heal_transfer_begin(&transfer);
+    for (copy->window = next_data(copy, 0); copy->window < copy->size && ret == 0;
+         copy->window = next_data(copy, copy->window + WINDOW)) {
+        transfer.done = copy->window;
+        ret = heal_must_yield(heal) ? -ECANCELED : window_heal(copy);
+    }
+    if (ret == 0) /* now, so that little is left to sync once clients are locked out */
+        ret = heal_send(heal, copy->sinks, FOP_FSYNC, fsync, .fd = heal->fd);
+    if (copy->size > LARGE_FILE)
+        heal_transfer_end(&transfer);
+    return ret;
+}
+
+int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal_lock *whole)
+{
+    const struct iatt *stat = heal_stat(heal, verdict->source);
+    struct copy copy = {
+        .heal = heal,
+        .verdict = verdict,
+        .source = verdict->source,
+        .sinks = verdict->sinks & ~heal->settings.arbiter,
+        .size = stat->size,
+        .read_bytes = stat->size > LARGE_FILE ? BUF_BYTES_MAX : SMALL_FILE,
+        .is_sparse = stat->blocks * 512 < stat->size,
+        .sinks_were_empty = true,
+    };
+    bool is_small = copy.size <= SMALL_FILE;
+    replica_set resized = 0;
+
+    if (!copy.sinks)
+        return 0;
+    for_each_replica(sink, copy.sinks) {
+        uint64_t size = heal_stat(heal, sink)->size;
+        copy.sinks_were_empty &= size == 0;
+        if (size > copy.size || (size < copy.size && (copy.is_sparse || !is_small)))
+            resized |= REPLICA(sink);
+    }
+    int ret = heal_send(heal, resized, FOP_FTRUNCATE, ftruncate, .fd = heal->fd,
+                        .offset = copy.size);
+    if (ret < 0 || is_small)
+        return ret < 0 ? ret : range_copy(&copy, 0, copy.size);
+    heal_unlock(whole);
+    ret = windows_heal(&copy);
+    return ret < 0 ? ret : lock_and_recheck(&copy, whole);
+}
