@@ -14,7 +14,8 @@ CLOCK_TICK_S = 0.025
 
 def all_mounts(volume):
     """GlusterFS would answer from its own caches for a second, whatever the brick does."""
-    for cache in ("stat-prefetch", "quick-read", "write-behind", "open-behind"):
+    volume.command("set", "performance.md-cache-timeout", "0")
+    for cache in ("quick-read", "write-behind", "open-behind"):
         volume.command("set", "performance." + cache, "off")
     return [volume.mount(), volume.remote, volume.mount("genuine")]
 

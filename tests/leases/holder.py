@@ -26,7 +26,12 @@ class Client:
         os.setgroups([])
         os.setgid(int(uid))
         os.setuid(int(uid))
-        self.fs = self.api.connect(volume, host)
+        name, _, subdir = volume.partition("/")
+        self.fs = self.api.new(name)
+        self.api.set_volfile_server(self.fs, "tcp", host, 0)
+        if subdir:
+            self.api.set_xlator_option(self.fs, "*-client-*", "subdir-mount", "/" + subdir)
+        self.api.init(self.fs)
         self.fd = None
         self.callbacks = []
 
