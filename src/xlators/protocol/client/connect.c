@@ -258,6 +258,8 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
         return;
     remote->life = 0; /* until all of it is there again */
     remote->era++;
+    if (remote->xl->graph)
+        remote->xl->graph->brick_sessions++;
     remote_fds_forget(remote, generation);
 }
 
