@@ -13,7 +13,7 @@ version = meson.project_version() == 'undefined' ? '0.1' : meson.project_version
 glusterfsd = executable('glusterfsd', daemon_sources,
     include_directories: src,
     c_args: ['-DMORTAR_VERSION="' + version + '"'],
-    dependencies: [volume, xlators, graph, fop, rpc, graph_page, core],
+    dependencies: [nfs, volume, xlators, graph, fop, rpc, graph_page, core],
     install: true, install_dir: get_option('sbindir'))
 glusterfs = custom_target('glusterfs', input: glusterfsd, output: 'glusterfs',
     command: ['ln', '-sf', 'glusterfsd', '@OUTPUT@'], build_by_default: true)

@@ -18,6 +18,7 @@
 #include "graph/statedump.h"
 #include "rpc/mgmt.h"
 #include "xlators/mount/fuse/fuse.h"
+#include "xlators/nfs/server/server.h"
 
 enum {
     KERNEL_LIMIT_S = 30, /* for the kernel's first request after the mount */
@@ -187,9 +188,14 @@ static int graph_make(struct service *service, struct volfile *volfile)
         .overrides = overrides,
         .override_count = overrides_make(service->args, overrides),
     };
+    AUTO(volfile) nfs_top = NULL;
     int ret = command_line_put(service, volfile);
+    if (ret == 0 && !service->args->mount_point && nfs_volfile_is_server(volfile)) {
+        registry_add(&xlator_nfs_server);
+        ret = nfs_volfile_top(volfile, &nfs_top);
+    }
     if (ret == 0)
-        ret = graph_new(volfile, &config, &service->graph);
+        ret = graph_new(nfs_top ? nfs_top : volfile, &config, &service->graph);
     if (ret < 0)
         return ret;
 
@@ -203,6 +209,8 @@ static int graph_make(struct service *service, struct volfile *volfile)
         ret = graph_init(service->graph);
     if (ret == 0)
         volfile_log(service->graph->volfile);
+    if (ret == 0 && nfs_top)
+        ret = nfs_server_export(service->graph->xlators[0], volfile, &config);
     if (ret == 0)
         ret = graph_start(service->graph);
     return ret;
@@ -443,7 +451,10 @@ static void volfile_take(struct service *service, int *ret_edit)
         .overrides = overrides,
         .override_count = overrides_make(service->args, overrides),
     };
-    *ret_edit = graph_edit(service->graph, volfile, &config);
+    if (service->graph->xlators[0]->type == &xlator_nfs_server)
+        *ret_edit = nfs_server_edit(service->graph->xlators[0], volfile, &config);
+    else
+        *ret_edit = graph_edit(service->graph, volfile, &config);
     if (*ret_edit < 0)
         return;
     free(service->text);

@@ -61,3 +61,4 @@ xlators_lib = static_library('xlators', xlator_sources,
     dependencies: [graph, libxxhash, libacl, zlib, libcrypto, jansson])
 xlators = declare_dependency(link_with: xlators_lib, include_directories: src,
     dependencies: [graph, libxxhash, libacl, zlib, libcrypto, jansson])
+subdir('nfs/server')

@@ -245,7 +245,7 @@ def pragma_once(tree):
 def headers_alone(tree):
     flags = ["-std=gnu17", "-D_GNU_SOURCE", "-D_FILE_OFFSET_BITS=64", "-Wall", "-Wextra",
              "-Wshadow", "-Wvla", "-Werror", "-fsyntax-only", "-x", "c",
-             "-I" + os.path.join(tree.root, "src")]
+             "-I" + os.path.join(tree.root, "src"), "-isystem", "/usr/include/tirpc"]
     flags += ["-I" + folder for folder in tree.include]
     for path in tree.c_files("src"):
         if not path.endswith(".h"):

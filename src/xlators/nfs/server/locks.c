@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/nfs/server/locks.h"
+
+#include <xxhash.h>
+
+#include "xlators/nfs/server/files.h"
+#include "xlators/nfs/server/waiters.h"
+
+enum {
+    BUCKETS = 256,
+    OWNERS_MAX = 16384
+};
+
+struct nfs_locks {
+    _Atomic bool is_shut_down;
+    pthread_mutex_t mutex;
+    unsigned count;
+    LIST_HEAD(owners, nfs_owner) buckets[BUCKETS]; /* by inode */
+};
+
+/* --- owners ----------------------------------------------------------------------------------- */
+
+static struct owners *bucket_of(struct nfs_locks *locks, const struct inode *inode)
+{
+    return &locks->buckets[gfid_ino(&inode->gfid) % BUCKETS];
+}
+
+static struct lkowner id_of(const char *address, const nlm_object *name, uint32_t pid)
+{
+    XXH128_hash_t hash = XXH3_128bits_withSeed(name->data.data_val, name->data.data_len,
+                                               XXH64(address, strlen(address), pid));
+    struct lkowner id = { .bytes = sizeof(hash) };
+
+    memcpy(id.data, &hash, sizeof(hash));
+    return id;
+}
+
+static struct nfs_owner *owner_find_or_add(const struct nfs_owner *wanted)
+{
+    struct nfs_locks *locks = wanted->export->locks;
+    struct owners *bucket = bucket_of(locks, wanted->inode);
+    struct nfs_owner *owner;
+    HOLD(&locks->mutex);
+
+    LIST_FOREACH(owner, bucket, link)
+    if (owner->inode == wanted->inode && lkowner_equal(&owner->id, &wanted->id))
+        break;
+    if (!owner) {
+        owner = locks->count < OWNERS_MAX ? malloc(sizeof(*owner)) : NULL;
+        if (!owner)
+            return NULL;
+        *owner = *wanted;
+        inode_ref(owner->inode);
+        fmutex_init(&owner->mutex);
+        LIST_INSERT_HEAD(bucket, owner, link);
+        locks->count++;
+    }
+    owner->refs++;
+    return owner;
+}
+
+int nfs_owner_get(struct nfs_request *req, const nlm_caller *caller, uint32_t pid,
+                  struct nfs_owner **ret_owner)
+{
+    int ret = nfs_request_resolve(req, &caller->file);
+    if (ret < 0)
+        return ret;
+
+    struct nfs_owner wanted = { .export = req->export, .inode = req->inode, .pid = pid };
+    address_host(req->peer, wanted.address);
+    wanted.id = id_of(wanted.address, &caller->name, pid);
+    *ret_owner = owner_find_or_add(&wanted);
+    return *ret_owner ? 0 : -ENOLCK;
+}
+
+struct nfs_owner *nfs_owner_ref(struct nfs_owner *owner)
+{
+    HOLD(&owner->export->locks->mutex);
+    owner->refs++;
+    return owner;
+}
+
+/* Closing the file releases its locks on the bricks. */
+static void owner_free(struct nfs_owner *owner)
+{
+    assert(owner->refs == 0 && LIST_EMPTY(&owner->waiters));
+    fd_unref(owner->fd);
+    inode_unref(owner->inode);
+    nfs_monitor_release(owner->host);
+    fmutex_fini(&owner->mutex);
+    free(owner->held.ranges);
+    free(owner);
+}
+
+void nfs_owner_unref(struct nfs_owner *owner)
+{
+    if (!owner)
+        return;
+    {
+        struct nfs_locks *locks = owner->export->locks;
+        HOLD(&locks->mutex);
+        if (--owner->refs > 0 || owner->held.count > 0 || owner->share_access || owner->share_deny)
+            return;
+        LIST_REMOVE(owner, link);
+        locks->count--;
+    }
+    owner_free(owner);
+}
+
+int nfs_owner_open_locked(struct nfs_owner *owner, struct nfs_request *req)
+{
+    if (owner->fd)
+        return 0;
+    graph_enter(req->export->graph);
+    int ret = nfs_file_authorize(req, NFS_FOR_READ);
+    if (ret == -EACCES)
+        ret = nfs_file_authorize(req, NFS_FOR_WRITE);
+    if (ret == 0)
+        ret = nfs_file_open(req, O_RDONLY, &owner->fd);
+    graph_leave(req->export->graph);
+    return ret;
+}
+
+int nfs_owner_call(struct nfs_owner *owner, enum nfs_lock_command command, struct lock *lock,
+                   struct call_cancel *cancel)
+{
+    struct graph *graph = owner->export->graph;
+    struct call call = { .pid = NFS_PID, .owner = owner->id, .cancel = cancel };
+    struct lk_args in = { .fd = owner->fd, .cmd = command, .type = lock->type, .lock = *lock };
+    REPLY(lk) out = { 0 };
+
+    assert(owner->fd);
+    in.lock.pid = owner->pid;
+    in.lock.owner = owner->id;
+    int ret = graph_call(graph, &graph->top, &call, FOP_LK, &in, &out);
+    if (ret >= 0 && command == NFS_LOCK_TEST)
+        *lock = out.lock;
+    return MIN(ret, 0);
+}
+
+int nfs_owner_set_locked(struct nfs_owner *owner, struct lock lock)
+{
+    struct byte_range range = nfs_lock_range(&lock);
+    bool is_unlock = lock.type == RANGE_UNLOCK;
+
+    if (is_unlock && !owner->fd)
+        return 0;
+    int ret = range_set_reserve(&owner->held);
+    if (ret < 0)
+        return ret;
+    ret = nfs_owner_call(owner, NFS_LOCK_TRY, &lock, NULL);
+    if (is_unlock) /* after a failure too: closing the file will release the lock */
+        range_set_remove(&owner->held, range);
+    else if (ret == 0)
+        range_set_add(&owner->held, range);
+    return ret;
+}
+
+int nfs_owner_share(struct nfs_owner *owner, uint32_t access, uint32_t deny)
+{
+    struct nfs_locks *locks = owner->export->locks;
+    const struct nfs_owner *other;
+    HOLD(&locks->mutex);
+
+    LIST_FOREACH(other, bucket_of(locks, owner->inode), link)
+    if (other != owner && other->inode == owner->inode &&
+        ((other->share_deny & access) || (other->share_access & deny)))
+        return -EAGAIN;
+    owner->share_access = access;
+    owner->share_deny = deny;
+    return 0;
+}
+
+/* --- the table -------------------------------------------------------------------------------- */
+
+struct nfs_locks *nfs_locks_new(void)
+{
+    struct nfs_locks *locks = calloc(1, sizeof(*locks));
+
+    if (locks)
+        pthread_mutex_init(&locks->mutex, NULL);
+    return locks;
+}
+
+void nfs_locks_free(struct nfs_locks *locks)
+{
+    for (unsigned i = 0; locks && i < BUCKETS; i++) {
+        for (struct nfs_owner *owner = LIST_FIRST(&locks->buckets[i]), *next; owner; owner = next) {
+            next = LIST_NEXT(owner, link);
+            owner_free(owner);
+        }
+    }
+    free(locks);
+}
+
+/* Trades the reference to `owner` (NULL at first) for one to the next in the table. */
+static struct nfs_owner *owner_next(struct nfs_locks *locks, struct nfs_owner *owner)
+{
+    struct owners *bucket = owner ? bucket_of(locks, owner->inode) + 1 : locks->buckets;
+    struct nfs_owner *next;
+    {
+        HOLD(&locks->mutex);
+        next = owner ? LIST_NEXT(owner, link) : NULL;
+        for (; !next && bucket < locks->buckets + BUCKETS; bucket++)
+            next = LIST_FIRST(bucket);
+        if (next)
+            next->refs++;
+    }
+    nfs_owner_unref(owner);
+    return next;
+}
+
+void nfs_locks_shut_down(struct nfs_locks *locks)
+{
+    locks->is_shut_down = true;
+    for (struct nfs_owner *owner = NULL; (owner = owner_next(locks, owner));) {
+        FLOCK(&owner->mutex);
+        nfs_waiters_cancel_locked(owner, NULL);
+    }
+}
+
+bool nfs_locks_are_shut_down(const struct nfs_locks *locks)
+{
+    return locks->is_shut_down;
+}
+
+void nfs_locks_release_client(struct nfs_locks *locks, const char token[NSM_TOKEN_BYTES],
+                              const uint32_t *state)
+{
+    for (struct nfs_owner *owner = NULL; (owner = owner_next(locks, owner));) {
+        char own_token[NSM_TOKEN_BYTES];
+
+        nfs_monitor_token(owner->address, own_token);
+        if (memcmp(own_token, token, sizeof(own_token)) != 0)
+            continue;
+        FLOCK(&owner->mutex);
+        if (state && owner->state == *state)
+            continue;
+        nfs_waiters_cancel_locked(owner, NULL);
+        (void)!nfs_owner_set_locked(owner, (struct lock){ .type = RANGE_UNLOCK }); /* or at close */
+        (void)!nfs_owner_share(owner, 0, 0); /* conflicts with nothing */
+    }
+}

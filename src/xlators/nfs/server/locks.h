@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The locks and shares of NFS clients on one export. Locks are POSIX locks on the bricks, so they
+ * conflict with those of mounts and of other NFS servers. Here each owner has an open file, for as
+ * long as it holds or awaits something.
+ *
+ * Locking: an owner's mutex is taken before the table's. Call these outside the graph. */
+#pragma once
+
+#include "xlators/nfs/server/monitor.h"
+#include "xlators/nfs/server/ranges.h"
+#include "xlators/nfs/server/request.h"
+
+enum nfs_lock_command {
+    NFS_LOCK_TEST,
+    NFS_LOCK_TRY,
+    NFS_LOCK_WAIT
+}; /* as lk_args.cmd */
+
+struct nfs_owner { /* a client's process, and one file */
+    struct nfs_export *export;
+    struct inode *inode;
+    char address[INET6_ADDRSTRLEN];
+    struct lkowner id;
+    uint32_t pid;
+
+    LIST_ENTRY(nfs_owner) link; /* these: under the table's mutex */
+    unsigned refs;
+    uint32_t share_access, share_deny;
+
+    struct fmutex mutex; /* the rest, and the order of the owner's requests to the bricks */
+    struct fd *fd;
+    struct nfs_host *host;
+    uint32_t state; /* of the client: changes when it reboots */
+    struct range_set held;
+    LIST_HEAD(, nfs_waiter) waiters;
+};
+
+struct nfs_locks *nfs_locks_new(void) nowait;
+/* Cancels all waits and refuses new ones. */
+void nfs_locks_shut_down(struct nfs_locks *locks);
+bool nfs_locks_are_shut_down(const struct nfs_locks *locks) nowait;
+void nfs_locks_free(struct nfs_locks *locks);
+/* Releases what a client held before it rebooted into *state. NULL: all that it holds. */
+void nfs_locks_release_client(struct nfs_locks *locks, const char token[NSM_TOKEN_BYTES],
+                              const uint32_t *state);
+
+/* Resolves the request. The owner is made if it is new. -ENOLCK: too many. */
+must_check int nfs_owner_get(struct nfs_request *req, const nlm_caller *caller, uint32_t pid,
+                             struct nfs_owner **ret_owner);
+struct nfs_owner *nfs_owner_ref(struct nfs_owner *owner) nowait;
+void nfs_owner_unref(struct nfs_owner *owner);
+AUTO_DEFINE(nfs_owner, nfs_owner_unref)
+/* Checks the user's permission and opens the file, unless it is open. */
+must_check int nfs_owner_open_locked(struct nfs_owner *owner, struct nfs_request *req);
+/* Sends one request to the bricks. A test puts the conflicting lock into *lock. */
+must_check int nfs_owner_call(struct nfs_owner *owner, enum nfs_lock_command command,
+                              struct lock *lock, struct call_cancel *cancel);
+/* Locks or unlocks without waiting. -EAGAIN: a conflict. */
+must_check int nfs_owner_set_locked(struct nfs_owner *owner, struct lock lock);
+/* Replaces the owner's share reservation. -EAGAIN: a conflict. */
+must_check int nfs_owner_share(struct nfs_owner *owner, uint32_t access, uint32_t deny) nowait;
+
+static inline struct byte_range nfs_lock_range(const struct lock *lock)
+{
+    return (struct byte_range){ lock->start, lock->len ? lock->start + lock->len : UINT64_MAX };
+}

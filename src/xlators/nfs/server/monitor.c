@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/nfs/server/monitor.h"
+
+#include <limits.h>
+#include <xxhash.h>
+
+#include "core/env.h"
+#include "xlators/nfs/server/callout.h"
+
+enum {
+    NSM_PROGRAM = 100024,
+    NSM_VERSION = 1,
+    NSM_MONITOR = 2,
+    NSM_UNMONITOR = 3,
+    NSM_NOTIFY = 6
+};
+enum {
+    HOSTS_MAX = 4096,
+    GRACE_S = 20,
+    IDLE_S = 60,
+    MONITOR_RETRY_S = 30
+};
+
+struct nfs_host {
+    LIST_ENTRY(nfs_host) link;
+    struct nfs_monitor *monitor;
+    _Atomic unsigned users;
+    uint64_t used_ns, monitor_at_ns; /* the latter is UINT64_MAX once rpc.statd monitors it */
+    char address[INET6_ADDRSTRLEN];
+};
+
+struct nfs_monitor {
+    struct nfs_server *server;
+    uint64_t grace_until_ns;
+    uint32_t state; /* odd, and different after each start */
+    struct fmutex mutex;
+    struct line_file file;
+    LIST_HEAD(, nfs_host) hosts;
+    unsigned count;
+};
+
+static struct nfs_host *host_add(struct nfs_monitor *monitor, const char *address)
+{
+    struct nfs_host *host = monitor->count < HOSTS_MAX ? calloc(1, sizeof(*host)) : NULL;
+    if (!host)
+        return NULL;
+    host->monitor = monitor;
+    host->used_ns = env_now_ns();
+    snprintf(host->address, sizeof(host->address), "%s", address);
+    LIST_INSERT_HEAD(&monitor->hosts, host, link);
+    monitor->count++;
+    return host;
+}
+
+/* --- when the server restarts ----------------------------------------------------------------- */
+
+static void host_load(const char *line, void *arg)
+{
+    struct nfs_monitor *monitor = arg;
+
+    if (host_add(monitor, line))
+        monitor->grace_until_ns = env_now_ns() + GRACE_S * NS_PER_S;
+}
+
+struct nfs_monitor *nfs_monitor_new(struct nfs_server *server)
+{
+    struct nfs_monitor *monitor = calloc(1, sizeof(*monitor));
+    struct timespec now = env_wallclock();
+    char path[PATH_MAX];
+
+    if (!monitor)
+        return NULL;
+    monitor->server = server;
+    monitor->state = ((uint64_t)now.tv_sec * 100 + (uint64_t)now.tv_nsec / (10 * NS_PER_MS)) %
+                         INT32_MAX |
+                     1;
+    fmutex_init(&monitor->mutex);
+    line_file_init(&monitor->file);
+    snprintf(path, sizeof(path), "%s/lock-clients", server->work_dir);
+    line_file_open(&monitor->file, path);
+    line_file_each(&monitor->file, host_load, monitor);
+    return monitor;
+}
+
+void nfs_monitor_free(struct nfs_monitor *monitor)
+{
+    if (!monitor)
+        return;
+    for (struct nfs_host *host = LIST_FIRST(&monitor->hosts), *next; host; host = next) {
+        next = LIST_NEXT(host, link);
+        assert(host->users == 0);
+        free(host);
+    }
+    line_file_fini(&monitor->file);
+    fmutex_fini(&monitor->mutex);
+    free(monitor);
+}
+
+bool nfs_monitor_in_grace(const struct nfs_monitor *monitor)
+{
+    return env_now_ns() < monitor->grace_until_ns;
+}
+
+static void host_notify(void *arg)
+{
+    struct nfs_host *host = arg;
+    struct nfs_monitor *monitor = host->monitor;
+    char name[HOST_NAME_MAX + 1] = "";
+    int ret;
+
+    gethostname(name, sizeof(name) - 1);
+    const nsm_change change = { { OPAQUE(name, strlen(name)) }, monitor->state };
+    const struct nfs_callout call = {
+        .host = host->address,
+        .program = NSM_PROGRAM,
+        .version = NSM_VERSION,
+        .procedure = NSM_NOTIFY,
+        .args_codec = CODEC(nsm_change),
+        .args = &change,
+    };
+    do
+        ret = nfs_callout(&call);
+    while (ret < 0 && nfs_monitor_in_grace(monitor) && nfs_server_pause(monitor->server, NS_PER_S));
+    if (ret < 0)
+        log_warn(monitor->server->xl, ret, "cannot reach rpc.statd on %s: its locks are lost",
+                 host->address);
+    nfs_monitor_release(host);
+}
+
+void nfs_monitor_announce(struct nfs_monitor *monitor)
+{
+    struct nfs_host *host;
+
+    if (!monitor->grace_until_ns)
+        return;
+    log_info(monitor->server->xl, 0, "clients have %d s to reclaim their locks", GRACE_S);
+    FLOCK(&monitor->mutex);
+    LIST_FOREACH(host, &monitor->hosts, link)
+    {
+        host->users++;
+        if (fgroup_start(&monitor->server->fibers, "nfs-notify", host_notify, host) < 0)
+            host_notify(host);
+    }
+}
+
+/* --- when a client restarts ------------------------------------------------------------------- */
+
+void nfs_monitor_token(const char *address, char token[NSM_TOKEN_BYTES])
+{
+    XXH128_hash_t hash = XXH3_128bits(address, strlen(address));
+
+    static_assert(sizeof(hash) == NSM_TOKEN_BYTES, "the hash fills the token");
+    memcpy(token, &hash, sizeof(hash));
+}
+
+static int statd_call(const struct nfs_host *host, uint32_t procedure)
+{
+    nsm_monitor_args args = {
+        .watch.host = { OPAQUE(host->address, strlen(host->address)) },
+        .watch.callback_host = { OPAQUE(LOCAL_HOST, strlen(LOCAL_HOST)) },
+        .watch.number = NLM_PROGRAM,
+        .watch.vers = NLM_VERSION,
+        .watch.procedure = NLM_REBOOT_CALLBACK,
+    };
+    u_int result = 0;
+    const struct nfs_callout call = {
+        .host = LOCAL_HOST,
+        .program = NSM_PROGRAM,
+        .version = NSM_VERSION,
+        .procedure = procedure,
+        .args_codec = procedure == NSM_MONITOR ? CODEC(nsm_monitor_args) : CODEC(nsm_watch),
+        .args = &args,
+        .result_codec = CODEC(u_int),
+        .result = &result,
+    };
+
+    nfs_monitor_token(host->address, args.token);
+    int ret = nfs_callout(&call);
+    return ret == 0 && procedure == NSM_MONITOR && result != 0 ? -EREMOTEIO : ret;
+}
+
+static void host_monitor(struct nfs_host *host)
+{
+    int ret = statd_call(host, NSM_MONITOR);
+
+    if (ret < 0 && host->monitor_at_ns == 0)
+        log_warn(
+            host->monitor->server->xl, ret,
+            "rpc.statd does not monitor %s (is it running?): if that client crashes, its locks stay",
+            host->address);
+    host->monitor_at_ns = ret < 0 ? env_now_ns() + MONITOR_RETRY_S * NS_PER_S : UINT64_MAX;
+}
+
+struct nfs_host *nfs_monitor_watch(struct nfs_monitor *monitor, const char *address)
+{
+    struct nfs_host *host;
+    FLOCK(&monitor->mutex);
+
+    LIST_FOREACH(host, &monitor->hosts, link)
+    if (strcmp(host->address, address) == 0)
+        break;
+    if (!host) {
+        host = host_add(monitor, address);
+        if (!host)
+            return NULL;
+        line_file_add(&monitor->file, address);
+    }
+    host->users++;
+    host->used_ns = env_now_ns();
+    if (host->used_ns >= host->monitor_at_ns)
+        host_monitor(host);
+    return host;
+}
+
+void nfs_monitor_release(struct nfs_host *host)
+{
+    if (host)
+        host->users--;
+}
+
+void nfs_monitor_expire(struct nfs_monitor *monitor)
+{
+    FLOCK(&monitor->mutex);
+
+    for (struct nfs_host *host = LIST_FIRST(&monitor->hosts), *next; host; host = next) {
+        next = LIST_NEXT(host, link);
+        /* A server that stops drops all locks, and their clients must stay in the file. */
+        if (host->users > 0 || monitor->server->is_stopping ||
+            env_now_ns() < host->used_ns + IDLE_S * NS_PER_S)
+            continue;
+        (void)statd_call(host, NSM_UNMONITOR); /* a leftover causes only a needless callback */
+        line_file_remove(&monitor->file, host->address, false);
+        LIST_REMOVE(host, link);
+        monitor->count--;
+        free(host);
+    }
+}

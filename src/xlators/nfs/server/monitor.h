@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Lock recovery. This host's rpc.statd reports when a client with locks has rebooted. After its own
+ * restart the server notifies the rpc.statd of each such client, and grants only reclaims for a
+ * grace period. It does not run sm-notify, which would announce a reboot of the whole host. */
+#pragma once
+
+#include <netinet/in.h>
+
+#include "xlators/nfs/server/state.h"
+
+enum {
+    NLM_REBOOT_CALLBACK = 16,
+    NSM_TOKEN_BYTES = 16
+}; /* the procedure that rpc.statd allows */
+
+struct nfs_host;
+
+/* Reads the list of clients that held locks; if there are any, the grace period begins. */
+struct nfs_monitor *nfs_monitor_new(struct nfs_server *server);
+void nfs_monitor_free(struct nfs_monitor *monitor) nowait;
+/* Notifies those clients in the background. */
+void nfs_monitor_announce(struct nfs_monitor *monitor);
+bool nfs_monitor_in_grace(const struct nfs_monitor *monitor) nowait;
+/* Forgets clients that have had no lock for a while. */
+void nfs_monitor_expire(struct nfs_monitor *monitor);
+
+/* Records and monitors a client until it is released. NULL: too many. */
+struct nfs_host *nfs_monitor_watch(struct nfs_monitor *monitor, const char *address);
+void nfs_monitor_release(struct nfs_host *host) nowait;
+/* What rpc.statd's callback carries for the client. */
+void nfs_monitor_token(const char *address, char token[NSM_TOKEN_BYTES]) nowait;

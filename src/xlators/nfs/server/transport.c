@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/nfs/server/transport.h"
+
+#include "core/env_udp.h"
+#include "rpc/server.h"
+#include "xlators/nfs/server/nfs3.h"
+
+enum {
+    PROCEDURES_MAX = 24,
+    PORTS_MAX = 16,
+    RECORD_BYTES_MAX = NFS_DATA_BYTES_MAX + 4096,
+    REQUESTS_BYTES_MAX = 32 << 20,
+    WRITE_FIXED_BYTES = 24, /* of WRITE's arguments, without the handle's bytes and the data */
+    LISTING_COST_BYTES = 512 * 1024,
+    DATAGRAM_BYTES_MAX = 8192,
+    DATAGRAMS_RUNNING_MAX = 64,
+    KEEPALIVE_S = 120,
+};
+
+static const struct nfs_program *const programs[] = { &nfs3_program, &nfsacl_program,
+                                                      &mount_program, &nlm_program };
+
+struct tcp_program {
+    struct rpc_program rpc;
+    const struct nfs_program *program;
+    struct rpc_procedure procedures[PROCEDURES_MAX];
+};
+
+struct udp_listener {
+    struct nfs_transport *transport; /* NULL: not open */
+    const struct nfs_program *program;
+    int fd;
+};
+
+struct nfs_transport {
+    struct nfs_server *server;
+    struct rpc_server *rpc;
+    struct tcp_program tcp[ARRAY_SIZE(programs)];
+    uint16_t ports[PORTS_MAX]; /* that TCP listens on */
+    unsigned port_count;
+    _Atomic uint16_t nfs_port;
+    struct udp_listener mount_udp, nlm_udp;
+    struct fgroup udp_fibers;
+};
+
+static int address_of(const struct nfs_server *server, uint16_t port,
+                      struct env_address *ret_address)
+{
+    const char *any = strcmp(server->address_family, "inet6") == 0 ? "::" : "0.0.0.0";
+    int count = env_resolve(server->bind_address ? server->bind_address : any, port, AF_UNSPEC,
+                            ret_address, 1);
+
+    return count == 0 ? -ENOENT : MIN(count, 0);
+}
+
+/* --- TCP -------------------------------------------------------------------------------------- */
+
+static void tcp_serve(struct rpc_request *rpc)
+{
+    const struct nfs_program *program = container_of(rpc->program, struct tcp_program, rpc)
+                                            ->program;
+    struct nfs_request req = {
+        .server = rpc_server_arg(rpc_conn_server(rpc->conn)),
+        .peer = rpc_conn_address(rpc->conn),
+        .cred = &rpc->cred,
+        .xid = rpc->xid,
+        .procedure = rpc->procedure,
+        .body = rpc->body,
+        .data = &rpc->payload,
+        .reply = rpc_reply_begin(rpc),
+    };
+    enum rpc_accept result = nfs_request_serve(&req, program);
+
+    if (result != RPC_SUCCESS)
+        rpc_reply_error(rpc, result);
+    else
+        rpc_reply_send(rpc, rpc->procedure == NFS3_READ ? req.data : NULL);
+}
+
+static uint32_t read_reply_size(struct reader body)
+{
+    uint8_t *handle;
+    uint32_t bytes;
+    uint64_t offset;
+
+    if (reader_opaque(&body, NFS_HANDLE_MAX, &handle, &bytes) < 0 ||
+        reader_u64(&body, &offset) < 0 || reader_u32(&body, &bytes) < 0)
+        return 0;
+    return MIN(bytes, NFS_DATA_BYTES_MAX);
+}
+
+static uint32_t listing_reply_size(struct reader body)
+{
+    (void)body;
+    return LISTING_COST_BYTES;
+}
+
+static int tcp_register(struct rpc_server *rpc, struct tcp_program *tcp,
+                        const struct nfs_program *program)
+{
+    assert(program->count <= PROCEDURES_MAX);
+    tcp->program = program;
+    tcp->rpc = (struct rpc_program){ program->number, program->version, program->name,
+                                     tcp->procedures, program->count };
+    for (uint32_t i = 0; i < program->count; i++) {
+        tcp->procedures[i].name = program->procedures[i].name;
+        tcp->procedures[i].handler = program->procedures[i].name ? tcp_serve : NULL;
+    }
+    if (program == &nfs3_program) {
+        tcp->procedures[NFS3_WRITE].payload_fixed = WRITE_FIXED_BYTES;
+        tcp->procedures[NFS3_READ].reply_size = read_reply_size;
+        tcp->procedures[NFS3_READDIR].reply_size = listing_reply_size;
+        tcp->procedures[NFS3_READDIRPLUS].reply_size = listing_reply_size;
+    }
+    return rpc_server_register(rpc, &tcp->rpc);
+}
+
+static int tcp_listen(struct nfs_transport *transport, uint16_t port)
+{
+    struct env_address address;
+
+    for (unsigned i = 0; i < transport->port_count; i++)
+        if (transport->ports[i] == port)
+            return 0;
+    int ret = transport->port_count < PORTS_MAX ? address_of(transport->server, port, &address)
+                                                : -E2BIG;
+    if (ret == 0)
+        ret = rpc_server_listen(transport->rpc, &address);
+    if (ret < 0) {
+        log_error(transport->server->xl, ret,
+                  "cannot listen on TCP port %u: is another NFS server running?", port);
+        return ret;
+    }
+    transport->ports[transport->port_count++] = port;
+    return 0;
+}
+
+/* --- UDP -------------------------------------------------------------------------------------- */
+
+struct datagram {
+    const struct udp_listener *listener;
+    struct env_address peer;
+    ssize_t bytes;
+    uint8_t call[DATAGRAM_BYTES_MAX], reply[DATAGRAM_BYTES_MAX];
+};
+
+static enum rpc_accept udp_run(struct nfs_request *req, const struct nfs_program *program,
+                               const struct rpc_header *header)
+{
+    if (header->program != program->number ||
+        (program == &mount_program && !req->server->has_mount_udp))
+        return RPC_PROG_UNAVAIL;
+    if (header->version != program->version)
+        return RPC_PROG_MISMATCH;
+    req->xid = header->xid;
+    req->procedure = header->procedure;
+    rpc_encode_reply(req->reply, header->xid, RPC_SUCCESS);
+    enum rpc_accept result = nfs_request_serve(req, program);
+    return req->reply->used > DATAGRAM_BYTES_MAX ? RPC_SYSTEM_ERR : result;
+}
+
+static void udp_serve(void *arg)
+{
+    AUTO_FREE struct datagram *datagram = arg;
+    const struct udp_listener *listener = datagram->listener;
+    struct writer w = writer_into(datagram->reply, sizeof(datagram->reply));
+    struct rpc_header header;
+    struct rpc_cred cred;
+    struct nfs_request req = {
+        .server = listener->transport->server,
+        .peer = &datagram->peer,
+        .cred = &cred,
+        .body = reader_of(datagram->call, (size_t)datagram->bytes),
+        .reply = &w,
+    };
+
+    if (rpc_decode_call(&req.body, &header, &cred) < 0 || header.rpc_version != RPC_VERSION)
+        return;
+    enum rpc_accept result = udp_run(&req, listener->program, &header);
+    if (result != RPC_SUCCESS)
+        w.used = 0;
+    if (result == RPC_PROG_MISMATCH)
+        rpc_encode_mismatch(&w, header.xid, listener->program->version);
+    else if (result != RPC_SUCCESS)
+        rpc_encode_reply(&w, header.xid, result);
+    if (writer_ok(&w))
+        (void)!env_udp_send(listener->fd, w.data, w.used, req.peer); /* the client retransmits */
+    writer_fini(&w);
+}
+
+static void udp_receive(void *arg)
+{
+    const struct udp_listener *listener = arg;
+    struct nfs_transport *transport = listener->transport;
+
+    while (!transport->server->is_stopping) {
+        struct datagram *datagram = malloc(sizeof(*datagram));
+        if (!datagram) {
+            nfs_server_pause(transport->server, NS_PER_S);
+            continue;
+        }
+        datagram->listener = listener;
+        datagram->bytes = env_udp_receive(listener->fd, datagram->call, sizeof(datagram->call), 0,
+                                          &datagram->peer);
+        if (datagram->bytes < 0 ||
+            fgroup_start(&transport->udp_fibers, "nfs-datagram", udp_serve, datagram) < 0)
+            free(datagram);
+        fiber_yield();
+    }
+}
+
+static int udp_listen(struct nfs_transport *transport, struct udp_listener *listener,
+                      const struct nfs_program *program, uint16_t port)
+{
+    struct env_address address;
+
+    if (listener->transport)
+        return 0;
+    int ret = address_of(transport->server, port, &address);
+    int fd = ret < 0 ? ret : env_udp_listen(&address);
+    if (fd < 0) {
+        log_error(transport->server->xl, fd, "cannot listen on UDP port %u", port);
+        return fd;
+    }
+    *listener = (struct udp_listener){ transport, program, fd };
+    return fgroup_start(&transport->udp_fibers, "nfs-udp", udp_receive, listener);
+}
+
+/* --- both ------------------------------------------------------------------------------------- */
+
+int nfs_transport_reconfigure(struct nfs_transport *transport)
+{
+    const struct nfs_server *server = transport->server;
+
+    rpc_server_set_outstanding(transport->rpc, (unsigned)server->outstanding_max);
+    rpc_server_set_lanes(transport->rpc, (unsigned)server->lanes);
+    int ret = tcp_listen(transport, (uint16_t)server->port);
+    if (ret < 0)
+        return ret;
+    transport->nfs_port = (uint16_t)server->port;
+    ret = tcp_listen(transport, MOUNT_PORT);
+    if (ret == 0 && server->has_mount_udp)
+        ret = udp_listen(transport, &transport->mount_udp, &mount_program, MOUNT_PORT);
+    if (ret == 0 && server->has_nlm)
+        ret = tcp_listen(transport, NLM_PORT);
+    if (ret == 0 && server->has_nlm)
+        ret = udp_listen(transport, &transport->nlm_udp, &nlm_program, NLM_PORT);
+    return ret;
+}
+
+int nfs_transport_start(struct nfs_server *server)
+{
+    const struct rpc_server_config config = {
+        .log = &server->xl->log,
+        .name = server->xl->name,
+        .arg = server,
+        .stranger_bytes_max = RECORD_BYTES_MAX, /* NFS has no handshake */
+        .fragments_bytes_max = RECORD_BYTES_MAX,
+        .memory_max = REQUESTS_BYTES_MAX,
+        .reports_versions = true,
+        .tcp.keepalive_s = KEEPALIVE_S,
+    };
+    struct nfs_transport *transport = server->transport = calloc(1, sizeof(*transport));
+    if (!transport)
+        return -ENOMEM;
+
+    transport->server = server;
+    fgroup_init(&transport->udp_fibers, DATAGRAMS_RUNNING_MAX);
+    int ret = rpc_server_new(&config, &transport->rpc);
+    for (unsigned i = 0; i < ARRAY_SIZE(programs) && ret == 0; i++)
+        ret = tcp_register(transport->rpc, &transport->tcp[i], programs[i]);
+    return ret < 0 ? ret : nfs_transport_reconfigure(transport);
+}
+
+uint16_t nfs_transport_port(const struct nfs_transport *transport)
+{
+    return transport->nfs_port;
+}
+
+static void udp_each(const struct nfs_transport *transport, int (*fn)(int fd))
+{
+    if (transport->mount_udp.transport)
+        fn(transport->mount_udp.fd);
+    if (transport->nlm_udp.transport)
+        fn(transport->nlm_udp.fd);
+}
+
+void nfs_transport_stop(struct nfs_transport *transport)
+{
+    assert(transport->server->is_stopping);
+    udp_each(transport, env_shutdown);
+    rpc_server_stop(transport->rpc);
+    fgroup_wait(&transport->udp_fibers, NULL, NULL);
+    udp_each(transport, env_close);
+}
+
+void nfs_transport_free(struct nfs_transport *transport)
+{
+    if (!transport)
+        return;
+    rpc_server_free(transport->rpc);
+    fgroup_fini(&transport->udp_fibers);
+    free(transport);
+}

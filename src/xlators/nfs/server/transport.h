@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Listens for requests: all programs over TCP, MOUNT and NLM also over UDP. */
+#pragma once
+
+#include "xlators/nfs/server/state.h"
+
+/* Sets server->transport, which needs nfs_transport_stop after a failure too. */
+must_check int nfs_transport_start(struct nfs_server *server);
+/* Applies changed options. A new nfs.port is served beside the old one, which clients still use. */
+must_check int nfs_transport_reconfigure(struct nfs_transport *transport);
+uint16_t nfs_transport_port(const struct nfs_transport *transport) nowait;
+/* Returns when no request runs any more. */
+void nfs_transport_stop(struct nfs_transport *transport);
+void nfs_transport_free(struct nfs_transport *transport);
