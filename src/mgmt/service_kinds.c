@@ -1,7 +1,18 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The table of daemons that glusterd supervises. */
+#include "mgmt/nfs_service.h"
 #include "mgmt/services.h"
 
 const struct service_kind service_kinds[] = {
+    {
+        .name = "nfs",
+        .volfile_id = NFS_VOLFILE_ID,
+        .pid_file = "nfs/nfs.pid",
+        .log_file = "nfs.log",
+        .arguments = { "--xlator-option", "nfs-server.working-directory=%w/nfs" },
+        .is_wanted = nfs_service_is_wanted,
+        .is_listed = nfs_service_is_wanted,
+        .port = nfs_service_port,
+    },
     { 0 },
 };

@@ -29,11 +29,18 @@ struct command_line {
     bool has_failed;
 };
 
+static const char *variable_value(const struct command_line *line, char name)
+{
+    if (name == 'v')
+        return line->volume;
+    return name == 'n' ? line->paths->node : line->paths->work_dir;
+}
+
 static void pattern_expand(const struct command_line *line, const char *pattern, FILE *out)
 {
     for (const char *at = pattern; *at; at++) {
-        if (at[0] == '%' && (at[1] == 'v' || at[1] == 'n'))
-            fputs(*++at == 'v' ? line->volume : line->paths->node, out);
+        if (at[0] == '%' && at[1] && strchr("vnw", at[1]))
+            fputs(variable_value(line, *++at), out);
         else
             fputc(*at, out);
     }
@@ -71,9 +78,9 @@ int service_process_init(struct service_process *process, const struct paths *pa
     *process = (struct service_process){ .pidfd = -1 };
     word_add(&line, paths->sbin_dir, "glusterfs");
     flag_add(&line, "-s", NULL, paths->bind ? paths->bind : "localhost");
+    process->id = flag_add(&line, "--volfile-id", NULL, kind->volfile_id);
     snprintf(text, sizeof(text), "%u", paths->listen_port);
     flag_add(&line, "--volfile-server-port", NULL, text);
-    process->id = flag_add(&line, "--volfile-id", NULL, kind->volfile_id);
     process->pid_file = flag_add(&line, "-p", paths->run_dir, kind->pid_file);
     flag_add(&line, "-l", paths->log_dir, kind->log_file);
     snprintf(text, sizeof(text), "%016llx.socket", /* a hash, as socket paths must be short */

@@ -17,7 +17,8 @@ enum {
     SERVICE_ARGUMENTS_MAX = 8
 };
 
-/* In the strings, "%v" stands for the volume's name and "%n" for this server's UUID. */
+/* In the strings, "%v" stands for the volume's name, "%n" for this server's UUID and "%w" for the
+ * working directory. */
 struct service_kind {
     const char *name;   /* as in `volume status VOLUME shd`; NULL ends the table */
     bool is_per_volume; /* otherwise one process serves all volumes that want it */

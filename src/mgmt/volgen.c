@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/nfs_service.h"
 #include "mgmt/volgen_graph.h"
 
 enum {
@@ -161,6 +162,8 @@ int volgen_by_id(const struct config *config, const char *id, bool trusted, char
     if (!is_possible(id))
         return -EINVAL;
     id += id[0] == '/';
+    if (strcmp(id, NFS_VOLFILE_ID) == 0)
+        return trusted ? nfs_service_volfile(config, ret_text) : -EPERM;
     const struct volume *volume = volume_of(config, id, &rest);
     if (!volume)
         return by_prefix(config, id, trusted, ret_text);

@@ -174,7 +174,7 @@ static void ids_that_name_nothing_get_nothing(void **state)
         { "shd/V", -ENOENT },
         { "rebalance/V", -ENOENT },
         { "snapd/V", -ENOENT },
-        { "gluster/nfs", -ENOENT },
+        { "gluster/quotad", -ENOENT },
         { "/snaps/s/V", -ENOENT },
         { ".", -ENOENT },
     };
