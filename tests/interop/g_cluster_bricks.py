@@ -10,6 +10,7 @@ import os
 import random
 import sys
 import threading
+from unittest import mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import genuine
@@ -84,7 +85,8 @@ class Volume:
         for root in (self.model, self.dir):
             generator = random.Random(seed)
             trees.fill_named(root, f"tree{self.rounds}", generator, self.test.number(25, 120))
-            trees.change(root + "/tree0", generator, self.test.number(12, 60))
+            with mock.patch("os.truncate", truncate_open_file):
+                trees.change(root + "/tree0", generator, self.test.number(12, 60))
             self.test.run(["sh", "-ec", EDITS, "sh", str(self.rounds)], cwd=root, limit=LIMIT_S)
         self.rounds += 1
 
@@ -105,6 +107,12 @@ class Volume:
         self.test.require(not self.pending(), f"heal ends\n{self.pending()}")
         self.test.equal(self.gluster("heal v info").count("Number of entries: 0"), 3,
                         "heal info reads the empty indices")
+
+
+def truncate_open_file(path, size):
+    """Disperse 10.3 loses the size of a file extended by name, on its own bricks too."""
+    with open(path, "r+b") as out:
+        out.truncate(size)
 
 
 def snapshot(root, without=()):
@@ -156,7 +164,9 @@ def arbiter_stores_no_data(test, volume):
 
 
 def removed_shards_free_their_blocks(test, volume):
-    os.truncate(volume.dir + "/large0", MIB)
+    test.run(["cp", "large0", "large1"], cwd=volume.dir)
+    for root in (volume.model, volume.dir):
+        os.truncate(root + "/large0", MIB)
     volume.remount()
     test.equal(os.stat(volume.dir + "/large0").st_blocks * 512, MIB, "du is right after truncate")
     test.check(glob.glob(volume.root + "/b*/.shard/*"), "another file still has shards")
@@ -189,7 +199,7 @@ CHECKS = {
     "replicate": [busy_writer_yields_its_lock, healed_brick_replaces_another],
     "arbiter": [healed_brick_replaces_another, arbiter_stores_no_data],
     "disperse": [busy_writer_yields_its_lock, healed_brick_replaces_another],
-    "shard": [healed_brick_replaces_another, removed_shards_free_their_blocks],
+    "shard": [removed_shards_free_their_blocks, healed_brick_replaces_another],
     "distribute": [files_survive_growing_and_shrinking],
 }
 
@@ -197,6 +207,7 @@ CHECKS = {
 def story(test):
     volume, (layout, count) = Volume(test), TYPES[test.args.type]
     with test.step("a tree is copied", limit=600):
+        test.run(["mount", "--bind", test.fresh_dir("logs"), "/var/log/glusterfs"])
         genuine.glusterd_start(test)
         volume.gluster(f"create v {layout} {volume.new_bricks(count)} force")
         if test.args.type == "shard":

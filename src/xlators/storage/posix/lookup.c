@@ -27,8 +27,8 @@ static int answer_xdata(struct posix *posix, struct call *call, struct node *nod
 {
     int64_t content_max;
 
-    if (!in->xdata)
-        return 0;
+    if (!in->xdata) /* disperse cannot heal without a dict in the reply */
+        return (out->xdata = dict_new()) ? 0 : -ENOMEM;
     migration_unguard(object, in->xdata);
     int ret = xattr_answer(posix, call, node, object, in->xdata, &out->xdata);
     if (ret < 0 || !S_ISREG(stat->mode) ||

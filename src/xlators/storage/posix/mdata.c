@@ -292,16 +292,26 @@ enum { TIMES_OWN = TIMES_CTIME | TIMES_MTIME | TIMES_ATIME };
  * where an open empties the file. Internal callers are, and say nothing when nothing changes. */
 struct stamp {
     uint32_t times;
-    bool may_create;
+    bool may_create, only_raises;
     struct iatt_time now;
 };
 
-static struct stamp stamp_of(const struct call *call, const struct dict *xdata, uint32_t said,
-                             uint32_t usual)
+/* GlusterFS's heal compares stored times between bricks, and disperse never heals a file whose good
+ * bricks disagree. For its clients, times depend neither on our clock nor on the order of calls. */
+static bool must_match_peers(const struct posix *posix, const struct call *call)
+{
+    return posix->has_peers && call->client && !call->client->session;
+}
+
+static struct stamp stamp_of(const struct posix *posix, const struct call *call,
+                             const struct dict *xdata, uint32_t said, uint32_t usual)
 {
     bool is_stamped = said || call->times || call->ctime_sec;
     uint32_t unsaid = usual & (TIMES_CTIME | TIMES_MTIME) & ~said;
 
+    if (must_match_peers(posix, call))
+        return (struct stamp){ .times = call->ctime_sec ? said : 0, .may_create = true,
+                               .only_raises = true, .now = call_now(call) };
     if ((is_stamped && !unsaid) || call->pid < 0 || posix_is_internal(xdata))
         return (struct stamp){ .times = said, .may_create = true, .now = call_now(call) };
     if (is_stamped)
@@ -318,9 +328,9 @@ static bool stamp_locked(struct node *node, const struct stamp *stamp)
         return false;
     node->mdata_state = MDATA_PRESENT;
     if (stamp->times & TIMES_CTIME)
-        change_to(&node->mdata.ctime, stamp->now);
+        (stamp->only_raises ? raise_to : change_to)(&node->mdata.ctime, stamp->now);
     if (stamp->times & TIMES_MTIME)
-        change_to(&node->mdata.mtime, stamp->now);
+        (stamp->only_raises ? raise_to : change_to)(&node->mdata.mtime, stamp->now);
     if (stamp->times & TIMES_ATIME)
         raise_to(&node->mdata.atime, stamp->now);
     return is_first || memcmp(&was, &node->mdata, sizeof(was)) != 0;
@@ -345,7 +355,7 @@ static void node_stamp(struct posix *posix, struct node *node, const struct stam
 void mdata_touch(struct posix *posix, struct node *node, const struct call *call,
                  const struct dict *xdata, uint32_t times)
 {
-    struct stamp stamp = stamp_of(call, xdata, call->times & TIMES_OWN, times);
+    struct stamp stamp = stamp_of(posix, call, xdata, call->times & TIMES_OWN, times);
     node_stamp(posix, node, &stamp);
 }
 
@@ -353,7 +363,7 @@ void mdata_touch_parent(struct posix *posix, struct node *node, const struct cal
                         const struct dict *xdata)
 {
     uint32_t said = (call->times / TIMES_PARENT_CTIME) & TIMES_OWN;
-    struct stamp stamp = stamp_of(call, xdata, said, TIMES_CTIME | TIMES_MTIME);
+    struct stamp stamp = stamp_of(posix, call, xdata, said, TIMES_CTIME | TIMES_MTIME);
     node_stamp(posix, node, &stamp);
 }
 static_assert(TIMES_PARENT_CTIME / TIMES_CTIME == TIMES_PARENT_MTIME / TIMES_MTIME &&
@@ -378,7 +388,10 @@ void mdata_set(struct posix *posix, struct node *node, const struct call *call,
             node->mdata.mtime = stat->mtime;
         if (node->mdata_state == MDATA_ABSENT)
             return; /* the object's own say the same */
-        change_to(&node->mdata.ctime, now);
+        if (!must_match_peers(posix, call))
+            change_to(&node->mdata.ctime, now);
+        else if (call->ctime_sec || (valid & VALID_CTIME))
+            raise_to(&node->mdata.ctime, call->ctime_sec ? now : stat->ctime);
         list = !node->is_dirty;
         __atomic_store_n(&node->is_dirty, true, __ATOMIC_RELEASE);
     }

@@ -59,6 +59,7 @@ struct posix {
     ino_t root_ino, handle_ino;
     struct appends *appends;             /* appends.c */
     struct loans *loans;                 /* lend.c; NULL: it lends no descriptors */
+    _Atomic bool has_peers;              /* replicate or disperse has sent it an xattrop */
     _Atomic bool is_sole;                /* nobody else serves this directory */
     _Atomic bool is_leaving;             /* what is closed now will be opened again elsewhere */
     _Atomic bool is_grace;               /* clients may open their files again (unlinked.c) */

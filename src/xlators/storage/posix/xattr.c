@@ -621,10 +621,13 @@ static int get_listed(const struct getting *getting, const char *name, struct di
     AUTO_FREE char *value = NULL;
     size_t bytes;
 
+    uint8_t times[MDATA_BYTES];
     bool is_shown = xattr_is_visible(name, getting->call) ||
                     (getting->by_fd && begins(name, XATTR_GFID2PATH));
     if (!is_shown)
         return 0;
+    if (strcmp(name, XATTR_MDATA) == 0 && mdata_value(getting->posix, getting->node, times))
+        return dict_set_bytes(dict, name, times, sizeof(times)); /* the disk's may lag */
     int ret = object_getxattr_all(getting->object, name, &value, &bytes);
     if (ret < 0)
         return ret == -ENOMEM ? ret : 0; /* removed since it was listed */

@@ -154,6 +154,8 @@ static int operate_all(struct operation *operation, struct dict **ret_dict)
     for (uint32_t i = 0; ret == 0 && (key = dict_at(operation->dict, i, &value)); i++) {
         if (!value->data || !xattr_is_storable(key) || value->bytes > XATTR_VALUE_BYTES_MAX)
             continue;
+        if (strncmp(key, "trusted.afr.", 12) == 0 || strncmp(key, "trusted.ec.", 11) == 0)
+            operation->posix->has_peers = true;
         ret = xattr_may_set(key, operation->call)
                   ? operate(operation, key, value->data, value->bytes)
                   : -EPERM;
