@@ -1135,6 +1135,14 @@ void rpc_client_set_tls(struct rpc_client *client, struct tls_config *config)
     client->tls = tls_config_ref(config);
 }
 
+void rpc_client_tls_name(struct rpc_client *client, char name[TLS_NAME_SIZE])
+{
+    struct link *link = client_link(client);
+    snprintf(name, TLS_NAME_SIZE, "%s",
+             link && link->conn.tls ? tls_peer_name(link->conn.tls) : "");
+    link_unref(link);
+}
+
 void rpc_client_why(struct rpc_client *client, char why[TLS_WHY_SIZE])
 {
     HOLD(&client->mutex);

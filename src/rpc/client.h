@@ -64,6 +64,8 @@ must_check int rpc_client_connect(struct rpc_client *client, const struct env_ad
 must_check int rpc_client_switch(struct rpc_client *client, int fd);
 /* Of connections from now on. NULL, as at first: they do not speak TLS. */
 void rpc_client_set_tls(struct rpc_client *client, struct tls_config *config) nowait;
+/* tls_peer_name of the present connection, or "". */
+void rpc_client_tls_name(struct rpc_client *client, char name[TLS_NAME_SIZE]) nowait;
 /* What was wrong with the latest connection beyond its ending, or "": a certificate, TLS that only
  * one end speaks, a record that is none. May show only after rpc_client_connect. */
 void rpc_client_why(struct rpc_client *client, char why[TLS_WHY_SIZE]) nowait;

@@ -48,6 +48,7 @@ struct tls_config {
     char *own_cert, *private_key, *ca_list; /* NULL: where hosts keep them */
     char *crl_path, *ciphers, *dh_param, *curves;
     int depth;
+    bool is_pinned;
 };
 
 struct flow {
@@ -120,6 +121,31 @@ int tls_config_new(const struct option_set *options, struct tls_config **ret_con
     if (ret == 0)
         *ret_config = TAKE(config);
     return ret;
+}
+
+int tls_config_new_pinned(const char *path, struct tls_config **ret_config)
+{
+    AUTO(tls_config) config = NULL;
+
+    if (tls_config_new(&(struct option_set){ 0 }, &config) < 0 ||
+        text_copy(path, &config->own_cert) < 0 || text_copy(path, &config->private_key) < 0)
+        return -ENOMEM;
+    config->is_pinned = true;
+    *ret_config = TAKE(config);
+    return 0;
+}
+
+bool tls_fingerprint(const X509 *certificate, char text[TLS_FINGERPRINT_SIZE])
+{
+    unsigned char digest[TLS_FINGERPRINT_SIZE / 2], *key = NULL;
+    /* With algorithm and parameters: the same point on another curve is another key. */
+    int bytes = certificate ? i2d_X509_PUBKEY(X509_get_X509_PUBKEY(certificate), &key) : 0;
+    bool is_made = bytes > 0 && EVP_Digest(key, (size_t)bytes, digest, NULL, EVP_sha256(), NULL);
+
+    OPENSSL_free(key);
+    for (size_t i = 0; is_made && i < sizeof(digest); i++)
+        snprintf(text + 2 * i, 3, "%02x", digest[i]);
+    return is_made;
 }
 
 struct tls_config *tls_config_ref(struct tls_config *config)
@@ -283,7 +309,7 @@ static int certificate_refused(int is_good, X509_STORE_CTX *store)
     SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls *tls = SSL_get_app_data(ssl);
     char subject[SUBJECT_BYTES];
-    if (is_good)
+    if (is_good || tls->config->is_pinned)
         return 1;
     int error = X509_STORE_CTX_get_error(store);
     subject_format(X509_STORE_CTX_get_current_cert(store), subject);
@@ -367,6 +393,8 @@ static int keys_load(struct tls *tls, SSL_CTX *context)
         return file_unusable(tls, "our certificate", tls->own_cert);
     if (SSL_CTX_use_PrivateKey_file(context, tls->private_key, SSL_FILETYPE_PEM) != 1)
         return file_unusable(tls, "our private key", tls->private_key);
+    if (config->is_pinned)
+        return SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1 ? 0 : -EINVAL;
     if (SSL_CTX_load_verify_file(context, tls->ca_list) != 1)
         return file_unusable(tls, "the list of authorities", tls->ca_list);
     if (!config->crl_path)
@@ -516,7 +544,10 @@ static void step_job(void *arg)
         return;
     int ret = SSL_do_handshake(tls->ssl);
     if (ret == 1) {
-        note_peer(tls);
+        if (tls->config->is_pinned)
+            tls_fingerprint(SSL_get0_peer_certificate(tls->ssl), tls->peer_name);
+        else
+            note_peer(tls);
         tls->result = 1;
     } else if (SSL_get_error(tls->ssl, ret) != SSL_ERROR_WANT_READ) {
         tls->result = explain_ssl(tls);

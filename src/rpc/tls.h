@@ -17,7 +17,7 @@
 #include "core/auto.h"
 #include "core/option.h"
 
-enum { TLS_WHY_SIZE = 640, TLS_NAME_SIZE = 256 };
+enum { TLS_WHY_SIZE = 640, TLS_NAME_SIZE = 256, TLS_FINGERPRINT_SIZE = 65 };
 
 /* Which files and rules. Immutable and shared. */
 struct tls_config;
@@ -25,6 +25,12 @@ struct tls_config;
  * them makes no sense, the log says which. */
 must_check int tls_config_new(const struct option_set *options, struct tls_config **ret_config)
     nowait;
+/* Certificate and key are in one file, and there is no authority: any peer that holds the key of
+ * its certificate passes. Its name is its fingerprint, which the caller must check. */
+must_check int tls_config_new_pinned(const char *path, struct tls_config **ret_config) nowait;
+/* SHA-256 of the public key, in hex. */
+struct x509_st;
+bool tls_fingerprint(const struct x509_st *certificate, char text[TLS_FINGERPRINT_SIZE]) nowait;
 struct tls_config *tls_config_ref(struct tls_config *config) nowait; /* NULL is fine */
 void tls_config_unref(struct tls_config *config) nowait;
 AUTO_DEFINE(tls_config, tls_config_unref)
