@@ -65,6 +65,28 @@ enum order_next peer_detach_parse(struct order *order)
                : ORDER_OVER;
 }
 
+enum order_next pool_survive_parse(struct order *order)
+{
+    bool is_forced = order->count > 0 && strcmp(order->args[order->count - 1], "force") == 0;
+    json_t *hosts = json_array();
+
+    order_set(order, "hosts", hosts);
+    order_set(order, "force", json_boolean(is_forced));
+    for (unsigned i = 0; i < order->count - is_forced; i++) {
+        if (!host_is_standard(order->args[i], strlen(order->args[i]))) {
+            say("%s is an invalid address", order->args[i]);
+            return ORDER_USAGE;
+        }
+        json_array_append_new(hosts, json_string(order->args[i]));
+    }
+    if (json_array_size(hosts) == 0)
+        return ORDER_USAGE;
+    return ask(order->cli, "The pool will continue without configuration changes that only those "
+                           "servers have. Do you want to continue?")
+               ? ORDER_SEND
+               : ORDER_OVER;
+}
+
 /* Without a word nothing changes: it tells what differs. */
 enum order_next pool_adopt_parse(struct order *order)
 {

@@ -24,7 +24,7 @@ const char *argp_program_version = VERSION_TEXT;
 enum key {
     KEY_LOGGER = 256, KEY_LOG_FORMAT, KEY_LOG_BUF_SIZE, KEY_LOG_FLUSH, KEY_LOCALTIME, KEY_DEBUG,
     KEY_XLATOR_OPTION, KEY_IO_ENGINE, KEY_XLATORDIR, KEY_STATEDUMPDIR, KEY_LOGDIR, KEY_LIBEXECDIR,
-    KEY_METRICS_PORT,
+    KEY_METRICS_PORT, KEY_WITNESS,
 };
 
 static const struct argp_option argp_options[] = {
@@ -38,6 +38,7 @@ static const struct argp_option argp_options[] = {
       "Set an option of that file here", 0 },
     { "metrics-port", KEY_METRICS_PORT, "[ADDRESS:]PORT", 0,
       "Serve http://ADDRESS:PORT/metrics for Prometheus [default: no; ADDRESS: 127.0.0.1]", 0 },
+    { "witness", KEY_WITNESS, 0, 0, "Vote in the pool, but refuse to hold bricks", 0 },
     { "io-engine", KEY_IO_ENGINE, "ENGINE", 0, "io_uring or legacy [default: what is there]", 0 },
     { "log-file", 'l', "LOGFILE", 0, "Write the log to LOGFILE [default: " LOG_DIR "/glusterd.log]",
       0 },
@@ -157,6 +158,9 @@ static error_t parse(int key, char *value, struct argp_state *state)
         break;
     case KEY_METRICS_PORT:
         override_put(state, "*", "metrics-port", value);
+        break;
+    case KEY_WITNESS:
+        override_put(state, "*", "witness", "on");
         break;
     case KEY_IO_ENGINE:
         engine_set(state, value);

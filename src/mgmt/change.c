@@ -8,11 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "mgmt/log.h"
 #include "rpc/command.h"
 
-static const char own_key[] = "1"; /* of "nodes": this server's number in the log */
-static_assert(POOL_LOG_SERVER == 1, "own_key");
+static const char own_key[] = "1"; /* of "nodes": the server that wrote the entry */
 
 /* --- what differs ----------------------------------------------------------------------------- */
 
@@ -42,7 +40,7 @@ bool config_equal(const struct config *a, const struct config *b)
 {
     if (a->volume_count != b->volume_count || a->op_version != b->op_version ||
         a->options_version != b->options_version || !gfid_equal(&a->node, &b->node) ||
-        !options_equal(&a->options, &b->options))
+        !options_equal(&a->options, &b->options) || !members_equal(&a->members, &b->members))
         return false;
     for (unsigned i = 0; i < a->volume_count; i++)
         if (!volume_equal(a->volumes[i], b->volumes[i]))
@@ -236,6 +234,10 @@ void change_describe(const struct config *from, const struct config *to,
         }
     if (!options_equal(&from->options, &to->options) || from->op_version != to->op_version) {
         say(text, "%soptions of the pool", between);
+        between = "; ";
+    }
+    if (!members_have_same_peers(&from->members, &to->members, &to->node)) {
+        say(text, "%speers", between);
         between = "; ";
     }
     if (!gfid_equal(&from->node, &to->node))

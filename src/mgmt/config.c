@@ -353,6 +353,7 @@ void config_unref(struct config *config)
     for (unsigned i = 0; i < config->volume_count; i++)
         volume_unref(config->volumes[i]);
     free(config->volumes);
+    members_fini(&config->members);
     option_set_fini(&config->options);
     free(config);
 }
@@ -368,7 +369,8 @@ struct config *config_copy(const struct config *from)
     to->op_version = from->op_version;
     to->options_version = from->options_version;
     to->volumes = calloc(from->volume_count + 1, sizeof(to->volumes[0]));
-    if (!to->volumes || option_set_add(&to->options, &from->options) < 0) {
+    if (!to->volumes || option_set_add(&to->options, &from->options) < 0 ||
+        members_copy(&to->members, &from->members) < 0) {
         config_unref(to);
         return NULL;
     }
@@ -442,16 +444,18 @@ void config_drop_volume(struct config *config, const char *name)
 
 json_t *config_to_json(const struct config *config)
 {
-    json_t *volumes = json_array();
+    json_auto_t *members = config->members.count ? members_to_json(&config->members) : NULL;
+    json_t *volumes = config->members.count && !members ? NULL : json_array();
 
     for (unsigned i = 0; volumes && i < config->volume_count; i++)
         if (json_array_append_new(volumes, volume_to_json(config->volumes[i])) < 0) {
             json_decref(volumes);
             return NULL;
         }
-    return json_pack("{s:I, s:i, s:o, s:I, s:o}", "index", (json_int_t)config->index, "op-version",
-                     config->op_version, "options", set_to_json(&config->options),
-                     "options-version", (json_int_t)config->options_version, "volumes", volumes);
+    return json_pack("{s:I, s:i, s:o, s:I, s:O*, s:o}", "index", (json_int_t)config->index,
+                     "op-version", config->op_version, "options", set_to_json(&config->options),
+                     "options-version", (json_int_t)config->options_version, "members", members,
+                     "volumes", volumes);
 }
 
 int config_of_json(const json_t *json, struct config **ret_config)
@@ -467,6 +471,8 @@ int config_of_json(const json_t *json, struct config **ret_config)
     config->op_version = (unsigned)command_number(json, "op-version", OP_VERSION_MAX);
     config->options_version = (uint64_t)command_number(json, "options-version", 0);
     int ret = set_of_json(json_object_get(json, "options"), &config->options);
+    if (ret == 0 && json_object_get(json, "members"))
+        ret = members_of_json(json_object_get(json, "members"), &config->members);
     if (!json_is_array(volumes) || json_array_size(volumes) > VOLUMES_MAX)
         ret = -EBADMSG;
     json_array_foreach(volumes, i, one) {

@@ -18,6 +18,7 @@
 
 #include "core/option.h"
 #include "core/uuid.h"
+#include "mgmt/members.h"
 
 enum volume_type { VOLUME_DISTRIBUTE = 0, VOLUME_REPLICATE = 2, VOLUME_DISPERSE = 4 };
 enum volume_status { VOLUME_CREATED, VOLUME_STARTED, VOLUME_STOPPED };
@@ -69,6 +70,7 @@ struct config {
     uint64_t options_version;
     struct volume **volumes;    /* by name, in byte order; references */
     unsigned volume_count;
+    struct members members;
 };
 
 /* --- volumes ---------------------------------------------------------------------------------- */
@@ -105,6 +107,11 @@ struct config *config_copy(const struct config *config) nowait; /* shares the vo
 struct config *config_ref(const struct config *config) nowait;
 void config_unref(struct config *config) nowait;
 AUTO_DEFINE(config, config_unref)
+static inline bool config_is_alone(const struct config *config)
+{
+    return config->members.count == 0 ||
+           (config->members.count == 1 && gfid_equal(&config->members.list[0].node, &config->node));
+}
 const struct volume *config_volume(const struct config *config, const char *name) nowait;
 /* On a copy: takes volume's reference in place of the one of its name. -ENOMEM: and drops it. */
 must_check int config_put_volume(struct config *config, struct volume *volume) nowait;

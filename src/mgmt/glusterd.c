@@ -12,9 +12,11 @@
 #include "core/metrics.h"
 #include "core/process.h"
 #include "mgmt/brick_process.h"
+#include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/undo.h"
 #include "mgmt/daemon.h"
 #include "mgmt/handshake.h"
+#include "mgmt/peers.h"
 
 enum {
     STRANGER_S = 30, STRANGER_REQUESTS_MAX = 256, STRANGERS_MAX = 512,
@@ -198,6 +200,27 @@ static int remote_listen(struct daemon *daemon)
     return ret;
 }
 
+/* A server without peers works without this port; it only cannot be probed. */
+static int pool_listen(struct daemon *daemon)
+{
+    struct glusterd *glusterd = &daemon->glusterd;
+    struct env_address addresses[ADDRESSES_MAX];
+    int count = addresses_find(daemon->settings, addresses), ret = MIN(count, 0);
+
+    for (int i = 0; i < count && ret == 0; i++) {
+        address_set_port(&addresses[i], peer_port(&glusterd->paths));
+        ret = peers_listen(glusterd->peers, &addresses[i]);
+        if (i > 0 && (ret == -EAFNOSUPPORT || ret == -EADDRNOTAVAIL))
+            ret = 0;
+    }
+    if (ret < 0)
+        log_warn("management", ret, "cannot listen for peers on port %u",
+                 peer_port(&glusterd->paths));
+    AUTO(config) config = pool_get(glusterd->pool);
+    peers_follow(glusterd->peers, config);
+    return config_is_alone(config) ? 0 : ret;
+}
+
 /* --- signals ---------------------------------------------------------------------------------- */
 
 static void stop_ask(struct daemon *daemon)
@@ -247,9 +270,25 @@ static void config_changed(const struct config *before, const struct config *now
 
     if (!glusterd->bricks || !glusterd->watchers) /* read from the disk: nobody is served yet */
         return;
+    peers_follow(glusterd->peers, now);
     bricks_follow(glusterd->bricks, now);
     services_follow(glusterd->services, now);
     watchers_tell(glusterd->watchers, before, now);
+}
+
+static void peer_send(const gfid_t *node, json_t *message, void *arg)
+{
+    peers_send(((struct glusterd *)arg)->peers, node, message);
+}
+
+static bool peer_is_connected(const gfid_t *node, void *arg)
+{
+    return peer_is_usable(peers_state(((struct glusterd *)arg)->peers, node, NULL));
+}
+
+static int may_commit(void *arg)
+{
+    return peers_may_commit(((struct glusterd *)arg)->peers);
 }
 
 static int directories_make(const struct paths *paths)
@@ -270,6 +309,9 @@ static int config_open(struct glusterd *glusterd)
     const struct pool_settings settings = {
         .work_dir = glusterd->paths.work_dir,
         .changed = config_changed,
+        .send = peer_send,
+        .is_connected = peer_is_connected,
+        .may_commit = may_commit,
         .arg = glusterd,
     };
     char error[POOL_ERROR_SIZE] = "";
@@ -298,6 +340,8 @@ static int daemon_start(struct daemon *daemon)
     if (ret == 0)
         ret = config_open(glusterd);
     if (ret == 0)
+        ret = peers_new(glusterd, brick_pending_upkeep, &glusterd->peers);
+    if (ret == 0)
         ret = bricks_new(&glusterd->paths, &glusterd->bricks);
     if (ret == 0)
         ret = services_new(&glusterd->paths, &glusterd->services);
@@ -305,6 +349,8 @@ static int daemon_start(struct daemon *daemon)
         ret = watchers_new(glusterd, &glusterd->watchers);
     if (ret == 0)
         ret = remote_listen(daemon);
+    if (ret == 0)
+        ret = pool_listen(daemon);
     if (ret == 0)
         ret = local_listen(daemon);
     if (ret == 0 && daemon->settings->options.metrics_port)
@@ -338,6 +384,7 @@ static void daemon_stop(struct daemon *daemon)
     process_notify("STOPPING=1");
     metrics_free(daemon->metrics);
     bricks_end(glusterd->bricks);
+    peers_end(glusterd->peers);
     if (daemon->local) /* while it listens: nobody else can have made one there */
         (void)!env_unlinkat(AT_FDCWD, glusterd->paths.socket, 0);
     for (unsigned i = 0; i < ARRAY_SIZE(servers); i++) {
@@ -346,6 +393,7 @@ static void daemon_stop(struct daemon *daemon)
         rpc_server_free(servers[i]);
     }
     pool_close(glusterd->pool);
+    peers_free(glusterd->peers);
     watchers_free(glusterd->watchers);
     services_free(glusterd->services);
     bricks_free(glusterd->bricks);
@@ -361,6 +409,8 @@ void daemon_main(void *arg)
     fcond_init(&daemon->changed);
     fmutex_init(&daemon->glusterd.changing);
     fmutex_init(&daemon->glusterd.hooking);
+    fmutex_init(&daemon->glusterd.preparing);
+    daemon->glusterd.is_witness = daemon->settings->options.is_witness;
     for (unsigned i = 0; i < REMOTE_TURNS; i++)
         fmutex_init(&daemon->remote_turns[i]);
     int ret = daemon_start(daemon);

@@ -9,6 +9,7 @@
 #include "mgmt/services.h"
 #include "rpc/command.h"
 
+struct peers;
 struct watchers;
 
 /* Where things are; every one can be moved by an option of glusterd.vol or --xlator-option, so that
@@ -27,11 +28,15 @@ struct paths {
 struct glusterd {
     struct paths paths;
     struct pool *pool;
+    struct peers *peers;
     struct bricks *bricks;
     struct services *services;
     struct watchers *watchers; /* clients that have a volume file of ours (handshake.h) */
     struct fmutex changing; /* held by a command from its checks to its commit */
     struct fmutex hooking;  /* held while the scripts run that follow one change */
+    struct fmutex preparing; /* see commands/brick_pending.h */
+    bool is_settled;         /* no brick directory is pending; under `preparing` */
+    bool is_witness;         /* this server votes, and refuses bricks */
 };
 
 /* All commands of docs/management.md. arg is the struct glusterd. */

@@ -50,6 +50,8 @@ static const struct option rows[] = {
                .fallback = "9", .min = 0, .max = 127, .help = "How many stay unanswered."),
     OPTION_BOOL(struct settings_options, allow_insecure, "rpc-auth-allow-insecure",
                 .fallback = "on", .help = "Serve clients whose port is not a privileged one."),
+    OPTION_BOOL(struct settings_options, is_witness, "witness", .fallback = "off",
+                .help = "Vote in the pool, but refuse to hold bricks."),
     OPTION_ANY(struct settings_options, metrics_port, "metrics-port",
                .help = "[ADDRESS:]PORT of the page for Prometheus; without it there is none."),
     OPTION_NONE(OPT_ANY, "transport-type", .help = "Always TCP, and a unix socket for gluster."),

@@ -20,7 +20,7 @@ struct settings_options {
     char *work_dir, *run_dir, *log_dir, *socket, *bind, *family, *metrics_port;
     int64_t listen_port, base_port, max_port;
     int64_t keepalive_s, keepalive_interval_s, keepalive_count;
-    bool allow_insecure;
+    bool allow_insecure, is_witness;
 };
 
 struct settings {

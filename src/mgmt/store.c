@@ -18,6 +18,7 @@
 
 #include "core/env.h"
 #include "mgmt/store_dir.h"
+#include "mgmt/store_peers.h"
 #include "mgmt/store_setup.h"
 #include "mgmt/store_text.h"
 #include "mgmt/volgen.h"
@@ -357,6 +358,9 @@ static void write_all(void *arg)
         job->ret = write_own(root, "glusterd.info", store_format_node, job->now);
     if (job->ret >= 0)
         job->ret = write_own(root, "options", store_format_options, job->now);
+    if (job->ret >= 0 &&
+        (!job->before || !members_equal(&job->before->members, &job->now->members)))
+        job->ret = store_peers_write(root, job->now);
     if (job->ret >= 0)
         job->ret = write_volumes(&(struct place){ root, vols, job->now, 0 }, job->before);
     empty_trash(root);

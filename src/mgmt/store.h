@@ -19,7 +19,7 @@ must_check int store_write(const char *dir, const struct config *before, const s
  * and why: a value of two lines, bricks whose names differ in dashes and slashes only, ... */
 must_check int store_check(const struct config *config, const struct volume *volume,
                            char error[STORE_ERROR_SIZE]) nowait;
-/* -ENOENT: an empty directory. -EOPNOTSUPP: of a server that has peers. error names file and
+/* -ENOENT: an empty directory. Peers come without keys or epoch. error names file and
  * line. With known (or NULL) what is damaged is as known says, where that has it: the log tells,
  * and a damaged vols/X/info stays as X.info.damaged. */
 must_check int store_read(const char *dir, const struct config *known, struct config **ret_config,

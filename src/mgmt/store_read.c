@@ -10,6 +10,7 @@
 #include "core/env.h"
 #include "core/log.h"
 #include "mgmt/store_dir.h"
+#include "mgmt/store_peers.h"
 #include "mgmt/store_text.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -150,24 +151,6 @@ static int read_options(struct read_job *job)
     return option_set_add(&job->config->options, &job->known->options);
 }
 
-static int refuse_peer(int dir, const char *name, bool is_directory, void *arg)
-{
-    char path[STORE_NAME_MAX + 16];
-
-    (void)dir;
-    if (is_directory)
-        return 0;
-    snprintf(path, sizeof(path), "peers/%s", name);
-    return read_refuse(arg, -EOPNOTSUPP, path,
-                       "this server belongs to a pool; this version manages a single one");
-}
-
-static int read_peers(struct read_job *job)
-{
-    AUTO_FD peers = dir_open(job->root, "peers", 0);
-    return peers < 0 ? 0 : dir_each(peers, refuse_peer, job);
-}
-
 static int read_volumes(struct read_job *job)
 {
     AUTO_FD vols = dir_open(job->root, "vols", 0);
@@ -184,13 +167,13 @@ static void read_all(void *arg)
     AUTO_FD root = dir_open(AT_FDCWD, job->dir, 0);
 
     job->root = root;
-    job->ret = root < 0 ? read_refuse(job, root, job->dir, NULL) : read_peers(job);
-    if (job->ret == 0)
-        job->ret = read_volumes(job);
+    job->ret = root < 0 ? read_refuse(job, root, job->dir, NULL) : read_volumes(job);
     if (job->ret == 0)
         job->ret = read_node(job);
     if (job->ret == 0)
         job->ret = read_options(job);
+    if (job->ret == 0)
+        job->ret = store_peers_read(root, &job->config->node, &job->config->members, job->error);
 }
 
 int store_read(const char *dir, const struct config *known, struct config **ret_config,
@@ -311,6 +294,8 @@ static void compare_all(void *arg)
         job->ret = compare_own(job, "glusterd.info", store_format_node);
     if (job->ret == 0)
         job->ret = compare_own(job, "options", store_format_options);
+    if (job->ret == 0)
+        job->ret = store_peers_compare(root, job->now);
     for (unsigned i = 0; i < job->now->volume_count && job->ret == 0; i++)
         job->ret = compare_volume(job, job->now->volumes[i]);
 }

@@ -6,6 +6,7 @@
 #include "mgmt/change.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/peers.h"
 
 /* In the words of a log: "volume a: options". Empty: they are the same. */
 static void files_describe(struct pool *pool, char what[CHANGE_TEXT_SIZE])
@@ -107,6 +108,18 @@ static json_t *adopt_log(struct glusterd *glusterd, const json_t *request, bool 
     return answer(&change, ret, what);
 }
 
+/* Servers from GlusterFS that disagree form their pool with this one's configuration. */
+static json_t *adopt_for_pool(struct glusterd *glusterd, const json_t *request,
+                              const struct config *now)
+{
+    CHANGE change = change_of(glusterd, request, NULL);
+
+    peers_refresh(glusterd->peers);
+    int ret = peers_form(glusterd->peers, now, false);
+    peers_refresh(glusterd->peers);
+    return answer(&change, ret, "the pool has this server's configuration");
+}
+
 json_t *pool_adopt(const json_t *request, void *arg)
 {
     struct glusterd *glusterd = arg;
@@ -115,6 +128,9 @@ json_t *pool_adopt(const json_t *request, void *arg)
 
     if (!side[0])
         return difference(glusterd);
+    AUTO(config) now = pool_get(glusterd->pool);
+    if (members_are_unformed(&now->members) && strcmp(side, "files") == 0)
+        return adopt_for_pool(glusterd, request, now);
     files_describe(glusterd->pool, what);
     bool do_files_hold = !what[0];
     if (do_files_hold && strcmp(side, "log") == 0)

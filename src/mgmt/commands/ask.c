@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "mgmt/commands/brick_steps.h"
+
 enum {
     ASKED_AT_ONCE_MAX = 64
 };
@@ -20,9 +22,8 @@ static void ask_one(void *arg)
 {
     struct asking *asking = arg;
 
-    /* A failure is an answer too: the brick is down. */
-    (void)!bricks_ask(asking->glusterd->bricks, asking->volume, asking->index, asking->request,
-                      asking->until_ns, &asking->reply);
+    asking->reply = server_ask_brick(asking->glusterd, asking->volume, asking->index,
+                                     asking->request, asking->until_ns);
 }
 
 static void ask_each(struct asking *all, const struct asking *like, int only)

@@ -8,6 +8,7 @@
 #include <sys/xattr.h>
 
 #include "core/env.h"
+#include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/change.h"
 
 enum {
@@ -255,8 +256,16 @@ static void make_job(void *arg)
 
 int brick_dir_make(struct change *change, struct brick *brick, bool is_forced)
 {
+    return config_is_alone(change->next) ? brick_dir_make_here(change, brick, is_forced)
+                                         : brick_pending_make(change, brick, is_forced);
+}
+
+int brick_dir_make_here(struct change *change, struct brick *brick, bool is_forced)
+{
     struct making making = { change, brick, is_forced, -1, 0 };
 
+    if (change->glusterd->is_witness)
+        return refuse(change, "%s is a witness, which holds no bricks", brick->host);
     hop(pool_default(), make_job, &making);
     return making.ret;
 }
@@ -363,6 +372,12 @@ static void check_job(void *arg)
 }
 
 int brick_dir_check(struct change *change, const struct brick *brick, bool is_forced)
+{
+    return config_is_alone(change->next) ? brick_dir_check_here(change, brick, is_forced)
+                                         : brick_pending_check(change, brick, is_forced);
+}
+
+int brick_dir_check_here(struct change *change, const struct brick *brick, bool is_forced)
 {
     struct checking checking = { change, brick, is_forced, 0 };
 

@@ -13,3 +13,7 @@ must_check int brick_dir_make(struct change *change, struct brick *brick, bool i
 /* At the start of a volume: is its directory there, and its own? Forced, one that has no label gets
  * its own. Refuses in the words of `volume start`. */
 must_check int brick_dir_check(struct change *change, const struct brick *brick, bool is_forced);
+/* What those two do on the brick's own server. */
+must_check int brick_dir_make_here(struct change *change, struct brick *brick, bool is_forced);
+must_check int brick_dir_check_here(struct change *change, const struct brick *brick,
+                                    bool is_forced);

@@ -10,7 +10,7 @@ struct volume;
 /* Splits a name; the path comes back without double and trailing slashes. Refuses what is none. */
 must_check int brick_name_parse(struct change *change, const char *name, char **ret_host,
                                 char **ret_path);
-/* Whether a new brick can be there at all: its files' names must fit, its host be this server. */
+/* Whether a new brick can be there at all: its files' names must fit, its host be in the pool. */
 must_check int brick_name_check(struct change *change, const char *host, const char *path);
 /* The index of the volume's brick of that name, slashes aside; -ENOENT. */
 int brick_name_find(const struct volume *volume, const char *name) nowait;

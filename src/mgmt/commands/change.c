@@ -7,7 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/hooks.h"
+#include "mgmt/commands/servers.h"
+#include "mgmt/peers.h"
+
+enum { SETTLE_LIMIT_S = 10, RETRY_LIMIT_S = 90, BACKOFF_MS_MAX = 100 };
 
 struct change change_of(struct glusterd *glusterd, const json_t *request, const char *hook)
 {
@@ -48,6 +53,21 @@ int refuse_unknown_volume(struct change *change)
     return refuse(change, "Volume %s does not exist", change->name);
 }
 
+/* Explains the errors that only a pool of several servers has. */
+static int refuse_for_pool(struct change *change, int ret)
+{
+    if (ret == -EINPROGRESS)
+        return refuse(change, "A majority of the pool's servers did not confirm the change. It "
+                              "may still take effect: check when they are available again");
+    if (ret == -ESTALE)
+        return refuse(change, "Another transaction is in progress. Please try again after some "
+                              "time.");
+    if ((ret != -ENOLINK && ret != -ETIMEDOUT) || !change->glusterd->peers)
+        return ret;
+    json_auto_t *why = peers_explain(change->glusterd->peers);
+    return why ? refuse(change, "%s", json_string_value(why)) : ret;
+}
+
 json_t *change_answer(struct change *change, int ret)
 {
     char id[UUID_TEXT_SIZE];
@@ -56,6 +76,8 @@ json_t *change_answer(struct change *change, int ret)
         brick_dirs_undo(&change->dirs);
     else
         brick_dirs_keep(&change->dirs);
+    if (ret < 0 && !change->message)
+        ret = refuse_for_pool(change, ret);
     if (ret < 0 && change->message)
         return command_error(change->status, change->error, "%s", change->message);
     if (ret < 0)
@@ -67,13 +89,22 @@ json_t *change_answer(struct change *change, int ret)
 
 /* --- the change ------------------------------------------------------------------------------- */
 
-/* A fresh copy of what is in force, the volume of the request ready to be changed. */
-static int change_begin(struct change *change)
+static bool has_peers(struct glusterd *glusterd)
 {
+    AUTO(config) now = pool_get(glusterd->pool);
+    return !config_is_alone(now);
+}
+
+/* A fresh copy of what is in force, the volume of the request ready to be changed. */
+int change_begin(struct change *change)
+{
+    if (has_peers(change->glusterd))
+        peers_catch_up(change->glusterd->peers);
     AUTO(config) now = pool_get(change->glusterd->pool);
 
     config_unref(change->next);
     change->volume = NULL;
+    change->attempt = gfid_null;
     change->next = config_copy(now);
     if (!change->next)
         return -ENOMEM;
@@ -98,6 +129,36 @@ static int change_try(struct change *change, change_fn *prepare, bool is_rehears
         brick_dirs_undo(&change->dirs);
     else
         brick_dirs_settle(&change->dirs);
+    if ((ret < 0 && ret != -EINPROGRESS) || is_rehearsal)
+        brick_pending_cancel(change);
+    return ret;
+}
+
+json_t *change_settle_here(const json_t *request, void *arg)
+{
+    (void)request;
+    brick_pending_settle(arg);
+    return command_ok();
+}
+
+/* So that the next command sees the change on every connected server. */
+static void change_settle(struct glusterd *glusterd)
+{
+    json_decref(servers_call(glusterd, NULL, json_pack("{s:s}", "command", "change-settle"),
+                             env_now_ns() + SETTLE_LIMIT_S * NS_PER_S));
+}
+
+static int change_retry(struct change *change, change_fn *prepare, bool is_rehearsal)
+{
+    const uint64_t until_ns = env_now_ns() + RETRY_LIMIT_S * NS_PER_S;
+    uint8_t backoff_ms;
+    int ret;
+
+    while ((ret = change_try(change, prepare, is_rehearsal)) == -ESTALE &&
+           env_now_ns() < until_ns) {
+        env_random(&backoff_ms, sizeof(backoff_ms));
+        env_sleep(backoff_ms % BACKOFF_MS_MAX * NS_PER_MS);
+    }
     return ret;
 }
 
@@ -108,13 +169,13 @@ int change_run(struct change *change, change_fn *prepare)
     int ret;
 
     if (hooks_wait_before(change)) {
-        ret = change_try(change, prepare, true);
+        ret = change_retry(change, prepare, true);
         if (ret < 0)
             return ret;
         hooks_before(change);
     }
-    do
-        ret = change_try(change, prepare, false);
-    while (ret == -ESTALE);
+    ret = change_retry(change, prepare, false);
+    if (ret == 0 && has_peers(change->glusterd))
+        change_settle(change->glusterd);
     return ret;
 }

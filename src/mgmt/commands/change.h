@@ -35,6 +35,7 @@ struct change {
     struct volume *volume;  /* in next, ours to change; NULL: there is none of that name */
     gfid_t id;              /* of the volume: for the answer */
     struct brick_dirs dirs; /* of new bricks */
+    gfid_t attempt;         /* names them in a pool (brick_pending.h); null: there are none */
     char *message;          /* why it is refused */
     int status, error;      /* of the answer: -1 and ERROR_MANAGEMENT unless told otherwise */
 };
@@ -46,6 +47,9 @@ void change_fini(struct change *change);
 
 /* 0: it is in force, and change->next is what is. */
 must_check int change_run(struct change *change, change_fn *prepare);
+/* Its first part, with glusterd->changing held: fills in next and volume. */
+must_check int change_begin(struct change *change);
+command_fn change_settle_here;
 /* Notes the reason, and returns an error for prepare to return. */
 must_check int refuse(struct change *change, const char *format, ...) printf_like(2, 3) nowait;
 must_check int refuse_unknown_volume(struct change *change) nowait;

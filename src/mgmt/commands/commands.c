@@ -37,6 +37,7 @@ NOTED(geo_replication)
 NOTED(peer_probe)
 NOTED(peer_detach)
 NOTED(pool_adopt)
+NOTED(pool_survive)
 NOTED(uuid_get)
 NOTED(uuid_reset)
 NOTED(get_state)
@@ -75,6 +76,7 @@ const struct command glusterd_commands[] = {
     { "peer-probe", peer_probe_noted, 0 },
     { "peer-detach", peer_detach_noted, 0 },
     { "pool-adopt", pool_adopt_noted, 0 },
+    { "pool-survive", pool_survive_noted, 0 },
     { "uuid-get", uuid_get_noted, COMMAND_READS },
     { "uuid-reset", uuid_reset_noted, 0 },
     { "getwd", getwd_get, COMMAND_READS },

@@ -7,7 +7,7 @@
 /* create.c */
 command_fn volume_create;
 /* lifecycle.c */
-command_fn volume_start, volume_stop, volume_delete;
+command_fn volume_start, volume_stop, volume_delete, volume_forget_here;
 /* info.c */
 command_fn volume_list, volume_info;
 /* options.c */
@@ -23,7 +23,11 @@ command_fn volume_log_rotate, volume_statedump, volume_clear_locks, volume_barri
 /* profile.c */
 command_fn volume_profile, volume_top;
 /* peers.c */
-command_fn peer_status, peer_probe, peer_detach, uuid_get, uuid_reset, volume_sync;
+command_fn peer_status, uuid_get, uuid_reset, volume_sync;
+/* probe.c */
+command_fn peer_probe, peer_detach, peers_refresh_here;
+/* survive.c */
+command_fn pool_survive;
 /* adopt.c */
 command_fn pool_adopt;
 /* lookups.c */

@@ -16,6 +16,7 @@
 #include "core/pidfd.h"
 #include "core/process.h"
 #include "mgmt/commands/change.h"
+#include "mgmt/commands/servers.h"
 
 enum {
     HOOK_WORDS_MAX = 8,      /* besides the options that were set */
@@ -139,12 +140,6 @@ static struct hooks *hooks_find(const struct change *change, const char *phase)
     return hooks->words && hooks->script_count > 0 ? TAKE(hooks) : NULL;
 }
 
-bool hooks_wait_before(const struct change *change)
-{
-    AUTO(hooks) hooks = hooks_find(change, "pre");
-    return hooks;
-}
-
 /* --- running them ----------------------------------------------------------------------------- */
 
 static void script_run(const struct hooks *hooks, const char *path)
@@ -183,7 +178,7 @@ static void hooks_run(struct hooks *hooks)
     }
 }
 
-void hooks_before(const struct change *change)
+static void before_run(const struct change *change)
 {
     AUTO(hooks) hooks = hooks_find(change, "pre");
 
@@ -202,7 +197,7 @@ static void hooks_fiber(void *arg)
     hooks_run(hooks);
 }
 
-void hooks_after(const struct change *change)
+static void after_start(const struct change *change)
 {
     struct hooks *hooks = hooks_find(change, "post");
 
@@ -215,4 +210,52 @@ void hooks_after(const struct change *change)
         log_warn("hooks", ret, "the scripts of %s do not run", hooks->folder);
         hooks_free(hooks);
     }
+}
+
+/* --- on every server -------------------------------------------------------------------------- */
+
+json_t *hooks_run_here(const json_t *request, void *arg)
+{
+    const char *phase = command_text(request, "phase", "");
+    CHANGE change = change_of(arg, json_object_get(request, "request"),
+                              command_text(request, "hook", NULL));
+    AUTO(hooks) found = NULL;
+
+    if (strcmp(phase, "pre") == 0)
+        before_run(&change);
+    else if (strcmp(phase, "post") == 0)
+        after_start(&change);
+    else
+        found = hooks_find(&change, "pre");
+    return json_pack("{s:i, s:b}", "ret", 0, "found", found != NULL);
+}
+
+static json_t *hooks_call(const struct change *change, const char *phase)
+{
+    if (!change->hook)
+        return NULL;
+    json_t *request = json_pack("{s:s, s:s, s:s, s:O}", "command", "hooks-run", "phase", phase,
+                                "hook", change->hook, "request", change->request);
+    return servers_call(change->glusterd, NULL, request,
+                        env_now_ns() + HOOK_BEFORE_LIMIT_S * NS_PER_S);
+}
+
+bool hooks_wait_before(const struct change *change)
+{
+    json_auto_t *replies = hooks_call(change, "find");
+
+    for (size_t i = 0; i < json_array_size(replies); i++)
+        if (command_truth(json_array_get(replies, i), "found"))
+            return true;
+    return false;
+}
+
+void hooks_before(const struct change *change)
+{
+    json_decref(hooks_call(change, "pre"));
+}
+
+void hooks_after(const struct change *change)
+{
+    json_decref(hooks_call(change, "post"));
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scripts that want to know of changes: hooks/1/OP/pre/S* and .../post/S* of the working
  * directory, in the order of their names. What they return changes nothing; those of `post` are
- * not waited for. */
+ * not waited for. Every connected server of the pool runs its own. */
 #pragma once
 
-#include "core/auto.h"
+#include "rpc/command.h"
 
 struct change;
 
@@ -13,3 +13,4 @@ bool hooks_wait_before(const struct change *change);
 void hooks_before(const struct change *change);
 /* Starts them and returns. */
 void hooks_after(const struct change *change);
+command_fn hooks_run_here;

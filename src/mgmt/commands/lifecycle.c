@@ -8,15 +8,16 @@
 #include "core/log.h"
 #include "mgmt/brick_process.h"
 #include "mgmt/commands/brick_dir.h"
+#include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/brick_tls.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/recall.h"
+#include "mgmt/commands/servers.h"
 
 enum {
     START_LIMIT_S = 60, /* until all bricks answer; gluster itself waits for 120 s */
     STOP_LIMIT_S = 60,
-    SERVICES_LIMIT_S = 25,
 };
 
 /* --- start ------------------------------------------------------------------------------------ */
@@ -49,7 +50,7 @@ static int start_prepare(struct change *change)
     if (!starting->before)
         return -ENOMEM;
     for (unsigned i = 0; i < volume->brick_count; i++) {
-        if (!gfid_equal(&volume->bricks[i].node, &change->next->node))
+        if (!server_is_connected(change->glusterd, &volume->bricks[i].node))
             continue;
         int ret = brick_dir_check(change, &volume->bricks[i], is_forced);
         if (ret < 0)
@@ -83,8 +84,8 @@ static void start_undo(const struct starting *starting)
     undo.change = change_of(glusterd, starting->change.request, NULL);
     int ret = change_run(&undo.change, unstart_prepare);
     if (ret == 0 && undo.change.volume)
-        ret = bricks_wait(glusterd->bricks, undo.change.volume,
-                          env_now_ns() + STOP_LIMIT_S * NS_PER_S, error);
+        ret = servers_wait_bricks(glusterd, undo.change.volume,
+                                  env_now_ns() + STOP_LIMIT_S * NS_PER_S, error);
     if (ret < 0)
         log_warn("management", ret, "volume %s, which did not start, is not quite as it was",
                  starting->change.name);
@@ -95,18 +96,13 @@ static int start_settle(struct starting *starting)
 {
     char error[BRICKS_ERROR_SIZE] = "";
     struct change *change = &starting->change;
-    struct bricks *bricks = change->glusterd->bricks;
-
     const struct volume *before = starting->before;
 
-    if (before->status == VOLUME_STARTED)
-        bricks_kick(bricks, change->volume);
-    int ret = bricks_wait(bricks, change->volume, env_now_ns() + START_LIMIT_S * NS_PER_S, error);
-    if (ret == 0) {
-        services_wait(change->glusterd->services, change->volume,
-                      env_now_ns() + SERVICES_LIMIT_S * NS_PER_S);
+    int ret = servers_wait_volume(change->glusterd, change->volume,
+                                  before->status == VOLUME_STARTED,
+                                  env_now_ns() + START_LIMIT_S * NS_PER_S, error);
+    if (ret == 0)
         return 0;
-    }
     if (before->status != VOLUME_STARTED || has_brick_out(before))
         start_undo(starting);
     return refuse(change, "%s", error[0] ? error : strerror(-ret));
@@ -145,10 +141,8 @@ json_t *volume_stop(const json_t *request, void *arg)
     int ret = change_run(&change, stop_prepare);
     if (ret < 0)
         return change_answer(&change, ret);
-    ret = bricks_wait(change.glusterd->bricks, change.volume,
-                      env_now_ns() + STOP_LIMIT_S * NS_PER_S, error);
-    services_wait(change.glusterd->services, change.volume,
-                  env_now_ns() + SERVICES_LIMIT_S * NS_PER_S);
+    ret = servers_wait_volume(change.glusterd, change.volume, false,
+                              env_now_ns() + STOP_LIMIT_S * NS_PER_S, error);
     if (ret < 0)
         ret = refuse(&change, "The volume is stopped, but not all of its bricks have ended: %s",
                      error[0] ? error : strerror(-ret));
@@ -178,14 +172,26 @@ static int delete_prepare(struct change *change)
 }
 
 /* Unless there is one of the name again, whose bricks have their files in the same place. */
+json_t *volume_forget_here(const json_t *request, void *arg)
+{
+    struct glusterd *glusterd = arg;
+    AUTO(config) now = pool_get(glusterd->pool);
+    AUTO(volume) volume = NULL;
+
+    if (volume_of_json(json_object_get(request, "deleted"), &volume) == 0 &&
+        !config_volume(now, volume->name))
+        brick_files_forget(&glusterd->paths, volume);
+    return command_ok();
+}
+
 static void run_files_remove(const struct deleting *deleting)
 {
     struct glusterd *glusterd = deleting->change.glusterd;
     FLOCK(&glusterd->changing);
-    AUTO(config) now = pool_get(glusterd->pool);
+    json_t *request = json_pack("{s:s, s:o}", "command", "volume-forget", "deleted",
+                                volume_to_json(deleting->volume));
 
-    if (!config_volume(now, deleting->change.name))
-        brick_files_forget(&glusterd->paths, deleting->volume);
+    json_decref(servers_call(glusterd, NULL, request, env_now_ns() + STOP_LIMIT_S * NS_PER_S));
 }
 
 json_t *volume_delete(const json_t *request, void *arg)

@@ -1,81 +1,65 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The pool's servers (spec/cli.md 9). There is one in this version: others are looked at, and
- * refused with the reason. */
+/* Shows the pool's servers (spec/cli.md 9), and this server's identity. */
 #include <errno.h>
-#include <string.h>
 
-#include "core/env.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/servers.h"
+#include "mgmt/peers.h"
 
-enum {
-    GLUSTERD_PORT = 24007,
-    PROBE_LIMIT_S = 3,
-    ADDRESSES_MAX = 8,
-    NOTE_LOCAL = 1, /* what --xml shows with "Probe on localhost not needed" */
-};
+enum { STATE_IN_CLUSTER = 3, STATE_ACCEPTED = 4, STATE_REJECTED = 6 }; /* as --xml shows them */
+
+static json_t *peer_view(struct peers *peers, const struct member *member)
+{
+    static const char *const texts[] = {
+        [STATE_IN_CLUSTER] = "Peer in Cluster",
+        [STATE_ACCEPTED] = "Accepted peer request",
+        [STATE_REJECTED] = "Peer Rejected",
+    };
+    const enum peer_state state = peers_state(peers, &member->node, NULL);
+    int shown = member->is_suspended && state != PEER_DOWN ? STATE_ACCEPTED : STATE_IN_CLUSTER;
+    json_t *names = json_array();
+
+    if (state == PEER_REJECTED || state == PEER_DIVERGED)
+        shown = STATE_REJECTED;
+    for (unsigned i = 0; i < member->name_count; i++)
+        json_array_append_new(names, json_string(member->names[i]));
+    return json_pack("{s:o, s:s, s:o, s:b, s:i, s:s}", "uuid", uuid_to_json(&member->node),
+                     "hostname", member->names[0], "names", names, "connected", state != PEER_DOWN,
+                     "state", shown, "state-text", texts[shown]);
+}
 
 json_t *peer_status(const json_t *request, void *arg)
 {
     const struct glusterd *glusterd = arg;
     AUTO(config) config = pool_get(glusterd->pool);
-    char node[UUID_TEXT_SIZE];
+    json_t *peers = json_array();
 
     (void)request;
-    return json_pack("{s:i, s:[], s:{s:s}}", "ret", 0, "peers", "self", "uuid",
-                     gfid_format(&config->node, node));
+    for (unsigned i = 0; i < config->members.count; i++)
+        if (!gfid_equal(&config->members.list[i].node, &config->node))
+            json_array_append_new(peers, peer_view(glusterd->peers, &config->members.list[i]));
+    return json_pack("{s:i, s:o, s:{s:o}}", "ret", 0, "peers", peers, "self", "uuid",
+                     uuid_to_json(&config->node));
 }
 
-/* Whether a glusterd listens there. */
-static int peer_reach(const char *host)
-{
-    struct env_address addresses[ADDRESSES_MAX];
-
-    int count = env_resolve(host, GLUSTERD_PORT, AF_UNSPEC, addresses, ADDRESSES_MAX);
-    int ret = count < 0 ? count : -ENOTCONN;
-    for (int i = 0; i < count; i++) {
-        AUTO_FD fd = env_connect(&addresses[i], NULL, env_now_ns() + PROBE_LIMIT_S * NS_PER_S);
-        if (fd >= 0)
-            return 0;
-    }
-    return ret;
-}
-
-json_t *peer_probe(const json_t *request, void *arg)
-{
-    const struct glusterd *glusterd = arg;
-    const char *host = command_text(request, "host", "");
-
-    if (host[0] && host_is_local(&glusterd->paths, host))
-        return json_pack("{s:i, s:i, s:s}", "ret", 0, "errno", NOTE_LOCAL, "note",
-                         "Probe on localhost not needed");
-    if (!host[0] || peer_reach(host) < 0)
-        return command_error(-1, ENOTCONN, "Probe returned with %s", strerror(ENOTCONN));
-    return command_error(
-        -1, EOPNOTSUPP,
-        "A pool of several servers needs replicated management, which this version "
-        "does not have: %s stays on its own",
-        host);
-}
-
-json_t *peer_detach(const json_t *request, void *arg)
-{
-    const struct glusterd *glusterd = arg;
-    const char *host = command_text(request, "host", "");
-
-    if (host[0] && host_is_local(&glusterd->paths, host))
-        return command_error(-1, NOTE_LOCAL, "%s is localhost", host);
-    return command_error(-1, ENOTCONN, "%s is not part of cluster", host);
-}
-
+/* The log keeps the servers in step, so this only waits for it. */
 json_t *volume_sync(const json_t *request, void *arg)
 {
-    const struct glusterd *glusterd = arg;
+    struct glusterd *glusterd = arg;
     const char *host = command_text(request, "host", "");
+    struct peer_hello hello;
+    gfid_t node;
 
     if (host[0] && host_is_local(&glusterd->paths, host))
         return command_error(-1, 0, "sync from localhost not allowed");
-    return command_error(-1, 0, "%s, is not a friend", host);
+    if (!host[0] || server_of_host(glusterd, host, &node) < 0)
+        return command_error(-1, 0, "%s, is not a friend", host);
+    peers_catch_up(glusterd->peers);
+    if (peers_state(glusterd->peers, &node, &hello) != PEER_UP)
+        return command_error(-1, 0, "%s, is not connected at the moment", host);
+    int ret = pool_await(glusterd->pool, &hello.epoch, hello.index, env_now_ns());
+    return ret < 0 ? command_error(-1, 0, "%s", strerror(-ret)) : command_ok();
 }
 
 /* --- this server's own identity --------------------------------------------------------------- */
@@ -95,6 +79,10 @@ static int reset_prepare(struct change *change)
     if (change->next->volume_count > 0)
         return refuse(change, "volumes are already present in the cluster. Resetting uuid is not "
                               "allowed");
+    if (!config_is_alone(change->next))
+        return refuse(change, "trusted storage pool has been already formed. Please detach this "
+                              "peer from the pool and reset its uuid.");
+    members_fini(&change->next->members);
     gfid_generate(&change->next->node);
     return 0;
 }

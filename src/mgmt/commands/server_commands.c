@@ -1,9 +1,23 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The table of steps that server_call runs. */
+#include "mgmt/commands/brick_pending.h"
+#include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/hooks.h"
 #include "mgmt/commands/servers.h"
 
 const struct command server_commands[] = {
-    { "service-status", service_status_here, 0 },
+    { "brick-ask", brick_ask_here, COMMAND_READS },
+    { "brick-cancel", brick_cancel_here, COMMAND_READS },
+    { "brick-detail", brick_detail_here, COMMAND_READS },
+    { "brick-prepare", brick_prepare_here, 0 },
+    { "bricks-state", bricks_state_here, COMMAND_READS },
+    { "bricks-wait", bricks_wait_here, 0 },
+    { "change-settle", change_settle_here, 0 },
+    { "hooks-run", hooks_run_here, 0 },
+    { "is-changing", is_changing_here, COMMAND_READS },
+    { "peers-refresh", peers_refresh_here, 0 },
+    { "volume-forget", volume_forget_here, 0 },
+    { "service-status", service_status_here, COMMAND_READS },
     { 0 },
 };

@@ -13,7 +13,8 @@
 
 #include "mgmt/glusterd.h"
 
-/* The steps that members of the pool may request from one another. */
+/* The steps that members of the pool may request from one another. One with COMMAND_READS also
+ * runs on a server that cannot catch up with the caller. */
 extern const struct command server_commands[];
 
 /* Takes the request and returns the step's reply (owned), with "node" (UUID) and "host" added;
@@ -26,6 +27,12 @@ json_t *server_call(struct glusterd *glusterd, const gfid_t *node, json_t *reque
 json_t *servers_call(struct glusterd *glusterd, const struct volume *volume, json_t *request,
                      uint64_t until_ns);
 
+/* The receiving side of server_call. */
+json_t *server_serve(struct glusterd *glusterd, const json_t *envelope);
+
+bool server_has_brick(const gfid_t *node, const struct volume *volume) nowait;
+/* Whether it is this server, or a peer that follows changes at present. */
+bool server_is_connected(struct glusterd *glusterd, const gfid_t *node) nowait;
 /* The server of the pool that has this name or address. -ENOENT. Waits for the name service. */
 must_check int server_of_host(struct glusterd *glusterd, const char *host, gfid_t *ret_node);
 /* bricks_wait on every connected server that has a brick of volume. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* volume-status (spec/cli.md 6). The plain view asks nobody: the supervisor knows. Others ask the
+/* volume-status (spec/cli.md 6). The plain view asks no brick: supervisors know. Others ask the
  * bricks; one that is down or silent is shown as what it is, and fails nothing. */
 #include <errno.h>
 #include <stdio.h>
@@ -9,9 +9,9 @@
 #include "core/env.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/brick_name.h"
+#include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
-#include "mgmt/commands/fs_detail.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/view.h"
 
@@ -24,21 +24,26 @@ struct asked { /* what is to be shown */
     const char *view;
     int only; /* index of the brick, or ALL_BRICKS */
     const char *daemon; /* show only this kind of service; NULL: everything */
+    bool keeps_unknown; /* list the bricks of disconnected servers too */
 };
 
 /* --- one volume ------------------------------------------------------------------------------- */
 
-static json_t *node_view(const struct asked *asked, const struct volume *volume, unsigned index)
+static json_t *node_view(const struct brick *brick, json_t *state)
 {
-    const struct brick *brick = &volume->bricks[index];
-    struct brick_state state = { .pid = -1 };
-    char node[UUID_TEXT_SIZE];
+    json_t *node = json_pack("{s:s, s:s, s:s, s:o}", "kind", "brick", "host", brick->host, "path",
+                             brick->path, "node", uuid_to_json(&brick->node));
 
-    bricks_state(asked->glusterd->bricks, volume, index, &state);
-    return json_pack("{s:s, s:s, s:s, s:s, s:b, s:i, s:i}", "kind", "brick", "host", brick->host,
-                     "path", brick->path, "node", gfid_format(&brick->node, node), "online",
-                     state.is_online, "port", state.is_online ? state.port : 0, "pid",
-                     state.is_online ? (int)state.pid : -1);
+    json_object_update(node, state);
+    return node;
+}
+
+/* Nothing is known of the bricks of a disconnected server; GlusterFS leaves them out too. */
+static void unknown_drop(json_t *nodes)
+{
+    for (size_t i = json_array_size(nodes); i-- > 0;)
+        if (!json_object_get(json_array_get(nodes, i), "online"))
+            json_array_remove(nodes, i);
 }
 
 /* Who asks is a call under way himself: scripts know that there is always one. */
@@ -88,7 +93,9 @@ static void nodes_fill(const struct asked *asked, const struct volume *volume, j
         if (value)
             json_object_set(node, field, value);
         else if (is_of_fs)
-            json_object_set_new(node, field, fs_detail(volume->bricks[index].path, until_ns));
+            json_object_set_new(
+                node, field,
+                server_brick_detail(asked->glusterd, &volume->bricks[index], until_ns));
     }
     json_decref(replies);
 }
@@ -148,11 +155,14 @@ static json_t *status_view(const struct asked *asked, const struct volume *volum
         return json_pack("{s:s, s:o, s:[], s:[]}", "name", volume->name, "message",
                          json_sprintf("Volume %s is not started", volume->name), "nodes", "tasks");
     }
+    json_auto_t *states = servers_brick_states(asked->glusterd, volume);
     for (unsigned i = 0; i < volume->brick_count && !asked->daemon; i++)
         if (asked->only == ALL_BRICKS || (unsigned)asked->only == i)
-            json_array_append_new(nodes, node_view(asked, volume, i));
+            json_array_append_new(nodes, node_view(&volume->bricks[i], json_array_get(states, i)));
     if (asked->view[0] && strcmp(asked->view, "tasks") != 0)
         nodes_fill(asked, volume, nodes);
+    if (!asked->keeps_unknown)
+        unknown_drop(nodes);
     if (!asked->view[0] && asked->only == ALL_BRICKS && has_service(asked->glusterd, volume, ""))
         services_add(asked, volume, nodes);
     return json_pack("{s:s, s:o, s:[]}", "name", volume->name, "nodes", nodes, "tasks");
@@ -270,12 +280,13 @@ json_t *get_state(const json_t *request, void *arg)
 {
     struct asked asked = { .glusterd = arg,
                            .view = "detail",
+                           .keeps_unknown = true,
                            .only = ALL_BRICKS };
     AUTO(config) config = pool_get(asked.glusterd->pool);
     char node[UUID_TEXT_SIZE];
     json_t *volumes = json_array(), *views = status_views(&asked, config, NULL);
+    json_auto_t *pool = peer_status(request, arg);
 
-    (void)request;
     for (unsigned i = 0; i < config->volume_count; i++) {
         json_t *volume = volume_view(config, config->volumes[i]);
         json_object_update_missing(volume, json_array_get(views, i));
@@ -286,5 +297,6 @@ json_t *get_state(const json_t *request, void *arg)
                                "op-version", config->op_version, "options",
                                options_view(&config->options), "base-port",
                                asked.glusterd->paths.base_port);
-    return json_pack("{s:i, s:o, s:o}", "ret", 0, "global", global, "volumes", volumes);
+    return json_pack("{s:i, s:o, s:o, s:O}", "ret", 0, "global", global, "volumes", volumes,
+                     "peers", json_object_get(pool, "peers"));
 }

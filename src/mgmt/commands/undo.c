@@ -189,49 +189,56 @@ void brick_dirs_fini(struct brick_dirs *dirs)
     free(dirs->journal);
 }
 
-struct recovery {
-    struct brick_dirs dirs;
-    const struct config *now;
-};
-
-static bool volume_is_there(const struct config *now, const gfid_t *id)
+static bool is_brick(const struct config *now, const gfid_t *id, const char *path)
 {
-    for (unsigned i = 0; i < now->volume_count; i++)
-        if (gfid_equal(&now->volumes[i]->id, id))
-            return true;
+    for (unsigned i = 0; now && i < now->volume_count; i++) {
+        const struct volume *volume = now->volumes[i];
+        for (unsigned j = 0; gfid_equal(&volume->id, id) && j < volume->brick_count; j++)
+            if (gfid_equal(&volume->bricks[j].node, &now->node) &&
+                strcmp(volume->bricks[j].path, path) == 0)
+                return true;
+    }
     return false;
 }
+
+void brick_dirs_resolve(const char *journal, const struct config *now)
+{
+    json_auto_t *json = NULL;
+    struct brick_dir dir;
+
+    if (journal_read(journal, &json) == -ENOENT) /* if it is half written, nothing was done yet */
+        return;
+    const json_t *list = json_object_get(json, "bricks");
+    const gfid_t id = uuid_field(json, "volume");
+    for (size_t i = 0; !gfid_is_null(&id) && i < json_array_size(list); i++) {
+        if (dir_of_json(json_array_get(list, i), &dir) < 0)
+            continue;
+        if (!is_brick(now, &id, dir.path)) {
+            log_info("management", 0, "%s is freed of a volume that did not come to be", dir.path);
+            dir_undo(&dir, &id);
+        }
+        free(dir.path);
+    }
+    (void)!env_unlinkat(AT_FDCWD, journal, 0); /* left over, it finds nothing to undo */
+}
+
+struct recovery {
+    char *journal;
+    const struct config *now;
+};
 
 static void recover_job(void *arg)
 {
     struct recovery *recovery = arg;
-    struct brick_dirs *dirs = &recovery->dirs;
-    json_t *json = NULL, *one;
-    size_t i;
-    struct brick_dir dir;
-
-    int ret = journal_read(dirs->journal, &json);
-    if (ret == -ENOENT)
-        return;
-    if (ret == 0) /* else it is half written, and nothing was done yet */
-        ret = gfid_parse(command_text(json, "volume", ""), &dirs->volume);
-    if (ret == 0 && !volume_is_there(recovery->now, &dirs->volume))
-        json_array_foreach(json_object_get(json, "bricks"), i, one) if (dir_of_json(one, &dir) == 0)
-        {
-            log_info("management", 0, "%s is freed of a volume that did not come to be", dir.path);
-            dir_undo(&dir, &dirs->volume);
-            free(dir.path);
-        }
-    json_decref(json);
-    (void)!env_unlinkat(AT_FDCWD, dirs->journal, 0); /* left over, it finds nothing to undo */
+    brick_dirs_resolve(recovery->journal, recovery->now);
 }
 
 void brick_dirs_recover(const char *work_dir, const struct config *now)
 {
     struct recovery recovery = { .now = now };
 
-    if (asprintf(&recovery.dirs.journal, "%s/" JOURNAL, work_dir) < 0)
+    if (asprintf(&recovery.journal, "%s/" JOURNAL, work_dir) < 0)
         return;
     hop(pool_default(), recover_job, &recovery);
-    free(recovery.dirs.journal);
+    free(recovery.journal);
 }

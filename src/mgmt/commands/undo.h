@@ -38,8 +38,10 @@ void brick_dirs_settle(struct brick_dirs *dirs);
 void brick_dirs_keep(struct brick_dirs *dirs) nowait;
 void brick_dirs_undo(struct brick_dirs *dirs);
 void brick_dirs_fini(struct brick_dirs *dirs) nowait; /* of what was kept or undone */
-/* Undoes what a glusterd that was killed had begun, unless its volume came to be. */
+/* Undoes what a glusterd that was killed had begun, unless the brick came to be. */
 void brick_dirs_recover(const char *work_dir, const struct config *now);
+/* The same for the journal at that path, inside hop. now NULL: undoes all of it. */
+void brick_dirs_resolve(const char *journal, const struct config *now);
 
 /* The directory itself, no link to one. -ENOTDIR. */
 must_check int brick_dir_open(const char *path);

@@ -103,6 +103,22 @@ struct config *pool_replaced(struct pool *pool)
     return NULL;
 }
 
+/* This server has no peers: tests/pool has those. */
+#define NEEDS_PEERS(name)                                                                          \
+    void name##_double(void) __asm__(#name);                                                       \
+    void name##_double(void)                                                                       \
+    {                                                                                              \
+        abort();                                                                                   \
+    }
+NEEDS_PEERS(pool_await)
+NEEDS_PEERS(pool_export)
+NEEDS_PEERS(pool_export_read)
+NEEDS_PEERS(pool_fence)
+NEEDS_PEERS(pool_key)
+NEEDS_PEERS(pool_receive)
+NEEDS_PEERS(pool_replace)
+NEEDS_PEERS(pool_status)
+
 bool host_is_local(const struct paths *paths, const char *host)
 {
     (void)paths;

@@ -15,15 +15,13 @@ struct sum {
     unsigned restores, snapshots;
 };
 
-static int sum_apply(const char *text, size_t bytes, void *arg)
+static int sum_apply(const char *text, void *arg)
 {
     struct sum *sum = arg;
-    char copy[64] = "";
 
-    memcpy(copy, text, MIN(bytes, sizeof(copy) - 1));
-    if (copy[0] == 'x')
+    if (text[0] == 'x')
         return -ESTALE;
-    sum->total += atol(copy);
+    sum->total += atol(text);
     sum->count++;
     return 0;
 }
@@ -38,19 +36,24 @@ static char *sum_snapshot(void *arg)
     return text;
 }
 
-static int sum_restore(const char *text, size_t bytes, void *arg)
+static int sum_restore(const char *text, void *arg)
 {
     struct sum *sum = arg;
-    char copy[64] = "";
 
-    memcpy(copy, text, MIN(bytes, sizeof(copy) - 1));
     sum->restores++;
-    return sscanf(copy, "%ld %ld", &sum->total, &sum->count) == 2 ? 0 : -EBADMSG;
+    return sscanf(text, "%ld %ld", &sum->total, &sum->count) == 2 ? 0 : -EBADMSG;
+}
+
+static void alone(struct log_group *ret_group, void *arg)
+{
+    (void)arg;
+    *ret_group = (struct log_group){ .count = 1, .self = 1, .is_voter[1] = true };
 }
 
 static int try_begin(struct sum *sum, struct pool_log **ret_log)
 {
-    const struct pool_machine machine = { sum_apply, sum_snapshot, sum_restore, sum };
+    const struct pool_machine machine = { sum_apply, sum_snapshot, sum_restore, .group = alone,
+                                          .arg = sum };
     char path[PATH_MAX], error[POOL_LOG_ERROR_SIZE];
 
     *sum = (struct sum){ 0 };
@@ -118,7 +121,7 @@ static void a_refused_entry_stops_nobody(void)
 
 static void a_long_entry_is_kept_whole(void)
 {
-    const size_t bytes = 3 * POOL_LOG_SEGMENT_BYTES + 1;
+    const size_t bytes = (3 << 20) + 1;
     char *text = malloc(bytes + 1);
     struct sum sum;
     int applied = 1;
@@ -151,7 +154,7 @@ static void two_do_not_write_to_one_log(void)
     folder_end();
 }
 
-/* Files may not grow: what was not written is not there, and the log opened anew goes on. */
+/* Files may not grow: what was not written is not there, and the log goes on. */
 static void a_failed_write_is_told_and_passes(void)
 {
     struct rlimit small = { 4096, RLIM_INFINITY }, all = { RLIM_INFINITY, RLIM_INFINITY };
@@ -167,48 +170,32 @@ static void a_failed_write_is_told_and_passes(void)
         ret = pool_log_append(log, "3", &applied);
     check(ret == -ENOSPC || ret == -EIO);
     check(pool_log_append(log, "3", &applied) < 0);
-    pool_log_close(log);
     check_equal(setrlimit(RLIMIT_FSIZE, &all), 0);
+    add(log, 1);
+    pool_log_close(log);
     log = begin(&sum);
-    check_equal(sum.count, 10 + count - 1);
+    check_equal(sum.count, 10 + count);
     add(log, 10);
     pool_log_close(log);
     folder_end();
 }
 
-/* Killed before it was made whole. */
-static void a_log_that_was_never_used_is_begun_anew(void)
+static void a_torn_last_record_is_dropped(void)
 {
+    static const char tails[][9] = { "0123 {\"t", "\0\0\0\0\0\0\0\0", "\0\0\0\0]]}\n" };
     char path[PATH_MAX];
     struct sum sum;
 
     folder_begin();
-    pool_log_close(begin(&sum));
-    check_equal(remove(folder_path("log/reserve", path)), 0);
-    check_equal(truncate(folder_path("log/0000000000000001-0000000000000001", path), 3), 0);
-    struct pool_log *log = begin(&sum);
-    add(log, 1);
-    pool_log_close(log);
-    folder_end();
-}
-
-static void an_empty_file_of_the_term_loses_nothing(void)
-{
-    char path[PATH_MAX];
-    struct sum sum;
-
-    folder_begin();
-    struct pool_log *log = begin(&sum);
-    add(log, 2);
-    pool_log_close(log);
-    check_equal(truncate(folder_path("log/metadata1", path), 0), 0);
-    log = begin(&sum);
-    check_equal(sum.count, 2);
-    add(log, 1);
-    pool_log_close(log);
-    check_equal(remove(folder_path("log/metadata1", path)), 0);
-    pool_log_close(begin(&sum));
-    check_equal(sum.count, 3);
+    for (unsigned i = 0; i < 2 * ARRAY_SIZE(tails); i++) {
+        struct pool_log *log = begin(&sum);
+        check_equal(sum.count, i);
+        add(log, 1);
+        pool_log_close(log);
+        FILE *file = fopen(folder_path("log/journal", path), "a");
+        check(file && fwrite(tails[i % ARRAY_SIZE(tails)], 8, 1, file) == 1);
+        fclose(file);
+    }
     folder_end();
 }
 
@@ -222,8 +209,8 @@ static void damage_is_told(void)
     log = begin(&sum);
     add(log, 2);
     pool_log_close(log);
-    FILE *file = fopen(folder_path("log/0000000000000002-0000000000000003", path), "r+");
-    check(file && fseek(file, 40, SEEK_SET) == 0 && fputs("damage", file) >= 0);
+    FILE *file = fopen(folder_path("log/journal", path), "r+");
+    check(file && fseek(file, -20, SEEK_END) == 0 && fputs("damage", file) >= 0);
     fclose(file);
     check_equal(try_begin(&sum, &log), -EBADMSG);
     folder_end();
@@ -235,8 +222,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(a_long_entry_is_kept_whole, URING_ONLY),
     FIBER_CASE(two_do_not_write_to_one_log, URING_ONLY),
     FIBER_CASE(a_failed_write_is_told_and_passes, URING_ONLY),
-    FIBER_CASE(a_log_that_was_never_used_is_begun_anew, URING_ONLY),
-    FIBER_CASE(an_empty_file_of_the_term_loses_nothing, URING_ONLY),
+    FIBER_CASE(a_torn_last_record_is_dropped, URING_ONLY),
     FIBER_CASE(damage_is_told, URING_ONLY),
 };
 

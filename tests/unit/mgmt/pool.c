@@ -350,7 +350,7 @@ static void a_damaged_log_is_begun_anew_from_the_files(void)
     AUTO(config) before = pool_get(pool);
     check_equal(set(pool, "a", "1"), 0);
     pool_close(pool);
-    FILE *file = fopen(folder_path("mortar/log/0000000000000002-0000000000000003", path), "r+");
+    FILE *file = fopen(folder_path("mortar/raft/journal", path), "r+");
     check(file && fseek(file, 40, SEEK_SET) == 0 && fputs("damage", file) >= 0);
     fclose(file);
     pool = begin();

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* This server's connections to the other members of its pool: JSON commands over mutual TLS, on the
+ * port after glusterd's own (docs/spec/mortar-pool.md).
+ *
+ *     peers_follow(peers, now);                                  // after every change
+ *     ret = peers_call(peers, &node, request, until_ns, &reply);
+ */
+#pragma once
+
+#include "mgmt/address.h"
+#include "mgmt/glusterd.h"
+
+enum peer_state {
+    PEER_DOWN,
+    PEER_GLUSTERFS, /* its glusterd is GlusterFS's */
+    PEER_REJECTED,  /* one side does not know the other's key */
+    PEER_DIVERGED,  /* after `pool survive`, both sides have made changes */
+    PEER_JOINING,   /* trusted, but not in our epoch yet */
+    PEER_UP,
+};
+
+/* What a server says of itself to whoever greets it. */
+struct peer_hello {
+    gfid_t node;
+    char key[MEMBER_KEY_SIZE];
+    struct epoch epoch;
+    uint64_t index; /* of its configuration */
+    struct log_status log;
+    bool lists_us, accepts_us;       /* it has a member with our UUID, with our key */
+    bool is_unused;                  /* it has no peers and no volumes */
+    bool is_joinable;                /* and would join us */
+    char our_name[MEMBER_NAME_SIZE]; /* by which it can reach us; only for a probe */
+};
+
+static inline uint16_t peer_port(const struct paths *paths)
+{
+    return (uint16_t)(paths->listen_port + 1);
+}
+
+/* upkeep runs about once a second while the server has peers. */
+must_check int peers_new(struct glusterd *glusterd, void (*upkeep)(struct glusterd *),
+                         struct peers **ret_peers);
+must_check int peers_listen(struct peers *peers, const struct env_address *address);
+void peers_follow(struct peers *peers, const struct config *now) nowait;
+/* Closes all connections and waits for their fibers. Later calls fail. NULL is fine for both. */
+void peers_end(struct peers *peers);
+void peers_free(struct peers *peers);
+
+/* ret_hello (or NULL) is valid from PEER_REJECTED on. */
+enum peer_state peers_state(struct peers *peers, const gfid_t *node, struct peer_hello *ret_hello)
+    nowait;
+static inline bool peer_is_usable(enum peer_state state)
+{
+    return state >= PEER_JOINING;
+}
+/* Greets the peers again and waits for the results, for a few seconds at most. */
+void peers_refresh(struct peers *peers);
+/* -ENOTCONN: the peer is not usable. */
+must_check int peers_call(struct peers *peers, const gfid_t *node, const json_t *request,
+                          uint64_t until_ns, json_t **ret_reply);
+/* A message of the log. It is dropped if the peer is not usable. */
+void peers_send(struct peers *peers, const gfid_t *node, json_t *message) nowait;
+/* Greets any server, member or not. -EPROTONOSUPPORT: it runs GlusterFS. */
+must_check int peers_visit(struct peers *peers, const char *host, struct peer_hello *ret_hello);
+
+/* --- peer_quorum.c ---------------------------------------------------------------------------- */
+bool peers_have_majority(struct peers *peers, const struct config *config) nowait;
+/* 0, or -ENOLINK: the pool takes no changes now. */
+must_check int peers_may_commit(struct peers *peers) nowait;
+/* Why it does not, and what to do: a JSON string. */
+json_t *peers_explain(struct peers *peers) nowait;
+/* Before a change: refreshes, and applies what the connected peers have applied. */
+void peers_catch_up(struct peers *peers);
+
+/* --- peer_epoch.c, peer_form.c ---------------------------------------------------------------- */
+/* Gives a vote to the suspended members that are up to date. */
+must_check int peers_restore_votes(struct peers *peers);
+/* Turns the peers from GlusterFS's files into a pool with the configuration `wanted`. All but its
+ * suspended members must run Mortar (-ENOLINK) and, if must_agree, have the same (-ENOTUNIQ). */
+must_check int peers_form(struct peers *peers, const struct config *wanted, bool must_agree);
