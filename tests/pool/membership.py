@@ -1,0 +1,105 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Servers join and leave a pool, and every command works from every server."""
+import concurrent.futures
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
+import cluster  # noqa: E402
+import harness  # noqa: E402
+import pools  # noqa: E402
+
+
+def probe_shares_existing_volumes(test, pool):
+    s1, s2, s3 = pool.servers
+    pool.create("old", bricks=pool.new_bricks(1, [s1]))
+    pools.refused(s2, "peer probe s1", "having volumes configured")
+    test.equal(s1.gluster("peer", "probe", "s2"), "peer probe: success\n", "first probe")
+    s2.gluster("peer", "probe", "s3")
+    test.equal(pools.states(s3), {"s1": pools.MEMBER, "s2": pools.MEMBER}, "peers of s3")
+    test.check(pools.agree(pool.servers), "all servers have the volume")
+    test.check("already in peer list" in s3.gluster("peer", "probe", "s1"), "a repeated probe")
+    s3.gluster("peer", "probe", s1.address)
+    test.check(f"Other names:\n{s1.address}" in s2.gluster("peer", "status"), "a second name")
+
+
+def refused_create_leaves_no_directory(test, pool):
+    a, b = pool.new_bricks(2)
+    for last, reason in ((f"s3:{pool.dir}/no/such", "Staging failed on s3"),
+                         (f"{b.name}/inner", "be contained by"), ("s9:/b", "Peer in Cluster")):
+        pools.refused(pool[0], f"volume create v replica 3 {a.name} {b.name} {last} force", reason)
+        test.check(not os.path.exists(a.dir) and not os.path.exists(b.dir), "nothing is left")
+
+
+def commands_reach_all_servers(test, pool):
+    s1, s2, s3 = pool.servers
+    for phase in ("pre", "post"):
+        pools.write_script(f"{s3.work}/hooks/1/start/{phase}/S1", f"touch {s3.dir}/{phase}")
+    bricks = pool.new_bricks(3)
+    s3.gluster("volume", "create", "v", "replica", "3", *(one.name for one in bricks), "force")
+    s2.gluster("volume", "start", "v")
+    pools.eventually(test, lambda: {"pre", "post"} <= set(os.listdir(s3.dir)), "s3 ran its hooks")
+    test.equal([pools.online(server) for server in pool.servers], [3] * 3, "bricks online")
+    s1.gluster("volume", "profile", "v", "start")
+    for command, line in (("status v detail", "Total Disk Space"), ("status v mem", "Arena"),
+                          ("profile v info", "Cumulative Stats"), ("top v open", "Current open")):
+        test.equal(s2.gluster("volume", *command.split()).count(line), 3, command)
+    s3.gluster("volume", "stop", "v")
+    test.equal([one.server.pids(one.dir) for one in bricks], [[]] * 3, "brick processes")
+    os.rename(bricks[2].dir, bricks[2].dir + ".moved")
+    pools.refused(s1, "volume start v", "Failed to find brick directory")
+    test.check(pools.agree(pool.servers), "the servers agree")
+
+
+def concurrent_changes_all_succeed(test, pool):
+    count = test.number(8, 100)
+
+    def change(server):
+        for number in range(count):
+            server.gluster("volume", "set", "v", f"user.{server.name}-{number}", "1")
+            server.gluster("volume", "status", "old")
+
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        list(threads.map(change, pool.servers))
+    test.equal(len(pools.options(pool[0])), 3 * count, "options set")
+    test.check(pools.agree(pool.servers), "the servers agree")
+
+
+def detached_server_forgets_the_pool(test, pool):
+    s1, s2, s3 = pool.servers
+    pools.refused(s1, "peer detach s3", "hosts one or more bricks")
+    s2.gluster("volume", "delete", "v")
+    s1.gluster("peer", "detach", "s3")
+    test.equal((pools.states(s3), pools.files(s3)), ({}, []), "peers and volumes of s3")
+    s2.gluster("peer", "probe", "s3")
+    s3.kill()
+    s2.gluster("peer", "detach", "s3")
+    s1.gluster("peer", "detach", "s2")
+    s3.start(args=["--witness"])
+    pools.eventually(test, lambda: not pools.states(s3), "s3 learns that it was detached")
+    s1.gluster("volume", "set", "old", "user.alone", "1")
+    test.equal(os.listdir(s1.work + "/peers"), [], "peer files of s1")
+
+
+def witness_keeps_the_majority(test, pool):
+    s1, s2, s3 = pool.servers
+    pool.probe(s2)
+    pool.probe(s3)
+    pools.refused(s1, f"volume create w s3:{s3.dir}/w force", "is a witness")
+    s2.power_off()
+    s1.gluster("volume", "stop", "old")
+    pools.refused(s1, f"volume create w s2:{s2.dir}/w force", "Host s2 not connected")
+    s2.start()
+    pools.await_whole(pool.servers)
+
+
+def main(test):
+    pools.run_steps(test, cluster.Cluster(test, probe=False), [
+        probe_shares_existing_volumes, refused_create_leaves_no_directory,
+        commands_reach_all_servers, concurrent_changes_all_succeed,
+        detached_server_forgets_the_pool, witness_keeps_the_majority])
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__)
