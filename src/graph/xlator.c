@@ -103,6 +103,14 @@ void xlator_client_gone(struct xlator *xl, struct client *client)
         xlator_client_gone(xl->children[i], client);
 }
 
+void xlator_client_disconnected(struct xlator *xl, struct client *client)
+{
+    if (xl->type->client_disconnected)
+        xl->type->client_disconnected(xl, client);
+    for (uint32_t i = 0; i < xl->child_count; i++)
+        xlator_client_disconnected(xl->children[i], client);
+}
+
 void xlator_client_silent(struct xlator *xl, struct client *client)
 {
     if (xl->type->client_silent)

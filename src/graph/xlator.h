@@ -88,6 +88,8 @@ struct xlator_type {
     void (*client_free)(struct xlator *xl, struct client *client, void *state);
     /* The client's connection ended: drop its locks, answer its waiters with -ENOTCONN. */
     void (*client_gone)(struct xlator *xl, struct client *client);
+    /* Its connection has ended and drained, but its session may resume: drop inodelk, entrylk. */
+    void (*client_disconnected)(struct xlator *xl, struct client *client);
     /* Not heard of for long: its locks stay, but yield to whoever wants a conflicting one. */
     void (*client_silent)(struct xlator *xl, struct client *client);
     /* Heard of again: its locks are its own as before, but for those that were taken meanwhile. */
@@ -160,6 +162,7 @@ void xlator_catch_up(struct xlator *xl, struct xlator *child);
 /* client_gone on every translator of the graph below and including xl, top down. */
 void xlator_client_gone(struct xlator *xl, struct client *client);
 /* Likewise. */
+void xlator_client_disconnected(struct xlator *xl, struct client *client);
 void xlator_client_silent(struct xlator *xl, struct client *client);
 void xlator_client_back(struct xlator *xl, struct client *client);
 void xlator_client_reclaimed(struct xlator *xl, struct client *client);

@@ -424,6 +424,24 @@ static void locks_client_gone(struct xlator *xl, struct client *client)
     postponed_settle_locked(locks);
 }
 
+/* Internal locks belong to a connection, so that a client can tell which requests they cover. */
+static void locks_client_disconnected(struct xlator *xl, struct client *client)
+{
+    struct locks *locks = xl->state;
+    struct locks_client *lc = slot_get(&client->slots, xl);
+
+    if (!lc)
+        return;
+    LOCKS_HOLD(locks);
+    client_yields_locked(locks, lc);
+    for (struct held *held = TAILQ_FIRST(&lc->all), *next; held; held = next) {
+        next = TAILQ_NEXT(held, in_client);
+        if (!held_is_range(held) && !held->wait)
+            held_drop_locked(held);
+    }
+    postponed_settle_locked(locks);
+}
+
 static void locks_client_silent(struct xlator *xl, struct client *client)
 {
     struct locks *locks = xl->state;
@@ -619,6 +637,7 @@ const struct xlator_type xlator_features_locks = {
     .forget = locks_forget,
     .release = locks_release,
     .client_gone = locks_client_gone,
+    .client_disconnected = locks_client_disconnected,
     .client_silent = locks_client_silent,
     .client_back = locks_client_back,
     .client_reclaimed = locks_client_reclaimed,

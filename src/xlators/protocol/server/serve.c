@@ -545,6 +545,8 @@ static void note_lock(const struct serving *serving)
 
     if (serving->op == FOP_LK && serving->args.lk.lock.type != RANGE_UNLOCK && !session->has_locked)
         sessions_watch(session->server, session);
+    if (serving->op != FOP_LK && !session->has_internal_locks)
+        sessions_watch_internal(session->server, session);
 }
 
 static void serve_lock(struct rpc_request *req)

@@ -56,12 +56,14 @@ struct session {
     struct answers answers;
     uint64_t life;                 /* the turn in which it began: what the client knows it by */
     _Atomic bool has_locked;
+    _Atomic bool has_internal_locks; /* its latest connection has used inodelk or entrylk */
     /* server->kept.mutex: */
     LIST_ENTRY(session) of_server;
     TAILQ_ENTRY(session) link;
     struct rpc_conn *conn;         /* NULL: it is away */
     bool is_claimed, is_away;
     enum { HEARD, UNHEARD, SILENT } silence; /* UNHEARD: those below are to be told */
+    uint64_t yield_ns;             /* UNHEARD: not before this time */
     uint64_t due_ns;               /* away: when it ends */
 };
 

@@ -130,6 +130,16 @@ void sessions_drain(struct xlator *xl, struct session *session)
     await_drained_locked(all, session);
 }
 
+/* Of a session that the caller has claimed, and whose connection has drained. */
+static void release_internal_locks(struct sessions *all, struct session *session)
+{
+    if (!atomic_exchange(&session->has_internal_locks, false))
+        return;
+    unhold(all);
+    xlator_client_disconnected(session->export_, session->client);
+    hold_begin(&all->mutex);
+}
+
 struct session *sessions_claim(struct xlator *xl, struct session *fresh)
 {
     struct sessions *all = sessions_of(xl);
@@ -151,6 +161,7 @@ struct session *sessions_claim(struct xlator *xl, struct session *fresh)
     if (former->conn)
         rpc_conn_close(former->conn);
     await_drained_locked(all, former);
+    release_internal_locks(all, former);
     return former;
 }
 
@@ -206,6 +217,8 @@ void sessions_leave(struct xlator *xl, struct session *session)
     struct sessions *all = sessions_of(xl);
     HOLD(&all->mutex);
     bool is_cut_off = was_cut_off(session);
+    if (session->has_internal_locks) /* the shorter term does not apply to applications' locks */
+        session->yield_ns = rpc_conn_heard_ns(session->conn) + SESSION_TERM_NS;
     rpc_conn_unref(TAKE(session->conn));
     go_away_locked(all, session, is_cut_off);
 }
@@ -218,8 +231,16 @@ void sessions_watch(struct xlator *xl, struct session *session)
     fcond_wake_all(&all->changed);
 }
 
+void sessions_watch_internal(struct xlator *xl, struct session *session)
+{
+    struct sessions *all = sessions_of(xl);
+    HOLD(&all->mutex);
+    session->has_internal_locks = true;
+    fcond_wake_all(&all->changed);
+}
+
 /* --- the keeper ------------------------------------------------------------------------------- */
-enum task { NOTHING, CLOSE, TELL, END };
+enum task { NOTHING, CLOSE, RELEASE, TELL, END };
 
 /* What is to be done with a session that nobody has claimed. */
 static enum task task_locked(const struct sessions *all, const struct session *session,
@@ -227,6 +248,8 @@ static enum task task_locked(const struct sessions *all, const struct session *s
 {
     if (session->conn) {
         uint64_t heard_ns = rpc_conn_heard_ns(session->conn);
+        if (session->has_internal_locks && now >= heard_ns + SESSION_INTERNAL_TERM_NS)
+            return CLOSE;
         return session->has_locked && now > heard_ns && now - heard_ns >= SESSION_TERM_NS
                    ? CLOSE : NOTHING;
     }
@@ -236,7 +259,9 @@ static enum task task_locked(const struct sessions *all, const struct session *s
         session->server->graph->is_ending || /* then nobody takes its locks */
         session->client->gone) /* its brick is not exported any more */
         return END;
-    return session->silence == UNHEARD ? TELL : NOTHING;
+    if (session->has_internal_locks)
+        return RELEASE;
+    return session->silence == UNHEARD && now >= session->yield_ns ? TELL : NOTHING;
 }
 
 /* Its locks and files go; only then may its client begin anew. */
@@ -279,6 +304,12 @@ static bool keep_locked(struct sessions *all)
             if (!lease_grant_has_writer(session))
                 rpc_conn_close(session->conn); /* its end comes to sessions_leave */
             break;
+        case RELEASE:
+            session->is_claimed = true;
+            release_internal_locks(all, session);
+            session->is_claimed = false;
+            fcond_wake_all(&all->changed);
+            return true;
         case TELL:
             session->is_claimed = true;
             tell_claimed(all, session);
@@ -300,7 +331,7 @@ static bool is_watching_locked(const struct sessions *all)
     if (all->away)
         return true;
     TAILQ_FOREACH (session, &all->list, link)
-        if (session->has_locked)
+        if (session->has_locked || session->has_internal_locks)
             return true;
     return false;
 }

@@ -31,6 +31,8 @@ enum { SESSIONS_ENDED_MAX = 64 };  /* whose answers are kept: their clients may 
 #define SESSION_LINGER_UNLOCKED_NS (5 * NS_PER_S)
 #define SESSION_BEAT_NS (3500 * NS_PER_MS) /* who has asked for locks is heard more often */
 #define SESSION_TERM_NS (8 * NS_PER_S)     /* unheard for so long: its locks yield */
+/* Silence after which a user of inodelk or entrylk is disconnected: others' I/O waits for it. */
+#define SESSION_INTERNAL_TERM_NS (3500 * NS_PER_MS)
 #define SESSION_AWAY_NS (600 * NS_PER_S)   /* of one that was cut off */
 
 /* Who a client says it is, and from where: both have to be the same to come back. */
@@ -79,4 +81,5 @@ void sessions_leave(struct xlator *xl, struct session *session) nowait;
 void sessions_ended_locked(struct sessions *all, struct session *session) nowait;
 /* It has asked for a lock: from now on its silence is noticed. */
 void sessions_watch(struct xlator *xl, struct session *session) nowait;
+void sessions_watch_internal(struct xlator *xl, struct session *session) nowait;
 unsigned sessions_away(struct xlator *xl) nowait;
