@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <regex.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -451,6 +452,34 @@ static int check_shared_storage(const struct check *check)
                   check->value);
 }
 
+static bool matches(const char *pattern, const char *text)
+{
+    regex_t regex;
+
+    if (regcomp(&regex, pattern, REG_EXTENDED | REG_NOSUB) != 0)
+        return false;
+    bool is_match = regexec(&regex, text, 0, NULL, 0) == 0;
+    regfree(&regex);
+    return is_match;
+}
+
+static int check_nfs_clients(const struct check *check)
+{
+    if (!matches("@|(^|,)/|[*?][^,]*[g-zG-Z]|[g-zG-Z][^,]*[*?]", check->value))
+        return 0;
+    return refuse(check, "%s takes addresses, networks and host names, but no netgroups and no "
+                  "wildcards in names", check->option->key);
+}
+
+static int check_nfs_directories(const struct check *check)
+{
+    if (matches("^(/[^,()]*([(][^,()@]+[)])?(,|$))+$", check->value) &&
+        !matches("/[.][.]([/,(]|$)", check->value))
+        return 0;
+    return refuse(check, "nfs.export-dir takes absolute paths without '..', each optionally with "
+                  "its clients: /a(10.0.0.0/8|host),/b");
+}
+
 static int check_rule(const struct check *check)
 {
     static const struct {
@@ -475,6 +504,9 @@ static int check_rule(const struct check *check)
         { "cluster.op-version", check_op_version },
         { "cluster.enable-shared-storage", check_shared_storage },
         { "auth.reject", check_reject },
+        { "nfs.rpc-auth-allow", check_nfs_clients },
+        { "nfs.rpc-auth-reject", check_nfs_clients },
+        { "nfs.export-dir", check_nfs_directories },
         { "transport.address-family", check_family },
         { "server.allow-insecure", check_high_ports_taken },
         { "client.bind-insecure", check_high_ports_used },

@@ -3,6 +3,7 @@
  * means and which values it takes, the table of volume_option.h says. All pairs of a `volume set`
  * are set, or none. */
 #include "mgmt/commands/recall.h"
+#include "mgmt/services.h"
 #include "mgmt/volume_option.h"
 
 #include <errno.h>
@@ -214,11 +215,16 @@ static int set_prepare(struct change *change)
     return ret < 0 ? ret : leases_recall_for_options(change);
 }
 
+enum { SERVICES_WAIT_S = 10 };
+
 json_t *volume_set(const json_t *request, void *arg)
 {
     struct setting setting = { .change = change_of(arg, request, "set") };
 
     int ret = change_run(&setting.change, set_prepare);
+    if (ret == 0 && setting.change.volume) /* a mount may follow `nfs.disable off` at once */
+        services_wait(setting.change.glusterd->services, setting.change.volume,
+                      env_now_ns() + SERVICES_WAIT_S * NS_PER_S);
     json_t *reply = change_answer(&setting.change, ret);
     if (ret == 0 && setting.left_out)
         json_object_set_new(reply, "message", json_string(setting.left_out));
