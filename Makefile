@@ -40,7 +40,6 @@ soak: deps-soak
 bench: deps-check
 	$(MAKE) build
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/bench.py
-	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/blocks.py
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/commands.py
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/server_cpu.py
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/gfapi.py

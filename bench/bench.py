@@ -1,66 +1,78 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Mortar against GlusterFS 10.3 and the local file system, in one run: FUSE over TCP, and the memory
-of both daemons. Ratios are medians of the rounds' own ratios; rates of one machine mean nothing
-elsewhere. --rounds N, --seconds N."""
+"""gluster-bench's suites on one-brick volumes of Mortar and GlusterFS, with default options.
+
+Targets: fuse and gfapi use the same-host paths, -tcp has them turned off, and g- is GlusterFS."""
+import argparse
+import contextlib
 import os
-import re
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "tests", "lib"))
-import harness  # noqa: E402
-import fio      # noqa: E402
+import genuine
+import harness
+import volumes
+from gluster_bench import cli, report, runner, suites
+from gluster_bench.target import Target, scratch
 
-ROWS = [fio.Row(rw, bs, jobs)
-        for bs in ("4k", "64k", "1m") for rw in ("randread", "randwrite") for jobs in (1, 4)]
-SECONDS = int(os.environ.get("MORTAR_BENCH_SECONDS", "2"))
-ROUNDS = int(os.environ.get("MORTAR_BENCH_ROUNDS", "3"))
-FILE_MIB = 256
-
-
-def memory_kib(pid):
-    """Resident now, and at most so far."""
-    with open("/proc/%d/status" % pid, encoding="ascii") as lines:
-        fields = dict(line.split(":", 1) for line in lines)
-    return [int(fields[key].split()[0]) for key in ("VmRSS", "VmHWM")]
+GLUSTERFS_ADDRESS = "10.77.0.3"
+DEFAULTS = suites.Settings(size_mib=256, seconds=1, rounds=3)
+TCP = {"MORTAR_SAME_HOST": "off"}
+SINGLE = suites.Suite("single", "One job, direct", [
+    suites.load(pattern, block, depth=depth) for block, depth in
+    (("4k", 1), ("4k", 16), ("64k", 1), ("1m", 1)) for pattern in ("randread", "randwrite")])
 
 
-def transport(mount):
-    return re.search(r"^transport=(.*)$", mount.statedump(), re.MULTILINE)[1]
+def start(test: harness.Test, stack: contextlib.ExitStack) -> list[Target]:
+    helpers = os.path.join(harness.build_dir(), "bench")
+
+    def mounted(name: str, kind: str, address: str, env: dict[str, str]) -> Target:
+        directory = test.fresh_dir(name)
+        test.run([harness.program_path(kind, "glusterfs"), "-s", address, "--volfile-id=" + kind,
+                  directory], limit=120, env=env)
+        return stack.enter_context(scratch(name, directory, helpers))
+
+    volumes.start(test, "ours", "ours", harness.ADDRESS)
+    genuine.glusterd_start_at(test, GLUSTERFS_ADDRESS)
+    genuine.gluster(test, "volume", "create", "genuine",
+                    f"{GLUSTERFS_ADDRESS}:{test.fresh_dir('glusterfs-brick')}", "force")
+    genuine.gluster(test, "volume", "start", "genuine")
+    fuse = mounted("fuse", "ours", harness.ADDRESS, {})
+    tcp = mounted("fuse-tcp", "ours", harness.ADDRESS, TCP)
+    theirs = mounted("g-fuse", "genuine", GLUSTERFS_ADDRESS, {})
+    return [stack.enter_context(scratch("local", test.fresh_dir("local"), helpers)),
+            fuse, fuse.through_gfapi("gfapi", **volumes.environment()),
+            tcp, tcp.through_gfapi("gfapi-tcp", **volumes.environment(), **TCP),
+            theirs, theirs.through_gfapi("g-gfapi")]
 
 
-def show_memory(title, daemons):
-    print(title)
-    for name, daemon in daemons.items():
-        print("  %-18s %8d KiB, %8d KiB at most so far" % (name, *memory_kib(daemon.pid)))
+def show_memory() -> None:
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError):
+            argv = genuine.read(f"/proc/{pid}/cmdline").rstrip("\0").split("\0")
+            if os.path.basename(argv[0]).startswith("glusterfs"):
+                name = argv[argv.index("--brick-name") + 1] if "--brick-name" in argv else argv[-1]
+                peak_kib = int(genuine.read(f"/proc/{pid}/status").split("VmHWM:")[1].split()[0])
+                print(f"peak memory {peak_kib / 1024:5.1f} MiB  {name}")
 
 
-def story(test):
-    with test.step("serve and mount, both kinds", limit=120):
-        bricks = {kind: test.brick(kind, stack="brick", name="brick-" + kind)
-                  for kind in harness.KINDS}
-        mounts = {kind: test.mount(kind, bricks[kind], name="mount-" + kind)
-                  for kind in harness.KINDS}
-        daemons = {"brick, " + kind: bricks[kind] for kind in harness.KINDS}
-        daemons.update({"client, " + kind: mounts[kind] for kind in harness.KINDS})
-        print("transport of our mount: " + transport(mounts["ours"]))
-        show_memory("memory, idle:", daemons)
-        paths = {kind: fio.prepare(mounts[kind].dir, FILE_MIB) for kind in harness.KINDS}
-        paths["local"] = fio.prepare(test.fresh_dir("local"), FILE_MIB)
-    limit = len(ROWS) * 3 * ROUNDS * (SECONDS + 3) + 60
-    with test.step("fio, O_DIRECT, synchronous jobs", limit=limit):
-        table = fio.Table(ROWS, ["local", "genuine", "ours"])
-        table.run(paths, SECONDS, ROUNDS)
-        print()
-        table.show("local")
-        print("\n%-26s%22s" % ("", "ours / genuine"))
-        for row in ROWS:
-            print("%-26s%22s" % (row.name, "%.2f" % table.ratio(row, "ours", "genuine")))
-        print()
-        show_memory("memory, after the load:", daemons)
-        test.ok("measured")
-    with test.step("clean up", limit=90):
-        test.stop_all()
+def story(test: harness.Test) -> None:
+    settings = cli.settings_of(test.args, DEFAULTS)
+    chosen = [suite for suite in (SINGLE, *suites.catalog(settings).values())
+              if suite.name in (test.args.suite or [suite.name])]
+    with contextlib.ExitStack() as stack:
+        targets = {target.name: target for target in start(test, stack)}
+        names = test.args.targets.split(",") if test.args.targets else targets
+        for table in runner.run(chosen, [targets[name] for name in names], settings):
+            print(report.summary(table), flush=True)
+            test.equal(table.errors, {}, "every run succeeds")
+        show_memory()
 
 
-harness.main(story, __doc__)
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    cli.add_settings(parser)
+    parser.add_argument("--suite", action="append", choices=["single", *suites.catalog(DEFAULTS)])
+    parser.add_argument("--targets", help="comma-separated; ratios are to the first")
+
+
+harness.main(story, __doc__, add_arguments, leases=True)

@@ -9,12 +9,14 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "tests", "lib"))
 import harness     # noqa: E402
 import management  # noqa: E402
-import fio         # noqa: E402
+import volumes     # noqa: E402
+from gluster_bench import report, runner, suites    # noqa: E402
+from gluster_bench.target import Target             # noqa: E402
 
-ROWS = [fio.Row("randread", "4k", 1), fio.Row("randread", "4k", 4), fio.Row("randwrite", "4k", 1),
-        fio.Row("randwrite", "4k", 4), fio.Row("read", "64k", 1), fio.Row("write", "64k", 1),
-        fio.Row("read", "1m", 4), fio.Row("write", "1m", 4)]
-SECONDS, FILE_MIB = 2, 256
+SUITE = suites.Suite("demo", "fio, O_DIRECT, default options", [
+    suites.load(pattern, block, depth=depth) for block, depth in (("4k", 1), ("4k", 16), ("1m", 1))
+    for pattern in ("randread", "randwrite")])
+SETTINGS = suites.Settings(size_mib=256, seconds=0.5, rounds=3)
 
 
 class Server:
@@ -65,19 +67,18 @@ def story(test):
     harness.disown_orphans()
     with test.step("make a volume and mount it", limit=300):
         server = Server(test)
-        paths = {"local": fio.prepare(test.fresh_dir("local"), FILE_MIB),
-                 "FUSE": fio.prepare(server.serve("demo"), FILE_MIB)}
-        paths["gfapi"] = fio.WithoutMount(paths["FUSE"], server.glusterd.address, "demo",
-                                          os.path.join(harness.build_dir(), "src", "api"))
-    with test.step("fio, O_DIRECT, synchronous jobs", limit=300):
-        table = fio.Table(ROWS, list(paths))
-        table.run(paths, SECONDS, rounds=1)
-        print()
-        table.show("local")
-        print("\ngfapi: fio itself opens the file, without a mount. Not in this version: NFS.\n")
-        test.ok("measured")
+        helpers = os.path.join(harness.build_dir(), "bench")
+        fuse = Target("FUSE", server.serve("demo"), helpers)
+        targets = [Target("local", test.fresh_dir("local"), helpers), fuse,
+                   fuse.through_gfapi("libgfapi", **volumes.environment()),
+                   fuse.through_gfapi("libgfapi, TCP", MORTAR_SAME_HOST="off", **volumes.environment())]
+    with test.step("fio", limit=600):
+        for table in runner.run([SUITE], targets, SETTINGS):
+            print("\n" + report.summary(table))
+            test.equal(table.errors, {}, "every run succeeds")
+        print("FUSE and libgfapi run on the brick's host. Clients on other hosts use TCP.\n")
     with test.step("clean up", limit=120):
         server.end()
 
 
-harness.main(story, __doc__)
+harness.main(story, __doc__, leases=True)

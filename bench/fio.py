@@ -4,7 +4,7 @@
     rows = [Row("randread", "4k", 1), Row("write", "1m", 4)]
     table = Table(rows, ["local", "genuine", "ours"])
     table.run(paths, seconds=4, rounds=3)      # interleaved, so that a slow minute hits all alike
-    table.show("local")
+    table.ratio(rows[0], "ours", "local")
 """
 import json
 import os
@@ -114,15 +114,3 @@ class Table:
         """Median of the rounds' own ratios."""
         return statistics.median(a[0] / b[0] for a, b in zip(self.seen[row.name, column],
                                                              self.seen[row.name, base]))
-
-    def show(self, base, out=print):
-        others = [column for column in self.columns if column != base]
-        head = "%-26s" % "" + "%18s" % (base + " IOPS")
-        head += "".join("%22s" % (column + " / " + base) for column in others)
-        out(head)
-        for row in self.rows:
-            line = "%-26s%18.0f" % (row.name, self.iops(row, base))
-            for column in others:
-                line += "%22s" % ("%.2f  (%.0f us)" % (self.ratio(row, column, base),
-                                                        self.latency(row, column)))
-            out(line)
