@@ -16,6 +16,7 @@ fuzz_targets = {
     'fop_reply': [sample, graph, fop, rpc, core],
     'handshake_request': [mgmt],
     'lease_message': [fop, core],
+    'peer': [mgmt, rpc, core],
     'rpc_record': [graph, fop, rpc, core],
     'store': [mgmt, rpc, core],
     'upcall': [xlators, graph, fop, rpc, core],
