@@ -49,7 +49,8 @@ class Target:
             try:
                 output, errors = process.communicate()
             except KeyboardInterrupt:
-                os.killpg(process.pid, signal.SIGKILL)
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
                 process.wait()
                 raise
         if process.returncode != 0:

@@ -109,7 +109,7 @@ static void only_those_who_ask_wait_for_the_name_service(void)
     check_equal(questions, USERS); /* one for each user */
     uint64_t begin_ns = env_now_ns();
     hop(pool_default(), nothing, NULL);
-    check(env_now_ns() - begin_ns < SLOW_MS / 3 * NS_PER_MS);
+    check_timed(env_now_ns() - begin_ns < SLOW_MS / 3 * NS_PER_MS);
     fgroup_wait(&group, NULL, NULL);
     check_equal(questions, USERS);
     fgroup_fini(&group);
