@@ -4,7 +4,7 @@ BUILD   ?= build
 PREFIX  ?= /usr
 DESTDIR ?=
 
-.PHONY: all build deb demo quick check soak bench install clean
+.PHONY: all build deb demo demo-cluster quick check soak bench install clean
 
 all: build
 
@@ -27,6 +27,11 @@ demo: deps-demo
 	$(MAKE) $(BUILD)/build.ninja
 	ninja -C $(BUILD) demo
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/demo.py
+
+demo-cluster: deps-demo
+	$(MAKE) $(BUILD)/build.ninja
+	ninja -C $(BUILD) demo
+	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/demo_cluster.py
 
 quick: deps-check
 	python3 tests/run.py quick --build $(BUILD)

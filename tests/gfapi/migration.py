@@ -179,4 +179,5 @@ def add_arguments(parser):
     parser.add_argument("--ways", action="store_true", help="try all ways to move a machine, with a local disk")
 
 
-harness.main(story, __doc__, add_arguments)
+if __name__ == "__main__":
+    harness.main(story, __doc__, add_arguments)

@@ -132,12 +132,12 @@ class Guest:
     """A process of QEMU, with our libgfapi. A machine that moves from one to the next goes on talking in
     the same file."""
 
-    def __init__(self, test, arguments, console=None, memory="256M"):
+    def __init__(self, test, arguments, console=None, memory="256M", prefix=()):
         home = test.fresh_dir("guest")
         self.console, self.control = console or home + "/console", home + "/control"
         with open(self.console, "ab") as out:
             self.process = subprocess.Popen(
-                ["qemu-system-x86_64", "-accel", "tcg", "-smp", "2", "-m", memory,
+                [*prefix, "qemu-system-x86_64", "-accel", "tcg", "-smp", "2", "-m", memory,
                  "-no-reboot", "-display", "none", "-monitor", "none", "-serial", "stdio",
                  "-qmp", "unix:%s,server=on,wait=off" % self.control, *arguments],
                 env={**os.environ, **volumes.environment()}, stdin=subprocess.PIPE,

@@ -1,0 +1,77 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Three servers in network namespaces share a replicated volume. One is cut off while a client
+writes, then reconnected and healed. Nothing is installed, and the servers are removed."""
+import os
+import pathlib
+import re
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "tests", "lib"))
+import cluster
+import harness
+
+BLOCK, BLOCKS = 64 << 10, 512
+PHASE_S, PAUSE_MAX_S, LIMIT_S = 3, 5, 300
+
+
+class Writer:
+    """Overwrites random blocks of a disk image, and keeps a copy of what was acknowledged."""
+
+    def __init__(self, test: harness.Test, path: str) -> None:
+        self.test, self.expected = test, bytearray(BLOCK * BLOCKS)
+        self.fd = os.open(path, os.O_CREAT | os.O_RDWR | os.O_DSYNC)
+        os.ftruncate(self.fd, len(self.expected))
+
+    def write(self, phase: str) -> None:
+        latencies: list[float] = []
+        while sum(latencies[1:]) < PHASE_S:
+            offset, data = self.test.random.randrange(BLOCKS) * BLOCK, os.urandom(BLOCK)
+            began = time.monotonic()
+            written = os.pwrite(self.fd, data, offset)
+            latencies.append(time.monotonic() - began)
+            self.expected[offset:offset + written] = data[:written]
+        print(f"\n{phase}: {len(latencies)} synced writes without an error; "
+              f"the slowest took {max(latencies):.2f} s\n", flush=True)
+        self.test.timed(max(latencies) <= PAUSE_MAX_S, f"{phase}: no pause over {PAUSE_MAX_S} s")
+
+
+def gluster(server: cluster.Server, line: str) -> None:
+    print(f"{server.name}# gluster {line}\n{server.gluster(*line.split()).strip()}", flush=True)
+
+
+def is_healed(server: cluster.Server) -> bool:
+    listing = server.gluster("volume", "heal", "vms", "info")
+    return re.findall(r"Number of entries: (\S+)", listing) == ["0"] * 3
+
+
+def demonstrate(test: harness.Test) -> None:
+    pool = cluster.Cluster(test, probe=False)
+    bricks = pool.new_bricks(3)
+    gluster(pool[0], "peer probe s2")
+    gluster(pool[0], "peer probe s3")
+    gluster(pool[1], f"volume create vms replica 3 {' '.join(one.name for one in bricks)} force")
+    gluster(pool[2], "volume start vms")
+    writer = Writer(test, pool.mount("vms").dir + "/disk.img")
+    writer.write("All servers up")
+    pool.cut(pool[2])
+    writer.write("s3 cut off")
+    gluster(pool[0], "volume heal vms info")
+    pool.reconnect()
+    writer.write("s3 reconnected")
+    os.close(writer.fd)
+    test.require(harness.wait_for(lambda: is_healed(pool[0]), LIMIT_S)[0], "the volume heals")
+    gluster(pool[0], "volume heal vms info")
+    for brick in bricks:
+        message = f"{brick.server.name} has every acknowledged byte"
+        test.require(pathlib.Path(brick.dir, "disk.img").read_bytes() == writer.expected, message)
+        print(message)
+
+
+def story(test: harness.Test) -> None:
+    with test.step("demo", 2 * LIMIT_S):
+        demonstrate(test)
+
+
+harness.main(story, __doc__, leases=True)
