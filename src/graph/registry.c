@@ -19,6 +19,7 @@ REAL(xlator_features_index);
 REAL(xlator_features_leases);
 REAL(xlator_features_locks);
 REAL(xlator_features_read_only);
+REAL(xlator_features_shard);
 REAL(xlator_features_thin_arbiter);
 REAL(xlator_features_upcall);
 REAL(xlator_features_utime);
@@ -46,6 +47,7 @@ static const struct {
     { "features/leases", { 0 }, &xlator_features_leases },
     { "features/locks", { "features/posix-locks" }, &xlator_features_locks },
     { "features/read-only", { 0 }, &xlator_features_read_only },
+    { "features/shard", { 0 }, &xlator_features_shard },
     { "features/thin-arbiter", { 0 }, &xlator_features_thin_arbiter },
     { "features/upcall", { 0 }, &xlator_features_upcall },
     { "features/utime", { 0 }, &xlator_features_utime },
@@ -71,7 +73,6 @@ static const struct {
     { "features/cloudsync", LATER ": files kept elsewhere would read as empty" },
     { "features/gfid-access", "a mount does it itself, with --aux-gfid-mount" },
     { "features/quotad", LATER },
-    { "features/shard", LATER ": only the first block of every large file would be seen" },
     { "features/snapview-client", LATER },
     { "features/snapview-server", LATER },
     { "mgmt/glusterd", LATER },

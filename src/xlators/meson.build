@@ -52,6 +52,7 @@ xlator_sources = files(
     'protocol/server/sessions.c',
     'protocol/server/tidings.c',
 )
+subdir('features/shard')
 subdir('storage/posix')
 subdir('cluster/replicate')
 subdir('mount/fuse')

@@ -82,8 +82,8 @@ def wrong_volfiles(case, brick):
     case.volfile("an unknown type", base + "volume a\n type cluster/foo\n subvolumes p\nend-volume",
                  "Volume 'a', line 6: type 'cluster/foo' is not valid or not found on this machine")
     case.volfile("a type that is not built yet",
-                 base + "volume a\n type features/shard\n subvolumes p\nend-volume",
-                 "type 'features/shard' cannot be loaded: it is not in this version")
+                 base + "volume a\n type features/cloudsync\n subvolumes p\nend-volume",
+                 "type 'features/cloudsync' cannot be loaded: it is not in this version")
     case.volfile("a mount in a volfile", "volume a\n type mount/fuse\n option x y\nend-volume",
                  "fuse xlator cannot be specified in volume file")
     case.volfile("a missing subvolume",

@@ -557,9 +557,8 @@ def profiles(test, world):
         test.equal(said[0], "volume set: success", name)
         test.check(all(line.startswith(("Left out: ", "Note: ")) for line in said[1:]),
                    "\n".join(said))
-        missing = "Left out: features.shard cannot be on: "
-        test.equal(any(line.startswith(missing) for line in said), "features.shard=on" in
-                   read(groups + "/" + name).splitlines(), name + " without shards says so")
+        if "features.shard=on" in read(groups + "/" + name).splitlines():
+            test.check("features.shard: on" in world.run("volume info v"), name + " shards")
         if name == "virt":
             test.check("network.ping-timeout: 20" in world.run("volume info v"), "the rest is set")
         world.reset(["all"])

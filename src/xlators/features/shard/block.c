@@ -1,0 +1,285 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Finds, creates and caches blocks. Another client may remove a cached block or fill a hole at any
+ * time, so a stale block is looked up again and holes are never cached. */
+#include <errno.h>
+#include <inttypes.h>
+#include <search.h>
+#include <stdlib.h>
+
+#include "xlators/features/shard/shard.h"
+
+void shard_block_name(const gfid_t *gfid, uint64_t index, char name[SHARD_NAME_SIZE])
+{
+    char text[UUID_TEXT_SIZE];
+
+    snprintf(name, SHARD_NAME_SIZE, "%s.%" PRIu64, gfid_format(gfid, text), index);
+}
+
+static int block_compare(const void *left, const void *right)
+{
+    const struct shard_block *a = left, *b = right;
+
+    return (a->index > b->index) - (a->index < b->index);
+}
+
+static struct shard_block *block_find_locked(struct shard_file *file, uint64_t index)
+{
+    const struct shard_block key = { .index = index };
+    struct shard_block **found = tfind(&key, &file->blocks, block_compare);
+
+    return found ? *found : NULL;
+}
+
+static struct shard_block *block_add_locked(struct shard_op *op, uint64_t index, struct fd *fd)
+{
+    struct shard_block *block = malloc(sizeof(*block));
+
+    if (!block)
+        return NULL;
+    *block = (struct shard_block){ .index = index, .file = op->file };
+    if (!tsearch(block, &op->file->blocks, block_compare)) {
+        free(block);
+        return NULL;
+    }
+    block->fd = fd_ref(fd);
+    inode_ref(op->file->inode);
+    TAILQ_INSERT_TAIL(&op->shard->lru, block, in_lru);
+    op->shard->block_count++;
+    return block;
+}
+
+/* Moves it to a list for blocks_free, which may wait. */
+static void block_drop_locked(struct shard *shard, struct shard_block *block,
+                              struct shard_blocks *dropped)
+{
+    tdelete(block, &block->file->blocks, block_compare);
+    if (block->is_dirty)
+        TAILQ_REMOVE(&block->file->dirty, block, in_dirty);
+    TAILQ_REMOVE(&shard->lru, block, in_lru);
+    shard->block_count--;
+    TAILQ_INSERT_TAIL(dropped, block, in_lru);
+}
+
+static void blocks_free(struct shard_blocks *blocks)
+{
+    for (struct shard_block *block = TAILQ_FIRST(blocks), *next; block; block = next) {
+        next = TAILQ_NEXT(block, in_lru);
+        fd_unref(block->fd);
+        inode_unref(block->file->inode);
+        free(block);
+    }
+}
+
+/* Declared before HOLD, the list is freed after the mutex has been released. */
+#define DROPPED(name)                                                                              \
+    __attribute__((cleanup(blocks_free))) struct shard_blocks name = TAILQ_HEAD_INITIALIZER(name)
+
+void shard_blocks_forget(struct shard *shard, const struct shard_file *file, uint64_t first)
+{
+    DROPPED(dropped);
+    HOLD(&shard->mutex);
+    if (file && !file->blocks)
+        return;
+    for (struct shard_block *block = TAILQ_FIRST(&shard->lru), *next; block; block = next) {
+        next = TAILQ_NEXT(block, in_lru);
+        if ((!file || block->file == file) && block->index >= first)
+            block_drop_locked(shard, block, &dropped);
+    }
+}
+
+static void block_forget_stale(struct shard_op *op, uint64_t index, const struct fd *fd)
+{
+    DROPPED(dropped);
+    HOLD(&op->shard->mutex);
+    struct shard_block *block = block_find_locked(op->file, index);
+    if (block && block->fd->inode == fd->inode)
+        block_drop_locked(op->shard, block, &dropped);
+}
+
+/* -EEXIST: the cache has another inode for that index, and one of the two is stale. */
+int shard_block_remember(struct shard_op *op, uint64_t index, struct fd *fd, bool is_dirty)
+{
+    HOLD(&op->shard->mutex);
+    struct shard_block *block = block_find_locked(op->file, index);
+    if (!block)
+        block = block_add_locked(op, index, fd);
+    if (!block)
+        return -ENOMEM;
+    if (block->fd->inode != fd->inode)
+        return -EEXIST;
+    if (is_dirty && !block->is_dirty) {
+        block->is_dirty = true;
+        TAILQ_INSERT_TAIL(&op->file->dirty, block, in_dirty);
+    }
+    return 0;
+}
+
+/* Evicts down to the limit. Stops at a dirty block and returns its file, with a reference. */
+static struct shard_file *cache_evict(struct shard *shard)
+{
+    DROPPED(dropped);
+    HOLD(&shard->mutex);
+    while (shard->block_count > shard->lru_limit) {
+        struct shard_block *oldest = TAILQ_FIRST(&shard->lru);
+        if (oldest->is_dirty) {
+            inode_ref(oldest->file->inode);
+            return oldest->file;
+        }
+        block_drop_locked(shard, oldest, &dropped);
+    }
+    return NULL;
+}
+
+static void cache_trim(const struct shard_op *op)
+{
+    struct shard_op other = *op;
+
+    for (int ret = 0; ret >= 0 && (other.file = cache_evict(op->shard)) != NULL;) {
+        ret = shard_write_back(&other);
+        inode_unref(other.file->inode);
+    }
+}
+
+static struct fd *cache_get(struct shard_op *op, uint64_t index)
+{
+    HOLD(&op->shard->mutex);
+    struct shard_block *block = block_find_locked(op->file, index);
+    if (!block)
+        return NULL;
+    TAILQ_REMOVE(&op->shard->lru, block, in_lru);
+    TAILQ_INSERT_TAIL(&op->shard->lru, block, in_lru);
+    return fd_ref(block->fd);
+}
+
+static int block_lookup(struct shard_op *op, struct inode *dir, const char *name, gfid_t *ret_gfid)
+{
+    AUTO(dict) xdata = gfid_request();
+    const struct lookup_args in = { .parent = dir, .name = name, .xdata = xdata };
+    struct lookup_reply out = { 0 };
+    int ret = xdata ? shard_call(op, FOP_LOOKUP, &in, &out) : -ENOMEM;
+
+    if (ret == -ESTALE && shard_dir_lookup(op, SHARD_BLOCKS) == 0) { /* creates it on a new brick */
+        lookup_reply_fini(&out);
+        ret = shard_call(op, FOP_LOOKUP, &in, &out);
+    }
+    *ret_gfid = out.stat.gfid;
+    lookup_reply_fini(&out);
+    return ret;
+}
+
+/* A file that is open but has no name can still grow. Its marker must cover the new block. */
+static int marker_extend(struct shard_op *op, uint64_t index, const struct iatt *base)
+{
+    const struct shard_layout layout = {
+        .block_size = op->file->block_size,
+        .size = MAX(base->size, index * op->file->block_size + 1),
+    };
+    int ret = shard_marker_put(op, &base->gfid, &layout);
+
+    shard_worker_wake(&op->shard->deleter);
+    return ret;
+}
+
+static int block_create(struct shard_op *op, struct inode *dir, uint64_t index, const char *name,
+                        gfid_t *ret_gfid)
+{
+    AUTO(dict) xdata = gfid_request();
+    struct mknod_args in = { .parent = dir, .name = name, .xdata = xdata };
+    struct mknod_reply out = { 0 };
+    struct iatt base = { 0 };
+    int ret = xdata ? shard_stat_fetch(op, op->file->inode, &base) : -ENOMEM;
+
+    if (ret == 0 && base.nlink == 0)
+        ret = marker_extend(op, index, &base);
+    if (ret < 0)
+        return ret;
+    in.mode = S_IFREG | (base.mode & 0777);
+    ret = shard_call(op, FOP_MKNOD, &in, &out);
+    *ret_gfid = out.stat.gfid;
+    mknod_reply_fini(&out);
+    return ret == -EEXIST ? block_lookup(op, dir, name, ret_gfid) : ret;
+}
+
+static int block_resolve(struct shard_op *op, uint64_t index, bool create, struct fd **ret_fd)
+{
+    char name[SHARD_NAME_SIZE];
+    struct inode *dir;
+    gfid_t gfid;
+    int ret = shard_dir_get(op, SHARD_BLOCKS, create, &dir);
+
+    if (ret < 0)
+        return ret;
+    shard_block_name(&op->file->inode->gfid, index, name);
+    ret = block_lookup(op, dir, name, &gfid);
+    if (ret == -ENOENT && create)
+        ret = block_create(op, dir, index, name, &gfid);
+    if (ret < 0)
+        return ret;
+    AUTO(inode) inode = inode_get(op->xl->graph->inodes, &gfid);
+    *ret_fd = inode ? fd_anonymous(inode) : NULL;
+    if (!*ret_fd)
+        return -ENOMEM;
+    inode->type = S_IFREG;
+    if (shard_block_remember(op, index, *ret_fd, false) == 0)
+        cache_trim(op);
+    return 0;
+}
+
+static int block_open(struct shard_op *op, uint64_t index, bool create, struct fd **ret_fd)
+{
+    *ret_fd = cache_get(op, index);
+    if (*ret_fd)
+        return 0;
+    if (!create)
+        return block_resolve(op, index, false, ret_fd);
+    FLOCK(&op->file->creating); /* queued writes reach a new block together */
+    *ret_fd = cache_get(op, index);
+    return *ret_fd ? 0 : block_resolve(op, index, true, ret_fd);
+}
+
+/* The next fsync must reach the block. If it cannot be remembered, it is synced now. */
+static int block_changed(struct shard_op *op, uint64_t index, struct fd *fd)
+{
+    if (shard_block_remember(op, index, fd, true) == 0)
+        return 0;
+    return shard_call(op, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, NULL);
+}
+
+static int request_send(struct shard_op *op, const struct shard_request *request, struct fd *fd)
+{
+    struct fd *base = *request->fd;
+
+    *request->fd = fd;
+    int ret = shard_forward(op, request->fop, request->args, request->reply);
+    *request->fd = base;
+    if (ret < 0 || fop_info[request->fop].modifies != MODIFIES_DATA)
+        return ret;
+    shard_note_change(op, request->index, fop_reply_prestat(request->fop, request->reply),
+                      fop_reply_poststat(request->fop, request->reply));
+    if (request->index == 0) {
+        op->file->base_is_dirty = true;
+        return ret;
+    }
+    int noted = block_changed(op, request->index, fd);
+    return noted < 0 ? noted : ret;
+}
+
+int shard_block_call(struct shard_op *op, const struct shard_request *request)
+{
+    if (request->index == 0) {
+        int ret = request_send(op, request, *request->fd);
+        return ret == -ENOENT ? -ESTALE : ret;
+    }
+    for (unsigned tries = 0; tries < SHARD_TRIES_MAX; tries++) {
+        AUTO(fd) fd = NULL;
+        int ret = block_open(op, request->index, request->creates, &fd);
+        if (ret < 0)
+            return ret;
+        ret = request_send(op, request, fd);
+        if (!shard_is_gone(ret) && ret != -EBADF) /* GlusterFS's error for an anonymous fd */
+            return ret;
+        fop_reply_fini(request->fop, request->reply);
+        block_forget_stale(op, request->index, fd);
+    }
+    return -ESTALE;
+}

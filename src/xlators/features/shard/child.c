@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The operations that shard makes on its own behalf: its directories and its inode lock. */
+#include <errno.h>
+#include <fcntl.h>
+
+#include "xlators/features/shard/shard.h"
+
+enum {
+    LISTING_BYTES = 128 << 10,
+    INODELK_SET = 1,
+    INODELK_SET_WAIT = 2
+};
+
+static const struct {
+    const char *name, *gfid;
+} dirs[SHARD_DIRS] = {
+    [SHARD_BLOCKS] = { SHARD_DIR_NAME, "be318638-e8a0-4c6d-977d-7a937aa84806" },
+    [SHARD_MARKERS] = { ".remove_me", "77dd5a45-dbf5-4592-b31b-b440382302e9" },
+};
+
+struct shard_op shard_op_of(struct xlator *xl, struct call *call)
+{
+    struct shard_op op = { .xl = xl, .shard = xl->state, .caller = call, .root = call_clone(call) };
+
+    op.root.uid = op.root.gid = op.root.group_count = 0;
+    return op;
+}
+
+/* The caller's pid is kept, so that a read-only or full brick refuses. Only when root is squashed
+ * does it try the pid that exempts trusted clients. */
+int shard_call(struct shard_op *op, enum fop fop, const void *args, void *reply)
+{
+    union fop_reply unused;
+    void *out = reply ? reply : memset(&unused, 0, fop_info[fop].reply_size);
+    int ret = fop_call(first_child(op->xl), &op->root, fop, args, out);
+
+    if (ret == -EACCES || ret == -EPERM) {
+        struct call exempt = op->root;
+        exempt.pid = PID_NO_ROOT_SQUASH;
+        fop_reply_fini(fop, out);
+        ret = fop_call(first_child(op->xl), &exempt, fop, args, out);
+    }
+    if (!reply)
+        fop_reply_fini(fop, out);
+    return ret;
+}
+
+int shard_forward(struct shard_op *op, enum fop fop, const void *args, void *reply)
+{
+    return fop_call(first_child(op->xl), op->caller, fop, args, reply);
+}
+
+static gfid_t dir_gfid(enum shard_dir dir)
+{
+    gfid_t gfid;
+    int ret = gfid_parse(dirs[dir].gfid, &gfid);
+
+    assert(ret == 0);
+    return gfid;
+}
+
+static struct inode *dir_parent(const struct shard_op *op, enum shard_dir dir)
+{
+    const gfid_t gfid = dir == SHARD_BLOCKS ? gfid_root : dir_gfid(SHARD_BLOCKS);
+
+    return inode_get(op->xl->graph->inodes, &gfid);
+}
+
+/* An internal operation may use the reserve: removing a file needs these directories. */
+static struct dict *dir_request(enum shard_dir dir)
+{
+    const gfid_t gfid = dir_gfid(dir);
+    AUTO(dict) xdata = dict_new();
+
+    if (!xdata || dict_set_gfid(xdata, "gfid-req", &gfid) < 0 ||
+        dict_set_str(xdata, "glusterfs-internal-fop", "yes") < 0)
+        return NULL;
+    return TAKE(xdata);
+}
+
+static int dir_remember(struct shard_op *op, enum shard_dir dir, const struct iatt *stat)
+{
+    const gfid_t gfid = dir_gfid(dir);
+    struct inode *none = NULL;
+
+    if (!S_ISDIR(stat->mode) || !gfid_equal(&stat->gfid, &gfid)) {
+        log_error(op->xl, 0, "%s was not created by sharding: large files cannot be stored",
+                  dirs[dir].name);
+        return -EIO;
+    }
+    struct inode *inode = inode_get(op->xl->graph->inodes, &gfid);
+    if (!inode)
+        return -ENOMEM;
+    inode->type = S_IFDIR;
+    if (!atomic_compare_exchange_strong(&op->shard->dirs[dir], &none, inode))
+        inode_unref(inode);
+    return 0;
+}
+
+int shard_dir_lookup(struct shard_op *op, enum shard_dir dir)
+{
+    AUTO(inode) parent = dir_parent(op, dir);
+    AUTO(dict) xdata = dir_request(dir);
+    const struct lookup_args in = { .parent = parent, .name = dirs[dir].name, .xdata = xdata };
+    struct lookup_reply out = { 0 };
+    int ret = parent && xdata ? shard_call(op, FOP_LOOKUP, &in, &out) : -ENOMEM;
+
+    if (ret >= 0)
+        ret = dir_remember(op, dir, &out.stat);
+    lookup_reply_fini(&out);
+    return ret;
+}
+
+static int dir_create(struct shard_op *op, enum shard_dir dir)
+{
+    AUTO(inode) parent = dir_parent(op, dir);
+    AUTO(dict) xdata = dir_request(dir);
+    const struct mkdir_args in = {
+        .parent = parent,
+        .name = dirs[dir].name,
+        .mode = 0755,
+        .xdata = xdata,
+    };
+    int ret = parent && xdata ? shard_call(op, FOP_MKDIR, &in, NULL) : -ENOMEM;
+
+    return ret < 0 && ret != -EEXIST ? ret : shard_dir_lookup(op, dir);
+}
+
+int shard_dir_get(struct shard_op *op, enum shard_dir dir, bool create, struct inode **ret_inode)
+{
+    for (enum shard_dir level = SHARD_BLOCKS; level <= dir; level++) {
+        int ret = op->shard->dirs[level] ? 0 : shard_dir_lookup(op, level);
+        if (ret == -ENOENT && create)
+            ret = dir_create(op, level);
+        if (ret < 0)
+            return ret;
+    }
+    *ret_inode = op->shard->dirs[dir];
+    return 0;
+}
+
+static int dir_open(struct shard_op *op, struct inode *dir, struct fd **ret_fd)
+{
+    *ret_fd = fd_new(dir, O_RDONLY | O_DIRECTORY, op->root.pid);
+    if (!*ret_fd)
+        return -ENOMEM;
+    (*ret_fd)->is_dir = true;
+    return shard_call(op, FOP_OPENDIR, &(struct opendir_args){ .inode = dir, .fd = *ret_fd }, NULL);
+}
+
+int shard_dir_sync(struct shard_op *op, struct inode *dir)
+{
+    AUTO(fd) fd = NULL;
+    int ret = dir_open(op, dir, &fd);
+
+    return ret < 0 ? ret : shard_call(op, FOP_FSYNCDIR, &(struct fsyncdir_args){ .fd = fd }, NULL);
+}
+
+int shard_dir_each(struct shard_op *op, struct inode *dir, shard_visit_fn *fn, void *arg)
+{
+    AUTO(fd) fd = NULL;
+    int ret = dir_open(op, dir, &fd);
+    struct readdir_args in = { .fd = fd, .size = LISTING_BYTES };
+
+    for (bool has_more = true; ret >= 0 && has_more;) {
+        struct readdir_reply out = { 0 };
+        ret = shard_call(op, FOP_READDIR, &in, &out);
+        has_more = out.entries.count > 0;
+        for (struct dirent_entry *at = out.entries.first; at && ret >= 0; at = at->next) {
+            in.offset = at->off;
+            ret = shard_checkpoint(op);
+            if (ret == 0)
+                ret = fn(op, at->name, arg);
+        }
+        readdir_reply_fini(&out);
+    }
+    return MIN(ret, 0);
+}
+
+void shard_set_owner(struct shard_op *op)
+{
+    uint64_t unique = ++op->shard->clock;
+
+    op->root.owner.bytes = sizeof(unique);
+    memcpy(op->root.owner.data, &unique, sizeof(unique));
+}
+
+static int inode_lock(struct shard_op *op, uint32_t cmd, uint32_t type)
+{
+    const struct inodelk_args in = {
+        .inode = op->file->inode,
+        .cmd = cmd,
+        .type = type,
+        .lock = { .type = type, .owner = op->root.owner },
+        .domain = op->xl->name,
+    };
+
+    return shard_call(op, FOP_INODELK, &in, NULL);
+}
+
+/* A request that was lost with its connection is not resent for us, and left no lock behind. */
+int shard_lock(struct shard_op *op)
+{
+    shard_set_owner(op);
+    int ret = inode_lock(op, INODELK_SET_WAIT, RANGE_WRITE);
+    return ret == -ENOTCONN ? inode_lock(op, INODELK_SET_WAIT, RANGE_WRITE) : ret;
+}
+
+void shard_unlock(struct shard_op *op)
+{
+    (void)inode_lock(op, INODELK_SET, RANGE_UNLOCK); /* else it ended with the connection */
+}

@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Deletes the blocks of a file that has lost its last name (spec/disk.md 4).
+ *
+ *     unlink:   lock the marker's name, create /.shard/.remove_me/<gfid>, unlink, unlock
+ *     deleter:  the file has a name: drop the marker.  It is still open: try later.
+ *               It is gone: remove the blocks, then the marker.
+ *
+ * A marker outlives a crash, and any client finishes the work. */
+#include <errno.h>
+
+#include "xlators/features/shard/shard.h"
+
+enum {
+    ENTRYLK_LOCK,
+    ENTRYLK_UNLOCK,
+    ENTRYLK_TRY
+};
+
+struct found {
+    gfid_t gfid;
+    uint32_t nlink;
+    struct shard_layout layout;
+};
+
+static int find(struct shard_op *op, const struct lookup_args *in, struct found *ret_found)
+{
+    struct lookup_reply out = { 0 };
+    int ret = shard_call(op, FOP_LOOKUP, in, &out);
+
+    *ret_found = (struct found){ .gfid = out.stat.gfid, .nlink = out.stat.nlink };
+    if (ret >= 0 && S_ISREG(out.stat.mode))
+        ret = shard_layout_read(out.xdata, &ret_found->layout);
+    lookup_reply_fini(&out);
+    return ret;
+}
+
+static int find_name(struct shard_op *op, struct inode *parent, const char *name,
+                     struct found *ret_found)
+{
+    const struct lookup_args in = {
+        .parent = parent,
+        .name = name,
+        .xdata = op->shard->layout_request,
+    };
+
+    return find(op, &in, ret_found);
+}
+
+/* Also finds a file that has no name but is open on some client. */
+static int find_gfid(struct shard_op *op, const gfid_t *gfid, struct found *ret_found)
+{
+    AUTO(inode) inode = inode_get(op->xl->graph->inodes, gfid);
+    AUTO(dict) xdata = shard_layout_request(NULL);
+
+    if (!inode || !xdata || dict_set_uint(xdata, "unlinked-lookup", 1) < 0)
+        return -ENOMEM;
+    return find(op, &(struct lookup_args){ .inode = inode, .name = "", .xdata = xdata }, ret_found);
+}
+
+static int marker_lock(struct shard_op *op, const gfid_t *gfid, uint32_t cmd)
+{
+    char name[UUID_TEXT_SIZE];
+    struct entrylk_args in = {
+        .cmd = cmd,
+        .type = RANGE_WRITE,
+        .name = gfid_format(gfid, name),
+        .domain = op->xl->name,
+    };
+    int ret = shard_dir_get(op, SHARD_MARKERS, true, &in.inode);
+
+    if (cmd != ENTRYLK_UNLOCK)
+        shard_set_owner(op);
+    return ret < 0 ? ret : shard_call(op, FOP_ENTRYLK, &in, NULL);
+}
+
+static void marker_unlock(struct shard_op *op, const gfid_t *gfid)
+{
+    (void)marker_lock(op, gfid, ENTRYLK_UNLOCK); /* else it ended with the connection */
+}
+
+static int marker_raise(struct shard_op *op, const char *name, const struct shard_layout *layout)
+{
+    struct found marker;
+    int ret = find_name(op, op->shard->dirs[SHARD_MARKERS], name, &marker);
+
+    if (ret < 0 || marker.layout.size >= layout->size)
+        return ret;
+    AUTO(inode) inode = inode_get(op->xl->graph->inodes, &marker.gfid);
+    AUTO(dict) dict = dict_new();
+    const struct setxattr_args in = { .inode = inode, .dict = dict };
+    ret = inode ? shard_layout_write(dict, layout) : -ENOMEM;
+    return ret < 0 ? ret : shard_call(op, FOP_SETXATTR, &in, NULL);
+}
+
+int shard_marker_put(struct shard_op *op, const gfid_t *gfid, const struct shard_layout *layout)
+{
+    char name[UUID_TEXT_SIZE];
+    AUTO(dict) xdata = gfid_request();
+    struct mknod_args in = { .name = gfid_format(gfid, name), .mode = S_IFREG, .xdata = xdata };
+    int ret = shard_layout_write(xdata, layout);
+
+    if (ret == 0)
+        ret = dict_set_str(xdata, "glusterfs-internal-fop", "yes"); /* may use the reserve */
+    if (ret == 0)
+        ret = shard_dir_get(op, SHARD_MARKERS, true, &in.parent);
+    if (ret == 0)
+        ret = shard_call(op, FOP_MKNOD, &in, NULL);
+    return ret == -EEXIST ? marker_raise(op, name, layout) : ret;
+}
+
+static int marker_remove(struct shard_op *op, const char *name)
+{
+    const struct unlink_args in = { .parent = op->shard->dirs[SHARD_MARKERS], .name = name };
+    int ret = shard_call(op, FOP_UNLINK, &in, NULL);
+
+    return shard_is_gone(ret) ? 0 : ret;
+}
+
+static int blocks_delete(struct shard_op *op, const gfid_t *gfid, const struct shard_layout *layout)
+{
+    AUTO(inode) inode = inode_find(op->xl->graph->inodes, gfid);
+    const struct shard_file *file = inode ? slot_get(&inode->slots, op->xl) : NULL;
+    /* A marker without a layout, which heal is still filling in, says nothing about the size. */
+    uint64_t last = layout->block_size ? shard_last_index(layout->size, layout->block_size)
+                                       : INT64_MAX;
+    uint64_t sectors;
+
+    if (file)
+        shard_blocks_forget(op->shard, file, 0);
+    return shard_blocks_remove(op, gfid, 1, last, &sectors);
+}
+
+/* There was no space for a marker, and removing files must work then most of all. */
+static void delete_unmarked(struct shard_op *op, const struct found *victim)
+{
+    char gfid[UUID_TEXT_SIZE];
+    struct found base = { 0 };
+    int ret = find_gfid(op, &victim->gfid, &base);
+
+    if (shard_is_gone(ret))
+        ret = blocks_delete(op, &victim->gfid, &victim->layout);
+    else if (base.nlink == 0)
+        ret = shard_marker_put(op, &victim->gfid, &victim->layout);
+    if (ret < 0)
+        log_warn(op->xl, ret, "cannot free the blocks of a removed file: /.shard/%s.* remain",
+                 gfid_format(&victim->gfid, gfid));
+}
+
+/* Under the lock, of two clients that remove the last two names one sees a single link. */
+static int mark_if_last(struct shard_op *op, const gfid_t *gfid)
+{
+    struct found base = { 0 };
+    int ret = find_gfid(op, gfid, &base);
+
+    return ret < 0 || base.nlink > 1 ? ret : shard_marker_put(op, gfid, &base.layout);
+}
+
+int shard_drop_name(struct shard_op *op, struct inode *parent, const char *name, enum fop fop,
+                    const void *args, void *reply)
+{
+    struct found victim;
+    int ret = find_name(op, parent, name, &victim);
+
+    if (ret == -ENOTCONN || ret == -ENOMEM)
+        return ret;
+    if (ret < 0 || !victim.layout.block_size || victim.layout.size < victim.layout.block_size)
+        return shard_forward(op, fop, args, reply);
+    int locked = marker_lock(op, &victim.gfid, ENTRYLK_LOCK);
+    int marked = locked < 0 ? locked : mark_if_last(op, &victim.gfid);
+    ret = marked == -ENOTCONN ? marked : shard_forward(op, fop, args, reply);
+    if (locked >= 0)
+        marker_unlock(op, &victim.gfid);
+    if (ret >= 0 && marked < 0)
+        delete_unmarked(op, &victim);
+    shard_worker_wake(&op->shard->deleter);
+    return ret;
+}
+
+/* 1: the file is gone. 0: its unlink failed, and the marker was dropped. -EBUSY: it is open. */
+static int marker_check(struct shard_op *op, const char *name, const gfid_t *gfid)
+{
+    struct found base = { 0 };
+    int ret = marker_lock(op, gfid, ENTRYLK_TRY);
+
+    if (ret < 0)
+        return ret;
+    ret = find_gfid(op, gfid, &base);
+    if (shard_is_gone(ret))
+        ret = 1;
+    else if (ret >= 0)
+        ret = base.nlink > 0 ? marker_remove(op, name) : -EBUSY;
+    marker_unlock(op, gfid);
+    return ret;
+}
+
+static int marker_process(struct shard_op *op, const char *name, const gfid_t *gfid)
+{
+    struct found marker;
+    int ret = marker_check(op, name, gfid);
+
+    if (ret <= 0)
+        return ret;
+    ret = find_name(op, op->shard->dirs[SHARD_MARKERS], name, &marker);
+    if (ret < 0)
+        return ret == -ENOENT ? 0 : ret; /* another client has finished it */
+    ret = blocks_delete(op, gfid, &marker.layout);
+    return ret < 0 ? ret : marker_remove(op, name);
+}
+
+static int marker_visit(struct shard_op *op, const char *name, void *has_work_left)
+{
+    gfid_t gfid;
+    int ret = gfid_parse(name, &gfid) < 0 ? 0 : marker_process(op, name, &gfid);
+
+    if (ret < 0) {
+        log_debug(op->xl, ret, "the blocks of gfid %s will be deleted later", name);
+        *(bool *)has_work_left = true;
+    }
+    return 0;
+}
+
+bool shard_delete_marked(struct shard_op *op)
+{
+    bool has_work_left = false;
+    struct inode *dir;
+    int ret = shard_dir_get(op, SHARD_MARKERS, false, &dir);
+
+    if (ret < 0)
+        return ret != -ENOENT;
+    return shard_dir_each(op, dir, marker_visit, &has_work_left) < 0 || has_work_left;
+}

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Operations on names. New files get a layout, and /.shard is neither listed nor reachable. */
+#include <errno.h>
+#include <fcntl.h>
+
+#include "fop/rename_flags.h"
+#include "xlators/features/shard/shard.h"
+
+static bool is_reserved(const struct inode *parent, const char *name)
+{
+    return parent && name && gfid_is_root(&parent->gfid) && strcmp(name, SHARD_DIR_NAME) == 0;
+}
+
+static bool names_reserved(enum fop fop, const void *args)
+{
+    const struct lookup_args *lookup = args;
+    const struct rename_args *rename = args;
+    const struct link_args *link = args;
+
+    if (fop == FOP_LOOKUP)
+        return is_reserved(lookup->parent, lookup->name);
+    if (fop == FOP_LINK)
+        return is_reserved(link->newparent, link->newname);
+    if (fop == FOP_RENAME)
+        return is_reserved(rename->oldparent, rename->oldname) ||
+               is_reserved(rename->newparent, rename->newname);
+    return is_reserved(fop_subject(fop, args), fop_subject_name(fop, args));
+}
+
+/* Replaces the base file's attributes in a reply that carries no xattrs. */
+static int stat_complete(struct shard_op *op, struct iatt *stat)
+{
+    if (!S_ISREG(stat->mode))
+        return 0;
+    AUTO(inode) inode = inode_get(op->xl->graph->inodes, &stat->gfid);
+    int ret = inode ? shard_stat_fetch(op, inode, stat) : -ENOMEM;
+    return shard_is_gone(ret) ? 0 : ret;
+}
+
+static int open_existing(struct shard_op *op, const struct create_args *in, struct iatt *stat)
+{
+    int ret = in->flags & O_TRUNC ? shard_op_open(op, in->fd->inode) : 0;
+
+    if (ret > 0)
+        ret = shard_truncate_opened(op);
+    return ret < 0 ? ret : stat_complete(op, stat);
+}
+
+static int file_create(struct shard_op *op, enum fop fop, const void *args, void *reply)
+{
+    const struct shard_layout layout = { .block_size = op->shard->block_size };
+    AUTO(dict) xdata = dict_copy(*fop_args_xdata(fop, args));
+    struct iatt *stat = fop_reply_stat(fop, reply);
+    uint64_t began = op->shard->clock;
+    union fop_args copy;
+    gfid_t wanted;
+    int ret = shard_layout_write(xdata, &layout);
+
+    if (ret < 0)
+        return ret;
+    memcpy(&copy, args, fop_info[fop].args_size);
+    *fop_args_xdata(fop, &copy) = xdata;
+    ret = shard_forward(op, fop, &copy, reply);
+    if (ret < 0)
+        return ret;
+    if (dict_get_gfid(xdata, "gfid-req", &wanted) == 0 && gfid_equal(&wanted, &stat->gfid) &&
+        stat->size == 0)
+        return shard_learn(op->xl, xdata, began, stat);
+    return fop == FOP_CREATE ? open_existing(op, args, stat) : stat_complete(op, stat);
+}
+
+static int file_rename(struct shard_op *op, const struct rename_args *in, struct rename_reply *out)
+{
+    int ret = rename_flags(in) & (RENAME_EXCHANGE | RENAME_NOREPLACE)
+                  ? shard_forward(op, FOP_RENAME, in, out)
+                  : shard_drop_name(op, in->newparent, in->newname, FOP_RENAME, in, out);
+
+    return ret < 0 ? ret : stat_complete(op, &out->stat);
+}
+
+static int file_link(struct shard_op *op, const struct link_args *in, struct link_reply *out)
+{
+    int ret = shard_forward(op, FOP_LINK, in, out);
+
+    return ret < 0 ? ret : stat_complete(op, &out->stat);
+}
+
+static bool makes_file(const struct mknod_args *in)
+{
+    return S_ISREG(in->mode) || !(in->mode & S_IFMT);
+}
+
+int shard_entry(struct shard_op *op, enum fop fop, const void *args, void *reply)
+{
+    if (names_reserved(fop, args))
+        return -EPERM;
+    switch (fop) {
+    case FOP_LOOKUP:
+        return shard_with_stat(op, fop, args, reply);
+    case FOP_CREATE:
+        return file_create(op, fop, args, reply);
+    case FOP_MKNOD:
+        return (makes_file(args) ? file_create : shard_forward)(op, fop, args, reply);
+    case FOP_UNLINK:
+        return shard_drop_name(op, fop_subject(fop, args), fop_subject_name(fop, args), fop, args,
+                               reply);
+    case FOP_RENAME:
+        return file_rename(op, args, reply);
+    case FOP_LINK:
+        return file_link(op, args, reply);
+    case FOP_PUT:
+        return -EOPNOTSUPP;
+    default:
+        return shard_forward(op, fop, args, reply);
+    }
+}
+
+/* Returns true if /.shard was the only entry. An empty reply would end the listing, so the caller
+ * continues at *offset. */
+static bool entries_hide(const struct inode *dir, struct dirents *entries, uint64_t *offset)
+{
+    for (struct dirent_entry **at = &entries->first; *at; at = &(*at)->next) {
+        struct dirent_entry *entry = *at;
+        if (!is_reserved(dir, entry->name))
+            continue;
+        *offset = entry->off;
+        *at = entry->next;
+        if (!entry->next)
+            entries->last = at;
+        dict_unref(entry->dict);
+        return --entries->count == 0;
+    }
+    return false;
+}
+
+int shard_readdir(struct xlator *xl, struct call *call, const struct readdir_args *in,
+                  struct readdir_reply *out)
+{
+    struct readdir_args args = *in;
+    int ret = fop_readdir(first_child(xl), call, &args, out);
+
+    if (ret >= 0 && entries_hide(in->fd->inode, &out->entries, &args.offset)) {
+        readdir_reply_fini(out);
+        ret = fop_readdir(first_child(xl), call, &args, out);
+    }
+    return ret < 0 ? ret : (int)out->entries.count;
+}
+
+int shard_readdirp(struct xlator *xl, struct call *call, const struct readdirp_args *in,
+                   struct readdirp_reply *out)
+{
+    const struct shard *shard = xl->state;
+    AUTO(dict) xdata = shard_layout_request(in->xdata);
+    struct readdirp_args args = *in;
+    uint64_t began = shard->clock;
+
+    args.xdata = xdata;
+    int ret = xdata ? fop_readdirp(first_child(xl), call, &args, out) : -ENOMEM;
+    if (ret >= 0 && entries_hide(in->fd->inode, &out->entries, &args.offset)) {
+        readdirp_reply_fini(out);
+        ret = fop_readdirp(first_child(xl), call, &args, out);
+    }
+    if (ret < 0)
+        return ret;
+    for (struct dirent_entry *entry = out->entries.first; entry; entry = entry->next)
+        if (shard_learn(xl, entry->dict, began, entry->stat) < 0)
+            *entry->stat = (struct iatt){ 0 }; /* its lookup reports the error */
+    return (int)out->entries.count;
+}

@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+xlator_sources += files(
+    'attr.c',
+    'block.c',
+    'child.c',
+    'delete.c',
+    'entry.c',
+    'read.c',
+    'remove.c',
+    'shard.c',
+    'size.c',
+    'sync.c',
+    'truncate.c',
+    'worker.c',
+    'write.c',
+)

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Removes a range of a file's blocks, in parallel batches. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "xlators/features/shard/shard.h"
+
+#define SECTORS_KEY "gf_get_file_block_count"
+
+enum {
+    BATCH_MAX = 256,
+    PROBES_MAX = 1024, /* for a longer range, which may be mostly holes, /.shard is listed */
+};
+
+struct victim {
+    char name[SHARD_NAME_SIZE];
+    struct unlink_args args;
+};
+
+struct removal {
+    const gfid_t *gfid;
+    uint64_t first, removed, sectors;
+    struct inode *dir;
+    struct dict *xdata;
+    struct victim *batch;
+    unsigned count, batch_size;
+};
+
+static int victim_finish(struct shard_op *op, struct removal *removal, struct fanout_leg *leg)
+{
+    int64_t sectors = 0;
+    int ret = leg->ret;
+
+    if (ret == -EACCES) { /* root is squashed */
+        unlink_reply_fini(&leg->reply.unlink);
+        ret = shard_call(op, FOP_UNLINK, leg->args, &leg->reply);
+    }
+    if (ret < 0)
+        return shard_is_gone(ret) ? 0 : ret;
+    removal->removed++;
+    if (dict_get_int(leg->reply.unlink.xdata, SECTORS_KEY, &sectors) == 0)
+        removal->sectors += (uint64_t)sectors;
+    return 0;
+}
+
+static int batch_run(struct shard_op *op, struct removal *removal)
+{
+    unsigned count = removal->count;
+    AUTO(fanout) fan = fanout_new(&op->root, count);
+    int ret = fan ? shard_checkpoint(op) : -ENOMEM;
+
+    if (ret < 0)
+        return ret;
+    removal->count = 0;
+    for (unsigned i = 0; i < count; i++)
+        fop_unlink_start(fan, i, first_child(op->xl), &removal->batch[i].args);
+    fanout_wait(fan);
+    for (unsigned i = 0; i < count && ret == 0; i++)
+        ret = victim_finish(op, removal, &fan->leg[i]);
+    return ret;
+}
+
+static int batch_add(struct shard_op *op, struct removal *removal, uint64_t index)
+{
+    struct victim *victim = &removal->batch[removal->count++];
+
+    shard_block_name(removal->gfid, index, victim->name);
+    victim->args = (struct unlink_args){
+        .parent = removal->dir,
+        .name = victim->name,
+        .xdata = removal->xdata,
+    };
+    return removal->count == removal->batch_size ? batch_run(op, removal) : 0;
+}
+
+static int remove_range(struct shard_op *op, struct removal *removal, uint64_t first, uint64_t last)
+{
+    int ret = 0;
+
+    for (uint64_t index = last; index >= first && ret == 0; index--)
+        ret = batch_add(op, removal, index);
+    return ret < 0 ? ret : batch_run(op, removal);
+}
+
+/* A writer that died before it raised the size has left blocks after the last one. */
+static int remove_by_probing(struct shard_op *op, struct removal *removal, uint64_t last)
+{
+    int ret = remove_range(op, removal, removal->first, last);
+
+    for (uint64_t before = UINT64_MAX; ret == 0 && before != removal->removed;) {
+        before = removal->removed;
+        last++;
+        ret = remove_range(op, removal, last, last);
+    }
+    return ret;
+}
+
+static int remove_if_ours(struct shard_op *op, const char *name, void *arg)
+{
+    struct removal *removal = arg;
+    char expected[SHARD_NAME_SIZE];
+    const char *dot = strchr(name, '.');
+    uint64_t index = dot ? strtoull(dot + 1, NULL, 10) : 0;
+
+    shard_block_name(removal->gfid, index, expected);
+    return index >= removal->first && strcmp(name, expected) == 0 ? batch_add(op, removal, index)
+                                                                  : 0;
+}
+
+/* A listing omits subvolumes that are down, but only all of them can deny an unused gfid. */
+static int check_all_reachable(struct shard_op *op)
+{
+    gfid_t unused;
+
+    gfid_generate(&unused);
+    AUTO(inode) inode = inode_get(op->xl->graph->inodes, &unused);
+    const struct lookup_args in = { .inode = inode, .name = "" };
+    int ret = inode ? shard_call(op, FOP_LOOKUP, &in, NULL) : -ENOMEM;
+    return shard_is_gone(ret) ? 0 : ret;
+}
+
+/* Until a pass finds nothing: a block that is being migrated can escape one listing. */
+static int remove_by_listing(struct shard_op *op, struct removal *removal)
+{
+    int ret = check_all_reachable(op);
+
+    for (uint64_t before = UINT64_MAX; ret == 0 && before != removal->removed;) {
+        before = removal->removed;
+        ret = shard_dir_each(op, removal->dir, remove_if_ours, removal);
+        if (ret == 0)
+            ret = batch_run(op, removal);
+    }
+    return ret < 0 ? ret : check_all_reachable(op);
+}
+
+int shard_blocks_remove(struct shard_op *op, const gfid_t *gfid, uint64_t first, uint64_t last,
+                        uint64_t *ret_sectors)
+{
+    int64_t rate = op->shard->deletion_rate;
+    struct removal removal = {
+        .gfid = gfid,
+        .first = first,
+        .batch_size = (unsigned)MIN(rate, BATCH_MAX),
+    };
+    int ret = shard_dir_get(op, SHARD_BLOCKS, false, &removal.dir);
+
+    assert(first > 0 && last + 1 >= first);
+    if (ret < 0)
+        return ret == -ENOENT ? 0 : ret;
+    AUTO(dict) xdata = dict_new();
+    AUTO_FREE struct victim *batch = calloc(removal.batch_size, sizeof(*batch));
+    if (!batch || !xdata || dict_set_uint(xdata, SECTORS_KEY, sizeof(uint64_t)) < 0)
+        return -ENOMEM;
+    removal.xdata = xdata;
+    removal.batch = batch;
+    ret = last < first + PROBES_MAX ? remove_by_probing(op, &removal, last)
+                                    : remove_by_listing(op, &removal);
+    *ret_sectors = removal.sectors;
+    /* A block that came back after a power loss would show old data, or never be freed. */
+    return ret < 0 || removal.removed == 0 ? ret : shard_dir_sync(op, removal.dir);
+}

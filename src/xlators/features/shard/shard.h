@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What the parts of features/shard share. See shard.c for promises and the order of locks. */
+#pragma once
+
+#include "core/env.h"
+#include "core/sync.h"
+#include "fop/fop_codec.h"
+#include "graph/fanout.h"
+
+#define SHARD_DIR_NAME ".shard"
+#define SHARD_XATTR_PREFIX "trusted.glusterfs.shard."
+#define SHARD_BLOCK_SIZE_KEY SHARD_XATTR_PREFIX "block-size"
+#define SHARD_FILE_SIZE_KEY SHARD_XATTR_PREFIX "file-size"
+
+enum {
+    SHARD_BLOCK_BYTES_MIN = 4 << 20,
+    SHARD_NAME_SIZE = UUID_TEXT_SIZE + 21, /* "<gfid>.<index>" */
+    SHARD_TRIES_MAX = 4,                   /* after a stale block or a lost connection */
+};
+
+enum shard_dir {
+    SHARD_BLOCKS,
+    SHARD_MARKERS,
+    SHARD_DIRS
+}; /* /.shard, /.shard/.remove_me */
+
+/* The xattrs of a base file or of a deletion marker. */
+struct shard_layout {
+    uint64_t block_size; /* 0: the file is not sharded */
+    uint64_t size, sectors;
+};
+
+/* A block that is known to exist. It holds a reference to its base file's inode. */
+struct shard_block {
+    uint64_t index;
+    struct shard_file *file;
+    struct fd *fd; /* anonymous */
+    bool is_dirty; /* written since its last fsync began */
+    TAILQ_ENTRY(shard_block) in_lru, in_dirty;
+};
+TAILQ_HEAD(shard_blocks, shard_block);
+
+/* The slot of a base file's inode. */
+struct shard_file {
+    struct inode *inode;
+    uint64_t block_size;    /* fixed; 0: not sharded */
+    struct frwlock content; /* exclusive for truncate and append */
+    struct fmutex creating, syncing, storing;
+    _Atomic bool base_is_dirty, size_is_dirty; /* since the base file's last fsync */
+    _Atomic uint64_t synced_size;              /* a size that is known to be on disk */
+    int sync_error;                            /* under syncing: not reported yet */
+    /* Under shard->mutex: */
+    struct iatt stat;       /* as last seen; the size may be out of date in either direction */
+    uint64_t raised_at;     /* shard->clock when this client last raised the size */
+    int64_t sectors_added;  /* not stored yet */
+    struct iatt_time mtime; /* not stored yet; sec 0: none */
+    bool is_queued;
+    TAILQ_ENTRY(shard_file) in_queue;
+    void *blocks; /* tsearch(3) tree, by index */
+    struct shard_blocks dirty;
+};
+
+/* An operation in progress. Blocks belong to root, whoever owns the file. */
+struct shard_op {
+    struct xlator *xl;
+    struct shard *shard;
+    struct call *caller;
+    struct call root;
+    struct shard_file *file; /* NULL until shard_op_open */
+    bool is_background;
+};
+
+/* A fiber that exists only while it has work. */
+struct shard_worker {
+    struct xlator *xl;
+    const char *name;
+    bool (*run)(struct shard_op *op); /* true: work is left, run again later */
+    uint64_t delay_ns;                /* from a wake-up to the run */
+    uint64_t due_ns, retry_ns;        /* under shard->mutex; due_ns 0: no work */
+    bool is_running;
+};
+
+struct shard {
+    _Atomic uint64_t block_size;
+    _Atomic int64_t lru_limit, deletion_rate;
+    struct dict *layout_request, *atomic_request; /* constant xdata */
+    struct inode *_Atomic dirs[SHARD_DIRS];       /* NULL: not seen yet */
+    _Atomic uint64_t clock;                       /* orders this client's events */
+    _Atomic bool lacks_raise;                     /* the bricks refuse XATTROP_RAISE_AND_ADD */
+    _Atomic bool has_served, is_stopping;
+    pthread_mutex_t mutex;
+    struct fcond changed;    /* a worker's state */
+    struct shard_blocks lru; /* oldest first */
+    int64_t block_count;
+    TAILQ_HEAD(, shard_file) queue; /* with attributes to store; holds their inodes */
+    struct shard_worker storer, deleter;
+};
+
+static inline bool shard_is_gone(int ret)
+{
+    return ret == -ENOENT || ret == -ESTALE;
+}
+
+static inline uint64_t shard_last_index(uint64_t size, uint64_t block_size)
+{
+    return size ? (size - 1) / block_size : 0;
+}
+
+/* A file has fewer than 2^31 blocks: 8 PiB with the smallest ones. */
+static inline bool shard_size_fits(const struct shard_file *file, uint64_t size)
+{
+    return size / file->block_size < INT32_MAX;
+}
+
+/* How much of a range lies in the block where it starts. */
+static inline uint64_t shard_piece(const struct shard_file *file, uint64_t offset, uint64_t bytes)
+{
+    return MIN(bytes, file->block_size - offset % file->block_size);
+}
+
+/* child.c: operations of the translator's own. */
+struct shard_op shard_op_of(struct xlator *xl, struct call *call) nowait;
+/* As root. reply may be NULL. */
+must_check int shard_call(struct shard_op *op, enum fop fop, const void *args, void *reply);
+/* As the caller. */
+must_check int shard_forward(struct shard_op *op, enum fop fop, const void *args, void *reply);
+/* The inode is borrowed until the translator stops. -ENOENT: absent and not to be created. */
+must_check int shard_dir_get(struct shard_op *op, enum shard_dir dir, bool create,
+                             struct inode **ret_inode);
+must_check int shard_dir_lookup(struct shard_op *op, enum shard_dir dir);
+must_check int shard_dir_sync(struct shard_op *op, struct inode *dir);
+typedef int shard_visit_fn(struct shard_op *op, const char *name, void *arg);
+must_check int shard_dir_each(struct shard_op *op, struct inode *dir, shard_visit_fn *fn,
+                              void *arg);
+/* Excludes other clients' appends and truncates of op->file. */
+must_check int shard_lock(struct shard_op *op);
+void shard_unlock(struct shard_op *op);
+void shard_set_owner(struct shard_op *op) nowait;
+
+/* attr.c */
+/* -EIO: the xattrs are damaged. */
+must_check int shard_layout_read(const struct dict *xattrs, struct shard_layout *ret_layout) nowait;
+must_check int shard_size_read(const struct dict *xattrs, struct shard_layout *layout) nowait;
+must_check int shard_layout_write(struct dict *xattrs, const struct shard_layout *layout) nowait;
+must_check int shard_size_write(struct dict *xattrs, uint64_t size, uint64_t sectors) nowait;
+/* A copy of xdata that also requests the layout. NULL: no memory. */
+struct dict *shard_layout_request(const struct dict *xdata) nowait;
+/* Turns a base file's attributes into the whole file's, and caches them. began: shard->clock before
+ * the request. */
+must_check int shard_learn(struct xlator *xl, const struct dict *xattrs, uint64_t began,
+                           struct iatt *stat) nowait;
+/* Sets op->file. 1: the inode is a sharded file; 0: it is not. */
+must_check int shard_op_open(struct shard_op *op, struct inode *inode);
+/* Attributes from the bricks, or from the cache. */
+must_check int shard_stat_fetch(struct shard_op *op, struct inode *inode, struct iatt *ret_stat);
+struct iatt shard_stat_cached(const struct shard_op *op) nowait;
+int shard_with_stat(struct shard_op *op, enum fop fop, const void *args, void *reply);
+void shard_forget(struct xlator *xl, struct inode *inode, void *state) nowait;
+
+/* size.c */
+/* Makes the file at least that long. is_locked: the caller holds shard_lock. */
+must_check int shard_size_raise(struct shard_op *op, uint64_t size, bool is_locked);
+must_check int shard_size_set(struct shard_op *op, uint64_t size, uint64_t sectors);
+/* Records a change of a block. The mtime and the sector count are stored within a second. */
+void shard_note_change(struct shard_op *op, uint64_t index, const struct iatt *pre,
+                       const struct iatt *post) nowait;
+void shard_store_attributes(struct shard_op *op);
+bool shard_store_queued(struct shard_op *op);
+
+/* block.c */
+void shard_block_name(const gfid_t *gfid, uint64_t index, char name[SHARD_NAME_SIZE]) nowait;
+/* An operation on one block. *fd, a member of args, is the base file's at first. */
+struct shard_request {
+    enum fop fop;
+    uint64_t index;
+    const void *args;
+    struct fd **fd;
+    void *reply;
+    bool creates; /* else a missing block gives -ENOENT */
+};
+must_check int shard_block_call(struct shard_op *op, const struct shard_request *request);
+must_check int shard_block_remember(struct shard_op *op, uint64_t index, struct fd *fd,
+                                    bool is_dirty);
+/* Drops cached blocks from that index on. file NULL: of all files. */
+void shard_blocks_forget(struct shard *shard, const struct shard_file *file, uint64_t first);
+
+/* sync.c */
+/* Syncs dirty blocks so that they can be evicted. A failure is kept for the next fsync. */
+must_check int shard_write_back(struct shard_op *op);
+int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_reply *out);
+/* After an O_SYNC write: makes a size of at least end durable. */
+must_check int shard_sync_size(struct shard_op *op, struct fd *fd, uint64_t end);
+
+/* read.c, write.c, truncate.c: operations on a sharded op->file. */
+int shard_read(struct shard_op *op, const struct readv_args *in, struct readv_reply *out);
+int shard_seek(struct shard_op *op, const struct seek_args *in, struct seek_reply *out);
+int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply);
+int shard_truncate(struct shard_op *op, enum fop fop, const void *args, void *reply);
+/* After O_TRUNC has emptied the base file. */
+must_check int shard_truncate_opened(struct shard_op *op);
+
+/* remove.c: removes the blocks first..last of a file, and adds up what they occupied. */
+must_check int shard_blocks_remove(struct shard_op *op, const gfid_t *gfid, uint64_t first,
+                                   uint64_t last, uint64_t *ret_sectors);
+
+/* delete.c */
+must_check int shard_marker_put(struct shard_op *op, const gfid_t *gfid,
+                                const struct shard_layout *layout);
+/* Forwards an UNLINK or RENAME that takes parent/name away from its file. */
+int shard_drop_name(struct shard_op *op, struct inode *parent, const char *name, enum fop fop,
+                    const void *args, void *reply);
+bool shard_delete_marked(struct shard_op *op);
+
+/* entry.c */
+int shard_entry(struct shard_op *op, enum fop fop, const void *args, void *reply);
+fop_readdir_fn shard_readdir;
+fop_readdirp_fn shard_readdirp;
+
+/* worker.c */
+void shard_worker_wake(struct shard_worker *worker) nowait;
+void shard_workers_stop(struct shard *shard);
+/* In background work, lets a graph edit through. -ECANCELED: the translator is stopping. */
+must_check int shard_checkpoint(struct shard_op *op);

@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Stores a file's size, sector count and mtime on its base file.
+ *
+ * The size is stored before a write returns, and the brick decides it: it keeps the largest end of
+ * any write. The sector count and the mtime follow within a second, or at close or fsync. */
+#include <errno.h>
+
+#include "fop/cluster_keys.h"
+#include "xlators/features/shard/shard.h"
+
+enum {
+    XATTROP_ADD64 = 1,
+    XATTROP_SET = 4
+};
+
+/* Sends *layout; it returns holding the brick's reply. */
+static int size_xattrop(struct shard_op *op, uint32_t type, struct shard_layout *layout)
+{
+    AUTO(dict) dict = dict_new();
+    const struct xattrop_args in = { .inode = op->file->inode, .op = type, .dict = dict };
+    struct xattrop_reply out = { 0 };
+    int ret = shard_size_write(dict, layout->size, layout->sectors);
+
+    if (ret == 0)
+        ret = shard_call(op, FOP_XATTROP, &in, &out);
+    if (ret >= 0)
+        ret = shard_size_read(out.dict, layout);
+    xattrop_reply_fini(&out);
+    return ret;
+}
+
+/* GlusterFS's bricks can only add, so the size is read and changed under the inode lock. */
+static int raise_by_adding(struct shard_op *op, struct shard_layout *layout, bool is_locked)
+{
+    struct shard_layout now = { 0 };
+    int ret = is_locked ? 0 : shard_lock(op);
+
+    if (ret < 0)
+        return ret;
+    ret = size_xattrop(op, XATTROP_ADD64, &now);
+    layout->size -= MIN(layout->size, now.size);
+    if (ret == 0)
+        ret = size_xattrop(op, XATTROP_ADD64, layout);
+    if (!is_locked)
+        shard_unlock(op);
+    return ret;
+}
+
+static int raise_once(struct shard_op *op, struct shard_layout *layout, bool is_locked)
+{
+    int ret = op->shard->lacks_raise ? -EINVAL : size_xattrop(op, XATTROP_RAISE_AND_ADD, layout);
+
+    if (ret != -EINVAL)
+        return ret;
+    op->shard->lacks_raise = true;
+    return raise_by_adding(op, layout, is_locked);
+}
+
+static uint64_t sectors_take(struct shard_op *op)
+{
+    struct shard_file *file = op->file;
+
+    HOLD(&op->shard->mutex);
+    int64_t sectors = file->sectors_added;
+    file->stat.blocks = (uint64_t)MAX((int64_t)file->stat.blocks + sectors, 0);
+    file->sectors_added = 0;
+    return (uint64_t)sectors;
+}
+
+int shard_size_raise(struct shard_op *op, uint64_t size, bool is_locked)
+{
+    struct shard_layout layout = { .size = size, .sectors = sectors_take(op) };
+    int ret = raise_once(op, &layout, is_locked);
+
+    if (ret == -ENOTCONN) { /* it may have arrived: repeat only the part that is idempotent */
+        layout = (struct shard_layout){ .size = size };
+        ret = raise_once(op, &layout, is_locked);
+    }
+    if (ret < 0)
+        return ret;
+    op->file->size_is_dirty = true;
+    op->file->synced_size = 0;
+    HOLD(&op->shard->mutex);
+    op->file->stat.size = MAX(op->file->stat.size, layout.size);
+    op->file->raised_at = ++op->shard->clock;
+    return 0;
+}
+
+int shard_size_set(struct shard_op *op, uint64_t size, uint64_t sectors)
+{
+    struct shard_layout layout = { .size = size, .sectors = sectors };
+    int ret = size_xattrop(op, XATTROP_SET, &layout);
+
+    if (ret == -ENOTCONN)
+        ret = size_xattrop(op, XATTROP_SET, &layout);
+    if (ret < 0)
+        return ret;
+    op->file->size_is_dirty = true;
+    op->file->synced_size = 0;
+    HOLD(&op->shard->mutex);
+    op->file->stat.size = size;
+    op->file->stat.blocks = sectors;
+    op->file->sectors_added = 0;
+    return 0;
+}
+
+/* Returns whether the file joined the queue. */
+static bool change_record(struct shard_op *op, uint64_t index, const struct iatt *pre,
+                          const struct iatt *post)
+{
+    struct shard_file *file = op->file;
+
+    HOLD(&op->shard->mutex);
+    file->sectors_added += (int64_t)(post->blocks - pre->blocks);
+    if (index > 0 || file->mtime.sec) {
+        struct timespec now = env_wallclock();
+        file->mtime = (struct iatt_time){ now.tv_sec, (uint32_t)now.tv_nsec };
+    } else {
+        file->stat.mtime = post->mtime;
+        file->stat.ctime = post->ctime;
+    }
+    if (file->is_queued || (!file->mtime.sec && !file->sectors_added))
+        return false;
+    file->is_queued = true;
+    inode_ref(file->inode);
+    TAILQ_INSERT_TAIL(&op->shard->queue, file, in_queue);
+    return true;
+}
+
+void shard_note_change(struct shard_op *op, uint64_t index, const struct iatt *pre,
+                       const struct iatt *post)
+{
+    if (change_record(op, index, pre, post))
+        shard_worker_wake(&op->shard->storer);
+}
+
+static struct iatt_time mtime_pending(const struct shard_op *op)
+{
+    HOLD(&op->shard->mutex);
+    return op->file->mtime;
+}
+
+static int mtime_store(const struct shard_op *op)
+{
+    struct shard_file *file = op->file;
+    const struct iatt_time mtime = mtime_pending(op);
+    const struct setattr_args in = {
+        .inode = file->inode,
+        .stat.mtime = mtime,
+        .valid = VALID_MTIME,
+    };
+    struct shard_op stamped = *op;
+
+    if (!mtime.sec)
+        return 0;
+    stamped.root.times = 0;
+    stamped.root.ctime_sec = (uint64_t)mtime.sec;
+    stamped.root.ctime_nsec = mtime.nsec;
+    int ret = shard_call(&stamped, FOP_SETATTR, &in, NULL);
+    HOLD(&op->shard->mutex);
+    file->stat.mtime = file->stat.ctime = mtime;
+    if (ret != -ENOTCONN && file->mtime.sec == mtime.sec && file->mtime.nsec == mtime.nsec)
+        file->mtime = (struct iatt_time){ 0 };
+    return ret;
+}
+
+/* Neither value is needed to read the data back, so a failure is only logged. */
+void shard_store_attributes(struct shard_op *op)
+{
+    char gfid[UUID_TEXT_SIZE];
+
+    FLOCK(&op->file->storing);
+    struct shard_layout delta = { .sectors = sectors_take(op) };
+    int counted = delta.sectors ? size_xattrop(op, XATTROP_ADD64, &delta) : 0;
+    int ret = mtime_store(op);
+    if (ret >= 0)
+        ret = counted;
+    if (ret < 0 && !shard_is_gone(ret))
+        log_warn(op->xl, ret, "cannot store the mtime and disk usage of gfid %s",
+                 gfid_format(&op->file->inode->gfid, gfid));
+}
+
+static unsigned queue_length(struct shard *shard)
+{
+    const struct shard_file *file;
+    unsigned count = 0;
+
+    HOLD(&shard->mutex);
+    TAILQ_FOREACH(file, &shard->queue, in_queue)
+    count++;
+    return count;
+}
+
+static struct shard_file *queue_take(struct shard *shard)
+{
+    HOLD(&shard->mutex);
+    struct shard_file *file = TAILQ_FIRST(&shard->queue);
+    assert(file);
+    TAILQ_REMOVE(&shard->queue, file, in_queue);
+    file->is_queued = false;
+    return file;
+}
+
+/* A busy file joins the queue again at once; it waits for the next run. */
+bool shard_store_queued(struct shard_op *op)
+{
+    for (unsigned left = queue_length(op->shard); left > 0 && shard_checkpoint(op) == 0; left--) {
+        op->file = queue_take(op->shard);
+        shard_store_attributes(op);
+        inode_unref(op->file->inode);
+    }
+    return false;
+}

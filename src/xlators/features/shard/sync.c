@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* FSYNC reaches every block that this client has changed, and the base file with its size. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "xlators/features/shard/shard.h"
+
+enum {
+    SYNCS_PARALLEL = 32
+};
+
+struct block_sync {
+    uint64_t index;
+    struct fsync_args args;
+};
+
+/* Marks the dirty blocks clean and returns them with references. NULL: no memory. */
+static struct block_sync *dirty_take(struct shard_op *op, unsigned *ret_count)
+{
+    struct shard_block *block;
+    unsigned count = 0;
+
+    HOLD(&op->shard->mutex);
+    TAILQ_FOREACH(block, &op->file->dirty, in_dirty)
+    count++;
+    struct block_sync *syncs = calloc(count + 1, sizeof(*syncs)), *next = syncs;
+    if (!syncs)
+        return NULL;
+    TAILQ_FOREACH(block, &op->file->dirty, in_dirty)
+    {
+        block->is_dirty = false;
+        *next++ = (struct block_sync){ block->index, { .fd = fd_ref(block->fd), .datasync = 1 } };
+    }
+    TAILQ_INIT(&op->file->dirty);
+    *ret_count = count;
+    return syncs;
+}
+
+/* A block that failed stays dirty. One that a truncate has removed needs no sync. */
+static int sync_finish(struct shard_op *op, struct block_sync *sync, int ret)
+{
+    AUTO(fd) fd = sync->args.fd;
+
+    if (ret >= 0 || shard_is_gone(ret))
+        return 0;
+    (void)!shard_block_remember(op, sync->index, fd, true); /* the error is reported anyway */
+    return ret;
+}
+
+static int sync_batch(struct shard_op *op, struct block_sync *syncs, unsigned count)
+{
+    AUTO(fanout) fan = count > 1 ? fanout_new(&op->root, count) : NULL;
+    int error = 0;
+
+    for (unsigned i = 0; fan && i < count; i++)
+        fop_fsync_start(fan, i, first_child(op->xl), &syncs[i].args);
+    if (fan)
+        fanout_wait(fan);
+    for (unsigned i = 0; i < count; i++) {
+        int ret = fan ? fan->leg[i].ret : shard_call(op, FOP_FSYNC, &syncs[i].args, NULL);
+        ret = sync_finish(op, &syncs[i], ret);
+        error = error ? error : ret;
+    }
+    return error;
+}
+
+/* Returns how many blocks were synced. The caller holds file->syncing. */
+static int sync_blocks(struct shard_op *op)
+{
+    unsigned count = 0;
+    AUTO_FREE struct block_sync *syncs = dirty_take(op, &count);
+    int error = syncs ? 0 : -ENOMEM;
+
+    for (unsigned done = 0; done < count; done += SYNCS_PARALLEL) {
+        int ret = sync_batch(op, syncs + done, MIN(count - done, (unsigned)SYNCS_PARALLEL));
+        error = error ? error : ret;
+    }
+    return error ? error : (int)count;
+}
+
+int shard_write_back(struct shard_op *op)
+{
+    FLOCK(&op->file->syncing);
+    int ret = sync_blocks(op);
+    if (ret < 0)
+        op->file->sync_error = ret;
+    return ret;
+}
+
+static int sync_base(struct shard_op *op, const struct fsync_args *in, struct fsync_reply *out,
+                     bool has_synced_blocks)
+{
+    bool has_data = atomic_exchange(&op->file->base_is_dirty, false);
+    bool has_size = atomic_exchange(&op->file->size_is_dirty, false);
+    struct fsync_args args = *in;
+
+    args.datasync = in->datasync && !has_size; /* fdatasync does not cover an xattr */
+    if (args.datasync && !has_data && has_synced_blocks)
+        return 0;
+    int ret = shard_forward(op, FOP_FSYNC, &args, out);
+    if (ret < 0)
+        op->file->size_is_dirty = true;
+    return ret;
+}
+
+int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_reply *out)
+{
+    struct shard_file *file = op->file;
+
+    if (!in->datasync)
+        shard_store_attributes(op);
+    FLOCK(&file->syncing);
+    int ret = sync_blocks(op);
+    if (ret >= 0)
+        ret = sync_base(op, in, out, ret > 0);
+    if (file->sync_error)
+        ret = file->sync_error;
+    file->sync_error = 0;
+    out->prestat = out->poststat = shard_stat_cached(op);
+    return ret;
+}
+
+int shard_sync_size(struct shard_op *op, struct fd *fd, uint64_t end)
+{
+    if (end <= op->file->synced_size)
+        return 0;
+    uint64_t size = shard_stat_cached(op).size;
+    int ret = shard_call(op, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, NULL);
+    if (ret >= 0)
+        op->file->synced_size = size;
+    return ret;
+}

@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* WRITE, FALLOCATE, DISCARD and ZEROFILL: change the blocks, then raise the size. In that order a
+ * reader never sees a size whose data has not arrived. */
+#include <errno.h>
+#include <fcntl.h>
+
+#include "fop/write_flags.h"
+#include "xlators/features/shard/shard.h"
+
+struct change {
+    enum fop fop;
+    struct fd *fd;
+    uint64_t offset, bytes;
+    uint32_t flags;
+    const struct payload *payload;
+    bool keeps_size, appends, is_sync;
+    uint64_t done;
+    bool block_grew;
+};
+
+static struct change change_of_write(const struct writev_args *in)
+{
+    uint32_t flags = (in->flags ? in->flags : in->fd->flags) | (in->fd->flags & O_SYNC);
+
+    return (struct change){
+        .offset = in->offset,
+        .bytes = in->payload.bytes,
+        .flags = (flags & ~(uint32_t)(O_APPEND | O_ACCMODE)) | O_RDWR,
+        .payload = &in->payload,
+        .appends = write_appends(in->fd->flags, in->flags),
+        .is_sync = flags & O_DSYNC,
+    };
+}
+
+static struct change change_of(enum fop fop, const void *args)
+{
+    const struct fallocate_args *allocate = args;
+    const struct discard_args *discard = args;
+    const struct zerofill_args *zero = args;
+
+    if (fop == FOP_WRITEV)
+        return change_of_write(args);
+    if (fop == FOP_ZEROFILL)
+        return (struct change){ .offset = zero->offset, .bytes = zero->size };
+    if (fop == FOP_DISCARD)
+        return (struct change){
+            .offset = discard->offset,
+            .bytes = discard->size,
+            .keeps_size = true,
+        };
+    return (struct change){
+        .offset = allocate->offset,
+        .bytes = allocate->size,
+        .flags = allocate->flags,
+        .keeps_size = allocate->flags & FALLOC_FL_KEEP_SIZE,
+    };
+}
+
+/* The slice borrows the buffers' references, so it must not be freed. */
+static void payload_slice(struct payload *slice, const struct payload *from, size_t skip,
+                          size_t bytes)
+{
+    for (uint32_t i = 0; i < from->segs && slice->bytes < bytes; i++) {
+        size_t skipped = MIN(skip, from->iov[i].iov_len);
+        size_t length = MIN(from->iov[i].iov_len - skipped, bytes - slice->bytes);
+        skip -= skipped;
+        if (length == 0)
+            continue;
+        slice->iov[slice->segs] = (struct iovec){ (char *)from->iov[i].iov_base + skipped, length };
+        slice->buf[slice->segs++] = from->buf[i];
+        slice->bytes += (uint32_t)length;
+    }
+}
+
+/* Fills in the arguments for one block, and returns the place of their fd. */
+static struct fd **piece_args(const struct change *change, uint64_t offset, uint64_t bytes,
+                              union fop_args *args)
+{
+    switch (change->fop) {
+    case FOP_WRITEV:
+        args->writev = (struct writev_args){ .offset = offset, .flags = change->flags };
+        payload_slice(&args->writev.payload, change->payload, change->done, bytes);
+        return &args->writev.fd;
+    case FOP_FALLOCATE:
+        args->fallocate = (struct fallocate_args){ .offset = offset,
+                                                   .size = bytes,
+                                                   .flags = change->flags };
+        return &args->fallocate.fd;
+    case FOP_DISCARD:
+        args->discard = (struct discard_args){ .offset = offset, .size = bytes };
+        return &args->discard.fd;
+    default:
+        args->zerofill = (struct zerofill_args){ .offset = offset, .size = bytes };
+        return &args->zerofill.fd;
+    }
+}
+
+static int change_block(struct shard_op *op, struct change *change, void *reply)
+{
+    uint64_t offset = change->offset + change->done, inside = offset % op->file->block_size;
+    uint64_t bytes = shard_piece(op->file, offset, change->bytes - change->done);
+    union fop_args args;
+    const struct shard_request request = {
+        .fop = change->fop,
+        .index = offset / op->file->block_size,
+        .args = &args,
+        .fd = piece_args(change, inside, bytes, &args),
+        .reply = reply,
+        .creates = change->fop != FOP_DISCARD,
+    };
+
+    *request.fd = change->fd;
+    *fop_args_xdata(change->fop, &args) = op->shard->atomic_request;
+    int ret = shard_block_call(op, &request);
+    /* A replayed reply shows the size after the change, so an equal size counts too. */
+    change->block_grew |= fop_reply_prestat(change->fop, reply)->size <= inside + bytes;
+    fop_reply_fini(change->fop, reply);
+    if (ret < 0 && (ret != -ENOENT || request.creates))
+        return ret;
+    if (change->payload && ret == 0)
+        return -EIO;
+    change->done += change->payload ? MIN((uint64_t)ret, bytes) : bytes;
+    return 0;
+}
+
+/* The cached size is too large if another client has truncated the file. That has cut the blocks
+ * too, so a change that did not extend its block needs no check. */
+static int size_cover(struct shard_op *op, const struct change *change)
+{
+    uint64_t end = change->offset + change->done;
+    struct iatt stat = shard_stat_cached(op);
+    int ret = 0;
+
+    if (end <= stat.size && change->block_grew)
+        ret = shard_stat_fetch(op, op->file->inode, &stat);
+    if (ret == 0 && end > stat.size)
+        ret = shard_size_raise(op, end, change->appends);
+    return ret < 0 || !change->is_sync ? ret : shard_sync_size(op, change->fd, end);
+}
+
+/* Blocks past the one that holds the end of the file would never be deleted. */
+static int change_confine(struct shard_op *op, struct change *change, uint64_t size)
+{
+    uint64_t limit = (shard_last_index(size, op->file->block_size) + 1) * op->file->block_size;
+
+    if (change->offset + change->bytes <= limit)
+        return 0;
+    change->bytes = limit - MIN(limit, change->offset);
+    return change->fop == FOP_DISCARD ? 0 : -EOPNOTSUPP;
+}
+
+static int change_prepare(struct shard_op *op, struct change *change, struct iatt *pre)
+{
+    int ret = 0;
+
+    if (change->appends || change->keeps_size)
+        ret = shard_stat_fetch(op, op->file->inode, pre);
+    if (ret < 0)
+        return ret;
+    if (change->appends)
+        change->offset = pre->size;
+    if (change->bytes > INT64_MAX - change->offset ||
+        !shard_size_fits(op->file, change->offset + change->bytes))
+        return -EFBIG;
+    return change->keeps_size ? change_confine(op, change, pre->size) : 0;
+}
+
+static int change_run(struct shard_op *op, struct change *change, void *reply)
+{
+    struct iatt pre = shard_stat_cached(op);
+    int ret = change_prepare(op, change, &pre);
+
+    while (ret == 0 && change->done < change->bytes)
+        ret = change_block(op, change, reply);
+    int covered = change->done > 0 && !change->keeps_size ? size_cover(op, change) : 0;
+    if (covered < 0)
+        return covered;
+    *fop_reply_prestat(change->fop, reply) = pre;
+    *fop_reply_poststat(change->fop, reply) = shard_stat_cached(op);
+    return change->payload && change->done > 0 ? (int)change->done : ret;
+}
+
+static int append_run(struct shard_op *op, struct change *change, void *reply)
+{
+    int ret = shard_lock(op);
+
+    if (ret < 0)
+        return ret;
+    ret = change_run(op, change, reply);
+    shard_unlock(op);
+    return ret;
+}
+
+int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply)
+{
+    struct fd *opened = fop_subject_fd(fop, args);
+    struct change change = change_of(fop, args);
+
+    if ((opened->flags & O_ACCMODE) == O_RDONLY)
+        return -EBADF;
+    if (change.offset > INT64_MAX || (change.bytes == 0 && !change.payload))
+        return -EINVAL;
+    /* On an O_APPEND descriptor the brick would write at the end of the first block. */
+    AUTO(fd) fd = opened->flags & O_APPEND ? fd_anonymous(opened->inode) : fd_ref(opened);
+    if (!fd)
+        return -ENOMEM;
+    change.fop = fop;
+    change.fd = fd;
+    (change.appends ? frwlock_write : frwlock_read)(&op->file->content);
+    int ret = (change.appends ? append_run : change_run)(op, &change, reply);
+    frwlock_unlock(&op->file->content);
+    return ret;
+}
