@@ -49,7 +49,7 @@ static int stat_work(struct posix *posix, struct call *call, const struct stat_a
     node_keep(posix, located.node);
     if (!in->xdata)
         return 0;
-    return xattr_answer(posix, call, located.node, &located.object, in->xdata, &out->xdata);
+    return xattr_answer_located(posix, call, &located, in->xdata, &out->xdata);
 }
 
 struct stat_frame {

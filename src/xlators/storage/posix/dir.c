@@ -119,6 +119,7 @@ struct reading {
 struct seen { /* what readdirp tells of an entry */
     struct stat st;
     gfid_t gfid;
+    uint64_t removals; /* posix->removals before it was seen */
 };
 
 /* Two calls by name, consistent only if no name changed meanwhile. */
@@ -140,7 +141,7 @@ static int see_pinned(int dir, const char *name, struct seen *seen)
 static int see(const struct reading *reading, const struct object *object, struct seen *seen)
 {
     struct posix *posix = reading->posix;
-    uint64_t removals = posix->removals;
+    uint64_t removals = seen->removals = posix->removals;
     bool is_quiet = posix->removing == 0;
 
     int ret = see_by_name(object, seen);
@@ -170,6 +171,16 @@ static void show_times(struct posix *posix, struct node *node, const struct obje
     iatt->atime = mdata.atime;
 }
 
+static bool name_has_changed(const struct posix *posix, const struct object *object,
+                             const struct seen *seen)
+{
+    gfid_t gfid;
+
+    if (posix->removing == 0 && posix->removals == seen->removals)
+        return false;
+    return object_gfid(object, &gfid) < 0 || !gfid_equal(&gfid, &seen->gfid);
+}
+
 static int tell(const struct reading *reading, const struct object *object,
                 const struct seen *seen, struct dirent_entry *entry)
 {
@@ -190,7 +201,10 @@ static int tell(const struct reading *reading, const struct object *object,
     entry->type = iatt_dtype(seen->st.st_mode);
     if (!reading->xdata)
         return 0;
-    return xattr_answer(posix, reading->call, node, object, reading->xdata, &entry->dict);
+    int ret = xattr_answer(posix, reading->call, node, object, reading->xdata, &entry->dict);
+    if (ret < 0 || name_has_changed(posix, object, seen))
+        *entry->stat = (struct iatt){}; /* the client will look it up */
+    return ret == -ENOMEM ? ret : 0;
 }
 
 static int add_entry(const struct reading *reading, const struct dirent64 *from)

@@ -242,6 +242,10 @@ static int lookup_work(struct posix *posix, struct call *call, const struct look
 {
     if (in->name && in->name[0])
         return lookup_entry(posix, call, in, ON_WORKER, out);
+    int ret = lookup_gfid(posix, call, in, out);
+    if (ret != -ESTALE)
+        return ret;
+    lookup_reply_fini(out); /* it lost its name meanwhile, but may still be open */
     return lookup_gfid(posix, call, in, out);
 }
 

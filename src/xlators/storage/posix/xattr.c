@@ -122,7 +122,7 @@ struct answer {
     struct dict **dict;
     char *names;              /* of the object's xattrs, read once */
     size_t names_bytes;
-    bool is_listed;
+    bool is_listed, has_too_many; /* to be listed: each is then asked for by name */
     unsigned patterns;
 };
 
@@ -148,6 +148,14 @@ static int answer_times(struct answer *answer)
     return ret < 0 ? ret : dict_set_bytes(*answer->dict, XATTR_MDATA, bytes, sizeof(bytes));
 }
 
+/* A failure must not look like an absent xattr: that means "not sharded" or "nothing pending". */
+static int answer_error(int ret)
+{
+    if (ret == -ENODATA || ret == -EOPNOTSUPP || ret == -ERANGE)
+        return 0;
+    return ret == -ENOENT ? -ESTALE : ret;
+}
+
 /* Stores one xattr in the answer; one that is not there is not an error. */
 static int answer_one(struct answer *answer, const char *name)
 {
@@ -160,7 +168,7 @@ static int answer_one(struct answer *answer, const char *name)
         return answer_times(answer);
     int ret = object_getxattr_all(answer->object, name, &value, &bytes);
     if (ret < 0)
-        return ret == -ENOMEM ? ret : 0;
+        return answer_error(ret);
     ret = answer_room(answer);
     return ret < 0 ? ret : dict_set_bytes(*answer->dict, name, value, (uint32_t)bytes);
 }
@@ -171,7 +179,8 @@ static int answer_list(struct answer *answer)
         return 0;
     int ret = object_listxattr_all(answer->object, &answer->names, &answer->names_bytes);
     answer->is_listed = true;
-    return ret == -ENOMEM ? ret : 0; /* none, or none that can be read */
+    answer->has_too_many = ret == -E2BIG;
+    return answer->has_too_many ? 0 : answer_error(ret);
 }
 
 #define FOR_EACH_NAME(name, names, bytes)                                                          \
@@ -248,7 +257,7 @@ static int answer_key(struct answer *answer, const char *key)
         return ret;
     if (strpbrk(key, "*?["))
         return answer_pattern(answer, key);
-    if (strcmp(key, XATTR_MDATA) != 0 && !is_present(answer, key))
+    if (strcmp(key, XATTR_MDATA) != 0 && !answer->has_too_many && !is_present(answer, key))
         return 0;
     return answer_one(answer, key);
 }
@@ -267,6 +276,18 @@ int xattr_answer(struct posix *posix, struct call *call, struct node *node,
         ret = answer_key(&answer, key);
     free(answer.names);
     return ret;
+}
+
+int xattr_answer_located(struct posix *posix, struct call *call, const struct located *located,
+                         const struct dict *asked, struct dict **ret_dict)
+{
+    LOCATED moved = {};
+
+    int ret = xattr_answer(posix, call, located->node, &located->object, asked, ret_dict);
+    if (ret != -ESTALE)
+        return ret;
+    ret = locate(posix, located->node->inode, &moved);
+    return ret < 0 ? ret : xattr_answer(posix, call, moved.node, &moved.object, asked, ret_dict);
 }
 
 /* --- gfid2path, pgfid ------------------------------------------------------------------------- */
