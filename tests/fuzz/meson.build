@@ -17,6 +17,7 @@ fuzz_targets = {
     'handshake_request': [mgmt],
     'lease_message': [fop, core],
     'peer': [mgmt, rpc, core],
+    'nfs': [nfs],
     'rpc_record': [graph, fop, rpc, core],
     'store': [mgmt, rpc, core],
     'upcall': [xlators, graph, fop, rpc, core],

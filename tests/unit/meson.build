@@ -28,6 +28,7 @@ unit_tests = {
     'server': [['auth', 'fdtable', 'gids', 'serve', 'sessions'],
                [fixture, sample, xlators, graph, fop, rpc, core]],
     'mgmt': [['log', 'pool'], [fake_store, mgmt, rpc, core]],
+    'nfs': [['server'], [nfs]],
     'rpc': [['conn', 'dict_wire', 'rpc', 'tls'], [rpc, core]],
     'volume': [['manager'], [volume, rpc, core]],
 }

@@ -1,0 +1,168 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""NLM 4 against the locks of a FUSE mount, and recovery through rpc.statd on both hosts."""
+import fcntl
+import os
+import socket
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import harness
+import nfs
+import oncrpc
+from nfs import eventually
+from oncrpc import hyper
+
+PORTMAP, STATD = (100000, 2), (100024, 1)
+TEST, LOCK, CANCEL, UNLOCK, GRANTED_CALL, LOCK_MSG, LOCK_RES = 1, 2, 3, 4, 5, 7, 12
+REBOOTED, SHARE, UNSHARE, NM_LOCK, FREE_ALL = 16, 20, 21, 22, 23
+GRANTED, DENIED, BLOCKED, GRACE, STALE, FAILED = 0, 1, 3, 4, 7, 9
+
+
+def portmap(host, procedure, program, port=0):
+    connection = oncrpc.Connection(host, 111, is_udp=True)
+    return connection.call(PORTMAP, procedure, program, socket.IPPROTO_UDP, port).word()
+
+
+def statd(host, procedure, *args):
+    connection = oncrpc.Connection(host, portmap(host, 3, STATD), is_udp=True)
+    return connection.call(STATD, procedure, *args)
+
+
+class Callbacks:
+    """The part of a client's lock manager that the server and rpc.statd call."""
+
+    def __init__(self):
+        self.sock = socket.socket(type=socket.SOCK_DGRAM)
+        self.sock.settimeout(nfs.LIMIT_S)
+        self.sock.bind(("", 0))
+        assert portmap("127.0.0.1", 1, nfs.NLM, self.sock.getsockname()[1])
+
+    def expect(self, procedure, answer=GRANTED, meanwhile=lambda: None):
+        """Returns the call's arguments."""
+        data, peer = self.sock.recvfrom(8192)
+        header = oncrpc.Reader(data).take("6I")
+        assert header[5] == procedure, header
+        meanwhile()
+        self.sock.sendto(oncrpc.pack(header[0], 1, 0, 0, 0, 0, b"", answer), peer)
+        return data[40:]
+
+
+class File:
+    """A file as processes on the NFS client see it, and open on the FUSE mount."""
+
+    def __init__(self, mount, name):
+        self.fd = os.open(f"{mount.dir}/{name}", os.O_RDWR | os.O_CREAT, 0o600)
+        self.handle = nfs.Client("s1").lookup(nfs.mount("s1", "/v"), name)
+
+    def call(self, procedure, *args, **more):
+        reply = oncrpc.Connection("s1", nfs.NLM_PORT, **more).call(nfs.NLM, procedure, b"id", *args)
+        assert procedure == LOCK_MSG or reply.opaque() == b"id"
+        return reply
+
+    def range(self, pid, start=0, size=0):
+        return "client", self.handle, f"{pid}@client", pid, hyper(start), hyper(size)
+
+    def lock(self, *where, block=False, exclusive=True, reclaim=False, state=1, **more):
+        return self.call(LOCK, block, exclusive, self.range(*where), reclaim, state, **more).word()
+
+    def unlock(self, *where):
+        return self.call(UNLOCK, self.range(*where)).word()
+
+    def is_free(self, start=0, size=0):
+        error = harness.errno_of(fcntl.lockf, self.fd, fcntl.LOCK_EX | fcntl.LOCK_NB, size, start)
+        fcntl.lockf(self.fd, fcntl.LOCK_UN)
+        return not error
+
+
+def locks_conflict_with_the_mount(test, file, *_):
+    test.equal([file.lock(1, 0, 30), file.lock(2, 29, 5), file.lock(2, 30, 5, is_udp=True)],
+               [GRANTED, DENIED, GRANTED], "two processes")
+    file.unlock(1, 10, 10)
+    test.equal([file.is_free(start, 10) for start in (0, 10, 20)], [False, True, False],
+               "the mount sees a split lock")
+    test.equal([file.unlock(1), file.unlock(2), file.is_free()], [GRANTED, GRANTED, True], "UNLOCK")
+    fcntl.lockf(file.fd, fcntl.LOCK_SH, 7, 100)
+    result, exclusive, _, _, start, size = file.call(TEST, True, file.range(1)).take("4I2Q")
+    test.equal((result, exclusive, start, size), (DENIED, 0, 100, 7), "TEST sees the mount's lock")
+    test.equal([file.lock(1), file.lock(1, 5, 2**64 - 1, exclusive=False)], [DENIED, GRANTED],
+               "readers share")
+    test.equal(file.lock(3, user=(7, 7)), FAILED, "a user without access")
+    test.equal(file.lock(4, reclaim=True), GRACE, "no reclaim without a restart")
+    file.handle = file.handle[:-8] + bytes(8)
+    test.equal(file.lock(1), STALE, "a forged handle")
+
+
+def blocked_locks_are_granted_later(test, file, callbacks, _):
+    def block(pid):
+        fcntl.lockf(file.fd, fcntl.LOCK_EX)
+        test.equal({file.lock(pid, block=True) for _ in range(2)}, {BLOCKED}, "the request blocks")
+
+    for pid in range(10, 10 + 4 * test.number(3, 100), 4):
+        block(pid)
+        file.call(CANCEL, True, True, file.range(pid))
+        block(pid + 1)
+        fcntl.lockf(file.fd, fcntl.LOCK_UN)
+        test.equal(callbacks.expect(GRANTED_CALL), oncrpc.pack(b"", True, file.range(pid + 1)),
+                   "the request that was not cancelled is granted")
+        test.equal(file.lock(pid + 2, block=True), BLOCKED, "its lock is held")
+        file.unlock(pid + 1)
+        callbacks.expect(GRANTED_CALL, DENIED)
+        eventually(test, file.is_free, True, "a lock that the client declines is released")
+        block(pid + 3)
+        fcntl.lockf(file.fd, fcntl.LOCK_UN)
+        callbacks.expect(GRANTED_CALL, DENIED, lambda: file.lock(pid + 3, block=True))
+        test.check(not harness.wait_for(file.is_free, 0.2)[0], "unless it has taken it by polling")
+        file.unlock(pid + 3)
+
+
+def messages_and_shares_work(test, file, callbacks, _):
+    def share(procedure, owner, deny, access):
+        return file.call(procedure, "client", file.handle, owner, deny, access, False).word()
+
+    file.call(LOCK_MSG, False, True, file.range(1, 0, 1), False, 1, is_udp=True)
+    test.equal(callbacks.expect(LOCK_RES), oncrpc.pack(b"id", GRANTED), "LOCK_MSG")
+    test.equal(file.call(NM_LOCK, False, True, file.range(2, 1), False, 1).word(), 0, "NM_LOCK")
+    test.equal([share(SHARE, "a", 2, 1), share(SHARE, "b", 0, 2), share(UNSHARE, "a", 2, 1),
+                share(SHARE, "b", 0, 2)], [GRANTED, DENIED, GRANTED, GRANTED], "shares")
+    oncrpc.Connection("s1", nfs.NLM_PORT).call(nfs.NLM, FREE_ALL, "client", 1)
+    test.equal((file.is_free(), share(SHARE, "a", 3, 3)), (True, GRANTED), "FREE_ALL")
+
+
+def rebooted_client_loses_its_locks(test, file, *_):
+    test.equal([file.lock(1, 0, 10), file.lock(2, 10, 10, state=3)], [GRANTED] * 2, "two locks")
+    statd("s1", 6, "client", 3)
+    eventually(test, lambda: file.is_free(0, 10), True, "the lock from before the reboot goes")
+    test.check(not file.is_free(10, 10), "the one taken since then stays")
+
+
+def locks_survive_restarts(test, file, callbacks, volume):
+    test.equal(statd("127.0.0.1", 2, "s1", "127.0.0.1", nfs.NLM, REBOOTED, (0,) * 4).word(), 0,
+               "the client monitors the server")
+    file.lock(1)
+    volume.bricks[0].kill()
+    test.check(not file.is_free(), "a lock survives the restart of a brick")
+    nfs.kill_server(volume.bricks[0].server)
+    callbacks.expect(REBOOTED)
+    test.equal([file.lock(2), file.lock(1, reclaim=True)], [GRACE, GRANTED], "only reclaims pass")
+    eventually(test, lambda: file.lock(2, is_udp=True), DENIED, "the grace period ends")
+    test.equal([file.is_free(), file.lock(2, block=True)], [False, BLOCKED], "the lock is back")
+
+
+def scenario(test):
+    pool, volume = nfs.export(test)
+    for host in (pool[0], pool.client):
+        nfs.start_rpcbind(host)
+        nfs.start_statd(host)
+    nfs.await_program(pool[0], "nlockmgr")
+    mount, callbacks = pool.mount("v"), Callbacks()
+    for check in (locks_conflict_with_the_mount, blocked_locks_are_granted_later,
+                  messages_and_shares_work, rebooted_client_loses_its_locks, locks_survive_restarts):
+        with test.step(check.__name__, limit=300):
+            file = File(mount, check.__name__)
+            check(test, file, callbacks, volume)
+            os.close(file.fd)
+    nfs.check_clean_stop(test, pool[0], starts=2)   # with one lock held and one blocked
+
+
+nfs.main(scenario, __doc__)
