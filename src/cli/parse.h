@@ -12,6 +12,8 @@ parse_fn volume_create_parse, volume_add_brick_parse;
 /* parse_bricks.c */
 parse_fn volume_remove_brick_parse, volume_replace_brick_parse, volume_reset_brick_parse,
     volume_log_parse;
+/* parse_heal.c */
+parse_fn volume_heal_parse;
 /* parse_option.c */
 parse_fn volume_set_parse, volume_reset_parse, volume_get_parse;
 /* parse_volume.c */
@@ -19,7 +21,7 @@ parse_fn volume_start_parse, volume_stop_parse, volume_delete_parse, volume_info
     volume_status_parse, volume_profile_parse, volume_top_parse, volume_statedump_parse,
     volume_clear_locks_parse, volume_barrier_parse, volume_sync_parse;
 /* parse_later.c: features that answer with what they need */
-parse_fn volume_heal_parse, volume_rebalance_parse, volume_quota_parse, volume_inode_quota_parse,
+parse_fn volume_rebalance_parse, volume_quota_parse, volume_inode_quota_parse,
     volume_bitrot_parse, snapshot_parse, geo_replication_parse, nfs_ganesha_parse;
 /* parse_other.c */
 parse_fn pool_survive_parse;

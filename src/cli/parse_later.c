@@ -13,43 +13,7 @@ static const char *arg(const struct order *order, unsigned index)
     return index < order->count ? order->args[index] : "";
 }
 
-/* --- heal and rebalance ----------------------------------------------------------------------- */
-
-/* Once a program of its own: it complains on stdout. */
-static const struct order_kind heal_info = {
-    .pattern = "volume heal <VOLNAME> info [summary | split-brain]",
-    .command = "volume-heal",
-    .flags = ORDER_IS_LONG | ORDER_XML_FAILS | ORDER_ERRNO_ENDS,
-    .failed_too = "$m\nVolume heal failed.",
-    .show_xml = heal_info_xml,
-};
-
-enum order_next volume_heal_parse(struct order *order)
-{
-    static const char *const verbs[] = {
-        "enable", "disable", "full", "statistics", "info", "split-brain", "granular-entry-heal",
-        NULL
-    };
-    static const char *const doings[] = {
-        "Enable heal",
-        "Disable heal",
-        "Launching heal operation to perform full self heal",
-        "Gathering crawl statistics",
-        "Gathering list of entries to be healed",
-        "Healing of files in split-brain",
-        "Changing granular entry heal",
-    };
-    int verb = order->count > 1 ? word_choose(order->args[1], verbs) : 0;
-
-    if (verb < 0 || (order->count > 1 && !*arg(order, 2) && verb > 4) || !volume_take(order))
-        return ORDER_USAGE;
-    order->doing = order->count > 1 ? doings[verb]
-                                    : "Launching heal operation to perform index self heal";
-    if (order->count > 1 && verb == 4)
-        order->kind = &heal_info;
-    words_take(order);
-    return ORDER_SEND;
-}
+/* --- rebalance -------------------------------------------------------------------------------- */
 
 enum order_next volume_rebalance_parse(struct order *order)
 {

@@ -293,14 +293,3 @@ int quota_xml(const struct order *order)
     int status = xml_print(xml);
     return status || ret != -2 ? status : 2;
 }
-
-int heal_info_xml(const struct order *order)
-{
-    struct xml *xml = xml_new_bare("cliOutput", true);
-
-    xml_open(xml, "healInfo");
-    xml_text(xml, "bricks", "%s", "");
-    xml_close(xml);
-    xml_envelope(xml, order->reply, NULL);
-    return xml_print(xml);
-}

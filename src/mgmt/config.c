@@ -187,6 +187,21 @@ struct brick *volume_add_brick(struct volume *volume, const char *host, const ch
     return brick;
 }
 
+void volume_drop_brick(struct volume *volume, unsigned index)
+{
+    struct brick *brick = &volume->bricks[index];
+    size_t bytes = brick->id ? strlen(brick->id) : 0;
+
+    assert(index < volume->brick_count);
+    for (unsigned i = volume->others.count; bytes > 0 && i-- > 0;) {
+        const char *key = volume->others.pairs[i].key;
+        if (strncmp(key, brick->id, bytes) == 0 && key[bytes] == '/')
+            option_set_drop(&volume->others, key);
+    }
+    brick_fini(brick);
+    memmove(brick, brick + 1, (--volume->brick_count - index) * sizeof(*brick));
+}
+
 int volume_find_brick(const struct volume *volume, const char *name)
 {
     for (unsigned i = 0; i < volume->brick_count; i++) {

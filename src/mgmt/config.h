@@ -87,6 +87,8 @@ must_check int volume_set_option(struct volume *volume, const char *key, const c
 void volume_drop_option(struct volume *volume, const char *key) nowait;
 /* At the end; host and path are copied, the rest is to be filled in. NULL: no memory. */
 struct brick *volume_add_brick(struct volume *volume, const char *host, const char *path) nowait;
+/* Also drops what `others` keeps of it. Later bricks move up. */
+void volume_drop_brick(struct volume *volume, unsigned index) nowait;
 /* The index of HOST:/path, or -ENOENT. */
 int volume_find_brick(const struct volume *volume, const char *name) nowait;
 /* Whether its process has to run. */

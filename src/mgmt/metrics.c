@@ -4,6 +4,7 @@
 #include "core/metrics.h"
 #include "graph/page.h"
 #include "mgmt/daemon.h"
+#include "mgmt/heal_service.h"
 
 enum {
     SILENT_LIMIT_S = 1, /* of one brick */
@@ -146,6 +147,7 @@ void glusterd_page(FILE *out, void *arg)
         if (config->volumes[i]->status == VOLUME_STARTED)
             sources_add(glusterd, config->volumes[i], request, until_ns, sources);
     graph_page(out, "brick_", sources);
+    heal_service_page(out, glusterd, until_ns);
     json_decref(sources);
     json_decref(request);
     rpc_server_get_stats(daemon->remote, &stats);

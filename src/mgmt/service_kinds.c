@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The table of daemons that glusterd supervises. */
+#include "mgmt/heal_service.h"
 #include "mgmt/nfs_service.h"
 #include "mgmt/services.h"
 
@@ -13,6 +14,17 @@ const struct service_kind service_kinds[] = {
         .is_wanted = nfs_service_is_wanted,
         .is_listed = nfs_service_is_wanted,
         .port = nfs_service_port,
+    },
+    {
+        .name = "shd",
+        .is_per_volume = true,
+        .volfile_id = "shd/%v",
+        .pid_file = "shd/%v/%v-shd.pid",
+        .log_file = "glustershd.log",
+        .arguments = { "--xlator-option", "*-replicate-*.node-uuid=%n", "--process-name",
+                       "glustershd" },
+        .is_wanted = heal_service_is_wanted,
+        .is_listed = heal_service_is_enabled,
     },
     { 0 },
 };

@@ -148,7 +148,7 @@ REFUSED = """
     volume delete v
     volume delete nosuch
     volume add-brick v HOST:NEW force
-    volume add-brick v replica 2 HOST:NEW force
+    volume add-brick v replica 3 HOST:NEW force
     volume add-brick v HOST:USED force
     volume remove-brick v HOST:USED force
     volume remove-brick v HOST:NEW force

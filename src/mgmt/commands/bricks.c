@@ -14,6 +14,9 @@
 
 json_t *volume_add_bricks(const json_t *request, void *arg)
 {
+    if (replica_count_changes(request, arg))
+        return replica_count_raise(request, arg);
+
     const struct glusterd *glusterd = arg;
     const char *name = command_text(request, "volume", "");
     AUTO(config) config = pool_get(glusterd->pool);
@@ -27,6 +30,9 @@ json_t *volume_add_bricks(const json_t *request, void *arg)
 
 json_t *volume_remove_bricks(const json_t *request, void *arg)
 {
+    if (replica_count_changes(request, arg))
+        return replica_count_lower(request, arg);
+
     const struct glusterd *glusterd = arg;
     const char *name = command_text(request, "volume", ""),
                *verb = command_text(request, "verb", "");

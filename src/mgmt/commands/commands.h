@@ -16,6 +16,13 @@ command_fn volume_set, volume_reset, volume_get, volume_options;
 command_fn volume_status, get_state, service_status_here;
 /* bricks.c */
 command_fn volume_add_bricks, volume_remove_bricks;
+/* heal.c */
+command_fn volume_heal, heal_ask_here;
+/* replica_count.c: add-brick and remove-brick when they change the replica count */
+bool replica_count_changes(const json_t *request, void *arg);
+command_fn replica_count_raise, replica_count_lower;
+/* replica_member.c */
+command_fn brick_is_empty_here, brick_accuse_here;
 /* exchange.c */
 command_fn volume_replace_brick, volume_reset_brick;
 /* upkeep.c */
@@ -33,4 +40,4 @@ command_fn pool_adopt;
 /* lookups.c */
 command_fn getwd_get, getspec, portmap;
 /* later.c */
-command_fn volume_heal, volume_rebalance, volume_quota, volume_bitrot, snapshot, geo_replication;
+command_fn volume_rebalance, volume_quota, volume_bitrot, snapshot, geo_replication;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* volume-replace-brick, volume-reset-brick (spec/cli.md 8.3). A reset takes a brick out of a volume
  * that goes on, so that its disk can be worked on, and puts it in again, under another name of its
- * server if that has changed. To fill a new brick from others needs copies, which this version does
- * not have. */
+ * server if that has changed. In a replicated volume, self-heal fills the new or emptied brick. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,9 +9,13 @@
 #include "core/env.h"
 #include "core/log.h"
 #include "mgmt/commands/brick_dir.h"
+#include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/replica_member.h"
+#include "mgmt/commands/servers.h"
+#include "mgmt/heal_service.h"
 
 enum { EXCHANGE_LIMIT_S = 60 };
 
@@ -34,6 +37,32 @@ static int brick_asked(struct change *change, struct brick **ret_brick)
     return 0;
 }
 
+/* The new brick inherits the id, and with it what the other bricks have pending for the old one. */
+static int brick_swap(struct change *change, unsigned index)
+{
+    struct volume *volume = change->volume;
+    unsigned last = volume->brick_count;
+    json_auto_t *ids = json_pack("[o]", heal_brick_id(volume, index));
+    int ret = ids ? member_check_dispensable(change, ids) : -ENOMEM;
+
+    if (ret == 0)
+        ret = brick_list_append(change, volume, command_text(change->request, "new-brick", ""));
+    if (ret == 0)
+        ret = brick_list_prepare(change, volume, last);
+    if (ret == 0)
+        ret = member_check_empty(change, &volume->bricks[last]);
+    if (ret < 0)
+        return ret;
+    struct brick fresh = volume->bricks[last];
+    free(fresh.id);
+    fresh.id = strdup(json_string_value(json_array_get(ids, 0)));
+    fresh.is_decommissioned = volume->bricks[index].is_decommissioned;
+    volume->bricks[last] = volume->bricks[index];
+    volume->bricks[index] = fresh;
+    volume_drop_brick(volume, last);
+    return fresh.id ? member_accuse(change, index, 1) : -ENOMEM;
+}
+
 static int replace_prepare(struct change *change)
 {
     struct brick *brick;
@@ -45,15 +74,24 @@ static int replace_prepare(struct change *change)
         return refuse(change, "replace-brick is not permitted on distribute only volumes. Please "
                               "use add-brick and remove-brick operations instead.");
     change->error = ERROR_MANAGEMENT;
-    return refuse(change, "Filling a new brick from the others needs cluster/replicate or "
-                          "cluster/disperse, which this version does not have");
+    if (change->volume->type == VOLUME_DISPERSE)
+        return refuse(change, "Filling a new brick from the others needs cluster/disperse, which "
+                              "this version does not have");
+    return brick_swap(change, (unsigned)(brick - change->volume->bricks));
 }
 
 json_t *volume_replace_brick(const json_t *request, void *arg)
 {
     CHANGE change = change_of(arg, request, NULL);
+    int ret = change_run(&change, replace_prepare);
+    if (ret < 0)
+        return change_answer(&change, ret);
 
-    return change_answer(&change, change_run(&change, replace_prepare));
+    ret = members_await(&change);
+    /* Again: until it stopped, the old brick may have been healed in the new one's place. */
+    int index = brick_name_find(change.volume, command_text(request, "new-brick", ""));
+    int accused = index < 0 ? index : member_accuse(&change, (unsigned)index, 1);
+    return change_answer(&change, ret < 0 ? ret : accused);
 }
 
 /* --- reset ------------------------------------------------------------------------------------ */
@@ -61,6 +99,7 @@ json_t *volume_replace_brick(const json_t *request, void *arg)
 struct resetting {
     struct change change;
     char *host, *path;  /* of the brick, as it was */
+    gfid_t node;
 };
 
 static int out_prepare(struct change *change)
@@ -103,7 +142,8 @@ static int new_name_take(struct change *change, struct brick *brick)
     if (strcmp(path, brick->path) != 0)
         return refuse(change, "When destination brick is new, please use gluster volume "
                               "replace-brick <volname> <src-brick> <dst-brick> commit force");
-    if (!command_truth(change->request, "force"))
+    if (!command_truth(change->request, "force") &&
+        (change->volume->type != VOLUME_REPLICATE || member_check_empty(change, brick) < 0))
         return refuse(change, "Brick not available.It may be containing or be contained by an "
                               "existing brick.Use 'force' option to override this.");
     ret = brick_name_check(change, host, path);
@@ -111,6 +151,9 @@ static int new_name_take(struct change *change, struct brick *brick)
         ret = family_check(change, host);
     if (ret < 0)
         return ret;
+    gfid_t node;
+    if (server_of_host(change->glusterd, host, &node) < 0 || !gfid_equal(&node, &brick->node))
+        return refuse(change, "%s is not the brick's server: use replace-brick", host);
     free(brick->host);
     brick->host = TAKE(host);
     return 0;
@@ -126,6 +169,7 @@ static int in_prepare(struct change *change)
         return ret;
     free(resetting->host);
     free(resetting->path);
+    resetting->node = brick->node;
     resetting->host = strdup(brick->host);
     resetting->path = strdup(brick->path);
     if (!resetting->host || !resetting->path)
@@ -133,6 +177,8 @@ static int in_prepare(struct change *change)
     ret = new_name_take(change, brick);
     if (ret == 0)
         ret = brick_dir_check(change, brick, true);
+    if (ret == 0 && change->volume->type == VOLUME_REPLICATE)
+        ret = member_accuse(change, (unsigned)(brick - change->volume->bricks), 1);
     if (ret == 0)
         brick->is_out = false;
     return ret;
@@ -146,7 +192,8 @@ static int undo_prepare(struct change *change)
 
     for (unsigned i = 0; volume && i < volume->brick_count; i++) {
         struct brick *brick = &volume->bricks[i];
-        if (strcmp(brick->path, resetting->path) != 0)
+        if (strcmp(brick->path, resetting->path) != 0 ||
+            !gfid_equal(&brick->node, &resetting->node))
             continue;
         free(brick->host);
         brick->host = strdup(resetting->host);
@@ -161,6 +208,7 @@ static void in_undo(struct resetting *resetting)
 {
     struct resetting undo = { .host = TAKE(resetting->host), .path = TAKE(resetting->path) };
 
+    undo.node = resetting->node;
     undo.change = change_of(resetting->change.glusterd, resetting->change.request, NULL);
     int ret = change_run(&undo.change, undo_prepare);
     if (ret < 0)
@@ -176,8 +224,8 @@ static int brick_await(struct change *change, bool is_start)
 {
     char error[BRICKS_ERROR_SIZE] = "";
 
-    int ret = bricks_wait(change->glusterd->bricks, change->volume,
-                          env_now_ns() + EXCHANGE_LIMIT_S * NS_PER_S, error);
+    int ret = servers_wait_bricks(change->glusterd, change->volume,
+                                  env_now_ns() + EXCHANGE_LIMIT_S * NS_PER_S, error);
     return ret < 0 ? refuse(change, "%s%s",
                             is_start ? "The brick is taken out, but its process has not ended yet: "
                                      : "",

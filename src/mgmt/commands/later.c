@@ -43,28 +43,6 @@ static bool is_distribute(const json_t *request, void *arg, unsigned *ret_bricks
     return volume && volume->type == VOLUME_DISTRIBUTE;
 }
 
-json_t *volume_heal(const json_t *request, void *arg)
-{
-    const char *verb = json_string_value(json_array_get(json_object_get(request, "words"), 1));
-    bool is_info = verb && strcmp(verb, "info") == 0;
-    unsigned bricks;
-    json_t *error = unknown_refusal(request, arg, is_info ? ENOENT : ERROR_MANAGEMENT);
-
-    if (error)
-        return error;
-    if (is_info && is_distribute(request, arg, &bricks))
-        return command_error(-1, EINVAL,
-                             "This command is supported for only volumes of replicate/disperse "
-                             "type. Volume %s is not of type replicate/disperse",
-                             command_text(request, "volume", ""));
-    if (!is_info && is_distribute(request, arg, &bricks)) /* it has no copies to make equal */
-        return command_error(-1, ERROR_MANAGEMENT,
-                             "Self-heal-daemon is disabled. Heal will not be triggered on volume "
-                             "%s",
-                             command_text(request, "volume", ""));
-    return NEEDS("Healing needs cluster/replicate or cluster/disperse");
-}
-
 json_t *volume_rebalance(const json_t *request, void *arg)
 {
     unsigned bricks;

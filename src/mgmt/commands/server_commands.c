@@ -19,5 +19,8 @@ const struct command server_commands[] = {
     { "peers-refresh", peers_refresh_here, 0 },
     { "volume-forget", volume_forget_here, 0 },
     { "service-status", service_status_here, COMMAND_READS },
+    { "heal-ask", heal_ask_here, COMMAND_READS },
+    { "brick-is-empty", brick_is_empty_here, COMMAND_READS },
+    { "brick-accuse", brick_accuse_here, 0 },
     { 0 },
 };

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "mgmt/commands/replica_member.h"
+
+#include <dirent.h>
+#include <endian.h>
+#include <errno.h>
+#include <limits.h>
+#include <string.h>
+
+#include "mgmt/commands/ask.h"
+#include "mgmt/commands/commands.h"
+#include "mgmt/commands/servers.h"
+#include "mgmt/heal_service.h"
+
+enum {
+    MEMBER_LIMIT_S = 60,
+    CHANGELOG_WORDS = 3
+};
+
+struct disk_step {
+    const json_t *request;
+    int ret;
+};
+
+static json_t *disk_step_run(const json_t *request, hop_fn *job)
+{
+    struct disk_step step = { .request = request };
+
+    hop(pool_default(), job, &step);
+    return step.ret < 0 ? command_error(-1, -step.ret, "%s", strerror(-step.ret)) : command_ok();
+}
+
+static void empty_job(void *arg)
+{
+    struct disk_step *step = arg;
+    DIR *dir = opendir(command_text(step->request, "path", ""));
+
+    if (!dir) {
+        step->ret = -errno;
+        return;
+    }
+    if (env_fgetxattr(dirfd(dir), "trusted.gfid", NULL, 0) >= 0)
+        step->ret = -ENOTEMPTY;
+    for (const struct dirent *entry; step->ret == 0 && (entry = readdir(dir));)
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+            strcmp(entry->d_name, BRICK_STORE) != 0 && strcmp(entry->d_name, "lost+found") != 0)
+            step->ret = -ENOTEMPTY;
+    closedir(dir);
+}
+
+json_t *brick_is_empty_here(const json_t *request, void *arg)
+{
+    (void)arg;
+    return disk_step_run(request, empty_job);
+}
+
+int member_check_empty(struct change *change, const struct brick *brick)
+{
+    json_t *request = json_pack("{s:s, s:s}", "command", "brick-is-empty", "path", brick->path);
+    json_auto_t *reply = server_call(change->glusterd, &brick->node, request,
+                                     env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+
+    if (command_number(reply, "ret", -1) == 0)
+        return 0;
+    return refuse(change, "A new replica needs a new, empty directory. %s:%s: %s", brick->host,
+                  brick->path, command_text(reply, "message", ""));
+}
+
+static int root_accuse(const char *path, const char *volume_id, const char *brick_id)
+{
+    AUTO_FD fd = brick_dir_open(path);
+    uint32_t counts[CHANGELOG_WORDS] = { 0 };
+    char key[XATTR_NAME_MAX + 2], text[UUID_TEXT_SIZE];
+    gfid_t label;
+    int ret = fd < 0 ? fd : brick_dir_label(fd, &label);
+
+    if (ret < 0 || strcmp(gfid_format(&label, text), volume_id) != 0)
+        return ret < 0 ? ret : -ESTALE;
+    snprintf(key, sizeof(key), "trusted.afr.%s", brick_id);
+    ssize_t bytes = env_fgetxattr(fd, key, counts, sizeof(counts));
+    if (bytes < 0 && bytes != -ENODATA)
+        return (int)bytes;
+    for (unsigned i = 0; i < CHANGELOG_WORDS; i++)
+        counts[i] = htobe32(be32toh(counts[i]) + 1);
+    ret = env_fsetxattr(fd, key, counts, sizeof(counts), 0);
+    return ret < 0 ? ret : env_fsync(fd, false);
+}
+
+static void accuse_job(void *arg)
+{
+    struct disk_step *step = arg;
+
+    step->ret = root_accuse(command_text(step->request, "path", ""),
+                            command_text(step->request, "volume-id", ""),
+                            command_text(step->request, "accused", ""));
+}
+
+json_t *brick_accuse_here(const json_t *request, void *arg)
+{
+    (void)arg;
+    return disk_step_run(request, accuse_job);
+}
+
+static bool brick_accuses(struct change *change, unsigned accuser, unsigned accused)
+{
+    const struct brick *brick = &change->volume->bricks[accuser];
+    char id[UUID_TEXT_SIZE];
+    json_t *request = json_pack("{s:s, s:s, s:s, s:o}", "command", "brick-accuse", "path",
+                                brick->path, "volume-id", gfid_format(&change->volume->id, id),
+                                "accused", heal_brick_id(change->volume, accused));
+    json_auto_t *reply = server_call(change->glusterd, &brick->node, request,
+                                     env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+
+    return command_number(reply, "ret", -1) == 0;
+}
+
+int member_accuse(struct change *change, unsigned first, unsigned count)
+{
+    const struct volume *volume = change->volume;
+    unsigned start = first - first % volume->replica, end = start + volume->replica;
+
+    for (unsigned accused = first; accused < first + count; accused++) {
+        bool has_source = false;
+        for (unsigned i = start; i < end; i++)
+            if ((i < first || i >= first + count) && brick_accuses(change, i, accused))
+                has_source |= i < end - volume->arbiter;
+        if (!has_source)
+            return refuse(change, "No brick from which %s:%s could be filled is available",
+                          volume->bricks[accused].host, volume->bricks[accused].path);
+    }
+    return 0;
+}
+
+int member_check_dispensable(struct change *change, const json_t *leaving)
+{
+    if (change->volume->status == VOLUME_CREATED)
+        return 0;
+    if (change->volume->status != VOLUME_STARTED)
+        return refuse(change, "Start volume %s first, so that pending heals can be checked",
+                      change->name);
+    for (size_t i = 0; i < json_array_size(leaving); i++) {
+        json_t *fields = json_pack("{s:O, s:O, s:i}", "brick", json_array_get(leaving, i),
+                                   "leaving", leaving, "bytes-max", 1);
+        json_auto_t *reply = heal_service_ask(change->glusterd, change->volume, "heal-last-copies",
+                                              fields, MEMBER_LIMIT_S);
+        long long count = command_number(reply, "last-copy", 0);
+        if (command_number(reply, "ret", -1) != 0)
+            return refuse(change, "Cannot check for pending heals. %s",
+                          command_text(reply, "message", ""));
+        if (count > 0)
+            return refuse(change,
+                          "The remaining bricks lack changes to %lld entries, such as %s. Wait "
+                          "until 'gluster volume heal %s info' lists none.",
+                          count,
+                          command_text(json_array_get(json_object_get(reply, "entries"), 0), "path",
+                                       ""),
+                          change->name);
+    }
+    return 0;
+}
+
+int members_await(struct change *change)
+{
+    uint64_t until_ns = env_now_ns() + MEMBER_LIMIT_S * NS_PER_S;
+    char error[BRICKS_ERROR_SIZE] = "";
+
+    brick_dirs_keep(&change->dirs); /* the volume has them now, whatever follows */
+    int ret = servers_wait_bricks(change->glusterd, change->volume, until_ns, error);
+    services_wait(change->glusterd->services, change->volume, until_ns);
+    if (ret < 0)
+        return refuse(change, "The volume was changed, but not all of its bricks run: %s",
+                      error[0] ? error : strerror(-ret));
+    return 0;
+}

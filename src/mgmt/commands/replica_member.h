@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What keeps data safe while a brick joins or leaves a replica set. All but the last function are
+ * for a prepare function, and refuse the change when they fail. */
+#pragma once
+
+#include "mgmt/commands/change.h"
+
+/* Heal would delete foreign files on a new brick, and take old replicas there for current ones. */
+must_check int member_check_empty(struct change *change, const struct brick *brick);
+/* Refuses if a connected brick among `leaving` (brick ids) has changes that the others lack. */
+must_check int member_check_dispensable(struct change *change, const json_t *leaving);
+/* Makes the other bricks of the set accuse `count` bricks from `first` on of lacking everything.
+ * It writes to their root directories, so that the marks precede the new bricks' first request. */
+must_check int member_accuse(struct change *change, unsigned first, unsigned count);
+/* After the change: waits for the bricks and the heal daemon. */
+must_check int members_await(struct change *change);

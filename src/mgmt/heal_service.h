@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The self-heal daemon as glusterd sees it. One runs on every server for each started replicated
+ * volume. While healing is disabled it heals nothing, but still answers `volume heal VOLUME info`. */
+#pragma once
+
+#include <stdio.h>
+
+#include "mgmt/glusterd.h"
+
+bool heal_service_is_wanted(const struct config *config, const struct volume *volume) nowait;
+bool heal_service_is_enabled(const struct config *config, const struct volume *volume) nowait;
+/* Asks this server's daemon. Takes `fields`; returns the reply or an error reply. */
+json_t *heal_service_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,
+                         json_t *fields, unsigned limit_s);
+/* The name by which daemons and changelogs know a brick. */
+json_t *heal_brick_id(const struct volume *volume, unsigned index) nowait;
+/* Prometheus figures for this server's bricks. */
+void heal_service_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns);
