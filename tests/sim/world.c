@@ -38,6 +38,8 @@ struct graph *brick_graph;
 const char *mount_options = "";
 
 static char scratch[PATH_BYTES], directory[PATH_BYTES + 8], attic[PATH_BYTES + 8];
+static char numbered[SIM_HOSTS_MAX][PATH_BYTES + 24];
+static unsigned numbered_count;
 
 static const char brick_text[] =
     "volume posix\n type storage/posix\n option directory %s\n option health-check-interval 0\n"
@@ -182,15 +184,27 @@ static void clear_handles(int dir, const struct dirent64 *entry)
 }
 
 /* Leaves what an empty brick has: the handle of its root, and directories for others. */
-static void clear_brick(void)
+static void clear_brick(const char *brick)
 {
     char path[2 * PATH_BYTES];
-    each_entry(AT_FDCWD, directory, ".glusterfs", remove_one);
-    snprintf(path, sizeof(path), "%s/.glusterfs", directory);
+    each_entry(AT_FDCWD, brick, ".glusterfs", remove_one);
+    snprintf(path, sizeof(path), "%s/.glusterfs", brick);
     each_entry(AT_FDCWD, path, "", clear_handles);
-    snprintf(path, sizeof(path), "%s/.glusterfs/00/00", directory);
+    snprintf(path, sizeof(path), "%s/.glusterfs/00/00", brick);
     each_entry(AT_FDCWD, path, "00000000-0000-0000-0000-000000000001", remove_one);
-    (void)removexattr(directory, "trusted.glusterfs.mdata"); /* may have none */
+    (void)removexattr(brick, "trusted.glusterfs.mdata"); /* may have none */
+}
+
+static void clear_numbered_bricks(void)
+{
+    char names[4096];
+    for (unsigned i = 0; i < numbered_count; i++) {
+        ssize_t bytes = listxattr(numbered[i], names, sizeof(names));
+        for (const char *name = names; name < names + bytes; name += strlen(name) + 1)
+            if (strncmp(name, "trusted.afr.", 12) == 0)
+                (void)removexattr(numbered[i], name);
+        clear_brick(numbered[i]);
+    }
 }
 
 int seed_run(uint64_t seed, void (*story)(void))
@@ -204,8 +218,9 @@ int seed_run(uint64_t seed, void (*story)(void))
         run_here(seed);
     if (pid < 0 || waitpid(pid, &status, 0) != pid)
         return EXIT_WRONG;
+    clear_numbered_bricks();
     if (is_prepared)
-        clear_brick();
+        clear_brick(directory);
     else
         clear(directory);
     clear(attic);
@@ -450,6 +465,30 @@ void world_prepare(void)
     is_prepared = mkdir(directory, 0755) == 0;
     if (!is_prepared || seed_run(0, prepare) != 0)
         exit(2);
+}
+
+void world_prepare_bricks(unsigned count, void (*start_all)(void))
+{
+    for (numbered_count = 0; numbered_count < count; numbered_count++) {
+        snprintf(numbered[numbered_count], sizeof(numbered[0]), "%s%u", directory, numbered_count);
+        if (mkdir(numbered[numbered_count], 0755) < 0)
+            exit(2);
+    }
+    if (seed_run(0, start_all) != 0)
+        exit(2);
+}
+
+const char *world_brick_directory(unsigned index)
+{
+    return numbered[index];
+}
+
+void world_open_disk(unsigned index, unsigned host)
+{
+    char own_attic[2 * PATH_BYTES];
+    snprintf(own_attic, sizeof(own_attic), "%s/%u", attic, index);
+    if (mkdir(own_attic, 0700) < 0 || sim_disk_open(host, numbered[index], own_attic) < 0)
+        wrong("no simulated disk: %s", strerror(errno));
 }
 
 static void on_event(struct graph *graph, enum xlator_event event, void *data)

@@ -35,6 +35,10 @@ void world_open(void); /* first of all: it may start the program anew, with addr
 void world_close(void);
 /* Begins each seed with a brick's empty directory, not with nothing: makes seeds a third faster. */
 void world_prepare(void);
+/* The same for several bricks, which start_all must start once. A seed opens each one's disk. */
+void world_prepare_bricks(unsigned count, void (*start_all)(void));
+const char *world_brick_directory(unsigned index);
+void world_open_disk(unsigned index, unsigned host);
 /* 0: the story came to its end; else what it gave to _exit, or a signal's number + 128. */
 must_check int seed_run(uint64_t seed, void (*story)(void));
 uint64_t seed_digest(void); /* of all that the last one did: the same when it is run again */

@@ -80,7 +80,7 @@ static int release(struct replica_view *view, enum fop op, const void *args, voi
     if (done)
         return fanout_take(fan, replica_first(done), reply);
     int ret = replica_error(fan, view->rep->all);
-    return ret == -ENOTCONN ? 0 : ret;
+    return ret == -ENOTCONN || replica_is_absent(ret) ? 0 : ret;
 }
 
 static int take_on(const struct replica_view *view, unsigned child, bool is_first, enum fop op,
@@ -141,6 +141,8 @@ int replicate_lock(struct replicate *rep, struct call *call, enum fop op, const 
         sources_invalidate(rep, fop_subject(op, args)); /* see the last holder's writes */
     else if (granted)
         fanout_free(replica_fanout(&view, granted, op, &unlock));
+    if (replica_is_absent(ret) && names_restore(rep, fop_subject(op, args)))
+        return -ENOTCONN; /* makes the caller try again */
     return ret;
 }
 

@@ -39,19 +39,21 @@ int replicate_read(struct replicate *rep, struct call *call, enum fop op, const 
     }
 }
 
-/* A brick that does not have the file yet still counts toward quorum. */
+/* A brick that does not have the file yet counts toward quorum; one that has deleted it does not. */
 int replicate_on_all(struct replicate *rep, struct call *call, enum fop op, const void *args,
                      void *reply)
 {
     struct replica_view view = replica_view_of(rep, call);
     AUTO(fanout) fan = replica_fanout(&view, view.members, op, args);
     replica_set done = replica_succeeded(fan), answered = done | replica_absent(fan);
-    const struct inode *inode = fop_subject(op, args);
+    struct inode *inode = fop_subject(op, args);
 
     if (!replica_is_quorum(rep, answered))
         return replica_error(fan, rep->all & ~answered);
     if (!(done & rep->data_bricks))
         return replica_error(fan, rep->data_bricks);
+    if (!replica_is_quorum(rep, done) && !(inode && names_restore(rep, inode)))
+        return -ESTALE;
     return fanout_take(fan, sources_choose(rep, inode ? &inode->gfid : &gfid_root, done), reply);
 }
 

@@ -168,8 +168,8 @@ static bool rfd_number(struct remote *remote, const struct remote_fd *rfd, uint3
 }
 
 /* Not opened here, or not on this connection: opens it now, or does without. */
-static int number_anew(struct remote *remote, enum fop op, struct remote_fd *rfd,
-                       uint32_t generation, int64_t *ret_number)
+static int number_anew(struct remote *remote, const struct call *call, enum fop op,
+                       struct remote_fd *rfd, uint32_t generation, int64_t *ret_number)
 {
     bool is_bad;
     int ret = rfd_open(remote, rfd, generation);
@@ -177,6 +177,8 @@ static int number_anew(struct remote *remote, enum fop op, struct remote_fd *rfd
         return 0;
     if (ret == -ENOTCONN || ret == -ETIMEDOUT)
         return ret;
+    if (call->fail_fast && (ret == -ENOENT || ret == -ESTALE))
+        return ret; /* a replica that lacks the file, as opposed to one that lost a lock */
     *ret_number = FD_ANONYMOUS;
     return may_be_anonymous(op) ? 0 : -EBADFD;
 }
@@ -194,7 +196,7 @@ int remote_fd_number(struct remote *remote, const struct call *call, enum fop op
         return -ENOMEM;
     if (rfd_number(remote, rfd, generation, ret_number, &is_bad))
         return 0;
-    return is_bad ? -EBADFD : number_anew(remote, op, rfd, generation, ret_number);
+    return is_bad ? -EBADFD : number_anew(remote, call, op, rfd, generation, ret_number);
 }
 
 /* Between connections nobody can be told: a brick that keeps our files hears of it from the next

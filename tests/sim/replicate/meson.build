@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+sim_replicas = static_library('sim-replicas', 'compare.c', 'replicas.c', '../world.c',
+    dependencies: [xlators])
+sim_faults = executable('sim-replicate-faults', 'faults.c', 'planted.c', 'workload.c',
+    link_with: sim_replicas, dependencies: [xlators])
+test('sim/replicate-faults', sim_faults, args: ['1', '60'], suite: 'sim', timeout: 600)
+test('sim/replicate-scenarios',
+    executable('sim-replicate-scenarios', 'scenarios.c', link_with: sim_replicas,
+        dependencies: [xlators]),
+    suite: 'sim', timeout: 600)

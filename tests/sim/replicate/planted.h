@@ -1,0 +1,8 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Bugs that the simulation must find. Each disables one safeguard. */
+#pragma once
+
+#include <stdbool.h>
+
+/* Returns false if there is no bug of that name. */
+bool plant_bug(const char *name);
