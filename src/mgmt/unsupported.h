@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Kinds of volumes whose bricks must not start, because clients would lose data on them. The table
- * is unsupported.def. */
+ * is in scripts/gluster-migration-check. */
 #pragma once
 
 #include "mgmt/config.h"

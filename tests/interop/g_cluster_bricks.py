@@ -21,7 +21,8 @@ LIMIT_S = 120
 MIB = 1 << 20
 TYPES = {"replicate": ("replica 3", 3), "arbiter": ("replica 3 arbiter 1", 3),
          "disperse": ("disperse 3 redundancy 1", 3), "shard": ("replica 3", 3),
-         "distribute": ("", 2)}
+         "distribute": ("", 2), "thin-arbiter": ("replica 2 thin-arbiter 1", 2)}
+THIN_ARBITER_PORT = 24020
 EDITS = """
     echo one > appended$1; echo two >> appended$1; echo $1 >> log
     mkdir -p d/sub$1/deep; touch d/new$1 d/old$(($1 + 1)); rm -f d/old$1
@@ -95,8 +96,11 @@ class Volume:
         self.test.equal(trees.differences(snapshot(self.dir), snapshot(self.model)), [], what)
 
     def pending(self):
-        return [path for index in ("xattrop", "dirty")
-                for path in glob.glob(f"{self.root}/b*/.glusterfs/indices/{index}/????????-*")]
+        blamed = [key for path in glob.glob(self.test.scratch + "/thin-arbiter/trusted.afr.*")
+                  for key in os.listxattr(path) if ".afr." in key and any(os.getxattr(path, key))]
+        return blamed + [
+            path for index in ("xattrop", "dirty")
+            for path in glob.glob(f"{self.root}/b*/.glusterfs/indices/{index}/????????-*")]
 
     def heal(self):
         def is_healed():
@@ -105,8 +109,8 @@ class Volume:
 
         harness.wait_for(is_healed, LIMIT_S)
         self.test.require(not self.pending(), f"heal ends\n{self.pending()}")
-        self.test.equal(self.gluster("heal v info").count("Number of entries: 0"), 3,
-                        "heal info reads the empty indices")
+        self.test.equal(self.gluster("heal v info").count("Number of entries: 0"),
+                        len(self.bricks), "heal info reads the empty indices")
 
 
 def truncate_open_file(path, size):
@@ -195,7 +199,32 @@ def files_survive_growing_and_shrinking(test, volume):
     volume.compare("remove-brick loses nothing")
 
 
+def start_thin_arbiter(test):
+    """With the volfile that GlusterFS ships. Returns its name for `volume create`."""
+    directory = test.fresh_dir("thin-arbiter")
+    os.mkdir(directory + "/.glusterfs")
+    volfile = genuine.read("/etc/glusterfs/thin-arbiter.vol").replace(
+        "/mnt/thin-arbiter", directory)
+    test.brick(test.args.brick, dir=directory, port=THIN_ARBITER_PORT, volfile=volfile,
+               extra_args=[f"--xlator-option=ta-server.transport.socket.listen-port="
+                           f"{THIN_ARBITER_PORT}"])
+    return f"{harness.ADDRESS}:{directory}"
+
+
+def stale_brick_alone_accepts_no_write(test, volume):
+    volume.kill(volume.bricks[0])
+    test.run(["dd", f"of={volume.dir}/log", "conv=notrunc,fsync"], input=b"new")
+    volume.kill(volume.bricks[1])
+    volume.start(volume.bricks[0])
+    with contextlib.suppress(harness.Failed):
+        volume.remount()
+    result = test.run(["dd", f"of={volume.dir}/log", "conv=nocreat,notrunc,fsync"], input=b"old",
+                      ok=None)
+    test.check(result.status != 0, "the thin arbiter prevents a split brain")
+
+
 CHECKS = {
+    "thin-arbiter": [healed_brick_replaces_another, stale_brick_alone_accepts_no_write],
     "replicate": [busy_writer_yields_its_lock, healed_brick_replaces_another],
     "arbiter": [healed_brick_replaces_another, arbiter_stores_no_data],
     "disperse": [busy_writer_yields_its_lock, healed_brick_replaces_another],
@@ -209,7 +238,10 @@ def story(test):
     with test.step("a tree is copied", limit=600):
         test.run(["mount", "--bind", test.fresh_dir("logs"), "/var/log/glusterfs"])
         genuine.glusterd_start(test)
-        volume.gluster(f"create v {layout} {volume.new_bricks(count)} force")
+        arbiter = start_thin_arbiter(test) if test.args.type == "thin-arbiter" else ""
+        volume.gluster(f"create v {layout} {volume.new_bricks(count)} {arbiter} force")
+        if arbiter:
+            volume.gluster(f"set v client.ta-brick-port {THIN_ARBITER_PORT}")
         if test.args.type == "shard":
             volume.gluster("set v features.shard on features.shard-block-size 4MB")
         volume.gluster("start v")

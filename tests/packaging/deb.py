@@ -126,6 +126,15 @@ def make_genuine_pool(system):
     end_daemons()
 
 
+def refusal_keeps_glusterfs(test, system):
+    snapshot = system.path("var/lib/glusterd/snaps/monday")
+    os.makedirs(snapshot)
+    text = system.run("sh", "-c", "dpkg -i /tmp/mortar-server_*.deb", ok=(1,))
+    test.check("snapshot monday" in text, "installation lists what cannot be served\n" + text)
+    test.check(system.has("glusterfs-server"), "and leaves GlusterFS in place")
+    os.rmdir(snapshot)
+
+
 def install_build(test, system):
     """What a build of now is, as the guide says it."""
     test.run([MAKE, harness.build_dir()], limit=1400)
@@ -133,6 +142,8 @@ def install_build(test, system):
     test.equal(len(packages), len(OURS + LIBRARY), "packages")
     for package in packages:
         shutil.copy(package, system.path("tmp"))
+    if system.has("glusterfs-server"):
+        refusal_keeps_glusterfs(test, system)
     system.run(*APT, "install", *("/tmp/" + os.path.basename(package) for package in packages))
     for package in OURS + LIBRARY:
         test.check(system.has(package), package + " is installed")

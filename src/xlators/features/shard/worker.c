@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Background fibers. They pass the graph's gate like any caller, and never wait for a lost brick. */
+/* Background fibers. They pass the graph's gate like any caller and never wait for a lost brick. */
 #include <errno.h>
 
 #include "graph/gate.h"

@@ -1,0 +1,51 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""gluster-migration-check on a GlusterFS server, and glusterd's refusal of an unsafe volume."""
+import os
+import sys
+
+ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+sys.path.insert(0, ROOT + "/tests/lib")
+import cluster
+import harness
+
+CHECK = os.path.realpath(ROOT + "/scripts/gluster-migration-check")
+
+
+def create(pool, name, volume_type, *option):
+    words, count = cluster.layout(volume_type)
+    bricks = pool.new_bricks(count)
+    pool[0].gluster("volume", "create", name, *words, *(one.name for one in bricks), "force")
+    if option:
+        pool[0].gluster("volume", "set", name, *option)
+    return bricks
+
+
+def story(test):
+    with test.step("supported volumes pass", limit=300):
+        pool = cluster.Cluster(test, servers=1, kind="genuine")
+        server = pool[0]
+        create(pool, "images", "replica 3", "features.shard", "on", "features.trash", "Off")
+        test.equal(server.run([CHECK], ok=None).status, 0, "a sharded replica 3")
+        test.equal(test.run([CHECK, server.dir], ok=None).status, 2, "a wrong directory fails")
+    with test.step("unsupported ones are listed", limit=300):
+        create(pool, "coded", "disperse 3")
+        brick, = create(pool, "cloud", "distribute 1", "features.cloudsync", "enable")
+        text = server.run([CHECK], ok=(1,)).text
+        test.equal([line for line in text.splitlines() if line.startswith(" ")], [
+            "  volume cloud: files kept in another store (features.cloudsync=enable)",
+            "  volume coded: mounting and healing of dispersed volumes (disperse_count=3)",
+        ], "each finding names its volume")
+        test.check("install glusterfs-server" in text, "the way back is given")
+    with test.step("an unsafe volume does not start", limit=300):
+        server.kill()
+        server.start("ours")
+        text = server.try_gluster("volume", "start", "cloud", ok=(1,)).text
+        test.check("files kept in another store" in text and "install glusterfs-server" in text,
+                   "the reason and the way back are given\n" + text)
+        test.equal(server.pids(brick.dir), [], "no brick runs")
+        server.gluster("volume", "start", "images")
+
+
+if __name__ == "__main__":
+    harness.main(story, __doc__)
