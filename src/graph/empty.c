@@ -62,33 +62,6 @@ static int empty_reconfigure(struct xlator *xl, const struct option_set *set)
     return switches_check(xl);
 }
 
-static void distribute_dump(struct xlator *xl, struct dump *dump)
-{
-    char key[64];
-
-    dump_section(dump, "xlator.cluster.dht.%s.priv", xl->name);
-    dump_value(dump, "subvol_cnt", "%u", xl->child_count);
-    for (uint32_t i = 0; i < xl->child_count; i++) {
-        snprintf(key, sizeof(key), "subvolumes[%u]", i);
-        dump_value(dump, key, "%s.%s", xl->children[i]->type->name, xl->children[i]->name);
-        snprintf(key, sizeof(key), "subvolume_status[%u]", i);
-        dump_value(dump, key, "%d", xl->children[i]->told == EVENT_CHILD_UP);
-    }
-}
-
-static int distribute_init(struct xlator *xl)
-{
-    if (xl->child_count > 1) {
-        log_error(xl, 0,
-                  "%s over %u subvolumes: files cannot be distributed in this version, "
-                  "only a single subvolume passes through",
-                  xl->type->name, xl->child_count);
-        return -EOPNOTSUPP;
-    }
-    return empty_init(xl);
-}
-
-
 /* --- features/trash --------------------------------------------------------------------------- */
 
 static const struct option trash_options[] = {
@@ -273,52 +246,6 @@ static const struct xlator_type sdfs = {
     .children_max = 1,
     .init = empty_init,
     .reconfigure = empty_reconfigure,
-};
-
-/* --- cluster/distribute ----------------------------------------------------------------------- */
-
-static const struct option distribute_options[] = {
-    ROW(OPT_STR, "lookup-unhashed", .fallback = "on", .values = (const char *const[]){ "auto",
-        "yes", "no", "enable", "disable", "1", "0", "on", "off", NULL }),
-    ROW(OPT_BOOL, "lookup-optimize", .fallback = "on"),
-    ROW(OPT_PERCENT_OR_SIZE, "min-free-disk", .fallback = "10%"),
-    ROW(OPT_PERCENT, "min-free-inodes", .fallback = "5%"),
-    ROW(OPT_BOOL, "unhashed-sticky-bit", .fallback = "off"),
-    ROW(OPT_BOOL, "use-readdirp", .fallback = "on"),
-    ROW(OPT_BOOL, "assert-no-child-down", .fallback = "off"),
-    ROW(OPT_INT, "directory-layout-spread", .min = 1),
-    ROW(OPT_ANY, "decommissioned-bricks"),
-    ROW(OPT_INT, "rebalance-cmd"),
-    ROW(OPT_INT, "commit-hash"),
-    ROW(OPT_STR, "node-uuid"),
-    ROW(OPT_BOOL, "rebalance-stats", .fallback = "off"),
-    ROW(OPT_BOOL, "readdir-optimize", .fallback = "off"),
-    ROW(OPT_STR, "rsync-hash-regex"),
-    ROW(OPT_STR, "extra-hash-regex"),
-    ROW(OPT_STR, "rebalance-filter"),
-    ROW(OPT_STR, "xattr-name", .fallback = "trusted.glusterfs.dht"),
-    ROW(OPT_BOOL, "weighted-rebalance", .fallback = "on"),
-    ROW(OPT_XLATOR, "local-volume-name"),
-    ROW(OPT_ANY, "pattern.switch.case"),
-    ROW(OPT_BOOL, "randomize-hash-range-by-gfid", .fallback = "off"),
-    ROW(OPT_STR, "rebal-throttle", .fallback = "normal"),
-    ROW(OPT_BOOL, "lock-migration", .fallback = "off"),
-    ROW(OPT_BOOL, "force-migration", .fallback = "off"),
-    ROW(OPT_BOOL, "ensure-durability", .fallback = "on"),
-    ROW(OPT_BOOL, "rmdir-optimize", .fallback = "on"),
-    OPTION_END,
-};
-
-static const struct xlator_type distribute = {
-    .name = "cluster/distribute",
-    .aliases = { "cluster/dht", "cluster/nufa", "cluster/switch" },
-    .options = distribute_options,
-    .empty_because = "with one subvolume there is nothing to distribute",
-    .children_min = 1,
-    .children_max = UINT32_MAX,
-    .init = distribute_init,
-    .reconfigure = empty_reconfigure,
-    .dump = distribute_dump,
 };
 
 /* --- performance/write-behind ----------------------------------------------------------------- */
@@ -645,7 +572,6 @@ const struct xlator_type *const registry_empty[] = {
     &simple_quota,
     &namespace,
     &sdfs,
-    &distribute,
     &write_behind,
     &read_ahead,
     &readdir_ahead,

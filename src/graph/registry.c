@@ -9,6 +9,7 @@
 /* Defined by the translators. */
 #define REAL(name) extern const struct xlator_type name
 REAL(xlator_storage_posix);
+REAL(xlator_cluster_distribute);
 REAL(xlator_protocol_client);
 REAL(xlator_cluster_replicate);
 REAL(xlator_protocol_server);
@@ -33,10 +34,12 @@ REAL(xlator_debug_trace);
 
 static const struct {
     const char *name;
-    const char *aliases[2];
+    const char *aliases[3];
     const struct xlator_type *type;
 } real[] = {
     { "storage/posix", { 0 }, &xlator_storage_posix },
+    { "cluster/distribute", { "cluster/dht", "cluster/nufa", "cluster/switch" },
+      &xlator_cluster_distribute },
     { "protocol/client", { 0 }, &xlator_protocol_client },
     { "protocol/server", { 0 }, &xlator_protocol_server },
     { "cluster/replicate", { "cluster/afr" }, &xlator_cluster_replicate },

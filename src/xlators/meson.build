@@ -38,8 +38,11 @@ xlator_sources = files(
     'performance/io-threads/io-threads.c',
     'protocol/server/answers.c',
     'protocol/server/auth.c',
+    'protocol/server/dirty_ranges.c',
     'protocol/server/exports.c',
     'protocol/server/fdtable.c',
+    'protocol/server/fence.c',
+    'protocol/server/fence_commands.c',
     'protocol/server/handshake.c',
     'protocol/server/later.c',
     'protocol/server/lease_admin.c',
@@ -55,6 +58,7 @@ xlator_sources = files(
 subdir('features/shard')
 subdir('storage/posix')
 subdir('cluster/replicate')
+subdir('cluster/distribute')
 subdir('mount/fuse')
 subdir('protocol/client')
 xlators_lib = static_library('xlators', xlator_sources,

@@ -263,7 +263,7 @@ def headers_alone(tree):
 
 def translators(tree):
     """Every real translator: those of the registry and those that a file defines."""
-    registered = set(re.findall(r'\{ "([a-z]+/[a-z0-9-]+)", \{[^}]*\}, &xlator_\w+ \}',
+    registered = set(re.findall(r'\{ "([a-z]+/[a-z0-9-]+)", \{[^}]*\},\s+&xlator_\w+ \}',
                                 tree.text(REGISTRY))) if REGISTRY in tree.paths else set()
     defined = {}
     for path in tree.c_files("src/xlators"):

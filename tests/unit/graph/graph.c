@@ -285,9 +285,6 @@ static void refusal_story(void *arg)
           "0-w: option trash on: deleted files cannot be kept in this version" },
         { SINK "volume q type features/quota option server-quota on subvolumes leaf end-volume",
           "limits cannot be enforced in this version" },
-        { SINK "volume l2 type debug/sink option x y end-volume\n"
-               "volume d type cluster/distribute subvolumes leaf l2 end-volume",
-          "0-d: cluster/distribute over 2 subvolumes" },
     };
     struct graph_config config = { 0 };
     (void)arg;

@@ -419,8 +419,7 @@ static int serving_call(struct serving *serving)
 {
     struct session *session = serving->session;
 
-    return graph_call(session->server->graph, &session->export_, &serving->call, serving->op,
-                      &serving->args, &serving->reply);
+    return fence_call(session, &serving->call, serving->op, &serving->args, &serving->reply);
 }
 
 /* --- what was done and is asked for again ----------------------------------------------------- */

@@ -204,6 +204,7 @@ static int server_init(struct xlator *xl)
     if (ret < 0)
         return ret;
     sessions_init(&server->kept);
+    fences_init(&server->fences);
     tidings_init(&server->tidings);
     gids_cache_init(&server->gids);
     server_nowhere_init(xl);
@@ -292,6 +293,7 @@ static void server_fini(struct xlator *xl)
     server->rpc = NULL;
     later_lanes_fini(server->later);
     sessions_fini(&server->kept);
+    fences_clear(&server->fences);
     gids_cache_fini(&server->gids);
 }
 

@@ -8,6 +8,7 @@
 #include "rpc/server.h"
 #include "xlators/protocol/server/answers.h"
 #include "xlators/protocol/server/fdtable.h"
+#include "xlators/protocol/server/fence.h"
 #include "xlators/protocol/server/later.h"
 #include "xlators/protocol/server/sessions.h"
 #include "xlators/protocol/server/tidings.h"
@@ -32,6 +33,7 @@ struct server {
     char boot[UUID_TEXT_SIZE];     /* of this host, for clients */
     struct later_lane later[LANES_MAX]; /* those who wait for locks */
     struct tidings tidings;
+    struct fences fences;
     struct same_host *same_host;   /* NULL: all clients use the configured transport */
     _Atomic unsigned suspended_rights; /* enum bypass: not granted for a while after a recall */
     _Atomic uint64_t suspended_until_ns;

@@ -24,6 +24,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration.h"
+#include "xlators/storage/posix/seal.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
 
@@ -120,6 +121,8 @@ static mode_t without_umask(const struct birth *birth, mode_t mode, mode_t umask
 
 static mode_t file_mode(const struct birth *birth, mode_t mode, mode_t umask)
 {
+    if (mode == LINKTO_MODE && dict_get(birth->xdata, LINKTO_XATTR))
+        return mode;
     mode = without_umask(birth, mode, umask);
     return ((mode & ~0777u) | (mode & 0777 & (mode_t)birth->posix->create_mask)) |
            (mode_t)birth->posix->force_create_mode;
@@ -136,7 +139,7 @@ static mode_t directory_mode(const struct birth *birth, mode_t mode, mode_t umas
 /* Root may do anything, and so does the daemon for it: no other identity is needed. */
 static bool is_root(const struct birth *birth)
 {
-    return birth->call->uid == 0 || birth->skips_permissions;
+    return birth->call->uid == 0 || birth->skips_permissions || birth->call->pid == PID_REBALANCE;
 }
 
 /* What the daemon makes has the caller's owner and group already. */
@@ -207,7 +210,8 @@ static int make_node(const struct birth *birth, int dir, const char *name, dev_t
     if (target)
         return env_symlinkat(target, dir, name);
     bool is_whiteout = S_ISCHR(birth->mode) && dev == 0; /* Linux lets anyone create one */
-    if ((S_ISCHR(birth->mode) || S_ISBLK(birth->mode)) && birth->call->uid != 0 && !is_whiteout)
+    if ((S_ISCHR(birth->mode) || S_ISBLK(birth->mode)) && birth->call->uid != 0 && !is_whiteout &&
+        birth->call->pid != PID_REBALANCE)
         return -EPERM;
     return env_mknodat(dir, name, birth->mode, dev);
 }

@@ -13,6 +13,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration.h"
+#include "xlators/storage/posix/seal.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
 
@@ -296,7 +297,11 @@ static int is_kept_by_request(const struct victim *victim, const struct dict *xd
 
     if (dict_get(xdata, "unlink-only-if-dht-linkto-file") && !is_linkto)
         return -EBUSY;
-    if (dict_get(xdata, "dont-unlink-for-open-fd") && victim->node->opens > 0)
+    if (dict_get(xdata, PARENT_LAYOUT_KEY) && (is_linkto || !victim->is_last))
+        return -EBUSY;
+    /* A GlusterFS client takes a sealed copy for a stale linkto file. */
+    if (dict_get(xdata, "dont-unlink-for-open-fd") &&
+        (victim->node->opens > 0 || object_getxattr(&victim->object, MIGRATION_XATTR, NULL, 0) > 0))
         return -EBUSY;
     return 0;
 }
@@ -370,7 +375,9 @@ static int unlink_work(struct posix *posix, struct call *call, const struct unli
         .name = in->name, .keeper = -1,
     };
     STRIPES_HELD held = names_lock(posix, &in->parent->gfid, in->name);
-    ret = victim_find(&victim);
+    ret = parent_layout_check(parent.dir->fd, in->xdata);
+    if (ret == 0)
+        ret = victim_find(&victim);
     if (ret < 0)
         return ret;
     if (S_ISDIR(victim.st.st_mode))

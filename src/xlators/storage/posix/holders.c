@@ -9,6 +9,7 @@
 
 #include "graph/ipc.h"
 #include "xlators/storage/posix/posix.h"
+#include "xlators/storage/posix/seal.h"
 
 enum { DIR_MODE = 0700, FILE_MODE = 0600 };
 
@@ -125,6 +126,10 @@ static int ipc_work(struct posix *posix, struct call *call, const struct ipc_arg
     switch (in->op) {
     case 0: /* registrations of translators that this brick does not have (changelog, upcall) */
         return 0;
+    case MIGRATION_SEAL:
+    case MIGRATION_UNSEAL:
+    case MIGRATION_CANCEL:
+        return seal_command(posix, in);
     case IPC_HOLDER_ADD:
         return add(posix, in->xdata);
     case IPC_HOLDER_DROP:

@@ -13,6 +13,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration.h"
+#include "xlators/storage/posix/seal.h"
 #include "xlators/storage/posix/xattr.h"
 
 /* What is answered from caches on the lane must not wait: -EAGAIN then means "ask a worker".
@@ -191,6 +192,8 @@ static int lookup_entry(struct posix *posix, struct call *call, const struct loo
     if (ret < 0)
         return ret;
     ret = lookup_named(posix, call, in, dir, where, out);
+    if ((ret >= 0 || ret == -ENOENT) && parent_layout_check(dir->fd, in->xdata) < 0)
+        return -EREMCHG;
     if (ret < 0)
         return ret;
     ret = env_fstat(dir->fd, &st);

@@ -22,6 +22,7 @@ xlator_sources += files(
     'object.c',
     'owner.c',
     'posix.c',
+    'seal.c',
     'simple.c',
     'unlinked.c',
     'virtual.c',

@@ -13,6 +13,7 @@
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/seal.h"
 
 static bool begins(const char *text, const char *with)
 {
@@ -243,6 +244,8 @@ static int answer_attribute(struct answer *answer, const char *key)
 
 static int answer_key(struct answer *answer, const char *key)
 {
+    if (strcmp(key, MIGRATION_SUPPORT_KEY) == 0)
+        return answer_room(answer) < 0 ? -ENOMEM : dict_set_uint(*answer->dict, key, 1);
     if (strcmp(key, "list-xattr") == 0)
         return answer_all(answer);
     if (strcmp(key, "glusterfs.open-fd-count") == 0 ||

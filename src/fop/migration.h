@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What cluster/distribute and the bricks share: linkto files, layout checks and the commands that
+ * migrate a file (docs/spec/mortar-migration.md). */
+#pragma once
+
+#include <sys/stat.h>
+
+#include "core/dict.h"
+
+#define LAYOUT_XATTR "trusted.glusterfs.dht"
+#define LINKTO_XATTR "trusted.glusterfs.dht.linkto"
+#define MIGRATION_XATTR "trusted.mortar.migration"
+
+/* LOOKUP: a brick that supports everything in this file returns the key. */
+#define MIGRATION_SUPPORT_KEY "mortar.distribute"
+/* LOOKUP, UNLINK: fail with -EREMCHG unless the parent has this layout. UNLINK also fails, with
+ * -EBUSY, for a linkto file and for a file with several names. */
+#define PARENT_LAYOUT_KEY "mortar.parent-layout"
+/* UNLINK: the file has been migrated to another brick. */
+#define MIGRATED_KEY "mortar.migrated"
+/* READDIRP reply: milliseconds since a file last left this brick. */
+#define MIGRATED_AGO_KEY "mortar.migrated-ago"
+
+/* Operations of FOP_IPC. */
+enum migration_command {
+    MIGRATION_TRACK = 0x4d6f0201, /* start recording which ranges other clients change */
+    MIGRATION_CHANGES,            /* return and reset those ranges */
+    MIGRATION_FREEZE,             /* hold back other clients' requests, then like CHANGES */
+    MIGRATION_SEAL,               /* turn a copy into a linkto file that keeps its data */
+    MIGRATION_END,                /* stop tracking and release held requests */
+    MIGRATION_UNSEAL,             /* make a sealed copy the authoritative one */
+    MIGRATION_CANCEL,             /* make sure that a sealed copy is never unsealed */
+};
+
+#define MIGRATION_GFID_KEY "gfid"
+#define MIGRATION_RECORD_KEY "record" /* SEAL, UNSEAL, CANCEL */
+#define MIGRATION_LINKTO_KEY "linkto" /* SEAL */
+#define MIGRATION_NAMES_KEY "names"   /* SEAL: the expected number of hard links */
+#define MIGRATION_SOURCE_KEY "source" /* SEAL: this copy is the source, and must be frozen */
+#define MIGRATION_LIMIT_KEY "limit"   /* CHANGES: slow writers down above so many changed bytes */
+#define MIGRATION_RANGES_KEY "ranges" /* reply: struct migration_range[] */
+#define MIGRATION_USERS_KEY "users"   /* reply of END: other clients that have the file open */
+
+enum {
+    LINKTO_MODE = S_IFREG | S_ISVTX,
+    UPCALL_MIGRATED = 0x10000, /* flag of an invalidation: reopen the file at its new place */
+    MIGRATION_NAME_SIZE = 256,
+    MIGRATION_RECORD_SIZE = 2 * MIGRATION_NAME_SIZE + 64,
+};
+
+struct migration_range { /* big-endian on the wire */
+    uint64_t start, end; /* end is exclusive */
+};
+
+/* The value of MIGRATION_XATTR. It is the same on both sealed copies. */
+struct migration_record {
+    gfid_t id;
+    uint32_t mode; /* the permission bits to restore */
+    char source[MIGRATION_NAME_SIZE], target[MIGRATION_NAME_SIZE];
+};
+
+void migration_record_format(const struct migration_record *record,
+                             char text[MIGRATION_RECORD_SIZE]) nowait;
+/* -EINVAL: text is NULL, malformed or the record of a cancelled copy. */
+must_check int migration_record_parse(const char *text, struct migration_record *ret_record) nowait;
+
+static inline bool is_migration_command(int32_t op)
+{
+    return op >= MIGRATION_TRACK && op <= MIGRATION_CANCEL;
+}

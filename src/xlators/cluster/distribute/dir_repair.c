@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Repair of a directory after add-brick, after a subvolume was down, or after a client died in the
+ * middle of MKDIR, RMDIR or RENAME. A repair that fails is tried again by the next lookup. */
+#include <endian.h>
+#include <stdlib.h>
+
+#include "xlators/cluster/distribute/directory.h"
+
+enum {
+    OWNER_AND_MODE = VALID_MODE | VALID_UID | VALID_GID
+};
+
+static int read_attributes(struct subvol *subvol, struct inode *dir, struct lookup_reply *out)
+{
+    AUTO(dict) xdata = dict_new();
+    const struct lookup_args args = { .inode = dir, .name = "", .xdata = xdata };
+    struct call admin = dht_admin();
+
+    if (!xdata || dict_set_int(xdata, "list-xattr", 1) < 0)
+        return -ENOMEM;
+    return fop_lookup(subvol->xl, &admin, &args, out);
+}
+
+int dht_dir_copy_attributes(struct dht *dht, const struct dir_view *view, struct subvol *to,
+                            bool with_times)
+{
+    DHT_REPLY(lookup) want = { 0 };
+    DHT_REPLY(lookup) have = { 0 };
+    AUTO(dict) set = dict_new();
+    AUTO(dict) remove = dict_new();
+    struct call admin = dht_admin();
+
+    int ret = set && remove ? read_attributes(to, view->inode, &have) : -ENOMEM;
+    if (ret >= 0)
+        ret = read_attributes(dht->subvol[view->best], view->inode, &want);
+    if (ret >= 0)
+        ret = dht_xattrs_diff(want.xdata, have.xdata, set, remove);
+    const struct removexattr_args removal = { .inode = view->inode, .name = "", .xdata = remove };
+    const struct setxattr_args xattrs = { .inode = view->inode, .dict = set };
+    const struct setattr_args attributes = {
+        .inode = view->inode,
+        .stat = want.stat,
+        .valid = OWNER_AND_MODE | (with_times ? VALID_ATIME | VALID_MTIME : 0),
+    };
+    if (ret >= 0 && dict_count(remove) > 0)
+        ret = dht_run(to->xl, &admin, FOP_REMOVEXATTR, &removal);
+    if (ret >= 0)
+        ret = dht_run(to->xl, &admin, FOP_SETATTR, &attributes);
+    if (ret >= 0 && dict_count(set) > 0)
+        ret = dht_run(to->xl, &admin, FOP_SETXATTR, &xattrs);
+    return ret;
+}
+
+static int32_t pending_changes(const struct dir_view *view)
+{
+    const struct dict_value *value = dict_get(view->fan->leg[view->best].reply.lookup.xdata,
+                                              MDS_XATTR);
+    uint32_t count = 0;
+
+    if (value && value->data && value->bytes == sizeof(count))
+        memcpy(&count, value->data, sizeof(count));
+    return (int32_t)be32toh(count);
+}
+
+static bool attributes_differ(const struct dir_view *view, uint32_t index)
+{
+    const struct iatt *stat = &view->fan->leg[index].reply.lookup.stat;
+
+    if (view->layout->authority < 0 || index == view->best ||
+        !range_has_dir(&view->layout->range[index]))
+        return false;
+    return stat->mode != view->stat.mode || stat->uid != view->stat.uid ||
+           stat->gid != view->stat.gid ||
+           (pending_changes(view) != 0 && layout_count(view->layout, RANGE_UNKNOWN) == 0);
+}
+
+static void repair_attributes(struct dht *dht, struct dir_view *view)
+{
+    LOCKSET locks = lockset_init(dht);
+    bool is_needed = false, is_done = true;
+
+    for (uint32_t i = 0; i < dht->count; i++)
+        is_needed |= attributes_differ(view, i);
+    if (!is_needed)
+        return;
+    lockset_add_attributes(&locks, dht->subvol[view->best], view->inode);
+    if (lockset_take(&locks) < 0 || dht_dir_read(dht, view->inode, view) < 0)
+        return;
+    for (uint32_t i = 0; i < dht->count; i++)
+        if (attributes_differ(view, i))
+            is_done &= dht_dir_copy_attributes(dht, view, dht->subvol[i], false) >= 0;
+    if (is_done && pending_changes(view) != 0 && layout_count(view->layout, RANGE_UNKNOWN) == 0)
+        dht_dir_add_pending(dht->subvol[view->best], view->inode,
+                            (int32_t)(0u - (uint32_t)pending_changes(view)));
+}
+
+/* The subvolume has the directory under another name: a rename was interrupted. */
+static int finish_rename(struct subvol *subvol, const struct dht_entry *entry, struct inode *dir)
+{
+    const struct lookup_args up = { .parent = dir, .name = ".." };
+    AUTO_FREE char *path = dht_dir_path(subvol, dir);
+    DHT_REPLY(lookup) found = { 0 };
+    struct call admin = dht_admin();
+
+    int ret = path ? fop_lookup(subvol->xl, &admin, &up, &found) : -ESTALE;
+    if (ret < 0)
+        return ret;
+    AUTO(inode) parent = inode_get(dir->table, &found.stat.gfid);
+    const struct rename_args args = { .oldparent = parent,
+                                      .oldname = strrchr(path, '/') + 1,
+                                      .newparent = entry->parent,
+                                      .newname = entry->name };
+    return parent ? dht_run(subvol->xl, &admin, FOP_RENAME, &args) : -ENOMEM;
+}
+
+/* The layout comes last, from dht_layout_repair, which also copies the attributes. */
+static int create_missing(struct call *call, struct subvol *subvol, const struct dht_entry *entry,
+                          const struct dir_view *view)
+{
+    AUTO(dict) xdata = dict_new();
+    const struct mkdir_args args = { .parent = entry->parent,
+                                     .name = entry->name,
+                                     .mode = view->stat.mode & 07777,
+                                     .xdata = xdata };
+    const struct lookup_args by_gfid = { .inode = view->inode, .name = "" };
+    struct call admin = dht_admin();
+
+    if (!xdata || dict_set_gfid(xdata, DHT_GFID_KEY, &view->inode->gfid) < 0 ||
+        dict_set_str(xdata, DHT_INTERNAL_KEY, "yes") < 0)
+        return -ENOMEM;
+    if (view->fan->leg[subvol->index].ret >= 0)
+        dht_linkto_remove(call, subvol, entry);
+    int ret = dht_run(subvol->xl, &admin, FOP_LOOKUP, &by_gfid);
+    if (ret == 0)
+        return finish_rename(subvol, entry, view->inode);
+    return dht_is_absent(ret) ? dht_run(subvol->xl, &admin, FOP_MKDIR, &args) : ret;
+}
+
+void dht_dir_create_missing(struct dht *dht, struct call *call, const struct dht_entry *entry,
+                            const struct dir_view *view)
+{
+    for (uint32_t i = 0; i < dht->count; i++) {
+        if (view->layout->range[i].state != RANGE_MISSING)
+            continue;
+        int ret = create_missing(call, dht->subvol[i], entry, view);
+        if (ret < 0)
+            log_debug(dht->xl, ret, "cannot create directory %s on %s", entry->name,
+                      dht->subvol[i]->xl->name);
+    }
+}
+
+static bool layout_needs_repair(const struct layout *layout)
+{
+    return layout_count(layout, RANGE_UNKNOWN) == 0 &&
+           (layout_count(layout, RANGE_UNSET) > 0 || !layout_is_complete(layout));
+}
+
+static bool needs_repair(const struct layout *layout)
+{
+    return layout_needs_repair(layout) ||
+           (layout_count(layout, RANGE_MISSING) > 0 && layout_count(layout, RANGE_UNKNOWN) == 0);
+}
+
+static void repair_layout(struct dht *dht, struct dir_view *view)
+{
+    char gfid[UUID_TEXT_SIZE];
+
+    if (!layout_needs_repair(view->layout))
+        return;
+    int ret = dht_layout_edit(dht, view, dht_layout_repair, NULL);
+    if (ret < 0)
+        log_debug(dht->xl, ret, "cannot repair the layout of %s",
+                  gfid_format(&view->inode->gfid, gfid));
+}
+
+/* The name's lock waits for a MKDIR, RMDIR or RENAME that is still running. */
+static int repair_name(struct dht *dht, struct call *call, const struct lookup_args *in,
+                       struct dir_view *view)
+{
+    DHT_ENTRY entry = { .parent = in->parent, .name = in->name };
+    LOCKSET locks = lockset_init(dht);
+    const gfid_t gfid = view->inode->gfid;
+
+    if (dht_entries_lock(dht, call, &locks, &entry, 1) < 0)
+        return 0;
+    int ret = dht_dir_view(dht, call, in, &gfid, view);
+    if (ret < 0 || layout_count(view->layout, RANGE_MISSING) == 0)
+        return ret;
+    dht_dir_create_missing(dht, call, &entry, view);
+    return dht_dir_read(dht, view->inode, view);
+}
+
+/* Looks up each directory from the root down, which repairs them all. */
+static void repair_path(struct dht *dht, const struct dir_view *view)
+{
+    AUTO_FREE char *path = dht_dir_path(dht->subvol[view->best], view->inode);
+    AUTO(inode) dir = inode_get(view->inode->table, &gfid_root);
+    struct call admin = dht_admin();
+
+    for (char *rest = path ? path + 1 : NULL; rest && dir;) {
+        const struct lookup_args args = { .parent = dir, .name = strsep(&rest, "/") };
+        DIR_VIEW step = { 0 };
+        if (!args.name[0] || dht_dir_view(dht, &admin, &args, NULL, &step) < 0 ||
+            dht_dir_repair(dht, &admin, &args, &step) < 0 || needs_repair(step.layout) ||
+            !layout_is_complete(step.layout))
+            return;
+        inode_unref(dir);
+        dir = TAKE(step.inode);
+    }
+}
+
+int dht_dir_repair(struct dht *dht, struct call *call, const struct lookup_args *in,
+                   struct dir_view *view)
+{
+    int ret = 0;
+
+    /* A directory from the time of a single subvolume keeps its files there until rebalance. */
+    if (layout_count(view->layout, RANGE_UNSET) == 1 &&
+        layout_count(view->layout, RANGE_SET) == 0 &&
+        !dict_get(view->fan->leg[view->best].reply.lookup.xdata, MDS_XATTR))
+        repair_layout(dht, view);
+    if (needs_repair(view->layout) && !gfid_is_root(&view->inode->gfid)) {
+        if (in->name && in->name[0] && !dht_is_dot(in->name)) {
+            ret = repair_name(dht, call, in, view);
+        } else {
+            repair_path(dht, view);
+            ret = dht_dir_read(dht, view->inode, view);
+        }
+    }
+    if (ret < 0)
+        return ret;
+    repair_layout(dht, view);
+    repair_attributes(dht, view);
+    return 0;
+}

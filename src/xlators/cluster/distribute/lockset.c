@@ -1,0 +1,196 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/cluster/distribute/lockset.h"
+
+#include <stdlib.h>
+
+#define LAYOUT_DOMAIN "dht.layout.heal"
+#define NAME_DOMAIN "dht.entry.sync"
+#define ATTRIBUTE_DOMAIN "mortar.dht.attributes"
+#define LINK_DOMAIN "mortar.dht.links"
+
+enum action {
+    TRY,
+    WAIT,
+    UNLOCK
+};
+
+struct brick_lock {
+    struct xlator *child;
+    enum fop op; /* FOP_INODELK or FOP_ENTRYLK */
+    struct inode *inode;
+    const char *domain, *name;
+    bool is_inner; /* a lock of cluster/replicate, which is taken inside ours */
+    bool is_held;
+    union {
+        struct inodelk_args inodelk;
+        struct entrylk_args entrylk;
+    } args;
+};
+
+struct lockset lockset_init(struct dht *dht)
+{
+    struct lockset set = { .call = dht_admin() };
+    uint64_t number = ++dht->lock_owners;
+
+    memcpy(set.call.owner.data, "dht", 4);
+    memcpy(set.call.owner.data + 4, &number, sizeof(number));
+    set.call.owner.bytes = 4 + sizeof(number);
+    return set;
+}
+
+static int compare(const void *left, const void *right)
+{
+    const struct brick_lock *a = left, *b = right;
+    int order = a->is_inner - b->is_inner;
+
+    if (order == 0)
+        order = strcmp(a->child->name, b->child->name);
+    if (order == 0)
+        order = memcmp(&a->inode->gfid, &b->inode->gfid, sizeof(gfid_t));
+    if (order == 0)
+        order = (a->op == FOP_ENTRYLK) - (b->op == FOP_ENTRYLK);
+    return order ? order : strcmp(a->name ? a->name : "", b->name ? b->name : "");
+}
+
+static void add(struct lockset *set, const struct brick_lock *lock)
+{
+    if (set->count > 0 && compare(&set->locks[set->count - 1], lock) == 0)
+        return; /* a rename to the same name */
+    struct brick_lock *locks = reallocarray(set->locks, set->count + 1, sizeof(*locks));
+    if (!locks) {
+        set->error = -ENOMEM;
+        return;
+    }
+    set->locks = locks;
+    locks[set->count++] = *lock;
+}
+
+static void add_inner(struct lockset *set, struct subvol *subvol, enum fop op, struct inode *inode)
+{
+    struct xlator *replicas = subvol_replicas(subvol);
+
+    if (replicas)
+        add(set, &(struct brick_lock){ .child = subvol->xl,
+                                       .op = op,
+                                       .inode = inode,
+                                       .domain = replicas->name,
+                                       .is_inner = true });
+}
+
+void lockset_add_name(struct lockset *set, struct subvol *hashed, struct inode *parent,
+                      const char *name)
+{
+    add(set, &(struct brick_lock){ .child = hashed->xl,
+                                   .op = FOP_ENTRYLK,
+                                   .inode = parent,
+                                   .domain = NAME_DOMAIN,
+                                   .name = name });
+}
+
+void lockset_add_layout(struct lockset *set, struct subvol *subvol, struct inode *dir)
+{
+    add(set, &(struct brick_lock){
+                 .child = subvol->xl, .op = FOP_INODELK, .inode = dir, .domain = LAYOUT_DOMAIN });
+    lockset_add_name(set, subvol, dir, NULL);
+    add_inner(set, subvol, FOP_ENTRYLK, dir);
+}
+
+void lockset_add_attributes(struct lockset *set, struct subvol *authority, struct inode *dir)
+{
+    add(set,
+        &(struct brick_lock){
+            .child = authority->xl, .op = FOP_INODELK, .inode = dir, .domain = ATTRIBUTE_DOMAIN });
+}
+
+void lockset_add_links(struct lockset *set, struct subvol *cached, struct inode *file)
+{
+    add(set, &(struct brick_lock){
+                 .child = cached->xl, .op = FOP_INODELK, .inode = file, .domain = LINK_DOMAIN });
+}
+
+void lockset_add_replicas(struct lockset *set, struct subvol *subvol, struct inode *file)
+{
+    add_inner(set, subvol, FOP_INODELK, file);
+}
+
+static const void *args_for(struct brick_lock *lock, enum action action)
+{
+    static const uint32_t entrylk_commands[] = { [WAIT] = 0, [UNLOCK] = 1, [TRY] = 2 };
+    static const uint32_t inodelk_commands[] = { [TRY] = 1, [UNLOCK] = 1, [WAIT] = 2 };
+    uint32_t type = action == UNLOCK ? RANGE_UNLOCK : RANGE_WRITE;
+
+    if (lock->op == FOP_ENTRYLK)
+        lock->args.entrylk = (struct entrylk_args){ .inode = lock->inode,
+                                                    .cmd = entrylk_commands[action],
+                                                    .type = RANGE_WRITE,
+                                                    .name = lock->name,
+                                                    .domain = lock->domain };
+    else
+        lock->args.inodelk = (struct inodelk_args){ .inode = lock->inode,
+                                                    .cmd = inodelk_commands[action],
+                                                    .type = type,
+                                                    .lock = { .type = type },
+                                                    .domain = lock->domain };
+    return &lock->args;
+}
+
+/* A failed unlock needs no handling: the lock ended with its connection. */
+static void unlock_all(struct lockset *set)
+{
+    AUTO(fanout) fan = set->count > 1 ? fanout_new(&set->call, set->count) : NULL;
+
+    for (uint32_t i = 0; i < set->count; i++) {
+        struct brick_lock *lock = &set->locks[i];
+        if (lock->is_held && fan)
+            fanout_start(fan, i, lock->child, lock->op, args_for(lock, UNLOCK));
+        else if (lock->is_held)
+            dht_run(lock->child, &set->call, lock->op, args_for(lock, UNLOCK));
+        lock->is_held = false;
+    }
+    if (fan)
+        fanout_wait(fan);
+}
+
+static bool try_all(struct lockset *set)
+{
+    AUTO(fanout) fan = fanout_new(&set->call, set->count);
+
+    if (!fan)
+        return false;
+    for (uint32_t i = 0; i < set->count; i++)
+        fanout_start(fan, i, set->locks[i].child, set->locks[i].op, args_for(&set->locks[i], TRY));
+    fanout_wait(fan);
+    for (uint32_t i = 0; i < set->count; i++)
+        set->locks[i].is_held = fan->leg[i].ret >= 0;
+    if (dht_first_error(fan) == 0)
+        return true;
+    unlock_all(set);
+    return false;
+}
+
+int lockset_take(struct lockset *set)
+{
+    if (set->error < 0 || set->count == 0 || (set->count > 1 && try_all(set)))
+        return set->error;
+    qsort(set->locks, set->count, sizeof(set->locks[0]), compare);
+    for (uint32_t i = 0; i < set->count; i++) {
+        struct brick_lock *lock = &set->locks[i];
+        int ret = dht_run(lock->child, &set->call, lock->op, args_for(lock, WAIT));
+        if (ret == -ENOTCONN) /* lock requests are not resent after a reconnect */
+            ret = dht_run(lock->child, &set->call, lock->op, args_for(lock, WAIT));
+        lock->is_held = ret == 0;
+        if (ret < 0 && ret != -EOPNOTSUPP && ret != -ENOSYS) { /* those: no features/locks */
+            unlock_all(set);
+            return ret;
+        }
+    }
+    return 0;
+}
+
+void lockset_release(struct lockset *set)
+{
+    unlock_all(set);
+    free(TAKE(set->locks));
+    set->count = 0;
+    set->error = 0;
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A set of locks on the bricks that is taken and released as a whole.
+ *
+ *     LOCKSET locks = lockset_init(dht);
+ *     lockset_add_name(&locks, hashed, parent, name);
+ *     ret = lockset_take(&locks);                 // released at the end of the block
+ *
+ * All locks are first tried in parallel. On a conflict they are taken one by one in a global order,
+ * which is also that of GlusterFS clients. Inodes and names are borrowed. */
+#pragma once
+
+#include "xlators/cluster/distribute/distribute.h"
+
+struct lockset {
+    struct call call;
+    struct brick_lock *locks;
+    uint32_t count;
+    int error; /* of an add, reported by lockset_take */
+};
+
+struct lockset lockset_init(struct dht *dht) nowait;
+/* Excludes other multi-step operations on the name, and changes of the parent's layout. */
+void lockset_add_name(struct lockset *set, struct subvol *hashed, struct inode *parent,
+                      const char *name) nowait;
+/* Excludes all of those in the directory, and entry transactions of cluster/replicate. */
+void lockset_add_layout(struct lockset *set, struct subvol *subvol, struct inode *dir) nowait;
+/* Orders changes and repairs of a directory's mode, owner and xattrs. */
+void lockset_add_attributes(struct lockset *set, struct subvol *authority, struct inode *dir)
+    nowait;
+/* Excludes LINK and the switch-over of a migration from each other. */
+void lockset_add_links(struct lockset *set, struct subvol *cached, struct inode *file) nowait;
+/* Excludes transactions and heals of cluster/replicate on the file, if the subvolume has replicas. */
+void lockset_add_replicas(struct lockset *set, struct subvol *subvol, struct inode *file) nowait;
+/* On failure nothing is held. */
+must_check int lockset_take(struct lockset *set);
+/* Leaves the set empty and usable. */
+void lockset_release(struct lockset *set);
+
+#define LOCKSET __attribute__((cleanup(lockset_release))) struct lockset

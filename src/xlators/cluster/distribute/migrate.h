@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Moving one file to another subvolume while it is in use (docs/spec/mortar-migration.md).
+ *
+ *     struct migration migration = { .dht = dht, .source = from, .target = to, .stat = *stat };
+ *     ret = file_names_add(&migration.names, &dir->gfid, name);
+ *     ret = dht_migrate(&migration);
+ *
+ * The migrator talks to each brick of a replica set itself, and needs them all. */
+#pragma once
+
+#include "xlators/cluster/distribute/directory.h"
+
+/* The hard links of a file. */
+struct file_names {
+    struct file_name {
+        gfid_t parent;
+        char *name;
+    } * list;
+    uint32_t count;
+};
+
+struct migration {
+    struct dht *dht;
+    struct subvol *source, *target;
+    struct iatt stat;
+    struct file_names names; /* at least one */
+    bool (*goes_on)(struct migration *migration,
+                    uint64_t bytes_copied); /* called during the copy */
+
+    struct call call;
+    struct inode *inode;
+    struct fd *source_fd, *target_fd;
+    struct dht_entry *entries; /* the names, while they are locked */
+    uint64_t target_size;
+    uint64_t target_connections; /* changes if a brick of the target may have lost unsynced data */
+    bool is_tracked;
+    bool is_decisive; /* the target's copy may be needed, or in use */
+    bool has_users;
+};
+
+/* On failure the file stays where it is.
+ * -EBUSY: it is locked, leased or in need of healing.   -EAGAIN: its names changed; try again.
+ * -ENOENT: it is gone, or need not move any more.       -EMLINK: some of its names are unknown.
+ * -EEXIST: another file has its name.                   -ECANCELED: goes_on said no. */
+must_check int dht_migrate(struct migration *migration);
+
+/* --- migrate_names.c --- */
+must_check int file_names_add(struct file_names *names, const gfid_t *parent, const char *name)
+    nowait;
+void file_names_fini(struct file_names *names) nowait;
+/* Replaces the names by those that the source brick has recorded. */
+must_check int migration_read_names(struct migration *migration);
+/* Locks the names and checks that they all lead to the file on the source. */
+must_check int migration_lock_names(struct migration *migration, struct lockset *locks);
+void migration_unlock_names(struct migration *migration, struct lockset *locks);
+/* Gives the target's copy exactly the locked names. */
+must_check int migration_name_target(struct migration *migration, bool is_thorough);
+/* Points the linkto files to the target, and removes the names from the source. */
+must_check int migration_leave_source(struct migration *migration);
+
+/* --- migrate_data.c --- */
+/* Sends a command to every brick of the source. NULL: no memory. */
+struct fanout *migration_command(struct migration *migration, enum migration_command command,
+                                 uint64_t dirty_limit);
+/* Copies the contents, then what changes meanwhile, until little is left. */
+must_check int migration_copy(struct migration *migration);
+/* Copies the ranges in the replies, up to migration->stat.size. Returns the number of bytes. */
+must_check int64_t migration_copy_changes(struct migration *migration,
+                                          const struct fanout *replies);
+
+/* --- migrate_attr.c --- */
+/* Whether a brick's xattrs have marks of cluster/replicate. replicas may be NULL. */
+bool migration_needs_heal(const struct xlator *replicas, const struct dict *xattrs) nowait;
+/* Reads the source's xattrs and updates migration->stat. Fails unless the file can move now. */
+must_check int migration_read_attributes(struct migration *migration,
+                                         struct lookup_reply *ret_source);
+/* Copies owner, times and xattrs. A regular file keeps the mode of a linkto file. */
+must_check int migration_copy_attributes(struct migration *migration,
+                                         const struct lookup_reply *source);
+
+/* --- migrate_node.c --- */
+must_check int migrate_node(struct migration *migration); /* symlinks, FIFOs, sockets and devices */

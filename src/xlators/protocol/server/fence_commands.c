@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The migration commands (fop/migration.h). What they change on disk is done by storage/posix. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "fop/lock_keys.h"
+#include "graph/gate.h"
+#include "graph/upcall.h"
+#include "xlators/protocol/server/session.h"
+
+#define LIMIT_NS (60 * NS_PER_S)
+
+static int export_call(struct session *session, struct call *call, enum fop op, const void *args,
+                       void *reply)
+{
+    return graph_call(session->server->graph, &session->export_, call, op, args, reply);
+}
+
+static int check_unlocked(struct session *session, struct call *call, struct inode *inode,
+                          struct dict *kind)
+{
+    AUTO(fd) fd = fd_anonymous(inode);
+    const struct lk_args test = {
+        .fd = fd, .type = RANGE_WRITE, .lock = { .type = RANGE_WRITE }, .xdata = kind
+    };
+    struct lk_reply reply = { 0 };
+
+    int ret = fd ? export_call(session, call, FOP_LK, &test, &reply) : -ENOMEM;
+    if (ret >= 0 && reply.lock.type != RANGE_UNLOCK)
+        ret = -EBUSY;
+    lk_reply_fini(&reply);
+    return ret == -EOPNOTSUPP || ret == -ENOSYS ? 0 : ret;
+}
+
+/* Locks and leases of applications live on this brick, so a file that has any stays. */
+static int check_movable(struct session *session, struct call *call, struct inode *inode)
+{
+    const struct lease_args get = { .inode = inode, .lease = { .cmd = LEASE_GET } };
+    struct lease_reply reply = { 0 };
+    AUTO(dict) flock = dict_new();
+
+    if (!flock || dict_set_int(flock, FLOCK_KEY, 1) < 0)
+        return -ENOMEM;
+    int ret = check_unlocked(session, call, inode, NULL);
+    if (ret == 0)
+        ret = check_unlocked(session, call, inode, flock);
+    if (ret == 0 && export_call(session, call, FOP_LEASE, &get, &reply) >= 0 && reply.lease.type)
+        ret = -EBUSY;
+    lease_reply_fini(&reply);
+    return ret;
+}
+
+/* The other clients that have the file open; *ret_clients is to be freed. */
+static int list_users(struct inode *inode, const struct client *owner,
+                      const struct client ***ret_clients)
+{
+    int count = 0;
+
+    HOLD(&inode->slots.mutex);
+    for (struct fd *fd = LIST_FIRST(&inode->fds); fd; fd = LIST_NEXT(fd, of_inode)) {
+        bool is_new = fd->client && fd->client != owner;
+        for (int i = 0; i < count && is_new; i++)
+            is_new = (*ret_clients)[i] != fd->client;
+        if (!is_new)
+            continue;
+        const struct client **longer = reallocarray(*ret_clients, (size_t)count + 1,
+                                                    sizeof(*longer));
+        if (!longer)
+            return -ENOMEM;
+        longer[count++] = fd->client;
+        *ret_clients = longer;
+    }
+    return count;
+}
+
+static int notify_users(struct session *session, const struct fence *fence, struct dict *reply)
+{
+    AUTO_FREE const struct client **clients = NULL;
+    int count = fence->is_sealed ? list_users(fence->inode, fence->owner, &clients) : 0;
+    const struct upcall upcall = { .gfid = fence->inode->gfid,
+                                   .flags = UPCALL_MIGRATED,
+                                   .clients = clients,
+                                   .client_count = (unsigned)count };
+
+    if (count <= 0)
+        return count;
+    tidings_add(session->server, &upcall);
+    return dict_set_int(reply, MIGRATION_USERS_KEY, count);
+}
+
+static int take_changes(struct fences *fences, struct fence *fence, const struct dict *request,
+                        struct dict *reply)
+{
+    int64_t limit;
+
+    HOLD(&fences->mutex);
+    if (!fence->is_frozen && dict_get_int(request, MIGRATION_LIMIT_KEY, &limit) == 0) {
+        fence->dirty_limit = (uint64_t)limit;
+        fence->until_ns = env_now_ns() + LIMIT_NS;
+    }
+    fcond_wake_all(&fences->changed);
+    return dirty_ranges_take(&fence->dirty, reply);
+}
+
+static int run_pinned(struct session *session, struct call *call, struct fence *fence,
+                      const struct ipc_args *in, struct ipc_reply *out)
+{
+    struct fences *fences = fences_of(session);
+    int ret = 0;
+
+    if (in->op == MIGRATION_END)
+        return notify_users(session, fence, out->xdata);
+    if (in->op == MIGRATION_SEAL) {
+        if (!fence->is_frozen)
+            return -EINVAL;
+        fence->is_sealed = true;
+        fence->inode->fence &= ~(uint32_t)FENCE_IS_DATA;
+        return export_call(session, call, FOP_IPC, in, out);
+    }
+    if (in->op == MIGRATION_FREEZE) {
+        ret = fence_freeze(fences, fence);
+        ret = ret < 0 ? ret : check_movable(session, call, fence->inode);
+    }
+    return ret < 0 ? ret : take_changes(fences, fence, in->xdata, out->xdata);
+}
+
+static int track(struct session *session, struct call *call, struct inode *inode)
+{
+    fences_of(session)->is_distributed = true;
+    int ret = fence_check_data(session, inode, false);
+    if (ret == 0)
+        ret = check_movable(session, call, inode);
+    return ret < 0 ? ret : fence_add(fences_of(session), inode, call->client);
+}
+
+int fence_command(struct session *session, struct call *call, const struct ipc_args *in,
+                  struct ipc_reply *out)
+{
+    struct fences *fences = fences_of(session);
+    gfid_t gfid;
+
+    if (dict_get_gfid(in->xdata, MIGRATION_GFID_KEY, &gfid) < 0)
+        return -EINVAL;
+    if (in->op == MIGRATION_UNSEAL || in->op == MIGRATION_CANCEL) /* any client may recover */
+        return export_call(session, call, FOP_IPC, in, out);
+    if (call->pid != PID_REBALANCE || call->uid != 0)
+        return -EPERM;
+    if (in->op == MIGRATION_SEAL && !dict_get(in->xdata, MIGRATION_SOURCE_KEY))
+        return export_call(session, call, FOP_IPC, in, out);
+    AUTO(inode) inode = inode_get(session->server->graph->inodes, &gfid);
+    out->xdata = dict_new();
+    if (!inode || !out->xdata)
+        return -ENOMEM;
+    if (in->op == MIGRATION_TRACK)
+        return track(session, call, inode);
+    struct fence *fence = fence_pin(fences, inode, call->client);
+    if (!fence)
+        return -ETIMEDOUT;
+    int ret = run_pinned(session, call, fence, in, out);
+    fence_unpin(fences, fence, ret < 0 || in->op == MIGRATION_END);
+    return ret;
+}
