@@ -120,15 +120,34 @@ static void volume_write(FILE *file, unsigned number, const json_t *volume)
     fputc('\n', file);
 }
 
+static void peer_write(FILE *file, size_t number, const json_t *peer)
+{
+    const json_t *names = json_object_get(peer, "names");
+
+    fprintf(file, "Peer%zu.primary_hostname: %s\n", number, command_text(peer, "hostname", ""));
+    fprintf(file, "Peer%zu.uuid: %s\n", number, command_text(peer, "uuid", ""));
+    fprintf(file, "Peer%zu.state: %s\n", number, command_text(peer, "state-text", ""));
+    fprintf(file, "Peer%zu.connected: %s\n", number,
+            command_truth(peer, "connected") ? "Connected" : "Disconnected");
+    fprintf(file, "Peer%zu.othernames: ", number);
+    for (size_t i = 1; i < json_array_size(names); i++)
+        fprintf(file, "%s%s", i > 1 ? "," : "", json_string_value(json_array_get(names, i)) ?: "");
+    fputc('\n', file);
+}
+
 static void state_write(FILE *file, const json_t *reply)
 {
     const json_t *global = json_object_get(reply, "global"),
                  *volumes = json_object_get(reply, "volumes");
+    const json_t *peers = json_object_get(reply, "peers");
 
     fprintf(file, "[Global]\nMYUUID: %s\nop-version: %lld\n\n[Global options]\n",
             command_text(global, "uuid", ""), number_of(global, "op-version"));
     options_write(file, "", json_object_get(global, "options"));
-    fprintf(file, "\n[Peers]\n\n[Volumes]\n");
+    fprintf(file, "\n[Peers]\n");
+    for (size_t i = 0; i < json_array_size(peers); i++)
+        peer_write(file, i + 1, json_array_get(peers, i));
+    fprintf(file, "\n[Volumes]\n");
     for (size_t i = 0; i < json_array_size(volumes); i++)
         volume_write(file, (unsigned)i + 1, json_array_get(volumes, i));
     fprintf(file, "\n[Services]\n");

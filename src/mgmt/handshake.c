@@ -5,6 +5,7 @@
 #include "mgmt/handshake.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
@@ -17,7 +18,7 @@
 #include "rpc/dict_wire.h"
 #include "rpc/mgmt.h"
 
-enum { LOW_PORTS_END = 1024 };
+enum { LOW_PORTS_END = 1024, BACKUP_SERVERS_MAX = 16 };
 
 struct watcher {
     TAILQ_ENTRY(watcher) link;
@@ -179,14 +180,37 @@ void watchers_tell(struct watchers *watchers, const struct config *before, const
 
 /* --- GETSPEC ---------------------------------------------------------------------------------- */
 
-static void getspec_answer(struct rpc_request *req, int ret, const char *text)
+/* The peers, which a client uses when this server is gone. NULL: there are none. The list has no
+ * form for IPv6 addresses. */
+static struct dict *backup_servers(const struct config *config, uint16_t port)
+{
+    char text[BACKUP_SERVERS_MAX * (MEMBER_NAME_SIZE + 8)];
+    AUTO(dict) dict = dict_new();
+    size_t used = 0;
+
+    for (unsigned i = 0; i < config->members.count && i < BACKUP_SERVERS_MAX; i++) {
+        const struct member *member = &config->members.list[i];
+        if (!gfid_equal(&member->node, &config->node) && !strchr(member->names[0], ':'))
+            used += (size_t)snprintf(text + used, sizeof(text) - used, "%s:%u ", member->names[0],
+                                     port);
+    }
+    if (!dict || used == 0 || dict_set_str(dict, "cluster.brick-vol-servers", text) < 0)
+        return NULL;
+    return TAKE(dict);
+}
+
+static void getspec_answer(struct rpc_request *req, int ret, const char *text,
+                           const struct dict *xdata)
 {
     struct writer *w = rpc_reply_begin(req);
 
     writer_u32(w, ret < 0 ? (uint32_t)-1 : (uint32_t)strlen(text));
     writer_u32(w, ret < 0 ? (uint32_t)-ret : 0);
     writer_str(w, ret < 0 ? "" : text);
-    writer_opaque(w, NULL, 0);
+    if (xdata)
+        dict_encode_legacy(w, xdata);
+    else
+        writer_opaque(w, NULL, 0);
     rpc_reply_send(req, NULL);
 }
 
@@ -235,7 +259,10 @@ static void serve_getspec(struct rpc_request *req)
     else
         log_info("management", ret, "%s asks for volume file '%.100s'", rpc_conn_peer(req->conn),
                  in.key);
-    getspec_answer(req, ret, text);
+    /* Another server would not give this server's own processes their password. */
+    AUTO(dict) xdata =
+        ret < 0 || is_trusted ? NULL : backup_servers(config, glusterd->paths.listen_port);
+    getspec_answer(req, ret, text, xdata);
 }
 
 /* --- small questions -------------------------------------------------------------------------- */

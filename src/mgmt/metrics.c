@@ -5,6 +5,7 @@
 #include "graph/page.h"
 #include "mgmt/daemon.h"
 #include "mgmt/heal_service.h"
+#include "mgmt/peers.h"
 
 enum {
     SILENT_LIMIT_S = 1, /* of one brick */
@@ -126,6 +127,23 @@ static void sources_add(struct glusterd *glusterd, const struct volume *volume,
     }
 }
 
+static void page_pool(FILE *out, struct peers *peers, const struct config *config)
+{
+    if (config_is_alone(config))
+        return;
+    metrics_number(out, "pool_quorum", "gauge", "1 when this server can propose changes.",
+                   peers_may_commit(peers) == 0);
+    metrics_family(out, "peer_connected", "gauge", "1 when the peer is connected and trusted.");
+    for (unsigned i = 0; i < config->members.count; i++) {
+        const struct member *member = &config->members.list[i];
+        if (gfid_equal(&member->node, &config->node))
+            continue;
+        fputs("mortar_peer_connected{peer=\"", out);
+        metrics_label(out, member->names[0]);
+        fprintf(out, "\"} %d\n", peer_is_usable(peers_state(peers, &member->node, NULL)));
+    }
+}
+
 void glusterd_page(FILE *out, void *arg)
 {
     struct daemon *daemon = arg;
@@ -138,6 +156,7 @@ void glusterd_page(FILE *out, void *arg)
 
     page_commands(out, daemon->tallies);
     page_volumes(out, config);
+    page_pool(out, glusterd->peers, config);
     metrics_family(out, "brick_online", "gauge",
                    "Bricks of started volumes on this server: 1 when they answer.");
     for (unsigned i = 0; i < config->volume_count; i++)

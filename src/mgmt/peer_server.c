@@ -68,7 +68,7 @@ static json_t *serve_hello(struct peers *peers, struct rpc_conn *conn, const jso
     snprintf(hello.key, sizeof(hello.key), "%s", pool_key(pool));
     if (hello.accepts_us || is_joinable) /* lifts the limits for strangers */
         rpc_conn_set_user(conn, peers);
-    if (host && is_joinable) {
+    if (host && (is_joinable || hello.accepts_us)) {
         address_format_host(rpc_conn_address(conn), hello.our_name, sizeof(hello.our_name));
         if (hosts_share_address(host, hello.our_name))
             snprintf(hello.our_name, sizeof(hello.our_name), "%s", host);

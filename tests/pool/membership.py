@@ -4,6 +4,7 @@
 import concurrent.futures
 import os
 import sys
+import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import cluster  # noqa: E402
@@ -76,7 +77,7 @@ def detached_server_forgets_the_pool(test, pool):
     s3.kill()
     s2.gluster("peer", "detach", "s3")
     s1.gluster("peer", "detach", "s2")
-    s3.start(args=["--witness"])
+    s3.start(args=["--witness", f"--metrics-port={s3.address}:9000"])
     pools.eventually(test, lambda: not pools.states(s3), "s3 learns that it was detached")
     s1.gluster("volume", "set", "old", "user.alone", "1")
     test.equal(os.listdir(s1.work + "/peers"), [], "peer files of s1")
@@ -87,8 +88,21 @@ def witness_keeps_the_majority(test, pool):
     pool.probe(s2)
     pool.probe(s3)
     pools.refused(s1, f"volume create w s3:{s3.dir}/w force", "is a witness")
-    s2.power_off()
-    s1.gluster("volume", "stop", "old")
+    mount = cluster.Mount(pool, "old", "ours", pool.client, ())
+    mount.argv = [word for word in mount.argv if not word.endswith(("=s1", "=s3"))]
+    mount.mount()
+    s2.kill()
+    s1.gluster("volume", "set", "old", "network.ping-timeout", "37")
+    volfile = mount.dir + "/.meta/graphs/active/volfile"
+    pools.eventually(test, lambda: "ping-timeout 37" in test.run(["cat", volfile]).text,
+                     "a client that was given only s2 follows the change")
+    page = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+        f"http://{s3.address}:9000/metrics").read().decode()
+    test.check('mortar_peer_connected{peer="s2"} 0' in page and "mortar_pool_quorum 1" in page,
+               "the metrics")
+    s1.gluster("get-state", "odir", s1.dir, "file", "state")
+    test.check("Peer1.connected: Disconnected" in test.run(["cat", s1.dir + "/state"]).text,
+               "get-state")
     pools.refused(s1, f"volume create w s2:{s2.dir}/w force", "Host s2 not connected")
     s2.start()
     pools.await_whole(pool.servers)

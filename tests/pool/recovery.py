@@ -65,6 +65,25 @@ def server_with_a_damaged_log_serves_and_rejoins(test, pool):
     pools.await_whole(pool.servers)
 
 
+def server_that_lost_its_key_rejoins(test, pool):
+    pool[1].kill()
+    os.unlink(pool[1].work + "/mortar/peer.pem")
+    pool[1].start()
+    pool[0].gluster("peer", "probe", "s2")
+    pools.await_whole(pool.servers)
+
+
+def absent_server_catches_up_by_snapshot(test, pool):
+    s1, _, s3 = pool.servers
+    identity = s3.gluster("system::", "uuid", "get")
+    s3.kill()
+    for number in range(140):   # more than the log keeps
+        s1.gluster("volume", "set", "v", "user.b", str(number))
+    s3.start()
+    pools.await_whole(pool.servers)
+    test.equal(s3.gluster("system::", "uuid", "get"), identity, "its own UUID")
+
+
 def server_restored_from_a_backup_catches_up(test, pool):
     s1, _, s3 = pool.servers
     s3.kill()
@@ -95,6 +114,7 @@ def main(test):
     pools.run_steps(test, cluster.Cluster(test, servers=2), [
         survivor_of_two_continues, two_survivors_need_a_decision,
         new_installation_replaces_a_dead_server, server_with_a_damaged_log_serves_and_rejoins,
+        server_that_lost_its_key_rejoins, absent_server_catches_up_by_snapshot,
         server_restored_from_a_backup_catches_up, survivor_of_three_continues])
 
 

@@ -64,13 +64,16 @@ static int member_admit(struct probing *probing, struct member *member)
     struct change *change = &probing->change;
     const struct peer_hello *hello = &probing->hello;
     const bool is_returning = member && gfid_equal(&member->node, &hello->node);
+    const bool is_in_other_pool = hello->epoch.number > 0 &&
+                                  !gfid_equal(&hello->epoch.pool,
+                                              &change->next->members.epoch.pool);
 
     if (hello->is_unused && !hello->is_joinable)
         return refuse(change,
                       "%s accepts a probe only from a port below 1024 and, with "
                       "secure-access, from a server whose certificate it trusts",
                       probing->host);
-    if (!hello->is_joinable && !(is_returning && hello->epoch.number == 0 && hello->lists_us))
+    if (!hello->is_joinable && !(is_returning && !is_in_other_pool && hello->lists_us))
         return refuse(change,
                       "%s is either already part of another cluster or having volumes configured",
                       probing->host);
@@ -100,8 +103,10 @@ static int probe_prepare(struct change *change)
 
     if (gfid_equal(&hello->node, &change->next->node))
         return refuse(change, "Peer uuid (host %s) is same as local uuid", probing->host);
-    if (members_are_unformed(members))
-        return -ENOLINK;
+    if (members_are_unformed(members)) {
+        probing->was_known = member && member == named;
+        return probing->was_known ? 0 : -ENOLINK;
+    }
     if (named && named != member && (member || gfid_equal(&named->node, &change->next->node)))
         return refuse(change, "%s is the name of another server of this pool", probing->host);
     probing->was_known = is_member && named;
@@ -219,13 +224,13 @@ static int detach_prepare(struct change *change)
     return 0;
 }
 
-/* So that it can be probed again at once. */
+/* So that it can be probed again at once. A visit fails while it renews its key. */
 static void leave_await(struct peers *peers, const char *host)
 {
     const uint64_t until_ns = env_now_ns() + LEAVE_LIMIT_S * NS_PER_S;
     struct peer_hello hello;
 
-    while (peers_visit(peers, host, &hello) == 0 && hello.lists_us && env_now_ns() < until_ns)
+    while ((peers_visit(peers, host, &hello) < 0 || hello.lists_us) && env_now_ns() < until_ns)
         env_sleep(POLL_MS * NS_PER_MS);
 }
 

@@ -399,8 +399,14 @@ static void peer_is_not_lost_in_silence(void **state)
     AUTO_FD root = dir_open(AT_FDCWD, dir, 0);
     assert_int_equal(dir_replace(root, "peers/x", "uuid=1\n"), 1);
     struct config *read = NULL;
-    assert_int_equal(store_read(dir, NULL, &read, error), -EOPNOTSUPP);
+    assert_int_equal(store_read(dir, NULL, &read, error), -EBADMSG);
     assert_non_null(strstr(error, "peers/x: "));
+    assert_int_equal(dir_replace(root, "peers/x", "uuid=11111111-1111-4111-8111-111111111111\n"
+                                                  "state=3\nhostname1=a\nhostname2=b\n"), 1);
+    assert_int_equal(store_holds(dir, NULL, config), 0);
+    assert_int_equal(store_read(dir, NULL, &read, error), 0);
+    assert_true(members_are_unformed(&read->members) && members_find_name(&read->members, "b"));
+    config_unref(read);
 }
 
 static void port_outlives_a_change(void **state)
