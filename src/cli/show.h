@@ -12,11 +12,12 @@ show_fn envelope_xml; /* the message, or xml_done, and nothing else */
 show_fn generic_xml;  /* cliOp element; output xml_done, xml_failed or the message */
 show_fn changed_xml;  /* element{volume{name,id}} */
 /* show_volume.c */
-show_fn volume_info_show, volume_info_xml, volume_list_show, volume_list_xml, remove_brick_show,
-    remove_brick_xml, rebalance_xml, quota_xml;
+show_fn volume_info_show, volume_info_xml, volume_list_show, volume_list_xml, quota_xml;
 /* show_heal.c */
 show_fn heal_info_show, heal_info_xml, heal_resolved_show, heal_count_show, heal_statistics_show,
     heal_progress_show;
+/* show_rebalance.c */
+show_fn rebalance_show, rebalance_xml, remove_brick_show, remove_brick_xml;
 /* show_option.c */
 show_fn volume_get_show, volume_get_xml, volume_options_show, volume_options_xml;
 /* show_status.c */

@@ -232,52 +232,7 @@ int volume_info_xml(const struct order *order)
     return xml_print(xml);
 }
 
-/* --- remove-brick ----------------------------------------------------------------------------- */
-
-int remove_brick_show(const struct order *order)
-{
-    const char *verb = order_text(order, "verb"), *task = command_text(order->reply, "task", "");
-
-    say("volume remove-brick %s: success", order->doing);
-    if (strcmp(verb, "start") == 0)
-        say("ID: %s", task);
-    if (strcmp(verb, "commit") == 0)
-        say("Check the removed bricks to ensure all files are migrated.\n"
-            "If files with data are found on the brick path, copy them via a gluster mount point "
-            "before re-purposing the removed brick. ");
-    return 0;
-}
-
-int remove_brick_xml(const struct order *order)
-{
-    char done[64];
-
-    snprintf(done, sizeof(done), "Remove Brick %s successful", order->doing);
-    struct xml *xml = xml_new(order->reply, has_failed(order) ? NULL : done);
-    xml_open(xml, "volRemoveBrick");
-    if (!has_failed(order))
-        xml_text(xml, "task-id", "%s", command_text(order->reply, "task", ""));
-    return xml_print(xml);
-}
-
 /* --- features that this version does not have: only refusals come ----------------------------- */
-
-int rebalance_xml(const struct order *order)
-{
-    const char *verb = order->args[1];
-    bool is_start = strcmp(verb, "start") == 0 || strcmp(verb, "fix-layout") == 0;
-    struct xml *xml = xml_new(order->reply, NULL);
-
-    if (is_start) {
-        xml_open(xml, "volRebalance");
-        xml_number(xml, "op", verb[0] == 'f' ? 4 : order->args[2] ? 5 : 1);
-        return xml_print(xml);
-    }
-    xml_text(xml, "cliOp", "volRebalance");
-    xml_text(xml, "output", "%s", command_text(order->reply, "message", ""));
-    int status = xml_print(xml);
-    return status ? status : has_failed(order);
-}
 
 /* That not all limits could be listed (-2) the status tells as well, and opRet is -1 as ever. */
 int quota_xml(const struct order *order)

@@ -183,10 +183,11 @@ static const struct order_kind kinds[] = {
       .show_xml = volume_profile_xml },
     { .pattern = "volume rebalance <VOLNAME> {{fix-layout start} | {start [force]|stop|status}}",
       .list = HELP_VOLUME,
-      .help = "spread files over all bricks (not in this version)",
+      .help = "spread files over all bricks",
       .command = "volume-rebalance",
       .parse = volume_rebalance_parse,
       .failed = "volume rebalance: $V: failed$M",
+      .show = rebalance_show,
       .show_xml = rebalance_xml },
     { .pattern = "volume remove-brick <VOLNAME> [replica <COUNT>] <BRICK> ... "
                  "<start|stop|status|commit|force>",

@@ -3,6 +3,7 @@
 #include "mgmt/heal_service.h"
 #include "mgmt/nfs_service.h"
 #include "mgmt/services.h"
+#include "mgmt/task.h"
 
 const struct service_kind service_kinds[] = {
     {
@@ -25,6 +26,18 @@ const struct service_kind service_kinds[] = {
                        "glustershd" },
         .is_wanted = heal_service_is_wanted,
         .is_listed = heal_service_is_enabled,
+    },
+    {
+        .name = "rebalance",
+        .is_per_volume = true,
+        .volfile_id = "rebalance/%v",
+        .pid_file = "rebalance/%v.pid",
+        .log_file = "%v-rebalance.log",
+        .arguments = { "--xlator-option=*-dht.node-uuid=%n",
+                       ("--xlator-option=*-dht.rebalance-state=%w/vols/%v/" TASK_STATE_FILE),
+                       "--process-name", "rebalance" },
+        .is_wanted = task_service_is_wanted,
+        .is_finished = task_service_is_finished,
     },
     { 0 },
 };

@@ -33,6 +33,7 @@ struct service {
     char volume[VOLUME_NAME_MAX + 1];
     struct service_process process;
     bool is_wanted;
+    struct volume *wanted_by; /* for is_finished */
     enum service_state state;
     pid_t pid;
 };
@@ -64,8 +65,10 @@ static struct service *service_find_locked(struct services *services, const char
 
 static void service_free(struct service *service)
 {
-    if (service)
-        service_process_fini(&service->process);
+    if (!service)
+        return;
+    service_process_fini(&service->process);
+    volume_unref(service->wanted_by);
     free(service);
 }
 
@@ -78,10 +81,21 @@ static void service_set_state(struct service *service, enum service_state state)
     fcond_wake_all(&service->services->changed);
 }
 
-static bool service_should_run(struct service *service)
+static struct volume *service_wanted_by(struct service *service)
 {
     HOLD(&service->services->mutex);
 
+    return service->wanted_by ? volume_ref(service->wanted_by) : NULL;
+}
+
+static bool service_should_run(struct service *service)
+{
+    AUTO(volume) volume = service_wanted_by(service);
+    bool is_finished = volume && service->kind->is_finished(service->services->paths, volume);
+    HOLD(&service->services->mutex);
+
+    if (is_finished && volume == service->wanted_by)
+        service->is_wanted = false;
     if (!service->is_wanted)
         service->state = SERVICE_CHANGING;
     return service->is_wanted && !service->services->is_ending;
@@ -208,6 +222,10 @@ static void service_follow_locked(struct services *services, const struct servic
         service = service_add_locked(services, kind, volume->name);
     if (service)
         service->is_wanted |= is_wanted;
+    if (service && is_wanted && kind->is_finished) {
+        volume_unref(service->wanted_by);
+        service->wanted_by = volume_ref(volume);
+    }
 }
 
 void services_follow(struct services *services, const struct config *config)

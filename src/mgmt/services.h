@@ -32,6 +32,8 @@ struct service_kind {
     bool (*is_listed)(const struct config *config, const struct volume *volume);
     /* The TCP port in that row. NULL: none. */
     uint16_t (*port)(const struct config *config, const struct volume *volume);
+    /* Whether a wanted service has done its job and can stop. Polled; may wait. NULL: never. */
+    bool (*is_finished)(const struct paths *paths, const struct volume *volume);
 };
 
 extern const struct service_kind service_kinds[]; /* in the order of `volume status` */

@@ -8,6 +8,7 @@
 
 #include "mgmt/volgen.h"
 #include "mgmt/volgen_graph.h"
+#include "mgmt/task.h"
 
 enum { LISTING_BYTES_MIN = 4096 };
 
@@ -296,12 +297,24 @@ int volgen_healer(const struct config *config, const struct volume *volume, char
     return volgen_text(&gen, ret_text);
 }
 
+static void put_task(struct volgen *gen)
+{
+    struct volume_task task;
+    char id[UUID_TEXT_SIZE];
+
+    if (!task_get(gen->volume, &task) || task.is_stopped)
+        return;
+    volgen_put(gen, "rebalance-task", "%s", gfid_format(&task.id, id));
+    volgen_put(gen, "rebalance-cmd", "%d", task.kind);
+}
+
 int volgen_rebalancer(const struct config *config, const struct volume *volume, char **ret_text)
 {
     struct volgen gen;
 
     volgen_init(&gen, config, volume);
     add_distribute(&gen, add_bricks(&gen, true));
+    put_task(&gen);
     volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", volume->name);
     volgen_put_logging(&gen, "client");
     volgen_apply_table(&gen);

@@ -147,7 +147,6 @@ REFUSED = """
     volume stop nosuch
     volume delete v
     volume delete nosuch
-    volume add-brick v HOST:NEW force
     volume add-brick v replica 3 HOST:NEW force
     volume add-brick v HOST:USED force
     volume remove-brick v HOST:USED force

@@ -64,10 +64,14 @@ int brick_list_check_spread(struct change *change, const struct volume *volume, 
 int brick_list_prepare(struct change *change, struct volume *volume, unsigned first)
 {
     bool is_forced = command_truth(change->request, "force");
-    unsigned count = volume->brick_count;
+    unsigned count = volume->brick_count, sets = count / volume_set_size(volume);
     char error[STORE_ERROR_SIZE];
     int ret = 0;
 
+    if (first > 0 && command_number(change->request, "replica", 0) > volume->replica)
+        sets = first / volume_set_size(volume); /* the new bricks join the existing sets */
+    if (sets > SUBVOLUMES_MAX)
+        return refuse(change, "A volume can have at most %d subvolumes", SUBVOLUMES_MAX);
     for (unsigned i = first; i < count && ret == 0; i++) {
         volume->brick_count = i; /* a brick must not collide with itself */
         ret = brick_dir_make(change, &volume->bricks[i], is_forced);

@@ -9,7 +9,8 @@
 #include "mgmt/commands/change.h"
 
 enum {
-    REPLICA_COUNT_MAX = 8
+    REPLICA_COUNT_MAX = 8,
+    SUBVOLUMES_MAX = 1024, /* of cluster/distribute */
 };
 
 /* Checks the name and appends a brick with an unused id. Touches no disk. */

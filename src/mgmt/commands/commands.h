@@ -14,8 +14,8 @@ command_fn volume_list, volume_info;
 command_fn volume_set, volume_reset, volume_get, volume_options;
 /* status.c */
 command_fn volume_status, get_state, service_status_here;
-/* bricks.c */
-command_fn volume_add_bricks, volume_remove_bricks;
+/* add_brick.c, remove_brick.c, rebalance.c */
+command_fn volume_add_bricks, volume_remove_bricks, volume_rebalance;
 /* heal.c */
 command_fn volume_heal, heal_ask_here;
 /* replica_count.c: add-brick and remove-brick when they change the replica count */
@@ -40,4 +40,4 @@ command_fn pool_adopt;
 /* lookups.c */
 command_fn getwd_get, getspec, portmap;
 /* later.c */
-command_fn volume_rebalance, volume_quota, volume_bitrot, snapshot, geo_replication;
+command_fn volume_quota, volume_bitrot, snapshot, geo_replication;

@@ -22,42 +22,6 @@ static json_t *absent(json_t *error)
 #define NEEDS(what)                                                                                \
     absent(command_error(-1, ERROR_MANAGEMENT, what ", which this version does not have"))
 
-/* NULL: there is such a volume. */
-static json_t *unknown_refusal(const json_t *request, void *arg, int error)
-{
-    const struct glusterd *glusterd = arg;
-    const char *name = command_text(request, "volume", "");
-    AUTO(config) config = pool_get(glusterd->pool);
-
-    return config_volume(config, name) ? NULL
-                                       : command_error(-1, error, "Volume %s does not exist", name);
-}
-
-static bool is_distribute(const json_t *request, void *arg, unsigned *ret_bricks)
-{
-    const struct glusterd *glusterd = arg;
-    AUTO(config) config = pool_get(glusterd->pool);
-    const struct volume *volume = config_volume(config, command_text(request, "volume", ""));
-
-    *ret_bricks = volume ? volume->brick_count : 0;
-    return volume && volume->type == VOLUME_DISTRIBUTE;
-}
-
-json_t *volume_rebalance(const json_t *request, void *arg)
-{
-    unsigned bricks;
-    json_t *error = unknown_refusal(request, arg, ERROR_MANAGEMENT);
-
-    if (error)
-        return error;
-    if (is_distribute(request, arg, &bricks) && bricks == 1)
-        return command_error(-1, ERROR_MANAGEMENT,
-                             "Volume %s is not a distribute volume or contains only 1 brick.\n"
-                             "Not performing rebalance",
-                             command_text(request, "volume", ""));
-    return NEEDS("Rebalancing needs cluster/distribute");
-}
-
 /* --- features that are off -------------------------------------------------------------------- */
 
 static const char *word_at(const json_t *request, size_t index)

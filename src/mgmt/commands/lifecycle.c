@@ -12,6 +12,7 @@
 #include "mgmt/commands/brick_tls.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/servers.h"
 
@@ -129,6 +130,9 @@ static int stop_prepare(struct change *change)
         return refuse_unknown_volume(change);
     if (change->volume->status != VOLUME_STARTED && !command_truth(change->request, "force"))
         return refuse(change, "Volume %s is not in the started state", change->name);
+    if (!command_truth(change->request, "force") &&
+        task_status(change->glusterd, change->volume) == REBALANCE_RUNNING)
+        return refuse(change, "rebalance session is in progress for the volume '%s'", change->name);
     change->volume->status = VOLUME_STOPPED;
     return command_truth(change->request, "force") ? 0 : leases_recall(change, RECALL_WRITERS);
 }

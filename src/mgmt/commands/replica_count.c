@@ -9,6 +9,7 @@
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/replica_member.h"
 #include "mgmt/heal_service.h"
@@ -38,6 +39,8 @@ static int volume_check(struct change *change)
                           "An earlier remove-brick task exists for volume %s. Either commit it or "
                           "stop it before starting a new task.",
                           change->name);
+    if (task_status(change->glusterd, volume) == REBALANCE_RUNNING)
+        return refuse(change, "Rebalance is in progress. Please retry after completion");
     return 0;
 }
 

@@ -4,6 +4,7 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/hooks.h"
+#include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/servers.h"
 
 const struct command server_commands[] = {
@@ -22,5 +23,7 @@ const struct command server_commands[] = {
     { "heal-ask", heal_ask_here, COMMAND_READS },
     { "brick-is-empty", brick_is_empty_here, COMMAND_READS },
     { "brick-accuse", brick_accuse_here, 0 },
+    { "brick-leftover", brick_leftover_here, COMMAND_READS },
+    { "task-progress", task_progress_here, COMMAND_READS },
     { 0 },
 };

@@ -12,6 +12,7 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/view.h"
 
@@ -165,7 +166,8 @@ static json_t *status_view(const struct asked *asked, const struct volume *volum
         unknown_drop(nodes);
     if (!asked->view[0] && asked->only == ALL_BRICKS && has_service(asked->glusterd, volume, ""))
         services_add(asked, volume, nodes);
-    return json_pack("{s:s, s:o, s:[]}", "name", volume->name, "nodes", nodes, "tasks");
+    return json_pack("{s:s, s:o, s:o}", "name", volume->name, "nodes", nodes, "tasks",
+                     task_list(asked->glusterd, volume));
 }
 
 /* --- volumes ---------------------------------------------------------------------------------- */

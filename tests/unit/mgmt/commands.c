@@ -706,7 +706,7 @@ static void several_bricks_are_refused_with_the_reason(void)
     expect("volume-create", create_request("v", "b", false), NULL);
     snprintf(brick, sizeof(brick), "h1:%s/b", base);
     expect("volume-add-brick", of_volume("v"),
-           "A volume of several bricks needs cluster/distribute, which this version does not have");
+           "Incorrect number of bricks supplied 0 with count 1");
     expect("volume-remove-brick", json_pack("{s:s, s:[s]}", "volume", "v", "bricks", "h1:/x"),
            "Incorrect brick h1:/x for volume v");
     expect("volume-remove-brick", json_pack("{s:s, s:[s]}", "volume", "v", "bricks", brick),
