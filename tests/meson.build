@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 subdir('unit')
+subdir('unit' / 'brick')
 subdir('unit' / 'posix')
 foreach folder : ['posix', 'tools', 'sim', 'mgmt']
     if fs.exists(folder / 'meson.build')

@@ -19,6 +19,7 @@ fuzz_targets = {
     'peer': [mgmt, rpc, core],
     'nfs': [nfs],
     'rpc_record': [graph, fop, rpc, core],
+    'shard_layout': [xlators, graph, fop, rpc, core],
     'store': [mgmt, rpc, core],
     'upcall': [xlators, graph, fop, rpc, core],
     'volgen': [mgmt, graph, fop, rpc, core],

@@ -1,0 +1,237 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Sharded files through two of Mortar's mounts and one of GlusterFS's."""
+import concurrent.futures
+import contextlib
+import glob
+import mmap
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster
+import harness
+
+BLOCK = 4 << 20
+LIMIT_S = 180
+UNCACHED = ["--attribute-timeout=0", "--entry-timeout=0"]
+
+
+@contextlib.contextmanager
+def opened(path, flags=0):
+    fd = os.open(path, os.O_RDWR | os.O_CREAT | flags, 0o644)
+    try:
+        yield fd
+    finally:
+        os.close(fd)
+
+
+def read(path):
+    with open(path, "rb") as data:
+        return data.read()
+
+
+def write(path, data, offset=0, flags=0):
+    with opened(path, flags) as fd:
+        assert os.pwrite(fd, data, offset) == len(data)
+
+
+class Scene:
+    def __init__(self, test):
+        self.test = test
+        self.pool, self.volume = cluster.from_arguments(test)
+        self.one = self.pool.mount("v", args=UNCACHED).dir
+        write(self.one + "/unsharded", b"old", BLOCK)
+        group = "virt" if "replica" in test.args.volume else "distributed-virt"
+        self.set("features.shard-block-size", "4MB")
+        text = self.set("group", group)
+        test.check("Left out" not in text, f"group {group} applies in full\n{text}")
+        self.wait(lambda: os.path.exists(self.one + "/.meta/graphs/active/v-shard"),
+                  "a running mount starts to shard")
+        self.two = self.pool.mount("v", on=self.pool[0], args=UNCACHED).dir
+
+    def set(self, *words):
+        return self.pool[0].gluster("volume", "set", "v", *words)
+
+    def wait(self, condition, what):
+        self.test.require(harness.wait_for(condition, LIMIT_S)[0], what)
+
+    def blocks(self, pattern="*"):
+        return {os.path.basename(path) for brick in self.volume.bricks
+                for path in glob.glob(f"{brick.dir}/.shard/{pattern}")}
+
+    def wait_until_freed(self, what):
+        self.wait(lambda: not self.blocks() and not self.blocks(".remove_me/*"), what)
+
+    def clear(self):
+        for name in os.listdir(self.one):
+            os.unlink(f"{self.one}/{name}")
+        self.wait_until_freed("rm frees every block")
+
+
+def older_files_stay_whole(test, scene):
+    write(scene.two + "/unsharded", b"new", BLOCK + 3)
+    test.equal(read(scene.one + "/unsharded")[BLOCK:], b"oldnew", "the file grows in place")
+    test.equal(scene.blocks(), set(), "without blocks")
+
+
+def random_change(test):
+    """Returns a function that makes the same change near a block boundary to any file."""
+    random = test.random
+    offset = max(0, random.randrange(4) * BLOCK + random.choice([0, random.randint(-9000, 9000)]))
+    data = random.randbytes(random.choice([1, 4096, 20000]))
+    length = random.choice([len(data), BLOCK + 1])
+
+    def fallocate(*flags):
+        return lambda path: test.run(["fallocate", *flags, f"-o{offset}", f"-l{length}", path])
+
+    return random.choice([
+        *4 * [lambda path: write(path, data, offset)], *2 * [lambda path: os.truncate(path, offset)],
+        lambda path: write(path, data, flags=os.O_APPEND),
+        lambda path: write(path, data, offset, os.O_TRUNC),
+        fallocate(), fallocate("--punch-hole"), fallocate("--zero-range")])
+
+
+def random_changes_match_a_local_file(test, scene):
+    model, paths = test.fresh_dir("model") + "/f", [scene.one + "/f", scene.two + "/f"]
+    for path in (model, paths[0]):
+        write(path, b"")
+    for step in range(test.number(60, 1000)):
+        change = random_change(test)
+        change(model)
+        change(test.random.choice(paths))
+        path = test.random.choice(paths)
+        test.require(os.path.getsize(path) == os.path.getsize(model) and
+                     (step % 3 or read(path) == read(model)), f"change {step} has the same result")
+    test.run(["cp", paths[0], scene.one + "/copy"])
+    test.check(read(scene.two + "/copy") == read(model), "cp finds all data between the holes")
+
+
+def size_is_right_under_concurrent_writers(test, scene):
+    piece, count, writers = 96 << 10, test.number(120, 2000), 4
+    data, ends = test.random.randbytes(piece * count), [0] * writers
+
+    def write_share(writer):
+        with opened((scene.one, scene.two)[writer % 2] + "/f", os.O_DIRECT) as fd:
+            buffer = mmap.mmap(-1, piece)
+            for offset in range(writer * piece, len(data), writers * piece):
+                buffer[:] = data[offset:offset + piece]
+                ends[writer] = offset + os.pwrite(fd, buffer, offset)
+
+    write(scene.one + "/f", b"")
+    observer, wrong = scene.pool.mount("v", args=UNCACHED).dir + "/f", []
+    with concurrent.futures.ThreadPoolExecutor(writers) as threads:
+        jobs = [threads.submit(write_share, writer) for writer in range(writers)]
+        while concurrent.futures.wait(jobs, 0.002).not_done:
+            os.stat(scene.one + "/f")
+            before, size = max(ends), os.path.getsize(observer)
+            if size % piece or not before <= size <= max(ends) + writers * piece:
+                wrong.append((before, size))
+        for job in jobs:
+            job.result()
+    test.equal(wrong, [], "every stat shows the end of a write, and all acknowledged ones")
+    test.check(read(observer) == data, "the size and the contents are right")
+    test.check(os.stat(observer).st_blocks * 512 > 0.9 * len(data), "du counts all blocks")
+
+
+def appends_are_neither_lost_nor_torn(test, scene):
+    count, start = test.number(40, 1000), BLOCK - 30000
+
+    def append(writer):
+        records = [b"%d:%d" % (writer, number) + b"." * 900 for number in range(count)]
+        with opened((scene.one, scene.two)[writer % 2] + "/f", os.O_APPEND) as fd:
+            for record in records:
+                os.write(fd, record + b"\n")
+        return records
+
+    write(scene.one + "/f", b"\n", start - 1)
+    with concurrent.futures.ThreadPoolExecutor(4) as threads:
+        records = sum(threads.map(append, range(4)), [])
+    test.check(sorted(read(scene.two + "/f")[start:].splitlines()) == sorted(records),
+               "every record is there once")
+
+
+def write_after_anothers_truncate_is_kept(test, scene):
+    with opened(scene.one + "/f") as fd:
+        for size in (0, BLOCK + 1):
+            os.pwrite(fd, b"old data", BLOCK + 4096)
+            os.truncate(scene.two + "/f", size)
+            os.pwrite(fd, b"new", BLOCK + 9)
+            os.fsync(fd)
+            test.equal(read(scene.two + "/f")[BLOCK:], bytes(9) + b"new", f"after size {size}")
+
+
+def overwriting_a_block_changes_the_mtime(test, scene):
+    with opened(scene.one + "/f") as fd:
+        os.pwrite(fd, b"old", BLOCK)
+        os.utime(fd, (1, 1))
+    test.equal(os.path.getmtime(scene.two + "/f"), 1, "utimes after a write stays")
+    with opened(scene.one + "/f") as fd:
+        os.pwrite(fd, b"n", BLOCK)
+        scene.wait(lambda: os.path.getmtime(scene.two + "/f") > 1, "others see it before close")
+
+
+def blocks_live_as_long_as_their_file(test, scene):
+    write(scene.one + "/f", b"kept", BLOCK)
+    os.link(scene.one + "/f", scene.one + "/link")
+    os.unlink(scene.one + "/f")
+    with opened(scene.two + "/link") as fd, opened(scene.two + "/small") as small:
+        write(scene.one + "/other", b"")
+        os.rename(scene.one + "/other", scene.one + "/link")
+        os.unlink(scene.one + "/small")
+        os.pwrite(small, b"grown", 5 * BLOCK)
+        write(scene.one + "/closed", b"x", 9 * BLOCK)
+        os.unlink(scene.one + "/closed")
+        scene.wait(lambda: not scene.blocks("*.9"), "the blocks of a closed file are deleted")
+        test.equal((os.pread(fd, 9, BLOCK), os.pread(small, 9, 5 * BLOCK)), (b"kept", b"grown"),
+                   "those of files that are open on another client stay")
+
+
+def huge_sparse_file_can_be_truncated(test, scene):
+    for offset in (BLOCK, 1 << 40, 1 << 50):
+        write(scene.one + "/f", b"x", offset)
+    os.truncate(scene.two + "/f", 1 << 40)
+    test.equal(len(scene.blocks()), 1, "the blocks past the end are gone")
+
+
+def each_system_reads_the_others_files(test, scene):
+    theirs = scene.pool.mount("v", "genuine", args=UNCACHED)
+    data = test.random.randbytes(BLOCK + 999)
+    for name, writer, reader in (("/a", scene.one, theirs.dir), ("/b", theirs.dir, scene.one)):
+        write(writer + name, data, 2 * BLOCK + 5, os.O_SYNC)
+        test.check(read(reader + name) == bytes(2 * BLOCK + 5) + data, name + " reads the same")
+        os.unlink(reader + name)
+        scene.wait_until_freed("the other system deletes the blocks of " + name)
+    theirs.umount()
+
+
+def ovirt_user_can_store_an_image(test, scene):
+    scene.set("storage.owner-uid", "36", "storage.owner-gid", "36")
+    scene.wait(lambda: os.stat(scene.one)[4:6] == (36, 36), "the root belongs to 36:36")
+    test.run(["setpriv", "--reuid=36", "--regid=36", "--clear-groups", "sh", "-ec", """
+              dd if=/dev/zero of=probe bs=512 count=1 oflag=direct
+              qemu-img create -f qcow2 -o preallocation=falloc disk 16M
+              qemu-io -t none -c 'write -P 7 3M 6M' -c 'read -P 7 3M 6M' disk
+              qemu-img check disk"""], cwd=scene.one)
+    info = scene.pool[0].gluster("volume", "info", "v", "--xml")
+    test.check("<name>features.shard</name>" in info, "the XML lists the options")
+
+
+CHECKS = [older_files_stay_whole, random_changes_match_a_local_file,
+          size_is_right_under_concurrent_writers, appends_are_neither_lost_nor_torn,
+          write_after_anothers_truncate_is_kept, overwriting_a_block_changes_the_mtime,
+          blocks_live_as_long_as_their_file, huge_sparse_file_can_be_truncated,
+          each_system_reads_the_others_files, ovirt_user_can_store_an_image]
+
+
+def story(test):
+    with test.step("a volume in use gets the virt profile", limit=600):
+        scene = Scene(test)
+    for check in CHECKS:
+        with test.step(check.__name__.replace("_", " "), limit=900):
+            check(test, scene)
+            scene.clear()
+
+
+if __name__ == "__main__":
+    harness.main(story, __doc__, lambda parser: cluster.add_arguments(parser, "2 x replica 3"))
