@@ -187,7 +187,7 @@ static int read_ahead(struct reading *reading)
 }
 
 /* Whether the batch knows what follows the current position. */
-static bool batch_seek(const struct reading *reading, const struct batch *batch,
+static bool batch_seek(struct reading *reading, const struct batch *batch,
                        struct dirent_entry **ret_next)
 {
     uint64_t position = cookie_position(reading->offset);
@@ -199,6 +199,7 @@ static bool batch_seek(const struct reading *reading, const struct batch *batch,
         return true;
     for (struct dirent_entry *entry = batch->first; entry; entry = entry->next) {
         if (cookie_position(entry->off) == position) {
+            reading->offset = entry->off; /* with its low bits */
             *ret_next = entry->next;
             return entry->next || batch->eof;
         }
