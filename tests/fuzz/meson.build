@@ -12,6 +12,7 @@ fuzz_targets = {
     'command': [rpc, core],
     'dict': [rpc, core],
     'dict_legacy': [rpc, core],
+    'distribute': [xlators],
     'fop_args': [sample, graph, fop, rpc, core],
     'fop_reply': [sample, graph, fop, rpc, core],
     'handshake_request': [mgmt],

@@ -19,3 +19,4 @@ sim_promises = executable('sim-promises', 'promises.c', 'world.c', dependencies:
 test('sim/promises', sim_promises, suite: 'sim', timeout: 120)
 executable('sim-pool-log', 'pool_log.c', dependencies: [cmocka, mgmt])
 subdir('replicate')
+subdir('distribute')

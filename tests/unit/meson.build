@@ -18,6 +18,7 @@ unit_tests = {
     'core': [['fiber', 'sync', 'env', 'sim', 'buf', 'dict', 'log', 'option', 'uuid'], [core]],
     'debug': [['delay-gen', 'error-gen', 'io-stats', 'sink', 'trace'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
+    'distribute': [['layout'], [xlators]],
     'features': [['access-control', 'barrier', 'index', 'io-threads', 'leases', 'locks', 'read-only',
                   'upcall', 'utime', 'worm'],
                  [fixture, sample, xlators, graph, fop, rpc, core]],

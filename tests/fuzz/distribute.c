@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What cluster/distribute reads from bricks and files: layouts, migration records and progress. */
+#include <stdlib.h>
+
+#include "fop/migration.h"
+#include "fop/rebalance_state.h"
+#include "xlators/cluster/distribute/layout.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_layout(const uint8_t *data, size_t size)
+{
+    AUTO(layout) layout = layout_new((uint32_t)MIN(size / LAYOUT_BYTES, 64u));
+
+    for (uint32_t i = 0; i < layout->count; i++)
+        layout->range[i] = range_decode(
+            &(struct dict_value){ .bytes = LAYOUT_BYTES, .data = data + i * LAYOUT_BYTES });
+    if (!layout_is_complete(layout))
+        return;
+    for (uint32_t i = 0; i < layout->count; i++)
+        assert(layout_search(layout, layout->range[i].start) >= 0 &&
+               layout_search(layout, layout->range[i].stop + 1) >= 0);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    AUTO_FREE char *text = strndup(size ? (const char *)data : "", size);
+    struct migration_record record;
+    struct rebalance_state state;
+
+    try_layout(data, size);
+    if (migration_record_parse(text, &record) == 0)
+        assert(record.mode <= 07777 && strlen(text) < MIGRATION_RECORD_SIZE);
+    if (rebalance_state_parse(text, &state) == 0)
+        assert(state.status <= REBALANCE_FAILED && strlen(state.note) < sizeof(state.note));
+    return 0;
+}

@@ -1,0 +1,3 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+executable('sim-distribute', 'sweep.c', 'volume.c', 'writers.c', '../world.c',
+    dependencies: [xlators])
