@@ -134,6 +134,7 @@ enum order_next volume_replace_brick_parse(struct order *order)
         strcmp(order->args[4], "force") != 0 || !volume_take(order))
         return ORDER_USAGE;
     enum order_next next = brick_take(order, order->args[1], false, "brick");
+    order_set(order, "force", json_true());
     return next == ORDER_SEND ? brick_take(order, order->args[2], false, "new-brick") : next;
 }
 

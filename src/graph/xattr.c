@@ -42,7 +42,7 @@ bool xattr_value_get(const struct dict *dict, const char *name, struct xattr_val
 int xattr_name_check(const char *name)
 {
     static const char *const namespaces[] = { "user.", "trusted.", "security.", "system.",
-                                              "glusterfs." };
+                                              "glusterfs.", "replica." };
 
     for (unsigned i = 0; i < ARRAY_SIZE(namespaces); i++)
         if (strncmp(name, namespaces[i], strlen(namespaces[i])) == 0)

@@ -140,8 +140,9 @@ static int directory_move(struct heal *object, unsigned brick, struct inode *par
     AUTO(inode) old_parent = inode_get(object->xl->graph->inodes, &from);
     if (!old_parent)
         return -ENOMEM;
-    return heal_send(object, REPLICA(brick), FOP_RENAME, rename, .oldparent = old_parent,
-                     .oldname = old_name, .newparent = parent, .newname = name);
+    ret = heal_send(object, REPLICA(brick), FOP_RENAME, rename, .oldparent = old_parent,
+                    .oldname = old_name, .newparent = parent, .newname = name);
+    return ret == -EINVAL ? -ESTALE : ret; /* the new parent is still inside the directory */
 }
 
 /* The general case: the inode may have other names, on any brick. */

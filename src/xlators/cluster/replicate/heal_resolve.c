@@ -31,8 +31,10 @@ static int inode_resolve(const struct heal *root, const gfid_t *gfid, bool was_n
         ret = heal_inspect_all(heal);
     if (ret < 0)
         return ret == -ENOENT && heal->present ? -EALREADY : ret;
-    if (!was_name_split && !heal_is_split(heal))
+    if (!was_name_split && !heal_is_split(heal)) {
+        heal->settings.policy = POLICY_NONE;
         return heal_check_names(heal, 0, NULL, 0) < 0 ? -EISDIR : -EALREADY;
+    }
     heal->skips_names = true; /* the choice is for this inode, not for what it contains */
     ret = heal_run_patiently(heal);
     return MIN(ret, 0);

@@ -449,6 +449,11 @@ static void io_stats_dump(struct xlator *xl, struct dump *dump)
 /* --- life ------------------------------------------------------------------------------------- */
 static int io_stats_init(struct xlator *xl)
 {
+    /* At the top of a heal daemon's graph it only holds the replica sets together. */
+    if (xl->child_count > 1 && !option_set_get(&first_child(xl)->options, "iam-self-heal-daemon")) {
+        log_error(xl, 0, "debug/io-stats takes at most 1 subvolume, has %u", xl->child_count);
+        return -EINVAL;
+    }
     struct io_stats *stats = xl->state;
 
     pthread_mutex_init(&stats->mutex, NULL);
@@ -549,7 +554,7 @@ const struct xlator_type xlator_debug_io_stats = {
     .state_size = sizeof(struct io_stats),
     .options = io_stats_options,
     .children_min = 1,
-    .children_max = 1,
+    .children_max = UINT32_MAX,
     .bypass = io_stats_bypass,
     .init = io_stats_init,
     .fini = io_stats_fini,

@@ -388,7 +388,7 @@ void mdata_set(struct posix *posix, struct node *node, const struct call *call,
             node->mdata.mtime = stat->mtime;
         if (node->mdata_state == MDATA_ABSENT)
             return; /* the object's own say the same */
-        if (!must_match_peers(posix, call))
+        if (!must_match_peers(posix, call) && call->pid != PID_SELF_HEAL)
             change_to(&node->mdata.ctime, now);
         else if (call->ctime_sec || (valid & VALID_CTIME))
             raise_to(&node->mdata.ctime, call->ctime_sec ? now : stat->ctime);
