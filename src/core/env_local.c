@@ -2,6 +2,7 @@
 #include "core/env_local.h"
 
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -135,6 +136,18 @@ int env_reopen_read_only(int fd, int flags)
         return tree;
     long ret = env_call(mount_setattr(tree, "", AT_EMPTY_PATH, &attributes, sizeof(attributes)));
     return ret < 0 ? (int)ret : env_reopen(tree, flags);
+}
+
+bool env_file_has_writers(int fd)
+{
+    /* The kernel refuses a read lease while there are writers. It signals a lease break, and
+     * SIGURG, unlike SIGIO, is ignored by default. */
+    if (fcntl(fd, F_SETSIG, SIGURG) < 0)
+        return false;
+    if (fcntl(fd, F_SETLEASE, F_RDLCK) < 0)
+        return errno == EAGAIN;
+    (void)fcntl(fd, F_SETLEASE, F_UNLCK); /* closing fd ends it too */
+    return false;
 }
 
 bool env_file_size_is_limited(void)

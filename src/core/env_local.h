@@ -29,5 +29,8 @@ must_check int env_reopen(int fd, int flags);
 /* The same through a private read-only mount, so that the new descriptor cannot be reopened for
  * writing or used to change attributes. Needs CAP_SYS_ADMIN and Linux 5.12. */
 must_check int env_reopen_read_only(int fd, int flags);
+/* Whether anybody has the file of a read-only descriptor open or mapped for writing. False if the
+ * kernel does not tell. A concurrent open for writing with O_NONBLOCK may fail with EAGAIN. */
+bool env_file_has_writers(int fd);
 /* Whether RLIMIT_FSIZE applies to this process's writes. */
 bool env_file_size_is_limited(void) nowait;

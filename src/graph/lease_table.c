@@ -16,6 +16,7 @@ static bool matches(const struct lease_entry *entry, const struct lease_filter *
     return (!filter->inode || entry->inode == filter->inode) &&
            (!filter->holder || entry->holder == filter->holder) &&
            (!filter->holder_pid || entry->holder_pid == *filter->holder_pid) &&
+           (!filter->is_pinned || (entry->rights & BYPASS_PINNED)) &&
            (!filter->rights || (entry->rights & filter->rights));
 }
 

@@ -29,6 +29,7 @@ struct lease_filter {
     const void *holder;
     const int32_t *holder_pid;
     unsigned rights; /* any of these */
+    bool is_pinned;
 };
 
 /* A copy of an entry, for reports. */

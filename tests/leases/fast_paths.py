@@ -76,6 +76,28 @@ def without_passthrough_the_mount_uses_the_descriptor(test, volume):
     test.equal(volume.leases(), [], "leases after the recall")
 
 
+@support.on_volume("replica 3")
+def replicas_lend_only_for_reading(test, volume):
+    holder = volume.holder()
+    holder.call("open", "f", os.O_RDWR)
+    volume.open(volume.mount(), os.O_RDWR)
+    test.equal(holder.call("write_and_read_async", 1, BLOCKS), ALL_RIGHT, "writes and reads")
+    test.equal({(one["access"], one["kind"]) for one in volume.leases()}, {("read", "descriptor")},
+               "the leases")
+    for brick in volume.bricks:
+        with open(brick.dir + "/f", "rb") as file:
+            test.check(file.read() == random.Random(1).randbytes(FILE_BYTES), "a replica's data")
+
+
+@support.on_volume("distribute 2")
+def distribute_gets_leases_that_can_be_recalled(test, volume):
+    holder = volume.holder().lease()
+    volume.open(volume.mount(), os.O_RDWR)
+    with stopped(volume.brick_pid()):
+        test.equal(holder.call("write_and_read_async", 1, BLOCKS), ALL_RIGHT, "writes and reads")
+    test.equal([one["kind"] for one in volume.leases()], ["descriptor"], "the leases")
+
+
 def dd_writes_its_last_partial_block(test, volume):
     mount, text = volume.mount(), "d" * 10000
     for name, more in (("new", []), ("f", ["conv=notrunc"])):
@@ -108,6 +130,8 @@ support.main([
     no_io_is_lost_while_leases_come_and_go,
     passthrough_needs_no_mount_process,
     without_passthrough_the_mount_uses_the_descriptor,
+    replicas_lend_only_for_reading,
+    distribute_gets_leases_that_can_be_recalled,
     dd_writes_its_last_partial_block,
     pages_are_kept_only_while_the_file_is_unchanged,
 ], __doc__)

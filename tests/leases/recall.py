@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Recalls, stops and kills: no write lands where it must not, and no command claims otherwise."""
+import ctypes
 import errno
 import fcntl
+import mmap
 import os
 import time
 
@@ -120,6 +122,66 @@ def passthrough_is_named_until_it_is_closed(test, volume):
 
 
 @needs_passthrough
+def a_mapping_keeps_its_lease_after_close(test, volume):
+    libc = ctypes.CDLL(None)        # Python's mmap would keep a descriptor open
+    libc.mmap.restype = ctypes.POINTER(ctypes.c_char)
+    with volume.open(volume.mount(), os.O_RDWR) as file:
+        memory = libc.mmap(None, 4096, mmap.PROT_WRITE, mmap.MAP_SHARED, file.fileno(), None)
+    try:
+        expect_refusal(volume, READ_ONLY, "/f (read-write)", f"process {os.getpid()} ")
+        before = os.stat(volume.remote.dir + "/f").st_mtime_ns
+        memory[0] = b"m"
+        test.check(os.stat(volume.remote.dir + "/f").st_mtime_ns > before, "mtime follows")
+    finally:
+        libc.munmap(memory, 4096)
+    volume.expect(lambda: not volume.leases(), "munmap ends the lease")
+
+
+@needs_passthrough
+def add_brick_waits_for_passthrough_readers(test, volume):
+    holder, mount = volume.holder().lease(), volume.mount()
+    second = volume.pool.new_bricks(1)[0]
+    add_brick = ("add-brick", "replica", "2", second.name, "force")
+    with volume.open(mount, os.O_RDONLY):
+        expect_refusal(volume, add_brick, "/f (read)")
+    volume.expect(lambda: not volume.leases(), "no lease is left")
+    volume.command(*add_brick)
+    volume.expect(lambda: holder.call("write", "both") == 4 and os.path.exists(second.dir + "/f")
+                  and read(second.dir + "/f", 4) == "both", "writes reach the new replica")
+    test.equal(read(volume.backing, 4), "both", "the first replica")
+
+
+@needs_passthrough
+def remove_brick_moves_leased_files_but_not_passthrough(test, volume):
+    holder, second = volume.holder().lease(), volume.pool.new_bricks(1)[0]
+    remove = ("remove-brick", volume.brick.name)
+
+    def migrate():
+        volume.command(*remove, "start")
+        while "in progress" in volume.command(*remove, "status"):
+            text = str(test.random.random())
+            holder.call("write", text, 100)
+            test.equal(read(volume.remote.dir + "/f", 100 + len(text))[100:], text, "a write")
+            time.sleep(0.1)
+
+    with volume.open(volume.mount(), os.O_RDWR) as pinned:
+        volume.command("add-brick", second.name, "force")
+        volume.command(*remove, "start")
+        volume.expect(lambda: "/f was not migrated" in volume.command(*remove, "status"),
+                      "the status names the file")
+        volume.command(*remove, "commit", ok=(1,))
+        volume.command(*remove, "stop")
+        pinned.write(b"kept")
+    holder.call("close")
+    volume.expect(lambda: not volume.leases(), "no lease is left")
+    holder.lease()
+    migrate()
+    holder.call("write", " and moved", 4)
+    volume.command(*remove, "commit")
+    test.equal(read(second.dir + "/f", 14), "kept and moved", "the new brick's data")
+
+
+@needs_passthrough
 def migration_recalls_or_fails(test, volume):
     holder, rebalance = volume.holder().lease(), volume.mount(args=REBALANCE)
     with volume.open(rebalance, os.O_RDONLY):
@@ -141,5 +203,8 @@ support.main([
     a_stopped_holder_keeps_its_locks,
     a_forked_child_holds_nothing,
     passthrough_is_named_until_it_is_closed,
+    a_mapping_keeps_its_lease_after_close,
+    add_brick_waits_for_passthrough_readers,
+    remove_brick_moves_leased_files_but_not_passthrough,
     migration_recalls_or_fails,
 ], __doc__)

@@ -61,17 +61,17 @@ class Holder:
 
 
 class Volume:
-    """Has the file "f" of FILE_BYTES dots; `backing` is that file on the first brick. `remote` is
+    """Has the file "f" of FILE_BYTES dots; `backing` is that file on `brick`. `remote` is
     a mount over TCP."""
 
     def __init__(self, pool, name, volume_type):
         self.pool, self.test, self.server, self.name = pool, pool.test, pool[0], name
         self.cleanup = contextlib.ExitStack()
         self.bricks = pool.create(name, volume_type).bricks
-        self.brick = self.bricks[0]
-        self.backing = self.brick.dir + "/f"
         self.remote = self.mount(on=pool.client)
         harness.write_text(self.remote.dir + "/f", "." * FILE_BYTES)
+        self.brick = next(one for one in self.bricks if os.path.exists(one.dir + "/f"))
+        self.backing = self.brick.dir + "/f"
 
     def mount(self, kind="ours", on=None, args=("--attribute-timeout=0",)):
         mount = self.pool.mount(self.name, kind, on or self.server, args)

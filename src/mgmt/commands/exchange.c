@@ -13,6 +13,7 @@
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/recall.h"
 #include "mgmt/commands/replica_member.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/heal_service.h"
@@ -107,6 +108,8 @@ static int out_prepare(struct change *change)
     struct brick *brick;
 
     int ret = brick_asked(change, &brick);
+    if (ret == 0 && change->volume->type == VOLUME_DISTRIBUTE)
+        ret = leases_recall(change, RECALL_WRITERS);
     if (ret == 0)
         brick->is_out = true;
     return ret;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "core/env_local.h"
 #include "graph/bypass.h"
 #include "graph/lease_record.h"
 #include "mgmt/commands/ask.h"
@@ -27,7 +28,8 @@ static void add_if_in_use(json_t *leases, int root, uint32_t slot,
     gfid_format(&record->gfid, gfid);
     snprintf(path, sizeof(path), ".glusterfs/%.2s/%.2s/%s", gfid, gfid + 2, gfid);
     AUTO_FD fd = env_openat(root, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
-    if (fd < 0 || !lease_slot_is_locked(fd, slot))
+    if (fd < 0 || !(record->rights & BYPASS_WRITE ? env_file_has_writers(fd)
+                                                  : lease_slot_is_locked(fd, slot)))
         return;
     json_t *lease = json_pack("{s:o, s:s, s:i, s:i, s:b}", "file", json_sprintf("<gfid:%s>", gfid),
                               "access", record->rights & BYPASS_WRITE ? "write" : "read", "holder",
@@ -48,14 +50,14 @@ static void inspect_hop(void *arg)
             add_if_in_use(inspection->leases, root, (uint32_t)slot, &records[slot]);
 }
 
-/* Only passthrough outlives its brick, and only one-brick volumes have it. If that brick is ours
- * and has not replied, its journal stands in for the reply. */
+/* Only passthrough outlives its brick, and it begins only while a volume has one brick. If the
+ * first brick is ours and has not replied, its journal stands in for the reply. */
 static void inspect_down_brick(const struct change *change, const struct volume *volume,
                                enum recall_scope scope, json_t *replies)
 {
     struct brick_state state;
 
-    if (volume->brick_count != 1 || replies_count(replies) == 1)
+    if (volume->brick_count == 0 || command_number(json_array_get(replies, 0), "ret", -1) == 0)
         return;
     bricks_state(change->glusterd->bricks, volume, 0, &state);
     if (!state.is_local)
@@ -120,7 +122,7 @@ static int refuse_if_outstanding(struct change *change, const json_t *replies,
         return 0;
     return refuse(change,
                   "Volume %s has open files with direct access to a brick:%s\n"
-                  "Close these files or resume these processes, then try again.",
+                  "Close these files on all clients, or resume these processes, then try again.",
                   change->name, list);
 }
 

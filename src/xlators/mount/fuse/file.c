@@ -80,7 +80,7 @@ int open_reply_fill(struct fuse *fuse, struct handle *handle, const struct opene
     handle->inode_state = inode_state_get(fuse, handle->fd->inode);
     if (!handle->inode_state)
         return -ENOMEM;
-    if (!passthrough_open(fuse, handle, file->size, ret_out))
+    if (!passthrough_open(fuse, handle, file, ret_out))
         ret_out->open_flags = cache_flags(fuse, handle, file->version);
     handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
     return 0;

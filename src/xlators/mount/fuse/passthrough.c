@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#include "core/env.h"
+#include "core/env_local.h"
 #include "graph/held_lease.h"
 
 /* Of <linux/fuse.h> 7.40, which is newer than the oldest header that we build with. */
@@ -71,10 +71,15 @@ static struct held_lease *pin_for_io(const struct fuse *fuse, struct fd *fd, uin
     return lease && is_direct && has_large_sectors(lease) ? NULL : TAKE(lease);
 }
 
-/* Returns the backing ID, or 0. */
+/* Returns the backing ID, or 0. The backing file stays open as long as any reader does, and the
+ * kernel takes only its path, so it must not be one that the brick counts as a writer. */
 static int32_t backing_open(struct fuse *fuse, const struct held_lease *lease)
 {
-    struct backing_map map = { .fd = lease->fd };
+    AUTO_FD fd = lease->rights & BYPASS_WRITE ? env_reopen(lease->fd, O_RDONLY | O_CLOEXEC)
+                                              : env_dup(lease->fd);
+    if (fd < 0)
+        return 0;
+    struct backing_map map = { .fd = fd };
     int id = ioctl(fuse->devices[0].fd, BACKING_OPEN, &map);
 
     if (id < 0 && errno != ENOMEM) { /* no privilege, or the brick is on a stacked file system */
@@ -84,30 +89,31 @@ static int32_t backing_open(struct fuse *fuse, const struct held_lease *lease)
     return MAX(id, 0);
 }
 
-static void open_first(struct fuse *fuse, struct handle *handle, uint64_t file_size)
+static void open_first(struct fuse *fuse, struct handle *handle, const struct opened_file *file)
 {
     bool is_cached_reader = (handle->fd->flags & (O_ACCMODE | O_DIRECT)) == O_RDONLY;
 
+    /* A file without a version may be mapped in passthrough, and cached pages would go stale. */
     if (!(fuse->flags & WIRE_INIT_PASSTHROUGH) || fuse->is_passthrough_refused ||
-        (is_cached_reader && file_size <= SMALL_FILE_BYTES))
+        (is_cached_reader && file->version && file->size <= SMALL_FILE_BYTES))
         return;
-    AUTO(held_lease) lease = pin_for_io(fuse, handle->fd, file_size);
+    AUTO(held_lease) lease = pin_for_io(fuse, handle->fd, file->size);
     if (lease)
         handle->inode_state->backing_id = backing_open(fuse, lease);
     if (handle->inode_state->backing_id)
         handle->lease = TAKE(lease);
 }
 
-bool passthrough_open(struct fuse *fuse, struct handle *handle, uint64_t file_size,
+bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct opened_file *file,
                       struct fuse_open_out *reply)
 {
     struct inode_state *state = handle->inode_state;
 
     FLOCK(&state->mutex);
     if (state->opens++ == 0)
-        open_first(fuse, handle, file_size);
+        open_first(fuse, handle, file);
     else if (state->backing_id)
-        handle->lease = pin_for_io(fuse, handle->fd, file_size);
+        handle->lease = pin_for_io(fuse, handle->fd, file->size);
     if (!state->backing_id)
         return false;
     state->cached_version = 0;
@@ -120,17 +126,6 @@ bool passthrough_open(struct fuse *fuse, struct handle *handle, uint64_t file_si
     return true;
 }
 
-/* The descriptor may live on as the backing file of other opens, and its lock would tell the brick
- * that this lease is still in use. When the mount is torn down with open files, that is true. */
-static void lease_unlock(struct fuse *fuse, const struct held_lease *lease)
-{
-    struct flock whole_file = { .l_type = F_UNLCK };
-
-    HOLD(&fuse->mutex);
-    if (!fuse->stopping) /* on failure the lease ends with the last open */
-        (void)!env_flock_ofd(lease->fd, F_OFD_SETLK, &whole_file);
-}
-
 void passthrough_release(struct fuse *fuse, struct handle *handle)
 {
     struct inode_state *state = handle->inode_state;
@@ -140,9 +135,7 @@ void passthrough_release(struct fuse *fuse, struct handle *handle)
     AUTO(held_lease) lease = TAKE(handle->lease);
     FLOCK(&state->mutex);
     assert(state->opens > 0);
-    if (--state->opens > 0 && lease)
-        lease_unlock(fuse, lease);
-    if (state->opens == 0 && state->backing_id) {
+    if (--state->opens == 0 && state->backing_id) {
         /* It fails only if the connection has ended, which closes all backing files. */
         (void)ioctl(fuse->devices[0].fd, BACKING_CLOSE, &state->backing_id);
         state->backing_id = 0;

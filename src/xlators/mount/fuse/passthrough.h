@@ -6,10 +6,11 @@
  * FOPEN_DIRECT_IO, which sends its reads and writes to us. */
 #pragma once
 
+#include "xlators/mount/fuse/file.h"
 #include "xlators/mount/fuse/inode_state.h"
 
 /* Counts the open. Returns true if it has set the reply's flags and backing ID. */
-bool passthrough_open(struct fuse *fuse, struct handle *handle, uint64_t file_size,
+bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct opened_file *file,
                       struct fuse_open_out *reply);
 void passthrough_release(struct fuse *fuse, struct handle *handle);
 /* Completes the INIT reply. */

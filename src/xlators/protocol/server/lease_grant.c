@@ -62,7 +62,7 @@ static unsigned allowed_now(const struct holder *holder, struct inode *inode)
 
 static unsigned rights_to_grant(const struct holder *holder, const struct fd *fd, unsigned wanted)
 {
-    const struct lease_filter pinned = { .inode = fd->inode, .rights = BYPASS_PINNED };
+    const struct lease_filter pinned = { .inode = fd->inode, .is_pinned = true };
     unsigned opened = bypass_of_open(fd->flags);
     unsigned allowed = fd->flags & O_APPEND ? 0 : allowed_now(holder, fd->inode);
 

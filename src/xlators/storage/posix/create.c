@@ -515,8 +515,10 @@ static int open_existing(struct birth *birth, const struct create_args *in,
     int judged = may_caller_open(birth, in->flags);
     if (judged < 0)
         return judged;
-    AUTO_FD fd = env_openat(birth->parent.dir->fd, birth->name,
-                            (open_flags(in->flags) & ~O_TRUNC) | O_NOFOLLOW | O_NONBLOCK, 0);
+    int flags = (open_flags(in->flags) & ~O_TRUNC) | O_NOFOLLOW;
+    AUTO_FD fd = env_openat(birth->parent.dir->fd, birth->name, flags | O_NONBLOCK, 0);
+    if (fd == -EAGAIN) /* a regular file, which met env_file_has_writers */
+        fd = env_openat(birth->parent.dir->fd, birth->name, flags, 0);
     if (fd < 0)
         return fd;
     struct object object = object_fd(fd);

@@ -147,7 +147,11 @@ static int open_located(struct located *located, int flags)
         return -ELOOP;
     if (type != S_IFREG)
         return -ENXIO; /* a device of this host is no client's business */
-    return env_openat2(located->object.at, located->path, (uint64_t)(flags | O_NOFOLLOW), 0, 0);
+    flags |= O_NOFOLLOW;
+    int fd = env_openat2(located->object.at, located->path, (uint64_t)flags, 0, 0);
+    if (fd == -EAGAIN) /* it met env_file_has_writers */
+        fd = env_openat2(located->object.at, located->path, (uint64_t)(flags & ~O_NONBLOCK), 0, 0);
+    return fd;
 }
 
 int open_inode(struct posix *posix, struct inode *inode, int flags, struct node **ret_node)

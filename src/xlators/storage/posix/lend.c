@@ -98,6 +98,30 @@ static void loan_free(struct posix *posix, struct loan *loan)
 
 /* --- the end of a loan ------------------------------------------------------------------------ */
 
+static void close_anonymous_writers(struct node *node)
+{
+    AUTO(desc) buffered = NULL;
+    AUTO(desc) direct = NULL;
+
+    HOLD(&node->mutex);
+    buffered = TAKE(node->desc[NODE_WRITE]);
+    direct = TAKE(node->desc[NODE_WRITE_DIRECT]);
+}
+
+/* The kernel opens a passthrough file again for itself, and a mapping keeps that open after close.
+ * So the file's last pinned write lease lasts until it has no writer of any kind. */
+static bool may_still_be_mapped(const struct loan *loan, int fd)
+{
+    const struct lease_filter alike = { .inode = loan->entry.inode,
+                                        .rights = BYPASS_WRITE,
+                                        .is_pinned = true };
+
+    if (!(loan->entry.rights & BYPASS_PINNED))
+        return false;
+    close_anonymous_writers(loan->node);
+    return env_file_has_writers(fd) && lease_table_count(&alike) == 1;
+}
+
 /* Whether nobody has the descriptor any more. If so, the times of its writes are stored. */
 static bool loan_settle(struct posix *posix, const struct loan *loan)
 {
@@ -112,7 +136,7 @@ static bool loan_settle(struct posix *posix, const struct loan *loan)
     if (!(loan->entry.rights & BYPASS_WRITE))
         return true;
     const struct object object = object_fd(fd);
-    if (stat_iatt(posix, node, &object, &stat) < 0)
+    if (may_still_be_mapped(loan, fd) || stat_iatt(posix, node, &object, &stat) < 0)
         return false;
     mdata_store(posix, node);
     return true;
@@ -160,7 +184,7 @@ static void reaper_start(struct posix *posix)
             return;
         posix->loans->has_reaper = true;
     }
-    if (posix_fiber_start(posix, "posix-leases", reaper, posix) < 0) {
+    if (posix_fiber_start(posix, "posix-leases", reaper, posix) != 0) {
         HOLD(&posix->mutex);
         posix->loans->has_reaper = false; /* the next loan tries again */
     }
