@@ -236,7 +236,8 @@ int bricks_ask(struct bricks *bricks, const struct volume *volume, unsigned inde
     struct brick_process process = { .fd = -1 };
     if (keeper)
         keeper_process(keeper, &process);
-    int ret = process.socket ? brick_socket_ask(process.socket, request, until_ns, ret_reply) : -ENOTCONN;
+    int ret = process.socket ? brick_socket_ask(process.socket, request, until_ns, ret_reply)
+                             : -ENOTCONN;
     brick_process_fini(&process);
     return ret;
 }

@@ -53,7 +53,7 @@ class Writers:
 
     def await_progress(self, test, what):
         before = len(self.acknowledged)
-        pools.eventually(test, lambda: len(self.acknowledged) >= before + 4, "changes go on: " + what)
+        pools.eventually(test, lambda: len(self.acknowledged) >= before + 4, "progress: " + what)
 
 
 def inject(test, pool, writers, fault):

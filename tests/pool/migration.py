@@ -4,6 +4,7 @@
 import concurrent.futures
 import os
 import re
+import shutil
 import sys
 import threading
 
@@ -59,8 +60,10 @@ def await_healed(test, server, volume, writer):
 def move_all(test, pool, kind, volume, writer):
     for server in pool.servers:
         server.kill()
+        shutil.rmtree(server.run_dir + "/gluster")      # as a reboot does
+        os.mkdir(server.run_dir + "/gluster")
         server.start(kind)
-        if kind == "genuine" and server is pool[0]:    # it waits for a peer of its own kind
+        if kind == "genuine" and server is pool[0]:     # it waits for a peer of its own kind
             server.gluster("volume", "start", "v", "force")
         await_healed(test, server, volume, writer)
         if server is not pool[-1]:

@@ -66,7 +66,7 @@ def only_members_are_served(test, pool):
         test.ok("a caller without a certificate is disconnected")
     with management.connect((s1.address, management.PORT)) as sock:
         for command in ("peer-probe", "peer-detach", "pool-survive"):
-            test.equal(management.ask(sock, command, host="s2")["errno"], EPERM, command + " by TCP")
+            test.equal(management.ask(sock, command, host="s2")["errno"], EPERM, command)
     pools.refused(s3, "peer probe s1", "already part of another cluster")
     test.equal(s1.gluster("volume", "list"), "v\n", "the volumes")
     pools.await_whole(pool.servers[:2])

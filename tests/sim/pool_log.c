@@ -164,7 +164,7 @@ static void propose(struct server *server, struct pool_log *log)
     next.hash = pick(UINT_MAX);
     if (pick(100) < world.epoch_percent) {
         next.epoch++;
-        next.voters = pick(UINT_MAX) | pick(UINT_MAX) | 1u << server->number;
+        next.voters = (pick(2) ? UINT_MAX : pick(UINT_MAX)) | 1u << server->number;
     }
     AUTO_FREE char *text = state_format(&next);
     on_group(&group, server);
