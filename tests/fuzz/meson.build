@@ -34,4 +34,5 @@ endforeach
 
 # What the commands use is a double.
 executable('fuzz-commands', 'commands.c', '..' / 'unit' / 'mgmt' / 'commands_doubles.c',
+    link_args: '-Wl,--allow-multiple-definition',
     dependencies: [mgmt, graph, fop, rpc, core, fuzz_main], build_by_default: false)

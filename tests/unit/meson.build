@@ -67,6 +67,7 @@ endforeach
 # glusterd's commands, over doubles of what they use.
 test('mgmt/commands', executable('unit-mgmt-commands', 'mgmt' / 'commands.c',
         'mgmt' / 'commands_doubles.c',
+        link_args: '-Wl,--allow-multiple-definition',  # the doubles come first, and win
         dependencies: [cmocka, mgmt, graph, fop, rpc, core]),
     suite: 'unit', timeout: 300)
 

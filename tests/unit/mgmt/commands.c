@@ -662,7 +662,7 @@ static void bricks_are_asked_together(void)
     doubles.asked = 0;
     expect("volume-barrier", json_pack("{s:s, s:b}", "volume", "v", "enable", true),
            "Failed to reconfigure barrier.");
-    check_equal(doubles.asked, 1); /* it was shut before: not opened now */
+    check_equal(doubles.asked, 2); /* recall and enable; it was shut before: not opened now */
     expect("volume-statedump", of_volume("v"), "no");
     doubles.is_down = true;
     expect("volume-statedump", of_volume("v"), NULL); /* who is down has nothing to dump */

@@ -103,22 +103,6 @@ struct config *pool_replaced(struct pool *pool)
     return NULL;
 }
 
-/* This server has no peers: tests/pool has those. */
-#define NEEDS_PEERS(name)                                                                          \
-    void name##_double(void) __asm__(#name);                                                       \
-    void name##_double(void)                                                                       \
-    {                                                                                              \
-        abort();                                                                                   \
-    }
-NEEDS_PEERS(pool_await)
-NEEDS_PEERS(pool_export)
-NEEDS_PEERS(pool_export_read)
-NEEDS_PEERS(pool_fence)
-NEEDS_PEERS(pool_key)
-NEEDS_PEERS(pool_receive)
-NEEDS_PEERS(pool_replace)
-NEEDS_PEERS(pool_status)
-
 bool host_is_local(const struct paths *paths, const char *host)
 {
     (void)paths;
@@ -202,6 +186,13 @@ int volgen_brick(const struct config *config, const struct volume *volume, unsig
     return text_make(volume, ret_text);
 }
 
+int volgen_files(const struct config *config, const struct volume *volume,
+                 int (*put)(const char *name, const char *text, void *arg), void *arg)
+{
+    (void)config, (void)volume, (void)put, (void)arg;
+    return 0;
+}
+
 int volgen_by_id(const struct config *config, const char *id, bool trusted, char **ret_text)
 {
     const struct volume *volume = config_volume(config, id);
@@ -270,6 +261,12 @@ int volume_option_check(const struct config *config, const struct volume *volume
         return -EOPNOTSUPP;
     }
     return error[0] ? -EINVAL : 0;
+}
+
+const char *volume_option_no_effect(const struct volume *volume, const char *key)
+{
+    (void)volume, (void)key;
+    return NULL;
 }
 
 void volume_option_hint(const char *key, char *text, size_t size)
