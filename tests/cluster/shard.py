@@ -6,7 +6,9 @@ import contextlib
 import glob
 import mmap
 import os
+import shutil
 import sys
+import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cluster
@@ -14,6 +16,7 @@ import harness
 
 BLOCK = 4 << 20
 LIMIT_S = 180
+GROUPS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../packaging/groups")
 UNCACHED = ["--attribute-timeout=0", "--entry-timeout=0"]
 
 
@@ -42,10 +45,10 @@ class Scene:
         self.pool, self.volume = cluster.from_arguments(test)
         self.one = self.pool.mount("v", args=UNCACHED).dir
         write(self.one + "/unsharded", b"old", BLOCK)
-        group = "virt" if "replica" in test.args.volume else "distributed-virt"
+        shutil.copytree(GROUPS, self.pool[0].work + "/groups", dirs_exist_ok=True)
         self.set("features.shard-block-size", "4MB")
-        text = self.set("group", group)
-        test.check("Left out" not in text, f"group {group} applies in full\n{text}")
+        text = self.set("group", "virt")
+        test.check("Left out" not in text, f"group virt applies in full\n{text}")
         self.wait(lambda: os.path.exists(self.one + "/.meta/graphs/active/v-shard"),
                   "a running mount starts to shard")
         self.two = self.pool.mount("v", on=self.pool[0], args=UNCACHED).dir
@@ -217,17 +220,90 @@ def ovirt_user_can_store_an_image(test, scene):
     test.check("<name>features.shard</name>" in info, "the XML lists the options")
 
 
+def qemu_shards_through_libgfapi(test, scene):
+    write(scene.one + "/f", b"")
+    os.truncate(scene.one + "/f", 3 * BLOCK)
+    commands = ["write -P 7 1M 10M", "write -z 3M 2M", "flush", "read -P 7 5M 6M", "read -P 0 3M 2M"]
+    scene.pool[0].run(["env", f"LD_LIBRARY_PATH={harness.build_dir()}/src/api", "qemu-io", "-fraw",
+                       "-tnone", *("-c" + one for one in commands), "gluster://s1/v/f"])
+    test.equal(read(scene.two + "/f")[::1 << 20], bytes([0, 7, 7, 0, 0, *6 * [7], 0]),
+               "a mount reads what QEMU wrote")
+
+
+@contextlib.contextmanager
+def verifying_writers(test, scene):
+    """Extends, overwrites and rereads several files until the block ends."""
+    done, files = threading.Event(), {f"/f{number}": {} for number in range(6)}
+
+    def write_records():
+        for name, records in files.items():
+            size = max(records, default=0)
+            step = BLOCK if size < 6 * BLOCK else 8
+            old = test.random.choice([*records] or [0])
+            with opened(scene.one + name, os.O_DSYNC) as fd:
+                assert os.pread(fd, 8, old) == records.get(old, b"")
+                for offset in (old, size + step):
+                    records[offset] = test.random.randbytes(8)
+                    os.pwrite(fd, records[offset], offset)
+
+    def write_until_done():
+        while not done.wait(0.05):
+            write_records()
+
+    for _ in range(3):
+        write_records()
+    with concurrent.futures.ThreadPoolExecutor(1) as threads:
+        job = threads.submit(write_until_done)
+        try:
+            yield
+        finally:
+            done.set()
+        job.result()
+    for name, records in files.items():
+        with opened(scene.two + name) as fd:
+            test.equal(os.fstat(fd).st_size, max(records) + 8, f"the size of {name}")
+            test.equal({at: os.pread(fd, 8, at) for at in records}, records, f"{name} is intact")
+
+
+def writers_survive_brick_failures(test, scene):
+    def is_healed():
+        text = scene.pool[0].gluster("volume", "heal", "v", "info")
+        return text.count("Number of entries: 0") == len(scene.volume.bricks)
+
+    for brick in scene.volume.bricks[:test.number(1, 6)]:
+        scene.clear()
+        with verifying_writers(test, scene):
+            brick.kill()
+            scene.pool[0].gluster("volume", "start", "v", "force")
+        scene.wait(is_healed, "the brick is healed")
+
+
+def writers_survive_rebalance(test, scene):
+    def gluster(*words):
+        return scene.pool[0].gluster("volume", *words)
+
+    bricks = scene.pool.new_bricks(3)
+    with verifying_writers(test, scene):
+        gluster("add-brick", "v", *(brick.name for brick in bricks), "force")
+        scene.volume.bricks += bricks
+        gluster("rebalance", "v", "start", "force")
+        scene.wait(lambda: "completed" in gluster("rebalance", "v", "status"), "rebalance ends")
+    test.check(glob.glob(bricks[0].dir + "/.shard/*"), "the new bricks hold blocks")
+
+
+OF_OUR_SERVERS = [writers_survive_brick_failures, writers_survive_rebalance]
 CHECKS = [older_files_stay_whole, random_changes_match_a_local_file,
           size_is_right_under_concurrent_writers, appends_are_neither_lost_nor_torn,
           write_after_anothers_truncate_is_kept, overwriting_a_block_changes_the_mtime,
           blocks_live_as_long_as_their_file, huge_sparse_file_can_be_truncated,
-          each_system_reads_the_others_files, ovirt_user_can_store_an_image]
+          each_system_reads_the_others_files, ovirt_user_can_store_an_image,
+          qemu_shards_through_libgfapi]
 
 
 def story(test):
     with test.step("a volume in use gets the virt profile", limit=600):
         scene = Scene(test)
-    for check in CHECKS:
+    for check in CHECKS + (OF_OUR_SERVERS if test.args.brick == "ours" else []):
         with test.step(check.__name__.replace("_", " "), limit=900):
             check(test, scene)
             scene.clear()

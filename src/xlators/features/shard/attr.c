@@ -87,6 +87,7 @@ void shard_forget(struct xlator *xl, struct inode *inode, void *state)
     assert(!file->is_queued);
     frwlock_fini(&file->content);
     fmutex_fini(&file->creating);
+    fmutex_fini(&file->raising);
     fmutex_fini(&file->syncing);
     fmutex_fini(&file->storing);
     free(file);
@@ -109,6 +110,7 @@ static struct shard_file *file_get(struct xlator *xl, struct inode *inode, uint6
     file->size_is_dirty = true; /* it may have been written before the inode was last evicted */
     frwlock_init(&file->content);
     fmutex_init(&file->creating);
+    fmutex_init(&file->raising);
     fmutex_init(&file->syncing);
     fmutex_init(&file->storing);
     TAILQ_INIT(&file->dirty);

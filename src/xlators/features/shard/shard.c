@@ -6,8 +6,9 @@
  *           this client changed. Blocks are deleted only when their file has no name and is open
  *           nowhere. Files created without sharding pass through.
  * Keeps:    per file its attributes, and up to shard-lru-limit resolved blocks in all.
- * Locks:    a file's content lock, the inodelk on its base file, then creating, then storing or
- *           syncing. shard->mutex comes last and is never held across a wait. */
+ * Locks:    a file's content lock comes first, then creating, then raising, storing or syncing.
+ *           Its inodelk is taken under raising or the exclusive content lock. shard->mutex comes
+ *           last and is never held across a wait. */
 #include "xlators/features/shard/shard.h"
 
 #include <errno.h>

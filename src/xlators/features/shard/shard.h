@@ -45,7 +45,8 @@ struct shard_file {
     struct inode *inode;
     uint64_t block_size;    /* fixed; 0: not sharded */
     struct frwlock content; /* exclusive for truncate and append */
-    struct fmutex creating, syncing, storing;
+    struct fmutex creating, raising, syncing, storing;
+    uint64_t raises_served;                    /* under raising */
     _Atomic bool base_is_dirty, size_is_dirty; /* since the base file's last fsync */
     _Atomic uint64_t synced_size;              /* a size that is known to be on disk */
     int sync_error;                            /* under syncing: not reported yet */
@@ -54,6 +55,8 @@ struct shard_file {
     uint64_t raised_at;     /* shard->clock when this client last raised the size */
     int64_t sectors_added;  /* not stored yet */
     struct iatt_time mtime; /* not stored yet; sec 0: none */
+    uint64_t size_wanted;   /* the largest among the raises that are in progress */
+    uint64_t raises_begun, raises_ended;
     bool is_queued;
     TAILQ_ENTRY(shard_file) in_queue;
     void *blocks; /* tsearch(3) tree, by index */

@@ -67,7 +67,7 @@ static uint64_t sectors_take(struct shard_op *op)
     return (uint64_t)sectors;
 }
 
-int shard_size_raise(struct shard_op *op, uint64_t size, bool is_locked)
+static int raise_send(struct shard_op *op, uint64_t size, bool is_locked)
 {
     struct shard_layout layout = { .size = size, .sectors = sectors_take(op) };
     int ret = raise_once(op, &layout, is_locked);
@@ -84,6 +84,43 @@ int shard_size_raise(struct shard_op *op, uint64_t size, bool is_locked)
     op->file->stat.size = MAX(op->file->stat.size, layout.size);
     op->file->raised_at = ++op->shard->clock;
     return 0;
+}
+
+/* Adds a size to the next raise. Returns how many have been added so far. */
+static uint64_t raise_begin(struct shard_op *op, uint64_t size)
+{
+    struct shard_file *file = op->file;
+
+    HOLD(&op->shard->mutex);
+    bool is_first = file->raises_begun == file->raises_ended;
+    file->size_wanted = is_first ? size : MAX(file->size_wanted, size);
+    return ++file->raises_begun;
+}
+
+static uint64_t raise_collect(struct shard_op *op, uint64_t *ret_size)
+{
+    HOLD(&op->shard->mutex);
+    *ret_size = op->file->size_wanted;
+    return op->file->raises_begun;
+}
+
+/* Writes that end while a raise is in flight share the next one. */
+int shard_size_raise(struct shard_op *op, uint64_t size, bool is_locked)
+{
+    struct shard_file *file = op->file;
+    uint64_t ticket = raise_begin(op, size);
+    int ret = 0;
+
+    FLOCK(&file->raising);
+    if (file->raises_served < ticket) {
+        ticket = raise_collect(op, &size);
+        ret = raise_send(op, size, is_locked);
+        if (ret == 0)
+            file->raises_served = ticket;
+    }
+    HOLD(&op->shard->mutex);
+    file->raises_ended++;
+    return ret;
 }
 
 int shard_size_set(struct shard_op *op, uint64_t size, uint64_t sectors)
