@@ -69,6 +69,7 @@ static void client_dies(void)
     end_host(FIRST_CLIENT + client, chance(2));
     outage();
     workload_restart(client);
+    env_sleep(4 * NS_PER_S); /* until the bricks have released its old locks */
 }
 
 static void healer_runs_and_dies(void)
@@ -141,7 +142,7 @@ static void fault_main(void *arg)
 /* Faults begin with operations, so that many strike in the middle of one. */
 static void maybe_start_fault(void)
 {
-    if (faults_started == FAULTS_MAX || chance(7))
+    if (faults_started == FAULTS_MAX || chance(6))
         return;
     faults_started++;
     faults_running++;
@@ -162,7 +163,7 @@ static void scenario(void)
         if (env_now_ns() > until_ns)
             wrong("a client hangs");
     } while (faults_running || !workload_is_done());
-    env_sleep(1200 * NS_PER_MS); /* for the delayed post-ops */
+    workload_end();
     if (chance(3) == 0)
         workload_verify();
     replicas_heal();

@@ -5,11 +5,11 @@
 
 enum {
     FILES = 2,
-    PAGES = 4,     /* of a file; page n is written by client n % CLIENTS only */
-    OWNER = PAGES, /* the cell that is the file's uid, set by the client with the file's number */
-    NAMES = 2,     /* of each client */
-    STEPS = 9,     /* of each of a client's two fibers */
-    MEANINGS_MAX = 2 * STEPS + 1,
+    PAGES = 4,      /* of a file; page n is written by client n % CLIENTS only */
+    OWNER = PAGES,  /* the cell that is the file's uid, set by the client with the file's number */
+    NAMES = 2,      /* of each client */
+    STEPS_MAX = 12, /* of each of a client's two fibers */
+    MEANINGS_MAX = 2 * STEPS_MAX + 1,
 };
 
 /* A counter in a file. It must never be read as less than `synced`. */
@@ -23,6 +23,7 @@ struct name {
     gfid_t allowed[MEANINGS_MAX], current; /* the null gfid: it does not exist */
     unsigned count;
     bool is_known;
+    bool has_unsynced_mkdir; /* a crash inside mkdir leaves a directory that gets a new gfid */
 };
 
 struct application {
@@ -32,10 +33,14 @@ struct application {
     unsigned file_steps, name_steps;
 };
 
+#define OUR_GFID_TAG "ours" /* the last bytes of every gfid that the workload requests */
+#define tag_of(gfid) ((char *)(gfid) + sizeof(gfid_t) - sizeof(OUR_GFID_TAG))
+
 static const char *const file_names[FILES] = { "small", "sparse" };
 static struct cell cells[FILES][PAGES + 1];
 static struct application applications[CLIENTS];
 static void (*hook)(void);
+static unsigned step_count;
 static bool is_verifying;
 
 static unsigned self(void)
@@ -128,7 +133,7 @@ static void file_step(struct application *app, struct mount *mount)
         return;
     if (choice == 0) {
         check_file(mount, file);
-    } else if (choice <= 3) {
+    } else if (choice <= 2 || app->file_steps == step_count - 1) {
         int ret = mount_fsync(mount, app->fd[file]);
         succeeded(ret, "fsync", name);
         note_file_sync(file, ret);
@@ -165,6 +170,9 @@ static void check_name(struct mount *mount, const struct name *name)
     char gfid[UUID_TEXT_SIZE];
     int ret = mount_lookup(mount, name->text, &stat);
 
+    if (ret >= 0 && name->has_unsynced_mkdir &&
+        memcmp(tag_of(&stat.gfid), OUR_GFID_TAG, sizeof(OUR_GFID_TAG)) != 0)
+        return;
     if (succeeded(ret == -ENOENT ? 0 : ret, "look up", name->text) && !is_allowed(name, &stat.gfid))
         wrong("%s is %s, which undoes a synced change", name->text, gfid_format(&stat.gfid, gfid));
 }
@@ -175,8 +183,11 @@ static void toggle_name(struct mount *mount, struct name *name)
     gfid_t gfid = gfid_null;
     int ret;
 
-    if (gfid_is_null(&name->current))
+    if (gfid_is_null(&name->current)) {
         gfid_generate(&gfid);
+        memcpy(tag_of(&gfid), OUR_GFID_TAG, sizeof(OUR_GFID_TAG));
+        name->has_unsynced_mkdir = self();
+    }
     allow(name, &gfid);
     name->current = gfid;
     if (!gfid_is_null(&gfid))
@@ -193,6 +204,7 @@ static void rename_name(struct mount *mount, struct name *from, struct name *to)
 
     for (unsigned i = 0; i < from->count; i++)
         allow(to, &from->allowed[i]);
+    to->has_unsynced_mkdir |= from->has_unsynced_mkdir;
     allow(from, &gfid_null);
     if (!succeeded(mount_rename(mount, from->text, to->text, 0), "rename", from->text))
         return;
@@ -209,6 +221,7 @@ static void note_directory_sync(struct application *app, int ret)
         if (ret >= 0 && name->is_known) {
             name->allowed[0] = name->current;
             name->count = 1;
+            name->has_unsynced_mkdir = false;
         }
     }
 }
@@ -231,11 +244,11 @@ static void name_step(struct application *app, struct mount *mount)
 
     if (choice == 0) {
         check_name(mount, name);
-    } else if (choice <= 2) {
+    } else if (choice <= 1 || app->name_steps == step_count - 1) {
         int ret = mount_sync_root(mount);
         succeeded(ret, "fsync", "the root");
         note_directory_sync(app, ret);
-    } else if (choice <= 4) {
+    } else if (choice <= 3) {
         race(app, mount);
     } else if (choice <= 7 && !gfid_is_null(&name->current)) {
         rename_name(mount, name, &app->names[(index + 1) % NAMES]);
@@ -251,7 +264,7 @@ static void run_steps(unsigned *steps, void (*step)(struct application *, struct
     struct application *app = &applications[self()];
     struct mount mount = app->mount; /* a call of its own */
 
-    for (; *steps < STEPS; ++*steps) {
+    for (; *steps < step_count; ++*steps) {
         env_sleep(chance(3) ? chance(NS_PER_MS) : chance(1500) * NS_PER_MS);
         hook();
         step(app, &mount);
@@ -316,6 +329,7 @@ static void start(void *arg)
 void workload_begin(void (*before_operation)(void))
 {
     hook = before_operation;
+    step_count = chance(8) ? 3 : STEPS_MAX; /* most seeds are short, to be cheap */
     for (unsigned i = 0; i < CLIENTS; i++)
         run_on(FIRST_CLIENT + i, set_up, &applications[i]);
     for (unsigned i = 0; i < BRICKS; i++)
@@ -327,9 +341,22 @@ void workload_begin(void (*before_operation)(void))
 bool workload_is_done(void)
 {
     for (unsigned i = 0; i < CLIENTS; i++)
-        if (applications[i].file_steps < STEPS || applications[i].name_steps < STEPS)
+        if (applications[i].file_steps < step_count || applications[i].name_steps < step_count)
             return false;
     return true;
+}
+
+static void finish_bursts(void *mount)
+{
+    struct xlator *xl = replicas_translator(mount);
+
+    xl->type->quiesce(xl);
+}
+
+void workload_end(void)
+{
+    for (unsigned i = 0; i < CLIENTS; i++)
+        run_on(FIRST_CLIENT + i, finish_bursts, &applications[i].mount);
 }
 
 static void verify(void *arg)

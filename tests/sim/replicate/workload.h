@@ -10,5 +10,7 @@ void workload_begin(void (*before_operation)(void));
 /* Starts a client again if it has died. */
 void workload_restart(unsigned client);
 bool workload_is_done(void);
+/* Completes the delayed post-ops. */
+void workload_end(void);
 /* Reads everything through the client's mount. Here no operation may fail. */
 void workload_verify(void);

@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Bricks on small ext4 file systems of their own, which can fill up and lose power."""
+import contextlib
+import fcntl
+import os
+import struct
+
+import cluster
+import harness
+
+MIB = 1 << 20
+IOCTL_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
+
+
+class Disk:
+    def __init__(self, server, mib):
+        self.test, self.dir = server.test, server.dir + "/disk"
+        memory = self.test.fresh_dir("image")
+        self.image = memory + "/image"
+        self.test.run(["mount", "-t", "tmpfs", "image", memory])
+        self.test.run(["mkfs.ext4", "-q", "-m0", "-b4096", "-I512", self.image, f"{mib}M"])
+        os.mkdir(self.dir)
+        self.mount()
+        self.brick = cluster.Brick(server, self.dir + "/brick")
+
+    def mount(self):
+        self.test.run(["mount", "-o", "loop", self.image, self.dir])
+
+    def lose_power(self):
+        """Discards the page cache and the uncommitted journal. Its server must be dead."""
+        fd = os.open(self.dir, os.O_RDONLY)
+        fcntl.ioctl(fd, IOCTL_SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
+        os.close(fd)
+        is_unmounted, _ = harness.wait_for(
+            lambda: self.test.run(["umount", self.dir], ok=None).status == 0, cluster.LIMIT_S)
+        self.test.require(is_unmounted, "the disk is unmounted")
+        self.mount()
+
+    def fill(self):
+        """Takes every free block, including the brick's reserve."""
+        with open(self.dir + "/ballast", "wb") as ballast, contextlib.suppress(OSError):
+            os.posix_fallocate(ballast.fileno(), 0, 1 << 32)
+
+    def empty(self):
+        os.unlink(self.dir + "/ballast")
