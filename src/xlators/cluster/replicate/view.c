@@ -97,23 +97,40 @@ static void disconnect_stragglers(const struct replica_view *view, struct fanout
     }
 }
 
+/* An arbiter discards data, so it is sent only the first byte. Returns the arbiter if so. */
+static replica_set shorten_write(const struct replicate *rep, const struct writev_args *in,
+                                 struct writev_args *ret_short)
+{
+    if (rep->all == rep->data_bricks || in->payload.segs == 0 || in->payload.iov[0].iov_len == 0)
+        return 0;
+    *ret_short = *in;
+    ret_short->payload.segs = ret_short->payload.bytes = 1;
+    ret_short->payload.iov[0].iov_len = 1;
+    return rep->all & ~rep->data_bricks;
+}
+
 struct fanout *replica_fanout(const struct replica_view *view, replica_set targets, enum fop op,
                               const void *args)
 {
     struct replicate *rep = view->rep;
     struct fanout *fan = fanout_new(&view->call, rep->count);
     uint64_t start_ns = env_now_ns();
+    struct writev_args short_write;
+    replica_set shortened = op == FOP_WRITEV ? shorten_write(rep, args, &short_write) : 0;
 
     if (!fan)
         return NULL;
     for_each_replica(i, targets) {
         fan->leg[i].call.connection = view->link[i].connection;
-        fanout_start(fan, i, rep->xl->children[i], op, args);
+        fanout_start(fan, i, rep->xl->children[i], op,
+                     shortened & REPLICA(i) ? &short_write : args);
     }
     /* Without enforced quorum, dropping a live brick would invite split-brain. */
     if (rep->slow_brick_ns && rep->quorum_type != QUORUM_NONE)
         disconnect_stragglers(view, fan, targets, start_ns);
     fanout_wait(fan);
+    for_each_replica(i, shortened & replica_succeeded(fan))
+        fan->leg[i].ret = (int)((const struct writev_args *)args)->payload.bytes;
     return fan;
 }
 
