@@ -248,6 +248,8 @@ static bool enqueue(struct replicate *rep, struct replica_inode *state, struct c
 static void publish(struct burst *burst)
 {
     HOLD(&burst->rep->mutex);
+    /* GlusterFS bricks do not reliably report contention, and only data bursts poll for it. */
+    burst->is_contended |= burst->kind != MARK_DATA && burst->has_glusterfs_brick;
     burst->is_open = true;
     burst->opened_ns = env_now_ns();
     burst->polled_ns = burst->opened_ns;

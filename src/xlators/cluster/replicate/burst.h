@@ -32,7 +32,7 @@ struct replica_inode {
     struct unsynced_changes unsynced[MARK_KINDS];
     uint64_t owner;         /* shared by its bursts, since data and metadata locks overlap */
     _Atomic int sync_error; /* for the next fsync to report */
-    _Atomic bool is_new;    /* created by this client and not yet written */
+    _Atomic uint64_t empty_until_ns; /* this client has just created it and not yet written */
 
     /* sources.c */
     replica_set readable[MARK_KINDS];
@@ -53,6 +53,7 @@ struct burst {
     replica_set marked;  /* carry our dirty mark */
     replica_set sources; /* were up to date at the start */
     bool was_dirty;      /* an earlier burst did not finish */
+    bool has_glusterfs_brick;
 
     struct fmutex blaming;
     _Atomic replica_set active; /* have every change of this burst; shrinks under `blaming` */

@@ -137,11 +137,16 @@ static int mark_dirty(struct burst *burst, struct marks *ret_marks)
 
     /* Only an overwrite can reach the disk before the mark. Names, attributes and a new file's
      * size go through the file system's journal behind it. */
-    if (burst->kind == MARK_DATA && !atomic_exchange(&burst->state->is_new, false))
+    if (burst->kind == MARK_DATA &&
+        env_now_ns() >= atomic_exchange(&burst->state->empty_until_ns, 0))
         delta.is_durable = burst->rep->ensure_durability;
-    delta.dirty[burst->kind] = 1;
+    /* GlusterFS's heal daemon brings deleted names back if a stale brick's directory is dirty.
+     * Where it may run, do as its clients do and leave a healthy directory unmarked. */
+    bool is_optimistic = burst->kind == MARK_ENTRY && burst->has_glusterfs_brick &&
+                         view->members == burst->rep->all;
+    delta.dirty[burst->kind] = !is_optimistic;
     int ret = marks_add(view, view->members, burst->inode, &delta, ret_marks);
-    burst->marked = ret_marks->known;
+    burst->marked = is_optimistic ? 0 : ret_marks->known;
     if (ret == -ENOSPC) /* deleting must work on a brick that has no room for a mark */
         ret = marks_add(view, view->members, burst->inode, &(struct mark_delta){ 0 }, ret_marks);
     for_each_replica(i, burst->marked & ret_marks->known)
@@ -159,6 +164,8 @@ int changelog_open(struct burst *burst)
     await_holders(burst);
     burst->view = replica_view_internal(rep, 0);
     memcpy(burst->view.call.owner.data, &burst->state->owner, sizeof(burst->state->owner));
+    for_each_replica(i, burst->view.members)
+        burst->has_glusterfs_brick |= !burst->view.link[i].is_mortar;
     burst->lock = replica_lock_of(rep, burst->inode, burst->kind);
     int ret = replica_lock(&burst->view, &burst->lock);
     if (ret == 0)
@@ -211,8 +218,9 @@ void changelog_close(struct burst *burst)
 
     if (burst->changes != burst->synced && burst->rep->ensure_durability)
         sync_changes(burst);
-    delta.dirty[burst->kind] = -1;
-    if (burst->marked && !burst->may_differ) /* where this fails, self-heal clears the mark */
-        fanout_free(marks_fanout(&burst->view, burst->marked, burst->inode, &delta));
+    replica_set targets = burst->may_differ ? burst->active & ~burst->marked : burst->marked;
+    delta.dirty[burst->kind] = burst->may_differ ? 1 : -1;
+    if (targets) /* a mark that cannot be cleared is left to self-heal */
+        fanout_free(marks_fanout(&burst->view, targets, burst->inode, &delta));
     replica_unlock(&burst->view, &burst->lock);
 }

@@ -12,6 +12,8 @@ enum {
     RACE_ATTEMPTS = 8
 }; /* against other clients that keep removing the file behind a name */
 
+#define NEW_FILE_NS (100 * NS_PER_MS) /* later, another client may have written to it */
+
 /* The names that an operation changes. The last one is that which it creates or removes. */
 struct entries {
     unsigned count;
@@ -109,8 +111,8 @@ static void note_created(struct txn *txn, const struct iatt *stat)
     struct mark_delta delta = { 0 };
     bool is_dir = S_ISDIR(stat->mode);
 
-    if (state)
-        state->is_new = stat->size == 0;
+    if (state && stat->size == 0)
+        state->empty_until_ns = env_now_ns() + NEW_FILE_NS;
     if (!inode || txn->view.members == rep->all)
         return;
     for_each_replica(i, rep->all & ~txn->view.members) {
