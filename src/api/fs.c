@@ -345,7 +345,8 @@ static void graph_event(struct graph *graph, enum xlator_event event, void *data
         upcall_deliver(volume, data);
         return;
     }
-    if (event == EVENT_CHILD_DOWN && volume->stage == VOLUME_READY)
+    if ((event == EVENT_CHILD_DOWN || event == EVENT_CHILD_MODIFIED) &&
+        volume->stage == VOLUME_READY)
         leases_lose(volume);
     HOLD(&volume->mutex);
     volume->is_up = event == EVENT_CHILD_UP || (volume->is_up && event != EVENT_CHILD_DOWN);

@@ -30,6 +30,7 @@ enum migration_command {
     MIGRATION_END,                /* stop tracking and release held requests */
     MIGRATION_UNSEAL,             /* make a sealed copy the authoritative one */
     MIGRATION_CANCEL,             /* make sure that a sealed copy is never unsealed */
+    MIGRATION_CLIENTS,            /* count the connected clients; takes no gfid */
 };
 
 #define MIGRATION_GFID_KEY "gfid"
@@ -39,7 +40,7 @@ enum migration_command {
 #define MIGRATION_SOURCE_KEY "source" /* SEAL: this copy is the source, and must be frozen */
 #define MIGRATION_LIMIT_KEY "limit"   /* CHANGES: slow writers down above so many changed bytes */
 #define MIGRATION_RANGES_KEY "ranges" /* reply: struct migration_range[] */
-#define MIGRATION_USERS_KEY "users"   /* reply of END: other clients that have the file open */
+#define MIGRATION_USERS_KEY "users"   /* reply of CLIENTS; of END: those with the file open */
 
 enum {
     LINKTO_MODE = S_IFREG | S_ISVTX,
@@ -66,5 +67,5 @@ must_check int migration_record_parse(const char *text, struct migration_record 
 
 static inline bool is_migration_command(int32_t op)
 {
-    return op >= MIGRATION_TRACK && op <= MIGRATION_CANCEL;
+    return op >= MIGRATION_TRACK && op <= MIGRATION_CLIENTS;
 }

@@ -19,7 +19,7 @@ enum fault {
     FAULTS,
 };
 enum {
-    NOT_MET = 3,
+    NOT_MET = 42,
     HANG_S = 600,
     BURST = 25
 };
@@ -172,7 +172,7 @@ static void story(void)
 
 static int run(unsigned seed, unsigned step)
 {
-    /* After a power loss replicas need healing, which tests/distribute/migration.py covers. */
+    /* After a power loss replicas need healing, and there is no heal daemon here. */
     fault = seed / 2 % (replicas > 1 ? POWER_LOSS : FAULTS);
     is_removing = seed % 2;
     fault_step = step;

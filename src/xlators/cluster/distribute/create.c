@@ -108,8 +108,8 @@ int dht_create(struct dht *dht, struct call *call, enum fop op, const void *args
         ret = dht_entry_resolve(dht, call, &entry);
     if (ret < 0)
         return ret;
-    /* GlusterFS bricks check no layout for a symlink. */
-    if (entry.hashed && !entry.cached && (op != FOP_SYMLINK || entry.hashed->has_extensions) &&
+    /* GlusterFS bricks check the layout only for CREATE. */
+    if (entry.hashed && !entry.cached && (op == FOP_CREATE || entry.hashed->has_extensions) &&
         dht_place(dht, entry.layout, entry.hashed, 0) == entry.hashed) {
         ret = create_unlocked(&creation);
         if (ret != -EEXIST && ret != -EIO && !dht_is_absent(ret)) /* EIO: a stale layout */

@@ -18,6 +18,7 @@
 
 #include "graph/bypass.h"
 #include "graph/upcall.h"
+#include "xlators/cluster/distribute/listing.h"
 #include "xlators/cluster/distribute/rebalance.h"
 
 enum {
@@ -161,7 +162,7 @@ static void distribute_event(struct xlator *xl, struct xlator *child, enum xlato
         for (int state; (state = state_of(xl)) && state != xl->told;)
             xlator_notify(xl, (enum xlator_event)state, NULL);
         if (event == EVENT_CHILD_DOWN && xl->told == EVENT_CHILD_UP)
-            xlator_notify(xl, EVENT_CHILD_MODIFIED, NULL);
+            xlator_notify(xl, EVENT_CHILD_MODIFIED, NULL); /* its leases are lost */
     }
 }
 
@@ -202,6 +203,7 @@ static void distribute_fini(struct xlator *xl)
     fgroup_wait(&dht->background, NULL, NULL);
     fgroup_fini(&dht->background);
     dht_rebalance_free(dht->rebalance);
+    dht_parked_free(dht);
     dht_rules_free(dht);
     pthread_mutex_destroy(&dht->mutex);
 }

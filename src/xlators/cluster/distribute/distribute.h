@@ -66,6 +66,7 @@ struct dht {
     double min_free_inodes;
     gfid_t task; /* that glusterd wants this process to run; null: none */
     int64_t task_kind;
+    struct dir_listing *parked[32]; /* listing.h */
     bool has_default_rule;
     struct hash_rule extra_rule, rsync_rule;
 

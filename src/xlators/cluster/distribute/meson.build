@@ -13,6 +13,7 @@ xlator_sources += files(
     'layout.c',
     'link.c',
     'linkto.c',
+    'listing.c',
     'lockset.c',
     'migrate.c',
     'migrate_attr.c',

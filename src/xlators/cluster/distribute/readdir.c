@@ -7,13 +7,9 @@
  *
  * A descriptor that has listed from the start also remembers the names. It drops duplicates, and
  * if a file may have moved to a subvolume that was already read, it sweeps all once more. */
-#include <stdlib.h>
-
-#include "xlators/cluster/distribute/directory.h"
-#include "xlators/cluster/distribute/seen.h"
+#include "xlators/cluster/distribute/listing.h"
 
 enum {
-    WINDOW = 16, /* subvolumes that are read at once */
     BATCH_BYTES = 128 * 1024,
     POSITION_SHIFT = SUBVOL_ID_BITS + 1,
     DROPPED_BITS = POSITION_SHIFT + 1, /* of a large cookie, which is a hash */
@@ -22,29 +18,6 @@ enum {
 #define COOKIE_LARGE (1ull << 62)
 #define COOKIE_SECOND_SWEEP (1ull << SUBVOL_ID_BITS)
 #define BATCH_MAX_AGE_NS NS_PER_S
-
-/* Entries of one subvolume that have been read. */
-struct batch {
-    struct subvol *subvol; /* NULL: unused */
-    uint64_t offset;       /* what they follow */
-    uint64_t clock, read_ns;
-    int error;
-    bool eof;
-    struct dirent_entry *first;
-    struct readdirp_reply reply;
-};
-
-struct dir_listing {
-    struct fmutex mutex;
-    uint32_t generation;
-    struct layout *layout; /* as of the start, so that each subdirectory has one source */
-    bool has_history, saw_migration;
-    int error; /* of a subvolume that was skipped, reported at the end */
-    uint64_t started_ns;
-    struct seen seen;
-    uint8_t opened[SUBVOLS_MAX / 8]; /* bits by index */
-    struct batch batch[WINDOW];      /* by index modulo WINDOW */
-};
 
 /* One request. */
 struct reading {
@@ -98,18 +71,6 @@ static int cookie_decode(struct reading *reading, uint64_t cookie)
 
 /* --- reading ahead --- */
 
-static void batch_clear(struct batch *batch)
-{
-    readdirp_reply_fini(&batch->reply);
-    *batch = (struct batch){ 0 };
-}
-
-static void batches_clear(struct dir_listing *listing)
-{
-    for (unsigned i = 0; i < WINDOW; i++)
-        batch_clear(&listing->batch[i]);
-}
-
 static bool is_opened(const struct dir_listing *listing, uint32_t index)
 {
     return listing->opened[index / 8] & 1u << index % 8;
@@ -155,7 +116,7 @@ static int read_ahead(struct reading *reading)
 {
     struct dht *dht = reading->dht;
     struct dir_listing *listing = reading->listing;
-    uint32_t count = MIN(dht->count - reading->index, reading->offset ? 1u : WINDOW);
+    uint32_t count = MIN(dht->count - reading->index, reading->offset ? 1u : LISTING_WINDOW);
     AUTO(fanout) fan = fanout_new(reading->call, count);
     AUTO(dict) xdata = dht_lookup_request(reading->in->xdata);
     const struct opendir_args open = { .inode = reading->in->fd->inode, .fd = reading->in->fd };
@@ -174,8 +135,9 @@ static int read_ahead(struct reading *reading)
             fop_readdirp_start(fan, n, dht->subvol[reading->index + n]->xl, &args);
     fanout_wait(fan);
     for (uint32_t n = 0; n < count; n++) {
-        struct batch *batch = &listing->batch[(reading->index + n) % WINDOW];
-        batch_clear(batch);
+        struct batch *batch = &listing->batch[(reading->index + n) % LISTING_WINDOW];
+        readdirp_reply_fini(&batch->reply);
+        batch->subvol = NULL;
         if (!fan->leg[n].child)
             continue;
         *batch = (struct batch){ .subvol = dht->subvol[reading->index + n],
@@ -269,8 +231,8 @@ static bool is_listed(const struct reading *reading, const struct dirent_entry *
     if (dht_is_linkto(entry->stat, entry->dict) && !is_sealed_file(reading, entry))
         return false;
     struct seen_name *name = listing->has_history ? seen_add(&listing->seen, entry->name) : NULL;
-    if (name && name->cookie)
-        return name->cookie == cookie; /* equal after a seek back */
+    if (name && name->cookie) /* the same subvolume and sweep: the caller has gone back */
+        return (name->cookie ^ cookie) % (1u << POSITION_SHIFT) == 0;
     if (entry->type == iatt_dtype(S_IFDIR) && !reading->is_second_sweep &&
         !is_source_of_dir(reading, entry->name))
         return false;
@@ -315,14 +277,14 @@ static void next_subvol(struct reading *reading)
     reading->is_full = reading->bytes > 0;
     if (reading->is_full)
         return;
-    batches_clear(listing);
+    dir_listing_clear_batches(listing);
     reading->index = 0;
     reading->is_second_sweep = true;
 }
 
 static int read_batch(struct reading *reading)
 {
-    struct batch *batch = &reading->listing->batch[reading->index % WINDOW];
+    struct batch *batch = &reading->listing->batch[reading->index % LISTING_WINDOW];
     struct dirent_entry *entry;
 
     if (!batch_seek(reading, batch, &entry)) {
@@ -354,7 +316,7 @@ static int listing_prepare(struct dht *dht, struct dir_listing *listing,
         return 0;
     listing->saw_migration = in->offset != 0; /* the subvolumes have changed */
     listing->generation = dht->generation;
-    batches_clear(listing);
+    dir_listing_clear_batches(listing);
     layout_unref(TAKE(listing->layout));
     if (in->offset == 0) {
         seen_clear(&listing->seen);
@@ -376,21 +338,6 @@ static int continue_single(struct dht *dht, struct call *call, const struct read
     return ret >= 0 && dict_get(out->xdata, MIGRATED_AGO_KEY) ? -ESTALE : ret;
 }
 
-static struct dir_listing *listing_of(struct dht *dht, struct fd *fd)
-{
-    struct dir_listing *listing = slot_get(&fd->slots, dht->xl);
-    struct dir_listing *fresh = listing ? NULL : calloc(1, sizeof(*fresh));
-
-    if (!fresh)
-        return listing;
-    fmutex_init(&fresh->mutex);
-    fresh->generation = dht->generation;
-    listing = slot_add(&fd->slots, dht->xl, fresh);
-    if (listing != fresh)
-        dht_release(dht->xl, fd, fresh);
-    return listing;
-}
-
 int dht_readdirp(struct xlator *xl, struct call *call, const struct readdirp_args *in,
                  struct readdirp_reply *out)
 {
@@ -398,11 +345,14 @@ int dht_readdirp(struct xlator *xl, struct call *call, const struct readdirp_arg
 
     if (in->offset != 0 && dht->was_single && !slot_get(&in->fd->slots, xl))
         return continue_single(dht, call, in, out);
-    struct dir_listing *listing = listing_of(dht, in->fd);
-    struct reading reading = { .dht = dht, .call = call, .in = in, .out = out, .listing = listing };
-    if (!listing)
+    struct open_dir *dir = open_dir_of(dht, in->fd);
+    if (!dir)
         return -ENOMEM;
-    FLOCK(&listing->mutex);
+    FLOCK(&dir->mutex);
+    if (dir->requests++ == 0 && in->offset != 0)
+        open_dir_resume(dht, dir, in->offset);
+    struct dir_listing *listing = dir->listing;
+    struct reading reading = { .dht = dht, .call = call, .in = in, .out = out, .listing = listing };
     int ret = listing_prepare(dht, listing, in);
     if (ret == 0)
         ret = cookie_decode(&reading, in->offset);
@@ -413,6 +363,7 @@ int dht_readdirp(struct xlator *xl, struct call *call, const struct readdirp_arg
     /* A listing that lacks a subvolume must not look complete. */
     int error = listing->has_history || dht_all_up(dht) ? listing->error : -ENOTCONN;
     out->eof = !reading.is_full && error == 0;
+    dir_listing_note_reply(listing, in->offset, out);
     return out->entries.count ? (int)out->entries.count : error;
 }
 
@@ -436,31 +387,19 @@ int dht_opendir(struct xlator *xl, struct call *call, const struct opendir_args 
                 struct opendir_reply *out)
 {
     struct dht *dht = xl->state;
-    struct dir_listing *listing = listing_of(dht, in->fd);
+    struct open_dir *dir = open_dir_of(dht, in->fd);
     int ret = -ESTALE;
 
     (void)out;
     for (uint32_t first = dht_first_up(dht)->index; first < dht->count && ret == -ESTALE;
-         first += WINDOW) {
-        AUTO(fanout) fan = fanout_new(call, MIN(dht->count - first, (uint32_t)WINDOW));
-        if (!fan || !listing)
+         first += LISTING_WINDOW) {
+        AUTO(fanout) fan = fanout_new(call, MIN(dht->count - first, (uint32_t)LISTING_WINDOW));
+        if (!fan || !dir)
             return -ENOMEM;
-        open_window(dht, listing, in, first, fan);
+        open_window(dht, dir->listing, in, first, fan);
         for (uint32_t n = 0; n < fan->count && ret < 0; n++)
             if (fan->leg[n].child && !dht_is_absent(fan->leg[n].ret))
                 ret = fan->leg[n].ret;
     }
     return ret;
-}
-
-void dht_release(struct xlator *xl, struct fd *fd, void *state)
-{
-    struct dir_listing *listing = state;
-
-    (void)xl, (void)fd;
-    batches_clear(listing);
-    seen_clear(&listing->seen);
-    layout_unref(listing->layout);
-    fmutex_fini(&listing->mutex);
-    free(listing);
 }

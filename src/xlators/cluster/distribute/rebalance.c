@@ -12,6 +12,7 @@
 
 enum {
     ROUNDS_MAX = 3, /* of a rebalance, for files that were busy */
+    CLIENTS_WAIT_S = 15,
     PAUSE_MAX_S = 30,
     LOGGED_MAX = 1000, /* problems per round */
 };
@@ -71,7 +72,7 @@ void rebalance_report(struct rebalance *rebalance, struct inode *dir, const char
         rebalance->is_interrupted = true;
         return;
     }
-    bool is_race = error == -EAGAIN || error == -ESTALE || error == -ETIMEDOUT;
+    bool is_race = error == -EAGAIN || error == -ESTALE || error == -ETIMEDOUT || error == -EBADFD;
     rebalance->retries += is_race || error == -EBUSY;
     if (is_race)
         return;
@@ -117,7 +118,34 @@ static int survey(struct rebalance *rebalance, uint32_t *ret_local)
     return 0;
 }
 
-static void run_round(struct rebalance *rebalance)
+static bool have_same_clients(struct dht *dht)
+{
+    const struct ipc_args args = { .op = MIGRATION_CLIENTS };
+    struct call admin = dht_admin();
+    int64_t least = INT64_MAX, most = 0, count;
+
+    for (uint32_t i = 0; i < dht->count; i++) {
+        AUTO(fanout) fan = subvol_bricks_call(dht->subvol[i], &admin, FOP_IPC, &args);
+        for (uint32_t j = 0; fan && j < fan->count; j++) {
+            if (dict_get_int(fan->leg[j].reply.ipc.xdata, MIGRATION_USERS_KEY, &count) == 0) {
+                least = MIN(least, count);
+                most = MAX(most, count);
+            }
+        }
+    }
+    return least >= most;
+}
+
+/* Right after add-brick some clients are still connecting, and would miss the files that move. */
+static void await_clients(struct rebalance *rebalance)
+{
+    uint64_t until_ns = env_now_ns() + CLIENTS_WAIT_S * NS_PER_S;
+
+    for (bool is_ready = false; !is_ready && rebalance_goes_on(rebalance); env_sleep(TICK_NS))
+        is_ready = have_same_clients(rebalance->dht) || env_now_ns() >= until_ns;
+}
+
+static void run_round(struct rebalance *rebalance, bool is_first)
 {
     uint32_t local = 0;
 
@@ -128,6 +156,8 @@ static void run_round(struct rebalance *rebalance)
     rebalance->work_total = rebalance->work_done = 0;
     rebalance->state.failures = rebalance->state.skipped = 0;
     rebalance->state.note[0] = '\0';
+    if (local > 0 && is_first)
+        await_clients(rebalance);
     if (local > 0)
         rebalance_pass(rebalance, PASS_LINK);
     rebalance->moving_since_ns = env_now_ns();
@@ -176,7 +206,7 @@ static void run_rounds(void *arg)
     while (rebalance->state.status == REBALANCE_RUNNING && is_current(rebalance)) {
         pause_for(rebalance, pause_ns);
         graph_enter(graph);
-        run_round(rebalance);
+        run_round(rebalance, rounds == 0);
         graph_leave(graph);
         pause_ns = MIN(2 * pause_ns + TICK_NS,
                        (rebalance->is_interrupted ? 1 : PAUSE_MAX_S) * NS_PER_S);

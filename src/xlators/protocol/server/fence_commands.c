@@ -133,12 +133,26 @@ static int track(struct session *session, struct call *call, struct inode *inode
     return ret < 0 ? ret : fence_add(fences_of(session), inode, call->client);
 }
 
+static int count_clients(struct server *server, struct ipc_reply *out)
+{
+    int64_t count = 0;
+
+    HOLD(&server->kept.mutex);
+    for (const struct session *one = LIST_FIRST(&server->kept.every); one;
+         one = LIST_NEXT(one, of_server))
+        count += !one->client->gone && !one->client->is_away;
+    out->xdata = dict_new();
+    return out->xdata ? dict_set_int(out->xdata, MIGRATION_USERS_KEY, count) : -ENOMEM;
+}
+
 int fence_command(struct session *session, struct call *call, const struct ipc_args *in,
                   struct ipc_reply *out)
 {
     struct fences *fences = fences_of(session);
     gfid_t gfid;
 
+    if (in->op == MIGRATION_CLIENTS)
+        return count_clients(session->server->state, out);
     if (dict_get_gfid(in->xdata, MIGRATION_GFID_KEY, &gfid) < 0)
         return -EINVAL;
     if (in->op == MIGRATION_UNSEAL || in->op == MIGRATION_CANCEL) /* any client may recover */

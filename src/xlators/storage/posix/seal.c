@@ -5,6 +5,7 @@
 
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/migration.h"
+#include "xlators/storage/posix/xattr.h"
 
 #define CANCELLED '!' /* in place of the record's first character, so that it needs no space */
 
@@ -15,9 +16,29 @@ struct copy {
     char stored[MIGRATION_RECORD_SIZE]; /* "" if there is none */
 };
 
+int migrator_setxattr(const struct object *object, const char *name, const void *value, size_t size,
+                      int flags)
+{
+    enum {
+        NAMES_KEPT = 4
+    };
+    AUTO_FREE char *keys = NULL;
+    unsigned names = 0;
+    size_t bytes = 0;
+
+    int ret = object_setxattr(object, name, value, size, flags);
+    if (ret != -ENOSPC || object_listxattr_all(object, &keys, &bytes) < 0)
+        return ret;
+    for (size_t at = 0; at < bytes && ret == -ENOSPC; at += strlen(keys + at) + 1)
+        if (strncmp(keys + at, XATTR_GFID2PATH, strlen(XATTR_GFID2PATH)) == 0 &&
+            ++names > NAMES_KEPT && object_removexattr(object, keys + at) == 0)
+            ret = object_setxattr(object, name, value, size, flags);
+    return ret;
+}
+
 static int set_text(const struct copy *copy, const char *name, const char *text)
 {
-    return object_setxattr(&copy->object, name, text, strlen(text) + 1, 0);
+    return migrator_setxattr(&copy->object, name, text, strlen(text) + 1, 0);
 }
 
 static void remove_marks(const struct copy *copy)

@@ -465,6 +465,8 @@ static int set_one(const struct setting *setting, const char *key, const struct 
     }
     if (!xattr_may_set(key, setting->call))
         return -EPERM;
+    if (setting->call->pid == PID_REBALANCE)
+        return migrator_setxattr(setting->object, key, data, bytes, setting->flags);
     return object_setxattr(setting->object, key, data, bytes, setting->flags);
 }
 

@@ -1,0 +1,40 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A QEMU guest that verifies its disk runs through add-brick, rebalance and remove-brick."""
+import os
+
+import tasks
+import cluster
+import harness
+import machine
+import migration
+import volumes
+
+
+def story(test):
+    if not machine.can_run(test):
+        return
+    pool, volume = cluster.from_arguments(test)
+    old = volume.bricks
+    test.run(["qemu-img", "create", "-q", "gluster://s1/v/disk", str(migration.DISK_SIZE)],
+             env=volumes.environment())
+    boots = machine.Root(test, machine.DISKS, ["mkfs.ext4", "e2fsck"], migration.SCRIPT).boots()
+    arguments = [*boots, *machine.drive("gluster://s1/v/disk", "raw", "none")]
+    with test.step("the guest runs", 4 * tasks.LIMIT_S), machine.Guest(
+            test, arguments, test.scratch + "/console", migration.MEMORY, pool[0].prefix) as guest:
+        migration.goes_on(test, guest)
+        tasks.add_bricks(pool, volume, len(old))
+        tasks.Task(pool, volume).start().wait()
+        migration.goes_on(test, guest)
+        holders = [brick for brick in volume.bricks if os.path.exists(brick.dir + "/disk")]
+        removal = tasks.Task(pool, volume, holders).start().wait()
+        test.check(int(removal.total("files")) > 0, "the disk has moved")
+        removal.commit()
+        migration.goes_on(test, guest)
+        guest.type("enough")
+        test.require(guest.await_end(tasks.LIMIT_S), "the guest shuts down")
+        test.equal(guest.said(), ["its disk is clean"], "the guest's verdict")
+
+
+harness.main(story, __doc__, lambda parser: cluster.add_arguments(parser, "distribute 1"),
+             leases=True)
