@@ -154,6 +154,50 @@ static void interrupted_unlink_leaves_all_or_nothing(void)
     application_run(check_file, NULL);
 }
 
+static void take_lock(void *has_lock)
+{
+    static struct mount mount;
+    struct fd *fd = NULL;
+
+    mount_begin(&mount, 4);
+    must(mount_open(&mount, "f", O_RDWR, &fd), "open");
+    must(mount_lock(&mount, fd, LOCK_WAIT, false), "the second client's lock");
+    *(bool *)has_lock = true;
+}
+
+static void lose_lock(void *arg)
+{
+    static struct mount mount;
+    bool is_lost = false;
+    AUTO(fd) fd = NULL;
+
+    (void)arg;
+    mount_begin(&mount, 5);
+    must(mount_create(&mount, "f", O_RDWR, &fd), "create");
+    must(mount_lock(&mount, fd, LOCK_TRY, false), "lock");
+    record_write(&mount, fd, 3);
+    sim_cut(CLIENT, BRICK);
+    must(sim_start(CLIENT + 1, "rival", take_lock, &is_lost), "the second client's start");
+    while (!is_lost)
+        env_sleep(NS_PER_S);
+    sim_mend(CLIENT, BRICK);
+    mount_recover(&mount);
+    if (mount_write(&mount, fd, "x", 1, record_offset(3)) >= 0)
+        wrong("a block was written under a lost lock");
+}
+
+static void lost_lock_stops_writes_to_blocks(void)
+{
+    must(brick_start(), "the brick's start");
+    application_run(lose_lock, NULL);
+}
+
+static void (*const scenarios[])(void) = {
+    synced_writes_survive_power_loss,
+    interrupted_unlink_leaves_all_or_nothing,
+    lost_lock_stops_writes_to_blocks,
+};
+
 int main(int argc, char **argv)
 {
     uint64_t first = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
@@ -165,8 +209,7 @@ int main(int argc, char **argv)
     mount_options = "end-volume\nvolume shard\n type features/shard\n subvolumes client\n"
                     " option shard-block-size 4MB\n option shard-lru-limit 20\n";
     for (uint64_t seed = first; seed < first + count; seed++)
-        failed += seed_run(seed, seed % 2 ? synced_writes_survive_power_loss
-                                          : interrupted_unlink_leaves_all_or_nothing) != 0;
+        failed += seed_run(seed, scenarios[seed % ARRAY_SIZE(scenarios)]) != 0;
     world_close();
     printf("%lu passed, %lu failed, 0 skipped\n", count - failed, failed);
     return failed > 0;

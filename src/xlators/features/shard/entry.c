@@ -75,7 +75,9 @@ static int file_rename(struct shard_op *op, const struct rename_args *in, struct
                   ? shard_forward(op, FOP_RENAME, in, out)
                   : shard_drop_name(op, in->newparent, in->newname, FOP_RENAME, in, out);
 
-    return ret < 0 ? ret : stat_complete(op, &out->stat);
+    if (ret >= 0)
+        (void)stat_complete(op, &out->stat); /* the rename has happened in any case */
+    return ret;
 }
 
 static int file_link(struct shard_op *op, const struct link_args *in, struct link_reply *out)

@@ -5,6 +5,7 @@ xlator_sources += files(
     'child.c',
     'delete.c',
     'entry.c',
+    'fence.c',
     'read.c',
     'remove.c',
     'shard.c',

@@ -82,16 +82,22 @@ static int remove_range(struct shard_op *op, struct removal *removal, uint64_t f
     return ret < 0 ? ret : batch_run(op, removal);
 }
 
+static bool block_is_found(struct shard_op *op, const struct removal *removal, uint64_t index)
+{
+    char name[SHARD_NAME_SIZE];
+    const struct lookup_args in = { .parent = removal->dir, .name = name };
+
+    shard_block_name(removal->gfid, index, name);
+    return shard_call(op, FOP_LOOKUP, &in, NULL) >= 0;
+}
+
 /* A writer that died before it raised the size has left blocks after the last one. */
 static int remove_by_probing(struct shard_op *op, struct removal *removal, uint64_t last)
 {
     int ret = remove_range(op, removal, removal->first, last);
 
-    for (uint64_t before = UINT64_MAX; ret == 0 && before != removal->removed;) {
-        before = removal->removed;
-        last++;
+    while (ret == 0 && block_is_found(op, removal, ++last))
         ret = remove_range(op, removal, last, last);
-    }
     return ret;
 }
 

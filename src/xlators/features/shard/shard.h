@@ -219,6 +219,12 @@ int shard_entry(struct shard_op *op, enum fop fop, const void *args, void *reply
 fop_readdir_fn shard_readdir;
 fop_readdirp_fn shard_readdirp;
 
+/* fence.c */
+fop_lk_fn shard_lk;
+void shard_release(struct xlator *xl, struct fd *fd, void *state);
+/* Fails if locks taken through the base file's descriptor have gone to another client. */
+must_check int shard_fence_check(struct shard_op *op, struct fd *fd);
+
 /* worker.c */
 void shard_worker_wake(struct shard_worker *worker) nowait;
 void shard_workers_stop(struct shard *shard);

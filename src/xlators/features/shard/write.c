@@ -200,6 +200,9 @@ int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply
         return -EBADF;
     if (change.offset > INT64_MAX || (change.bytes == 0 && !change.payload))
         return -EINVAL;
+    int ret = shard_fence_check(op, opened);
+    if (ret < 0)
+        return ret;
     /* On an O_APPEND descriptor the brick would write at the end of the first block. */
     AUTO(fd) fd = opened->flags & O_APPEND ? fd_anonymous(opened->inode) : fd_ref(opened);
     if (!fd)
@@ -207,7 +210,7 @@ int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply
     change.fop = fop;
     change.fd = fd;
     (change.appends ? frwlock_write : frwlock_read)(&op->file->content);
-    int ret = (change.appends ? append_run : change_run)(op, &change, reply);
+    ret = (change.appends ? append_run : change_run)(op, &change, reply);
     frwlock_unlock(&op->file->content);
     return ret;
 }
