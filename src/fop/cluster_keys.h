@@ -5,6 +5,10 @@
 /* XATTROP: the new values and their index entries are on disk before the reply. */
 #define DURABLE_KEY "mortar.durable"
 
+/* Bricks keep replicate's metadata inodelk, which starts at 2^63 - 2, in a domain with this suffix,
+ * so that it does not conflict with a data lock on the whole file. Contention notices show it. */
+#define METADATA_DOMAIN_SUFFIX ":metadata"
+
 /* An XATTROP type on 64-bit words: the first becomes the larger of the stored and the given value,
  * the others are added. Bricks that do not know it reply EINVAL and change nothing. */
 enum {

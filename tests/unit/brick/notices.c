@@ -71,6 +71,22 @@ static void lock_holder_learns_of_contention(void)
     stack_close(&s);
 }
 
+static void metadata_lock_does_not_conflict_with_data_lock(void)
+{
+    struct lock lock = { .type = RANGE_WRITE, .start = INT64_MAX - 1 };
+
+    scene_open(INODE_LRU_DEFAULT);
+    struct call other = { .client = second };
+    check_equal(lock_as(&other, LOCK_TRY, RANGE_WRITE), 0);
+    for (; lock.type <= RANGE_UNLOCK; lock.type++)
+        check_equal(STACK_CALL(&s, inodelk, .inode = s.file, .cmd = LOCK_TRY, .lock = lock,
+                               .domain = "d"),
+                    0);
+    check_equal(lock_as(&other, LOCK_TRY, RANGE_UNLOCK), 0);
+    client_unref(second);
+    stack_close(&s);
+}
+
 /* One client creates files; then another changes the oldest. */
 static void change_oldest_of(unsigned count)
 {
@@ -110,6 +126,7 @@ static void eviction_is_bounded_and_announced(void)
 
 static const struct fiber_case cases[] = {
     FIBER_CASE(lock_holder_learns_of_contention, PLAIN_ONLY),
+    FIBER_CASE(metadata_lock_does_not_conflict_with_data_lock, PLAIN_ONLY),
     FIBER_CASE(invalidations_outlast_the_descriptor_cache, PLAIN_ONLY),
     FIBER_CASE(eviction_is_bounded_and_announced, PLAIN_ONLY),
 };

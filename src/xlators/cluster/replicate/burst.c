@@ -145,7 +145,7 @@ void burst_yield(struct replicate *rep, struct inode *inode, enum mark_kind kind
 void burst_note_lock_count(struct burst *burst, int64_t count)
 {
     HOLD(&burst->rep->mutex);
-    if (count > (burst->state->burst[MARK_METADATA] ? 2 : 1))
+    if (count > 1)
         yield_locked(burst);
 }
 

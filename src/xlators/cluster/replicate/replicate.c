@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "graph/dump.h"
+#include "fop/cluster_keys.h"
 #include "graph/upcall.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/heal.h"
@@ -101,15 +102,18 @@ static int replicate_any(struct xlator *xl, struct call *call, enum fop op, cons
 /* Returns whether the upcall was about a lock of ours. */
 static bool yield_to_contender(struct replicate *rep, const struct upcall *upcall)
 {
-    if (!upcall->contention || strcmp(upcall->domain, rep->xl->name) != 0)
+    size_t length = strlen(rep->xl->name);
+
+    if (!upcall->contention || strncmp(upcall->domain, rep->xl->name, length) != 0)
+        return false;
+    bool is_metadata = strcmp(upcall->domain + length, METADATA_DOMAIN_SUFFIX) == 0;
+    if (!is_metadata && upcall->domain[length] != '\0')
         return false;
     AUTO(inode) inode = inode_find(rep->xl->graph->inodes, &upcall->gfid);
-    if (inode && upcall->contention == CONTENTION_ENTRYLK) {
+    if (inode && upcall->contention == CONTENTION_ENTRYLK)
         burst_yield(rep, inode, MARK_ENTRY);
-    } else if (inode) {
-        burst_yield(rep, inode, MARK_DATA);
-        burst_yield(rep, inode, MARK_METADATA);
-    }
+    else if (inode)
+        burst_yield(rep, inode, is_metadata ? MARK_METADATA : MARK_DATA);
     return true;
 }
 

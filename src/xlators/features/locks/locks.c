@@ -25,6 +25,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/cluster_keys.h"
 #include "fop/lock_keys.h"
 #include "graph/bypass.h"
 
@@ -233,6 +234,13 @@ static int unlock_exact(struct xlator *xl, struct inode *inode, const struct hel
 static int inode_lock(struct xlator *xl, struct call *call, struct inode *inode, uint32_t cmd,
                       const struct lock *lock, const char *domain)
 {
+    char metadata[DOMAIN_BYTES_MAX + sizeof(METADATA_DOMAIN_SUFFIX)];
+
+    if (domain && lock->start == INT64_MAX - 1 && lock->len == 0) {
+        snprintf(metadata, sizeof(metadata), "%.*s" METADATA_DOMAIN_SUFFIX, DOMAIN_BYTES_MAX,
+                 domain);
+        domain = metadata;
+    }
     struct held *want = held_new(HELD_INODELK, call);
     if (!want)
         return -ENOLCK;
