@@ -58,14 +58,15 @@ static json_t *ping(const json_t *request, void *arg)
     return control->service->is_running ? command_ok() : not_running();
 }
 
-/* Nothing stays that nobody uses, so every limit is kept: the one that was asked for is shown. */
 static json_t *inodes_state(const struct graph *graph)
 {
     const char *limit = option_set_get(&graph->top->options, "inode-lru-limit");
+    json_int_t retained = inode_table_retained(graph->inodes);
+    json_int_t all = (json_int_t)inode_table_count(graph->inodes);
 
-    return json_pack("[{s:s, s:I, s:I, s:i, s:i}]", "name", graph->top->name, "lru-limit",
+    return json_pack("[{s:s, s:I, s:I, s:I, s:i}]", "name", graph->top->name, "lru-limit",
                      (json_int_t)(limit ? strtol(limit, NULL, 10) : LRU_LIMIT_DEFAULT), "active",
-                     (json_int_t)inode_table_count(graph->inodes), "lru", 0, "purge", 0);
+                     MAX(all - retained, 0), "lru", retained, "purge", 0);
 }
 
 static json_t *status(const json_t *request, void *arg)
