@@ -177,8 +177,12 @@ static int setacl(struct nfs_request *req)
         ret = acl_set(req, &default_acl, &args->inherited);
     if (ret >= 0)
         ret = nfs_stat(req, &stat);
-    if (ret >= 0)
-        nfs_put_attr(req, &stat);
+    if (ret < 0)
+        return ret;
+    u_int mode = stat.mode;
+    if ((mode & S_ISGID) && args->own.entries.entries_len > 0) /* chmod drops it where it must */
+        ret = nfs_set_attributes(req, &(nfs_set_attr){ .mode = &mode }, &stat);
+    nfs_put_attr(req, &stat);
     return ret;
 }
 

@@ -108,14 +108,22 @@ int nfs3_getattr(struct nfs_request *req)
 
 /* --- SETATTR ---------------------------------------------------------------------------------- */
 
-/* Bricks cannot tell "now" from a given time, which only the owner may set. */
-static int time_check(const struct call *call, const nfs_set_time *set, const struct iatt *stat)
+static bool is_valid_time(const nfs_set_time *set)
 {
-    if (set->how != NFS_CLIENT_TIME)
-        return 0;
-    if (set->nfs_set_time_u.value.nsec >= NS_PER_S)
+    return set->how != NFS_CLIENT_TIME || set->nfs_set_time_u.value.nsec < NS_PER_S;
+}
+
+/* Others than the owner may only touch or truncate. Bricks cannot tell "now" from a given time. */
+static int times_check(const struct call *call, const nfs_set_attr *attr, const struct iatt *stat)
+{
+    if (!is_valid_time(&attr->atime) || !is_valid_time(&attr->mtime))
         return -EINVAL;
-    return call->uid == 0 || call->uid == stat->uid ? 0 : -EPERM;
+    if (call->uid == 0 || call->uid == stat->uid)
+        return 0;
+    if (attr->atime.how == NFS_CLIENT_TIME || attr->mtime.how == NFS_CLIENT_TIME)
+        return -EPERM;
+    /* Linux sends a truncation that keeps the size as "mtime is now" alone. */
+    return attr->atime.how && !attr->mtime.how ? -EPERM : 0;
 }
 
 static struct iatt_time time_to_set(const nfs_set_time *set, struct timespec now)
@@ -156,10 +164,8 @@ static int set_all_but_size(struct nfs_request *req, const nfs_set_attr *attr, s
 
 int nfs_set_attributes(struct nfs_request *req, const nfs_set_attr *attr, struct iatt *stat)
 {
-    int ret = time_check(&req->call, &attr->atime, stat);
+    int ret = times_check(&req->call, attr, stat);
 
-    if (ret == 0)
-        ret = time_check(&req->call, &attr->mtime, stat);
     if (ret == 0 && attr->size)
         ret = nfs_truncate(req, *attr->size, stat);
     return ret < 0 ? ret : set_all_but_size(req, attr, stat);
