@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Makes a volume with gluster, mounts it, runs fio on a local directory, on the mount and through
-libgfapi, prints the table. Everything happens in namespaces and directories of its own and is gone
-afterwards; an installed GlusterFS, running or not, is left alone."""
+libgfapi and NFS, prints the table. Everything happens in namespaces and directories of its own and is
+gone afterwards; an installed GlusterFS, running or not, is left alone."""
 import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "tests", "lib"))
+import cluster     # noqa: E402
 import harness     # noqa: E402
 import management  # noqa: E402
+import nfs         # noqa: E402
 import volumes     # noqa: E402
 from gluster_bench import report, runner, suites    # noqa: E402
 from gluster_bench.target import Target             # noqa: E402
@@ -69,14 +71,18 @@ def story(test):
         server = Server(test)
         helpers = os.path.join(harness.build_dir(), "bench")
         fuse = Target("FUSE", server.serve("demo"), helpers)
+        nfs.start_rpcbind(cluster.Host(test, "the server", server.glusterd.address))
+        server.gluster("volume set demo nfs.disable off")
         targets = [Target("local", test.fresh_dir("local"), helpers), fuse,
                    fuse.through_gfapi("libgfapi", **volumes.environment()),
-                   fuse.through_gfapi("libgfapi, TCP", MORTAR_SAME_HOST="off", **volumes.environment())]
+                   fuse.through_gfapi("libgfapi, TCP", MORTAR_SAME_HOST="off", **volumes.environment()),
+                   fuse.through_libnfs("NFS")]
     with test.step("fio", limit=600):
         for table in runner.run([SUITE], targets, SETTINGS):
             print("\n" + report.summary(table))
             test.equal(table.errors, {}, "every run succeeds")
-        print("FUSE and libgfapi run on the brick's host. Clients on other hosts use TCP.\n")
+        print("FUSE and libgfapi run on the brick's host. Clients on other hosts use TCP.")
+        print("NFS has no direct I/O: it reads the server's cache, and syncs each write.\n")
     with test.step("clean up", limit=120):
         server.end()
 

@@ -13,6 +13,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "lib"))
 import cluster
 import harness
+import nfs
 import volumes
 
 BENCH = [sys.executable, os.path.join(HERE, "..", "..", "bench", "gluster-bench"), "--quick",
@@ -22,14 +23,14 @@ BENCH = [sys.executable, os.path.join(HERE, "..", "..", "bench", "gluster-bench"
 def reports_every_target(test, local, mounted):
     output = test.scratch + "/results"
     suites = ["aio", "blocks", "dd"] + ["matrix", "everyday"] * test.number(check=0, soak=1)
-    text = test.run([*BENCH, "--local", local, "--output", output, mounted,
+    text = test.run([*BENCH, "--local", local, "--output", output, "--libnfs", mounted,
                      *("--suite=" + name for name in suites)], limit=600).text
     with open(output + "/results.csv", encoding="utf-8") as table:
         rows = list(csv.DictReader(table))
     test.equal({row["suite"] for row in rows}, set(suites), "suites in the CSV")
     test.check(all(float(row["median"]) > 0 for row in rows), "every rate is positive")
     rates = {row["target"]: float(row["median"]) for row in rows if row["row"] == "read 1m, direct"}
-    test.equal(set(rates), {"local", "fuse", "gfapi"}, "targets of a row")
+    test.equal(set(rates), {"local", "fuse", "gfapi", "nfs"}, "targets of a row")
     line = [line for line in text.splitlines() if line.startswith("read 1m, direct")][-1]
     test.equal([rates[name] for name in line.split()[-1].split(">")],
                sorted(rates.values(), reverse=True), "the ranking follows the rates")
@@ -57,7 +58,8 @@ def stops_on_a_signal(test, mounted):
 def story(test):
     os.environ.update(volumes.environment(), GLUSTER_BENCH_LIBDIR=harness.build_dir() + "/bench")
     pool = cluster.Cluster(test, servers=1)
-    volume = pool.create("v")
+    nfs.start_rpcbind(pool[0])
+    volume = pool.create("v", options=nfs.EXPORTED)
     local, root = test.fresh_dir("local"), pool.mount("v").dir
     mounted = root + "/my: films"
     os.mkdir(mounted)
