@@ -10,6 +10,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import harness
+import nfs
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 PROGRAMS = {"src/mgmt": ["glusterd"], "src/cli": ["gluster"], "src/daemon": ["glusterfsd"],
@@ -97,10 +98,14 @@ def no_daemon(session):
 
 
 def nfs_ports(session):
-    """What made NFS work for him is set, stopped and started; this version serves no NFS itself."""
+    """What made NFS work for him is set, stopped and started."""
     session.sees("gluster volume set test nfs.ports-insecure 1", "volume set: success")
     session.sees("gluster --mode=script volume stop test", "volume stop: test: success")
     session.sees("gluster volume start test", "volume start: test: success")
+    session.test.equal(nfs.status(nfs.mount, harness.ADDRESS, "/test", is_privileged=False), 0,
+                       "NFS mounts from a high port")
+    session.test.check("glusterfs -s localhost --volfile-id gluster/nfs"
+                       in session.types("service glusterd status"), "the NFS server is listed")
 
 
 def another_disk(session):

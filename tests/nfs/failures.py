@@ -5,6 +5,7 @@ does. Handles and cookies stay valid, and no committed byte is lost."""
 import concurrent.futures
 import os
 import random
+import re
 import sys
 import time
 
@@ -60,6 +61,7 @@ def state_survives(test, root, name, fault):
     fault()
     nfs.eventually(test, lambda: client.commit(files[0]) != verifier, True, "a new verifier")
     test.equal(client.list(home, entries[9].cookie), entries[10:], "the same cookies and handles")
+    return files
 
 
 def committed_data_survives(test, root, faults):
@@ -104,14 +106,23 @@ def scenario(test):
         for value in ("off", "on"):
             pool[0].gluster("volume", "set", "v", "performance.write-behind", value)
 
+    def expand():
+        bricks = pool.new_bricks(len(volume.bricks))
+        pool[0].gluster("volume", "add-brick", "v", *(one.name for one in bricks), "force")
+        pool[0].gluster("volume", "rebalance", "v", "start", "force")
+        nfs.eventually(test, lambda: set(re.findall("completed|in progress|failed", pool[0].gluster(
+            "volume", "rebalance", "v", "status"))), {"completed"}, "the rebalance completes")
+
     pool, volume = nfs.export(test)
     root, kill_brick, rounds = nfs.mount("s1", "/v"), volume.bricks[-1].kill, test.number(1, 8)
     for name, fault in (("the server", kill_server), ("a brick", kill_brick)):
         with test.step(name + " is killed", limit=200):
-            state_survives(test, root, name, fault)
+            files = state_survives(test, root, name, fault)
     with test.step("faults during writes", limit=200 * rounds):
-        committed_data_survives(test, root,
-                                [edit_graph, kill_server, kill_brick, restart_volume] * rounds)
+        faults = [edit_graph, kill_server, kill_brick, restart_volume] * rounds
+        committed_data_survives(test, root, [*faults, expand])
+        test.equal({HardClient("s1").read(file)[0] for file in files}, {b"", b"unstable"},
+                   "handles survive a rebalance")
     for server in pool.servers[1:]:
         test.equal(HardClient("s1").lookup(root, "data"),
                    nfs.Client(server.name).lookup(root, "data"), "handles work on " + server.name)

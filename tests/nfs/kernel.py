@@ -17,7 +17,7 @@ import nfs
 LIMIT_S = 1500
 MODULES = ["sunrpc", "grace", "lockd", "netfs", "fscache", "nfs_acl", "nfs", "nfsv3", "nfsv4",
            "auth_rpcgss", "dns_resolver"]
-PROGRAMS = ["mount", "mount.nfs", "rpcbind", "rpc.statd", "flock", "git", "sqlite3"]
+PROGRAMS = ["mount", "mount.nfs", "rpcbind", "rpc.statd", "flock", "git", "sqlite3", "true"]
 SCRIPT = """
 hostname s9; ip link set lo up; ip link set eth0 up; ip address add 10.79.0.9/24 dev eth0
 chmod 755 /; mkdir -p /run/rpcbind /var/lib/nfs/sm /var/lib/nfs/sm.bak

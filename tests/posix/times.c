@@ -30,7 +30,7 @@ static void file_times_after(void (*act)(int fd), enum moved want)
 {
     int fd = open_file_with("f", "some text");
 
-    OK(setxattr("f", "user.old", "v", 1, 0));
+    CHECK(setxattr("f", "user.old", "v", 1, 0) == 0 || errno == EOPNOTSUPP); /* NFS has none */
     OK(link("f", "other"));
     struct stat before = stat_of("f");
     nap();
