@@ -57,12 +57,11 @@ int nfs3_read(struct nfs_request *req)
 
 static int write_file(struct nfs_request *req, struct nfs_file *file, void *arg)
 {
-    static const uint32_t sync_flags[] = { [NFS_DATA_SYNC] = O_DSYNC, [NFS_FILE_SYNC] = O_SYNC };
     const nfs_write_args *args = arg;
     const struct writev_args in = {
         .fd = file->fd,
         .offset = args->offset,
-        .flags = sync_flags[args->stability],
+        .flags = file->fd->flags & O_SYNC,
         .payload = *req->data,
     };
     REPLY(writev) out = { 0 };
@@ -90,7 +89,8 @@ int nfs3_write(struct nfs_request *req)
     if (args->offset > (uint64_t)INT64_MAX - args->count)
         return -EFBIG;
     payload_truncate(req->data, (uint32_t)MIN(args->count, req->server->write_bytes));
-    return with_file(req, NFS_FOR_WRITE, write_file, args);
+    enum nfs_use use = args->stability == NFS_UNSTABLE ? NFS_FOR_WRITE : NFS_FOR_STABLE_WRITE;
+    return with_file(req, use, write_file, args);
 }
 
 static int sync_once(struct nfs_request *req, struct nfs_file *file)

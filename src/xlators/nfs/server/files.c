@@ -12,6 +12,13 @@ enum {
     DIRTY_IDLE_S = 60, /* only an open file is sure to report a writeback error to COMMIT */
 };
 
+static const uint32_t open_flags[] = {
+    [NFS_FOR_READ] = O_RDONLY,
+    [NFS_FOR_WRITE] = O_RDWR,
+    [NFS_FOR_STABLE_WRITE] = O_RDWR | O_SYNC,
+    [NFS_FOR_COMMIT] = O_RDWR,
+};
+
 struct nfs_files {
     _Atomic uint64_t generation;
     pthread_mutex_t mutex;
@@ -51,10 +58,10 @@ int nfs_file_authorize(struct nfs_request *req, enum nfs_use use)
     if (req->call.uid == 0 || use == NFS_FOR_COMMIT)
         return 0;
     if (req->call.uid != stat.uid)
-        ret = nfs_check_access(req, use == NFS_FOR_WRITE ? W_OK : R_OK);
+        ret = nfs_check_access(req, use == NFS_FOR_READ ? R_OK : W_OK);
     if (ret == -EACCES && use == NFS_FOR_READ)
         ret = nfs_check_access(req, X_OK);
-    return ret == 0 && use == NFS_FOR_WRITE ? clear_set_id(req, &stat) : ret;
+    return ret == 0 && use != NFS_FOR_READ ? clear_set_id(req, &stat) : ret;
 }
 
 static int open_as(struct nfs_request *req, struct call *call, uint32_t flags, struct fd **ret_fd)
@@ -165,7 +172,7 @@ static struct nfs_file *use_locked(struct nfs_files *files, const struct inode *
 
     LIST_FOREACH(file, &files->buckets[bucket_of(inode)], in_bucket)
     {
-        if (file->fd->inode != inode || (file->fd->flags & O_ACCMODE) != flags)
+        if (file->fd->inode != inode || file->fd->flags != flags)
             continue;
         TAILQ_REMOVE(&files->by_use, file, by_use);
         TAILQ_INSERT_TAIL(&files->by_use, file, by_use);
@@ -214,7 +221,7 @@ int nfs_file_get(struct nfs_request *req, enum nfs_use use, struct nfs_file **re
 {
     struct nfs_files *files = req->export->files;
     const struct call *call = &req->call;
-    uint32_t flags = use == NFS_FOR_READ ? O_RDONLY : O_RDWR;
+    uint32_t flags = open_flags[use];
     uint64_t now_ns = env_now_ns();
     const struct nfs_grant grant = {
         .user = XXH64(call->groups, call->group_count * sizeof(*call->groups),

@@ -12,6 +12,7 @@
 enum nfs_use {
     NFS_FOR_READ,
     NFS_FOR_WRITE,
+    NFS_FOR_STABLE_WRITE, /* opened with O_SYNC, so that a lease can serve it */
     NFS_FOR_COMMIT
 };
 enum {
