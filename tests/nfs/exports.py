@@ -54,7 +54,7 @@ PROGRAMS = {"nfs 3 tcp 2049", "nfs_acl 3 tcp 2049", "mountd 3 tcp 38465", "nlock
 def rpcbind_may_start_late(test, site):
     test.check(re.search(r"NFS Server on localhost +2049 +0 +Y +\d+",
                          site.server.gluster("volume", "status", "v", "nfs")), "volume status")
-    test.check("rpcbind is not running" in nfs.server_log(site.server), "the log says what is missing")
+    test.check("rpcbind is not running" in nfs.server_log(site.server), "the log says so")
     rpcbind = nfs.start_rpcbind(site.server)
     eventually(test, site.programs, PROGRAMS, "the server registers by itself")
     rpcbind.kill()
@@ -79,7 +79,7 @@ def standard_tools_work(test, site):
     test.check(filecmp.cmp(source, copy, shallow=False), "nfs-cp there and back")
     harness.write_text(site.volume.bricks[0].dir + "/by-hand", "text")
     test.check("4 by-hand" in test.run(["nfs-ls", "nfs://s1/v"]).text, "nfs-ls")
-    test.equal(test.run(["nfs-cat", "nfs://s1/v/by-hand"]).text, "text", "a file put into the brick")
+    test.equal(test.run(["nfs-cat", "nfs://s1/v/by-hand"]).text, "text", "a file from the brick")
 
 
 def volumes_come_and_go(test, site):
@@ -127,7 +127,8 @@ def subdirectories_confine_their_clients(test, site):
     site.check_option("nfs.export-dirs", "off", lambda: status(nfs.mount, "s1", "/v/public"),
                       nfs.ACCES)
     with site.option("nfs.export-dir", "/public(s9|client),/private(s9)",
-                     lambda: site.showmount("-e")[2:], ["/v/public", "s9,client", "/v/private", "s9"]):
+                     lambda: site.showmount("-e")[2:],
+                     ["/v/public", "s9,client", "/v/private", "s9"]):
         top, below = nfs.mount("s1", "/v/public"), nfs.mount("s1", "/v//public/./below/")
         with site.option("nfs.export-volumes", "off", lambda: status(client.stat, root), nfs.ACCES):
             for path in ("/v", "/v/private", "/v/public2", "/v/public/../private"):
@@ -135,7 +136,8 @@ def subdirectories_confine_their_clients(test, site):
             test.equal(status(nfs.mount, "s1", "/v/public/link"), nfs.NOTDIR, "mounting a symlink")
             test.equal([client.lookup(one, "..") for one in (below, top)], [top] * 2, ".. stops")
             test.equal([one.handle for one in client.list(top) if one.name == ".."], [0], "listing")
-            test.equal(status(client.run, nfs.RENAME, top, "link", private, "x"), nfs.XDEV, "RENAME")
+            test.equal(status(client.run, nfs.RENAME, top, "link", private, "x"), nfs.XDEV,
+                       "RENAME out of the export")
         client.run(nfs.RENAME, public, "below", private, "below")
         test.equal(status(client.lookup, below, ".."), nfs.ACCES, "a directory that was moved out")
     test.equal(status(client.stat, top), nfs.ACCES, "handles end with their export")

@@ -71,7 +71,8 @@ def mount_errors_have_their_fixes(_test, guest, _mount, volume):
     server.gluster("volume", "set", "v", "nfs.disable", "on")
     nfs.start_rpcbind(server)
     nfs.start_statd(server)
-    guest.run(once + ",nolock", "requested NFS version or transport protocol is not supported", False)
+    guest.run(once + ",nolock", "requested NFS version or transport protocol is not supported",
+              succeeds=False)
     for option in ("nfs.disable off", "auth.allow all", "nfs.rpc-auth-allow *"):
         server.gluster("volume", "set", "v", *option.split())
     guest.run(MOUNT, "rpc.statd is not running but is required for remote locking", False)

@@ -157,7 +157,8 @@ def scenario(test):
     nfs.await_program(pool[0], "nlockmgr")
     mount, callbacks = pool.mount("v"), Callbacks()
     for check in (locks_conflict_with_the_mount, blocked_locks_are_granted_later,
-                  messages_and_shares_work, rebooted_client_loses_its_locks, locks_survive_restarts):
+                  messages_and_shares_work, rebooted_client_loses_its_locks,
+                  locks_survive_restarts):
         with test.step(check.__name__, limit=300):
             file = File(mount, check.__name__)
             check(test, file, callbacks, volume)

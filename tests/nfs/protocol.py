@@ -6,6 +6,7 @@ import random
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import harness
 import management
 import nfs
 import oncrpc
@@ -25,7 +26,8 @@ def data_arrives_whole(test, client, home, path):
             test.check(copy.read() == data, f"the mount reads the {size} bytes")
         test.check({client.read(file) for _ in range(6)} == {(data, True)}, "and so does READ")
     test.equal(client.read(file, 5, 3), (data[5:8], False), "a read in the middle")
-    client.write(file, b"far", 5 << 30, nfs.FILE_SYNC)
+    for _ in range(6):
+        client.write(file, b"far", 5 << 30, nfs.FILE_SYNC)
     test.equal(client.read(file, (5 << 30) - 1), (b"\0far", True), "offsets beyond 32 bits")
     client.set(file, size=2)
     test.equal(client.read(file), (data[:2], True), "SETATTR truncates")
@@ -56,7 +58,8 @@ def names_follow_posix(test, client, home, path):
     test.equal([status(client.read, file), status(client.stat, directory)], [nfs.STALE] * 2,
                "handles of removed files are stale")
     link = client.make(nfs.SYMLINK, home, "s", nfs.new_attr(0o777), "../ä b")
-    test.equal(nfs.skip_attr(client.run(nfs.READLINK, link)).opaque().decode(), "../ä b", "READLINK")
+    test.equal(nfs.skip_attr(client.run(nfs.READLINK, link)).opaque().decode(), "../ä b",
+               "READLINK")
     device = client.make(nfs.MKNOD, home, "c", 4, nfs.new_attr(0o600), 240, 300)
     test.equal(os.stat(path + "/c").st_rdev, os.makedev(240, 300), "MKNOD")
     test.equal(client.stat(device)[7:9], (240, 300), "device numbers")
@@ -101,7 +104,8 @@ def retransmissions_run_once(test, client, home, _):
 def cookies_survive_changes(test, client, home, _):
     files = {f"file-{i}": client.create(home, f"file-{i}") for i in range(test.number(150, 2000))}
     entries = client.list(home)
-    test.equal({one.name: one.handle for one in entries if one.name[0] != "."}, files, "READDIRPLUS")
+    test.equal({one.name: one.handle for one in entries if one.name[0] != "."}, files,
+               "READDIRPLUS")
     test.equal([one[:3] for one in client.list(home, is_plus=False)], [one[:3] for one in entries],
                "READDIR lists the same")
     for one in entries[:70]:
@@ -183,7 +187,7 @@ def forged_handles_and_names_are_refused(test, client, home, _):
         test.equal(status(client.create, home, name), expected, f"the name {name[:8]!r}")
     root = client.lookup(home, "..")
     test.equal(client.lookup(root, ".."), root, "nothing is above the root")
-    test.check(status(client.lookup, root, ".glusterfs") in (nfs.NOENT, nfs.PERM), "brick internals")
+    test.check(status(client.lookup, root, ".glusterfs") in (nfs.NOENT, nfs.PERM), ".glusterfs")
 
 
 def huge_lengths_are_refused(test, client, home, _):
@@ -215,7 +219,8 @@ def mutated_requests_get_replies(test, client, home, _):
     file = client.create(home, "f")
     lock = ("client", file, "owner", 1, hyper(0), hyper(9))
     requests = [(nfs.ACL, 2, home, 5, (3, 3, 1, 0, 7, 4, 0, 7, 32, 0, 7) * 2),
-                (nfs.NLM, 1, "", 1, lock), (nfs.NLM, 4, "", lock), (nfs.NLM, 22, "", 0, 1, lock, 0, 1)]
+                (nfs.NLM, 1, "", 1, lock), (nfs.NLM, 4, "", lock),
+                (nfs.NLM, 22, "", 0, 1, lock, 0, 1)]
     requests += [(nfs.NFS, *one) for one in (
         (nfs.SETATTR, file, nfs.new_attr(0o644, 0, 0, mtime=9), 0), (nfs.READ, file, hyper(0), 9),
         (nfs.WRITE, client.create(home, "w"), hyper(0), 4, 0, "data"), (nfs.REMOVE, home, "n"),
@@ -232,16 +237,29 @@ def mutated_requests_get_replies(test, client, home, _):
     test.equal(outcomes, {0, -oncrpc.GARBAGE_ARGS}, "each is served or rejected as garbage")
 
 
+def local_files_are_leased(test, pid, client, root):
+    def leased_modes():
+        client.write(file, b"data")
+        client.write(file, b"data", stability=nfs.FILE_SYNC)
+        client.read(file)
+        return sum("/.glusterfs/" in path or "/leased" in path for path in harness.opened(pid))
+
+    file = client.create(root, "leased")
+    nfs.eventually(test, leased_modes, 3, "reads and both kinds of writes bypass the brick")
+
+
 def scenario(test):
     pool, _ = nfs.export(test)
     mount, client, root = pool.mount("v"), nfs.Client("s1"), nfs.mount("s1", "/v")
+    pid = nfs.server_pid(pool[0])
+    if test.args.leases and test.args.volume == "distribute 1":
+        local_files_are_leased(test, pid, client, root)
     for check in (data_arrives_whole, names_follow_posix, create_has_three_modes,
                   retransmissions_run_once, cookies_survive_changes, permissions_are_enforced,
                   acls_are_the_volumes, file_system_is_described, mutated_requests_get_replies,
                   forged_handles_and_names_are_refused, huge_lengths_are_refused):
         with test.step(check.__name__, limit=300):
             check(test, client, client.mkdir(root, check.__name__), f"{mount.dir}/{check.__name__}")
-    pid = nfs.server_pid(pool[0])
     with open(f"/proc/{pid}/exe", "rb") as program:
         if b"san_init" not in program.read():   # a sanitizer's memory is not ours
             test.check(nfs.peak_mib(pid) <= 64, f"the server's peak: {nfs.peak_mib(pid):.0f} MiB")
