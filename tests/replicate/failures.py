@@ -157,7 +157,9 @@ def run(test):
     with test.step("set up", LIMIT_S):
         pool = cluster.Cluster(test)
         all_disks = [disks.Disk(server, 96) for server in pool.servers]
-        volume = healing.Replicas(pool, "v", test.args.volume, bricks=[d.brick for d in all_disks])
+        volume = healing.Replicas(pool, "v", test.args.volume,
+                                  {"client.event-threads": test.args.threads},
+                                  bricks=[disk.brick for disk in all_disks])
         for disk in all_disks:
             test.run(["sync", "-f", disk.dir])
     for number in range(test.number(check=4, soak=12)):
@@ -170,5 +172,10 @@ def run(test):
         quorum_is_lost(volume)
 
 
+def add_arguments(parser):
+    parser.add_argument("--volume", default="replica 3", help="volume type")
+    parser.add_argument("--threads", default="1", help="client.event-threads")
+
+
 if __name__ == "__main__":
-    harness.main(run, __doc__, lambda parser: parser.add_argument("--volume", default="replica 3"))
+    harness.main(run, __doc__, add_arguments)
