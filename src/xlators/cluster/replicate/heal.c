@@ -150,11 +150,12 @@ static int contents_commit(struct heal *heal, const struct heal_verdict *data,
     return ret < 0 ? ret : 1;
 }
 
-/* Data and metadata, with one lock, one sync and one update of the changelog for both. */
+/* Data and metadata, with one sync and one update of the changelog for both. */
 static int contents_heal(struct heal *heal)
 {
     HEAL_LOCK healer = { .heal = heal, .domain = DOMAIN_HEALER };
-    HEAL_LOCK whole = { .heal = heal };
+    struct heal_lock attributes = heal_lock_of(heal, MARK_METADATA);
+    HEAL_LOCK whole = { .heal = heal, .with = &attributes };
     struct heal_verdict data = { 0 }, metadata = { 0 };
     int ret = heal_lock(&healer);
 

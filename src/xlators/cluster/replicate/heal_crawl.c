@@ -130,6 +130,7 @@ static int unindexed_visit(struct walk *walk, const gfid_t *gfid, bool is_full, 
         is_marked |= heal->marks[type].dirty[walk->crawl->brick] &&
                      !is_left_alone(walk->crawl, heal);
     heal->is_full = is_full && heal->up == heal->settings.all;
+    heal->is_sample = !descends;
     if (is_marked || heal->is_full)
         inode_visit(walk, heal, ret);
     return descends && has_children ? directory_push(walk, gfid) : 0;

@@ -21,7 +21,7 @@ struct merge {
     replica_set recorded;               /* the bricks that have one */
     replica_set sources;
     uint64_t *seen, seed; /* a cache of the hashes of healed names, to visit most only once */
-    bool has_changed;
+    bool is_sample, has_changed;
     int error; /* of a name; the others are healed regardless */
 };
 
@@ -146,6 +146,8 @@ static int listing_heal(struct merge *merge, struct heal *listed, unsigned brick
                 return ret;
             count = 0;
         }
+        if (merge->is_sample)
+            return 0;
     }
     return ret;
 }
@@ -200,6 +202,17 @@ static int entries_commit(struct heal *dir, const struct heal_marks *const seen[
     return ret < 0 ? ret : heal_unmark(dir, seen);
 }
 
+/* A sample has found a difference. The mark makes the next sweep compare all names. */
+static int merge_schedule(struct heal *dir)
+{
+    struct heal_marks dirty = { 0 };
+
+    for_each_replica(i, dir->up)
+        dirty.dirty[i] = 1;
+    int ret = heal_mark(dir, (const struct heal_marks *[]){ NULL, NULL, &dirty });
+    return ret < 0 ? ret : 1;
+}
+
 int heal_entries(struct heal *dir)
 {
     __attribute__((cleanup(merge_fini))) struct merge merge = { .dir = dir };
@@ -217,7 +230,10 @@ int heal_entries(struct heal *dir)
         return ret;
 
     const struct heal_marks data = dir->marks[MARK_DATA], entry = dir->marks[MARK_ENTRY];
+    merge.is_sample = dir->is_sample && !was_marked;
     ret = names_heal(&merge);
+    if (merge.is_sample && merge.has_changed)
+        return merge_schedule(dir);
     if (ret < 0 || (!was_marked && !merge.has_changed))
         return ret;
     ret = entries_commit(dir, (const struct heal_marks *[]){ &data, NULL, &entry });

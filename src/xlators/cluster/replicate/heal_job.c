@@ -159,14 +159,14 @@ static int lock_take(struct heal_lock *lock, replica_set set, enum lock_step ste
     return ret;
 }
 
-void heal_unlock(struct heal_lock *lock)
+static void lock_release(struct heal_lock *lock)
 {
     if (lock->held) /* a brick that is out of reach releases the lock itself */
         (void)lock_request(lock, lock->held, STEP_UNLOCK);
     lock->held = 0;
 }
 
-int heal_lock(struct heal_lock *lock)
+static int lock_acquire(struct heal_lock *lock)
 {
     replica_set set = lock->heal->up;
 
@@ -179,13 +179,35 @@ int heal_lock(struct heal_lock *lock)
     int ret = lock_take(lock, set, STEP_TRY);
     if (ret != -EAGAIN)
         return ret;
-    heal_unlock(lock);
+    lock_release(lock);
     for_each_replica(i, set) { /* in the order that clients use, to avoid deadlock */
         ret = lock_take(lock, REPLICA(i), STEP_WAIT);
         if (ret < 0)
             break;
     }
     return ret;
+}
+
+int heal_lock(struct heal_lock *lock)
+{
+    int ret = 0;
+
+    for (; lock && ret == 0; lock = lock->with)
+        ret = lock_acquire(lock);
+    return ret;
+}
+
+void heal_unlock(struct heal_lock *lock)
+{
+    for (; lock; lock = lock->with)
+        lock_release(lock);
+}
+
+struct heal_lock heal_lock_of(struct heal *heal, enum mark_kind type)
+{
+    struct replica_lock like = replica_lock_of(heal->rep, heal->inode, type);
+
+    return (struct heal_lock){ .heal = heal, .is_entry = like.is_entry, .start = like.start };
 }
 
 /* --- listings and paths ----------------------------------------------------------------------- */

@@ -9,7 +9,7 @@
  *
  * Every request is pinned to the connections that the job began with, so it either runs under the
  * job's locks or fails. Unlike a transaction, a job needs all its bricks and waits for slow ones.
- * Lock order: healer, transaction, placement. */
+ * Lock order: healer, transaction (data, then metadata), placement. */
 #pragma once
 
 #include "graph/fanout.h"
@@ -62,6 +62,7 @@ struct heal {
     replica_set up, local, mortar;
     unsigned origin; /* the brick whose progress figures count this work */
     bool is_full;    /* compare all names of a directory, whatever its changelog says */
+    bool is_sample;  /* with is_full: of a clean directory, only the first names of each brick */
     bool skips_names;
     struct fanout *fan; /* the replies to heal_send */
 
@@ -106,9 +107,12 @@ struct heal_lock {
     enum heal_domain domain;
     bool is_entry;
     const char *name;       /* NULL: the whole directory */
-    uint64_t start, length; /* 0, 0 covers data and metadata */
+    uint64_t start, length; /* 0, 0: all data */
+    struct heal_lock *with; /* taken after this one and released with it */
     replica_set held;
 };
+/* The lock that excludes every transaction of that kind. */
+struct heal_lock heal_lock_of(struct heal *heal, enum mark_kind type) nowait;
 /* On every connected brick. */
 must_check int heal_lock(struct heal_lock *lock);
 void heal_unlock(struct heal_lock *lock);

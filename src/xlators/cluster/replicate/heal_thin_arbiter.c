@@ -16,16 +16,14 @@ static void entry_examine(struct crawl *crawl, struct heal *heal, int ret)
 {
     struct search *search = container_of(crawl, struct search, crawl);
 
-    for (unsigned pass = 0; pass < 2 && ret == 0 && !search->has_found; pass++) {
-        HEAL_LOCK lock = { .heal = heal, .is_entry = pass == 1 };
+    for (unsigned type = 0; type < MARK_KINDS && ret == 0 && !search->has_found; type++) {
+        HEAL_LOCK lock = heal_lock_of(heal, type);
         if (lock.is_entry && !S_ISDIR(heal_stat(heal, crawl->brick)->mode))
             break;
         ret = heal_lock(&lock);
         if (ret == 0)
             ret = heal_inspect_all(heal);
-        for (unsigned type = 0; type < MARK_KINDS; type++)
-            if ((type == MARK_ENTRY) == lock.is_entry && !heal_is_clean(&heal->marks[type]))
-                search->has_found = true;
+        search->has_found |= !heal_is_clean(&heal->marks[type]);
     }
     search->has_found |= ret < 0;
 }
