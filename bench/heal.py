@@ -103,7 +103,7 @@ def main(test: Any) -> None:
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--files", type=int, default=2000)
+    parser.add_argument("--files", type=int, default=500)
     parser.add_argument("--image-mib", type=int, default=512)
     parser.add_argument("--extent-kib", type=int, default=64, help="the size of each change")
     parser.add_argument("--sides", nargs="+", choices=harness.KINDS, default=harness.KINDS)

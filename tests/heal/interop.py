@@ -37,7 +37,7 @@ def both_clients_change_files_during_an_outage(test, volume, name):
     with volume.outage(1):
         for root in roots:
             healing.change(root, test.random)
-            if name == "genuine":  # GlusterFS 10.3 does not heal new symlinks, even its own
+            if name == "genuine":  # GlusterFS 10.3 fails to heal it, also with no Mortar part
                 os.unlink(root + "/symlink")
         return healing.snapshot(volume.bricks[0])
 

@@ -56,8 +56,8 @@ def snapshot(brick, with_data=True):
 
 
 def unfinished(brick):
-    """What is in the brick's indexes or parked, and its root if that is marked."""
-    folders = [".glusterfs/indices/xattrop", ".glusterfs/indices/dirty"]
+    """What is in the brick's indexes, parked or being purged, and its root if that is marked."""
+    folders = [".glusterfs/indices/xattrop", ".glusterfs/indices/dirty", ".glusterfs/landfill"]
     folders += [name for name in os.listdir(brick.dir) if name.startswith(".glusterfs-anonymous")]
     found = [f"{folder}/{name}" for folder in folders if os.path.isdir(f"{brick.dir}/{folder}")
              for name in os.listdir(f"{brick.dir}/{folder}") if len(name) == 36]
