@@ -239,6 +239,8 @@ static void keeper_tend_locked(struct keeper *keeper, uint64_t now_ns)
             keeper_ping_locked(keeper);
             keeper->ping_ns = now_ns + ping_pause_ns(keeper);
         }
+    } else if (now_ns < keeper->linger_ns) {
+        keeper->ping_ns = keeper->linger_ns;
     } else {
         keeper->ended_ns = now_ns;
         brick_process_signal(&keeper->process, SIGTERM);

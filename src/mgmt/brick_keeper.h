@@ -25,6 +25,7 @@ struct keeper {
     enum phase phase;
     struct brick_process process; /* pid 0: none */
     uint16_t port;                /* kept for it, also while it is down */
+    uint64_t linger_ns;           /* if it is not wanted, it still runs until then */
     uint64_t ended_ns, ping_ns;   /* when it was told to end; when it is asked next */
     uint64_t lost_ns;             /* since when its socket is missing; 0: it is there */
     unsigned doubts, dispelled;   /* of `start force`: its answers of before do not count */

@@ -129,8 +129,12 @@ void bricks_follow(struct bricks *bricks, const struct config *now)
     HOLD(&bricks->mutex);
 
     bricks->node = now->node;
-    TAILQ_FOREACH(keeper, &bricks->keepers, link)
+    TAILQ_FOREACH(keeper, &bricks->keepers, link) {
+        const struct volume *next = config_volume(now, keeper->volume->name);
+        if (keeper->is_wanted && next && next->replica < keeper->volume->replica)
+            keeper->linger_ns = env_now_ns() + REPLICA_LINGER_S * NS_PER_S;
         keeper->is_wanted = false; /* unless it is named below */
+    }
     for (unsigned i = 0; i < now->volume_count; i++)
         for (unsigned j = 0; j < now->volumes[i]->brick_count; j++)
             if (gfid_equal(&now->volumes[i]->bricks[j].node, &now->node))

@@ -13,6 +13,8 @@ struct bricks;
 struct paths;
 
 enum { BRICKS_ERROR_SIZE = 512 };
+/* A removed replica serves this much longer: clients need its vote until they have switched. */
+enum { REPLICA_LINGER_S = 2 };
 
 must_check int bricks_new(const struct paths *paths, struct bricks **ret_bricks);
 /* We are ending: who waits here is let go, nothing is started any more. The processes serve on, and

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Bricks join and leave replica sets while a client keeps writing to an open file."""
+"""Bricks join and leave replica sets while a client keeps writing to a locked file."""
 import concurrent.futures
+import fcntl
 import os
 import shutil
 import sys
@@ -28,6 +29,7 @@ def with_writer(test, volume, case):
             concurrent.futures.ThreadPoolExecutor() as threads:
         volume.await_true(lambda: "trusted.afr.dirty" not in healing.unfinished(volume.bricks[0]),
                           "the client has released the root")
+        fcntl.lockf(file, fcntl.LOCK_EX)  # as QEMU does
         writer = threads.submit(append, file)
         try:
             case(test, volume)

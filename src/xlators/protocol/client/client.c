@@ -298,12 +298,28 @@ static int client_reconfigure(struct xlator *xl, const struct option_set *set)
     return 0;
 }
 
+/* During a graph edit: another replica of this brick stays, and enforces the locks. */
+static bool has_staying_replica(const struct xlator *xl)
+{
+    const struct xlator *parent = xl->parent_count == 1 ? xl->parents[0] : NULL;
+
+    if (!parent || strcmp(parent->type->name, "cluster/replicate") != 0)
+        return false;
+    for (uint32_t i = 0; i < parent->child_count; i++) {
+        const struct xlator *other = parent->children[i];
+        if (other->twin && other->type == xl->type &&
+            remote_locks_count(other->state) >= remote_locks_count(xl->state))
+            return true;
+    }
+    return false;
+}
+
 /* The brick has the locks for this client, and ends them when it leaves. One that is away for too
  * long may be replaced all the same. */
 static int client_detach(struct xlator *xl)
 {
     struct remote *remote = xl->state;
-    bool has_locks = remote_locks_count(remote) > 0;
+    bool has_locks = remote_locks_count(remote) > 0 && !has_staying_replica(xl);
     HOLD(&remote->mutex);
     bool is_lost = !remote->generation && env_now_ns() >= remote->patience_ns;
     return has_locks && !is_lost ? -EBUSY : 0;
