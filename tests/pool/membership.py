@@ -108,11 +108,24 @@ def witness_keeps_the_majority(test, pool):
     pools.await_whole(pool.servers)
 
 
+def larger_pool_outlives_a_minority(test, pool):
+    for _ in range(3, test.number(5, 17)):
+        pool.probe(pool.add_server())
+    minority = pool.servers[:len(pool.servers) // 2]
+    for server in minority:
+        server.kill()
+    pool[-1].gluster("volume", "set", "old", "user.large", "1")
+    for server in minority:
+        server.start()
+    pools.await_whole(pool.servers)
+
+
 def main(test):
     pools.run_steps(test, cluster.Cluster(test, probe=False), [
         probe_shares_existing_volumes, refused_create_leaves_no_directory,
         commands_reach_all_servers, concurrent_changes_all_succeed,
-        detached_server_forgets_the_pool, witness_keeps_the_majority])
+        detached_server_forgets_the_pool, witness_keeps_the_majority,
+        larger_pool_outlives_a_minority])
 
 
 if __name__ == "__main__":

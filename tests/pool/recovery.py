@@ -110,12 +110,55 @@ def survivor_of_three_continues(test, pool):
     test.equal(pools.options(s1), {"user.a": "s2", "user.b": "3", "user.c": "1"}, "options")
 
 
+def pool_forms_from_files_without_a_missing_server(test, pool):
+    s1, s2, s3 = pool.servers
+    for server in pool.servers:
+        server.kill()
+        shutil.rmtree(server.work + "/mortar")
+    s1.start()
+    s2.start()
+    pools.refused(s1, "volume set v user.refused 1", "needs all of its servers")
+    s1.gluster("pool", "survive", "without", "s3")
+    s2.gluster("volume", "set", "v", "user.d", "1")
+    s3.start()
+    s1.gluster("peer", "probe", "s3")
+    pools.await_whole(pool.servers)
+
+
+def lost_disks_are_refilled(test, pool):
+    s1, s2, s3 = pool.servers
+    s1.gluster("volume", "stop", "v")
+    s1.gluster("volume", "delete", "v")
+    _, second, third = pool.create("v", "replica 3").bricks
+    harness.write_text(pool.mount("v").dir + "/f", "data")
+
+    def await_refilled(brick):
+        pools.eventually(test, lambda: test.run(["cat", brick.dir + "/f"], ok=None).text == "data",
+                         f"the brick on {brick.server.name} is refilled")
+
+    pools.reinstall(s2)
+    shutil.rmtree(second.dir)
+    os.mkdir(second.dir)
+    s1.gluster("peer", "probe", "s2")
+    s1.gluster("volume", "reset-brick", "v", second.name, "start")
+    s1.gluster("volume", "reset-brick", "v", second.name, second.name, "commit", "force")
+    await_refilled(second)
+    s3.kill()
+    fourth, = pool.new_bricks(1, [pool.add_server()])
+    s1.gluster("peer", "probe", "s4")
+    s1.gluster("volume", "replace-brick", "v", third.name, fourth.name, "commit", "force")
+    s1.gluster("peer", "detach", "s3")
+    await_refilled(fourth)
+    pools.await_whole([s1, s2, fourth.server])
+
+
 def main(test):
     pools.run_steps(test, cluster.Cluster(test, servers=2), [
         survivor_of_two_continues, two_survivors_need_a_decision,
         new_installation_replaces_a_dead_server, server_with_a_damaged_log_serves_and_rejoins,
         server_that_lost_its_key_rejoins, absent_server_catches_up_by_snapshot,
-        server_restored_from_a_backup_catches_up, survivor_of_three_continues])
+        server_restored_from_a_backup_catches_up, survivor_of_three_continues,
+        pool_forms_from_files_without_a_missing_server, lost_disks_are_refilled])
 
 
 if __name__ == "__main__":
