@@ -483,7 +483,8 @@ static int append_fragment(struct conn *conn, struct pieces *pieces, uint32_t by
     struct iovec iov = { data + pieces->bytes, bytes };
     uint32_t excess = excess_of(pieces->bytes + bytes) - excess_of(pieces->bytes);
     pieces->bytes += bytes;
-    if (excess && (fragments_excess_bytes += excess) > FRAGMENTS_EXCESS_BYTES_MAX)
+    if (excess &&
+        atomic_fetch_add(&fragments_excess_bytes, excess) + excess > FRAGMENTS_EXCESS_BYTES_MAX)
         return malformed(conn, "too many large records are arriving in fragments");
     return receive(conn, &iov, 1);
 }
