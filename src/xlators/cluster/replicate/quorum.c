@@ -32,7 +32,7 @@ bool replica_is_quorum(const struct replicate *rep, replica_set set)
         return false;
     if (rep->thin_arbiter_brick)
         return set == rep->all || is_connected(rep, rep->count);
-    switch (rep->quorum_type) {
+    switch ((enum quorum_type)rep->quorum_type) {
     case QUORUM_AUTO:
         return 2 * count > rep->count || (2 * count == rep->count && (set & REPLICA(0)));
     case QUORUM_FIXED:
