@@ -123,8 +123,10 @@ def story(test):
         with test.step(change.__name__, 2 * tasks.LIMIT_S):
             change(test, pool, volume, mount)
             tasks.check_same(test, tasks.snapshot(mount.dir), before, "nothing visible changed")
-    tasks.check_same(test, tasks.snapshot(pool.mount("v", args=FRESH).dir), before,
-                     "a new mount of the remaining brick sees the same")
+    after = tasks.snapshot(pool.mount("v", args=FRESH).dir)
+    for folder in ("/a", "/a/b"):  # with one subvolume nothing hides the layout from root
+        del after[folder][-2][tasks.LAYOUT]
+    tasks.check_same(test, after, before, "a new mount of the remaining brick sees the same")
 
 
 harness.main(story, __doc__)

@@ -46,7 +46,6 @@ def start_writers(test, pool):
 
 
 def story(test):
-    random.seed(test.seed)
     pool, volume = nfs.export(test)
     # A file in passthrough cannot move until it is closed.
     pool[0].gluster("volume", "set", "v", "performance.kernel-passthrough", "off")

@@ -9,7 +9,8 @@
 #include "mgmt/commands/servers.h"
 
 enum {
-    SCAN_LIMIT_S = 100
+    SCAN_LIMIT_S = 100,
+    CLOSE_LIMIT_S = 20,
 };
 
 struct selection {
@@ -118,18 +119,34 @@ static int stop_prepare(struct change *change)
     return ret < 0 ? ret : task_stop(change->volume);
 }
 
+static bool is_deleted(const char *file)
+{
+    return file && strstr(file, "/.glusterfs/unlink/");
+}
+
+/* Servers such as NFS keep a deleted file open for a few seconds. */
+static json_t *search_brick(struct glusterd *glusterd, const struct brick *brick)
+{
+    for (uint64_t until_ns = env_now_ns() + CLOSE_LIMIT_S * NS_PER_S;; env_sleep(NS_PER_S)) {
+        json_t *request = json_pack("{s:s, s:s}", "command", "brick-leftover", "path", brick->path);
+        json_t *reply = server_call(glusterd, &brick->node, request,
+                                    env_now_ns() + SCAN_LIMIT_S * NS_PER_S);
+        if (!is_deleted(command_text(reply, "file", NULL)) || env_now_ns() >= until_ns)
+            return reply;
+        json_decref(reply);
+    }
+}
+
 /* The counters are not trusted: the brick's directory is searched. */
 static int check_emptied(struct change *change, const struct brick *brick)
 {
-    json_t *request = json_pack("{s:s, s:s}", "command", "brick-leftover", "path", brick->path);
-    json_auto_t *reply = server_call(change->glusterd, &brick->node, request,
-                                     env_now_ns() + SCAN_LIMIT_S * NS_PER_S);
+    json_auto_t *reply = search_brick(change->glusterd, brick);
     const char *file = command_text(reply, "file", NULL);
 
     if (command_number(reply, "ret", -1) != 0)
         return refuse(change, "Cannot verify that brick %s:%s is empty: %s", brick->host,
                       brick->path, command_text(reply, "message", "no reply"));
-    if (file && strstr(file, "/.glusterfs/unlink/"))
+    if (is_deleted(file))
         return refuse(
             change,
             "Brick %s:%s holds a deleted file that is still open. Retry once it is closed, or use 'force'",

@@ -119,6 +119,22 @@ static int mark_done(struct dht *dht, const struct dir_view *view, struct layout
     return 0;
 }
 
+/* A directory's times are the latest of all subvolumes, and must not go back when one leaves.
+ * Bricks keep the later of the stored and the given times. A failure loses nothing else. */
+static void hand_over_times(struct dht *dht, struct subvol *leaving, struct inode *dir)
+{
+    const struct getxattr_args get = { .inode = dir, .name = TIMES_XATTR };
+    DHT_REPLY(getxattr) times = { 0 };
+    struct call admin = dht_admin();
+    uint32_t heir = 0;
+
+    while (heir < dht->count && dht->subvol[heir]->is_leaving)
+        heir++;
+    if (heir < dht->count && fop_getxattr(leaving->xl, &admin, &get, &times) >= 0)
+        dht_run(dht->subvol[heir]->xl, &admin, FOP_SETXATTR,
+                &(struct setxattr_args){ .inode = dir, .dict = times.dict });
+}
+
 static int prepare_dir(struct crawl *crawl, struct inode *dir)
 {
     const struct lookup_args args = { .inode = dir, .name = "" };
@@ -144,6 +160,8 @@ static int visit_dir(struct crawl *crawl, struct inode *dir)
     int ret = prepare_dir(crawl, dir);
     for (uint32_t i = 0; i < dht->count && ret == 0; i++) {
         crawl->subvol = dht->subvol[i];
+        if (rebalance->is_local[i] && crawl->subvol->is_leaving && rebalance->pass == PASS_LINK)
+            hand_over_times(dht, crawl->subvol, dir);
         /* A new subvolume has no subdirectories yet, so the oldest one is listed too. */
         if ((rebalance->is_local[i] || (i == 0 && rebalance->pass == PASS_LINK)) &&
             range_has_dir(&crawl->dir.layout->range[i]))

@@ -404,6 +404,9 @@ static int set_times(const struct setting *setting, const struct dict_value *val
 {
     struct mdata mdata;
     int ret = value->data ? mdata_decode(value->data, value->bytes, &mdata) : -EINVAL;
+    if (ret == 0 && setting->call->pid == PID_REBALANCE && setting->posix->ctime) /* for space */
+        best_effort(migrator_setxattr(setting->object, XATTR_MDATA, value->data, value->bytes,
+                                      XATTR_CREATE));
     if (ret < 0)
         return ret;
     mdata_merge(setting->posix, setting->node, &mdata, false);
