@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The self-heal daemon as glusterd sees it. One runs on every server for each started replicated
- * volume. While healing is disabled it heals nothing, but still answers `volume heal VOLUME info`. */
+ * volume. While disabled it heals nothing, but still answers `volume heal VOLUME info`. */
 #pragma once
 
 #include <stdio.h>

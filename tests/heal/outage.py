@@ -68,9 +68,11 @@ def pending_entries_are_reported_with_their_reason(test, volume):
     with volume.outage(1):
         write(volume.dir + "/report", b"new", 0)
         info = volume.command("heal", "info")
-        test.equal(info.count("\n/report \nStatus: Connected\nNumber of entries: 1\n"), others, info)
+        test.equal(info.count("\n/report \nStatus: Connected\nNumber of entries: 1\n"), others,
+                   info)
         test.check("is not connected\nNumber of entries: -\n" in info, "the brick is shown as down")
-        test.equal(volume.command("heal", "info", "summary").count("pending: 1\n"), others, "summary")
+        test.equal(volume.command("heal", "info", "summary").count("pending: 1\n"), others,
+                   "summary")
         test.equal(volume.command("heal", "statistics", "heal-count").count("entries: 1\n"), others,
                    "heal-count")
         test.equal(metric(volume, "heal_pending_entries"), others, "the metric")

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Heals the names of a directory: those that the bricks recorded as changed and, where the records
- * may be incomplete, all of them. Names are healed in batches, each under one lock of the directory.
- */
+ * may be incomplete, all of them. Names are healed in batches, each under one lock. */
 #include <errno.h>
 #include <stdlib.h>
 #include <xxhash.h>

@@ -195,7 +195,7 @@ must_check int heal_one_name(struct heal *dir, const char *name);
 must_check int heal_locked_name(const struct heal *dir, const char *name, replica_set sources);
 /* Heals every name on the inode's path, as that brick knows it. */
 must_check int heal_ancestry(struct heal *heal, unsigned brick);
-/* -EIO if a name means different files and no brick can be preferred. Copies the first such name. */
+/* -EIO if a name means different files and no brick can be preferred. Copies that name. */
 must_check int heal_check_names(struct heal *dir, unsigned brick, char *name, size_t size);
 must_check int heal_check_name(const struct heal *dir, const char *name, replica_set sources);
 
