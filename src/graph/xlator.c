@@ -55,6 +55,17 @@ struct xlator_link xlator_link(struct xlator *xl)
     return owner->type->link(owner);
 }
 
+void xlator_wake_children(struct xlator *xl)
+{
+    for (int wait = 0; wait < 2; wait++) {
+        for (uint32_t i = 0; i < xl->child_count; i++) {
+            struct xlator *owner = link_owner(xl->children[i]);
+            if (owner && owner->type->wake)
+                owner->type->wake(owner, wait);
+        }
+    }
+}
+
 void xlator_disconnect(struct xlator *xl, uint32_t connection)
 {
     struct xlator *owner = link_owner(xl);

@@ -44,6 +44,7 @@ struct xlator_link {
     uint32_t boot;        /* changes when the brick's host reboots; 0: unknown */
     bool is_mortar;       /* the brick supports Mortar's protocol extensions */
     bool is_local;        /* the brick runs on this host */
+    bool is_idle;         /* closed for lack of use; the brick counts as up */
 };
 
 struct xlator_type {
@@ -75,6 +76,7 @@ struct xlator_type {
     /* Of a translator that owns a connection: see xlator_link and xlator_disconnect. */
     struct xlator_link (*link)(struct xlator *xl);
     void (*disconnect)(struct xlator *xl, uint32_t connection);
+    void (*wake)(struct xlator *xl, bool wait);
     /* Whether all operations go straight to the only child. Asked whenever the shape changes. */
     bool (*passes_through)(const struct xlator *xl);
     /* An edit gave it other children. Never waits; no operation is under way. */
@@ -155,6 +157,8 @@ bool xlator_type_is_complete(const struct xlator_type *type) nowait;
 /* The connection at or below xl, following only children. Where there is none, as with a brick in
  * this process, the connection is always 1. */
 struct xlator_link xlator_link(struct xlator *xl) nowait;
+/* Marks the children's connections as used, and opens the idle ones in parallel. */
+void xlator_wake_children(struct xlator *xl);
 /* Ends that connection if it is still the current one, so that calls pinned to it fail. */
 void xlator_disconnect(struct xlator *xl, uint32_t connection) nowait;
 /* Tells xl what its child told before they met. */

@@ -126,6 +126,28 @@ def files_avoid_a_full_brick(test, pool, _volume, _mounts):
     mount.umount()
 
 
+def idle_connections_close_and_reopen(test, pool, _volume, _mounts):
+    def await_connections(count):
+        def has_count():
+            sockets = test.run(["ss", "-Htnp", "state", "established", "dport != :24007"]).text
+            return sockets.count(f"pid={mount.pid},") == count
+
+        test.check(harness.wait_for(has_count, 60)[0], f"{count} connections remain")
+
+    volume = pool.create("idle", "2 x replica 3", {"cluster.self-heal-daemon": "off"})
+    mount = pool.mount("idle", args=FRESH)
+    path = filled(mount, "/d")
+    with open(path + "/file0", "r+b"):
+        pool[0].gluster("volume", "set", "idle", "network.idle-timeout", "1")
+        await_connections(3)
+    await_connections(0)
+    check_filled(test, filled(mount, "/e"), "operations connect again")
+    test.equal(sum(len(os.listdir(brick.dir + "/e")) for brick in volume.bricks), 3 * len(NAMES),
+               "no replica is left out")
+    mount.umount()
+    pool[0].gluster("volume", "stop", "idle")
+
+
 def stopped_brick_affects_only_its_files(test, pool, volume, mounts):
     filled(mounts[0], "/down")
     brick = volume.bricks[2]
@@ -157,7 +179,7 @@ def story(test):
     volume = pool.create("v", "distribute 3", bricks=pool.new_bricks(3, [pool[0], *pool.servers]))
     mounts = [pool.mount("v", args=FRESH) for _ in range(2)]
     for case in (lookups_ask_one_brick, racing_clients_leave_one_tree, replaced_name_never_vanishes,
-                 lookups_repair_damage, files_avoid_a_full_brick,
+                 lookups_repair_damage, files_avoid_a_full_brick, idle_connections_close_and_reopen,
                  stopped_brick_affects_only_its_files):
         with test.step(case.__name__, 2 * tasks.LIMIT_S):
             case(test, pool, volume, mounts)

@@ -77,6 +77,7 @@ class Nfs:
     def append(self, name, data, size):
         file = self.handle(name) if size else self.client.create(self.dir, name)
         self.client.write(file, data, size)
+        self.client.commit(file)
 
     def chmod(self, name, mode):
         self.client.set(self.handle(name), mode=mode)

@@ -75,6 +75,9 @@ def cases(test):
     for glob, reason in [] if test.args.local else common.cases_left_out(test.args):
         argv += ["--skip", glob]
         test.skip("%s: %s" % (glob, reason))
+    if re.match(r"\d+ x |distribute (?!1$)", test.args.volume or ""):
+        argv += ["--skip", "exchange_*"]
+        test.skip("exchange_*: RENAME_EXCHANGE is EINVAL over several subvolumes")
     with test.step("cases, %s" % what, LIMIT_S):
         result = test.run(argv + [directory], LIMIT_S - 10, ok=None)
         count(test, result)

@@ -10,8 +10,9 @@
 static bool is_connected(const struct replicate *rep, unsigned index)
 {
     struct xlator *child = rep->xl->children[index];
+    struct xlator_link link = xlator_link(child);
 
-    return child->told == EVENT_CHILD_UP && xlator_link(child).connection;
+    return child->told == EVENT_CHILD_UP && (link.connection || link.is_idle);
 }
 
 replica_set replica_connected(const struct replicate *rep)

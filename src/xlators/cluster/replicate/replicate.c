@@ -12,8 +12,8 @@
 
 #include <stdlib.h>
 
-#include "graph/dump.h"
 #include "fop/cluster_keys.h"
+#include "graph/dump.h"
 #include "graph/upcall.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/heal.h"
@@ -89,6 +89,7 @@ static int replicate_any(struct xlator *xl, struct call *call, enum fop op, cons
     if (!handlers[op])
         return -EOPNOTSUPP;
     for (uint64_t until_ns = 0;;) {
+        xlator_wake_children(xl);
         int ret = handlers[op](rep, call, op, args, reply);
         if (ret != -ENOTCONN || fop_info[op].modifies != MODIFIES_NOTHING ||
             !replica_may_retry(rep, &until_ns))

@@ -23,6 +23,7 @@
 #include "core/env.h"
 #include "core/uuid.h"
 #include "graph/dump.h"
+#include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/leased_io.h"
 #include "xlators/protocol/client/remote.h"
 
@@ -285,6 +286,7 @@ static int client_reconfigure(struct xlator *xl, const struct option_set *set)
     hold_begin(&remote->mutex);
     if (remote->patience_ns)
         remote_patience_set_locked(remote);
+    fcond_wake_all(&remote->changed); /* idle-timeout */
     old = remote->target;
     remote->target = target;
     bool moves = !same_place(&old, &target);
@@ -420,6 +422,9 @@ static const struct option client_options[] = {
                 .help = "Leave O_DIRECT out of what is sent: the brick may cache (remote-dio)."),
     OPTION_BOOL(struct remote, send_gids, "send-gids", .fallback = "on", .flags = OPTION_LIVE,
                 .help = "Send the caller's groups; off: the brick looks them up."),
+    OPTION_INT(struct remote, idle_timeout_s, "idle-timeout", .fallback = "0", .max = 86400,
+               .flags = OPTION_LIVE,
+               .help = "Close the connection after so many seconds without use. 0: never."),
     OPTION_BOOL(struct remote, strict_locks, "strict-locks", .fallback = "off",
                 .flags = OPTION_LIVE,
                 .help = "A file whose locks went with a connection fails instead of going on."),
@@ -487,7 +492,8 @@ const struct xlator_type xlator_protocol_client = {
     .release = client_release,
     .forget = client_forget,
     .dump = client_dump,
+    .wake = idle_wake,
     .bypass = bypass_always,
     .lease_ops = &client_lease_ops,
-    .any = remote_any,
+    .any = idle_any,
 };

@@ -23,6 +23,7 @@
 
 #include "core/env.h"
 #include "rpc/dict_wire.h"
+#include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/remote.h"
 #include "xlators/protocol/client/same_host.h"
 
@@ -519,7 +520,7 @@ static void serve(struct remote *remote, uint32_t generation)
         } else if (is_down) {
             ret = fcond_wait_until(&remote->changed, &remote->mutex, "brick's disk", until_ns);
         } else {
-            fcond_wait(&remote->changed, &remote->mutex, "brick");
+            ret = idle_watch_locked(remote);
         }
     }
     remote_unhold(remote);
@@ -598,8 +599,11 @@ static uint64_t live(struct remote *remote, unsigned *failures)
     uint64_t begin_ns = env_now_ns();
     uint32_t generation = 0;
     int ret = attempt(remote, &generation);
+    idle_end(remote);
     if (ret == 0) {
         serve(remote, generation);
+        if (idle_sleep(remote))
+            return 0;
         if (!is_stopping(remote))
             log_warn(remote->xl, 0, "disconnected from %s: connecting again",
                      rpc_client_peer(remote->rpc));
@@ -647,10 +651,12 @@ void remote_disconnect(struct xlator *xl, uint32_t connection)
 struct xlator_link remote_link(struct xlator *xl)
 {
     const struct remote *remote = xl->state;
+    bool was_idle = remote->is_idle; /* read twice, so that no transition looks like a failure */
     struct visit visit = remote_visit(remote);
     return (struct xlator_link){ .connection = visit.generation, .boot = visit.boot,
                                  .is_mortar = remote->has_session,
-                                 .is_local = remote->is_same_host };
+                                 .is_local = remote->is_same_host,
+                                 .is_idle = was_idle || remote->is_idle };
 }
 
 static void tell_upcall(struct remote *remote, uint32_t procedure, struct reader *body)

@@ -100,6 +100,7 @@ struct remote {
     char *username, *password, *subdir_mount;
     int64_t remote_port, keepalive_s, keepalive_interval_s, keepalive_count, user_timeout_s;
     int64_t event_threads;
+    _Atomic int64_t idle_timeout_s;
     uint64_t frame_timeout_ns, ping_timeout_ns, transport_timeout_ns;
     _Atomic bool filter_o_direct, send_gids, strict_locks;
     bool keepalive, bind_insecure, uses_tls;
@@ -117,6 +118,8 @@ struct remote {
     _Atomic bool uses_locks;
     _Atomic bool is_same_host;        /* connected by a unix socket, with a lease channel */
     _Atomic bool is_watched_closely;
+    _Atomic bool is_idle, was_used;   /* idle.h */
+    _Atomic int64_t holds;            /* calls, internal locks and leases that need the connection */
     struct names *names;              /* what names lately meant */
 
     pthread_mutex_t mutex;            /* what follows */

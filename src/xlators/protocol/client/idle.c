@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/protocol/client/idle.h"
+
+#include <errno.h>
+
+#include "core/env.h"
+
+/* Only clients of several subvolumes gain anything. Rebalance and heal need all bricks. */
+static bool is_below_distribute(const struct xlator *xl)
+{
+    const char *kind = xl->graph->client_kind;
+
+    for (; xl->parent_count > 0; xl = xl->parents[0])
+        if (strcmp(xl->parents[0]->type->name, "cluster/distribute") == 0)
+            return xl->parents[0]->child_count > 1 && !(kind && strcmp(kind, "rebalance") == 0);
+    return false;
+}
+
+int idle_watch_locked(struct remote *remote)
+{
+    uint64_t timeout_ns = (uint64_t)remote->idle_timeout_s * NS_PER_S;
+
+    if (timeout_ns == 0) {
+        fcond_wait(&remote->changed, &remote->mutex, "brick");
+        return 0;
+    }
+    if (fcond_wait_until(&remote->changed, &remote->mutex, "brick", env_now_ns() + timeout_ns) ==
+            0 ||
+        !LIST_EMPTY(&remote->fds) || !is_below_distribute(remote->xl))
+        return 0;
+    /* A user sets was_used and then reads is_idle, so one of us sees the other. */
+    remote->is_idle = true;
+    if (!atomic_exchange(&remote->was_used, false) && remote->holds == 0)
+        return -ETIMEDOUT;
+    remote->is_idle = false;
+    return 0;
+}
+
+bool idle_sleep(struct remote *remote)
+{
+    HOLD(&remote->mutex);
+    while (remote->is_idle && !remote->was_used && !remote->is_stopping)
+        fcond_wait(&remote->changed, &remote->mutex, "next use");
+    return remote->is_idle;
+}
+
+void idle_end(struct remote *remote)
+{
+    HOLD(&remote->mutex);
+    if (atomic_exchange(&remote->is_idle, false))
+        fcond_wake_all(&remote->changed);
+}
+
+void idle_wake(struct xlator *xl, bool wait)
+{
+    struct remote *remote = xl->state;
+
+    if (!remote->was_used)
+        remote->was_used = true;
+    if (!remote->is_idle)
+        return;
+    HOLD(&remote->mutex);
+    remote->was_used = true;
+    fcond_wake_all(&remote->changed);
+    while (wait && remote->is_idle && !remote->is_stopping)
+        fcond_wait(&remote->changed, &remote->mutex, "idle connection");
+}
+
+/* 1: it takes an internal lock or a lease, which ends with the connection; -1: it releases one. */
+static int holds_of(enum fop op, const union fop_args *in)
+{
+    enum {
+        ENTRYLK_UNLOCK = 1
+    };
+
+    switch (op) {
+    case FOP_INODELK:
+        return in->inodelk.lock.type == RANGE_UNLOCK ? -1 : 1;
+    case FOP_FINODELK:
+        return in->finodelk.lock.type == RANGE_UNLOCK ? -1 : 1;
+    case FOP_ENTRYLK:
+        return in->entrylk.cmd == ENTRYLK_UNLOCK ? -1 : 1;
+    case FOP_FENTRYLK:
+        return in->fentrylk.cmd == ENTRYLK_UNLOCK ? -1 : 1;
+    default:
+        return op == FOP_LEASE && in->lease.lease.cmd == LEASE_SET;
+    }
+}
+
+/* A count that stays too high, as after a lease or a lost lock, only keeps the connection open. */
+int idle_any(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply)
+{
+    struct remote *remote = xl->state;
+    int in_flight = remote->idle_timeout_s != 0;
+
+    if (in_flight)
+        remote->holds++;
+    idle_wake(xl, true);
+    int ret = remote_any(xl, call, op, args, reply);
+    int change = (ret < 0 ? 0 : holds_of(op, args)) - in_flight;
+    if (change)
+        remote->holds += change;
+    return ret;
+}
