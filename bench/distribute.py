@@ -14,7 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "tests", "lib")
 import cluster
 import harness
 
-LISTED, SMALL_FILES, LARGE_FILES, REPEATS = 3000, 3000, 16, 20
+LISTED, SMALL_FILES, LARGE_FILES, REPEATS = 3000, 1200, 16, 20
 CACHED = ["--attribute-timeout=600", "--entry-timeout=600"]
 
 
@@ -100,7 +100,6 @@ def scale(pool: cluster.Cluster, bricks: int) -> dict[str, float]:
         "list": os.listdir,
         "mkdir": lambda path: os.mkdir(path + "/sub"),
         "rmdir": lambda path: os.rmdir(path + "/sub"),
-        "create 10 files": lambda path: [harness.write_text(f"{path}/n{n}", "") for n in range(10)],
     }
     paths = [f"{mount.dir}/{number}" for number in range(REPEATS)]
     for name, operation in operations.items():
