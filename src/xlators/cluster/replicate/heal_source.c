@@ -56,9 +56,6 @@ replica_set heal_name_sources(const struct heal *heal)
     /* Only a source's own accusation allows deletions: an emptied brick accuses nobody. */
     replica_set sinks = heal_accused(marks, sources & credible(heal, marks)) & ~sources;
 
-    /* Without quorum, a brick that was alone may hold a name that no source has seen. */
-    if (heal->rep->quorum_type != QUORUM_AUTO && !heal->settings.quorum)
-        sinks &= ~heal_dirty(marks);
     return heal->present & ~sinks;
 }
 
