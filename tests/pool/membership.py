@@ -53,6 +53,24 @@ def commands_reach_all_servers(test, pool):
     test.check(pools.agree(pool.servers), "the servers agree")
 
 
+def passthrough_writer_is_seen_from_another_server(test, pool):
+    s1, s2, _ = pool.servers
+    pool.create("local", bricks=pool.new_bricks(1, [s1]))
+    mount = pool.mount("local", on=s1)
+    with open(mount.dir + "/f", "wb", buffering=0) as file:
+        file.write(b"data")
+        has_passthrough = s1.try_gluster("volume", "stop", "local").status != 0
+        if has_passthrough:
+            s2.gluster("volume", "stop", "local", "force")
+            pools.refused(s2, "volume set local features.read-only on", "kernel passthrough")
+        else:
+            test.skip("no FUSE passthrough here")
+        s2.gluster("volume", "start", "local")
+    mount.umount()
+    s2.gluster("volume", "stop", "local", "force")
+    s2.gluster("volume", "delete", "local")
+
+
 def concurrent_changes_all_succeed(test, pool):
     count = test.number(8, 100)
 
@@ -123,10 +141,11 @@ def larger_pool_outlives_a_minority(test, pool):
 def main(test):
     pools.run_steps(test, cluster.Cluster(test, probe=False), [
         probe_shares_existing_volumes, refused_create_leaves_no_directory,
-        commands_reach_all_servers, concurrent_changes_all_succeed,
+        commands_reach_all_servers, passthrough_writer_is_seen_from_another_server,
+        concurrent_changes_all_succeed,
         detached_server_forgets_the_pool, witness_keeps_the_majority,
         larger_pool_outlives_a_minority])
 
 
 if __name__ == "__main__":
-    harness.main(main, __doc__)
+    harness.main(main, __doc__, leases=True)

@@ -10,6 +10,7 @@
 #include "graph/bypass.h"
 #include "graph/lease_record.h"
 #include "mgmt/commands/ask.h"
+#include "mgmt/commands/servers.h"
 
 /* --- a brick that is down --------------------------------------------------------------------- */
 
@@ -50,27 +51,35 @@ static void inspect_hop(void *arg)
             add_if_in_use(inspection->leases, root, (uint32_t)slot, &records[slot]);
 }
 
+json_t *leases_inspect_here(const json_t *request, void *arg)
+{
+    struct inspection inspection = {
+        .brick_path = command_text(request, "path", ""),
+        .rights = command_truth(request, "all") ? BYPASS_ALL : BYPASS_WRITE,
+        .leases = json_array(),
+    };
+
+    (void)arg;
+    hop(pool_default(), inspect_hop, &inspection);
+    return json_pack("{s:i, s:o}", "ret", 0, "leases", inspection.leases);
+}
+
 /* Only passthrough outlives its brick, and it begins only while a volume has one brick. If the
- * first brick is ours and has not replied, its journal stands in for the reply. */
+ * first brick has not replied, its server reads its journal instead. */
 static void inspect_down_brick(const struct change *change, const struct volume *volume,
                                enum recall_scope scope, json_t *replies)
 {
-    struct brick_state state;
-
     if (volume->brick_count == 0 || command_number(json_array_get(replies, 0), "ret", -1) == 0)
         return;
-    bricks_state(change->glusterd->bricks, volume, 0, &state);
-    if (!state.is_local)
-        return;
-    struct inspection inspection = {
-        .brick_path = volume->bricks[0].path,
-        .rights = scope == RECALL_ALL ? BYPASS_ALL : BYPASS_WRITE,
-        .leases = json_array(),
-    };
-    hop(pool_default(), inspect_hop, &inspection);
-    int count = (int)json_array_size(inspection.leases);
-    json_array_set_new(replies, 0,
-                       json_pack("{s:i, s:o}", "outstanding", count, "leases", inspection.leases));
+    json_t *request = json_pack("{s:s, s:s, s:b}", "command", "leases-inspect", "path",
+                                volume->bricks[0].path, "all", scope == RECALL_ALL);
+    json_auto_t *reply = server_call(change->glusterd, &volume->bricks[0].node, request,
+                                     env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+    json_t *leases = json_object_get(reply, "leases");
+    if (leases)
+        json_array_set_new(replies, 0,
+                           json_pack("{s:i, s:O}", "outstanding", (int)json_array_size(leases),
+                                     "leases", leases));
 }
 
 /* --- the recall ------------------------------------------------------------------------------- */

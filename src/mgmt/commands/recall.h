@@ -16,3 +16,4 @@ enum recall_scope {
 must_check int leases_recall(struct change *change, enum recall_scope scope);
 /* Recalls the writers if the change turns on features.read-only or features.barrier. */
 must_check int leases_recall_for_options(struct change *change);
+command_fn leases_inspect_here;

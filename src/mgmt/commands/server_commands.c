@@ -5,6 +5,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/hooks.h"
 #include "mgmt/commands/rebalance.h"
+#include "mgmt/commands/recall.h"
 #include "mgmt/commands/servers.h"
 
 const struct command server_commands[] = {
@@ -17,6 +18,7 @@ const struct command server_commands[] = {
     { "change-settle", change_settle_here, 0 },
     { "hooks-run", hooks_run_here, 0 },
     { "is-changing", is_changing_here, COMMAND_READS },
+    { "leases-inspect", leases_inspect_here, COMMAND_READS },
     { "peers-refresh", peers_refresh_here, 0 },
     { "volume-forget", volume_forget_here, 0 },
     { "service-status", service_status_here, COMMAND_READS },
