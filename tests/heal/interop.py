@@ -5,6 +5,7 @@
 --brick chooses whose servers run. The other side's daemon is then started by hand."""
 import concurrent.futures
 import os
+import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -37,8 +38,11 @@ def both_clients_change_files_during_an_outage(test, volume, name):
     with volume.outage(1):
         for root in roots:
             healing.change(root, test.random)
-            if name == "genuine":  # GlusterFS 10.3 fails to heal it, also with no Mortar part
+            if name == "genuine":
+                # GlusterFS 10.3 does not reliably heal a new symlink, or a directory that has
+                # changed places with its parent, even on its own bricks.
                 os.unlink(root + "/symlink")
+                shutil.rmtree(root + "/inner")
         return healing.snapshot(volume.bricks[0])
 
 

@@ -123,14 +123,18 @@ static int object_create(struct heal *object, const struct heal *entry, const ch
 }
 
 /* The brick has the directory elsewhere: it missed a rename. */
-static int directory_move(struct heal *object, unsigned brick, struct inode *parent,
-                          const char *name)
+static int directory_move(struct heal *object, unsigned brick, struct heal *entry, const char *name)
 {
     AUTO_FREE char *path = heal_path(object, brick);
+    AUTO_FREE char *target = heal_path(entry, brick);
     gfid_t from, found;
 
-    if (!path)
+    if (!path || !target)
         return -ENODATA;
+    /* The new parent may still be inside it. GlusterFS loses the handle when such a move fails. */
+    size_t bytes = strlen(path);
+    if (strncmp(target, path, bytes) == 0 && target[bytes] == '/')
+        return -ESTALE;
     const char *old_name = strrchr(path, '/') + 1;
     int ret = heal_walk(object, brick, path, (size_t)(old_name - path), &from);
     if (ret == 0)
@@ -140,9 +144,8 @@ static int directory_move(struct heal *object, unsigned brick, struct inode *par
     AUTO(inode) old_parent = inode_get(object->xl->graph->inodes, &from);
     if (!old_parent)
         return -ENOMEM;
-    ret = heal_send(object, REPLICA(brick), FOP_RENAME, rename, .oldparent = old_parent,
-                    .oldname = old_name, .newparent = parent, .newname = name);
-    return ret == -EINVAL ? -ESTALE : ret; /* the new parent is still inside the directory */
+    return heal_send(object, REPLICA(brick), FOP_RENAME, rename, .oldparent = old_parent,
+                     .oldname = old_name, .newparent = entry->inode, .newname = name);
 }
 
 /* The general case: the inode may have other names, on any brick. */
@@ -165,7 +168,7 @@ static int name_place(struct heal *object, struct heal *entry, const char *name,
         return ret;
     }
     for_each_replica(i, elsewhere) {
-        ret = S_ISDIR(mode) ? directory_move(object, i, entry->inode, name)
+        ret = S_ISDIR(mode) ? directory_move(object, i, entry, name)
                             : heal_send(object, REPLICA(i), FOP_LINK, link, .inode = object->inode,
                                         .newparent = entry->inode, .newname = name);
         if (ret < 0)
