@@ -6,7 +6,6 @@
 #define LAYOUT_DOMAIN "dht.layout.heal"
 #define NAME_DOMAIN "dht.entry.sync"
 #define ATTRIBUTE_DOMAIN "mortar.dht.attributes"
-#define LINK_DOMAIN "mortar.dht.links"
 
 enum action {
     TRY,
@@ -19,7 +18,8 @@ struct brick_lock {
     enum fop op; /* FOP_INODELK or FOP_ENTRYLK */
     struct inode *inode;
     const char *domain, *name;
-    bool is_inner; /* a lock of cluster/replicate, which is taken inside ours */
+    bool is_inner;    /* a lock of cluster/replicate, which is taken inside ours */
+    bool is_metadata; /* replicate's metadata lock, which a lock of the whole file leaves free */
     bool is_held;
     union {
         struct inodelk_args inodelk;
@@ -49,6 +49,8 @@ static int compare(const void *left, const void *right)
         order = memcmp(&a->inode->gfid, &b->inode->gfid, sizeof(gfid_t));
     if (order == 0)
         order = (a->op == FOP_ENTRYLK) - (b->op == FOP_ENTRYLK);
+    if (order == 0)
+        order = a->is_metadata - b->is_metadata;
     return order ? order : strcmp(a->name ? a->name : "", b->name ? b->name : "");
 }
 
@@ -65,7 +67,8 @@ static void add(struct lockset *set, const struct brick_lock *lock)
     locks[set->count++] = *lock;
 }
 
-static void add_inner(struct lockset *set, struct subvol *subvol, enum fop op, struct inode *inode)
+static void add_inner(struct lockset *set, struct subvol *subvol, enum fop op, struct inode *inode,
+                      bool is_metadata)
 {
     struct xlator *replicas = subvol_replicas(subvol);
 
@@ -74,7 +77,8 @@ static void add_inner(struct lockset *set, struct subvol *subvol, enum fop op, s
                                        .op = op,
                                        .inode = inode,
                                        .domain = replicas->name,
-                                       .is_inner = true });
+                                       .is_inner = true,
+                                       .is_metadata = is_metadata });
 }
 
 void lockset_add_name(struct lockset *set, struct subvol *hashed, struct inode *parent,
@@ -92,7 +96,7 @@ void lockset_add_layout(struct lockset *set, struct subvol *subvol, struct inode
     add(set, &(struct brick_lock){
                  .child = subvol->xl, .op = FOP_INODELK, .inode = dir, .domain = LAYOUT_DOMAIN });
     lockset_add_name(set, subvol, dir, NULL);
-    add_inner(set, subvol, FOP_ENTRYLK, dir);
+    add_inner(set, subvol, FOP_ENTRYLK, dir, false);
 }
 
 void lockset_add_attributes(struct lockset *set, struct subvol *authority, struct inode *dir)
@@ -110,7 +114,8 @@ void lockset_add_links(struct lockset *set, struct subvol *cached, struct inode 
 
 void lockset_add_replicas(struct lockset *set, struct subvol *subvol, struct inode *file)
 {
-    add_inner(set, subvol, FOP_INODELK, file);
+    add_inner(set, subvol, FOP_INODELK, file, false);
+    add_inner(set, subvol, FOP_INODELK, file, true);
 }
 
 static const void *args_for(struct brick_lock *lock, enum action action)
@@ -118,6 +123,7 @@ static const void *args_for(struct brick_lock *lock, enum action action)
     static const uint32_t entrylk_commands[] = { [WAIT] = 0, [UNLOCK] = 1, [TRY] = 2 };
     static const uint32_t inodelk_commands[] = { [TRY] = 1, [UNLOCK] = 1, [WAIT] = 2 };
     uint32_t type = action == UNLOCK ? RANGE_UNLOCK : RANGE_WRITE;
+    const struct lock range = { .type = type, .start = lock->is_metadata ? INT64_MAX - 1 : 0 };
 
     if (lock->op == FOP_ENTRYLK)
         lock->args.entrylk = (struct entrylk_args){ .inode = lock->inode,
@@ -129,7 +135,7 @@ static const void *args_for(struct brick_lock *lock, enum action action)
         lock->args.inodelk = (struct inodelk_args){ .inode = lock->inode,
                                                     .cmd = inodelk_commands[action],
                                                     .type = type,
-                                                    .lock = { .type = type },
+                                                    .lock = range,
                                                     .domain = lock->domain };
     return &lock->args;
 }

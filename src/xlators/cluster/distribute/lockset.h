@@ -11,6 +11,8 @@
 
 #include "xlators/cluster/distribute/distribute.h"
 
+#define LINK_DOMAIN "mortar.dht.links"
+
 struct lockset {
     struct call call;
     struct brick_lock *locks;

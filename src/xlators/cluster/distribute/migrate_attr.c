@@ -1,12 +1,37 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Copying the attributes of a file that is frozen for migration. */
-#include <endian.h>
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "fop/cluster_keys.h"
 #include "xlators/cluster/distribute/migrate.h"
 
 #define ACL_XATTR "system.posix_acl_access"
 #define LOCK_COUNT_KEY "glusterfs.inodelk-count"
+#define DOMAIN_COUNT_PREFIX "glusterfs.inodelk-dom-prefix:"
+
+static int request_lock_count(struct dict *xdata, const char *domain, const char *suffix)
+{
+    char key[DICT_KEY_BYTES_MAX];
+
+    snprintf(key, sizeof(key), DOMAIN_COUNT_PREFIX "%s%s", domain, suffix);
+    return dict_set_int(xdata, key, 1);
+}
+
+/* Locks in domains other than those that the migrator holds, such as shard's or heal's. */
+static bool has_foreign_locks(const struct dict *counts)
+{
+    const struct dict_value *value;
+    int64_t foreign = 0, count;
+    const char *key;
+
+    for (uint32_t i = 0; (key = dict_at(counts, i, &value)); i++) {
+        bool is_own = strncmp(key, DOMAIN_COUNT_PREFIX, strlen(DOMAIN_COUNT_PREFIX)) == 0;
+        if ((is_own || strcmp(key, LOCK_COUNT_KEY) == 0) && dict_get_int(counts, key, &count) == 0)
+            foreign += is_own ? -count : count;
+    }
+    return foreign > 0;
+}
 
 static struct fanout *read_all(struct migration *migration, struct subvol *subvol)
 {
@@ -18,6 +43,11 @@ static struct fanout *read_all(struct migration *migration, struct subvol *subvo
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         if (!xdata || dict_set_int(xdata, keys[i], 1) < 0)
             return NULL;
+    const struct xlator *replicas = subvol_replicas(subvol);
+    if (request_lock_count(xdata, LINK_DOMAIN, "") < 0 ||
+        (replicas && (request_lock_count(xdata, replicas->name, "") < 0 ||
+                      request_lock_count(xdata, replicas->name, METADATA_DOMAIN_SUFFIX) < 0)))
+        return NULL;
     return subvol_bricks_call(subvol, &migration->call, FOP_LOOKUP, &args);
 }
 
@@ -52,15 +82,13 @@ int migration_read_attributes(struct migration *migration, struct lookup_reply *
 {
     const struct xlator *replicas = subvol_replicas(migration->source);
     AUTO(fanout) fan = read_all(migration, migration->source);
-    int64_t locks = 0, own_locks = replicas ? 2 : 1;
 
     int ret = dht_first_error(fan);
     if (ret < 0)
         return ret;
     for (uint32_t i = 0; i < fan->count; i++) {
         const struct lookup_reply *reply = &fan->leg[i].reply.lookup;
-        if (migration_needs_heal(replicas, reply->xdata) ||
-            (dict_get_int(reply->xdata, LOCK_COUNT_KEY, &locks) == 0 && locks > own_locks))
+        if (migration_needs_heal(replicas, reply->xdata) || has_foreign_locks(reply->xdata))
             return -EBUSY;
         if (reply->stat.nlink != migration->names.count)
             return -EAGAIN;
