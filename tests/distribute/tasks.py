@@ -76,9 +76,13 @@ def entries(top):
             yield path[len(top):], os.lstat(path)
 
 
+def is_linkto(path, status):
+    return status.st_mode == LINKTO_MODE and LAYOUT + ".linkto" in os.listxattr(path)
+
+
 def data_files(brick):
-    return {path for path, status in entries(brick.dir) if not stat.S_ISDIR(status.st_mode) and not (
-        status.st_mode == LINKTO_MODE and LAYOUT + ".linkto" in os.listxattr(brick.dir + path))}
+    return {path for path, status in entries(brick.dir)
+            if not stat.S_ISDIR(status.st_mode) and not is_linkto(brick.dir + path, status)}
 
 
 def read(path):
