@@ -6,10 +6,10 @@
 #include "cli/show.h"
 #include "rpc/command.h"
 
-#define STOP_NOTICE(process, quoted)                                                                                                                               \
-    quoted                                                                                                                                                         \
-        " process may be in the middle of a file migration.\nThe process will be fully stopped once the migration of the file is complete.\nPlease check " process \
-        " process for completion before doing any further brick related tasks on the volume."
+#define STOP_NOTICE(process, quoted)                                                               \
+    quoted " process may be in the middle of a file migration.\nThe process will be "              \
+           "fully stopped once the migration of the file is complete.\nPlease check " process      \
+           " process for completion before doing any further brick related tasks on the volume."
 
 enum {
     STATUS_RUNNING = 1,
@@ -162,7 +162,9 @@ int rebalance_show(const struct order *order)
     const char *verb = order->args[1], *volume = order_text(order, "volume");
 
     if (!has_table(verb)) {
-        say("volume rebalance: %s: success: Rebalance on %s has been started successfully. Use rebalance status command to check status of the rebalance process.\nID: %s\n",
+        say("volume rebalance: %s: success: Rebalance on %s has been started "
+            "successfully. Use rebalance status command to check status of the "
+            "rebalance process.\nID: %s\n",
             volume, volume, command_text(order->reply, "task", ""));
         return 0;
     }

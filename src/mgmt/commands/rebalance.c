@@ -157,10 +157,10 @@ int task_check_volume(struct change *change)
     if (!volume)
         return refuse(change, "Volume %s does not exist", change->name);
     if (volume->brick_count <= volume_set_size(volume))
-        return refuse(
-            change,
-            "Volume %s is not a distribute volume or contains only 1 brick.\nNot performing rebalance",
-            change->name);
+        return refuse(change,
+                      "Volume %s is not a distribute volume or contains only 1 brick.\nNot "
+                      "performing rebalance",
+                      change->name);
     if (volume->status != VOLUME_STARTED)
         return refuse(change, "Volume %s needs to be started to perform rebalance", change->name);
     return 0;
@@ -170,10 +170,10 @@ int task_check_no_removal(struct change *change)
 {
     for (unsigned i = 0; i < change->volume->brick_count; i++)
         if (change->volume->bricks[i].is_decommissioned)
-            return refuse(
-                change,
-                "A remove-brick task on volume %s is not yet committed. Either commit or stop the remove-brick task.",
-                change->name);
+            return refuse(change,
+                          "A remove-brick task on volume %s is not yet committed. Either commit or "
+                          "stop the remove-brick task.",
+                          change->name);
     return 0;
 }
 

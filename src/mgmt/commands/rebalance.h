@@ -9,7 +9,7 @@
 must_check int task_check_volume(struct change *change);
 /* Refuses the change while bricks are being removed. */
 must_check int task_check_no_removal(struct change *change);
-/* The status over all servers; 0 without a task. A server that cannot be reached counts as running. */
+/* The status over all servers; 0 without a task. An unreachable server counts as running. */
 int task_status(struct glusterd *glusterd, const struct volume *volume);
 /* Gives change->volume a new task, if all its bricks are up. */
 must_check int task_begin(struct change *change, enum rebalance_kind kind);

@@ -26,9 +26,8 @@ static int check_whole_sets(struct change *change, const struct selection *named
     if (named->count == volume->brick_count)
         return refuse(change, "Deleting all the bricks of the volume is not allowed");
     if (set_size > 1 && volume->brick_count == set_size)
-        return refuse(
-            change,
-            "Removing bricks from replicate configuration is not allowed without reducing replica count explicitly.");
+        return refuse(change, "Removing bricks from replicate configuration is not allowed without "
+                              "reducing replica count explicitly.");
     if (named->count == 0 || named->count % set_size != 0)
         return refuse(change, "Remove brick incorrect brick count of %u for replica %u",
                       named->count, set_size);
@@ -82,15 +81,15 @@ static int start_prepare(struct change *change)
     if (ret < 0)
         return ret;
     if (volume->status != VOLUME_STARTED)
-        return refuse(
-            change,
-            "Volume %s needs to be started before remove-brick (you can use 'force' or 'commit' to override this behavior)",
-            change->name);
+        return refuse(change,
+                      "Volume %s needs to be started before remove-brick (you can use 'force' "
+                      "or 'commit' to override this behavior)",
+                      change->name);
     if (is_removing(volume))
-        return refuse(
-            change,
-            "An earlier remove-brick task exists for volume %s. Either commit it or stop it before starting a new task.",
-            change->name);
+        return refuse(change,
+                      "An earlier remove-brick task exists for volume %s. Either commit it or "
+                      "stop it before starting a new task.",
+                      change->name);
     if (task_status(change->glusterd, volume) == REBALANCE_RUNNING)
         return refuse(change, "Rebalance is in progress. Please retry after completion");
     for (unsigned i = 0; i < volume->brick_count; i++)
@@ -147,15 +146,15 @@ static int check_emptied(struct change *change, const struct brick *brick)
         return refuse(change, "Cannot verify that brick %s:%s is empty: %s", brick->host,
                       brick->path, command_text(reply, "message", "no reply"));
     if (is_deleted(file))
-        return refuse(
-            change,
-            "Brick %s:%s holds a deleted file that is still open. Retry once it is closed, or use 'force'",
-            brick->host, brick->path);
+        return refuse(change,
+                      "Brick %s:%s holds a deleted file that is still open. Retry once it is "
+                      "closed, or use 'force'",
+                      brick->host, brick->path);
     if (file)
-        return refuse(
-            change,
-            "Brick %s:%s still holds data, such as %s. Run remove-brick 'stop' and 'start' again, or use 'force' to drop the data",
-            brick->host, brick->path, file);
+        return refuse(change,
+                      "Brick %s:%s still holds data, such as %s. Run remove-brick 'stop' and "
+                      "'start' again, or use 'force' to drop the data",
+                      brick->host, brick->path, file);
     return 0;
 }
 

@@ -31,7 +31,7 @@ void lockset_add_attributes(struct lockset *set, struct subvol *authority, struc
     nowait;
 /* Excludes LINK and the switch-over of a migration from each other. */
 void lockset_add_links(struct lockset *set, struct subvol *cached, struct inode *file) nowait;
-/* Excludes transactions and heals of cluster/replicate on the file, if the subvolume has replicas. */
+/* Excludes transactions and heals of cluster/replicate on the file, if there are replicas. */
 void lockset_add_replicas(struct lockset *set, struct subvol *subvol, struct inode *file) nowait;
 /* On failure nothing is held. */
 must_check int lockset_take(struct lockset *set);

@@ -119,7 +119,7 @@ struct remote {
     _Atomic bool is_same_host;        /* connected by a unix socket, with a lease channel */
     _Atomic bool is_watched_closely;
     _Atomic bool is_idle, was_used;   /* idle.h */
-    _Atomic int64_t holds;            /* calls, internal locks and leases that need the connection */
+    _Atomic int64_t holds;            /* calls, internal locks and leases that keep it open */
     struct names *names;              /* what names lately meant */
 
     pthread_mutex_t mutex;            /* what follows */
