@@ -131,7 +131,7 @@ void bricks_follow(struct bricks *bricks, const struct config *now)
     bricks->node = now->node;
     TAILQ_FOREACH(keeper, &bricks->keepers, link) {
         const struct volume *next = config_volume(now, keeper->volume->name);
-        if (keeper->is_wanted && next && next->replica < keeper->volume->replica)
+        if (keeper->is_wanted && next && next->brick_count < keeper->volume->brick_count)
             keeper->linger_ns = env_now_ns() + REPLICA_LINGER_S * NS_PER_S;
         keeper->is_wanted = false; /* unless it is named below */
     }
