@@ -67,6 +67,8 @@ class Library:
 
 
 class Nfs:
+    BAD_COOKIE, has_restarted = 10003, False
+
     def __init__(self, volume, folder):
         self.client = nfs.Client("s1")
         self.dir = self.client.lookup(nfs.mount("s1", "/" + volume), folder)
@@ -96,7 +98,14 @@ class Nfs:
         return [self.client.read(file)[0], self.client.stat(file).mode & 0o7777]
 
     def names(self):
-        return [entry.name for entry in self.client.list(self.dir)]
+        """Cookies change once, when the volume gets its second subvolume."""
+        try:
+            return [entry.name for entry in self.client.list(self.dir)]
+        except nfs.Error as error:
+            if error.args[0] != self.BAD_COOKIE or self.has_restarted:
+                raise
+            self.has_restarted = True
+            return self.names()
 
 
 class NameWriter:

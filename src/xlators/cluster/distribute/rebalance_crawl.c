@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* One pass of rebalance over the directory tree, depth first and by gfid. */
+#include <fcntl.h>
 #include <stdlib.h>
 
 #include "xlators/cluster/distribute/rebalance.h"
@@ -150,6 +151,20 @@ static int prepare_dir(struct crawl *crawl, struct inode *dir)
     return ret < 0 ? ret : edit_layout(crawl, dht_layout_spread, NULL);
 }
 
+/* In a settled directory, a linkto file lost to a power failure would hide its file. */
+static int sync_linktos(struct dht *dht, struct inode *dir)
+{
+    AUTO(fd) fd = fd_new(dir, O_RDONLY | O_DIRECTORY, PID_REBALANCE);
+    const struct fsyncdir_args args = { .fd = fd };
+    struct call admin = dht_admin();
+
+    if (!fd)
+        return -ENOMEM;
+    fd->is_dir = true;
+    AUTO(fanout) fan = fanout_all(dht->xl, &admin, FOP_FSYNCDIR, &args);
+    return dht_first_error(fan) < 0 ? -EAGAIN : 0;
+}
+
 static int visit_dir(struct crawl *crawl, struct inode *dir)
 {
     struct rebalance *rebalance = crawl->rebalance;
@@ -171,6 +186,9 @@ static int visit_dir(struct crawl *crawl, struct inode *dir)
     if (ret < 0 || rebalance->pass != PASS_LINK)
         return ret;
     fgroup_wait(&rebalance->workers, NULL, NULL);
+    ret = crawl->dir.layout->is_settled ? 0 : sync_linktos(dht, dir);
+    if (ret < 0)
+        return ret;
     AUTO(layout) linked = layout_ref(crawl->dir.layout);
     return problems == rebalance->problems ? edit_layout(crawl, mark_done, linked) : 0;
 }
