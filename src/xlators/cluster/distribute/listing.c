@@ -43,6 +43,21 @@ void dir_listing_note_reply(struct dir_listing *listing, uint64_t offset,
         listing->cookies[listing->cookie_count++] = entry->off;
 }
 
+void dir_listing_restart(struct dir_listing *listing, uint64_t cookie)
+{
+    uint32_t taken = 0;
+
+    while (taken < listing->cookie_count && listing->cookies[taken] != cookie)
+        taken++;
+    for (uint32_t i = 0; i < listing->seen.size; i++) {
+        struct seen_name *name = &listing->seen.slots[i];
+        for (uint32_t j = taken + 1; name->cookie && j < listing->cookie_count; j++)
+            if (name->cookie == listing->cookies[j])
+                name->cookie = 0;
+        name->cookie = name->cookie != 0; /* any cookie of the first sweep */
+    }
+}
+
 static bool can_resume(const struct dir_listing *parked, const struct dir_listing *fresh,
                        uint64_t cookie)
 {

@@ -48,5 +48,8 @@ struct open_dir *open_dir_of(struct dht *dht, struct fd *fd); /* NULL: no memory
 void open_dir_resume(struct dht *dht, struct open_dir *dir, uint64_t cookie);
 void dir_listing_note_reply(struct dir_listing *listing, uint64_t offset,
                             const struct readdirp_reply *reply) nowait;
+/* Keeps as returned only the names that the caller has taken, which end at this cookie, so that a
+ * second sweep from the start returns exactly the others. */
+void dir_listing_restart(struct dir_listing *listing, uint64_t cookie) nowait;
 void dir_listing_clear_batches(struct dir_listing *listing);
 void dht_parked_free(struct dht *dht);

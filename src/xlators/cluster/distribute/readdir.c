@@ -353,8 +353,13 @@ int dht_readdirp(struct xlator *xl, struct call *call, const struct readdirp_arg
         open_dir_resume(dht, dir, in->offset);
     struct dir_listing *listing = dir->listing;
     struct reading reading = { .dht = dht, .call = call, .in = in, .out = out, .listing = listing };
+    /* After a change of the graph, a cookie may name a subvolume that has been replaced. */
+    reading.is_second_sweep = in->offset != 0 && listing->has_history && !listing->seen.is_full &&
+                              listing->generation != dht->generation;
+    if (reading.is_second_sweep)
+        dir_listing_restart(listing, in->offset);
     int ret = listing_prepare(dht, listing, in);
-    if (ret == 0)
+    if (ret == 0 && !reading.is_second_sweep)
         ret = cookie_decode(&reading, in->offset);
     while (ret == 0 && !reading.is_full && reading.index < dht->count)
         ret = read_batch(&reading);
