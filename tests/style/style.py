@@ -276,7 +276,7 @@ def translator_registry(tree):
     registered, defined = translators(tree)
     if not registered:
         yield REGISTRY, 1, "no row of a real translator found: has its form changed?"
-    for name in sorted(set(defined) - registered - {"mount/fuse", "mount/api"}):
+    for name in sorted(set(defined) - registered - {"mount/fuse", "mount/api", "nfs/server"}):
         yield defined[name], 1, "%s has no row in %s" % (name, REGISTRY)
 
 

@@ -39,7 +39,7 @@ int replicate_read(struct replicate *rep, struct call *call, enum fop op, const 
     }
 }
 
-/* A brick that does not have the file yet counts toward quorum; one that has deleted it does not. */
+/* A brick that does not have the file yet counts toward quorum; one that deleted it does not. */
 int replicate_on_all(struct replicate *rep, struct call *call, enum fop op, const void *args,
                      void *reply)
 {

@@ -8,8 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
+
+#include "core/env_local.h"
 
 /* The helper gets `channel`, unless that is -1, as its standard input. */
 static int helper_run(const char *option, const char *mountpoint, int channel)
@@ -34,24 +35,11 @@ static int helper_run(const char *option, const char *mountpoint, int channel)
 
 static int descriptor_receive(int channel)
 {
-    union {
-        struct cmsghdr header;
-        char bytes[CMSG_SPACE(sizeof(int))];
-    } control = {};
-    char byte;
-    struct iovec iov = { &byte, 1 };
-    struct msghdr message = {
-        .msg_iov = &iov,
-        .msg_iovlen = 1,
-        .msg_control = &control,
-        .msg_controllen = sizeof(control),
-    };
     AUTO_FD fd = -1;
+    char byte;
 
-    if (recvmsg(channel, &message, MSG_CMSG_CLOEXEC | MSG_DONTWAIT) != 1 ||
-        control.header.cmsg_type != SCM_RIGHTS)
+    if (env_local_receive(channel, &byte, 1, &fd) != 1 || fd < 0)
         return -EPERM;
-    memcpy(&fd, CMSG_DATA(&control.header), sizeof(fd));
     return fcntl(fd, F_SETFL, O_NONBLOCK) < 0 ? -errno : TAKE_FD(fd);
 }
 
@@ -80,11 +68,12 @@ int fusermount_mount(struct mount_request *request, unsigned long flags, const c
     AUTO_FREE char *options = options_format(request, flags, data);
     int pair[2];
 
-    if (!options || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
-        return -errno;
+    int ret = options ? env_local_pair(pair) : -ENOMEM;
+    if (ret < 0)
+        return ret;
     AUTO_FD ours = pair[0];
     AUTO_FD theirs = pair[1];
-    int ret = helper_run(options, request->path, theirs);
+    ret = helper_run(options, request->path, theirs);
     if (ret == 0)
         ret = descriptor_receive(ours);
     if (ret >= 0)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Mounts by users other than root, through the set-user-ID helper fusermount3. These calls block. */
+/* Mounts by users other than root, through the setuid helper fusermount3. These calls block. */
 #pragma once
 
 #include "xlators/mount/fuse/mount.h"

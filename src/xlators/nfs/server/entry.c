@@ -30,7 +30,7 @@ int nfs_look_up(struct nfs_request *req, const gfid_t *dir, const char *name, st
     return MIN(ret, 0);
 }
 
-/* A directory that was moved out of a subdirectory export must not lead to the rest of the volume. */
+/* A directory moved out of a subdirectory export must not lead to the rest of the volume. */
 static int check_inside_export(struct nfs_request *req, struct iatt dir)
 {
     if (gfid_is_root(&req->handle.root))

@@ -184,10 +184,10 @@ static void host_monitor(struct nfs_host *host)
     int ret = statd_call(host, NSM_MONITOR);
 
     if (ret < 0 && host->monitor_at_ns == 0)
-        log_warn(
-            host->monitor->server->xl, ret,
-            "rpc.statd does not monitor %s (is it running?): if that client crashes, its locks stay",
-            host->address);
+        log_warn(host->monitor->server->xl, ret,
+                 "rpc.statd does not monitor %s (is it running?): "
+                 "if that client crashes, its locks stay",
+                 host->address);
     host->monitor_at_ns = ret < 0 ? env_now_ns() + MONITOR_RETRY_S * NS_PER_S : UINT64_MAX;
 }
 

@@ -41,11 +41,11 @@ static void report(const struct nfs_server *server, uint16_t port, int ret)
         log_info(server->xl, 0, "registered with rpcbind");
         return;
     }
-    log_warn(
-        server->xl, ret,
-        "%s: until that changes, clients must mount with -o vers=3,proto=tcp,port=%u,mountport=%u,nolock",
-        ret == -ECONNREFUSED ? "rpcbind is not running" : "cannot register with rpcbind", port,
-        MOUNT_PORT);
+    log_warn(server->xl, ret,
+             "%s: until that changes, clients must mount with "
+             "-o vers=3,proto=tcp,port=%u,mountport=%u,nolock",
+             ret == -ECONNREFUSED ? "rpcbind is not running" : "cannot register with rpcbind", port,
+             MOUNT_PORT);
 }
 
 void nfs_rpcbind_update(struct nfs_server *server)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Descriptors that the brick has lent to clients on its host (docs/spec/mortar-leases.md).
  *
- * Each one carries an OFD lock on a byte of its own, far beyond any data. The kernel keeps that lock
+ * Each one carries an OFD lock on a byte of its own, far beyond any data. The kernel keeps it
  * as long as any process or FUSE mount has the descriptor, so the brick can tell when a lease has
  * really ended, also after the death of its holder or of the brick itself. */
 #pragma once
