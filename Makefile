@@ -44,10 +44,8 @@ soak: deps-soak
 
 bench: deps-check
 	$(MAKE) build
-	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/bench.py
-	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/commands.py
-	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/server_cpu.py
-	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/gfapi.py
+	set -e; for name in bench gfapi replicate heal distribute shard nfs_servers commands server_cpu; do \
+	    MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/$$name.py; done
 
 # The build may have been set up with another prefix.
 install: build
