@@ -313,5 +313,6 @@ static void heal_fully(void *arg)
 void replicas_heal(void)
 {
     sim_kill(HEALER);
+    env_sleep(NS_PER_S / 2); /* a sweep skips what the dead healer's locks still cover */
     run_on(HEALER, heal_fully, NULL);
 }
