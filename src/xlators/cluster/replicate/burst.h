@@ -30,8 +30,8 @@ struct replica_inode {
     struct burst *burst[MARK_KINDS];
     struct fcond changed;
     struct unsynced_changes unsynced[MARK_KINDS];
-    uint64_t owner;         /* shared by its bursts */
-    _Atomic int sync_error; /* for the next fsync to report */
+    uint64_t owner;                  /* shared by its bursts */
+    _Atomic int sync_error;          /* for the next fsync to report */
     _Atomic uint64_t empty_until_ns; /* this client has just created it and not yet written */
 
     /* sources.c */
