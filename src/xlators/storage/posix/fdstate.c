@@ -211,7 +211,9 @@ static int begin_anonymous(struct posix *posix, struct inode *inode, const struc
     hop(pool_default(), first_use_hop, &frame);
     if (frame.fd < 0)
         return frame.fd;
-    io->desc = node_set_desc(posix, node, which, frame.fd);
+    /* A directory's descriptor has a position, so each request gets its own. */
+    io->desc = inode->type == S_IFDIR ? desc_new(frame.fd)
+                                      : node_set_desc(posix, node, which, frame.fd);
     if (!io->desc)
         return -ENOMEM;
     io->fd = io->desc->fd;
