@@ -21,6 +21,7 @@ void complain(const char *format, ...)
 {
     va_list args;
 
+    fflush(stdout); /* keeps the order where both streams go to one pipe */
     va_start(args, format);
     vfprintf(stderr, format, args);
     va_end(args);
