@@ -385,12 +385,13 @@ int volfile_parse(const char *text, size_t bytes, char error[VOLFILE_ERROR_SIZE]
 {
     AUTO(volfile) volfile = calloc(1, sizeof(*volfile));
 
-    struct parser p = { .text = text, .pos = text + bom_bytes(text, bytes), .end = text + bytes,
-                        .line = 1, .volfile = volfile, .error = error };
+    struct parser p = { .text = text, .pos = text, .end = text + bytes, .line = 1,
+                        .volfile = volfile, .error = error };
 
     error[0] = '\0';
     if (bytes > VOLFILE_BYTES_MAX)
         return fail(&p, -E2BIG, "the volume file is larger than %d bytes", VOLFILE_BYTES_MAX);
+    p.pos += bom_bytes(text, bytes);
     p.word_room = 256;
     p.word = malloc(p.word_room);
     if (!volfile || !p.word)
