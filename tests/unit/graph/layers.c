@@ -23,6 +23,8 @@ static const struct {
     { "debug/delay-gen", { "delay-percentage", "0" } },
 };
 
+enum { PAYLOAD_BYTES = -9999 }; /* as a result: the size of the write */
+
 /* What does not simply pass: answered by the translator, or asks the child something first. The
  * caller is root and the child answers 0 with nothing. */
 static const struct {
@@ -40,10 +42,34 @@ static const struct {
     { "features/leases", FOP_LEASE, -ENOSYS, 0 }, /* they are off */
     { "features/access-control", FOP_ACCESS, 0, 0 },
     { "features/access-control", FOP_STAT, 0, 1 },
+    { "features/arbiter", FOP_TRUNCATE, 0, 0 },
+    { "features/arbiter", FOP_FTRUNCATE, 0, 0 },
+    { "features/arbiter", FOP_FALLOCATE, 0, 0 },
+    { "features/arbiter", FOP_DISCARD, 0, 0 },
+    { "features/arbiter", FOP_ZEROFILL, 0, 0 },
+    { "features/arbiter", FOP_WRITEV, PAYLOAD_BYTES, 0 },
+    { "features/arbiter", FOP_READV, -ENOSYS, 0 },
+    { "features/arbiter", FOP_SEEK, -ENOSYS, 0 },
+    { "features/arbiter", FOP_PUT, -ENOSYS, 0 },
+    { "features/arbiter", FOP_COPY_FILE_RANGE, -ENOSYS, 0 },
+    { "features/shard", FOP_PUT, -EOPNOTSUPP, 0 },
+    { "features/shard", FOP_COPY_FILE_RANGE, -EINVAL, 0 },
+    { "features/thin-arbiter", FOP_TRUNCATE, -EINVAL, 0 },
+    { "features/thin-arbiter", FOP_FTRUNCATE, -EINVAL, 0 },
+    { "features/thin-arbiter", FOP_READV, -EINVAL, 0 },
+    { "features/thin-arbiter", FOP_WRITEV, -EINVAL, 0 },
+    { "features/thin-arbiter", FOP_XATTROP, -EINVAL, 0 },
+    { "features/thin-arbiter", FOP_FXATTROP, -EINVAL, 0 },
+    { "features/thin-arbiter", FOP_FALLOCATE, -EINVAL, 0 },
+    { "features/thin-arbiter", FOP_DISCARD, -EINVAL, 0 },
+    { "features/thin-arbiter", FOP_ZEROFILL, -EINVAL, 0 },
+    { "features/thin-arbiter", FOP_COPY_FILE_RANGE, -EINVAL, 0 },
 };
 
 static const char *const leaves_and_doors[] = {
-    "storage/posix", "protocol/client", "protocol/server", "debug/sink", NULL,
+    "storage/posix", "protocol/client", "protocol/server", "debug/sink",
+    "cluster/replicate", /* needs connected bricks: see tests/sim/replicate */
+    NULL,
 };
 
 static bool is_layer(const struct xlator_type *type)
@@ -128,6 +154,8 @@ static void send_through(struct fixture *fx, const struct xlator_type *type, str
     call.uid = call.gid = 0;
     some_args_init(&some, fx, op);
     tame(op, &some.args);
+    if (expected == PAYLOAD_BYTES)
+        expected = (int)some.args.writev.payload.bytes;
     fixture_forget(fx);
     entered = returned = 0;
     int ret = fop_call(fx->top, &call, op, &some.args, &reply);
@@ -142,9 +170,11 @@ static void send_through(struct fixture *fx, const struct xlator_type *type, str
             complain(type, op, "arrived with another inode", i);
 
     const struct fop_target *target = &tested->target[op];
-    if (!own_handler(type, op) && target->xl == tested)
+    bool is_wanted = own_handler(type, op) &&
+                     !(type->passes_through && type->passes_through(tested));
+    if (!is_wanted && target->xl == tested)
         complain(type, op, "enters a translator that has nothing to do with it", 0);
-    if (own_handler(type, op) && target->xl != tested)
+    if (is_wanted && target->xl != tested)
         complain(type, op, "does not enter the translator that wants it", 0);
     fop_reply_fini(op, &reply);
     some_args_fini(&some, op);
