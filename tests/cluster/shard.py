@@ -89,7 +89,8 @@ def random_change(test):
         return lambda path: test.run(["fallocate", *flags, f"-o{offset}", f"-l{length}", path])
 
     return random.choice([
-        *4 * [lambda path: write(path, data, offset)], *2 * [lambda path: os.truncate(path, offset)],
+        *4 * [lambda path: write(path, data, offset)],
+        *2 * [lambda path: os.truncate(path, offset)],
         lambda path: write(path, data, flags=os.O_APPEND),
         lambda path: write(path, data, offset, os.O_TRUNC),
         fallocate(), fallocate("--punch-hole"), fallocate("--zero-range")])
@@ -223,7 +224,8 @@ def ovirt_user_can_store_an_image(test, scene):
 def qemu_shards_through_libgfapi(test, scene):
     write(scene.one + "/f", b"")
     os.truncate(scene.one + "/f", 3 * BLOCK)
-    commands = ["write -P 7 1M 10M", "write -z 3M 2M", "flush", "read -P 7 5M 6M", "read -P 0 3M 2M"]
+    commands = ["write -P 7 1M 10M", "write -z 3M 2M", "flush",
+                "read -P 7 5M 6M", "read -P 0 3M 2M"]
     scene.pool[0].run(["env", f"LD_LIBRARY_PATH={harness.build_dir()}/src/api", "qemu-io", "-fraw",
                        "-tnone", *("-c" + one for one in commands), "gluster://s1/v/f"])
     test.equal(read(scene.two + "/f")[::1 << 20], bytes([0, 7, 7, 0, 0, *6 * [7], 0]),

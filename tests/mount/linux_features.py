@@ -20,10 +20,10 @@ def shell(test, folder, script):
 
 
 def unlinked_file_opens_through_its_descriptor(test, pool, mount):
-    test.equal(shell(test, mount.dir, """
+    output = shell(test, mount.dir, """
         echo one >f; exec 3<f; rm f; cat /dev/fd/3
-        echo two >/dev/fd/3; echo three >>/dev/fd/3; chmod 600 /dev/fd/3; cat /dev/fd/3"""),
-        "one\ntwo\nthree\n", "read, overwrite and append")
+        echo two >/dev/fd/3; echo three >>/dev/fd/3; chmod 600 /dev/fd/3; cat /dev/fd/3""")
+    test.equal(output, "one\ntwo\nthree\n", "read, overwrite and append")
     with open(mount.dir + "/f", "wb") as file:
         os.unlink(file.name)
         os.truncate(f"/proc/self/fd/{file.fileno()}", 7)
