@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <xxhash.h>
 
+#include "core/pidfd.h"
 #include "core/process.h"
 #include "mgmt/glusterd.h"
 #include "rpc/mgmt.h"
