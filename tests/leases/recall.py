@@ -194,6 +194,24 @@ def migration_recalls_or_fails(test, volume):
                "rebalance's open of a file in passthrough")
 
 
+@needs_passthrough
+def a_silent_server_may_have_passthrough_files(test, volume):
+    pool = volume.pool
+    for _ in range(2):
+        pool.probe(pool.add_server())
+    replica = ("add-brick", "replica", "2", pool.new_bricks(1, [pool[1]])[0].name, "force")
+    volume.open(volume.mount(), os.O_RDWR)
+    volume.server.glusterd.kill9()
+    for verb, *words in (READ_ONLY, replica):
+        def attempt():
+            return pool[1].try_gluster("volume", verb, volume.name, *words, ok=(1,)).text
+
+        volume.expect(lambda: "glusterd does not answer" in attempt(), verb + " is refused")
+    volume.server.start()
+    volume.expect(lambda: "/f (read-write)" in volume.command(*replica, ok=(1,)),
+                  "the file is named when glusterd is back")
+
+
 support.main([
     read_only_recalls_writers,
     translators_that_must_see_data_recall,
@@ -207,4 +225,5 @@ support.main([
     add_brick_waits_for_passthrough_readers,
     remove_brick_moves_leased_files_but_not_passthrough,
     migration_recalls_or_fails,
+    a_silent_server_may_have_passthrough_files,     # last: it enlarges the pool
 ], __doc__)

@@ -65,12 +65,12 @@ json_t *leases_inspect_here(const json_t *request, void *arg)
 }
 
 /* Only passthrough outlives its brick, and it begins only while a volume has one brick. If the
- * first brick has not replied, its server reads its journal instead. */
-static void inspect_down_brick(const struct change *change, const struct volume *volume,
+ * first brick has not replied, its server reads its journal instead. false: nobody could tell. */
+static bool inspect_down_brick(const struct change *change, const struct volume *volume,
                                enum recall_scope scope, json_t *replies)
 {
     if (volume->brick_count == 0 || command_number(json_array_get(replies, 0), "ret", -1) == 0)
-        return;
+        return true;
     json_t *request = json_pack("{s:s, s:s, s:b}", "command", "leases-inspect", "path",
                                 volume->bricks[0].path, "all", scope == RECALL_ALL);
     json_auto_t *reply = server_call(change->glusterd, &volume->bricks[0].node, request,
@@ -80,6 +80,7 @@ static void inspect_down_brick(const struct change *change, const struct volume 
         json_array_set_new(replies, 0,
                            json_pack("{s:i, s:O}", "outstanding", (int)json_array_size(leases),
                                      "leases", leases));
+    return leases != NULL;
 }
 
 /* --- the recall ------------------------------------------------------------------------------- */
@@ -144,7 +145,15 @@ static json_t *ask_bricks(const struct change *change, const struct volume *volu
                           env_now_ns() + ASK_LIMIT_S * NS_PER_S);
 }
 
-int leases_recall(struct change *change, enum recall_scope scope)
+/* A new replica would miss passthrough writes for good, and a read-only volume would take them.
+ * Commands that only take a brick out of service must work while its server is down. */
+static bool needs_certainty(const struct volume *volume, enum recall_scope scope, bool is_option)
+{
+    return volume->type == VOLUME_DISTRIBUTE && volume->status != VOLUME_CREATED &&
+           (scope == RECALL_ALL || (is_option && volume->brick_count == 1));
+}
+
+static int recall(struct change *change, enum recall_scope scope, bool is_option)
 {
     AUTO(config) config = pool_get(change->glusterd->pool);
     const struct volume *volume = config_volume(config, change->name);
@@ -155,10 +164,20 @@ int leases_recall(struct change *change, enum recall_scope scope)
                                                        : json_pack("[n]");
     if (!replies)
         return -ENOMEM;
-    inspect_down_brick(change, volume, scope, replies);
+    bool is_known = inspect_down_brick(change, volume, scope, replies);
     int ret = refuse_if_outstanding(change, replies, volume);
     json_decref(replies);
-    return ret;
+    if (ret < 0 || is_known || !needs_certainty(volume, scope, is_option))
+        return ret;
+    return refuse(change,
+                  "Files of volume %s may be open with direct access to its brick on %s, whose "
+                  "glusterd does not answer. Start it, then try again.",
+                  change->name, volume->bricks[0].host);
+}
+
+int leases_recall(struct change *change, enum recall_scope scope)
+{
+    return recall(change, scope, false);
 }
 
 static bool is_on(const struct volume *volume, const char *key)
@@ -177,6 +196,6 @@ int leases_recall_for_options(struct change *change)
 
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         if (is_on(change->volume, keys[i]) && !is_on(before, keys[i]))
-            return leases_recall(change, RECALL_WRITERS);
+            return recall(change, RECALL_WRITERS, true);
     return 0;
 }
