@@ -182,6 +182,8 @@ static int setacl(struct nfs_request *req)
     u_int mode = stat.mode;
     if ((mode & S_ISGID) && args->own.entries.entries_len > 0) /* chmod drops it where it must */
         ret = nfs_set_attributes(req, &(nfs_set_attr){ .mode = &mode }, &stat);
+    else
+        ret = nfs_sync_attributes(req, mode);
     nfs_put_attr(req, &stat);
     return ret;
 }

@@ -168,7 +168,11 @@ int nfs_set_attributes(struct nfs_request *req, const nfs_set_attr *attr, struct
 
     if (ret == 0 && attr->size)
         ret = nfs_truncate(req, *attr->size, stat);
-    return ret < 0 ? ret : set_all_but_size(req, attr, stat);
+    if (ret == 0)
+        ret = set_all_but_size(req, attr, stat);
+    bool has_changed = attr->size || attr->mode || attr->uid || attr->gid || attr->atime.how ||
+                       attr->mtime.how;
+    return ret == 0 && has_changed ? nfs_sync_attributes(req, stat->mode) : ret;
 }
 
 int nfs3_setattr(struct nfs_request *req)

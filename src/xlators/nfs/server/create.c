@@ -43,9 +43,11 @@ static int create_with(struct nfs_request *req, make_fn *make, uint32_t type,
         return ret;
     if (req->call.uid != 0) /* some clients name their own user, which may have been squashed */
         new.attr.uid = new.attr.gid = NULL;
-    inode_unref(req->inode);
+    AUTO(inode) dir = req->inode;
     req->inode = nfs_inode(req, &new.stat.gfid);
     ret = req->inode ? nfs_set_attributes(req, &new.attr, &new.stat) : -ENOMEM;
+    if (ret == 0)
+        ret = nfs_sync_directory(req, dir);
     writer_u32(req->reply, true);
     nfs_put_handle(req, &new.stat.gfid);
     nfs_put_attr(req, &new.stat);

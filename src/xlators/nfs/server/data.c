@@ -93,7 +93,12 @@ int nfs3_write(struct nfs_request *req)
     return with_file(req, use, write_file, args);
 }
 
-static int sync_once(struct nfs_request *req, struct nfs_file *file)
+struct commit {
+    struct iatt before, after;
+    uint64_t verifier;
+};
+
+static int sync_once(struct nfs_request *req, struct nfs_file *file, struct commit *ret_commit)
 {
     REPLY(fsync) out = { 0 };
     int ret = fop_fsync(nfs_top(req), &req->call, &(struct fsync_args){ .fd = file->fd }, &out);
@@ -102,8 +107,7 @@ static int sync_once(struct nfs_request *req, struct nfs_file *file)
         req->export->verifier_base++;
         return ret;
     }
-    nfs_put_change(req, &out.prestat, &out.poststat);
-    writer_u64(req->reply, nfs_export_verifier(req->export));
+    *ret_commit = (struct commit){ out.prestat, out.poststat, nfs_export_verifier(req->export) };
     return 0;
 }
 
@@ -113,20 +117,40 @@ static int sync_once(struct nfs_request *req, struct nfs_file *file)
  * the new verifier instead and writes again. A second failure in the same session is the disk's. */
 static int sync_file(struct nfs_request *req, struct nfs_file *file, void *arg)
 {
-    (void)arg;
     FLOCK(&file->commit_mutex);
     file->is_dirty = false;
-    int ret = sync_once(req, file);
+    int ret = sync_once(req, file, arg);
     uint64_t session = req->export->graph->brick_sessions;
     if (ret != -EIO || file->retried_session == session)
         return ret;
     file->retried_session = session;
-    return sync_once(req, file);
+    return sync_once(req, file, arg);
+}
+
+static int commit_file(struct nfs_request *req, struct commit *ret_commit)
+{
+    int ret = with_file(req, NFS_FOR_COMMIT, sync_file, ret_commit);
+
+    /* A read-only or write-once volume does not let us open the file for writing. */
+    return ret == -EROFS ? with_file(req, NFS_FOR_READ, sync_file, ret_commit) : ret;
 }
 
 int nfs3_commit(struct nfs_request *req)
 {
-    return with_file(req, NFS_FOR_COMMIT, sync_file, NULL);
+    struct commit commit;
+    int ret = commit_file(req, &commit);
+    if (ret < 0)
+        return ret;
+
+    nfs_put_change(req, &commit.before, &commit.after);
+    writer_u64(req->reply, commit.verifier);
+    return 0;
+}
+
+int nfs_sync_file(struct nfs_request *req)
+{
+    struct commit commit;
+    return commit_file(req, &commit);
 }
 
 static int truncate_file(struct nfs_request *req, struct nfs_file *file, void *arg)

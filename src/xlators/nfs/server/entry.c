@@ -85,7 +85,7 @@ int nfs3_remove(struct nfs_request *req)
         ret = fop_unlink(nfs_top(req), &req->call, &in, &out);
     nfs_files_recheck(req->export->files);
     nfs_put_change(req, &out.preparent, &out.postparent);
-    return ret;
+    return ret < 0 ? ret : nfs_sync_directory(req, req->inode);
 }
 
 int nfs3_rmdir(struct nfs_request *req)
@@ -98,7 +98,7 @@ int nfs3_rmdir(struct nfs_request *req)
     if (ret == 0)
         ret = fop_rmdir(nfs_top(req), &req->call, &in, &out);
     nfs_put_change(req, &out.preparent, &out.postparent);
-    return ret;
+    return ret < 0 ? ret : nfs_sync_directory(req, req->inode);
 }
 
 /* The new name of RENAME or LINK, which must be in the same export. */
@@ -139,7 +139,9 @@ int nfs3_rename(struct nfs_request *req)
     nfs_files_recheck(req->export->files);
     nfs_put_change(req, &out.preoldparent, &out.postoldparent);
     nfs_put_change(req, &out.prenewparent, &out.postnewparent);
-    return ret;
+    if (ret >= 0)
+        ret = nfs_sync_directory(req, dir);
+    return ret < 0 || dir == req->inode ? ret : nfs_sync_directory(req, req->inode);
 }
 
 int nfs3_link(struct nfs_request *req)
@@ -155,5 +157,5 @@ int nfs3_link(struct nfs_request *req)
     ret = fop_link(nfs_top(req), &req->call, &in, &out);
     nfs_put_attr(req, &out.stat);
     nfs_put_change(req, &out.preparent, &out.postparent);
-    return ret;
+    return ret < 0 ? ret : nfs_sync_directory(req, dir);
 }

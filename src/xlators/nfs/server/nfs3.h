@@ -46,6 +46,8 @@ nfs_handler_fn nfs3_create, nfs3_mkdir, nfs3_symlink, nfs3_mknod;
 /* data.c */
 nfs_handler_fn nfs3_read, nfs3_write, nfs3_commit;
 must_check int nfs_truncate(struct nfs_request *req, uint64_t size, struct iatt *ret_stat);
+/* Syncs req->inode like a COMMIT, without a reply. */
+must_check int nfs_sync_file(struct nfs_request *req);
 
 /* dir.c */
 nfs_handler_fn nfs3_readdir, nfs3_readdirplus;
@@ -59,3 +61,8 @@ must_check int nfs_look_up(struct nfs_request *req, const gfid_t *dir, const cha
 
 /* filesystem.c */
 nfs_handler_fn nfs3_fsstat, nfs3_fsinfo, nfs3_pathconf;
+
+/* sync.c: they do nothing if nfs.sync-metadata is off. */
+must_check int nfs_sync_directory(struct nfs_request *req, struct inode *dir);
+/* Of req->inode, whose type is that of `mode`. */
+must_check int nfs_sync_attributes(struct nfs_request *req, uint32_t mode);

@@ -27,7 +27,7 @@ struct nfs_rules {
     _Atomic unsigned refs;
     bool is_suspended; /* the volume is stopped: clients wait */
     bool is_read_only, allows_any_port, allows_auth_unix, allows_auth_null;
-    bool squashes_root, squashes_all;
+    bool squashes_root, squashes_all, syncs_metadata;
     uint32_t anonymous_uid, anonymous_gid;
     char *allow, *reject, *directory_text;
     struct nfs_directory *directories; /* point into directory_text */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* nfs/server: serves its subvolumes over NFS 3, with MOUNT, NLM and NFSACL.
- * Promises: data is on the bricks' disks when a stable WRITE or a COMMIT succeeds; the write
- *           verifier changes whenever unstable data may be lost; handles outlive the process.
+ * Promises: data is on the bricks' disks when a stable WRITE or a COMMIT succeeds, and so is every
+ *           other change at its reply; the write verifier changes whenever unstable data may be
+ *           lost; handles outlive the process.
  * Keeps:    open files, recent replies and lock owners in memory; the lists of mounts and of
  *           clients with locks on disk. No file data and no attributes.
  * Locks:    each part has its own; see their headers. */
@@ -204,6 +205,8 @@ static const struct option server_options[] = {
     OPTION_GLOB(OPT_STR, "nfs3.*.volume-access",
                 .values = (const char *const[]){ "read-only", "read-write", NULL },
                 .help = "Whether clients may write."),
+    OPTION_GLOB(OPT_BOOL, "nfs3.*.sync-metadata",
+                .help = "Sync changes of names and attributes before the reply."),
     OPTION_GLOB(OPT_BOOL, "nfs3.*.root-squash", .help = "Map root to the anonymous user."),
     OPTION_GLOB(OPT_BOOL, "nfs3.*.all-squash", .help = "Map everybody to the anonymous user."),
     OPTION_GLOB(OPT_INT, "nfs3.*.anonuid", .help = "The anonymous user."),

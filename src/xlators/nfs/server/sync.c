@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Changes of names and attributes are on disk before their reply, as RFC 1813 requires. Clients
+ * rely on it: they send nothing for fsync(2) of a directory, or of a file without new data. */
+#include "xlators/nfs/server/nfs3.h"
+
+int nfs_sync_directory(struct nfs_request *req, struct inode *dir)
+{
+    if (!req->rules->syncs_metadata)
+        return 0;
+    struct call root = nfs_request_root_call(req); /* the user may not be allowed to list it */
+    AUTO(fd) fd = fd_new(dir, O_RDONLY | O_DIRECTORY, root.pid);
+    if (!fd)
+        return -ENOMEM;
+
+    REPLY(opendir) opened = { 0 };
+    REPLY(fsyncdir) synced = { 0 };
+    fd->is_dir = true;
+    int ret = fop_opendir(nfs_top(req), &root, &(struct opendir_args){ .inode = dir, .fd = fd },
+                          &opened);
+    if (ret >= 0)
+        ret = fop_fsyncdir(nfs_top(req), &root, &(struct fsyncdir_args){ .fd = fd }, &synced);
+    return ret == -ESTALE || ret == -ENOENT ? 0 : MIN(ret, 0); /* removed meanwhile */
+}
+
+int nfs_sync_attributes(struct nfs_request *req, uint32_t mode)
+{
+    if (S_ISDIR(mode))
+        return nfs_sync_directory(req, req->inode);
+    /* Bricks cannot open other kinds of files. */
+    return S_ISREG(mode) && req->rules->syncs_metadata ? nfs_sync_file(req) : 0;
+}
