@@ -19,6 +19,7 @@ enum call_times { /* which times the brick sets from ctime (v3 credential flags)
     TIMES_PARENT_CTIME = 8, TIMES_PARENT_MTIME = 16, TIMES_PARENT_ATIME = 32,
 };
 
+struct cache_cover;
 struct client;
 struct call_later;
 struct call_place;
@@ -53,6 +54,9 @@ struct call {
      * call to the connection that took an inodelk or entrylk ensures that it runs under that lock,
      * because bricks release those locks only after the connection has ended and drained. */
     uint32_t connection;
+    /* Collects how long cache leases cover the reply (fop/cache_lease.h), or NULL. A copy of the
+     * call that outlives the operation must clear it. */
+    struct cache_cover *cover;
 };
 
 /* How a call is answered that waits for somebody's unlock and holds no fiber meanwhile. Where

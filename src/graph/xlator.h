@@ -31,6 +31,7 @@ enum xlator_event {
     EVENT_CHILD_MODIFIED,
     EVENT_AUTH_FAILED,    /* upwards: the brick refused us, text says why; NULL: no TLS with it */
     EVENT_UPCALL,         /* upwards: data is a struct upcall (cache invalidation, ...) */
+    EVENT_CACHE_RECALL,   /* upwards: data is a struct cache_notice (fop/cache_lease.h) */
 };
 
 /* A statedump, or .meta's private: sections of key=value lines. */
