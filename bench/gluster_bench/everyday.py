@@ -7,12 +7,13 @@ import shutil
 import tarfile
 import tempfile
 import time
-from typing import Callable, Iterator
+from typing import Callable, Collection, Iterator
 
 from .target import Target
 
 SETTLE_S = 1.5          # longer than the kernel's default attribute and entry timeouts
 MB_PER_MIB = 1.048576
+GROUPS = ("small", "tree", "log", "dd", "large")     # rows that work on the same files
 
 
 def write_archive(path: str, files: int) -> None:
@@ -31,11 +32,12 @@ def append_lines(path: pathlib.Path, count: int) -> None:
         os.fsync(log.fileno())
 
 
-def measure(target: Target, files: int, large_mib: int) -> Iterator[tuple[str, float, str]]:
+def measure(target: Target, files: int, large_mib: int,
+            groups: Collection[str] = GROUPS) -> Iterator[tuple[str, float, str]]:
     """Yields the name, rate and unit of each task."""
     home = pathlib.Path(tempfile.mkdtemp(dir=target.directory))
     small = [home / "small" / f"f{number}" for number in range(files)]
-    sources, lines = files // 4, files * 10 // 3
+    sources, lines, large_mb = files // 4, files * 10 // 3, large_mib * MB_PER_MIB
 
     def timed(name: str, amount: float, work: str | Callable[[], object],
               unit: str = "ops/s") -> tuple[str, float, str]:
@@ -46,29 +48,34 @@ def measure(target: Target, files: int, large_mib: int) -> Iterator[tuple[str, f
             target.run(["env", "-i", "-C", str(home), "sh", "-ec", work])
         return name, amount / (time.perf_counter() - began), unit
 
-    (home / "small").mkdir()
-    yield timed("create 4k files", files, lambda: [one.write_bytes(b"x" * 4096) for one in small])
-    time.sleep(SETTLE_S)
-    yield timed("ls -l", files, "ls -l small")
-    for name in "read them", "read them again":
-        yield timed(name, files, lambda: [one.read_bytes() for one in small])
-    yield timed("missing names", files,
-                lambda: [os.path.exists(f"{home}/small/no{n % 30}") for n in range(files)])
-    yield timed("rm -r", files, "rm -r small")
-    with tempfile.NamedTemporaryFile() as archive:
-        write_archive(archive.name, sources)
-        yield timed("untar", sources,
-                    lambda: target.run(["tar", "-C", str(home), "-xf", archive.name]))
-    yield timed("git add, commit", sources, "cd tree; git init -q; git add .; git -c user.name=a "
-                "-c user.email=a@example.org commit -qm a")
-    time.sleep(SETTLE_S)
-    yield timed("git status", sources, "git -C tree status -s")
-    yield timed("append log lines", lines, lambda: append_lines(home / "log", lines))
-    large_mb = large_mib * MB_PER_MIB
-    yield timed("dd bs=4k", large_mb / 8,
-                f"dd if=/dev/zero of=a bs=4k count={large_mib * 32} conv=fsync", "MB/s")
-    yield timed("dd bs=1M", large_mb,
-                f"dd if=/dev/zero of=b bs=1M count={large_mib} conv=fsync", "MB/s")
-    for name in "cat", "cat again":
-        yield timed(name, large_mb, "cat b >/dev/null", "MB/s")
+    if "small" in groups:
+        (home / "small").mkdir()
+        yield timed("create 4k files", files,
+                    lambda: [one.write_bytes(b"x" * 4096) for one in small])
+        time.sleep(SETTLE_S)
+        yield timed("ls -l", files, "ls -l small")
+        for name in "read them", "read them again":
+            yield timed(name, files, lambda: [one.read_bytes() for one in small])
+        yield timed("missing names", files,
+                    lambda: [os.path.exists(f"{home}/small/no{n % 30}") for n in range(files)])
+        yield timed("rm -r", files, "rm -r small")
+    if "tree" in groups:
+        with tempfile.NamedTemporaryFile() as archive:
+            write_archive(archive.name, sources)
+            yield timed("untar", sources,
+                        lambda: target.run(["tar", "-C", str(home), "-xf", archive.name]))
+        yield timed("git add, commit", sources, "cd tree; git init -q; git add .; "
+                    "git -c user.name=a -c user.email=a@example.org commit -qm a")
+        time.sleep(SETTLE_S)
+        yield timed("git status", sources, "git -C tree status -s")
+    if "log" in groups:
+        yield timed("append log lines", lines, lambda: append_lines(home / "log", lines))
+    if "dd" in groups:
+        yield timed("dd bs=4k", large_mb / 8,
+                    f"dd if=/dev/zero of=a bs=4k count={large_mib * 32} conv=fsync", "MB/s")
+    if "large" in groups:
+        yield timed("dd bs=1M", large_mb,
+                    f"dd if=/dev/zero of=b bs=1M count={large_mib} conv=fsync", "MB/s")
+        for name in "cat", "cat again":
+            yield timed(name, large_mb, "cat b >/dev/null", "MB/s")
     shutil.rmtree(home)
