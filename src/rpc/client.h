@@ -21,6 +21,7 @@
 #include "core/log.h"
 #include "rpc/cred.h"
 #include "rpc/tls.h"
+#include "rpc/transport.h"
 #include "rpc/xdr.h"
 
 struct rpc_client;
@@ -62,6 +63,7 @@ must_check int rpc_client_connect(struct rpc_client *client, const struct env_ad
 /* Replaces the connection by a connected socket to the same peer, which it takes over. Only for the
  * fiber that calls rpc_client_connect. */
 must_check int rpc_client_switch(struct rpc_client *client, int fd);
+must_check int rpc_client_switch_transport(struct rpc_client *client, struct transport transport);
 /* Of connections from now on. NULL, as at first: they do not speak TLS. */
 void rpc_client_set_tls(struct rpc_client *client, struct tls_config *config) nowait;
 /* tls_peer_name of the present connection, or "". */

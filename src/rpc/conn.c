@@ -3,6 +3,7 @@
 
 #include <poll.h>
 #include <stdatomic.h>
+#include <stdio.h>
 
 #include "rpc/flood.h"
 
@@ -30,8 +31,8 @@ static void conn_end(struct conn *conn, int reason)
         return;
     conn->closing = true;
     conn->reason = reason;
-    if (conn->fd >= 0)
-        (void)env_shutdown(conn->fd); /* wakes the reader; the peer may be gone already */
+    if (conn->transport.ops)
+        conn->transport.ops->shutdown(&conn->transport); /* wakes the reader */
     struct fiber *idle = TAKE(conn->sender), *resting = TAKE(conn->reader);
     if (idle)
         fiber_wake(idle);
@@ -97,15 +98,18 @@ static struct conn_message *take_batch_locked(struct conn *conn)
     return first;
 }
 
-static uint64_t gather(const struct conn_message *batch, struct iovec *iov, int *ret_count,
-                       uint64_t *ret_cost)
+static uint64_t gather(const struct conn_message *batch, struct iovec *iov, bool *is_bulk,
+                       int *ret_count, uint64_t *ret_cost)
 {
     uint64_t bytes = 0, cost = 0;
     int count = 0;
     for (const struct conn_message *m = batch; m; m = m->next) {
+        is_bulk[count] = false;
         iov[count++] = (struct iovec){ m->head.data, m->head.used };
-        for (uint32_t i = 0; i < m->payload.segs; i++)
+        for (uint32_t i = 0; i < m->payload.segs; i++) {
+            is_bulk[count] = m->payload.bytes >= TRANSPORT_BULK_BYTES_MIN;
             iov[count++] = m->payload.iov[i];
+        }
         bytes += message_bytes(m);
         cost += message_cost(m);
     }
@@ -138,9 +142,11 @@ static void finish_batch(struct conn_message *batch)
 static void send_batch(struct conn *conn, struct conn_message *batch)
 {
     struct iovec iov[CONN_SEND_IOVS_MAX];
+    bool is_bulk[CONN_SEND_IOVS_MAX];
     int count;
-    uint64_t cost, bytes = gather(batch, iov, &count, &cost);
-    ssize_t ret = conn->tls ? send_encrypted(conn, batch) : env_send(conn->fd, iov, count);
+    uint64_t cost, bytes = gather(batch, iov, is_bulk, &count, &cost);
+    ssize_t ret = conn->tls ? send_encrypted(conn, batch)
+                            : conn->transport.ops->send(&conn->transport, iov, is_bulk, count);
     if (ret < 0) {
         conn_end(conn, (int)ret);
     } else {
@@ -306,12 +312,14 @@ uint64_t conn_queue_bytes(struct conn *conn)
 
 static ssize_t stream_read(struct conn *conn, void *buffer, size_t bytes)
 {
-    return conn->tls ? tls_recv(conn->tls, buffer, bytes) : env_recv(conn->fd, buffer, bytes);
+    return conn->tls ? tls_recv(conn->tls, buffer, bytes)
+                     : conn->transport.ops->recv(&conn->transport, buffer, bytes);
 }
 
 static ssize_t stream_read_all(struct conn *conn, const struct iovec *iov, int count)
 {
-    return conn->tls ? tls_recv_all(conn->tls, iov, count) : env_recv_all(conn->fd, iov, count);
+    return conn->tls ? tls_recv_all(conn->tls, iov, count)
+                     : conn->transport.ops->recv_all(&conn->transport, iov, count);
 }
 
 static uint32_t input_bytes(const struct conn *conn)
@@ -410,13 +418,27 @@ static void check_landing(const struct conn_landing *landing, uint32_t record_by
            (uint64_t)landing->skip + landing->body_bytes + payload_bytes == record_bytes);
 }
 
+/* Fills the input with *prefix bytes, or lowers *prefix to where the transport's bulk bytes begin:
+ * those would have to be copied out of the input again. */
+static int prefix_fill(struct conn *conn, uint32_t *prefix)
+{
+    const struct transport *transport = &conn->transport;
+    int ret = 0;
+    if (!transport->ops->is_at_bulk)
+        return input_fill(conn, *prefix);
+    while (ret == 0 && input_bytes(conn) < *prefix && !transport->ops->is_at_bulk(transport))
+        ret = input_fill(conn, input_bytes(conn) + 1);
+    *prefix = MIN(*prefix, input_bytes(conn));
+    return ret;
+}
+
 /* One record whose bytes are in the stream, its mark taken off. */
 static int receive_record(struct conn *conn, uint32_t bytes)
 {
     struct conn_landing landing = { 0 };
     struct iovec iov[LANDING_IOVS];
     uint32_t prefix = MIN(bytes, (uint32_t)CONN_PREFIX_BYTES);
-    int ret = input_fill(conn, prefix);
+    int ret = prefix_fill(conn, &prefix);
     if (ret == 0)
         ret = conn->ops->place(conn, conn->input + conn->input_start, prefix, bytes, &landing);
     if (ret < 0)
@@ -551,10 +573,10 @@ static int receive_next(struct conn *conn)
 bool conn_share(struct conn *conn)
 {
     HOLD(&conn->mutex);
-    if (conn->tls || env_kind() != ENV_PLAIN || conn->closing)
+    if (conn->tls || conn->transport.fd < 0 || env_kind() != ENV_PLAIN || conn->closing)
         return false;
     if (!conn->is_shared)
-        env_let_block(conn->fd);
+        env_let_block(conn->transport.fd);
     conn->is_shared = true;
     return true;
 }
@@ -629,7 +651,7 @@ static int receive_ready(struct conn *conn)
 {
     if (input_bytes(conn) == 0) {
         conn->input_start = conn->input_end = 0;
-        ssize_t ret = env_recv_ready(conn->fd, conn->input, CONN_INPUT_BYTES);
+        ssize_t ret = env_recv_ready(conn->transport.fd, conn->input, CONN_INPUT_BYTES);
         if (ret <= 0)
             return ret < 0 ? (int)ret : -ENOTCONN;
         conn->input_end = (uint32_t)ret;
@@ -653,7 +675,7 @@ static int receive_shared(struct conn *conn)
     }
     conn_read_end(conn);
     if (ret == -EAGAIN)
-        ret = MIN(env_poll(conn->fd, POLLIN, 0), 0);
+        ret = MIN(env_poll(conn->transport.fd, POLLIN, 0), 0);
     return ret;
 }
 
@@ -682,11 +704,10 @@ static void wait_for_users(struct conn *conn)
 static void close_descriptor(struct conn *conn)
 {
     hold_begin(&conn->mutex);
-    int fd = TAKE_FD(conn->fd);
+    struct transport transport = transport_take(&conn->transport);
     pthread_mutex_t *mutex = &conn->mutex;
     hold_end(&mutex);
-    if (fd >= 0)
-        (void)env_close(fd); /* a socket: nothing that we wrote depends on it */
+    transport_close(&transport);
 }
 
 static void log_malformed(struct conn *conn, int ret)
@@ -746,10 +767,10 @@ static void reader(void *arg)
     conn->ops->ended(conn);
 }
 
-int conn_init(struct conn *conn, int fd, const struct conn_ops *ops, const struct log_source *log,
-              const char *log_name)
+int conn_init(struct conn *conn, struct transport transport, const struct conn_ops *ops,
+              const struct log_source *log, const char *log_name)
 {
-    *conn = (struct conn){ .ops = ops, .log = log, .log_name = log_name, .fd = fd };
+    *conn = (struct conn){ .ops = ops, .log = log, .log_name = log_name, .transport = transport };
     conn->input = malloc(CONN_INPUT_BYTES);
     if (!conn->input)
         return -ENOMEM;
@@ -776,13 +797,20 @@ void conn_fini(struct conn *conn)
 int conn_secure(struct conn *conn, struct tls_config *config, enum tls_role role,
                 char why[TLS_WHY_SIZE])
 {
-    return tls_open(config, conn->fd, role, why, &conn->tls);
+    if (conn->transport.fd < 0) {
+        snprintf(why, TLS_WHY_SIZE, "TLS needs a socket, and cannot be used over RDMA");
+        return -EPROTONOSUPPORT;
+    }
+    return tls_open(config, conn->transport.fd, role, why, &conn->tls);
 }
 
 int conn_start(struct conn *conn, struct lane *lane)
 {
     conn->lane = lane;
-    int ret = fiber_start_on(lane, "rpc-sender", sender, conn);
+    const struct transport *transport = &conn->transport;
+    int ret = transport->ops->start ? transport->ops->start(transport, lane) : 0;
+    if (ret == 0)
+        ret = fiber_start_on(lane, "rpc-sender", sender, conn);
     if (ret < 0) {
         close_descriptor(conn);
         return ret;
@@ -804,8 +832,14 @@ void conn_close(struct conn *conn)
 void conn_tune(struct conn *conn, const struct env_tcp *tcp)
 {
     HOLD(&conn->mutex);
-    if (conn->fd >= 0)
-        (void)!env_tcp_options(conn->fd, tcp);
+    if (conn->transport.fd >= 0)
+        (void)!env_tcp_options(conn->transport.fd, tcp);
+}
+
+int conn_progress_locked(struct conn *conn, struct env_transfer *ret_transfer)
+{
+    const struct transport *transport = &conn->transport;
+    return transport->ops ? transport->ops->progress(transport, ret_transfer) : -ENOTCONN;
 }
 
 bool conn_is_open(struct conn *conn)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* One connection of either end: records in, records out (spec/wire.md 1.2).
  *
- *     conn_init(&mine->conn, fd, &ops, "server");
+ *     conn_init(&mine->conn, transport_of_socket(fd), &ops, "server");
  *     ret = conn_start(&mine->conn, lane);           // reader and sender fibers, until `ended`
  *     conn_send(&mine->conn, &message);              // from anywhere; never waits
  *
@@ -25,6 +25,7 @@
 #include "core/log.h"
 #include "core/sync.h"
 #include "rpc/tls.h"
+#include "rpc/transport.h"
 #include "rpc/xdr.h"
 
 enum {
@@ -67,8 +68,9 @@ struct conn_landing {
 
 struct conn;
 struct conn_ops {
-    /* prefix: the first `bytes` (= min(record_bytes, CONN_PREFIX_BYTES)) of a record. May wait (for
-     * buffers). Negative: the connection ends, why is in conn->why. */
+    /* prefix: the first `bytes` (= min(record_bytes, CONN_PREFIX_BYTES)) of a record; fewer where the
+     * transport's bulk bytes begin earlier. May wait (for buffers). Negative: the connection ends,
+     * why is in conn->why. */
     int (*place)(struct conn *conn, uint8_t *prefix, uint32_t bytes, uint32_t record_bytes,
                  struct conn_landing *landing);
     void (*deliver)(struct conn *conn, struct conn_landing *landing); /* may wait */
@@ -94,7 +96,7 @@ struct conn {
     _Atomic uint64_t received_bytes, sent_bytes;
 
     pthread_mutex_t mutex; /* what follows */
-    int fd;
+    struct transport transport;
     _Atomic bool closing;  /* set once: no sends, the reader is about to end */
     int reason;            /* conn_reason */
     bool sender_ended;
@@ -108,7 +110,7 @@ struct conn {
     struct fcond changed;  /* room in the queue, or closing, or the sender ended */
 };
 
-must_check int conn_init(struct conn *conn, int fd, const struct conn_ops *ops,
+must_check int conn_init(struct conn *conn, struct transport transport, const struct conn_ops *ops,
                          const struct log_source *log, const char *log_name);
 void conn_fini(struct conn *conn); /* never started, or ended */
 /* Before it starts: shakes hands, and from then on all that is sent and received is encrypted.
@@ -143,6 +145,8 @@ uint64_t conn_queue_bytes(struct conn *conn) nowait;
 void conn_close(struct conn *conn) nowait;
 /* Where it is none of TCP, or refuses them, it goes without. */
 void conn_tune(struct conn *conn, const struct env_tcp *tcp) nowait;
+/* As env_transfer; the caller holds conn->mutex. -ENOTCONN: it is closed. */
+must_check int conn_progress_locked(struct conn *conn, struct env_transfer *ret_transfer) nowait;
 bool conn_is_open(struct conn *conn) nowait;
 /* Why it closes. 0: it does not; -ENOTCONN: the peer closed it; -ECANCELED: conn_close did; else
  * what the socket said (-ECONNRESET, -ETIMEDOUT, ...) or what was wrong with a record. */

@@ -30,6 +30,7 @@
 #include "core/log.h"
 #include "rpc/cred.h"
 #include "rpc/tls.h"
+#include "rpc/transport.h"
 #include "rpc/xdr.h"
 
 struct rpc_server;
@@ -117,6 +118,8 @@ must_check int rpc_server_listen(struct rpc_server *server, const struct env_add
  * reference, or NULL if the connection is refused. */
 struct rpc_conn *rpc_server_adopt(struct rpc_server *server, int fd,
                                   const struct env_address *peer);
+struct rpc_conn *rpc_server_adopt_transport(struct rpc_server *server, struct transport transport,
+                                            const struct env_address *peer);
 /* The address of the first listener (its port when 0 was asked for). -ENOENT. */
 must_check int rpc_server_address(struct rpc_server *server, struct env_address *ret_address);
 /* Stops accepting; ends all connections (disconnected hooks run) and waits until no request runs.

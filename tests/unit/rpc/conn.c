@@ -88,7 +88,7 @@ static void a_descriptor_is_not_closed_under_a_thread_that_reads(void)
     int fds[2];
 
     check_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds), 0);
-    check_equal(conn_init(&here.conn, fds[0], &ops, NULL, "test"), 0);
+    check_equal(conn_init(&here.conn, transport_of_socket(fds[0]), &ops, NULL, "test"), 0);
     check_equal(conn_start(&here.conn, lane_self()), 0);
     check(conn_share(&here.conn));
     send_begin(fds[1], SMALL, SMALL); /* the reader's last turn alone */

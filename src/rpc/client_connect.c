@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Connects a client to its peer, and starts the connection's fibers. */
+#include "rpc/client_parts.h"
+
+#include <netinet/in.h>
+
+enum {
+    HIGH_PORT_MAX = 49151,
+    LOW_PORT_MAX = 1023,
+    PORT_TRIES_MAX = 2048,
+};
+
+void rpc_link_unref(struct link *link)
+{
+    if (!link || atomic_fetch_sub_explicit(&link->refs, 1, memory_order_acq_rel) != 1)
+        return;
+    struct rpc_client *client = link->client;
+    for (struct callback *next; link->callbacks; link->callbacks = next) {
+        next = link->callbacks->next;
+        free(link->callbacks);
+    }
+    conn_fini(&link->conn);
+    free(link);
+    HOLD(&client->mutex);
+    client->links--;
+    fcond_wake_all(&client->link_ended);
+}
+
+static void set_port(struct env_address *address, uint16_t port)
+{
+    if (address->sockaddr.ss_family == AF_INET)
+        ((struct sockaddr_in *)(void *)&address->sockaddr)->sin_port = htons(port);
+    else
+        ((struct sockaddr_in6 *)(void *)&address->sockaddr)->sin6_port = htons(port);
+}
+
+/* From the highest free local port in [low, high] (spec/wire.md 1.6). -EADDRINUSE: none is. */
+static int connect_from(const struct env_address *address, uint16_t high, uint16_t low,
+                        uint64_t until_ns, const _Atomic bool *is_ending)
+{
+    struct env_address local = { .bytes = address->bytes };
+    local.sockaddr.ss_family = address->sockaddr.ss_family;
+    int ret = -EADDRINUSE;
+    for (unsigned port = high, tries = 0; port >= low && tries < PORT_TRIES_MAX; port--, tries++) {
+        set_port(&local, (uint16_t)port);
+        ret = env_connect_unless(address, &local, until_ns, is_ending);
+        if (ret != -EADDRINUSE && ret != -EADDRNOTAVAIL)
+            break;
+    }
+    return ret == -EADDRNOTAVAIL ? -EADDRINUSE : ret;
+}
+
+static int connect_bound(const struct env_address *address, enum rpc_bind bind, uint64_t until_ns,
+                         const _Atomic bool *is_ending)
+{
+    int ret = -EADDRINUSE;
+    bool is_inet = address->sockaddr.ss_family == AF_INET ||
+                   address->sockaddr.ss_family == AF_INET6;
+    if (is_inet && bind == RPC_BIND_LOW)
+        ret = connect_from(address, LOW_PORT_MAX, 1, until_ns, is_ending);
+    if (is_inet && (bind == RPC_BIND_HIGH || ret == -EACCES) && bind != RPC_BIND_ANY)
+        ret = connect_from(address, HIGH_PORT_MAX, LOW_PORT_MAX + 1, until_ns, is_ending);
+    if (ret == -EADDRINUSE || ret == -EACCES)
+        ret = env_connect_unless(address, NULL, until_ns, is_ending);
+    return ret;
+}
+
+static struct link *link_new(struct rpc_client *client, struct transport transport)
+{
+    struct link *link = calloc(1, sizeof(*link));
+    if (!link || conn_init(&link->conn, transport, &rpc_client_conn_ops, client->config.log,
+                           client->config.name) < 0) {
+        free(link);
+        transport_close(&transport);
+        return NULL;
+    }
+    link->client = client;
+    link->refs = 1;
+    link->callbacks_last = &link->callbacks;
+    fcond_init(&link->watch);
+    return link;
+}
+
+static void link_install(struct rpc_client *client, struct link *link,
+                         const struct env_address *address)
+{
+    HOLD(&client->mutex);
+    if (address) {
+        client->address = *address;
+        env_address_format(address, client->peer, sizeof(client->peer));
+    }
+    memcpy(link->conn.peer, client->peer, sizeof(client->peer));
+    client->links++;
+    if (++client->generation == 0)
+        client->generation = 1;
+    link->generation = client->generation;
+    client->link = link;
+    conn_tune(&link->conn, &client->config.tcp);
+    client->silent_since_ns = 0;
+}
+
+static void link_uninstall(struct rpc_client *client, struct link *link)
+{
+    HOLD(&client->mutex);
+    link->ended = true;
+    client->link = NULL;
+    rpc_table_fail_locked(client, link);
+    fcond_wake_all(&link->watch);
+}
+
+static struct tls_config *client_tls(struct rpc_client *client)
+{
+    HOLD(&client->mutex);
+    return tls_config_ref(client->tls);
+}
+
+/* The link is known already, so that rpc_client_disconnect ends it. */
+static int link_secure(struct rpc_client *client, struct link *link)
+{
+    AUTO(tls_config) config = client_tls(client);
+    char why[TLS_WHY_SIZE];
+    int ret = config ? conn_secure(&link->conn, config, TLS_CLIENT, why) : 0;
+    if (ret == 0)
+        return 0;
+    link_uninstall(client, link);
+    HOLD(&client->mutex);
+    memcpy(client->why, why, sizeof(why));
+    return ret;
+}
+
+static int link_start(struct rpc_client *client, struct link *link)
+{
+    struct lane *lane = client->config.lane ? client->config.lane : lane_self();
+    link_ref(link);
+    int ret = fiber_start_on(lane, "rpc-watch", rpc_link_watch, link);
+    if (ret < 0)
+        rpc_link_unref(link);
+    else
+        ret = conn_start(&link->conn, lane);
+    if (ret < 0)
+        link_uninstall(client, link);
+    return ret;
+}
+
+/* address NULL: the peer is that of the previous connection. */
+static int link_open(struct rpc_client *client, struct transport transport,
+                     const struct env_address *address)
+{
+    struct link *link = link_new(client, transport);
+    if (!link)
+        return -ENOMEM;
+    link_install(client, link, address);
+    int ret = link_secure(client, link);
+    if (ret == 0)
+        ret = link_start(client, link);
+    if (ret < 0)
+        rpc_link_unref(link);
+    return ret;
+}
+
+static int connect_link(struct rpc_client *client, const struct env_address *address,
+                        enum rpc_bind bind, uint64_t until_ns)
+{
+    int fd = connect_bound(address, bind, until_ns, &client->is_ending);
+    return fd < 0 ? fd : link_open(client, transport_of_socket(fd), address);
+}
+
+int rpc_client_switch_transport(struct rpc_client *client, struct transport transport)
+{
+    rpc_client_disconnect_wait(client);
+    int ret = link_open(client, transport, NULL);
+    if (client->is_ending)
+        rpc_client_disconnect(client); /* rpc_client_end may have missed the new connection */
+    return ret;
+}
+
+int rpc_client_switch(struct rpc_client *client, int fd)
+{
+    return rpc_client_switch_transport(client, transport_of_socket(fd));
+}
+
+int rpc_client_connect(struct rpc_client *client, const struct env_address *address,
+                       enum rpc_bind bind, uint64_t until_ns)
+{
+    hold_begin(&client->mutex);
+    bool is_busy = client->link || client->is_connecting;
+    if (!is_busy) {
+        client->is_connecting = true;
+        client->why[0] = '\0';
+    }
+    client_unhold(client);
+    if (is_busy)
+        return -EISCONN;
+    int ret = client->is_ending ? -ECANCELED : connect_link(client, address, bind, until_ns);
+    if (client->is_ending)
+        rpc_client_disconnect(client); /* who said so may not have seen it yet */
+    HOLD(&client->mutex);
+    client->is_connecting = false;
+    return ret;
+}
+
+int rpc_client_resolve(struct rpc_client *client, const char *host, uint16_t port, int family,
+                       struct env_address *ret_addresses, int max)
+{
+    return env_resolve_unless(host, port, family, ret_addresses, max, &client->is_ending);
+}
