@@ -16,7 +16,7 @@ PAGE = """<!-- SPDX-License-Identifier: LGPL-2.1-or-later -->
 # libgfapi, function by function
 
 A function that has the name of a system call does what that does: here stands what differs, and which errors to
-expect. What all have in common is in [gfapi.md](gfapi.md#answers); types and constants are in the headers.
+expect. What all have in common is in [gfapi.md](gfapi.md#behaviour); types and constants are in the headers.
 """
 
 
