@@ -93,6 +93,16 @@ def a_reader_cannot_write_even_to_its_own_file(test, volume):
     test.equal(holder.lease(os.O_RDONLY).descriptors(), [[os.O_RDONLY, False]], "the descriptor")
 
 
+@support.needs_passthrough
+def a_passthrough_write_clears_set_id_bits(test, volume):
+    file = volume.open(volume.mount(), os.O_RDWR)
+    test.equal([one["kind"] for one in volume.leases()], ["passthrough"], "the leases")
+    for uid, expected in (0, 0o6755), (USER, 0o755):
+        os.chmod(file.fileno(), 0o6755)
+        subprocess.run(["echo"], stdout=file, user=uid, check=True)
+        test.equal(os.stat(volume.backing).st_mode & 0o7777, expected, f"after a write by {uid}")
+
+
 def a_squashed_client_gets_no_descriptor(test, volume):
     holder = volume.holder().lease()
     volume.command("set", "server.root-squash", "on")
@@ -147,6 +157,7 @@ def unprivileged_qemu_gets_the_fast_path(test, volume):
 support.main([
     the_brick_checks_every_request,
     a_reader_cannot_write_even_to_its_own_file,
+    a_passthrough_write_clears_set_id_bits,
     a_squashed_client_gets_no_descriptor,
     address_rules_apply_on_the_unix_socket,
     a_subdirectory_client_gets_only_its_own_files,

@@ -11,6 +11,7 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/replaced.h"
 
 enum {
@@ -397,8 +398,13 @@ static int nothing_set(struct request *req, struct fd *fd, struct iatt *ret_stat
     const struct iatt nothing = {};
     int ret = stat_get(req, fd, ret_stat);
 
-    if (ret < 0 || (req->call.uid != 0 && req->call.uid != ret_stat->uid))
+    if (ret < 0)
         return ret;
+    /* No WRITE follows in passthrough, and the kernel writes to the brick as root. */
+    if (req->call.uid != 0 && req->call.uid != ret_stat->uid)
+        return passthrough_has_writer(req->fuse, request_inode(req))
+                   ? privileges_drop(req, request_inode(req), fd, ret_stat)
+                   : 0;
     return attributes_set(req, request_inode(req), fd, 0, &nothing, ret_stat);
 }
 

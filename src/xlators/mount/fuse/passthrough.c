@@ -141,3 +141,26 @@ void passthrough_release(struct fuse *fuse, struct handle *handle)
         state->backing_id = 0;
     }
 }
+
+static bool is_open_for_writing(struct inode *inode)
+{
+    const struct fd *fd;
+
+    HOLD(&inode->slots.mutex);
+    LIST_FOREACH(fd, &inode->fds, of_inode)
+    {
+        if (bypass_of_open(fd->flags) & BYPASS_WRITE)
+            return true;
+    }
+    return false;
+}
+
+bool passthrough_has_writer(const struct fuse *fuse, struct inode *inode)
+{
+    struct inode_state *state = inode ? slot_get(&inode->slots, fuse->xl) : NULL;
+
+    if (!state)
+        return false;
+    FLOCK(&state->mutex);
+    return state->backing_id && is_open_for_writing(inode);
+}
