@@ -4,7 +4,9 @@
 a restart of the NFS server."""
 import contextlib
 import filecmp
+import glob
 import os
+import pathlib
 import re
 import sys
 
@@ -80,6 +82,18 @@ def standard_tools_work(test, site):
     harness.write_text(site.volume.bricks[0].dir + "/by-hand", "text")
     test.check("4 by-hand" in test.run(["nfs-ls", "nfs://s1/v"]).text, "nfs-ls")
     test.equal(test.run(["nfs-cat", "nfs://s1/v/by-hand"]).text, "text", "a file from the brick")
+
+
+def statedump_describes_the_server(test, site):
+    pattern = f"{site.server.run_dir}/gluster/*.{nfs.server_pid(site.server)}.dump.*"
+    for parts in [], ["priv"]:
+        site.server.gluster("volume", "statedump", "v", "nfs", *parts)
+        dump, = map(pathlib.Path, glob.glob(pattern))
+        test.check("grace-period=no" in dump.read_text(), f"the dump of {parts}")
+        dump.unlink()
+    site.pool.create("plain")
+    test.check("NFS server is disabled" in site.server.try_gluster(
+        "volume", "statedump", "plain", "nfs", ok=(1,)).text, "a volume that is not exported")
 
 
 def volumes_come_and_go(test, site):
@@ -203,9 +217,10 @@ def unsupported_values_are_refused(test, site):
 
 def scenario(test):
     site = Site(test)
-    for check in (rpcbind_may_start_late, standard_tools_work, volumes_come_and_go,
-                  access_rules_apply_to_every_request, subdirectories_confine_their_clients,
-                  users_are_mapped, protocol_options_act, unsupported_values_are_refused):
+    for check in (rpcbind_may_start_late, standard_tools_work, statedump_describes_the_server,
+                  volumes_come_and_go, access_rules_apply_to_every_request,
+                  subdirectories_confine_their_clients, users_are_mapped,
+                  protocol_options_act, unsupported_values_are_refused):
         with test.step(check.__name__, limit=300):
             check(test, site)
     nfs.check_clean_stop(test, site.server)

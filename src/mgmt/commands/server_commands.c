@@ -19,6 +19,7 @@ const struct command server_commands[] = {
     { "hooks-run", hooks_run_here, 0 },
     { "is-changing", is_changing_here, COMMAND_READS },
     { "leases-inspect", leases_inspect_here, COMMAND_READS },
+    { "nfs-statedump", nfs_statedump_here, COMMAND_READS },
     { "peers-refresh", peers_refresh_here, 0 },
     { "volume-forget", volume_forget_here, 0 },
     { "service-status", service_status_here, COMMAND_READS },

@@ -10,6 +10,9 @@
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/recall.h"
+#include "mgmt/commands/servers.h"
+#include "mgmt/nfs_service.h"
+#include "mgmt/services.h"
 
 enum {
     DUMP_LIMIT_S = 60
@@ -72,6 +75,40 @@ json_t *volume_log_rotate(const json_t *request, void *arg)
     return all_asked(glusterd, volume, only, request, "log-rotate");
 }
 
+json_t *nfs_statedump_here(const json_t *request, void *arg)
+{
+    struct glusterd *glusterd = arg;
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, command_text(request, "volume", ""));
+    json_auto_t *dump = request_of(request, "statedump");
+    json_t *reply = NULL;
+
+    if (!volume || services_ask(glusterd->services, "nfs", volume, dump,
+                                env_now_ns() + ASK_LIMIT_S * NS_PER_S, &reply) < 0)
+        return command_ok(); /* left out, like a brick that is down */
+    return reply;
+}
+
+/* The request's first word is "nfs"; the others name the parts. */
+static json_t *nfs_statedump(struct glusterd *glusterd, const struct config *config,
+                             const struct volume *volume, const json_t *request)
+{
+    if (!nfs_service_is_wanted(config, volume))
+        return command_error(-1, ERROR_MANAGEMENT, "NFS server is disabled for volume %s",
+                             volume->name);
+    json_t *step = json_pack("{s:s, s:s, s:o}", "command", "nfs-statedump", "volume", volume->name,
+                             "what", json_copy(json_object_get(request, "what")));
+    json_array_remove(json_object_get(step, "what"), 0);
+    json_auto_t *replies = servers_call(glusterd, NULL, step,
+                                        env_now_ns() + DUMP_LIMIT_S * NS_PER_S);
+    for (size_t i = 0; i < json_array_size(replies); i++) {
+        json_t *reply = json_array_get(replies, i);
+        if (command_number(reply, "ret", -1) != 0 && !command_truth(reply, "unreachable"))
+            return json_incref(reply);
+    }
+    return command_ok();
+}
+
 json_t *volume_statedump(const json_t *request, void *arg)
 {
     struct glusterd *glusterd = arg;
@@ -85,6 +122,9 @@ json_t *volume_statedump(const json_t *request, void *arg)
     if (command_text(request, "client", "")[0])
         return command_error(-1, ERROR_MANAGEMENT,
                              "A client writes its own statedump: send its process the signal USR1");
+    const char *first = json_string_value(json_array_get(json_object_get(request, "what"), 0));
+    if (first && strcmp(first, "nfs") == 0)
+        return nfs_statedump(glusterd, config, volume, request);
     return all_asked(glusterd, volume, ALL_BRICKS, request, "statedump");
 }
 
