@@ -130,6 +130,8 @@ def healed_brick_replaces_another(test, volume):
     test.check(volume.pending(), "the other bricks index what the dead one missed")
     volume.start(volume.bricks[0])
     volume.heal()
+    volume.wait(lambda: not glob.glob(volume.bricks[0] + "/.glusterfs/landfill/*"),
+                "trees that heal has replaced are purged, and no longer count as links")
     test.equal(trees.differences(*(
         snapshot(brick, ["content"] if test.args.type == "disperse" else [])
         for brick in volume.bricks[:2])), [], "the healed brick equals its peer")

@@ -9,7 +9,8 @@
 #include "fop/fop_codec.h"
 
 #define VOLFILE                                                                                    \
-    "volume posix\n type storage/posix\n option directory %s\nend-volume\n"                        \
+    "volume posix\n type storage/posix\n option directory %s\n"                                    \
+    " option janitor-sleep-duration 1\nend-volume\n"                                               \
     "volume extra\n type %s\n subvolumes posix\nend-volume\n"                                      \
     "volume locks\n type features/locks\n subvolumes extra\nend-volume\n"                          \
     "volume upcall\n type features/upcall\n option cache-invalidation on\n"                        \

@@ -393,13 +393,13 @@ static int climb_down(struct posix *posix, struct climb *climb, int *ret_fd)
 
 /* Opens a directory by its handles; the gfid that it carries is the judge of whether they were
  * true. */
-static int dir_open(struct posix *posix, const gfid_t *gfid, int *ret_fd)
+static int dir_open_from(struct posix *posix, const gfid_t *gfid, bool from_root, int *ret_fd)
 {
     CLIMB climb = {};
     AUTO_FD fd = -1;
     gfid_t found;
 
-    int ret = climb_up(posix, gfid, false, &climb);
+    int ret = climb_up(posix, gfid, from_root, &climb);
     if (ret == 0)
         ret = climb_down(posix, &climb, &fd);
     if (ret < 0)
@@ -410,6 +410,11 @@ static int dir_open(struct posix *posix, const gfid_t *gfid, int *ret_fd)
         return -ENOENT;
     *ret_fd = TAKE_FD(fd);
     return 0;
+}
+
+static int dir_open(struct posix *posix, const gfid_t *gfid, int *ret_fd)
+{
+    return dir_open_from(posix, gfid, false, ret_fd);
 }
 
 /* Handles are wrong for a moment while a directory is renamed: then wait for that, and once
@@ -457,7 +462,7 @@ bool handle_dir_lives(struct posix *posix, const gfid_t *gfid)
     int fd;
 
     pthread_mutex_lock(&posix->dir_rename); /* a directory on its way has no handle */
-    int ret = dir_open(posix, gfid, &fd);
+    int ret = dir_open_from(posix, gfid, true, &fd); /* a cached one may be in the landfill */
     pthread_mutex_unlock(&posix->dir_rename);
     if (ret == 0)
         env_close(fd);

@@ -10,6 +10,7 @@
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/entry.h"
 #include "xlators/storage/posix/handle.h"
+#include "xlators/storage/posix/xattr.h"
 
 enum { RESERVE_PERIOD_S = 5, HEALTH_TEXT_SIZE = 64, HEALTH_GRACE_S = 30, PROBES_MAX = 256 };
 
@@ -257,6 +258,41 @@ static void health_fiber(void *arg)
 }
 
 /* --- the landfill ----------------------------------------------------------------------------- */
+/* Heal may have built the removed tree again elsewhere, with the same gfids and names. Its handles
+ * and gfid2path entries then look like those of the old tree, and must stay. */
+static void forget_directory(struct posix *posix, const gfid_t *gfid, const gfid_t *parent,
+                             const char *name)
+{
+    AUTO(inode) inode = inode_find(posix->xl->graph->inodes, gfid);
+    STRIPES_HELD held = inodes_lock(posix, gfid, NULL);
+    struct node *node = inode ? node_find(posix, inode) : NULL;
+
+    if (handle_dir_lives(posix, gfid))
+        return;
+    handle_unlink_dir(posix, gfid, parent, name);
+    if (node)
+        node_reset(posix, node);
+}
+
+static int purge_file(struct posix *posix, int dir, const gfid_t *parent, const char *name,
+                      const struct stat *st)
+{
+    int ret = entry_remove_file(posix, dir, parent, name);
+    if (ret < 0 || st->st_nlink <= 2 || gfid_is_null(parent))
+        return ret;
+
+    AUTO(inode) inode = inode_get(posix->xl->graph->inodes, parent);
+    AUTO(desc) rebuilt = NULL;
+    if (!inode || dir_get(posix, inode, &rebuilt) < 0)
+        return 0;
+    STRIPES_HELD held = names_lock(posix, parent, name);
+    const struct object twin = object_at(rebuilt->fd, name);
+    struct stat now;
+    if (object_stat(&twin, &now) == 0 && now.st_ino == st->st_ino)
+        gfid2path_add(posix, &twin, parent, name);
+    return 0;
+}
+
 /* A tree is taken apart without recursion: directories in it move up into the landfill and have
  * their turn there; what a crash leaves is such a directory. */
 static int raise_directory(struct posix *posix, int dir, const gfid_t *parent, const char *name)
@@ -266,7 +302,7 @@ static int raise_directory(struct posix *posix, int dir, const gfid_t *parent, c
     gfid_t gfid, fresh;
 
     if (object_gfid(&object, &gfid) == 0)
-        handle_unlink_dir(posix, &gfid, parent, name);
+        forget_directory(posix, &gfid, parent, name);
     gfid_generate(&fresh);
     return env_renameat2(dir, name, posix->landfill_fd, gfid_format(&fresh, fresh_name), 0);
 }
@@ -284,7 +320,7 @@ static int purge_entry(struct posix *posix, int dir, const gfid_t *parent,
         return ret;
     posix->purges++;
     return S_ISDIR(st.st_mode) ? raise_directory(posix, dir, parent, name)
-                               : entry_remove_file(posix, dir, parent, name);
+                               : purge_file(posix, dir, parent, name, &st);
 }
 
 typedef int entry_fn(struct posix *posix, int dir, const gfid_t *parent,
