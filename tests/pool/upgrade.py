@@ -51,6 +51,8 @@ def converted_server_forms_a_pool(test, pool):
     check_state(test, s1.start(), "after a restart")
     pool.probe(s2)
     os.mkdir(s1.run_dir + "/out")
+    # The archive's brick was on another file system, so a directory of / would be refused.
+    s1.run(["mount", "-t", "tmpfs", "disk", "/run/out"])
     s2.gluster("volume", "reset-brick", "out", "s1:/run/out", "s1:/run/out", "commit", "force")
     test.equal(pools.online(s2, "out"), 1, "the brick that was taken out")
 
