@@ -4,6 +4,17 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+
+bool migration_lock_at(const struct dict *reply, size_t index, struct migration_lock *ret_lock)
+{
+    const struct dict_value *value = dict_get(reply, MIGRATION_LOCKS_KEY);
+
+    if (!value || !value->data || index >= value->bytes / sizeof(*ret_lock))
+        return false;
+    memcpy(ret_lock, (const char *)value->data + index * sizeof(*ret_lock), sizeof(*ret_lock));
+    return ret_lock->owner_bytes <= sizeof(ret_lock->owner);
+}
 
 void migration_record_format(const struct migration_record *record,
                              char text[MIGRATION_RECORD_SIZE])

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "core/dict.h"
+#include "fop/iatt.h"
 
 #define LAYOUT_XATTR "trusted.glusterfs.dht"
 #define LINKTO_XATTR "trusted.glusterfs.dht.linkto"
@@ -20,6 +21,9 @@
 #define MIGRATED_KEY "mortar.migrated"
 /* READDIRP reply: milliseconds since a file last left this brick. */
 #define MIGRATED_AGO_KEY "mortar.migrated-ago"
+/* FGETXATTR: the fcntl and flock locks of the file, or those taken through this descriptor. */
+#define ALL_LOCKS_XATTR "mortar.locks.all"
+#define OWN_LOCKS_XATTR "mortar.locks.own"
 
 /* Operations of FOP_IPC. */
 enum migration_command {
@@ -31,20 +35,24 @@ enum migration_command {
     MIGRATION_UNSEAL,             /* make a sealed copy the authoritative one */
     MIGRATION_CANCEL,             /* make sure that a sealed copy is never unsealed */
     MIGRATION_CLIENTS,            /* count the connected clients; takes no gfid */
+    MIGRATION_COPY_LOCKS,         /* ask the clients to take their locks on the target too */
 };
 
 #define MIGRATION_GFID_KEY "gfid"
 #define MIGRATION_RECORD_KEY "record" /* SEAL, UNSEAL, CANCEL */
-#define MIGRATION_LINKTO_KEY "linkto" /* SEAL */
+#define MIGRATION_LINKTO_KEY "linkto" /* SEAL, COPY_LOCKS; reply of OWN_LOCKS_XATTR */
 #define MIGRATION_NAMES_KEY "names"   /* SEAL: the expected number of hard links */
 #define MIGRATION_SOURCE_KEY "source" /* SEAL: this copy is the source, and must be frozen */
 #define MIGRATION_LIMIT_KEY "limit"   /* CHANGES: slow writers down above so many changed bytes */
 #define MIGRATION_RANGES_KEY "ranges" /* reply: struct migration_range[] */
-#define MIGRATION_USERS_KEY "users"   /* reply of CLIENTS; of END: those with the file open */
+#define MIGRATION_USERS_KEY "users"   /* reply of CLIENTS; FREEZE, END: with the file open */
+#define MIGRATION_LOCKS_KEY "locks"   /* reply of FGETXATTR: struct migration_lock[] */
 
 enum {
     LINKTO_MODE = S_IFREG | S_ISVTX,
-    UPCALL_MIGRATED = 0x10000, /* flag of an invalidation: reopen the file at its new place */
+    UPCALL_MIGRATED = 0x10000,   /* flag of an invalidation: reopen the file at its new place */
+    UPCALL_COPY_LOCKS = 0x20000, /* another: take your locks on the target too */
+    MIGRATION_LOCKS_MAX = 1024,
     MIGRATION_NAME_SIZE = 256,
     MIGRATION_RECORD_SIZE = 2 * MIGRATION_NAME_SIZE + 64,
 };
@@ -52,6 +60,17 @@ enum {
 struct migration_range { /* big-endian on the wire */
     uint64_t start, end; /* end is exclusive */
 };
+
+struct migration_lock {  /* big-endian on the wire */
+    uint64_t start, end; /* end is inclusive */
+    uint32_t pid;
+    uint8_t is_write, is_flock, owner_bytes, unused;
+    uint8_t owner[LKOWNER_BYTES_MAX];
+};
+
+/* false: the reply has no valid lock of that index. reply may be NULL. */
+bool migration_lock_at(const struct dict *reply, size_t index, struct migration_lock *ret_lock)
+    nowait;
 
 /* The value of MIGRATION_XATTR. It is the same on both sealed copies. */
 struct migration_record {
@@ -67,5 +86,5 @@ must_check int migration_record_parse(const char *text, struct migration_record 
 
 static inline bool is_migration_command(int32_t op)
 {
-    return op >= MIGRATION_TRACK && op <= MIGRATION_CLIENTS;
+    return op >= MIGRATION_TRACK && op <= MIGRATION_COPY_LOCKS;
 }

@@ -29,6 +29,7 @@ xlator_sources = files(
     'features/locks/held.c',
     'features/locks/journal.c',
     'features/locks/locks.c',
+    'features/locks/migration.c',
     'features/locks/posix.c',
     'features/read-only/read-only.c',
     'features/thin-arbiter/thin-arbiter.c',

@@ -11,6 +11,7 @@ import cluster
 import harness
 
 FRESH = ["--acl", "--attribute-timeout=0", "--entry-timeout=0"]
+MOVABLE_LOCKS = 1024
 CAPABILITY = bytes.fromhex("01000002" "00200000" + "00" * 12)
 
 
@@ -75,12 +76,14 @@ def grow(test, pool, volume, mount):
     test.check(harness.wait_for(lambda: not task.pids(), 60)[0], "the process ends by itself")
 
 
-def locked_file_keeps_its_lock(test, pool, task, mount):
+def immovable_locks_are_kept(test, pool, task, mount):
     other = pool.mount("v")
     with open(mount.dir + "/second-name", "r+b") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
+        for number in range(MOVABLE_LOCKS):
+            fcntl.lockf(file, fcntl.LOCK_EX, 1, 2 * number)
         task.start()
-        test.check(harness.wait_for(lambda: "it is locked" in task.run("status"), 120)[0],
+        test.check(harness.wait_for(lambda: "cannot move" in task.run("status"), 120)[0],
                    "the status names the locked file")
         refused(test, pool, [*task.words, "commit"], "migration is in progress")
         refused(test, pool, ["volume", "stop", "v"], "in progress")
@@ -102,7 +105,7 @@ def locked_file_keeps_its_lock(test, pool, task, mount):
 def shrink(test, pool, volume, mount):
     task = tasks.Task(pool, volume, volume.bricks[:2])
     refused(test, pool, [*task.words, "commit"], "is not decommissioned")
-    locked_file_keeps_its_lock(test, pool, task, mount)
+    immovable_locks_are_kept(test, pool, task, mount)
     check_xml(test, task.wait(), "status")
     leftover = task.leaving[1].dir + "/a/leftover"
     harness.write_text(leftover, "data")

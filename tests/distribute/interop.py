@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Mortar and GlusterFS place names alike, and each serves the other's distributed volume."""
+import fcntl
 import os
 import random
 
@@ -68,6 +69,20 @@ def append_during(task, mount, model):
         file.close()
 
 
+def glusterfs_lock_pins_its_file(test, task, mount, model):
+    """GlusterFS's client cannot take its lock to another brick."""
+    path = next(path for path in model if "renamed" not in path and path[-1] != "~"
+                and path + "~" not in model)
+    holder = next(one for one in task.volume.bricks if path in tasks.data_files(one))
+    removal = tasks.Task(task.pool, task.volume, [holder])
+    with open(mount.dir + path, "r+b") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        removal.start()
+        test.check(harness.wait_for(lambda: "cannot move" in removal.run("status"), 300)[0]
+                   and path in tasks.data_files(holder), "a file that GlusterFS has locked stays")
+    removal.wait().commit()
+
+
 def story(test):
     count, bricks = test.number(check=300, soak=10000), test.number(check=3, soak=11)
     pool = cluster.Cluster(test, servers=1, kind="genuine")
@@ -89,6 +104,7 @@ def story(test):
         task = tasks.Task(pool, ours)
         append_during(task, mounts[2], model)
         test.check(int(task.wait().total("files")) > 0, "renamed files have moved")
+        glusterfs_lock_pins_its_file(test, task, mounts[2], model)
         for mount in mounts:
             mount.umount()
     with test.step("GlusterFS takes over", 900):

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A QEMU guest that verifies its disk runs through add-brick, rebalance and remove-brick."""
+"""A QEMU guest that verifies its disk runs through add-brick, rebalance and remove-brick.
+With --mount its disk is a file of a mount, which QEMU keeps locked."""
 import os
 
 import tasks
@@ -19,7 +20,9 @@ def story(test):
     test.run(["qemu-img", "create", "-q", "gluster://s1/v/disk", str(migration.DISK_SIZE)],
              env=volumes.environment())
     boots = machine.Root(test, machine.DISKS, ["mkfs.ext4", "e2fsck"], migration.SCRIPT).boots()
-    arguments = [*boots, *machine.drive("gluster://s1/v/disk", "raw", "none")]
+    mounts = [pool.mount("v") for _ in range(2 * test.args.mount)]
+    disk = mounts[0].dir + "/disk" if mounts else "gluster://s1/v/disk"
+    arguments = [*boots, *machine.drive(disk, "raw", "none")]
     with test.step("the guest runs", 4 * tasks.LIMIT_S), machine.Guest(
             test, arguments, test.scratch + "/console", migration.MEMORY, pool[0].prefix) as guest:
         migration.goes_on(test, guest)
@@ -31,10 +34,17 @@ def story(test):
         test.check(int(removal.total("files")) > 0, "the disk has moved")
         removal.commit()
         migration.goes_on(test, guest)
+        if mounts:
+            rival = test.run(["qemu-io", "-fraw", "-cflush", mounts[1].dir + "/disk"], ok=None)
+            test.check('Failed to get "write" lock' in rival.text, "the disk is still locked")
         guest.type("enough")
         test.require(guest.await_end(tasks.LIMIT_S), "the guest shuts down")
         test.equal(guest.said(), ["its disk is clean"], "the guest's verdict")
 
 
-harness.main(story, __doc__, lambda parser: cluster.add_arguments(parser, "distribute 1"),
-             leases=True)
+def add_arguments(parser):
+    cluster.add_arguments(parser, "distribute 1")
+    parser.add_argument("--mount", action="store_true", help="use FUSE instead of libgfapi")
+
+
+harness.main(story, __doc__, add_arguments, leases=True)

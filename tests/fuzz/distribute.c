@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* What cluster/distribute reads from bricks and files: layouts, migration records and progress. */
+/* What cluster/distribute reads from bricks and files: layouts, migration records, lists of locks
+ * and progress. */
 #include <stdlib.h>
 
 #include "fop/migration.h"
@@ -22,6 +23,17 @@ static void try_layout(const uint8_t *data, size_t size)
                layout_search(layout, layout->range[i].stop + 1) >= 0);
 }
 
+static void try_locks(const uint8_t *data, size_t size)
+{
+    AUTO(dict) reply = dict_new();
+    struct migration_lock lock;
+
+    if (!reply || dict_set_bytes(reply, MIGRATION_LOCKS_KEY, data, size) < 0)
+        return;
+    for (size_t i = 0; migration_lock_at(reply, i, &lock); i++)
+        assert(lock.owner_bytes <= LKOWNER_BYTES_MAX && (i + 1) * sizeof(lock) <= size);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     AUTO_FREE char *text = strndup(size ? (const char *)data : "", size);
@@ -29,6 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct rebalance_state state;
 
     try_layout(data, size);
+    try_locks(data, size);
     if (migration_record_parse(text, &record) == 0)
         assert(record.mode <= 07777 && strlen(text) < MIGRATION_RECORD_SIZE);
     if (rebalance_state_parse(text, &state) == 0)

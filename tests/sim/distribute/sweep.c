@@ -82,7 +82,7 @@ static void migrator_main(void *unused)
     gfid_generate(&id);
     snprintf(options, sizeof(options),
              " option rebalance-task %s\n option rebalance-cmd %d\n option rebal-throttle 2\n"
-             " option rebalance-state /nonexistent/progress\n option decommissioned-bricks %s\n",
+             " option rebalance-state /dev/null/progress\n option decommissioned-bricks %s\n",
              gfid_format(&id, task), is_removing ? REBALANCE_REMOVE : REBALANCE_FORCE,
              is_removing ? "v-client-0,v-replicate-0" : "none");
     volume_mount(&migrator, options);

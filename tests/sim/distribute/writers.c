@@ -4,6 +4,8 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "lockers.h"
+
 enum {
     NAMES = 5,
     FILE_BYTES = 12000,
@@ -23,6 +25,7 @@ static struct model {
     } names[NAMES];
     struct fd *fd; /* stays open on mounts[0], also after the file is deleted */
     struct file *open;
+    struct lock_model locks; /* of that descriptor */
 } writers[WRITERS];
 
 struct mount mounts[MOUNTS];
@@ -187,11 +190,14 @@ static void use_open_file(struct model *writer, const struct name *name)
     struct mount mount = mounts[0];
 
     if (!writer->fd || chance(16) == 0) {
+        lockers_close(&writer->locks, writer->fd);
         fd_unref(TAKE(writer->fd));
         must(mount_open(&mount, name->text, O_RDWR | (chance(2) ? O_APPEND : 0), &writer->fd),
              "open");
         writer->open = name->file;
+        lockers_open(&writer->locks, writer->fd, name->text);
     }
+    lockers_step(&writer->locks, writer->fd);
     write_some(&mount, writer->fd, writer->open);
     verify_data(&mount, writer->fd, writer->open);
 }
@@ -227,6 +233,10 @@ void writers_populate(void)
                 create(&mounts[0], name);
         }
         change_names(&mounts[1], &writers[w].names[1], &writers[w].names[0]);
+        if (!S_ISREG(writers[w].names[2].file->mode))
+            continue;
+        use_open_file(&writers[w], &writers[w].names[2]);
+        must(mount_fsync(&mounts[0], writers[w].fd), "sync");
     }
 }
 
@@ -244,6 +254,7 @@ void writers_close(void)
     for (unsigned w = 0; w < WRITERS; w++) {
         if (writers[w].fd)
             verify_data(&mounts[0], writers[w].fd, writers[w].open);
+        lockers_close(&writers[w].locks, writers[w].fd);
         fd_unref(TAKE(writers[w].fd));
     }
 }

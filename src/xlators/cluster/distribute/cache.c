@@ -8,6 +8,7 @@
 struct hints {
     struct subvol *_Atomic subvol;
     struct layout *layout; /* under dht->mutex */
+    struct lock_copies *_Atomic copies;
 };
 
 static struct hints *hints_of(struct dht *dht, struct inode *inode)
@@ -65,11 +66,29 @@ void dht_cache_layout(struct dht *dht, struct inode *inode, struct layout *layou
     hints->layout = layout ? layout_ref(layout) : NULL;
 }
 
+struct lock_copies *dht_lock_copies(struct dht *dht, struct inode *inode, bool create)
+{
+    struct hints *hints = create ? hints_of(dht, inode) : slot_get(&inode->slots, dht->xl);
+
+    if (!hints || !create)
+        return hints ? hints->copies : NULL;
+    HOLD(&dht->mutex);
+    struct lock_copies *fresh = hints->copies ? NULL : calloc(1, sizeof(*fresh));
+    if (fresh) {
+        fmutex_init(&fresh->mutex);
+        hints->copies = fresh;
+    }
+    return hints->copies;
+}
+
 void dht_forget(struct xlator *xl, struct inode *inode, void *state)
 {
     struct hints *hints = state;
 
     (void)xl, (void)inode;
     layout_unref(hints->layout);
+    if (hints->copies)
+        fmutex_fini(&hints->copies->mutex);
+    free(hints->copies);
     free(hints);
 }

@@ -153,9 +153,10 @@ static void distribute_event(struct xlator *xl, struct xlator *child, enum xlato
 {
     const struct upcall *upcall = data;
 
-    (void)child;
     if (event == EVENT_UPCALL && (upcall->flags & UPCALL_MIGRATED)) {
-        dht_follow(xl->state, &upcall->gfid);
+        dht_follow(xl->state, &upcall->gfid, NULL);
+    } else if (event == EVENT_UPCALL && (upcall->flags & UPCALL_COPY_LOCKS)) {
+        dht_follow(xl->state, &upcall->gfid, dht_subvol_named(xl->state, child->name));
     } else if (xl->child_count == 1 || (event != EVENT_CHILD_UP && event != EVENT_CHILD_DOWN)) {
         xlator_notify(xl, event, data);
     } else {

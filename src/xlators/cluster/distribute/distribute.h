@@ -38,6 +38,13 @@ struct subvol {
     _Atomic uint64_t space_ns;   /* when that was read; 0: never */
 };
 
+/* Of a file whose locks this client has been asked to take on a second subvolume. */
+struct lock_copies {
+    struct fmutex mutex; /* held while locks are copied or dropped */
+    uint64_t count;      /* of copies so far */
+    struct subvol *_Atomic source, *_Atomic target;
+};
+
 struct hash_rule {
     bool is_set;
     regex_t regex;
@@ -130,6 +137,8 @@ struct subvol *dht_cached_subvol(struct dht *dht, struct inode *inode) nowait; /
 struct layout *dht_cached_layout(struct dht *dht, struct inode *inode) nowait; /* owned, or NULL */
 void dht_cache_subvol(struct dht *dht, const struct iatt *stat, struct subvol *subvol) nowait;
 void dht_cache_layout(struct dht *dht, struct inode *inode, struct layout *layout) nowait;
+/* NULL: there are none, or no memory. They last as long as the inode. */
+struct lock_copies *dht_lock_copies(struct dht *dht, struct inode *inode, bool create) nowait;
 void dht_forget(struct xlator *xl, struct inode *inode, void *state);
 
 /* --- space.c --- */
@@ -147,8 +156,13 @@ void dht_spaces_refresh(struct dht *dht, uint64_t max_age_ns);
 must_check int dht_locate(struct dht *dht, struct inode *inode, struct subvol **ret_subvol);
 must_check int dht_inode_call(struct dht *dht, struct call *call, enum fop op, const void *args,
                               void *reply);
-/* Reopens, in the background, the open files of an inode that has been migrated. */
-void dht_follow(struct dht *dht, const gfid_t *gfid) nowait;
+
+/* --- follow.c: open files that are migrated --- */
+/* In the background: copies the file's locks from `source`; with NULL, reopens the file. */
+void dht_follow(struct dht *dht, const gfid_t *gfid, struct subvol *source) nowait;
+/* Sends LK or FLUSH to the subvolume, and releases the same locks among the copies. */
+must_check int dht_lock_call(struct dht *dht, struct call *call, struct subvol *subvol, enum fop op,
+                             const void *args, void *reply);
 
 /* --- operations with code of their own --- */
 must_check int dht_create(struct dht *dht, struct call *call, enum fop op, const void *args,

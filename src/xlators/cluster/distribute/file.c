@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Operations on an inode. Those on a file go to the subvolume with its data, and follow the file
  * when it has been migrated. */
-#include <stdlib.h>
-
-#include "graph/gate.h"
 #include "xlators/cluster/distribute/directory.h"
+
+#define LOCK_WAIT_NS (NS_PER_S / 2)
 
 /* A copy that has lost its name may linger on a subvolume that the file has left. */
 static int best_copy(const struct fanout *fan)
@@ -122,8 +121,9 @@ static int mirror(struct dht *dht, struct subvol *source, enum fop op, const voi
 static int call_subvol(struct dht *dht, struct call *call, struct subvol *subvol, enum fop op,
                        const void *args, void *reply)
 {
+    if (op == FOP_LK || op == FOP_FLUSH)
+        return dht_lock_call(dht, call, subvol, op, args, reply);
     int result = fop_call(subvol->xl, call, op, args, reply);
-
     if (result < 0 || !is_copied_by_glusterfs(mode_before(op, reply)))
         return result;
     int ret = mirror(dht, subvol, op, args, reply);
@@ -142,9 +142,13 @@ int dht_inode_call(struct dht *dht, struct call *call, enum fop op, const void *
     if (!subvol)
         return dht_dir_call(dht, call, op, args, reply);
     for (unsigned tries = 0; tries < DHT_TRIES_MAX; tries++, subvol = now) {
+        uint64_t start_ns = op == FOP_LK ? env_now_ns() : 0;
         int result = call_subvol(dht, call, subvol, op, args, reply);
         if (!may_have_moved(subvol, op, reply, result))
             return result;
+        /* Every attempt to migrate the file dismisses those who wait for a lock. */
+        if (op == FOP_LK && result == -ESTALE && env_now_ns() - start_ns > LOCK_WAIT_NS)
+            tries = stayed = 0;
         ret = search(dht, inode, &now);
         if (ret < 0)
             return ret == -ESTALE && result < 0 ? result : ret;
@@ -156,51 +160,6 @@ int dht_inode_call(struct dht *dht, struct call *call, enum fop op, const void *
         fop_reply_fini(op, reply);
     }
     return -ESTALE;
-}
-
-/* --- open files that have been migrated --- */
-
-struct follower {
-    struct dht *dht;
-    struct inode *inode;
-};
-
-static void reopen(struct fd *fd, void *arg)
-{
-    struct dht *dht = arg;
-    const struct fstat_args args = { .fd = fd };
-    struct call call = { 0 };
-
-    dht_run(dht->xl, &call, FOP_FSTAT, &args); /* after a failure the next use tries again */
-    struct subvol *subvol = dht_cached_subvol(dht, fd->inode);
-    if (subvol && subvol_replicas(subvol))
-        subvol_bricks_run(subvol, &call, FOP_FSTAT, &args);
-}
-
-static void follow(void *arg)
-{
-    AUTO_FREE struct follower *follower = arg;
-    AUTO(inode) inode = follower->inode;
-    struct graph *graph = follower->dht->xl->graph;
-
-    graph_enter(graph);
-    inode_fds_each(inode, reopen, follower->dht);
-    graph_leave(graph);
-}
-
-/* An idle descriptor must keep the file alive on its new subvolume in case it is deleted. */
-void dht_follow(struct dht *dht, const gfid_t *gfid)
-{
-    AUTO(inode) inode = inode_find(dht->xl->graph->inodes, gfid);
-    struct follower *follower = inode && !dht->is_stopping ? malloc(sizeof(*follower)) : NULL;
-
-    if (!follower)
-        return;
-    *follower = (struct follower){ .dht = dht, .inode = inode };
-    if (fgroup_start(&dht->background, "dht-follow", follow, follower) == 0)
-        inode = NULL;
-    else
-        free(follower);
 }
 
 /* --- COPY_FILE_RANGE --- */

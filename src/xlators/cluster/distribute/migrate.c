@@ -3,7 +3,7 @@
  *
  *     step      source                       target                  authoritative
  *     copy      in use, changes tracked      linkto file with data   source
- *     freeze    requests wait                gets the rest           source
+ *     freeze    requests wait                gets the rest and locks source
  *     seal      second                       first                   decided by recover.c
  *     unseal    refuses requests             ordinary file           target
  */
@@ -41,6 +41,14 @@ static int track(struct migration *migration)
     return dht_first_error(fan);
 }
 
+static bool mentions_users(const struct fanout *fan)
+{
+    for (uint32_t i = 0; fan && i < fan->count; i++)
+        if (dict_get(fan->leg[i].reply.ipc.xdata, MIGRATION_USERS_KEY))
+            return true;
+    return false;
+}
+
 /* If this fails, the fence ends with the connection or the freeze's time limit. */
 static void end_tracking(struct migration *migration)
 {
@@ -48,8 +56,7 @@ static void end_tracking(struct migration *migration)
     fan = migration->is_tracked ? migration_command(migration, MIGRATION_END, 0) : NULL;
 
     migration->is_tracked = false;
-    for (uint32_t i = 0; fan && i < fan->count; i++)
-        migration->has_users |= dict_get(fan->leg[i].reply.ipc.xdata, MIGRATION_USERS_KEY) != NULL;
+    migration->has_users |= mentions_users(fan);
 }
 
 /* Only a linkto file may be overwritten, and no heal of it may run beside the copy. */
@@ -165,6 +172,8 @@ static int finish_frozen(struct migration *migration)
         return ret;
     int64_t copied = migration_copy_changes(migration, changes);
     ret = copied < 0 ? (int)copied : migration_copy_attributes(migration, &source);
+    if (ret == 0 && mentions_users(changes))
+        ret = migration_copy_locks(migration);
     return ret < 0 ? ret : commit(migration);
 }
 

@@ -39,7 +39,7 @@ struct migration {
 };
 
 /* On failure the file stays where it is.
- * -EBUSY: it is locked, leased or in need of healing.   -EAGAIN: its names changed; try again.
+ * -EBUSY: it needs healing, or its users cannot follow. -EAGAIN: its names changed; try again.
  * -ENOENT: it is gone, or need not move any more.       -EMLINK: some of its names are unknown.
  * -EEXIST: another file has its name.                   -ECANCELED: goes_on said no. */
 must_check int dht_migrate(struct migration *migration);
@@ -77,6 +77,10 @@ must_check int migration_read_attributes(struct migration *migration,
 /* Copies owner, times and xattrs. A regular file keeps the mode of a linkto file. */
 must_check int migration_copy_attributes(struct migration *migration,
                                          const struct lookup_reply *source);
+
+/* --- migrate_locks.c --- */
+/* Has the clients take the frozen file's locks on the target. -EBUSY: not all did so in time. */
+must_check int migration_copy_locks(struct migration *migration);
 
 /* --- migrate_node.c --- */
 must_check int migrate_node(struct migration *migration); /* symlinks, FIFOs, sockets and devices */

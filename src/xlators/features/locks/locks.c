@@ -27,6 +27,7 @@
 
 #include "fop/cluster_keys.h"
 #include "fop/lock_keys.h"
+#include "fop/migration.h"
 #include "graph/bypass.h"
 
 enum lk_cmd { LK_GET, LK_SET, LK_SET_WAIT, LK_GET_FD = 6 };
@@ -399,6 +400,9 @@ static int locks_fgetxattr(struct xlator *xl, struct call *call, const struct fg
     if (asks_interrupt(in->name))
         return interrupt_wait(xl, call, in->fd->inode, in->name + sizeof(INTERRUPT_KEY) - 1,
                               &out->dict);
+    if (in->name &&
+        (strcmp(in->name, ALL_LOCKS_XATTR) == 0 || strcmp(in->name, OWN_LOCKS_XATTR) == 0))
+        return locks_list(xl, call, in, out);
     return locks_forward(xl, call, FOP_FGETXATTR, in, out);
 }
 
@@ -665,5 +669,6 @@ const struct xlator_type xlator_features_locks = {
         .getactivelk = locks_getactivelk,
         .getxattr = locks_getxattr,
         .fgetxattr = locks_fgetxattr,
+        .ipc = locks_ipc,
     },
 };

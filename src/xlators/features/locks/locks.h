@@ -192,6 +192,12 @@ void contention_send(struct xlator *xl, struct notice *notices) nowait;
 fop_lookup_fn locks_lookup;
 int locks_forward(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply);
 
+/* migration.c: answers MIGRATION_TRACK and MIGRATION_FREEZE with -EBUSY if the file's locks cannot
+ * move; serves ALL_LOCKS_XATTR and OWN_LOCKS_XATTR. */
+fop_ipc_fn locks_ipc;
+int locks_list(struct xlator *xl, const struct call *call, const struct fgetxattr_args *in,
+               struct fgetxattr_reply *out);
+
 /* clear.c */
 int locks_ask(struct xlator *xl, const char *what, const struct json_t *request,
               struct json_t *answer);

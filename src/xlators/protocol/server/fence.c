@@ -287,6 +287,11 @@ static int pass_on(struct session *session, struct call *call, enum fop op, cons
     return graph_call(session->server->graph, &session->export_, call, op, args, reply);
 }
 
+static bool is_unlock(enum fop op, const struct lk_args *in)
+{
+    return op == FOP_LK && in->lock.type == RANGE_UNLOCK;
+}
+
 static int call_fenced(struct session *session, struct call *call, struct inode *inode, enum fop op,
                        const void *args, void *reply)
 {
@@ -296,6 +301,8 @@ static int call_fenced(struct session *session, struct call *call, struct inode 
     int ret = admit(session, call, inode);
     if (ret == 0)
         ret = pass_on(session, call, op, args, reply);
+    else if (is_unlock(op, args)) /* a sealed copy may come back into use */
+        pass_on(session, call, op, args, reply);
     note_change(fences, op == FOP_CREATE ? fop_subject_fd(op, args)->inode : inode, op, args,
                 reply);
     if (op == FOP_SETATTR || op == FOP_FSETATTR)
@@ -366,6 +373,22 @@ static int list(struct session *session, struct call *call, const struct readdir
     return ret;
 }
 
+/* Passes a frozen fence, and names the target until the file is sealed. */
+static int list_own_locks(struct session *session, struct call *call,
+                          const struct fgetxattr_args *in, struct fgetxattr_reply *out)
+{
+    struct fences *fences = fences_of(session);
+
+    int ret = pass_on(session, call, FOP_FGETXATTR, in, out);
+    if (ret < 0 || !out->dict)
+        return ret;
+    HOLD(&fences->mutex);
+    const struct fence *fence = find_locked(fences, in->fd->inode);
+    if (!fence || fence->is_sealed || !fence->target[0])
+        return ret;
+    return dict_set_str(out->dict, MIGRATION_LINKTO_KEY, fence->target);
+}
+
 static bool always_passes(enum fop op, const void *args)
 {
     if (op == FOP_INODELK)
@@ -380,6 +403,7 @@ int fence_call(struct session *session, struct call *call, enum fop op, const vo
 {
     const struct ipc_args *ipc = args;
     const struct setxattr_args *setxattr = args;
+    const struct fgetxattr_args *getxattr = args;
     struct inode *inode = fop_subject(op, args);
 
     if (op == FOP_IPC && is_migration_command(ipc->op))
@@ -388,6 +412,8 @@ int fence_call(struct session *session, struct call *call, enum fop op, const vo
         return set_layout(session, call, setxattr, reply);
     if (op == FOP_UNLINK && dict_get(((const struct unlink_args *)args)->xdata, MIGRATED_KEY))
         return unlink_migrated(session, call, args, reply);
+    if (op == FOP_FGETXATTR && getxattr->name && strcmp(getxattr->name, OWN_LOCKS_XATTR) == 0)
+        return list_own_locks(session, call, getxattr, reply);
     if (op == FOP_READDIRP)
         return list(session, call, args, reply);
     if (op == FOP_COPY_FILE_RANGE)

@@ -28,6 +28,7 @@ struct fence {
     uint64_t until_ns;    /* when a freeze ends the fence, or the limit ceases to count */
     uint64_t dirty_limit; /* writers are slowed down above so many bytes; 0: never */
     struct dirty_ranges dirty;
+    char target[MIGRATION_NAME_SIZE]; /* where clients are to copy their locks; "": nowhere */
 };
 
 struct fences {

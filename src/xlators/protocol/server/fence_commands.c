@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fop/lock_keys.h"
 #include "graph/gate.h"
 #include "graph/upcall.h"
 #include "xlators/protocol/server/session.h"
@@ -16,38 +15,43 @@ static int export_call(struct session *session, struct call *call, enum fop op, 
     return graph_call(session->server->graph, &session->export_, call, op, args, reply);
 }
 
-static int check_unlocked(struct session *session, struct call *call, struct inode *inode,
-                          struct dict *kind)
+/* After a restart, a test waits until the clients have reclaimed their locks. */
+static int await_reclaims(struct session *session, struct call *call, struct inode *inode)
 {
     AUTO(fd) fd = fd_anonymous(inode);
-    const struct lk_args test = {
-        .fd = fd, .type = RANGE_WRITE, .lock = { .type = RANGE_WRITE }, .xdata = kind
-    };
+    const struct lk_args test = { .fd = fd, .type = RANGE_WRITE, .lock = { .type = RANGE_WRITE } };
     struct lk_reply reply = { 0 };
 
     int ret = fd ? export_call(session, call, FOP_LK, &test, &reply) : -ENOMEM;
-    if (ret >= 0 && reply.lock.type != RANGE_UNLOCK)
-        ret = -EBUSY;
     lk_reply_fini(&reply);
     return ret == -EOPNOTSUPP || ret == -ENOSYS ? 0 : ret;
 }
 
-/* Locks and leases of applications live on this brick, so a file that has any stays. */
-static int check_movable(struct session *session, struct call *call, struct inode *inode)
+static bool has_void_descriptor(struct inode *inode)
+{
+    HOLD(&inode->slots.mutex);
+    for (const struct fd *fd = LIST_FIRST(&inode->fds); fd; fd = LIST_NEXT(fd, of_inode))
+        if (fd->is_void)
+            return true;
+    return false;
+}
+
+/* Leases do not move, and a descriptor that has lost its lock must not work again elsewhere.
+ * features/locks decides about the locks. */
+static int check_movable(struct session *session, struct call *call, struct inode *inode,
+                         const struct ipc_args *in)
 {
     const struct lease_args get = { .inode = inode, .lease = { .cmd = LEASE_GET } };
-    struct lease_reply reply = { 0 };
-    AUTO(dict) flock = dict_new();
+    struct lease_reply lease = { 0 };
+    struct ipc_reply locks = { 0 };
 
-    if (!flock || dict_set_int(flock, FLOCK_KEY, 1) < 0)
-        return -ENOMEM;
-    int ret = check_unlocked(session, call, inode, NULL);
-    if (ret == 0)
-        ret = check_unlocked(session, call, inode, flock);
-    if (ret == 0 && export_call(session, call, FOP_LEASE, &get, &reply) >= 0 && reply.lease.type)
+    int ret = export_call(session, call, FOP_IPC, in, &locks);
+    ret = ret == -EOPNOTSUPP ? 0 : ret;
+    if (ret == 0 && export_call(session, call, FOP_LEASE, &get, &lease) >= 0 && lease.lease.type)
         ret = -EBUSY;
-    lease_reply_fini(&reply);
-    return ret;
+    lease_reply_fini(&lease);
+    ipc_reply_fini(&locks);
+    return ret == 0 && has_void_descriptor(inode) ? -EBUSY : ret;
 }
 
 /* The other clients that have the file open; *ret_clients is to be freed. */
@@ -73,19 +77,38 @@ static int list_users(struct inode *inode, const struct client *owner,
     return count;
 }
 
-static int notify_users(struct session *session, const struct fence *fence, struct dict *reply)
+/* With no flags it only counts them. */
+static int notify_users(struct session *session, const struct fence *fence, uint32_t flags,
+                        struct dict *reply)
 {
     AUTO_FREE const struct client **clients = NULL;
-    int count = fence->is_sealed ? list_users(fence->inode, fence->owner, &clients) : 0;
+    int count = list_users(fence->inode, fence->owner, &clients);
     const struct upcall upcall = { .gfid = fence->inode->gfid,
-                                   .flags = UPCALL_MIGRATED,
+                                   .flags = flags,
                                    .clients = clients,
                                    .client_count = (unsigned)count };
 
     if (count <= 0)
         return count;
-    tidings_add(session->server, &upcall);
+    if (flags)
+        tidings_add(session->server, &upcall);
     return dict_set_int(reply, MIGRATION_USERS_KEY, count);
+}
+
+static int set_target(struct fences *fences, struct fence *fence, const char *name)
+{
+    if (!fence->is_frozen || !name || strlen(name) >= sizeof(fence->target))
+        return -EINVAL;
+    HOLD(&fences->mutex);
+    memcpy(fence->target, name, strlen(name) + 1);
+    return 0;
+}
+
+static void mark_sealed(struct fences *fences, struct fence *fence)
+{
+    HOLD(&fences->mutex);
+    fence->is_sealed = true;
+    fence->inode->fence &= ~(uint32_t)FENCE_IS_DATA;
 }
 
 static int take_changes(struct fences *fences, struct fence *fence, const struct dict *request,
@@ -109,27 +132,34 @@ static int run_pinned(struct session *session, struct call *call, struct fence *
     int ret = 0;
 
     if (in->op == MIGRATION_END)
-        return notify_users(session, fence, out->xdata);
+        return fence->is_frozen ? notify_users(session, fence, UPCALL_MIGRATED, out->xdata) : 0;
+    if (in->op == MIGRATION_COPY_LOCKS) {
+        ret = set_target(fences, fence, dict_get_str(in->xdata, MIGRATION_LINKTO_KEY));
+        return ret < 0 ? ret : notify_users(session, fence, UPCALL_COPY_LOCKS, out->xdata);
+    }
     if (in->op == MIGRATION_SEAL) {
         if (!fence->is_frozen)
             return -EINVAL;
-        fence->is_sealed = true;
-        fence->inode->fence &= ~(uint32_t)FENCE_IS_DATA;
+        mark_sealed(fences, fence);
         return export_call(session, call, FOP_IPC, in, out);
     }
     if (in->op == MIGRATION_FREEZE) {
         ret = fence_freeze(fences, fence);
-        ret = ret < 0 ? ret : check_movable(session, call, fence->inode);
+        ret = ret < 0 ? ret : check_movable(session, call, fence->inode, in);
+        ret = ret < 0 ? ret : notify_users(session, fence, 0, out->xdata);
     }
     return ret < 0 ? ret : take_changes(fences, fence, in->xdata, out->xdata);
 }
 
-static int track(struct session *session, struct call *call, struct inode *inode)
+static int track(struct session *session, struct call *call, struct inode *inode,
+                 const struct ipc_args *in)
 {
     fences_of(session)->is_distributed = true;
     int ret = fence_check_data(session, inode, false);
     if (ret == 0)
-        ret = check_movable(session, call, inode);
+        ret = await_reclaims(session, call, inode);
+    if (ret == 0)
+        ret = check_movable(session, call, inode, in);
     return ret < 0 ? ret : fence_add(fences_of(session), inode, call->client);
 }
 
@@ -166,7 +196,7 @@ int fence_command(struct session *session, struct call *call, const struct ipc_a
     if (!inode || !out->xdata)
         return -ENOMEM;
     if (in->op == MIGRATION_TRACK)
-        return track(session, call, inode);
+        return track(session, call, inode, in);
     struct fence *fence = fence_pin(fences, inode, call->client);
     if (!fence)
         return -ETIMEDOUT;
