@@ -7,6 +7,7 @@ fop_gen = custom_target('fop-gen',
     command: [python, '@INPUT0@', '@INPUT1@', '@OUTDIR@', 'fop'])
 fop_lib = static_library('fop',
     'call.c',
+    'caller.c',
     'iatt.c',
     'lease_message.c',
     'migration.c',

@@ -8,6 +8,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* In a WRITE's flags: write-behind must not hold it. The bit means nothing to a write otherwise. */
+#define WRITE_THROUGH O_NOCTTY
+
 static inline bool write_appends(uint32_t opened, uint32_t said)
 {
     return (said & O_ACCMODE ? said : opened | said) & O_APPEND;

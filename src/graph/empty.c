@@ -248,56 +248,6 @@ static const struct xlator_type sdfs = {
     .reconfigure = empty_reconfigure,
 };
 
-/* --- performance/write-behind ----------------------------------------------------------------- */
-
-static const struct option write_behind_options[] = {
-    ROW(OPT_BOOL, "write-behind", .fallback = "off"),
-    ROW(OPT_BOOL, "pass-through", .fallback = "false"),
-    ROW(OPT_BOOL, "flush-behind", .fallback = "on"),
-    ROW(OPT_SIZE, "cache-size", .aliases = { "window-size" }, .fallback = "1MB", .min = 524288,
-        .max = 1073741824),
-    ROW(OPT_BOOL, "trickling-writes", .fallback = "on"),
-    ROW(OPT_BOOL, "strict-O_DIRECT", .fallback = "off"),
-    ROW(OPT_BOOL, "strict-write-ordering", .fallback = "off"),
-    ROW(OPT_BOOL, "resync-failed-syncs-after-fsync", .fallback = "off"),
-    ROW(OPT_SIZE, "aggregate-size", .fallback = "128KB"),
-    ROW(OPT_SIZE, "disable-for-first-nbytes", .max = 1048576), /* these three up to 3.3 */
-    ROW(OPT_BOOL, "enable-O_SYNC"),
-    ROW(OPT_BOOL, "enable-trickling-writes"),
-    OPTION_END,
-};
-
-static const struct xlator_type write_behind = {
-    .name = "performance/write-behind",
-    .options = write_behind_options,
-    .empty_because = "a write is answered when the brick has it; no work is done here yet",
-    .children_min = 1,
-    .children_max = 1,
-    .init = empty_init,
-    .reconfigure = empty_reconfigure,
-};
-
-/* --- performance/read-ahead ------------------------------------------------------------------- */
-
-static const struct option read_ahead_options[] = {
-    ROW(OPT_BOOL, "read-ahead", .fallback = "off"),
-    ROW(OPT_BOOL, "force-atime-update", .fallback = "false"),
-    ROW(OPT_INT, "page-count", .fallback = "4", .min = 1, .max = 16),
-    ROW(OPT_SIZE, "page-size", .fallback = "131072", .min = 4096, .max = 67108864),
-    ROW(OPT_BOOL, "pass-through", .fallback = "false"),
-    OPTION_END,
-};
-
-static const struct xlator_type read_ahead = {
-    .name = "performance/read-ahead",
-    .options = read_ahead_options,
-    .empty_because = "the kernel reads ahead; no work is done here yet",
-    .children_min = 1,
-    .children_max = 1,
-    .init = empty_init,
-    .reconfigure = empty_reconfigure,
-};
-
 /* --- performance/readdir-ahead ---------------------------------------------------------------- */
 
 static const struct option readdir_ahead_options[] = {
@@ -572,8 +522,6 @@ const struct xlator_type *const registry_empty[] = {
     &simple_quota,
     &namespace,
     &sdfs,
-    &write_behind,
-    &read_ahead,
     &readdir_ahead,
     &io_cache,
     &open_behind,

@@ -26,6 +26,8 @@ REAL(xlator_features_upcall);
 REAL(xlator_features_utime);
 REAL(xlator_features_worm);
 REAL(xlator_performance_io_threads);
+REAL(xlator_performance_read_ahead);
+REAL(xlator_performance_write_behind);
 REAL(xlator_debug_delay_gen);
 REAL(xlator_debug_error_gen);
 REAL(xlator_debug_io_stats);
@@ -56,6 +58,8 @@ static const struct {
     { "features/utime", { 0 }, &xlator_features_utime },
     { "features/worm", { 0 }, &xlator_features_worm },
     { "performance/io-threads", { 0 }, &xlator_performance_io_threads },
+    { "performance/read-ahead", { 0 }, &xlator_performance_read_ahead },
+    { "performance/write-behind", { 0 }, &xlator_performance_write_behind },
     { "debug/delay-gen", { 0 }, &xlator_debug_delay_gen },
     { "debug/error-gen", { 0 }, &xlator_debug_error_gen },
     { "debug/io-stats", { 0 }, &xlator_debug_io_stats },

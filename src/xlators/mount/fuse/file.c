@@ -7,6 +7,8 @@
 #include <linux/falloc.h>
 #include <unistd.h>
 
+#include "core/env.h"
+#include "fop/write_flags.h"
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/lock.h"
 #include "xlators/mount/fuse/notify.h"
@@ -80,6 +82,9 @@ int open_reply_fill(struct fuse *fuse, struct handle *handle, const struct opene
     handle->inode_state = inode_state_get(fuse, handle->fd->inode);
     if (!handle->inode_state)
         return -ENOMEM;
+    if ((handle->fd->flags & O_TRUNC) || ((handle->fd->flags & O_CREAT) && file->size == 0))
+        handle->inode_state->no_capability_until_ns =
+            env_now_ns() + (uint64_t)(fuse->options.attribute_timeout * NS_PER_S);
     if (!passthrough_open(fuse, handle, file, ret_out))
         ret_out->open_flags = cache_flags(fuse, handle, file->version);
     handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
@@ -291,6 +296,9 @@ static int write_data(struct request *req, struct fd *fd, struct iatt *ret_stat)
 
     if (!through)
         return -ENOMEM;
+    /* Written-back pages may have no close after them, and passthrough reads do not pass us. */
+    if ((in->write_flags & FUSE_WRITE_CACHE) || handle_of(in->fh)->inode_state->backing_id)
+        flags |= WRITE_THROUGH;
     do {
         ret = write_rest(req, through, flags, done, ret_stat);
         if (ret < 0)
@@ -327,8 +335,8 @@ int write_run(struct request *req)
         return -EINVAL;
     if (in->write_flags & FUSE_WRITE_LOCKOWNER)
         request_owner(req, in->lock_owner);
-    handle->dirty = true;
     int ret = write_do(req, handle);
+    handle->changes++;
     /* When an asynchronous write has failed at the end of the file, Linux truncates the file to the
      * size it knows: others may have written beyond. */
     if (ret < (int)in->size && is_direct(req))
@@ -338,7 +346,7 @@ int write_run(struct request *req)
 }
 
 /* --- FLUSH, FSYNC ----------------------------------------------------------------------------- */
-/* close(2). The brick hears of it where it means something: after writes, and when the closing
+/* close(2). The graph hears of it where it means something: after writes, and when the closing
  * process may hold locks. */
 int flush_run(struct request *req)
 {
@@ -348,12 +356,16 @@ int flush_run(struct request *req)
     struct flush_reply out = {};
 
     bool had_locks = handle_owner_remove(handle, in->lock_owner);
-    bool was_dirty = atomic_exchange(&handle->dirty, false);
-    if (!had_locks && !was_dirty && !inode_was_locked(req->fuse, handle->fd->inode))
+    uint64_t changes = handle->changes;
+    if (handle->inode_state)
+        handle->inode_state->no_capability_until_ns = 0;
+    if (!had_locks && changes == handle->flushed && !inode_was_locked(req->fuse, handle->fd->inode))
         return request_reply(req, NULL, 0);
     request_owner(req, in->lock_owner);
     int ret = fop_flush(fuse_child(req->fuse), &req->call, &args, &out);
     flush_reply_fini(&out);
+    if (ret >= 0)
+        handle->flushed = changes;
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 
@@ -452,7 +464,7 @@ int fallocate_run(struct request *req)
 
     if (add_overflows(in->offset, in->length, &end) || end > INT64_MAX)
         return -EFBIG;
-    handle->dirty = true;
+    handle->changes++;
     int ret = fallocate_mode(req, handle->fd, &stat);
     if (ret >= 0 && req->in.uid != 0) /* no flag tells whether the caller might keep them */
         ret = privileges_drop(req, handle->fd->inode, handle->fd, &stat);
@@ -538,7 +550,7 @@ static int copy_range(struct request *req)
     };
     struct copy_file_range_reply out = {};
 
-    to->dirty = true;
+    to->changes++;
     int ret = fop_copy_file_range(fuse_child(req->fuse), &req->call, &args, &out);
     struct iatt stat = out.postparent; /* the destination's, afterwards (spec/wire.md 4) */
     copy_file_range_reply_fini(&out);

@@ -7,6 +7,8 @@
 struct inode_state {
     _Atomic bool was_locked;
     _Atomic uint64_t cached_version; /* see page_cache.h */
+    /* It was just created or truncated, so it has no security.capability. Ends with a close. */
+    _Atomic uint64_t no_capability_until_ns;
 
     struct fmutex mutex; /* what follows; see passthrough.h */
     unsigned opens;

@@ -63,7 +63,7 @@ struct handle { /* an open file or directory: fh of the protocol */
     _Atomic uint32_t refs; /* the kernel's until RELEASE, and of each request that names it */
     pthread_mutex_t mutex;
     struct handle_owner *owners;
-    _Atomic bool dirty;          /* written since the last FLUSH */
+    _Atomic uint64_t changes, flushed; /* writes, and how many a successful FLUSH has followed */
     struct inode_state *inode_state; /* of a regular file, once its open is counted there */
     struct held_lease *lease;    /* see passthrough.h; or NULL */
     _Atomic uint64_t version;    /* see page_cache.h */

@@ -9,8 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/env.h"
 #include "graph/xattr.h"
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/inode_state.h"
 
 enum { XATTR_BYTES_MAX = 65536 };
 
@@ -46,6 +48,15 @@ static bool is_asked_by_every_write(const struct request *req, const char *name)
 {
     return strcmp(name, "security.capability") == 0 && !req->fuse->options.capability &&
            !(req->fuse->flags & FUSE_HANDLE_KILLPRIV_V2);
+}
+
+/* Newer ones ask before a file's first write and before chown. */
+static bool is_known_absent(const struct request *req, const char *name)
+{
+    const struct inode_state *state = slot_get(&request_inode(req)->slots, req->fuse->xl);
+
+    return state && strcmp(name, "security.capability") == 0 &&
+           env_now_ns() < state->no_capability_until_ns;
 }
 
 /* --- GETXATTR --------------------------------------------------------------------------------- */
@@ -119,7 +130,7 @@ int getxattr_run(struct request *req)
     int ret = name_check(req, name, -ENODATA);
     if (ret < 0)
         return ret;
-    if (is_asked_by_every_write(req, name))
+    if (is_asked_by_every_write(req, name) || is_known_absent(req, name))
         return -ENODATA;
     if (strcmp(name, "glusterfs.gfid") == 0)
         return gfid_value_reply(req, in->size, false);
@@ -170,6 +181,9 @@ int listxattr_run(struct request *req)
 static int xattr_set(struct request *req, const char *name, const void *value, uint32_t bytes,
                      uint32_t flags)
 {
+    struct inode_state *state = slot_get(&request_inode(req)->slots, req->fuse->xl);
+    if (state)
+        state->no_capability_until_ns = 0;
     AUTO(dict) dict = dict_new();
     if (!dict)
         return -ENOMEM;

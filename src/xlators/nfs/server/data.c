@@ -3,6 +3,7 @@
  *
  * A client keeps unstable data until COMMIT returns the verifier that WRITE returned. So WRITE
  * reads the verifier before it writes and COMMIT after it has synced: any loss in between shows. */
+#include "fop/write_flags.h"
 #include "xlators/nfs/server/files.h"
 #include "xlators/nfs/server/nfs3.h"
 
@@ -61,7 +62,7 @@ static int write_file(struct nfs_request *req, struct nfs_file *file, void *arg)
     const struct writev_args in = {
         .fd = file->fd,
         .offset = args->offset,
-        .flags = file->fd->flags & O_SYNC,
+        .flags = (file->fd->flags & O_SYNC) | WRITE_THROUGH, /* NFS clients write behind */
         .payload = *req->data,
     };
     REPLY(writev) out = { 0 };

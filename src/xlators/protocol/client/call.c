@@ -685,6 +685,17 @@ static int run_lock(struct remote *remote, struct call *call, enum fop op, const
     return remote_lock_end(remote, &request, op, visit.generation, ret);
 }
 
+/* On a Mortar brick a FLUSH only releases the caller's locks, and it has none that we know of. */
+static bool is_flush_needless(struct remote *remote, const struct flush_args *args)
+{
+    const struct remote_fd *rfd = slot_get(&args->fd->slots, remote->xl);
+
+    HOLD(&remote->mutex);
+    return remote->has_session && !args->xdata && !(rfd && rfd->has_unknown_locks) &&
+           remote->doubt_count == 0 && LIST_EMPTY(&remote->lock_requests) &&
+           LIST_EMPTY(&remote->left_locks);
+}
+
 /* Who has no locks has nothing to tell the brick that could not wait: where that is away or does
  * not answer, close(2) succeeds, and with it every fork that closes files. */
 static int run_flush(struct remote *remote, const struct call *caller,
@@ -696,6 +707,8 @@ static int run_flush(struct remote *remote, const struct call *caller,
     int ret = 0;
     if (remote_locks_flushed(remote, &call, args->fd))
         return run_lock(remote, &call, FOP_FLUSH, args, reply);
+    if (is_flush_needless(remote, args))
+        return 0;
     if (call.fail_fast)
         return run(remote, &call, FOP_FLUSH, args, reply);
     uint64_t until_ns = env_now_ns() + FLUSH_NS;

@@ -15,13 +15,13 @@
  * the connection; what is in flight has as long as calls wait for a lost brick. If no CHILD_UP came
  * by then, we connect again, which succeeds when the brick has a disk. */
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "core/env.h"
+#include "fop/caller.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/remote.h"
@@ -685,22 +685,6 @@ void remote_callback(struct rpc_client *rpc, const struct rpc_header *header, st
 
 /* --- callers ---------------------------------------------------------------------------------- */
 
-/* Of a process of this host that waits in the kernel: a signal that ends it is pending. Others
- * it does not hear of, as a local file system would not let them interrupt a write either. */
-static bool is_dying(const struct call *call)
-{
-    char path[32], text[4096];
-    struct iovec iov = { text, sizeof(text) - 1 };
-    if (call->client || call->pid <= 0 || env_kind() == ENV_SIM)
-        return false;
-    snprintf(path, sizeof(path), "/proc/%d/status", (int)call->pid);
-    AUTO_FD fd = env_openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
-    ssize_t bytes = fd < 0 ? fd : env_preadv(fd, &iov, 1, 0);
-    text[MAX(bytes, 0)] = '\0';
-    const char *pending = strstr(text, "\nSigPnd:");
-    return pending && strtoull(pending + 8, NULL, 16) & 1ull << (SIGKILL - 1);
-}
-
 static bool is_leaving(const struct call *call, bool can_interrupt)
 {
     if (can_interrupt && call->cancel) {
@@ -708,7 +692,7 @@ static bool is_leaving(const struct call *call, bool can_interrupt)
         if (call->cancel->cancelled || call->cancel->taken_back)
             return true;
     }
-    return is_dying(call);
+    return caller_is_dying(call);
 }
 
 /* The generation comes first: the rest was there before it. */

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The writes that were acknowledged and have not reached the bricks: a queue of chunks for each
+ * file. A chunk is one WRITE request, sent by a fiber of its own. */
+#pragma once
+
+#include "core/sync.h"
+#include "graph/fop_call.h"
+
+struct chunk;
+TAILQ_HEAD(chunks, chunk);
+
+struct write_behind {
+    _Atomic uint64_t window_bytes, aggregate_bytes;
+    _Atomic bool pass_through, flush_behind, trickling, strict_ordering, resync_after_fsync;
+
+    struct xlator *xl;
+    pthread_mutex_t mutex; /* protects all of the translator's state */
+    struct chunks chunks;
+    struct fcond chunk_ended;
+    _Atomic uint64_t held_bytes; /* memory of all chunks */
+    _Atomic uint64_t clock;      /* advances when a chunk is queued and when one ends */
+    _Atomic uint64_t writes_held, requests_sent, failures;
+};
+
+/* In the inode's slot. */
+struct queue {
+    struct chunks chunks; /* oldest first */
+    struct fcond changed;
+    _Atomic unsigned count;
+    uint64_t bytes;
+    _Atomic uint64_t ended; /* the clock when the latest chunk ended */
+    struct iatt stat;       /* of the latest reply, with the size that the queue will leave */
+    uint64_t replied_ns;    /* when that came; 0: the next write is not held */
+    uint64_t next_offset;   /* where the latest write ended */
+};
+
+/* In the fd's slot: failures of acknowledged writes. */
+struct deferred_errors {
+    int for_write; /* reported once, by the next write */
+    int for_sync;  /* reported by every close until an fsync has reported it */
+};
+
+/* What a drain does with chunks that the bricks have no space for. */
+enum drain_mode {
+    DRAIN_KEEP, /* they stay queued, and the drain fails */
+    DRAIN_DROP, /* they fail for good */
+};
+
+/* Creates it on first use. NULL: no memory. */
+struct queue *queue_of(struct write_behind *wb, struct inode *inode) nowait;
+/* Returns the byte count, an earlier write's error, or 0 if the write must be sent directly. */
+must_check int queue_write(struct write_behind *wb, struct queue *queue, const struct call *call,
+                           const struct writev_args *in, struct writev_reply *out);
+/* A direct write succeeded: those that follow it closely may be held. */
+void queue_note_write(struct write_behind *wb, struct queue *queue, const struct writev_args *in,
+                      const struct iatt *stat) nowait;
+/* The next write is sent directly. */
+void queue_end_stream(struct write_behind *wb, struct queue *queue) nowait;
+/* Waits for the writes that are queued now. -EINTR: call, if not NULL, is being killed. */
+must_check int queue_drain(struct write_behind *wb, struct queue *queue, const struct call *call,
+                           enum drain_mode mode);
+/* Returns once no chunk is using the child. No operation may be under way. */
+void queues_drain_all(struct write_behind *wb, enum drain_mode mode);
+/* The error that a WRITE, FSYNC or FLUSH on this fd must report, or 0. */
+must_check int deferred_error_take(struct write_behind *wb, struct fd *fd, enum fop op) nowait;

@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""write-behind and read-ahead on real mounts and in libgfapi, with the client on another host."""
+import concurrent.futures
+import ctypes
+import errno
+import fcntl
+import os
+import re
+import sys
+from pathlib import Path
+
+sys.path[:0] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", name)
+                for name in ("lib", "gfapi")]
+import cluster  # noqa: E402
+import glfs  # noqa: E402
+import harness  # noqa: E402
+import volumes  # noqa: E402
+
+LIMIT_S, LINE = 600, b"x" * 99 + b"\n"
+
+
+class Scene:
+    def __init__(self, test):
+        self.test = test
+        self.pool, self.volume = cluster.from_arguments(test)
+        self.mounts = [self.pool.mount("v") for _ in range(2)]
+        self.api = glfs.Api(volumes.library("ours"))
+
+    def path(self, name, mount=0):
+        return Path(self.mounts[mount].dir, name)
+
+    def set(self, key, value):
+        reply = self.pool[0].gluster("volume", "set", "v", "performance." + key, value)
+        self.test.check("no effect" not in reply, f"{key} acts: {reply}")
+
+    def counter(self, name):
+        return int(re.search(name + r"=(\d+)", self.mounts[0].statedump())[1])
+
+
+def small_writes_are_merged_and_complete_after_close(scene):
+    with open(scene.path("log"), "wb", buffering=0) as log:
+        for count in range(1, 2001):
+            log.write(LINE)
+            if count % 500 == 0:
+                scene.test.equal(next(one for one in os.scandir(scene.mounts[0].dir)
+                                      if one.name == "log").stat().st_size,
+                                 count * len(LINE), "the size in a listing")
+    scene.test.check(scene.path("log", 1).read_bytes() == LINE * 2000, "another mount has it all")
+    scene.test.check(scene.counter("requests_sent") < scene.counter("writes_held"),
+                     "there are fewer requests than writes")
+
+
+def no_append_is_lost_or_torn_while_the_option_changes(scene):
+    count = scene.test.number(check=3000, soak=100000)
+    lines = [[b"%d %06d %s\n" % (writer, number, b"." * (number % 200)) for number in range(count)]
+             for writer in range(4)]
+
+    def append(writer):
+        with open(scene.path("shared", writer % 2), "ab", buffering=0) as log:
+            for line in lines[writer]:
+                log.write(line)
+
+    with concurrent.futures.ThreadPoolExecutor(len(lines)) as threads:
+        jobs = [threads.submit(append, writer) for writer in range(len(lines))]
+        while True:
+            scene.set("write-behind", "off")
+            scene.set("write-behind", "on")
+            if not concurrent.futures.wait(jobs, 0.5).not_done:
+                break
+        for job in jobs:
+            job.result()
+    found = scene.path("shared").read_bytes().splitlines(True)
+    scene.test.check(sorted(found, key=lambda line: line[0]) == sum(lines, []),
+                     "every line is there once, whole and in its writer's order")
+
+
+def a_lock_hands_the_data_over(scene):
+    with open(scene.path("locked"), "w+b", buffering=0) as one, \
+            open(scene.path("locked", 1), "r+b", buffering=0) as other:
+        for turn in range(scene.test.number(check=20, soak=1000)):
+            fcntl.lockf(one, fcntl.LOCK_EX)
+            for offset in range(0, 40, 8):
+                os.pwrite(one.fileno(), b"%08d" % turn, offset)
+            fcntl.lockf(one, fcntl.LOCK_UN)
+            fcntl.lockf(other, fcntl.LOCK_EX)
+            scene.test.equal(os.pread(other.fileno(), 40, 0), b"%08d" % turn * 5, "under the lock")
+            fcntl.lockf(other, fcntl.LOCK_UN)
+
+
+def a_time_that_is_set_after_writes_stays(scene):
+    with open(scene.path("copy"), "wb", buffering=0) as file:
+        for _ in range(10):
+            file.write(LINE)
+        os.utime(file.fileno(), (1, 1234567890))
+    scene.test.equal(scene.path("copy", 1).stat().st_mtime, 1234567890, "mtime")
+
+
+def a_failed_write_fails_close(scene):
+    fd = os.open(scene.path("huge"), os.O_WRONLY | os.O_CREAT)
+    os.write(fd, LINE)
+    errors = [harness.errno_of(os.pwrite, fd, LINE, (1 << 63) - 4096),
+              harness.errno_of(os.close, fd)]
+    if errors == [0, 0] and scene.path("huge", 1).stat().st_size > len(LINE):
+        scene.test.skip("the brick's file system has no limit on file size")
+    else:
+        scene.test.equal(sorted(errors), [0, errno.EFBIG], "errors of write and close")
+
+
+def the_library_sees_its_own_writes(scene):
+    api, test = scene.api, scene.test
+    scene.set("read-ahead", "on")
+    fs = api.connect("v", scene.pool[0].name)
+    fd = api.creat(fs, "api", os.O_RDWR | os.O_APPEND, 0o644)
+    for _ in range(100):
+        api.put(fd, LINE)
+    test.equal(api.lseek(fd, 0, os.SEEK_CUR), 100 * len(LINE), "the offset after appends")
+    test.equal(api.stat_of(fs, "api").size, 100 * len(LINE), "the size by name")
+    for _ in range(10):
+        api.put(fd, LINE)
+    api.close(api.creat(fs, "api", os.O_WRONLY | os.O_TRUNC, 0o644))
+    test.equal(api.stat_of(fs, "api").size, 0, "no write overtakes a truncating create")
+
+    data = test.random.randbytes(3 << 20)
+    buffer = ctypes.create_string_buffer(1 << 16)
+    for start in range(0, len(data), len(buffer)):
+        buffer.raw = data[start:start + len(buffer)]
+        api.write(fd, buffer, len(buffer), 0)
+    api.lseek(fd, 0, os.SEEK_SET)
+    test.check(b"".join(iter(lambda: api.get(fd, 10000), b"")) == data, "it reads what it wrote")
+    for _ in range(10):
+        api.put(fd, LINE)
+    api.fini(fs)
+    test.check(scene.path("api").read_bytes() == data + LINE * 10, "glfs_fini sends what is held")
+
+
+def the_options_act(scene):
+    for key, value in (("write-behind-window-size", "4MB"), ("aggregate-size", "1MB"),
+                       ("flush-behind", "off"), ("strict-write-ordering", "on"),
+                       ("write-behind-trickling-writes", "off"), ("read-ahead-page-count", "8"),
+                       ("resync-failed-syncs-after-fsync", "on"), ("read-ahead", "on")):
+        scene.set(key, value)
+    wanted = {"window_size=4194304", "aggregate_size=1048576", "page_count=8"}
+    scene.test.check(harness.wait_for(lambda: wanted <= set(scene.mounts[0].statedump().split()),
+                                      60)[0], "the running mount has the new values")
+
+
+def story(test):
+    scene = Scene(test)
+    for case in (small_writes_are_merged_and_complete_after_close, a_lock_hands_the_data_over,
+                 a_time_that_is_set_after_writes_stays, a_failed_write_fails_close,
+                 no_append_is_lost_or_torn_while_the_option_changes,
+                 the_library_sees_its_own_writes, the_options_act):
+        with test.step(case.__name__, LIMIT_S):
+            case(scene)
+
+
+harness.main(story, __doc__, lambda parser: cluster.add_arguments(parser, "distribute 1"))
