@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <malloc.h>
+#include <semaphore.h>
 #include <stdlib.h>
 #include <sys/queue.h>
 #include <time.h>
@@ -34,7 +35,7 @@ struct job {
 /* A thread without a job, on its stack. */
 struct rest {
     LIST_ENTRY(rest) link; /* until it is called */
-    pthread_cond_t call;
+    sem_t call;
     bool is_called;
 };
 
@@ -55,16 +56,23 @@ static struct pool *default_pool, *data_pool, *small_pool, *cached_pool, *closin
 
 /* --- workers ---------------------------------------------------------------------------------- */
 
-/* false: all have a job, or are on their way to one. */
-static bool pool_call_locked(struct pool *pool)
+/* The caller must post its semaphore. NULL: all have a job, or are on their way to one. */
+static struct rest *pool_choose_locked(struct pool *pool)
 {
     struct rest *rest = LIST_FIRST(&pool->resting);
-    if (!rest)
-        return false;
-    LIST_REMOVE(rest, link);
-    rest->is_called = true;
-    pthread_cond_signal(&rest->call);
-    return true;
+    if (rest) {
+        LIST_REMOVE(rest, link);
+        rest->is_called = true;
+    }
+    return rest;
+}
+
+static bool pool_call_locked(struct pool *pool)
+{
+    struct rest *rest = pool_choose_locked(pool);
+    if (rest)
+        sem_post(&rest->call);
+    return rest != NULL;
 }
 
 static void pool_call_all_locked(struct pool *pool)
@@ -77,15 +85,20 @@ static void pool_call_all_locked(struct pool *pool)
 static bool pool_rest_locked(struct pool *pool, struct rest *rest)
 {
     struct timespec until;
-    int ret = 0;
+    int ret;
     clock_gettime(CLOCK_MONOTONIC, &until);
     until.tv_sec += POOL_IDLE_S;
     rest->is_called = false;
     LIST_INSERT_HEAD(&pool->resting, rest, link);
-    while (!rest->is_called && ret != ETIMEDOUT)
-        ret = pthread_cond_timedwait(&rest->call, &pool->mutex, &until);
+    pthread_mutex_unlock(&pool->mutex);
+    do
+        ret = sem_clockwait(&rest->call, CLOCK_MONOTONIC, &until);
+    while (ret < 0 && errno == EINTR);
+    pthread_mutex_lock(&pool->mutex);
     if (!rest->is_called)
         LIST_REMOVE(rest, link);
+    while (rest->is_called && ret < 0) /* chosen as the time ran out: the post is on its way */
+        ret = sem_wait(&rest->call);
     return rest->is_called;
 }
 
@@ -104,20 +117,11 @@ static struct job *pool_next_locked(struct pool *pool, struct rest *rest)
     return job;
 }
 
-static void cond_init(pthread_cond_t *cond)
-{
-    pthread_condattr_t attr;
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(cond, &attr);
-    pthread_condattr_destroy(&attr);
-}
-
 static void *pool_worker(void *arg)
 {
     struct pool *pool = arg;
     struct rest rest;
-    cond_init(&rest.call);
+    sem_init(&rest.call, 0, 0);
     pthread_mutex_lock(&pool->mutex);
     for (struct job *job; (job = pool_next_locked(pool, &rest));) {
         pthread_mutex_unlock(&pool->mutex);
@@ -131,7 +135,7 @@ static void *pool_worker(void *arg)
     if (--pool->threads == 0)
         pthread_cond_broadcast(&pool->ended);
     pthread_mutex_unlock(&pool->mutex);
-    pthread_cond_destroy(&rest.call);
+    sem_destroy(&rest.call);
     return NULL;
 }
 
@@ -151,12 +155,16 @@ static void pool_grow_locked(struct pool *pool)
 void pool_hop(struct pool *pool, hop_fn *fn, void *arg)
 {
     struct job job = { .fn = fn, .arg = arg, .fiber = fiber_self() };
+    struct rest *rest;
     {
         HOLD(&pool->mutex);
         STAILQ_INSERT_TAIL(&pool->jobs, &job, next);
-        if (!pool_call_locked(pool) && pool->threads < pool->threads_max)
+        rest = pool_choose_locked(pool);
+        if (!rest && pool->threads < pool->threads_max)
             pool_grow_locked(pool);
     }
+    if (rest) /* outside the mutex: the worker often preempts us, and would block on it at once */
+        sem_post(&rest->call);
     fiber_wait("worker");
 }
 
