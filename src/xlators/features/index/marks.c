@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Keeps the indices in step with XATTROP. An inode's slot caches which indices list it, so a
- * worker is needed only when a link must be made or removed. */
+/* Keeps the indices in step with XATTROP. An inode's slot caches which indices list it. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -157,6 +156,28 @@ static bool is_watched(const struct index *index, const struct request *request)
            dict_get(request->xdata, ENTRY_CREATE_KEY) || dict_get(request->xdata, ENTRY_DELETE_KEY);
 }
 
+struct marking {
+    struct update update;
+    struct call *call;
+    const struct request *request;
+    int ret;
+};
+
+/* On one worker, where the inner hops run in place. Nothing below makes an XATTROP wait. */
+static void mark_work(void *arg)
+{
+    struct marking *marking = arg;
+    const struct request *request = marking->request;
+    int ret = update_before(marking->update, request->deltas, request->xdata);
+
+    if (ret == 0)
+        ret = fop_call(first_child(marking->update.xl), marking->call, request->op, request->args,
+                       request->reply);
+    if (ret == -ESTALE || ret == -ENOENT)
+        update_removed(marking->update);
+    marking->ret = ret < 0 ? ret : update_after(marking->update, *request->values, request->xdata);
+}
+
 static int mark(struct xlator *xl, struct call *call, const struct request *request)
 {
     if (!is_watched(xl->state, request))
@@ -168,13 +189,13 @@ static int mark(struct xlator *xl, struct call *call, const struct request *requ
     };
     if (!update.cached)
         return -ENOMEM;
+    struct marking marking = { .update = update, .call = call, .request = request };
     FLOCK(&update.cached->order);
-    int ret = update_before(update, request->deltas, request->xdata);
-    if (ret == 0)
-        ret = fop_call(first_child(xl), call, request->op, request->args, request->reply);
-    if (ret == -ESTALE || ret == -ENOENT)
-        update_removed(update);
-    return ret < 0 ? ret : update_after(update, *request->values, request->xdata);
+    if (request->op == FOP_XATTROP)
+        hop(pool_default(), mark_work, &marking);
+    else /* storage/posix prepares an fd on its fiber */
+        mark_work(&marking);
+    return marking.ret;
 }
 
 int index_xattrop(struct xlator *xl, struct call *call, const struct xattrop_args *in,
