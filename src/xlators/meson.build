@@ -42,6 +42,7 @@ xlator_sources = files(
     'performance/write-behind/write-behind.c',
     'protocol/server/answers.c',
     'protocol/server/auth.c',
+    'protocol/server/compound.c',
     'protocol/server/dirty_ranges.c',
     'protocol/server/exports.c',
     'protocol/server/fdtable.c',

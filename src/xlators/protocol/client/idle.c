@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "core/env.h"
+#include "fop/compound.h"
 
 /* Only clients of several subvolumes gain anything. Rebalance and heal need all bricks. */
 static bool is_below_distribute(const struct xlator *xl)
@@ -67,13 +68,19 @@ void idle_wake(struct xlator *xl, bool wait)
 }
 
 /* 1: it takes an internal lock or a lease, which ends with the connection; -1: it releases one. */
-static int holds_of(enum fop op, const union fop_args *in)
+static int holds_of(enum fop op, const union fop_args *in, const union fop_reply *out)
 {
     enum {
         ENTRYLK_UNLOCK = 1
     };
 
     switch (op) {
+    case FOP_CREATE:
+        return dict_get(out->create.xdata, COMPOUND_DONE_KEY) != NULL;
+    case FOP_XATTROP:
+        if (!dict_get(out->xattrop.xdata, COMPOUND_DONE_KEY))
+            return 0;
+        return dict_get(in->xattrop.xdata, COMPOUND_LOCK_KEY) ? 1 : -1;
     case FOP_INODELK:
         return in->inodelk.lock.type == RANGE_UNLOCK ? -1 : 1;
     case FOP_FINODELK:
@@ -97,7 +104,7 @@ int idle_any(struct xlator *xl, struct call *call, enum fop op, const void *args
         remote->holds++;
     idle_wake(xl, true);
     int ret = remote_any(xl, call, op, args, reply);
-    int change = (ret < 0 ? 0 : holds_of(op, args)) - in_flight;
+    int change = (ret < 0 ? 0 : holds_of(op, args, reply)) - in_flight;
     if (change)
         remote->holds += change;
     return ret;

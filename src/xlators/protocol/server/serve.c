@@ -12,6 +12,7 @@
 #include "graph/ipc.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/server/auth.h"
+#include "xlators/protocol/server/compound.h"
 #include "xlators/protocol/server/lease_grant.h"
 #include "xlators/protocol/server/session.h"
 
@@ -419,7 +420,8 @@ static int serving_call(struct serving *serving)
 {
     struct session *session = serving->session;
 
-    return fence_call(session, &serving->call, serving->op, &serving->args, &serving->reply);
+    return compound_call(fence_call, session, &serving->call, serving->op, &serving->args,
+                         &serving->reply);
 }
 
 /* --- what was done and is asked for again ----------------------------------------------------- */

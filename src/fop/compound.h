@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* xdata keys that make a brick run an internal lock and an XATTROP together with a request
+ * (docs/spec/mortar-compounds.md). */
+#pragma once
+
+/* The lock's domain. XATTROP: take the lock first. CREATE: lock and mark the new file. */
+#define COMPOUND_LOCK_KEY "mortar.lock"
+/* The lock's domain. XATTROP: release the lock afterwards. */
+#define COMPOUND_UNLOCK_KEY "mortar.unlock"
+/* Where the inodelk starts; it reaches to the end. Absent: an entrylk on the whole directory. */
+#define COMPOUND_START_KEY "mortar.lock-start"
+/* CREATE: the lock's owner, and the prefix of the keys that make up the XATTROP's dictionary. */
+#define COMPOUND_OWNER_KEY "mortar.lock-owner"
+#define COMPOUND_MARK_PREFIX "mortar.mark."
+/* In the reply: every step has succeeded. */
+#define COMPOUND_DONE_KEY "mortar.compound"

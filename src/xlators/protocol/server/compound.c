@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/protocol/server/compound.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "fop/compound.h"
+#include "xlators/protocol/server/session.h"
+
+enum {
+    INODELK_TRY = 1,
+    ENTRYLK_UNLOCK = 1,
+    ENTRYLK_TRY = 2,
+};
+
+struct compound {
+    compound_step_fn *step;
+    struct session *session;
+    struct call call;
+    struct inode *inode;
+    const struct dict *xdata;
+    const char *domain;
+};
+
+/* Never waits for another holder. */
+static int set_lock(struct compound *compound, uint32_t type)
+{
+    enum fop op = dict_get(compound->xdata, COMPOUND_START_KEY) ? FOP_INODELK : FOP_ENTRYLK;
+    union fop_args args;
+    union fop_reply reply;
+    int64_t start;
+
+    if (op == FOP_ENTRYLK)
+        args.entrylk = (struct entrylk_args){
+            .inode = compound->inode,
+            .cmd = type == RANGE_UNLOCK ? ENTRYLK_UNLOCK : ENTRYLK_TRY,
+            .type = RANGE_WRITE,
+            .domain = compound->domain,
+        };
+    else if (dict_get_int(compound->xdata, COMPOUND_START_KEY, &start) == 0 && start >= 0)
+        args.inodelk = (struct inodelk_args){
+            .inode = compound->inode,
+            .cmd = INODELK_TRY,
+            .type = type,
+            .lock = { .type = type, .start = (uint64_t)start },
+            .domain = compound->domain,
+        };
+    else
+        return -EINVAL;
+    if (!compound->session->has_internal_locks)
+        sessions_watch_internal(compound->session->server, compound->session);
+    memset(&reply, 0, fop_info[op].reply_size);
+    int ret = compound->step(compound->session, &compound->call, op, &args, &reply);
+    fop_reply_fini(op, &reply);
+    return ret;
+}
+
+static int acknowledge(struct dict **xdata)
+{
+    if (!*xdata)
+        *xdata = dict_new();
+    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, 1) : -ENOMEM;
+}
+
+/* The client does not expect to hold the lock unless it sees the acknowledgement. */
+static int unlock_on_failure(struct compound *compound, int ret)
+{
+    if (ret < 0)
+        (void)set_lock(compound, RANGE_UNLOCK); /* else it ends with the connection */
+    return ret;
+}
+
+static int lock_and_mark(struct compound *compound, const struct xattrop_args *in,
+                         struct xattrop_reply *out)
+{
+    int ret = set_lock(compound, RANGE_WRITE);
+
+    if (ret < 0)
+        return ret;
+    ret = compound->step(compound->session, &compound->call, FOP_XATTROP, in, out);
+    return unlock_on_failure(compound, ret < 0 ? ret : acknowledge(&out->xdata));
+}
+
+static int mark_and_unlock(struct compound *compound, const struct xattrop_args *in,
+                           struct xattrop_reply *out)
+{
+    int ret = compound->step(compound->session, &compound->call, FOP_XATTROP, in, out);
+
+    if (ret >= 0 && set_lock(compound, RANGE_UNLOCK) >= 0)
+        (void)acknowledge(&out->xdata); /* else the client unlocks again */
+    return ret;
+}
+
+/* Copies the pairs whose key has the prefix, without it. */
+static int copy_pairs(struct dict *to, const struct dict *from, const char *prefix)
+{
+    const struct dict_value *value;
+    const char *key;
+    int ret = 0;
+
+    for (uint32_t i = 0; ret == 0 && (key = dict_at(from, i, &value)); i++)
+        if (value->type == DICT_PTR && strncmp(key, prefix, strlen(prefix)) == 0)
+            ret = dict_set_bytes(to, key + strlen(prefix), value->data, value->bytes);
+    return ret;
+}
+
+static int lock_and_mark_created(struct compound *compound, struct dict **ret_xdata)
+{
+    const struct dict_value *owner = dict_get(compound->xdata, COMPOUND_OWNER_KEY);
+    AUTO(dict) deltas = dict_new();
+    const struct xattrop_args in = { .inode = compound->inode, .dict = deltas };
+    struct xattrop_reply out = { 0 };
+
+    if (!*ret_xdata)
+        *ret_xdata = dict_new();
+    if (!deltas || !*ret_xdata)
+        return -ENOMEM;
+    if (!owner || owner->type != DICT_PTR || owner->bytes > sizeof(compound->call.owner.data))
+        return -EINVAL;
+    compound->call.times = 0;
+    compound->call.pid = 0;
+    compound->call.owner.bytes = owner->bytes;
+    memcpy(compound->call.owner.data, owner->data, owner->bytes);
+    int ret = copy_pairs(deltas, compound->xdata, COMPOUND_MARK_PREFIX);
+    if (ret == 0)
+        ret = lock_and_mark(compound, &in, &out);
+    if (ret >= 0) {
+        ret = copy_pairs(*ret_xdata, out.dict, "");
+        ret = unlock_on_failure(compound, ret < 0 ? ret : acknowledge(ret_xdata));
+    }
+    xattrop_reply_fini(&out);
+    return ret;
+}
+
+int compound_call(compound_step_fn *step, struct session *session, struct call *call, enum fop op,
+                  const void *args, void *reply)
+{
+    const struct xattrop_args *xattrop = args;
+    const struct create_args *create = args;
+
+    if (op != FOP_XATTROP && op != FOP_CREATE)
+        return step(session, call, op, args, reply);
+    struct compound compound = {
+        .step = step,
+        .session = session,
+        .call = *call,
+        .inode = op == FOP_XATTROP ? xattrop->inode : NULL,
+        .xdata = op == FOP_XATTROP ? xattrop->xdata : create->xdata,
+    };
+    compound.domain = dict_get_str(compound.xdata, COMPOUND_LOCK_KEY);
+    if (op == FOP_XATTROP && compound.domain)
+        return lock_and_mark(&compound, args, reply);
+    if (op == FOP_XATTROP && (compound.domain = dict_get_str(compound.xdata, COMPOUND_UNLOCK_KEY)))
+        return mark_and_unlock(&compound, args, reply);
+
+    int ret = step(session, call, op, args, reply);
+    if (ret >= 0 && compound.domain && (compound.inode = create->fd->inode))
+        /* The file exists either way; without the acknowledgement the client locks it itself. */
+        (void)lock_and_mark_created(&compound, &((struct create_reply *)reply)->xdata);
+    return ret;
+}
