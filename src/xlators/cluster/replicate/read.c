@@ -64,6 +64,14 @@ static int truncate_opened(struct replicate *rep, struct call *call, const struc
                                &(struct truncate_args){ .inode = in->inode }, &out);
 
     truncate_reply_fini(&out);
+    if (!replica_is_absent(ret) || !dict_get(in->xdata, "mortar.again"))
+        return ret;
+
+    /* The file has no name any more, so only its descriptor leads to it. */
+    struct ftruncate_reply by_fd = { 0 };
+    ret = replicate_change(rep, call, FOP_FTRUNCATE, &(struct ftruncate_args){ .fd = in->fd },
+                           &by_fd);
+    ftruncate_reply_fini(&by_fd);
     return ret;
 }
 
