@@ -90,6 +90,16 @@ def overlayfs_takes_the_mount_as_its_upper_layer(test, pool, mount):
                "the upper layer")
 
 
+def overlayfs_refuses_a_distributed_volume(test, pool, mount):
+    pool.create("spread", "distribute 2")
+    root = pool.mount("spread").dir
+    test.equal(shell(test, test.fresh_dir("overlay"), f"""
+        mkdir lower merged {root}/upper {root}/work
+        options=lowerdir=lower,upperdir={root}/upper,workdir={root}/work
+        mount -t overlay -o $options overlay merged 2>/dev/null && umount merged || echo refused
+        find {root} -name '.whiteout.*'"""), "refused\n", "it cannot exchange names")
+
+
 def ancestry_path_lists_the_names_of_a_file(test, pool, mount):
     def paths(name):
         value = os.getxattr(mount.dir + name, "glusterfs.ancestry.path")
@@ -122,6 +132,7 @@ def story(test):
                  outdated_name_does_not_open_an_unlinked_file,
                  file_handle_outlives_the_cached_inode,
                  overlayfs_takes_the_mount_as_its_upper_layer,
+                 overlayfs_refuses_a_distributed_volume,
                  ancestry_path_lists_the_names_of_a_file,
                  bricks_see_the_first_87_groups):
         with test.step(case.__name__, limit=300):

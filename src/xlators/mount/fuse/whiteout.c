@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Built from MKNOD and two RENAMEs, so that it works on every volume type. The kernel holds both
+/* Built from MKNOD and two RENAMEs, so that bricks need not know it. The kernel holds both
  * directories' locks, which makes it atomic for this mount; other mounts can see the steps. The
  * whiteout is created first because that step can fail for lack of space. */
 #include "xlators/mount/fuse/whiteout.h"
 
 #include <errno.h>
 #include <stdio.h>
+
+#include "fop/rename_flags.h"
 
 #define TEMPORARY_PREFIX ".whiteout."
 
@@ -42,6 +44,19 @@ static int entry_move(struct request *req, const struct rename_args *args)
     return ret;
 }
 
+/* overlayfs tests for whiteouts when it is mounted, and takes RENAME_EXCHANGE for granted. Where
+ * that is missing it must be refused now, not at the first removal of a directory. `unused` has a
+ * source that does not exist, so nothing moves. */
+static int exchange_check(struct request *req, struct rename_args unused)
+{
+    AUTO(dict) xdata = dict_new();
+
+    if (!xdata || dict_set_int(xdata, RENAME_FLAGS_KEY, RENAME_EXCHANGE) < 0)
+        return -ENOMEM;
+    unused.xdata = xdata;
+    return entry_move(req, &unused) == -EINVAL ? -EINVAL : 0;
+}
+
 int whiteout_rename(struct request *req, const struct rename_args *args)
 {
     char name[sizeof(TEMPORARY_PREFIX) + UUID_TEXT_SIZE], text[UUID_TEXT_SIZE];
@@ -55,7 +70,9 @@ int whiteout_rename(struct request *req, const struct rename_args *args)
 
     gfid_generate(&unique);
     snprintf(name, sizeof(name), TEMPORARY_PREFIX "%s", gfid_format(&unique, text));
-    int ret = whiteout_create(req, args->oldparent, name);
+    int ret = exchange_check(req, into_place);
+    if (ret == 0)
+        ret = whiteout_create(req, args->oldparent, name);
     if (ret < 0)
         return ret;
     ret = entry_move(req, args);
