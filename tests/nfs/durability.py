@@ -84,8 +84,11 @@ def scenario(test):
         return all(state_after_power_failure(test, image) == visible_state(brick.dir)
                    for brick, image in disks)
 
+    def new_file():
+        return client.create(root, str(test.random.random()))
+
     def new_name_is_durable():
-        client.create(root, str(test.random.random()))
+        new_file()
         return is_durable()
 
     pool = cluster.Cluster(test, servers=1)
@@ -99,6 +102,11 @@ def scenario(test):
     with test.step("a user who may not list the directory", limit=120):
         nfs.Client("s1", (7, 7)).create(client.mkdir(root, "drop", 0o733), "f")
         test.check(is_durable(), "the new name is on disk")
+    with test.step("a file that cannot be opened for writing", limit=300):
+        pool[0].gluster("volume", "set", "v", "features.worm", "on")
+        nfs.eventually(test, lambda: nfs.status(client.write, new_file(), b"x"), nfs.ROFS, "worm")
+        client.set(new_file(), mode=0o400)
+        test.check(is_durable(), "its mode is on disk")
     with test.step("nfs.sync-metadata off", limit=300):
         pool[0].gluster("volume", "set", "v", "nfs.sync-metadata", "off")
         nfs.eventually(test, new_name_is_durable, False, "the copies show what is not synced")

@@ -44,6 +44,10 @@ def names_follow_posix(test, client, home, path):
     client.run(nfs.LINK, file, home, "link")
     client.run(nfs.RENAME, directory, "f", directory, "g")
     client.run(nfs.RENAME, home, "d", home, "e")
+    for parent, name in (home, "e"), (directory, "g"):      # kernel clients never send this
+        client.run(nfs.RENAME, parent, name, parent, name)
+    test.equal(status(client.run, nfs.RENAME, home, "e", directory, "x"), nfs.INVAL,
+               "a directory does not move into itself")
     test.equal(client.lookup(directory, "g"), file, "handles survive renames")
     test.equal((client.stat(file).nlink, client.stat(file).fileid),
                (2, os.stat(path + "/e/g").st_ino), "link count and inode number")
