@@ -33,9 +33,11 @@ CASES = {
     "appends": ": >/a/log; for m in a b; do for i in $(seq 50); do echo record >>/$m/log; done & "
                "done; wait; test $(grep -cx record /a/log) = 100",
     "unlinked": "cp /a/f /a/u; exec 3</a/u; rm /a/u; cmp /proc/self/fd/3 /tmp/data",
-    "frozen": "exec 3>/a/w; echo one >&3; fsfreeze --freeze /disk; echo two >&3 & sleep 1; "
+    # Only the writer has its file open: Linux makes a close wait for a write that is under way.
+    "frozen": "rm -f /tmp/go; mkfifo /tmp/go; (echo one; read word </tmp/go; echo two) >/a/w & "
+              "exec 4>/tmp/go; fsfreeze --freeze /disk; echo go >&4; sleep 1; "
               "cmp /tmp/data /b/f; cmp /tmp/data /a/f; fsfreeze --unfreeze /disk; wait; "
-              "exec 3>&-; grep two /b/w",
+              "grep two /b/w",
 }
 
 
