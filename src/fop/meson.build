@@ -6,7 +6,7 @@ fop_gen = custom_target('fop-gen',
     output: ['fop_types.h', 'fop_types.c', 'fop_codec.h', 'fop_codec.c'],
     command: [python, '@INPUT0@', '@INPUT1@', '@OUTDIR@', 'fop'])
 fop_lib = static_library('fop',
-    'call.c',
+    'cache_lease.c', 'call.c',
     'caller.c',
     'iatt.c',
     'lease_message.c',

@@ -12,6 +12,7 @@
 
 #include <stdlib.h>
 
+#include "fop/cache_lease.h"
 #include "fop/cluster_keys.h"
 #include "graph/dump.h"
 #include "graph/upcall.h"
@@ -118,12 +119,23 @@ static bool yield_to_contender(struct replicate *rep, const struct upcall *upcal
     return true;
 }
 
+/* Another client may have blamed a brick. */
+static void note_recall(struct replicate *rep, const struct cache_notice *notice)
+{
+    AUTO(inode) inode = inode_find(rep->xl->graph->inodes, &notice->change->gfid);
+
+    if (inode)
+        sources_invalidate(rep, inode);
+}
+
 static void replicate_event(struct xlator *xl, struct xlator *child, enum xlator_event event,
                             void *data)
 {
     struct replicate *rep = xl->state;
 
     (void)child;
+    if (event == EVENT_CACHE_RECALL)
+        note_recall(rep, data);
     if (event == EVENT_CHILD_UP) {
         bursts_yield_all(rep); /* the next ones include the brick */
         healer_wake(rep->heal);

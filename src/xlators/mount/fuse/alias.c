@@ -126,7 +126,7 @@ static int gfid_dir_lookup_run(struct request *req)
     struct iatt stat = iatt_virtual(GFID_DIR_INO, S_IFDIR | 0555);
     struct fuse_entry_out out;
 
-    entry_out_fill(req, ALIAS_NODE, &stat, &out);
+    entry_out_fill(req, NULL, ALIAS_NODE, &stat, &out);
     return request_reply(req, &out, sizeof(out));
 }
 
@@ -159,7 +159,7 @@ static int file_lookup_run(struct request *req)
     lookup_reply_fini(&out);
     if (ret == -ESTALE) /* of a name: the kernel would ask again */
         ret = -ENOENT;
-    return ret < 0 ? ret : entry_reply(req, &stat);
+    return ret < 0 ? ret : entry_reply(req, NULL, &stat);
 }
 
 /* Its gfids are the bricks' to know, and too many to list. */

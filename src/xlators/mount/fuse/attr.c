@@ -10,6 +10,7 @@
 #include <xxhash.h>
 
 #include "core/env.h"
+#include "xlators/mount/fuse/coherence.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/replaced.h"
@@ -96,17 +97,15 @@ void timeout_fill(double seconds, uint64_t *ret_seconds, uint32_t *ret_nsec)
 
 /* What is reached through .gfid has another name, too: the kernel asks each time whether this one
  * is still right. */
-void entry_out_fill(const struct request *req, uint64_t nodeid, const struct iatt *stat,
-                    struct fuse_entry_out *ret_entry)
+void entry_out_fill(const struct request *req, const char *name, uint64_t nodeid,
+                    const struct iatt *stat, struct fuse_entry_out *ret_entry)
 {
-    const struct fuse_options *options = &req->fuse->options;
-
     *ret_entry = (struct fuse_entry_out){ .nodeid = nodeid };
     /* An address may serve again for another file: this tells file handles of the two apart. */
     memcpy(&ret_entry->generation, &stat->gfid, sizeof(uint32_t));
-    timeout_fill(req->way ? 0 : options->entry_timeout, &ret_entry->entry_valid,
+    timeout_fill(req->way ? 0 : coherence_name_timeout(req, name, false), &ret_entry->entry_valid,
                  &ret_entry->entry_valid_nsec);
-    timeout_fill(options->attribute_timeout, &ret_entry->attr_valid, &ret_entry->attr_valid_nsec);
+    timeout_fill(coherence_attr_timeout(req), &ret_entry->attr_valid, &ret_entry->attr_valid_nsec);
     attr_fill(req->fuse, stat, &ret_entry->attr);
 }
 
@@ -114,7 +113,7 @@ int attr_reply(struct request *req, const struct iatt *stat)
 {
     struct fuse_attr_out out = {};
 
-    timeout_fill(req->fuse->options.attribute_timeout, &out.attr_valid, &out.attr_valid_nsec);
+    timeout_fill(coherence_attr_timeout(req), &out.attr_valid, &out.attr_valid_nsec);
     attr_fill(req->fuse, stat, &out.attr);
     return request_reply(req, &out, sizeof(out));
 }
@@ -181,7 +180,6 @@ static struct wire_sx_time sx_time(const struct iatt_time *time)
 static void statx_fill(struct fuse *fuse, const struct iatt *stat, struct wire_statx_out *out)
 {
     *told_of(fuse, stat) = attr_digest(stat);
-    timeout_fill(fuse->options.attribute_timeout, &out->attr_valid, &out->attr_valid_nsec);
     out->mask = STATX_BASIC_BITS | (stat->flags & IATT_BTIME ? STATX_BTIME_BIT : 0);
     out->blksize = BLOCK_BYTES;
     out->attributes = stat->attributes;
@@ -205,6 +203,7 @@ int statx_reply(struct request *req, const struct iatt *stat)
 {
     struct wire_statx_out out = {};
 
+    timeout_fill(coherence_attr_timeout(req), &out.attr_valid, &out.attr_valid_nsec);
     statx_fill(req->fuse, stat, &out);
     return request_reply(req, &out, sizeof(out));
 }

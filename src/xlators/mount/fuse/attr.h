@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Attributes and entries in the kernel's form.
  *
- *     return entry_reply(req, &out.stat);       // a LOOKUP-like answer; counts the look-up
+ *     return entry_reply(req, name, &out.stat); // a LOOKUP-like answer; counts the look-up
  */
 #pragma once
 
@@ -16,16 +16,16 @@ uint64_t attr_ino(const struct fuse *fuse, const struct iatt *stat) nowait;
 /* Seconds as the kernel wants them. */
 void timeout_fill(double seconds, uint64_t *ret_seconds, uint32_t *ret_nsec) nowait;
 
-void entry_out_fill(const struct request *req, uint64_t nodeid, const struct iatt *stat,
-                    struct fuse_entry_out *ret_entry) nowait;
+void entry_out_fill(const struct request *req, const char *name, uint64_t nodeid,
+                    const struct iatt *stat, struct fuse_entry_out *ret_entry) nowait;
 /* The kernel gives back so many look-ups of that number, or did not take them. */
 void nodeid_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count) nowait;
 
 /* Fills in an entry for the inode of stat, and counts a look-up of it: *ret_inode is referenced.
  * -EIO: stat names no file. */
-must_check int entry_fill(struct request *req, const struct iatt *stat,
+must_check int entry_fill(struct request *req, const char *name, const struct iatt *stat,
                           struct fuse_entry_out *ret_entry, struct inode **ret_inode);
-int entry_reply(struct request *req, const struct iatt *stat);
+int entry_reply(struct request *req, const char *name, const struct iatt *stat);
 int attr_reply(struct request *req, const struct iatt *stat);
 int statx_reply(struct request *req, const struct iatt *stat);
 

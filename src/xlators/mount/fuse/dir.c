@@ -73,7 +73,7 @@ static void plus_fill(struct listing *list, const struct dirent_entry *entry, ui
     struct inode *inode = NULL;
 
     if (!is_dot(entry->name) && entry->stat && !gfid_is_null(&entry->stat->gfid) &&
-        entry_fill(list->req, entry->stat, &out, &inode) < 0)
+        entry_fill(list->req, entry->name, entry->stat, &out, &inode) < 0)
         out = (struct fuse_entry_out){};
     inode_unref(inode); /* the count of look-ups holds it now */
     memcpy(at, &out, sizeof(out));

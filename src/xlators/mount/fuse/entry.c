@@ -9,6 +9,7 @@
 #include "fop/rename_flags.h"
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/coherence.h"
 #include "xlators/mount/fuse/export.h"
 #include "xlators/mount/fuse/file.h"
 #include "xlators/mount/fuse/replaced.h"
@@ -36,8 +37,8 @@ void nodeid_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count)
         export_forget(fuse, nodeid_inode(fuse, nodeid), count);
 }
 
-int entry_fill(struct request *req, const struct iatt *stat, struct fuse_entry_out *ret_entry,
-               struct inode **ret_inode)
+int entry_fill(struct request *req, const char *name, const struct iatt *stat,
+               struct fuse_entry_out *ret_entry, struct inode **ret_inode)
 {
     if (gfid_is_null(&stat->gfid))
         return -EIO;
@@ -49,16 +50,16 @@ int entry_fill(struct request *req, const struct iatt *stat, struct fuse_entry_o
     if (!nodeid)
         return -ENOMEM;
 
-    entry_out_fill(req, nodeid, stat, ret_entry);
+    entry_out_fill(req, name, nodeid, stat, ret_entry);
     *ret_inode = TAKE(inode);
     return 0;
 }
 
-int entry_reply(struct request *req, const struct iatt *stat)
+int entry_reply(struct request *req, const char *name, const struct iatt *stat)
 {
     struct fuse_entry_out out;
     AUTO(inode) inode = NULL;
-    int ret = entry_fill(req, stat, &out, &inode);
+    int ret = entry_fill(req, name, stat, &out, &inode);
 
     if (ret < 0)
         return ret;
@@ -70,11 +71,14 @@ int entry_reply(struct request *req, const struct iatt *stat)
 
 /* --- LOOKUP, FORGET --------------------------------------------------------------------------- */
 /* "No such name", to be remembered for a while. */
-static int negative_reply(struct request *req)
+static int negative_reply(struct request *req, const char *name)
 {
     struct fuse_entry_out out = {};
+    double timeout_s = coherence_name_timeout(req, name, true);
 
-    timeout_fill(req->fuse->options.negative_timeout, &out.entry_valid, &out.entry_valid_nsec);
+    if (timeout_s <= 0)
+        return -ENOENT;
+    timeout_fill(timeout_s, &out.entry_valid, &out.entry_valid_nsec);
     return request_reply(req, &out, sizeof(out));
 }
 
@@ -98,9 +102,9 @@ int lookup_run(struct request *req)
         ret = replaced_lookup(req, &args, &stat);
     else
         replaced_over(req);
-    if (ret == -ENOENT && req->fuse->options.negative_timeout > 0 && !req->way)
-        return negative_reply(req);
-    return ret < 0 ? ret : entry_reply(req, &stat);
+    if (ret == -ENOENT && !req->way)
+        return negative_reply(req, name);
+    return ret < 0 ? ret : entry_reply(req, name, &stat);
 }
 
 int forget_run(struct request *req)
@@ -166,7 +170,7 @@ int mknod_run(struct request *req)
     ret = fop_mknod(fuse_child(req->fuse), &req->call, &args, &out);
     struct iatt stat = out.stat;
     mknod_reply_fini(&out);
-    return ret < 0 ? ret : entry_reply(req, &stat);
+    return ret < 0 ? ret : entry_reply(req, name, &stat);
 }
 
 int mkdir_run(struct request *req)
@@ -189,7 +193,7 @@ int mkdir_run(struct request *req)
     ret = fop_mkdir(fuse_child(req->fuse), &req->call, &args, &out);
     struct iatt stat = out.stat;
     mkdir_reply_fini(&out);
-    return ret < 0 ? ret : entry_reply(req, &stat);
+    return ret < 0 ? ret : entry_reply(req, name, &stat);
 }
 
 int symlink_run(struct request *req)
@@ -213,17 +217,18 @@ int symlink_run(struct request *req)
     ret = fop_symlink(fuse_child(req->fuse), &req->call, &args, &out);
     struct iatt stat = out.stat;
     symlink_reply_fini(&out);
-    return ret < 0 ? ret : entry_reply(req, &stat);
+    return ret < 0 ? ret : entry_reply(req, name, &stat);
 }
 
-static int create_reply_send(struct request *req, const struct iatt *stat, struct handle *handle)
+static int create_reply_send(struct request *req, const char *name, const struct iatt *stat,
+                             struct handle *handle)
 {
     struct {
         struct fuse_entry_out entry;
         struct fuse_open_out open;
     } out;
     AUTO(inode) inode = NULL;
-    int ret = entry_fill(req, stat, &out.entry, &inode);
+    int ret = entry_fill(req, name, stat, &out.entry, &inode);
 
     if (ret < 0)
         return ret;
@@ -283,7 +288,7 @@ int create_run(struct request *req)
     if (!handle)
         return -ENOMEM;
     (void)TAKE(fd); /* the handle's now */
-    ret = create_reply_send(req, &stat, handle);
+    ret = create_reply_send(req, name, &stat, handle);
     if (ret < 0)
         handle_free(req->fuse, handle);
     return ret;
@@ -350,6 +355,7 @@ static int rename_do(struct request *req, uint64_t newdir, size_t offset, uint32
         return ret;
 
     struct rename_reply out = {};
+    coherence_note_moved(req->fuse, &args.newparent->gfid, args.newname);
     ret = flags & RENAME_WHITEOUT ? whiteout_rename(req, &args)
                                   : fop_rename(fuse_child(req->fuse), &req->call, &args, &out);
     rename_reply_fini(&out);
@@ -385,5 +391,5 @@ int link_run(struct request *req)
     ret = fop_link(fuse_child(req->fuse), &req->call, &args, &out);
     struct iatt stat = out.stat;
     link_reply_fini(&out);
-    return ret < 0 ? ret : entry_reply(req, &stat);
+    return ret < 0 ? ret : entry_reply(req, args.newname, &stat);
 }

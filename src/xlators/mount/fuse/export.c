@@ -59,13 +59,13 @@ static int handle_lookup_run(struct request *req)
     int ret = fop_lookup(fuse_child(req->fuse), &req->call, &args, &out);
     struct iatt stat = out.stat;
     lookup_reply_fini(&out);
-    return ret < 0 ? ret : entry_reply(req, &stat);
+    return ret < 0 ? ret : entry_reply(req, NULL, &stat);
 }
 
 const struct operation *export_operation(const struct request *req)
 {
     static const struct operation by_handle = { "LOOKUP", handle_lookup_run, 2,
-                                                OP_GROUPS | OP_INODE | OP_ANY_NODEID };
+                                                OP_GROUPS | OP_INODE | OP_ANY_NODEID | OP_CACHED };
 
     bool is_dot = req->in.opcode == FUSE_LOOKUP && strcmp((const char *)req->body, ".") == 0;
     return is_dot ? &by_handle : NULL;

@@ -313,6 +313,7 @@ static int fuse_init(struct xlator *xl)
     fuse->xl = xl;
     fuse->is_sole_writer = option_set_get(&xl->options, "fopen-keep-cache") &&
                            !fuse->options.auto_invalidation;
+    fuse->coherence.has_negative_timeout = option_set_get(&xl->options, "negative-timeout");
     pthread_mutex_init(&fuse->mutex, NULL);
     fcond_init(&fuse->changed);
     fcond_init(&fuse->ending);
@@ -354,6 +355,10 @@ static void fuse_event(struct xlator *xl, struct xlator *child, enum xlator_even
     struct fuse *fuse = xl->state;
 
     (void)child;
+    if (event == EVENT_CACHE_RECALL) {
+        coherence_recall(fuse, data);
+        return;
+    }
     if (event == EVENT_CHILD_UP || event == EVENT_CHILD_DOWN) {
         HOLD(&fuse->mutex);
         fuse->child_up = event == EVENT_CHILD_UP;

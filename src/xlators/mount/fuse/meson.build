@@ -2,6 +2,7 @@
 xlator_sources += files(
     'alias.c',
     'attr.c',
+    'coherence.c',
     'device.c',
     'dir.c',
     'entry.c',

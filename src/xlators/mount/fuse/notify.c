@@ -34,7 +34,7 @@ static struct pool *forgetters_get(void)
 
 /* --- what is old ------------------------------------------------------------------------------ */
 /* offset: -1 for the attributes alone, which waits for nobody. */
-static void invalidate(struct fuse *fuse, const struct inode *inode, int64_t offset, int64_t bytes)
+static bool invalidate(struct fuse *fuse, const struct inode *inode, int64_t offset, int64_t bytes)
 {
     struct fuse_notify_inval_inode_out what = { .ino = inode_nodeid(inode),
                                                 .off = offset,
@@ -43,13 +43,39 @@ static void invalidate(struct fuse *fuse, const struct inode *inode, int64_t off
                                    .error = FUSE_NOTIFY_INVAL_INODE };
     struct iovec iov[] = { { &out, sizeof(out) }, { &what, sizeof(what) } };
 
-    /* it does not know the inode: as good */
-    (void)device_write(fuse, fuse->devices[0].fd, iov, 2);
+    return device_write(fuse, fuse->devices[0].fd, iov, 2) != -ENOENT;
 }
 
-void kernel_forget_attributes(struct fuse *fuse, const struct inode *inode)
+bool kernel_forget_attributes(struct fuse *fuse, const struct inode *inode)
 {
-    invalidate(fuse, inode, -1, 0);
+    return invalidate(fuse, inode, -1, 0);
+}
+
+struct old_name {
+    struct fuse *fuse;
+    uint64_t dir_nodeid;
+    const char *name;
+};
+
+static void forget_name_hop(void *arg)
+{
+    const struct old_name *frame = arg;
+    size_t bytes = strlen(frame->name) + 1;
+    struct fuse_notify_inval_entry_out what = { .parent = frame->dir_nodeid,
+                                                .namelen = (uint32_t)bytes - 1 };
+    struct fuse_out_header out = { .len = (uint32_t)(sizeof(out) + sizeof(what) + bytes),
+                                   .error = FUSE_NOTIFY_INVAL_ENTRY };
+    struct iovec iov[] = { { &out, sizeof(out) },
+                           { &what, sizeof(what) },
+                           { (void *)(uintptr_t)frame->name, bytes } };
+
+    (void)device_write(frame->fuse, frame->fuse->devices[0].fd, iov, 3); /* it may not know it */
+}
+
+void kernel_forget_name(struct fuse *fuse, uint64_t dir_nodeid, const char *name)
+{
+    struct old_name frame = { fuse, dir_nodeid, name };
+    hop(forgetters_get(), forget_name_hop, &frame);
 }
 
 struct forgetting {

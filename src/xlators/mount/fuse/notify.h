@@ -7,8 +7,10 @@
 
 #include "xlators/mount/fuse/request.h"
 
-/* It asks for the attributes again. */
-void kernel_forget_attributes(struct fuse *fuse, const struct inode *inode);
+/* It looks the name up again. Waits for the directory's lock. */
+void kernel_forget_name(struct fuse *fuse, uint64_t dir_nodeid, const char *name);
+/* It asks for the attributes again. false: it does not know the inode. */
+bool kernel_forget_attributes(struct fuse *fuse, const struct inode *inode);
 /* And drops what it has cached of the data from that offset on; its own changes are written back
  * first. */
 void kernel_forget_file(struct fuse *fuse, const struct inode *inode, uint64_t offset);

@@ -9,6 +9,7 @@
 #include "core/env.h"
 #include "graph/gate.h"
 #include "xlators/mount/fuse/alias.h"
+#include "xlators/mount/fuse/coherence.h"
 #include "xlators/mount/fuse/device.h"
 #include "xlators/mount/fuse/export.h"
 #include "xlators/mount/fuse/subjects.h"
@@ -24,18 +25,18 @@ enum {
 /* --- the operations of the protocol ----------------------------------------------------------- */
 #define IN(type) sizeof(struct fuse_##type)
 static const struct operation operations[] = {
-    [FUSE_LOOKUP] = { "LOOKUP", lookup_run, 2, OP_GROUPS },
+    [FUSE_LOOKUP] = { "LOOKUP", lookup_run, 2, OP_GROUPS | OP_CACHED },
     [FUSE_FORGET] = { "FORGET", forget_run, IN(forget_in), OP_INLINE | OP_NO_REPLY },
-    [FUSE_GETATTR] = { "GETATTR", getattr_run, IN(getattr_in), OP_INODE },
-    [FUSE_SETATTR] = { "SETATTR", setattr_run, IN(setattr_in), OP_GROUPS | OP_INODE },
+    [FUSE_GETATTR] = { "GETATTR", getattr_run, IN(getattr_in), OP_INODE | OP_CACHED },
+    [FUSE_SETATTR] = { "SETATTR", setattr_run, IN(setattr_in), OP_GROUPS | OP_INODE | OP_CACHED },
     [FUSE_READLINK] = { "READLINK", readlink_run, 0, OP_GROUPS | OP_INODE },
-    [FUSE_SYMLINK] = { "SYMLINK", symlink_run, 4, OP_GROUPS },
-    [FUSE_MKNOD] = { "MKNOD", mknod_run, IN(mknod_in) + 2, OP_GROUPS },
-    [FUSE_MKDIR] = { "MKDIR", mkdir_run, IN(mkdir_in) + 2, OP_GROUPS },
+    [FUSE_SYMLINK] = { "SYMLINK", symlink_run, 4, OP_GROUPS | OP_CACHED },
+    [FUSE_MKNOD] = { "MKNOD", mknod_run, IN(mknod_in) + 2, OP_GROUPS | OP_CACHED },
+    [FUSE_MKDIR] = { "MKDIR", mkdir_run, IN(mkdir_in) + 2, OP_GROUPS | OP_CACHED },
     [FUSE_UNLINK] = { "UNLINK", unlink_run, 2, OP_GROUPS },
     [FUSE_RMDIR] = { "RMDIR", rmdir_run, 2, OP_GROUPS },
-    [FUSE_RENAME] = { "RENAME", rename_run, IN(rename_in) + 4, OP_GROUPS },
-    [FUSE_LINK] = { "LINK", link_run, IN(link_in) + 2, OP_GROUPS },
+    [FUSE_RENAME] = { "RENAME", rename_run, IN(rename_in) + 4, OP_GROUPS | OP_CACHED },
+    [FUSE_LINK] = { "LINK", link_run, IN(link_in) + 2, OP_GROUPS | OP_CACHED },
     [FUSE_OPEN] = { "OPEN", open_run, IN(open_in), OP_GROUPS | OP_INODE },
     [FUSE_READ] = { "READ", read_run, IN(read_in), 0 },
     [FUSE_WRITE] = { "WRITE", write_run, IN(write_in), 0 },
@@ -57,7 +58,7 @@ static const struct operation operations[] = {
     [FUSE_SETLK] = { "SETLK", setlk_run, IN(lk_in), 0 },
     [FUSE_SETLKW] = { "SETLKW", setlkw_run, IN(lk_in), OP_SIGNALS },
     [FUSE_ACCESS] = { "ACCESS", access_run, IN(access_in), OP_GROUPS | OP_INODE },
-    [FUSE_CREATE] = { "CREATE", create_run, IN(create_in) + 2, OP_GROUPS },
+    [FUSE_CREATE] = { "CREATE", create_run, IN(create_in) + 2, OP_GROUPS | OP_CACHED },
     [FUSE_INTERRUPT] = { "INTERRUPT", interrupt_run, IN(interrupt_in), OP_INLINE | OP_NO_REPLY },
     [FUSE_BMAP] = { "BMAP", unsupported_run, 0, OP_EARLY },
     [FUSE_DESTROY] = { "DESTROY", destroy_run, 0, OP_EARLY },
@@ -66,13 +67,13 @@ static const struct operation operations[] = {
     [FUSE_BATCH_FORGET] = { "BATCH_FORGET", batch_forget_run, IN(batch_forget_in),
                             OP_INLINE | OP_NO_REPLY },
     [FUSE_FALLOCATE] = { "FALLOCATE", fallocate_run, IN(fallocate_in), 0 },
-    [FUSE_READDIRPLUS] = { "READDIRPLUS", readdirplus_run, IN(read_in), OP_GROUPS },
-    [FUSE_RENAME2] = { "RENAME2", rename2_run, IN(rename2_in) + 4, OP_GROUPS },
+    [FUSE_READDIRPLUS] = { "READDIRPLUS", readdirplus_run, IN(read_in), OP_GROUPS | OP_CACHED },
+    [FUSE_RENAME2] = { "RENAME2", rename2_run, IN(rename2_in) + 4, OP_GROUPS | OP_CACHED },
     [FUSE_LSEEK] = { "LSEEK", lseek_run, IN(lseek_in), OP_SPARE },
     [FUSE_COPY_FILE_RANGE] = { "COPY_FILE_RANGE", copy_file_range_run, IN(copy_file_range_in), 0 },
     [FUSE_SYNCFS] = { "SYNCFS", unsupported_run, 0, OP_EARLY },
     [FUSE_TMPFILE] = { "TMPFILE", unsupported_run, 0, OP_EARLY },
-    [WIRE_STATX] = { "STATX", statx_run, sizeof(struct wire_statx_in), OP_INODE },
+    [WIRE_STATX] = { "STATX", statx_run, sizeof(struct wire_statx_in), OP_INODE | OP_CACHED },
     [WIRE_COPY_FILE_RANGE_64] = { "COPY_FILE_RANGE_64", copy_file_range_64_run,
                                   IN(copy_file_range_in), 0 },
 };
@@ -561,6 +562,8 @@ static int operation_run(struct request *req)
 
     if (needs_groups)
         groups_fill(req, false);
+    if (req->operation->flags & OP_CACHED)
+        coherence_begin(req);
     int ret = req->operation->run(req);
     if ((ret == -EACCES || ret == -EPERM) && needs_groups && req->groups_remembered) {
         groups_fill(req, true);

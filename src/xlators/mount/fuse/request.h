@@ -12,6 +12,7 @@
 #pragma once
 
 #include "core/dict.h"
+#include "fop/cache_lease.h"
 #include "fop/call.h"
 #include "graph/fop_call.h"
 #include "xlators/mount/fuse/ring.h"
@@ -25,6 +26,7 @@ enum operation_flags {
     OP_NO_REPLY = 16,
     OP_INODE = 32, /* names no entry: "no such file" is about the inode that the kernel knew */
     OP_ANY_NODEID = 128, /* its nodeid need not name a live inode */
+    OP_CACHED = 256,     /* the kernel caches its reply */
     OP_SPARE = 64, /* the kernel does well without it: after ENOSYS it does not ask again */
 };
 
@@ -49,6 +51,8 @@ struct request {
     LIST_ENTRY(request) link;
     struct call call;
     struct call_cancel cancel;
+    struct cache_cover cover; /* see coherence.h, as the next */
+    uint64_t recalls_before;
     struct subjects subjects;
     struct group_list *groups;
     struct ring_entry *entry; /* came over io_uring; NULL: over the device */

@@ -14,6 +14,7 @@
 
 #include "core/buf.h"
 #include "core/sync.h"
+#include "xlators/mount/fuse/coherence.h"
 #include "xlators/mount/fuse/fuse.h"
 #include "xlators/mount/fuse/fuse_wire.h"
 #include "xlators/mount/fuse/groups.h"
@@ -144,6 +145,7 @@ struct fuse {
     struct ring_queue *ring_queues; /* one a processor; NULL: not used */
     struct group_cache groups;
     struct tree tree;
+    struct coherence coherence;
     pthread_mutex_t aliases_mutex;
     void *aliases; /* see alias.h; under it, as the next */
     uint64_t alias_ways;

@@ -137,7 +137,7 @@ static int node_reply(struct request *req, const char *path, mode_t mode)
     if (!node)
         return -ENOMEM;
 
-    entry_out_fill(req, node_number(node), &stat, &out);
+    entry_out_fill(req, NULL, node_number(node), &stat, &out);
     int ret = request_reply(req, &out, sizeof(out));
     if (ret < 0)
         tree_forget(req->fuse, out.nodeid, 1); /* the kernel did not take it */

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/coherence.h"
+
+#include "xlators/mount/fuse/notify.h"
+
+#define CONTENDED_NS (5 * NS_PER_S)
+/* The kernel starts a timeout when the caller runs again, which may be much later. */
+#define LATE_NS (10 * NS_PER_S)
+#define RETRY_NS (200 * NS_PER_US)
+
+enum {
+    TICK_SHIFT = 24
+};
+
+static uint32_t tick_of(uint64_t ns)
+{
+    return (uint32_t)(ns >> TICK_SHIFT) + 1;
+}
+
+/* The time of a stored tick, or 0. Ticks wrap after two years. */
+static uint64_t time_of(uint32_t tick, uint64_t now_ns)
+{
+    int64_t ticks = (int32_t)(tick - tick_of(now_ns)) + 1;
+
+    return tick ? (uint64_t)MAX((int64_t)now_ns + ticks * (1 << TICK_SHIFT), 0) : 0;
+}
+
+static _Atomic uint32_t *expiry_of(struct fuse *fuse, const gfid_t *dir, const char *name,
+                                   bool is_missing)
+{
+    return &fuse->coherence.name_expiry[is_missing][cache_name_hash(dir, name) % COHERENCE_NAMES];
+}
+
+static _Atomic uint32_t *contention_of(struct fuse *fuse, const gfid_t *dir)
+{
+    return &fuse->coherence.contended_until[cache_bucket(dir) % COHERENCE_DIRS];
+}
+
+/* --- timeouts --------------------------------------------------------------------------------- */
+
+void coherence_begin(struct request *req)
+{
+    req->recalls_before = req->fuse->coherence.recalls;
+    req->cover = (struct cache_cover){ CACHE_UNLEASED, CACHE_UNLEASED };
+    req->call.cover = &req->cover;
+}
+
+static bool is_leased(const struct request *req, uint64_t until_ns)
+{
+    return req->call.cover && until_ns != CACHE_UNLEASED;
+}
+
+/* A longer timeout than the default is an explicit choice of speed over coherence. */
+static bool follows_leases(double timeout_s)
+{
+    return timeout_s * NS_PER_S <= CACHE_KERNEL_NS;
+}
+
+static double covered(const struct request *req, uint64_t until_ns, double timeout_s)
+{
+    uint64_t now_ns = env_now_ns();
+
+    if (now_ns >= until_ns || req->fuse->coherence.recalls != req->recalls_before)
+        return 0;
+    return MIN(timeout_s, (double)(until_ns - now_ns) / NS_PER_S);
+}
+
+double coherence_attr_timeout(const struct request *req)
+{
+    double timeout_s = req->fuse->options.attribute_timeout;
+    uint64_t until_ns = req->cover.attr_until_ns;
+
+    return is_leased(req, until_ns) && follows_leases(timeout_s) ? covered(req, until_ns, timeout_s)
+                                                                 : timeout_s;
+}
+
+double coherence_name_timeout(const struct request *req, const char *name, bool is_missing)
+{
+    struct fuse *fuse = req->fuse;
+    const struct fuse_options *options = &fuse->options;
+    double timeout_s = is_missing ? options->negative_timeout : options->entry_timeout;
+    uint64_t until_ns = req->cover.name_until_ns, now_ns = env_now_ns();
+
+    if (!name || !is_leased(req, until_ns))
+        return timeout_s;
+    if (is_missing && !fuse->coherence.has_negative_timeout)
+        timeout_s = MIN(options->entry_timeout, (double)CACHE_KERNEL_NS / NS_PER_S);
+    const gfid_t *dir = &request_inode(req)->gfid;
+    if (follows_leases(timeout_s) && now_ns < time_of(*contention_of(fuse, dir), now_ns))
+        return 0;
+    /* Stored before `covered` reads the count of recalls, so one of the two sees the other. */
+    *expiry_of(fuse, dir, name, is_missing) = tick_of(now_ns + CACHE_KERNEL_NS);
+    return follows_leases(timeout_s) ? covered(req, until_ns, timeout_s) : timeout_s;
+}
+
+void coherence_note_moved(struct fuse *fuse, const gfid_t *dir, const char *name)
+{
+    *expiry_of(fuse, dir, name, false) = tick_of(env_now_ns() + CACHE_KERNEL_NS);
+}
+
+/* --- names ------------------------------------------------------------------------------------ */
+
+struct name_job {
+    struct fuse *fuse;
+    uint64_t dir_nodeid, until_ns;
+    unsigned refs; /* under fuse->mutex, as the next two */
+    bool is_done;
+    struct fcond done;
+    char name[];
+};
+
+static void name_job_unref_locked(struct name_job *job)
+{
+    if (--job->refs == 0)
+        free(job);
+}
+
+static void name_job_run(void *arg)
+{
+    struct name_job *job = arg;
+    struct fuse *fuse = job->fuse;
+
+    kernel_forget_name(fuse, job->dir_nodeid, job->name);
+    {
+        HOLD(&fuse->mutex);
+        job->is_done = true;
+        fcond_wake_all(&job->done);
+        name_job_unref_locked(job);
+    }
+    fuse_fiber_leave(fuse);
+}
+
+static void name_job_wait(void *arg)
+{
+    struct name_job *job = arg;
+
+    HOLD(&job->fuse->mutex);
+    while (!job->is_done && fcond_wait_until(&job->done, &job->fuse->mutex, "name in the kernel",
+                                             job->until_ns) == 0)
+        ;
+    name_job_unref_locked(job);
+}
+
+static int name_job_start(struct fuse *fuse, const struct inode *dir,
+                          const struct cache_notice *notice, uint64_t until_ns)
+{
+    size_t bytes = strlen(notice->change->name) + 1;
+    struct name_job *job = calloc(1, sizeof(*job) + bytes);
+
+    if (!job)
+        return -ENOMEM;
+    *job = (struct name_job){ fuse, inode_nodeid(dir), until_ns, .refs = 2 };
+    fcond_init(&job->done);
+    memcpy(job->name, notice->change->name, bytes);
+    fuse_fiber_enter(fuse);
+    if (fiber_start("fuse forget name", name_job_run, job) < 0) {
+        fuse_fiber_leave(fuse);
+        job->refs--;
+    }
+    if (fgroup_start(notice->pending, "fuse recall", name_job_wait, job) < 0)
+        name_job_wait(job);
+    return 0;
+}
+
+/* An added name can only contradict a negative entry. Dropping a positive one for no reason would
+ * detach what is mounted on it, for example when self-heal creates a directory on one brick. */
+static void recall_name(struct fuse *fuse, const struct inode *dir,
+                        const struct cache_notice *notice)
+{
+    const struct cache_change *change = notice->change;
+    uint64_t now_ns = env_now_ns();
+    uint64_t expiry_ns = time_of(*expiry_of(fuse, &dir->gfid, change->name, true), now_ns);
+    bool has_long_timeouts = !follows_leases(fuse->options.entry_timeout) ||
+                             !follows_leases(fuse->options.negative_timeout);
+
+    *contention_of(fuse, &dir->gfid) = tick_of(now_ns + CONTENDED_NS);
+    if (change->kind == CHANGE_NAME_REMOVED)
+        expiry_ns = MAX(expiry_ns,
+                        time_of(*expiry_of(fuse, &dir->gfid, change->name, false), now_ns));
+    if (!expiry_ns || (now_ns >= expiry_ns + LATE_NS && !has_long_timeouts))
+        return;
+    uint64_t until_ns = expiry_ns + CACHE_MARGIN_NS;
+    if (name_job_start(fuse, dir, notice, until_ns) < 0 && now_ns < until_ns)
+        env_sleep(until_ns - now_ns);
+}
+
+/* --- attributes ------------------------------------------------------------------------------- */
+
+struct attr_job {
+    struct fuse *fuse;
+    struct inode *inode;
+};
+
+/* The kernel has been sent the inode, but its caller has not run yet to take it in. */
+static void attr_job_run(void *arg)
+{
+    AUTO_FREE struct attr_job *job = arg;
+    AUTO(inode) inode = job->inode;
+    uint64_t until_ns = env_now_ns() + CACHE_KERNEL_NS;
+
+    do
+        env_sleep(RETRY_NS);
+    while (inode->lookups > 0 && !job->fuse->stopping && env_now_ns() < until_ns &&
+           !kernel_forget_attributes(job->fuse, inode));
+    fuse_fiber_leave(job->fuse);
+}
+
+/* The kernel drops a file's pages when it finds that the attributes have changed. */
+static void recall_attributes(struct fuse *fuse, struct inode *inode,
+                              const struct cache_notice *notice)
+{
+    if (kernel_forget_attributes(fuse, inode))
+        return;
+    struct attr_job *job = malloc(sizeof(*job));
+    if (!job)
+        return;
+    *job = (struct attr_job){ fuse, inode_ref(inode) };
+    fuse_fiber_enter(fuse);
+    if (fgroup_start(notice->pending, "fuse recall", attr_job_run, job) < 0)
+        attr_job_run(job);
+}
+
+void coherence_recall(struct fuse *fuse, const struct cache_notice *notice)
+{
+    fuse->coherence.recalls++;
+    AUTO(inode) inode = inode_find(fuse->xl->graph->inodes, &notice->change->gfid);
+
+    if (!inode || !fuse->ready || fuse->stopping || fuse->end_seen ||
+        (inode->lookups == 0 && inode != fuse->root))
+        return;
+    if (notice->change->name)
+        recall_name(fuse, inode, notice);
+    else
+        recall_attributes(fuse, inode, notice);
+}

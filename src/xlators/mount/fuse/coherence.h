@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Keeps the kernel's caches of names and attributes as current as the bricks' cache leases
+ * (docs/spec/mortar-cache.md).
+ *
+ * A timeout never exceeds what the leases cover, and a recall invalidates what the kernel holds.
+ * Invalidating a name needs the directory's lock, which an operation of this mount may hold while
+ * it waits for the client that is recalling. So a recall waits at most until the name has expired,
+ * and a directory that other clients are changing gets no timeouts for a while. */
+#pragma once
+
+#include "fop/cache_lease.h"
+
+struct fuse;
+struct request;
+
+enum {
+    COHERENCE_NAMES = 1 << 16,
+    COHERENCE_DIRS = 1 << 10,
+};
+
+struct coherence { /* the tables are indexed by hash, and hold env's clock in 2^24 ns units */
+    _Atomic uint64_t recalls;
+    _Atomic uint32_t name_expiry[2][COHERENCE_NAMES]; /* [1]: of missing names */
+    _Atomic uint32_t contended_until[COHERENCE_DIRS];
+    bool has_negative_timeout; /* the option is given */
+};
+
+/* Before a handler whose reply the kernel caches. */
+void coherence_begin(struct request *req) nowait;
+/* The timeouts of the reply, in seconds. Ask after counting the kernel's reference to the inode.
+ * name is an entry of the request's directory, or NULL. */
+double coherence_attr_timeout(const struct request *req) nowait;
+double coherence_name_timeout(const struct request *req, const char *name, bool is_missing) nowait;
+/* Before a rename, which moves the kernel's entry to this name. */
+void coherence_note_moved(struct fuse *fuse, const gfid_t *dir, const char *name) nowait;
+
+/* EVENT_CACHE_RECALL. */
+void coherence_recall(struct fuse *fuse, const struct cache_notice *notice);
