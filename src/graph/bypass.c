@@ -15,6 +15,13 @@ static unsigned allowed_by(struct xlator *xl, struct inode *inode, struct xlator
     return *ret_child || xl->child_count == 0 ? allowed : 0;
 }
 
+unsigned bypass_of(struct xlator *xl, struct inode *inode)
+{
+    struct xlator *child;
+
+    return allowed_by(xl, inode, &child);
+}
+
 unsigned bypass_allowed(struct xlator *top, struct inode *inode, struct xlator **ret_leaf)
 {
     unsigned allowed = BYPASS_ALL;

@@ -31,6 +31,8 @@ static inline unsigned bypass_of_open(uint32_t flags)
     return rights[flags & O_ACCMODE];
 }
 
+/* What one translator allows. */
+unsigned bypass_of(struct xlator *xl, struct inode *inode) nowait;
 /* What every translator from top down to the file's leaf allows. *ret_leaf is the last translator
  * that could be determined. Call inside the graph's gate. */
 unsigned bypass_allowed(struct xlator *top, struct inode *inode, struct xlator **ret_leaf) nowait;

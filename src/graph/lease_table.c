@@ -10,10 +10,12 @@
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static LIST_HEAD(, lease_entry) entries; /* newest first */
+static _Atomic uint64_t writers_ended;
 
 static bool matches(const struct lease_entry *entry, const struct lease_filter *filter)
 {
     return (!filter->inode || entry->inode == filter->inode) &&
+           (!filter->gfid || gfid_equal(&entry->inode->gfid, filter->gfid)) &&
            (!filter->holder || entry->holder == filter->holder) &&
            (!filter->holder_pid || entry->holder_pid == *filter->holder_pid) &&
            (!filter->is_pinned || (entry->rights & BYPASS_PINNED)) &&
@@ -30,7 +32,13 @@ void lease_table_add(struct lease_entry *entry)
 void lease_table_remove(struct lease_entry *entry)
 {
     HOLD(&mutex);
+    writers_ended += (entry->rights & BYPASS_WRITE) != 0;
     LIST_REMOVE(entry, link);
+}
+
+uint64_t lease_table_writers_ended(void)
+{
+    return writers_ended;
 }
 
 bool lease_table_has_holder(const struct lease_entry *entry)

@@ -26,6 +26,7 @@ struct lease_entry {
 /* Selects leases. A field that is zero matches all. */
 struct lease_filter {
     const struct inode *inode;
+    const gfid_t *gfid;
     const void *holder;
     const int32_t *holder_pid;
     unsigned rights; /* any of these */
@@ -42,6 +43,8 @@ struct lease_info {
 
 void lease_table_add(struct lease_entry *entry) nowait;
 void lease_table_remove(struct lease_entry *entry) nowait;
+/* How many write leases have been removed so far. */
+uint64_t lease_table_writers_ended(void) nowait;
 bool lease_table_has_holder(const struct lease_entry *entry) nowait;
 
 /* The holder gives one lease back, which also acknowledges a recall. */

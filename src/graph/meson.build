@@ -5,9 +5,11 @@ graph_gen = custom_target('graph-gen',
     command: [python, '@INPUT0@', '@INPUT1@', '@OUTDIR@', 'graph'])
 graph_sources = files(
     'bypass.c',
+    'cache_policy.c',
     'dump.c',
     'empty.c',
     'fanout.c',
+    'footprint.c',
     'gate.c',
     'halt.c',
     'held_lease.c',

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "graph/cache_policy.h"
 #include "graph/xlator.h"
 
 /* Defined by the translators. */
@@ -57,6 +58,11 @@ static const struct {
     { "features/upcall", { 0 }, &xlator_features_upcall },
     { "features/utime", { 0 }, &xlator_features_utime },
     { "features/worm", { 0 }, &xlator_features_worm },
+    { "performance/io-cache", { 0 }, &xlator_performance_io_cache },
+    { "performance/md-cache", { "performance/stat-prefetch" }, &xlator_performance_md_cache },
+    { "performance/nl-cache", { 0 }, &xlator_performance_nl_cache },
+    { "performance/open-behind", { 0 }, &xlator_performance_open_behind },
+    { "performance/quick-read", { 0 }, &xlator_performance_quick_read },
     { "performance/io-threads", { 0 }, &xlator_performance_io_threads },
     { "performance/read-ahead", { 0 }, &xlator_performance_read_ahead },
     { "performance/write-behind", { 0 }, &xlator_performance_write_behind },

@@ -27,9 +27,14 @@ volume cache
     subvolumes p
 end-volume
 
+volume links
+    type performance/symlink-cache
+    subvolumes cache
+end-volume
+
 volume top
     type debug/io-stats
-%s    subvolumes cache
+%s    subvolumes links
 end-volume
 """
 
@@ -98,7 +103,7 @@ def starts_and_stops(test, local):
                "the log's first line\n" + first)
     test.check("Final graph:\n+-----" in read(local.log), "the graph in the log")
     test.check("  2:     type storage/posix\n" in read(local.log), "with line numbers")
-    test.check("performance/md-cache is empty: " in read(local.log), "what is empty says so")
+    test.check("performance/symlink-cache is empty: " in read(local.log), "what is empty says so")
 
     second = subprocess.run(local.argv(), stdin=subprocess.DEVNULL, capture_output=True, text=True,
                             timeout=60, check=False)

@@ -220,14 +220,17 @@ static void on_event(struct graph *graph, enum xlator_event event, void *data)
 
 static const char running[] = SINK
     "volume cache type performance/md-cache option md-cache-timeout 1 subvolumes leaf end-volume\n"
-    "volume top type debug/io-stats option log-level INFO subvolumes cache end-volume\n";
+    "volume links type performance/symlink-cache subvolumes cache end-volume\n"
+    "volume top type debug/io-stats option log-level INFO subvolumes links end-volume\n";
 
 static void life_story(void *arg)
 {
     AUTO(volfile) again = parse(SINK "volume cache type performance/stat-prefetch "
                                      "option md-cache-timeout 600 option log-level DEBUG "
                                      "subvolumes leaf end-volume\n"
-                                     "volume top type debug/io-stats subvolumes cache end-volume");
+                                     "volume links type performance/symlink-cache "
+                                     "subvolumes cache end-volume\n"
+                                     "volume top type debug/io-stats subvolumes links end-volume");
     AUTO(volfile) wrong = parse(SINK "volume cache type performance/md-cache "
                                      "option md-cache-timeout long subvolumes leaf end-volume\n"
                                      "volume top type debug/io-stats subvolumes cache end-volume");
@@ -242,7 +245,7 @@ static void life_story(void *arg)
     graph->on_event = on_event;
     graph->on_event_arg = &ups;
     CHECK(graph_init(graph) == 0);
-    CHECK(strstr(log_text(), "performance/md-cache is empty: the kernel caches attributes"));
+    CHECK(strstr(log_text(), "performance/symlink-cache is empty: the kernel caches links"));
     CHECK(graph_start(graph) == 0);
     CHECK(ups == 1);
     CHECK(graph->top->target[FOP_STATFS].xl != graph_find(graph, "cache")); /* never entered */
@@ -261,7 +264,7 @@ static void life_story(void *arg)
     struct dump dump = { .out = open_memstream(&text, &bytes) };
     graph_dump(graph, &dump);
     fclose(dump.out);
-    CHECK(strstr(text, "[performance/md-cache.cache]\nempty=the kernel caches"));
+    CHECK(strstr(text, "[performance/symlink-cache.links]\nempty=the kernel caches"));
     free(text);
     graph_stop(graph);
     graph_free(graph);

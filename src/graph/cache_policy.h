@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What a client caches. There is one cache, in protocol/client. The translators md-cache, nl-cache,
+ * quick-read, io-cache and open-behind have no operations: they configure the cache of the
+ * connections below them (docs/guide/caching.md). */
+#pragma once
+
+#include "graph/xlator.h"
+
+enum {
+    CACHE_XATTR_LIST_BYTES = 512
+};
+
+/* An age is how long something is used without asking the brick; 0: it is not cached. Ages only
+ * bound how long a change that bypasses the brick process stays unseen. */
+struct cache_policy {
+    uint64_t bytes_max; /* this connection's share */
+    uint64_t metadata_age_ns, missing_age_ns, data_age_ns;
+    uint64_t small_file_bytes;               /* files up to this size are cached whole */
+    uint64_t file_bytes_min, file_bytes_max; /* and so are the pages of files in this range */
+    bool defers_opens;
+    char xattrs[CACHE_XATTR_LIST_BYTES]; /* fetched with the attributes; separated by commas */
+};
+
+/* Reads the options of the connection's ancestors. Never waits, so no edit can interfere. */
+void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_policy) nowait;
+
+extern const struct xlator_type xlator_performance_io_cache, xlator_performance_md_cache,
+    xlator_performance_nl_cache, xlator_performance_open_behind, xlator_performance_quick_read;
