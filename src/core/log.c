@@ -300,11 +300,9 @@ static void copy_to_stderr_locked(const struct log_source *source, const char *t
 
 static bool is_wanted(enum log_level level, const struct log_source *source)
 {
-    enum log_level limit = source && source->level != LOG_NONE
-                               ? __atomic_load_n(&source->level, __ATOMIC_RELAXED)
-                               : log_get_level();
+    enum log_level own = source ? __atomic_load_n(&source->level, __ATOMIC_RELAXED) : LOG_NONE;
 
-    return level <= limit;
+    return level <= (own != LOG_NONE ? own : log_get_level());
 }
 
 void log_write(enum log_level level, const char *name, const struct log_source *source, int msg_id,
