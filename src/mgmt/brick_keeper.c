@@ -20,6 +20,8 @@
 
 #include "mgmt/store.h"
 
+extern void __lsan_ignore_object(const void *object) __attribute__((weak));
+
 enum {
     STARTS_MAX = 8,      /* at once */
     TURN_LIMIT_S = 10,   /* no turn for so long: those who have them hang, and others go on */
@@ -278,8 +280,12 @@ static void keeper_watch(struct keeper *keeper)
         env_sleep(NS_PER_S); /* and found again by its pid file */
         return;
     }
-    if (!keeper_watch_end(keeper))
+    if (!keeper_watch_end(keeper)) {
+        /* The brick outlives glusterd, so death_run still has its reference at exit. */
+        if (__lsan_ignore_object)
+            __lsan_ignore_object(keeper);
         return;
+    }
     if (keeper->ended_ns) { /* written by this fiber alone, as failures */
         log_info("management", 0, "brick %s has ended", keeper->name);
         keeper->failures = 0;
