@@ -42,6 +42,9 @@ libmicrohttpd = dependency('libmicrohttpd')
 libraft = declare_dependency(dependencies: [dependency('raft', version: '>=0.22', static: true),
     dependency('libuv'), dependency('liblz4')])
 libuv = dependency('libuv')
+libibverbs = dependency('libibverbs', required: get_option('rdma'))
+librdmacm = dependency('librdmacm', required: get_option('rdma'))
+has_rdma = libibverbs.found() and librdmacm.found()
 cmocka = dependency('cmocka', required: get_option('tests'))
 
 src = include_directories('src')

@@ -116,3 +116,20 @@ void address_host(const struct env_address *peer, char text[INET6_ADDRSTRLEN])
     else
         inet_ntop(AF_INET6, bytes, text, INET6_ADDRSTRLEN);
 }
+
+uint16_t address_port(const struct env_address *address)
+{
+    if (address->sockaddr.ss_family == AF_INET)
+        return ntohs(((const struct sockaddr_in *)(const void *)&address->sockaddr)->sin_port);
+    if (address->sockaddr.ss_family == AF_INET6)
+        return ntohs(((const struct sockaddr_in6 *)(const void *)&address->sockaddr)->sin6_port);
+    return 0;
+}
+
+void address_set_port(struct env_address *address, uint16_t port)
+{
+    if (address->sockaddr.ss_family == AF_INET)
+        ((struct sockaddr_in *)(void *)&address->sockaddr)->sin_port = htons(port);
+    else
+        ((struct sockaddr_in6 *)(void *)&address->sockaddr)->sin6_port = htons(port);
+}

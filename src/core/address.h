@@ -12,6 +12,9 @@
 
 /* The address without its port; "" unless it is an internet address. */
 void address_host(const struct env_address *peer, char text[INET6_ADDRSTRLEN]) nowait;
+/* 0 unless it is an internet address. */
+uint16_t address_port(const struct env_address *address) nowait;
+void address_set_port(struct env_address *address, uint16_t port) nowait; /* of an internet one */
 /* Whether any user may bind its port. */
 bool address_is_unprivileged(const struct env_address *peer) nowait;
 /* item: an address, a network, an address with wildcards, or a host name, which is resolved. */

@@ -11,6 +11,7 @@ core_lib = static_library('core',
     'env_local.c',
     'env_owner.c',
     'env_plain.c',
+    has_rdma ? 'env_rdma.c' : 'env_rdma_none.c',
     'env_ring.c',
     'env_sim.c',
     'env_sim_disk.c',
@@ -34,9 +35,9 @@ core_lib = static_library('core',
     'timer.c',
     'uuid.c',
     include_directories: src,
-    dependencies: [threads, libm, liburing, boost_context])
+    dependencies: [threads, libm, liburing, boost_context, libibverbs, librdmacm])
 core = declare_dependency(link_with: core_lib, include_directories: src,
-    dependencies: [threads, libm, liburing, boost_context])
+    dependencies: [threads, libm, liburing, boost_context, libibverbs, librdmacm])
 # Of the daemons alone.
 metrics = declare_dependency(link_with: static_library('metrics', 'metrics.c',
     include_directories: src, dependencies: [core, libmicrohttpd]), dependencies: libmicrohttpd)

@@ -8,14 +8,6 @@ enum {
     ADDRESSES_MAX = 8
 };
 
-void address_set_port(struct env_address *address, uint16_t port)
-{
-    if (address->sockaddr.ss_family == AF_INET6)
-        ((struct sockaddr_in6 *)&address->sockaddr)->sin6_port = htons(port);
-    else
-        ((struct sockaddr_in *)&address->sockaddr)->sin_port = htons(port);
-}
-
 void address_format_host(const struct env_address *address, char *text, size_t size)
 {
     const int family = address->sockaddr.ss_family;

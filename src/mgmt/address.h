@@ -2,9 +2,8 @@
 /* Small operations on the IP addresses of servers. */
 #pragma once
 
-#include "core/env.h"
+#include "core/address.h"
 
-void address_set_port(struct env_address *address, uint16_t port) nowait;
 /* Without port or brackets. */
 void address_format_host(const struct env_address *address, char *text, size_t size) nowait;
 /* Whether two names or addresses resolve to a common address. */

@@ -2,7 +2,7 @@
 /* Connects a client to its peer, and starts the connection's fibers. */
 #include "rpc/client_parts.h"
 
-#include <netinet/in.h>
+#include "core/address.h"
 
 enum {
     HIGH_PORT_MAX = 49151,
@@ -26,14 +26,6 @@ void rpc_link_unref(struct link *link)
     fcond_wake_all(&client->link_ended);
 }
 
-static void set_port(struct env_address *address, uint16_t port)
-{
-    if (address->sockaddr.ss_family == AF_INET)
-        ((struct sockaddr_in *)(void *)&address->sockaddr)->sin_port = htons(port);
-    else
-        ((struct sockaddr_in6 *)(void *)&address->sockaddr)->sin6_port = htons(port);
-}
-
 /* From the highest free local port in [low, high] (spec/wire.md 1.6). -EADDRINUSE: none is. */
 static int connect_from(const struct env_address *address, uint16_t high, uint16_t low,
                         uint64_t until_ns, const _Atomic bool *is_ending)
@@ -42,7 +34,7 @@ static int connect_from(const struct env_address *address, uint16_t high, uint16
     local.sockaddr.ss_family = address->sockaddr.ss_family;
     int ret = -EADDRINUSE;
     for (unsigned port = high, tries = 0; port >= low && tries < PORT_TRIES_MAX; port--, tries++) {
-        set_port(&local, (uint16_t)port);
+        address_set_port(&local, (uint16_t)port);
         ret = env_connect_unless(address, &local, until_ns, is_ending);
         if (ret != -EADDRINUSE && ret != -EADDRNOTAVAIL)
             break;

@@ -5,6 +5,7 @@
 #include <netinet/in.h>
 #include <stdatomic.h>
 
+#include "core/address.h"
 #include "core/env_owner.h"
 
 enum {
@@ -206,15 +207,6 @@ static void keep_up(struct guest *guest)
                             0); /* without memory for it, the next second's must do */
 }
 
-static uint16_t port_of(const struct env_address *address)
-{
-    if (address->sockaddr.ss_family == AF_INET)
-        return ntohs(((const struct sockaddr_in *)(const void *)&address->sockaddr)->sin_port);
-    if (address->sockaddr.ss_family == AF_INET6)
-        return ntohs(((const struct sockaddr_in6 *)(const void *)&address->sockaddr)->sin6_port);
-    return 0;
-}
-
 static struct rpc_conn *conn_new(struct rpc_server *server, struct transport transport,
                                  const struct env_address *peer)
 {
@@ -229,7 +221,7 @@ static struct rpc_conn *conn_new(struct rpc_server *server, struct transport tra
     conn->refs = 1;
     conn->live = 1;
     conn->address = *peer;
-    conn->port = port_of(peer);
+    conn->port = address_port(peer);
     conn->backlog_last = &conn->backlog;
     conn->guest.conn = &conn->conn;
     conn->guest.waits = keep_up;
