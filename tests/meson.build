@@ -2,7 +2,7 @@
 subdir('unit')
 subdir('unit' / 'brick')
 subdir('unit' / 'posix')
-foreach folder : ['posix', 'tools', 'sim', 'mgmt']
+foreach folder : ['posix', 'tools', 'sim', 'mgmt', 'rdma']
     if fs.exists(folder / 'meson.build')
         subdir(folder)
     endif

@@ -172,11 +172,27 @@ static struct server *server_find(struct volume *volume, const struct server *li
     return NULL;
 }
 
+static int override_set(struct volume *volume, const void *arg);
+
+/* Programs that say "rdma" have always worked without it, so it is preferred and not required. */
+static int rdma_prefer(struct volume *volume)
+{
+    static const struct graph_override prefer = { "*-client-*", "prefer-rdma", "on" };
+
+    for (unsigned i = 0; i < volume->override_count; i++)
+        if (strcmp(volume->overrides[i].key, prefer.key) == 0)
+            return 0;
+    return override_set(volume, &prefer);
+}
+
 static int server_set(struct volume *volume, const void *arg)
 {
+    const struct place_of_server *said = arg;
     struct server server;
-    int ret = server_read(arg, &server);
+    int ret = server_read(said, &server);
 
+    if (ret == 0 && said->transport && strcmp(said->transport, "rdma") == 0)
+        ret = rdma_prefer(volume);
     if (ret != 0 || server_find(volume, &server))
         return ret;
     if (volume->server_count == SERVERS_MAX)

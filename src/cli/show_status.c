@@ -58,6 +58,17 @@ static const char *port_text(const json_t *node, char text[SIZE_TEXT_BYTES])
     return text;
 }
 
+/* `none` where it does not listen for RDMA. */
+static const char *rdma_port_text(const json_t *node, const char *none, char text[SIZE_TEXT_BYTES])
+{
+    long long port = number_of(node, "rdma-port");
+
+    if (port <= 0)
+        return none;
+    snprintf(text, SIZE_TEXT_BYTES, "%lld", port);
+    return text;
+}
+
 static const char *pid_text(const json_t *node, char text[SIZE_TEXT_BYTES])
 {
     if (!command_truth(node, "online"))
@@ -70,13 +81,14 @@ static const char *pid_text(const json_t *node, char text[SIZE_TEXT_BYTES])
 
 static void node_print(const json_t *node)
 {
-    char port[SIZE_TEXT_BYTES], pid[SIZE_TEXT_BYTES];
+    char port[SIZE_TEXT_BYTES], rdma[SIZE_TEXT_BYTES], pid[SIZE_TEXT_BYTES];
     AUTO_FREE char *name = node_name(node);
     const char *at = name ? name : "", *port_shown = port_text(node, port);
 
     for (; strlen(at) > NAME_COLUMNS; at += NAME_COLUMNS)
         say("%.*s", NAME_COLUMNS, at);
-    say("%-43s %-10s%-11s%-8c%-5s", at, port_shown, strcmp(port_shown, "N/A") == 0 ? "N/A" : "0",
+    say("%-43s %-10s%-11s%-8c%-5s", at, port_shown,
+        rdma_port_text(node, strcmp(port_shown, "N/A") == 0 ? "N/A" : "0", rdma),
         command_truth(node, "online") ? 'Y' : 'N', pid_text(node, pid));
 }
 
@@ -149,7 +161,8 @@ static void detail_print(const json_t *volume)
         ruler_print(RULER);
         field_print("Brick", name ? name : "");
         field_print("TCP Port", port_text(node, port));
-        field_print("RDMA Port", command_truth(node, "online") ? "0" : "N/A");
+        field_print("RDMA Port",
+                    rdma_port_text(node, command_truth(node, "online") ? "0" : "N/A", port));
         field_print("Online", command_truth(node, "online") ? "Y" : "N");
         field_print("Pid", pid_text(node, pid));
         field_print("File System", command_text(detail, "file-system", ""));
@@ -511,7 +524,7 @@ static void node_xml(struct xml *xml, const json_t *node, const char *view)
     xml_text(xml, "port", "%s", port_shown);
     xml_open(xml, "ports");
     xml_text(xml, "tcp", "%s", port_shown);
-    xml_text(xml, "rdma", "N/A");
+    xml_text(xml, "rdma", "%s", rdma_port_text(node, "N/A", (char[SIZE_TEXT_BYTES]){ 0 }));
     xml_close(xml);
     xml_number(xml, "pid", command_truth(node, "online") ? number_of(node, "pid") : -1);
     for (unsigned i = 0; strcmp(view, "client-list") != 0 && i < ARRAY_SIZE(node_fields); i++) {

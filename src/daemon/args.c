@@ -514,9 +514,9 @@ static void mount_flag_parse(struct argp_state *state, int key, const char *valu
 
 static const char *transport_parse(struct argp_state *state, const char *value)
 {
-    if (strcmp(value, "tcp") != 0 && strcmp(value, "socket") != 0 && strcmp(value, "unix") != 0)
-        FAIL(state, "--volfile-server-transport=%s is not in this version: tcp, socket or unix",
-             value);
+    if (strcmp(value, "tcp") != 0 && strcmp(value, "socket") != 0 && strcmp(value, "unix") != 0 &&
+        strcmp(value, "rdma") != 0) /* glusterd is asked over TCP; the id NAME.rdma selects RDMA */
+        FAIL(state, "--volfile-server-transport=%s is not known: tcp, socket, unix or rdma", value);
     return value;
 }
 

@@ -167,8 +167,11 @@ int volgen_by_id(const struct config *config, const char *id, bool trusted, char
     const struct volume *volume = volume_of(config, id, &rest);
     if (!volume)
         return by_prefix(config, id, trusted, ret_text);
-    if (*rest == '\0' || strcmp(rest, "tcp") == 0)
+    if (*rest == '\0')
         return volgen_client(config, volume, trusted, ret_text);
+    if (strcmp(rest, "tcp") == 0 || strcmp(rest, "rdma") == 0)
+        return volgen_client_over(config, volume, trusted, *rest == 't' ? VOLGEN_TCP : VOLGEN_RDMA,
+                                  ret_text);
     int brick = find_brick(volume, rest);
     if (brick < 0)
         return brick;

@@ -146,7 +146,7 @@ static void put_address_rule(struct volgen *gen, const struct brick *brick, cons
 static void add_server(struct volgen *gen, const struct brick *brick)
 {
     volgen_layer(gen, "protocol/server", "server");
-    volgen_put_transport(gen);
+    volgen_put(gen, "transport-type", gen->volume->transport == TRANSPORT_TCP ? "tcp" : "tcp,rdma");
     volgen_put_tls(gen);
     volgen_put(gen, "transport.address-family", "%s",
                volgen_value(gen, "transport.address-family"));

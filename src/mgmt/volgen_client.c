@@ -40,6 +40,8 @@ static void add_client(struct volgen *gen, const struct brick *brick, unsigned i
     volgen_put(gen, "remote-host", "%s", brick->host);
     volgen_put(gen, "remote-subvolume", "%s", brick->path);
     put_connection(gen, trusted);
+    if (gen->route == VOLGEN_DEFAULT && gen->volume->transport == TRANSPORT_RDMA)
+        volgen_put(gen, "prefer-rdma", "on");
 }
 
 /* "a", then "a,b"; *names is to be freed. */
@@ -263,10 +265,17 @@ static void share_listing_memory(struct volgen *gen)
 int volgen_client(const struct config *config, const struct volume *volume, bool trusted,
                   char **ret_text)
 {
+    return volgen_client_over(config, volume, trusted, VOLGEN_DEFAULT, ret_text);
+}
+
+int volgen_client_over(const struct config *config, const struct volume *volume, bool trusted,
+                       enum volgen_route route, char **ret_text)
+{
     struct volgen gen;
 
     volgen_init(&gen, config, volume);
     gen.is_mount = true;
+    gen.route = route;
     add_distribute(&gen, add_bricks(&gen, trusted));
     add_features(&gen);
     add_performance(&gen, false);

@@ -268,10 +268,11 @@ void volgen_put_logging(struct volgen *gen, const char *prefix)
     }
 }
 
-/* Volumes that were made for RDMA, and taken over, are served over TCP. */
+/* Only a client that asks for RDMA by name depends on it. All others, GlusterFS's included, can use
+ * a volume of any transport over TCP. */
 void volgen_put_transport(struct volgen *gen)
 {
-    volgen_put(gen, "transport-type", "tcp");
+    volgen_put(gen, "transport-type", gen->route == VOLGEN_RDMA ? "rdma" : "tcp");
 }
 
 void volgen_put_tls(struct volgen *gen)

@@ -25,12 +25,16 @@ enum {
     OP_VERSION_REPLICATE_ID = 90000,
 };
 
+/* What the volfile's id says about the transport: NAME, NAME.tcp or NAME.rdma. */
+enum volgen_route { VOLGEN_DEFAULT, VOLGEN_TCP, VOLGEN_RDMA };
+
 struct volgen {
     const struct config *config;
     const struct volume *volume;
     bool is_mount;        /* for users' requests, which come with their groups */
     bool is_healer;       /* heals, whatever clients are told */
     bool is_debugged;     /* layers of debug.trace and its like are there */
+    enum volgen_route route;
     struct volfile *file; /* options in the order in which they were set */
     int error;            /* of the first step that failed */
 };
@@ -65,6 +69,8 @@ void volgen_apply_table(struct volgen *gen) nowait;
 /* Log levels and threads of a debug/io-stats. side: "brick" or "client". */
 void volgen_put_logging(struct volgen *gen, const char *side) nowait;
 void volgen_put_transport(struct volgen *gen) nowait;
+must_check int volgen_client_over(const struct config *config, const struct volume *volume,
+                                  bool trusted, enum volgen_route route, char **ret_text);
 void volgen_put_tls(struct volgen *gen) nowait;
 /* Who knows the volume's password may use what this protocol/server exports. */
 void volgen_put_login(struct volgen *gen, const char *exported) nowait;

@@ -52,6 +52,7 @@ xlator_sources = files(
     'protocol/server/later.c',
     'protocol/server/lease_admin.c',
     'protocol/server/lease_grant.c',
+    'protocol/server/rdma.c',
     'protocol/server/report.c',
     'protocol/server/same_host.c',
     'protocol/server/serve.c',

@@ -12,6 +12,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import harness
+import roce
 
 USER = 1000
 
@@ -102,8 +103,8 @@ def wrong_volfiles(case, brick):
     case.volfile("a value out of range", base + "volume a\n type performance/io-threads\n"
                  " option thread-count 65\n subvolumes p\nend-volume",
                  "'65' in 'option thread-count 65' is out of range [1 - 64]")
-    for transport in ("rdma", "ib-sdp", "ib-verbs"):
-        refusal = "transport-type %s is not in this version: use tcp or unix" % transport
+    for transport in ("rdma", "ib-sdp", "ib-verbs") if roce.absence() else ():
+        refusal = "cannot use transport-type %s: %s" % (transport, roce.absence())
         case.volfile("a brick over " + transport, base + "volume s\n type protocol/server\n"
                      " option transport-type %s\n subvolumes p\nend-volume" % transport, refusal)
         case.volfile("a client over " + transport, "volume c\n type protocol/client\n"
@@ -286,8 +287,8 @@ FLAGS = [
     (["--aux-gfid-mount", "--subdir-mount=/d"], "--aux-gfid-mount would lead out of "),
     (["--brick-mux"], "in this version"),
     (["--thin-client"], "--thin-client needs a --volfile-server: the proxy is there"),
-    (["--volfile-server-transport=rdma"],
-     "--volfile-server-transport=rdma is not in this version: tcp, socket or unix"),
+    (["--volfile-server-transport=sctp"],
+     "--volfile-server-transport=sctp is not known: tcp, socket, unix or rdma"),
 ]
 
 

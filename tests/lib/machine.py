@@ -21,7 +21,8 @@ import harness
 import volumes
 
 ARCHIVES = "/var/cache/apt/archives/"
-PACKAGES = ("linux-image-[0-9]*-cloud-*.deb", "busybox-static_*.deb")
+BUSYBOX = "busybox-static_*.deb"
+PACKAGES = ("linux-image-[0-9]*-cloud-*.deb", BUSYBOX)
 DISKS = ["virtio", "virtio_ring", "virtio_pci*", "virtio_blk"]
 NETWORK = ["failover", "net_failover", "virtio_net"]
 MODULES_DEEP = 8            # passes until each has what it needs
@@ -57,9 +58,7 @@ class Root:
     def __init__(self, test, modules, programs, script):
         self.test, self.dir, self.system = test, test.fresh_dir("root"), test.fresh_dir("system")
         self.packed = test.fresh_dir("packed") + "/initrd"
-        for name in PACKAGES:
-            test.run(["dpkg-deb", "-x", sorted(glob.glob(ARCHIVES + name))[-1], self.system],
-                     limit=300)
+        self.unpack()
         for name in ("bin", "boot", "dev", "proc", "sys", "mnt", "mod", "tmp"):
             os.mkdir(self.dir + "/" + name)
         shutil.copy(self.system + "/bin/busybox", self.dir + "/bin")
@@ -74,6 +73,11 @@ class Root:
         harness.write_text(self.dir + "/etc/group", "root:x:0:\n")
         harness.write_text(self.dir + "/init", INIT % script)
         os.chmod(self.dir + "/init", 0o755)
+
+    def unpack(self):
+        for name in PACKAGES:
+            self.test.run(["dpkg-deb", "-x", sorted(glob.glob(ARCHIVES + name))[-1], self.system],
+                          limit=300)
 
     def add_program(self, path):
         """With the libraries that it names."""
@@ -132,12 +136,12 @@ class Guest:
     """A process of QEMU, with our libgfapi. A machine that moves from one to the next goes on talking in
     the same file."""
 
-    def __init__(self, test, arguments, console=None, memory="256M", prefix=()):
+    def __init__(self, test, arguments, console=None, memory="256M", prefix=(), cpus=2):
         home = test.fresh_dir("guest")
         self.console, self.control = console or home + "/console", home + "/control"
         with open(self.console, "ab") as out:
             self.process = subprocess.Popen(
-                [*prefix, "qemu-system-x86_64", "-accel", "tcg", "-smp", "2", "-m", memory,
+                [*prefix, "qemu-system-x86_64", "-accel", "tcg", "-smp", str(cpus), "-m", memory,
                  "-no-reboot", "-display", "none", "-monitor", "none", "-serial", "stdio",
                  "-qmp", "unix:%s,server=on,wait=off" % self.control, *arguments],
                 env={**os.environ, **volumes.environment()}, stdin=subprocess.PIPE,

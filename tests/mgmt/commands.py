@@ -18,6 +18,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import harness
 import idler
 import management
+import roce
 from genuine import read
 
 LABEL = "trusted.glusterfs.volume-id"
@@ -62,9 +63,9 @@ def no_trace(test, shell):
     shell.fails("volume create v %s %s force" % tuple(bricks),
                 "volume create: v: failed: Brick: %s not available. Brick may be containing or be "
                 "contained by an existing brick." % bricks[1])
-    shell.fails("volume create v transport rdma %s force" % bricks[0],
-                "volume create: v: failed: transport rdma needs InfiniBand or RoCE verbs, which "
-                "this version does not have: use transport tcp")
+    if roce.absence():
+        shell.fails("volume create v transport rdma %s force" % bricks[0],
+                    "volume create: v: failed: cannot use transport rdma: " + roce.absence())
     test.equal(os.listdir(home), [], "nothing was made")
     for number in range(test.number(10, 40)):
         kill_one(test, shell, home, number)

@@ -11,6 +11,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import harness
 import management
+import roce
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 
@@ -217,6 +218,8 @@ def no_trace(test, gluster, glusterd, home):
     before = state_of(folders)
     for line in REFUSED.strip().splitlines():
         line = line.strip()
+        if "transport rdma" in line and not roce.absence():
+            continue
         typed = line
         for word, meaning in words.items():
             typed = typed.replace(word, meaning)

@@ -8,9 +8,12 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/env_rdma.h"
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/view.h"
+#include "rpc/rdma.h"
 
 /* --- what is asked for ------------------------------------------------------------------------ */
 
@@ -33,18 +36,41 @@ static int name_check(struct change *change)
     return 0;
 }
 
+/* -EINVAL: no such transport. */
+static int transport_of(const struct change *change)
+{
+    const char *name = command_text(change->request, "transport", "tcp");
+
+    for (enum volume_transport transport = 0; transport <= TRANSPORT_TCP_RDMA; transport++)
+        if (strcmp(name, transport_name(transport)) == 0)
+            return (int)transport;
+    return -EINVAL;
+}
+
+static int transport_check(struct change *change)
+{
+    const char *name = command_text(change->request, "transport", "tcp");
+    char why[RPC_RDMA_WHY_SIZE];
+    int transport = transport_of(change);
+
+    if (transport < 0)
+        return refuse(change, "transport %s is not known: use tcp, rdma or tcp,rdma", name);
+    int ret = transport == TRANSPORT_TCP ? 0 : env_rdma_check();
+    if (ret == 0)
+        return 0;
+    rpc_rdma_explain(ret, why);
+    return refuse(change, "cannot use transport %s: %s", name, why);
+}
+
 /* What this version cannot serve is said before anything is touched. */
 static int type_check(struct change *change)
 {
     const json_t *request = change->request;
-    const char *transport = command_text(request, "transport", "tcp");
     static const char not_here[] = ", which this version does not have";
+    int ret = transport_check(change);
 
-    if (strstr(transport, "rdma"))
-        return refuse(change, "transport %s needs InfiniBand or RoCE verbs%s: use transport tcp",
-                      transport, not_here);
-    if (strcmp(transport, "tcp") != 0)
-        return refuse(change, "transport %s is not known: use transport tcp", transport);
+    if (ret < 0)
+        return ret;
     if (command_number(request, "disperse", 0) != 0 ||
         command_number(request, "redundancy", 0) != 0)
         return refuse(change, "A dispersed volume needs cluster/disperse%s", not_here);
@@ -93,6 +119,7 @@ static struct volume *volume_make(const struct change *change)
     if (!volume)
         return NULL;
     volume->id = change->id;
+    volume->transport = (enum volume_transport)transport_of(change);
     volume->username = secret_make();
     volume->password = secret_make();
     if (!volume->username || !volume->password)

@@ -72,9 +72,9 @@ static bool is_any_online(const json_t *nodes)
 }
 
 /* Adds to each node what its brick says of itself; of its file system no brick is asked. */
-static void nodes_fill(const struct asked *asked, const struct volume *volume, json_t *nodes)
+static void nodes_fill(const struct asked *asked, const struct volume *volume, const char *field,
+                       json_t *nodes)
 {
-    const char *field = asked->view;
     const bool is_of_fs = strcmp(field, "detail") == 0;
     const uint64_t until_ns = env_now_ns() + ASK_LIMIT_S * NS_PER_S;
     json_t *replies = NULL;
@@ -161,7 +161,9 @@ static json_t *status_view(const struct asked *asked, const struct volume *volum
         if (asked->only == ALL_BRICKS || (unsigned)asked->only == i)
             json_array_append_new(nodes, node_view(&volume->bricks[i], json_array_get(states, i)));
     if (asked->view[0] && strcmp(asked->view, "tasks") != 0)
-        nodes_fill(asked, volume, nodes);
+        nodes_fill(asked, volume, asked->view, nodes);
+    if (volume->transport != TRANSPORT_TCP)
+        nodes_fill(asked, volume, "rdma-port", nodes);
     if (!asked->keeps_unknown)
         unknown_drop(nodes);
     if (!asked->view[0] && asked->only == ALL_BRICKS && has_service(asked->glusterd, volume, ""))

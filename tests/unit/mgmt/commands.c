@@ -145,8 +145,9 @@ static void create_refuses_names_and_types(void)
         { "{\"volume\": \"v\", \"bricks\": [\"h2:/x\"]}",
           "Host h2 is not in 'Peer in Cluster' state" },
         { "{\"volume\": \"v\", \"transport\": \"rdma\", \"bricks\": [\"h1:/x\"]}",
-          "transport rdma needs InfiniBand or RoCE verbs, which this version does not have: use "
-          "transport tcp" },
+          "cannot use transport rdma: this host has no usable RDMA device" },
+        { "{\"volume\": \"v\", \"transport\": \"sctp\", \"bricks\": [\"h1:/x\"]}",
+          "transport sctp is not known: use tcp, rdma or tcp,rdma" },
         { "{\"volume\": \"v\", \"replica\": 3, \"bricks\": [\"h1:/x\"]}",
           "number of bricks is not a multiple of replica count" },
         { "{\"volume\": \"v\", \"disperse\": 3, \"bricks\": [\"h1:/x\"]}",

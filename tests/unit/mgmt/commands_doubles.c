@@ -6,9 +6,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/env_rdma.h"
 #include "mgmt/volgen.h"
 
 struct doubles doubles;
+
+int env_rdma_check(void)
+{
+    return -ENODEV;
+}
 
 struct glusterd *doubles_begin(const char *base, const char *work_dir)
 {

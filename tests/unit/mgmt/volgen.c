@@ -48,7 +48,7 @@ static int set_up(void **state)
 
     assert_non_null(config);
     assert_non_null(volume);
-    volume->transport = TRANSPORT_TCP_RDMA; /* RDMA is not spoken */
+    volume->transport = TRANSPORT_TCP_RDMA; /* clients use TCP unless they ask for RDMA */
     volume->username = strdup("user");
     volume->password = strdup("secret");
     assert_non_null(volume_add_brick(volume, "H", "/data/b1"));
@@ -156,6 +156,32 @@ static void ids_name_the_files_that_they_always_did(void **state)
     }
 }
 
+static void only_a_client_that_asks_for_rdma_depends_on_it(void **state)
+{
+    static const struct {
+        const char *id, *layer, *type;
+        enum volume_transport transport;
+        bool prefers;
+    } rows[] = {
+        { "V", "V-client-0", "tcp", TRANSPORT_RDMA, true },
+        { "V.tcp", "V-client-0", "tcp", TRANSPORT_RDMA, false },
+        { "V.rdma", "V-client-0", "rdma", TRANSPORT_RDMA, false },
+        { "V", "V-client-0", "tcp", TRANSPORT_TCP_RDMA, false },
+        { "V.rdma", "V-client-0", "rdma", TRANSPORT_TCP_RDMA, false },
+        { "V.H.data-b1", "V-server", "tcp,rdma", TRANSPORT_RDMA, false },
+        { "V.H.data-b1", "V-server", "tcp", TRANSPORT_TCP, false },
+    };
+
+    for (unsigned i = 0; i < ARRAY_SIZE(rows); i++) {
+        AUTO_FREE char *text = NULL;
+        volume_of(state)->transport = rows[i].transport;
+        assert_int_equal(volgen_by_id(*state, rows[i].id, true, &text), 0);
+        AUTO(volfile) volfile = parse(text);
+        assert_string_equal(option_of(volfile, rows[i].layer, "transport-type"), rows[i].type);
+        assert_int_equal(strstr(text, "option prefer-rdma on\n") != NULL, rows[i].prefers);
+    }
+}
+
 static void ids_that_name_nothing_get_nothing(void **state)
 {
     static const struct {
@@ -170,7 +196,7 @@ static void ids_that_name_nothing_get_nothing(void **state)
         { "//V", -ENOENT },
         { "V.H", -ENOENT },
         { "V.H.data-b2", -ENOENT },
-        { "V.rdma", -ENOENT },
+        { "V.sctp", -ENOENT },
         { "shd/V", -ENOENT },
         { "rebalance/V", -ENOENT },
         { "snapd/V", -ENOENT },
@@ -297,6 +323,7 @@ int main(void)
         TEST(a_value_with_blanks_and_quotes_comes_back_as_it_was),
         TEST(a_brick_below_a_path_with_blanks_is_exported_by_it),
         TEST(ids_name_the_files_that_they_always_did),
+        TEST(only_a_client_that_asks_for_rdma_depends_on_it),
         TEST(ids_that_name_nothing_get_nothing),
         TEST(an_id_of_64_kib_is_refused),
         TEST(a_replicated_volume_has_a_file_for_who_heals_it),

@@ -25,6 +25,7 @@
 #include "graph/dump.h"
 #include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/leased_io.h"
+#include "xlators/protocol/client/rdma.h"
 #include "xlators/protocol/client/remote.h"
 
 enum { HOST_NAME_BYTES = 256 };
@@ -109,14 +110,11 @@ static int target_of_set(const struct option_set *set, struct remote_target *ret
 
 static int check_transport(struct xlator *xl)
 {
-    const struct remote *remote = xl->state;
+    struct remote *remote = xl->state;
     const char *type = remote->transport_type;
     bool is_unix = transport_is(type, "unix") ||
                    (remote->address_family && strcmp(remote->address_family, "unix") == 0);
-    if (!is_unix && !transport_is(type, "tcp") && !transport_is(type, "socket")) {
-        log_error(xl, 0, "transport-type %s is not in this version: use tcp or unix", type);
-        return -EPROTONOSUPPORT;
-    }
+    remote->requires_rdma = !is_unix && !transport_is(type, "tcp") && !transport_is(type, "socket");
     if (is_unix && !remote->connect_path) {
         log_error(xl, 0, "transport-type unix needs option transport.socket.connect-path");
         return -EINVAL;
@@ -129,7 +127,7 @@ static int check_transport(struct xlator *xl)
         log_error(xl, 0, "option remote-subvolume is missing: which brick of the server?");
         return -EINVAL;
     }
-    return 0;
+    return remote->requires_rdma ? remote_rdma_check(remote) : 0;
 }
 
 /* --- life ------------------------------------------------------------------------------------- */
@@ -353,6 +351,7 @@ static void client_dump(struct xlator *xl, struct dump *dump)
                (unsigned long)(ping_timeout(remote, &xl->options) / NS_PER_S));
     dump_value(dump, "peer", "%s", rpc_client_peer(remote->rpc));
     dump_value(dump, "same-host", "%d", remote->is_same_host);
+    remote_transport_dump(remote, dump);
     dump_value(dump, "connections-so-far", "%u", remote->handshakes);
     dump_value(dump, "open-files", "%u", remote_fds_count(remote));
     dump_value(dump, "locks", "%u", remote_locks_count(remote));
@@ -385,7 +384,9 @@ static const struct option client_options[] = {
                .flags = OPTION_BY_HOOK,
                .help = "For auth.login of the brick; sent with the handshake."),
     OPTION_STR(struct remote, transport_type, "transport-type", .fallback = "tcp",
-               .values = transports, .help = "tcp or unix."),
+               .values = transports, .help = "tcp, unix, or rdma (also ib-verbs, ib-sdp)."),
+    OPTION_BOOL(struct remote, prefers_rdma, "prefer-rdma", .fallback = "off", .flags = OPTION_LIVE,
+                .help = "With tcp: use RDMA where both ends can, from the next connection on."),
     OPTION_ADDRESS(struct remote, remote_host, "remote-host",
                .flags = OPTION_BY_HOOK, .help = "The server that has the brick."),
     OPTION_INT(struct remote, remote_port, "remote-port",
@@ -474,6 +475,7 @@ static const struct option client_options[] = {
                 .help = "Ends of connections are logged."),
     OPTION_GLOB(OPT_STR, "transport.socket.ssl-*", .help = OF_TLS),
     OPTION_GLOB(OPT_STR, "ssl-*", .help = OF_TLS),
+    OPTION_GLOB(OPT_ANY, "transport.rdma.*", .help = "No effect: the address selects the device."),
     OPTION_END,
 };
 

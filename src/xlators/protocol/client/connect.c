@@ -24,8 +24,8 @@
 #include "fop/caller.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/idle.h"
+#include "xlators/protocol/client/rdma.h"
 #include "xlators/protocol/client/remote.h"
-#include "xlators/protocol/client/same_host.h"
 
 enum { SETVOLUME = 1, SET_LK_VER = 4, SETVOLUME_REPLY_MAX = 64 << 10, ERRNO_MAX = 1023 };
 enum { ADDRESS_TEXT = 256 };
@@ -456,13 +456,14 @@ static int handshake(struct remote *remote, const struct remote_target *target,
     struct rpc_peer_programs programs = { .count = 0 };
     uint64_t until_ns = env_now_ns() + HANDSHAKE_NS;
     bool is_kept = false;
+    remote->is_rdma = false;
     int ret = connect_first(remote, target, until_ns, &programs);
     if (ret == 0)
         ret = go_to_brick(remote, target, until_ns, &programs);
     if (ret == 0)
         ret = check_programs(remote, &programs);
     if (ret == 0)
-        ret = same_host_switch(remote, &programs, until_ns);
+        ret = remote_transport_choose(remote, target, &programs, until_ns);
     uint32_t generation = rpc_client_generation(remote->rpc);
     if (ret == 0)
         ret = generation ? setvolume(remote, target, until_ns, generation, &is_kept) : -ENOTCONN;
@@ -472,9 +473,10 @@ static int handshake(struct remote *remote, const struct remote_target *target,
         remote_locks_give_back(remote, generation, is_kept);
         ret = begin_serving(remote, generation);
     }
+    remote->skips_rdma = remote->is_rdma && (ret == -ETIMEDOUT || ret == -ENOTCONN);
     if (ret == 0)
-        log_info(remote->xl, 0, "connected to %s, brick %s", rpc_client_peer(remote->rpc),
-                 target->subvolume);
+        log_info(remote->xl, 0, "connected to %s, brick %s, over %s", rpc_client_peer(remote->rpc),
+                 target->subvolume, remote_transport_name(remote));
     else
         rpc_client_disconnect_wait(remote->rpc);
     *ret_generation = generation;

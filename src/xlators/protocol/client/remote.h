@@ -103,7 +103,8 @@ struct remote {
     _Atomic int64_t idle_timeout_s;
     uint64_t frame_timeout_ns, ping_timeout_ns, transport_timeout_ns;
     _Atomic bool filter_o_direct, send_gids, strict_locks;
-    bool keepalive, bind_insecure, uses_tls;
+    _Atomic bool prefers_rdma;
+    bool keepalive, bind_insecure, uses_tls, requires_rdma;
 
     struct xlator *xl;
     struct rpc_client *rpc;
@@ -117,6 +118,9 @@ struct remote {
     _Atomic bool has_session;         /* the brick keeps ours when a connection ends */
     _Atomic bool uses_locks;
     _Atomic bool is_same_host;        /* connected by a unix socket, with a lease channel */
+    _Atomic bool is_rdma;
+    bool skips_rdma;                  /* the next connection does not try it. The connector's */
+    int rdma_failure;                 /* the latest that was logged. Likewise */
     _Atomic bool is_watched_closely;
     _Atomic bool is_idle, was_used;   /* idle.h */
     _Atomic int64_t holds;            /* calls, internal locks and leases that keep it open */

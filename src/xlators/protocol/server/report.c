@@ -5,6 +5,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "rpc/rdma.h"
 #include "xlators/protocol/server/lease_admin.h"
 #include "xlators/protocol/server/session.h"
 
@@ -122,6 +123,9 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
 
     if (strcmp(what, "recall") == 0)
         return lease_admin_recall(xl, request, answer);
+    if (strcmp(what, "rdma-port") == 0)
+        return json_object_set_new(answer, what, json_integer(rpc_rdma_service_port(server->rdma)))
+                   ? -ENOMEM : 0;
     if (strcmp(what, "metrics") == 0)
         return metrics(server, answer);
     for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {

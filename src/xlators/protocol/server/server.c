@@ -21,8 +21,10 @@
 
 #include "core/env.h"
 #include "rpc/flood.h"
+#include "rpc/rdma.h"
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/lease_admin.h"
+#include "xlators/protocol/server/rdma.h"
 #include "xlators/protocol/server/same_host.h"
 #include "xlators/protocol/server/session.h"
 
@@ -83,7 +85,7 @@ static void server_event(struct xlator *xl, struct xlator *child, enum xlator_ev
 }
 
 /* --- listening ------------------------------------------------------------------------------- */
-/* It may be a list, as old volumes have it: "tcp,rdma" is served over TCP. */
+/* It may be a list: "tcp,rdma". */
 static bool transport_is(const struct server *server, const char *word)
 {
     size_t length = strlen(word);
@@ -95,6 +97,12 @@ static bool transport_is(const struct server *server, const char *word)
     return false;
 }
 
+static bool has_rdma(const struct server *server)
+{
+    return transport_is(server, "rdma") || transport_is(server, "ib-verbs") ||
+           transport_is(server, "ib-sdp");
+}
+
 static int check_transport(struct xlator *xl)
 {
     struct server *server = xl->state;
@@ -102,7 +110,10 @@ static int check_transport(struct xlator *xl)
     if (transport_is(server, "tcp") || transport_is(server, "socket") ||
         transport_is(server, "unix"))
         return 0;
-    log_error(xl, 0, "transport-type %s is not in this version: use tcp or unix",
+    server->requires_rdma = has_rdma(server);
+    if (server->requires_rdma)
+        return 0;
+    log_error(xl, 0, "transport-type %s is not in this version: use tcp, unix or rdma",
               server->transport_type);
     return -EPROTONOSUPPORT;
 }
@@ -232,6 +243,8 @@ static int server_init(struct xlator *xl)
         ret = tls_take(xl, &xl->options);
     if (ret < 0)
         log_error(xl, ret, "cannot make the server");
+    else if (has_rdma(server))
+        ret = server_rdma_init(xl);
     return ret;
 }
 
@@ -271,6 +284,8 @@ static int server_start(struct xlator *xl)
     auth_report_strays(xl);
     same_host_start(xl);
     ret = transport_is(server, "unix") ? listen_unix(xl) : listen_tcp(xl);
+    if (ret == 0 && (ret = server_rdma_start(xl)) < 0)
+        rpc_server_stop(server->rpc);
     if (ret < 0)
         sessions_stop(xl);
     return ret;
@@ -279,6 +294,7 @@ static int server_start(struct xlator *xl)
 static void server_stop(struct xlator *xl)
 {
     struct server *server = xl->state;
+    rpc_rdma_service_stop(server->rdma);
     if (server->rpc)
         rpc_server_stop(server->rpc);
     same_host_stop(xl);
@@ -289,6 +305,7 @@ static void server_stop(struct xlator *xl)
 static void server_fini(struct xlator *xl)
 {
     struct server *server = xl->state;
+    rpc_rdma_service_free(TAKE(server->rdma));
     rpc_server_free(server->rpc);
     server->rpc = NULL;
     later_lanes_fini(server->later);
@@ -330,6 +347,7 @@ static void server_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "sessions-away", "%u", sessions_away(xl));
     dump_value(dump, "requests-so-far", "%lu", (unsigned long)server->requests);
     dump_value(dump, "child_up", "%d", server->child_is_up);
+    server_rdma_dump(xl, dump);
     lease_admin_dump(dump);
 }
 
@@ -337,7 +355,7 @@ static void server_dump(struct xlator *xl, struct dump *dump)
 static const char *const transports[] = {
     "tcp", "socket", "unix", "ib-sdp", "ib-verbs", "rdma", "rpc", "rpc-over-rdma", "tcp/server",
     "ib-verbs/server", "socket/server", "unix/server", "tcp,rdma", "rdma,tcp", "socket,rdma",
-    "rdma,socket", NULL,
+    "rdma,socket", "ib-sdp/server", NULL,
 };
 static const char *const families[] = { "inet", "inet6", "unix", "inet-sdp", NULL };
 
@@ -348,7 +366,7 @@ static const char *const families[] = { "inet", "inet6", "unix", "inet-sdp", NUL
 
 static const struct option server_options[] = {
     OPTION_STR(struct server, transport_type, "transport-type", .flags = OPTION_REQUIRED,
-               .values = transports, .help = "tcp or unix.",
+               .values = transports, .help = "tcp, unix, rdma (also ib-verbs, ib-sdp), or tcp,rdma.",
                .fixed_because = WHERE_CLIENTS_LOOK),
     OPTION_INT(struct server, listen_port, "transport.socket.listen-port",
                .aliases = { "listen-port" }, .fallback = "24007", .min = 0, .max = 65535,
@@ -449,7 +467,7 @@ static const struct option server_options[] = {
                 .help = "Names in certificates of clients that may use a brick."),
     OPTION_GLOB(OPT_ANY, "transport.socket.ssl-*", .help = OF_TLS),
     OPTION_GLOB(OPT_ANY, "ssl-*", .help = OF_TLS),
-    OPTION_GLOB(OPT_ANY, "transport.rdma.*", .help = "Only TCP and unix sockets are spoken."),
+    OPTION_GLOB(OPT_ANY, "transport.rdma.*", .help = "No effect: the address selects the device."),
     OPTION_END,
 };
 

@@ -22,9 +22,10 @@ struct server {
     uint64_t user_timeout_ns;
     _Atomic bool allow_insecure, root_squash, all_squash, manage_gids, strict_auth_accept;
     _Atomic bool dynamic_auth, direct_lease, kernel_passthrough;
-    bool keepalive, uses_tls;
+    bool keepalive, uses_tls, requires_rdma;
 
     struct rpc_server *rpc;
+    struct rpc_rdma_service *rdma; /* NULL: the transport-type does not include it */
     struct sessions kept;
     struct gids_cache gids;        /* of this host's users, with manage-gids */
     struct xlator nowhere;         /* what an export becomes that the graph has no more */
