@@ -274,6 +274,25 @@ int burst_join(struct replicate *rep, struct claim *claim)
     return 0;
 }
 
+bool burst_reserve(struct replicate *rep, struct claim *claim)
+{
+    struct replica_inode *state = replica_inode_of(rep, claim->inode);
+
+    if (state && enqueue(rep, state, claim))
+        return true;
+    burst_leave(claim);
+    return false;
+}
+
+void burst_adopt(struct claim *claim, const struct fanout *fan)
+{
+    if (fan && changelog_open_created(claim->burst, fan))
+        publish(claim->burst);
+    else
+        burst_retire(claim->burst);
+    burst_leave(claim);
+}
+
 void burst_leave(struct claim *claim)
 {
     struct burst *burst = TAKE(claim->burst);

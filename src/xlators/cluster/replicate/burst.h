@@ -33,6 +33,7 @@ struct replica_inode {
     uint64_t owner;                  /* shared by its bursts */
     _Atomic int sync_error;          /* for the next fsync to report */
     _Atomic uint64_t empty_until_ns; /* this client has just created it and not yet written */
+    uint64_t shared_until_ns;        /* another client had its lock lately; its opener's */
 
     /* sources.c */
     replica_set readable[MARK_KINDS];
@@ -78,6 +79,11 @@ struct burst {
 struct replica_inode *replica_inode_of(struct replicate *rep, struct inode *inode) nowait;
 /* Joins the inode's burst or opens one, then waits for earlier overlapping claims. */
 must_check int burst_join(struct replicate *rep, struct claim *claim);
+/* Starts the data burst of a file that is about to be created. Returns false if the inode has one
+ * already. The CREATE then does the pre-op, and burst_adopt must follow. */
+must_check bool burst_reserve(struct replicate *rep, struct claim *claim);
+/* Opens the burst by the replies to that CREATE (NULL: none), or ends it. Leaves the claim. */
+void burst_adopt(struct claim *claim, const struct fanout *fan);
 void burst_leave(struct claim *claim) nowait;
 /* Admits no more claims. */
 void burst_retire(struct burst *burst) nowait;
@@ -93,6 +99,10 @@ void bursts_drain(struct replicate *rep);
 
 /* --- changelog.c ------------------------------------------------------------------------------ */
 
+/* Chooses the bricks and the lock. */
+void changelog_prepare(struct burst *burst) nowait;
+/* Completes the pre-op that a CREATE did. Returns whether it succeeded on every brick. */
+must_check bool changelog_open_created(struct burst *burst, const struct fanout *fan);
 /* The pre-op: locks, marks dirty and finds the sources. */
 must_check int changelog_open(struct burst *burst);
 /* Whether the active bricks among these are a quorum that includes a source. */

@@ -6,10 +6,12 @@
  * power loss of any brick. Blame means that a brick has missed changes. Only a quorum that includes
  * an up-to-date brick may blame, which is why some brick always stays free of it. */
 #include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/compound.h"
 #include "xlators/cluster/replicate/operations.h"
 
 #define RECONNECT_GRACE_NS (2 * NS_PER_S)
 #define RECONNECT_POLL_NS (50 * NS_PER_MS)
+#define SHARED_NS (5 * NS_PER_S)
 
 /* --- blame ------------------------------------------------------------------------------------ */
 
@@ -129,17 +131,10 @@ static int adopt_unsynced(struct burst *burst, replica_set dirty)
 
 /* --- pre-op ----------------------------------------------------------------------------------- */
 
-/* *ret_marks does not count our own mark. */
-static int mark_dirty(struct burst *burst, struct marks *ret_marks)
+static int mark_dirty(struct burst *burst, struct mark_delta delta, struct marks *ret_marks)
 {
     const struct replica_view *view = &burst->view;
-    struct mark_delta delta = { 0 };
 
-    /* Only an overwrite can reach the disk before the mark. Names, attributes and a new file's
-     * size go through the file system's journal behind it. */
-    if (burst->kind == MARK_DATA &&
-        env_now_ns() >= atomic_exchange(&burst->state->empty_until_ns, 0))
-        delta.is_durable = burst->rep->ensure_durability;
     /* GlusterFS's heal daemon brings deleted names back if a stale brick's directory is dirty.
      * Where it may run, do as its clients do and leave a healthy directory unmarked. */
     bool is_optimistic = burst->kind == MARK_ENTRY && burst->has_glusterfs_brick &&
@@ -149,38 +144,86 @@ static int mark_dirty(struct burst *burst, struct marks *ret_marks)
     burst->marked = is_optimistic ? 0 : ret_marks->known;
     if (ret == -ENOSPC) /* deleting must work on a brick that has no room for a mark */
         ret = marks_add(view, view->members, burst->inode, &(struct mark_delta){ 0 }, ret_marks);
-    for_each_replica(i, burst->marked & ret_marks->known)
-        ret_marks->dirty[i][burst->kind]--;
     if (replica_is_quorum(burst->rep, ret_marks->known))
         return 0;
     return ret < 0 ? ret : -ENOTCONN;
 }
 
-int changelog_open(struct burst *burst)
+static void mark_and_unlock(struct burst *burst, replica_set targets, int32_t dirty)
+{
+    struct mark_delta delta = { 0 };
+
+    delta.dirty[burst->kind] = dirty;
+    /* A mark that cannot be cleared is left to self-heal. */
+    if (targets && !(targets & ~burst->lock.held))
+        compound_mark_and_unlock(burst, targets, &delta);
+    else if (targets)
+        fanout_free(marks_fanout(&burst->view, targets, burst->inode, &delta));
+    replica_unlock(&burst->view, &burst->lock);
+}
+
+/* One request if all goes well. Anything else is undone and done again step by step. */
+static int lock_and_mark(struct burst *burst, struct marks *ret_marks)
+{
+    struct mark_delta delta = { 0 };
+
+    /* Only an overwrite can reach the disk before the mark. Names, attributes and a new file's
+     * size go through the file system's journal behind it. */
+    if (burst->kind == MARK_DATA &&
+        env_now_ns() >= atomic_exchange(&burst->state->empty_until_ns, 0))
+        delta.is_durable = burst->rep->ensure_durability;
+    delta.dirty[burst->kind] = 1;
+    if (compound_is_possible(&burst->view) && env_now_ns() >= burst->state->shared_until_ns) {
+        if (compound_lock_and_mark(burst, &delta, ret_marks))
+            return 0;
+        burst->state->shared_until_ns = env_now_ns() + SHARED_NS;
+        mark_and_unlock(burst, burst->marked, -1);
+        burst->marked = 0;
+    }
+    int ret = replica_lock(&burst->view, &burst->lock);
+    return ret < 0 ? ret : mark_dirty(burst, delta, ret_marks);
+}
+
+static int find_sources(struct burst *burst, struct marks *marks)
 {
     struct replicate *rep = burst->rep;
-    struct marks marks;
 
-    await_holders(burst);
-    burst->view = replica_view_internal(rep, 0);
+    for_each_replica(i, burst->marked & marks->known)
+        marks->dirty[i][burst->kind]--; /* our own */
+    replica_set dirty = marks_dirty(marks, burst->kind);
+    burst->sources = sources_of(rep, marks, burst->kind);
+    if (!burst->sources)
+        return sources_missing(rep, &burst->inode->gfid, marks->known);
+    burst->view.essential = burst->sources;
+    burst->active = marks->known;
+    burst->was_dirty = dirty || marks_blamed(marks, burst->kind) == rep->all;
+    return burst->state->unsynced[burst->kind].holders ? adopt_unsynced(burst, dirty) : 0;
+}
+
+void changelog_prepare(struct burst *burst)
+{
+    burst->view = replica_view_internal(burst->rep, 0);
     memcpy(burst->view.call.owner.data, &burst->state->owner, sizeof(burst->state->owner));
     for_each_replica(i, burst->view.members)
         burst->has_glusterfs_brick |= !burst->view.link[i].is_mortar;
-    burst->lock = replica_lock_of(rep, burst->inode, burst->kind);
-    int ret = replica_lock(&burst->view, &burst->lock);
-    if (ret == 0)
-        ret = mark_dirty(burst, &marks);
-    if (ret < 0)
-        return ret;
+    burst->lock = replica_lock_of(burst->rep, burst->inode, burst->kind);
+}
 
-    replica_set dirty = marks_dirty(&marks, burst->kind);
-    burst->sources = sources_of(rep, &marks, burst->kind);
-    if (!burst->sources)
-        return sources_missing(rep, &burst->inode->gfid, marks.known);
-    burst->view.essential = burst->sources;
-    burst->active = marks.known;
-    burst->was_dirty = dirty || marks_blamed(&marks, burst->kind) == rep->all;
-    return burst->state->unsynced[burst->kind].holders ? adopt_unsynced(burst, dirty) : 0;
+int changelog_open(struct burst *burst)
+{
+    struct marks marks;
+
+    await_holders(burst);
+    changelog_prepare(burst);
+    int ret = lock_and_mark(burst, &marks);
+    return ret < 0 ? ret : find_sources(burst, &marks);
+}
+
+bool changelog_open_created(struct burst *burst, const struct fanout *fan)
+{
+    struct marks marks;
+
+    return compound_create_result(burst, fan, &marks) && find_sources(burst, &marks) == 0;
 }
 
 /* --- post-op ---------------------------------------------------------------------------------- */
@@ -214,13 +257,10 @@ static void sync_changes(struct burst *burst)
 
 void changelog_close(struct burst *burst)
 {
-    struct mark_delta delta = { 0 };
-
     if (burst->changes != burst->synced && burst->rep->ensure_durability)
         sync_changes(burst);
-    replica_set targets = burst->may_differ ? burst->active & ~burst->marked : burst->marked;
-    delta.dirty[burst->kind] = burst->may_differ ? 1 : -1;
-    if (targets) /* a mark that cannot be cleared is left to self-heal */
-        fanout_free(marks_fanout(&burst->view, targets, burst->inode, &delta));
-    replica_unlock(&burst->view, &burst->lock);
+    if (burst->may_differ)
+        mark_and_unlock(burst, burst->active & ~burst->marked, 1);
+    else
+        mark_and_unlock(burst, burst->marked, -1);
 }

@@ -5,6 +5,7 @@
 
 #include "fop/fop_codec.h"
 #include "fop/name_hash.h"
+#include "xlators/cluster/replicate/compound.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/txn.h"
 
@@ -111,7 +112,7 @@ static void note_created(struct txn *txn, const struct iatt *stat)
     struct mark_delta delta = { 0 };
     bool is_dir = S_ISDIR(stat->mode);
 
-    if (state && stat->size == 0)
+    if (state && stat->size == 0 && !txn->created.inode)
         state->empty_until_ns = env_now_ns() + NEW_FILE_NS;
     if (!inode || txn->view.members == rep->all)
         return;
@@ -138,6 +139,33 @@ static void undo_creation(struct txn *txn, enum fop op, const struct entries *en
         fanout_free(replica_fanout(&view, txn->applied, FOP_UNLINK, &file));
 }
 
+/* A file that is created for writing is locked and marked by the same request, so that its first
+ * write needs no pre-op. Only while every brick takes part: otherwise it gets pending marks. */
+static int run_create(struct txn *txn, const struct create_args *in, struct create_reply *out)
+{
+    struct replicate *rep = txn->rep;
+    struct create_args args = *in;
+    gfid_t gfid;
+
+    if ((in->flags & O_ACCMODE) == O_RDONLY || txn->view.call.pid < 0 || !rep->eager_lock ||
+        txn->view.members != rep->all || !compound_is_possible(&txn->view) ||
+        dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
+        return txn_run(txn, FOP_CREATE, in, out);
+    AUTO(inode) inode = inode_get(rep->xl->graph->inodes, &gfid);
+    txn->created = (struct claim){ .inode = inode, .kind = MARK_DATA };
+    if (!inode || !burst_reserve(rep, &txn->created))
+        return txn_run(txn, FOP_CREATE, in, out);
+
+    struct burst *burst = txn->created.burst;
+    changelog_prepare(burst);
+    burst->view.members = txn->view.members;
+    memcpy(burst->view.link, txn->view.link, sizeof(burst->view.link));
+    AUTO(dict) xdata = compound_create_request(burst, in->xdata);
+    if (xdata)
+        args.xdata = xdata;
+    return txn_run(txn, FOP_CREATE, &args, out);
+}
+
 static int run_entry(struct txn *txn, const struct entries *entries, enum fop op, const void *args,
                      void *reply)
 {
@@ -146,7 +174,7 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
     for (unsigned i = 0; i < entries->count && ret == 0; i++)
         ret = align_name(txn, entries->parent[i], entries->name[i]);
     if (ret == 0)
-        ret = txn_run(txn, op, args, reply);
+        ret = op == FOP_CREATE ? run_create(txn, args, reply) : txn_run(txn, op, args, reply);
     if (ret >= 0 && creates_inode(op))
         note_created(txn, fop_reply_stat(op, reply));
     /* After a lost connection others may have found the name and be using it. */

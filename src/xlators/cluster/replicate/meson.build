@@ -2,6 +2,7 @@
 xlator_sources += files(
     'burst.c',
     'changelog.c',
+    'compound.c',
     'entry.c',
     'forward_locks.c',
     'heal.c',

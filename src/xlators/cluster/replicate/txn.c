@@ -193,6 +193,8 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
     AUTO(fanout) fan = replica_fanout(&txn->view, txn->view.members, op, args);
     replica_set survivors = 0;
 
+    if (txn->created.burst)
+        burst_adopt(&txn->created, fan);
     if (!fan)
         return -ENOMEM;
     retry_anonymously(txn, fan, op, args);

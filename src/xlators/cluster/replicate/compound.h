@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A burst's lock and dirty mark in one request (fop/compound.h). Each function records what the
+ * bricks did in burst->lock.held and burst->marked, so that a partial result can be undone. */
+#pragma once
+
+#include "xlators/cluster/replicate/burst.h"
+
+/* Whether all members of the view are expected to run compounds. */
+bool compound_is_possible(const struct replica_view *view) nowait;
+/* Returns whether every member is now locked and marked. */
+bool compound_lock_and_mark(struct burst *burst, const struct mark_delta *delta,
+                            struct marks *ret_marks);
+/* Adds delta on the targets. What is left in burst->lock.held is still to be unlocked. */
+void compound_mark_and_unlock(struct burst *burst, replica_set targets,
+                              const struct mark_delta *delta);
+/* A copy of a CREATE's xdata that also locks the new file and marks it dirty. NULL: no memory. */
+struct dict *compound_create_request(const struct burst *burst, const struct dict *xdata) nowait;
+/* Returns whether every member has locked and marked the file. */
+bool compound_create_result(struct burst *burst, const struct fanout *fan, struct marks *ret_marks)
+    nowait;
