@@ -14,6 +14,7 @@ enum env_fs_kind {
     ENV_FS_OTHER,
     ENV_FS_XFS,
     ENV_FS_ZFS,
+    ENV_FS_EXT4,
 };
 
 /* Always ENV_FS_OTHER in the simulator, whose runs must not depend on the host. */

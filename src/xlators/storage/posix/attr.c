@@ -165,13 +165,10 @@ static void change_times(const struct change *change)
 static int change_attributes(struct change *change, struct iatt *ret_pre, struct iatt *ret_post,
                              struct dict **ret_xdata)
 {
-    int ret = object_stat(change->object, &change->before);
+    iatt_fill(change->posix, change->node, &change->before, ret_pre);
+    int ret = apply_change(change);
     if (ret < 0)
         return ret == -ENOENT ? -ESTALE : ret;
-    iatt_fill(change->posix, change->node, &change->before, ret_pre);
-    ret = apply_change(change);
-    if (ret < 0)
-        return ret;
     change_times(change);
     node_changed(change->node);
     ret = xattr_answer(change->posix, change->call, change->node, change->object, change->xdata,
@@ -189,7 +186,7 @@ static int setattr_work(struct posix *posix, struct call *call, const struct set
         return ret;
     struct change change = {
         .posix = posix, .call = call, .node = located.node, .object = &located.object,
-        .stat = &in->stat, .valid = in->valid, .xdata = in->xdata,
+        .stat = &in->stat, .valid = in->valid, .xdata = in->xdata, .before = located.st,
     };
     return change_attributes(&change, &out->prestat, &out->poststat, &out->xdata);
 }
@@ -208,7 +205,8 @@ static int fsetattr_work(struct posix *posix, struct call *call, const struct fs
         .posix = posix, .call = call, .node = io.node, .object = &object, .stat = &in->stat,
         .valid = in->valid, .xdata = in->xdata,
     };
-    return change_attributes(&change, &out->prestat, &out->poststat, &out->xdata);
+    ret = object_stat(&object, &change.before);
+    return ret < 0 ? ret : change_attributes(&change, &out->prestat, &out->poststat, &out->xdata);
 }
 POSIX_HOP(fsetattr)
 

@@ -454,6 +454,14 @@ static int node_in_place(struct birth *birth, dev_t dev, const char *target)
     return ret;
 }
 
+/* Until the next look at the free space, deleted files are freed before the reply (evict.h). */
+static int note_shortage(struct birth *birth, int ret)
+{
+    if (ret == -ENOSPC || ret == -EDQUOT)
+        birth->posix->is_short = true;
+    return ret;
+}
+
 static int file_new(struct birth *birth, int flags)
 {
     flags = (flags & ~(O_ACCMODE | O_TRUNC | O_NOFOLLOW)) | O_RDWR | O_CLOEXEC;
@@ -463,7 +471,7 @@ static int file_new(struct birth *birth, int flags)
     if (ret == 0)
         ret = deliver(birth);
     if (ret != -EXDEV)
-        return ret;
+        return note_shortage(birth, ret);
     ret = node_in_place(birth, 0, NULL);
     return ret < 0 ? ret : reopen_node(birth, flags);
 }
@@ -764,7 +772,7 @@ static int mkdir_work(struct posix *posix, struct call *call, const struct mkdir
     if (ret == 0 && call->pid >= 0 && handle_dir_lives(posix, &birth.gfid))
         ret = -EEXIST; /* its client asks again, and somebody gave it another name meanwhile */
     if (ret == 0)
-        ret = mkdir_as_caller(&birth, birth.mode & 07777);
+        ret = note_shortage(&birth, mkdir_as_caller(&birth, birth.mode & 07777));
     if (ret < 0)
         return ret;
     ret = mkdir_label(&birth);

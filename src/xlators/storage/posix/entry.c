@@ -10,6 +10,7 @@
 
 #include "fop/rename_flags.h"
 #include "xlators/storage/posix/claim.h"
+#include "xlators/storage/posix/evict.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration.h"
@@ -154,13 +155,16 @@ struct victim {
     gfid_t gfid;
     struct inode *inode;
     struct node *node;
-    int keeper;               /* O_PATH of a large file: its blocks are freed outside the locks */
+    bool is_moved;            /* the source of a rename: it is not freed */
+    int keeper;               /* O_PATH of the file: its blocks are freed outside the locks */
 };
 
 static void victim_fini(struct victim *victim)
 {
     inode_unref(victim->inode);
-    if (victim->keeper >= 0)
+    if (victim->keeper >= 0 && evict_is_deferred(victim->posix, &victim->st))
+        evict_later(victim->posix, victim->keeper);
+    else if (victim->keeper >= 0)
         env_close(victim->keeper);
 }
 #define VICTIM __attribute__((cleanup(victim_fini))) struct victim
@@ -224,7 +228,8 @@ static int victim_settle(struct victim *victim)
     victim->is_last = victim->st.st_nlink <= 2;
     if (victim->node)
         mdata_load(victim->posix, victim->node, &victim->object, &victim->st);
-    if (victim->is_last && victim->st.st_size >= SLOW_UNLINK_BYTES)
+    if (victim->is_last && !victim->is_moved &&
+        (victim->st.st_size >= SLOW_UNLINK_BYTES || evict_is_deferred(victim->posix, &victim->st)))
         victim->keeper = env_openat(victim->object.at, victim->name,
                                     O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
     return 0;
@@ -721,6 +726,7 @@ static int move_locked(struct move *move, struct rename_reply *out)
     STRIPES_HELD held =
         inodes_lock(move->posix, &move->old.gfid, has_target ? &move->new.gfid : NULL);
 
+    move->old.is_moved = true;
     int ret = victim_settle(&move->old);
     if (ret == 0 && has_target)
         ret = victim_settle(&move->new);

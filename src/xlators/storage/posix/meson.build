@@ -9,6 +9,7 @@ xlator_sources += files(
     'data.c',
     'dir.c',
     'entry.c',
+    'evict.c',
     'fdstate.c',
     'handle.c',
     'health.c',

@@ -85,6 +85,8 @@ struct posix {
     bool stopping;
     unsigned fibers;
     uint32_t closing;                    /* files, behind their clients (fdstate.c) */
+    int evicting[64];                    /* descriptors of deleted files (evict.c) */
+    unsigned evicting_count, evictors;
     struct fcond wake;                   /* stopping changed, or all fibers are gone */
     _Atomic bool is_full, is_down;
     _Atomic bool is_short;               /* of room: writes may hear so, after a wait (data.c) */
