@@ -10,12 +10,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { WORD_BYTES = 8, BLOCK_BYTES_MAX = 1 << 20 }; /* of a message without a block, and with one */
+enum { WORD_BYTES = 8, BLOCK_BYTES_MAX = 8 << 20 }; /* of a message without a block, and with one */
 
-static char block[BLOCK_BYTES_MAX] __attribute__((aligned(4096)));
+static char *block;
 
 static long must(long ret, const char *what)
 {
@@ -83,6 +84,11 @@ int main(int argc, char **argv)
     connect_ends(ends);
     bool is_server = must(fork(), "fork") == 0;
     close(ends[!is_server]);
+    block = aligned_alloc(2 << 20, BLOCK_BYTES_MAX);
+    if (!block)
+        err(1, "memory");
+    if (is_server) /* as a brick's buffers are: the disk takes them in fewer pieces */
+        (void)madvise(block, BLOCK_BYTES_MAX, MADV_HUGEPAGE);
     if (is_server)
         serve(ends[1], argv[1], writes, bytes);
     else

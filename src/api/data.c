@@ -8,10 +8,14 @@
 #include <linux/falloc.h>
 #include <string.h>
 
+#include "fop/write_flags.h"
+#include "graph/fanout.h"
 #include "graph/gate.h"
 
 enum {
     IOVS_MAX = 1 << 16,
+    PIECE_BYTES = 1 << 20,   /* of a large transfer */
+    PIECES_AT_ONCE = 4,
     DIRECT_BYTES = 4096,     /* any disk takes such pieces with O_DIRECT */
     FLAGS_ARE_SAID = 0100000, /* O_LARGEFILE in Linux's numbers: no flags at all are the open's */
 };
@@ -194,9 +198,8 @@ static long write_chunk(struct file *file, struct call *call, struct deed *deed,
 }
 
 /* Up to the first chunk that is not whole. A failure counts when nothing was read before. */
-static long read_all(struct file *file, struct call *call, struct deed *deed)
+static long read_all(struct file *file, struct call *call, struct deed *deed, struct cursor cursor)
 {
-    struct cursor cursor = cursor_of(deed->iov, deed->iov_count);
     uint64_t done = 0;
 
     while (cursor.left > 0) {
@@ -213,9 +216,8 @@ static long read_all(struct file *file, struct call *call, struct deed *deed)
 
 /* All, or the failure. A disk that fills up takes a part first: programs do not ask why, and make
  * an I/O error of it. */
-static long write_all(struct file *file, struct call *call, struct deed *deed)
+static long write_all(struct file *file, struct call *call, struct deed *deed, struct cursor cursor)
 {
-    struct cursor cursor = cursor_of(deed->iov, deed->iov_count);
     uint64_t done = 0;
 
     while (cursor.left > 0) {
@@ -225,6 +227,103 @@ static long write_all(struct file *file, struct call *call, struct deed *deed)
         done += (uint64_t)ret;
     }
     return (long)done;
+}
+
+/* --- large transfers: several pieces at once, so that the network and the disk overlap -------- */
+
+struct pipeline {
+    struct file *file;
+    const struct call *call;
+    struct deed asked;
+    pthread_mutex_t mutex; /* what follows */
+    struct deed *deed;
+    struct cursor cursor;
+    uint64_t next, end; /* end: where the first short or failed piece stopped */
+    long error;         /* of that piece */
+};
+
+/* false: nothing is left. */
+static bool piece_begin(struct pipeline *pipeline, uint64_t *ret_start, struct cursor *ret_cursor)
+{
+    HOLD(&pipeline->mutex);
+    if (pipeline->next >= pipeline->end)
+        return false;
+    *ret_start = pipeline->next;
+    *ret_cursor = pipeline->cursor;
+    ret_cursor->left = MIN(ret_cursor->left, (uint64_t)PIECE_BYTES);
+    cursor_pass(&pipeline->cursor, ret_cursor->left);
+    pipeline->next += ret_cursor->left;
+    return true;
+}
+
+static void piece_end(struct pipeline *pipeline, const struct deed *piece, uint64_t start,
+                      uint64_t bytes, long ret)
+{
+    uint64_t stop = start + (uint64_t)MAX(ret, 0);
+
+    HOLD(&pipeline->mutex);
+    if (stop < MIN(start + bytes, pipeline->end)) {
+        pipeline->end = stop;
+        pipeline->error = MIN(ret, 0);
+    }
+    if (ret >= 0 && start == 0)
+        pipeline->deed->pre = piece->pre;
+    if (ret >= 0 && piece->post.size >= pipeline->deed->post.size)
+        pipeline->deed->post = piece->post;
+}
+
+static void pipeline_leg(void *arg)
+{
+    struct pipeline *pipeline = arg;
+    struct call call = call_clone(pipeline->call);
+    struct cursor cursor;
+    uint64_t start;
+
+    while (piece_begin(pipeline, &start, &cursor)) {
+        struct deed piece = pipeline->asked;
+        piece.offset += start;
+        piece.flags |= WRITE_THROUGH; /* holding it would only add a copy */
+        long ret = piece.op == FOP_READV ? read_all(pipeline->file, &call, &piece, cursor)
+                                         : write_all(pipeline->file, &call, &piece, cursor);
+        piece_end(pipeline, &piece, start, cursor.left, ret);
+    }
+}
+
+static long transfer_in_pieces(struct file *file, struct call *call, struct deed *deed,
+                               struct cursor cursor)
+{
+    struct pipeline pipeline = {
+        .file = file, .call = call, .asked = *deed, .mutex = PTHREAD_MUTEX_INITIALIZER,
+        .deed = deed, .cursor = cursor, .end = cursor.left,
+    };
+    struct fgroup group;
+    uint64_t legs = 0;
+
+    deed->post.size = 0;
+    fgroup_init(&group, 0);
+    while (legs < PIECES_AT_ONCE && legs * PIECE_BYTES < cursor.left &&
+           fgroup_start(&group, "transfer", pipeline_leg, &pipeline) == 0)
+        legs++;
+    if (legs == 0)
+        pipeline_leg(&pipeline);
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    deed->is_at_end = deed->offset + pipeline.end >= deed->post.size;
+    if (pipeline.error && (deed->op == FOP_WRITEV || pipeline.end == 0))
+        return pipeline.error;
+    return (long)pipeline.end;
+}
+
+/* An append must stay in order, and a synchronous write would sync once for each piece. */
+static long transfer(struct file *file, struct call *call, struct deed *deed)
+{
+    struct cursor cursor = cursor_of(deed->iov, deed->iov_count);
+    bool is_read = deed->op == FOP_READV;
+
+    if (cursor.left >= 2 * (uint64_t)PIECE_BYTES &&
+        (is_read || !((file->fd->flags | deed->flags) & (O_APPEND | O_DSYNC))))
+        return transfer_in_pieces(file, call, deed, cursor);
+    return is_read ? read_all(file, call, deed, cursor) : write_all(file, call, deed, cursor);
 }
 
 /* --- the rest --------------------------------------------------------------------------------- */
@@ -353,10 +452,8 @@ long deed_do(struct file *file, struct call *call, struct deed *deed)
 
     if (is_written(deed))
         file->is_dirty = true;
-    if (deed->op == FOP_READV)
-        ret = read_all(file, call, deed);
-    else if (deed->op == FOP_WRITEV)
-        ret = write_all(file, call, deed);
+    if (deed->op == FOP_READV || deed->op == FOP_WRITEV)
+        ret = transfer(file, call, deed);
     else if (deed->op == FOP_FSYNC)
         ret = sync_data(top, file->fd, call, deed);
     else if (deed->op == FOP_FTRUNCATE)
