@@ -228,7 +228,8 @@ static int victim_settle(struct victim *victim)
     victim->is_last = victim->st.st_nlink <= 2;
     if (victim->node)
         mdata_load(victim->posix, victim->node, &victim->object, &victim->st);
-    if (victim->is_last && !victim->is_moved &&
+    bool is_open = victim->node && victim->node->opens > 0;
+    if (victim->is_last && !victim->is_moved && !is_open &&
         (victim->st.st_size >= SLOW_UNLINK_BYTES || evict_is_deferred(victim->posix, &victim->st)))
         victim->keeper = env_openat(victim->object.at, victim->name,
                                     O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
