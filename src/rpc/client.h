@@ -110,6 +110,7 @@ struct rpc_call {
     uint64_t until_ns;       /* 0: only the frame timeout counts */
     bool is_patient;         /* no frame timeout: the answer depends on what others do. Pings
                               * tell whether there is anybody to wait for */
+    bool may_linger;         /* rpc_call_send: it may wait a little for another call to go with */
     uint32_t generation;     /* 0: any connection; else -ENOTCONN on another one */
     /* When the call was cancelled or late and its answer comes after all (0), or never will
      * (-errno): on a fiber, once; body and bulk are then valid. NULL: the answer is dropped. */

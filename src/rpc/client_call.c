@@ -384,6 +384,7 @@ int rpc_call_send(struct rpc_call *pub)
     int ret = -ENOTCONN;
     assert(!call->has_borrowed && !pub->bulk_max); /* nobody waits for these */
     call->is_alone = true;
+    call->message.may_linger = pub->may_linger;
     if (link && (!pub->generation || pub->generation == link->generation))
         ret = writer_ok(&call->message.head) ? call_enter(call, link) : -ENOMEM;
     if (ret == 0) {

@@ -17,6 +17,7 @@ enum {
     READS_AT_ONCE = 64,
     TURNS_AT_ONCE = 64,
     LARGE_BYTES = 128 << 10, /* such a record is worked on before the next one is received */
+    LINGER_BYTES_MAX = 16 * CONN_MESSAGE_COST,
     FRAGMENTS_MAX = 256, /* of a record: empty ones would never end it */
     REST_MS = 20,        /* after this the reader looks whether threads still come */
 };
@@ -47,6 +48,7 @@ void conn_message_init(struct conn_message *message, void (*done)(struct conn_me
 {
     message->next = NULL;
     message->done = done;
+    message->may_linger = false;
     message->payload.segs = 0;
     message->payload.bytes = 0;
     message->head = writer_into(message->room, sizeof(message->room));
@@ -91,6 +93,7 @@ static struct conn_message *take_batch_locked(struct conn *conn)
         if (last && (iovs > CONN_SEND_IOVS_MAX || bytes > CONN_SEND_BYTES_MAX))
             break;
     }
+    conn->linger_until_ns = 0;
     conn->queue = last->next;
     if (!conn->queue)
         conn->queue_last = &conn->queue;
@@ -163,6 +166,19 @@ static void send_batch(struct conn *conn, struct conn_message *batch)
         fcond_wake_all(&conn->changed); /* the limit may have risen since they began to wait */
 }
 
+static void sender_rest_until(struct conn *conn, uint64_t until_ns)
+{
+    if (fiber_park_until("send queue", until_ns) == 0)
+        return;
+    hold_begin(&conn->mutex);
+    bool is_taken = !TAKE(conn->sender);
+    conn->linger_until_ns = 0;
+    pthread_mutex_t *mutex = &conn->mutex;
+    hold_end(&mutex);
+    if (is_taken)
+        fiber_park("send queue"); /* whoever took it has woken it, or sends in its place */
+}
+
 /* The next batch, or NULL when the connection closes. */
 static struct conn_message *next_batch(struct conn *conn)
 {
@@ -170,7 +186,8 @@ static struct conn_message *next_batch(struct conn *conn)
         hold_begin(&conn->mutex);
         struct conn_message *batch = NULL;
         bool closing = conn->closing;
-        if (!closing && conn->queue)
+        uint64_t until_ns = conn->queue ? conn->linger_until_ns : 0;
+        if (!closing && conn->queue && !until_ns)
             batch = take_batch_locked(conn);
         else if (!closing)
             conn->sender = fiber_self();
@@ -178,7 +195,10 @@ static struct conn_message *next_batch(struct conn *conn)
         hold_end(&mutex);
         if (batch || closing)
             return batch;
-        fiber_park("send queue");
+        if (until_ns)
+            sender_rest_until(conn, until_ns);
+        else
+            fiber_park("send queue");
     }
 }
 
@@ -215,6 +235,10 @@ static bool enqueue_locked(struct conn *conn, struct conn_message *message)
 {
     if (conn->closing)
         return false;
+    if (!message->may_linger || conn->queue_bytes > LINGER_BYTES_MAX)
+        conn->linger_until_ns = 0;
+    else if (!conn->queue)
+        conn->linger_until_ns = env_now_ns() + CONN_LINGER_MS * NS_PER_MS;
     *conn->queue_last = message;
     conn->queue_last = &message->next;
     conn->queue_bytes += message_cost(message);

@@ -39,6 +39,7 @@ enum {
     CONN_CALLBACKS_QUEUE_BYTES_MAX = 4 << 20, /* of memory, for callbacks alone */
     CONN_SEND_IOVS_MAX = 256,
     CONN_SEND_BYTES_MAX = 4 << 20,         /* of one system call, unless one record is larger */
+    CONN_LINGER_MS = 10,
     CONN_MESSAGE_ROOM = 1024,
     CONN_MESSAGE_COST = 3 * 1024, /* of memory, about, with its owner's: the smallest has it too */
 };
@@ -51,6 +52,7 @@ struct conn_message {
     /* The connection is through with it, sent or not. May be called inside conn_send; never waits.
      * */
     void (*done)(struct conn_message *message);
+    bool may_linger; /* nobody waits for it: it goes with the next one, or after CONN_LINGER_MS */
     uint8_t room[CONN_MESSAGE_ROOM];
 };
 void conn_message_init(struct conn_message *message,
@@ -106,6 +108,7 @@ struct conn {
     uint32_t guest_reads;  /* how often that was a thread */
     struct fiber *reader;  /* its fiber, when it rests meanwhile */
     struct conn_message *queue, **queue_last;
+    uint64_t linger_until_ns; /* not 0: all that is queued may wait until then */
     uint64_t queue_bytes;  /* of memory, queued and in flight */
     struct fcond changed;  /* room in the queue, or closing, or the sender ended */
 };

@@ -42,6 +42,7 @@ enum rpc_procedure_flags {
     RPC_UNPRIVILEGED = 2, /* served to ports >= 1024 even where these are refused */
     RPC_BLOCKING = 4,     /* may wait for another request (locks): not counted as outstanding */
     RPC_GIVES_BACK = 8,   /* ends what was held (flush, release): passes every limit */
+    RPC_LINGERS = 16,     /* nobody waits for the reply, which may go with a later one */
 };
 
 typedef void rpc_handler_fn(struct rpc_request *req);

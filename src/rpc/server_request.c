@@ -119,6 +119,7 @@ static void reply_send(struct request *request)
     assert(!request->is_answered);
     request->is_answered = true;
     request_charge_reply(request);
+    request->reply.may_linger = request->procedure && (request->procedure->flags & RPC_LINGERS);
     (void)conn_send(&request->pub.conn->conn, &request->reply); /* gone: reply_done was called */
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A connection that a thread reads for all, as in a program with the library. */
+/* A connection by itself: threads that read for all, and messages that may wait. */
 #include "../core/backends.h"
 
 #include <errno.h>
@@ -104,8 +104,49 @@ static void a_descriptor_is_not_closed_under_a_thread_that_reads(void)
     close(fds[1]);
 }
 
+static void sent(struct conn_message *message)
+{
+    conn_message_fini(message);
+    here.delivered++;
+}
+
+static void send_one(struct conn_message *message, bool may_linger)
+{
+    conn_message_init(message, sent);
+    message->may_linger = may_linger;
+    check_equal(conn_send(&here.conn, message), 0);
+}
+
+static void a_lingering_message_goes_with_the_next_or_after_a_while(void)
+{
+    static const struct conn_ops ops = { place, deliver, abandon, ended };
+    static struct conn_message messages[3];
+    int fds[2];
+
+    here.delivered = 0;
+    here.has_ended = false;
+    check_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds), 0);
+    check_equal(conn_init(&here.conn, transport_of_socket(fds[0]), &ops, NULL, "test"), 0);
+    check_equal(conn_start(&here.conn, lane_self()), 0);
+    send_one(&messages[0], true);
+    send_one(&messages[1], false);
+    fiber_yield();
+    check_equal(here.delivered, 2);
+
+    uint64_t began_ns = env_now_ns();
+    send_one(&messages[2], true);
+    while (here.delivered < 3)
+        env_sleep(NS_PER_MS);
+    check(here.conn.sent_ns >= began_ns + CONN_LINGER_MS * NS_PER_MS);
+    conn_close(&here.conn);
+    await(&here.has_ended);
+    conn_fini(&here.conn);
+    close(fds[1]);
+}
+
 static const struct fiber_case cases[] = {
     FIBER_CASE(a_descriptor_is_not_closed_under_a_thread_that_reads, PLAIN_ONLY),
+    FIBER_CASE(a_lingering_message_goes_with_the_next_or_after_a_while, PLAIN_ONLY),
 };
 
 int main(void)
