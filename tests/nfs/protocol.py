@@ -262,6 +262,8 @@ def scenario(test):
                   retransmissions_run_once, cookies_survive_changes, permissions_are_enforced,
                   acls_are_the_volumes, file_system_is_described, mutated_requests_get_replies,
                   forged_handles_and_names_are_refused, huge_lengths_are_refused):
+        if check is mutated_requests_get_replies:   # too many changes to wait for the disk
+            pool[0].gluster("volume", "set", "v", "nfs.sync-metadata", "off")
         with test.step(check.__name__, limit=300):
             check(test, client, client.mkdir(root, check.__name__), f"{mount.dir}/{check.__name__}")
     with open(f"/proc/{pid}/exe", "rb") as program:
