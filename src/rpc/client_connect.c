@@ -66,6 +66,7 @@ static struct link *link_new(struct rpc_client *client, struct transport transpo
         transport_close(&transport);
         return NULL;
     }
+    link->conn.always_reads = true; /* the server may wait for that before it reads more */
     link->client = client;
     link->refs = 1;
     link->callbacks_last = &link->callbacks;

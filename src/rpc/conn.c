@@ -767,7 +767,7 @@ static int reader_turn(struct conn *conn)
     if (is_shared)
         return receive_shared(conn);
     int ret = receive_next(conn);
-    if (ret == 0 && conn_queue_bytes(conn) > queue_bytes_max(conn))
+    if (ret == 0 && !conn->always_reads && conn_queue_bytes(conn) > queue_bytes_max(conn))
         ret = conn_wait_room(conn);
     return ret;
 }

@@ -91,6 +91,7 @@ struct conn {
     char peer[112];
     _Atomic uint32_t record_bytes_max; /* CONN_RECORD_BYTES_MAX, or less for whom we do not know */
     uint32_t fragments_bytes_max;      /* raises CONN_FRAGMENTS_BYTES_MAX */
+    bool always_reads;     /* also with a full queue: what it receives adds nothing to that */
     uint8_t *input;
     uint32_t input_start, input_end;
     bool is_readers;       /* the reader's own: it reads alone, and waits while it reads */

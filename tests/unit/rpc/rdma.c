@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* What needs no device: the bytes of docs/spec/mortar-rdma.md, the credit rules, and a server on a
- * transport that shortens prefixes. tests/rdma/stream.c has the rest. */
+/* What needs no device: the bytes of docs/spec/mortar-rdma.md, the credit rules, and RPC on a
+ * transport that shortens prefixes or buffers nothing. tests/rdma/stream.c has the rest. */
 #include "../core/backends.h"
 
 #include <errno.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "core/sync.h"
+#include "rpc/client.h"
 #include "rpc/rdma_frame.h"
 #include "rpc/server.h"
 
@@ -122,11 +124,58 @@ static void a_request_that_hides_its_reply_size_is_charged_the_maximum(void)
     close(fds[1]);
 }
 
+static void call_with_payload(void *arg)
+{
+    static const struct rpc_cred nobody = { .flavor = RPC_AUTH_NONE };
+    AUTO(rpc_call) call = rpc_call_new(arg, 77, 1, 0, &nobody);
+    struct payload payload = { 0 };
+
+    check_equal(payload_alloc(&payload, PAYLOAD_BYTES_MAX), 0);
+    rpc_call_add_payload(call, &payload);
+    payload_fini(&payload);
+    call->until_ns = env_now_ns() + 60 * NS_PER_S;
+    check_equal(rpc_call_run(call), 0);
+}
+
+/* A server admits no more requests until its replies were taken. */
+static void a_client_with_a_full_send_queue_still_reads_replies(void)
+{
+    enum {
+        CALLS = 2,
+        FIRST_XID = 2,
+    };
+    AUTO(rpc_client) client = NULL;
+    struct rpc_client_stats stats = { 0 };
+    struct fgroup group;
+    int fds[2];
+
+    check_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
+    check_equal(rpc_client_new(&(struct rpc_client_config){ .name = "test" }, &client), 0);
+    check_equal(rpc_client_switch(client, fds[0]), 0);
+    fgroup_init(&group, 0);
+    for (unsigned i = 0; i < CALLS; i++)
+        check_equal(fgroup_start(&group, "call", call_with_payload, client), 0);
+    for (; stats.outstanding < CALLS; env_sleep(NS_PER_MS))
+        rpc_client_get_stats(client, &stats);
+    for (unsigned i = 0; i < CALLS; i++) {
+        uint8_t room[64];
+        struct writer w = writer_into(room, sizeof(room));
+        writer_u32(&w, 0);
+        rpc_encode_reply(&w, FIRST_XID + i, RPC_SUCCESS);
+        writer_patch_u32(&w, 0, (uint32_t)(w.used - 4) | 0x80000000u);
+        check_equal(write(fds[1], room, w.used), w.used);
+    }
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    close(fds[1]);
+}
+
 static const struct fiber_case cases[] = {
     FIBER_CASE(frames_have_the_documented_bytes, PLAIN_ONLY),
     FIBER_CASE(malformed_frames_are_refused, PLAIN_ONLY),
     FIBER_CASE(a_peer_is_held_to_its_credits, PLAIN_ONLY),
     FIBER_CASE(a_request_that_hides_its_reply_size_is_charged_the_maximum, REAL),
+    FIBER_CASE(a_client_with_a_full_send_queue_still_reads_replies, REAL),
 };
 
 int main(void)
