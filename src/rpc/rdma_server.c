@@ -127,6 +127,7 @@ int rpc_rdma_service_listen(struct rpc_rdma_service *service)
     ret = fgroup_start(&service->acceptor, "rdma-accept", acceptor, service);
     if (ret < 0) {
         service->port = 0;
+        listener_close(service);
         return ret;
     }
     env_address_format(&address, name, sizeof(name));

@@ -673,6 +673,9 @@ static void stream_set_up(void *arg)
                      MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
     stream->buffers = map == MAP_FAILED ? NULL : map;
+    if (stream
+            ->buffers) /* before Linux 5.12, a fork would leave the device with the child's copy */
+        (void)madvise(map, sizeof(*stream->buffers), MADV_DONTFORK);
     stream->error = stream->buffers
                         ? env_rdma_create_queues(stream->rdma, SEND_QUEUE, RECEIVE_SLOTS)
                         : -ENOMEM;

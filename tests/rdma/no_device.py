@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""On a host without RDMA, volumes that GlusterFS created with transport rdma or tcp,rdma are served
-over TCP, to both kinds of client, and the logs say so. A mount that requires RDMA names the cause."""
+"""On a host without RDMA, volumes that GlusterFS created with transport rdma or tcp,rdma are
+served over TCP, to both kinds of client, and the logs say so. A mount that requires RDMA names the
+cause."""
 import glob
 import os
 import sys

@@ -81,7 +81,8 @@ def the_volume_and_the_mount_choose_the_transport(test, host):
     for name, transport in VOLUMES.items():
         test.check(f"Transport-type: {transport}\n" in host.run(f"gluster volume info {name}"),
                    f"{name}: volume info")
-        tcp, rdma = re.search(r"(\d+) +(\d+) +Y", host.run(f"gluster volume status {name}")).groups()
+        status = host.run(f"gluster volume status {name}")
+        tcp, rdma = re.search(r"(\d+) +(\d+) +Y", status).groups()
         test.equal(rdma, "0" if name == "t" else tcp, f"{name}: the RDMA port in volume status")
     for volfile_id, expected in ("r", "rdma"), ("r.tcp", "tcp"), ("both", "tcp"):
         host.run(mount_command(volfile_id))
@@ -114,8 +115,8 @@ def access_rules_apply(test, host):
             unmount(host)
         else:
             host.fails(PLAIN_MOUNT, "refuses")
-    host.run("gluster volume set r server.allow-insecure off && "
-             "gluster volume set r client.bind-insecure off")
+    host.run("gluster volume set r client.bind-insecure off && "
+             "gluster volume set r server.allow-insecure off")
     host.run(mount_command("r.rdma"))
     host.carries("from a privileged port", 8 * MIB, COPY)
     test.check(re.search(rf"{HOST}:\d{{3}}\b|{HOST}:10[0-2]\d\b",
