@@ -43,6 +43,8 @@ xlator_sources = files(
     'protocol/server/answers.c',
     'protocol/server/auth.c',
     'protocol/server/compound.c',
+    'protocol/server/cache_grant.c',
+    'protocol/server/cache_holders.c',
     'protocol/server/dirty_ranges.c',
     'protocol/server/exports.c',
     'protocol/server/fdtable.c',

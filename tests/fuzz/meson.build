@@ -7,6 +7,7 @@ else
     fuzz_main = declare_dependency(link_with: static_library('replay', '../tools/fuzz_replay.c'))
 endif
 fuzz_targets = {
+    'cache_lease': [fop, rpc, core],
     'change': [mgmt, rpc, core],
     'cli_names': [cli_names],
     'command': [rpc, core],

@@ -23,3 +23,4 @@ test('sim/write-behind', sim_write_behind, args: ['1', '40'], suite: 'sim', time
 executable('sim-pool-log', 'pool_log.c', dependencies: [cmocka, mgmt])
 subdir('replicate')
 subdir('distribute')
+subdir('cache')

@@ -4,7 +4,7 @@
  *           reached meanwhile; or fails with -ENOTCONN when it is away for too long. What is sent a
  *           second time has the effect of one. Open files and locks are restored before the parents
  *           hear that the brick is up; a file that lost a lock fails from then on. What the brick
- *           sends is checked before it is believed. Upcalls are not looked at: nothing here caches.
+ *           sends is checked before it is believed.
  * Keeps:    a connection; per open file its number at the brick and what is needed to open it anew;
  *           the locks that the brick granted; which files the latest names meant.
  * Locks:    remote->mutex, for a few lines, before the RPC client's. Nothing is held across a wait.
@@ -12,7 +12,7 @@
  *   call.c       an operation's way to the brick and back       remote_fd.c  open files
  *   connect.c    getting a connection, and another one          locks.c      locks
  *   judge.c      was it done before the answer was lost?        left_lock.c  waits for locks
- *   names.c      what names meant */
+ *   names.c      what names meant                               cache*.c     the cache */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +23,7 @@
 #include "core/env.h"
 #include "core/uuid.h"
 #include "graph/dump.h"
+#include "xlators/protocol/client/cache.h"
 #include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/leased_io.h"
 #include "xlators/protocol/client/rdma.h"
@@ -196,6 +197,8 @@ static int client_init(struct xlator *xl)
     if (ret == 0)
         ret = names_new(&remote->names);
     if (ret == 0)
+        ret = cache_new(remote, &remote->cache);
+    if (ret == 0)
         ret = make_rpc(xl);
     if (ret < 0)
         log_error(xl, ret, "cannot make the client");
@@ -222,6 +225,7 @@ static void client_stop(struct xlator *xl)
     struct remote *remote = xl->state;
     if (!remote->rpc)
         return;
+    cache_return(remote->cache);
     hold_begin(&remote->mutex);
     remote->is_stopping = true;
     fcond_wake_all(&remote->changed);
@@ -233,6 +237,7 @@ static void client_stop(struct xlator *xl)
         while (remote->connector_runs)
             fcond_wait(&remote->changed, &remote->mutex, "connector's end");
     }
+    cache_drain(remote->cache);
     lease_channels_stop(remote);
 }
 
@@ -242,6 +247,7 @@ static void client_fini(struct xlator *xl)
     rpc_client_free(TAKE(remote->rpc));
     remote_locks_give_back(remote, 0, false);
     remote_fds_forget(remote, 0);
+    cache_free(TAKE(remote->cache));
     names_free(TAKE(remote->names));
     remote_target_fini(&remote->target);
     free(TAKE(remote->identity));
@@ -362,6 +368,7 @@ static void client_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "total_bytes_read", "%lu", (unsigned long)stats.received_bytes);
     dump_value(dump, "total_bytes_written", "%lu", (unsigned long)stats.sent_bytes);
     dump_value(dump, "ping-usec", "%lu", (unsigned long)(stats.last_ping_ns / NS_PER_US));
+    cache_dump(remote->cache, dump);
 }
 
 /* --- options ---------------------------------------------------------------------------------- */

@@ -22,7 +22,9 @@
 
 #include "core/env.h"
 #include "fop/caller.h"
+#include "fop/cache_lease.h"
 #include "rpc/dict_wire.h"
+#include "xlators/protocol/client/cache.h"
 #include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/rdma.h"
 #include "xlators/protocol/client/remote.h"
@@ -252,6 +254,7 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
 {
     const char *session = dict_get_str(answer, SESSION_KEY);
     note_boot(remote, answer);
+    cache_connect(remote->cache, answer, generation);
     *ret_is_kept = remote->life && session && strcmp(session, "resumed") == 0;
     remote->has_session = session != NULL;
     set_heartbeat(remote);
@@ -677,6 +680,8 @@ static void tell_upcall(struct remote *remote, uint32_t procedure, struct reader
 void remote_callback(struct rpc_client *rpc, const struct rpc_header *header, struct reader *body)
 {
     struct remote *remote = rpc_client_arg(rpc);
+    if (header->program == CACHE_PROGRAM)
+        cache_callback(remote->cache, header->procedure, body);
     if (header->program != RPC_CALLBACK_PROGRAM)
         return;
     if (header->procedure == CALLBACK_CHILD_UP || header->procedure == CALLBACK_CHILD_DOWN)

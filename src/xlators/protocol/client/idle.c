@@ -5,6 +5,7 @@
 
 #include "core/env.h"
 #include "fop/compound.h"
+#include "xlators/protocol/client/cache.h"
 
 /* Only clients of several subvolumes gain anything. Rebalance and heal need all bricks. */
 static bool is_below_distribute(const struct xlator *xl)
@@ -103,7 +104,7 @@ int idle_any(struct xlator *xl, struct call *call, enum fop op, const void *args
     if (in_flight)
         remote->holds++;
     idle_wake(xl, true);
-    int ret = remote_any(xl, call, op, args, reply);
+    int ret = cache_call(remote->cache, call, op, args, reply);
     int change = (ret < 0 ? 0 : holds_of(op, args, reply)) - in_flight;
     if (change)
         remote->holds += change;

@@ -5,6 +5,7 @@
 
 #include "core/env_local.h"
 #include "graph/lease_io.h"
+#include "xlators/protocol/client/cache.h"
 
 #define RETRY_NS NS_PER_S
 
@@ -42,7 +43,10 @@ static struct held_lease *request_lease(struct remote *remote, const struct remo
         request.generation = rfd->generation;
         request.fd_number = rfd->number;
     }
-    return held_lease_request(&request);
+    struct held_lease *lease = held_lease_request(&request);
+    if (lease && (lease->rights & BYPASS_WRITE))
+        cache_forget_inode(remote->cache, &rfd->gfid);
+    return lease;
 }
 
 /* True for one caller at a time, and at most once in RETRY_NS. */

@@ -21,7 +21,7 @@ struct remote_fd {
     unsigned refs;          /* remote's mutex, as all that follows */
     gfid_t gfid;
     uint32_t flags;         /* of OPEN: without O_CREAT, O_EXCL, O_TRUNC */
-    bool is_dir, is_released;
+    bool is_dir, is_released, is_deferred;
     _Atomic bool is_bad;    /* a lock that may have protected it is lost */
     bool has_unknown_locks; /* there was no memory to remember one */
     int64_t number;
@@ -124,6 +124,7 @@ struct remote {
     _Atomic bool is_watched_closely;
     _Atomic bool is_idle, was_used;   /* idle.h */
     _Atomic int64_t holds;            /* calls, internal locks and leases that keep it open */
+    struct cache *cache;              /* cache.h */
     struct names *names;              /* what names lately meant */
 
     pthread_mutex_t mutex;            /* what follows */
@@ -187,6 +188,11 @@ must_check int upcall_read(struct reader *body, uint32_t procedure, struct upcal
 /* Remembers that fd is `number` at the brick, opened by call's user; -ENOMEM. */
 must_check int remote_fd_add(struct remote *remote, const struct call *call, struct fd *fd,
                              bool is_dir, int64_t number, uint32_t generation);
+/* Lists fd without opening it. It is opened when that is needed, or by remote_fds_reopen. */
+must_check int remote_fd_defer(struct remote *remote, const struct call *call, struct fd *fd,
+                               bool is_dir) nowait;
+/* Whether the brick has never heard of it, and no lock can be involved. */
+bool remote_fd_is_deferred(struct remote *remote, struct fd *fd) nowait;
 /* The number by which the brick knows fd on that connection; FD_ANONYMOUS where the operation may
  * do without. -EBADFD: the brick has no such open file, and op needs one. May open it. */
 must_check int remote_fd_number(struct remote *remote, const struct call *call, enum fop op,

@@ -94,6 +94,7 @@ static void rfd_set_number(struct remote *remote, struct remote_fd *rfd, int64_t
     if (!rfd->is_released && is_newer(generation, rfd->generation)) {
         rfd->number = number;
         rfd->generation = generation;
+        rfd->is_deferred = false;
         surplus = FD_NONE;
     }
     pthread_mutex_t *mutex = &remote->mutex;
@@ -110,6 +111,26 @@ int remote_fd_add(struct remote *remote, const struct call *call, struct fd *fd,
         return -ENOMEM;
     rfd_set_number(remote, rfd, number, generation);
     return 0;
+}
+
+int remote_fd_defer(struct remote *remote, const struct call *call, struct fd *fd, bool is_dir)
+{
+    struct remote_fd *rfd = rfd_of(remote, call, fd, is_dir);
+    if (!rfd)
+        return -ENOMEM;
+    HOLD(&remote->mutex);
+    rfd->is_deferred = rfd->number == FD_NONE;
+    return 0;
+}
+
+bool remote_fd_is_deferred(struct remote *remote, struct fd *fd)
+{
+    const struct remote_fd *rfd = slot_get(&fd->slots, remote->xl);
+    if (!rfd)
+        return false;
+    HOLD(&remote->mutex);
+    return rfd->is_deferred && !rfd->is_bad &&
+           !(remote->uses_locks && remote_fd_has_locks_locked(remote, rfd));
 }
 
 static int rfd_open_as(struct remote *remote, struct remote_fd *rfd, struct call call,

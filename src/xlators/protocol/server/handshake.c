@@ -263,6 +263,8 @@ static int find_former(struct handshake *shake)
     struct server *server = shake->xl->state;
     count_add(&server->resumed, shake->is_resumed);
     int ret = dict_set_str(shake->out, BOOT_KEY, server->boot);
+    if (ret == 0)
+        ret = cache_holders_announce(session, shake->out);
     return ret < 0 ? ret : dict_set_str(shake->out, SESSION_KEY,
                                         shake->is_resumed ? "resumed" : "new");
 }

@@ -129,6 +129,8 @@ static int lend_requested(struct holder *holder, const struct lease_message *req
     graph_enter(holder->xl->graph);
     int lent = lend(holder, session, fd, request->rights, grant);
     graph_leave(holder->xl->graph);
+    if (lent >= 0 && (grant->rights & BYPASS_WRITE))
+        cache_holders_recall_inode(session, NULL, &fd->inode->gfid);
     return lent;
 }
 

@@ -13,6 +13,7 @@
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/compound.h"
+#include "xlators/protocol/server/cache_grant.h"
 #include "xlators/protocol/server/lease_grant.h"
 #include "xlators/protocol/server/session.h"
 
@@ -420,7 +421,7 @@ static int serving_call(struct serving *serving)
 {
     struct session *session = serving->session;
 
-    return compound_call(fence_call, session, &serving->call, serving->op, &serving->args,
+    return compound_call(cache_grant_call, session, &serving->call, serving->op, &serving->args,
                          &serving->reply);
 }
 

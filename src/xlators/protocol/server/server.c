@@ -46,6 +46,7 @@ static void disconnected(struct rpc_conn *conn)
     if (!rpc_conn_was_named(conn) && flood_admits(rpc_conn_peer(conn))) /* one line for each end */
         log_info(xl, 0, "client %s (%s) is gone", rpc_conn_peer(conn), session->client->uid);
     rpc_conn_set_user(conn, NULL);
+    cache_holder_disconnect(session);
     later_take_back(((struct server *)xl->state)->later, conn);
     session->client->is_away = true;
     if (session->identity.uuid[0]) {
@@ -216,6 +217,7 @@ static int server_init(struct xlator *xl)
         return ret;
     sessions_init(&server->kept);
     fences_init(&server->fences);
+    cache_holders_init(&server->cache);
     tidings_init(&server->tidings);
     gids_cache_init(&server->gids);
     server_nowhere_init(xl);
@@ -239,6 +241,8 @@ static int server_init(struct xlator *xl)
         ret = rpc_server_register(server->rpc, &server_fop_program);
     if (ret == 0)
         ret = rpc_server_register(server->rpc, &server_handshake_program);
+    if (ret == 0)
+        ret = rpc_server_register(server->rpc, &server_cache_program);
     if (ret == 0)
         ret = tls_take(xl, &xl->options);
     if (ret < 0)
@@ -311,6 +315,7 @@ static void server_fini(struct xlator *xl)
     later_lanes_fini(server->later);
     sessions_fini(&server->kept);
     fences_clear(&server->fences);
+    cache_holders_fini(&server->cache);
     gids_cache_fini(&server->gids);
 }
 
@@ -348,6 +353,7 @@ static void server_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "requests-so-far", "%lu", (unsigned long)server->requests);
     dump_value(dump, "child_up", "%d", server->child_is_up);
     server_rdma_dump(xl, dump);
+    cache_holders_dump(&server->cache, dump);
     lease_admin_dump(dump);
 }
 
@@ -426,6 +432,8 @@ static const struct option server_options[] = {
     OPTION_BOOL(struct server, uses_tls, "transport.socket.ssl-enabled", .fallback = "off",
                 .flags = OPTION_BY_HOOK,
                 .help = "Speak TLS with clients, from their next connection on."),
+    OPTION_BOOL(struct server, cache_lease, "cache-lease", .fallback = "off", .flags = OPTION_LIVE,
+                .help = "Let clients cache names, attributes and data under leases."),
     OPTION_BOOL(struct server, direct_lease, "direct-lease", .fallback = "on", .flags = OPTION_LIVE,
                 .help = "Lend the descriptors of open files to clients on this host."),
     OPTION_BOOL(struct server, kernel_passthrough, "kernel-passthrough", .fallback = "on",

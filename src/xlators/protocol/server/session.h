@@ -7,6 +7,7 @@
 #include "graph/fop_call.h"
 #include "rpc/server.h"
 #include "xlators/protocol/server/answers.h"
+#include "xlators/protocol/server/cache_holders.h"
 #include "xlators/protocol/server/fdtable.h"
 #include "xlators/protocol/server/fence.h"
 #include "xlators/protocol/server/later.h"
@@ -21,7 +22,7 @@ struct server {
     int64_t keepalive_s, keepalive_interval_s, keepalive_count, event_threads;
     uint64_t user_timeout_ns;
     _Atomic bool allow_insecure, root_squash, all_squash, manage_gids, strict_auth_accept;
-    _Atomic bool dynamic_auth, direct_lease, kernel_passthrough;
+    _Atomic bool dynamic_auth, direct_lease, kernel_passthrough, cache_lease;
     bool keepalive, uses_tls, requires_rdma;
 
     struct rpc_server *rpc;
@@ -35,6 +36,7 @@ struct server {
     struct later_lane later[LANES_MAX]; /* those who wait for locks */
     struct tidings tidings;
     struct fences fences;
+    struct cache_holders cache;
     struct same_host *same_host;   /* NULL: all clients use the configured transport */
     _Atomic unsigned suspended_rights; /* enum bypass: not granted for a while after a recall */
     _Atomic uint64_t suspended_until_ns;
@@ -52,6 +54,7 @@ struct session {
     char *subdir_path;             /* as it asked for it, or NULL */
     _Atomic uint32_t rules;        /* server->rules by which it was accepted */
     struct fdtable fds;
+    struct cache_holder *cache;    /* of its connection, or NULL; under server->cache.mutex */
     _Atomic bool is_local;         /* it has had a lease channel */
     _Atomic int32_t local_pid;     /* of the process at its other end */
 

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The memory of one connection's cache: nodes by gfid, and their items, in one LRU list.
+ * The caller provides the lock. Only cache_store_trim and the drop functions free anything. */
+#pragma once
+
+#include <sys/queue.h>
+
+#include "fop/iatt.h"
+
+enum cache_kind {
+    KIND_NODE,
+    KIND_NAME,  /* struct cache_name */
+    KIND_ENTRY, /* struct cache_entry; the index is the cookie before it */
+    KIND_PAGE,  /* file data; the index is the page number */
+    KIND_LINK,  /* a symlink's target */
+};
+
+struct cache_object {
+    TAILQ_ENTRY(cache_object) lru;
+    struct cache_object *next; /* in its hash chain */
+    uint64_t stored_ns;        /* of a node: when the brick last sent its attributes */
+    uint32_t hash;             /* of a node: its lease bucket */
+    enum cache_kind kind;
+};
+
+struct cache_node {
+    struct cache_object object;
+    struct iatt stat; /* the gfid is always valid */
+    bool has_stat;
+    bool has_lease, has_names_lease;
+    bool has_unread_data; /* it came with a lookup */
+    uint32_t xattr_bytes;
+    uint64_t known_keys; /* bits of cache->key: each is in xattrs, or the inode does not have it */
+    struct dict *xattrs;
+    uint64_t kernel_attr_ns, kernel_names_ns; /* when the kernel last relied on each lease */
+    LIST_HEAD(, cache_item) items, names;     /* under the inode lease and the names lease */
+
+    uint32_t listing_version;
+    uint16_t misses, prefetches;
+    uint64_t prefetch_cookie;
+    uint64_t scan_cookie, scan_ns; /* every name before the cookie is an item; scan_ns 0: none */
+    bool is_complete;              /* so is every other name */
+};
+
+struct cache_item {
+    struct cache_object object;
+    LIST_ENTRY(cache_item) of_node;
+    struct cache_node *node;
+    uint64_t index;
+    uint32_t bytes;
+    _Alignas(uint64_t) uint8_t data[];
+};
+
+struct cache_name {
+    gfid_t gfid;
+    enum {
+        NAME_PRESENT,
+        NAME_ABSENT,
+        NAME_UNKNOWN /* an exception in a complete directory */
+    } state;
+    char text[];
+};
+
+struct cache_entry {
+    gfid_t gfid;
+    uint64_t cookie, ino;
+    uint32_t type, listing_version;
+    char name[]; /* "": the end of the directory */
+};
+
+struct cache_table {
+    struct cache_object **chains;
+    uint32_t size, count; /* size is a power of two, or 0 */
+};
+
+struct cache_store {
+    struct cache_table nodes, items;
+    TAILQ_HEAD(, cache_object) lru; /* the least recently used comes first */
+    uint64_t bytes;
+    uint64_t evicted_kernel_ns; /* the latest kernel_*_ns of any evicted node */
+};
+
+void cache_store_init(struct cache_store *store) nowait;
+/* Frees everything; the store stays usable. */
+void cache_store_clear(struct cache_store *store) nowait;
+void cache_store_trim(struct cache_store *store, uint64_t bytes_max) nowait;
+
+/* Both mark the node as used. cache_node_get creates it; NULL: no memory. */
+struct cache_node *cache_node_find(struct cache_store *store, const gfid_t *gfid) nowait;
+struct cache_node *cache_node_get(struct cache_store *store, const gfid_t *gfid) nowait;
+/* Iterates over the nodes of a lease bucket, starting with after = NULL. */
+struct cache_node *cache_bucket_next(struct cache_store *store, uint32_t bucket,
+                                     const struct cache_node *after) nowait;
+/* Takes over xattrs, which may be NULL. */
+void cache_node_set_xattrs(struct cache_store *store, struct cache_node *node, struct dict *xattrs,
+                           uint64_t known_keys) nowait;
+void cache_node_drop_data(struct cache_store *store, struct cache_node *node) nowait;
+/* Drop all that one lease covers, and the lease. */
+void cache_node_drop_inode(struct cache_store *store, struct cache_node *node) nowait;
+void cache_node_drop_names(struct cache_store *store, struct cache_node *dir) nowait;
+
+struct cache_item *cache_item_find(struct cache_store *store, struct cache_node *node,
+                                   enum cache_kind kind, uint64_t index) nowait;
+/* Replaces any item with that key. The caller fills in the data. NULL: no memory. */
+struct cache_item *cache_item_put(struct cache_store *store, struct cache_node *node,
+                                  enum cache_kind kind, uint64_t index, size_t bytes) nowait;
+
+struct cache_item *cache_name_find(struct cache_store *store, struct cache_node *dir,
+                                   const char *name) nowait;
+/* gfid NULL: the name does not exist. */
+void cache_name_put(struct cache_store *store, struct cache_node *dir, const char *name,
+                    const gfid_t *gfid) nowait;
+void cache_name_forget(struct cache_store *store, struct cache_node *dir, const char *name) nowait;

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The clients that hold cache leases of this brick (docs/spec/mortar-cache.md).
+ *
+ * A holder is one connection: a bitmap of its leases, and the time until which it may use them.
+ * Only its acknowledgement clears a bit. A holder outlives its connection until that time. */
+#pragma once
+
+#include <sys/queue.h>
+
+#include "core/sync.h"
+#include "fop/cache_lease.h"
+#include "graph/change_clock.h"
+
+struct call;
+struct dict;
+struct dump;
+struct rpc_program;
+struct session;
+struct xlator;
+
+struct cache_holder {
+    LIST_ENTRY(cache_holder) link;
+    struct rpc_conn *conn; /* NULL: it has ended */
+    char session_id[UUID_TEXT_SIZE];
+    gfid_t root; /* the directory that it knows as the root */
+    uint64_t until_ns;
+    uint32_t epoch, rules, flags;
+    uint32_t unacknowledged;
+    bool has_kernel;
+    LIST_HEAD(, recall_wait) waits;
+    uint64_t leases[CACHE_LEASES / 64];
+};
+
+struct cache_holders {
+    pthread_mutex_t mutex; /* everything here, in the holders, and session->cache */
+    LIST_HEAD(, cache_holder) list;
+    struct change_clock clock;
+    LIST_HEAD(, name_claim) claims; /* cache_grant.c, as the next two */
+    struct fcond claim_ended;
+    unsigned blind_changes;
+    uint64_t started_ns;
+    uint64_t recalls, expiries;
+};
+
+void cache_holders_init(struct cache_holders *holders) nowait;
+void cache_holders_fini(struct cache_holders *holders) nowait;
+void cache_holders_dump(struct cache_holders *holders, struct dump *dump) nowait;
+struct cache_holders *cache_holders_of(const struct session *session) nowait;
+/* Adds the brick's keys to a SETVOLUME reply. Call inside the graph's gate. */
+must_check int cache_holders_announce(struct session *session, struct dict *reply) nowait;
+/* The session's connection has ended. */
+void cache_holder_disconnect(struct session *session) nowait;
+
+void cache_holder_grant_locked(struct cache_holder *holder, const gfid_t *gfid, bool is_names)
+    nowait;
+/* Tells every holder but the session's own, and waits until each has acknowledged or expired. The
+ * changes must be on the clock already. call may be NULL. Call outside the graph's gate. */
+void cache_holders_recall(struct session *session, const struct call *call,
+                          const struct cache_recall *changes);
+/* Puts a change of the inode on the clock and recalls it. */
+void cache_holders_recall_inode(struct session *session, const struct call *call,
+                                const gfid_t *gfid);
+
+extern const struct rpc_program server_cache_program;

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A cache lease message is either refused, or within its limits and the same when written again. */
+#include "fop/cache_lease.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_recall(struct reader r)
+{
+    struct writer w = writer_into(NULL, 0);
+    struct cache_recall recall, again;
+
+    if (cache_recall_read(&r, &recall) < 0)
+        return;
+    assert(recall.count <= CACHE_CHANGES_MAX);
+    cache_recall_write(&w, &recall);
+    r = reader_of(w.data, w.used);
+    assert(cache_recall_read(&r, &again) == 0 && again.count == recall.count);
+    for (uint32_t i = 0; i < recall.count; i++) {
+        assert(cache_lease_of(&recall.change[i]) < CACHE_LEASES);
+        assert(cache_lease_of(&recall.change[i]) == cache_lease_of(&again.change[i]));
+        assert(!recall.change[i].name || strcmp(recall.change[i].name, again.change[i].name) == 0);
+    }
+    writer_fini(&w);
+}
+
+static void check_ack(struct reader r)
+{
+    struct cache_ack ack;
+
+    if (cache_ack_read(&r, &ack) < 0)
+        return;
+    assert(ack.count <= CACHE_CHANGES_MAX);
+    for (uint32_t i = 0; i < ack.count; i++)
+        assert(ack.released[i] < CACHE_LEASES);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    AUTO_FREE uint8_t *copy = malloc(size + 1);
+    struct reader r = reader_of(memcpy(copy, data, size), size);
+    struct cache_renewal renewal;
+
+    assert((cache_renewal_read(&r, &renewal) == 0) == (size >= 16));
+    check_ack(reader_of(copy, size));
+    check_recall(reader_of(copy, size));
+    return 0;
+}
