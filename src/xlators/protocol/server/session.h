@@ -17,7 +17,8 @@
 struct server {
     /* options */
     char *transport_type, *bind_address, *listen_path, *address_family, *client_volume_filename;
-    int64_t listen_port, listen_backlog, outstanding_max, anonuid, anongid, gid_timeout_s;
+    int64_t listen_port, listen_backlog, outstanding_max;
+    _Atomic int64_t anonuid, anongid, gid_timeout_s;
     int64_t inode_lru_limit;
     int64_t keepalive_s, keepalive_interval_s, keepalive_count, event_threads;
     uint64_t user_timeout_ns;
