@@ -8,3 +8,7 @@ test('sim/replicate-scenarios',
     executable('sim-replicate-scenarios', 'scenarios.c', link_with: sim_replicas,
         dependencies: [xlators]),
     suite: 'sim', timeout: 600)
+test('sim/replicate-compounds',
+    executable('sim-replicate-compounds', 'compounds.c', link_with: sim_replicas,
+        dependencies: [xlators]),
+    suite: 'sim', timeout: 120)
