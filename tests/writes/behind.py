@@ -2,9 +2,11 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """write-behind and read-ahead on real mounts and in libgfapi, with the client on another host."""
 import concurrent.futures
+import contextlib
 import ctypes
 import errno
 import fcntl
+import mmap
 import os
 import re
 import sys
@@ -96,6 +98,16 @@ def a_time_that_is_set_after_writes_stays(scene):
     scene.test.equal(scene.path("copy", 1).stat().st_mtime, 1234567890, "mtime")
 
 
+def a_mapping_sees_what_a_write_only_descriptor_writes(scene):
+    with open(scene.path("mapped"), "wb", buffering=0) as writer:
+        writer.write(bytes(4096))
+        with open(scene.path("mapped"), "rb") as reader, \
+                mmap.mmap(reader.fileno(), 4096, prot=mmap.PROT_READ) as memory:
+            seen = [os.pwrite(writer.fileno(), b"%04d" % turn, 0) and int(memory[:4])
+                    for turn in range(200)]
+    scene.test.equal(seen, list(range(200)), "every write")
+
+
 def a_failed_write_fails_close(scene):
     fd = os.open(scene.path("huge"), os.O_WRONLY | os.O_CREAT)
     os.write(fd, LINE)
@@ -134,6 +146,42 @@ def the_library_sees_its_own_writes(scene):
     test.check(scene.path("api").read_bytes() == data + LINE * 10, "glfs_fini sends what is held")
 
 
+def a_large_transfer_arrives_whole_and_ends_with_the_file(scene):
+    api, test = scene.api, scene.test
+    fs = api.connect("v", scene.pool[0].name)
+    fd = api.creat(fs, "large", os.O_RDWR, 0o644)
+    data, after = test.random.randbytes((9 << 20) + 12345), glfs.GlfsStat()
+    test.equal(api.pwrite(fd, data, len(data), 7, 0, None, ctypes.byref(after)), len(data), "count")
+    test.equal(after.size, 7 + len(data), "the size after the write")
+    test.check(scene.path("large").read_bytes() == bytes(7) + data, "a mount reads it")
+    for start, count in (0, len(data)), (1, 5 << 20), (8 << 20, 6 << 20), (len(data), 3 << 20):
+        test.check(api.get(fd, count, 7 + start) == data[start:start + count],
+                   f"{count} bytes at {start}")
+    api.close(fd)
+    api.fini(fs)
+
+
+def a_small_file_costs_one_create_and_one_write(scene):
+    directory = Path(scene.pool.mount("v", args=["--attribute-timeout=600"]).dir, "small")
+    directory.mkdir()
+    scene.pool[0].gluster("volume", "profile", "v", "start")
+    for number in range(50):
+        (directory / str(number)).write_bytes(LINE)
+    profile = scene.pool[0].gluster("volume", "profile", "v", "info", "cumulative")
+    scene.test.equal(sorted(set(re.findall(r"(\d+) +(CREATE|WRITE|FLUSH)$", profile, re.M))),
+                     [("50", "CREATE"), ("50", "WRITE")], "requests on each brick")
+    for number in range(50):
+        (directory / str(number)).unlink()
+    brick = scene.volume.bricks[0]
+    fds = Path(f"/proc/{brick.server.pids(brick.dir)[0]}/fd")
+
+    def holds_none():
+        with contextlib.suppress(FileNotFoundError):
+            return not any("/small/" in os.readlink(fd) for fd in fds.iterdir())
+
+    scene.test.check(harness.wait_for(holds_none, 60)[0], "the brick frees the deleted files")
+
+
 def the_options_act(scene):
     for key, value in (("write-behind-window-size", "4MB"), ("aggregate-size", "1MB"),
                        ("flush-behind", "off"), ("strict-write-ordering", "on"),
@@ -147,8 +195,11 @@ def the_options_act(scene):
 
 def story(test):
     scene = Scene(test)
-    for case in (small_writes_are_merged_and_complete_after_close, a_lock_hands_the_data_over,
+    for case in (a_small_file_costs_one_create_and_one_write,
+                 a_large_transfer_arrives_whole_and_ends_with_the_file,
+                 small_writes_are_merged_and_complete_after_close, a_lock_hands_the_data_over,
                  a_time_that_is_set_after_writes_stays, a_failed_write_fails_close,
+                 a_mapping_sees_what_a_write_only_descriptor_writes,
                  no_append_is_lost_or_torn_while_the_option_changes,
                  the_library_sees_its_own_writes, the_options_act):
         with test.step(case.__name__, LIMIT_S):

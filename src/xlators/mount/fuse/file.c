@@ -63,12 +63,21 @@ static bool is_told_of_direct(const struct fuse *fuse, uint32_t flags)
                                   (fuse->flags & FUSE_WRITEBACK_CACHE));
 }
 
+/* The kernel drops the pages that a write has filled as soon as it sees the new mtime, so filling
+ * them only costs an allocation and a copy. That is, unless somebody has them mapped. */
+static bool only_writes(const struct fuse *fuse, const struct handle *handle)
+{
+    return (handle->fd->flags & O_ACCMODE) == O_WRONLY && handle->inode_state->opens == 1 &&
+           (fuse->flags & FUSE_AUTO_INVAL_DATA) && (fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP);
+}
+
 static uint32_t cache_flags(const struct fuse *fuse, struct handle *handle, uint64_t version)
 {
     uint32_t flags = handle->fd->flags;
     bool direct = fuse->direct == DIRECT_ALWAYS || cannot_read(fuse, flags) ||
                   (fuse->direct == DIRECT_AUTO &&
-                   (is_told_of_direct(fuse, flags) || appends_directly(fuse, flags)));
+                   (is_told_of_direct(fuse, flags) || appends_directly(fuse, flags) ||
+                    only_writes(fuse, handle)));
 
     if (direct)
         return FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
@@ -326,6 +335,17 @@ static int write_do(struct request *req, struct handle *handle)
     return ret;
 }
 
+/* The kernel drops the range before a direct write. A mapping that another open file has made since
+ * can fault the old bytes in again meanwhile. */
+static bool may_leave_old_pages(const struct request *req)
+{
+    const struct handle *handle = handle_of(((const struct fuse_write_in *)request_in(req))->fh);
+
+    return is_direct(req) && req->fuse->direct == DIRECT_AUTO && handle->inode_state->opens > 1 &&
+           (handle->fd->flags & (O_ACCMODE | O_APPEND | O_DIRECT)) == O_WRONLY &&
+           !handle->inode_state->backing_id;
+}
+
 int write_run(struct request *req)
 {
     const struct fuse_write_in *in = request_in(req);
@@ -341,6 +361,8 @@ int write_run(struct request *req)
      * size it knows: others may have written beyond. */
     if (ret < (int)in->size && is_direct(req))
         kernel_tell_size(req, handle->fd);
+    if (ret > 0 && may_leave_old_pages(req))
+        kernel_forget_range(req->fuse, handle->fd->inode, in->offset, (uint64_t)ret);
     struct fuse_write_out out = { .size = (uint32_t)ret };
     return ret < 0 ? ret : request_reply(req, &out, sizeof(out));
 }

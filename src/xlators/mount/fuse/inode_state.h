@@ -11,7 +11,7 @@ struct inode_state {
     _Atomic uint64_t no_capability_until_ns;
 
     struct fmutex mutex; /* what follows; see passthrough.h */
-    unsigned opens;
+    _Atomic unsigned opens;
     int32_t backing_id; /* 0: the file is not in passthrough */
 };
 
