@@ -43,7 +43,7 @@ def run(test: Any) -> None:
                 row = fio.Row(pattern, f"{kib}k", 1)
                 table = fio.Table([row], list(places))
                 table.run(places, test.args.time, test.args.runs)
-                rates = "".join(f"{table.iops(row, one) * kib * 1024 / 1e6:10.0f}" for one in places)
+                rates = "".join(f"{table.iops(row, one) * kib * 1.024e-3:10.0f}" for one in places)
                 print(f"{row.name:26}{rates}{table.ratio(row, 'ours', 'bare'):8.2f}", flush=True)
 
 
