@@ -44,7 +44,8 @@ soak: deps-soak
 
 bench: deps-check
 	$(MAKE) build
-	set -e; for name in bench everyday_table gfapi streams replicate heal distribute shard nfs_servers commands server_cpu; do \
+	set -e; for name in bench everyday_table gfapi streams replicate heal distribute shard \
+	    nfs_servers commands server_cpu; do \
 	    MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/$$name.py; done
 
 # The build may have been set up with another prefix.
