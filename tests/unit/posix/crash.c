@@ -330,6 +330,21 @@ static int look_up_handle(const char *path, const struct stat *st, int type, str
     return 0;
 }
 
+/* Self-heal asks by gfid, before anybody has looked up the name. */
+static void check_renamed_directory_has_its_handle(const char *name)
+{
+    char path[512];
+    gfid_t gfid;
+
+    snprintf(path, sizeof(path), "%s/%s/sub", brick.path, name);
+    if (scenario->prepare != prepare_directories || access(path, F_OK) != 0 ||
+        (scenario->act != act_rename_new && scenario->act != act_rename_over))
+        return;
+    *strrchr(path, '/') = '\0';
+    check_equal(lgetxattr(path, "trusted.gfid", &gfid, sizeof(gfid)), sizeof(gfid));
+    check_equal(do_lookup_gfid(&brick, &gfid, NULL), 0);
+}
+
 /* What clients' look-ups do after the crash, then the judgement. */
 static void recover_main(void *arg)
 {
@@ -339,6 +354,8 @@ static void recover_main(void *arg)
 
     (void)arg;
     check_equal(brick_start(&brick, NULL), 0);
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        check_renamed_directory_has_its_handle(names[i]);
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         int ret = do_lookup(&brick, brick.root, names[i], &stat);
         check(ret == 0 || ret == -ENOENT);

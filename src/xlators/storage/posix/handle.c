@@ -178,6 +178,35 @@ void handle_move_end(struct posix *posix, const gfid_t *gfid, const gfid_t *pare
         best_effort(handle_link_dir(posix, gfid, parent, name));
 }
 
+/* Self-heal takes a directory without a handle for missing, and would create it a second time. */
+bool handle_move_recover(struct posix *posix, const char *name)
+{
+    char text[HANDLE_TEXT_SIZE] = "", path[HANDLE_PATH_SIZE];
+    gfid_t gfid, carried;
+
+    if (strlen(name) != UUID_TEXT_SIZE + 3 || name[UUID_TEXT_SIZE - 1] != '.')
+        return false;
+    memcpy(text, name, UUID_TEXT_SIZE - 1);
+    if (gfid_parse(text, &gfid) < 0)
+        return false;
+    ssize_t bytes = env_readlinkat(posix->unlink_fd, name, text, sizeof(text) - 1);
+    if (bytes < 0)
+        return false;
+    text[bytes] = '\0';
+    if (strncmp(text, "../../", 6) != 0)
+        return false;
+    /* unlink/ is one level above the handles. */
+    AUTO_FD dir = env_openat(posix->unlink_fd, text + strlen("../"),
+                             O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+    if (dir < 0)
+        return false;
+    struct object object = object_fd(dir);
+    if (object_gfid(&object, &carried) < 0 || !gfid_equal(&carried, &gfid))
+        return false;
+    handle_path(&gfid, path);
+    return env_renameat2(posix->unlink_fd, name, handle_dir_fd(posix, &gfid), path, 0) == 0;
+}
+
 static int link_in_second_dir(struct posix *posix, const gfid_t *gfid, const struct object *object)
 {
     char path[HANDLE_PATH_SIZE];

@@ -62,7 +62,7 @@ static void settle_one(struct posix *posix, const char *name)
 
     if (gfid_parse(name, &gfid) == 0 && has_no_name(posix, &gfid, name))
         posix->is_grace = true;
-    else
+    else if (!handle_move_recover(posix, name))
         best_effort(env_unlinkat(posix->unlink_fd, name, 0)); /* tried at every start */
 }
 
