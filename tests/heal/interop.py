@@ -30,6 +30,15 @@ def racing_writers_leave_equal_replicas(test, volume):
     volume.check_healed()
 
 
+def a_deleted_file_stays_usable_while_open(test, volume):
+    with open(volume.dir + "/deleted", "w+b", buffering=0) as file:
+        os.unlink(file.name)
+        os.pwrite(file.fileno(), b"written", 0)
+        file.truncate(5)
+        os.fsync(file.fileno())
+        test.equal(os.pread(file.fileno(), 9, 0), b"writt", "the contents")
+
+
 def both_clients_change_files_during_an_outage(test, volume, name):
     roots = [f"{mount.dir}/{name}-{mount.kind}" for mount in volume.mounts]
     for root in roots:
@@ -64,6 +73,8 @@ def main(test):
         volume = healing.Replicas(cluster.Cluster(test, 1, own), "v", "replica 3",
                                   {"cluster.heal-timeout": "5"})
         volume.mount("genuine")
+    with test.step("a deleted file", limit=120):
+        a_deleted_file_stays_usable_while_open(test, volume)
     with test.step("racing writers", limit=300):
         racing_writers_leave_equal_replicas(test, volume)
     with test.step(f"daemon: {own}", limit=300):

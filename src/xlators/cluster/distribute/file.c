@@ -6,13 +6,16 @@
 #define LOCK_WAIT_NS (NS_PER_S / 2)
 
 /* A copy that has lost its name may linger on a subvolume that the file has left. */
-static int best_copy(const struct fanout *fan)
+static int best_copy(const struct dht *dht, const struct fanout *fan)
 {
     int best = -ESTALE;
 
     for (uint32_t i = 0; i < fan->count; i++) {
         const struct lookup_reply *reply = &fan->leg[i].reply.lookup;
         int ret = fan->leg[i].ret;
+        /* GlusterFS finds a deleted file that is open, but replies without its gfid. */
+        if (ret == -EINVAL && !dht->subvol[i]->has_extensions)
+            continue;
         if (ret < 0 && best < 0 && !dht_is_absent(ret))
             best = ret;
         if (ret < 0 || dht_is_linkto(&reply->stat, reply->xdata))
@@ -43,7 +46,7 @@ static int search(struct dht *dht, struct inode *inode, struct subvol **ret_subv
         if (!fan)
             return -ENOMEM;
         count_add(&dht->broadcasts, 1);
-        best = best_copy(fan);
+        best = best_copy(dht, fan);
         if (best >= 0) {
             const struct iatt *stat = &fan->leg[best].reply.lookup.stat;
             inode->type = stat->mode & S_IFMT;

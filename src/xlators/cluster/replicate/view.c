@@ -47,10 +47,45 @@ replica_set replica_view_alive(const struct replica_view *view)
     return alive;
 }
 
+/* GlusterFS's bricks find a deleted file that is still open only by a descriptor. Returns the
+ * anonymous one with which *op and *args have been restated in storage, or NULL. */
+static struct fd *use_descriptor(const struct replica_view *view, replica_set targets, enum fop *op,
+                                 const void **args, union fop_args *storage)
+{
+    const struct inodelk_args *lock = *args;
+    const struct xattrop_args *xattrop = *args;
+    bool is_needed = false;
+
+    if (*op != FOP_INODELK && *op != FOP_XATTROP)
+        return NULL;
+    struct inode *inode = fop_subject(*op, *args);
+    for_each_replica(i, targets)
+        is_needed |= !view->link[i].is_mortar && S_ISREG(inode->type);
+    struct fd *fd = is_needed ? fd_anonymous(inode) : NULL;
+    if (!fd)
+        return NULL;
+    if (*op == FOP_INODELK)
+        storage->finodelk = (struct finodelk_args){ .fd = fd,
+                                                    .cmd = lock->cmd,
+                                                    .type = lock->type,
+                                                    .lock = lock->lock,
+                                                    .domain = lock->domain,
+                                                    .xdata = lock->xdata };
+    else
+        storage->fxattrop = (struct fxattrop_args){
+            .fd = fd, .op = xattrop->op, .dict = xattrop->dict, .xdata = xattrop->xdata
+        };
+    *op = *op == FOP_INODELK ? FOP_FINODELK : FOP_FXATTROP; /* their replies are alike */
+    *args = storage;
+    return fd;
+}
+
 int replica_call(const struct replica_view *view, unsigned child, enum fop op, const void *args,
                  void *reply)
 {
     struct call call = view->call;
+    union fop_args restated;
+    AUTO(fd) fd = use_descriptor(view, REPLICA(child), &op, &args, &restated);
 
     call.connection = view->link[child].connection;
     return fop_call(view->rep->xl->children[child], &call, op, args, reply);
@@ -115,6 +150,8 @@ struct fanout *replica_fanout(const struct replica_view *view, replica_set targe
     struct replicate *rep = view->rep;
     struct fanout *fan = fanout_new(&view->call, rep->count);
     uint64_t start_ns = env_now_ns();
+    union fop_args restated;
+    AUTO(fd) fd = use_descriptor(view, targets, &op, &args, &restated);
     struct writev_args short_write;
     replica_set shortened = op == FOP_WRITEV ? shorten_write(rep, args, &short_write) : 0;
 

@@ -181,6 +181,21 @@ int shard_learn(struct xlator *xl, const struct dict *xattrs, uint64_t began, st
     return 0;
 }
 
+/* GlusterFS's bricks find a deleted file that is still open only by a descriptor. */
+static int stat_deleted(struct shard_op *op, struct inode *inode, struct stat_reply *out)
+{
+    AUTO(fd) fd = fd_anonymous(inode);
+    const struct fstat_args in = { .fd = fd, .xdata = op->shard->layout_request };
+    struct fstat_reply reply = { 0 };
+    int ret = fd ? shard_call(op, FOP_FSTAT, &in, &reply) : -ENOMEM;
+
+    stat_reply_fini(out);
+    out->stat = reply.stat;
+    out->xdata = TAKE(reply.xdata);
+    fstat_reply_fini(&reply);
+    return ret;
+}
+
 int shard_stat_fetch(struct shard_op *op, struct inode *inode, struct iatt *ret_stat)
 {
     const struct stat_args in = { .inode = inode, .xdata = op->shard->layout_request };
@@ -188,6 +203,8 @@ int shard_stat_fetch(struct shard_op *op, struct inode *inode, struct iatt *ret_
     uint64_t began = op->shard->clock;
     int ret = shard_call(op, FOP_STAT, &in, &out);
 
+    if (shard_is_gone(ret) && op->file && op->file->inode == inode)
+        ret = stat_deleted(op, inode, &out);
     if (ret >= 0)
         ret = shard_learn(op->xl, out.xdata, began, &out.stat);
     if (ret >= 0)
