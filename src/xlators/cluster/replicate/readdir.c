@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "fop/migration.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/operations.h"
 
@@ -181,11 +182,14 @@ static void restat_entry(const struct restat *restat, struct dirent_entry *entry
     struct replicate *rep = restat->rep;
     AUTO(inode) inode = inode_get(rep->xl->graph->inodes, &entry->stat->gfid);
     const struct stat_args in = { .inode = inode, .xdata = restat->xdata };
+    struct call call = { .pid = PID_SELF_HEAL }; /* bricks refuse others a linkto file */
     struct stat_reply out = { 0 };
 
-    if (inode && replicate_stat(rep, &(struct call){ 0 }, FOP_STAT, &in, &out) >= 0) {
+    if (inode && replicate_stat(rep, &call, FOP_STAT, &in, &out) >= 0) {
         dict_unref(entry->dict);
         entry->dict = TAKE(out.xdata);
+    } else if (entry->stat->mode == LINKTO_MODE) {
+        return; /* cluster/distribute would list an entry without attributes */
     }
     *entry->stat = out.stat; /* all zero after a failure, which makes the caller look it up */
     stat_reply_fini(&out);
@@ -199,6 +203,15 @@ static void restat_worker(void *arg)
         if (atomic_compare_exchange_strong(&restat->next, &entry, entry->next) &&
             !gfid_is_null(&entry->stat->gfid))
             restat_entry(restat, entry);
+}
+
+/* Self-heal creates a linkto file before it copies the xattr, and may have finished since. */
+static bool has_bare_linkto(const struct dirents *entries, const struct dict *request)
+{
+    for (const struct dirent_entry *entry = entries->first; entry; entry = entry->next)
+        if (entry->stat->mode == LINKTO_MODE && !dict_get(entry->dict, LINKTO_XATTR))
+            return dict_get(request, LINKTO_XATTR) != NULL;
+    return false;
 }
 
 static void restat_all(struct replicate *rep, struct dict *xdata, struct dirents *entries)
@@ -247,7 +260,8 @@ int replicate_readdir(struct replicate *rep, struct call *call, enum fop op, con
             return ret;
         *cookie = filter(listing, call, fd->inode, entries);
     } while (entries->count == 0);
-    if (is_plus && may_be_stale(&view, listing->brick))
+    if (is_plus &&
+        (has_bare_linkto(entries, in.readdirp.xdata) || may_be_stale(&view, listing->brick)))
         restat_all(rep, in.readdirp.xdata, entries);
     return (int)entries->count;
 }
