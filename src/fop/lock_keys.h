@@ -6,5 +6,7 @@
 #define FLOCK_KEY "mortar.flock"
 /* Its client had it before the brick was started, and wants it only if nobody had it meanwhile. */
 #define RECLAIM_KEY "mortar.reclaim"
+/* To protocol/client, in FGETXATTR: forget the descriptor's lost locks and open it again. */
+#define RENEW_KEY "mortar.renew"
 /* 1: mandatory, on a brick with `mandatory-locking optimal` (seen on the wire). */
 #define MANDATORY_KEY "glusterfs.lk.lkmode"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "fop/migration.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +15,33 @@ bool migration_lock_at(const struct dict *reply, size_t index, struct migration_
         return false;
     memcpy(ret_lock, (const char *)value->data + index * sizeof(*ret_lock), sizeof(*ret_lock));
     return ret_lock->owner_bytes <= sizeof(ret_lock->owner);
+}
+
+unsigned migration_locks_covering(const struct dict *reply, const struct migration_lock *lock)
+{
+    struct migration_lock other;
+    unsigned count = 0;
+
+    for (size_t i = 0; migration_lock_at(reply, i, &other); i++)
+        count += other.is_flock == lock->is_flock && other.is_write >= lock->is_write &&
+                 be64toh(other.start) <= be64toh(lock->start) &&
+                 be64toh(other.end) >= be64toh(lock->end) &&
+                 other.owner_bytes == lock->owner_bytes &&
+                 memcmp(other.owner, lock->owner, lock->owner_bytes) == 0;
+    return count;
+}
+
+struct lock migration_lock_decode(const struct migration_lock *listed)
+{
+    uint64_t start = be64toh(listed->start), end = be64toh(listed->end);
+    struct lock lock = { .type = listed->is_write ? RANGE_WRITE : RANGE_READ,
+                         .start = start,
+                         .len = end == UINT64_MAX ? 0 : end - start + 1,
+                         .pid = be32toh(listed->pid),
+                         .owner.bytes = listed->owner_bytes };
+
+    memcpy(lock.owner.data, listed->owner, listed->owner_bytes);
+    return lock;
 }
 
 void migration_record_format(const struct migration_record *record,

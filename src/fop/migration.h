@@ -71,6 +71,10 @@ struct migration_lock {  /* big-endian on the wire */
 /* false: the reply has no valid lock of that index. reply may be NULL. */
 bool migration_lock_at(const struct dict *reply, size_t index, struct migration_lock *ret_lock)
     nowait;
+/* How many locks in the reply include this one. Owners on several clients may have the same ID. */
+unsigned migration_locks_covering(const struct dict *reply, const struct migration_lock *lock)
+    nowait;
+struct lock migration_lock_decode(const struct migration_lock *listed) nowait;
 
 /* The value of MIGRATION_XATTR. It is the same on both sealed copies. */
 struct migration_record {

@@ -322,6 +322,9 @@ static void a_lock_lost_on_one_brick_leaves_the_file_usable(void)
     replicas_await_bricks(&mine);
     work_without_long_pause(1, 2);
     expect_nothing_pending();
+    sim_kill(FIRST_BRICK + 1); /* the first brick is needed now, so it must have the lock again */
+    work_without_long_pause(3, 2);
+    expect(mount_lock(&other, others_file, LOCK_TRY, false) == -EAGAIN);
 }
 
 /* --- requests --------------------------------------------------------------------------------- */

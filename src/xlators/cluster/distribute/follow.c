@@ -4,7 +4,6 @@
  * Before the commit it takes its fcntl and flock locks on the target too. From then on it releases
  * them on both subvolumes, so either outcome finds them in place. Afterwards it reopens the file
  * and drops the locks on the subvolume that does not have it. */
-#include <endian.h>
 #include <fcntl.h>
 #include <stdlib.h>
 
@@ -47,19 +46,6 @@ static int set_lock(struct subvol *subvol, struct fd *fd, const struct lock *loc
     return subvol_bricks_run(subvol, &admin, FOP_LK, &args);
 }
 
-static struct lock decode(const struct migration_lock *listed, uint32_t type)
-{
-    uint64_t start = be64toh(listed->start), end = be64toh(listed->end);
-    struct lock lock = { .type = type,
-                         .start = start,
-                         .len = end == UINT64_MAX ? 0 : end - start + 1,
-                         .pid = be32toh(listed->pid),
-                         .owner.bytes = listed->owner_bytes };
-
-    memcpy(lock.owner.data, listed->owner, listed->owner_bytes);
-    return lock;
-}
-
 static struct fanout *list_locks(struct subvol *subvol, struct fd *fd)
 {
     const struct fgetxattr_args args = { .fd = fd, .name = OWN_LOCKS_XATTR };
@@ -76,8 +62,10 @@ static void apply(struct subvol *subvol, struct fd *fd, const struct fanout *lis
     for (uint32_t brick = 0; lists && brick < lists->count; brick++) {
         const struct dict *list = lists->leg[brick].reply.fgetxattr.dict;
         for (size_t i = 0; migration_lock_at(list, i, &listed); i++) {
-            const struct lock lock = decode(&listed, type);
-            if (type == RANGE_UNLOCK || listed.is_write == (type == RANGE_WRITE))
+            struct lock lock = migration_lock_decode(&listed);
+            if (type == RANGE_UNLOCK)
+                lock.type = type;
+            if (lock.type == type)
                 set_lock(subvol, fd, &lock, listed.is_flock);
         }
     }

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The migrator's part in moving fcntl and flock locks. While the file is frozen it asks the clients
  * to take their locks on the target too (follow.c), and commits only when all are there. */
-#include <endian.h>
-
 #include "xlators/cluster/distribute/migrate.h"
 
 enum {
@@ -27,27 +25,12 @@ static bool has_locks(const struct fanout *lists)
     return false;
 }
 
-/* More than one if owners on several clients have the same ID. */
-static unsigned count_covering(const struct migration_lock *lock, const struct dict *list)
-{
-    struct migration_lock other;
-    unsigned count = 0;
-
-    for (size_t i = 0; migration_lock_at(list, i, &other); i++)
-        count += other.is_flock == lock->is_flock && other.is_write >= lock->is_write &&
-                 be64toh(other.start) <= be64toh(lock->start) &&
-                 be64toh(other.end) >= be64toh(lock->end) &&
-                 other.owner_bytes == lock->owner_bytes &&
-                 memcmp(other.owner, lock->owner, lock->owner_bytes) == 0;
-    return count;
-}
-
 static bool is_copied(const struct dict *list, const struct dict *copies)
 {
     struct migration_lock lock;
 
     for (size_t i = 0; migration_lock_at(list, i, &lock); i++)
-        if (count_covering(&lock, copies) < count_covering(&lock, list))
+        if (migration_locks_covering(copies, &lock) < migration_locks_covering(list, &lock))
             return false;
     return true;
 }

@@ -49,7 +49,7 @@ static const char *explain(int error)
 {
     switch (-error) {
     case EBUSY:
-        return "it is leased, written too fast, waiting to be healed, or has a lock that cannot move";
+        return "it is leased, written too fast, not yet healed, or has a lock that cannot move";
     case EDQUOT:
         return "its new brick is short of space";
     case EEXIST:

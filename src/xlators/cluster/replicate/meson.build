@@ -29,6 +29,7 @@ xlator_sources += files(
     'quorum.c',
     'read.c',
     'readdir.c',
+    'relock.c',
     'replicate.c',
     'sources.c',
     'thin_arbiter.c',

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Client quorum: which bricks may speak for the replica set, and what happens without enough. */
+#include "xlators/cluster/replicate/relock.h"
 #include "xlators/cluster/replicate/replicate.h"
 
 #define RETRY_PAUSE_NS (100 * NS_PER_MS)
@@ -135,7 +136,12 @@ static int next_announcement(struct replicate *rep)
 static void announce(void *arg)
 {
     struct replicate *rep = arg;
+    struct fgroup relocker;
 
+    fgroup_init(&relocker, 0);
+    int ret = fgroup_start(&relocker, "relock", relock_run, rep);
+    if (ret < 0)
+        log_error(rep->xl, ret, "bricks that return will not get the locks of open files");
     for (int event; (event = next_announcement(rep));) {
         unsigned count = replica_count(replica_connected(rep));
         if (event == EVENT_CHILD_UP)
@@ -147,6 +153,8 @@ static void announce(void *arg)
                       count, rep->count);
         xlator_notify(rep->xl, (enum xlator_event)event, NULL);
     }
+    fgroup_wait(&relocker, NULL, NULL);
+    fgroup_fini(&relocker);
     HOLD(&rep->mutex);
     rep->is_announcing = false;
     fcond_wake_all(&rep->changed);

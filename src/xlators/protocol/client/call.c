@@ -9,6 +9,7 @@
 #include "core/env.h"
 #include "fop/first_try.h"
 #include "fop/fop_codec.h"
+#include "fop/lock_keys.h"
 #include "fop/rename_flags.h"
 #include "fop/write_flags.h"
 #include "rpc/dict_wire.h"
@@ -428,6 +429,21 @@ static bool is_giving_up(enum fop op, const void *args)
             ((const struct lk_args *)args)->cmd != LK_GETLK);
 }
 
+/* cluster/replicate has found that other bricks kept the locks, and sets them again. */
+static void renew_descriptor(struct remote *remote, const struct fgetxattr_args *in)
+{
+    struct remote_fd *rfd = slot_get(&in->fd->slots, remote->xl);
+
+    if (!rfd || !dict_get(in->xdata, RENEW_KEY))
+        return;
+    HOLD(&remote->mutex);
+    remote_locks_released_locked(remote, rfd);
+    if (rfd->generation && rfd->generation == remote->generation)
+        remote_send_release(remote, &rfd->gfid, rfd->number, rfd->is_dir, rfd->generation);
+    rfd->generation = 0;
+    rfd->is_bad = rfd->has_unknown_locks = false;
+}
+
 int remote_attempt(struct remote *remote, struct call *call, enum fop op, const void *args,
                    void *reply, struct visit *visit, enum fate *ret_fate)
 {
@@ -435,6 +451,8 @@ int remote_attempt(struct remote *remote, struct call *call, enum fop op, const 
     *ret_fate = ANSWERED;
     if (op == FOP_RENAME && !remote->has_session && rename_flags(args))
         return -EINVAL; /* a brick of others would not see them */
+    if (op == FOP_FGETXATTR)
+        renew_descriptor(remote, args);
     int ret = fd_numbers(remote, call, op, args, visit->generation, numbers);
     *ret_fate = ret == -ENOTCONN ? UNSENT : ANSWERED;
     if (ret == -EBADFD && is_giving_up(op, args))

@@ -1,0 +1,7 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Gives a brick that has been away or replaced the fcntl and flock locks that a quorum still has.
+ * Without them it refuses the descriptor, and the next outage would cost the holder its quorum. */
+#pragma once
+
+/* A fiber; arg is the struct replicate. Runs until the translator stops. */
+void relock_run(void *arg);
