@@ -146,6 +146,18 @@ def the_library_sees_its_own_writes(scene):
     test.check(scene.path("api").read_bytes() == data + LINE * 10, "glfs_fini sends what is held")
 
 
+def a_program_that_exits_without_closing_loses_nothing(scene):
+    scene.set("write-behind-trickling-writes", "off")
+    scene.test.run([sys.executable, "-c", f"""if True:
+        import ctypes, glfs
+        api = glfs.Api({volumes.library("ours")!r})
+        fd = api.creat(api.connect("v", "{scene.pool[0].name}"), "left", {os.O_WRONLY}, 0o644)
+        for _ in range(10):
+            api.put(fd, {LINE!r})
+        ctypes.CDLL(None).exit(0)"""], cwd=os.path.dirname(glfs.__file__))
+    scene.test.equal(scene.path("left").stat().st_size, 10 * len(LINE), "the size")
+
+
 def a_large_transfer_arrives_whole_and_ends_with_the_file(scene):
     api, test = scene.api, scene.test
     fs = api.connect("v", scene.pool[0].name)
@@ -201,7 +213,8 @@ def story(test):
                  a_time_that_is_set_after_writes_stays, a_failed_write_fails_close,
                  a_mapping_sees_what_a_write_only_descriptor_writes,
                  no_append_is_lost_or_torn_while_the_option_changes,
-                 the_library_sees_its_own_writes, the_options_act):
+                 the_library_sees_its_own_writes,
+                 a_program_that_exits_without_closing_loses_nothing, the_options_act):
         with test.step(case.__name__, LIMIT_S):
             case(scene)
 

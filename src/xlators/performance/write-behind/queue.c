@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "core/env.h"
 #include "fop/caller.h"
@@ -18,6 +19,10 @@ enum {
 #define TRICKLE_NS (2 * NS_PER_MS)
 #define GATHER_NS (50 * NS_PER_MS)
 #define DEATH_POLL_NS (100 * NS_PER_MS)
+#define EXIT_WAIT_NS (5 * NS_PER_S)
+
+static _Atomic unsigned chunks_in_process;
+static _Atomic pid_t their_process; /* a forked child inherits the count, but not the fibers */
 
 struct chunk {
     TAILQ_ENTRY(chunk) in_queue, in_all;
@@ -226,6 +231,7 @@ static void chunk_end(struct chunk *chunk)
     HOLD(&wb->mutex); /* last, since the graph may be freed afterwards */
     TAILQ_REMOVE(&wb->chunks, chunk, in_all);
     wb->held_bytes -= memory_of(chunk);
+    chunks_in_process--;
     buf_unref(chunk->buf);
     free(chunk);
     fcond_wake_all(&wb->chunk_ended);
@@ -343,6 +349,22 @@ void queues_drain_all(struct write_behind *wb, enum drain_mode mode)
     }
     while (is_any_active_locked(wb))
         fcond_wait(&wb->chunk_ended, &wb->mutex, "delayed writes");
+}
+
+void queues_init_process(void)
+{
+    if (atomic_exchange(&their_process, getpid()) != getpid())
+        chunks_in_process = 0;
+}
+
+/* For a libgfapi program that exits without closing its files. Its event loop still runs. */
+__attribute__((destructor)) static void await_chunks_at_exit(void)
+{
+    if (!chunks_in_process || their_process != getpid() || lane_self())
+        return;
+    uint64_t until_ns = env_now_ns() + EXIT_WAIT_NS;
+    while (chunks_in_process && env_now_ns() < until_ns)
+        env_sleep(NS_PER_MS);
 }
 
 /* --- queueing --------------------------------------------------------------------------------- */
@@ -467,6 +489,7 @@ static int enqueue(struct chunk *chunk, const struct writev_args *in, struct wri
     fd_ref(chunk->fd);
     chunk->number = ++wb->clock;
     wb->held_bytes += memory_of(chunk);
+    chunks_in_process++;
     TAILQ_INSERT_TAIL(&wb->chunks, chunk, in_all);
     TAILQ_INSERT_TAIL(&queue->chunks, chunk, in_queue);
     queue->count++;

@@ -46,6 +46,8 @@ enum drain_mode {
     DRAIN_DROP, /* they fail for good */
 };
 
+/* Before a translator of this process queues anything. */
+void queues_init_process(void) nowait;
 /* Creates it on first use. NULL: no memory. */
 struct queue *queue_of(struct write_behind *wb, struct inode *inode) nowait;
 /* Returns the byte count, an earlier write's error, or 0 if the write must be sent directly. */

@@ -251,6 +251,7 @@ static int behind_init(struct xlator *xl)
     struct write_behind *wb = xl->state;
 
     wb->xl = xl;
+    queues_init_process();
     pthread_mutex_init(&wb->mutex, NULL);
     TAILQ_INIT(&wb->chunks);
     fcond_init(&wb->chunk_ended);
