@@ -13,6 +13,7 @@ import cluster
 import harness
 
 FRESH = ["--attribute-timeout=0", "--entry-timeout=0"]
+UNCACHED = "--xlator-option=*-md-cache.pass-through=on"
 LOST_RACE = {0, errno.ENOENT, errno.EEXIST, errno.ENOTEMPTY, errno.ESTALE}
 NAMES = sorted(f"file{number}" for number in range(30))
 
@@ -31,7 +32,7 @@ def check_filled(test, path, message):
 
 def lookups_ask_one_brick(test, pool, _volume, mounts):
     filled(mounts[0], "/count")
-    mount = pool.mount("v", args=["--attribute-timeout=600", "--entry-timeout=600"])
+    mount = pool.mount("v", args=["--attribute-timeout=600", "--entry-timeout=600", UNCACHED])
     os.stat(mount.dir + "/count")
     pool[0].gluster("volume", "profile", "v", "start")
     pool[0].gluster("volume", "profile", "v", "info", "clear")
@@ -87,7 +88,8 @@ def replaced_name_never_vanishes(test, _pool, _volume, mounts):
     test.equal(errors, {0}, "errors of stat")
 
 
-def lookups_repair_damage(test, _pool, volume, mounts):
+def lookups_repair_damage(test, pool, volume, _mounts):
+    mounts = [pool.mount("v", args=[*FRESH, UNCACHED])]     # the damage bypasses the bricks
     path, (first, second, _) = filled(mounts[0], "/damaged"), (one.dir for one in volume.bricks)
     os.removexattr(first + "/damaged", tasks.LAYOUT)
     check_filled(test, path, "files are found after a layout was lost")
@@ -101,6 +103,7 @@ def lookups_repair_damage(test, _pool, volume, mounts):
     names = {"damaged", "half-renamed"} & set(os.listdir(mounts[0].dir))
     test.equal(len(names), 1, "names of a directory after an interrupted rename")
     check_filled(test, f"{mounts[0].dir}/{names.pop()}", "it has all its files")
+    mounts[0].umount()
 
 
 def files_avoid_a_full_brick(test, pool, _volume, _mounts):

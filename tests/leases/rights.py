@@ -123,13 +123,13 @@ def address_rules_apply_on_the_unix_socket(test, _volume):
 
 def a_subdirectory_client_gets_only_its_own_files(test, volume):
     os.mkdir(volume.remote.dir + "/sub")
-    harness.write_text(volume.remote.dir + "/sub/f", "inside")
+    harness.write_text(volume.remote.dir + "/sub/f", "inside".ljust(support.FILE_BYTES))
     holder = volume.holder(subdir="/sub")
     holder.call("open", "../f", os.O_RDWR)
     test.equal(holder.use(), [], "descriptors of the file outside")
     volume.backing = volume.brick.dir + "/sub/f"
     volume.expect(holder.use, "the file inside is leased")
-    test.equal(holder.call("read", 99), "inside", "the content")
+    test.equal(holder.call("read", 6), "inside", "the content")
 
 
 def unprivileged_qemu_gets_the_fast_path(test, volume):

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "graph/bypass.h"
 #include "graph/registry.h"
 #include "xlators/cluster/replicate/heal.h"
 
@@ -110,6 +111,7 @@ static const struct xlator_type hook_type = {
     .name = "debug/hook",
     .children_min = 1,
     .children_max = 1,
+    .bypass = bypass_always,
     .any = hook_any,
 };
 

@@ -460,7 +460,7 @@ static const struct option fuse_options[] = {
                .help = "Granularity of time stamps that the kernel makes itself, in ns; 0: 1."),
     OPTION_NONE(OPT_BOOL, "flush-handle-interrupt", .fallback = "false",
                 .help = "No effect: every request of a killed process can be given up."),
-    OPTION_INT(struct fuse, FIELD(lru_limit), "lru-limit", .fallback = "0", .min = 0,
+    OPTION_INT(struct fuse, FIELD(lru_limit), "lru-limit", .fallback = "65536", .min = 0,
                .max = INT32_MAX,
                .help = "How many files that nobody has open the kernel may remember (Linux 6.18); "
                        "0: as many as it has memory for."),

@@ -9,6 +9,13 @@
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/notify.h"
 
+/* By default there is a limit only where the kernel can drop single inodes. */
+static bool is_limited(const struct fuse *fuse)
+{
+    HOLD(&fuse->xl->graph->shown);
+    return fuse->minor >= WIRE_MINOR_PRUNE || option_set_get(&fuse->xl->options, "lru-limit");
+}
+
 /* Those that nobody has open. The kernel may need some of them all the same: a directory whose
  * files it remembers, or where a program stands. */
 struct idle {
@@ -52,6 +59,8 @@ uint64_t limit_keep(struct fuse *fuse)
     uint64_t limit = (uint64_t)fuse->options.lru_limit, known = inode_table_count(inodes);
     int ret = 0;
 
+    if (!is_limited(fuse))
+        return NS_PER_S;
     /* where most of those that were asked to go have stayed, they are in use, say by inotify */
     if (atomic_exchange(&fuse->inodes_forgotten, 0) < (fuse->inodes_asked + 1) / 2)
         fuse->inodes_used = known;
@@ -79,7 +88,7 @@ void limit_check(const struct fuse *fuse)
 {
     struct utsname names = {};
 
-    if (fuse->options.lru_limit == 0 || fuse->minor >= WIRE_MINOR_PRUNE)
+    if (fuse->options.lru_limit == 0 || fuse->minor >= WIRE_MINOR_PRUNE || !is_limited(fuse))
         return;
     (void)uname(&names);
     log_warn(fuse->xl, 0,

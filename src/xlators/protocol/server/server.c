@@ -432,7 +432,7 @@ static const struct option server_options[] = {
     OPTION_BOOL(struct server, uses_tls, "transport.socket.ssl-enabled", .fallback = "off",
                 .flags = OPTION_BY_HOOK,
                 .help = "Speak TLS with clients, from their next connection on."),
-    OPTION_BOOL(struct server, cache_lease, "cache-lease", .fallback = "off", .flags = OPTION_LIVE,
+    OPTION_BOOL(struct server, cache_lease, "cache-lease", .fallback = "on", .flags = OPTION_LIVE,
                 .help = "Let clients cache names, attributes and data under leases."),
     OPTION_BOOL(struct server, direct_lease, "direct-lease", .fallback = "on", .flags = OPTION_LIVE,
                 .help = "Lend the descriptors of open files to clients on this host."),

@@ -1,0 +1,174 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""What the cache saves, what its options do, and what it must not grant or grow to."""
+import errno
+import os
+import pathlib
+import re
+import uuid
+
+import support
+from support import harness
+
+FILES = 200
+FEW = FILES // 10       # requests that a whole pass may cost, for example after a lapse
+MIB = 1 << 20
+
+
+def fill(volume, size=4096, count=FILES):
+    writer = volume.pool.mount(volume.name)
+    os.mkdir(writer.dir + "/d")
+    for number in range(count):
+        pathlib.Path(writer.dir, "d", str(number)).write_bytes(b"x" * size)
+    writer.umount()
+
+
+def requests(mount, work):
+    """Requests that the work costs on each connection."""
+    text = mount.statedump()
+    before = support.counter(mount, "msgs_sent")
+    work()
+    return (support.counter(mount, "msgs_sent") - before) / text.count("\nmsgs_sent=")
+
+
+def read_all(mount, count=FILES):
+    return lambda: [(mount.path / "d" / str(number)).read_bytes() for number in range(count)]
+
+
+def stat_all(mount, prefix=""):
+    return lambda: [(mount.path / "d" / f"{prefix}{number}").exists() for number in range(FILES)]
+
+
+def cached_reads_need_no_request(test, volume):
+    fill(volume)
+    mount = volume.mount(args=["--direct-io-mode=enable"])
+    cold = requests(mount, read_all(mount))
+    test.check(cold <= FILES + FEW, f"a cold read takes one request: {cold} for {FILES}")
+    for name, work in (("reads", read_all(mount)), ("missing names", stat_all(mount, "no")),
+                       ("listings", lambda: [os.listdir(mount.path / "d") for _ in range(5)])):
+        work()
+        count = requests(mount, work)
+        test.check(count <= FEW, f"cached {name} take no request: {count}")
+
+
+def options_switch_the_caches(test, volume):
+    fill(volume)
+    args = ["--direct-io-mode=enable", "--entry-timeout=0", "--attribute-timeout=0"]
+
+    def is_cached(make_work, **options):
+        volume.server.gluster("volume", "reset", volume.name)
+        for key, value in options.items():
+            reply = volume.set("performance." + key.replace("_", "-"), value)
+            test.check("no effect" not in reply, f"{key} acts: {reply}")
+        mount = volume.mount(args=args)
+        make_work(mount)()
+        count = requests(mount, make_work(mount))
+        mount.umount()
+        return count < FILES / 2
+
+    def missing(mount):
+        return stat_all(mount, "no")
+
+    test.check(is_cached(stat_all), "attributes are cached by default")
+    for key, value in ("stat_prefetch", "off"), ("md_cache_timeout", "0"):
+        test.check(not is_cached(stat_all, **{key: value}), f"and not with {key} {value}")
+    test.check(is_cached(missing), "missing names are cached by default")
+    test.check(not is_cached(missing, nl_cache="on", nl_cache_timeout="0"), "nl-cache-timeout")
+    test.check(not is_cached(read_all, quick_read="off"), "data is not cached without quick-read")
+    test.check(not is_cached(read_all, open_behind="off"), "opens are sent without open-behind")
+    test.check(not is_cached(read_all, quick_read_cache_size="256KB"), "the size limits the cache")
+    test.check(not is_cached(read_all, cache_lease="off"), "nothing is cached without leases")
+
+
+def io_cache_keeps_large_files(test, volume):
+    volume.set("performance.io-cache", "on")
+    mount, writer = volume.mount(args=["--direct-io-mode=enable"]), volume.mount()
+    data = bytearray(test.random.randbytes(3 * MIB + 5))
+    (writer.path / "f").write_bytes(data)
+    with open(mount.path / "f", "rb", 0) as file:
+        def read_at_random():
+            ranges = [(test.random.randrange(len(data)), test.random.randrange(1, 300000))
+                      for _ in range(FILES)]
+            test.check(all(os.pread(file.fileno(), size, start) == data[start:start + size]
+                           for start, size in ranges), "the data is current")
+
+        read_at_random()
+        test.check(requests(mount, read_at_random) < FILES / 2, "the pages are cached")
+        with open(writer.path / "f", "r+b") as changed:
+            changed.write(b"new" * MIB)
+        data[:3 * MIB] = b"new" * MIB
+        read_at_random()
+
+
+def cache_grants_nothing_that_the_brick_refuses(test, volume):
+    mount, view = volume.mount(), support.ApiView(volume, "d")
+    secret = mount.path / "d" / "f"
+    secret.parent.mkdir()
+    secret.write_bytes(b"secret")
+    os.setxattr(secret, "user.key", b"value")
+
+    def errors_of(uid):
+        test.equal((view.read("f"), view.xattr("f", "user.key")), (b"secret", b"value"), "root")
+        view.api.setfsuid(uid)
+        view.api.setfsgid(uid)
+        errors = [harness.errno_of(view.state, "f") if secret.parent.stat().st_mode & 1 else
+                  harness.errno_of(view.api.stat_of, view.fs, "d/f"),
+                  harness.errno_of(view.xattr, "f", "user.key")]
+        view.api.setfsuid(0)
+        view.api.setfsgid(0)
+        return errors
+
+    test.equal(errors_of(1000), [0, 0], "anybody may read")
+    secret.chmod(0o600)
+    test.equal(errors_of(1000), [errno.EACCES] * 2, "a private file")
+    secret.chmod(0o644)
+    secret.parent.chmod(0o700)
+    test.equal(errors_of(1000), [errno.EACCES] * 2, "a private directory")
+    secret.parent.chmod(0o755)
+    test.run(["setfacl", "-m", "u:1000:-", volume.mount(args=["--acl"]).dir + "/d/f"])
+    test.equal([errors_of(1000), errors_of(1001)], [[errno.EACCES] * 2, [0, 0]], "an ACL")
+
+
+def peak_bytes(pid):
+    status = pathlib.Path(f"/proc/{pid}/status").read_text()
+    return int(re.search(r"VmHWM:\s*(\d+)", status)[1]) * 1024
+
+
+def plant_files(mount, brick, count):
+    """Directly on the brick, which is much faster than through a mount."""
+    for number in range(count):
+        if number % 1000 == 0:
+            (mount.path / str(number)).mkdir()
+            directory = f"{brick.dir}/{number}"
+        path, gfid = f"{directory}/{number}", uuid.uuid4()
+        handles = f"{brick.dir}/.glusterfs/{gfid.hex[:2]}/{gfid.hex[2:4]}"
+        os.mknod(path)
+        os.setxattr(path, "trusted.gfid", gfid.bytes)
+        if not os.path.isdir(handles):
+            os.makedirs(handles)
+        os.link(path, f"{handles}/{gfid}")
+
+
+def memory_stays_within_the_limit(test, volume):
+    count, limit = test.number(5000, 1000000), test.number(1, 128) * MIB
+    volume.set("performance.quick-read-cache-size", str(limit))
+    plant_files(volume.mount(), volume.bricks[0], count)
+    mount = volume.mount()
+    found = test.run(["find", mount.dir, "-type", "f", "-size", "0", "-printf", "."], limit=3000)
+    test.equal(len(found.output), count, "the files that are found")
+    cached, peak = support.counter(mount, "cache-bytes"), peak_bytes(mount.pid)
+    print(f"  the cache has {cached / MIB:.1f} MiB, the mount's peak is {peak / MIB:.1f} MiB")
+    test.check(limit / 2 < cached <= limit, f"the cache is full and not over: {cached}")
+    test.check(peak <= limit + 64 * MIB, f"the mount is within 64 MiB of it: {peak}")
+    for brick in volume.bricks:
+        peak = max(map(peak_bytes, brick.server.pids(brick.dir)))
+        test.check(peak <= limit + 64 * MIB, f"and so is the brick: {peak}")
+
+
+support.main([
+    cached_reads_need_no_request,
+    options_switch_the_caches,
+    io_cache_keeps_large_files,
+    cache_grants_nothing_that_the_brick_refuses,
+    memory_stays_within_the_limit,
+], __doc__)
