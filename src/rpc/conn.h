@@ -70,9 +70,9 @@ struct conn_landing {
 
 struct conn;
 struct conn_ops {
-    /* prefix: the first `bytes` (= min(record_bytes, CONN_PREFIX_BYTES)) of a record; fewer where the
-     * transport's bulk bytes begin earlier. May wait (for buffers). Negative: the connection ends,
-     * why is in conn->why. */
+    /* prefix: the first `bytes` (= min(record_bytes, CONN_PREFIX_BYTES)) of a record; fewer where
+     * the transport's bulk bytes begin earlier. May wait (for buffers). Negative: the connection
+     * ends, why is in conn->why. */
     int (*place)(struct conn *conn, uint8_t *prefix, uint32_t bytes, uint32_t record_bytes,
                  struct conn_landing *landing);
     void (*deliver)(struct conn *conn, struct conn_landing *landing); /* may wait */

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A virtual machine with a software RDMA device (soft-RoCE), an XFS disk, and our programs.
+"""A virtual machine with a software RDMA device (soft-RoCE), an ext4 disk, and our programs.
 
     with roce.Host(test, ["fio"], {"/etc/x.vol": text}) as host:
         host.run("glusterfsd -f /etc/x.vol")
@@ -20,11 +20,14 @@ import machine
 KERNEL = "linux-image-[0-9]*[0-9]-amd64_*.deb"
 # In the order of their dependencies.
 MODULES = """virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci virtio_blk
-    crc32c_generic libcrc32c xfs fuse dummy configfs ib_core ib_uverbs iw_cm ib_cm rdma_cm rdma_ucm
-    udp_tunnel ip6_udp_tunnel crc32_generic rdma_rxe""".split()
+    crc32c_generic crc16 mbcache jbd2 ext4 fuse dummy configfs ib_core ib_uverbs iw_cm ib_cm rdma_cm
+    rdma_ucm udp_tunnel ip6_udp_tunnel crc32_generic rdma_rxe""".split()
 PROVIDER = "/usr/lib/x86_64-linux-gnu/libibverbs/librxe-rdmav*.so"
+FILES = {"/etc/libibverbs.d/rxe.driver": "driver rxe\n", "/etc/hosts": "127.0.0.1 localhost\n"}
 MTU = 4096                      # of the RDMA device
 LIMIT_S = 600
+# While the machine runs, its clock counts instructions, so a busy host causes no time-outs in it.
+CLOCK = ["-icount", "shift=1"]
 SHELL = """stty -echo; say ready
 while read -r line; do eval "$line" </dev/null; say "status $?"; done"""
 SET_UP = f"""for m in {" ".join(MODULES)}; do insmod /modules/$m.ko || break; done
@@ -33,7 +36,7 @@ ip address add {harness.ADDRESS}/24 dev dummy0
 rdma link add rxe0 type rxe netdev dummy0
 mkdir -p /disk /run/gluster /var/log/glusterfs /var/lib /dev/shm && ln -s /run /var/run
 ln -s /proc/self/fd /dev/fd && ln -s /proc/self/fd/2 /dev/stderr
-mount -t xfs /dev/vda /disk
+mount -t ext4 -o noinit_itable /dev/vda /disk
 export MORTAR_SAME_HOST=off"""
 
 
@@ -95,12 +98,12 @@ class Host(machine.Guest):
         provider = glob.glob(PROVIDER)[0]
         os.makedirs(root.dir + os.path.dirname(provider), exist_ok=True)
         shutil.copy(provider, root.dir + provider)
-        for path, text in {"/etc/libibverbs.d/rxe.driver": "driver rxe\n", **files}.items():
+        for path, text in {**FILES, **files}.items():
             root.add_file(path, text)
         disk = test.fresh_dir("disk") + "/image"
-        test.run(["mkfs.xfs", "-q", "-d", f"file,name={disk},size=8g"])
+        test.run(["mkfs.ext4", "-q", "-E", "lazy_journal_init=1", disk, "8g"])
         super().__init__(test, root.boots() + machine.drive(disk, "raw", "unsafe") +
-                         ["-nic", "none"], memory="1G", cpus=1)
+                         ["-nic", "none", *CLOCK], memory="1G", cpus=1)
         self.await_line(0, "ready", LIMIT_S)
         for line in SET_UP.splitlines():
             self.run(line)

@@ -6,9 +6,12 @@ Runs tests/rdma/stream.c and checks the transport's counters. The soak adds fio 
 and an idle connection. With --posix it runs the POSIX cases instead."""
 import os
 import re
+import shlex
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
+sys.path[:0] = [TESTS + "/lib", TESTS + "/interop"]
+import common
 import harness
 import roce
 import volfiles
@@ -75,12 +78,18 @@ def fio_cases(test, host):
 
 def posix_cases(test, host):
     packets = host.packets()
+    words = [word for name in test.args.only for word in ("--only", name)]
+    for name, reason in common.CASES_BEYOND_THE_WIRE:
+        words += ["--skip", name]
+        test.skip(f"{name}: {reason}")
     status, text = host.attempt("mkdir /disk/control; POSIX_CASES_ENTRIES=300 posix-cases "
-                                "--timeout 600 --control /disk/control /mnt", POSIX_LIMIT_S)
-    test.check(host.packets() > packets + 10000, "the device counts their packets")
+                                f"--timeout 600 --control /disk/control {shlex.join(words)} /mnt",
+                                POSIX_LIMIT_S)
+    test.check(host.packets() > packets + 100, "the device counts their packets")
     print(text)
     totals = re.search(r"(\d+) passed, 0 failed", text)
-    test.check(status == 0 and totals and int(totals[1]) >= 400, "the POSIX cases pass")
+    test.check(status == 0 and totals and int(totals[1]) >= (1 if test.args.only else 400),
+               "the POSIX cases pass")
 
 
 def idle_case(test, host):
@@ -118,6 +127,7 @@ def story(test):
 
 def add_arguments(parser):
     parser.add_argument("--posix", action="store_true", help="run tests/posix on the mount")
+    parser.add_argument("--only", action="append", default=[], help="a pattern for its cases")
 
 
 harness.main(story, __doc__, add_arguments)

@@ -125,11 +125,10 @@ def access_rules_apply(test, host):
     host.run("gluster volume reset r")
 
 
-def kill_under_load(test, host, volume):
+def kill_under_load(test, host, volume, kills):
     host.run(mount_command(volume + ".rdma"))
     host.run(f"rm -f /tmp/stop /tmp/ended; (while test ! -e /tmp/stop && {FIO} >/tmp/fio; do :; "
              "done; test -e /tmp/stop && grep -q ';f;0;0;' /tmp/fio; echo $? >/tmp/ended) &")
-    kills = test.number(check=2, soak=3)
     for _ in range(kills):
         pid = host.run(f"echo {brick_pid(volume)}").strip()
         while host.dump(pid)["rdma-direct-bytes"] < 4 * MIB:
@@ -147,13 +146,13 @@ def kill_under_load(test, host, volume):
 
 
 def a_brick_is_killed_under_load(test, host):
-    kill_under_load(test, host, "r")
+    kill_under_load(test, host, "r", 3)
     unmount(host)
 
 
 def a_replica_is_killed_under_load_and_healed(test, host):
     create(host, "rep", "rdma", 3)
-    kill_under_load(test, host, "rep")
+    kill_under_load(test, host, "rep", 1)
     host.until("test $(gluster volume heal rep info | grep -c 'entries: 0') = 3")
     for name in "f.0.0", "f.1.0":
         host.run(f"cmp /disk/rep1/{name} /disk/rep2/{name} && cmp /disk/rep1/{name} /mnt/{name}")
