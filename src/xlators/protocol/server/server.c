@@ -372,7 +372,7 @@ static const char *const families[] = { "inet", "inet6", "unix", "inet-sdp", NUL
 
 static const struct option server_options[] = {
     OPTION_STR(struct server, transport_type, "transport-type", .flags = OPTION_REQUIRED,
-               .values = transports, .help = "tcp, unix, rdma (also ib-verbs, ib-sdp), or tcp,rdma.",
+               .values = transports, .help = "tcp, unix, rdma (also ib-verbs, ib-sdp) or tcp,rdma.",
                .fixed_because = WHERE_CLIENTS_LOOK),
     OPTION_INT(struct server, listen_port, "transport.socket.listen-port",
                .aliases = { "listen-port" }, .fallback = "24007", .min = 0, .max = 65535,
