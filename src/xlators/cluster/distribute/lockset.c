@@ -174,6 +174,11 @@ static bool try_all(struct lockset *set)
     return false;
 }
 
+int lockset_try(struct lockset *set)
+{
+    return set->error < 0 || try_all(set) ? set->error : -EAGAIN;
+}
+
 int lockset_take(struct lockset *set)
 {
     if (set->error < 0 || set->count == 0 || (set->count > 1 && try_all(set)))

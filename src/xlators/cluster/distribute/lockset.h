@@ -35,6 +35,8 @@ void lockset_add_links(struct lockset *set, struct subvol *cached, struct inode 
 void lockset_add_replicas(struct lockset *set, struct subvol *subvol, struct inode *file) nowait;
 /* On failure nothing is held. */
 must_check int lockset_take(struct lockset *set);
+/* The same without waiting, and so in any order. -EAGAIN. */
+must_check int lockset_try(struct lockset *set);
 /* Leaves the set empty and usable. */
 void lockset_release(struct lockset *set);
 

@@ -130,22 +130,34 @@ void migration_unlock_names(struct migration *migration, struct lockset *locks)
     free(TAKE(migration->entries));
 }
 
+/* Under the name's lock: a rename may be replacing it by the linkto file of another file. */
+static int remove_name(struct migration *migration, const struct file_name *name)
+{
+    AUTO(inode) parent = inode_get(migration->inode->table, &name->parent);
+    const struct dht_entry entry = { .parent = parent, .name = name->name };
+    const struct lookup_args args = { .parent = parent, .name = name->name };
+    LOCKSET locks = lockset_init(migration->dht);
+    DHT_REPLY(lookup) found = { 0 };
+
+    if (!parent)
+        return -ENOMEM;
+    lockset_add_name(&locks, migration->target, parent, name->name);
+    int ret = lockset_try(&locks);
+    if (ret == 0 && fop_lookup(migration->target->xl, &migration->call, &args, &found) >= 0 &&
+        gfid_equal(&found.stat.gfid, &migration->stat.gfid))
+        ret = dht_linkto_remove(&migration->call, migration->target, &entry);
+    return ret;
+}
+
 /* Stale linkto files of the file would turn into names of it. */
 static int remove_other_names(struct migration *migration)
 {
     FILE_NAMES names = { 0 };
 
     int ret = read_names(migration, migration->target, migration->target_fd, &names);
-    for (uint32_t i = 0; i < names.count && ret == 0; i++) {
-        AUTO(inode) parent = inode_get(migration->inode->table, &names.list[i].parent);
-        const struct dht_entry entry = { .parent = parent, .name = names.list[i].name };
-        const struct lookup_args args = { .parent = parent, .name = entry.name };
-        DHT_REPLY(lookup) found = { 0 };
-        if (parent && !names_have(&migration->names, &parent->gfid, entry.name) &&
-            fop_lookup(migration->target->xl, &migration->call, &args, &found) >= 0 &&
-            gfid_equal(&found.stat.gfid, &migration->stat.gfid))
-            ret = dht_linkto_remove(&migration->call, migration->target, &entry);
-    }
+    for (uint32_t i = 0; i < names.count && ret == 0; i++)
+        if (!names_have(&migration->names, &names.list[i].parent, names.list[i].name))
+            ret = remove_name(migration, &names.list[i]);
     return ret;
 }
 
