@@ -180,6 +180,34 @@ static void a_second_failure_before_healing_is_survived(void)
     expect(read_value(&mine, fresh) == 2);
 }
 
+static int fill_first_disk(struct call *call, enum fop op, const void *args, void *reply)
+{
+    bool is_refused = op == FOP_WRITEV && sim_self() == FIRST_BRICK;
+
+    return is_refused ? -ENOSPC : brick_call(call, op, args, reply);
+}
+
+/* A failed write leaves the first brick shorter, and its heal fails too. */
+static void the_thin_arbiter_knows_whom_self_heal_blames(void)
+{
+    uint32_t value = 1;
+
+    expect_nothing_pending();
+    sim_kill(FIRST_BRICK + 2);
+    brick_hook = fill_first_disk;
+    expect(mount_write(&mine, file, &value, sizeof(value), 0) < 0);
+    restart_brick(2);
+    replicas_start_healer();
+    env_sleep(20 * NS_PER_S);
+    sim_kill(HEALER);
+    brick_hook = NULL;
+    sim_kill(FIRST_BRICK + 1);
+    expect(mount_write(&mine, file, &value, sizeof(value), 0) == -ENOTCONN);
+    restart_brick(1);
+    expect_heal();
+    expect(read_value(&mine, file) == value);
+}
+
 static void split_brain_of_two_replicas_is_an_error(void)
 {
     uint32_t value = 3;
@@ -414,6 +442,7 @@ static const struct scenario {
     SCENARIO(without_quorum_operations_fail_promptly, QUORATE, 1),
     SCENARIO(a_stale_copy_is_never_served, 1 << ARBITER | 1 << THIN_ARBITER, 1),
     SCENARIO(a_second_failure_before_healing_is_survived, 1 << REPLICA_3, 1),
+    SCENARIO(the_thin_arbiter_knows_whom_self_heal_blames, 1 << THIN_ARBITER, 1),
     SCENARIO(split_brain_of_two_replicas_is_an_error, 1 << REPLICA_2, 1),
     SCENARIO(fsync_reports_writes_that_all_bricks_may_have_lost, QUORATE, 1),
     SCENARIO(restarting_all_bricks_causes_no_error, QUORATE, 1),

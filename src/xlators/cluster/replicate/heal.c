@@ -85,6 +85,21 @@ static int policy_apply(struct heal *heal)
     return ret;
 }
 
+/* A thin arbiter that did not know would let the sink serve alone and blame the source. */
+static int thin_arbiter_accuse(const struct heal *heal, const struct heal_marks *shorter,
+                               const struct heal_marks *stripped, struct thin_arbiter *arbiter)
+{
+    struct mark_delta delta = { .is_durable = true };
+
+    for_each_replica(i,
+                     heal_accused(shorter, heal->present) | heal_accused(stripped, heal->present))
+        delta.pending[i][MARK_DATA] = 1;
+    if (thin_arbiter_begin(heal->rep, arbiter) < 0)
+        return -ENOTCONN;
+    int ret = thin_arbiter_add(arbiter, &delta);
+    return ret == -EINVAL ? 0 : ret; /* it blames the source until this heal is done */
+}
+
 /* Marks the sinks that a copy would leave looking like sources if it were interrupted: one that is
  * about to be extended with zeros, or to lose its file capabilities to a write. */
 static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
@@ -101,7 +116,13 @@ static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
     }
     if (heal_is_clean(&shorter) && heal_is_clean(&stripped))
         return 0;
-    int ret = heal_mark(heal, (const struct heal_marks *[]){ &shorter, &stripped, NULL });
+    struct thin_arbiter arbiter = { 0 };
+    int ret = heal->rep->thin_arbiter_brick
+                  ? thin_arbiter_accuse(heal, &shorter, &stripped, &arbiter)
+                  : 0;
+    if (ret == 0)
+        ret = heal_mark(heal, (const struct heal_marks *[]){ &shorter, &stripped, NULL });
+    thin_arbiter_end(&arbiter);
     if (ret == 0)
         ret = heal_inspect_all(heal);
     data->marks = heal->marks[MARK_DATA];
