@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fop/cluster_keys.h"
+#include "fop/migration.h"
 #include "xlators/cluster/replicate/heal_job.h"
 
 enum {
@@ -29,6 +30,8 @@ static struct dict *lookup_request(const struct heal *heal, bool is_named)
 
     for (unsigned i = 0; i < ARRAY_SIZE(keys) && ret == 0 && !is_named; i++)
         ret = dict_set_uint(xdata, keys[i], 1);
+    if (ret == 0 && is_named)
+        ret = dict_set_uint(xdata, LINKTO_XATTR, MIGRATION_NAME_SIZE);
     return ret < 0 ? NULL : marks_request(heal->rep, xdata);
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/sysmacros.h>
 
+#include "fop/migration.h"
 #include "xlators/cluster/replicate/heal_job.h"
 #include "xlators/cluster/replicate/operations.h"
 
@@ -99,11 +100,14 @@ static int object_create(struct heal *object, const struct heal *entry, const ch
                          unsigned winner, replica_set sinks)
 {
     const struct iatt *stat = heal_stat(entry, winner);
+    const char *linkto = dict_get_str(heal_xattrs(entry, winner), LINKTO_XATTR);
     AUTO(dict) xdata = dict_new();
     int ret = xdata ? dict_set_gfid(xdata, "gfid-req", &stat->gfid) : -ENOMEM;
 
     if (ret == 0)
         ret = dict_set_int(xdata, "glusterfs-internal-fop", 1);
+    if (ret == 0 && linkto && stat->mode == LINKTO_MODE) /* else it would pass for the data */
+        ret = dict_set_str(xdata, LINKTO_XATTR, linkto);
     if (ret < 0)
         return ret;
     object->call.times = TIMES_CTIME | TIMES_MTIME | TIMES_ATIME;
