@@ -32,7 +32,10 @@ static int parking_create(struct heal *heal, unsigned brick, const gfid_t *gfid)
     if (ret == 0)
         ret = heal_send(heal, REPLICA(brick), FOP_MKDIR, mkdir, .parent = heal->healer->root,
                         .name = name, .mode = 0700, .xdata = xdata);
-    return ret == -EEXIST ? 0 : ret;
+    if (ret == -EEXIST) /* after a crash in its creation, this gives it its gfid and handle */
+        ret = heal_send(heal, REPLICA(brick), FOP_LOOKUP, lookup, .parent = heal->healer->root,
+                        .name = name, .xdata = xdata);
+    return ret;
 }
 
 static bool is_parked(struct heal *object, unsigned brick)
