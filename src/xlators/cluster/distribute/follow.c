@@ -86,6 +86,22 @@ static struct subvol *target_of(struct dht *dht, const struct fanout *lists)
     return NULL;
 }
 
+/* A brick that restarted during an earlier attempt has lost the copies, which protected nothing. */
+static void forget_lost_copies(struct subvol *target, struct fd *fd)
+{
+    AUTO(fanout) lists = list_locks(target, fd);
+    AUTO(dict) xdata = dict_new();
+    const struct fgetxattr_args args = { .fd = fd, .name = OWN_LOCKS_XATTR, .xdata = xdata };
+    struct call admin = dht_admin();
+
+    if (!lists || !xdata || dict_set_int(xdata, RENEW_KEY, 1) < 0)
+        return;
+    admin.fail_fast = true;
+    for (uint32_t i = 0; i < lists->count; i++)
+        if (lists->leg[i].ret == -EBADFD)
+            dht_run(lists->leg[i].child, &admin, FOP_FGETXATTR, &args);
+}
+
 static void copy_descriptor(void *arg)
 {
     AUTO_FREE struct descriptor_job *job = arg;
@@ -98,8 +114,10 @@ static void copy_descriptor(void *arg)
     AUTO(fanout) lists = list_locks(follower->source, fd);
     struct subvol *target = target_of(follower->dht, lists);
 
-    if (!target || target == follower->source ||
-        subvol_bricks_run(target, &admin, FOP_OPEN, &open) < 0)
+    if (!target || target == follower->source)
+        return;
+    forget_lost_copies(target, fd);
+    if (subvol_bricks_run(target, &admin, FOP_OPEN, &open) < 0)
         return;
     follower->copies->source = follower->source;
     follower->copies->target = target;

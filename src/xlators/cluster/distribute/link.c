@@ -26,8 +26,8 @@ static int link_once(struct dht *dht, struct call *call, const struct link_args 
     ret = lockset_take(&file_lock);
     if (ret == 0)
         ret = dht_run(subvol->xl, call, FOP_STAT, &stat);
-    if (ret == 0 && subvol != entry.hashed)
-        ret = dht_linkto_create(call, entry.hashed, &entry, &file.stat, subvol);
+    if (ret == 0 && subvol != entry.hashed) /* rebalance may just have made a stale one */
+        ret = dht_linkto_replace(call, entry.hashed, &entry, &file.stat, subvol);
     if (ret < 0)
         return ret;
     ret = fop_link(subvol->xl, call, in, out);
