@@ -2,6 +2,7 @@
 #include "volume.h"
 
 #include <stdlib.h>
+#include <sys/xattr.h>
 
 #include "graph/registry.h"
 
@@ -72,8 +73,12 @@ void volume_start_bricks(void)
 
 void volume_begin(void)
 {
-    for (unsigned i = 0; i < brick_count(); i++)
+    for (unsigned i = 0; i < brick_count(); i++) {
+        /* The previous run's layout would leave the task nothing to move. */
+        (void)removexattr(world_brick_directory(i), LAYOUT_XATTR);
+        (void)removexattr(world_brick_directory(i), COMMIT_HASH_XATTR);
         world_open_disk(i, FIRST_BRICK + i);
+    }
     volume_start_bricks();
 }
 
