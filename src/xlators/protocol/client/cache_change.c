@@ -1,9 +1,15 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* This client's own changes. The brick does not recall them, so the cache follows them here, and
  * keeps what the reply tells unless something else changed the same thing meanwhile. */
+#include "fop/compound.h"
 #include "fop/fop_codec.h"
+#include "fop/migration.h"
 #include "fop/rename_flags.h"
 #include "xlators/protocol/client/cache_parts.h"
+
+enum {
+    XATTROP_ADD = 0 /* of 32-bit words */
+};
 
 struct change {
     const struct cache_request *req;
@@ -48,12 +54,48 @@ static void forget_keys_locked(struct cache *cache, struct cache_node *node,
             node->known_keys &= ~cache_key_bit_locked(cache, key);
 }
 
+static bool has_only_marks(const struct dict *dict)
+{
+    const struct dict_value *value;
+    const char *key;
+
+    for (uint32_t i = 0; (key = dict_at(dict, i, &value)); i++)
+        if (strncmp(key, MARKS_PREFIX, strlen(MARKS_PREFIX)) != 0 || !value->data)
+            return false;
+    return true;
+}
+
+static void store_marks_locked(struct cache *cache, struct cache_node *node,
+                               const struct dict *marks)
+{
+    AUTO(dict) xattrs = dict_copy(node->xattrs);
+    uint64_t known = node->known_keys;
+    const struct dict_value *value;
+    const char *key;
+
+    for (uint32_t i = 0; (key = dict_at(marks, i, &value)); i++) {
+        if (!xattrs || dict_set(xattrs, key, value->type, value->data, value->bytes) < 0)
+            return;
+        known |= cache_key_bit_locked(cache, key);
+    }
+    cache_node_set_xattrs(&cache->store, node, TAKE(xattrs), known);
+}
+
+/* An addition returns the sums. Replicate's marks are no change of the file's attributes. */
 static void follow_xattrop_locked(const struct change *change, struct cache_node *node)
 {
     const union fop_args *in = change->args;
+    const union fop_reply *out = change->reply;
+    bool has_fd = change->op == FOP_FXATTROP;
+    const struct dict *deltas = has_fd ? in->fxattrop.dict : in->xattrop.dict;
+    const struct dict *sums = has_fd ? out->fxattrop.dict : out->xattrop.dict;
 
-    forget_keys_locked(change->req->cache, node,
-                       change->op == FOP_XATTROP ? in->xattrop.dict : in->fxattrop.dict, NULL);
+    forget_keys_locked(change->req->cache, node, deltas, NULL);
+    if ((has_fd ? in->fxattrop.op : in->xattrop.op) == XATTROP_ADD && has_only_marks(deltas) &&
+        has_only_marks(sums))
+        store_marks_locked(change->req->cache, node, sums);
+    else
+        node->has_stat = false;
 }
 
 static void follow_inode_locked(const struct change *change)
@@ -67,10 +109,12 @@ static void follow_inode_locked(const struct change *change)
         cache_cover_attr_locked(change->req, node);
     if (!node)
         return;
-    if (is_xattrop)
+    if (is_xattrop) {
         follow_xattrop_locked(change, node);
-    else if (!fop_reply_poststat(op, change->reply) ||
-             dict_count(*fop_args_xdata(op, change->args)))
+        return;
+    }
+    forget_keys_locked(cache, node, *fop_args_xdata(op, change->args), NULL);
+    if (!fop_reply_poststat(op, change->reply))
         node->known_keys = 0;
     else /* the file system updates ACLs and removes capabilities by itself */
         forget_keys_locked(cache, node, node->xattrs, "trusted.");
@@ -156,12 +200,47 @@ static bool is_new(const struct change *change, const struct iatt *stat)
            gfid_equal(&requested, &stat->gfid);
 }
 
+/* A new inode has only the marks and migration xattrs that its request gave it. A compound's reply
+ * has the marks. */
+static uint64_t keys_of_new_locked(const struct change *change)
+{
+    struct cache *cache = change->req->cache;
+    const struct dict *request = *fop_args_xdata(change->op, change->args);
+    uint64_t keys = cache_keys_with_prefix_locked(cache, LINKTO_XATTR) |
+                    cache_keys_with_prefix_locked(cache, MIGRATION_XATTR);
+
+    if (!dict_get(request, COMPOUND_LOCK_KEY) ||
+        dict_get(*fop_reply_xdata(change->op, change->reply), COMPOUND_DONE_KEY))
+        keys |= cache_keys_with_prefix_locked(cache, MARKS_PREFIX);
+    for (unsigned i = 0; i < cache->key_count; i++)
+        if (dict_get(request, cache->key[i]))
+            keys &= ~(1ULL << i);
+    return keys;
+}
+
+/* Another name changes none of the cached xattrs. */
+static struct cache_node *store_named_inode_locked(const struct change *change,
+                                                   const struct iatt *stat)
+{
+    const struct cache_request *req = change->req;
+    struct cache_node *old = cache_node_find(&req->cache->store, &stat->gfid);
+
+    if (is_new(change, stat))
+        return cache_store_stat_locked(req, stat, *fop_reply_xdata(change->op, change->reply),
+                                       keys_of_new_locked(change));
+    if (!old || !old->has_stat || (change->op != FOP_LINK && change->op != FOP_RENAME))
+        return cache_store_stat_locked(req, stat, NULL, 0);
+    uint64_t stored_ns = old->object.stored_ns;
+    struct cache_node *node = cache_store_stat_locked(req, stat, old->xattrs, old->known_keys);
+    old->object.stored_ns = stored_ns;
+    return node;
+}
+
 static void follow_named_inode_locked(const struct change *change, const struct iatt *stat)
 {
     struct cache *cache = change->req->cache;
     bool is_granted = cache_is_granted(*fop_reply_xdata(change->op, change->reply), 1);
-    struct cache_node *node = is_granted ? cache_store_stat_locked(change->req, stat, NULL, 0)
-                                         : NULL;
+    struct cache_node *node = is_granted ? store_named_inode_locked(change, stat) : NULL;
 
     change_clock_tick(&cache->clock, cache_inode_lease(&stat->gfid));
     cache_cover_attr_locked(change->req, node);

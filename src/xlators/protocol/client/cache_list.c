@@ -263,6 +263,14 @@ static int shorten(struct readdirp_reply *out, uint32_t size)
     return (int)count;
 }
 
+/* rewinddir(3) asks for the directory as it is, which includes changes that bypassed the brick. */
+static bool is_rewind(const struct cache *cache, const struct readdirp_args *in)
+{
+    struct remote_fd *rfd = in->offset == 0 ? slot_get(&in->fd->slots, cache->remote->xl) : NULL;
+
+    return rfd && atomic_exchange(&rfd->was_listed, true);
+}
+
 int cache_readdirp(struct cache_request *req, const struct readdirp_args *in,
                    struct readdirp_reply *out)
 {
@@ -275,7 +283,7 @@ int cache_readdirp(struct cache_request *req, const struct readdirp_args *in,
     {
         HOLD(&cache->mutex);
         is_cacheable = is_cacheable && cache_keys_of_locked(cache, in->xdata, &keys);
-        if (is_cacheable)
+        if (is_cacheable && !is_rewind(cache, in))
             ret = answer_locked(req, in, keys, out);
         if (cache->policy.metadata_age_ns)
             larger.size = MAX(in->size, (uint32_t)FETCH_BYTES);

@@ -15,6 +15,7 @@
 #include "xlators/protocol/client/cache.h"
 #include "xlators/protocol/client/cache_store.h"
 
+#define MARKS_PREFIX "trusted.afr."
 #define ACL_XATTR "system.posix_acl_access"
 
 enum {
@@ -95,6 +96,8 @@ void cache_fiber_end(struct cache *cache) nowait;
 /* cache_xattr.c */
 /* 0: the key is not cached. */
 uint64_t cache_key_bit_locked(struct cache *cache, const char *key) nowait;
+/* The keys asked for so far that have the prefix. */
+uint64_t cache_keys_with_prefix_locked(const struct cache *cache, const char *prefix) nowait;
 void cache_keys_want_locked(struct cache *cache, const char *comma_list) nowait;
 /* The keys that xdata asks for. false: it has one that only the brick can answer. */
 bool cache_keys_of_locked(struct cache *cache, const struct dict *xdata, uint64_t *ret_keys) nowait;

@@ -25,7 +25,7 @@ static bool is_of_application(const char *key)
 
 static bool is_of_cluster(const char *key)
 {
-    return has_prefix(key, "trusted.afr.") || has_prefix(key, LAYOUT_XATTR) ||
+    return has_prefix(key, MARKS_PREFIX) || has_prefix(key, LAYOUT_XATTR) ||
            has_prefix(key, "trusted.glusterfs.shard.") || strcmp(key, MIGRATION_XATTR) == 0 ||
            strcmp(key, MIGRATION_SUPPORT_KEY) == 0;
 }
@@ -41,6 +41,15 @@ uint64_t cache_key_bit_locked(struct cache *cache, const char *key)
         return 0;
     cache->key[cache->key_count] = strdup(key);
     return cache->key[cache->key_count] ? 1ULL << cache->key_count++ : 0;
+}
+
+uint64_t cache_keys_with_prefix_locked(const struct cache *cache, const char *prefix)
+{
+    uint64_t keys = 0;
+
+    for (unsigned i = 0; i < cache->key_count; i++)
+        keys |= (uint64_t)has_prefix(cache->key[i], prefix) << i;
+    return keys;
 }
 
 void cache_keys_want_locked(struct cache *cache, const char *comma_list)
