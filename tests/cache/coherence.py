@@ -93,7 +93,7 @@ def changes_of_a_glusterfs_client_show_at_once(test, volume):
 
 
 def names_in_the_kernel_are_recalled(test, volume):
-    """The kernel keeps no names of a directory that has just changed, so each round has a new one."""
+    """The kernel keeps no names of a directory that has just changed, so use new ones."""
     first, second = volume.mount(), volume.mount()
     stale = []
     for number in range(test.number(30, 300)):
