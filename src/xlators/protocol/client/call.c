@@ -295,6 +295,12 @@ int remote_insist(struct remote *remote, struct call *call, enum fop op, const v
     }
 }
 
+static bool is_mount(const struct remote *remote)
+{
+    const char *kind = remote->xl->graph ? remote->xl->graph->client_kind : "";
+    return !kind || strcmp(kind, "fuse") == 0;
+}
+
 void remote_send_release(struct remote *remote, const gfid_t *gfid, int64_t number, bool is_dir,
                          uint32_t generation)
 {
@@ -304,6 +310,8 @@ void remote_send_release(struct remote *remote, const gfid_t *gfid, int64_t numb
     int ret = -ENOMEM;
     if (rpc_call) {
         rpc_call->generation = generation;
+        /* Not where it may release a lock or lease, or the program may be about to disconnect. */
+        rpc_call->may_linger = !remote->uses_locks && !remote->is_same_host && is_mount(remote);
         writer_gfid(rpc_call_writer(rpc_call), gfid);
         writer_u64(rpc_call_writer(rpc_call), (uint64_t)number);
         dict_encode(rpc_call_writer(rpc_call), NULL);
