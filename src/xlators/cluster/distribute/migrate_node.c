@@ -90,6 +90,21 @@ static int add_name(struct migration *migration, const struct dht_entry *entry,
                                        &(struct fsyncdir_args){ .fd = dir });
 }
 
+/* After the sync. A power loss before it may have brought back the linkto file of the same gfid. */
+static int check_twin(struct migration *migration, const struct dht_entry *entry)
+{
+    const struct lookup_args args = { .parent = entry->parent, .name = entry->name };
+    AUTO(fanout) fan = subvol_bricks_call(migration->target, &migration->call, FOP_LOOKUP, &args);
+
+    int ret = dht_first_error(fan);
+    for (uint32_t i = 0; ret == 0 && i < fan->count; i++) {
+        const struct iatt *twin = &fan->leg[i].reply.lookup.stat;
+        if (S_ISREG(twin->mode) || !gfid_equal(&twin->gfid, &migration->stat.gfid))
+            ret = -EAGAIN;
+    }
+    return dht_is_absent(ret) ? -EAGAIN : ret;
+}
+
 static int move_locked(struct migration *migration)
 {
     LOCKSET locks = lockset_init(migration->dht);
@@ -108,6 +123,8 @@ static int move_locked(struct migration *migration)
         ret = dht_linkto_remove(&migration->call, migration->target, &migration->entries[i]);
     for (uint32_t i = 0; i < migration->names.count && ret == 0; i++)
         ret = add_name(migration, &migration->entries[i], &source);
+    for (uint32_t i = 0; i < migration->names.count && ret == 0; i++)
+        ret = check_twin(migration, &migration->entries[i]);
     if (ret == 0)
         ret = migration_copy_attributes(migration, &source);
     return ret < 0 ? ret : migration_leave_source(migration);
