@@ -156,6 +156,10 @@ static void clients_main(void *unused)
     if (fault == POWER_LOSS)
         env_sleep(10 * NS_PER_S); /* the clients reconnect */
     writers_close();
+    /* A replica that missed a layout change refuses new names. Without a heal daemon it gets them
+     * from lookups. */
+    if (replicas > 1)
+        writers_verify();
     verify_bricks();
     writers_verify();
     _exit(is_met ? 0 : NOT_MET);
