@@ -7,11 +7,13 @@
 #include "core/env.h"
 
 #define DEFAULT_AGE_NS (30 * NS_PER_S)
+#define LONG_AGE_NS (600 * NS_PER_S)
+#define LISTING_BYTES (64 << 10)
 #define DEFAULT_BYTES (32 << 20)
 #define SHARE_BYTES_MIN (256 << 10)
 
 struct cache_options {
-    _Atomic bool pass_through, is_lazy;
+    _Atomic bool pass_through, is_lazy, trusts_recalls, reads_after_open;
     _Atomic bool selinux, capability, ima, swift, samba, posix_acl;
     _Atomic int64_t timeout_s;
     _Atomic uint64_t timeout_ns, bytes, file_bytes_min, file_bytes_max;
@@ -27,7 +29,9 @@ static uint64_t age_of(const struct xlator *xl, const char *name, const char *al
     const struct cache_options *options = xl->state;
     bool is_given = option_set_get(&xl->options, name) || option_set_get(&xl->options, alias);
 
-    return is_given ? (uint64_t)MAX(options->timeout_s, 0) * NS_PER_S : DEFAULT_AGE_NS;
+    if (is_given)
+        return (uint64_t)MAX(options->timeout_s, 0) * NS_PER_S;
+    return options->trusts_recalls ? LONG_AGE_NS : DEFAULT_AGE_NS;
 }
 
 static void add_xattrs(struct cache_policy *policy, bool is_wanted, const char *names)
@@ -69,6 +73,15 @@ static void apply_data_cache(const struct xlator *xl, struct cache_policy *polic
     }
 }
 
+static void apply_open_behind(const struct xlator *xl, struct cache_policy *policy)
+{
+    const struct cache_options *options = xl->state;
+
+    policy->defers_opens = options->is_lazy && !options->pass_through;
+    policy->opens_before_read = options->reads_after_open &&
+                                option_set_get(&xl->options, "read-after-open");
+}
+
 static unsigned count_connections(const struct graph *graph)
 {
     unsigned count = 0;
@@ -86,6 +99,7 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
     /* The NFS server's volfile has no md-cache by default, and every reply needs attributes. */
     *ret_policy = (struct cache_policy){
         .metadata_age_ns = kind && strcmp(kind, "nfs") == 0 ? DEFAULT_AGE_NS : 0,
+        .listing_bytes = LISTING_BYTES,
     };
     HOLD(&connection->graph->shown);
     for (const struct xlator *xl = connection; xl->parent_count > 0;) {
@@ -96,7 +110,9 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
         else if (xl->type == &xlator_performance_nl_cache && !options->pass_through)
             missing = options;
         else if (xl->type == &xlator_performance_open_behind)
-            ret_policy->defers_opens = options->is_lazy && !options->pass_through;
+            apply_open_behind(xl, ret_policy);
+        else if (xl->type == &xlator_performance_readdir_ahead && !options->pass_through)
+            ret_policy->listing_bytes = (uint32_t)options->bytes;
         else if (xl->type == &xlator_performance_quick_read ||
                  (xl->type == &xlator_performance_io_cache && !options->pass_through))
             apply_data_cache(xl, ret_policy);
@@ -121,6 +137,8 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
     OPTION_NONE(OPT_BOOL, name, .fallback = "off",                                                 \
                 .help = "The translator's presence in the volfile decides.")
 #define ALWAYS_RECALLED "bricks always recall what another client changes"
+#define TRUSTS_RECALLS "Unless a timeout is given, it is 600 seconds instead of 30."
+#define NO_WATERMARKS "listings are fetched on demand, into the one cache"
 #define BY_RECENCY "the least recently used data leaves the cache first"
 #define CACHE_TYPE(name_, options_, ...)                                                           \
     {                                                                                              \
@@ -142,7 +160,7 @@ static const struct option md_cache_options[] = {
          .help = "Seconds for which names and attributes are cached; 30 unless it is given."),
     OPTION_NONE(OPT_BOOL, "force-readdirp", .fallback = "true",
                 .help = "a mount's use-readdirp decides"),
-    OPTION_NONE(OPT_BOOL, "cache-invalidation", .fallback = "false", .help = ALWAYS_RECALLED),
+    LIVE(BOOL, trusts_recalls, "cache-invalidation", .fallback = "false", .help = TRUSTS_RECALLS),
     OPTION_NONE(OPT_BOOL, "global-cache-invalidation", .fallback = "true", .help = ALWAYS_RECALLED),
     OPTION_NONE(OPT_BOOL, "md-cache-statfs", .fallback = "off",
                 .help = "no lease covers free space, so it is not cached"),
@@ -172,8 +190,8 @@ static const struct option quick_read_options[] = {
          .help = "Seconds for which data is cached; 30 unless it is given."),
     LIVE(SIZE, file_bytes_max, "max-file-size", .fallback = "64KB", .max = 1024000,
          .help = "Files up to this size are cached whole."),
-    OPTION_NONE(OPT_BOOL, "quick-read-cache-invalidation", .aliases = { "cache-invalidation" },
-                .fallback = "false", .help = ALWAYS_RECALLED),
+    LIVE(BOOL, trusts_recalls, "quick-read-cache-invalidation", .aliases = { "cache-invalidation" },
+         .fallback = "false", .help = TRUSTS_RECALLS),
     OPTION_NONE(OPT_BOOL, "ctime-invalidation", .fallback = "false", .help = ALWAYS_RECALLED),
     OPTION_END,
 };
@@ -200,12 +218,30 @@ static const struct option open_behind_options[] = {
                 .help = "a deferred open always reads through an anonymous descriptor"),
     LIVE(BOOL, is_lazy, "lazy-open", .fallback = "yes",
          .help = "Answer read-only opens of cached files without the brick."),
-    OPTION_NONE(OPT_BOOL, "read-after-open", .fallback = "yes",
-                .help = "a lease already makes reads before the open safe"),
+    LIVE(BOOL, reads_after_open, "read-after-open", .fallback = "yes",
+         .help = "If it is given: send a deferred open before a read that is not cached."),
     PASS_THROUGH,
     OPTION_END,
 };
 
+static const struct option readdir_ahead_options[] = {
+    OPTION_NONE(OPT_BOOL, "readdir-ahead", .aliases = { "performance.readdir-ahead" },
+                .fallback = "off", .help = "The translator's presence in the volfile decides."),
+    LIVE(SIZE, bytes, "rda-request-size", .fallback = "131072", .min = 4096, .max = 131072,
+         .help = "Bytes of a listing that are fetched at once."),
+    OPTION_NONE(OPT_SIZE, "rda-low-wmark", .fallback = "4096", .max = 10485760,
+                .help = NO_WATERMARKS),
+    OPTION_NONE(OPT_SIZE, "rda-high-wmark", .fallback = "128KB", .max = 104857600,
+                .help = NO_WATERMARKS),
+    OPTION_NONE(OPT_SIZE, "rda-cache-limit", .fallback = "10MB", .max = INFINITY,
+                .help = NO_WATERMARKS),
+    OPTION_NONE(OPT_BOOL, "parallel-readdir", .fallback = "off", .help = NO_WATERMARKS),
+    PASS_THROUGH,
+    OPTION_END,
+};
+
+const struct xlator_type xlator_performance_readdir_ahead = CACHE_TYPE("performance/readdir-ahead",
+                                                                       readdir_ahead_options);
 const struct xlator_type xlator_performance_md_cache = CACHE_TYPE(
     "performance/md-cache", md_cache_options, .aliases = { "performance/stat-prefetch" });
 const struct xlator_type xlator_performance_nl_cache = CACHE_TYPE("performance/nl-cache",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What a client caches. There is one cache, in protocol/client. The translators md-cache, nl-cache,
- * quick-read, io-cache and open-behind have no operations: they configure the cache of the
+ * quick-read, io-cache, open-behind and readdir-ahead have no operations: they configure the cache of the
  * connections below them (docs/guide/caching.md). */
 #pragma once
 
@@ -17,7 +17,8 @@ struct cache_policy {
     uint64_t metadata_age_ns, missing_age_ns, data_age_ns;
     uint64_t small_file_bytes;               /* files up to this size are cached whole */
     uint64_t file_bytes_min, file_bytes_max; /* and so are the pages of files in this range */
-    bool defers_opens;
+    uint32_t listing_bytes;                  /* fetched at once */
+    bool defers_opens, opens_before_read;
     char xattrs[CACHE_XATTR_LIST_BYTES]; /* fetched with the attributes; separated by commas */
 };
 
@@ -25,4 +26,5 @@ struct cache_policy {
 void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_policy) nowait;
 
 extern const struct xlator_type xlator_performance_io_cache, xlator_performance_md_cache,
-    xlator_performance_nl_cache, xlator_performance_open_behind, xlator_performance_quick_read;
+    xlator_performance_nl_cache, xlator_performance_open_behind, xlator_performance_quick_read,
+    xlator_performance_readdir_ahead;

@@ -248,29 +248,6 @@ static const struct xlator_type sdfs = {
     .reconfigure = empty_reconfigure,
 };
 
-/* --- performance/readdir-ahead ---------------------------------------------------------------- */
-
-static const struct option readdir_ahead_options[] = {
-    ROW(OPT_BOOL, "readdir-ahead", .aliases = { "performance.readdir-ahead" }, .fallback = "off"),
-    ROW(OPT_SIZE, "rda-request-size", .fallback = "131072", .min = 4096, .max = 131072),
-    ROW(OPT_SIZE, "rda-low-wmark", .fallback = "4096", .max = 10485760),
-    ROW(OPT_SIZE, "rda-high-wmark", .fallback = "128KB", .max = 104857600),
-    ROW(OPT_SIZE, "rda-cache-limit", .fallback = "10MB", .max = INFINITY),
-    ROW(OPT_BOOL, "parallel-readdir", .fallback = "off"),
-    ROW(OPT_BOOL, "pass-through", .fallback = "false"),
-    OPTION_END,
-};
-
-static const struct xlator_type readdir_ahead = {
-    .name = "performance/readdir-ahead",
-    .options = readdir_ahead_options,
-    .empty_because = "directories are asked for in large pieces; no work is done here yet",
-    .children_min = 1,
-    .children_max = 1,
-    .init = empty_init,
-    .reconfigure = empty_reconfigure,
-};
-
 /* --- performance/symlink-cache ---------------------------------------------------------------- */
 
 static const struct xlator_type symlink_cache = {
@@ -400,7 +377,6 @@ const struct xlator_type *const registry_empty[] = {
     &simple_quota,
     &namespace,
     &sdfs,
-    &readdir_ahead,
     &symlink_cache,
     &decompounder,
     &quiesce,

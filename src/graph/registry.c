@@ -62,6 +62,7 @@ static const struct {
     { "performance/md-cache", { "performance/stat-prefetch" }, &xlator_performance_md_cache },
     { "performance/nl-cache", { 0 }, &xlator_performance_nl_cache },
     { "performance/open-behind", { 0 }, &xlator_performance_open_behind },
+    { "performance/readdir-ahead", { 0 }, &xlator_performance_readdir_ahead },
     { "performance/quick-read", { 0 }, &xlator_performance_quick_read },
     { "performance/io-threads", { 0 }, &xlator_performance_io_threads },
     { "performance/read-ahead", { 0 }, &xlator_performance_read_ahead },

@@ -80,6 +80,21 @@ def options_switch_the_caches(test, volume):
     test.check(not is_cached(read_all, cache_lease="off"), "nothing is cached without leases")
 
 
+def option_groups_act(test, volume):
+    """Includes performance/readdir-ahead, through the group for Samba."""
+    fill(volume)
+    for group in "metadata-cache", "nl-cache", "samba", "db-workload":
+        notes = re.findall(r"(performance\.\S+) has no effect", volume.set("group", group))
+        test.equal([key for key in notes if re.search("cache|open|prefetch|quick|-ahead", key)], [],
+                   f"caching options of {group} without effect")
+        mount = volume.mount(args=["--direct-io-mode=enable"])
+        test.equal(len(os.listdir(mount.path / "d")), FILES, "the listing")
+        read_all(mount)()
+        test.equal(requests(mount, read_all(mount)) < FILES / 2, group != "db-workload",
+                   f"whether reads are cached after {group}")
+        mount.umount()
+
+
 def io_cache_keeps_large_files(test, volume):
     volume.set("performance.io-cache", "on")
     mount, writer = volume.mount(args=["--direct-io-mode=enable"]), volume.mount()
@@ -168,6 +183,7 @@ def memory_stays_within_the_limit(test, volume):
 support.main([
     cached_reads_need_no_request,
     options_switch_the_caches,
+    option_groups_act,
     io_cache_keeps_large_files,
     cache_grants_nothing_that_the_brick_refuses,
     memory_stays_within_the_limit,

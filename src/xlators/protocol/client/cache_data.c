@@ -254,6 +254,15 @@ static int answer(const struct cache_request *req, const struct readv_args *in, 
     return (int)bytes;
 }
 
+/* Reading through a deferred descriptor sends its open first. */
+static struct fd *fd_to_read(struct cache *cache, struct fd *fd)
+{
+    bool is_deferred = remote_fd_is_deferred(cache->remote, fd);
+
+    HOLD(&cache->mutex);
+    return is_deferred && !cache->policy.opens_before_read ? fd_anonymous(fd->inode) : fd_ref(fd);
+}
+
 /* The inode's lease covers its data, so this is a plain READ of the pages around the range. */
 static int fetch(struct cache_request *req, const struct readv_args *args, uint64_t size)
 {
@@ -262,8 +271,7 @@ static int fetch(struct cache_request *req, const struct readv_args *args, uint6
     uint64_t last_page = (args->offset + args->size - 1) / CACHE_PAGE_BYTES;
     uint64_t end = MIN((last_page + 1) * CACHE_PAGE_BYTES, size);
     struct inode *inode = args->fd->inode;
-    AUTO(fd)
-    fd = remote_fd_is_deferred(cache->remote, args->fd) ? fd_anonymous(inode) : fd_ref(args->fd);
+    AUTO(fd) fd = fd_to_read(cache, args->fd);
     const struct readv_args in = { .fd = fd, .offset = start, .size = (uint32_t)(end - start) };
     struct readv_reply out = { 0 };
     struct call call = *req->call;

@@ -5,7 +5,6 @@
 #include "xlators/protocol/client/cache_parts.h"
 
 enum {
-    FETCH_BYTES = 64 * 1024,
     ENTRY_WIRE_BYTES = 200, /* and its name */
     MISSES_BEFORE_PREFETCH = 8,
     PREFETCH_DOUBLINGS_MAX = 12,
@@ -131,7 +130,7 @@ static int fetch(struct cache_request *req, struct inode *dir, const struct read
 
 /* Each pass over the directory that does not end the misses doubles the misses before the next. */
 static bool is_prefetch_due(const struct cache_request *req, const struct inode *inode,
-                            uint64_t *ret_cookie)
+                            struct readdirp_args *ret_range)
 {
     struct cache *cache = req->cache;
 
@@ -144,17 +143,18 @@ static bool is_prefetch_due(const struct cache_request *req, const struct inode 
     if (++dir->misses < MISSES_BEFORE_PREFETCH << dir->prefetches)
         return false;
     dir->misses = 0;
-    *ret_cookie = dir->prefetch_cookie;
+    ret_range->offset = dir->prefetch_cookie;
+    ret_range->size = cache->policy.listing_bytes;
     return true;
 }
 
 bool cache_prefetch(struct cache_request *req, struct inode *inode)
 {
-    struct readdirp_args in = { .size = FETCH_BYTES };
+    struct readdirp_args in = { 0 };
     struct readdirp_reply out = { 0 };
     uint64_t cookie = 0;
 
-    if (!is_prefetch_due(req, inode, &in.offset))
+    if (!is_prefetch_due(req, inode, &in))
         return false;
     struct cache_cover *cover = TAKE(req->call->cover);
     int ret = fetch(req, inode, &in, 0, &out);
@@ -286,7 +286,7 @@ int cache_readdirp(struct cache_request *req, const struct readdirp_args *in,
         if (is_cacheable && !is_rewind(cache, in))
             ret = answer_locked(req, in, keys, out);
         if (cache->policy.metadata_age_ns)
-            larger.size = MAX(in->size, (uint32_t)FETCH_BYTES);
+            larger.size = MAX(in->size, cache->policy.listing_bytes);
     }
     if (ret != CACHE_MISS) {
         if (ret > 0)
