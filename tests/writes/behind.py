@@ -54,7 +54,8 @@ def small_writes_are_merged_and_complete_after_close(scene):
 
 
 def no_append_is_lost_or_torn_while_the_option_changes(scene):
-    count = scene.test.number(check=3000, soak=100000)
+    # On replicas the two mounts take turns, and each handover costs a sync.
+    count = scene.test.number(check=3000, soak=100000 if len(scene.volume.bricks) == 1 else 15000)
     lines = [[b"%d %06d %s\n" % (writer, number, b"." * (number % 200)) for number in range(count)]
              for writer in range(4)]
 
