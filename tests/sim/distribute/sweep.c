@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "writers.h"
+#include "xlators/cluster/replicate/heal.h"
 
 enum fault {
     KILL,       /* the migrator dies */
@@ -21,6 +22,7 @@ enum fault {
 enum {
     NOT_MET = 42,
     HANG_S = 600,
+    HEAL_INTERVAL_S = 5,
     BURST = 25
 };
 
@@ -94,6 +96,24 @@ static void migrator_main(void *unused)
     is_finished = true;
 }
 
+/* The heal daemon. A migrator that dies in a transaction leaves marks, and the next one does not
+ * use that file until they are healed. */
+static void healer_main(void *unused)
+{
+    static struct mount healer;
+
+    (void)unused;
+    volume_mount(&healer, "");
+    const struct xlator *dht = first_child(healer.graph->top);
+    for (;; env_sleep(HEAL_INTERVAL_S * NS_PER_S)) {
+        for (unsigned i = 0; i < dht->child_count; i++) {
+            const struct replicate *rep = dht->children[i]->state;
+            int found = heal_sweep(rep->heal);
+            tell("a heal of subvolume %u finds %d", i, found);
+        }
+    }
+}
+
 /* Subvolume 0 is the one that is added or removed. */
 static void set_leaving(bool is_leaving)
 {
@@ -145,6 +165,8 @@ static void clients_main(void *unused)
         sim_disk_sync(FIRST_BRICK + i);
     for (; !is_finished; env_sleep(50 * NS_PER_MS)) {
         volume_start_bricks();
+        if (replicas > 1 && is_met && !sim_is_alive(HEALER))
+            must(sim_start(HEALER, "healer", healer_main, NULL), "start the healer");
         if (sim_is_alive(MIGRATOR))
             continue;
         await_writers();
@@ -156,7 +178,7 @@ static void clients_main(void *unused)
     if (fault == POWER_LOSS)
         env_sleep(10 * NS_PER_S); /* the clients reconnect */
     writers_close();
-    /* A replica that missed a layout change refuses new names. Without a heal daemon it gets them
+    /* A replica that missed a layout change refuses new names. Until the next heal it gets them
      * from lookups. */
     if (replicas > 1)
         writers_verify();
@@ -176,7 +198,7 @@ static void story(void)
 
 static int run(unsigned seed, unsigned step)
 {
-    /* After a power loss replicas need healing, and there is no heal daemon here. */
+    /* verify_bricks does not wait for the heal that replicas need after a power loss. */
     fault = seed / 2 % (replicas > 1 ? POWER_LOSS : FAULTS);
     is_removing = seed % 2;
     fault_step = step;

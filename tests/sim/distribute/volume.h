@@ -9,7 +9,8 @@ enum {
     BRICKS_MAX = 6,
     FIRST_BRICK = 1,
     CLIENTS = FIRST_BRICK + BRICKS_MAX,
-    MIGRATOR
+    MIGRATOR,
+    HEALER
 }; /* hosts */
 
 extern unsigned replicas; /* 1 or 3; set before volume_open */
