@@ -2,6 +2,7 @@
 /* What cache leases promise. Even seeds have one brick, odd seeds replica 3.
  *
  *     sim-cache                  all scenarios
+ *     sim-cache NAME             one scenario
  *     sim-cache NAME SEED        one run, step by step */
 #include <fcntl.h>
 #include <stdlib.h>
@@ -96,11 +97,14 @@ static void restarted_brick_waits_for_earlier_leases(void)
     unsigned brick = chance(brick_count);
 
     fill();
+    env_sleep(chance(2) * 5 * NS_PER_S); /* for replicate's delayed unlocks */
     on(HOLDER, check_all, NULL);
     link_cut(FIRST_CLIENT + HOLDER, FIRST_BRICK + brick);
     sim_kill(FIRST_BRICK + brick);
     replicas_start_brick(brick);
     env_sleep(chance(300) * NS_PER_MS);
+    if (chance(4))
+        on(WRITER, client_await_bricks, NULL);
     on(WRITER, model_change, NULL);
     must(fiber_start("mend", mend_later, NULL), "start a fiber");
     on(HOLDER, check_what_is_readable, NULL);
@@ -198,7 +202,7 @@ static const struct scenario {
 } scenarios[] = {
     SCENARIO(changes_show_once_they_return, 12),
     SCENARIO(cut_off_holder_delays_briefly_and_serves_nothing_stale, 20),
-    SCENARIO(restarted_brick_waits_for_earlier_leases, 12),
+    SCENARIO(restarted_brick_waits_for_earlier_leases, 40),
     SCENARIO(idle_holder_delays_nobody, 4),
     SCENARIO(cached_reads_send_nothing, 4),
     SCENARIO(open_file_survives_its_removal, 16),
@@ -221,8 +225,8 @@ int main(int argc, char **argv)
     world_is_loud = argc > 2;
     for (current = scenarios; current < scenarios + ARRAY_SIZE(scenarios); current++) {
         for (unsigned seed = 0; seed < current->seeds * factor; seed++) {
-            if (argc > 2 &&
-                (strcmp(argv[1], current->name) != 0 || strtoul(argv[2], NULL, 10) != seed))
+            if ((argc > 1 && strcmp(argv[1], current->name) != 0) ||
+                (argc > 2 && strtoul(argv[2], NULL, 10) != seed))
                 continue;
             runs++;
             if (seed_run(seed, seed_main) != 0) {

@@ -254,11 +254,31 @@ static void acknowledge(const struct recall_job *job)
     (void)rpc_call_send(call);
 }
 
+/* Another brick of the replica set may have restarted without our noticing. It has applied the
+ * change too, and cannot recall it. */
+static void drop_from_other_replicas(const struct xlator *xl, const struct cache_recall *recall)
+{
+    const struct xlator *set = xl->parent_count == 1 ? xl->parents[0] : NULL;
+
+    if (!set || strcmp(set->type->name, "cluster/replicate") != 0)
+        return;
+    for (uint32_t i = 0; i < set->child_count; i++) {
+        const struct xlator *other = set->children[i];
+        if (other == xl || other->type != xl->type || !other->started)
+            continue;
+        struct cache *cache = ((struct remote *)other->state)->cache;
+        HOLD(&cache->mutex);
+        for (uint32_t j = 0; j < recall->count; j++)
+            drop_locked(cache, &recall->change[j]);
+    }
+}
+
 static void recall_run(void *arg)
 {
     AUTO_FREE struct recall_job *job = arg;
     struct fgroup pending;
 
+    drop_from_other_replicas(job->cache->remote->xl, &job->recall);
     fgroup_init(&pending, 0);
     for (uint32_t i = 0; i < job->recall.count; i++) {
         struct cache_notice notice = { &job->recall.change[i], &pending };
