@@ -104,6 +104,7 @@ def story(test):
         return
     is_soak = test.rounds == "soak"
     programs = [roce.program("rdma-stream")] + ["fio"] * is_soak + [test.tool("posix-cases")]
+    programs += ["true"]        # a POSIX case runs a renamed copy, which busybox does not allow
     all_cases = [posix_cases] if test.args.posix else [dd_cases] + [fio_cases, idle_case] * is_soak
     with roce.Host(test, programs, FILES) as host:
         if not test.args.posix:
