@@ -54,6 +54,8 @@ struct lane *lane_self(void) nowait;
 struct lane *lane_get(unsigned index) nowait;
 unsigned lane_index(const struct lane *lane) nowait;
 unsigned lanes_count(void) nowait;
+/* How busy it was in its latest 100 ms, in percent. Always 0 in the simulator. */
+unsigned lane_load(const struct lane *lane) nowait;
 /* Makes sure that there are at least n lanes (capped at LANES_MAX); returns how many there are. */
 unsigned lanes_grow(unsigned n) nowait;
 /* One for each processor that we may use, at most 4: more rarely pay. */

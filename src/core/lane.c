@@ -12,6 +12,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "core/env_internal.h"
 #include "core/log.h"
@@ -19,6 +20,7 @@
 enum {
     ALTSTACK_BYTES = 16 * 1024,
     LANES_DEFAULT_MAX = 4,
+    LOAD_PERIOD_MS = 100,
 };
 
 static struct lane
@@ -172,6 +174,31 @@ static void lane_wait(struct lane *lane)
     lane->is_asleep = false;
 }
 
+/* CPU time includes what the kernel does for the lane. Time in fibers includes blocking calls. */
+static void lane_measure_load(struct lane *lane, uint64_t now_ns)
+{
+    uint64_t period_ns = now_ns - lane->load_at_ns;
+    struct timespec cpu;
+
+    if (period_ns < LOAD_PERIOD_MS * NS_PER_MS || env_ops->kind == ENV_SIM ||
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &cpu) < 0)
+        return;
+    uint64_t cpu_ns = (uint64_t)cpu.tv_sec * NS_PER_S + (uint64_t)cpu.tv_nsec;
+    uint64_t busy_ns = MAX(cpu_ns - lane->load_cpu_ns, lane->fibers_ns);
+    lane->load_percent = (unsigned)(100 * MIN(busy_ns, period_ns) / period_ns);
+    lane->load_at_ns = now_ns;
+    lane->load_cpu_ns = cpu_ns;
+    lane->fibers_ns = 0;
+}
+
+unsigned lane_load(const struct lane *lane)
+{
+    bool is_idle = lane->is_asleep &&
+                   lane->load_at_ns + 2 * LOAD_PERIOD_MS * NS_PER_MS < env_ops->now_ns();
+
+    return is_idle ? 0 : lane->load_percent;
+}
+
 static void lane_loop(struct lane *lane)
 {
     uint64_t now_ns = env_ops->now_ns();
@@ -183,6 +210,8 @@ static void lane_loop(struct lane *lane)
         now_ns = env_ops->now_ns();
         if (now_ns - then_ns > LANE_AWAY_MS * NS_PER_MS)
             count_add(&lane->away_count, 1);
+        lane->fibers_ns += now_ns - then_ns;
+        lane_measure_load(lane, now_ns);
         if (lane->ready_count)
             env_ops->lane_turn(lane, 0);
         else

@@ -108,6 +108,9 @@ struct lane {
     struct fibers live;                /* started and not ended */
     uint64_t tidy_at_ns;               /* 0: nothing to tidy */
     _Atomic uint64_t away_count, turns, switches;
+    _Atomic uint64_t load_at_ns; /* when load_percent was measured */
+    _Atomic unsigned load_percent;
+    uint64_t load_cpu_ns, fibers_ns; /* the thread's CPU time then; time in fibers since then */
     void *altstack; /* of its thread, for signals */
     void *asan_stack;
     size_t asan_stack_bytes;

@@ -206,8 +206,12 @@ static void sender(void *arg)
 {
     struct conn *conn = arg;
     struct conn_message *batch;
-    while ((batch = next_batch(conn)))
+    while ((batch = next_batch(conn))) {
         send_batch(conn, batch);
+        struct lane *lane = conn->lane;
+        if (lane != lane_self() && fiber_start_on(lane, "rpc-sender", sender, conn) == 0)
+            return;
+    }
 
     HOLD(&conn->mutex);
     conn->sender_ended = true;
@@ -779,6 +783,11 @@ static void reader(void *arg)
     for (unsigned turns = 1; ret == 0 && conn_is_open(conn); turns++) {
         uint64_t before = conn->received_bytes;
         ret = reader_turn(conn);
+        if (ret == 0 && conn->lane != lane_self()) {
+            ret = fiber_start_on(conn->lane, "rpc-reader", reader, conn);
+            if (ret == 0)
+                return;
+        }
         if (turns % TURNS_AT_ONCE == 0 || conn->received_bytes - before >= LARGE_BYTES)
             fiber_yield(); /* to those who work on what came */
     }
@@ -846,6 +855,12 @@ int conn_start(struct conn *conn, struct lane *lane)
     wait_for_users(conn);
     close_descriptor(conn);
     return ret;
+}
+
+void conn_move(struct conn *conn, struct lane *lane)
+{
+    assert(!conn->tls && !conn->transport.ops->start && !conn->is_shared);
+    conn->lane = lane;
 }
 
 void conn_close(struct conn *conn)

@@ -86,7 +86,7 @@ struct conn {
     const struct conn_ops *ops;
     const struct log_source *log;
     const char *log_name, *why; /* why: it ended, when that was not the peer's closing */
-    struct lane *lane;
+    _Atomic(struct lane *) lane;
     struct tls *tls;       /* NULL: bytes go out as they are */
     char peer[112];
     _Atomic uint32_t record_bytes_max; /* CONN_RECORD_BYTES_MAX, or less for whom we do not know */
@@ -123,6 +123,8 @@ must_check int conn_secure(struct conn *conn, struct tls_config *config, enum tl
                            char why[TLS_WHY_SIZE]);
 /* Takes the descriptor over in any case. -ENOMEM: no fiber; ended is not called then. */
 must_check int conn_start(struct conn *conn, struct lane *lane);
+/* From deliver, on a socket without TLS: later records are received on that lane. */
+void conn_move(struct conn *conn, struct lane *lane) nowait;
 /* Queues the record, and makes sure that somebody reads. A closing connection: -ENOTCONN, and done
  * was called. */
 int conn_send(struct conn *conn, struct conn_message *message) nowait;

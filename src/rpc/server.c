@@ -67,7 +67,7 @@ static void accept_fiber(void *arg)
         struct env_address peer;
         int fd = env_accept(listener->fd, &peer);
         if (fd >= 0) {
-            rpc_conn_unref(rpc_server_adopt(server, fd, &peer));
+            rpc_server_accept(server, fd, &peer);
             fiber_yield(); /* the next may be there already, and the next */
         } else if (!is_stopping(server)) {
             server_log(warn, server, fd, "cannot accept a connection: trying again");

@@ -93,7 +93,7 @@ struct rpc_server_config {
      * more than strangers_max. 0: no limit. */
     unsigned stranger_s, stranger_requests_max, strangers_max;
     uint64_t memory_max; /* of all requests, with their replies; 0: DOOR_BYTES_DEFAULT */
-    /* Lanes are added with connections until there are so many. 0: those that the process has. */
+    /* Lanes are added under load until there are so many. 0: those that the process has. */
     unsigned lanes_max;
     bool refuse_insecure;         /* the opposite of allow-insecure: ports >= 1024 are denied */
     bool reports_versions;        /* in RPC_PROG_MISMATCH; GlusterFS's programs report 0 */

@@ -297,17 +297,6 @@ static void expel_oldest_stranger_locked(struct rpc_server *server)
         return rpc_conn_expel(conn, "too many others wait to shake hands, too");
 }
 
-static unsigned idlest_lane_locked(const struct rpc_server *server)
-{
-    unsigned lanes = lanes_count(), idlest = 0;
-    if (server->lanes_max)
-        lanes = MIN(lanes, server->lanes_max);
-    for (unsigned i = 1; i < lanes; i++)
-        if (server->lane_conns[i] < server->lane_conns[idlest])
-            idlest = i;
-    return idlest;
-}
-
 /* Into the list, unless the server stops or is full. */
 static int conn_enlist(struct rpc_server *server, struct rpc_conn *conn)
 {
@@ -321,41 +310,21 @@ static int conn_enlist(struct rpc_server *server, struct rpc_conn *conn)
         expel_oldest_stranger_locked(server);
     conn->is_stranger = true;
     server->strangers++;
-    conn->lane = idlest_lane_locked(server);
-    server->lane_conns[conn->lane]++;
+    rpc_lanes_assign_locked(conn);
     TAILQ_INSERT_TAIL(&server->conns, conn, link);
     server->conn_count++;
     conn_tune(&conn->conn, &server->config.tcp);
     return 0;
 }
 
-static void grow_job(void *arg)
-{
-    lanes_grow(*(unsigned *)arg);
-}
-
-/* As many lanes as connections, up to lanes_max; asked for once, since they do not go away. */
-static void grow_lanes(struct rpc_server *server)
-{
-    unsigned wanted;
-    {
-        HOLD(&server->mutex);
-        wanted = MIN(server->lanes_max, server->conn_count + 1);
-        if (wanted <= MAX(server->lanes_asked, 1u))
-            return;
-        server->lanes_asked = wanted;
-    }
-    if (wanted > lanes_count())
-        hop(pool_default(), grow_job, &wanted);
-}
-
-struct rpc_conn *rpc_server_adopt_transport(struct rpc_server *server, struct transport transport,
-                                            const struct env_address *peer)
+static struct rpc_conn *adopt(struct rpc_server *server, struct transport transport,
+                              const struct env_address *peer, bool can_move)
 {
     struct rpc_conn *conn = conn_new(server, transport, peer);
     if (!conn)
         return NULL;
-    grow_lanes(server);
+    conn->can_move = can_move;
+    rpc_lanes_prepare(conn);
     int ret = conn_enlist(server, conn);
     if (ret < 0) {
         conn_log(warn, conn, ret, "refusing the connection from %s", conn->conn.peer);
@@ -371,6 +340,17 @@ struct rpc_conn *rpc_server_adopt_transport(struct rpc_server *server, struct tr
     return conn;
 }
 
+void rpc_server_accept(struct rpc_server *server, int fd, const struct env_address *peer)
+{
+    rpc_conn_unref(adopt(server, transport_of_socket(fd), peer, true));
+}
+
+struct rpc_conn *rpc_server_adopt_transport(struct rpc_server *server, struct transport transport,
+                                            const struct env_address *peer)
+{
+    return adopt(server, transport, peer, false);
+}
+
 struct rpc_conn *rpc_server_adopt(struct rpc_server *server, int fd, const struct env_address *peer)
 {
     return rpc_server_adopt_transport(server, transport_of_socket(fd), peer);
@@ -378,5 +358,6 @@ struct rpc_conn *rpc_server_adopt(struct rpc_server *server, int fd, const struc
 
 struct lane *rpc_conn_lane(const struct rpc_conn *conn)
 {
+    assert(!conn->can_move);
     return lane_get(conn->lane);
 }

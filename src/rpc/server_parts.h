@@ -3,7 +3,7 @@
  *
  *   server.c          life, listeners, options     server_conn.c    accepted connections
  *   server_request.c  requests and replies         server_reaper.c  ends harmful connections
- *   server_dump.c     the built-in program
+ *   server_dump.c     the built-in program         server_lanes.c   spreads the load
  *
  * Who holds what: the reader holds its connection until it has ended; each request holds it until
  * its handler has returned and its reply was sent or dropped. `live` counts the reader and the
@@ -35,6 +35,8 @@ struct rpc_conn {
     LIST_HEAD(, request) begun;   /* on its own lane */
     uint64_t word_ns, word_moved; /* the latest that the waiting reader said */
     unsigned records, records_of_turn;
+    unsigned lane_records; /* its lane's count at the latest sample */
+    bool can_move;         /* to another lane */
     struct guest guest;
     _Atomic unsigned giving_back;
     _Atomic bool is_expelled, is_stranger;
@@ -60,6 +62,10 @@ struct rpc_server {
     _Atomic bool doorman_runs;
     _Atomic uint64_t expelled;
     struct door door;
+    struct {
+        unsigned count;
+        char padding[60];      /* against false sharing */
+    } lane_records[LANES_MAX]; /* received; each belongs to its lane */
 
     pthread_mutex_t mutex; /* what follows */
     bool stopping;
@@ -68,6 +74,7 @@ struct rpc_server {
     unsigned listener_count, listeners_running;
     TAILQ_HEAD(, rpc_conn) conns;
     unsigned conn_count, lanes_asked, lane_conns[LANES_MAX];
+    uint64_t next_move_ns;
     struct fcond ended, doorman;
 };
 
@@ -90,3 +97,10 @@ void rpc_conn_live_drop(struct rpc_conn *conn);
 void rpc_conn_expel(struct rpc_conn *conn, const char *why) nowait;
 /* Starts the reaper if it has work. It ends by itself. */
 void rpc_reaper_start(struct rpc_server *server) nowait;
+/* Serves a listener's new connection. Takes over fd. */
+void rpc_server_accept(struct rpc_server *server, int fd, const struct env_address *peer);
+/* For a new connection, in this order. The first may wait. */
+void rpc_lanes_prepare(struct rpc_conn *conn);
+void rpc_lanes_assign_locked(struct rpc_conn *conn) nowait;
+/* The reader's last step for each record. May wait, and move the connection to another lane. */
+void rpc_lanes_balance(struct rpc_conn *conn);

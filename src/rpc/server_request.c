@@ -617,6 +617,7 @@ static void server_deliver(struct conn *base, struct conn_landing *landing)
         request_admit_blocking(request);
     else
         request_admit(request);
+    rpc_lanes_balance(conn);
 }
 
 /* The backlog of a connection that is gone: nobody waits for it. */

@@ -342,11 +342,14 @@ def together(world, count=3):
 
 
 def lanes_for_many(world):
-    """Threads that the brick has besides its first, when more clients have come than it has."""
-    address = (harness.ADDRESS, world.glusterd.port_of(world.brick))
+    """Threads that the brick has besides its first, when more local clients have come than it has.
+    Those cannot move between lanes, so they need no load to get one."""
     with contextlib.ExitStack() as stack:
-        for _ in range(8):
-            stack.enter_context(socket.create_connection(address, 60))
+        for _ in range(4):
+            folder = world.test.fresh_dir("local")
+            world.test.run([harness.program_path("ours", "glusterfs"), "-s", harness.ADDRESS,
+                            "--volfile-id=/v", folder], env={"MORTAR_SAME_HOST": "on"}, limit=200)
+            stack.callback(world.test.run, ["umount", folder])
         harness.wait_for(lambda: world.threads("lane") > 2, 1)
         return world.threads("lane")
 

@@ -14,7 +14,7 @@
 #include "rpc/server.h"
 
 enum { PROGRAM = 400100, VERSION = 7 };
-enum { ECHO, STORE, FETCH, SLOW, HANG, COUNTED, HOLE, LOCK, UNLOCK, EITHER, MEET, ASIDE };
+enum { ECHO, STORE, FETCH, SLOW, HANG, COUNTED, HOLE, LOCK, UNLOCK, EITHER, MEET, ASIDE, SPIN };
 
 /* --- a program to talk to --------------------------------------------------------------------- */
 
@@ -105,7 +105,20 @@ static void serve_hang(struct rpc_request *req)
     rpc_reply_send(req, NULL);
 }
 
+static _Atomic unsigned spun_on; /* a bit for each lane */
+
+static void serve_spin(struct rpc_request *req)
+{
+    for (uint64_t until_ns = env_now_ns() + NS_PER_MS / 2; env_now_ns() < until_ns;)
+        ;
+    spun_on |= 1u << lane_index(lane_self());
+    struct writer *w = rpc_reply_begin(req);
+    writer_raw(w, req->body.pos, (uint32_t)reader_left(&req->body));
+    rpc_reply_send(req, NULL);
+}
+
 static const struct rpc_procedure procedures[] = {
+    [SPIN] = { "SPIN", serve_spin },
     [ECHO] = { "ECHO", serve_echo },
     [STORE] = { "STORE", serve_store, .payload_fixed = 8, .payload_size_at = 4 },
     [FETCH] = { "FETCH", serve_fetch },
@@ -1004,20 +1017,48 @@ static void strangers_have_little_time_and_few_places(void)
     are_strangers = false;
 }
 
-static void lanes_come_with_connections(void)
+static unsigned spinners;
+static bool spinners_stop;
+
+static void spinner(void *client)
 {
-    struct pair pair = pair_of((struct rpc_server_config){ .lanes_max = 3 }, 0);
+    for (unsigned i = 0; !spinners_stop; i++) {
+        char text[32];
+        snprintf(text, sizeof(text), "%p %u", (void *)text, i);
+        check_equal(call_text(client, SPIN, text), 0);
+    }
+    spinners--;
+}
+
+static void spinners_start(struct rpc_client *client)
+{
+    for (unsigned i = 0; i < 4; i++, spinners++)
+        check_equal(fiber_start("spinner", spinner, client), 0);
+}
+
+static void lanes_are_added_by_load_and_connections_move(void)
+{
+    struct pair pair = pair_of((struct rpc_server_config){ .lanes_max = 2 }, 0);
     struct rpc_client *more[4];
-    int accept;
-    check_equal(call_plain(pair.client, RPC_DUMP_PROGRAM, RPC_DUMP_VERSION, RPC_DUMP_NULL, &accept),
-                0);
-    check_equal(lanes_count(), 1);
+
     for (unsigned i = 0; i < ARRAY_SIZE(more); i++) {
         more[i] = client_of(&pair.address, 0);
-        check_equal(call_plain(more[i], RPC_DUMP_PROGRAM, RPC_DUMP_VERSION, RPC_DUMP_NULL, &accept),
-                    0);
-        check_equal(lanes_count(), MIN(i + 2, 3));
+        check_equal(call_text(more[i], ECHO, "idle"), 0);
     }
+    spun_on = 0;
+    spinners_stop = false;
+    spinners_start(pair.client);
+    env_sleep(500 * NS_PER_MS);
+    check_equal(lanes_count(), 1); /* another lane would not help one connection */
+    for (unsigned i = 0; i < ARRAY_SIZE(more); i++)
+        spinners_start(more[i]);
+    for (uint64_t until_ns = env_now_ns() + 120 * NS_PER_S; spun_on != 3; env_sleep(NS_PER_MS))
+        check(env_now_ns() < until_ns);
+    env_sleep(600 * NS_PER_MS);
+    for (spinners_stop = true; spinners > 0;)
+        env_sleep(NS_PER_MS);
+    check_equal(lanes_count(), 2);
+    check(connects == 5 && disconnects == 0);
     for (unsigned i = 0; i < ARRAY_SIZE(more); i++)
         rpc_client_free(more[i]);
     pair_free(&pair);
@@ -1105,7 +1146,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(who_gives_back_passes_those_who_wait, ALL),
     FIBER_CASE(who_never_finishes_makes_room_when_others_need_it, ALL),
     FIBER_CASE(strangers_have_little_time_and_few_places, ALL),
-    FIBER_CASE(lanes_come_with_connections, REAL),
+    FIBER_CASE(lanes_are_added_by_load_and_connections_move, REAL),
     FIBER_CASE(who_ends_waits_for_no_connection, REAL),
     FIBER_CASE(a_busy_port_is_said, ALL),
     FIBER_CASE(oversized_records_end_the_connection, ALL),
