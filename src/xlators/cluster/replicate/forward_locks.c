@@ -70,6 +70,19 @@ static int test(const struct replica_view *view, enum fop op, const void *args, 
     return fanout_take(fan, replica_first(done), reply);
 }
 
+/* An interrupted migration can leave one copy sealed until it is healed. It refuses ordinary
+ * requests, and would then keep locks that the others no longer have. */
+static void repeat_on_sealed(struct replica_view view, replica_set sealed, enum fop op,
+                             const void *args)
+{
+    if (op != FOP_LK || !sealed)
+        return;
+    struct lk_args again = *(const struct lk_args *)args;
+    again.cmd = LOCK_CMD_TRY;
+    view.call.pid = PID_REBALANCE;
+    fanout_free(replica_fanout(&view, sealed, op, &again));
+}
+
 /* Disconnected children are told too, so that they do not reclaim the lock when they return. */
 static int release(struct replica_view *view, enum fop op, const void *args, void *reply)
 {
@@ -77,8 +90,10 @@ static int release(struct replica_view *view, enum fop op, const void *args, voi
     AUTO(fanout) fan = replica_fanout(view, view->rep->all, op, args);
     replica_set done = replica_succeeded(fan);
 
-    if (done)
+    if (done) {
+        repeat_on_sealed(*view, replica_failed_with(fan, -ESTALE), op, args);
         return fanout_take(fan, replica_first(done), reply);
+    }
     int ret = replica_error(fan, view->rep->all);
     return ret == -ENOTCONN || replica_is_absent(ret) ? 0 : ret;
 }
@@ -105,6 +120,7 @@ static int take_on(const struct replica_view *view, unsigned child, bool is_firs
 static int take(const struct replica_view *view, enum fop op, const void *args, void *reply,
                 replica_set *ret_granted)
 {
+    replica_set sealed = 0;
     int error = -ENOTCONN;
 
     for_each_replica(i, view->members) {
@@ -115,8 +131,12 @@ static int take(const struct replica_view *view, enum fop op, const void *args, 
             return ret;
         else if (ret != -ENOTCONN)
             error = ret;
+        sealed |= ret == -ESTALE ? REPLICA(i) : 0;
     }
-    return replica_confirm_quorum(view->rep, *ret_granted) < 0 ? error : 0;
+    if (replica_confirm_quorum(view->rep, *ret_granted) < 0)
+        return error;
+    repeat_on_sealed(*view, sealed, op, args);
+    return 0;
 }
 
 int replicate_lock(struct replicate *rep, struct call *call, enum fop op, const void *args,
