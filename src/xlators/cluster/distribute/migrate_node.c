@@ -66,6 +66,18 @@ static int create_twin(struct migration *migration, const struct dht_entry *entr
     return ret < 0 ? ret : dht_run(migration->target->xl, &owner, FOP_SYMLINK, &args);
 }
 
+static int sync_parent(struct migration *migration, struct subvol *subvol,
+                       const struct dht_entry *entry)
+{
+    AUTO(fd) dir = fd_new(entry->parent, O_RDONLY | O_DIRECTORY, PID_REBALANCE);
+
+    if (!dir)
+        return -ENOMEM;
+    dir->is_dir = true;
+    return subvol_bricks_run(subvol, &migration->call, FOP_FSYNCDIR,
+                             &(struct fsyncdir_args){ .fd = dir });
+}
+
 static int add_name(struct migration *migration, const struct dht_entry *entry,
                     const struct lookup_reply *source)
 {
@@ -74,20 +86,14 @@ static int add_name(struct migration *migration, const struct dht_entry *entry,
     const struct link_args link = { .inode = migration->inode,
                                     .newparent = entry->parent,
                                     .newname = entry->name };
-    AUTO(fd) dir = fd_new(entry->parent, O_RDONLY | O_DIRECTORY, PID_REBALANCE);
     DHT_REPLY(lookup) twin = { 0 };
 
-    if (!dir)
-        return -ENOMEM;
-    dir->is_dir = true;
     int ret = fop_lookup(target, &migration->call, &by_gfid, &twin);
     if (ret >= 0) /* a regular file is a stale linkto file, which its server is going to remove */
         ret = S_ISREG(twin.stat.mode) ? -EBUSY : dht_run(target, &migration->call, FOP_LINK, &link);
     else if (dht_is_absent(ret))
         ret = create_twin(migration, entry, source);
-    return ret < 0 ? ret
-                   : subvol_bricks_run(migration->target, &migration->call, FOP_FSYNCDIR,
-                                       &(struct fsyncdir_args){ .fd = dir });
+    return ret < 0 ? ret : sync_parent(migration, migration->target, entry);
 }
 
 /* After the sync. A power loss before it may have brought back the linkto file of the same gfid. */
@@ -127,7 +133,12 @@ static int move_locked(struct migration *migration)
         ret = check_twin(migration, &migration->entries[i]);
     if (ret == 0)
         ret = migration_copy_attributes(migration, &source);
-    return ret < 0 ? ret : migration_leave_source(migration);
+    if (ret == 0)
+        ret = migration_leave_source(migration);
+    /* Unlike a sealed file, an original that returned after a power loss would count as valid. */
+    for (uint32_t i = 0; i < migration->names.count && ret == 0; i++)
+        ret = sync_parent(migration, migration->source, &migration->entries[i]);
+    return ret;
 }
 
 int migrate_node(struct migration *migration)
