@@ -39,6 +39,16 @@ def blames_nobody(arbiter):
     return not any(any(value) for of_file in marks for value in of_file.values())
 
 
+def is_refused(test, path):
+    """Until its lease ends, the client may still have the current contents in its cache."""
+    try:
+        test.equal(healing.read(path), b"new", "a cached read")
+    except OSError as error:
+        test.equal(error.errno, errno.ENOTCONN, "the error of a read")
+        return True
+    return False
+
+
 def run(test):
     with test.step("set up", LIMIT_S):
         pool = cluster.Cluster(test)
@@ -57,7 +67,7 @@ def run(test):
         test.check(not blames_nobody(arbiter), "the thin arbiter has recorded it")
         pool[0].start()
         pool[1].kill()
-        test.equal(harness.errno_of(healing.read, path), errno.ENOTCONN, "the error of a read")
+        test.check(harness.wait_for(lambda: is_refused(test, path), LIMIT_S // 2)[0], "reads fail")
     with test.step("once healed, it serves alone", LIMIT_S):
         pool[1].start()
         pool[2].gluster("volume", "heal", "v", "enable")

@@ -236,8 +236,7 @@ static void a_file_is_created_written_and_read_in_these_steps(void **state)
                                "LOOKUP \n"      /* the handshake looks at the root */
                                "CREATE story\n"
                                "WRITE \n"
-                               "READ \n"
-                               "FLUSH \n");
+                               "READ \n");
 }
 
 int main(void)
