@@ -687,15 +687,17 @@ static int number_clamp(const struct option *row, const char *volume, struct opt
                         char error[OPTION_ERROR_SIZE])
 {
     bool is_time = row->type == OPT_TIME;
-    uint64_t ns = 0;
+    uint64_t amount = 0;
     int64_t number = 0;
     char text[32];
 
-    int ret = is_time ? option_parse_time_ns(pair->value, &ns)
-                      : option_parse_int(pair->value, &number);
+    int ret = is_time                 ? option_parse_time_ns(pair->value, &amount)
+              : row->type == OPT_SIZE ? option_parse_size(pair->value, &amount)
+              : row->type == OPT_INT  ? option_parse_int(pair->value, &number)
+                                      : -EINVAL;
     if (ret < 0)
         return ret;
-    double value = is_time ? (double)ns : (double)number;
+    double value = row->type == OPT_INT ? (double)number : (double)amount;
     double nearest = value < row->min ? row->min : row->max;
     snprintf(text, sizeof(text), "%.0f", is_time ? nearest / 1e9 : nearest);
     log_warn(volume, 0, "%s: it counts as %s", error, text);

@@ -126,7 +126,8 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
 /* --- the translators -------------------------------------------------------------------------- */
 
 #define LIVE(kind, field, name, ...)                                                               \
-    OPTION_##kind(struct cache_options, field, name, .flags = OPTION_LIVE, __VA_ARGS__)
+    OPTION_##kind(struct cache_options, field, name, .flags = OPTION_LIVE | OPTION_CLAMPED,        \
+                  __VA_ARGS__)
 #define PASS_THROUGH                                                                               \
     LIVE(BOOL, pass_through, "pass-through", .fallback = "false",                                  \
          .help = "Act as if this translator were absent.")

@@ -312,9 +312,10 @@ static void ahead_dump(struct xlator *xl, struct dump *dump)
 
 static const struct option ahead_options[] = {
     OPTION_INT(struct read_ahead, page_count, "page-count", .fallback = "4", .min = 1, .max = 16,
-               .flags = OPTION_LIVE, .help = "Pages to request beyond the current read."),
+               .flags = OPTION_LIVE | OPTION_CLAMPED,
+               .help = "Pages to request beyond the current read."),
     OPTION_SIZE(struct read_ahead, page_bytes, "page-size", .fallback = "131072", .min = 4096,
-                .max = 67108864, .flags = OPTION_LIVE,
+                .max = 67108864, .flags = OPTION_LIVE | OPTION_CLAMPED,
                 .help = "Size of a page; at least that of the read, and at most 1 MiB."),
     OPTION_BOOL(struct read_ahead, pass_through, "pass-through", .fallback = "false",
                 .flags = OPTION_LIVE, .help = "Read nothing ahead."),

@@ -322,7 +322,8 @@ static void behind_dump(struct xlator *xl, struct dump *dump)
 
 static const struct option behind_options[] = {
     OPTION_SIZE(struct write_behind, window_bytes, "cache-size", .aliases = { "window-size" },
-                .fallback = "1MB", .min = 524288, .max = 1073741824, .flags = OPTION_LIVE,
+                .fallback = "1MB", .min = 524288, .max = 1073741824,
+                .flags = OPTION_LIVE | OPTION_CLAMPED,
                 .help = "A write waits while more than this is held for its file."),
     OPTION_SIZE(struct write_behind, aggregate_bytes, "aggregate-size", .fallback = "128KB",
                 .flags = OPTION_LIVE, .help = "Adjacent writes are merged up to this size."),
