@@ -113,6 +113,7 @@ def scale(pool: cluster.Cluster, bricks: int) -> dict[str, float]:
     figures["brick, KiB"] = alone = memory_kib(brick)
     others = [pool.mount(volume.name) for _ in range(REPEATS)]
     figures["brick per idle client, KiB"] = (memory_kib(brick) - alone) / len(others)
+    pool.test.check(figures["create, requests"] > 0, "the statedump counts requests")
     for one in [mount, *others]:
         one.umount()
     pool[0].gluster("volume", "stop", volume.name)

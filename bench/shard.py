@@ -42,6 +42,7 @@ def compare(test: harness.Test, pool: cluster.Cluster, kind: str) -> None:
     table = fio.Table(ROWS, list(paths))
     table.run(paths, SECONDS, ROUNDS)
     for row in ROWS:
+        test.check(table.iops(row, "sharded") > 0, row.name + " makes progress")
         show(row.name, table.iops(row, "plain"), table.iops(row, "sharded"))
     mount.umount()
     pool[0].gluster("volume", "stop", kind)

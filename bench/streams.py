@@ -44,6 +44,7 @@ def run(test: Any) -> None:
                 table = fio.Table([row], list(places))
                 table.run(places, test.args.time, test.args.runs)
                 rates = "".join(f"{table.iops(row, one) * kib * 1.024e-3:10.0f}" for one in places)
+                test.check(table.iops(row, "ours") > 0, row.name + " makes progress")
                 print(f"{row.name:26}{rates}{table.ratio(row, 'ours', 'bare'):8.2f}", flush=True)
 
 
