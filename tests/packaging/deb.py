@@ -129,7 +129,7 @@ def make_genuine_pool(system):
 def refusal_keeps_glusterfs(test, system):
     snapshot = system.path("var/lib/glusterd/snaps/monday")
     os.makedirs(snapshot)
-    text = system.run("sh", "-c", "dpkg -i /tmp/mortar-server_*.deb", ok=(1,))
+    text = system.run("sh", "-c", "dpkg -i --auto-deconfigure /tmp/mortar-server_*.deb", ok=(1,))
     test.check("snapshot monday" in text, "installation lists what cannot be served\n" + text)
     test.check(system.has("glusterfs-server"), "and leaves GlusterFS in place")
     os.rmdir(snapshot)
