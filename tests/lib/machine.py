@@ -101,10 +101,10 @@ class Root:
                            stderr=subprocess.DEVNULL)
         return self.packed
 
-    def boots(self):
+    def boots(self, *parameters):
         """Arguments for QEMU: the kernel, and this root in memory."""
         return ["-kernel", self.kernel, "-initrd", self.pack(), "-append",
-                "console=ttyS0 quiet panic=-1"]
+                " ".join(["console=ttyS0 quiet panic=-1", *parameters])]
 
 
 def make_bootable(test, root, path, size):

@@ -28,6 +28,9 @@ MTU = 4096                      # of the RDMA device
 LIMIT_S = 600
 # While the machine runs, its clock counts instructions, so a busy host causes no time-outs in it.
 CLOCK = ["-icount", "shift=1"]
+# With its default security modules, Debian's Linux 6.1 passes on a user's setxattr of security.*,
+# which tests/posix expects the kernel to refuse.
+LSM = "lsm=yama"
 SHELL = """stty -echo; say ready
 while read -r line; do eval "$line" </dev/null; say "status $?"; done"""
 SET_UP = f"""for m in {" ".join(MODULES)}; do insmod /modules/$m.ko || break; done
@@ -102,7 +105,7 @@ class Host(machine.Guest):
             root.add_file(path, text)
         disk = test.fresh_dir("disk") + "/image"
         test.run(["mkfs.ext4", "-q", "-E", "lazy_journal_init=1", disk, "8g"])
-        super().__init__(test, root.boots() + machine.drive(disk, "raw", "unsafe") +
+        super().__init__(test, root.boots(LSM) + machine.drive(disk, "raw", "unsafe") +
                          ["-nic", "none", *CLOCK], memory="1G", cpus=1)
         self.await_line(0, "ready", LIMIT_S)
         for line in SET_UP.splitlines():
