@@ -173,6 +173,29 @@ static int release_copy(struct subvol *target, const struct call *call, enum fop
     return set_lock(target, fd, &lock, false);
 }
 
+/* A reply proves that the file was not frozen after the call began. */
+static bool has_file(struct subvol *subvol, struct inode *inode)
+{
+    const struct stat_args args = { .inode = inode };
+    struct call call = { 0 };
+    AUTO(fanout) fan = subvol->xl ? subvol_bricks_call(subvol, &call, FOP_STAT, &args) : NULL;
+
+    for (uint32_t i = 0; fan && i < fan->count; i++)
+        if (fan->leg[i].ret < 0 || fan->leg[i].reply.stat.stat.mode == LINKTO_MODE)
+            return false;
+    return fan != NULL;
+}
+
+/* A quorum of replicas can grant a change while the last one holds it back until the commit. The
+ * target then has the old lock of that replica, so the caller must repeat the change there. */
+static bool was_overtaken(struct dht *dht, struct inode *inode, const struct subvol *subvol)
+{
+    const struct lock_copies *copies = dht_lock_copies(dht, inode, false);
+    struct subvol *target = copies ? copies->target : NULL;
+
+    return target && target != subvol && has_file(target, inode);
+}
+
 int dht_lock_call(struct dht *dht, struct call *call, struct subvol *subvol, enum fop op,
                   const void *args, void *reply)
 {
@@ -183,8 +206,10 @@ int dht_lock_call(struct dht *dht, struct call *call, struct subvol *subvol, enu
     if (copies) /* a slow copy must not overwrite a newer lock */
         await_copy(copies);
     int ret = fop_call(subvol->xl, call, op, args, reply);
-    if (op == FOP_LK && (in->cmd == LK_TEST || in->lock.type != RANGE_UNLOCK))
+    if (op == FOP_LK && in->cmd == LK_TEST)
         return ret;
+    if (op == FOP_LK && in->lock.type != RANGE_UNLOCK)
+        return ret >= 0 && was_overtaken(dht, inode, subvol) ? -ESTALE : ret;
     copies = dht_lock_copies(dht, inode, false);
     while (copies) {
         await_copy(copies);
@@ -216,19 +241,6 @@ static void drop_locks(struct fd *fd, void *subvol)
     AUTO(fanout) lists = fd->anonymous ? NULL : list_locks(subvol, fd);
 
     apply(subvol, fd, lists, RANGE_UNLOCK);
-}
-
-/* A reply proves that the file was not frozen after the call began. */
-static bool has_file(struct subvol *subvol, struct inode *inode)
-{
-    const struct stat_args args = { .inode = inode };
-    struct call call = { 0 };
-    AUTO(fanout) fan = subvol->xl ? subvol_bricks_call(subvol, &call, FOP_STAT, &args) : NULL;
-
-    for (uint32_t i = 0; fan && i < fan->count; i++)
-        if (fan->leg[i].ret < 0 || fan->leg[i].reply.stat.stat.mode == LINKTO_MODE)
-            return false;
-    return fan != NULL;
 }
 
 static void drop_unused_locks(struct inode *inode, struct lock_copies *copies)
