@@ -29,6 +29,7 @@ enum {
 static const char *const fault_names[] = { "kill", "stall", "power loss" };
 static enum fault fault;
 static bool is_removing, is_met, is_stalled, is_finished;
+static unsigned clean_heals; /* passes in a row that found nothing */
 static unsigned fault_step, requests, steps_due[WRITERS], busy_writers;
 static struct mount migrator;
 
@@ -54,6 +55,8 @@ static void writers_add_steps(unsigned count)
 
 static void inject(unsigned brick_host)
 {
+    if (is_finished) /* delayed unlocks must not start writers during the verification */
+        return;
     if (requests < 2000)
         writers_add_steps(2);
     if (++requests == fault_step) {
@@ -110,8 +113,23 @@ static void healer_main(void *unused)
             const struct replicate *rep = dht->children[i]->state;
             int found = heal_sweep(rep->heal);
             tell("a heal of subvolume %u finds %d", i, found);
+            clean_heals = found == 0 ? clean_heals + 1 : 0;
         }
     }
+}
+
+static void start_healer(void)
+{
+    if (!sim_is_alive(HEALER))
+        must(sim_start(HEALER, "healer", healer_main, NULL), "start the healer");
+}
+
+static void await_heal(void)
+{
+    start_healer();
+    for (clean_heals = 0; clean_heals < brick_count() / replicas;)
+        env_sleep(100 * NS_PER_MS);
+    links_are_exact = true;
 }
 
 /* Subvolume 0 is the one that is added or removed. */
@@ -158,6 +176,7 @@ static void clients_main(void *unused)
     (void)unused;
     for (unsigned i = 0; i < MOUNTS; i++)
         volume_mount(&mounts[i], "");
+    links_are_exact = replicas == 1;
     set_leaving(!is_removing);
     writers_populate();
     set_leaving(is_removing);
@@ -165,8 +184,8 @@ static void clients_main(void *unused)
         sim_disk_sync(FIRST_BRICK + i);
     for (; !is_finished; env_sleep(50 * NS_PER_MS)) {
         volume_start_bricks();
-        if (replicas > 1 && is_met && !sim_is_alive(HEALER))
-            must(sim_start(HEALER, "healer", healer_main, NULL), "start the healer");
+        if (replicas > 1 && is_met)
+            start_healer();
         if (sim_is_alive(MIGRATOR))
             continue;
         await_writers();
@@ -178,10 +197,11 @@ static void clients_main(void *unused)
     if (fault == POWER_LOSS)
         env_sleep(10 * NS_PER_S); /* the clients reconnect */
     writers_close();
-    /* A replica that missed a layout change refuses new names. Until the next heal it gets them
-     * from lookups. */
-    if (replicas > 1)
+    /* A replica that missed a layout change refuses new names, and gets them from a heal. */
+    if (replicas > 1) {
         writers_verify();
+        await_heal();
+    }
     verify_bricks();
     writers_verify();
     _exit(is_met ? 0 : NOT_MET);
@@ -198,7 +218,7 @@ static void story(void)
 
 static int run(unsigned seed, unsigned step)
 {
-    /* verify_bricks does not wait for the heal that replicas need after a power loss. */
+    /* tests/sim/replicate covers the power loss of a replica. */
     fault = seed / 2 % (replicas > 1 ? POWER_LOSS : FAULTS);
     is_removing = seed % 2;
     fault_step = step;
