@@ -17,6 +17,7 @@ import subprocess
 import sys
 import threading
 import time
+import unittest.mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cable as cables
@@ -50,7 +51,8 @@ class World:
 
     def __init__(self, test):
         self.test = test
-        self.glusterd = management.Glusterd(test).start()
+        with unittest.mock.patch.dict(os.environ, MORTAR_SAME_HOST="on"):   # for lanes_for_many
+            self.glusterd = management.Glusterd(test).start()
         self.brick, self.dumps = test.fresh_dir("brick"), test.fresh_dir("dumps")
         self.number, self.is_member = 0, False
         self.groups = test.fresh_dir("etc") + "/group"      # the brick's host's; ours is private
