@@ -71,6 +71,14 @@ const char *env_variable(const char *name)
 
 /* --- clock and randomness --------------------------------------------------------------------- */
 
+uint64_t env_thread_cpu_ns(void)
+{
+    struct timespec cpu = { 0 };
+
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &cpu);
+    return (uint64_t)cpu.tv_sec * NS_PER_S + (uint64_t)cpu.tv_nsec;
+}
+
 uint64_t env_now_ns(void)
 {
     return env_ops->now_ns();

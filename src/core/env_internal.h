@@ -184,3 +184,6 @@ void lane_timers_drop(struct lane *lane) nowait; /* none of them will run */
 
 /* pool.c: hop on real threads */
 void pool_hop(struct pool *pool, hop_fn *fn, void *arg);
+
+/* CPU time of the calling thread. It is not simulated. */
+uint64_t env_thread_cpu_ns(void) nowait;

@@ -12,7 +12,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "core/env_internal.h"
 #include "core/log.h"
@@ -178,12 +177,10 @@ static void lane_wait(struct lane *lane)
 static void lane_measure_load(struct lane *lane, uint64_t now_ns)
 {
     uint64_t period_ns = now_ns - lane->load_at_ns;
-    struct timespec cpu;
 
-    if (period_ns < LOAD_PERIOD_MS * NS_PER_MS || env_ops->kind == ENV_SIM ||
-        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &cpu) < 0)
+    if (period_ns < LOAD_PERIOD_MS * NS_PER_MS || env_ops->kind == ENV_SIM)
         return;
-    uint64_t cpu_ns = (uint64_t)cpu.tv_sec * NS_PER_S + (uint64_t)cpu.tv_nsec;
+    uint64_t cpu_ns = env_thread_cpu_ns();
     uint64_t busy_ns = MAX(cpu_ns - lane->load_cpu_ns, lane->fibers_ns);
     lane->load_percent = (unsigned)(100 * MIN(busy_ns, period_ns) / period_ns);
     lane->load_at_ns = now_ns;
