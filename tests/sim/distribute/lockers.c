@@ -6,7 +6,8 @@
 #include "fop/lock_keys.h"
 
 enum {
-    LOCK_TEST = 0
+    LOCK_TEST = 0,
+    RECONNECT_S = 20
 };
 
 /* Returns the type in the reply. */
@@ -33,6 +34,14 @@ static void verify(const struct lock_model *model)
 {
     for (unsigned i = 0; i <= LOCKED_BYTES; i++) {
         uint32_t type = request(mounts[1], model->rival, LOCK_TEST, RANGE_WRITE, i);
+        /* A replica that the holder is disconnected from gets an unlock when it reconnects, which
+         * a freeze can delay. A lock must never be missing. */
+        for (unsigned waited_s = 0; replicas > 1 && model->type[i] == RANGE_UNLOCK &&
+                                    type != RANGE_UNLOCK && waited_s < RECONNECT_S;
+             waited_s++) {
+            env_sleep(NS_PER_S);
+            type = request(mounts[1], model->rival, LOCK_TEST, RANGE_WRITE, i);
+        }
         if (type != model->type[i])
             wrong("lock %u has type %u, expected %u", i, type, model->type[i]);
     }
