@@ -38,7 +38,8 @@ static void a_late_one_is_told(void **state)
     ended = 0;
     assert_null(place_enter(PLACE_VOLUME, handle));
     assert_null(place_enter(PLACE_FILE, NULL));
-    assert_null(place_enter(PLACE_FILE, &other));
+    static _Alignas(4096) char foreign[4096]; /* a handle is rounded down to its slot */
+    assert_null(place_enter(PLACE_FILE, foreign));
     assert_ptr_equal(place_enter(PLACE_FILE, handle), &object);
     assert_true(place_close(handle));
     assert_int_equal(ended, 0); /* one is inside */
