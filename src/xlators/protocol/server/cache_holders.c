@@ -372,9 +372,9 @@ static void serve_cache(struct rpc_request *req)
 
 /* Inline, so that each takes effect before the requests that the client sent after it. */
 static const struct rpc_procedure procedures[] = {
-    [CACHE_RENEW] = { "RENEW", serve_cache, RPC_INLINE | RPC_GIVES_BACK },
-    [CACHE_RECALL] = { "ACKNOWLEDGE", serve_cache, RPC_INLINE | RPC_GIVES_BACK },
-    [CACHE_RETURN] = { "RETURN", serve_cache, RPC_INLINE | RPC_GIVES_BACK },
+    [CACHE_RENEW] = { "RENEW", serve_cache, .flags = RPC_INLINE | RPC_GIVES_BACK },
+    [CACHE_RECALL] = { "ACKNOWLEDGE", serve_cache, .flags = RPC_INLINE | RPC_GIVES_BACK },
+    [CACHE_RETURN] = { "RETURN", serve_cache, .flags = RPC_INLINE | RPC_GIVES_BACK },
 };
 
 const struct rpc_program server_cache_program = {
