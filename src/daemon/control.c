@@ -24,6 +24,7 @@
 
 enum {
     LOGS_A_SECOND_MAX = 100,
+    REFRESH_LIMIT_S = 3,
     LRU_LIMIT_DEFAULT = 16384 /* of network.inode-lru-limit */
 };
 
@@ -329,6 +330,15 @@ static json_t *clear_locks(const json_t *request, void *arg)
     return answer;
 }
 
+static json_t *refresh(const json_t *request, void *arg)
+{
+    struct control *control = arg;
+
+    (void)request;
+    int ret = follow_refresh(&control->service->follow, env_now_ns() + REFRESH_LIMIT_S * NS_PER_S);
+    return ret < 0 ? failed(ret, "the volume file") : command_ok();
+}
+
 static json_t *terminate(const json_t *request, void *arg)
 {
     struct control *control = arg;
@@ -350,6 +360,7 @@ static const struct command commands[] = {
     { "barrier", barrier, 0 },
     { "recall", recall, 0 },
     { "clear-locks", clear_locks, 0 },
+    { "refresh", refresh, 0 },
     { "terminate", terminate, 0 },
     { 0 },
 };

@@ -57,10 +57,13 @@ static bool renewal_wait(struct follow *follow, unsigned attempts)
     int ret = 0;
 
     HOLD(&follow->mutex);
+    follow->renewals_ended = follow->renewals_begun;
+    fcond_wake_all(&follow->changed);
     while (attempts > 0 && ret == 0 && !follow->is_wanted && !follow->is_over)
         ret = fcond_wait_until(&follow->changed, &follow->mutex, "another edit", until_ns);
     follow->runs = !follow->is_over && (follow->is_wanted || attempts > 0);
     follow->is_wanted = false;
+    follow->renewals_begun += follow->runs;
     fcond_wake_all(&follow->changed);
     return follow->runs;
 }
@@ -100,6 +103,20 @@ void follow_changed(struct follow *follow)
     follow->is_wanted = true;
     fcond_wake_all(&follow->changed);
     follow_look(follow);
+}
+
+int follow_refresh(struct follow *follow, uint64_t until_ns)
+{
+    HOLD(&follow->mutex);
+    uint64_t wanted = follow->renewals_begun + 1;
+    int ret = 0;
+
+    follow->is_wanted = true;
+    fcond_wake_all(&follow->changed);
+    follow_look(follow);
+    while (ret == 0 && follow->runs && follow->renewals_ended < wanted)
+        ret = fcond_wait_until(&follow->changed, &follow->mutex, "a new volume file", until_ns);
+    return ret;
 }
 
 void follow_end(struct follow *follow)

@@ -18,11 +18,14 @@ struct follow {
     pthread_mutex_t mutex;   /* what follows */
     struct fcond changed;
     bool has_begun, is_wanted, runs, is_over;
+    uint64_t renewals_begun, renewals_ended;
 };
 
 void follow_init(struct follow *follow, const char *log_name, int (*renew)(void *arg), void *arg)
     nowait;
 void follow_begin(struct follow *follow) nowait;
 void follow_changed(struct follow *follow) nowait;
+/* follow_changed, then waits until the file has been fetched and an edit tried. -ETIMEDOUT. */
+must_check int follow_refresh(struct follow *follow, uint64_t until_ns);
 void follow_end(struct follow *follow) nowait; /* nothing begins any more */
 void follow_wait(struct follow *follow);       /* afterwards: what was under way is through */

@@ -11,6 +11,7 @@ import mmap
 import os
 import re
 import shutil
+import signal
 import socket
 import struct
 import subprocess
@@ -570,6 +571,21 @@ def profiles(test, world):
     return None
 
 
+def commands_wait_for_a_slow_brick(test, world):
+    for command in "set v diagnostics.brick-log-level INFO", "profile v start", "reset v":
+        pid, resumed = world.brick_pid(), threading.Event()
+        os.kill(pid, signal.SIGSTOP)
+        timer = threading.Timer(0.5, lambda: (resumed.set(), os.kill(pid, signal.SIGCONT)))
+        timer.start()
+        world.run("volume " + command)
+        test.check(resumed.is_set(), "volume %s waits for the brick" % command)
+        timer.join()
+    for _ in range(10):
+        world.run("volume profile v start")
+        test.equal(world.profile()["MKDIR"]["calls"], 1, "the next operation is counted")
+        world.run("volume profile v stop")
+
+
 def story(test):
     os.umask(0)
     count = 0
@@ -587,6 +603,8 @@ def story(test):
     for name, special in ("owners", owners), ("late rules", late_rules), ("barrier", barrier):
         with test.step(name, limit=600):
             count += special(test, world)
+    with test.step("a slow brick", limit=300):
+        commands_wait_for_a_slow_brick(test, world)
     with test.step("profiles", limit=300):
         profiles(test, world)
     test.check(count >= 60, "%d options act" % count)

@@ -222,6 +222,8 @@ json_t *volume_set(const json_t *request, void *arg)
     struct setting setting = { .change = change_of(arg, request, "set") };
 
     int ret = change_run(&setting.change, set_prepare);
+    if (ret == 0)
+        change_await_bricks(&setting.change);
     if (ret == 0 && setting.change.volume) /* a mount may follow `nfs.disable off` at once */
         services_wait(setting.change.glusterd->services, setting.change.volume,
                       env_now_ns() + SERVICES_WAIT_S * NS_PER_S);
@@ -362,6 +364,8 @@ json_t *volume_reset(const json_t *request, void *arg)
     struct resetting resetting = { .change = change_of(arg, request, "reset") };
 
     int ret = change_run(&resetting.change, reset_prepare);
+    if (ret == 0)
+        change_await_bricks(&resetting.change);
     json_t *reply = change_answer(&resetting.change, ret);
     if (ret == 0)
         json_object_set_new(reply, "message",

@@ -116,11 +116,12 @@ json_t *volume_profile(const json_t *request, void *arg)
 
     if (strcmp(verb, "info") == 0)
         return profile_info(request, arg);
-    if (strcmp(verb, "start") == 0)
-        return change_answer(&change, change_run(&change, start_prepare));
-    if (strcmp(verb, "stop") == 0)
-        return change_answer(&change, change_run(&change, stop_prepare));
-    return command_error(-1, ERROR_MANAGEMENT, "volume profile knows start, stop and info");
+    if (strcmp(verb, "start") != 0 && strcmp(verb, "stop") != 0)
+        return command_error(-1, ERROR_MANAGEMENT, "volume profile knows start, stop and info");
+    int ret = change_run(&change, strcmp(verb, "start") == 0 ? start_prepare : stop_prepare);
+    if (ret == 0)
+        change_await_bricks(&change);
+    return change_answer(&change, ret);
 }
 
 json_t *volume_top(const json_t *request, void *arg)
