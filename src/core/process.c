@@ -186,6 +186,18 @@ static void files_limit_raise(void)
                  (unsigned long long)limit.rlim_max);
 }
 
+void process_reserve_files(void)
+{
+    enum { FILES_RESERVED = 1024 };
+    int low = open("/", O_PATH | O_CLOEXEC);
+    int high = low < 0 ? -1 : fcntl(low, F_DUPFD_CLOEXEC, FILES_RESERVED - 1);
+
+    if (high >= 0) /* else the table grows on demand */
+        close(high);
+    if (low >= 0)
+        close(low);
+}
+
 void process_set_oom_score(int score)
 {
     FILE *file = fopen("/proc/self/oom_score_adj", "w");

@@ -31,6 +31,9 @@ void process_prepare(const char *name);
 void process_set_oom_score(int score);
 /* Returns in the child. The parent forwards INT and TERM to it while it waits. */
 void process_daemonize(void);
+/* Enlarges the descriptor table. Call it after the last fork and before the first thread: with
+ * threads, each doubling waits about 10 ms for an RCU grace period. */
+void process_reserve_files(void);
 /* Lets the waiting parent go, if there is one, and the terminal too. false: the parent is gone (who
  * started us has given up). */
 must_check bool process_ready(void);

@@ -39,6 +39,7 @@ int main(int argc, char **argv)
         process_set_oom_score(args.oom_score);
     if (!args.no_daemon)
         process_daemonize();
+    process_reserve_files();
     static struct service service = { .args = &args };
     int ret = service.signal_fd = env_signal_open(service_signals, service_signal_count);
     /* from here on others may know our pid */
