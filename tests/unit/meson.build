@@ -38,7 +38,8 @@ foreach folder, tests : unit_tests
     foreach name : tests[0]
         program = executable('unit-' + folder + '-' + name, folder / name + '.c',
             dependencies: [cmocka] + tests[1])
-        test(folder + '/' + name, program, suite: 'unit', timeout: 120)
+        test(folder + '/' + name, program, suite: 'unit', timeout: 120,
+            priority: name == 'rpc' ? 1 : 0)  # tests that mostly wait start first
     endforeach
 endforeach
 
@@ -48,10 +49,10 @@ test('rpc/vectors', executable('unit-rpc-vectors', 'rpc' / 'vectors.c',
     args: meson.current_source_dir() / '..' / 'wire-vectors', suite: 'unit', timeout: 120)
 test('rpc/genuine', executable('unit-rpc-genuine', 'rpc' / 'genuine.c',
         dependencies: [cmocka, xlators, graph, fop, rpc, core]),
-    suite: 'unit', timeout: 180, is_parallel: false)
+    suite: 'unit', timeout: 180, priority: 1)
 test('rpc/client', executable('unit-rpc-client', 'rpc' / 'client.c',
         dependencies: [cmocka, xlators, graph, fop, rpc, core]),
-    suite: 'unit', timeout: 120)
+    suite: 'unit', timeout: 120, priority: 1)
 # Kills a process that commits, 100 times; more with MORTAR_ROUNDS=soak.
 test('mgmt/crash', executable('unit-mgmt-crash', 'mgmt' / 'crash.c',
         dependencies: [cmocka, mgmt, rpc, core]),
