@@ -3,14 +3,15 @@
  * (docs/spec/mortar-compounds.md). */
 #pragma once
 
-/* The lock's domain. XATTROP: take the lock first. CREATE: lock and mark the new file. */
+/* The lock's domain. XATTROP: take the lock first. WRITE: lock and mark first. CREATE: lock and
+ * mark the new file. */
 #define COMPOUND_LOCK_KEY "mortar.lock"
 /* The lock's domain. XATTROP: release the lock afterwards. */
 #define COMPOUND_UNLOCK_KEY "mortar.unlock"
 /* Where the inodelk starts; it reaches to the end. Absent: an entrylk on the whole directory. */
 #define COMPOUND_START_KEY "mortar.lock-start"
-/* CREATE: the lock's owner, and the prefix of the keys that make up the XATTROP's dictionary. */
+/* CREATE and WRITE: the lock's owner, and the prefix of the keys of the XATTROP's dictionary. */
 #define COMPOUND_OWNER_KEY "mortar.lock-owner"
 #define COMPOUND_MARK_PREFIX "mortar.mark."
-/* In the reply: every step has succeeded. */
+/* In the reply: the lock and the XATTROP have succeeded. */
 #define COMPOUND_DONE_KEY "mortar.compound"

@@ -11,6 +11,7 @@ fuzz_targets = {
     'change': [mgmt, rpc, core],
     'cli_names': [cli_names],
     'command': [rpc, core],
+    'compound': [xlators, graph, fop, rpc, core],
     'dict': [rpc, core],
     'dict_legacy': [rpc, core],
     'distribute': [xlators],

@@ -4,6 +4,7 @@
 
 #include "fop/compound.h"
 #include "replicas.h"
+#include "xlators/cluster/replicate/replicate.h"
 
 #define expect(condition) ((condition) ? (void)0 : wrong("line %d: not so: " #condition, __LINE__))
 #define ROUND_TRIP_NS (40 * NS_PER_MS)
@@ -11,14 +12,22 @@
 static struct mount mine, other;
 static enum fop refused_op;
 static int refusal;
+static bool cuts_off_writer; /* the refusal is the last that the other client hears of the bricks */
+static unsigned writes;
 
 /* Fails the next such operation on the second brick. */
 static int refuse_once(struct call *call, enum fop op, const void *args, void *reply)
 {
+    writes += op == FOP_WRITEV;
     if (op != refused_op || sim_self() != FIRST_BRICK + 1 || !refusal)
         return brick_call(call, op, args, reply);
     int ret = refusal;
     refusal = 0;
+    if (cuts_off_writer) {
+        env_sleep(ROUND_TRIP_NS); /* until the other bricks have written */
+        for (unsigned brick = 0; brick < BRICKS; brick++)
+            link_cut(FIRST_CLIENT + 1, FIRST_BRICK + brick);
+    }
     return ret;
 }
 
@@ -45,10 +54,25 @@ static void write_as_other(void *name)
 {
     struct fd *fd;
 
-    replicas_mount(&other);
+    if (!other.graph)
+        replicas_mount(&other);
     replicas_await_bricks(&other);
     must(mount_open(&other, name, O_RDWR, &fd), "open");
     write_and_close(&other, fd);
+}
+
+static void fail_to_write_as_other(void *arg)
+{
+    AUTO(fd) fd = NULL;
+
+    (void)arg;
+    write_as_other("file");
+    env_sleep(3 * NS_PER_S);
+    must(mount_open(&other, "file", O_RDWR, &fd), "open");
+    refused_op = FOP_INODELK;
+    refusal = -EAGAIN;
+    cuts_off_writer = true;
+    expect(mount_write(&other, fd, "lost", 4, 4) == -ENOTCONN);
 }
 
 static void expect_no_lock_or_mark(void)
@@ -58,7 +82,7 @@ static void expect_no_lock_or_mark(void)
     replicas_compare();
 }
 
-static void a_new_file_takes_two_round_trips_and_so_does_a_first_write(void)
+static void a_new_file_takes_two_round_trips_and_a_first_write_one(void)
 {
     struct fd *fd;
 
@@ -73,7 +97,86 @@ static void a_new_file_takes_two_round_trips_and_so_does_a_first_write(void)
     must(mount_open(&mine, "file", O_RDWR, &fd), "open");
     start_ns = env_now_ns();
     write_and_close(&mine, fd);
+    expect((env_now_ns() - start_ns) / ROUND_TRIP_NS == 1);
+}
+
+/* Creates "file" with one block at the offset, and opens it again after its burst has ended. */
+static struct fd *idle_file(uint64_t offset)
+{
+    struct fd *fd;
+
+    must(mount_create(&mine, "file", O_WRONLY | O_EXCL, &fd), "create");
+    must(mount_write(&mine, fd, "old.", 4, offset), "write");
+    fd_unref(fd);
+    env_sleep(3 * NS_PER_S);
+    must(mount_open(&mine, "file", O_RDWR, &fd), "open");
+    return fd;
+}
+
+static void a_large_file_is_locked_before_it_is_written(void)
+{
+    struct fd *fd = idle_file(UINT64_C(1) << 20);
+
+    for (unsigned brick = 0; brick < BRICKS; brick++)
+        sim_slow(FIRST_CLIENT, FIRST_BRICK + brick, ROUND_TRIP_NS, 0);
+    uint64_t start_ns = env_now_ns();
+    write_and_close(&mine, fd);
     expect((env_now_ns() - start_ns) / ROUND_TRIP_NS == 2);
+}
+
+static void a_brick_that_fails_the_first_write_is_healed(void)
+{
+    struct fd *fd = idle_file(0);
+
+    refused_op = FOP_WRITEV;
+    refusal = -EIO;
+    write_and_close(&mine, fd);
+    expect(refusal == 0);
+    env_sleep(3 * NS_PER_S);
+    replicas_heal();
+}
+
+static void a_first_write_that_reaches_only_some_bricks_is_healed(void)
+{
+    fd_unref(idle_file(0));
+    run_on(FIRST_CLIENT + 1, fail_to_write_as_other, NULL);
+    expect(refusal == 0);
+    for (unsigned brick = 0; brick < BRICKS; brick++)
+        link_mend(FIRST_CLIENT + 1, FIRST_BRICK + brick);
+    env_sleep(60 * NS_PER_S);
+    replicas_heal();
+    replicas_compare();
+}
+
+static void blame(struct inode *inode, unsigned accuser, unsigned accused, int32_t count)
+{
+    struct replicate *rep = replicas_translator(&mine)->state;
+    struct replica_view view = replica_view_internal(rep, 0);
+    struct mark_delta delta = { 0 };
+    struct marks marks;
+
+    delta.pending[accused][MARK_DATA] = count;
+    must(marks_add(&view, REPLICA(accuser), inode, &delta, &marks), "xattrop");
+}
+
+static void blame_each_other(struct inode *inode, int32_t count)
+{
+    for (unsigned accuser = 0; accuser < BRICKS; accuser++)
+        for (unsigned accused = 0; accused < BRICKS; accused++)
+            if (accuser != accused)
+                blame(inode, accuser, accused, count);
+}
+
+static void a_file_in_split_brain_is_not_written(void)
+{
+    AUTO(fd) fd = idle_file(0);
+
+    blame_each_other(fd->inode, 1);
+    writes = 0;
+    expect(mount_write(&mine, fd, "data", 4, 0) == -EIO);
+    expect(writes == 0);
+    env_sleep(3 * NS_PER_S);
+    blame_each_other(fd->inode, -1);
 }
 
 static void fail_a_step(enum fop op, int error)
@@ -129,11 +232,15 @@ static void an_invalid_lock_is_refused(void)
 }
 
 static void (*const scenarios[])(void) = {
-    a_new_file_takes_two_round_trips_and_so_does_a_first_write,
+    a_new_file_takes_two_round_trips_and_a_first_write_one,
     a_lock_that_one_brick_refuses_is_taken_again,
     a_mark_that_one_brick_refuses_is_set_again,
     a_file_that_is_never_written_is_released,
     an_invalid_lock_is_refused,
+    a_large_file_is_locked_before_it_is_written,
+    a_brick_that_fails_the_first_write_is_healed,
+    a_first_write_that_reaches_only_some_bricks_is_healed,
+    a_file_in_split_brain_is_not_written,
 };
 
 static void client_main(void *arg)

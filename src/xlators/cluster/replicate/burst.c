@@ -264,7 +264,7 @@ int burst_join(struct replicate *rep, struct claim *claim)
     assert(!claim->burst);
     if (!state || !enqueue(rep, state, claim))
         return claim->burst ? 0 : -ENOMEM;
-    int ret = changelog_open(claim->burst);
+    int ret = changelog_open(claim->burst, claim->early);
     if (ret < 0) {
         burst_retire(claim->burst);
         burst_leave(claim);

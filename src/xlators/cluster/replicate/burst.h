@@ -9,12 +9,24 @@
 
 #include "xlators/cluster/replicate/replicate.h"
 
+/* Only files up to this size get an early write, because one that is cut short needs a heal. */
+#define EARLY_WRITE_FILE_BYTES_MAX (1024 * 1024)
+
+/* A write that may travel with the pre-op if it is the first change of a burst. */
+struct early_write {
+    const struct call *call;
+    const struct writev_args *args;
+    bool is_sent;
+    struct fanout *replies; /* if every brick has run it; otherwise it must be sent again */
+};
+
 /* One operation's place in a burst. Claims that overlap run in order of arrival, so that every
  * brick applies them in the same order. */
 struct claim {
     struct inode *inode;
     enum mark_kind kind;
-    uint64_t start, end; /* bytes or name hashes; end is exclusive */
+    uint64_t start, end;       /* bytes or name hashes; end is exclusive */
+    struct early_write *early; /* optional */
     struct burst *burst;
     TAILQ_ENTRY(claim) link;
 };
@@ -34,6 +46,7 @@ struct replica_inode {
     _Atomic int sync_error;          /* for the next fsync to report */
     _Atomic uint64_t empty_until_ns; /* this client has just created it and not yet written */
     uint64_t shared_until_ns;        /* another client had its lock lately; its opener's */
+    _Atomic bool is_large;           /* last seen above EARLY_WRITE_FILE_BYTES_MAX */
 
     /* sources.c */
     replica_set readable[MARK_KINDS];
@@ -60,6 +73,7 @@ struct burst {
     _Atomic replica_set active; /* have every change of this burst; shrinks under `blaming` */
     _Atomic replica_set blamed; /* grows under `blaming` */
     _Atomic bool may_differ;    /* a change failed halfway: the dirty mark stays for self-heal */
+    _Atomic bool is_ahead;      /* some bricks have an early write that has no result yet */
     _Atomic uint64_t changes, synced; /* how many changes need a sync, and how many had one */
     _Atomic uint64_t polled_ns;       /* when a write last asked whether others want the lock */
     _Atomic uint64_t append_offset;   /* the file's size if the latest change was an append, or 0 */
@@ -103,8 +117,8 @@ void bursts_drain(struct replicate *rep);
 void changelog_prepare(struct burst *burst) nowait;
 /* Completes the pre-op that a CREATE did. Returns whether it succeeded on every brick. */
 must_check bool changelog_open_created(struct burst *burst, const struct fanout *fan);
-/* The pre-op: locks, marks dirty and finds the sources. */
-must_check int changelog_open(struct burst *burst);
+/* The pre-op: locks, marks dirty and finds the sources. early may be NULL. */
+must_check int changelog_open(struct burst *burst, struct early_write *early);
 /* Whether the active bricks among these are a quorum that includes a source. */
 bool changelog_is_viable(const struct burst *burst, replica_set survivors) nowait;
 /* Continues with the survivors only. On success every other brick is blamed on their disks. */

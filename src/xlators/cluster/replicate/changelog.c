@@ -162,10 +162,33 @@ static void mark_and_unlock(struct burst *burst, replica_set targets, int32_t di
     replica_unlock(&burst->view, &burst->lock);
 }
 
+/* Removes the marks of an early write now that the burst's own mark covers it. Self-heal may have
+ * removed them while the file was unlocked. */
+static void drop_early_marks(struct burst *burst, replica_set early, struct marks *marks)
+{
+    replica_set doubled = 0;
+
+    for_each_replica(i, early & burst->marked)
+        if (marks->dirty[i][MARK_DATA] > 1) {
+            marks->dirty[i][MARK_DATA]--;
+            doubled |= REPLICA(i);
+        }
+    if (doubled) /* a mark that cannot be cleared is left to self-heal */
+        fanout_free(marks_fanout(&burst->view, doubled, burst->inode,
+                                 &(struct mark_delta){ .dirty[MARK_DATA] = -1 }));
+}
+
+static bool may_write_early(const struct burst *burst, const struct early_write *early)
+{
+    return early && !burst->state->is_large && !burst->state->unsynced[MARK_DATA].holders &&
+           compound_write_is_possible(&burst->view);
+}
+
 /* One request if all goes well. Anything else is undone and done again step by step. */
-static int lock_and_mark(struct burst *burst, struct marks *ret_marks)
+static int lock_and_mark(struct burst *burst, struct early_write *early, struct marks *ret_marks)
 {
     struct mark_delta delta = { 0 };
+    replica_set early_marks = 0;
 
     /* Only an overwrite can reach the disk before the mark. Names, attributes and a new file's
      * size go through the file system's journal behind it. */
@@ -174,14 +197,21 @@ static int lock_and_mark(struct burst *burst, struct marks *ret_marks)
         delta.is_durable = burst->rep->ensure_durability;
     delta.dirty[burst->kind] = 1;
     if (compound_is_possible(&burst->view) && env_now_ns() >= burst->state->shared_until_ns) {
-        if (compound_lock_and_mark(burst, &delta, ret_marks))
+        if (may_write_early(burst, early)
+                ? compound_lock_mark_and_write(burst, &delta, early, ret_marks)
+                : compound_lock_and_mark(burst, &delta, ret_marks))
             return 0;
         burst->state->shared_until_ns = env_now_ns() + SHARED_NS;
-        mark_and_unlock(burst, burst->marked, -1);
+        early_marks = burst->is_ahead ? burst->marked : 0; /* they stay while the copies differ */
+        mark_and_unlock(burst, burst->marked & ~early_marks, -1);
         burst->marked = 0;
     }
     int ret = replica_lock(&burst->view, &burst->lock);
-    return ret < 0 ? ret : mark_dirty(burst, delta, ret_marks);
+    if (ret == 0)
+        ret = mark_dirty(burst, delta, ret_marks);
+    if (ret == 0)
+        drop_early_marks(burst, early_marks, ret_marks);
+    return ret;
 }
 
 static int find_sources(struct burst *burst, struct marks *marks)
@@ -209,13 +239,13 @@ void changelog_prepare(struct burst *burst)
     burst->lock = replica_lock_of(burst->rep, burst->inode, burst->kind);
 }
 
-int changelog_open(struct burst *burst)
+int changelog_open(struct burst *burst, struct early_write *early)
 {
     struct marks marks;
 
     await_holders(burst);
     changelog_prepare(burst);
-    int ret = lock_and_mark(burst, &marks);
+    int ret = lock_and_mark(burst, early, &marks);
     return ret < 0 ? ret : find_sources(burst, &marks);
 }
 
@@ -259,7 +289,7 @@ void changelog_close(struct burst *burst)
 {
     if (burst->changes != burst->synced && burst->rep->ensure_durability)
         sync_changes(burst);
-    if (burst->may_differ)
+    if (burst->may_differ || burst->is_ahead)
         mark_and_unlock(burst, burst->active & ~burst->marked, 1);
     else
         mark_and_unlock(burst, burst->marked, -1);

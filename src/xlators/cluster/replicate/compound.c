@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "fop/cluster_keys.h"
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
 
@@ -25,13 +26,18 @@ static struct dict *with_lock(const struct dict *xdata, const char *key,
     return TAKE(request);
 }
 
-static replica_set acknowledged(const struct fanout *fan)
+/* A WRITE that fails has still locked and marked, so this does not look at the results. */
+static replica_set acknowledged(const struct burst *burst, const struct fanout *fan)
 {
     replica_set done = 0;
 
-    for_each_replica(i, replica_succeeded(fan))
-        if (dict_get(*fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply), COMPOUND_DONE_KEY))
-            done |= REPLICA(i);
+    for_each_replica(i, fan ? burst->view.members : 0) {
+        if (!fan->leg[i].child ||
+            !dict_get(*fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply), COMPOUND_DONE_KEY))
+            continue;
+        done |= REPLICA(i);
+        burst->rep->has_compounds[i] = burst->view.link[i].connection;
+    }
     return done;
 }
 
@@ -50,7 +56,7 @@ bool compound_lock_and_mark(struct burst *burst, const struct mark_delta *delta,
     AUTO(fanout) fan = mark_with(burst, burst->view.members, COMPOUND_LOCK_KEY, *delta);
 
     burst->marked = replica_succeeded(fan);
-    burst->lock.held = acknowledged(fan);
+    burst->lock.held = acknowledged(burst, fan);
     *ret_marks = (struct marks){ 0 };
     for_each_replica(i, burst->lock.held)
         marks_parse(burst->rep, ret_marks, i, fan->leg[i].reply.xattrop.dict);
@@ -64,20 +70,23 @@ void compound_mark_and_unlock(struct burst *burst, replica_set targets,
 {
     AUTO(fanout) fan = mark_with(burst, targets, COMPOUND_UNLOCK_KEY, *delta);
 
-    burst->lock.held &= ~acknowledged(fan);
+    burst->lock.held &= ~acknowledged(burst, fan);
 }
 
-struct dict *compound_create_request(const struct burst *burst, const struct dict *xdata)
+/* A copy of xdata that carries the burst's lock and the marks to add. */
+static struct dict *with_pre_op(const struct burst *burst, const struct dict *xdata,
+                                const struct mark_delta *delta)
 {
     const struct lkowner *owner = &burst->view.call.owner;
     AUTO(dict) request = with_lock(xdata, COMPOUND_LOCK_KEY, &burst->lock);
-    AUTO(dict) deltas = marks_encode(burst->rep, &(struct mark_delta){ .dirty[MARK_DATA] = 1 });
+    AUTO(dict) deltas = marks_encode(burst->rep, delta);
     const struct dict_value *value;
     const char *key;
     char name[DICT_KEY_BYTES_MAX];
 
     if (!request || !deltas ||
-        dict_set_bytes(request, COMPOUND_OWNER_KEY, owner->data, owner->bytes) < 0)
+        dict_set_bytes(request, COMPOUND_OWNER_KEY, owner->data, owner->bytes) < 0 ||
+        (delta->is_durable && dict_set_int(request, DURABLE_KEY, 1) < 0))
         return NULL;
     for (uint32_t i = 0; (key = dict_at(deltas, i, &value)); i++)
         if (snprintf(name, sizeof(name), COMPOUND_MARK_PREFIX "%s", key) >= (int)sizeof(name) ||
@@ -86,12 +95,51 @@ struct dict *compound_create_request(const struct burst *burst, const struct dic
     return TAKE(request);
 }
 
-bool compound_create_result(struct burst *burst, const struct fanout *fan, struct marks *ret_marks)
+/* Reads the replies to with_pre_op. Returns whether every member has locked and marked. */
+static bool take_pre_op(struct burst *burst, const struct fanout *fan, struct marks *ret_marks)
 {
-    burst->marked = burst->lock.held = acknowledged(fan);
+    burst->marked = burst->lock.held = acknowledged(burst, fan);
     *ret_marks = (struct marks){ 0 };
     for_each_replica(i, burst->lock.held)
-        marks_parse(burst->rep, ret_marks, i, fan->leg[i].reply.create.xdata);
+        marks_parse(burst->rep, ret_marks, i, *fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply));
     burst->lock.held |= replica_failed_with(fan, -ENOMEM); /* we may have dropped its reply */
     return burst->marked == burst->view.members;
+}
+
+struct dict *compound_create_request(const struct burst *burst, const struct dict *xdata)
+{
+    return with_pre_op(burst, xdata, &(struct mark_delta){ .dirty[MARK_DATA] = 1 });
+}
+
+bool compound_create_result(struct burst *burst, const struct fanout *fan, struct marks *ret_marks)
+{
+    return take_pre_op(burst, fan, ret_marks);
+}
+
+bool compound_write_is_possible(const struct replica_view *view)
+{
+    for_each_replica(i, view->members)
+        if (view->rep->has_compounds[i] != view->link[i].connection)
+            return false;
+    return view->members == view->rep->all;
+}
+
+bool compound_lock_mark_and_write(struct burst *burst, const struct mark_delta *delta,
+                                  struct early_write *early, struct marks *ret_marks)
+{
+    struct writev_args in = *early->args;
+    AUTO(dict) xdata = with_pre_op(burst, in.xdata, delta);
+    struct replica_view view = burst->view;
+
+    view.call = replica_view_of(burst->rep, early->call).call;
+    in.xdata = xdata;
+    AUTO(fanout) fan = xdata ? replica_fanout(&view, view.members, FOP_WRITEV, &in) : NULL;
+    replica_set refused = replica_failed_with(fan, -EAGAIN);
+    bool is_open = take_pre_op(burst, fan, ret_marks);
+
+    early->is_sent = true;
+    burst->is_ahead = (burst->lock.held & ~refused) || replica_failed_with(fan, -ENOTCONN);
+    if (is_open && !refused)
+        early->replies = TAKE(fan);
+    return is_open;
 }

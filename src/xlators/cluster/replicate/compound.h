@@ -10,6 +10,11 @@ bool compound_is_possible(const struct replica_view *view) nowait;
 /* Returns whether every member is now locked and marked. */
 bool compound_lock_and_mark(struct burst *burst, const struct mark_delta *delta,
                             struct marks *ret_marks);
+/* Whether all bricks are members and have run a compound. Others would write without the lock. */
+bool compound_write_is_possible(const struct replica_view *view) nowait;
+/* The same as compound_lock_and_mark, with the write as a third step. */
+bool compound_lock_mark_and_write(struct burst *burst, const struct mark_delta *delta,
+                                  struct early_write *early, struct marks *ret_marks);
 /* Adds delta on the targets. What is left in burst->lock.held is still to be unlocked. */
 void compound_mark_and_unlock(struct burst *burst, replica_set targets,
                               const struct mark_delta *delta);

@@ -74,7 +74,8 @@ struct replicate {
 
     _Atomic uint64_t epoch; /* advancing it discards every cached choice of a brick to read from */
     _Atomic uint64_t next_owner;
-    _Atomic uint32_t no_compounds[REPLICAS_MAX]; /* by child: a connection that ignored one */
+    _Atomic uint32_t no_compounds[REPLICAS_MAX];  /* by child: a connection that ignored one */
+    _Atomic uint32_t has_compounds[REPLICAS_MAX]; /* by child: a connection that ran one */
     _Atomic uint64_t bursts_opened, blames, slow_disconnects;
 
     pthread_mutex_t mutex; /* protects the rest, and the translator's state in inodes */

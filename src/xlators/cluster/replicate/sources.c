@@ -69,10 +69,10 @@ static replica_set largest(const struct fanout *fan, replica_set set)
     return set;
 }
 
-static void store(struct replicate *rep, const gfid_t *gfid, struct sources_stamp stamp,
+static void store(struct replicate *rep, const struct iatt *stat, struct sources_stamp stamp,
                   const replica_set readable[MARK_KINDS])
 {
-    AUTO(inode) inode = inode_get(rep->xl->graph->inodes, gfid);
+    AUTO(inode) inode = inode_get(rep->xl->graph->inodes, &stat->gfid);
     struct replica_inode *state = inode ? replica_inode_of(rep, inode) : NULL;
 
     HOLD(&rep->mutex);
@@ -81,6 +81,7 @@ static void store(struct replicate *rep, const gfid_t *gfid, struct sources_stam
     memcpy(state->readable, readable, sizeof(state->readable));
     state->epoch = stamp.epoch;
     state->checked_ns = stamp.ns;
+    state->is_large = stat->size > EARLY_WRITE_FILE_BYTES_MAX;
 }
 
 static void find_readable(const struct replicate *rep, const struct fanout *fan,
@@ -106,7 +107,7 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, replica_set ho
     replica_set readable[MARK_KINDS];
 
     find_readable(rep, fan, holders, readable);
-    store(rep, &any.gfid, stamp, readable);
+    store(rep, &any, stamp, readable);
     replica_set content = readable[MARK_DATA], metadata = readable[MARK_METADATA];
     /* Paths must resolve despite split-brain, so that it can be inspected and repaired. */
     if ((!content || !metadata) && holders != rep->all && !S_ISDIR(any.mode))

@@ -28,6 +28,8 @@ void txn_end(struct txn *txn)
 {
     for (unsigned i = 0; i < txn->count; i++)
         burst_leave(&txn->claim[i]);
+    fanout_free(TAKE(txn->early.replies));
+    txn->early.is_sent = false;
 }
 
 static bool is_viable(const struct txn *txn, replica_set survivors)
@@ -190,9 +192,13 @@ static void compare_replies(struct txn *txn, const struct fanout *fan, enum fop 
 
 int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
 {
-    AUTO(fanout) fan = replica_fanout(&txn->view, txn->view.members, op, args);
+    AUTO(fanout) fan = TAKE(txn->early.replies);
     replica_set survivors = 0;
 
+    if (fan)
+        txn->claim[0].burst->is_ahead = false; /* judged below like any other write */
+    else
+        fan = replica_fanout(&txn->view, txn->view.members, op, args);
     if (txn->created.burst)
         burst_adopt(&txn->created, fan);
     if (!fan)

@@ -23,6 +23,7 @@ struct txn {
     bool is_stable;           /* the operation leaves nothing to sync */
     struct replica_view view; /* the caller's identity on the bursts' connections */
     struct claim created;     /* of a CREATE that opens its file's data burst; txn_run leaves it */
+    struct early_write early; /* for claim[0]; txn_run uses its replies if there are any */
 
     /* Results of txn_run. */
     bool sizes_differ;   /* the size in the reply may be that of a stale copy or of an arbiter */

@@ -78,6 +78,10 @@ static int run_write(struct txn *txn, enum fop op, const void *args, void *reply
     int ret = txn_run(txn, op, &in, reply);
     if (poll)
         burst_note_lock_count(burst, txn->lock_count);
+    if (txn->early.is_sent && ret == (int)in.payload.bytes)
+        burst->is_ahead = false;
+    if (ret >= 0)
+        burst->state->is_large = fop_reply_poststat(op, reply)->size > EARLY_WRITE_FILE_BYTES_MAX;
     return ret;
 }
 
@@ -127,6 +131,9 @@ int replicate_write(struct replicate *rep, struct call *call, enum fop op, const
         return transact(&txn, call, run_append, op, args, reply);
     }
     claim_range(&txn, in->fd->inode, in->offset, in->payload.bytes);
+    txn.early = (struct early_write){ .call = call, .args = in };
+    if (txn.claim[0].end <= EARLY_WRITE_FILE_BYTES_MAX)
+        txn.claim[0].early = &txn.early;
     return transact(&txn, call, run_write, op, args, reply);
 }
 

@@ -4,7 +4,9 @@
 #include <errno.h>
 #include <string.h>
 
+#include "fop/cluster_keys.h"
 #include "fop/compound.h"
+#include "fop/fop_codec.h"
 #include "xlators/protocol/server/session.h"
 
 enum {
@@ -104,16 +106,15 @@ static int copy_pairs(struct dict *to, const struct dict *from, const char *pref
     return ret;
 }
 
-static int lock_and_mark_created(struct compound *compound, struct dict **ret_xdata)
+/* Takes the lock and sets the marks that a CREATE or WRITE carries in its xdata. */
+static int lock_and_mark_embedded(struct compound *compound, struct xattrop_reply *out)
 {
     const struct dict_value *owner = dict_get(compound->xdata, COMPOUND_OWNER_KEY);
     AUTO(dict) deltas = dict_new();
-    const struct xattrop_args in = { .inode = compound->inode, .dict = deltas };
-    struct xattrop_reply out = { 0 };
+    AUTO(dict) xdata = dict_new();
+    const struct xattrop_args in = { .inode = compound->inode, .dict = deltas, .xdata = xdata };
 
-    if (!*ret_xdata)
-        *ret_xdata = dict_new();
-    if (!deltas || !*ret_xdata)
+    if (!deltas || !xdata)
         return -ENOMEM;
     if (!owner || owner->type != DICT_PTR || owner->bytes > sizeof(compound->call.owner.data))
         return -EINVAL;
@@ -122,40 +123,93 @@ static int lock_and_mark_created(struct compound *compound, struct dict **ret_xd
     compound->call.owner.bytes = owner->bytes;
     memcpy(compound->call.owner.data, owner->data, owner->bytes);
     int ret = copy_pairs(deltas, compound->xdata, COMPOUND_MARK_PREFIX);
-    if (ret == 0)
-        ret = lock_and_mark(compound, &in, &out);
-    if (ret >= 0) {
-        ret = copy_pairs(*ret_xdata, out.dict, "");
-        ret = unlock_on_failure(compound, ret < 0 ? ret : acknowledge(ret_xdata));
+    if (ret == 0 && dict_get(compound->xdata, DURABLE_KEY))
+        ret = dict_set_int(xdata, DURABLE_KEY, 1);
+    return ret < 0 ? ret : lock_and_mark(compound, &in, out);
+}
+
+/* Puts the resulting marks and the acknowledgement into the reply, or else unlocks. */
+static int report_marks(struct compound *compound, const struct dict *marks, struct dict **xdata)
+{
+    if (!*xdata)
+        *xdata = dict_new();
+    int ret = *xdata ? copy_pairs(*xdata, marks, "") : -ENOMEM;
+
+    return unlock_on_failure(compound, ret < 0 ? ret : acknowledge(xdata));
+}
+
+/* The file exists either way; without the acknowledgement the client locks it itself. */
+static void lock_and_mark_created(struct compound *compound, struct create_reply *out)
+{
+    struct xattrop_reply marked = { 0 };
+
+    if (lock_and_mark_embedded(compound, &marked) >= 0)
+        (void)report_marks(compound, marked.dict, &out->xdata);
+    xattrop_reply_fini(&marked);
+}
+
+/* Whether each mark now has the value that was added to it, so that all were zero before. */
+static bool were_marks_clear(const struct dict *request, const struct dict *marks)
+{
+    const size_t prefix_bytes = strlen(COMPOUND_MARK_PREFIX);
+    const struct dict_value *added;
+    const char *key;
+
+    for (uint32_t i = 0; (key = dict_at(request, i, &added)); i++) {
+        if (added->type != DICT_PTR || strncmp(key, COMPOUND_MARK_PREFIX, prefix_bytes) != 0)
+            continue;
+        const struct dict_value *sum = dict_get(marks, key + prefix_bytes);
+        if (!sum || sum->type != DICT_PTR || sum->bytes != added->bytes ||
+            (sum->bytes && memcmp(sum->data, added->data, sum->bytes) != 0))
+            return false;
     }
-    xattrop_reply_fini(&out);
+    return true;
+}
+
+/* A file with marks may be in split-brain, which only the client can tell: it is not written. */
+static int lock_mark_and_write(struct compound *compound, struct call *call,
+                               const struct writev_args *in, struct writev_reply *out)
+{
+    struct xattrop_reply marked = { 0 };
+    int ret = lock_and_mark_embedded(compound, &marked);
+
+    if (ret >= 0) {
+        ret = were_marks_clear(compound->xdata, marked.dict)
+                  ? compound->step(compound->session, call, FOP_WRITEV, in, out)
+                  : -EAGAIN;
+        if (report_marks(compound, marked.dict, &out->xdata) < 0)
+            ret = -ENOMEM;
+    }
+    xattrop_reply_fini(&marked);
     return ret;
 }
 
 int compound_call(compound_step_fn *step, struct session *session, struct call *call, enum fop op,
                   const void *args, void *reply)
 {
-    const struct xattrop_args *xattrop = args;
-    const struct create_args *create = args;
-
-    if (op != FOP_XATTROP && op != FOP_CREATE)
+    if (op != FOP_XATTROP && op != FOP_CREATE && op != FOP_WRITEV)
         return step(session, call, op, args, reply);
+    const struct dict *xdata = *fop_args_xdata(op, args);
+    const char *lock = dict_get_str(xdata, COMPOUND_LOCK_KEY);
+    const char *unlock = op == FOP_XATTROP ? dict_get_str(xdata, COMPOUND_UNLOCK_KEY) : NULL;
+    if (!lock && !unlock)
+        return step(session, call, op, args, reply);
+
     struct compound compound = {
         .step = step,
         .session = session,
         .call = *call,
-        .inode = op == FOP_XATTROP ? xattrop->inode : NULL,
-        .xdata = op == FOP_XATTROP ? xattrop->xdata : create->xdata,
+        .inode = op == FOP_CREATE ? NULL : fop_subject(op, args),
+        .xdata = xdata,
+        .domain = lock ? lock : unlock,
     };
-    compound.domain = dict_get_str(compound.xdata, COMPOUND_LOCK_KEY);
-    if (op == FOP_XATTROP && compound.domain)
-        return lock_and_mark(&compound, args, reply);
-    if (op == FOP_XATTROP && (compound.domain = dict_get_str(compound.xdata, COMPOUND_UNLOCK_KEY)))
-        return mark_and_unlock(&compound, args, reply);
-
+    if (op == FOP_WRITEV)
+        return lock_mark_and_write(&compound, call, args, reply);
+    if (op == FOP_XATTROP)
+        return lock ? lock_and_mark(&compound, args, reply)
+                    : mark_and_unlock(&compound, args, reply);
     int ret = step(session, call, op, args, reply);
-    if (ret >= 0 && compound.domain && (compound.inode = create->fd->inode))
-        /* The file exists either way; without the acknowledgement the client locks it itself. */
-        (void)lock_and_mark_created(&compound, &((struct create_reply *)reply)->xdata);
+    if (ret >= 0 && (compound.inode = ((const struct create_args *)args)->fd->inode))
+        lock_and_mark_created(&compound, reply);
     return ret;
 }

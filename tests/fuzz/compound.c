@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Any xdata on a request that may be a compound: the brick holds the lock afterwards exactly if it
+ * says so, and writes only under lock and mark.
+ *
+ * Input: one byte for the request, one whose bits fail the steps in turn, then the dictionary. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fop/compound.h"
+#include "fop/fop_codec.h"
+#include "rpc/dict_wire.h"
+#include "small_stack.h"
+#include "xlators/protocol/server/compound.h"
+#include "xlators/protocol/server/session.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+enum {
+    ENTRYLK_UNLOCK = 1
+};
+
+static struct {
+    unsigned failures;
+    bool is_locked, is_marked;
+} brick;
+
+static int step(struct session *session, struct call *call, enum fop op, const void *args,
+                void *reply)
+{
+    const union fop_args *in = args;
+    bool is_unlock = (op == FOP_INODELK && in->inodelk.type == RANGE_UNLOCK) ||
+                     (op == FOP_ENTRYLK && in->entrylk.cmd == ENTRYLK_UNLOCK);
+    bool fails = !is_unlock && (brick.failures & 1);
+
+    (void)session;
+    assert(call->owner.bytes <= sizeof(call->owner.data));
+    brick.failures >>= 1;
+    if (fails)
+        return -EIO;
+    if (op == FOP_INODELK || op == FOP_ENTRYLK)
+        brick.is_locked = !is_unlock;
+    if (op == FOP_XATTROP) {
+        ((struct xattrop_reply *)reply)->dict = dict_copy(in->xattrop.dict);
+        brick.is_marked = true;
+    }
+    if (op == FOP_WRITEV && dict_get_str(in->writev.xdata, COMPOUND_LOCK_KEY))
+        assert(brick.is_locked && brick.is_marked);
+    return 0;
+}
+
+static void run(enum fop op, struct dict *xdata)
+{
+    static struct session session = { .has_internal_locks = true };
+    static struct inode inode;
+    static struct fd fd = { .inode = &inode };
+    union fop_args args;
+    union fop_reply reply;
+
+    if (op == FOP_XATTROP)
+        args.xattrop = (struct xattrop_args){ .inode = &inode, .dict = xdata, .xdata = xdata };
+    else if (op == FOP_WRITEV)
+        args.writev = (struct writev_args){ .fd = &fd, .xdata = xdata };
+    else
+        args.create = (struct create_args){ .fd = &fd, .xdata = xdata };
+    memset(&reply, 0, sizeof(reply));
+    int ret = compound_call(step, &session, &(struct call){ 0 }, op, &args, &reply);
+    bool is_acknowledged = dict_get(*fop_reply_xdata(op, &reply), COMPOUND_DONE_KEY);
+    assert(brick.is_locked == (is_acknowledged && dict_get_str(xdata, COMPOUND_LOCK_KEY)));
+    assert(!is_acknowledged || (brick.is_marked && (ret >= 0 || op == FOP_WRITEV)));
+    fop_reply_fini(op, &reply);
+}
+
+static int one_input(const uint8_t *data, size_t size)
+{
+    static const enum fop requests[] = { FOP_XATTROP, FOP_WRITEV, FOP_CREATE };
+    AUTO(dict) xdata = NULL;
+
+    if (size < 2)
+        return 0;
+    AUTO_FREE uint8_t *copy = malloc(size);
+    assert(copy);
+    memcpy(copy, data, size);
+    struct reader reader = reader_of(copy + 2, size - 2);
+    memset(&brick, 0, sizeof(brick));
+    brick.failures = data[1];
+    if (dict_decode(&reader, &xdata) == 0)
+        run(requests[data[0] % ARRAY_SIZE(requests)], xdata);
+    return 0;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    return on_small_stack(one_input, data, size);
+}
