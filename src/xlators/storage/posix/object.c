@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Extended attributes have no *at() calls: the path goes through /proc, which does not depend on
+#include "core/env_xattr_at.h"
+
+/* Where there is no *at() call the path goes through /proc, which does not depend on
  * where the brick is mounted or what it is called. */
 static const char *proc_path(const struct object *object, char text[OBJECT_PROC_BYTES])
 {
@@ -74,6 +76,8 @@ ssize_t object_getxattr(const struct object *object, const char *name, void *val
 
     if (object->form == OBJECT_FD)
         return env_fgetxattr(object->at, name, value, size);
+    if (object->form == OBJECT_AT && env_has_xattr_at())
+        return env_getxattr_at(object->at, object->path, name, value, size);
     return env_getxattr(proc_path(object, text), name, value, size, proc_follow(object));
 }
 
@@ -102,6 +106,8 @@ ssize_t object_listxattr(const struct object *object, char *names, size_t size)
 
     if (object->form == OBJECT_FD)
         return env_flistxattr(object->at, names, size);
+    if (object->form == OBJECT_AT && env_has_xattr_at())
+        return env_listxattr_at(object->at, object->path, names, size);
     return env_listxattr(proc_path(object, text), names, size, proc_follow(object));
 }
 
