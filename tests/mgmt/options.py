@@ -542,11 +542,13 @@ def barrier(test, world):
 
 def owners(test, world):
     """Given to the brick's root; a reset leaves it to whoever owns it then."""
+    world.set([("performance.md-cache-timeout", "600")])    # no cache may hide the new owner
     for key, value, what in (("storage.owner-uid", 36, "st_uid"), ("storage.owner-gid", 37, "st_gid")):
         world.set([(key, str(value))])
         test.check(harness.wait_for(lambda: getattr(os.stat(world.dir), what) == value,
                                     PATIENCE_S)[0], key + " acts")
         world.reset([key])
+    world.reset(["performance.md-cache-timeout"])
     os.chown(world.dir, 0, 0)
     test.equal((os.stat(world.brick).st_uid, os.stat(world.brick).st_gid), (0, 0), "and goes again")
     return 2

@@ -289,7 +289,7 @@ static struct cache_holder *holder_get_locked(struct session *session, struct rp
         return NULL;
     holder->conn = conn; /* valid until cache_holder_disconnect */
     holder->root = session->subdir ? session->subdir->gfid : gfid_root;
-    holder->rules = ((struct server *)session->server->state)->rules;
+    holder->graph_edits = session->server->graph->edits;
     memcpy(holder->session_id, session->identity.uuid, sizeof(holder->session_id));
     LIST_INSERT_HEAD(&cache_holders_of(session)->list, holder, link);
     return session->cache = holder;
@@ -298,7 +298,7 @@ static struct cache_holder *holder_get_locked(struct session *session, struct rp
 /* The confirmation is a callback so that it cannot overtake a recall. */
 static int renew(struct session *session, struct rpc_request *req)
 {
-    uint32_t rules = ((struct server *)session->server->state)->rules;
+    uint32_t edits = session->server->graph->edits;
     uint32_t flags = flags_of(session);
     struct cache_renewal renewal;
     uint8_t room[sizeof(renewal)];
@@ -311,8 +311,9 @@ static int renew(struct session *session, struct rpc_request *req)
     struct cache_holder *holder = holder_get_locked(session, req->conn);
     if (!holder)
         return -ENOMEM;
-    holder->epoch += holder->rules != rules; /* it may have lost its access */
-    holder->rules = rules;
+    /* New options may have taken the client's access away, or changed the root's owner. */
+    holder->epoch += holder->graph_edits != edits;
+    holder->graph_edits = edits;
     holder->flags = flags;
     holder->has_kernel = renewal.flags != 0;
     if (flags & CACHE_GRANTS)
