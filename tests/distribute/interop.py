@@ -79,7 +79,8 @@ def glusterfs_lock_pins_its_file(test, task, mount, model):
         fcntl.lockf(file, fcntl.LOCK_EX)
         removal.start()
         test.check(harness.wait_for(lambda: "cannot move" in removal.run("status"), 300)[0]
-                   and path in tasks.data_files(holder), "a file that GlusterFS has locked stays")
+                   and os.path.getsize(holder.dir + path) == len(model[path]),
+                   "a file that GlusterFS has locked stays")
     removal.wait().commit()
 
 
