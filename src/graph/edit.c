@@ -523,7 +523,6 @@ int graph_edit(struct graph *graph, struct volfile *volfile, const struct graph_
     if (ret == 0) {
         volfile_replace(&edit);
         ret = all_options_take(&edit);
-        graph->edits++;
     }
     edit_fini(&edit);
     return ret;

@@ -289,7 +289,7 @@ static struct cache_holder *holder_get_locked(struct session *session, struct rp
         return NULL;
     holder->conn = conn; /* valid until cache_holder_disconnect */
     holder->root = session->subdir ? session->subdir->gfid : gfid_root;
-    holder->graph_edits = session->server->graph->edits;
+    holder->graph_epoch = session->server->graph->cache_epoch;
     memcpy(holder->session_id, session->identity.uuid, sizeof(holder->session_id));
     LIST_INSERT_HEAD(&cache_holders_of(session)->list, holder, link);
     return session->cache = holder;
@@ -298,7 +298,7 @@ static struct cache_holder *holder_get_locked(struct session *session, struct rp
 /* The confirmation is a callback so that it cannot overtake a recall. */
 static int renew(struct session *session, struct rpc_request *req)
 {
-    uint32_t edits = session->server->graph->edits;
+    uint32_t graph_epoch = session->server->graph->cache_epoch;
     uint32_t flags = flags_of(session);
     struct cache_renewal renewal;
     uint8_t room[sizeof(renewal)];
@@ -312,8 +312,8 @@ static int renew(struct session *session, struct rpc_request *req)
     if (!holder)
         return -ENOMEM;
     /* New options may have taken the client's access away, or changed the root's owner. */
-    holder->epoch += holder->graph_edits != edits;
-    holder->graph_edits = edits;
+    holder->epoch += holder->graph_epoch != graph_epoch;
+    holder->graph_epoch = graph_epoch;
     holder->flags = flags;
     holder->has_kernel = renewal.flags != 0;
     if (flags & CACHE_GRANTS)

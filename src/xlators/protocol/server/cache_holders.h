@@ -24,7 +24,7 @@ struct cache_holder {
     char session_id[UUID_TEXT_SIZE];
     gfid_t root; /* the directory that it knows as the root */
     uint64_t until_ns;
-    uint32_t epoch, graph_edits, flags;
+    uint32_t epoch, graph_epoch, flags;
     uint32_t unacknowledged;
     bool has_kernel;
     LIST_HEAD(, recall_wait) waits;

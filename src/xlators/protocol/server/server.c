@@ -325,6 +325,7 @@ static int server_reconfigure(struct xlator *xl, const struct option_set *set)
 
     int ret = tls_take(xl, set);
     server->rules++;
+    xl->graph->cache_epoch++;
     lru_limit_apply(xl);
     rpc_server_set_outstanding(server->rpc, (unsigned)server->outstanding_max);
     rpc_server_set_insecure(server->rpc, !server->allow_insecure);

@@ -311,6 +311,7 @@ static int posix_reconfigure(struct xlator *xl, const struct option_set *set)
         posix->reserve = amount;
     }
     brick_apply_owner(posix);
+    xl->graph->cache_epoch++;
     reserve_check(posix);
     return 0;
 }
