@@ -144,6 +144,21 @@ def cache_grants_nothing_that_the_brick_refuses(test, volume):
     test.equal([errors_of(1000), errors_of(1001)], [[errno.EACCES] * 2, [0, 0]], "an ACL")
 
 
+def expired_entries_are_freed(test, volume):
+    volume.set("performance.md-cache-timeout", "1")
+    volume.set("performance.qr-cache-timeout", "1")
+    fill(volume)
+    mount = volume.mount()
+    read_all(mount)()
+    full = support.counter(mount, "cache-bytes")
+
+    def has_shrunk():
+        os.statvfs(mount.dir)
+        return support.counter(mount, "cache-bytes") < full / 10
+
+    test.check(harness.wait_for(has_shrunk, support.LIMIT_S)[0], f"the cache frees {full} bytes")
+
+
 def peak_bytes(pid):
     status = pathlib.Path(f"/proc/{pid}/status").read_text()
     return int(re.search(r"VmHWM:\s*(\d+)", status)[1]) * 1024
@@ -167,6 +182,7 @@ def plant_files(mount, brick, count):
 def memory_stays_within_the_limit(test, volume):
     count, limit = test.number(5000, 1000000), test.number(1, 128) * MIB
     volume.set("performance.quick-read-cache-size", str(limit))
+    volume.set("performance.md-cache-timeout", "600")     # so that only the size limits it
     plant_files(volume.mount(), volume.bricks[0], count)
     mount = volume.mount()
     found = test.run(["find", mount.dir, "-type", "f", "-size", "0", "-printf", "."], limit=3000)
@@ -186,5 +202,6 @@ support.main([
     option_groups_act,
     io_cache_keeps_large_files,
     cache_grants_nothing_that_the_brick_refuses,
+    expired_entries_are_freed,
     memory_stays_within_the_limit,
 ], __doc__)

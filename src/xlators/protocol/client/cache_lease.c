@@ -4,6 +4,8 @@
 #include "xlators/protocol/client/cache_parts.h"
 
 #define RENEW_NS (CACHE_TERM_NS / 4)
+/* Entries outlive their age, because they also record what the kernel may still rely on. */
+#define EXPIRY_MARGIN_NS (5 * NS_PER_S)
 
 struct recall_job {
     struct cache *cache;
@@ -113,6 +115,9 @@ static void renew_locked(struct cache *cache, uint64_t now_ns)
 {
     cache->renew_ns = now_ns + RENEW_NS;
     read_policy_locked(cache);
+    const struct cache_policy *policy = &cache->policy;
+    uint64_t age_ns = MAX(policy->metadata_age_ns, policy->missing_age_ns);
+    cache_store_expire(&cache->store, now_ns, MAX(age_ns, policy->data_age_ns) + EXPIRY_MARGIN_NS);
     struct rpc_call *call = cache->is_wanted ? lease_call_new(cache, CACHE_RENEW, cache->generation)
                                              : NULL;
     if (!call)

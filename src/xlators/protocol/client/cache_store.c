@@ -11,6 +11,8 @@ enum {
     DICT_BYTES = 128 + OVERHEAD_BYTES,
     PAIR_BYTES = 32 + OVERHEAD_BYTES,
     TABLE_SIZE_MIN = 64,
+    CLOCK_MASK = (1 << 24) - 1,
+    EXPIRED_AT_ONCE_MAX = 1 << 16, /* bounds the time for which the caller holds its lock */
 };
 
 /* --- tables ----------------------------------------------------------------------------------- */
@@ -51,6 +53,7 @@ static void *object_new(struct cache_store *store, enum cache_kind kind, uint32_
         return NULL;
     struct cache_object **chain = &table->chains[hash & (table->size - 1)];
     *object = (struct cache_object){ .next = *chain, .hash = hash, .kind = kind };
+    object->used_s = store->clock_s;
     *chain = object;
     table->count++;
     TAILQ_INSERT_TAIL(&store->lru, object, lru);
@@ -75,6 +78,7 @@ static void object_free(struct cache_store *store, struct cache_object *object, 
 
 static void touch(struct cache_store *store, struct cache_object *object)
 {
+    object->used_s = store->clock_s;
     TAILQ_REMOVE(&store->lru, object, lru);
     TAILQ_INSERT_TAIL(&store->lru, object, lru);
 }
@@ -300,6 +304,18 @@ void cache_store_trim(struct cache_store *store, uint64_t bytes_max)
 {
     while (store->bytes > bytes_max)
         evict(store, TAILQ_FIRST(&store->lru));
+}
+
+void cache_store_expire(struct cache_store *store, uint64_t now_ns, uint64_t age_ns)
+{
+    store->clock_s = (uint32_t)(now_ns / NS_PER_S) & CLOCK_MASK;
+    for (unsigned count = 0; count < EXPIRED_AT_ONCE_MAX && !TAILQ_EMPTY(&store->lru); count++) {
+        struct cache_object *oldest = TAILQ_FIRST(&store->lru);
+        uint32_t idle_s = (store->clock_s - oldest->used_s) & CLOCK_MASK;
+        if (idle_s * NS_PER_S <= age_ns)
+            return;
+        evict(store, oldest);
+    }
 }
 
 void cache_store_init(struct cache_store *store)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The memory of one connection's cache: nodes by gfid, and their items, in one LRU list.
- * The caller provides the lock. Only cache_store_trim and the drop functions free anything. */
+ * The caller provides the lock. Only the trim, expire and drop functions free anything. */
 #pragma once
 
 #include <sys/queue.h>
@@ -20,7 +20,8 @@ struct cache_object {
     struct cache_object *next; /* in its hash chain */
     uint64_t stored_ns;        /* of a node: when the brick last sent its attributes */
     uint32_t hash;             /* of a node: its lease bucket */
-    enum cache_kind kind;
+    enum cache_kind kind : 8;
+    uint32_t used_s : 24; /* the store's clock_s at the latest use */
 };
 
 struct cache_node {
@@ -77,6 +78,7 @@ struct cache_store {
     struct cache_table nodes, items;
     TAILQ_HEAD(, cache_object) lru; /* the least recently used comes first */
     uint64_t bytes;
+    uint32_t clock_s;           /* as of the latest cache_store_expire; wraps at 24 bits */
     uint64_t evicted_kernel_ns; /* the latest kernel_*_ns of any evicted node */
 };
 
@@ -84,6 +86,8 @@ void cache_store_init(struct cache_store *store) nowait;
 /* Frees everything; the store stays usable. */
 void cache_store_clear(struct cache_store *store) nowait;
 void cache_store_trim(struct cache_store *store, uint64_t bytes_max) nowait;
+/* Frees a batch of what has not been used for age_ns. Call it about once a second while in use. */
+void cache_store_expire(struct cache_store *store, uint64_t now_ns, uint64_t age_ns) nowait;
 
 /* Both mark the node as used. cache_node_get creates it; NULL: no memory. */
 struct cache_node *cache_node_find(struct cache_store *store, const gfid_t *gfid) nowait;
