@@ -759,6 +759,15 @@ static void show_times(const struct op *op, const struct stat *st, struct outcom
                                      now[i]->tv_nsec);
 }
 
+/* A read-ahead request of the kernel may reach the file after its times were set. */
+enum { TIMES_ATTEMPTS = 3 };
+
+static bool was_read_since(const struct op *op, const struct stat *st)
+{
+    return S_ISREG(st->st_mode) && op->times[0].tv_nsec != UTIME_NOW &&
+           op->times[0].tv_nsec != UTIME_OMIT && time_is_of_the_clock(&st->st_atim);
+}
+
 static void choose_utimens(struct op *op)
 {
     choose_old(op);
@@ -770,9 +779,14 @@ static void act_utimens(const struct op *op, struct side *one, struct outcome *o
 {
     struct stat st;
 
-    done(out, utimensat(start_fd(op, one), op->path, op->times, op->flags));
-    if (out->ret == 0 && fstatat(start_fd(op, one), op->path, &st, op->flags) == 0)
+    for (int attempt = 0; attempt < TIMES_ATTEMPTS; attempt++) {
+        done(out, utimensat(start_fd(op, one), op->path, op->times, op->flags));
+        if (out->ret != 0 || fstatat(start_fd(op, one), op->path, &st, op->flags) != 0)
+            return;
         show_times(op, &st, out);
+        if (!was_read_since(op, &st))
+            return;
+    }
 }
 
 static void choose_futimens(struct op *op)
@@ -785,9 +799,14 @@ static void act_futimens(const struct op *op, struct side *one, struct outcome *
 {
     struct stat st;
 
-    done(out, futimens(one->fd[op->slot], op->times));
-    if (out->ret == 0 && fstat(one->fd[op->slot], &st) == 0)
+    for (int attempt = 0; attempt < TIMES_ATTEMPTS; attempt++) {
+        done(out, futimens(one->fd[op->slot], op->times));
+        if (out->ret != 0 || fstat(one->fd[op->slot], &st) != 0)
+            return;
         show_times(op, &st, out);
+        if (!was_read_since(op, &st))
+            return;
+    }
 }
 
 static void act_statfs(const struct op *op, struct side *one, struct outcome *out)
