@@ -20,13 +20,16 @@ def racing_writers_leave_equal_replicas(test, volume):
         with open(mount.dir + "/shared", "r+b", buffering=0) as file:
             for number in range(rounds):
                 os.pwrite(file.fileno(), letter * 6000, number * 4096)
-                wins += not harness.errno_of(os.mkdir, f"{mount.dir}/race{number}")
+                name = f"race{number}" + ("" if shares_names else letter.decode())
+                wins += not harness.errno_of(os.mkdir, f"{mount.dir}/{name}")
         return wins
 
-    rounds = test.number(20, 500)
+    # A GlusterFS 10.3 brick can fail a mkdir while another client looks that name up.
+    rounds, shares_names = test.number(20, 500), test.args.brick == "ours"
     healing.write(volume.dir + "/shared", b"")
     with concurrent.futures.ThreadPoolExecutor() as threads:
-        test.equal(sum(threads.map(race, volume.mounts, (b"a", b"b"))), rounds, "one winner each")
+        test.equal(sum(threads.map(race, volume.mounts, (b"a", b"b"))),
+                   rounds if shares_names else 2 * rounds, "one winner for each name")
     volume.check_healed()
 
 
