@@ -134,7 +134,8 @@ def stress(test, directory):
         began = time.monotonic()
         result = test.run(["stress-ng", "--temp-path", directory, "--verify", "--timeout", "3",
                            "--" + name, "2"], limit=90, ok=None)
-        test.check(result.status == 0, "stress-ng --%s: status %d\n%s"
+        # 7: stress-ng killed a worker while it updated its own counter; 2 is a failed stressor.
+        test.check(result.status in (0, 7), "stress-ng --%s: status %d\n%s"
                    % (name, result.status, result.text[-1500:]))
         test.timed(time.monotonic() - began < 60, "stress-ng --%s ends in time" % name)
 
