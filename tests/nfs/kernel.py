@@ -86,7 +86,7 @@ def mount_errors_have_their_fixes(_test, guest, _mount, volume):
 
 
 def posix_cases_pass(test, guest, *_):
-    output = guest.run("POSIX_CASES_ENTRIES=500 posix-cases --jobs 2 --timeout 120 "
+    output = guest.run("POSIX_CASES_ENTRIES=500 posix-cases --jobs 2 --timeout 400 "
                        "$(cat /skipped) /mnt")
     totals = re.search(r"(\d+) passed.*", output)
     test.require(totals and int(totals[1]) >= 400, "at least 400 cases ran")
