@@ -106,6 +106,22 @@ def lookups_repair_damage(test, pool, volume, _mounts):
     mounts[0].umount()
 
 
+def replicas_may_disagree_about_a_layout(test, pool, _volume, _mounts):
+    """As after a rebalance that died while it stored the layout."""
+    volume = pool.create("torn", "2 x replica 3", {"cluster.self-heal-daemon": "off"})
+    mount = pool.mount("torn", args=[*FRESH, UNCACHED])
+    for number, brick in enumerate(volume.bricks * test.number(check=1, soak=10)):
+        path, stored = filled(mount, f"/d{number}"), f"{brick.dir}/d{number}"
+        os.setxattr(stored, tasks.LAYOUT, b"\0\0\0\7" + os.getxattr(stored, tasks.LAYOUT)[4:])
+        check_filled(test, path, "files are found")
+        for name in "abcd":
+            harness.write_text(f"{path}/{name}", name)
+            os.rename(f"{path}/{name}", path + "/renamed")
+            test.equal(tasks.read(path + "/renamed"), name.encode(), "a new file")
+    mount.umount()
+    pool[0].gluster("volume", "stop", "torn")
+
+
 def files_avoid_a_full_brick(test, pool, _volume, _mounts):
     bricks = []
     for name in ("full", "free"):
@@ -182,7 +198,8 @@ def story(test):
     volume = pool.create("v", "distribute 3", bricks=pool.new_bricks(3, [pool[0], *pool.servers]))
     mounts = [pool.mount("v", args=FRESH) for _ in range(2)]
     for case in (lookups_ask_one_brick, racing_clients_leave_one_tree, replaced_name_never_vanishes,
-                 lookups_repair_damage, files_avoid_a_full_brick, idle_connections_close_and_reopen,
+                 lookups_repair_damage, replicas_may_disagree_about_a_layout,
+                 files_avoid_a_full_brick, idle_connections_close_and_reopen,
                  stopped_brick_affects_only_its_files):
         with test.step(case.__name__, 2 * tasks.LIMIT_S):
             case(test, pool, volume, mounts)

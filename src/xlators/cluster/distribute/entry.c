@@ -6,7 +6,8 @@
 #include "xlators/cluster/distribute/directory.h"
 
 enum {
-    ASK_ALL = 1
+    ASK_ALL = 1,
+    BRICK_CHECKS_MAX = 2, /* attempts in which the bricks check the layout */
 };
 
 void dht_entry_fini(struct dht_entry *entry)
@@ -38,17 +39,23 @@ int dht_entry_hash(struct dht *dht, struct dht_entry *entry, bool refresh)
     return 0;
 }
 
-/* For GlusterFS bricks, which do not check the layout as part of a lookup. */
+/* For GlusterFS bricks, which do not check the layout as part of a lookup. Also for replicas that
+ * keep refusing it: during a layout change, or after an interrupted one, most of them may differ
+ * from the one that is read. */
 static int check_layout(const struct dht_entry *entry)
 {
-    const struct getxattr_args args = { .inode = entry->parent, .name = LAYOUT_XATTR };
-    DHT_REPLY(getxattr) reply = { 0 };
+    AUTO(dict) xdata = dict_new();
+    const struct lookup_args args = { .inode = entry->parent, .name = "", .xdata = xdata };
+    DHT_REPLY(lookup) reply = { 0 };
     struct call admin = dht_admin();
 
-    int ret = fop_getxattr(entry->hashed->xl, &admin, &args, &reply);
+    if (!xdata || dict_set_uint(xdata, LAYOUT_XATTR, LAYOUT_BYTES) < 0)
+        return -ENOMEM;
+    /* As in dht_dir_read, so that the same replica answers. */
+    int ret = fop_lookup(entry->hashed->xl, &admin, &args, &reply);
     if (ret < 0 && ret != -ENODATA && !dht_is_absent(ret))
         return ret;
-    struct range stored = range_decode(dict_get(reply.dict, LAYOUT_XATTR));
+    struct range stored = range_decode(dict_get(reply.xdata, LAYOUT_XATTR));
     return range_equal(&stored, &entry->layout->range[entry->hashed->index]) ? 0 : -EREMCHG;
 }
 
@@ -58,13 +65,15 @@ static int ask(struct call *call, struct dht_entry *entry, struct subvol *subvol
     const struct lookup_args args = { .parent = entry->parent,
                                       .name = entry->name,
                                       .xdata = xdata };
-    bool is_hashed = subvol == entry->hashed, brick_checks = subvol->has_extensions;
+    bool is_hashed = subvol == entry->hashed;
+    bool brick_checks = subvol->has_extensions && entry->stale_layouts < BRICK_CHECKS_MAX;
 
     if (!xdata || (is_hashed && brick_checks &&
                    range_put(xdata, PARENT_LAYOUT_KEY, &entry->layout->range[subvol->index]) < 0))
         return -ENOMEM;
     lookup_reply_fini(&entry->found);
     int ret = fop_lookup(subvol->xl, call, &args, &entry->found);
+    entry->stale_layouts += ret == -EREMCHG;
     if (is_hashed && !brick_checks && (ret == -ENOENT || (ret >= 0 && entry->is_locked))) {
         int checked = check_layout(entry);
         if (checked < 0)

@@ -20,7 +20,8 @@ struct dht_entry {
     struct lookup_reply found; /* from `cached` */
     bool has_linkto;           /* `hashed` has a linkto file of this name, valid or not */
     gfid_t linkto_gfid;
-    bool needs_repair; /* the linkto file is missing or stale, or an operation is under way */
+    bool needs_repair;      /* the linkto file is missing or stale, or an operation is under way */
+    unsigned stale_layouts; /* lookups that the bricks have refused for their layout */
     bool is_locked;
 };
 
