@@ -17,7 +17,8 @@ def all_mounts(volume):
     volume.command("set", "performance.md-cache-timeout", "0")
     for cache in ("quick-read", "write-behind", "open-behind"):
         volume.command("set", "performance." + cache, "off")
-    return [volume.mount(), volume.remote, volume.mount("genuine")]
+    return [volume.mount(), volume.remote,
+            volume.mount("genuine", args=["--attribute-timeout=0", "--direct-io-mode=enable"])]
 
 
 def mtime_of(mount):
