@@ -24,7 +24,6 @@
 
 enum {
     LOGS_A_SECOND_MAX = 100,
-    REFRESH_LIMIT_S = 3,
     LRU_LIMIT_DEFAULT = 16384 /* of network.inode-lru-limit */
 };
 
@@ -335,7 +334,8 @@ static json_t *refresh(const json_t *request, void *arg)
     struct control *control = arg;
 
     (void)request;
-    int ret = follow_refresh(&control->service->follow, env_now_ns() + REFRESH_LIMIT_S * NS_PER_S);
+    uint64_t until_ns = env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S;
+    int ret = follow_refresh(&control->service->follow, until_ns);
     return ret < 0 ? failed(ret, "the volume file") : command_ok();
 }
 

@@ -187,7 +187,7 @@ struct graph {
     uint32_t layers;                   /* of xlators, at their end: stacked by graph_push */
     _Atomic bool is_ending;            /* soon: no edit waits, no lock is granted */
     _Atomic uint64_t brick_sessions;   /* begun so far: with each, unsynced data may be lost */
-    _Atomic uint32_t cache_epoch;      /* advanced by new options that void clients' caches */
+    _Atomic uint32_t cache_epoch;      /* advanced by options that invalidate client caches */
     const char *command_line;          /* of the process, to be shown; or NULL */
     const char *client_kind;           /* what bricks are told that we are; NULL: a mount */
     pthread_mutex_t shown;             /* options and volfile, while they are read or replaced */

@@ -27,6 +27,7 @@
 enum { COMMAND_PROGRAM = 1297044052, COMMAND_VERSION = 1, COMMAND_RUN = 1 }; /* "MORT" */
 
 enum {
+    COMMAND_REFRESH_LIMIT_S = 3, /* for a brick to apply a new volume file */
     COMMAND_REQUEST_BYTES_MAX = 1 << 20,
     COMMAND_REPLY_BYTES_MAX = 32 << 20,
     COMMAND_DEPTH_MAX = 16, /* of nested objects: the parser's recursion fits a fiber's stack */

@@ -96,13 +96,18 @@ void follow_begin(struct follow *follow)
     follow_look(follow);
 }
 
+static void request_renewal_locked(struct follow *follow)
+{
+    follow->is_wanted = true;
+    fcond_wake_all(&follow->changed);
+    follow_look(follow);
+}
+
 void follow_changed(struct follow *follow)
 {
     HOLD(&follow->mutex);
 
-    follow->is_wanted = true;
-    fcond_wake_all(&follow->changed);
-    follow_look(follow);
+    request_renewal_locked(follow);
 }
 
 int follow_refresh(struct follow *follow, uint64_t until_ns)
@@ -111,9 +116,7 @@ int follow_refresh(struct follow *follow, uint64_t until_ns)
     uint64_t wanted = follow->renewals_begun + 1;
     int ret = 0;
 
-    follow->is_wanted = true;
-    fcond_wake_all(&follow->changed);
-    follow_look(follow);
+    request_renewal_locked(follow);
     while (ret == 0 && follow->runs && follow->renewals_ended < wanted)
         ret = fcond_wait_until(&follow->changed, &follow->mutex, "a new volume file", until_ns);
     return ret;

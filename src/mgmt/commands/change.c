@@ -13,7 +13,7 @@
 #include "mgmt/commands/servers.h"
 #include "mgmt/peers.h"
 
-enum { SETTLE_LIMIT_S = 10, REFRESH_LIMIT_S = 3, RETRY_LIMIT_S = 90, BACKOFF_MS_MAX = 100 };
+enum { SETTLE_LIMIT_S = 10, RETRY_LIMIT_S = 90, BACKOFF_MS_MAX = 100 };
 
 struct change change_of(struct glusterd *glusterd, const json_t *request, const char *hook)
 {
@@ -154,7 +154,7 @@ void change_await_bricks(const struct change *change)
     if (change->volume && change->volume->status == VOLUME_STARTED)
         json_decref(bricks_ask_all(change->glusterd, change->volume, ALL_BRICKS,
                                    json_pack("{s:s}", "command", "refresh"),
-                                   env_now_ns() + REFRESH_LIMIT_S * NS_PER_S));
+                                   env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S));
 }
 
 static int change_retry(struct change *change, change_fn *prepare, bool is_rehearsal)

@@ -12,7 +12,7 @@
 static struct mount mine, other;
 static enum fop refused_op;
 static int refusal;
-static bool cuts_off_writer; /* the refusal is the last that the other client hears of the bricks */
+static bool cuts_off_writer; /* disconnect the other client when the refusal happens */
 static unsigned writes;
 
 /* Fails the next such operation on the second brick. */

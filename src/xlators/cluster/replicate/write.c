@@ -131,9 +131,10 @@ int replicate_write(struct replicate *rep, struct call *call, enum fop op, const
         return transact(&txn, call, run_append, op, args, reply);
     }
     claim_range(&txn, in->fd->inode, in->offset, in->payload.bytes);
-    txn.early = (struct early_write){ .call = call, .args = in };
-    if (txn.claim[0].end <= EARLY_WRITE_FILE_BYTES_MAX)
+    if (txn.claim[0].end <= EARLY_WRITE_FILE_BYTES_MAX) {
+        txn.early = (struct early_write){ .call = call, .args = in };
         txn.claim[0].early = &txn.early;
+    }
     return transact(&txn, call, run_write, op, args, reply);
 }
 

@@ -4,7 +4,7 @@
 #include "xlators/protocol/client/cache_parts.h"
 
 #define RENEW_NS (CACHE_TERM_NS / 4)
-/* Entries outlive their age, because they also record what the kernel may still rely on. */
+/* Entries are kept past their timeout, because they also record what the kernel has cached. */
 #define EXPIRY_MARGIN_NS (5 * NS_PER_S)
 
 struct recall_job {

@@ -86,7 +86,7 @@ void cache_store_init(struct cache_store *store) nowait;
 /* Frees everything; the store stays usable. */
 void cache_store_clear(struct cache_store *store) nowait;
 void cache_store_trim(struct cache_store *store, uint64_t bytes_max) nowait;
-/* Frees a batch of what has not been used for age_ns. Call it about once a second while in use. */
+/* Frees a batch of what has not been used for age_ns. Also advances clock_s. */
 void cache_store_expire(struct cache_store *store, uint64_t now_ns, uint64_t age_ns) nowait;
 
 /* Both mark the node as used. cache_node_get creates it; NULL: no memory. */

@@ -166,7 +166,7 @@ static bool were_marks_clear(const struct dict *request, const struct dict *mark
     return true;
 }
 
-/* A file with marks may be in split-brain, which only the client can tell: it is not written. */
+/* A file with marks may be in split-brain, which only the client can tell, so skip the write. */
 static int lock_mark_and_write(struct compound *compound, struct call *call,
                                const struct writev_args *in, struct writev_reply *out)
 {
