@@ -234,6 +234,21 @@ static void fsync_reports_writes_that_all_bricks_may_have_lost(void)
     expect(mount_fsync(&mine, file) == 0);
 }
 
+/* The client cannot tell whether self-heal has copied from the rebooted brick meanwhile. */
+static void fsync_reports_writes_that_a_reboot_without_quorum_may_have_undone(void)
+{
+    write_value(&mine, file, 1);
+    sim_power_loss(FIRST_BRICK);
+    sim_kill(FIRST_BRICK + 1);
+    sim_kill(FIRST_BRICK + 2);
+    env_sleep(3 * NS_PER_S);
+    for (unsigned i = 0; i < BRICKS; i++)
+        replicas_start_brick(i);
+    replicas_await_bricks(&mine);
+    expect(mount_fsync(&mine, file) == -EIO);
+    expect(mount_fsync(&mine, file) == 0);
+}
+
 static void restarting_all_bricks_causes_no_error(void)
 {
     write_value(&mine, file, 1);
@@ -445,6 +460,7 @@ static const struct scenario {
     SCENARIO(the_thin_arbiter_knows_whom_self_heal_blames, 1 << THIN_ARBITER, 1),
     SCENARIO(split_brain_of_two_replicas_is_an_error, 1 << REPLICA_2, 1),
     SCENARIO(fsync_reports_writes_that_all_bricks_may_have_lost, QUORATE, 1),
+    SCENARIO(fsync_reports_writes_that_a_reboot_without_quorum_may_have_undone, THREE, 1),
     SCENARIO(restarting_all_bricks_causes_no_error, QUORATE, 1),
     SCENARIO(racing_creates_have_one_winner, QUORATE, 1),
     SCENARIO(racing_appends_are_all_kept, THREE, 1),

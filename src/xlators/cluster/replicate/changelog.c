@@ -106,8 +106,9 @@ static void await_holders(const struct burst *burst)
         env_sleep(RECONNECT_POLL_NS);
 }
 
-/* A holder that rebooted has lost the changes. Blaming it is enough while another holder still has
- * the old dirty mark. Otherwise self-heal may have copied the loss to all. */
+/* A holder that is back after a reboot has lost the changes, and self-heal may have copied the loss
+ * to the others, even if their dirty marks are still set: an unfinished heal leaves them. For one
+ * that is still away, blame is enough while another holder has the old dirty mark. */
 static int adopt_unsynced(struct burst *burst, replica_set dirty)
 {
     const struct unsynced_changes *unsynced = &burst->state->unsynced[burst->kind];
@@ -117,7 +118,8 @@ static int adopt_unsynced(struct burst *burst, replica_set dirty)
         if (burst->view.link[i].boot == unsynced->boot[i])
             suspects &= ~REPLICA(i);
     replica_set intact = unsynced->holders & ~suspects & burst->sources & dirty;
-    if (suspects && !(intact && changelog_is_viable(burst, ~suspects))) {
+    if ((suspects & burst->active) ||
+        (suspects && !(intact && changelog_is_viable(burst, ~suspects)))) {
         report_loss(burst, -EIO);
     } else if (suspects) {
         int ret = changelog_settle(burst, burst->active & ~suspects);
