@@ -56,6 +56,9 @@ unsigned lane_index(const struct lane *lane) nowait;
 unsigned lanes_count(void) nowait;
 /* How busy it was in its latest 100 ms, in percent. Always 0 in the simulator. */
 unsigned lane_load(const struct lane *lane) nowait;
+/* The calling lane expects an event within that time, and may poll for it instead of sleeping.
+ * Waking a sleeping CPU can cost more than the event's own work. No effect in the simulator. */
+void lane_expect_event(uint64_t within_ns) nowait;
 /* Makes sure that there are at least n lanes (capped at LANES_MAX); returns how many there are. */
 unsigned lanes_grow(unsigned n) nowait;
 /* One for each processor that we may use, at most 4: more rarely pay. */

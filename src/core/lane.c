@@ -161,6 +161,31 @@ static void lane_tidy(struct lane *lane, uint64_t now_ns)
     lane->tidy_at_ns = more ? now_ns + LANE_TIDY_S * NS_PER_S : 0;
 }
 
+void lane_expect_event(uint64_t within_ns)
+{
+    struct lane *lane = lane_current;
+
+    if (lane && within_ns && env_ops->kind != ENV_SIM)
+        lane->poll_until_ns = env_ops->now_ns() + within_ns;
+}
+
+/* Returns whether there is work. It does not yield: on a busy CPU that would cost a time slice. */
+static bool lane_poll(struct lane *lane, uint64_t now_ns)
+{
+    uint64_t until_ns = lane->poll_until_ns;
+    bool has_work;
+
+    lane->poll_until_ns = 0;
+    if (now_ns >= until_ns || !poll_budget_allows(&lane->poll_budget))
+        return false;
+    do {
+        env_ops->lane_turn(lane, 0);
+        has_work = lane->ready_count || lane->inbox;
+    } while (!has_work && env_ops->now_ns() < until_ns);
+    poll_budget_record(&lane->poll_budget, has_work);
+    return has_work;
+}
+
 static void lane_wait(struct lane *lane)
 {
     uint64_t until_ns = lane_timers_next(lane);
@@ -211,7 +236,7 @@ static void lane_loop(struct lane *lane)
         lane_measure_load(lane, now_ns);
         if (lane->ready_count)
             env_ops->lane_turn(lane, 0);
-        else
+        else if (!lane_poll(lane, now_ns))
             lane_wait(lane);
         count_add(&lane->turns, 1);
         now_ns = env_ops->now_ns();

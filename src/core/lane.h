@@ -15,6 +15,7 @@
 
 #include "core/auto.h"
 #include "core/fiber.h"
+#include "core/poll_budget.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define CORE_ASAN 1
@@ -107,6 +108,8 @@ struct lane {
     unsigned stacks_count, stacks_low; /* low: fewest since the last tidying */
     struct fibers live;                /* started and not ended */
     uint64_t tidy_at_ns;               /* 0: nothing to tidy */
+    uint64_t poll_until_ns;            /* see lane_expect_event; 0: none is expected */
+    struct poll_budget poll_budget;
     _Atomic uint64_t away_count, turns, switches;
     _Atomic uint64_t load_at_ns; /* when load_percent was measured */
     _Atomic unsigned load_percent;

@@ -35,7 +35,7 @@ enum key {
     KEY_QLEN, KEY_CONGESTION, KEY_KEEP_CACHE, KEY_WRITEBACK, KEY_GRANULARITY, KEY_AUTO_INVAL,
     KEY_READDIRP, KEY_EVENT_HISTORY, KEY_READERS, KEY_NO_ROOT_SQUASH, KEY_MAP_ROOT, KEY_DUMP_FUSE,
     KEY_MOUNTOPTS, KEY_TABLE_SIZE, KEY_FLUSH_INTERRUPT, KEY_EPERM_RATELIMIT, KEY_METRICS_PORT,
-    KEY_HANDLE_LIMIT, KEY_DISPLAY_NAME,
+    KEY_HANDLE_LIMIT, KEY_DISPLAY_NAME, KEY_POLL_USEC,
 };
 
 #define HIDDEN OPTION_HIDDEN
@@ -130,9 +130,11 @@ static const struct argp_option argp_options[] = {
       "How long the groups of processes are remembered [default: 300]", 0 },
     { "resolve-gids", KEY_RESOLVE_GIDS, 0, 0, "Find more than 32 groups of a process", 0 },
     { "lru-limit", KEY_LRU_LIMIT, "N", 0,
-      "How many unused files the kernel may remember; 0: no limit [default: 0]", 0 },
+      "How many unused files the kernel may remember; 0: no limit [default: 65536]", 0 },
     { "file-handle-limit", KEY_HANDLE_LIMIT, "N", 0,
       "How many files that the kernel dropped keep their file handles [default: 131072]", 0 },
+    { "poll-usec", KEY_POLL_USEC, "N", 0,
+      "Microseconds to poll for the kernel's next request; 0: never [default: 50]", 0 },
     { "inode-table-size", KEY_TABLE_SIZE, "N", 0, "Accepted: the table grows by itself", 0 },
     { "invalidate-limit", KEY_INVALIDATE_LIMIT, "N", 0,
       "How many of the others it forgets at once, up to 512 [default: 512]", 0 },
@@ -203,6 +205,8 @@ static const struct {
       0, INT32_MAX, NULL },
     { KEY_HANDLE_LIMIT, "file-handle-limit", FUSE_INT, NULL, "unknown file handle limit %s",
       0, 1 << 24, NULL },
+    { KEY_POLL_USEC, "poll-usec", FUSE_INT, NULL, "invalid poll-usec %s: the range is 0 to 1000",
+      0, 1000, NULL },
     { KEY_INVALIDATE_LIMIT, "invalidate-limit", FUSE_INT, NULL,
       "unknown invalidate limit option %s", 0, INT32_MAX, NULL },
     { KEY_QLEN, "background-qlen", FUSE_INT, NULL, "unknown background qlen option %s", 16, 65536,

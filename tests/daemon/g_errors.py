@@ -265,6 +265,7 @@ FLAGS = [
     (["--gid-timeout=x"], "unknown group list timeout x"),
     (["--lru-limit=abc"], "unknown LRU limit option abc"),
     (["--invalidate-limit=x"], "unknown invalidate limit option x"),
+    (["--poll-usec=1001"], "invalid poll-usec 1001: the range is 0 to 1000"),
     (["--background-qlen=x"], "unknown background qlen option x"),
     (["--congestion-threshold=x"], "unknown congestion threshold option x"),
     (["--reader-thread-count=99"], "Invalid reader thread count 99. Valid range: [\"1, 64\"]"),

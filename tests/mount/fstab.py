@@ -90,7 +90,8 @@ def remount_changes_the_flags(test, target):
 
 
 def options_without_effect_say_so(test, target):
-    fstab("srv:v", target, "strictatime,volfile-max-fetch-attempts=2,file-handle-limit=9")
+    fstab("srv:v", target,
+          "strictatime,volfile-max-fetch-attempts=2,file-handle-limit=9,poll-usec=0")
     notes = test.run(["mount", target]).text.splitlines()
     test.equal([note.split(" has no effect")[0].split()[-1] for note in notes],
                ["fetch-attempts", "strictatime"], "the notes")

@@ -467,6 +467,8 @@ static const struct option fuse_options[] = {
     OPTION_INT(struct fuse, FIELD(file_handle_limit), "file-handle-limit", .fallback = "131072",
                .min = 0, .max = 1 << 24,
                .help = "How many files that the kernel has dropped stay reachable by file handle."),
+    OPTION_INT(struct fuse, FIELD(poll_usec), "poll-usec", .fallback = "50", .min = 0, .max = 1000,
+               .help = "Microseconds to poll for the next request after a reply; 0: never."),
     OPTION_INT(struct fuse, FIELD(invalidate_limit), "invalidate-limit", .fallback = "0", .min = 0,
                .max = INT32_MAX, .help = "How many of them it is asked to forget at once; 0: 512."),
     OPTION_BOOL(struct fuse, FIELD(auto_invalidation), "auto-invalidation", .fallback = "true",

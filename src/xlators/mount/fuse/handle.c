@@ -106,6 +106,12 @@ void fuse_fiber_leave(struct fuse *fuse)
     fcond_wake_all(&fuse->changed);
 }
 
+bool fuse_fiber_is_alone(struct fuse *fuse)
+{
+    HOLD(&fuse->mutex);
+    return fuse->running == 1;
+}
+
 struct chore {
     struct fuse *fuse;
     fuse_chore_fn *fn;

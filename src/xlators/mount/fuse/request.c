@@ -644,6 +644,8 @@ static bool request_end(struct request *req, int ret)
         reply_error(req, ret);
     subjects_let_go(req);
     request_free(req);
+    if (fuse_fiber_is_alone(fuse)) /* one program's next request usually follows at once */
+        lane_expect_event((uint64_t)fuse->options.poll_usec * NS_PER_US);
     fuse_fiber_leave(fuse);
     return is_ours;
 }

@@ -38,7 +38,7 @@ struct fuse_options {
     int64_t client_pid, uid_map_root, gid_timeout;
     int64_t background_qlen, congestion_threshold, reader_threads, times_granularity;
     int64_t lru_limit, invalidate_limit;
-    int64_t file_handle_limit;
+    int64_t file_handle_limit, poll_usec;
     bool read_only, keep_cache, acl, selinux, ino32, use_readdirp, no_root_squash, capability;
     bool writeback_cache, auto_invalidation, gfid_access;
 };
@@ -164,6 +164,8 @@ struct fuse {
 /* Fibers that the end of the mount waits for. */
 void fuse_fiber_enter(struct fuse *fuse) nowait;
 void fuse_fiber_leave(struct fuse *fuse) nowait;
+/* Whether the caller is the only one of them. */
+bool fuse_fiber_is_alone(struct fuse *fuse) nowait;
 /* Calls fn again and again until the mount ends, on a fiber of its own; it returns for how long to
  * pause, in ns, or 0: that was the last time. */
 typedef uint64_t fuse_chore_fn(struct fuse *fuse);
