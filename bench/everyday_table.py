@@ -159,7 +159,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--volume", action="append", help='volume type, such as "replica 3"')
     parser.add_argument("--rows", action="append", choices=everyday.GROUPS, help="a group of rows")
     parser.add_argument("--requests", action="store_true",
-                        help="show each row's requests and CPU time; slows the bricks a little")
+                        help="show each row's requests and CPU time; turns the data cache off")
     parser.add_argument("--files", type=int, default=3000, help="number of small files")
     parser.add_argument("--mib", type=int, default=512, help="size of the large file")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE")
