@@ -127,6 +127,15 @@ def measure(test: Any, pool: Any, system: str, volume_type: str) -> Rates:
     return rates
 
 
+def measure_in_turns(test: Any, pool: Any, systems: list[str],
+                     volume_type: str) -> dict[str, Rates]:
+    """Each system's median rates. The systems alternate, so a slow spell affects them alike."""
+    rounds = [{name: measure(test, pool, name, volume_type) for name in systems}
+              for _ in range(test.args.repeat)]
+    return {name: {row: statistics.median(one[name][row] for one in rounds) for row in rates}
+            for name, rates in rounds[0].items()}
+
+
 def show(volume_type: str, table: dict[str, Rates]) -> None:
     first, *others = table
     print(f"\n{volume_type:26}" + "".join(f"{system:>11}" for system in table)
@@ -149,8 +158,8 @@ def run(test: Any) -> None:
     count = max(cluster.layout(volume_type)[1] for volume_type in volume_types)
     pool.servers += [cluster.Server(pool, number + 1, "ours") for number in range(count)]
     for volume_type in volume_types:
-        with test.step(volume_type, LIMIT_S * len(systems)):
-            show(volume_type, {name: measure(test, pool, name, volume_type) for name in systems})
+        with test.step(volume_type, LIMIT_S * len(systems) * test.args.repeat):
+            show(volume_type, measure_in_turns(test, pool, systems, volume_type))
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -160,6 +169,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--rows", action="append", choices=everyday.GROUPS, help="a group of rows")
     parser.add_argument("--requests", action="store_true",
                         help="show each row's requests and CPU time; turns the data cache off")
+    parser.add_argument("--repeat", type=int, default=1, choices=range(1, 10), metavar="N",
+                        help="report the medians of N runs, at most 9")
     parser.add_argument("--files", type=int, default=3000, help="number of small files")
     parser.add_argument("--mib", type=int, default=512, help="size of the large file")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE")
