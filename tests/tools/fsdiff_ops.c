@@ -1263,8 +1263,12 @@ static bool is_special_orphan(int slot)
 
 static void next_slot(struct op *op, bool (*is_spared)(int slot))
 {
+    int chosen = op->slot;
+
     for (int i = 0; i < SLOTS && is_spared(op->slot); i++)
         op->slot = (op->slot + 1) % SLOTS;
+    if (op->slot != chosen && slots[op->slot].direct)
+        op->user = 0; /* its range may be misaligned: see choose_misaligned */
 }
 
 /* An open file without a name: its attributes are left alone, and others than root, whose writes
