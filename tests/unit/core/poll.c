@@ -46,8 +46,11 @@ static void pause_briefly(void *arg)
 static void a_polling_lane_sees_work_from_another_thread(void)
 {
     lane_self()->poll_budget.credit = 1;
-    lane_expect_event(60 * NS_PER_S);
-    hop(pool_default(), pause_briefly, NULL);
+    /* The worker may finish before the lane is idle, and then there is nothing to poll for. */
+    for (unsigned i = 0; i < TRIES && lane_self()->poll_budget.credit == 1; i++) {
+        lane_expect_event(60 * NS_PER_S);
+        hop(pool_default(), pause_briefly, NULL);
+    }
     check_equal(lane_self()->poll_budget.credit, 2);
 }
 
@@ -66,7 +69,7 @@ static void a_polling_lane_sees_a_readable_descriptor(void)
     check_equal(fiber_start("writer", write_byte, &ends[1]), 0);
     lane_expect_event(60 * NS_PER_S);
     check_equal(env_read(ends[0], &byte, 1), 1);
-    check(lane_self()->poll_budget.credit > 0); /* a miss would have used it up */
+    check_equal(lane_self()->poll_budget.credit, 2);
     close(ends[0]);
     close(ends[1]);
 }
@@ -74,10 +77,12 @@ static void a_polling_lane_sees_a_readable_descriptor(void)
 static void a_lane_sleeps_when_the_event_does_not_come(void)
 {
     lane_self()->poll_budget.credit = 1;
-    while (lane_self()->poll_budget.credit > 0) { /* the time may be over before it is idle */
+    /* The time may be over before the lane is idle. */
+    for (unsigned i = 0; i < TRIES && lane_self()->poll_budget.credit > 0; i++) {
         lane_expect_event(NS_PER_MS);
         env_sleep(10 * NS_PER_MS);
     }
+    check_equal(lane_self()->poll_budget.credit, 0);
     check_equal(lane_self()->poll_until_ns, 0);
 }
 

@@ -108,7 +108,7 @@ static void await_holders(const struct burst *burst)
 
 /* A holder that is back after a reboot has lost the changes, and self-heal may have copied the loss
  * to the others, even if their dirty marks are still set: an unfinished heal leaves them. For one
- * that is still away, blame is enough while another holder has the old dirty mark. */
+ * that is disconnected, blame is enough while another holder has the old dirty mark. */
 static int adopt_unsynced(struct burst *burst, replica_set dirty)
 {
     const struct unsynced_changes *unsynced = &burst->state->unsynced[burst->kind];
