@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
+# For the prefix /usr/local, meson's default is outside the prefix.
+state_dir = get_option('localstatedir') == '/var/local' ? 'var' : get_option('localstatedir')
 subdir('groups')
 install_data('glusterd.vol', install_dir: get_option('sysconfdir') / 'glusterfs')
 install_data('glusterd.service', install_dir: get_option('prefix') / 'lib/systemd/system')
