@@ -3,8 +3,9 @@
 BUILD   ?= build
 PREFIX  ?= /usr
 DESTDIR ?=
+CHAOS_SECONDS ?= 3600
 
-.PHONY: all build deb demo demo-cluster quick check soak bench install clean
+.PHONY: all build deb demo demo-cluster quick check soak chaos bench install clean
 
 all: build
 
@@ -41,6 +42,12 @@ check: deps-check
 
 soak: deps-soak
 	python3 tests/run.py soak --build $(BUILD)
+
+# CHAOS_SECONDS of faults with a new seed, which MORTAR_SEED overrides.
+chaos: deps-check
+	$(MAKE) build
+	MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_ROUNDS=soak \
+	    python3 tests/chaos/chaos.py --seconds $(CHAOS_SECONDS)
 
 bench: deps-check
 	$(MAKE) build

@@ -1,0 +1,90 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Clients share files, directories and locks through FUSE, libgfapi and NFS while servers die,
+lose power and are cut off, and an administrator reshapes the volume. No application may get a
+wrong answer. docs/testing.md describes the rules.
+
+Round N of a run with seed S can be repeated alone: MORTAR_SEED=S+N, --volume and --seconds. The
+seed fixes every random choice, but not the timing.
+"""
+import itertools
+import math
+import os
+import sys
+
+sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
+                 for folder in ("lib", "gfapi")]
+import commands
+import faults
+import harness
+import rounds
+
+CLIENTS = ["fuse", "gfapi", "fuse", "nfs"]
+ROUND_MAX_S = 75
+CHECKS_LIMIT_S = 900
+
+
+def back_up_bricks(round_):
+    """Copies of running bricks, as a careless backup makes them."""
+    for brick in itertools.chain(*round_.layout().sets):
+        round_.test.run(["cp", "-a", brick.dir, brick.dir + ".backup"], ok=None)
+
+
+def disturb(round_, seconds):
+    args = round_.test.args
+    schedule = faults.Faults(round_)
+    administrator = commands.Administrator(round_, schedule)
+    back_up_bricks(round_)
+    if not args.no_commands:
+        administrator.start()
+    try:
+        schedule.run(seconds)
+    finally:
+        if not args.no_commands:
+            administrator.stop()
+
+
+def play(round_, seconds):
+    test, failed = round_.test, round_.test.failed
+    try:
+        round_.begin(CLIENTS)
+        disturb(round_, seconds)
+        round_.note("the faults are over")
+        round_.settle()
+        round_.survey()
+        round_.check_replicas()
+    except harness.Failed as failure:
+        test.fail(str(failure))
+    round_.check_history()
+    test.equal(list(round_.machines.crashes()), [], "daemons that crashed")
+    test.judge_daemons()
+    if test.failed > failed:
+        print(f"      events, histories, logs and bricks: {round_.dir}", flush=True)
+    round_.end(keeps_evidence=test.failed > failed)
+
+
+def main(test):
+    kinds = test.args.volume or list(rounds.VOLUMES)
+    count = len(kinds) * math.ceil(test.args.seconds / len(kinds) / ROUND_MAX_S)
+    seconds = test.args.seconds / count
+    machines = rounds.Machines(test)
+    for number, kind in zip(range(count), itertools.cycle(kinds)):
+        seed = test.seed + number
+        with test.step(f"{kind}, seed {seed}, {seconds:.0f} s", limit=seconds + CHECKS_LIMIT_S):
+            play(rounds.Round(machines, kind, seed, test.args.pause), seconds)
+        if test.failed and not test.args.keep_going:
+            break
+
+
+def add_arguments(parser):
+    parser.add_argument("--seconds", type=float, default=120, help="of faults, in all rounds")
+    parser.add_argument("--volume", action="append", choices=rounds.VOLUMES, help="default: all")
+    parser.add_argument("--pause", type=float, default=0.7,
+                        help="mean seconds between the steps of a workload on a client")
+    parser.add_argument("--no-commands", action="store_true", help="leave the volume's shape alone")
+    parser.add_argument("--keep-going", action="store_true", help="after a round has failed")
+    parser.set_defaults(limit=10 ** 7)      # each round has its own
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__, add_arguments)

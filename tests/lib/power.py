@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""XFS disks for the servers of cluster.py that lose unsynced data when the power fails.
+
+    disk = power.Disk(pool[0])          # bricks go below disk.dir
+    power.cut([disk])                   # the server dies, and its peers hear nothing
+    power.restore([disk])
+"""
+import contextlib
+import fcntl
+import os
+import signal
+import struct
+
+import cluster
+import harness
+
+IOCTL_SHUTDOWN, COMMIT_JOURNAL, DROP_JOURNAL = 0x8004587D, 1, 2
+
+
+class Disk:
+    def __init__(self, server, mib=1024):
+        self.server, self.test, self.dir = server, server.test, server.dir + "/disk"
+        memory = self.test.fresh_dir("image")
+        self.image = memory + "/image"
+        self.test.run(["mount", "-t", "tmpfs", "image", memory])
+        self.test.run(["mkfs.xfs", "-q", "-d", f"file,name={self.image},size={mib}m"])
+        os.mkdir(self.dir)
+        self.mount()
+
+    def mount(self):
+        self.test.run(["mount", "-o", "loop", self.image, self.dir])
+
+    def brick(self, name):
+        return cluster.Brick(self.server, f"{self.dir}/{name}")
+
+    def shut_down(self, commits_journal):
+        """Nothing more is written, except perhaps the journal of metadata changes."""
+        fd = os.open(self.dir, os.O_RDONLY)
+        fcntl.ioctl(fd, IOCTL_SHUTDOWN,
+                    struct.pack("I", COMMIT_JOURNAL if commits_journal else DROP_JOURNAL))
+        os.close(fd)
+
+    def remount(self):
+        if not harness.wait_for(lambda: self.test.run(["umount", self.dir], ok=None).status == 0,
+                                cluster.LIMIT_S)[0]:
+            raise harness.Failed(f"cannot unmount {self.dir}")
+        self.mount()
+
+
+def send_signal(server, number):
+    for pid in server.pids():
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
+
+
+def set_link(host, is_up):
+    host.test.run(["ip", "link", "set", "to-" + host.name,
+                   *(["master", "eth0"] if is_up else ["nomaster"])])
+
+
+def cut(disks, committing=()):
+    """The disks' servers lose power together. Those in `committing` keep their metadata changes."""
+    for disk in disks:
+        send_signal(disk.server, signal.SIGSTOP)
+    for disk in disks:
+        set_link(disk.server, False)
+        disk.shut_down(disk in committing)
+    for disk in disks:
+        disk.server.kill()
+
+
+def restore(disks):
+    for disk in disks:
+        disk.remount()
+        disk.server.start()
