@@ -10,3 +10,6 @@
 #define RENEW_KEY "mortar.renew"
 /* 1: mandatory, on a brick with `mandatory-locking optimal` (seen on the wire). */
 #define MANDATORY_KEY "glusterfs.lk.lkmode"
+
+/* A GlusterFS client reads this from a descriptor and sets it on another, to move its locks. */
+#define HANDOVER_XATTR "trusted.glusterfs.lockinfo"

@@ -9,6 +9,7 @@
 
 #include "core/dict.h"
 #include "graph/client.h"
+#include "graph/client_search.h"
 #include "graph/inode_lru.h"
 #include "graph/xlator.h"
 
@@ -501,6 +502,17 @@ struct client *client_new(const char *uid, const char *address)
     HOLD(&clients_mutex);
     LIST_INSERT_HEAD(&clients, client, link);
     return client;
+}
+
+bool client_exists(bool (*matches)(const struct client *client, const void *arg), const void *arg)
+{
+    const struct client *client;
+    HOLD(&clients_mutex);
+
+    LIST_FOREACH (client, &clients, link)
+        if (matches(client, arg))
+            return true;
+    return false;
 }
 
 struct client *client_ref(struct client *client)

@@ -26,6 +26,7 @@ xlator_sources = files(
     'features/locks/clear.c',
     'features/locks/contention.c',
     'features/locks/counts.c',
+    'features/locks/handover.c',
     'features/locks/held.c',
     'features/locks/journal.c',
     'features/locks/locks.c',

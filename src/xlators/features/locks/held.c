@@ -337,6 +337,29 @@ void held_drop_locked(struct held *held)
     held_free(held);
 }
 
+void held_move_locked(struct held *held, struct locks_client *to, struct fd *fd)
+{
+    struct locks_client *from = held->client;
+    uint64_t bytes = held_bytes(held);
+
+    assert(held_is_range(held) && !to->gone);
+    TAILQ_REMOVE(&from->all, held, in_client);
+    TAILQ_INSERT_TAIL(&to->all, held, in_client);
+    from->count--;
+    to->count++;
+    from->bytes -= bytes;
+    to->bytes += bytes;
+    if (held->wait) {
+        TAILQ_REMOVE(waiting_of(from, &held->owner), held, in_waiting);
+        TAILQ_INSERT_TAIL(waiting_of(to, &held->owner), held, in_waiting);
+        from->waits--;
+        to->waits++;
+        held->asked_by = held->asked_by ?: from;
+    }
+    held->client = to;
+    held->fd = fd;
+}
+
 static void void_all(struct inode *inode, const struct client *client)
 {
     struct fd *fd;
@@ -500,6 +523,8 @@ static enum outcome settle_locked(struct locks *locks, struct locks_inode *li, s
     if (want->mode == HELD_TEST) {
         tell_locked(want, blocker);
         held_decide_locked(locks, want, 0);
+    } else if (verdict == IS_FREE && want->mode == HELD_WAIT && handover_is_missed(want)) {
+        held_decide_locked(locks, want, -ENOLCK);
     } else if (verdict == IS_FREE) {
         unqueue_locked(locks, want, 0);
         return grant_locked(locks, li, want) ? MADE_ROOM : GRANTED;

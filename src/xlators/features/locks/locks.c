@@ -25,6 +25,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/env.h"
 #include "fop/cluster_keys.h"
 #include "fop/lock_keys.h"
 #include "fop/migration.h"
@@ -84,7 +85,7 @@ static int unlock_range(struct xlator *xl, struct inode *inode, struct held *wan
 
 /* The fd's end takes its locks along: it is marked, with whose they are, for release to be called.
  * A call without a client is the brick's own. */
-static int mark_fd(struct xlator *xl, struct fd *fd, struct client *client)
+int locks_mark_fd(struct xlator *xl, struct fd *fd, struct client *client)
 {
     if (slot_get(&fd->slots, xl))
         return 0;
@@ -124,7 +125,7 @@ static int locks_lk(struct xlator *xl, struct call *call, const struct lk_args *
     if (ret == 0 && !want->client)
         ret = -ENOLCK;
     if (ret == 0 && want->mode != HELD_TEST)
-        ret = mark_fd(xl, in->fd, call->client);
+        ret = locks_mark_fd(xl, in->fd, call->client);
     if (ret < 0) {
         held_free(want);
         return ret;
@@ -188,11 +189,28 @@ static bool is_through_fd(const struct held *held, const void *arg)
     return held->fd == arg;
 }
 
+/* A waiter's request keeps its fd open, but not one that the waiter was handed over to. */
+static void dismiss_waiters(struct xlator *xl, const struct fd *fd)
+{
+    struct locks *locks = xl->state;
+    struct locks_inode *li = fd->inode ? slot_get(&fd->inode->slots, xl) : NULL;
+
+    if (!li)
+        return;
+    LOCKS_HOLD(locks);
+    for (struct held *want = TAILQ_FIRST(&li->waiting), *next; want; want = next) {
+        next = TAILQ_NEXT(want, in_inode);
+        if (want->fd == fd)
+            held_decide_locked(locks, want, -EBADF);
+    }
+}
+
 static void locks_release(struct xlator *xl, struct fd *fd, void *state)
 {
     struct locks *locks = xl->state;
     struct client *client = state == locks ? NULL : state;
 
+    dismiss_waiters(xl, fd);
     drop_posix(xl, fd->inode, is_through_fd, fd);
     if (fd->lost_locks) {
         struct locks_client *lc = locks_client_of(xl, client);
@@ -344,7 +362,8 @@ static struct held *waiting_locked(struct locks_inode *li, const struct held *as
     struct held *held;
 
     TAILQ_FOREACH (held, &li->waiting, in_inode)
-        if (held->kind == HELD_POSIX && held->client == asked->client &&
+        if (held->kind == HELD_POSIX &&
+            (held->client == asked->client || held->asked_by == asked->client) &&
             held->start == asked->start && held->end == asked->end &&
             (lkowner_equal(&held->owner, &asked->owner) || held->caller_pid == asked->caller_pid))
             return held;
@@ -403,6 +422,8 @@ static int locks_fgetxattr(struct xlator *xl, struct call *call, const struct fg
     if (in->name &&
         (strcmp(in->name, ALL_LOCKS_XATTR) == 0 || strcmp(in->name, OWN_LOCKS_XATTR) == 0))
         return locks_list(xl, call, in, out);
+    if (in->name && strcmp(in->name, HANDOVER_XATTR) == 0)
+        return handover_offer(xl, call, in, out);
     return locks_forward(xl, call, FOP_FGETXATTR, in, out);
 }
 
@@ -538,6 +559,7 @@ static int locks_init(struct xlator *xl)
 {
     struct locks *locks = xl->state;
     locks->xl = xl;
+    env_random(&locks->handover_secret, sizeof(locks->handover_secret));
     pthread_mutex_init(&locks->mutex, NULL);
     locks_client_init(&locks->internal, locks, "", NULL);
     TAILQ_INIT(&locks->postponed);
@@ -669,6 +691,7 @@ const struct xlator_type xlator_features_locks = {
         .getactivelk = locks_getactivelk,
         .getxattr = locks_getxattr,
         .fgetxattr = locks_fgetxattr,
+        .fsetxattr = locks_fsetxattr,
         .ipc = locks_ipc,
     },
 };

@@ -35,6 +35,7 @@ struct held {
     enum held_kind kind;
     enum held_mode mode;
     struct locks_client *client;
+    const struct locks_client *asked_by; /* before a handover; only for comparison */
     struct locks_inode *inode;
     struct lkowner owner;
     uint32_t type;               /* RANGE_READ, RANGE_WRITE; while waiting also */
@@ -114,6 +115,7 @@ struct locks {
     struct wait_list answers;     /* decided while the mutex is held */
     uint64_t searches;            /* for rings, so far */
     uint64_t losses;              /* how often locks of an inode were taken away */
+    uint64_t handover_secret;
     struct notice *notices;       /* of contention, queued while the mutex is held */
     _Atomic bool notifies_contention;
     _Atomic int64_t contention_delay_s;
@@ -164,6 +166,8 @@ void locks_grant_locked(struct locks *locks, struct locks_inode *li, struct room
 void held_grant_locked(struct held *held) nowait; /* enters it as it is */
 void held_drop_locked(struct held *held) nowait;  /* a granted one: off all lists, freed */
 void held_leave_locked(struct held *held) nowait; /* the same, but it is the caller's */
+/* Gives a lock or a waiter to another client and open file. It keeps its place in the queue. */
+void held_move_locked(struct held *held, struct locks_client *to, struct fd *fd) nowait;
 /* Before a granted one is taken from its client: what it protected serves no more, so that nobody
  * writes under a lock that he has lost. That is the open file that it was taken through, and for a
  * lock of fcntl, which is its process's, all that the client has open of the file. loss: a number
@@ -197,6 +201,16 @@ int locks_forward(struct xlator *xl, struct call *call, enum fop op, const void 
 fop_ipc_fn locks_ipc;
 int locks_list(struct xlator *xl, const struct call *call, const struct fgetxattr_args *in,
                struct fgetxattr_reply *out);
+
+/* handover.c: a GlusterFS client moves its locks to a new connection. */
+int handover_offer(struct xlator *xl, const struct call *call, const struct fgetxattr_args *in,
+                   struct fgetxattr_reply *out);
+fop_fsetxattr_fn locks_fsetxattr;
+/* Whether a waiter was left behind on an old graph: the client hands over only descriptors that
+ * hold a lock. It would close that connection right after the grant, and lose the lock unawares. */
+bool handover_is_missed(const struct held *want) nowait;
+/* locks.c: makes the fd's release drop the locks that were taken through it. */
+must_check int locks_mark_fd(struct xlator *xl, struct fd *fd, struct client *client) nowait;
 
 /* clear.c */
 int locks_ask(struct xlator *xl, const char *what, const struct json_t *request,

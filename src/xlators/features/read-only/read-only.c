@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "fop/lock_keys.h"
 #include "graph/bypass.h"
 #include "graph/fop_call.h"
 
@@ -21,9 +22,11 @@ static bool op_changes(enum fop op, const void *args)
         const struct open_args *in = args;
         return (in->flags & O_ACCMODE) != O_RDONLY || (in->flags & (O_TRUNC | O_CREAT));
     }
+    case FOP_FSETXATTR: /* features/locks consumes a request with this key */
+        return !dict_get(((const struct fsetxattr_args *)args)->dict, HANDOVER_XATTR);
     case FOP_MKNOD: case FOP_MKDIR: case FOP_UNLINK: case FOP_RMDIR: case FOP_SYMLINK:
     case FOP_RENAME: case FOP_LINK: case FOP_TRUNCATE: case FOP_FTRUNCATE: case FOP_CREATE:
-    case FOP_WRITEV: case FOP_SETXATTR: case FOP_FSETXATTR: case FOP_REMOVEXATTR:
+    case FOP_WRITEV: case FOP_SETXATTR: case FOP_REMOVEXATTR:
     case FOP_FREMOVEXATTR: case FOP_SETATTR: case FOP_FSETATTR: case FOP_FALLOCATE:
     case FOP_DISCARD: case FOP_ZEROFILL: case FOP_PUT: case FOP_ICREATE: case FOP_NAMELINK:
     case FOP_COPY_FILE_RANGE: case FOP_XATTROP: case FOP_FXATTROP:
