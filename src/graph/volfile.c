@@ -88,13 +88,25 @@ static int refuse_char(struct parser *p)
     return fail(p, -EINVAL, "line %u: a NUL byte: this is no volume file", p->line);
 }
 
+/* A comment ends at LF. In a file with CR line ends it would hide all that follows. */
+static void skip_comment(struct parser *p)
+{
+    bool is_after_cr = false, hides_text = false;
+
+    for (; p->pos < p->end && *p->pos != '\n'; p->pos++) {
+        is_after_cr |= *p->pos == '\r';
+        hides_text |= is_after_cr && !is_separator(*p->pos);
+    }
+    if (hides_text && p->line == 1 && p->end - p->pos <= 1)
+        fail(p, -EINVAL, "the lines of this file end with CR: convert them to LF");
+}
+
 /* Blanks, comments, and backslashes outside quotes. */
 static void skip_to_word(struct parser *p)
 {
     while (p->pos < p->end) {
         if (*p->pos == '#') {
-            while (p->pos < p->end && *p->pos != '\n')
-                p->pos++;
+            skip_comment(p);
         } else if (is_separator(*p->pos)) {
             p->line += *p->pos++ == '\n';
         } else if (*p->pos == '\\') {
@@ -186,6 +198,10 @@ static int syntax_error(struct parser *p)
     static const char allowed[] =
         "allowed tokens are 'volume', 'type', 'subvolumes', 'option', 'end-volume'";
 
+    if (p->token == TOKEN_END_OF_TEXT)
+        return fail(p, -EINVAL, "line %u: the file ends before the volume's name", p->word_line);
+    if (p->token == TOKEN_BAD)
+        return fail(p, -EINVAL, "syntax error in line %u: a quote is not closed", p->word_line);
     if (p->volume)
         return fail(p, -EINVAL, "syntax error: line %u (volume '%.100s'): \"%.100s\" (%s)",
                     p->word_line, p->volume->name, p->word, allowed);
@@ -398,6 +414,9 @@ int volfile_parse(const char *text, size_t bytes, char error[VOLFILE_ERROR_SIZE]
         fail_memory(&p);
     else
         next(&p);
+    if (p.token == TOKEN_END_OF_TEXT)
+        fail(&p, -EINVAL, "no volume is defined: the file %s",
+             bytes > 0 && memchr(text, '#', bytes) ? "has only comments" : "is empty");
     do
         (void)(p.ret == 0 && parse_volume(&p)); /* p.ret says */
     while (p.ret == 0 && p.token != TOKEN_END_OF_TEXT);

@@ -30,11 +30,16 @@ static void what_is_wrong_is_said_with_its_line(void **state)
     static const struct {
         const char *text, *error;
     } cases[] = {
-        { "", "syntax error in line 1: \"\"" TOKENS },
+        { "", "no volume is defined: the file is empty" },
+        { "# c\r\n", "no volume is defined: the file has only comments" },
+        { "# c\rvolume a\r", "the lines of this file end with CR: convert them to LF" },
+        { "volume a\rtype x/y\roption k v\rend-volume\r# c\rvolume b\r",
+          "the lines of this file end with CR: convert them to LF" },
+        { "volume \"a", "syntax error in line 1: a quote is not closed" },
         { "foo", "syntax error in line 1: \"foo\"" TOKENS },
         { "# c\n\nfoo bar\n", "syntax error in line 3: \"foo\"" TOKENS },
-        { "volume", "syntax error in line 1: \"\"" TOKENS },
-        { "volume\n", "syntax error in line 2: \"\"" TOKENS },
+        { "volume", "line 1: the file ends before the volume's name" },
+        { "volume\n", "line 2: the file ends before the volume's name" },
         { "volume volume", "syntax error in line 1: \"volume\"" TOKENS },
         { "Volume a", "syntax error in line 1: \"Volume\"" TOKENS },
         { "type debug/sink\n", "syntax error in line 1: \"type\"" TOKENS },

@@ -421,8 +421,7 @@ static void set_takes_all_pairs_or_none(void)
            "option user.a: a line break, or a blank in its name, cannot be kept");
     expect(
         "volume-set", set_request("v", "user.breaks-files", "1"),
-        "The volume files would not be readable: syntax error in line 1: \"\" (allowed tokens are "
-        "'volume', 'type', 'subvolumes', 'option', 'end-volume')");
+        "The volume files would not be readable: line 1: the file ends before the volume's name");
     stage_end();
 }
 

@@ -420,7 +420,7 @@ static const struct option posix_options[] = {
                 .help = "Syncs are the kernel's to batch."),
     OPTION_NONE(OPT_INT, "batch-fsync-delay-usec", .fallback = "0",
                 .help = "Syncs are the kernel's to batch."),
-    OPTION_NONE(OPT_BOOL, "span-devices", .help = "Of releases before 3.1."),
+    OPTION_NONE(OPT_ANY, "span-devices", .help = "Of releases before 3.1."),
     OPTION_NONE(OPT_SIZE, "reserve-size", .fallback = "0", .help = "Of release 7; see reserve."),
     OPTION_BOOL(struct posix, skip_permissions, "skip-permissions", .fallback = "off",
                 .flags = OPTION_LIVE,
