@@ -538,7 +538,8 @@ static void leftover_kill(const struct brick_files *files, const char *brick_pat
 static int program_run(const struct paths *paths, const struct words *words, int output,
                        pid_t *ret_pid, char error[BRICKS_ERROR_SIZE])
 {
-    AUTO_FREE char *here = text_of(MANAGER_VARIABLE "=%s", paths->bind ? paths->bind : "127.0.0.1");
+    const char *loopback = paths->is_inet6 ? "::1" : "127.0.0.1";
+    AUTO_FREE char *here = text_of(MANAGER_VARIABLE "=%s", paths->bind ? paths->bind : loopback);
     AUTO_FREE char **environment = environment_make(here);
     const struct process_program program = {
         .words = words->list,

@@ -21,6 +21,7 @@ struct paths {
     char *socket;    /* /var/run/glusterd.socket */
     char *sbin_dir;  /* of glusterfsd: beside our own program */
     char *bind;      /* address; NULL: all */
+    bool is_inet6;   /* it listens on IPv6 only */
     uint16_t listen_port, base_port, max_port;
     char node[UUID_TEXT_SIZE];
 };
@@ -43,5 +44,5 @@ struct glusterd {
 extern const struct command glusterd_commands[];
 /* Whether host is this server: one of its names or addresses. Waits (names). */
 bool host_is_local(const struct paths *paths, const char *host);
-/* The same for the address of a peer. */
+/* Whether a connection from that address comes from this server. */
 bool address_is_local(const struct paths *paths, const struct env_address *address);

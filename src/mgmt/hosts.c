@@ -62,7 +62,7 @@ static bool is_bound(const struct paths *paths, struct env_address *ret_address)
            !is_any((const struct sockaddr *)&ret_address->sockaddr);
 }
 
-bool address_is_local(const struct paths *paths, const struct env_address *address)
+static bool address_is_served(const struct paths *paths, const struct env_address *address)
 {
     const struct sockaddr *ip = (const struct sockaddr *)&address->sockaddr;
     struct interfaces_job job = { .address = ip };
@@ -78,6 +78,13 @@ bool address_is_local(const struct paths *paths, const struct env_address *addre
     return job.is_found;
 }
 
+/* A connection to 127.1.1.1 comes from 127.0.0.1. */
+bool address_is_local(const struct paths *paths, const struct env_address *address)
+{
+    return is_loopback((const struct sockaddr *)&address->sockaddr) ||
+           address_is_served(paths, address);
+}
+
 bool host_is_local(const struct paths *paths, const char *host)
 {
     struct env_address addresses[ADDRESSES_MAX];
@@ -87,7 +94,7 @@ bool host_is_local(const struct paths *paths, const char *host)
         return true; /* whether or not anybody can resolve it */
     int count = env_resolve(host, 0, AF_UNSPEC, addresses, ADDRESSES_MAX);
     for (int i = 0; i < count; i++)
-        if (address_is_local(paths, &addresses[i]))
+        if (address_is_served(paths, &addresses[i]))
             return true;
     return false;
 }

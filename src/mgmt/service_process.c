@@ -77,7 +77,7 @@ int service_process_init(struct service_process *process, const struct paths *pa
 
     *process = (struct service_process){ .pidfd = -1 };
     word_add(&line, paths->sbin_dir, "glusterfs");
-    flag_add(&line, "-s", NULL, paths->bind ? paths->bind : "localhost");
+    flag_add(&line, "-s", NULL, paths->bind ?: paths->is_inet6 ? "::1" : "localhost");
     process->id = flag_add(&line, "--volfile-id", NULL, kind->volfile_id);
     snprintf(text, sizeof(text), "%u", paths->listen_port);
     flag_add(&line, "--volfile-server-port", NULL, text);

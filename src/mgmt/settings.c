@@ -130,6 +130,7 @@ static int paths_make(struct settings *settings, char error[SETTINGS_ERROR_SIZE]
         .socket = options->socket,
         .sbin_dir = own_directory(),
         .bind = options->bind,
+        .is_inet6 = strcmp(options->family, "inet6") == 0,
         .listen_port = (uint16_t)options->listen_port,
         .base_port = (uint16_t)options->base_port,
         .max_port = (uint16_t)options->max_port,

@@ -127,12 +127,13 @@ static struct volume *volume_make(const struct change *change)
     return TAKE(volume);
 }
 
-/* Bricks listen to one family, and clients look for them in it: IPv4, unless the host has none. */
-static int family_choose(struct volume *volume, const char *host)
+/* Bricks listen to one family, and clients look for them in it: IPv4, unless the host has none
+ * or glusterd, which they ask for the port, does not listen there. */
+static int family_choose(const struct paths *paths, struct volume *volume, const char *host)
 {
     struct env_address found;
 
-    if (env_resolve(host, 0, AF_INET, &found, 1) > 0 ||
+    if ((!paths->is_inet6 && env_resolve(host, 0, AF_INET, &found, 1) > 0) ||
         env_resolve(host, 0, AF_INET6, &found, 1) <= 0)
         return 0;
     return volume_set_option(volume, "transport.address-family", "inet6");
@@ -151,7 +152,7 @@ static int volume_fill(struct change *change, struct volume *volume, const json_
         ret = brick_list_set_thin_arbiter(change, volume,
                                           json_string_value(json_array_get(names, count)));
     if (ret == 0)
-        ret = family_choose(volume, volume->bricks[0].host);
+        ret = family_choose(&change->glusterd->paths, volume, volume->bricks[0].host);
     if (ret == 0)
         ret = brick_list_check_spread(change, volume, 0);
     return ret < 0 ? ret : brick_list_prepare(change, volume, 0);
