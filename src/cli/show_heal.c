@@ -237,7 +237,8 @@ int heal_progress_show(const struct order *order)
     const json_t *brick;
 
     for (size_t i = 0; (brick = item_of(order->reply, "bricks", i)); i++) {
-        say("Brick %s\nStatus: %s", command_text(brick, "name", ""), status_text(brick));
+        say("Brick %s\nStatus: %s", command_text(brick, "name", ""),
+            command_text(brick, "note", status_text(brick)));
         if (!number_of(brick, "error"))
             progress_print(brick);
         say("%s", "");

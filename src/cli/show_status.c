@@ -529,7 +529,8 @@ static void node_xml(struct xml *xml, const json_t *node, const char *view)
     xml_number(xml, "pid", command_truth(node, "online") ? number_of(node, "pid") : -1);
     for (unsigned i = 0; strcmp(view, "client-list") != 0 && i < ARRAY_SIZE(node_fields); i++) {
         const json_t *value = json_object_get(node, node_fields[i].field);
-        if (value)
+        /* Programs expect the view's element in every node, also of a brick that is offline. */
+        if (value || strcmp(view, node_fields[i].field) == 0)
             node_fields[i].write(xml, value);
     }
     xml_close(xml);

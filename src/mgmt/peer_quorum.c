@@ -66,6 +66,13 @@ static const struct member *peer_with_failing_log(struct peers *peers, const str
     return NULL;
 }
 
+json_t *peer_explain_rejection(const char *host)
+{
+    return json_sprintf("%s lists this server, but does not trust its new key. To rejoin the pool, "
+                        "run 'gluster peer probe' with this server's name on %s",
+                        host, host);
+}
+
 json_t *peers_explain(struct peers *peers)
 {
     AUTO(config) config = pool_get(peers->glusterd->pool);
@@ -80,7 +87,8 @@ json_t *peers_explain(struct peers *peers)
                             names);
     if (is_unformed && names_in(peers, PEER_REJECTED, PEER_REJECTED, names))
         return json_sprintf("This server is not part of the pool's log. To give it the pool's "
-                            "configuration, probe it from one of: %s",
+                            "configuration, probe it from one of: %s. There, run 'gluster peer "
+                            "probe' with this server's name",
                             names);
     if (is_unformed && peers->difference[0])
         return json_sprintf("%s. Run 'gluster pool adopt files' on the server whose configuration "

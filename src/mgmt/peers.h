@@ -69,6 +69,8 @@ bool peers_have_majority(struct peers *peers, const struct config *config) nowai
 must_check int peers_may_commit(struct peers *peers) nowait;
 /* Why it does not, and what to do: a JSON string. */
 json_t *peers_explain(struct peers *peers) nowait;
+/* What to do when that server lists this one under another key: a JSON string. */
+json_t *peer_explain_rejection(const char *host) nowait;
 /* Before a change: refreshes, and applies what the connected peers have applied. */
 void peers_catch_up(struct peers *peers);
 

@@ -218,9 +218,13 @@ ours snapshot config v snap-max-hard-limit 10
 @offline
 both volume status v
 both volume status v detail
-both volume status v mem
-both volume status v clients
-both volume status v fd
+text volume status v mem
+text volume status v clients
+text volume status v fd
+# 10.3 omits the view's element, which oVirt reads without a check
+ours volume status v mem
+ours volume status v clients
+ours volume status v fd
 # 10.3 fails without a reason
 ours volume top v open
 both volume stop v

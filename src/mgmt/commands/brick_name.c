@@ -61,7 +61,7 @@ int brick_name_check(struct change *change, const char *host, const char *path)
     return 0;
 }
 
-int brick_name_find(const struct volume *volume, const char *name)
+int brick_name_find(struct glusterd *glusterd, const struct volume *volume, const char *name)
 {
     AUTO_FREE char *tidy = strdup(name);
     char *colon = tidy ? strrchr(tidy, ':') : NULL;
@@ -69,5 +69,14 @@ int brick_name_find(const struct volume *volume, const char *name)
     if (!colon)
         return -ENOENT;
     path_tidy(colon + 1);
-    return volume_find_brick(volume, tidy);
+    int index = volume_find_brick(volume, tidy);
+    gfid_t node;
+    *colon = '\0';
+    if (index >= 0 || server_identify(glusterd, tidy, &node) < 0)
+        return index;
+    for (unsigned i = 0; i < volume->brick_count; i++)
+        if (gfid_equal(&volume->bricks[i].node, &node) &&
+            strcmp(volume->bricks[i].path, colon + 1) == 0)
+            return (int)i;
+    return -ENOENT;
 }

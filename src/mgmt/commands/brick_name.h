@@ -5,6 +5,7 @@
 #include "core/auto.h"
 
 struct change;
+struct glusterd;
 struct volume;
 
 /* Splits a name; the path comes back without double and trailing slashes. Refuses what is none. */
@@ -12,7 +13,8 @@ must_check int brick_name_parse(struct change *change, const char *name, char **
                                 char **ret_path);
 /* Whether a new brick can be there at all: its files' names must fit, its host be in the pool. */
 must_check int brick_name_check(struct change *change, const char *host, const char *path);
-/* The index of the volume's brick of that name, slashes aside; -ENOENT. */
-int brick_name_find(const struct volume *volume, const char *name) nowait;
+/* The index of the volume's brick of that name, slashes aside; -ENOENT. The host may be any name or
+ * address of the brick's server. Waits, unless it is the name that the volume stores. */
+int brick_name_find(struct glusterd *glusterd, const struct volume *volume, const char *name);
 /* Whether a line of a store file can hold it. */
 bool text_is_plain(const char *text) nowait;

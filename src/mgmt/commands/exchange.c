@@ -31,7 +31,7 @@ static int brick_asked(struct change *change, struct brick **ret_brick)
         return refuse_unknown_volume(change);
     if (volume->status != VOLUME_STARTED)
         return refuse(change, "volume: %s is not started", change->name);
-    int index = brick_name_find(volume, name);
+    int index = brick_name_find(change->glusterd, volume, name);
     if (index < 0)
         return refuse(change, "brick: %s does not exist in volume: %s", name, change->name);
     *ret_brick = &volume->bricks[index];
@@ -90,7 +90,7 @@ json_t *volume_replace_brick(const json_t *request, void *arg)
 
     ret = members_await(&change);
     /* Again: until it stopped, the old brick may have been healed in the new one's place. */
-    int index = brick_name_find(change.volume, command_text(request, "new-brick", ""));
+    int index = brick_name_find(arg, change.volume, command_text(request, "new-brick", ""));
     int accused = index < 0 ? index : member_accuse(&change, (unsigned)index, 1);
     return change_answer(&change, ret < 0 ? ret : accused);
 }

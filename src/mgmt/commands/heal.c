@@ -10,6 +10,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/heal_service.h"
+#include "mgmt/peers.h"
 
 enum {
     LISTING_LIMIT_S = 570,
@@ -136,7 +137,9 @@ static json_t *split_brain_run(const struct heal_command *command)
                          : word_is(request, 2, "latest-mtime") ? "mtime"
                                                                : NULL;
     const char *file = word_at(request, names_brick ? 4 : 3);
-    int brick = names_brick ? brick_name_find(command->volume, word_at(request, 3)) : 0;
+    int brick = names_brick
+                    ? brick_name_find(command->glusterd, command->volume, word_at(request, 3))
+                    : 0;
 
     if (brick < 0)
         return no_such_brick(word_at(request, 3));
@@ -193,7 +196,7 @@ static json_t *figures_run(const struct heal_command *command)
     unsigned first = 0, end = volume->brick_count;
 
     if (word_is(command->request, 3, "replica")) {
-        int brick = brick_name_find(volume, word_at(command->request, 4));
+        int brick = brick_name_find(command->glusterd, volume, word_at(command->request, 4));
         if (brick < 0)
             return no_such_brick(word_at(command->request, 4));
         first = (unsigned)brick - (unsigned)brick % volume->replica;
@@ -206,8 +209,10 @@ static json_t *figures_run(const struct heal_command *command)
         json_object_update(by_id, json_object_get(json_array_get(replies, i), "bricks"));
     for (unsigned i = first; i < end; i++) {
         json_auto_t *id = heal_brick_id(volume, i);
-        json_array_append_new(bricks,
-                              brick_row(volume, i, json_object_get(by_id, json_string_value(id))));
+        json_t *row = brick_row(volume, i, json_object_get(by_id, json_string_value(id)));
+        if (peers_state(command->glusterd->peers, &volume->bricks[i].node, NULL) == PEER_GLUSTERFS)
+            json_object_set_new(row, "note", json_string("runs GlusterFS; use heal info"));
+        json_array_append_new(bricks, row);
     }
     return json_pack("{s:i, s:o}", "ret", 0, "bricks", bricks);
 }

@@ -101,11 +101,13 @@ static void words_make(struct hooks *hooks, const struct change *change, bool is
         word_add(hooks, "--last=%s", started == !is_after ? "yes" : "no");
     if (strcmp(op, "set") == 0)
         words_of_options(hooks, json_object_get(change->request, "pairs"));
-    if (strcmp(op, "start") == 0 || strcmp(op, "reset") == 0) {
+    bool is_versioned = strcmp(op, "start") == 0 || strcmp(op, "reset") == 0 ||
+                        strcmp(op, "add-brick") == 0;
+    if (is_versioned) {
         word_add(hooks, "--version=1");
         word_add(hooks, "--volume-op=%s", op);
     }
-    if (strcmp(op, "start") == 0 || strcmp(op, "reset") == 0 || strcmp(op, "set") == 0)
+    if (is_versioned || strcmp(op, "set") == 0)
         word_add(hooks, "--gd-workdir=%s", work_dir);
 }
 

@@ -53,10 +53,22 @@ json_t *volume_sync(const json_t *request, void *arg)
 
     if (host[0] && host_is_local(&glusterd->paths, host))
         return command_error(-1, 0, "sync from localhost not allowed");
+    if (host[0] && peers_visit(glusterd->peers, host, &hello) == 0 && hello.epoch.number > 0 &&
+        hello.lists_us && !hello.accepts_us) {
+        json_auto_t *advice = peer_explain_rejection(host);
+        return command_error(-1, 0, "%s", advice ? json_string_value(advice) : strerror(ENOMEM));
+    }
     if (!host[0] || server_of_host(glusterd, host, &node) < 0)
         return command_error(-1, 0, "%s, is not a friend", host);
     peers_catch_up(glusterd->peers);
-    if (peers_state(glusterd->peers, &node, &hello) != PEER_UP)
+    const enum peer_state state = peers_state(glusterd->peers, &node, &hello);
+    if (state == PEER_REJECTED)
+        return command_error(-1, 0, "%s is rejected. To give it this server's configuration, run "
+                                    "'gluster peer probe %s'", host, host);
+    if (state == PEER_DIVERGED)
+        return command_error(-1, 0, "%s has changed the configuration on its own. On the side to "
+                                    "keep, run 'gluster pool survive without HOST force'", host);
+    if (state != PEER_UP)
         return command_error(-1, 0, "%s, is not connected at the moment", host);
     int ret = pool_await(glusterd->pool, &hello.epoch, hello.index, env_now_ns());
     return ret < 0 ? command_error(-1, 0, "%s", strerror(-ret)) : command_ok();

@@ -75,8 +75,12 @@ static int member_admit(struct probing *probing, struct member *member)
                       probing->host);
     if (!hello->is_joinable && !(is_returning && !is_in_other_pool && hello->lists_us))
         return refuse(change,
-                      "%s is either already part of another cluster or having volumes configured",
-                      probing->host);
+                      "%s is either already part of another cluster or having volumes configured%s",
+                      probing->host,
+                      hello->epoch.number > 0 && change->next->volume_count == 0 &&
+                              config_is_alone(change->next)
+                          ? ". To join its pool, run 'gluster peer probe' there"
+                          : "");
     if (member && peer_is_usable(peers_state(change->glusterd->peers, &member->node, NULL)))
         return refuse(change, "%s has the name or the UUID of the connected peer %s", probing->host,
                       member->names[0]);
@@ -103,6 +107,10 @@ static int probe_prepare(struct change *change)
 
     if (gfid_equal(&hello->node, &change->next->node))
         return refuse(change, "Peer uuid (host %s) is same as local uuid", probing->host);
+    if (hello->epoch.number > 0 && hello->lists_us && !hello->accepts_us) {
+        json_auto_t *advice = peer_explain_rejection(probing->host);
+        return advice ? refuse(change, "%s", json_string_value(advice)) : -ENOMEM;
+    }
     if (members_are_unformed(members)) {
         probing->was_known = member && member == named;
         return probing->was_known ? 0 : -ENOLINK;
@@ -241,7 +249,7 @@ json_t *peer_detach(const json_t *request, void *arg)
     struct detaching detaching = { .change = change_of(glusterd, request, NULL), .host = host };
     AUTO(config) now = pool_get(glusterd->pool);
 
-    if (!host[0] || server_of_host(glusterd, host, &detaching.node) < 0)
+    if (!host[0] || server_identify(glusterd, host, &detaching.node) < 0)
         return command_error(-1, ENOTCONN, "%s is not part of cluster", host);
     if (gfid_equal(&detaching.node, &now->node))
         return command_error(-1, NOTE_LOCAL, "%s is localhost", host);

@@ -138,7 +138,7 @@ json_t *volume_top(const json_t *request, void *arg)
     if (volume->status != VOLUME_STARTED)
         return command_error(-1, ERROR_MANAGEMENT, "Volume %s is not started.", name);
     if (brick[0])
-        only = brick_name_find(volume, brick);
+        only = brick_name_find(arg, volume, brick);
     if (brick[0] && only < 0)
         return command_error(-1, ERROR_MANAGEMENT, "No brick %s in volume %s", brick, name);
     return bricks_tell(glusterd, volume, only,

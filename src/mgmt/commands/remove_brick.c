@@ -52,7 +52,7 @@ static int select_bricks(struct change *change, struct selection *named)
     }
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        int index = name ? brick_name_find(change->volume, name) : -ENOENT;
+        int index = name ? brick_name_find(change->glusterd, change->volume, name) : -ENOENT;
         if (index < 0) {
             change->error = 0;
             return refuse(change, "Incorrect brick %s for volume %s", name ? name : "",
@@ -61,7 +61,9 @@ static int select_bricks(struct change *change, struct selection *named)
         named->count += !named->has[index];
         named->has[index] = true;
     }
-    return check_whole_sets(change, named);
+    /* Ansible asks for the status of one brick of a set. */
+    bool is_status = strcmp(command_text(change->request, "verb", ""), "status") == 0;
+    return is_status && named->count > 0 ? 0 : check_whole_sets(change, named);
 }
 
 static bool is_removing(const struct volume *volume)

@@ -173,7 +173,7 @@ static int leaving_find(struct change *change, bool *is_leaving, json_t *ids)
 
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        int index = name ? brick_name_find(change->volume, name) : -ENOENT;
+        int index = name ? brick_name_find(change->glusterd, change->volume, name) : -ENOENT;
         if (index < 0)
             return refuse(change, "Incorrect brick %s for volume %s", name ? name : "",
                           change->name);

@@ -17,6 +17,7 @@ const struct command server_commands[] = {
     { "bricks-wait", bricks_wait_here, 0 },
     { "change-settle", change_settle_here, 0 },
     { "hooks-run", hooks_run_here, 0 },
+    { "host-is-here", host_is_here, COMMAND_READS },
     { "is-changing", is_changing_here, COMMAND_READS },
     { "leases-inspect", leases_inspect_here, COMMAND_READS },
     { "nfs-statedump", nfs_statedump_here, COMMAND_READS },

@@ -8,7 +8,8 @@
 
 enum {
     APPLY_LIMIT_S = 8,
-    READ_APPLY_LIMIT_S = 1
+    READ_APPLY_LIMIT_S = 1,
+    IDENTIFY_LIMIT_S = 5
 };
 
 /* --- running a step --------------------------------------------------------------------------- */
@@ -181,4 +182,32 @@ int server_of_host(struct glusterd *glusterd, const char *host, gfid_t *ret_node
         return -ENOENT;
     *ret_node = member->node;
     return 0;
+}
+
+json_t *host_is_here(const json_t *request, void *arg)
+{
+    const struct glusterd *glusterd = arg;
+
+    return json_pack("{s:i, s:b}", "ret", 0, "local",
+                     host_is_local(&glusterd->paths, command_text(request, "name", "")));
+}
+
+int server_identify(struct glusterd *glusterd, const char *host, gfid_t *ret_node)
+{
+    unsigned owners = 0;
+
+    if (!host[0])
+        return -ENOENT;
+    if (server_of_host(glusterd, host, ret_node) == 0)
+        return 0;
+    json_t *request = json_pack("{s:s, s:s}", "command", "host-is-here", "name", host);
+    json_auto_t *replies = servers_call(glusterd, NULL, request,
+                                        env_now_ns() + IDENTIFY_LIMIT_S * NS_PER_S);
+    for (size_t i = 0; i < json_array_size(replies); i++) {
+        if (!command_truth(json_array_get(replies, i), "local"))
+            continue;
+        *ret_node = uuid_field(json_array_get(replies, i), "node");
+        owners++;
+    }
+    return owners == 1 ? 0 : -ENOENT; /* several servers can have the same private address */
 }

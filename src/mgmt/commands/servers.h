@@ -35,6 +35,9 @@ bool server_has_brick(const gfid_t *node, const struct volume *volume) nowait;
 bool server_is_connected(struct glusterd *glusterd, const gfid_t *node) nowait;
 /* The server of the pool that has this name or address. -ENOENT. Waits for the name service. */
 must_check int server_of_host(struct glusterd *glusterd, const char *host, gfid_t *ret_node);
+/* The same, but also asks the connected peers for addresses that the pool has not recorded. */
+must_check int server_identify(struct glusterd *glusterd, const char *host, gfid_t *ret_node);
+command_fn host_is_here;
 /* bricks_wait on every connected server that has a brick of volume. */
 must_check int servers_wait_bricks(struct glusterd *glusterd, const struct volume *volume,
                                    uint64_t until_ns, char error[BRICKS_ERROR_SIZE]);

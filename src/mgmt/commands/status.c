@@ -247,7 +247,7 @@ static json_t *status_refusal(const json_t *request, const char *name, const str
     if (volume->status != VOLUME_STARTED)
         return command_error(-1, ERROR_MANAGEMENT, "Volume %s is not started", name);
     if (brick[0]) {
-        int index = brick_name_find(volume, brick);
+        int index = brick_name_find(asked->glusterd, volume, brick);
         if (index < 0)
             return command_error(-1, ERROR_MANAGEMENT, "No brick %s in volume %s", brick, name);
         asked->only = index;

@@ -68,7 +68,7 @@ json_t *volume_log_rotate(const json_t *request, void *arg)
     if (!volume)
         return error;
     if (brick[0])
-        only = brick_name_find(volume, brick);
+        only = brick_name_find(arg, volume, brick);
     if (brick[0] && only < 0)
         return command_error(-1, ERROR_MANAGEMENT, "Incorrect brick %s for volume %s", brick,
                              volume->name);
