@@ -406,6 +406,14 @@ static void volfile_changed(void *arg)
     follow_changed(&volume->follow);
 }
 
+static void graph_outdated(void *arg)
+{
+    struct volume *volume = arg;
+
+    manager_doubt(volume->manager);
+    follow_changed(&volume->follow);
+}
+
 static int manager_make(struct volume *volume)
 {
     const struct manager_config config = {
@@ -481,6 +489,8 @@ static int graph_make(struct volume *volume)
     volume->graph->client_kind = kind;
     volume->graph->on_event = graph_event;
     volume->graph->on_event_arg = volume;
+    volume->graph->topology.refresh = graph_outdated;
+    volume->graph->topology.refresh_arg = volume;
     ret = graph_init(volume->graph);
     return ret < 0 ? ret : graph_start(volume->graph);
 }

@@ -82,6 +82,7 @@ struct fiber {
     LIST_ENTRY(fiber) live;
     bool is_listed, is_hot; /* hot: the last receive filled its buffer, more is likely there */
     unsigned char host;     /* of the simulator: inherited by what it starts */
+    const void *gate;       /* core/fiber_local.h */
     struct timer timer;
     void *asan_fake_stack, *tsan_fiber;
 };

@@ -6,8 +6,16 @@
 #include <linux/futex.h>
 #include <sys/syscall.h>
 
+#include "core/fiber_local.h"
 #include "core/env.h"
 #include "core/lane.h"
+
+const void **fiber_local_gate(void)
+{
+    static _Thread_local const void *of_thread;
+
+    return lane_current && lane_current->current ? &lane_current->current->gate : &of_thread;
+}
 
 struct fiber *fiber_here(void)
 {

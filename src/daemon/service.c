@@ -179,6 +179,15 @@ static int layers_push(struct service *service)
     return ret;
 }
 
+static void graph_outdated(void *arg)
+{
+    struct service *service = arg;
+    HOLD(&service->mutex);
+
+    manager_doubt(service->manager);
+    follow_changed(&service->follow);
+}
+
 static int graph_make(struct service *service, struct volfile *volfile)
 {
     static struct graph_override overrides[ARGS_OVERRIDES_MAX + 2];
@@ -201,6 +210,8 @@ static int graph_make(struct service *service, struct volfile *volfile)
 
     service->graph->on_event = graph_event;
     service->graph->on_event_arg = service;
+    service->graph->topology.refresh = graph_outdated;
+    service->graph->topology.refresh_arg = service;
     service->graph->command_line = service->args->command_line;
     if (!service->args->mount_point)
         service->graph->client_kind = service->args->process_name;

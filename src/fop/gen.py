@@ -378,6 +378,9 @@ def call_h(fops):
     out.append('\n/* Any operation by number: args and reply are of its types. */\n'
                'must_check int fop_call(struct xlator *xl, struct call *call, enum fop op, const void *args,\n'
                '    void *reply);\n'
+               '/* The same without what surrounds an operation, for topology_retry. */\n'
+               'must_check int fop_call_target(struct xlator *xl, struct call *call, enum fop op,\n'
+               '    const void *args, void *reply);\n'
                '/* The inode (or parent) and the fd that an operation is about; either may be NULL. */\n'
                'struct inode *fop_subject(enum fop op, const void *args) nowait;\n'
                'struct fd *fop_subject_fd(enum fop op, const void *args) nowait;\n'
@@ -400,7 +403,8 @@ def call_c(fops):
                    f'    int ret = fop_guard_begin(target->xl, call, FOP_{u}, in, &start_ns);\n'
                    '    if (ret < 0)\n        return ret;\n'
                    f'    ret = ((fop_{n}_fn *)target->fn)(target->xl, call, in, out);\n'
-                   f'    return fop_guard_end(target->xl, call, FOP_{u}, in, out, start_ns, ret);\n}}\n\n')
+                   f'    ret = fop_guard_end(target->xl, call, FOP_{u}, in, out, start_ns, ret);\n'
+                   f'    return ret == -FOP_OUTDATED ? topology_retry(xl, call, FOP_{u}, in, out) : ret;\n}}\n\n')
         out.append(f'static int any_{n}{sig}{{\n    return xl->type->any(xl, call, FOP_{u}, in, out);\n}}\n\n')
         out.append(f'static int unsupported_{n}{sig}{{\n    (void)xl;\n    (void)call;\n    (void)in;\n'
                    '    (void)out;\n    return -EOPNOTSUPP;\n}\n\n')
@@ -411,6 +415,11 @@ def call_c(fops):
     out.append('int fop_call(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply)\n{\n'
                '    switch (op) {\n')
     out += [f'    case FOP_{f.name.upper()}:\n        return fop_{f.name}(xl, call, args, reply);\n' for f in fops]
+    out.append('    case FOP_COUNT:\n        break;\n    }\n    return -EOPNOTSUPP;\n}\n\n')
+    out.append('int fop_call_target(struct xlator *xl, struct call *call, enum fop op, const void *args,\n'
+               '    void *reply)\n{\n    const struct fop_target *target = &xl->target[op];\n    switch (op) {\n')
+    out += [f'    case FOP_{f.name.upper()}:\n'
+            f'        return ((fop_{f.name}_fn *)target->fn)(target->xl, call, args, reply);\n' for f in fops]
     out.append('    case FOP_COUNT:\n        break;\n    }\n    return -EOPNOTSUPP;\n}\n\n')
 
     def subject(fn, type_, pick):

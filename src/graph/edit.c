@@ -22,6 +22,7 @@
 
 enum {
     BRICKS_WAIT_S = 10, /* for new ones to answer */
+    OUTDATED_WAIT_S = 2, /* the same when the bricks refuse the graph that runs */
     SLOTS_WAIT_S = 60,  /* for the last open file to let go of what has left */
     LOOK_MS = 2,
 };
@@ -206,10 +207,13 @@ static bool bricks_are_up(const struct edit *edit)
 static int bricks_wait(const struct edit *edit)
 {
     uint64_t until_ns = env_now_ns() + BRICKS_WAIT_S * NS_PER_S;
+    uint64_t outdated_until_ns = env_now_ns() + OUTDATED_WAIT_S * NS_PER_S;
 
     while (!bricks_are_up(edit)) {
         if (edit->graph->is_ending)
             return -ECANCELED;
+        if (topology_is_outdated(edit->graph) && env_now_ns() >= outdated_until_ns)
+            return 0;
         if (env_now_ns() >= until_ns)
             return -EHOSTUNREACH;
         env_sleep(LOOK_MS * NS_PER_MS);
@@ -257,7 +261,8 @@ static void all_quiesce(const struct graph *graph)
 
 static int leavers_detach(const struct graph *graph)
 {
-    int ret = 0;
+    /* Operations that wait for this edit will be repeated at the top volume. */
+    int ret = graph->topology.waiting && !topology_top(graph)->twin ? -EBUSY : 0;
 
     for (uint32_t i = graph->count; i > 0 && ret == 0; i--) {
         struct xlator *xl = graph->xlators[i - 1];

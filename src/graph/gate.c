@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/fiber_local.h"
 #include "core/sync.h"
 
 enum { GUEST_LINES = 16 };
@@ -83,16 +84,21 @@ void graph_enter(struct graph *graph)
 
     if (!gate)
         return;
+    if (graph->topology.held_until_ns)
+        topology_await_release(graph);
     for (own_lane(gate)->inside++; gate->is_shut; own_lane(gate)->inside++) {
         step_out(gate);
         wait_until_open(gate);
     }
+    *fiber_local_gate() = gate;
 }
 
 void graph_leave(struct graph *graph)
 {
-    if (graph->gate)
-        step_out(graph->gate);
+    if (!graph->gate)
+        return;
+    *fiber_local_gate() = NULL;
+    step_out(graph->gate);
 }
 
 bool gate_is_shut(const struct graph *graph)

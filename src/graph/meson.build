@@ -22,6 +22,7 @@ graph_sources = files(
     'meta.c',
     'oplist.c',
     'statedump.c',
+    'topology.c',
     'volfile.c',
     'xattr.c',
     'xlator.c',

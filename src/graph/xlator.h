@@ -18,6 +18,7 @@
 #include "fop/fop_types.h" /* generated: enum fop, X_args, X_reply, struct fops */
 #include "graph/client.h"
 #include "graph/inode.h"
+#include "graph/topology.h"
 
 struct graph;
 struct json_t;
@@ -188,6 +189,7 @@ struct graph {
     _Atomic bool is_ending;            /* soon: no edit waits, no lock is granted */
     _Atomic uint64_t brick_sessions;   /* begun so far: with each, unsynced data may be lost */
     _Atomic uint32_t cache_epoch;      /* advanced by options that invalidate client caches */
+    struct topology topology;
     const char *command_line;          /* of the process, to be shown; or NULL */
     const char *client_kind;           /* what bricks are told that we are; NULL: a mount */
     pthread_mutex_t shown;             /* options and volfile, while they are read or replaced */

@@ -158,6 +158,7 @@ static void add_server(struct volgen *gen, const struct brick *brick)
     }
     put_address_rule(gen, brick, "allow");
     put_address_rule(gen, brick, "reject");
+    volgen_put_epoch(gen);
 }
 
 int volgen_brick(const struct config *config, const struct volume *volume, unsigned index,

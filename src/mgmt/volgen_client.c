@@ -40,6 +40,7 @@ static void add_client(struct volgen *gen, const struct brick *brick, unsigned i
     volgen_put(gen, "remote-host", "%s", brick->host);
     volgen_put(gen, "remote-subvolume", "%s", brick->path);
     put_connection(gen, trusted);
+    volgen_put_epoch(gen);
     if (gen->route == VOLGEN_DEFAULT && gen->volume->transport == TRANSPORT_RDMA)
         volgen_put(gen, "prefer-rdma", "on");
 }

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/topology_wire.h"
+#include "mgmt/topology.h"
 #include "mgmt/volume_option.h"
 
 enum {
@@ -273,6 +275,14 @@ void volgen_put_logging(struct volgen *gen, const char *prefix)
 void volgen_put_transport(struct volgen *gen)
 {
     volgen_put(gen, "transport-type", gen->route == VOLGEN_RDMA ? "rdma" : "tcp");
+}
+
+void volgen_put_epoch(struct volgen *gen)
+{
+    int64_t epoch = volume_topology_epoch(gen->volume);
+
+    if (epoch > 0)
+        volgen_put(gen, TOPOLOGY_OPTION, "%lld", (long long)epoch);
 }
 
 void volgen_put_tls(struct volgen *gen)

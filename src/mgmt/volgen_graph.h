@@ -71,6 +71,8 @@ void volgen_put_logging(struct volgen *gen, const char *side) nowait;
 void volgen_put_transport(struct volgen *gen) nowait;
 must_check int volgen_client_over(const struct config *config, const struct volume *volume,
                                   bool trusted, enum volgen_route route, char **ret_text);
+/* Of a protocol/client or protocol/server; nothing until the volume's bricks have changed. */
+void volgen_put_epoch(struct volgen *gen) nowait;
 void volgen_put_tls(struct volgen *gen) nowait;
 /* Who knows the volume's password may use what this protocol/server exports. */
 void volgen_put_login(struct volgen *gen, const char *exported) nowait;

@@ -5,6 +5,7 @@
 #include "volume/manager.h"
 
 #include <errno.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,7 @@
 enum { CONNECT_LIMIT_S = 10, ANSWER_LIMIT_S = 30 };
 enum { RECONNECT_MS = 3000, LOOK_MS = 200, RETRY_MS = 500 };
 enum { HEARTBEAT_S = 10, SILENCE_S = 30 }; /* a daemon that hangs, or whose host is cut off */
+enum { DOUBT_S = 6 };
 enum { SERVERS_MAX = 128, HOST_BYTES = 256 };
 
 struct volfile_server {
@@ -33,6 +35,7 @@ struct manager {
     bool is_serving;          /* registered: again after a reconnect */
     _Atomic bool is_fetching, is_fetched; /* the first volume file */
     _Atomic bool is_ending, was_answered;
+    _Atomic uint64_t first_doubt_ns, last_doubt_ns;
 };
 
 static uint64_t due_ns(unsigned seconds)
@@ -326,6 +329,21 @@ int manager_serving(struct manager *manager)
         return 0;
     manager->is_serving = true;
     return signin(manager);
+}
+
+void manager_doubt(struct manager *manager)
+{
+    uint64_t now_ns = env_now_ns();
+
+    if (!manager)
+        return;
+    if (now_ns > atomic_exchange(&manager->last_doubt_ns, now_ns) + DOUBT_S * NS_PER_S ||
+        !rpc_client_generation(manager->client))
+        manager->first_doubt_ns = now_ns;
+    if (now_ns < manager->first_doubt_ns + DOUBT_S * NS_PER_S)
+        return;
+    manager->first_doubt_ns = now_ns;
+    rpc_client_disconnect(manager->client);
 }
 
 void manager_end(struct manager *manager)

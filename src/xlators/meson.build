@@ -47,6 +47,7 @@ xlator_sources = files(
     'protocol/server/cache_grant.c',
     'protocol/server/cache_holders.c',
     'protocol/server/dirty_ranges.c',
+    'protocol/server/epoch.c',
     'protocol/server/exports.c',
     'protocol/server/fdtable.c',
     'protocol/server/fence.c',

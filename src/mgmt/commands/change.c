@@ -11,6 +11,7 @@
 #include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/hooks.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/commands/topology_change.h"
 #include "mgmt/peers.h"
 
 enum { SETTLE_LIMIT_S = 10, RETRY_LIMIT_S = 90, BACKOFF_MS_MAX = 100 };
@@ -124,6 +125,8 @@ static int change_try(struct change *change, change_fn *prepare, bool is_rehears
 
     if (ret == 0)
         ret = prepare(change);
+    if (ret == 0)
+        ret = topology_change_prepare(change);
     if (ret == 0 && !is_rehearsal)
         ret = pool_commit(change->glusterd->pool, change->next);
     if (ret < 0 || is_rehearsal)

@@ -7,6 +7,7 @@
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/commands/topology_change.h"
 
 const struct command server_commands[] = {
     { "brick-ask", brick_ask_here, COMMAND_READS },
@@ -22,6 +23,7 @@ const struct command server_commands[] = {
     { "leases-inspect", leases_inspect_here, COMMAND_READS },
     { "nfs-statedump", nfs_statedump_here, COMMAND_READS },
     { "peers-refresh", peers_refresh_here, 0 },
+    { "topology-supported", topology_supported_here, COMMAND_READS },
     { "volume-forget", volume_forget_here, 0 },
     { "service-status", service_status_here, COMMAND_READS },
     { "heal-ask", heal_ask_here, COMMAND_READS },

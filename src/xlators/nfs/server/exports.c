@@ -116,6 +116,8 @@ static int graph_run(struct nfs_export *export, struct volfile *volfile, struct 
         return ret;
     export->graph->on_event = export_event;
     export->graph->on_event_arg = export;
+    export->graph->topology.refresh = export->server->xl->graph->topology.refresh;
+    export->graph->topology.refresh_arg = export->server->xl->graph->topology.refresh_arg;
     export->graph->client_kind = "nfs";
     ret = graph_init(export->graph);
     return ret < 0 ? ret : graph_start(export->graph);

@@ -10,6 +10,7 @@
 #include "core/env.h"
 #include "fop/caller.h"
 #include "fop/write_flags.h"
+#include "graph/gate.h"
 
 enum {
     QUEUE_CHUNKS_MAX = 16,
@@ -39,6 +40,7 @@ struct chunk {
     bool is_append, is_sending;
     bool is_last_try; /* it fails if the bricks have no space */
     int stall;        /* the bricks had no space, and it waits for a drain to try again */
+    bool is_outdated; /* the bricks refused it, and it waits for the graph to be edited */
     int failure;      /* of an earlier chunk: sending this one would leave a gap */
     uint32_t groups[];
 };
@@ -209,6 +211,30 @@ static bool stall(struct chunk *chunk, int error)
     return true;
 }
 
+/* While it waits the chunk does not use the child, so the graph can be edited. */
+static bool await_graph(struct chunk *chunk, unsigned attempt)
+{
+    struct write_behind *wb = chunk->wb;
+
+    if (!topology_may_wait(wb->xl->graph))
+        return false;
+    {
+        HOLD(&wb->mutex);
+        chunk->is_outdated = true;
+        chunk->queue->replied_ns = 0;
+        fcond_wake_all(&chunk->queue->changed);
+        fcond_wake_all(&wb->chunk_ended);
+    }
+    topology_pause(attempt);
+    graph_enter(wb->xl->graph);
+    {
+        HOLD(&wb->mutex);
+        chunk->is_outdated = false;
+    }
+    graph_leave(wb->xl->graph);
+    return true;
+}
+
 static void chunk_end(struct chunk *chunk)
 {
     struct write_behind *wb = chunk->wb;
@@ -240,6 +266,7 @@ static void chunk_end(struct chunk *chunk)
 static void chunk_run(void *arg)
 {
     struct chunk *chunk = arg;
+    unsigned refusals = 0;
 
     while (await_turn(chunk) == 0) {
         int ret = 0;
@@ -247,8 +274,10 @@ static void chunk_run(void *arg)
             ret = send_rest(chunk);
         if (ret < 0 && stall(chunk, ret))
             continue;
+        if (ret == -FOP_OUTDATED && await_graph(chunk, refusals++))
+            continue;
         if (ret < 0)
-            chunk_fail(chunk, ret);
+            chunk_fail(chunk, ret == -FOP_OUTDATED ? -ENOTCONN : ret);
         break;
     }
     chunk_end(chunk);
@@ -277,6 +306,18 @@ static int stall_of_locked(const struct queue *queue)
     return 0;
 }
 
+static bool is_outdated_locked(const struct queue *queue)
+{
+    const struct chunk *chunk;
+
+    TAILQ_FOREACH(chunk, &queue->chunks, in_queue)
+    {
+        if (chunk->is_outdated)
+            return topology_may_wait(chunk->wb->xl->graph);
+    }
+    return false;
+}
+
 /* Waits until no chunk up to `number` is left. -ETIMEDOUT: it is time to look at the caller. */
 static int await_chunks(struct write_behind *wb, struct queue *queue, uint64_t number,
                         enum drain_mode mode)
@@ -287,6 +328,8 @@ static int await_chunks(struct write_behind *wb, struct queue *queue, uint64_t n
     HOLD(&wb->mutex);
     while (ret == 0 && queue->count && TAILQ_FIRST(&queue->chunks)->number <= number) {
         ret = mode == DRAIN_KEEP ? stall_of_locked(queue) : 0;
+        if (is_outdated_locked(queue))
+            ret = -FOP_OUTDATED;
         if (ret == 0)
             ret = fcond_wait_until(&queue->changed, &wb->mutex, "delayed writes", until_ns);
     }
@@ -323,7 +366,7 @@ int queue_drain(struct write_behind *wb, struct queue *queue, const struct call 
     return await_or_die(wb, queue, call, number, mode);
 }
 
-static bool is_any_active_locked(const struct write_behind *wb)
+static bool is_any_active_locked(const struct write_behind *wb, enum drain_mode mode)
 {
     const struct chunk *chunk;
 
@@ -331,6 +374,9 @@ static bool is_any_active_locked(const struct write_behind *wb)
     {
         bool is_stuck = chunk->queue && stall_of_locked(chunk->queue) &&
                         (chunk->stall || (!chunk->is_sending && is_blocked_locked(chunk)));
+        if (mode == DRAIN_KEEP && chunk->queue && (chunk->is_outdated ||
+            (is_outdated_locked(chunk->queue) && !chunk->is_sending && is_blocked_locked(chunk))))
+            continue;
         if (!is_stuck)
             return true;
     }
@@ -347,7 +393,7 @@ void queues_drain_all(struct write_behind *wb, enum drain_mode mode)
         if (chunk->queue)
             hurry_locked(chunk, mode);
     }
-    while (is_any_active_locked(wb))
+    while (is_any_active_locked(wb, mode))
         fcond_wait(&wb->chunk_ended, &wb->mutex, "delayed writes");
 }
 

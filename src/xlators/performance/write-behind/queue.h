@@ -58,7 +58,8 @@ void queue_note_write(struct write_behind *wb, struct queue *queue, const struct
                       const struct iatt *stat) nowait;
 /* The next write is sent directly. */
 void queue_end_stream(struct write_behind *wb, struct queue *queue) nowait;
-/* Waits for the writes that are queued now. -EINTR: call, if not NULL, is being killed. */
+/* Waits for the writes that are queued now. -EINTR: call, if not NULL, is being killed.
+ * -FOP_OUTDATED: they stay queued until the graph has been edited. */
 must_check int queue_drain(struct write_behind *wb, struct queue *queue, const struct call *call,
                            enum drain_mode mode);
 /* Returns once no chunk is using the child. No operation may be under way. */

@@ -75,7 +75,7 @@ static int settle(struct write_behind *wb, const struct call *call, enum fop op,
     if (!queue)
         return 0;
     int ret = queue_drain(wb, queue, call, only_looks ? DRAIN_KEEP : DRAIN_DROP);
-    return ret == -EINTR ? ret : 0;
+    return ret == -EINTR || ret == -FOP_OUTDATED ? ret : 0;
 }
 
 static void end_stream(struct write_behind *wb, struct inode *inode)
@@ -116,6 +116,8 @@ static int behind_flush(struct xlator *xl, struct call *call, const struct flush
     if (queue) {
         /* Not even a killed caller leaves early: the next lock holder must find its writes. */
         error = queue_drain(wb, queue, NULL, DRAIN_DROP);
+        if (error == -FOP_OUTDATED)
+            return error;
         queue_end_stream(wb, queue);
     }
     if (xdata)

@@ -206,6 +206,8 @@ static int decode_answer(struct remote *remote, const struct call *call, enum fo
         rpc_client_disconnect(remote->rpc);
         return -EIO;
     }
+    if (result == -FOP_OUTDATED && remote->xl->graph)
+        topology_refused(remote->xl->graph);
     return check_answer(remote, call, op, args, reply, result);
 }
 
@@ -542,6 +544,15 @@ static bool is_forgotten(enum fop op, const void *args, uint32_t boot, const str
     return op == FOP_WRITEV && is_append(args) && boot != visit->boot;
 }
 
+/* Whether a request that was lost, and then refused for an outdated graph, may run under the next
+ * graph. If the first try had changed the file, the brick would have given its result. */
+static bool may_start_over(enum fop op, const void *args, bool is_same_session)
+{
+    if (op == FOP_WRITEV && is_append(args))
+        return is_same_session;
+    return fop_info[op].modifies == MODIFIES_NOTHING || fop_info[op].replay == REPLAY_AGAIN;
+}
+
 /* A fail-fast call. The connection ends whenever the outcome is unknown, so that the brick releases
  * any internal lock that the request may have taken or failed to release. */
 static int run_once(struct remote *remote, struct call *call, enum fop op, const void *args,
@@ -565,7 +576,7 @@ static int run_once(struct remote *remote, struct call *call, enum fop op, const
 static int run_on(struct remote *remote, struct call *call, enum fop op, const void *args,
                   void *reply, struct visit *visit)
 {
-    uint32_t boot = 0; /* at which it was lost */
+    uint32_t boot = 0, era = 0; /* at which it was lost */
     struct moments moments = { 0 };
     union fop_args again;
     AUTO(dict) xdata = NULL;
@@ -584,6 +595,8 @@ static int run_on(struct remote *remote, struct call *call, enum fop op, const v
             ret = judge_again(remote, call, op, args, reply, visit, &fate);
         else
             ret = remote_attempt(remote, call, op, args, reply, visit, &fate);
+        if (ret == -FOP_OUTDATED && losses && !may_start_over(op, args, era == visit->era))
+            return -ENOTCONN;
         if (fate == ANSWERED)
             return losses && is_removed(op, ret) ? 0 : ret;
         bool was_refused = remote_was_refused(remote, visit->generation, ret);
@@ -592,6 +605,7 @@ static int run_on(struct remote *remote, struct call *call, enum fop op, const v
             return ret;
         if (fate == LOST) {
             boot = visit->boot;
+            era = era ? era : visit->era;
             name_first_try(op, &args, visit->xid, &again, &xdata);
         }
         if (was_refused) {

@@ -24,6 +24,7 @@
 #include "core/uuid.h"
 #include "graph/dump.h"
 #include "xlators/protocol/client/cache.h"
+#include "xlators/protocol/client/epoch.h"
 #include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/leased_io.h"
 #include "xlators/protocol/client/rdma.h"
@@ -185,6 +186,7 @@ static int client_init(struct xlator *xl)
 {
     struct remote *remote = xl->state;
     remote->xl = xl;
+    remote->epoch = remote->first_epoch;
     pthread_mutex_init(&remote->mutex, NULL);
     fcond_init(&remote->changed);
     TAILQ_INIT(&remote->appends);
@@ -301,7 +303,15 @@ static int client_reconfigure(struct xlator *xl, const struct option_set *set)
         log_info(xl, 0, "the brick is to be reached in another way now: connecting again");
         rpc_client_disconnect(remote->rpc);
     }
+    remote_epoch_take(remote, set);
     return 0;
+}
+
+/* The epoch changes together with the graph's shape, before any operation uses the new one. */
+static void client_resume(struct xlator *xl)
+{
+    if (xl->twin)
+        remote_epoch_take(xl->state, &xl->twin->options);
 }
 
 /* During a graph edit: another replica of this brick stays, and enforces the locks. */
@@ -362,6 +372,7 @@ static void client_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "open-files", "%u", remote_fds_count(remote));
     dump_value(dump, "locks", "%u", remote_locks_count(remote));
     dump_value(dump, "session-is-kept", "%d", remote->has_session);
+    dump_value(dump, "graph-is-outdated", "%d", topology_is_outdated(xl->graph));
     dump_value(dump, "outstanding", "%u", stats.outstanding);
     dump_value(dump, "msgs_sent", "%lu", (unsigned long)remote->calls);
     dump_value(dump, "sent-again", "%lu", (unsigned long)remote->replays);
@@ -433,6 +444,9 @@ static const struct option client_options[] = {
     OPTION_INT(struct remote, idle_timeout_s, "idle-timeout", .fallback = "0", .max = 86400,
                .flags = OPTION_LIVE,
                .help = "Close the connection after so many seconds without use. 0: never."),
+    OPTION_INT(struct remote, first_epoch, TOPOLOGY_OPTION, .fallback = "0", .max = INT32_MAX,
+               .flags = OPTION_BY_HOOK,
+               .help = "Counts changes of the volume's bricks. The brick refuses a lower number."),
     OPTION_BOOL(struct remote, strict_locks, "strict-locks", .fallback = "off",
                 .flags = OPTION_LIVE,
                 .help = "A file whose locks went with a connection fails instead of going on."),
@@ -495,6 +509,7 @@ const struct xlator_type xlator_protocol_client = {
     .stop = client_stop,
     .fini = client_fini,
     .reconfigure = client_reconfigure,
+    .resume = client_resume,
     .detach = client_detach,
     .link = remote_link,
     .disconnect = remote_disconnect,

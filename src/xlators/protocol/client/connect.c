@@ -25,6 +25,7 @@
 #include "fop/cache_lease.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/cache.h"
+#include "xlators/protocol/client/epoch.h"
 #include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/rdma.h"
 #include "xlators/protocol/client/remote.h"
@@ -133,7 +134,7 @@ static int setvolume_dict(struct remote *remote, const struct remote_target *tar
 {
     static const char *const fixed[][2] = {
         { "fops-version", "1298437" }, { "clnt-lk-version", "1" }, { "opversion", "100000" },
-        { "client-version", "Mortar" },
+        { "client-version", "Mortar" }, { TOPOLOGY_KEY, "1" },
     };
     const char *kind = remote->xl->graph->client_kind;
     AUTO(dict) dict = dict_copy(target->options);
@@ -332,6 +333,7 @@ static int setvolume(struct remote *remote, const struct remote_target *target, 
     const char *child_up = dict_get_str(answer, "child_up");
     if (child_up && strcmp(child_up, "0") == 0)
         set_child_state(remote, true);
+    remote_epoch_note(remote, request, answer);
     note_session(remote, answer, generation, ret_is_kept);
     return keep_volume_id(remote, answer);
 }
@@ -446,6 +448,7 @@ static int begin_serving(struct remote *remote, uint32_t generation)
         return -ENOTCONN;
     if (remote->child_is_down)
         return 0;
+    remote_epoch_announce_locked(remote, generation);
     remote_fds_release_locked(remote, generation); /* from here on who closes one says it himself */
     remote_doubts_settle_locked(remote, generation);
     remote->generation = generation;
@@ -682,6 +685,8 @@ void remote_callback(struct rpc_client *rpc, const struct rpc_header *header, st
     struct remote *remote = rpc_client_arg(rpc);
     if (header->program == CACHE_PROGRAM)
         cache_callback(remote->cache, header->procedure, body);
+    if (header->program == TOPOLOGY_PROGRAM && header->procedure == TOPOLOGY_NOTICE)
+        remote_epoch_ends(remote, body);
     if (header->program != RPC_CALLBACK_PROGRAM)
         return;
     if (header->procedure == CALLBACK_CHILD_UP || header->procedure == CALLBACK_CHILD_DOWN)

@@ -100,7 +100,7 @@ struct remote {
     char *remote_host, *remote_subvolume, *transport_type, *address_family, *connect_path;
     char *username, *password, *subdir_mount;
     int64_t remote_port, keepalive_s, keepalive_interval_s, keepalive_count, user_timeout_s;
-    int64_t event_threads;
+    int64_t event_threads, first_epoch;
     _Atomic int64_t idle_timeout_s;
     uint64_t frame_timeout_ns, ping_timeout_ns, transport_timeout_ns;
     _Atomic bool filter_o_direct, send_gids, strict_locks;
@@ -140,6 +140,8 @@ struct remote {
     TAILQ_HEAD(, append) appends;     /* without an answer, the oldest first */
     uint64_t append_count;
     uint32_t numbers_generation;      /* the brick keeps the files that have numbers of it */
+    int64_t epoch, announced_epoch;   /* epoch.h: of the graph, and as the brick has it */
+    bool takes_epoch;                 /* the brick understands announcements */
     bool is_stopping, connector_runs;
     bool child_is_down;               /* the brick said so (CHILD_DOWN callback) */
     uint32_t handshakes, life;        /* life: the handshake with which our session began */

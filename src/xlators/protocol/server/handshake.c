@@ -269,6 +269,17 @@ static int find_former(struct handshake *shake)
                                         shake->is_resumed ? "resumed" : "new");
 }
 
+static int check_epoch(struct handshake *shake)
+{
+    int64_t needed;
+    int ret = epoch_check(shake->xl, shake->in, &needed);
+
+    if (ret < 0)
+        return refuse(shake, ret, "the volume's bricks have changed, and the client needs a volume "
+                                  "file with option " TOPOLOGY_OPTION " %lld", (long long)needed);
+    return 0;
+}
+
 static int shake_hands(struct handshake *shake)
 {
     struct server *server = shake->xl->state;
@@ -296,8 +307,12 @@ static int shake_hands(struct handshake *shake)
     if (ret == 0)
         ret = authenticate(shake, brick, &trusted);
     if (ret == 0)
+        ret = check_epoch(shake);
+    if (ret == 0)
         ret = make_session(shake, export_, uid, trusted);
-    return ret < 0 ? ret : find_former(shake);
+    if (ret == 0)
+        ret = find_former(shake);
+    return ret < 0 ? ret : epoch_join(shake->session, shake->is_resumed, shake->in, shake->out);
 }
 
 /* --- replies --------------------------------------------------------------------------------- */
@@ -451,6 +466,7 @@ static void serve_set_lk_ver(struct rpc_request *req)
     }
     if (session && session->identity.uuid[0]) {
         AUTO(session) held = session_ref(session);
+        held->epoch.is_reclaiming = false;
         xlator_client_reclaimed(held->export_, held->client);
     }
     struct writer *w = rpc_reply_begin(req);

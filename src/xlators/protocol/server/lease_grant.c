@@ -54,7 +54,8 @@ static unsigned allowed_now(const struct holder *holder, struct inode *inode)
     const struct session *session = rpc_conn_user(holder->conn);
     struct xlator *leaf;
 
-    if (!session || !rpc_conn_is_open(holder->conn) || is_being_migrated(inode))
+    if (!session || !rpc_conn_is_open(holder->conn) || is_being_migrated(inode) ||
+        !epoch_is_latest(session))
         return 0;
     return allowed_by_server(holder->xl->state, session) &
            bypass_allowed(session->export_, inode, &leaf);

@@ -126,6 +126,8 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
     if (strcmp(what, "rdma-port") == 0)
         return json_object_set_new(answer, what, json_integer(rpc_rdma_service_port(server->rdma)))
                    ? -ENOMEM : 0;
+    if (strcmp(what, TOPOLOGY_OPTION) == 0)
+        return json_object_set_new(answer, what, json_integer(server->epochs.known)) ? -ENOMEM : 0;
     if (strcmp(what, "metrics") == 0)
         return metrics(server, answer);
     for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {

@@ -417,12 +417,19 @@ static bool serving_init(struct serving *serving, struct rpc_request *req, int *
     return true;
 }
 
-static int serving_call(struct serving *serving)
+static int serve_admitted(void *arg)
 {
+    struct serving *serving = arg;
     struct session *session = serving->session;
 
     return compound_call(cache_grant_call, session, &serving->call, serving->op, &serving->args,
                          &serving->reply);
+}
+
+static int serving_call(struct serving *serving)
+{
+    return epoch_call(serving->session, &serving->call, serving->op, &serving->args,
+                      serve_admitted, serving);
 }
 
 /* --- what was done and is asked for again ----------------------------------------------------- */
@@ -498,7 +505,8 @@ static int serving_call_once(struct serving *serving, uint32_t xid)
             keep_contents(serving);
     }
     result = serving_call(serving);
-    answers_add(answers, (uint32_t)first, result);
+    if (result != -FOP_OUTDATED)
+        answers_add(answers, (uint32_t)first, result);
     return result;
 }
 

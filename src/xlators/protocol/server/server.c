@@ -217,6 +217,7 @@ static int server_init(struct xlator *xl)
         return ret;
     sessions_init(&server->kept);
     fences_init(&server->fences);
+    epochs_start(xl);
     cache_holders_init(&server->cache);
     tidings_init(&server->tidings);
     gids_cache_init(&server->gids);
@@ -243,6 +244,8 @@ static int server_init(struct xlator *xl)
         ret = rpc_server_register(server->rpc, &server_handshake_program);
     if (ret == 0)
         ret = rpc_server_register(server->rpc, &server_cache_program);
+    if (ret == 0)
+        ret = rpc_server_register(server->rpc, &server_topology_program);
     if (ret == 0)
         ret = tls_take(xl, &xl->options);
     if (ret < 0)
@@ -324,6 +327,7 @@ static int server_reconfigure(struct xlator *xl, const struct option_set *set)
     struct server *server = xl->state;
 
     int ret = tls_take(xl, set);
+    epochs_configure(xl);
     server->rules++;
     xl->graph->cache_epoch++;
     lru_limit_apply(xl);
@@ -352,6 +356,7 @@ static void server_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "sessions-resumed", "%lu", (unsigned long)server->resumed);
     dump_value(dump, "sessions-away", "%u", sessions_away(xl));
     dump_value(dump, "requests-so-far", "%lu", (unsigned long)server->requests);
+    dump_value(dump, TOPOLOGY_OPTION, "%lld", (long long)server->epochs.active);
     dump_value(dump, "child_up", "%d", server->child_is_up);
     server_rdma_dump(xl, dump);
     cache_holders_dump(&server->cache, dump);
@@ -448,6 +453,9 @@ static const struct option server_options[] = {
     OPTION_INT(struct server, inode_lru_limit, "inode-lru-limit", .fallback = "16384", .min = 0,
                .max = INODE_LRU_MAX, .flags = OPTION_LIVE,
                .help = "Idle inodes kept for cache invalidation; 0 means the maximum."),
+    OPTION_INT(struct server, epochs.configured, TOPOLOGY_OPTION, .fallback = "0", .max = INT32_MAX,
+               .flags = OPTION_LIVE,
+               .help = "Counts changes of the volume's bricks. Older clients are refused."),
     OPTION_NONE(OPT_PATH, "statedump-path", .help = "Where statedumps of this process go."),
     OPTION_NONE(OPT_SIZE, "tcp-window-size", .aliases = { "transport.window-size" }, .min = 0,
                 .max = 1048576, .help = KERNEL_TUNES),

@@ -8,6 +8,7 @@
 #include "rpc/server.h"
 #include "xlators/protocol/server/answers.h"
 #include "xlators/protocol/server/cache_holders.h"
+#include "xlators/protocol/server/epoch.h"
 #include "xlators/protocol/server/fdtable.h"
 #include "xlators/protocol/server/fence.h"
 #include "xlators/protocol/server/later.h"
@@ -37,6 +38,7 @@ struct server {
     struct later_lane later[LANES_MAX]; /* those who wait for locks */
     struct tidings tidings;
     struct fences fences;
+    struct epochs epochs;
     struct cache_holders cache;
     struct same_host *same_host;   /* NULL: all clients use the configured transport */
     _Atomic unsigned suspended_rights; /* enum bypass: not granted for a while after a recall */
@@ -55,6 +57,7 @@ struct session {
     char *subdir_path;             /* as it asked for it, or NULL */
     _Atomic uint32_t rules;        /* server->rules by which it was accepted */
     struct fdtable fds;
+    struct session_epoch epoch;
     struct cache_holder *cache;    /* of its connection, or NULL; under server->cache.mutex */
     _Atomic bool is_local;         /* it has had a lease channel */
     _Atomic int32_t local_pid;     /* of the process at its other end */

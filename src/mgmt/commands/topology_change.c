@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "mgmt/commands/topology_change.h"
+
+#include <errno.h>
+
+#include "fop/topology_wire.h"
+#include "mgmt/commands/ask.h"
+#include "mgmt/commands/servers.h"
+#include "mgmt/topology.h"
+
+json_t *topology_supported_here(const json_t *request, void *arg)
+{
+    (void)request, (void)arg;
+    return command_ok();
+}
+
+/* One that does not reply is let pass: its bricks may be the ones that have to be replaced. */
+static bool is_too_old(const json_t *reply)
+{
+    return command_number(reply, "errno", 0) == EOPNOTSUPP;
+}
+
+/* Such a server would hand out volfiles without the epoch. */
+static int check_servers(struct change *change)
+{
+    json_auto_t *replies =
+        servers_call(change->glusterd, NULL, json_pack("{s:s}", "command", "topology-supported"),
+                     env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+
+    for (size_t i = 0; i < json_array_size(replies); i++)
+        if (is_too_old(json_array_get(replies, i)))
+            return refuse(change,
+                          "Server %s runs an earlier version of Mortar. Upgrade all servers before "
+                          "changing the bricks of a volume",
+                          command_text(json_array_get(replies, i), "host", ""));
+    return replies ? 0 : -ENOMEM;
+}
+
+static int check_bricks(struct change *change, const struct volume *volume)
+{
+    if (volume->status != VOLUME_STARTED)
+        return 0;
+    json_auto_t *replies = bricks_ask_all(
+        change->glusterd, volume, ALL_BRICKS,
+        json_pack("{s:s, s:s}", "command", "ask", "what", TOPOLOGY_OPTION),
+        env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S);
+
+    for (size_t i = 0; i < json_array_size(replies); i++)
+        if (is_too_old(json_array_get(replies, i)))
+            return refuse(change,
+                          "Brick %s:%s still runs an earlier version of Mortar. Restart it before "
+                          "changing the bricks of the volume",
+                          volume->bricks[i].host, volume->bricks[i].path);
+    return replies ? 0 : -ENOMEM;
+}
+
+int topology_change_prepare(struct change *change)
+{
+    AUTO(config) config = pool_get(change->glusterd->pool);
+    const struct volume *before = config_volume(config, change->name);
+    const struct volume *after = config_volume(change->next, change->name);
+
+    /* A volume that was never started has no clients. */
+    if (!before || !after || after != change->volume || before->status == VOLUME_CREATED ||
+        volume_topology_equal(before, after))
+        return 0;
+    int ret = check_servers(change);
+    if (ret == 0)
+        ret = check_bricks(change, before);
+    return ret < 0 ? ret : volume_topology_raise(change->volume);
+}

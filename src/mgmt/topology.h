@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A volume's topology epoch: the number of changes to its bricks and replica count since it was
+ * first started. The volfiles of clients and bricks carry it, and bricks refuse older clients. */
+#pragma once
+
+#include "mgmt/config.h"
+
+int64_t volume_topology_epoch(const struct volume *volume) nowait;
+must_check int volume_topology_raise(struct volume *volume) nowait;
+bool volume_topology_equal(const struct volume *a, const struct volume *b) nowait;
