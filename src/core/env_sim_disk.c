@@ -712,6 +712,7 @@ int sim_disk_new(const char *directory, const char *attic, struct sim_disk **ret
         free(disk);
         return ret;
     }
+    sim_fd_closed(disk->attic_fd); /* it must outlive the host that had this number before */
     disk->root_bytes = strlen(disk->root);
     disk->dev = stat.st_dev;
     TAILQ_INIT(&disk->steps);

@@ -95,6 +95,7 @@ static void (*current_story)(void);
 
 static bool is_prepared;
 static uint64_t *digest; /* shared with the seeds' processes */
+static uint64_t *used_bricks; /* shared too: a bit for each disk that the seed opened */
 
 uint64_t seed_digest(void)
 {
@@ -199,6 +200,8 @@ static void clear_numbered_bricks(void)
 {
     char names[4096];
     for (unsigned i = 0; i < numbered_count; i++) {
+        if (!(*used_bricks >> i & 1))
+            continue;
         ssize_t bytes = listxattr(numbered[i], names, sizeof(names));
         for (const char *name = names; name < names + bytes; name += strlen(name) + 1)
             if (strncmp(name, "trusted.afr.", 12) == 0)
@@ -211,7 +214,7 @@ int seed_run(uint64_t seed, void (*story)(void))
 {
     int status = 0;
     current_story = story;
-    *digest = 0;
+    *digest = *used_bricks = 0;
     fflush(stdout);
     pid_t pid = fork();
     if (pid == 0)
@@ -277,7 +280,9 @@ void world_open(void)
         files.rlim_cur = files.rlim_max;
         setrlimit(RLIMIT_NOFILE, &files);
     }
-    digest = mmap(NULL, sizeof(*digest), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    digest = mmap(NULL, 2 * sizeof(*digest), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1,
+                  0);
+    used_bricks = digest + 1;
     clear_left_overs();
     snprintf(scratch, sizeof(scratch), SCRATCH "XXXXXX");
     if (digest == MAP_FAILED || !mkdtemp(scratch) ||
@@ -486,6 +491,7 @@ const char *world_brick_directory(unsigned index)
 void world_open_disk(unsigned index, unsigned host)
 {
     char own_attic[2 * PATH_BYTES];
+    *used_bricks |= 1u << index;
     snprintf(own_attic, sizeof(own_attic), "%s/%u", attic, index);
     if (mkdir(own_attic, 0700) < 0 || sim_disk_open(host, numbered[index], own_attic) < 0)
         wrong("no simulated disk: %s", strerror(errno));

@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "admin.h"
+
+#include "disks.h"
+#include "fop/rebalance_state.h"
+#include "mgmt/glusterd.h"
+#include "mgmt/task.h"
+#include "rpc/command.h"
+
+static bool run(json_t *request)
+{
+    if (world_is_loud) {
+        AUTO_FREE char *text = json_dumps(request, 0);
+        tell("ADMIN: %s", text);
+    }
+    json_auto_t *reply = pool_command(request);
+    tell("ADMIN: %s", command_text(reply, "message", "success"));
+    return command_number(reply, "ret", -1) == 0;
+}
+
+unsigned admin_set_count(void)
+{
+    return pool_volume()->brick_count / pool_volume()->replica;
+}
+
+unsigned admin_server(unsigned brick)
+{
+    assert(brick < pool_volume()->brick_count);
+    return server_of_brick(&pool_volume()->bricks[brick]);
+}
+
+/* Puts empty disks into servers that are not in use. NULL: there are too few. */
+static json_t *new_bricks(unsigned count)
+{
+    json_t *names = json_array();
+
+    for (unsigned host = FIRST_SERVER; host < MANAGER && json_array_size(names) < count; host++) {
+        if (server_has_volume_brick(host) || server_runs_brick(host) || !server_is_current(host))
+            continue;
+        disk_replace(host);
+        json_array_append_new(names, server_brick_name(host));
+    }
+    return json_array_size(names) == count ? names : NULL;
+}
+
+void admin_create(struct shape shape, const char *const *options)
+{
+    json_t *pairs = json_array();
+
+    for (; *options; options += 2)
+        json_array_append_new(pairs, json_pack("[s, s]", options[0], options[1]));
+    if (!run(json_pack("{s:s, s:i, s:i, s:o, s:b}", "command", "volume-create", "replica",
+                       shape.replica, "arbiter", shape.arbiter, "bricks",
+                       new_bricks(shape.sets * shape.replica), "force", true)) ||
+        !run(json_pack("{s:s, s:o}", "command", "volume-set", "pairs", pairs)) ||
+        !run(json_pack("{s:s}", "command", "volume-start")))
+        wrong("cannot create the volume");
+}
+
+/* --- bricks ----------------------------------------------------------------------------------- */
+
+/* "force" also lets the command go ahead while bricks are down. */
+static bool add_bricks(unsigned count, unsigned replica, unsigned arbiter)
+{
+    json_t *names = new_bricks(count);
+
+    return names &&
+           run(json_pack("{s:s, s:i, s:i, s:o, s:b}", "command", "volume-add-brick", "replica",
+                         replica, "arbiter", arbiter, "bricks", names, "force", true));
+}
+
+bool admin_add_set(void)
+{
+    return add_bricks(pool_volume()->replica, 0, 0);
+}
+
+bool admin_raise_replica(unsigned replica, unsigned arbiter)
+{
+    return add_bricks((replica - pool_volume()->replica) * admin_set_count(), replica, arbiter);
+}
+
+bool admin_lower_replica(unsigned positions)
+{
+    const struct volume *volume = pool_volume();
+    json_t *names = json_array();
+
+    for (unsigned i = 0; i < volume->brick_count; i++)
+        if (positions >> i % volume->replica & 1)
+            json_array_append_new(names, server_brick_name(admin_server(i)));
+    return run(json_pack("{s:s, s:i, s:o, s:s}", "command", "volume-remove-brick", "replica",
+                         (int)volume->replica - __builtin_popcount(positions), "bricks", names,
+                         "verb", "force"));
+}
+
+bool admin_replace_brick(unsigned brick)
+{
+    json_auto_t *names = new_bricks(1);
+
+    return names && run(json_pack("{s:s, s:o, s:O, s:b}", "command", "volume-replace-brick",
+                                  "brick", server_brick_name(admin_server(brick)), "new-brick",
+                                  json_array_get(names, 0), "force", true));
+}
+
+bool admin_reset_brick(unsigned brick, const char *verb)
+{
+    json_auto_t *name = server_brick_name(admin_server(brick));
+
+    return run(json_pack("{s:s, s:O, s:O, s:s, s:b}", "command", "volume-reset-brick", "brick",
+                         name, "new-brick", name, "verb", verb, "force", true));
+}
+
+bool admin_start_force(void)
+{
+    return run(json_pack("{s:s, s:b}", "command", "volume-start", "force", true));
+}
+
+bool admin_remove_set(unsigned set, const char *verb)
+{
+    unsigned replica = pool_volume()->replica;
+    json_t *names = json_array();
+
+    for (unsigned i = 0; i < replica; i++)
+        json_array_append_new(names, server_brick_name(admin_server(set * replica + i)));
+    return run(json_pack("{s:s, s:o, s:s}", "command", "volume-remove-brick", "bricks", names,
+                         "verb", verb));
+}
+
+/* --- tasks ------------------------------------------------------------------------------------ */
+
+bool admin_rebalance(const char *verb)
+{
+    return run(json_pack("{s:s, s:[s, s, s]}", "command", "volume-rebalance", "words", VOLUME, verb,
+                         strcmp(verb, "start") == 0 ? "force" : "start"));
+}
+
+static bool await(bool (*is_over)(void), unsigned limit_s)
+{
+    uint64_t until_ns = env_now_ns() + limit_s * NS_PER_S;
+
+    for (uint64_t pause_ms = 500; !is_over(); pause_ms = MIN(pause_ms * 3 / 2, 10000)) {
+        if (env_now_ns() > until_ns)
+            return false;
+        sleep_ms(pause_ms);
+    }
+    return true;
+}
+
+static bool task_is_over(void)
+{
+    const struct paths paths = { .work_dir = (char *)(uintptr_t)disk_work_path(MANAGER) };
+
+    return task_service_is_finished(&paths, pool_volume());
+}
+
+bool admin_await_task(unsigned limit_s)
+{
+    return await(task_is_over, limit_s);
+}
+
+static json_t *heal_request(const char *verb)
+{
+    return json_pack("{s:s, s:[s, s]}", "command", "volume-heal", "words", VOLUME, verb);
+}
+
+bool admin_heal_full(void)
+{
+    return run(heal_request("full"));
+}
+
+bool admin_sees_healed(void)
+{
+    if (pool_volume()->replica == 1)
+        return true;
+    json_auto_t *reply = pool_command(heal_request("info"));
+    const json_t *bricks = json_object_get(reply, "bricks");
+    bool is_healed = bricks != NULL;
+
+    for (size_t i = 0; i < json_array_size(bricks); i++) {
+        const json_t *brick = json_array_get(bricks, i);
+        if (command_number(brick, "error", 0) == 0 &&
+            json_array_size(json_object_get(brick, "entries")) == 0)
+            continue;
+        is_healed = false;
+        AUTO_FREE char *text = world_is_loud ? json_dumps(brick, 0) : NULL;
+        tell("ADMIN: heal info: %s", text);
+    }
+    return is_healed;
+}
+
+bool admin_await_heal(unsigned limit_s)
+{
+    return await(admin_sees_healed, limit_s);
+}

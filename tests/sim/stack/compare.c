@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "compare.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <sys/xattr.h>
+#include <xxhash.h>
+
+#include "disks.h"
+#include "servers.h"
+
+enum {
+    PATH_BYTES = 512
+};
+
+struct set {
+    const struct brick *bricks;
+    unsigned count, data_count;
+};
+
+struct copy {
+    struct stat stat;
+    gfid_t gfid;
+    uint64_t hash;
+};
+
+static void check_unmarked(unsigned host, const char *path, int fd, const char *mark)
+{
+    uint32_t counts[3] = { 0 };
+    char key[128];
+
+    snprintf(key, sizeof(key), "trusted.afr.%s", mark);
+    if (fgetxattr(fd, key, counts, sizeof(counts)) > 0 && (counts[0] | counts[1] | counts[2]))
+        wrong("marks remain: %s/ on host %u has %s %u/%u/%u", path, host, key, be32toh(counts[0]),
+              be32toh(counts[1]), be32toh(counts[2]));
+}
+
+/* Holes and zeros count the same. */
+static uint64_t hash_data(int fd)
+{
+    static const char zeros[4096];
+    static char page[sizeof(zeros)];
+    uint64_t hash = 0;
+
+    for (off_t at = 0; (at = lseek(fd, at, SEEK_DATA)) >= 0; at += sizeof(page)) {
+        ssize_t bytes = pread(fd, page, sizeof(page), at);
+        if (bytes > 0 && memcmp(page, zeros, (size_t)bytes) != 0)
+            hash = XXH64(page, (size_t)bytes, hash + (uint64_t)at);
+    }
+    return hash;
+}
+
+static struct copy copy_read(const struct set *set, unsigned index, const char *path)
+{
+    unsigned host = server_of_brick(&set->bricks[index]);
+    struct copy copy = { 0 };
+    char whole[2 * PATH_BYTES];
+
+    snprintf(whole, sizeof(whole), "%s%s", disk_path(host), path);
+    AUTO_FD fd = open(whole, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &copy.stat) < 0)
+        wrong("replicas differ: %s is missing on host %u", path, host);
+    if (fgetxattr(fd, "trusted.gfid", &copy.gfid, sizeof(copy.gfid)) < 0)
+        wrong("replicas differ: %s has no gfid on host %u", path, host);
+    check_unmarked(host, path, fd, "dirty");
+    for (unsigned i = 0; i < set->count; i++)
+        check_unmarked(host, path, fd, set->bricks[i].id);
+    if (S_ISREG(copy.stat.st_mode))
+        copy.hash = hash_data(fd);
+    return copy;
+}
+
+/* Returns whether it is a directory. */
+static bool compare_copies(const struct set *set, const char *path)
+{
+    struct copy first = copy_read(set, 0, path);
+
+    for (unsigned i = 1; i < set->count; i++) {
+        struct copy other = copy_read(set, i, path);
+        const char *what = NULL;
+        if (!gfid_equal(&first.gfid, &other.gfid))
+            what = "gfid";
+        else if (first.stat.st_mode != other.stat.st_mode || first.stat.st_uid != other.stat.st_uid)
+            what = "mode or owner";
+        else if (i < set->data_count && S_ISREG(first.stat.st_mode) &&
+                 (first.stat.st_size != other.stat.st_size || first.hash != other.hash))
+            what = "data";
+        if (what)
+            wrong("replicas differ: the %s of %s/ on hosts %u and %u", what, path,
+                  server_of_brick(&set->bricks[0]), server_of_brick(&set->bricks[i]));
+    }
+    return S_ISDIR(first.stat.st_mode);
+}
+
+static void compare_tree(const struct set *set, const char *path)
+{
+    char whole[2 * PATH_BYTES], child[PATH_BYTES];
+
+    for (unsigned i = 0; i < set->count; i++) {
+        snprintf(whole, sizeof(whole), "%s%s", disk_path(server_of_brick(&set->bricks[i])), path);
+        DIR *dir = opendir(whole);
+        assert(dir);
+        for (const struct dirent *entry; (entry = readdir(dir));) {
+            const char *name = entry->d_name;
+            if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strstr(name, ".glusterfs"))
+                continue;
+            assert(snprintf(child, sizeof(child), "%s/%s", path, name) < PATH_BYTES);
+            if (i > 0)
+                copy_read(set, 0, child);
+            else if (compare_copies(set, child))
+                compare_tree(set, child);
+        }
+        closedir(dir);
+    }
+}
+
+void replicas_compare(void)
+{
+    const struct volume *volume = pool_volume();
+
+    for (unsigned i = 0; volume->replica > 1 && i < volume->brick_count; i += volume->replica) {
+        const struct set set = { &volume->bricks[i], volume->replica,
+                                 volume->replica - volume->arbiter };
+        compare_copies(&set, "");
+        compare_tree(&set, "");
+    }
+}

@@ -1,0 +1,6 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Compares the bricks' directories directly, without any translator. */
+#pragma once
+
+/* Fails the seed unless the bricks of each replica set are identical and carry no marks. */
+void replicas_compare(void);

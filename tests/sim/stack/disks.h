@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The servers' disks, and what an administrator or an accident does to them directly. */
+#pragma once
+
+#include "hosts.h"
+
+/* Once for each process, instead of world_open. */
+void disks_open(void);
+/* First in each seed. */
+void disks_begin(void);
+const char *disk_path(unsigned host);
+/* The working directory of the server's glusterd. */
+const char *disk_work_path(unsigned host);
+
+/* Puts in an empty disk. The brick must not be running. */
+void disk_replace(unsigned host);
+/* Takes a consistent copy with all xattrs and hard links, as from a snapshot. */
+void disk_back_up(unsigned host);
+/* Replaces the contents by the last backup. The brick must not be running. */
+void disk_restore(unsigned host);
+/* Deletes a tree below the brick's root, as rm -r does. */
+void disk_remove(unsigned host, const char *path);

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Crashes, power cuts and network failures. */
+#pragma once
+
+#include "hosts.h"
+
+/* Starts a random fault in the background. It repairs itself after some seconds. */
+void fault_start(uint64_t delay_ns);
+bool faults_are_over(void);
+
+/* For scenarios. server_boot and host_plug end them. */
+void fault_crash(unsigned host, bool is_power_loss);

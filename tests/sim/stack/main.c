@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The whole stack under faults and administration: shard, distribute, replicate, the caches,
+ * write-behind, heal, rebalance and glusterd's commands. docs/testing.md describes the checks.
+ *
+ *     sim-stack FIRST COUNT             runs random seeds
+ *     sim-stack SEED                    runs one and prints every step
+ *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or "scenarios" for all of them
+ *     sim-stack SCENARIO SEED           runs it once and prints every step */
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "disks.h"
+#include "faults.h"
+#include "plugins.h"
+#include "scenarios.h"
+#include "upkeep.h"
+#include "verify.h"
+#include "workload.h"
+
+enum {
+    RUN_LIMIT_S = 1500
+};
+
+static unsigned faults_left, fault_odds;
+
+/* Faults begin with operations and commits, so that many strike in the middle of something. */
+static void maybe_start_fault(void)
+{
+    if (faults_left == 0 || chance(fault_odds))
+        return;
+    faults_left--;
+    fault_start(0);
+}
+
+static void on_commit(void)
+{
+    clients_notify();
+    if (faults_left > 0 && chance(3) == 0) {
+        faults_left--;
+        fault_start(chance(2) ? 0 : chance(6000) * NS_PER_MS);
+    }
+}
+
+static void await_quiet(void)
+{
+    while (!upkeep_is_over() || !faults_are_over()) {
+        if (env_now_ns() > RUN_LIMIT_S * NS_PER_S)
+            wrong("unavailable: a command hangs");
+        sleep_ms(250);
+    }
+}
+
+static void random_run(void)
+{
+    static const struct shape shapes[] = {
+        { 1, 3, 0 }, { 1, 3, 0 }, { 1, 3, 0 }, { 1, 3, 0 }, { 1, 3, 1 },
+        { 2, 3, 0 }, { 1, 2, 0 }, { 1, 1, 0 }, { 1, 1, 0 }, { 2, 1, 0 },
+    };
+    bool is_long = chance(10) == 0; /* most seeds are short, to be cheap */
+
+    client_count = is_long ? 3 : 2;
+    plugins_choose();
+    run_begin(shapes[chance(ARRAY_SIZE(shapes))], chance(8) == 0);
+    workload_prepare();
+    faults_left = 1 + chance(is_long ? 8 : 4);
+    fault_odds = is_long ? 6 : 3;
+    pool_changed = on_commit;
+    upkeep_start(chance(is_long ? 5 : 3));
+    workload_start(is_long ? 8 : 3, maybe_start_fault);
+    sleep_ms(1000);
+    await_quiet();
+    workload_stop();
+    faults_left = 0;
+    await_quiet();
+    if (chance(20) == 0) {
+        run_settle();
+        upkeep_lose_directory();
+    }
+    run_verify();
+}
+
+static unsigned runs, failures;
+
+static void run_seeds(const struct scenario *scenario, uint64_t first, uint64_t count)
+{
+    for (uint64_t seed = first; seed < first + count; seed++, runs++) {
+        if (seed_run(seed, scenario->run) == 0)
+            continue;
+        failures++;
+        if (scenario->name)
+            printf("... in the scenario %s\n", scenario->name);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    const char *name = argc > 1 && !isdigit((unsigned char)argv[1][0]) ? argv[1] : NULL;
+    int at = name ? 2 : 1;
+    uint64_t first = argc > at ? strtoull(argv[at], NULL, 10) : 1;
+    uint64_t count = argc > at + 1 ? strtoull(argv[at + 1], NULL, 10) : 1;
+
+    disks_open();
+    world_is_loud = argc == at + 1;
+    if (!name)
+        run_seeds(&(struct scenario){ .run = random_run }, first, count);
+    for (const struct scenario *scenario = scenarios; name && scenario->name; scenario++)
+        if (strcmp(name, "scenarios") == 0 || strcmp(name, scenario->name) == 0)
+            run_seeds(scenario, first, count);
+    world_close();
+    printf("%u passed, %u failed\n", runs - failures, failures);
+    return failures || !runs ? 1 : 0;
+}

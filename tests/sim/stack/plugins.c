@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "plugins.h"
+
+#include "files.h"
+
+enum {
+    OPTIONS_MAX = 64
+};
+
+static void shard_begin(void)
+{
+    cell_distance = 2 << 20; /* two cells in each shard */
+}
+
+static const struct plugin plugins[] = {
+    {
+        .name = "shard",
+        .one_in = 5,
+        .options = { "features.shard", "on", "features.shard-block-size", "4MB" },
+        .begin = shard_begin,
+    },
+    { .name = "write-through", .one_in = 4, .options = { "performance.write-behind", "off" } },
+    { .name = "io-cache", .one_in = 8, .options = { "performance.io-cache", "on" } },
+};
+
+static bool is_enabled[ARRAY_SIZE(plugins)];
+
+void plugins_choose(void)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(plugins); i++)
+        is_enabled[i] = chance(plugins[i].one_in) == 0;
+}
+
+void plugins_enable(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(plugins); i++)
+        is_enabled[i] |= strcmp(plugins[i].name, name) == 0;
+}
+
+const char *const *plugins_begin(void)
+{
+    /* The real disk's free space must not steer a seed, and replica 2 is safe only with a quorum. */
+    static const char *options[OPTIONS_MAX] = {
+        "cluster.min-free-disk",
+        "0%",
+        "cluster.min-free-inodes",
+        "0%",
+        "cluster.weighted-rebalance",
+        "off",
+        "storage.health-check-interval",
+        "0",
+        "storage.reserve",
+        "0",
+        "cluster.quorum-type",
+        "auto",
+    };
+    size_t count = 0;
+
+    while (options[count])
+        count++;
+    for (size_t i = 0; i < ARRAY_SIZE(plugins); i++) {
+        for (const char *const *word = plugins[i].options; is_enabled[i] && *word; word++)
+            options[count++] = *word;
+        if (is_enabled[i] && plugins[i].begin)
+            plugins[i].begin();
+    }
+    assert(count < OPTIONS_MAX);
+    return options;
+}
+
+/* A random plugin if it is enabled, and otherwise one without hooks. */
+static const struct plugin *any_plugin(void)
+{
+    static const struct plugin none;
+    unsigned i = chance(ARRAY_SIZE(plugins));
+
+    return is_enabled[i] ? &plugins[i] : &none;
+}
+
+bool plugins_operate(struct app *app)
+{
+    const struct plugin *plugin = any_plugin();
+
+    if (plugin->operate)
+        plugin->operate(app);
+    return plugin->operate;
+}
+
+bool plugins_administer(void)
+{
+    const struct plugin *plugin = any_plugin();
+
+    return plugin->administer && plugin->administer();
+}
+
+void plugins_verify(struct app *app)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(plugins); i++)
+        if (is_enabled[i] && plugins[i].verify)
+            plugins[i].verify(app);
+}

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "program.h"
+
+#include <stdlib.h>
+
+#include "mgmt/volgen.h"
+#include "rpc/command.h"
+
+void program_override(struct program *program, const char *glob, const char *key, const char *value)
+{
+    assert(program->override_count < PROGRAM_OVERRIDES_MAX);
+    program->overrides[program->override_count++] = (struct graph_override){ glob, key, value };
+}
+
+static struct graph_config config_of(const struct program *program)
+{
+    return (struct graph_config){ .id = (int)program->host,
+                                  .overrides = program->overrides,
+                                  .override_count = program->override_count };
+}
+
+/* NULL: glusterd has no such volfile. */
+static char *fetch(const struct program *program)
+{
+    char *text = NULL;
+
+    env_sleep(chance(NS_PER_MS));
+    int ret = volgen_by_id(*program->config, program->volfile_id, program->kind != NULL, &text);
+    return ret < 0 ? NULL : text;
+}
+
+static struct volfile *parse(const char *text)
+{
+    char error[VOLFILE_ERROR_SIZE];
+    struct volfile *volfile = NULL;
+
+    if (volfile_parse(text, strlen(text), error, &volfile) < 0)
+        wrong("volfile: %s", error);
+    return volfile;
+}
+
+static int renew(void *arg)
+{
+    struct program *program = arg;
+    AUTO_FREE char *text = program->outages ? NULL : fetch(program);
+    if (!text || strcmp(text, program->text) == 0)
+        return 0;
+
+    const struct graph_config config = config_of(program);
+    AUTO(volfile) volfile = parse(text);
+    FLOCK(&program->work);
+    int ret = graph_edit(program->graph, volfile, &config);
+    tell("a new volfile: %s", strerror(-ret));
+    if (ret < 0)
+        return ret;
+    free(program->text);
+    program->text = TAKE(text);
+    return 0;
+}
+
+static void refresh(void *arg)
+{
+    struct program *program = arg;
+
+    follow_changed(&program->follow);
+}
+
+static void program_main(void *arg)
+{
+    struct program *program = arg;
+    const struct graph_config config = config_of(program);
+    struct graph *graph = NULL;
+
+    program->text = fetch(program);
+    program->has_failed = !program->text;
+    if (program->has_failed)
+        return;
+    AUTO(volfile) volfile = parse(program->text);
+    must(graph_new(volfile, &config, &graph), "build a graph");
+    graph->client_kind = program->kind;
+#if __has_include("graph/topology.h")
+    graph->topology.refresh = refresh;
+    graph->topology.refresh_arg = program;
+#endif
+    program->has_failed = graph_init(graph) < 0 || graph_start(graph) < 0;
+    tell("%s %s", program->volfile_id, program->has_failed ? "does not start" : "runs");
+    if (program->has_failed)
+        return;
+    program->graph = graph;
+    follow_begin(&program->follow);
+}
+
+void program_start(struct program *program)
+{
+    program->life = host_life(program->host);
+    assert(program->life);
+    program->graph = NULL;
+    program->has_failed = false;
+    fmutex_init(&program->work);
+    follow_init(&program->follow, "follow", renew, program);
+    must(sim_start(program->host, "program", program_main, program), "start a program");
+}
+
+bool program_exists(const struct program *program)
+{
+    return program->life && program->life == host_life(program->host);
+}
+
+struct graph *program_graph(const struct program *program)
+{
+    return program_exists(program) ? program->graph : NULL;
+}
+
+struct graph *program_await(const struct program *program)
+{
+    while (program_exists(program) && !program->graph && !program->has_failed)
+        sleep_ms(2);
+    return program_graph(program);
+}
+
+void program_notify(void *arg)
+{
+    struct program *program = arg;
+
+    if (program_exists(program))
+        must(sim_start(program->host, "notify", refresh, program), "start a fiber");
+}
+
+/* --- the control socket ----------------------------------------------------------------------- */
+
+struct question {
+    struct program *program;
+    json_t *request, *reply;
+};
+
+static void answer(void *arg)
+{
+    struct question *question = arg;
+    struct program *program = question->program;
+    const char *command = command_text(question->request, "command", "");
+    json_t *reply = command_ok();
+    int ret = 0;
+
+    if (strcmp(command, "ask") == 0)
+        command = command_text(question->request, "what", "");
+    else if (strcmp(command, "status") == 0)
+        command = command_text(question->request, "view", "ping");
+    if (strcmp(command, "refresh") == 0) {
+        ret = follow_refresh(&program->follow, env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S);
+    } else if (strcmp(command, "ping") != 0) {
+        FLOCK(&program->work);
+        ret = graph_ask(program->graph, command, question->request, reply);
+    }
+    question->reply = ret < 0 ? command_error(-1, -ret, "%s: %s", command, strerror(-ret)) : reply;
+}
+
+int program_ask(struct program *program, const json_t *request, json_t **ret_reply)
+{
+    if (!program_await(program))
+        return -ENOTCONN;
+    struct question *question = malloc(sizeof(*question)); /* outlives a caller that crashes */
+    assert(question);
+    *question = (struct question){ program, json_deep_copy(request), NULL };
+    if (!host_call(program->host, answer, question))
+        return -ENOTCONN;
+    *ret_reply = question->reply;
+    return 0;
+}

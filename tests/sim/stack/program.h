@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A process on a simulated host: a brick, a mount, a heal daemon or a rebalance. It runs the
+ * volfile that glusterd generates for it, and follows changes through volume/follow.h. */
+#pragma once
+
+#include "hosts.h"
+#include "mgmt/config.h"
+#include "volume/follow.h"
+
+enum {
+    PROGRAM_OVERRIDES_MAX = 4
+};
+
+struct program {
+    unsigned host;
+    const char *kind; /* as --process-name; NULL: a mount */
+    char volfile_id[256];
+    struct config *const *config; /* of the glusterd from which it fetches */
+    struct graph_override overrides[PROGRAM_OVERRIDES_MAX];
+    unsigned override_count;
+    unsigned outages; /* above 0: it cannot reach its glusterd */
+
+    unsigned life; /* of the host, when it was started */
+    struct graph *graph;
+    bool has_failed;
+    char *text;
+    struct follow follow;
+    struct fmutex work; /* keeps edits and requests apart */
+};
+
+void program_override(struct program *program, const char *glob, const char *key,
+                      const char *value);
+/* Starts it on its host, which must be up. Does not wait. */
+void program_start(struct program *program);
+bool program_exists(const struct program *program);
+/* NULL until it serves. */
+struct graph *program_graph(const struct program *program);
+/* Waits while it is starting. */
+struct graph *program_await(const struct program *program);
+/* Tells it that its volfile may have changed. */
+void program_notify(void *program);
+/* A request to its control socket. -ENOTCONN: it is not running. */
+must_check int program_ask(struct program *program, const json_t *request, json_t **ret_reply);

@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "scenarios.h"
+
+#include "disks.h"
+#include "faults.h"
+#include "files.h"
+#include "names.h"
+#include "verify.h"
+
+enum {
+    NAME_A,
+    NAME_B,
+    NAME_C,
+    NAME_D,
+    NAME_P
+};
+
+static const struct shape one_brick = { 1, 1, 0 }, two_bricks = { 2, 1, 0 },
+                          replica_3 = { 1, 3, 0 };
+static struct app first, second;
+
+static void begin(struct shape shape)
+{
+    run_begin(shape, world_seed % 2);
+    first = app_new(&clients[0]);
+    second = app_new(&clients[1]);
+}
+
+static unsigned make_file(unsigned dir, unsigned name, unsigned cell)
+{
+    struct file *file = file_create(&first, dir, name);
+
+    if (!file)
+        wrong("unavailable: cannot create a file");
+    must(file_write(file, cell), "write");
+    must(file_sync(file), "sync");
+    must(file_close(file), "close");
+    must(directory_sync(&first, dir), "sync a directory");
+    return file->object;
+}
+
+static unsigned make_directory(unsigned dir)
+{
+    int made = must(name_create(&first, dir, NAME_P, NULL), "make a directory");
+
+    must(directory_sync(&first, dir), "sync a directory");
+    return (unsigned)made;
+}
+
+static struct file *open_file(struct app *app, unsigned object)
+{
+    struct file *file = file_open(app, object);
+
+    if (!file)
+        wrong("unavailable: cannot open #%u", object);
+    return file;
+}
+
+static void demand(bool has_succeeded, const char *command)
+{
+    if (!has_succeeded)
+        wrong("unavailable: %s fails", command);
+}
+
+static void crash_brick(unsigned brick)
+{
+    fault_crash(admin_server(brick), false);
+    sleep_ms(1000);
+}
+
+static void boot_brick(unsigned brick)
+{
+    server_boot(admin_server(brick));
+    sleep_ms(5000);
+}
+
+/* --- the scenarios ---------------------------------------------------------------------------- */
+
+static void empty_bricks_do_not_outvote_the_full_one(void)
+{
+    begin(one_brick);
+    make_file(make_directory(ROOT), NAME_A, 0);
+    fault_crash(HEALER, false); /* as if the copy took long */
+    demand(admin_raise_replica(3, 0), "add-brick");
+    sleep_ms(2000);
+    host_unplug(admin_server(0));
+    sleep_ms(6000);
+    file_close(file_create(&first, ROOT, NAME_A));
+    sleep_ms(6000);
+    host_plug(admin_server(0));
+    server_boot(HEALER);
+    run_verify();
+}
+
+static void a_lost_lock_writes_nothing(void)
+{
+    begin(replica_3);
+    unsigned object = make_file(ROOT, NAME_A, 0);
+    sleep_ms(2000);
+    crash_brick(2);
+    struct file *loser = open_file(&first, object);
+    disturbance_begin();
+    must(file_lock(loser), "lock");
+    host_unplug(FIRST_CLIENT);
+    boot_brick(2);
+    struct file *winner = open_file(&second, object);
+    for (unsigned tries = 0; file_lock(winner) < 0; tries++, sleep_ms(1000))
+        demand(tries < 60, "taking a silent client's lock");
+    must(file_write(winner, 0), "write");
+    must(file_sync(winner), "sync");
+    run_settle();
+    host_plug(FIRST_CLIENT);
+    sleep_ms(15000);
+    file_write(loser, 0);
+    file_sync(loser);
+    run_verify();
+}
+
+static void fsync_covers_what_a_dead_client_wrote(void)
+{
+    begin(replica_3);
+    unsigned object = make_file(ROOT, NAME_A, 3);
+    sleep_ms(3000);
+    struct file *file = open_file(&first, object);
+    must(file_truncate(file, 0), "truncate");
+    must(file_write(file, 0), "write");
+    must(file_close(file), "close");
+    fault_crash(FIRST_CLIENT, true);
+    fault_crash(admin_server(2), true);
+    sleep_ms(7000);
+    file = open_file(&second, object);
+    must(file_read(file, 0), "read");
+    must(file_sync(file), "sync");
+    must(file_close(file), "close");
+    boot_brick(2);
+    run_verify();
+}
+
+static void a_client_that_missed_a_rebalance_loses_nothing(void)
+{
+    begin(replica_3);
+    unsigned dir = make_directory(ROOT);
+    for (unsigned name = 0; name < FILE_NAMES; name++)
+        make_file(name % 2 ? dir : ROOT, name, 0);
+    host_unplug(FIRST_CLIENT + 1);
+    client_lose_glusterd(&clients[1]);
+    demand(admin_add_set() && admin_rebalance("start") && admin_await_task(60), "the rebalance");
+    host_plug(FIRST_CLIENT + 1);
+    client_await_bricks(&clients[1]);
+    run_later(10 * NS_PER_S, client_regain_glusterd, &clients[1]);
+    for (unsigned name = 0; name < FILE_NAMES; name++) {
+        int object = must(name_lookup(&second, name % 2 ? dir : ROOT, name), "look up");
+        struct file *file = open_file(&second, (unsigned)object);
+        must(file_write(file, 1), "write");
+        must(file_sync(file), "sync");
+        must(file_close(file), "close");
+    }
+    run_verify();
+}
+
+static void a_failed_rmdir_removes_nothing(void)
+{
+    begin(replica_3);
+    unsigned parent = make_directory(ROOT), dir = make_directory(parent);
+    sleep_ms(2000);
+    crash_brick(0);
+    make_file(parent, NAME_A, 0);
+    crash_brick(1);
+    boot_brick(0);
+    make_file(dir, NAME_A, 0);
+    crash_brick(2);
+    boot_brick(1);
+    name_remove(&first, parent, NAME_P);
+    boot_brick(2);
+    run_verify();
+}
+
+static void renamed_files_survive_a_power_cut(void)
+{
+    begin(two_bricks);
+    unsigned dirs[] = { ROOT, make_directory(ROOT) };
+    for (unsigned i = 0; i < 4; i++)
+        make_file(dirs[i / 2], i % 2, 0);
+    for (unsigned i = 0; i < 4; i++)
+        must(name_rename(&first, dirs[i / 2], i % 2, dirs[i / 2], 2 + i % 2), "rename");
+    for (unsigned brick = 0; brick < 2; brick++)
+        fault_crash(admin_server(brick), true);
+    for (unsigned brick = 0; brick < 2; brick++)
+        server_boot(admin_server(brick));
+    run_verify();
+}
+
+static void a_restored_brick_is_no_source(void)
+{
+    begin(replica_3);
+    unsigned dir = make_directory(ROOT), object = make_file(dir, NAME_A, 3);
+    make_file(dir, NAME_B, 0);
+    sleep_ms(3000);
+    disk_back_up(admin_server(0));
+    struct file *file = open_file(&first, object);
+    must(file_truncate(file, 0), "truncate");
+    must(file_write(file, 0), "write");
+    must(file_sync(file), "sync");
+    must(file_close(file), "close");
+    must(name_remove(&first, dir, NAME_B), "remove");
+    make_file(dir, NAME_C, 0);
+    sleep_ms(3000);
+    demand(admin_reset_brick(0, "start"), "reset-brick start");
+    sleep_ms(2000);
+    disk_restore(admin_server(0));
+    demand(admin_reset_brick(0, "commit"), "reset-brick commit");
+    run_settle();
+    demand(admin_heal_full(), "heal full");
+    sleep_ms(8000);
+    run_verify();
+}
+
+static void heal_full_restores_a_lost_directory(void)
+{
+    begin(replica_3);
+    make_file(make_directory(make_directory(ROOT)), NAME_A, 0);
+    run_settle();
+    disk_remove(admin_server(world_seed % 3), "p/p");
+    demand(admin_heal_full(), "heal full");
+    sleep_ms(8000);
+    run_verify();
+}
+
+static void a_lock_survives_going_from_one_replica_to_three(void)
+{
+    begin(one_brick);
+    unsigned object = make_file(ROOT, NAME_A, 0);
+    struct file *holder = open_file(&first, object);
+    must(file_lock(holder), "lock");
+    demand(admin_raise_replica(3, 0), "add-brick");
+    run_settle();
+    sleep_ms(6000);
+    demand(admin_reset_brick(0, "start"), "reset-brick start");
+    sleep_ms(3000);
+    demand(file_lock(open_file(&second, object)) == -EAGAIN, "refusing a second lock");
+    demand(admin_reset_brick(0, "commit"), "reset-brick commit");
+    run_verify();
+}
+
+const struct scenario scenarios[] = {
+    { "one-to-three-outage", empty_bricks_do_not_outvote_the_full_one },
+    { "lost-lock-writes", a_lost_lock_writes_nothing },
+    { "fsync-after-failover", fsync_covers_what_a_dead_client_wrote },
+    { "cut-client-rebalance", a_client_that_missed_a_rebalance_loses_nothing },
+    { "failed-rmdir", a_failed_rmdir_removes_nothing },
+    { "rename-power-cut", renamed_files_survive_a_power_cut },
+    { "restored-brick", a_restored_brick_is_no_source },
+    { "lost-directory", heal_full_restores_a_lost_directory },
+    { "one-to-three-locks", a_lock_survives_going_from_one_replica_to_three },
+    { 0 },
+};

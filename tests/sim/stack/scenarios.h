@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Directed scenarios: short stories that once lost data or broke a lock. They use the same checker
+ * as the random seeds. */
+#pragma once
+
+struct scenario {
+    const char *name; /* NULL ends the table */
+    void (*run)(void);
+};
+
+extern const struct scenario scenarios[];

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "upkeep.h"
+
+#include "admin.h"
+#include "disks.h"
+#include "plugins.h"
+
+enum {
+    SETS_MAX = 3,
+    PATIENCE_S = 600
+};
+
+static unsigned jobs_left;
+static bool is_redundant = true; /* no brick is new since `heal info` was last empty */
+
+static unsigned any_brick(void)
+{
+    return chance(pool_volume()->brick_count);
+}
+
+static void pause_briefly(void)
+{
+    sleep_ms(chance(2) ? chance(50) : chance(3000));
+}
+
+static void await_limit(uint64_t since_ns, const char *what)
+{
+    if (env_now_ns() > since_ns + PATIENCE_S * NS_PER_S)
+        wrong("unavailable: %s never succeeds", what);
+    sleep_ms(2000);
+}
+
+/* --- replica sets ----------------------------------------------------------------------------- */
+
+static bool rebalance(void)
+{
+    if (admin_set_count() == 1)
+        return false;
+    if (admin_rebalance(chance(6) ? "start" : "fix-layout") && !admin_await_task(chance(30)))
+        admin_rebalance("stop");
+    return true;
+}
+
+static bool add_set(void)
+{
+    if (admin_set_count() == SETS_MAX)
+        return false;
+    if (admin_add_set() && chance(6)) {
+        pause_briefly();
+        rebalance();
+    }
+    return true;
+}
+
+static bool remove_set(void)
+{
+    unsigned set = chance(admin_set_count());
+
+    if (admin_set_count() == 1)
+        return false;
+    if (!admin_remove_set(set, "start"))
+        return true;
+    admin_await_task(chance(4) ? 30 : 0);
+    if (!admin_remove_set(set, "commit"))
+        admin_remove_set(set, "stop");
+    return true;
+}
+
+/* --- replicas --------------------------------------------------------------------------------- */
+
+static bool raise_replica(void)
+{
+    unsigned replica = pool_volume()->replica == 1 && chance(4) == 0 ? 2 : 3;
+
+    if (pool_volume()->replica == 3)
+        return false;
+    is_redundant = false;
+    admin_raise_replica(replica, replica == 3 && chance(4) == 0);
+    return true;
+}
+
+static bool lower_replica(void)
+{
+    const struct volume *volume = pool_volume();
+    unsigned all = (1u << volume->replica) - 1;
+
+    if (volume->replica == 1)
+        return false;
+    admin_lower_replica(volume->arbiter ? 4 | chance(3) : 1 + chance(all - 1));
+    return true;
+}
+
+static bool replace_brick(void)
+{
+    if (pool_volume()->replica == 1)
+        return false;
+    is_redundant = false;
+    admin_replace_brick(any_brick());
+    return true;
+}
+
+/* No command can make up for an administrator who destroys a last copy. With three complete
+ * bricks, every acknowledged change is on two. */
+static bool may_destroy_disk(void)
+{
+    if (pool_volume()->replica != 3 || pool_volume()->arbiter)
+        return false;
+    is_redundant = is_redundant || admin_await_heal(chance(15));
+    return is_redundant;
+}
+
+static void await_stop(unsigned host)
+{
+    for (uint64_t since_ns = env_now_ns(); server_runs_brick(host) || !server_is_current(host);)
+        await_limit(since_ns, "stopping a brick");
+}
+
+static bool reset_brick(void)
+{
+    enum {
+        KEEP,
+        EMPTY,
+        RESTORE
+    } plan = may_destroy_disk() ? chance(3) : KEEP;
+    unsigned brick = any_brick(), host = admin_server(brick);
+
+    if (plan == RESTORE) {
+        disk_back_up(host);
+        sleep_ms(chance(6000));
+    }
+    if (!admin_reset_brick(brick, "start") && !pool_volume()->bricks[brick].is_out)
+        return true;
+    pause_briefly();
+    is_redundant = false;
+    await_stop(host);
+    if (plan != KEEP)
+        (plan == EMPTY ? disk_replace : disk_restore)(host);
+    for (uint64_t since_ns = env_now_ns(); pool_volume()->bricks[brick].is_out;)
+        if (!admin_reset_brick(brick, "commit"))
+            await_limit(since_ns, "reset-brick commit");
+    return true;
+}
+
+/* A disk dies, and the server comes back with a new one. */
+static bool change_disk(void)
+{
+    if (!may_destroy_disk())
+        return false;
+    unsigned host = admin_server(any_brick());
+    is_redundant = false;
+    host_crash(host, false);
+    disk_replace(host);
+    pause_briefly();
+    server_boot(host);
+    for (uint64_t since_ns = env_now_ns(); !admin_start_force() || !server_serves(host);)
+        await_limit(since_ns, "start force");
+    return true;
+}
+
+/* --- the administrator ------------------------------------------------------------------------ */
+
+static void upkeep_main(void *unused)
+{
+    /* Each returns false if it does not apply to the volume. */
+    static bool (*const jobs[])(void) = {
+        add_set,       add_set,       remove_set,    remove_set,         raise_replica,
+        raise_replica, raise_replica, lower_replica, replace_brick,      reset_brick,
+        reset_brick,   change_disk,   rebalance,     plugins_administer,
+    };
+
+    (void)unused;
+    for (; jobs_left > 0; jobs_left--) {
+        pause_briefly();
+        while (!jobs[chance(ARRAY_SIZE(jobs))]())
+            continue;
+    }
+}
+
+void upkeep_start(unsigned jobs)
+{
+    jobs_left = jobs;
+    run_later(0, upkeep_main, NULL);
+}
+
+bool upkeep_is_over(void)
+{
+    return jobs_left == 0;
+}
+
+void upkeep_lose_directory(void)
+{
+    if (pool_volume()->replica == 1)
+        return;
+    disk_remove(admin_server(any_brick()), chance(2) ? "p" : "p/p");
+    if (!admin_heal_full())
+        wrong("unavailable: heal full is refused");
+    sleep_ms(3000);
+}

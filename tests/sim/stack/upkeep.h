@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Random administration: every command that changes a volume's bricks, issued at any time. */
+#pragma once
+
+#include <stdbool.h>
+
+/* Starts an administrator who does that many jobs in the background. */
+void upkeep_start(unsigned jobs);
+bool upkeep_is_over(void);
+/* For a healed, quiet volume: deletes a directory from one brick and runs `heal full`. */
+void upkeep_lose_directory(void);

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "verify.h"
+
+#include "compare.h"
+#include "disks.h"
+#include "files.h"
+#include "names.h"
+#include "plugins.h"
+
+enum {
+    SETTLE_S = 150
+};
+
+void run_begin(struct shape shape, bool per_server_healers)
+{
+    tell("%u sets of %u bricks, with %u arbiters", shape.sets, shape.replica, shape.arbiter);
+    log_fix_level(log_get_level()); /* whatever the volfiles say */
+    objects[ROOT].gfid = gfid_root;
+    disks_begin();
+    servers_begin(per_server_healers);
+    admin_create(shape, plugins_begin());
+    pool_changed = clients_notify;
+    for (unsigned i = 0; i < client_count; i++)
+        client_mount(&clients[i]);
+    for (unsigned i = 0; i < client_count; i++)
+        client_await_bricks(&clients[i]);
+    for (unsigned i = 0; i < pool_volume()->brick_count; i++)
+        sim_disk_sync(admin_server(i));
+}
+
+void run_settle(void)
+{
+    sleep_ms(1500); /* `heal info` leaves out what a client still has marked */
+    if (!admin_await_task(SETTLE_S))
+        wrong("unavailable: the rebalance does not end");
+    if (admin_await_heal(SETTLE_S))
+        return;
+    replicas_compare(); /* for a more precise message */
+    wrong("unavailable: heal does not end");
+}
+
+static void verify_file(struct app *app, unsigned object)
+{
+    struct file *file = file_open(app, object);
+
+    for (unsigned cell = 0; cell <= OWNER; cell++)
+        if (!file || file_read(file, cell) < 0)
+            wrong("a name is lost: #%u is found but cannot be read", object);
+    file_close(file);
+}
+
+static void verify_directory(struct app *app, unsigned dir, value_set *reached)
+{
+    int listed = must(directory_list(app, dir), "list a directory");
+
+    for (unsigned name = 0; name < NAMES; name++) {
+        bool is_listed = listed >> name & 1;
+        if (!is_listed && !objects[dir].names[name].updates)
+            continue;
+        int object = name_lookup(app, dir, name);
+        if (is_listed != (object >= 0))
+            wrong("a name is wrong: #%u/%s is %s", dir, name_texts[name],
+                  is_listed ? "listed but not found" : "found but not listed");
+        if (object < 0 || (*reached & VALUE(object)))
+            continue;
+        *reached |= VALUE(object);
+        if (objects[object].is_dir)
+            verify_directory(app, (unsigned)object, reached);
+        else
+            verify_file(app, (unsigned)object);
+    }
+}
+
+static void verify_may_be_gone(unsigned object)
+{
+    if (object_must_exist(object))
+        wrong("a name is lost: #%u was never removed, but has no name", object);
+    for (unsigned name = 0; object_is_established(object) && name < NAMES; name++)
+        if (!(variable_allowed(&objects[object].names[name], history_now()) & VALUE(0)))
+            wrong("a name is lost: directory #%u is gone with its %s", object, name_texts[name]);
+}
+
+static void verify_tree(struct client_host *client)
+{
+    struct app app = app_new(client);
+    value_set reached = VALUE(ROOT);
+
+    client_await_bricks(client);
+    must_succeed = true;
+    verify_directory(&app, ROOT, &reached);
+    for (unsigned object = ROOT; object < object_count; object++)
+        if (!(reached & VALUE(object)))
+            verify_may_be_gone(object);
+    plugins_verify(&app);
+    must_succeed = false;
+}
+
+void run_verify(void)
+{
+    run_settle();
+    replicas_compare();
+    host_crash(clients[0].program.host, false);
+    client_mount(&clients[0]);
+    verify_tree(&clients[0]);
+}

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The start and the end of a run. */
+#pragma once
+
+#include "admin.h"
+
+/* Starts the servers, creates the volume and mounts it on client_count clients. */
+void run_begin(struct shape shape, bool per_server_healers);
+/* When all faults are over: waits until rebalance and heal have finished. */
+void run_settle(void);
+/* Settles, and checks that the replicas are equal and that a new mount sees what it must. */
+void run_verify(void);

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Random applications that share files, directories and locks. */
+#pragma once
+
+#include "clients.h"
+
+/* Creates and syncs a few files and directories. */
+void workload_prepare(void);
+/* Starts applications on each client. They call the hook before each step. */
+void workload_start(unsigned steps, void (*hook)(void));
+/* Lets them finish: each does its steps, and goes on at a slow pace until this call. */
+void workload_stop(void);
