@@ -225,6 +225,7 @@ void process_prepare(const char *name)
     hangup_block();
     umask(0);
     signal(SIGPIPE, SIG_IGN);
+    signal(SIGCHLD, SIG_DFL); /* a parent's SIG_IGN is inherited, and makes waitpid fail */
     prctl(PR_SET_NAME, name);
     files_limit_raise();
 }
