@@ -4,6 +4,12 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <string.h>
+
+union packet_info {
+    struct cmsghdr header;
+    char room[CMSG_SPACE(sizeof(struct in6_pktinfo))];
+};
 
 static int udp_open(const struct env_address *address)
 {
@@ -12,26 +18,55 @@ static int udp_open(const struct env_address *address)
 
 int env_udp_listen(const struct env_address *address)
 {
+    const bool is_v4 = address->sockaddr.ss_family == AF_INET;
+    const int on = 1;
     AUTO_FD fd = udp_open(address);
-    if (fd < 0 || bind(fd, (const void *)&address->sockaddr, address->bytes) < 0)
+
+    if (fd < 0 || bind(fd, (const void *)&address->sockaddr, address->bytes) < 0 ||
+        setsockopt(fd, is_v4 ? IPPROTO_IP : IPPROTO_IPV6, is_v4 ? IP_PKTINFO : IPV6_RECVPKTINFO,
+                   &on, sizeof(on)) < 0)
         return -errno;
     return TAKE_FD(fd);
 }
 
-int env_udp_connect(const struct env_address *peer)
+int env_udp_connect(const struct env_address *peer, const struct env_address *source)
 {
+    struct sockaddr_in own = { .sin_family = AF_INET };
     AUTO_FD fd = udp_open(peer);
+
     if (fd < 0)
         return -errno;
-    if (peer->sockaddr.ss_family == AF_INET)
-        (void)bindresvport(fd, NULL); /* the peer may accept any port */
+    if (source && source->sockaddr.ss_family == AF_INET)
+        memcpy(&own, &source->sockaddr, sizeof(own));
+    /* The peer may accept any port. */
+    bool is_bound = peer->sockaddr.ss_family == AF_INET && bindresvport(fd, &own) == 0;
+    if (source && !is_bound && bind(fd, (const void *)&source->sockaddr, source->bytes) < 0)
+        return -errno;
     if (connect(fd, (const void *)&peer->sockaddr, peer->bytes) < 0)
         return -errno;
     return TAKE_FD(fd);
 }
 
+static void local_read(struct msghdr *message, struct env_address *ret_local)
+{
+    const struct cmsghdr *header = CMSG_FIRSTHDR(message);
+
+    *ret_local = (struct env_address){ 0 };
+    if (header && header->cmsg_level == IPPROTO_IP && header->cmsg_type == IP_PKTINFO) {
+        struct in_pktinfo info;
+        memcpy(&info, CMSG_DATA(header), sizeof(info));
+        const struct sockaddr_in own = { .sin_family = AF_INET, .sin_addr = info.ipi_spec_dst };
+        memcpy(&ret_local->sockaddr, &own, ret_local->bytes = sizeof(own));
+    } else if (header && header->cmsg_level == IPPROTO_IPV6 && header->cmsg_type == IPV6_PKTINFO) {
+        struct in6_pktinfo info;
+        memcpy(&info, CMSG_DATA(header), sizeof(info));
+        const struct sockaddr_in6 own = { .sin6_family = AF_INET6, .sin6_addr = info.ipi6_addr };
+        memcpy(&ret_local->sockaddr, &own, ret_local->bytes = sizeof(own));
+    }
+}
+
 ssize_t env_udp_receive(int fd, void *buffer, size_t size, uint64_t until_ns,
-                        struct env_address *ret_peer)
+                        struct env_address *ret_peer, struct env_address *ret_local)
 {
     for (;;) {
         int events = env_poll(fd, POLLIN, until_ns);
@@ -39,17 +74,60 @@ ssize_t env_udp_receive(int fd, void *buffer, size_t size, uint64_t until_ns,
             return events;
         if (events & POLLHUP)
             return -ESHUTDOWN;
-        ret_peer->bytes = sizeof(ret_peer->sockaddr);
-        ssize_t bytes = recvfrom(fd, buffer, size, 0, (void *)&ret_peer->sockaddr,
-                                 &ret_peer->bytes);
-        if (bytes >= 0 || errno != EAGAIN)
-            return bytes < 0 ? -errno : bytes;
+        union packet_info control;
+        struct msghdr message = { .msg_name = &ret_peer->sockaddr,
+                                  .msg_namelen = sizeof(ret_peer->sockaddr),
+                                  .msg_iov = &(struct iovec){ buffer, size },
+                                  .msg_iovlen = 1,
+                                  .msg_control = &control,
+                                  .msg_controllen = sizeof(control) };
+        ssize_t bytes = recvmsg(fd, &message, 0);
+        if (bytes < 0 && errno == EAGAIN)
+            continue;
+        if (bytes < 0)
+            return -errno;
+        ret_peer->bytes = message.msg_namelen;
+        local_read(&message, ret_local);
+        return bytes;
     }
 }
 
-int env_udp_send(int fd, const void *data, size_t bytes, const struct env_address *peer)
+static size_t info_put(union packet_info *control, int level, int type, const void *info,
+                       size_t bytes)
 {
-    ssize_t sent = sendto(fd, data, bytes, MSG_NOSIGNAL, (const void *)&peer->sockaddr,
-                          peer->bytes);
-    return sent < 0 ? -errno : 0;
+    control->header.cmsg_len = CMSG_LEN(bytes);
+    control->header.cmsg_level = level;
+    control->header.cmsg_type = type;
+    memcpy(control->room + CMSG_LEN(0), info, bytes);
+    return CMSG_SPACE(bytes);
+}
+
+/* Returns the size of the control message. */
+static size_t local_write(union packet_info *control, const struct env_address *local)
+{
+    const struct sockaddr_in *v4 = (const void *)&local->sockaddr;
+    const struct sockaddr_in6 *v6 = (const void *)&local->sockaddr;
+
+    if (local->sockaddr.ss_family == AF_INET) {
+        const struct in_pktinfo info = { .ipi_spec_dst = v4->sin_addr };
+        return info_put(control, IPPROTO_IP, IP_PKTINFO, &info, sizeof(info));
+    }
+    const struct in6_pktinfo info = { .ipi6_addr = v6->sin6_addr };
+    return info_put(control, IPPROTO_IPV6, IPV6_PKTINFO, &info, sizeof(info));
+}
+
+int env_udp_send(int fd, const void *data, size_t bytes, const struct env_address *peer,
+                 const struct env_address *local)
+{
+    union packet_info control = { .room = { 0 } };
+    const struct msghdr message = {
+        .msg_name = (void *)(uintptr_t)&peer->sockaddr,
+        .msg_namelen = peer->bytes,
+        .msg_iov = &(struct iovec){ (void *)(uintptr_t)data, bytes },
+        .msg_iovlen = 1,
+        .msg_control = &control,
+        .msg_controllen = local && local->bytes ? local_write(&control, local) : 0,
+    };
+
+    return sendmsg(fd, &message, MSG_NOSIGNAL) < 0 ? -errno : 0;
 }

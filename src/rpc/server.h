@@ -162,6 +162,8 @@ void *rpc_conn_user(struct rpc_conn *conn) nowait;
 void rpc_conn_set_user(struct rpc_conn *conn, void *user) nowait;
 const char *rpc_conn_peer(const struct rpc_conn *conn) nowait; /* "10.77.0.1:49151" */
 const struct env_address *rpc_conn_address(const struct rpc_conn *conn) nowait;
+must_check int rpc_conn_local_address(struct rpc_conn *conn, struct env_address *ret_address)
+    nowait;
 uint16_t rpc_conn_port(const struct rpc_conn *conn) nowait; /* of the peer; 0: a unix socket */
 /* The name in the peer's certificate ("": it has none); NULL: the connection is without TLS. */
 const char *rpc_conn_tls_name(const struct rpc_conn *conn) nowait;

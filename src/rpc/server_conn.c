@@ -82,6 +82,14 @@ int rpc_conn_creds(struct rpc_conn *conn, struct env_creds *ret_creds)
     return fd < 0 ? -ENOTCONN : env_peer_creds(fd, ret_creds);
 }
 
+int rpc_conn_local_address(struct rpc_conn *conn, struct env_address *ret_address)
+{
+    HOLD(&conn->conn.mutex);
+    int fd = conn->conn.transport.fd;
+
+    return fd < 0 ? -ENOTCONN : env_local_address(fd, ret_address);
+}
+
 int rpc_conn_owner(struct rpc_conn *conn, uid_t *ret_uid)
 {
     struct env_address own;

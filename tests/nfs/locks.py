@@ -16,6 +16,7 @@ from oncrpc import hyper
 PORTMAP, STATD = (100000, 2), (100024, 1)
 TEST, LOCK, CANCEL, UNLOCK, GRANTED_CALL, LOCK_MSG, LOCK_RES = 1, 2, 3, 4, 5, 7, 12
 REBOOTED, SHARE, UNSHARE, NM_LOCK, FREE_ALL = 16, 20, 21, 22, 23
+FLOATING = "10.79.0.100"     # a second address of the server
 GRANTED, DENIED, BLOCKED, GRACE, STALE, FAILED = 0, 1, 3, 4, 7, 9
 
 
@@ -36,11 +37,13 @@ class Callbacks:
         self.sock = socket.socket(type=socket.SOCK_DGRAM)
         self.sock.settimeout(nfs.LIMIT_S)
         self.sock.bind(("", 0))
+        self.caller = None
         assert portmap("127.0.0.1", 1, nfs.NLM, self.sock.getsockname()[1])
 
     def expect(self, procedure, answer=GRANTED, meanwhile=lambda: None):
         """Returns the call's arguments."""
         data, peer = self.sock.recvfrom(8192)
+        self.caller = peer[0]
         header = oncrpc.Reader(data).take("6I")
         assert header[5] == procedure, header
         meanwhile()
@@ -51,12 +54,14 @@ class Callbacks:
 class File:
     """A file as processes on the NFS client see it, and open on the FUSE mount."""
 
-    def __init__(self, mount, name):
+    def __init__(self, mount, name, volume="v"):
+        self.server = "s1"
         self.fd = os.open(f"{mount.dir}/{name}", os.O_RDWR | os.O_CREAT, 0o600)
-        self.handle = nfs.Client("s1").lookup(nfs.mount("s1", "/v"), name)
+        self.handle = nfs.Client("s1").lookup(nfs.mount("s1", "/" + volume), name)
 
     def call(self, procedure, *args, **more):
-        reply = oncrpc.Connection("s1", nfs.NLM_PORT, **more).call(nfs.NLM, procedure, b"id", *args)
+        connection = oncrpc.Connection(self.server, nfs.NLM_PORT, **more)
+        reply = connection.call(nfs.NLM, procedure, b"id", *args)
         assert procedure == LOCK_MSG or reply.opaque() == b"id"
         return reply
 
@@ -136,21 +141,55 @@ def rebooted_client_loses_its_locks(test, file, *_):
     test.check(not file.is_free(10, 10), "the one taken since then stays")
 
 
+def callbacks_come_from_the_mounted_address(test, file, callbacks, _):
+    file.server = FLOATING
+    for is_udp in (False, True):
+        fcntl.lockf(file.fd, fcntl.LOCK_EX)
+        test.equal(file.lock(1, block=True, is_udp=is_udp), BLOCKED, "the request blocks")
+        fcntl.lockf(file.fd, fcntl.LOCK_UN)
+        callbacks.expect(GRANTED_CALL)
+        test.equal(callbacks.caller, FLOATING, "GRANTED")
+        file.unlock(1)
+    file.call(LOCK_MSG, False, True, file.range(1), False, 1, is_udp=True)
+    callbacks.expect(LOCK_RES)
+    test.equal(callbacks.caller, FLOATING, "LOCK_RES")
+    file.unlock(1)
+
+
 def locks_survive_restarts(test, file, callbacks, volume):
-    test.equal(statd("127.0.0.1", 2, "s1", "127.0.0.1", nfs.NLM, REBOOTED, (0,) * 4).word(), 0,
+    """The client knows the server only by its second address, and one volume comes late."""
+    server, file.server = volume.bricks[0].server, FLOATING
+    test.equal(statd("127.0.0.1", 2, FLOATING, "127.0.0.1", nfs.NLM, REBOOTED, (0,) * 4).word(), 0,
                "the client monitors the server")
-    file.lock(1)
+    volume.pool.create("w", options=nfs.EXPORTED)
+    mount = volume.pool.mount("w")
+    eventually(test, lambda: nfs.status(nfs.mount, "s1", "/w"), 0, "a second export")
+    late = File(mount, "late", "w")
+    test.equal([file.lock(1), late.lock(1, 0, 10), late.lock(1, 20, 10)], [GRANTED] * 3, "locks")
+    os.close(late.fd)
+    mount.umount()
     volume.bricks[0].kill()
     test.check(not file.is_free(), "a lock survives the restart of a brick")
-    nfs.kill_server(volume.bricks[0].server)
+    server.gluster("volume", "stop", "w")
+    nfs.kill_server(server)
     callbacks.expect(REBOOTED)
+    test.equal([late.lock(1, start, 10, reclaim=True) for start in (0, 20)], [GRANTED] * 2,
+               "reclaims need no bricks")
     test.equal([file.lock(2), file.lock(1, reclaim=True)], [GRACE, GRANTED], "only reclaims pass")
     eventually(test, lambda: file.lock(2, is_udp=True), DENIED, "the grace period ends")
     test.equal([file.is_free(), file.lock(2, block=True)], [False, BLOCKED], "the lock is back")
+    server.gluster("volume", "start", "w")
+    test.equal(harness.wait_for(lambda: {late.lock(2, 25, 1)} - {GRACE}, nfs.LIMIT_S)[1], {DENIED},
+               "nobody gets the lock of a volume that comes after the grace period")
+    test.equal([late.lock(2, 5, 1), late.lock(2, 15, 1), late.unlock(1), late.lock(2)],
+               [DENIED, GRANTED, GRANTED, GRANTED], "it is held as before")
+    server.gluster("volume", "set", "w", "nfs.disable", "on")
 
 
 def scenario(test):
     pool, volume = nfs.export(test)
+    volume.pool = pool
+    pool[0].run(["ip", "address", "add", FLOATING + "/24", "dev", "eth0"])
     for host in (pool[0], pool.client):
         nfs.start_rpcbind(host)
         nfs.start_statd(host)
@@ -158,7 +197,7 @@ def scenario(test):
     mount, callbacks = pool.mount("v"), Callbacks()
     for check in (locks_conflict_with_the_mount, blocked_locks_are_granted_later,
                   messages_and_shares_work, rebooted_client_loses_its_locks,
-                  locks_survive_restarts):
+                  callbacks_come_from_the_mounted_address, locks_survive_restarts):
         with test.step(check.__name__, limit=300):
             file = File(mount, check.__name__)
             check(test, file, callbacks, volume)

@@ -27,7 +27,7 @@ static int call_send(const struct nfs_callout *call, int fd, const struct env_ad
         nfs_encode(&w, call->args_codec, call->args);
     else
         writer_raw(&w, encoded->data, encoded->used);
-    int ret = writer_ok(&w) ? env_udp_send(fd, w.data, w.used, peer) : -ENOMEM;
+    int ret = writer_ok(&w) ? env_udp_send(fd, w.data, w.used, peer, NULL) : -ENOMEM;
     writer_fini(&w);
     return ret;
 }
@@ -35,10 +35,10 @@ static int call_send(const struct nfs_callout *call, int fd, const struct env_ad
 static int reply_receive(const struct nfs_callout *call, int fd, uint32_t xid)
 {
     uint32_t message[MESSAGE_BYTES / 4], reply_xid;
-    struct env_address peer;
+    struct env_address peer, local;
     int status;
     ssize_t bytes = env_udp_receive(fd, message, sizeof(message),
-                                    env_now_ns() + REPLY_WAIT_S * NS_PER_S, &peer);
+                                    env_now_ns() + REPLY_WAIT_S * NS_PER_S, &peer, &local);
     if (bytes < 0)
         return (int)bytes;
 
@@ -53,12 +53,15 @@ static int reply_receive(const struct nfs_callout *call, int fd, uint32_t xid)
 
 static int call_port(const struct nfs_callout *call, uint16_t port)
 {
-    struct env_address peer;
+    const bool has_source = call->source && call->source[0];
+    struct env_address peer, source;
     uint32_t xid;
     int ret = env_resolve(call->host, port, AF_UNSPEC, &peer, 1);
+    if (ret > 0 && has_source)
+        ret = env_resolve(call->source, 0, peer.sockaddr.ss_family, &source, 1);
     if (ret <= 0)
         return ret < 0 ? ret : -ENOENT;
-    AUTO_FD fd = env_udp_connect(&peer);
+    AUTO_FD fd = env_udp_connect(&peer, has_source ? &source : NULL);
     if (fd < 0)
         return fd;
 
@@ -67,11 +70,13 @@ static int call_port(const struct nfs_callout *call, uint16_t port)
     return ret < 0 || call->is_one_way ? ret : reply_receive(call, fd, xid);
 }
 
-int nfs_portmap(const char *host, enum portmap_procedure procedure, const portmap_entry *entry)
+static int portmap_call(const char *host, const char *source, enum portmap_procedure procedure,
+                        const portmap_entry *entry)
 {
     u_int result = 0;
     const struct nfs_callout call = {
         .host = host,
+        .source = source,
         .program = PORTMAP_PROGRAM,
         .version = PORTMAP_VERSION,
         .procedure = procedure,
@@ -85,10 +90,15 @@ int nfs_portmap(const char *host, enum portmap_procedure procedure, const portma
     return ret < 0 ? ret : (uint16_t)result;
 }
 
+int nfs_portmap(const char *host, enum portmap_procedure procedure, const portmap_entry *entry)
+{
+    return portmap_call(host, NULL, procedure, entry);
+}
+
 int nfs_callout(const struct nfs_callout *call)
 {
     const portmap_entry entry = { call->program, call->version, IPPROTO_UDP, 0 };
-    int port = nfs_portmap(call->host, PORTMAP_GETPORT, &entry);
+    int port = portmap_call(call->host, call->source, PORTMAP_GETPORT, &entry);
 
     if (port <= 0)
         return port < 0 ? port : -ECONNREFUSED;

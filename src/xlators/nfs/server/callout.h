@@ -15,6 +15,7 @@ enum portmap_procedure {
 
 struct nfs_callout {
     const char *host;
+    const char *source; /* the address by which the host knows us; NULL or "": any */
     uint32_t program, version, procedure;
     xdrproc_t args_codec; /* NULL: `args` is a struct writer with the encoded arguments */
     const void *args;
@@ -23,7 +24,8 @@ struct nfs_callout {
     bool is_one_way;
 };
 
-/* -ECONNREFUSED: rpcbind or the program is not running. -ETIMEDOUT. -EREMOTEIO: rejected. */
+/* -ECONNREFUSED: rpcbind or the program is not running. -ETIMEDOUT. -EREMOTEIO: rejected.
+ * -EADDRNOTAVAIL: this host does not have the source address. */
 must_check int nfs_callout(const struct nfs_callout *call);
 /* Returns the port of GETPORT, or whether SET or UNSET succeeded. */
 must_check int nfs_portmap(const char *host, enum portmap_procedure procedure,

@@ -107,6 +107,18 @@ void nfs_owner_unref(struct nfs_owner *owner)
     owner_free(owner);
 }
 
+bool nfs_owner_file_is_reclaimed(const struct nfs_owner *owner)
+{
+    struct nfs_locks *locks = owner->export->locks;
+    const struct nfs_owner *other;
+    HOLD(&locks->mutex);
+
+    LIST_FOREACH(other, bucket_of(locks, owner->inode), link)
+    if (other->inode == owner->inode && other->reclaims > 0)
+        return true;
+    return false;
+}
+
 int nfs_owner_open_locked(struct nfs_owner *owner, struct nfs_request *req)
 {
     if (owner->fd)
@@ -236,6 +248,7 @@ void nfs_locks_release_client(struct nfs_locks *locks, const char token[NSM_TOKE
         FLOCK(&owner->mutex);
         if (state && owner->state == *state)
             continue;
+        owner->reboots++;
         nfs_waiters_cancel_locked(owner, NULL);
         (void)!nfs_owner_set_locked(owner, (struct lock){ .type = RANGE_UNLOCK }); /* or at close */
         (void)!nfs_owner_share(owner, 0, 0); /* conflicts with nothing */

@@ -22,6 +22,8 @@ struct nfs_owner { /* a client's process, and one file */
     char address[INET6_ADDRSTRLEN];
     struct lkowner id;
     uint32_t pid;
+    _Atomic unsigned reclaims; /* that the bricks have not granted yet */
+    _Atomic uint32_t reboots;  /* of the client, since this owner was made */
 
     LIST_ENTRY(nfs_owner) link; /* these: under the table's mutex */
     unsigned refs;
@@ -50,6 +52,8 @@ must_check int nfs_owner_get(struct nfs_request *req, const nlm_caller *caller, 
 struct nfs_owner *nfs_owner_ref(struct nfs_owner *owner) nowait;
 void nfs_owner_unref(struct nfs_owner *owner);
 AUTO_DEFINE(nfs_owner, nfs_owner_unref)
+/* Whether a reclaim of any owner's lock on the same file is still pending. */
+bool nfs_owner_file_is_reclaimed(const struct nfs_owner *owner) nowait;
 /* Checks the user's permission and opens the file, unless it is open. */
 must_check int nfs_owner_open_locked(struct nfs_owner *owner, struct nfs_request *req);
 /* Sends one request to the bricks. A test puts the conflicting lock into *lock. */

@@ -17,6 +17,9 @@ enum {
 enum {
     HOSTS_MAX = 4096,
     GRACE_S = 20,
+    NEXT_RECLAIM_S = 3,
+    GRACE_MAX_S = 300,
+    ADDRESS_WAIT_S = 60, /* for a floating address to come up */
     IDLE_S = 60,
     MONITOR_RETRY_S = 30
 };
@@ -26,20 +29,24 @@ struct nfs_host {
     struct nfs_monitor *monitor;
     _Atomic unsigned users;
     uint64_t used_ns, monitor_at_ns; /* the latter is UINT64_MAX once rpc.statd monitors it */
-    char address[INET6_ADDRSTRLEN];
+    char address[INET6_ADDRSTRLEN], local_address[INET6_ADDRSTRLEN];
+    char line[2 * INET6_ADDRSTRLEN]; /* in the file */
 };
 
 struct nfs_monitor {
     struct nfs_server *server;
-    uint64_t grace_until_ns;
-    uint32_t state; /* odd, and different after each start */
+    uint64_t started_ns;
+    _Atomic uint64_t grace_until_ns;
+    _Atomic unsigned reclaims; /* whose clients wait for the reply */
+    uint32_t state;            /* odd, and different after each start */
     struct fmutex mutex;
     struct line_file file;
     LIST_HEAD(, nfs_host) hosts;
     unsigned count;
 };
 
-static struct nfs_host *host_add(struct nfs_monitor *monitor, const char *address)
+static struct nfs_host *host_add(struct nfs_monitor *monitor, const char *address,
+                                 const char *local_address)
 {
     struct nfs_host *host = monitor->count < HOSTS_MAX ? calloc(1, sizeof(*host)) : NULL;
     if (!host)
@@ -47,6 +54,9 @@ static struct nfs_host *host_add(struct nfs_monitor *monitor, const char *addres
     host->monitor = monitor;
     host->used_ns = env_now_ns();
     snprintf(host->address, sizeof(host->address), "%s", address);
+    snprintf(host->local_address, sizeof(host->local_address), "%s", local_address);
+    snprintf(host->line, sizeof(host->line), "%s%s%s", address, *local_address ? " " : "",
+             local_address);
     LIST_INSERT_HEAD(&monitor->hosts, host, link);
     monitor->count++;
     return host;
@@ -57,8 +67,10 @@ static struct nfs_host *host_add(struct nfs_monitor *monitor, const char *addres
 static void host_load(const char *line, void *arg)
 {
     struct nfs_monitor *monitor = arg;
+    char address[INET6_ADDRSTRLEN] = "", local_address[INET6_ADDRSTRLEN] = "";
 
-    if (host_add(monitor, line))
+    if (sscanf(line, "%45s %45s", address, local_address) > 0 &&
+        host_add(monitor, address, local_address))
         monitor->grace_until_ns = env_now_ns() + GRACE_S * NS_PER_S;
 }
 
@@ -71,6 +83,7 @@ struct nfs_monitor *nfs_monitor_new(struct nfs_server *server)
     if (!monitor)
         return NULL;
     monitor->server = server;
+    monitor->started_ns = env_now_ns();
     monitor->state = ((uint64_t)now.tv_sec * 100 + (uint64_t)now.tv_nsec / (10 * NS_PER_MS)) %
                          INT32_MAX |
                      1;
@@ -98,7 +111,41 @@ void nfs_monitor_free(struct nfs_monitor *monitor)
 
 bool nfs_monitor_in_grace(const struct nfs_monitor *monitor)
 {
-    return env_now_ns() < monitor->grace_until_ns;
+    const uint64_t now_ns = env_now_ns();
+
+    return (monitor->reclaims > 0 || now_ns < monitor->grace_until_ns) &&
+           now_ns < monitor->started_ns + GRACE_MAX_S * NS_PER_S;
+}
+
+static void grace_extend(struct nfs_monitor *monitor, unsigned seconds)
+{
+    const uint64_t wanted_ns = env_now_ns() + seconds * NS_PER_S;
+    uint64_t until_ns = monitor->grace_until_ns;
+
+    while (until_ns < wanted_ns &&
+           !atomic_compare_exchange_weak(&monitor->grace_until_ns, &until_ns, wanted_ns))
+        ;
+}
+
+void nfs_monitor_reclaim_begin(struct nfs_monitor *monitor)
+{
+    monitor->reclaims++;
+}
+
+void nfs_monitor_reclaim_end(struct nfs_monitor *monitor)
+{
+    grace_extend(monitor, NEXT_RECLAIM_S);
+    monitor->reclaims--;
+}
+
+static int notify_try(struct nfs_monitor *monitor, const struct nfs_callout *call)
+{
+    int ret = nfs_callout(call);
+
+    if (ret == 0 ||
+        (ret == -EADDRNOTAVAIL && env_now_ns() < monitor->started_ns + ADDRESS_WAIT_S * NS_PER_S))
+        grace_extend(monitor, NEXT_RECLAIM_S);
+    return ret;
 }
 
 static void host_notify(void *arg)
@@ -112,6 +159,7 @@ static void host_notify(void *arg)
     const nsm_change change = { { OPAQUE(name, strlen(name)) }, monitor->state };
     const struct nfs_callout call = {
         .host = host->address,
+        .source = host->local_address,
         .program = NSM_PROGRAM,
         .version = NSM_VERSION,
         .procedure = NSM_NOTIFY,
@@ -119,11 +167,12 @@ static void host_notify(void *arg)
         .args = &change,
     };
     do
-        ret = nfs_callout(&call);
+        ret = notify_try(monitor, &call);
     while (ret < 0 && nfs_monitor_in_grace(monitor) && nfs_server_pause(monitor->server, NS_PER_S));
     if (ret < 0)
-        log_warn(monitor->server->xl, ret, "cannot reach rpc.statd on %s: its locks are lost",
-                 host->address);
+        log_warn(monitor->server->xl, ret,
+                 "cannot reach rpc.statd on %s from %s: its locks are lost", host->address,
+                 host->local_address[0] ? host->local_address : "this host");
     nfs_monitor_release(host);
 }
 
@@ -191,19 +240,20 @@ static void host_monitor(struct nfs_host *host)
     host->monitor_at_ns = ret < 0 ? env_now_ns() + MONITOR_RETRY_S * NS_PER_S : UINT64_MAX;
 }
 
-struct nfs_host *nfs_monitor_watch(struct nfs_monitor *monitor, const char *address)
+struct nfs_host *nfs_monitor_watch(struct nfs_monitor *monitor, const char *address,
+                                   const char *local_address)
 {
     struct nfs_host *host;
     FLOCK(&monitor->mutex);
 
     LIST_FOREACH(host, &monitor->hosts, link)
-    if (strcmp(host->address, address) == 0)
+    if (strcmp(host->address, address) == 0 && strcmp(host->local_address, local_address) == 0)
         break;
     if (!host) {
-        host = host_add(monitor, address);
+        host = host_add(monitor, address, local_address);
         if (!host)
             return NULL;
-        line_file_add(&monitor->file, address);
+        line_file_add(&monitor->file, host->line);
     }
     host->users++;
     host->used_ns = env_now_ns();
@@ -218,6 +268,17 @@ void nfs_monitor_release(struct nfs_host *host)
         host->users--;
 }
 
+/* rpc.statd has one entry for a client, however many of our addresses it uses. */
+static bool is_last_of_client_locked(const struct nfs_host *host)
+{
+    const struct nfs_host *other;
+
+    LIST_FOREACH(other, &host->monitor->hosts, link)
+    if (other != host && strcmp(other->address, host->address) == 0)
+        return false;
+    return true;
+}
+
 void nfs_monitor_expire(struct nfs_monitor *monitor)
 {
     FLOCK(&monitor->mutex);
@@ -225,11 +286,12 @@ void nfs_monitor_expire(struct nfs_monitor *monitor)
     for (struct nfs_host *host = LIST_FIRST(&monitor->hosts), *next; host; host = next) {
         next = LIST_NEXT(host, link);
         /* A server that stops drops all locks, and their clients must stay in the file. */
-        if (host->users > 0 || monitor->server->is_stopping ||
+        if (host->users > 0 || monitor->server->is_stopping || nfs_monitor_in_grace(monitor) ||
             env_now_ns() < host->used_ns + IDLE_S * NS_PER_S)
             continue;
-        (void)statd_call(host, NSM_UNMONITOR); /* a leftover causes only a needless callback */
-        line_file_remove(&monitor->file, host->address, false);
+        if (is_last_of_client_locked(host)) /* a leftover causes only a needless callback */
+            (void)statd_call(host, NSM_UNMONITOR);
+        line_file_remove(&monitor->file, host->line, false);
         LIST_REMOVE(host, link);
         monitor->count--;
         free(host);

@@ -21,11 +21,16 @@ void nfs_monitor_free(struct nfs_monitor *monitor) nowait;
 /* Notifies those clients in the background. */
 void nfs_monitor_announce(struct nfs_monitor *monitor);
 bool nfs_monitor_in_grace(const struct nfs_monitor *monitor) nowait;
+/* A client sends its next reclaim after the reply to this one, so the grace period goes on. */
+void nfs_monitor_reclaim_begin(struct nfs_monitor *monitor) nowait;
+void nfs_monitor_reclaim_end(struct nfs_monitor *monitor) nowait;
 /* Forgets clients that have had no lock for a while. */
 void nfs_monitor_expire(struct nfs_monitor *monitor);
 
-/* Records and monitors a client until it is released. NULL: too many. */
-struct nfs_host *nfs_monitor_watch(struct nfs_monitor *monitor, const char *address);
+/* Records and monitors a client until it is released. A client accepts the notice of a restart only
+ * from the address that it has mounted, so that is recorded too. NULL: too many. */
+struct nfs_host *nfs_monitor_watch(struct nfs_monitor *monitor, const char *address,
+                                   const char *local_address);
 void nfs_monitor_release(struct nfs_host *host) nowait;
 /* What rpc.statd's callback carries for the client. */
 void nfs_monitor_token(const char *address, char token[NSM_TOKEN_BYTES]) nowait;

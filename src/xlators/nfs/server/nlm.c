@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "xlators/nfs/server/callout.h"
+#include "xlators/nfs/server/reclaims.h"
 #include "xlators/nfs/server/waiters.h"
 
 enum {
@@ -10,10 +11,10 @@ enum {
     NLM_UNLOCK_MSG = 9,
     NLM_MSG_TO_RES = 5, /* from a _MSG procedure to the _RES procedure that carries its result */
     NLM_UNMONITORED_LOCK = 22,
-    RECLAIM_RETRY_MS = 250,
 };
 
-/* Clients retry after NLM_GRACE_PERIOD, which suits a volume that is unreachable too. */
+/* Clients retry after NLM_GRACE_PERIOD, which suits a volume that is unreachable too. They do not
+ * retry a reclaim. */
 #define RETRY_LATER (-ENOTCONN)
 
 static nlm_status status_of(int ret)
@@ -65,13 +66,19 @@ static int lock_resolve(struct nfs_request *req, const nlm_lock *args, bool is_e
     return nfs_owner_get(req, &args->caller, args->pid, ret_owner);
 }
 
+static bool is_in_grace(const struct nfs_owner *owner)
+{
+    return nfs_monitor_in_grace(owner->export->server->monitor) ||
+           nfs_owner_file_is_reclaimed(owner);
+}
+
 static int conflict_find(struct nfs_request *req, struct lock *ret_lock)
 {
     AUTO(nfs_owner) owner = NULL;
     int ret = lock_resolve(req, &req->args.test.lock, req->args.test.exclusive, ret_lock, &owner);
     if (ret < 0)
         return ret;
-    if (nfs_monitor_in_grace(req->server->monitor))
+    if (is_in_grace(owner))
         return RETRY_LATER;
 
     FLOCK(&owner->mutex);
@@ -99,7 +106,7 @@ static int lock_try_locked(struct nfs_request *req, struct nfs_owner *owner,
     if (ret < 0)
         return ret;
     if (!owner->host && req->procedure != NLM_UNMONITORED_LOCK) {
-        owner->host = nfs_monitor_watch(req->server->monitor, owner->address);
+        owner->host = nfs_monitor_watch(req->server->monitor, owner->address, req->local_address);
         if (!owner->host)
             return -ENOLCK;
     }
@@ -107,44 +114,31 @@ static int lock_try_locked(struct nfs_request *req, struct nfs_owner *owner,
     return nfs_owner_set_locked(owner, *lock);
 }
 
-/* The bricks keep a killed server's locks for a few seconds, so a conflict may pass. */
-static int reclaim_locked(struct nfs_request *req, struct nfs_owner *owner, const struct lock *lock)
-{
-    struct nfs_server *server = req->server;
-    int ret;
-
-    if (!nfs_monitor_in_grace(server->monitor) && owner->held.count == 0)
-        return RETRY_LATER;
-    do
-        ret = lock_try_locked(req, owner, lock);
-    while ((ret == -EAGAIN || ret == -ENOTCONN) && nfs_monitor_in_grace(server->monitor) &&
-           nfs_server_pause(server, RECLAIM_RETRY_MS * NS_PER_MS));
-    if (ret < 0)
-        log_warn(server->xl, ret, "%s cannot reclaim a lock on volume %s", owner->address,
-                 req->export->name);
-    return ret;
-}
-
 static int lock_take(struct nfs_request *req)
 {
     nlm_cancel_args *args = &req->args.lock.request;
+    const bool is_reclaim = req->args.lock.reclaim;
     AUTO(nfs_owner) owner = NULL;
     struct lock lock;
+
+    req->needs_no_bricks = is_reclaim && nfs_monitor_in_grace(req->server->monitor);
     int ret = lock_resolve(req, &args->lock, args->exclusive, &lock, &owner);
     if (ret < 0)
         return ret;
+    if (req->needs_no_bricks)
+        return nfs_reclaim(req, owner, &lock);
+    if (!is_reclaim && is_in_grace(owner))
+        return RETRY_LATER;
 
     FLOCK(&owner->mutex);
     if (nfs_waiters_note_request_locked(owner, &lock) && args->block)
         return -EINPROGRESS;
-    if (req->args.lock.reclaim)
-        return reclaim_locked(req, owner, &lock);
-    if (nfs_monitor_in_grace(req->server->monitor))
-        return RETRY_LATER;
+    if (is_reclaim) /* after the grace period, only a repeated one */
+        return owner->held.count > 0 ? lock_try_locked(req, owner, &lock) : RETRY_LATER;
     ret = lock_try_locked(req, owner, &lock);
     if (ret != -EAGAIN || !args->block || !owner->fd)
         return ret;
-    ret = nfs_waiter_start_locked(owner, &lock, &args->lock);
+    ret = nfs_waiter_start_locked(owner, &lock, &args->lock, req->local_address);
     return ret < 0 ? ret : -EINPROGRESS;
 }
 
@@ -172,6 +166,8 @@ static int serve_unlock(struct nfs_request *req)
     struct lock lock;
     int ret = lock_resolve(req, &req->args.unlock.lock, false, &lock, &owner);
 
+    if (ret == 0 && owner->reclaims > 0) /* it must not overtake them */
+        ret = RETRY_LATER;
     if (ret == 0) {
         FLOCK(&owner->mutex);
         lock.type = RANGE_UNLOCK;
@@ -191,7 +187,7 @@ static int share_set(struct nfs_request *req, uint32_t access, uint32_t deny)
 
     if (ret == 0 && (access || deny)) {
         FLOCK(&owner->mutex);
-        bool is_early = !req->args.share.reclaim && nfs_monitor_in_grace(req->server->monitor);
+        bool is_early = !req->args.share.reclaim && is_in_grace(owner);
         ret = is_early ? RETRY_LATER : nfs_owner_open_locked(owner, req);
     }
     ret = put_result(req, ret < 0 ? ret : nfs_owner_share(owner, access, deny));
@@ -254,6 +250,7 @@ static void run_message(struct nfs_request *req, const struct nfs_procedure *pro
     struct writer result = writer_into(room, sizeof(room)), *reply = req->reply;
     const struct nfs_callout call = {
         .host = address,
+        .source = req->local_address,
         .program = NLM_PROGRAM,
         .version = NLM_VERSION,
         .procedure = req->procedure + NLM_MSG_TO_RES,

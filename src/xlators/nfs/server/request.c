@@ -80,9 +80,10 @@ int nfs_request_resolve(struct nfs_request *req, const nfs_fh *fh)
         return ret;
     if (!nfs_request_is_allowed(req))
         return -EACCES;
-    if (req->rules->is_suspended)
+    if (req->rules->is_suspended && !req->needs_no_bricks)
         return -ENOTCONN;
-    nfs_export_await(req->export);
+    if (!req->needs_no_bricks)
+        nfs_export_await(req->export);
     req->inode = nfs_inode(req, &req->handle.gfid);
     return req->inode ? user_map(req) : -ENOMEM;
 }

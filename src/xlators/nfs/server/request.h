@@ -2,6 +2,8 @@
 /* A request to any of the server's programs, independent of the transport that brought it. */
 #pragma once
 
+#include <netinet/in.h>
+
 #include "graph/gate.h"
 #include "rpc/cred.h"
 #include "xlators/nfs/server/codec.h"
@@ -44,6 +46,7 @@ struct nfs_request {
     /* From the transport. */
     struct nfs_server *server;
     const struct env_address *peer;
+    char local_address[INET6_ADDRSTRLEN]; /* of NLM: which the client called; "": unknown */
     const struct rpc_cred *cred;
     uint32_t xid, procedure;
     struct reader body;
@@ -51,6 +54,7 @@ struct nfs_request {
     struct writer *reply;
 
     union nfs_args args;
+    bool needs_no_bricks; /* nfs_request_resolve neither waits for them nor refuses */
 
     /* From nfs_request_resolve. */
     struct nfs_export *export;

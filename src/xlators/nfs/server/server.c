@@ -152,6 +152,7 @@ static void server_dump(struct xlator *xl, struct dump *dump)
     struct nfs_export *export;
 
     dump_value(dump, "blocked-locks", "%u", server->lock_waiters);
+    dump_value(dump, "pending-reclaims", "%u", server->reclaims);
     dump_value(dump, "grace-period", "%s", nfs_monitor_in_grace(server->monitor) ? "yes" : "no");
     for (unsigned i = 0; (export = nfs_export_at(server, i)); i++) {
         graph_dump(export->graph, dump);

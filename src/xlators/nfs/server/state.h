@@ -37,12 +37,13 @@ struct nfs_server {
     struct fmutex rpcbind_mutex;
     bool has_tried_rpcbind;
     _Atomic int rpcbind_result; /* of the latest attempt, so that only changes are logged */
-    _Atomic unsigned lock_waiters;
+    _Atomic unsigned lock_waiters, reclaims;
     _Atomic bool is_stopping;
     int graph_count;
 
     pthread_mutex_t mutex; /* the exports, with their `rules` and `users` */
     struct fcond changed;
+    unsigned deferred_reclaims; /* granted, but not yet by the bricks */
     TAILQ_HEAD(, nfs_export) exports;
 };
 

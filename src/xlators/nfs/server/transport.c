@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/nfs/server/transport.h"
 
+#include "core/address.h"
 #include "core/env_udp.h"
 #include "rpc/server.h"
 #include "xlators/nfs/server/nfs3.h"
@@ -69,8 +70,11 @@ static void tcp_serve(struct rpc_request *rpc)
         .data = &rpc->payload,
         .reply = rpc_reply_begin(rpc),
     };
-    enum rpc_accept result = nfs_request_serve(&req, program);
+    struct env_address local;
 
+    if (program == &nlm_program && rpc_conn_local_address(rpc->conn, &local) == 0)
+        address_host(&local, req.local_address);
+    enum rpc_accept result = nfs_request_serve(&req, program);
     if (result != RPC_SUCCESS)
         rpc_reply_error(rpc, result);
     else
@@ -139,7 +143,7 @@ static int tcp_listen(struct nfs_transport *transport, uint16_t port)
 
 struct datagram {
     const struct udp_listener *listener;
-    struct env_address peer;
+    struct env_address peer, local;
     ssize_t bytes;
     uint8_t call[DATAGRAM_BYTES_MAX], reply[DATAGRAM_BYTES_MAX];
 };
@@ -176,6 +180,7 @@ static void udp_serve(void *arg)
 
     if (rpc_decode_call(&req.body, &header, &cred) < 0 || header.rpc_version != RPC_VERSION)
         return;
+    address_host(&datagram->local, req.local_address);
     enum rpc_accept result = udp_run(&req, listener->program, &header);
     if (result != RPC_SUCCESS)
         w.used = 0;
@@ -183,8 +188,8 @@ static void udp_serve(void *arg)
         rpc_encode_mismatch(&w, header.xid, listener->program->version);
     else if (result != RPC_SUCCESS)
         rpc_encode_reply(&w, header.xid, result);
-    if (writer_ok(&w))
-        (void)!env_udp_send(listener->fd, w.data, w.used, req.peer); /* the client retransmits */
+    if (writer_ok(&w)) /* after a failure the client retransmits */
+        (void)!env_udp_send(listener->fd, w.data, w.used, req.peer, &datagram->local);
     writer_fini(&w);
 }
 
@@ -201,7 +206,7 @@ static void udp_receive(void *arg)
         }
         datagram->listener = listener;
         datagram->bytes = env_udp_receive(listener->fd, datagram->call, sizeof(datagram->call), 0,
-                                          &datagram->peer);
+                                          &datagram->peer, &datagram->local);
         if (datagram->bytes < 0 ||
             fgroup_start(&transport->udp_fibers, "nfs-datagram", udp_serve, datagram) < 0)
             free(datagram);

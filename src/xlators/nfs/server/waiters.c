@@ -13,6 +13,7 @@ struct nfs_waiter {
     struct nfs_owner *owner;
     struct lock lock;
     nlm_lock args;
+    char local_address[INET6_ADDRSTRLEN]; /* Linux accepts a grant from no other */
     struct call_cancel cancel;
     bool is_cancelled, is_granted;
     bool may_be_in_use; /* the client may rely on a lock in this range: never give it back */
@@ -55,6 +56,7 @@ static bool client_declines(const struct nfs_waiter *waiter)
     nlm_result result = { 0 };
     const struct nfs_callout call = {
         .host = waiter->owner->address,
+        .source = waiter->local_address,
         .program = NLM_PROGRAM,
         .version = NLM_VERSION,
         .procedure = NLM_GRANTED_CALLBACK,
@@ -93,7 +95,8 @@ static void waiter_run(void *arg)
     nfs_export_unref(export);
 }
 
-int nfs_waiter_start_locked(struct nfs_owner *owner, const struct lock *lock, nlm_lock *args)
+int nfs_waiter_start_locked(struct nfs_owner *owner, const struct lock *lock, nlm_lock *args,
+                            const char *local_address)
 {
     struct nfs_export *export = owner->export;
 
@@ -106,6 +109,7 @@ int nfs_waiter_start_locked(struct nfs_owner *owner, const struct lock *lock, nl
     }
     *waiter = (struct nfs_waiter){ .owner = nfs_owner_ref(owner), .lock = *lock, .args = *args };
     *args = (nlm_lock){ 0 };
+    snprintf(waiter->local_address, sizeof(waiter->local_address), "%s", local_address);
     call_cancel_init(&waiter->cancel);
     LIST_INSERT_HEAD(&owner->waiters, waiter, link);
     nfs_export_ref(export);

@@ -9,7 +9,7 @@
 
 /* Takes over what `args` has allocated. -ENOLCK: too many are waiting. */
 must_check int nfs_waiter_start_locked(struct nfs_owner *owner, const struct lock *lock,
-                                       nlm_lock *args);
+                                       nlm_lock *args, const char *local_address);
 /* Call it for each lock request. Returns whether the same request is waiting already. */
 bool nfs_waiters_note_request_locked(struct nfs_owner *owner, const struct lock *lock) nowait;
 /* lock NULL: all of the owner's. */
