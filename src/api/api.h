@@ -85,6 +85,7 @@ struct listing {                     /* a directory as it is read */
     struct dirents entries;
     const struct dirent_entry *next; /* NULL: more have to be asked for */
     uint64_t offset;                 /* of the latest that was returned */
+    unsigned cookie_depth;           /* see graph/cookie_depth.h */
     bool is_whole;                   /* nothing comes after entries */
     struct dirent entry;             /* for who has no buffer of his own */
 };

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/api.h"
+#include "graph/cookie_depth.h"
 #include "graph/gate.h"
 
 enum { ENTRIES_BYTES = 128 * 1024 };
@@ -24,7 +25,9 @@ static int fetch(struct guest *guest, struct listing *listing)
 
     caller_fill(guest);
     graph_enter(guest->volume->graph);
-    int ret = fop_readdirp(guest_top(guest), &guest->call, &args, &out);
+    int ret = cookie_check(guest_top(guest), listing->offset, &listing->cookie_depth);
+    if (ret == 0)
+        ret = fop_readdirp(guest_top(guest), &guest->call, &args, &out);
     graph_leave(guest->volume->graph);
     dirents_fini(&listing->entries);
     if (ret >= 0) {

@@ -3,6 +3,9 @@
 #include "xlators/cluster/distribute/directory.h"
 
 #include <stdlib.h>
+#include <xxhash.h>
+
+#include "fop/ctime_digest.h"
 
 #define PATH_XATTR "glusterfs.ancestry.path"
 
@@ -182,6 +185,23 @@ int dht_dir_read(struct dht *dht, struct inode *dir, struct dir_view *view)
     return dht_dir_view(dht, &admin, &args, gfid_is_root(&dir->gfid) ? &gfid_root : NULL, view);
 }
 
+static int add_ctime_digest(const struct dir_view *view, struct dict **xdata)
+{
+    uint64_t digest = 0;
+
+    for (uint32_t i = 0; i < view->layout->count; i++) {
+        const struct iatt_time *ctime = &view->fan->leg[i].reply.lookup.stat.ctime;
+        if (view->layout->range[i].state == RANGE_SET &&
+            (ctime->sec != view->stat.ctime.sec || ctime->nsec != view->stat.ctime.nsec))
+            digest += XXH64(&ctime->sec, sizeof(ctime->sec), ctime->nsec);
+    }
+    if (digest == 0)
+        return 0;
+    AUTO(dict) old = TAKE(*xdata);
+    *xdata = dict_copy(old);
+    return *xdata ? dict_set_uint(*xdata, CTIME_DIGEST_KEY, digest >> 32) : -ENOMEM;
+}
+
 int dht_dir_lookup(struct dht *dht, struct call *call, const struct lookup_args *in,
                    const gfid_t *gfid, struct lookup_reply *out)
 {
@@ -193,6 +213,8 @@ int dht_dir_lookup(struct dht *dht, struct call *call, const struct lookup_args 
     struct dict *xdata = view.fan->leg[view.best].reply.lookup.xdata;
     AUTO(dict) requested = xdata ? dict_ref(xdata) : NULL;
     ret = dht_dir_repair(dht, call, in, &view);
+    if (ret >= 0)
+        ret = add_ctime_digest(&view, &requested);
     if (ret < 0)
         return ret;
     out->stat = view.stat;

@@ -298,6 +298,12 @@ static int read_batch(struct reading *reading)
             return ret;
         reading->offset = entry->off;
     }
+    if (batch->error == -EIO && batch->offset != 0) {
+        /* At once: a later page may come without the history that would remember the error. */
+        reading->is_full = reading->bytes > 0;
+        batch->subvol = NULL;
+        return reading->is_full ? 0 : -EIO;
+    }
     if (batch->error < 0 && !dht_is_absent(batch->error))
         reading->listing->error = batch->error;
     if (batch->eof)

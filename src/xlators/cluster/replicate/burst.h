@@ -51,8 +51,6 @@ struct replica_inode {
     /* sources.c */
     replica_set readable[MARK_KINDS];
     uint64_t epoch, checked_ns, invalidated_ns;
-    /* readdir.c: the brick whose cookies anonymous descriptors use */
-    _Atomic replica_set listed_from;
 };
 
 struct burst {

@@ -21,6 +21,7 @@ xlator_sources += files(
     'heal_settings.c',
     'heal_source.c',
     'heal_thin_arbiter.c',
+    'listing.c',
     'lock.c',
     'lookup.c',
     'marks.c',

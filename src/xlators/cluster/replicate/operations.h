@@ -67,7 +67,8 @@ must_check int replicate_restat(struct replicate *rep, struct iatt *stat);
 /* read.c */
 replicate_fn replicate_read, replicate_on_all, replicate_open, replicate_statfs;
 /* readdir.c */
-replicate_fn replicate_readdir;
+replicate_fn replicate_opendir, replicate_readdir;
+void replicate_free_listings(struct replicate *rep) nowait; /* listing.c */
 void replicate_release_listing(struct xlator *xl, struct fd *fd, void *state);
 /* write.c */
 replicate_fn replicate_write, replicate_change, replicate_sync, replicate_copy;

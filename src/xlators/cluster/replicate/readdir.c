@@ -1,150 +1,154 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Directory listings. Cookies belong to one brick, so a listing stays on the brick where it began.
- * If that brick fails, the listing starts over on another and skips what it has returned. */
+/* Directory listings. A listing stays on the brick where it began. If that brick fails, it moves to
+ * another (listing.h), or else fails with EIO: it never omits a name. */
 #include <stdlib.h>
-#include <xxhash.h>
 
 #include "fop/migration.h"
-#include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/listing.h"
 #include "xlators/cluster/replicate/operations.h"
 
 enum {
-    HISTORY_MAX = 1 << 20, /* entries; a longer listing cannot move to another brick */
     RESTATS_AT_ONCE = 32,
+    PAGE_REQUESTS_MAX = 8, /* a descriptor with more is not likely to be continued by another */
+    PROBE_BYTES = 1024,
 };
 #define PENDING_COUNT_KEY "link-count"
 
-struct returned {
-    uint64_t hash, cookie;
-};
-
-struct listing {
+struct open_dir {
     struct fmutex mutex;
-    replica_set brick;        /* empty before the first request */
-    struct returned *history; /* [0, skipped): from former bricks, by hash; the rest in order */
-    size_t skipped, count, room;
-    uint64_t moved_at; /* the former brick's cookie that stands for the start of this one */
-    bool is_incomplete;
+    struct replica_listing *listing;
+    uint64_t requests;
+    bool was_opened; /* through this translator */
 };
 
 void replicate_release_listing(struct xlator *xl, struct fd *fd, void *state)
 {
-    struct listing *listing = state;
+    struct open_dir *dir = state;
+    struct replica_listing *listing = dir->listing;
 
-    (void)xl, (void)fd;
-    fmutex_fini(&listing->mutex);
-    free(listing->history);
-    free(listing);
+    (void)fd;
+    if (listing && listing->count && !listing->is_raw && dir->requests <= PAGE_REQUESTS_MAX)
+        replica_listing_park(xl->state, listing);
+    else
+        replica_listing_free(listing);
+    fmutex_fini(&dir->mutex);
+    free(dir);
 }
 
-static struct listing *listing_of(struct replicate *rep, struct fd *fd)
+static struct open_dir *open_dir_of(struct replicate *rep, struct fd *fd, bool is_opening)
 {
-    struct listing *listing = slot_get(&fd->slots, rep->xl);
+    struct open_dir *dir = slot_get(&fd->slots, rep->xl);
+    struct open_dir *fresh = dir ? NULL : calloc(1, sizeof(*fresh));
 
-    if (listing)
-        return listing;
-    struct listing *fresh = calloc(1, sizeof(*fresh));
     if (!fresh)
-        return NULL;
+        return dir;
     fmutex_init(&fresh->mutex);
-    listing = slot_add(&fd->slots, rep->xl, fresh);
-    if (listing != fresh)
+    fresh->was_opened = is_opening || fd->anonymous;
+    dir = slot_add(&fd->slots, rep->xl, fresh);
+    if (dir != fresh)
         replicate_release_listing(rep->xl, fd, fresh);
-    return listing;
+    return dir;
 }
 
-/* --- what has been returned ------------------------------------------------------------------- */
-
-static int compare_hashes(const void *left, const void *right)
+int replicate_opendir(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                      void *reply)
 {
-    const struct returned *a = left, *b = right;
-
-    return (a->hash > b->hash) - (a->hash < b->hash);
+    if (!open_dir_of(rep, ((const struct opendir_args *)args)->fd, true))
+        return -ENOMEM;
+    return replicate_on_all(rep, call, op, args, reply);
 }
 
-/* Forgets the entries after the cookie, which the caller has not consumed. */
-static void rewind_to(struct listing *listing, uint64_t cookie)
+static int open_dir_seek(struct replicate *rep, struct open_dir *dir, const gfid_t *gfid,
+                         uint64_t cookie)
 {
-    if (cookie == 0) {
-        listing->skipped = listing->count = 0;
-        listing->moved_at = 0;
-        listing->is_incomplete = false;
+    dir->requests++;
+    if (!dir->listing && cookie && dir->was_opened)
+        dir->listing = replica_listing_unpark(rep, gfid, cookie);
+    if (!dir->listing) {
+        dir->listing = replica_listing_new(gfid);
+        if (!dir->listing)
+            return -ENOMEM;
+        dir->listing->is_raw = !dir->was_opened;
     }
-    while (listing->count > listing->skipped &&
-           listing->history[listing->count - 1].cookie != cookie)
-        listing->count--;
-    if (listing->count == listing->skipped && cookie != listing->moved_at)
-        listing->is_incomplete = true;
-}
-
-static void remember(struct listing *listing, struct returned entry)
-{
-    if (listing->count == listing->room) {
-        size_t room = MAX(2 * listing->room, (size_t)64);
-        void *grown = room > HISTORY_MAX ? NULL : realloc(listing->history, room * sizeof(entry));
-        if (!grown) {
-            listing->is_incomplete = true;
-            return;
-        }
-        listing->history = grown;
-        listing->room = room;
-    }
-    listing->history[listing->count++] = entry;
-}
-
-/* Removes private and already returned entries. Returns the last cookie of the whole batch. */
-static uint64_t filter(struct listing *listing, const struct call *call, const struct inode *dir,
-                       struct dirents *entries)
-{
-    struct dirent_entry **at = &entries->first;
-    uint64_t cookie = 0;
-
-    for (struct dirent_entry *entry; (entry = *at);) {
-        const struct returned key = { XXH64(entry->name, strlen(entry->name), 0), entry->off };
-        cookie = entry->off;
-        if (names_is_private(call, dir, entry->name) ||
-            (listing->skipped &&
-             bsearch(&key, listing->history, listing->skipped, sizeof(key), compare_hashes))) {
-            dict_unref(TAKE(entry->dict));
-            *at = entry->next;
-            entries->count--;
-        } else {
-            remember(listing, key);
-            at = &entry->next;
-        }
-    }
-    entries->last = entries->first ? at : NULL;
-    return cookie;
+    return replica_listing_seek(rep, dir->listing, cookie);
 }
 
 /* --- the brick -------------------------------------------------------------------------------- */
 
-/* NFS continues a listing on a new descriptor, so the choice is also kept in the inode. */
-static int choose_brick(struct replicate *rep, struct listing *listing, struct fd *fd,
-                        uint64_t cookie)
-{
-    struct replica_inode *state = replica_inode_of(rep, fd->inode);
-    replica_set sources = 0;
+/* One request. */
+struct reading {
+    struct replicate *rep;
+    const struct call *call;
+    struct fd *fd;
+    struct replica_listing *listing;
+    struct replica_view view;
+    replica_set failed;
+};
 
-    if (!state)
-        return -ENOMEM;
-    if (!listing->brick)
-        listing->brick = state->listed_from;
-    if (cookie && (listing->brick & replica_connected(rep)))
-        return 0;
-    if (cookie && listing->brick && listing->is_incomplete)
-        return -ENOTCONN;
-    int ret = sources_get(rep, fd->inode, fd, MARK_ENTRY, &sources);
-    if (ret < 0 || (listing->brick & sources))
+/* After a reconnection the brick may have another disk, with other offsets. */
+static bool has_same_offsets(const struct reading *reading, unsigned brick)
+{
+    const struct replica_listing *listing = reading->listing;
+    const struct readdir_args in = { .fd = reading->fd,
+                                     .offset = replica_listing_offset(listing, 1),
+                                     .size = PROBE_BYTES };
+    struct readdir_reply out = { 0 };
+
+    if (listing->count == listing->skipped)
+        return true;
+    bool is_same = replica_call(&reading->view, brick, FOP_READDIR, &in, &out) >= 0 &&
+                   out.entries.first && replica_listing_ends_with(listing, out.entries.first);
+    readdir_reply_fini(&out);
+    return is_same;
+}
+
+/* Returns the brick. -EHOSTDOWN: the listing cannot leave its brick, which is not usable. */
+static int try_choose_brick(struct reading *reading)
+{
+    struct replicate *rep = reading->rep;
+    struct replica_listing *listing = reading->listing;
+    replica_set sources = 0, own = replica_listing_brick(rep, listing) & ~reading->failed;
+
+    reading->view = replica_view_of(rep, reading->call);
+    if ((own & reading->view.members) &&
+        reading->view.link[replica_first(own)].connection == listing->connection)
+        return (int)replica_first(own);
+    int ret = sources_get(rep, reading->fd->inode, reading->fd, MARK_ENTRY, &sources);
+    if (ret < 0)
         return ret;
-    if (cookie && listing->brick) {
-        qsort(listing->history, listing->count, sizeof(listing->history[0]), compare_hashes);
-        listing->skipped = listing->count;
-        listing->moved_at = cookie;
-    }
-    listing->brick = REPLICA(sources_choose(rep, &fd->inode->gfid, sources));
-    state->listed_from = listing->brick;
-    return 0;
+    reading->view = replica_view_of(rep, reading->call);
+    sources &= reading->view.members & ~reading->failed;
+    if (listing->is_incomplete && !(own & sources))
+        return -EHOSTDOWN;
+    if (!sources)
+        return -ENOTCONN;
+    unsigned brick = own & sources ? replica_first(own)
+                                   : sources_choose(rep, &reading->fd->inode->gfid, sources);
+    if (!(own & sources) || !(listing->is_incomplete || has_same_offsets(reading, brick)))
+        replica_listing_move(rep, listing, brick);
+    listing->connection = reading->view.link[brick].connection;
+    return (int)brick;
+}
+
+static int cannot_continue(const struct replicate *rep, const struct fd *fd)
+{
+    char text[UUID_TEXT_SIZE];
+
+    log_warn(rep->xl, 0, "the brick of a listing of gfid %s is not usable: list it again",
+             gfid_format(&fd->inode->gfid, text));
+    return -EIO;
+}
+
+/* A process that has just started may not have connected to every brick yet. */
+static int choose_brick(struct reading *reading)
+{
+    uint64_t until_ns = 0;
+    int ret;
+
+    do
+        ret = try_choose_brick(reading);
+    while (ret == -EHOSTDOWN && !reading->failed && replica_may_retry(reading->rep, &until_ns));
+    return ret == -EHOSTDOWN ? cannot_continue(reading->rep, reading->fd) : ret;
 }
 
 /* --- attributes ------------------------------------------------------------------------------- */
@@ -230,38 +234,87 @@ static void restat_all(struct replicate *rep, struct dict *xdata, struct dirents
 
 /* --- the operation ---------------------------------------------------------------------------- */
 
-int replicate_readdir(struct replicate *rep, struct call *call, enum fop op, const void *args,
+/* Removes private and already returned entries. *ret_offset is where the whole batch ends. */
+static int filter(const struct reading *reading, struct dirents *entries, uint64_t *ret_offset)
+{
+    struct dirent_entry **at = &entries->first;
+
+    for (struct dirent_entry *entry; (entry = *at);) {
+        *ret_offset = entry->off;
+        int ret = names_is_private(reading->call, reading->fd->inode, entry->name)
+                      ? -EEXIST
+                      : replica_listing_add(reading->listing, entry);
+        if (ret == -EEXIST) {
+            dict_unref(TAKE(entry->dict));
+            *at = entry->next;
+            entries->count--;
+        } else if (ret < 0) {
+            return ret;
+        } else {
+            at = &entry->next;
+        }
+    }
+    entries->last = entries->first ? at : NULL;
+    return 0;
+}
+
+static int read_brick(struct reading *reading, unsigned brick, enum fop op, const void *args,
                       void *reply)
 {
     bool is_plus = op == FOP_READDIRP;
-    struct fd *fd = fop_subject_fd(op, args);
-    struct listing *listing = listing_of(rep, fd);
-    struct dirents *entries = is_plus ? &((struct readdirp_reply *)reply)->entries
-                                      : &((struct readdir_reply *)reply)->entries;
+    struct readdirp_reply *plus = reply;
+    struct readdir_reply *plain = reply;
+    struct dirents *entries = is_plus ? &plus->entries : &plain->entries;
     union fop_args in;
-    uint64_t *cookie = is_plus ? &in.readdirp.offset : &in.readdir.offset;
+    uint64_t *offset = is_plus ? &in.readdirp.offset : &in.readdir.offset;
 
-    if (!listing)
-        return -ENOMEM;
     memcpy(&in, args, fop_info[op].args_size);
-    FLOCK(&listing->mutex);
-    rewind_to(listing, *cookie);
-    int ret = choose_brick(rep, listing, fd, *cookie);
-    if (ret < 0)
-        return ret;
-    if (listing->count == listing->skipped && *cookie == listing->moved_at)
-        *cookie = 0;
-
-    struct replica_view view = replica_view_of(rep, call);
+    *offset = replica_listing_offset(reading->listing, 0);
     do {
         fop_reply_fini(op, reply);
-        ret = replica_call(&view, replica_first(listing->brick), op, &in, reply);
+        int ret = replica_call(&reading->view, brick, op, &in, reply);
+        reading->listing->is_at_end = ret >= 0 &&
+                                      (entries->count == 0 || (is_plus ? plus->eof : plain->eof));
         if (ret < 0 || entries->count == 0)
             return ret;
-        *cookie = filter(listing, call, fd->inode, entries);
+        ret = filter(reading, entries, offset);
+        if (ret < 0)
+            return ret;
     } while (entries->count == 0);
-    if (is_plus &&
-        (has_bare_linkto(entries, in.readdirp.xdata) || may_be_stale(&view, listing->brick)))
-        restat_all(rep, in.readdirp.xdata, entries);
+    if (is_plus && (has_bare_linkto(entries, in.readdirp.xdata) ||
+                    may_be_stale(&reading->view, REPLICA(brick))))
+        restat_all(reading->rep, in.readdirp.xdata, entries);
     return (int)entries->count;
+}
+
+/* Whether another brick could do better. After -ENOTCONN the whole operation is tried again. */
+static bool is_disk_failure(int ret)
+{
+    return ret == -EIO || ret == -EBADFD || ret == -EUCLEAN || ret == -EBADMSG ||
+           replica_is_absent(ret);
+}
+
+int replicate_readdir(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                      void *reply)
+{
+    struct fd *fd = fop_subject_fd(op, args);
+    struct open_dir *dir = open_dir_of(rep, fd, false);
+    uint64_t cookie = op == FOP_READDIRP ? ((const struct readdirp_args *)args)->offset
+                                         : ((const struct readdir_args *)args)->offset;
+
+    if (!dir)
+        return -ENOMEM;
+    FLOCK(&dir->mutex);
+    int ret = open_dir_seek(rep, dir, &fd->inode->gfid, cookie);
+    if (ret < 0)
+        return ret == -EIO ? cannot_continue(rep, fd) : ret;
+    struct reading reading = { .rep = rep, .call = call, .fd = fd, .listing = dir->listing };
+    do {
+        int brick = choose_brick(&reading);
+        if (brick < 0)
+            return reading.failed ? ret : brick;
+        ret = read_brick(&reading, (unsigned)brick, op, args, reply);
+        reading.failed |= REPLICA(brick);
+    } while (is_disk_failure(ret));
+    return ret;
 }

@@ -29,7 +29,7 @@ static replicate_fn *const handlers[FOP_COUNT] = {
     [FOP_FSTAT] = replicate_stat,
     [FOP_STATFS] = replicate_statfs,
     [FOP_OPEN] = replicate_open,
-    [FOP_OPENDIR] = replicate_on_all,
+    [FOP_OPENDIR] = replicate_opendir,
     [FOP_IPC] = replicate_on_all,
     [FOP_SETACTIVELK] = replicate_on_all,
 
@@ -158,6 +158,7 @@ static void replicate_fini(struct xlator *xl)
     struct replicate *rep = xl->state;
 
     assert(rep->burst_count == 0);
+    replicate_free_listings(rep);
     healer_free(rep->heal);
     for (size_t i = 0; i < ARRAY_SIZE(rep->pending_key); i++)
         free(rep->pending_key[i]);
@@ -177,6 +178,7 @@ static int replicate_init(struct xlator *xl)
     fcond_init(&rep->changed);
     fcond_init(&rep->burst_ended);
     TAILQ_INIT(&rep->bursts);
+    TAILQ_INIT(&rep->parked);
     int ret = replicate_read_layout(rep);
     if (ret == 0)
         ret = healer_new(xl, &rep->heal);

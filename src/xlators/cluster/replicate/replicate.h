@@ -85,6 +85,7 @@ struct replicate {
     struct fcond burst_ended;
     TAILQ_HEAD(, burst) bursts; /* oldest first */
     unsigned burst_count, closing_count;
+    TAILQ_HEAD(, replica_listing) parked; /* listing.c */
 };
 
 /* --- quorum.c --------------------------------------------------------------------------------- */

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "graph/cookie_depth.h"
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/lock.h"
 
@@ -142,8 +143,10 @@ static int listing_fetch(struct listing *list, struct handle *handle, uint64_t o
                                                   (uint32_t)FUSE_REQUEST_BYTES_MAX);
     struct readdirp_args args = { .fd = handle->fd, .offset = offset, .size = size };
     struct readdirp_reply out = {};
-    int ret = fop_readdirp(fuse_child(list->req->fuse), &list->req->call, &args, &out);
+    int ret = cookie_check(fuse_child(list->req->fuse), offset, &handle->cookie_depth);
 
+    if (ret == 0)
+        ret = fop_readdirp(fuse_child(list->req->fuse), &list->req->call, &args, &out);
     if (ret >= 0)
         ret = listing_add_all(list, &out.entries);
     *ret_whole = ret > 0 && out.eof;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Attributes: their wire form, GETATTR, SETATTR, ACCESS and READLINK. */
+#include "fop/ctime_digest.h"
 #include "xlators/nfs/server/files.h"
 #include "xlators/nfs/server/nfs3.h"
 
@@ -11,6 +12,8 @@ enum {
     ACCESS_DELETE = 16,
     ACCESS_EXECUTE = 32
 };
+
+#define STAMP_NS_MAX (250 * NS_PER_US)
 
 static const uint32_t type_modes[] = {
     [NFS_REGULAR] = S_IFREG,   [NFS_DIRECTORY] = S_IFDIR, [NFS_BLOCK] = S_IFBLK,
@@ -84,6 +87,25 @@ void nfs_put_change(struct nfs_request *req, const struct iatt *before, const st
     nfs_put_attr(req, after);
 }
 
+void nfs_put_after(struct nfs_request *req, const struct iatt *after)
+{
+    writer_u32(req->reply, false);
+    nfs_put_attr(req, after);
+}
+
+/* The ctime is the latest of the bricks'. If clocks differ, a change elsewhere leaves it as it is,
+ * and an NFS 3 client has nothing else to notice the change by. */
+void nfs_stamp_directory(struct iatt *stat, const struct dict *xdata)
+{
+    int64_t digest;
+
+    if (dict_get_int(xdata, CTIME_DIGEST_KEY, &digest) < 0)
+        return;
+    uint64_t nsec = stat->ctime.nsec + 1 + (uint64_t)digest % STAMP_NS_MAX;
+    stat->ctime.sec += (int64_t)(nsec / NS_PER_S);
+    stat->ctime.nsec = (uint32_t)(nsec % NS_PER_S);
+}
+
 int nfs_stat(struct nfs_request *req, struct iatt *ret_stat)
 {
     REPLY(stat) out = { 0 };
@@ -92,6 +114,7 @@ int nfs_stat(struct nfs_request *req, struct iatt *ret_stat)
     *ret_stat = out.stat;
     if (ret < 0)
         return ret == -ENOENT ? -ESTALE : ret;
+    nfs_stamp_directory(ret_stat, out.xdata);
     req->inode->type = out.stat.mode & S_IFMT;
     return out.stat.nlink > 0 ? 0 : -ESTALE; /* a removed file that is still open */
 }
@@ -188,7 +211,9 @@ int nfs3_setattr(struct nfs_request *req)
         return -NFS3_NOT_SYNC;
     struct iatt after = before;
     ret = nfs_set_attributes(req, &args->attr, &after);
-    nfs_put_change(req, &before, &after);
+    if (ret == 0 && S_ISDIR(after.mode) && nfs_stat(req, &after) < 0) /* for its stamp */
+        after = (struct iatt){ 0 };
+    nfs_put_after(req, &after);
     return ret;
 }
 

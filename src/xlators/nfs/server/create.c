@@ -9,16 +9,14 @@ struct creation {
     nfs_set_attr attr; /* what remains to be set; borrows from the arguments */
     uint32_t mode;
     struct dict *xdata;
-    struct iatt stat, dir_before, dir_after;
+    struct iatt stat, dir_after;
 };
 
 typedef int make_fn(struct nfs_request *req, struct creation *new);
 
-static void made(struct creation *new, const struct iatt *stat, const struct iatt *dir_before,
-                 const struct iatt *dir_after)
+static void made(struct creation *new, const struct iatt *stat, const struct iatt *dir_after)
 {
     new->stat = *stat;
-    new->dir_before = *dir_before;
     new->dir_after = *dir_after;
     new->attr.mode = NULL;
     if (!S_ISREG(stat->mode) || (new->attr.size &&*new->attr.size == 0))
@@ -50,8 +48,11 @@ static int create_with(struct nfs_request *req, make_fn *make, uint32_t type,
         ret = nfs_sync_directory(req, dir);
     writer_u32(req->reply, true);
     nfs_put_handle(req, &new.stat.gfid);
-    nfs_put_attr(req, &new.stat);
-    nfs_put_change(req, &new.dir_before, &new.dir_after);
+    struct iatt stamped = new.stat;
+    if (ret == 0 && type == S_IFDIR && nfs_stat(req, &stamped) < 0)
+        stamped = (struct iatt){ 0 };
+    nfs_put_attr(req, &stamped);
+    nfs_put_after(req, &new.dir_after);
     return ret;
 }
 
@@ -96,7 +97,7 @@ static int make_file(struct nfs_request *req, struct creation *new)
     int ret = fop_create(nfs_top(req), &req->call, &in, &out);
     if (ret == -EEXIST && req->args.create.how.mode != NFS_GUARDED)
         return use_existing(req, new);
-    made(new, &out.stat, &out.preparent, &out.postparent);
+    made(new, &out.stat, &out.postparent);
     return ret;
 }
 
@@ -133,7 +134,7 @@ static int make_directory(struct nfs_request *req, struct creation *new)
     REPLY(mkdir) out = { 0 };
     int ret = fop_mkdir(nfs_top(req), &req->call, &in, &out);
 
-    made(new, &out.stat, &out.preparent, &out.postparent);
+    made(new, &out.stat, &out.postparent);
     return ret;
 }
 
@@ -156,7 +157,7 @@ static int make_symlink(struct nfs_request *req, struct creation *new)
 
     if (ret == 0)
         ret = fop_symlink(nfs_top(req), &req->call, &in, &out);
-    made(new, &out.stat, &out.preparent, &out.postparent);
+    made(new, &out.stat, &out.postparent);
     return ret;
 }
 
@@ -178,7 +179,7 @@ static int make_node(struct nfs_request *req, struct creation *new)
     REPLY(mknod) out = { 0 };
     int ret = fop_mknod(nfs_top(req), &req->call, &in, &out);
 
-    made(new, &out.stat, &out.preparent, &out.postparent);
+    made(new, &out.stat, &out.postparent);
     return ret;
 }
 

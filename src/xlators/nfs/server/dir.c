@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* READDIR and READDIRPLUS. Cookies are the bricks' directory offsets, which stay valid when the
- * directory changes and when the server restarts, so the cookie verifier is always 0. */
+/* READDIR and READDIRPLUS. Cookies are the volume's, which stay valid when the directory changes
+ * and when the server restarts. The verifier changes only with their format.
+ *
+ * A cookie that cannot be continued is NFS3ERR_IO. Linux takes NFS3ERR_BAD_COOKIE for the end of
+ * the directory. */
+#include "graph/cookie_depth.h"
 #include "xlators/nfs/server/nfs3.h"
 
 enum {
@@ -72,7 +76,7 @@ static int put_batch(struct listing *listing, struct fd *fd)
     REPLY(readdirp) out = { 0 };
     int ret = fop_readdirp(nfs_top(listing->req), &listing->req->call, &in, &out);
     if (ret < 0)
-        return ret == -EINVAL ? -NFS3_BAD_COOKIE : ret;
+        return ret == -EINVAL ? -EIO : ret;
 
     for (struct dirent_entry *at = out.entries.first; at && !listing->is_full; at = at->next)
         put_entry(listing, at);
@@ -104,18 +108,22 @@ static int list(struct nfs_request *req, uint32_t bytes, bool is_plus)
         return -ENOTDIR;
     if (bytes < STATUS_AND_END_BYTES)
         return -NFS3_TOO_SMALL;
+    const nfs_readdir_args *args = &req->args.readdir; /* READDIRPLUS begins alike */
+    const uint64_t verifier = 1 + cookie_depth(nfs_top(req));
+    if (args->cookie && args->verifier && args->verifier != verifier)
+        return -EIO;
 
     bytes = (uint32_t)MIN(bytes, req->server->readdir_bytes);
     struct listing listing = {
         .req = req,
         .is_plus = is_plus,
         .is_searchable = is_plus && (req->call.uid == 0 || nfs_check_access(req, X_OK) == 0),
-        .cookie = req->args.readdir.cookie,
+        .cookie = args->cookie,
         .reply_end = req->reply->used + bytes - STATUS_AND_END_BYTES,
         .batch_bytes = MIN(is_plus ? bytes : bytes * PLAIN_ENTRY_RATIO, BATCH_BYTES_MAX),
     };
     nfs_put_attr(req, &stat);
-    writer_u64(req->reply, 0);
+    writer_u64(req->reply, verifier);
     ret = put_entries(&listing);
     writer_u32(req->reply, false);
     writer_u32(req->reply, listing.is_at_end);

@@ -27,6 +27,7 @@ int nfs_look_up(struct nfs_request *req, const gfid_t *dir, const char *name, st
     int ret = parent && xdata ? fop_lookup(nfs_top(req), &req->call, &in, &out) : -ENOMEM;
 
     *ret_stat = out.stat;
+    nfs_stamp_directory(ret_stat, out.xdata);
     return MIN(ret, 0);
 }
 
@@ -84,7 +85,7 @@ int nfs3_remove(struct nfs_request *req)
     if (ret == 0)
         ret = fop_unlink(nfs_top(req), &req->call, &in, &out);
     nfs_files_recheck(req->export->files);
-    nfs_put_change(req, &out.preparent, &out.postparent);
+    nfs_put_after(req, &out.postparent);
     return ret < 0 ? ret : nfs_sync_directory(req, req->inode);
 }
 
@@ -97,7 +98,7 @@ int nfs3_rmdir(struct nfs_request *req)
 
     if (ret == 0)
         ret = fop_rmdir(nfs_top(req), &req->call, &in, &out);
-    nfs_put_change(req, &out.preparent, &out.postparent);
+    nfs_put_after(req, &out.postparent);
     return ret < 0 ? ret : nfs_sync_directory(req, req->inode);
 }
 
@@ -137,8 +138,8 @@ int nfs3_rename(struct nfs_request *req)
     REPLY(rename) out = { 0 };
     ret = fop_rename(nfs_top(req), &req->call, &in, &out);
     nfs_files_recheck(req->export->files);
-    nfs_put_change(req, &out.preoldparent, &out.postoldparent);
-    nfs_put_change(req, &out.prenewparent, &out.postnewparent);
+    nfs_put_after(req, &out.postoldparent);
+    nfs_put_after(req, &out.postnewparent);
     if (ret >= 0)
         ret = nfs_sync_directory(req, dir);
     return ret < 0 || dir == req->inode ? ret : nfs_sync_directory(req, req->inode);
@@ -156,6 +157,6 @@ int nfs3_link(struct nfs_request *req)
     REPLY(link) out = { 0 };
     ret = fop_link(nfs_top(req), &req->call, &in, &out);
     nfs_put_attr(req, &out.stat);
-    nfs_put_change(req, &out.preparent, &out.postparent);
+    nfs_put_after(req, &out.postparent);
     return ret < 0 ? ret : nfs_sync_directory(req, dir);
 }

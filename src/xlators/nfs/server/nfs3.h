@@ -17,7 +17,6 @@ enum {
 /* Statuses that no errno stands for. Handlers return them negated. */
 enum {
     NFS3_NOT_SYNC = 10002,
-    NFS3_BAD_COOKIE = 10003,
     NFS3_TOO_SMALL = 10005,
     NFS3_BAD_TYPE = 10007
 };
@@ -33,6 +32,11 @@ uint64_t nfs_fileid(const struct nfs_request *req, const gfid_t *gfid) nowait;
 void nfs_put_attr(struct nfs_request *req, const struct iatt *stat) nowait;
 void nfs_put_change(struct nfs_request *req, const struct iatt *before, const struct iatt *after)
     nowait;
+/* Without the attributes before, which a brick does not read in one step with the change. A client
+ * whose cache matched them would miss what others changed in between. */
+void nfs_put_after(struct nfs_request *req, const struct iatt *after) nowait;
+/* Makes a directory's ctime change whenever that of any brick does. xdata: of the same reply. */
+void nfs_stamp_directory(struct iatt *stat, const struct dict *xdata) nowait;
 /* Of req->inode. */
 must_check int nfs_stat(struct nfs_request *req, struct iatt *ret_stat);
 must_check int nfs_check_access(struct nfs_request *req, uint32_t mask);

@@ -1,0 +1,306 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/cluster/replicate/listing.h"
+
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "xlators/cluster/replicate/operations.h"
+
+enum {
+    HISTORY_MAX = 1 << 20, /* names of one brick; a longer listing cannot move */
+    HISTORY_ROOM_MIN = 16,
+    PARKED_MAX = 64,
+    PARKED_NAMES_MAX = 2 * HISTORY_MAX,
+    TAG_BITS = 6,
+    TAG_MAX = (1 << TAG_BITS) - 1,
+    POSITION_BITS = 44,                /* so that cluster/distribute keeps a cookie whole */
+    DROPPED_BITS = 63 - POSITION_BITS, /* of a large offset, which is a hash */
+};
+#define POSITION_MASK ((1ULL << POSITION_BITS) - 1)
+#define COOKIE_LARGE (1ULL << (POSITION_BITS + TAG_BITS))
+#define PARKED_AT_END_NS (60 * NS_PER_S)
+
+struct replica_listing *replica_listing_new(const gfid_t *dir)
+{
+    struct replica_listing *listing = calloc(1, sizeof(*listing));
+
+    if (listing)
+        listing->dir = *dir;
+    return listing;
+}
+
+void replica_listing_free(struct replica_listing *listing)
+{
+    if (listing)
+        free(listing->history);
+    free(listing);
+}
+
+/* --- bricks ----------------------------------------------------------------------------------- */
+
+static uint64_t hash_of(const char *text, uint64_t seed)
+{
+    return text ? XXH64(text, strlen(text), seed) : seed;
+}
+
+/* The same on every client. It changes when the brick is replaced. */
+static uint64_t brick_id(const struct replicate *rep, unsigned brick)
+{
+    const struct xlator *child = rep->xl->children[brick];
+
+    HOLD(&rep->xl->graph->shown);
+    uint64_t id = hash_of(option_set_get(&child->options, "remote-host"), hash_of(child->name, 0));
+    return hash_of(option_set_get(&child->options, "remote-subvolume"), id) ?: 1;
+}
+
+static void brick_tags(const struct replicate *rep, uint32_t ret_tags[REPLICAS_MAX])
+{
+    uint64_t used = 0;
+
+    for_each_replica(i, rep->all) {
+        uint32_t tag = (uint32_t)(brick_id(rep, i) % TAG_MAX) + 1;
+        while (used & 1ULL << tag)
+            tag = tag % TAG_MAX + 1;
+        used |= 1ULL << tag;
+        ret_tags[i] = tag;
+    }
+}
+
+replica_set replica_listing_brick(const struct replicate *rep,
+                                  const struct replica_listing *listing)
+{
+    for_each_replica(i, listing->brick_id ? rep->all : 0)
+        if (brick_id(rep, i) == listing->brick_id)
+            return REPLICA(i);
+    return 0;
+}
+
+/* --- cookies ---------------------------------------------------------------------------------- */
+
+static uint64_t cookie_here(const struct replica_listing *listing)
+{
+    return listing->count > listing->skipped ? listing->history[listing->count - 1].cookie
+                                             : listing->start_cookie;
+}
+
+/* Offsets are rounded down, so a cookie without its history may repeat a name but never skips one.
+ * That takes two hashes with the same upper 44 bits. */
+static uint64_t cookie_next(const struct replica_listing *listing, uint64_t offset)
+{
+    if (listing->is_raw)
+        return offset;
+    if (!listing->tag)
+        return COOKIE_LARGE | ((listing->serial_base + listing->count) & POSITION_MASK) << TAG_BITS;
+    if (offset <= POSITION_MASK)
+        return offset << TAG_BITS | listing->tag;
+    uint64_t position = MIN(offset, (uint64_t)INT64_MAX) >> DROPPED_BITS;
+    uint64_t cookie = COOKIE_LARGE | position << TAG_BITS | listing->tag;
+    return cookie == cookie_here(listing) ? cookie - (1 << TAG_BITS) : cookie;
+}
+
+static uint64_t cookie_offset(uint64_t cookie)
+{
+    uint64_t position = cookie >> TAG_BITS & POSITION_MASK;
+
+    return cookie & COOKIE_LARGE ? position << DROPPED_BITS : position;
+}
+
+/* --- the history ------------------------------------------------------------------------------ */
+
+static int compare_hashes(const void *left, const void *right)
+{
+    const struct listed_name *a = left, *b = right;
+
+    return (a->hash > b->hash) - (a->hash < b->hash);
+}
+
+static int history_append(struct replica_listing *listing, struct listed_name name)
+{
+    if (listing->count == listing->room) {
+        size_t room = MAX(listing->room + listing->room / 2, (size_t)HISTORY_ROOM_MIN);
+        void *grown = realloc(listing->history, room * sizeof(name));
+        if (!grown)
+            return -ENOMEM;
+        listing->history = grown;
+        listing->room = room;
+    }
+    listing->history[listing->count++] = name;
+    return 0;
+}
+
+/* How many names of the history follow the cookie. -ENOENT: it is not there. */
+static ssize_t history_after(const struct replica_listing *listing, uint64_t cookie)
+{
+    size_t at = listing->count;
+
+    while (at > listing->skipped && listing->history[at - 1].cookie != cookie)
+        at--;
+    if (at == listing->skipped && cookie != listing->start_cookie)
+        return -ENOENT;
+    return (ssize_t)(listing->count - at);
+}
+
+/* Keeps only the position. */
+static void history_shorten(struct replica_listing *listing)
+{
+    listing->history[listing->skipped] = listing->history[listing->count - 1];
+    listing->serial_base += listing->count - listing->skipped - 1;
+    listing->count = listing->skipped + 1;
+    listing->is_incomplete = true;
+}
+
+static void history_clear(struct replica_listing *listing)
+{
+    *listing = (struct replica_listing){ .dir = listing->dir,
+                                         .history = listing->history,
+                                         .room = listing->room };
+}
+
+/* add-brick appends, so the brick that returned raw offsets is the first. */
+static int seek_without_history(const struct replicate *rep, struct replica_listing *listing,
+                                uint64_t cookie)
+{
+    const bool is_raw = listing->is_raw;
+    const struct listed_name here = { 0, is_raw ? cookie : cookie_offset(cookie), cookie };
+    uint32_t tags[REPLICAS_MAX];
+
+    brick_tags(rep, tags);
+    for_each_replica(i, rep->all) {
+        if (!is_raw && (cookie >= 2 * COOKIE_LARGE || (cookie & TAG_MAX) != tags[i]))
+            continue;
+        uint64_t id = brick_id(rep, i);
+        uint32_t connection = listing->brick_id == id ? listing->connection : 0;
+        history_clear(listing);
+        listing->brick_id = id;
+        listing->connection = connection;
+        listing->tag = tags[i];
+        listing->is_raw = is_raw;
+        listing->is_incomplete = true;
+        return history_append(listing, here);
+    }
+    return -EIO;
+}
+
+int replica_listing_seek(const struct replicate *rep, struct replica_listing *listing,
+                         uint64_t cookie)
+{
+    if (cookie == 0) {
+        history_clear(listing);
+        return 0;
+    }
+    ssize_t after = history_after(listing, cookie);
+    if (after < 0)
+        return seek_without_history(rep, listing, cookie);
+    listing->count -= (size_t)after;
+    if (listing->count - listing->skipped > HISTORY_MAX)
+        history_shorten(listing);
+    return 0;
+}
+
+uint64_t replica_listing_offset(const struct replica_listing *listing, size_t back)
+{
+    return listing->count > listing->skipped + back
+               ? listing->history[listing->count - back - 1].offset
+               : 0;
+}
+
+void replica_listing_move(const struct replicate *rep, struct replica_listing *listing,
+                          unsigned brick)
+{
+    uint32_t tags[REPLICAS_MAX];
+
+    assert(!listing->is_incomplete);
+    brick_tags(rep, tags);
+    listing->brick_id = brick_id(rep, brick);
+    listing->tag = listing->count ? 0 : tags[brick];
+    if (listing->count == 0)
+        return;
+    listing->start_cookie = cookie_here(listing);
+    qsort(listing->history, listing->count, sizeof(listing->history[0]), compare_hashes);
+    listing->skipped = listing->count;
+    env_random(&listing->serial_base, sizeof(listing->serial_base));
+}
+
+int replica_listing_add(struct replica_listing *listing, struct dirent_entry *entry)
+{
+    const struct listed_name name = { hash_of(entry->name, 0), entry->off,
+                                      cookie_next(listing, entry->off) };
+
+    if (listing->skipped &&
+        bsearch(&name, listing->history, listing->skipped, sizeof(name), compare_hashes))
+        return -EEXIST;
+    entry->off = name.cookie;
+    return history_append(listing, name);
+}
+
+bool replica_listing_ends_with(const struct replica_listing *listing,
+                               const struct dirent_entry *entry)
+{
+    assert(listing->count > listing->skipped);
+    const struct listed_name *last = &listing->history[listing->count - 1];
+
+    return last->offset == entry->off && last->hash == hash_of(entry->name, 0);
+}
+
+/* --- parked listings, oldest first ------------------------------------------------------------ */
+
+/* Returns the one to drop, or NULL. Listings that have ended go first. */
+static struct replica_listing *parked_excess_locked(const struct replicate *rep, uint64_t now_ns)
+{
+    struct replica_listing *listing, *ended = NULL;
+    size_t count = 0, names = 0;
+
+    TAILQ_FOREACH(listing, &rep->parked, link)
+    {
+        count++;
+        names += listing->room;
+        if (!ended && listing->is_at_end)
+            ended = listing;
+    }
+    if (count > PARKED_MAX || (count > 1 && names > PARKED_NAMES_MAX))
+        return ended ? ended : TAILQ_FIRST(&rep->parked);
+    return ended && now_ns > ended->parked_ns + PARKED_AT_END_NS ? ended : NULL;
+}
+
+void replica_listing_park(struct replicate *rep, struct replica_listing *listing)
+{
+    const uint64_t now_ns = env_now_ns();
+
+    listing->parked_ns = now_ns;
+    HOLD(&rep->mutex);
+    TAILQ_INSERT_TAIL(&rep->parked, listing, link);
+    for (struct replica_listing *excess; (excess = parked_excess_locked(rep, now_ns));) {
+        TAILQ_REMOVE(&rep->parked, excess, link);
+        replica_listing_free(excess);
+    }
+}
+
+/* Several may have the cookie. The caller's own is most likely the one that ends nearest to it. */
+struct replica_listing *replica_listing_unpark(struct replicate *rep, const gfid_t *dir,
+                                               uint64_t cookie)
+{
+    struct replica_listing *listing, *best = NULL;
+    size_t best_cost = SIZE_MAX;
+
+    HOLD(&rep->mutex);
+    TAILQ_FOREACH(listing, &rep->parked, link)
+    {
+        ssize_t after = gfid_equal(&listing->dir, dir) ? history_after(listing, cookie) : -ENOENT;
+        size_t cost = (size_t)after + (listing->is_incomplete ? PARKED_NAMES_MAX : 0);
+        if (after >= 0 && cost <= best_cost) {
+            best = listing;
+            best_cost = cost;
+        }
+    }
+    if (best)
+        TAILQ_REMOVE(&rep->parked, best, link);
+    return best;
+}
+
+void replicate_free_listings(struct replicate *rep)
+{
+    for (struct replica_listing *listing; (listing = TAILQ_FIRST(&rep->parked));) {
+        TAILQ_REMOVE(&rep->parked, listing, link);
+        replica_listing_free(listing);
+    }
+}
