@@ -36,6 +36,13 @@ static const struct order_kind info = HEAL_KIND(ORDER_ERRNO_ENDS, .show = heal_i
 static const struct order_kind resolve = HEAL_KIND(0, .show = heal_resolved_show,
                                                    .failed_too = FAILED_ON_STDOUT);
 
+#define QUARANTINE_KIND(show_text)                                                                 \
+    HEAL_KIND(0, .show = (show_text), .show_xml = quarantine_xml,                                  \
+              .failed = "volume heal: quarantine: failed$M")
+static const struct order_kind list = QUARANTINE_KIND(quarantine_list_show);
+static const struct order_kind restore = QUARANTINE_KIND(quarantine_restore_show);
+static const struct order_kind purge = QUARANTINE_KIND(quarantine_purge_show);
+
 /* The words after the volume; "*" stands for any. */
 static const struct form {
     const char *words[FORM_WORDS_MAX + 1];
@@ -61,6 +68,11 @@ static const struct form {
     { { "split-brain", "latest-mtime", "*" }, &resolve, "" },
     { { "split-brain", "source-brick", "*" }, &resolve, "" },
     { { "split-brain", "source-brick", "*", "*" }, &resolve, "" },
+    { { "quarantine", "list" }, &list, "" },
+    { { "quarantine", "list", "*" }, &list, "" },
+    { { "quarantine", "restore", "*" }, &restore, "" },
+    { { "quarantine", "restore", "*", "*" }, &restore, "" },
+    { { "quarantine", "purge", "*" }, &purge, "" },
 };
 
 /* Keywords may be abbreviated. Returns the words in full, or NULL if they are not of this form. */
@@ -90,6 +102,9 @@ enum order_next volume_heal_parse(struct order *order)
         order_set(order, "words", words);
         order->kind = forms[i].kind;
         order->doing = forms[i].doing;
+        if (order->kind == &purge &&
+            !ask(order->cli, "Purged files cannot be restored. Do you want to continue?"))
+            return ORDER_OVER;
         return ORDER_SEND;
     }
     return ORDER_USAGE;

@@ -16,6 +16,8 @@ show_fn volume_info_show, volume_info_xml, volume_list_show, volume_list_xml, qu
 /* show_heal.c */
 show_fn heal_info_show, heal_info_xml, heal_resolved_show, heal_count_show, heal_statistics_show,
     heal_progress_show;
+/* show_quarantine.c */
+show_fn quarantine_list_show, quarantine_restore_show, quarantine_purge_show, quarantine_xml;
 /* show_rebalance.c */
 show_fn rebalance_show, rebalance_xml, remove_brick_show, remove_brick_xml;
 /* show_option.c */

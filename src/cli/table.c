@@ -138,7 +138,8 @@ static const struct order_kind kinds[] = {
                  "<FILE> | latest-mtime <FILE> |source-brick <HOSTNAME:BRICKNAME> [<FILE>]} "
                  "|granular-entry-heal {enable | disable}]",
       .list = HELP_VOLUME,
-      .help = "repair replicas; 'volume heal <VOLNAME> progress' shows time left and failures",
+      .help = "repair replicas; 'volume heal <VOLNAME> progress' shows time left and failures, "
+              "and 'quarantine {list|restore|purge}' handles the files that it discarded",
       .command = "volume-heal",
       .parse = volume_heal_parse },
     { .pattern = "volume help",

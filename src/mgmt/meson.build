@@ -96,3 +96,6 @@ glusterfsd_beside = custom_target('glusterfsd-beside', input: glusterfsd, output
     depends: custom_target('glusterfs-beside', input: glusterfsd, output: 'glusterfs',
         command: ['ln', '-sf', '../daemon/glusterfsd', '@OUTPUT@']),
     command: ['ln', '-sf', '../daemon/glusterfsd', '@OUTPUT@'], build_by_default: true)
+gluster_restore_beside = custom_target('gluster-restore-beside', input: gluster_restore,
+    output: 'gluster-restore', command: ['ln', '-sf', '../restore/gluster-restore', '@OUTPUT@'],
+    build_by_default: true)

@@ -21,6 +21,7 @@ fuzz_targets = {
     'lease_message': [fop, core],
     'peer': [mgmt, rpc, core],
     'nfs': [nfs],
+    'quarantine': [fop, rpc, core],
     'rdma_frame': [rpc, core],
     'rpc_record': [graph, fop, rpc, core],
     'shard_layout': [xlators, graph, fop, rpc, core],

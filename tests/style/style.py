@@ -37,6 +37,7 @@ KNOWS = {
     "volume": ("core", "rpc"),
     "api": ("volume", "graph", "fop", "core"),
     "nbd": ("api",),
+    "restore": ("api",),
     "daemon": ("core", "rpc", "fop", "graph", "xlators", "volume"),
     "mgmt": ("core", "rpc", "fop", "graph"),
     "cli": ("core", "rpc"),

@@ -8,6 +8,7 @@
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/quarantine.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/heal_service.h"
 #include "mgmt/peers.h"
@@ -270,6 +271,11 @@ static json_t *granular_run(const struct heal_command *command)
 
 /* --- the command ------------------------------------------------------------------------------ */
 
+static json_t *quarantine_command_run(const struct heal_command *command)
+{
+    return quarantine_run(command->glusterd, command->volume, command->request);
+}
+
 enum heal_need {
     NEEDS_VOLUME,
     NEEDS_BRICKS,
@@ -315,6 +321,7 @@ json_t *volume_heal(const json_t *request, void *arg)
         { "progress", NEEDS_DAEMON, figures_run },
         { "info", NEEDS_BRICKS, info_run },
         { "split-brain", NEEDS_BRICKS, split_brain_run },
+        { "quarantine", NEEDS_VOLUME, quarantine_command_run },
         { "enable", NEEDS_VOLUME, switch_run },
         { "disable", NEEDS_VOLUME, switch_run },
         { "granular-entry-heal", NEEDS_VOLUME, granular_run },

@@ -4,6 +4,7 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/hooks.h"
+#include "mgmt/commands/quarantine.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/servers.h"
@@ -27,6 +28,7 @@ const struct command server_commands[] = {
     { "volume-forget", volume_forget_here, 0 },
     { "service-status", service_status_here, COMMAND_READS },
     { "heal-ask", heal_ask_here, COMMAND_READS },
+    { "quarantine-restore", quarantine_restore_here, 0 },
     { "brick-is-empty", brick_is_empty_here, COMMAND_READS },
     { "brick-accuse", brick_accuse_here, 0 },
     { "brick-leftover", brick_leftover_here, COMMAND_READS },

@@ -76,9 +76,10 @@ static int split_brain_resolve(struct heal *heal, enum mark_kind type, unsigned 
 static int policy_apply(struct heal *heal)
 {
     int winner = heal_favorite(heal, heal->settings.policy, heal->present);
-    int ret = 0;
+    int ret = winner >= 0 ? heal_keep_losers(heal, (unsigned)winner) : 0;
 
-    if (winner >= 0 && S_ISREG(heal_stat(heal, 0)->mode) && !heal_sources(heal, MARK_DATA))
+    if (winner >= 0 && ret == 0 && S_ISREG(heal_stat(heal, 0)->mode) &&
+        !heal_sources(heal, MARK_DATA))
         ret = split_brain_resolve(heal, MARK_DATA, (unsigned)winner);
     if (winner >= 0 && ret == 0 && !heal_sources(heal, MARK_METADATA))
         ret = split_brain_resolve(heal, MARK_METADATA, (unsigned)winner);

@@ -213,6 +213,8 @@ must_check int heal_clean_parking(struct heal *heal, unsigned brick);
 
 /* heal_run, waiting a while for another healer to finish. */
 must_check int heal_run_patiently(struct heal *heal);
+/* Before a split-brain is resolved: has the other bricks put their copies in quarantine. */
+must_check int heal_keep_losers(struct heal *heal, unsigned winner);
 /* Applies the job's policy to a path or to "gfid:UUID". -EALREADY: it is not in split-brain.
  * -EISDIR: only names in it are. -EIO: the policy prefers no brick. */
 must_check int heal_resolve_file(struct heal *root, const char *file);

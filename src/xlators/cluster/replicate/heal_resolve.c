@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "fop/quarantine.h"
 #include "xlators/cluster/replicate/heal_job.h"
 
 enum {
@@ -20,6 +21,19 @@ int heal_run_patiently(struct heal *heal)
     while ((ret = heal_run(heal)) == -EAGAIN && env_now_ns() < until_ns)
         env_sleep(POLL_MS * NS_PER_MS);
     return ret;
+}
+
+int heal_keep_losers(struct heal *heal, unsigned winner)
+{
+    if (!S_ISREG(heal_stat(heal, winner)->mode))
+        return 0;
+    AUTO(dict) xdata = dict_new();
+    int ret = xdata ? dict_set_int(xdata, QUARANTINE_KEY, 1) : -ENOMEM;
+    replica_set losers = heal->present & heal->mortar & ~heal->settings.arbiter & ~REPLICA(winner);
+
+    if (ret < 0)
+        return ret;
+    return heal_send(heal, losers, FOP_FSYNC, fsync, .fd = heal->fd, .xdata = xdata);
 }
 
 static int inode_resolve(const struct heal *root, const gfid_t *gfid, bool was_name_split)

@@ -16,6 +16,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration.h"
+#include "xlators/storage/posix/quarantine.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
 
@@ -229,9 +230,13 @@ static ssize_t write_once(struct posix *posix, const struct io *io, const struct
 
 static ssize_t write_bytes(struct posix *posix, const struct io *io, const struct writev_args *in)
 {
+    quarantine_before_write(posix, in->payload.bytes);
     ssize_t bytes = write_once(posix, io, in);
+    if (bytes >= 0 && bytes < (ssize_t)in->payload.bytes && !(io->flags & O_APPEND) &&
+        quarantine_make_room(posix, in->payload.bytes))
+        bytes = write_once(posix, io, in);
     if (bytes == -ENOSPC && !(io->flags & O_DSYNC) && /* which may fail when all is written */
-        unlinked_make_room(posix))
+        (quarantine_make_room(posix, in->payload.bytes) || unlinked_make_room(posix)))
         bytes = write_once(posix, io, in);
     bool is_sync = in->flags & (O_SYNC | O_DSYNC) & ~io->flags;
     if (bytes > 0 && is_sync) {
@@ -476,7 +481,7 @@ int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *i
     struct posix *posix = xl->state;
     IO io = {};
 
-    (void)call;
+    quarantine_copy(posix, call, in->xdata, in->fd->inode);
     int ret = io_begin(posix, in->fd, 0, &io);
     if (ret < 0)
         return ret;
@@ -554,6 +559,8 @@ static int space_change_open(struct space *space)
     if (ret < 0)
         return ret;
     hop(pool_default(), space_hop, space);
+    if (space->ret == -ENOSPC && quarantine_make_room(space->posix, space->size))
+        hop(pool_default(), space_hop, space);
     return space->ret;
 }
 

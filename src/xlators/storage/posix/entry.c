@@ -14,6 +14,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration.h"
+#include "xlators/storage/posix/quarantine.h"
 #include "xlators/storage/posix/seal.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
@@ -158,6 +159,11 @@ struct victim {
     bool is_moved;            /* the source of a rename: it is not freed */
     int keeper;               /* O_PATH of the file: its blocks are freed outside the locks */
 };
+
+static struct quarantine_place victim_place(const struct victim *victim)
+{
+    return (struct quarantine_place){ victim->dir, victim->parent_gfid, victim->name };
+}
 
 static void victim_fini(struct victim *victim)
 {
@@ -323,15 +329,21 @@ static int unlink_labelled(struct victim *victim, const struct call *call, struc
         ret = is_kept_by_request(victim, xdata);
     if (ret < 0)
         return ret;
+    const struct quarantine_place place = victim_place(victim);
+    bool is_kept = victim->is_last && quarantine_wants(posix, call, &place, &victim->st);
+    bool is_open = victim->node->opens > 0;
     if (!victim->is_last) {
         gfid2path_remove(posix, &victim->object, parent, victim->name);
         pgfid_add(posix, &victim->object, parent, -1);
+    } else if (is_kept && !is_open) { /* a link in unlink/ could bring it back to life */
+        ret = handle_unlink(posix, &victim->gfid);
     } else {
         ret = leave_handle(victim);
     }
     if (ret == 0) {
         REMOVAL(posix);
-        ret = env_unlinkat(victim->object.at, victim->name, 0);
+        if (!is_kept || !quarantine_take(posix, call, &place, &victim->st, is_open))
+            ret = env_unlinkat(victim->object.at, victim->name, 0);
     }
     if (ret < 0) {
         if (victim->is_last)
@@ -460,6 +472,9 @@ static int rmdir_work(struct posix *posix, struct call *call, const struct rmdir
         return ret;
     if (!S_ISDIR(victim.st.st_mode))
         return -ENOTDIR;
+    const struct quarantine_place place = victim_place(&victim);
+    if (in->flags)
+        quarantine_note_origin(posix, call, &place, NULL);
     {
         REMOVAL(posix);
         ret = in->flags && victim.is_labelled ? remove_tree(&victim) : remove_empty(&victim);
@@ -741,6 +756,8 @@ static int move_locked(struct move *move, struct rename_reply *out)
         ret = exchange(move);
         return ret < 0 ? ret : move_stats(move, out);
     }
+    const struct quarantine_place place = victim_place(&move->old);
+    quarantine_note_origin(move->posix, move->call, &place, move->new.parent_gfid);
     ret = S_ISDIR(move->old.st.st_mode) ? move_directory(move) : move_file(move);
     if (ret < 0)
         return ret;

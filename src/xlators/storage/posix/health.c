@@ -10,6 +10,7 @@
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/entry.h"
 #include "xlators/storage/posix/handle.h"
+#include "xlators/storage/posix/quarantine.h"
 #include "xlators/storage/posix/xattr.h"
 
 enum { RESERVE_PERIOD_S = 5, HEALTH_TEXT_SIZE = 64, HEALTH_GRACE_S = 30, PROBES_MAX = 256 };
@@ -44,6 +45,7 @@ void reserve_check(struct posix *posix)
 
 static void reserve_hop(void *arg)
 {
+    quarantine_trim(arg, 0);
     reserve_check(arg);
     appends_rest(arg);
 }
@@ -303,6 +305,8 @@ static int raise_directory(struct posix *posix, int dir, const gfid_t *parent, c
 
     if (object_gfid(&object, &gfid) == 0)
         forget_directory(posix, &gfid, parent, name);
+    quarantine_note_origin(posix, &(struct call){ .pid = PID_TRASH },
+                           &(struct quarantine_place){ dir, parent, name }, NULL);
     gfid_generate(&fresh);
     return env_renameat2(dir, name, posix->landfill_fd, gfid_format(&fresh, fresh_name), 0);
 }

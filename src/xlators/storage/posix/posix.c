@@ -26,7 +26,8 @@
  *   node.c     inodes in memory         data.c    bytes                  mdata.c    clients' times
  *   fdstate.c  open files               unlinked.c without a name        appends.c  ... done once
  *   health.c   disk, reserve, landfill  holders.c  who may lock again
- *   owner.c    one process a brick      simple.c   the rest */
+ *   owner.c    one process a brick      simple.c   the rest
+ *   quarantine*.c  what self-heal discards */
 #include "xlators/storage/posix/posix.h"
 
 #include <errno.h>
@@ -39,9 +40,11 @@
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/lend.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/quarantine.h"
 #include "xlators/storage/posix/unlinked.h"
 
 enum { STOP_WAIT_S = 15 };
+#define QUARANTINE_SIZE "10%"
 
 /* --- shared small things ---------------------------------------------------------------------- */
 bool posix_is_internal(const struct dict *xdata)
@@ -54,6 +57,8 @@ int posix_room(struct posix *posix, const struct call *call, const struct dict *
     if (!posix->is_full || call->pid < 0 || posix_is_internal(xdata))
         return 0;
     reserve_check(posix); /* something may have been deleted since the latest look */
+    if (posix->is_full && quarantine_make_room(posix, 0))
+        reserve_check(posix);
     if (posix->is_full && unlinked_make_room(posix))
         reserve_check(posix);
     return posix->is_full ? -ENOSPC : 0;
@@ -198,6 +203,8 @@ static void open_brick_hop(void *arg)
 {
     struct open_brick *open = arg;
     open->ret = brick_attach(open->posix);
+    if (open->ret == 0 && !(open->posix->quarantine = quarantine_new()))
+        open->ret = -ENOMEM;
     if (open->ret == 0)
         reserve_check(open->posix);
 }
@@ -290,6 +297,7 @@ static void posix_fini(struct xlator *xl)
         return; /* never initialised */
     posix->stopping = true;
     nodes_drop(posix);
+    quarantine_free(TAKE(posix->quarantine));
     brick_detach(posix);
     free(posix->root_path);
 }
@@ -306,9 +314,14 @@ static int posix_reconfigure(struct xlator *xl, const struct option_set *set)
         if (ret < 0)
             return ret;
     }
+    const char *size = option_set_get(set, "quarantine-size");
+    struct option_amount quarantine_size;
+    if (option_parse_amount(size ? size : QUARANTINE_SIZE, &quarantine_size) < 0)
+        return -EINVAL;
     {
         HOLD(&posix->mutex);
         posix->reserve = amount;
+        posix->quarantine_size = quarantine_size;
     }
     brick_apply_owner(posix);
     xl->graph->cache_epoch++;
@@ -396,6 +409,13 @@ static const struct option posix_options[] = {
     OPTION_AMOUNT(struct posix, reserve, "reserve", .fallback = "1",
                .flags = OPTION_BY_HOOK,
                .help = "Space that clients may not use: percent of the disk, or a size."),
+    OPTION_BOOL(struct posix, keeps_quarantine, "quarantine", .fallback = "on",
+                .flags = OPTION_LIVE, .help = "Keep the files that self-heal discards."),
+    OPTION_AMOUNT(struct posix, quarantine_size, "quarantine-size", .fallback = QUARANTINE_SIZE,
+                  .flags = OPTION_BY_HOOK,
+                  .help = "Space that they may use: percent of the disk, or a size."),
+    OPTION_INT(struct posix, quarantine_s, "quarantine-time", .fallback = "604800", .min = 1,
+               .max = 315360000, .flags = OPTION_LIVE, .help = "Seconds for which they are kept."),
     OPTION_INT(struct posix, shared_brick_count, "shared-brick-count", .fallback = "1",
                .flags = OPTION_LIVE,
                .help = "Bricks of the volume on this file system; STATFS is divided by it."),
@@ -443,6 +463,7 @@ const struct xlator_type xlator_storage_posix = {
     .forget = posix_forget,
     .release = posix_release,
     .dump = posix_dump,
+    .ask = quarantine_ask,
     .bypass = posix_bypass,
     .lease_ops = &posix_lease_ops,
     .fops = { POSIX_FOPS(POSIX_ROW) },

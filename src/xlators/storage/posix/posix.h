@@ -41,6 +41,9 @@ struct posix {
     _Atomic int64_t janitor_s, brick_uid, brick_gid, health_interval_s, health_timeout_s;
     _Atomic int64_t shared_brick_count, force_create_mode, force_directory_mode, create_mask;
     _Atomic int64_t create_directory_mask, max_hardlinks;
+    _Atomic bool keeps_quarantine;
+    _Atomic int64_t quarantine_s;
+    struct option_amount quarantine_size; /* under mutex once started */
     struct option_amount reserve;        /* under mutex once started */
 
     /* the brick */
@@ -58,6 +61,7 @@ struct posix {
     dev_t root_dev;
     ino_t root_ino, handle_ino;
     struct appends *appends;             /* appends.c */
+    struct quarantine *quarantine;       /* quarantine.c */
     struct loans *loans;                 /* lend.c; NULL: it lends no descriptors */
     _Atomic bool has_peers;              /* replicate or disperse has sent it an xattrop */
     _Atomic bool is_sole;                /* nobody else serves this directory */

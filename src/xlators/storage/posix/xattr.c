@@ -13,6 +13,7 @@
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/quarantine.h"
 #include "xlators/storage/posix/seal.h"
 
 static bool begins(const char *text, const char *with)
@@ -38,7 +39,7 @@ static bool is_identity(const char *name)
 static bool is_brick_only(const char *name)
 {
     return is_identity(name) || begins(name, XATTR_GFID2PATH) || begins(name, XATTR_PGFID) ||
-           begins(name, "trusted.glusterfs.quota.") ||
+           begins(name, "trusted.glusterfs.quota.") || strcmp(name, XATTR_ORIGIN) == 0 ||
            strcmp(name, "trusted.bit-rot.bad-file") == 0;
 }
 
