@@ -2,7 +2,7 @@
 """A workload in which all clients append to the same files."""
 import os
 
-from workload import RECORD_SIZE, Workload, record, value_of
+from workloads import RECORD_SIZE, Workload, record, value_of
 
 READ_SIZE = 1 << 17
 

@@ -14,7 +14,7 @@ import sys
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
                  for folder in ("lib", "gfapi")]
-import commands
+import administration
 import faults
 import harness
 import rounds
@@ -33,12 +33,12 @@ def back_up_bricks(round_):
 def disturb(round_, seconds):
     args = round_.test.args
     schedule = faults.Faults(round_)
-    administrator = commands.Administrator(round_, schedule)
+    administrator = administration.Administrator(round_, schedule)
     back_up_bricks(round_)
     if not args.no_commands:
         administrator.start()
     try:
-        schedule.run(seconds)
+        schedule.run(seconds, args.faults)
     finally:
         if not args.no_commands:
             administrator.stop()
@@ -81,6 +81,7 @@ def add_arguments(parser):
     parser.add_argument("--volume", action="append", choices=rounds.VOLUMES, help="default: all")
     parser.add_argument("--pause", type=float, default=0.7,
                         help="mean seconds between the steps of a workload on a client")
+    parser.add_argument("--faults", type=int, default=2, choices=range(4), help="at a time")
     parser.add_argument("--no-commands", action="store_true", help="leave the volume's shape alone")
     parser.add_argument("--keep-going", action="store_true", help="after a round has failed")
     parser.set_defaults(limit=10 ** 7)      # each round has its own

@@ -10,9 +10,12 @@ import time
 import cluster
 import power
 
-AT_ONCE_MAX = 2
 # Around the timeouts for a silent brick (5 s) and a silent client (8 s).
 DURATIONS_S = [0.5, 2, 4, 7, 10, 14]
+
+
+class NoHost(Exception):
+    """All that the fault could affect have one already."""
 
 
 class Faults:
@@ -24,7 +27,9 @@ class Faults:
         self.lock = threading.Lock()        # held while a fault begins or ends
 
     def pick(self, hosts):
-        return self.random.choice([host for host in hosts if host not in self.affected])
+        if not (free := [host for host in hosts if host not in self.affected]):
+            raise NoHost
+        return self.random.choice(free)
 
     def pick_server(self):
         """Mostly one that has a brick."""
@@ -41,7 +46,7 @@ class Faults:
     def begin(self):
         kind = self.random.choices(list(FAULTS), FAULTS.values())[0]
         fault, duration_s = kind(self), self.random.choice(DURATIONS_S)
-        with self.lock:
+        with self.lock, contextlib.suppress(NoHost):
             if description := next(fault, None):
                 self.active.append((time.monotonic() + duration_s, fault, description))
                 self.round.events["faults"] += 1
@@ -54,7 +59,7 @@ class Faults:
                 self.active.remove(entry)
                 self.round.note("end: " + entry[2])
 
-    def run(self, seconds):
+    def run(self, seconds, at_once_max):
         due = time.monotonic() + seconds
         try:
             while time.monotonic() < due:
@@ -62,7 +67,7 @@ class Faults:
                 self.end_those_due(time.monotonic())
                 if not self.active:
                     self.round.replace_killed_clients()
-                if len(self.active) < AT_ONCE_MAX and self.random.random() < 0.35:
+                if len(self.active) < at_once_max and self.random.random() < 0.35:
                     self.begin()
         finally:
             self.end_those_due(float("inf"))

@@ -7,7 +7,7 @@ directory through all renames. No name is used twice, so each has one operation 
 import collections
 import os
 
-from workload import RECORD_SIZE, Workload, record, value_of
+from workloads import RECORD_SIZE, Workload, record, value_of
 
 PARENTS = ["p0", "p1"]
 DIRECTORIES_WANTED, FILES_WANTED = 4, 3     # in each parent and in each directory

@@ -6,7 +6,7 @@ import math
 import os
 import time
 
-from workload import RECORD_SIZE, Workload, record, value_of
+from workloads import RECORD_SIZE, Workload, record, value_of
 
 MIB = 1 << 20
 

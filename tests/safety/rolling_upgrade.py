@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A pool of an earlier release is upgraded one server at a time, with heals in progress, while that
+release's clients run the chaos test's workloads. Nothing is lost, and new clients agree.
+
+The release is built from git history, once, in the build directory.
+"""
+import contextlib
+import os
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[1:1] = [os.path.join(HERE, "..", folder) for folder in ("chaos", "lib", "gfapi")]
+import cluster
+import harness
+import healing
+import history
+import rounds
+
+RELEASE = "7d3f4ce"
+GIT = ["git", "-c", "safe.directory=*", "-C", os.path.join(HERE, "..", "..")]
+BUILD_LIMIT_S = 3000
+PAUSE_S, SYNCED_PER_PHASE = 0.3, 60
+
+
+def build_release(test):
+    """Returns its build directory, or None without the history."""
+    source = f"{harness.build_dir()}/release-{RELEASE}"
+    if test.run([*GIT, "cat-file", "-e", RELEASE + "^{commit}"], ok=None).status != 0:
+        return None
+    if not os.path.exists(source + "/build/build.ninja"):
+        os.makedirs(source, exist_ok=True)
+        test.run([*GIT, "archive", "-o", source + "/source.tar", RELEASE])
+        test.run(["tar", "-xf", "source.tar"], cwd=source)
+        test.run(["meson", "setup", "build", "--prefix=/usr"], cwd=source, limit=BUILD_LIMIT_S)
+    test.run(["ninja", "-C", source + "/build", "demo"], limit=BUILD_LIMIT_S)
+    return source + "/build"
+
+
+@contextlib.contextmanager
+def programs_from(build):
+    """For whatever is started meanwhile."""
+    own = harness.build_dir()
+    os.environ["MORTAR_BUILD"] = build
+    try:
+        yield
+    finally:
+        os.environ["MORTAR_BUILD"] = own
+
+
+def await_work(volumes):
+    """Until the old clients of each volume have synced some more changes."""
+    def synced(volume):
+        return sum(op.synced for op in history.load(volume.dir))
+
+    for volume, goal in [(volume, synced(volume) + SYNCED_PER_PHASE) for volume in volumes]:
+        volume.await_true(lambda: synced(volume) >= goal, lambda: "the clients make no progress")
+
+
+def await_healed(volumes):
+    """As an administrator would between two servers."""
+    for volume in volumes:
+        volume.settle()
+        rounds.tell(volume.clients, "start")
+
+
+def leave_heals_pending(test, volumes, pool):
+    """One brick has missed changes, and another is new and empty."""
+    replica, *_ = volumes
+    for volume in volumes:
+        volume.command("heal", "disable")
+    bricks = replica.layout().sets[0]
+    test.require(replica.command("replace-brick", bricks[2].name,
+                                 replica.new_brick(pool[3]).name, "commit", "force"),
+                 "the old release replaces a brick")
+    bricks[2].server.kill()
+    await_work(volumes)
+    bricks[2].server.start()
+    for volume in volumes:
+        test.check(any(healing.unfinished(brick) for bricks in volume.layout().sets
+                       for brick in bricks), f"{volume.kind} needs heal")
+
+
+def upgrade(test, volumes, server):
+    server.kill()
+    await_work(volumes)
+    server.start()
+    test.check(os.path.samefile(f"/proc/{server.glusterd.pid}/exe",
+                                cluster.program("ours", "glusterd")), "it runs this release")
+
+
+def main(test):
+    with test.step("build the earlier release", limit=2 * BUILD_LIMIT_S):
+        release = test.args.release_build or build_release(test)
+    if test.failed:
+        return
+    if not release:
+        test.skip(f"commit {RELEASE} is not in this checkout's git history")
+        return
+    with test.step("the earlier release", limit=600), programs_from(release):
+        machines = rounds.Machines(test)
+        volumes = [rounds.Round(machines, kind, test.seed, PAUSE_S)
+                   for kind in ("replica", "arbiter", "sharded")]
+        for volume in volumes:
+            volume.begin(["fuse", "gfapi"])
+        await_work(volumes)
+        leave_heals_pending(test, volumes, machines.pool)
+    # The first two have the bricks that need heal, which goes on in a mixed pool.
+    for index in (3, 2, 0, 1, 4):
+        server = machines.pool[index]
+        with test.step(f"upgrade {server.name}", limit=900):
+            upgrade(test, volumes, server)
+            if index == 3:
+                continue
+            for volume in volumes:
+                volume.await_true(lambda: volume.command("heal", "enable"),
+                                  lambda: "the mixed pool takes no command")
+            await_healed(volumes)
+    for volume in volumes:
+        with test.step(f"check {volume.kind}", limit=900):
+            volume.clients.append(rounds.Client(volume, "fuse", machines.hosts[2]).launch())
+            rounds.tell(volume.clients[-1:], "start")
+            await_work([volume])
+            volume.settle()
+            volume.survey()
+            volume.check_replicas()
+            volume.check_history()
+            volume.end(keeps_evidence=test.failed)
+    test.equal(list(machines.crashes()), [], "daemons that crashed")
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__, lambda parser: parser.add_argument(
+        "--release-build", help=f"an existing build directory of {RELEASE}"))
