@@ -61,6 +61,11 @@ bool keeper_is_online_locked(const struct keeper *keeper)
            !keeper->ended_ns;
 }
 
+enum server_quorum keeper_quorum_locked(const struct keeper *keeper)
+{
+    return server_quorum_applies(keeper->volume) ? keeper->bricks->quorum : SERVER_QUORUM_MET;
+}
+
 /* What the keeper's fiber works with: the volume may be another one at its next wait. */
 static struct volume *keeper_volume(struct keeper *keeper, unsigned *ret_index)
 {
@@ -78,6 +83,9 @@ static bool turn_wait(struct keeper *keeper)
     HOLD(&bricks->mutex);
 
     keeper->phase = PHASE_STARTING;
+    while (keeper_quorum_locked(keeper) != SERVER_QUORUM_MET && keeper->is_wanted &&
+           !bricks->is_ending)
+        fcond_wait(&bricks->changed, &bricks->mutex, "server quorum");
     while (bricks->starting >= STARTS_MAX && keeper->is_wanted && !bricks->is_ending &&
            env_now_ns() < bricks->turn_ns + TURN_LIMIT_S * NS_PER_S)
         (void)!fcond_wait_until(&bricks->changed, &bricks->mutex, "other bricks' starts",
@@ -236,7 +244,9 @@ static uint64_t ping_pause_ns(const struct keeper *keeper)
 /* What is due while it runs: questions whether it answers; its end, when it is not wanted. */
 static void keeper_tend_locked(struct keeper *keeper, uint64_t now_ns)
 {
-    if ((keeper->is_wanted && !is_lost_locked(keeper, now_ns)) || keeper->ended_ns) {
+    bool may_run = keeper->is_wanted && keeper_quorum_locked(keeper) != SERVER_QUORUM_LOST;
+
+    if ((may_run && !is_lost_locked(keeper, now_ns)) || keeper->ended_ns) {
         if (!keeper->ended_ns && now_ns >= keeper->ping_ns) {
             keeper_ping_locked(keeper);
             keeper->ping_ns = now_ns + ping_pause_ns(keeper);

@@ -39,6 +39,7 @@ struct bricks {
     struct fcond changed; /* anything below, or of a keeper */
     TAILQ_HEAD(, keeper) keepers;
     gfid_t node;
+    enum server_quorum quorum;
     unsigned starting;
     uint64_t turn_ns; /* when somebody had his turn last */
     bool is_followed, is_ending;
@@ -54,6 +55,7 @@ void keeper_unref(struct keeper *keeper);
 AUTO_DEFINE(keeper, keeper_unref)
 void keeper_run(void *arg); /* its fiber; takes a reference */
 bool keeper_is_online_locked(const struct keeper *keeper);
+enum server_quorum keeper_quorum_locked(const struct keeper *keeper); /* met, unless it applies */
 
 /* brick_ping.c */
 must_check int brick_socket_ask(const char *socket, const json_t *request, uint64_t until_ns,

@@ -143,6 +143,17 @@ void bricks_follow(struct bricks *bricks, const struct config *now)
     fcond_wake_all(&bricks->changed);
 }
 
+bool bricks_set_quorum(struct bricks *bricks, enum server_quorum quorum)
+{
+    HOLD(&bricks->mutex);
+
+    if (bricks->quorum == quorum)
+        return false;
+    bricks->quorum = quorum;
+    fcond_wake_all(&bricks->changed);
+    return true;
+}
+
 /* 0: as it should be; -EAGAIN: not yet; -ECANCELED: somebody wants the opposite by now. */
 static int brick_judge_locked(struct bricks *bricks, const struct volume *volume, unsigned index,
                               char error[BRICKS_ERROR_SIZE])
@@ -160,6 +171,10 @@ static int brick_judge_locked(struct bricks *bricks, const struct volume *volume
     }
     if (!is_wanted)
         return -EAGAIN;
+    if (keeper_quorum_locked(keeper) == SERVER_QUORUM_LOST) {
+        snprintf(error, BRICKS_ERROR_SIZE, "brick %.200s: server quorum is not met", keeper->name);
+        return -ENOLINK;
+    }
     if (keeper->phase != PHASE_PAUSING || keeper->is_kicked)
         return keeper_is_online_locked(keeper) && keeper->doubts == keeper->dispelled ? 0 : -EAGAIN;
     snprintf(error, BRICKS_ERROR_SIZE, "brick %.200s: %.300s", keeper->name, keeper->error);
@@ -255,7 +270,9 @@ static int port_locked(struct bricks *bricks, const char *path, uint16_t *ret_po
     if (!keeper)
         return -ENOENT;
     if (!keeper_is_online_locked(keeper))
-        return keeper->phase == PHASE_PAUSING ? -ENOENT : -EAGAIN;
+        return keeper->phase == PHASE_PAUSING || keeper_quorum_locked(keeper) == SERVER_QUORUM_LOST
+                   ? -ENOENT
+                   : -EAGAIN;
     *ret_port = keeper->process.port;
     return 0;
 }

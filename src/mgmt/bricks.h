@@ -8,6 +8,7 @@
 #pragma once
 
 #include "mgmt/config.h"
+#include "mgmt/server_quorum.h"
 
 struct bricks;
 struct paths;
@@ -24,6 +25,8 @@ void bricks_free(struct bricks *bricks); /* nobody calls any more */
 /* Makes it so: bricks of started volumes run, unless they were taken out; others end. Does not wait
  * for them. */
 void bricks_follow(struct bricks *bricks, const struct config *now);
+/* For the volumes to which it applies. Returns whether that is a change. */
+bool bricks_set_quorum(struct bricks *bricks, enum server_quorum quorum) nowait;
 /* Until every local brick that has to run answers, and every other one is gone. -ETIMEDOUT, or
  * the reason why one cannot start; error names the brick. */
 must_check int bricks_wait(struct bricks *bricks, const struct volume *volume, uint64_t until_ns,

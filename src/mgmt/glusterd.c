@@ -13,6 +13,7 @@
 #include "core/process.h"
 #include "mgmt/brick_process.h"
 #include "mgmt/commands/brick_pending.h"
+#include "mgmt/commands/logins.h"
 #include "mgmt/commands/undo.h"
 #include "mgmt/daemon.h"
 #include "mgmt/handshake.h"
@@ -271,6 +272,7 @@ static void config_changed(const struct config *before, const struct config *now
     if (!glusterd->bricks || !glusterd->watchers) /* read from the disk: nobody is served yet */
         return;
     peers_follow(glusterd->peers, now);
+    server_quorum_update(glusterd, now);
     bricks_follow(glusterd->bricks, now);
     services_follow(glusterd->services, now);
     watchers_tell(glusterd->watchers, before, now);
@@ -289,6 +291,15 @@ static bool peer_is_connected(const gfid_t *node, void *arg)
 static int may_commit(void *arg)
 {
     return peers_may_commit(((struct glusterd *)arg)->peers);
+}
+
+static bool upkeep(struct glusterd *glusterd)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+
+    if (!config_is_alone(config))
+        brick_pending_upkeep(glusterd);
+    return logins_upkeep(glusterd);
 }
 
 static int directories_make(const struct paths *paths)
@@ -340,7 +351,7 @@ static int daemon_start(struct daemon *daemon)
     if (ret == 0)
         ret = config_open(glusterd);
     if (ret == 0)
-        ret = peers_new(glusterd, brick_pending_upkeep, &glusterd->peers);
+        ret = peers_new(glusterd, upkeep, &glusterd->peers);
     if (ret == 0)
         ret = bricks_new(&glusterd->paths, &glusterd->bricks);
     if (ret == 0)
@@ -364,6 +375,7 @@ static void daemon_serve(struct daemon *daemon)
     struct glusterd *glusterd = &daemon->glusterd;
     {
         AUTO(config) config = pool_get(glusterd->pool);
+        server_quorum_update(glusterd, config);
         bricks_follow(glusterd->bricks, config);
         services_follow(glusterd->services, config);
         log_info("management", 0, "serving on port %u; %u volumes", glusterd->paths.listen_port,

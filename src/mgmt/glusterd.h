@@ -37,6 +37,7 @@ struct glusterd {
     struct fmutex hooking;  /* held while the scripts run that follow one change */
     struct fmutex preparing; /* see commands/brick_pending.h */
     bool is_settled;         /* no brick directory is pending; under `preparing` */
+    uint64_t quorum_grace_ns; /* server quorum is missing, and is lost then; 0: it is met */
     bool is_witness;         /* this server votes, and refuses bricks */
 };
 

@@ -8,6 +8,7 @@
 #include "core/log.h"
 #include "mgmt/volgen.h"
 #include "mgmt/volgen_graph.h"
+#include "mgmt/volume_login.h"
 #include "mgmt/volume_option.h"
 
 enum {
@@ -95,7 +96,7 @@ static void put_volume_options(struct volgen *gen)
     char id[UUID_TEXT_SIZE];
 
     put_for_volume(gen, "nfs3.*.volume-id", gfid_format(&volume->id, id));
-    put_for_volume(gen, "nfs3.*.handle-key", volume->password);
+    put_for_volume(gen, "nfs3.*.handle-key", volume_handle_key(volume));
     put_for_volume(gen, "nfs3.*.root-squash", volume_option(volume, "server.root-squash"));
     put_for_volume(gen, "nfs3.*.all-squash", volume_option(volume, "server.all-squash"));
     put_for_volume(gen, "nfs3.*.anonuid", volume_option(volume, "server.anonuid"));

@@ -91,7 +91,7 @@ bool peer_epoch_reconcile(struct peers *peers, const struct peer_hello *hello)
     json_auto_t *reply = NULL;
 
     if (confirms_detach(hello, now)) {
-        if (pool_replace(pool, NULL, true, empty_make, (void *)(uintptr_t)hello) == 0)
+        if (pool_replace(pool, NULL, false, empty_make, (void *)(uintptr_t)hello) == 0)
             log_info("pool", 0, "this server was detached: it has no peers and no volumes now");
         return false;
     }

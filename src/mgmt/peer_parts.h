@@ -15,7 +15,7 @@ struct peers {
     struct glusterd *glusterd;
     struct tls_config *tls;
     struct rpc_server *server;
-    void (*upkeep)(struct glusterd *);
+    bool (*upkeep)(struct glusterd *);
     LIST_HEAD(, peer_link) links;
     struct fgroup fibers;
     pthread_mutex_t mutex;

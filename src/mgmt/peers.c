@@ -137,6 +137,8 @@ static void link_round(struct peer_link *link)
     link->round_began_ns = began_ns;
     peers_wake(link->peers);
     AUTO(config) config = pool_get(link->peers->glusterd->pool);
+    if (!link->peers->is_ending)
+        server_quorum_update(link->peers->glusterd, config);
     const struct member *member = members_find(&config->members, &link->node);
     if (member && link->state != before)
         log_info("pool", 0, "peer %s %s", member->names[0], texts[link->state]);
@@ -288,7 +290,7 @@ void peers_follow(struct peers *peers, const struct config *now)
     peers_wake(peers);
 }
 
-static void upkeep_once(struct peers *peers)
+static bool upkeep_once(struct peers *peers)
 {
     AUTO(config) now = pool_get(peers->glusterd->pool);
     const unsigned leader = pool_status(peers->glusterd->pool).leader;
@@ -298,25 +300,26 @@ static void upkeep_once(struct peers *peers)
     else if (leader && leader <= now->members.count &&
              gfid_equal(&now->members.list[leader - 1].node, &now->node))
         (void)!peers_restore_votes(peers); /* the next round tries again */
-    peers->upkeep(peers->glusterd);
+    return peers->upkeep(peers->glusterd);
 }
 
 static void upkeep_run(void *arg)
 {
     struct peers *peers = arg;
+    bool has_work = true;
 
     while (!peers->is_ending) {
-        while (!peers->is_ending && LIST_EMPTY(&peers->links))
+        while (!peers->is_ending && !has_work && LIST_EMPTY(&peers->links))
             peers_wait(peers, 0);
         const uint64_t until_ns = env_now_ns() + ROUND_MS * NS_PER_MS;
         while (!peers->is_ending && peers_wait(peers, until_ns))
             ;
         if (!peers->is_ending)
-            upkeep_once(peers);
+            has_work = upkeep_once(peers) || !LIST_EMPTY(&peers->links);
     }
 }
 
-int peers_new(struct glusterd *glusterd, void (*upkeep)(struct glusterd *),
+int peers_new(struct glusterd *glusterd, bool (*upkeep)(struct glusterd *),
               struct peers **ret_peers)
 {
     struct peers *peers = calloc(1, sizeof(*peers));

@@ -37,8 +37,9 @@ static inline uint16_t peer_port(const struct paths *paths)
     return (uint16_t)(paths->listen_port + 1);
 }
 
-/* upkeep runs about once a second while the server has peers. */
-must_check int peers_new(struct glusterd *glusterd, void (*upkeep)(struct glusterd *),
+/* upkeep runs about once a second while the server has peers. Without peers it runs once more, and
+ * then for as long as it returns true. */
+must_check int peers_new(struct glusterd *glusterd, bool (*upkeep)(struct glusterd *),
                          struct peers **ret_peers);
 must_check int peers_listen(struct peers *peers, const struct env_address *address);
 void peers_follow(struct peers *peers, const struct config *now) nowait;

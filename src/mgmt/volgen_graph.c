@@ -9,6 +9,7 @@
 
 #include "fop/topology_wire.h"
 #include "mgmt/topology.h"
+#include "mgmt/volume_login.h"
 #include "mgmt/volume_option.h"
 
 enum {
@@ -307,6 +308,18 @@ void volgen_put_tls(struct volgen *gen)
     }
 }
 
+static void put_spare_login(struct volgen *gen, const char *allow)
+{
+    struct volume_login spare;
+
+    if (!volume_login_spare(gen->volume, &spare))
+        return;
+    AUTO_FREE char *secret = volgen_format(gen, "auth.login.%s.password", spare.user);
+    volgen_put(gen, allow, "%s,%s", gen->volume->username, spare.user);
+    if (secret)
+        volgen_put(gen, secret, "%s", spare.password);
+}
+
 void volgen_put_login(struct volgen *gen, const char *exported)
 {
     const char *user = gen->volume->username, *password = gen->volume->password;
@@ -317,6 +330,7 @@ void volgen_put_login(struct volgen *gen, const char *exported)
         if (allow && secret) {
             volgen_put(gen, allow, "%s", user);
             volgen_put(gen, secret, "%s", password);
+            put_spare_login(gen, allow);
         }
     }
     if (exported)

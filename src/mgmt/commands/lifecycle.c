@@ -46,6 +46,9 @@ static int start_prepare(struct change *change)
         return refuse_unknown_volume(change);
     if (volume->status == VOLUME_STARTED && !is_forced)
         return refuse(change, "Volume %s already started", change->name);
+    if (server_quorum_applies(volume) &&
+        server_quorum_update(change->glusterd, change->next) != SERVER_QUORUM_MET)
+        return refuse(change, "Quorum not met. Volume operation not allowed.");
     volume_unref(starting->before); /* of an attempt before */
     starting->before = volume_copy(volume);
     if (!starting->before)

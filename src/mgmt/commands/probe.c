@@ -5,6 +5,7 @@
 
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/logins.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/peers.h"
 
@@ -229,7 +230,7 @@ static int detach_prepare(struct change *change)
     detaching->was_connected = server_is_connected(change->glusterd, &detaching->node);
     self->is_suspended = false; /* the pool keeps a voter */
     members_remove(&next->members, &detaching->node);
-    return 0;
+    return logins_revoke(next);
 }
 
 /* So that it can be probed again at once. A visit fails while it renews its key. */
@@ -256,6 +257,11 @@ json_t *peer_detach(const json_t *request, void *arg)
     int ret = change_run(&detaching.change, detach_prepare);
     if (ret == 0 && detaching.was_connected)
         leave_await(glusterd->peers, host);
+    if (ret == 0 && logins_await(glusterd) < 0)
+        ret = refuse(&detaching.change,
+                     "%s is detached, but still has access to the volumes. Their passwords change "
+                     "as soon as the pool takes changes",
+                     host);
     json_t *reply = change_answer(&detaching.change, ret);
     change_fini(&detaching.change);
     return reply;

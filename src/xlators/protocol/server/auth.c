@@ -174,6 +174,13 @@ enum auth_answer auth_decide(const struct xlator *xl, const struct auth_request 
     return answer;
 }
 
+bool auth_login_is_valid(const struct xlator *xl, const struct auth_request *request)
+{
+    HOLD(&xl->graph->shown);
+
+    return login_answer(&xl->options, request) == AUTH_ACCEPT;
+}
+
 static bool stays(const struct option_set *rules, const struct auth_request *request,
                   bool is_trusted)
 {

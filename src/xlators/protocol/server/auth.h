@@ -25,8 +25,10 @@ enum auth_answer { AUTH_REJECT, AUTH_ACCEPT, AUTH_DONT_CARE };
  * password were given. May wait (host names are resolved). */
 enum auth_answer auth_decide(const struct xlator *xl, const struct auth_request *request,
                              bool *ret_trusted);
-/* Of a client that was accepted, after the rules changed: whether it still is. Its user and
- * password do not count again. */
+/* Whether the request's user and password are valid now. */
+bool auth_login_is_valid(const struct xlator *xl, const struct auth_request *request) nowait;
+/* Of a client that was accepted, after the rules changed: whether it still is. is_trusted stands
+ * for its user and password. */
 must_check bool auth_stays(const struct xlator *xl, const struct auth_request *request,
                            bool is_trusted);
 /* Logs the rules for a brick that is not there: its name is misspelt, and the rule does nothing. */

@@ -177,6 +177,18 @@ static void note_client(const struct handshake *shake, struct client *client)
         client->kind[length++] = *kind > ' ' && *kind < 127 ? *kind : '?';
 }
 
+static int login_keep(const struct handshake *shake, struct session_login *login)
+{
+    const char *user = dict_get_str(shake->in, "username");
+    const char *password = dict_get_str(shake->in, "password");
+
+    if (!user || !password)
+        return 0;
+    *login = (struct session_login){ .user = strdup(user), .password = strdup(password),
+                                     .rules = shake->rules };
+    return login->user && login->password ? 0 : -ENOMEM;
+}
+
 static int make_session(struct handshake *shake, struct xlator *export_, const char *uid,
                         bool trusted)
 {
@@ -203,7 +215,7 @@ static int make_session(struct handshake *shake, struct xlator *export_, const c
             return -ENOMEM;
     }
     read_identity(shake, shake->session);
-    return 0;
+    return login_keep(shake, &shake->session->login);
 }
 
 /* --- who was here before ---------------------------------------------------------------------- */
@@ -251,6 +263,9 @@ static int find_former(struct handshake *shake)
         shake->is_resumed = resume(shake, session, fresh);
         session->client->trusted = fresh->client->trusted;
         session->rules = fresh->rules;
+        struct session_login former = session->login;
+        session->login = fresh->login;
+        fresh->login = former;
         if (!shake->is_resumed)
             begin_anew(session, fresh);
         if (session->silence == SILENT)

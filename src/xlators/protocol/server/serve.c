@@ -360,7 +360,7 @@ static int rights_renew(struct serving *serving, struct rpc_request *req)
         .allow_insecure = server->allow_insecure,
     };
 
-    if (session->rules == rules || !server->dynamic_auth)
+    if (session->rules == rules || (!server->dynamic_auth && !session->login.is_revoked))
         return 0;
     if (!auth_stays(session->server, &request, session->client->trusted)) {
         if (rpc_conn_is_open(req->conn))
@@ -369,7 +369,8 @@ static int rights_renew(struct serving *serving, struct rpc_request *req)
         rpc_conn_close(req->conn);
         return -EACCES;
     }
-    session->rules = rules;
+    if (!session->login.user || session->login.rules == rules) /* else it changed meanwhile */
+        session->rules = rules;
     return 0;
 }
 

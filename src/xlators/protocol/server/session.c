@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "xlators/protocol/server/auth.h"
+
 static struct sessions *sessions_of(const struct session *session)
 {
     return &((struct server *)session->server->state)->kept;
@@ -68,6 +70,8 @@ void session_unref(struct session *session)
     answers_fini(&session->answers);
     inode_unref(session->subdir);
     free(session->subdir_path);
+    free(session->login.user);
+    free(session->login.password);
     free(session->brick);
     client_unref(session->client);
     free(session);
@@ -107,11 +111,27 @@ static void squash(const struct server *server, struct call *call)
     call->group_count = 0; /* root's groups would let in what squashing keeps out */
 }
 
+static void login_recheck(struct session *session)
+{
+    const uint32_t rules = ((const struct server *)session->server->state)->rules;
+    struct session_login *login = &session->login;
+
+    if (!login->user || login->rules == rules)
+        return;
+    const struct auth_request request = { .brick = session->brick, .user = login->user,
+                                          .password = login->password };
+    bool is_valid = auth_login_is_valid(session->server, &request);
+    login->is_revoked |= session->client->trusted && !is_valid;
+    login->rules = rules;
+    session->client->trusted = is_valid;
+}
+
 bool session_call(struct session *session, const struct rpc_request *req, struct call *call)
 {
     const struct server *server = session->server->state;
     const struct rpc_cred *cred = &req->cred;
 
+    login_recheck(session);
     *call = (struct call){
         .client = session->client, .pid = cred->pid, .uid = cred->uid, .gid = cred->gid,
         .group_count = cred->group_count, .groups = cred->groups, .times = cred->flags,

@@ -58,6 +58,11 @@ struct session {
     _Atomic uint32_t rules;        /* server->rules by which it was accepted */
     struct fdtable fds;
     struct session_epoch epoch;
+    struct session_login {         /* as presented; checked again when the rules change */
+        char *user, *password;
+        uint32_t rules;            /* by which client->trusted was decided */
+        bool is_revoked;           /* it was valid once */
+    } login;
     struct cache_holder *cache;    /* of its connection, or NULL; under server->cache.mutex */
     _Atomic bool is_local;         /* it has had a lease channel */
     _Atomic int32_t local_pid;     /* of the process at its other end */
