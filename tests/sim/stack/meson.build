@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-# The layers of glusterd that servers.c replaces.
+# The layers of glusterd that servers.c replaces, and what trace.c watches.
 stack_wraps = []
 foreach name : ['bricks_ask', 'bricks_kick', 'bricks_state', 'bricks_wait', 'peers_call',
                 'peers_catch_up', 'peers_state', 'pool_await', 'pool_commit', 'pool_get',
-                'services_ask', 'services_wait']
+                'services_ask', 'services_wait', 'fop_call']
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
 executable('sim-stack',
@@ -22,6 +22,7 @@ executable('sim-stack',
     'program.c',
     'scenarios.c',
     'servers.c',
+    'trace.c',
     'upkeep.c',
     'verify.c',
     'workload.c',

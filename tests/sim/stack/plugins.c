@@ -61,6 +61,8 @@ const char *const *plugins_begin(void)
     for (size_t i = 0; i < ARRAY_SIZE(plugins); i++) {
         for (const char *const *word = plugins[i].options; is_enabled[i] && *word; word++)
             options[count++] = *word;
+        if (is_enabled[i])
+            tell("with %s", plugins[i].name);
         if (is_enabled[i] && plugins[i].begin)
             plugins[i].begin();
     }
