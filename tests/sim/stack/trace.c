@@ -43,6 +43,12 @@ static void print_details(FILE *out, enum fop op, const void *args, const union 
         fprintf(out, " to %s", ((const struct rename_args *)args)->newname);
     } else if (op == FOP_LINK) {
         fprintf(out, " as %s", ((const struct link_args *)args)->newname);
+    } else if (op == FOP_READDIRP) {
+        for (const struct dirent_entry *at = reply->readdirp.entries.first; at; at = at->next)
+            fprintf(out, " %s=%o", at->name, at->stat->mode);
+    } else if (op == FOP_ENTRYLK) {
+        const struct entrylk_args *in = args;
+        fprintf(out, " %s %s", in->domain, in->cmd == 1 ? "unlock" : "lock");
     } else if (op == FOP_IPC) {
         fprintf(out, " %d", ((const struct ipc_args *)args)->op & 0xff);
     }
