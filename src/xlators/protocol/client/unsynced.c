@@ -5,8 +5,8 @@
  * Until it did, who wrote hears it from close(2), too. Where nobody had it open, the next hears it,
  * as long as somebody here knows the inode.
  *
- * So it is with a directory that got a new name, and its fsync. What was changed long before is on
- * the disk without that, and would be a false alarm for programs that take it seriously. */
+ * So it is with attributes, and with a directory whose names changed. What was changed long before
+ * is on the disk anyway, and would be a false alarm for programs that take it seriously. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -57,11 +57,14 @@ static struct fd *written_fd(enum fop op, const void *args)
     }
 }
 
-/* Where a name came to be. One that goes is not counted: it may come back, and does no harm. */
-static struct inode *named_in(enum fop op, const void *args)
+/* The inode whose fsync must cover a change of names or attributes. */
+static struct inode *journalled_in(enum fop op, const void *args)
 {
     switch (op) {
     case FOP_CREATE: case FOP_MKDIR: case FOP_MKNOD: case FOP_SYMLINK:
+    case FOP_UNLINK: case FOP_RMDIR: case FOP_TRUNCATE:
+    case FOP_SETATTR: case FOP_SETXATTR: case FOP_REMOVEXATTR:
+    case FOP_FSETATTR: case FOP_FSETXATTR: case FOP_FREMOVEXATTR:
         return fop_subject(op, args);
     case FOP_LINK:
         return ((const struct link_args *)args)->newparent;
@@ -138,9 +141,9 @@ static void note_written(struct remote *remote, struct fd *fd, uint32_t boot)
         note(remote, unsynced, boot, WRITTEN_BACK_NS);
 }
 
-static void note_named(struct remote *remote, struct inode *dir, uint32_t boot)
+static void note_journalled(struct remote *remote, struct inode *inode, uint32_t boot)
 {
-    struct unsynced *unsynced = of_inode(remote, dir);
+    struct unsynced *unsynced = of_inode(remote, inode);
     if (unsynced)
         note(remote, unsynced, boot, JOURNALLED_NS);
 }
@@ -148,11 +151,13 @@ static void note_named(struct remote *remote, struct inode *dir, uint32_t boot)
 void unsynced_note(struct remote *remote, enum fop op, const void *args, uint32_t boot)
 {
     struct fd *fd = boot ? written_fd(op, args) : NULL;
-    struct inode *dir = boot && !fd ? named_in(op, args) : NULL;
+    struct inode *inode = boot && !fd ? journalled_in(op, args) : NULL;
     if (fd && !is_synced_at_once(op, fd, args))
         note_written(remote, fd, boot);
-    if (dir)
-        note_named(remote, dir, boot);
+    if (inode)
+        note_journalled(remote, inode, boot);
+    if (inode && op == FOP_RENAME)
+        note_journalled(remote, ((const struct rename_args *)args)->oldparent, boot);
 }
 
 /* --- who is told ------------------------------------------------------------------------------ */
