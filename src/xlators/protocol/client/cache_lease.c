@@ -29,9 +29,10 @@ void cache_connect(struct cache *cache, const struct dict *reply, uint32_t gener
 
     HOLD(&cache->mutex);
     cache_clear_locked(cache);
+    bool was_connected = cache->connected_ns != 0;
     cache->connected_ns = env_now_ns();
     /* A restarted brick cannot recall what its predecessor granted to others. */
-    if (cache->until_ns && dict_get_int(reply, CACHE_GRACE_KEY, &grace_ms) == 0)
+    if (was_connected && dict_get_int(reply, CACHE_GRACE_KEY, &grace_ms) == 0)
         cache->grace_ns = cache->connected_ns +
                           MIN((uint64_t)grace_ms * NS_PER_MS, CACHE_TERM_NS + CACHE_MARGIN_NS);
     cache->generation = has_leases ? generation : 0;
