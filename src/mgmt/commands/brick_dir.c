@@ -210,7 +210,8 @@ static int step_label(struct making *making)
         return refuse(making->change, "Failed to set extended attributes %s, reason: %s",
                       BRICK_LABEL, strerror(-ret));
     ret = env_mkdirat(making->fd, BRICK_STORE, STORE_MODE);
-    return ret == -EEXIST ? 0 : ret;
+    /* Without its label, the brick would not start after a power cut. */
+    return ret < 0 && ret != -EEXIST ? ret : env_fsync(making->fd, false);
 }
 
 /* What the brick's file says of its file system: its number, and the path below its mount point. */
@@ -287,6 +288,8 @@ static int label_add(struct checking *checking, int fd)
     int ret = brick_dirs_note(&change->dirs, work_dir, &change->id, checking->brick->path);
     if (ret == 0)
         ret = env_fsetxattr(fd, BRICK_LABEL, &change->id, sizeof(change->id), XATTR_CREATE);
+    if (ret == 0)
+        ret = env_fsync(fd, false);
     if (ret < 0)
         return refuse(change, "Failed to set extended attribute %s on %s. Reason : %s", BRICK_LABEL,
                       checking->brick->path, strerror(-ret));

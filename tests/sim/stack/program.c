@@ -78,10 +78,8 @@ static void program_main(void *arg)
     AUTO(volfile) volfile = parse(program->text);
     must(graph_new(volfile, &config, &graph), "build a graph");
     graph->client_kind = program->kind;
-#if __has_include("graph/topology.h")
     graph->topology.refresh = refresh;
     graph->topology.refresh_arg = program;
-#endif
     program->has_failed = graph_init(graph) < 0 || graph_start(graph) < 0;
     tell("%s %s", program->volfile_id, program->has_failed ? "does not start" : "runs");
     if (program->has_failed)

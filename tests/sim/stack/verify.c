@@ -24,8 +24,6 @@ void run_begin(struct shape shape, bool per_server_healers)
         client_mount(&clients[i]);
     for (unsigned i = 0; i < client_count; i++)
         client_await_bricks(&clients[i]);
-    for (unsigned i = 0; i < pool_volume()->brick_count; i++)
-        sim_disk_sync(admin_server(i));
 }
 
 void run_settle(void)
