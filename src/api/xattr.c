@@ -135,7 +135,7 @@ static int change_check(const char *name)
 long xattr_set(struct guest *guest, const struct spot *spot, void *arg)
 {
     const struct xattr *xattr = arg;
-    int ret = change_check(xattr->name);
+    int ret = change_check(xattr->name) ?: xattr_control_check(xattr->name);
 
     if (ret < 0 || xattr->size > VALUE_BYTES_MAX)
         return ret < 0 ? ret : -E2BIG;

@@ -2,6 +2,7 @@
 #include "graph/xattr.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -53,4 +54,29 @@ int xattr_name_check(const char *name)
 bool xattr_is_identity(const char *name)
 {
     return strcmp(name, "trusted.gfid") == 0 || strcmp(name, "trusted.glusterfs.volume-id") == 0;
+}
+
+int xattr_control_check(const char *name)
+{
+    static const struct {
+        const char *pattern;
+        int error;
+    } rows[] = {
+        { "trusted.io-stats-dump", EOPNOTSUPP },
+        { "trusted.distribute.*", EOPNOTSUPP },
+        { "trusted.glusterfs.quota.*", EOPNOTSUPP },
+        { "trusted.glusterfs.lockinfo", EOPNOTSUPP },
+        { "trusted.glusterfs.enforce-mandatory-lock", EINVAL }, /* as GlusterFS without them */
+        { "trusted.bit-rot.*", EINVAL },
+        { "trusted.add-brick", EPERM },
+        { "trusted.replace-brick", EPERM },
+        { "trusted.glusterfs.pathinfo", EPERM },
+        { "trusted.glusterfs.node-uuid", EPERM },
+        { "trusted.glusterfs.list-node-uuids", EPERM },
+    };
+
+    for (unsigned i = 0; name[0] == 't' && i < ARRAY_SIZE(rows); i++)
+        if (fnmatch(rows[i].pattern, name, 0) == 0)
+            return -rows[i].error;
+    return 0;
 }

@@ -25,3 +25,6 @@ must_check bool xattr_value_get(const struct dict *dict, const char *name,
 must_check int xattr_name_check(const char *name) nowait;
 /* What identifies a file on a brick may not be written (spec/disk.md 1.4). */
 bool xattr_is_identity(const char *name) nowait;
+/* For a program's setxattr. -EOPNOTSUPP and others: the name is a request that nothing here would
+ * carry out, or a value that is computed, so storing it would only pretend success. */
+must_check int xattr_control_check(const char *name) nowait;

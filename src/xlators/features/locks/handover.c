@@ -79,13 +79,9 @@ static int locks_move(struct locks *locks, struct locks_inode *li, const struct 
     return 0;
 }
 
-int locks_fsetxattr(struct xlator *xl, struct call *call, const struct fsetxattr_args *in,
-                    struct fsetxattr_reply *out)
+int handover_accept(struct xlator *xl, const struct call *call, const struct fsetxattr_args *in)
 {
     const struct dict_value *offer = dict_get(in->dict, HANDOVER_XATTR);
-
-    if (!offer)
-        return locks_forward(xl, call, FOP_FSETXATTR, in, out);
     struct locks_inode *li = slot_get(&in->fd->inode->slots, xl);
     struct locks_client *heir = locks_client_of(xl, call->client);
     if (!heir)

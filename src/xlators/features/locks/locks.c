@@ -427,6 +427,30 @@ static int locks_fgetxattr(struct xlator *xl, struct call *call, const struct fg
     return locks_forward(xl, call, FOP_FGETXATTR, in, out);
 }
 
+/* The caller would rely on mandatory locks. Heal and rebalance only copy the attribute. */
+static bool asks_for_mandatory(const struct call *call, const struct dict *dict)
+{
+    return call->pid >= 0 && dict_get(dict, "trusted.glusterfs.enforce-mandatory-lock");
+}
+
+static int locks_setxattr(struct xlator *xl, struct call *call, const struct setxattr_args *in,
+                          struct setxattr_reply *out)
+{
+    if (asks_for_mandatory(call, in->dict))
+        return -EINVAL;
+    return locks_forward(xl, call, FOP_SETXATTR, in, out);
+}
+
+static int locks_fsetxattr(struct xlator *xl, struct call *call, const struct fsetxattr_args *in,
+                           struct fsetxattr_reply *out)
+{
+    if (dict_get(in->dict, HANDOVER_XATTR))
+        return handover_accept(xl, call, in);
+    if (asks_for_mandatory(call, in->dict))
+        return -EINVAL;
+    return locks_forward(xl, call, FOP_FSETXATTR, in, out);
+}
+
 /* --- ends ------------------------------------------------------------------------------------ */
 static void client_leaves_locked(struct locks *locks, struct locks_client *lc)
 {
@@ -691,6 +715,7 @@ const struct xlator_type xlator_features_locks = {
         .getactivelk = locks_getactivelk,
         .getxattr = locks_getxattr,
         .fgetxattr = locks_fgetxattr,
+        .setxattr = locks_setxattr,
         .fsetxattr = locks_fsetxattr,
         .ipc = locks_ipc,
     },

@@ -205,7 +205,7 @@ int locks_list(struct xlator *xl, const struct call *call, const struct fgetxatt
 /* handover.c: a GlusterFS client moves its locks to a new connection. */
 int handover_offer(struct xlator *xl, const struct call *call, const struct fgetxattr_args *in,
                    struct fgetxattr_reply *out);
-fop_fsetxattr_fn locks_fsetxattr;
+int handover_accept(struct xlator *xl, const struct call *call, const struct fsetxattr_args *in);
 /* Whether a waiter was left behind on an old graph: the client hands over only descriptors that
  * hold a lock. It would close that connection right after the grant, and lose the lock unawares. */
 bool handover_is_missed(const struct held *want) nowait;

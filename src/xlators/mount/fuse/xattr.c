@@ -187,7 +187,7 @@ static int xattr_set(struct request *req, const char *name, const void *value, u
     AUTO(dict) dict = dict_new();
     if (!dict)
         return -ENOMEM;
-    int ret = dict_set_bytes(dict, name, value, bytes);
+    int ret = xattr_control_check(name) ?: dict_set_bytes(dict, name, value, bytes);
     if (ret < 0)
         return ret;
 
