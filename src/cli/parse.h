@@ -26,7 +26,8 @@ parse_fn volume_rebalance_parse, volume_quota_parse, volume_inode_quota_parse,
 /* parse_other.c */
 parse_fn pool_survive_parse;
 parse_fn nothing_parse, peer_probe_parse, peer_detach_parse, pool_adopt_parse, getspec_parse,
-    portmap_parse, uuid_reset_parse, get_state_parse, help_parse, help_list_parse, absent_parse;
+    portmap_parse, uuid_reset_parse, get_state_parse, help_parse, help_list_parse, pool_help_parse,
+    options_help_parse, absent_parse;
 
 /* --- for parsers ------------------------------------------------------------------------------ */
 /* Says what is wrong, above the usage that is printed then. */

@@ -30,6 +30,25 @@ enum order_next help_list_parse(struct order *order)
     return ORDER_OVER;
 }
 
+enum order_next pool_help_parse(struct order *order)
+{
+    (void)order;
+    say("\ngluster pool commands\n=====================\n\n"
+        "pool adopt [files|log] - show or resolve changes that were made in " GLUSTERD_DIR "\n"
+        "pool help - show these commands\n"
+        "pool list - show all servers of the pool\n"
+        "pool survive without <HOSTNAME>... [force] - continue without a majority\n");
+    return ORDER_OVER;
+}
+
+/* Without "all", the options that GlusterFS lists. */
+enum order_next options_help_parse(struct order *order)
+{
+    if (order->count == 1 && strcmp(order->args[0], "all") == 0)
+        order_set(order, "all", json_true());
+    return ORDER_SEND;
+}
+
 /* --- peers ------------------------------------------------------------------------------------ */
 
 enum order_next peer_probe_parse(struct order *order)

@@ -67,12 +67,11 @@ static int difference_show(const struct order *order)
     const char *replaced = command_text(order->reply, "replaced", "");
 
     if (files[0])
-        say("The files of %s are not what is in force: %s\n"
-            "`gluster pool adopt files` puts them in force, `gluster pool adopt log` writes them "
-            "anew.",
+        say("The files of %s differ from the running configuration: %s\n"
+            "`gluster pool adopt files` applies them, `gluster pool adopt log` overwrites them.",
             directory, files);
     else
-        say("The files of %s say what is in force.", directory);
+        say("Nothing differs: the files of %s match the running configuration.", directory);
     if (replaced[0])
         say("When glusterd started, another program had changed them: %s%s", replaced,
             files[0] ? "" : "\n`gluster pool adopt log` takes that back, until the next change or "

@@ -55,6 +55,10 @@ static const struct order_kind kinds[] = {
       .done = "pool survive: success",
       .failed = "pool survive: failed$M",
       .show_xml = peer_note_xml },
+    { .pattern = "pool help",
+      .list = HELP_NONE,
+      .flags = ORDER_IS_LOCAL,
+      .parse = pool_help_parse },
     { .pattern = "pool list",
       .list = HELP_PEER,
       .help = "show all servers of the pool",
@@ -243,9 +247,10 @@ static const struct order_kind kinds[] = {
       .list = HELP_VOLUME,
       .help = "set all options of " GLUSTERD_DIR "/groups/<GROUP>, a file with KEY=VALUE on each "
               "line" },
-    { .pattern = "volume set help",
+    { .pattern = "volume set help [all]",
       .list = HELP_NONE,
       .command = "volume-options",
+      .parse = options_help_parse,
       .failed = "$m",
       .show = volume_options_show },
     { .pattern = "volume set help-xml",
@@ -634,11 +639,11 @@ void help_general(void)
     static const struct {
         const char *line, *help;
     } rows[] = {
-        { "peer help", "commands for the servers of the pool" },
+        { "peer help", "commands for the servers of the pool; see also pool help" },
         { "volume help", "commands for volumes" },
-        { "volume bitrot help", "commands for bitrot detection" },
-        { "volume quota help", "commands for limits of directories" },
-        { "snapshot help", "commands for snapshots" },
+        { "volume bitrot help", "commands for bitrot detection (not in this version)" },
+        { "volume quota help", "commands for limits of directories (not in this version)" },
+        { "snapshot help", "commands for snapshots (not in this version)" },
         { "global help", "other commands" },
     };
 

@@ -369,7 +369,7 @@ static void refuse(struct argp_state *state, int key, const char *value)
     switch (key) {
     case 'n':
     case 'e':
-        FAIL(state, "NFS is not in this version: %s cannot be checked", value);
+        FAIL(state, "exports and netgroups files are not supported: %s cannot be checked", value);
         break;
     case KEY_MAC_COMPAT:
         if (value && strcmp(value, "auto") != 0 && option_parse_bool(value, &is_on) < 0)

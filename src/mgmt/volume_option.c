@@ -55,7 +55,8 @@ static const char *version_value(const struct config *config, const char *key)
 
     if (!is_latest && strcmp(key, "cluster.op-version") != 0)
         return NULL;
-    snprintf(text, sizeof(text), "%u", is_latest ? (unsigned)OP_VERSION_MAX : config->op_version);
+    snprintf(text, sizeof(text), "%u",
+             is_latest ? MAX(config->op_version, (unsigned)OP_VERSION_MAX) : config->op_version);
     return text;
 }
 

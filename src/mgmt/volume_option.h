@@ -10,7 +10,8 @@
 #include "mgmt/config.h"
 
 enum {
-    VOLUME_OPTION_ERROR_SIZE = 1024
+    VOLUME_OPTION_ERROR_SIZE = 1024,
+    VOLUME_OPTION_REASON_SIZE = 128,
 };
 
 struct volume_option {
@@ -43,8 +44,10 @@ const struct volume_option *volume_option_at(unsigned index) nowait;
 must_check int volume_option_check(const struct config *config, const struct volume *volume,
                                    const char *key, const char *value,
                                    char error[VOLUME_OPTION_ERROR_SIZE]);
-/* Why the option has no effect on that volume (NULL: the pool), or NULL if it has one. */
-const char *volume_option_no_effect(const struct volume *volume, const char *key) nowait;
+/* Why the option has no effect on that volume (NULL: the pool), or NULL if it has one. The option
+ * must be set already. The result may point into text. */
+const char *volume_option_no_effect(const struct config *config, const struct volume *volume,
+                                    const char *key, char text[VOLUME_OPTION_REASON_SIZE]) nowait;
 /* "a or b", for "Did you mean ...?" */
 void volume_option_hint(const char *key, char *text, size_t size) nowait;
 /* What is in force: the volume's value, the pool's, or the default (*ret_is_default); or NULL. */

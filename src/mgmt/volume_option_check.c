@@ -418,7 +418,7 @@ static int check_op_version(const struct check *check)
 
     if (option_parse_int(check->value, &wanted) < 0)
         return refuse(check, "invalid number format \"%s\" in option \"op-version\"", check->value);
-    if (wanted > OP_VERSION_MAX)
+    if (wanted > OP_VERSION_MAX && wanted != check->config->op_version)
         return refuse(check,
                       "Required op_version (%lld) is not supported. Max supported op version is %d",
                       (long long)wanted, OP_VERSION_MAX);
@@ -480,6 +480,17 @@ static int check_nfs_directories(const struct check *check)
                   "its clients: /a(10.0.0.0/8|host),/b");
 }
 
+/* The values of debug.trace and its like name the translator above which they are inserted. */
+static int check_debug_place(const struct check *check)
+{
+    if (matches("^(off|client|posix|arbiter|trash|changelog|bitrot-stub|access-control|locks|worm|"
+                "read-only|leases|upcall|io-threads|selinux|marker|barrier|index|quota|cdc|"
+                "namespace|sdfs|io-stats)$", check->value))
+        return 0;
+    return refuse(check, "%s takes a place in the graph: client, a brick's translator such as "
+                  "posix, locks or io-stats, or off", check->option->key);
+}
+
 static int check_rule(const struct check *check)
 {
     static const struct {
@@ -500,6 +511,9 @@ static int check_rule(const struct check *check)
         { "cluster.nufa", check_nufa },
         { "cluster.switch", check_switch },
         { "features.shard", check_shard },
+        { "debug.trace", check_debug_place },
+        { "debug.error-gen", check_debug_place },
+        { "debug.delay-gen", check_debug_place },
         { "cluster.max-bricks-per-process", check_shared_process },
         { "cluster.op-version", check_op_version },
         { "cluster.enable-shared-storage", check_shared_storage },

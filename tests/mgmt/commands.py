@@ -503,7 +503,7 @@ def files_are_edited(test, shell):
     shell.run("volume create edited %s:%s force" % (harness.ADDRESS, test.fresh_dir("edited")))
     shell.run("volume start edited")
     info = shell.glusterd.options["working-directory"] + "/vols/edited/info"
-    same, value = "say what is in force", lambda: shell.run("volume get edited user.by").split()[-1]
+    same, value = "match the running configuration", lambda: shell.run("volume get edited user.by").split()[-1]
 
     def edit(word):
         with open(info, encoding="utf-8") as data:

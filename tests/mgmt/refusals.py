@@ -59,6 +59,8 @@ def good_values(option):
         return [option.fallback] if option.fallback and "{{" not in option.fallback else []
     if option.key == "cluster.switch":                      # not with cluster.nufa
         return ["off"]
+    if option.option == "!debug":
+        return ["client", "posix", "off"]
     if option.type == "str" and option.words:
         return option.words
     return [str(limit) for limit in bounds(option) if limit is not None] or [GOOD[option.type]]

@@ -16,13 +16,16 @@ BOM = "\ufeff"
 WITHOUT_EFFECT = """config.brick-threads 0, network.compression.mem-level -1,
     disperse.shd-wait-qlength 2048, cluster.shd-wait-qlength 2048, cluster.eager-lock on,
     diagnostics.brick-sys-log-level ERROR, features.shard-block-size 512MB, storage.linux-aio on,
-    performance.md-cache-statfs on, features.trash-max-filesize 1GB"""
+    performance.md-cache-statfs on, features.trash-max-filesize 1GB, cluster.nufa off,
+    debug.log-file on, debug.trace arbiter, nfs.volume-access read-only, client.send-gids off"""
 WITH_EFFECT = """network.ping-timeout 20, diagnostics.brick-log-level INFO, features.ctime on,
     server.statedump-path /var/tmp, transport.listen-backlog 100000, ssl.certificate-depth 2,
-    features.trash off, user.note text, performance.cache-size 0, performance.io-cache on"""
+    features.trash off, user.note text, performance.cache-size 0, performance.io-cache on,
+    features.shard on, features.shard-block-size 8MB, debug.trace off"""
 VOLFILE = """volume disk
   type storage/posix
   option directory {}
+  option span-devices 8
 end-volume
 volume cache
   type performance/write-behind
@@ -46,6 +49,15 @@ def reply_names_options_without_effect(test, pool):
                        f"Note: {key} has no effect" if pairs is WITHOUT_EFFECT else "", key)
     reply = xml.etree.ElementTree.fromstring(option_set(pool, "linux-aio", "on", "--xml").stdout)
     test.check("has no effect" in reply.findtext("output"), "the note is in the XML")
+
+
+def switch_that_would_do_nothing_is_refused(test, pool):
+    for key in "debug.trace", "debug.error-gen", "debug.delay-gen":
+        test.check("takes a place in the graph" in option_set(pool, key, "on").stderr, key)
+    listed = pool[0].gluster("volume", "set", "help", "all")
+    for line in pool[0].gluster("volume", "get", "v", "all").splitlines()[2:]:
+        if f"Option: {line.split()[0]}\n" not in listed and not line.startswith("user."):
+            test.fail("no help for " + line)
 
 
 def removed_blanks_are_reported(test, pool):
@@ -89,13 +101,14 @@ def old_volfile_may_have_a_byte_order_mark(test, pool):
     for name, more in ("glusterfs", [test.fresh_dir("unused")]), ("glusterd", []):
         error = test.run([cluster.program("ours", name), "-N", "-l", "/dev/stderr", "-f",
                           f"{home}/cut.vol", *more], ok=None).text
-        test.check("cut.vol: 'end-volume' not defined for volume 'cache' (line 5)" in error, error)
+        test.check("cut.vol: 'end-volume' not defined for volume 'cache' (line 6)" in error, error)
 
 
 def story(test):
     pool = cluster.Cluster(test, servers=1)
     pool.create("v")
     for case in (reply_names_options_without_effect, removed_blanks_are_reported,
+                 switch_that_would_do_nothing_is_refused,
                  all_means_every_host, acl_off_ends_permission_checks,
                  group_file_may_have_a_byte_order_mark, old_volfile_may_have_a_byte_order_mark):
         with test.step(case.__name__, limit=300):

@@ -79,7 +79,7 @@ test('mgmt/store', executable('unit-mgmt-store', 'mgmt' / 'store.c',
     suite: 'unit', timeout: 400)
 
 # What glusterd takes, the translators take.
-foreach name : ['option_values', 'volgen', 'volume_option']
+foreach name : ['option_effects', 'option_values', 'volgen', 'volume_option']
     test('mgmt/' + name, executable('unit-mgmt-' + name, 'mgmt' / name + '.c',
             dependencies: [cmocka, mgmt, xlators, graph, fop, rpc, core]),
         suite: 'unit', timeout: 120)

@@ -136,7 +136,8 @@ json_t *pool_adopt(const json_t *request, void *arg)
     if (do_files_hold && strcmp(side, "log") == 0)
         replaced_describe(glusterd->pool, what);
     if (!what[0])
-        return command_error(-1, ERROR_MANAGEMENT, "the files of %s say what is in force",
+        return command_error(-1, ERROR_MANAGEMENT,
+                             "the files of %s match the running configuration",
                              glusterd->paths.work_dir);
     return strcmp(side, "log") == 0 ? adopt_log(glusterd, request, do_files_hold, what)
                                     : adopt_files(glusterd, request, what);

@@ -169,14 +169,14 @@ static bool is_about_tls(const char *key)
 static int notes_make(struct setting *setting, const json_t *pairs)
 {
     const struct volume *volume = setting->change.volume;
-    char start[HINT_SIZE];
+    char start[HINT_SIZE], text[VOLUME_OPTION_REASON_SIZE];
     int ret = 0;
 
     free(TAKE(setting->notes)); /* of an attempt before */
     for (size_t i = 0; i < json_array_size(pairs) && ret == 0; i++) {
         const char *key = json_string_value(json_array_get(json_array_get(pairs, i), 0));
         const struct volume_option *option = volume_option_find(key);
-        const char *reason = volume_option_no_effect(volume, key);
+        const char *reason = volume_option_no_effect(setting->change.next, volume, key, text);
         if (!reason || (volume && !volume_option(volume, option->key)))
             continue; /* it acts, or was left out */
         snprintf(start, sizeof(start), "Note: %s has no effect in Mortar: ", option->key);
@@ -393,7 +393,8 @@ static void row_add(json_t *rows, const struct config *config, const struct volu
     if (strcmp(option->key, "cluster.op-version") == 0 ||
         strcmp(option->key, "cluster.max-op-version") == 0) {
         bool is_max = strcmp(option->key, "cluster.max-op-version") == 0;
-        snprintf(number, sizeof(number), "%u", is_max ? OP_VERSION_MAX : config->op_version);
+        snprintf(number, sizeof(number), "%u",
+                 is_max ? MAX(config->op_version, (unsigned)OP_VERSION_MAX) : config->op_version);
         value = number;
     } else {
         value = volume_option_value(config, volume, option, &is_default);
@@ -478,9 +479,10 @@ json_t *volume_options(const json_t *request, void *arg)
     const struct volume_option *option;
     json_t *rows = json_array();
 
-    (void)request, (void)arg;
+    (void)arg;
     for (unsigned i = 0; (option = volume_option_at(i)); i++)
-        if (option->is_documented)
+        if (command_truth(request, "all") ? option == volume_option_find(option->key)
+                                          : option->is_documented)
             json_array_append_new(rows,
                                   json_pack("{s:s, s:s?, s:s?}", "key", option->key, "default",
                                             option->fallback, "help", option->help));

@@ -269,9 +269,10 @@ int volume_option_check(const struct config *config, const struct volume *volume
     return error[0] ? -EINVAL : 0;
 }
 
-const char *volume_option_no_effect(const struct volume *volume, const char *key)
+const char *volume_option_no_effect(const struct config *config, const struct volume *volume,
+                                    const char *key, char text[VOLUME_OPTION_REASON_SIZE])
 {
-    (void)volume, (void)key;
+    (void)config, (void)volume, (void)key, (void)text;
     return NULL;
 }
 
