@@ -4,6 +4,9 @@
 
 /* XATTROP: the new values and their index entries are on disk before the reply. */
 #define DURABLE_KEY "mortar.durable"
+/* FSYNCDIR, within a client: it only orders two steps. Changes that were lost earlier are not its
+ * concern, and remain to be reported to the application. */
+#define ORDERING_KEY "mortar.ordering"
 
 /* Bricks keep replicate's metadata inodelk, which starts at 2^63 - 2, in a domain with this suffix,
  * so that it does not conflict with a data lock on the whole file. Contention notices show it. */

@@ -11,11 +11,12 @@
 #define LAYOUT_XATTR "trusted.glusterfs.dht"
 #define LINKTO_XATTR "trusted.glusterfs.dht.linkto"
 #define MIGRATION_XATTR "trusted.mortar.migration"
+#define REPLACE_XATTR "trusted.glusterfs.dht.replace" /* a rename over this name is under way */
 
 /* LOOKUP: a brick that supports everything in this file returns the key. */
 #define MIGRATION_SUPPORT_KEY "mortar.distribute"
 /* LOOKUP, UNLINK: fail with -EREMCHG unless the parent has this layout. UNLINK also fails, with
- * -EBUSY, for a linkto file and for a file with several names. */
+ * -EBUSY, for a linkto file and for a file with several names or with REPLACE_XATTR. */
 #define PARENT_LAYOUT_KEY "mortar.parent-layout"
 /* UNLINK: the file has been migrated to another brick. */
 #define MIGRATED_KEY "mortar.migrated"
@@ -53,6 +54,7 @@ enum {
     UPCALL_MIGRATED = 0x10000,   /* flag of an invalidation: reopen the file at its new place */
     UPCALL_COPY_LOCKS = 0x20000, /* another: take your locks on the target too */
     MIGRATION_LOCKS_MAX = 1024,
+    REPLACE_MARK_BYTES = 36,
     MIGRATION_NAME_SIZE = 256,
     MIGRATION_RECORD_SIZE = 2 * MIGRATION_NAME_SIZE + 64,
 };

@@ -1,3 +1,4 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 executable('sim-distribute', 'lockers.c', 'sweep.c', 'volume.c', 'writers.c', '../world.c',
     dependencies: [xlators])
+executable('sim-distribute-power', 'power.c', 'volume.c', '../world.c', dependencies: [xlators])

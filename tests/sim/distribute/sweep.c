@@ -197,7 +197,10 @@ static void clients_main(void *unused)
     if (fault == POWER_LOSS)
         env_sleep(10 * NS_PER_S); /* the clients reconnect */
     writers_close();
-    /* A replica that missed a layout change refuses new names, and gets them from a heal. */
+    /* A migrator that dies while it stores a layout can leave one replica without it. That brick
+     * rightly refuses names that were placed by the new layout, and is blamed like one that was
+     * down. So first everything must be right for clients without a heal, and only the count of
+     * copies on the bricks has to wait for one. */
     if (replicas > 1) {
         writers_verify();
         await_heal();

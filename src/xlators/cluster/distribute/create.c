@@ -4,6 +4,7 @@
 #include <fcntl.h>
 
 #include "xlators/cluster/distribute/directory.h"
+#include "xlators/cluster/distribute/durable.h"
 
 struct creation {
     struct dht *dht;
@@ -51,7 +52,10 @@ static int create_elsewhere(const struct creation *creation, struct subvol *subv
 
     if (dict_get_gfid(xdata, DHT_GFID_KEY, &file.gfid) < 0)
         return -EINVAL;
+    uint64_t connections = dht_connections(entry->hashed);
     int ret = dht_linkto_create(call, entry->hashed, entry, &file, subvol);
+    if (ret == 0)
+        ret = dht_sync_dir(entry->hashed, entry->parent, connections);
     if (ret < 0)
         return ret;
     ret = create_on(creation, subvol, xdata);

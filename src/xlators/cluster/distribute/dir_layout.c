@@ -44,7 +44,8 @@ int dht_layout_plan(struct dht *dht, struct layout *layout, const char *path, co
     return layout_assign(layout, &plan);
 }
 
-static int store(struct dht *dht, const struct dir_view *view, const struct layout *layout)
+static int store(struct dht *dht, const struct dir_view *view, const struct layout *layout,
+                 bool is_repeated)
 {
     struct call admin = dht_admin();
     AUTO_FREE struct setxattr_args *args = calloc(dht->count, sizeof(*args));
@@ -56,7 +57,8 @@ static int store(struct dht *dht, const struct dir_view *view, const struct layo
         return -ENOMEM;
     for (uint32_t i = 0; i < dht->count && ret == 0; i++) {
         const struct range *old = &view->layout->range[i];
-        if (!range_has_dir(old) || (old->state == RANGE_SET && range_equal(old, &layout->range[i])))
+        bool is_stored = old->state == RANGE_SET && range_equal(old, &layout->range[i]);
+        if (!range_has_dir(old) || is_stored != is_repeated)
             continue;
         args[i] = (struct setxattr_args){ .inode = view->inode,
                                           .dict = dict_new(),
@@ -86,10 +88,18 @@ int dht_layout_edit(struct dht *dht, struct dir_view *view, dht_layout_edit_fn *
     if (layout_count(view->layout, RANGE_UNKNOWN) > 0)
         return -ENOTCONN;
     AUTO(layout) layout = layout_copy(view->layout);
-    ret = layout ? edit(dht, view, layout, arg) : -ENOMEM;
+    ret = !layout ? -ENOMEM : edit ? edit(dht, view, layout, arg) : 0;
     if (ret == 0)
-        ret = store(dht, view, layout);
+        ret = store(dht, view, layout, !edit);
     return ret < 0 ? ret : dht_dir_read(dht, view->inode, view);
+}
+
+void dht_layout_confirm(struct dht *dht, struct inode *dir)
+{
+    DIR_VIEW view = { 0 };
+
+    if (dht_dir_read(dht, dir, &view) == 0)
+        (void)!dht_layout_edit(dht, &view, NULL, NULL);
 }
 
 static int plan_for(struct dht *dht, const struct dir_view *view, struct layout *layout,
@@ -108,22 +118,14 @@ static int plan_for(struct dht *dht, const struct dir_view *view, struct layout 
     return 0;
 }
 
-static int refuse_entry(struct dirent_entry *entry, void *unused)
-{
-    (void)entry, (void)unused;
-    return -ENOTEMPTY;
-}
-
 int dht_layout_repair(struct dht *dht, const struct dir_view *view, struct layout *layout,
                       void *unused)
 {
-    struct call admin = dht_admin();
-
     (void)unused;
     for (uint32_t i = 0; i < dht->count; i++) {
         if (layout->range[i].state != RANGE_UNSET)
             continue;
-        bool is_empty = dht_dir_scan(&admin, dht->subvol[i], view->inode, refuse_entry, NULL) == 0;
+        bool is_empty = dht_dir_is_empty_on(dht->subvol[i], view->inode);
         layout->range[i].commit = is_empty ? dht->commit_hash : COMMIT_UNSETTLED;
         /* The root of a new brick. With a layout it could become the authority. */
         int ret = i == view->best ? 0

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "xlators/cluster/distribute/directory.h"
+#include "xlators/cluster/distribute/durable.h"
 
 enum {
     OWNER_AND_MODE = VALID_MODE | VALID_UID | VALID_GID
@@ -123,12 +124,16 @@ static int create_missing(struct call *call, struct subvol *subvol, const struct
                                      .mode = view->stat.mode & 07777,
                                      .xdata = xdata };
     const struct lookup_args by_gfid = { .inode = view->inode, .name = "" };
+    const struct rmdir_args leftover = { .parent = entry->parent, .name = entry->name };
+    const struct fanout_leg *other = &view->fan->leg[subvol->index];
     struct call admin = dht_admin();
 
     if (!xdata || dict_set_gfid(xdata, DHT_GFID_KEY, &view->inode->gfid) < 0 ||
         dict_set_str(xdata, DHT_INTERNAL_KEY, "yes") < 0)
         return -ENOMEM;
-    if (view->fan->leg[subvol->index].ret >= 0)
+    if (other->ret >= 0 && S_ISDIR(other->reply.lookup.stat.mode))
+        dht_run(subvol->xl, &admin, FOP_RMDIR, &leftover); /* of an earlier directory, if empty */
+    else if (other->ret >= 0)
         dht_linkto_remove(call, subvol, entry);
     int ret = dht_run(subvol->xl, &admin, FOP_LOOKUP, &by_gfid);
     if (ret == 0)
@@ -173,19 +178,38 @@ static void repair_layout(struct dht *dht, struct dir_view *view)
                   gfid_format(&view->inode->gfid, gfid));
 }
 
+/* A half-renamed directory is found under both names, and the first repair decides. */
+static int lock_directory(struct dht *dht, struct lockset *locks, struct inode *dir)
+{
+    int ret = -ESTALE;
+
+    for (uint32_t i = 0; i < dht->count && dht_is_absent(ret); i++) {
+        lockset_release(locks);
+        lockset_add_attributes(locks, dht->subvol[i], dir);
+        ret = lockset_take(locks);
+    }
+    return ret;
+}
+
 /* The name's lock waits for a MKDIR, RMDIR or RENAME that is still running. */
 static int repair_name(struct dht *dht, struct call *call, const struct lookup_args *in,
                        struct dir_view *view)
 {
     DHT_ENTRY entry = { .parent = in->parent, .name = in->name };
+    AUTO(inode) dir = inode_ref(view->inode);
     LOCKSET locks = lockset_init(dht);
-    const gfid_t gfid = view->inode->gfid;
+    LOCKSET dir_lock = lockset_init(dht);
 
     if (dht_entries_lock(dht, call, &locks, &entry, 1) < 0)
         return 0;
-    int ret = dht_dir_view(dht, call, in, &gfid, view);
-    if (ret < 0 || layout_count(view->layout, RANGE_MISSING) == 0)
+    int locked = lock_directory(dht, &dir_lock, dir);
+    int ret = dht_dir_view(dht, call, in, &dir->gfid, view);
+    if (ret < 0 || locked < 0 || layout_count(view->layout, RANGE_MISSING) == 0)
         return ret;
+    /* Unless a brick was added, its creation or renaming was interrupted, perhaps before a sync. */
+    if (!layout_is_complete(view->layout) &&
+        dht_sync_dir_everywhere(dht, in->parent, NULL, entry.connections) < 0)
+        return 0;
     dht_dir_create_missing(dht, call, &entry, view);
     return dht_dir_read(dht, view->inode, view);
 }

@@ -50,6 +50,20 @@ struct purge {
     struct inode *dir;
 };
 
+/* What keeps the directory from being removed must be reachable, even if an earlier version or
+ * GlusterFS has lost its linkto file. */
+static int reveal(const struct purge *purge, const struct dirent_entry *dirent)
+{
+    DHT_ENTRY entry = { .parent = purge->dir, .name = dirent->name, .searches_all = true };
+    const struct lookup_args args = { .parent = purge->dir, .name = dirent->name };
+    DHT_REPLY(lookup) found = { 0 };
+
+    if (dht_entry_resolve(purge->dht, purge->call, &entry) == 0 && dht_entry_is_dir(&entry) &&
+        entry.cached != entry.hashed)
+        (void)!dht_dir_lookup(purge->dht, purge->call, &args, &entry.found.stat.gfid, &found);
+    return -ENOTEMPTY;
+}
+
 static int purge_entry(struct dirent_entry *dirent, void *arg)
 {
     struct purge *purge = arg;
@@ -57,7 +71,7 @@ static int purge_entry(struct dirent_entry *dirent, void *arg)
     LOCKSET locks = lockset_init(purge->dht);
 
     if (!dht_is_linkto(dirent->stat, dirent->dict))
-        return -ENOTEMPTY;
+        return reveal(purge, dirent);
     int ret = dht_entries_lock(purge->dht, purge->call, &locks, &entry, 1);
     if (ret < 0)
         return ret;
@@ -71,6 +85,18 @@ static bool has_entries(const struct dirents *entries)
         if (!dht_is_dot(entry->name))
             return true;
     return false;
+}
+
+bool dht_dir_is_empty_on(struct subvol *subvol, struct inode *dir)
+{
+    AUTO(fd) fd = dir_fd_new(dir);
+    const struct opendir_args open = { .inode = dir, .fd = fd };
+    const struct readdir_args read = { .fd = fd, .size = PEEK_BYTES };
+    DHT_REPLY(readdir) page = { 0 };
+    struct call admin = dht_admin();
+
+    return fd && dht_run(subvol->xl, &admin, FOP_OPENDIR, &open) == 0 &&
+           fop_readdir(subvol->xl, &admin, &read, &page) >= 0 && !has_entries(&page.entries);
 }
 
 int dht_dir_check_empty(struct dht *dht, struct call *call, struct inode *dir)

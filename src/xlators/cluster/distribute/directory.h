@@ -61,9 +61,12 @@ must_check int dht_layout_plan(struct dht *dht, struct layout *layout, const cha
 /* Changes `layout`, a copy of the view's. */
 typedef int dht_layout_edit_fn(struct dht *dht, const struct dir_view *view, struct layout *layout,
                                void *arg);
-/* Locks the layout, reads it again, and stores what `edit` makes of it. */
+/* Locks the layout, reads it again, and stores what `edit` makes of it; with NULL, what it is. */
 must_check int dht_layout_edit(struct dht *dht, struct dir_view *view, dht_layout_edit_fn *edit,
                                void *arg);
+/* Stores the layout again as it is read, so that all replicas have the same. If that fails, they
+ * stay as they are. Call with no lock held. */
+void dht_layout_confirm(struct dht *dht, struct inode *dir);
 dht_layout_edit_fn dht_layout_repair; /* closes holes and overlaps */
 dht_layout_edit_fn dht_layout_spread; /* gives every subvolume its share */
 
@@ -80,5 +83,7 @@ typedef int dht_scan_fn(struct dirent_entry *entry, void *arg);
 /* Lists a directory on one subvolume, without "." and "..". */
 must_check int dht_dir_scan(struct call *call, struct subvol *subvol, struct inode *dir,
                             dht_scan_fn *fn, void *arg);
+/* Looks at no entry, so cluster/replicate repairs none and the directory may be locked. */
+bool dht_dir_is_empty_on(struct subvol *subvol, struct inode *dir);
 /* -ENOTEMPTY if a subvolume has an entry, after removing stale linkto files. Takes name locks. */
 must_check int dht_dir_check_empty(struct dht *dht, struct call *call, struct inode *dir);

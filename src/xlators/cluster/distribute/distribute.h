@@ -110,6 +110,8 @@ int dht_run(struct xlator *xl, struct call *call, enum fop op, const void *args)
 struct call dht_admin(void) nowait;
 /* dht_run with that identity, or with the caller's where root is squashed. */
 int dht_run_admin(struct xlator *xl, struct call *call, enum fop op, const void *args);
+/* The same for a step that sets timestamps as the caller's operation does. */
+int dht_run_stamped(struct xlator *xl, struct call *call, enum fop op, const void *args);
 
 static inline bool subvol_is_up(const struct subvol *subvol)
 {

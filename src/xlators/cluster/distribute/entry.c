@@ -4,6 +4,8 @@
 #include "xlators/cluster/distribute/entry.h"
 
 #include "xlators/cluster/distribute/directory.h"
+#include "xlators/cluster/distribute/durable.h"
+#include "xlators/cluster/distribute/replace.h"
 
 enum {
     ASK_ALL = 1,
@@ -21,7 +23,8 @@ struct dict *dht_lookup_request(const struct dict *xdata)
     AUTO(dict) request = dict_copy(xdata);
 
     if (!request || dict_set_uint(request, LINKTO_XATTR, MIGRATION_NAME_SIZE) < 0 ||
-        dict_set_uint(request, MIGRATION_XATTR, MIGRATION_RECORD_SIZE) < 0)
+        dict_set_uint(request, MIGRATION_XATTR, MIGRATION_RECORD_SIZE) < 0 ||
+        dict_set_uint(request, REPLACE_XATTR, REPLACE_MARK_BYTES) < 0)
         return NULL;
     return TAKE(request);
 }
@@ -105,7 +108,8 @@ static int ask_hashed(struct dht *dht, struct call *call, struct dht_entry *entr
 
     entry->has_linkto = false;
     if (ret == -ENOENT)
-        return entry->layout->is_settled && dht->lookup_optimize ? 0 : ASK_ALL;
+        return entry->layout->is_settled && dht->lookup_optimize && !entry->searches_all ? 0
+                                                                                         : ASK_ALL;
     if (ret < 0)
         return ret;
     if (dht_is_linkto(&entry->found.stat, entry->found.xdata))
@@ -114,13 +118,18 @@ static int ask_hashed(struct dht *dht, struct call *call, struct dht_entry *entr
     return 0;
 }
 
+static bool is_marked(const struct dht_entry *entry)
+{
+    return entry->cached && dht_replace_is_marked(entry->found.xdata, entry->parent, entry->name);
+}
+
 /* Different files of one name are normal while a rename runs, so only a lock makes it an error. */
 static int note_conflict(struct dht *dht, struct dht_entry *entry, const struct subvol *other)
 {
     char parent[UUID_TEXT_SIZE];
 
     entry->needs_repair = true;
-    if (!entry->is_locked)
+    if (!entry->is_locked || is_marked(entry))
         return 0;
     log_error(dht->xl, 0,
               "%s in directory %s is a different file on %s and on %s: rename one on its brick",
@@ -144,6 +153,11 @@ static int choose_copy(struct dht *dht, struct dht_entry *entry, struct fanout *
             entry->cached = dht->subvol[i];
             fanout_take(fan, i, &entry->found);
         } else if (!gfid_equal(&reply->stat.gfid, &entry->found.stat.gfid)) {
+            if (dht_replace_is_marked(reply->xdata, entry->parent, entry->name)) {
+                lookup_reply_fini(&entry->found);
+                entry->cached = dht->subvol[i];
+                fanout_take(fan, i, &entry->found);
+            }
             return note_conflict(dht, entry, dht->subvol[i]);
         }
     }
@@ -215,23 +229,49 @@ static int remove_twins(struct dht *dht, struct call *call, const struct dht_ent
     return ret;
 }
 
+/* On a read-only volume a lookup goes on without the recovery, and finds the marked file. */
+static int find_recovered(struct dht *dht, struct call *call, struct dht_entry *entry)
+{
+    int ret = find(dht, call, entry);
+
+    if (ret < 0 || (!is_marked(entry) && !entry->searches_all))
+        return ret;
+    int recovered = dht_replace_recover(dht, call, entry);
+    ret = find(dht, call, entry);
+    if (ret < 0 || recovered == 0 || (entry->only_looks && recovered == -EROFS))
+        return ret;
+    return recovered == -EAGAIN ? -EREMCHG : recovered;
+}
+
 static int find_and_repair(struct dht *dht, struct call *call, struct dht_entry *entry)
 {
     entry->is_locked = true;
-    int ret = find(dht, call, entry);
+    entry->connections = dht_all_connections(dht);
+    int ret = find_recovered(dht, call, entry);
     if (ret < 0)
         return ret;
     /* Without the repair, on a full or read-only brick, the file is still found by broadcast. */
-    if (entry->needs_repair)
-        entry->needs_repair = dht_linkto_repair(call, entry) < 0;
-    return remove_twins(dht, call, entry);
+    ret = entry->needs_repair ? dht_linkto_repair(dht, call, entry) : 0;
+    entry->needs_repair = ret < 0;
+    return ret == -EAGAIN ? -EREMCHG : remove_twins(dht, call, entry);
+}
+
+/* Replicas that go on refusing the layout that was read disagree about it. Until one version is on
+ * a quorum, other clients may read another, and heal may choose either. */
+static int layout_renew(struct dht *dht, struct dht_entry *entry, bool refresh)
+{
+    if (refresh && entry->stale_layouts == BRICK_CHECKS_MAX) {
+        entry->stale_layouts++;
+        dht_layout_confirm(dht, entry->parent);
+    }
+    return dht_entry_hash(dht, entry, refresh);
 }
 
 static int lock_once(struct dht *dht, struct call *call, struct lockset *locks,
                      struct dht_entry *entries, uint32_t count, bool refresh)
 {
     for (uint32_t i = 0; i < count; i++) {
-        int ret = dht_entry_hash(dht, &entries[i], refresh);
+        int ret = layout_renew(dht, &entries[i], refresh);
         if (ret < 0)
             return ret;
         if (!entries[i].hashed)
@@ -239,6 +279,8 @@ static int lock_once(struct dht *dht, struct call *call, struct lockset *locks,
         lockset_add_name(locks, entries[i].hashed, entries[i].parent, entries[i].name);
     }
     int ret = lockset_take(locks);
+    if (dht_is_absent(ret)) /* the subvolume has lost the directory, and a fresh layout repairs it */
+        return -EREMCHG;
     for (uint32_t i = 0; i < count && ret == 0; i++)
         ret = find_and_repair(dht, call, &entries[i]);
     return ret;
@@ -262,13 +304,15 @@ int dht_entry_resolve(struct dht *dht, struct call *call, struct dht_entry *entr
 
     entry->is_locked = false;
     for (unsigned tries = 0; tries < DHT_TRIES_MAX && ret == -EREMCHG; tries++) {
-        ret = dht_entry_hash(dht, entry, tries > 0);
+        ret = layout_renew(dht, entry, tries > 0);
         if (ret == 0)
             ret = find(dht, call, entry);
     }
-    if (ret == 0 && entry->needs_repair) {
+    if (ret == 0 && (entry->needs_repair || is_marked(entry))) {
         LOCKSET locks = lockset_init(dht);
+        entry->only_looks = true;
         ret = dht_entries_lock(dht, call, &locks, entry, 1);
+        entry->only_looks = false;
     }
     if (ret == 0 && entry->cached && !dht_entry_is_dir(entry))
         dht_cache_subvol(dht, &entry->found.stat, entry->cached);

@@ -9,10 +9,15 @@
 
 #include "xlators/cluster/distribute/lockset.h"
 
+enum {
+    LINKTO_SPARE_NAME_SIZE = 64
+};
+
 struct dht_entry {
     struct inode *parent; /* borrowed, like name and xdata */
     const char *name;
     struct dict *xdata; /* added to the lookups */
+    bool searches_all;  /* there is a reason to distrust a settled directory */
 
     struct layout *layout;     /* of the parent */
     struct subvol *hashed;     /* NULL: the layout has no owner for the name */
@@ -22,7 +27,9 @@ struct dht_entry {
     gfid_t linkto_gfid;
     bool needs_repair;      /* the linkto file is missing or stale, or an operation is under way */
     unsigned stale_layouts; /* lookups that the bricks have refused for their layout */
+    uint64_t connections;   /* dht_all_connections before the lookups under the lock */
     bool is_locked;
+    bool only_looks; /* the name is not going to be changed */
 };
 
 void dht_entry_fini(struct dht_entry *entry);
@@ -54,12 +61,17 @@ must_check int dht_linkto_create(struct call *call, struct subvol *subvol,
 must_check int dht_linkto_replace(struct call *call, struct subvol *subvol,
                                   const struct dht_entry *entry, const struct iatt *file,
                                   const struct subvol *target);
+/* Atomically replaces what has the name on its hashed subvolume by a linkto file of `file`. */
+must_check int dht_linkto_swap(struct call *call, const struct dht_entry *entry,
+                               const struct iatt *file, const struct subvol *target);
+/* A unique name for a linkto file that exists only for a moment. Returns `name`. */
+const char *dht_linkto_spare_name(char name[LINKTO_SPARE_NAME_SIZE]) nowait;
 /* -EBUSY: it is not a linkto file, and stays. A leftover linkto file is harmless. */
 int dht_linkto_remove(struct call *call, struct subvol *subvol, const struct dht_entry *entry);
 /* Gives the linkto file the owner of `file`, which counts in a sticky directory. */
 void dht_linkto_chown(struct subvol *subvol, const struct iatt *file);
 /* Makes the hashed subvolume agree with what was found. The name is locked. */
-must_check int dht_linkto_repair(struct call *call, struct dht_entry *entry);
+must_check int dht_linkto_repair(struct dht *dht, struct call *call, struct dht_entry *entry);
 
 /* --- recover.c --- */
 /* xdata of a migration command; record may be NULL. NULL: no memory. */

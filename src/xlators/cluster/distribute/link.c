@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* LINK and UNLINK. A linkto file is made before the name that it points to and removed after it,
- * so a crash leaves at most a stale linkto file. */
+ * with a sync in between, so a crash or a power cut leaves at most a stale linkto file. */
 #include "xlators/cluster/distribute/directory.h"
+#include "xlators/cluster/distribute/durable.h"
 
 static int link_once(struct dht *dht, struct call *call, const struct link_args *in,
                      struct link_reply *out)
@@ -26,8 +27,11 @@ static int link_once(struct dht *dht, struct call *call, const struct link_args 
     ret = lockset_take(&file_lock);
     if (ret == 0)
         ret = dht_run(subvol->xl, call, FOP_STAT, &stat);
+    uint64_t connections = dht_connections(entry.hashed);
     if (ret == 0 && subvol != entry.hashed) /* rebalance may just have made a stale one */
         ret = dht_linkto_replace(call, entry.hashed, &entry, &file.stat, subvol);
+    if (ret == 0 && subvol != entry.hashed)
+        ret = dht_sync_dir(entry.hashed, entry.parent, connections);
     if (ret < 0)
         return ret;
     ret = fop_link(subvol->xl, call, in, out);
@@ -45,13 +49,13 @@ int dht_link(struct xlator *xl, struct call *call, const struct link_args *in,
 {
     int ret = link_once(xl->state, call, in, out);
 
-    /* The file has moved, or its subvolume lacks the directory. */
-    for (unsigned tries = 1; tries < DHT_TRIES_MAX && ret == -ESTALE; tries++) {
+    /* The file has moved, its subvolume lacks the directory, or a brick has restarted. */
+    for (unsigned tries = 1; tries < DHT_TRIES_MAX && (ret == -ESTALE || ret == -EAGAIN); tries++) {
         dht_cache_layout(xl->state, in->newparent, NULL);
         link_reply_fini(out);
         ret = link_once(xl->state, call, in, out);
     }
-    return ret;
+    return ret == -EAGAIN ? -ENOTCONN : ret;
 }
 
 /* One request, for a file with one name that is on its hashed subvolume. -EBUSY: it is not. */
@@ -87,8 +91,9 @@ int dht_unlink(struct xlator *xl, struct call *call, const struct unlink_args *i
     ret = dht_entries_lock(dht, call, &locks, &entry, 1);
     if (ret < 0 || !entry.cached)
         return ret < 0 ? ret : -ENOENT;
+    uint64_t connections = dht_connections(entry.cached);
     ret = fop_unlink(entry.cached->xl, call, in, out);
-    if (ret >= 0 && entry.has_linkto)
+    if (ret >= 0 && entry.has_linkto && dht_sync_dir(entry.cached, in->parent, connections) == 0)
         dht_linkto_remove(call, entry.hashed, &entry);
     return ret;
 }

@@ -12,17 +12,9 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "xlators/cluster/distribute/durable.h"
+
 #define FOLLOW_NS NS_PER_S /* for clients to reopen the file, which our descriptor keeps alive */
-
-static uint64_t connections_of(const struct subvol *subvol)
-{
-    struct xlator *replicas = subvol_replicas(subvol);
-    uint64_t digest = replicas ? 0 : xlator_link(subvol->xl).connection;
-
-    for (uint32_t i = 0; replicas && i < replicas->child_count; i++)
-        digest = digest * 65599 + xlator_link(replicas->children[i]).connection;
-    return digest;
-}
 
 static int open_on(struct migration *migration, struct subvol *subvol, uint32_t flags,
                    struct fd **ret_fd)
@@ -83,7 +75,7 @@ static int open_target(struct migration *migration)
 {
     LOCKSET locks = lockset_init(migration->dht);
 
-    migration->target_connections = connections_of(migration->target);
+    migration->target_connections = dht_connections(migration->target);
     int ret = check_target(migration);
     if (dht_is_absent(ret)) {
         ret = migration_lock_names(migration, &locks);
@@ -129,7 +121,7 @@ static int seal_target(struct migration *migration, const char *record)
     /* What was written must be what was sealed, on bricks that have not restarted. */
     if (written.stat.size != migration->stat.size || written.stat.nlink != migration->names.count)
         return -ESTALE;
-    return connections_of(migration->target) == migration->target_connections ? 0 : -ENOTCONN;
+    return dht_connections(migration->target) == migration->target_connections ? 0 : -ENOTCONN;
 }
 
 static int commit(struct migration *migration)

@@ -189,7 +189,7 @@ int migration_leave_source(struct migration *migration)
                                           .xdata = xdata };
         entry->cached = migration->target;
         entry->linkto_gfid = migration->stat.gfid;
-        ret = dht_linkto_repair(&migration->call, entry);
+        ret = dht_linkto_repair(migration->dht, &migration->call, entry);
         if (ret == 0)
             ret = dht_run(migration->source->xl, &migration->call, FOP_UNLINK, &args);
     }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* MKDIR and RMDIR. The hashed subvolume decides whether a directory exists, so it is the first to
- * get it and the last to lose it. */
+ * get it and the last to lose it, also on disk: a part without it would be hidden. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "xlators/cluster/distribute/directory.h"
+#include "xlators/cluster/distribute/durable.h"
 
 static int plan_layout(struct dht *dht, const struct dht_entry *entry, const gfid_t *gfid,
                        struct layout *layout)
@@ -67,8 +68,9 @@ static int mkdir_others(struct dht *dht, struct call *call, const struct mkdir_a
     return ret < 0 ? ret : dht_first_error(fan);
 }
 
-int dht_mkdir(struct xlator *xl, struct call *call, const struct mkdir_args *in,
-              struct mkdir_reply *out)
+/* -EAGAIN: start over. -EALREADY: an earlier attempt has created it on the hashed subvolume. */
+static int mkdir_once(struct xlator *xl, struct call *call, const struct mkdir_args *in,
+                      struct mkdir_reply *out)
 {
     struct dht *dht = xl->state;
     DHT_ENTRY entry = { .parent = in->parent, .name = in->name };
@@ -80,12 +82,17 @@ int dht_mkdir(struct xlator *xl, struct call *call, const struct mkdir_args *in,
     if (dict_get_gfid(in->xdata, DHT_GFID_KEY, &gfid) < 0)
         return -EINVAL;
     int ret = layout ? dht_entries_lock(dht, call, &locks, &entry, 1) : -ENOMEM;
+    if (ret == 0 && dht_entry_is_dir(&entry) && gfid_equal(&entry.found.stat.gfid, &gfid))
+        return -EALREADY;
     if (ret == 0)
         ret = entry.cached ? -EEXIST : plan_layout(dht, &entry, &gfid, layout);
     if (ret < 0)
         return ret;
     AUTO(dict) xdata = args.xdata = mkdir_request(in->xdata, layout, entry.hashed->index);
+    uint64_t connections = dht_connections(entry.hashed);
     ret = xdata ? fop_mkdir(entry.hashed->xl, call, &args, out) : -ENOMEM;
+    if (ret >= 0 && dht->count > 1)
+        ret = dht_sync_dir(entry.hashed, in->parent, connections);
     if (ret < 0)
         return ret;
     /* After a failure elsewhere the first use reads the layout and repairs the directory. */
@@ -96,6 +103,24 @@ int dht_mkdir(struct xlator *xl, struct call *call, const struct mkdir_args *in,
         dht_cache_layout(dht, dir, is_complete ? layout : NULL);
     }
     return ret;
+}
+
+int dht_mkdir(struct xlator *xl, struct call *call, const struct mkdir_args *in,
+              struct mkdir_reply *out)
+{
+    const struct lookup_args lookup = { .parent = in->parent, .name = in->name };
+    DHT_REPLY(lookup) found = { 0 };
+    int ret = -EAGAIN;
+
+    for (unsigned tries = 0; tries < DHT_TRIES_MAX && ret == -EAGAIN; tries++) {
+        mkdir_reply_fini(out);
+        ret = mkdir_once(xl, call, in, out);
+    }
+    if (ret != -EALREADY)
+        return ret == -EAGAIN ? -ENOTCONN : ret;
+    ret = dht_lookup(xl, call, &lookup, &found); /* creates the other parts */
+    out->stat = found.stat;
+    return dht_is_absent(ret) ? -ENOTCONN : ret;
 }
 
 static int rmdir_locked(struct dht *dht, struct call *call, const struct rmdir_args *in,
@@ -110,6 +135,7 @@ static int rmdir_locked(struct dht *dht, struct call *call, const struct rmdir_a
         return ret;
     if (!dht_entry_is_dir(&entry))
         return entry.cached ? -ENOTDIR : -ENOENT;
+    uint64_t connections = dht_all_connections(dht);
     for (uint32_t i = 0; i < dht->count; i++)
         if (i != entry.cached->index)
             fop_rmdir_start(fan, i, dht->subvol[i]->xl, in);
@@ -118,6 +144,8 @@ static int rmdir_locked(struct dht *dht, struct call *call, const struct rmdir_a
         if (dht_is_absent(fan->leg[i].ret) || fan->leg[i].ret == -ENOTDIR)
             fan->leg[i].ret = 0;
     ret = dht_first_error(fan);
+    if (ret == 0)
+        ret = dht_sync_dir_everywhere(dht, in->parent, entry.cached, connections);
     return ret < 0 ? ret : fop_rmdir(entry.cached->xl, call, in, out);
 }
 
@@ -137,10 +165,12 @@ int dht_rmdir(struct xlator *xl, struct call *call, const struct rmdir_args *in,
     ret = dir ? dht_dir_check_empty(dht, call, dir) : -ENOMEM;
     if (ret < 0)
         return ret;
-    ret = rmdir_locked(dht, call, in, out);
+    ret = -EAGAIN;
+    for (unsigned tries = 0; tries < DHT_TRIES_MAX && ret == -EAGAIN; tries++)
+        ret = rmdir_locked(dht, call, in, out);
     if (ret < 0) /* a name was created meanwhile: restore the parts that were removed */
         dht_run(xl, call, FOP_LOOKUP, &lookup);
     else
         dht_cache_layout(dht, dir, NULL);
-    return ret;
+    return ret == -EAGAIN ? -ENOTCONN : ret;
 }

@@ -9,6 +9,8 @@
  * if a file may have moved to a subvolume that was already read, it sweeps all once more. */
 #include "xlators/cluster/distribute/listing.h"
 
+#include "xlators/cluster/distribute/replace.h"
+
 enum {
     BATCH_BYTES = 128 * 1024,
     POSITION_SHIFT = SUBVOL_ID_BITS + 1,
@@ -223,12 +225,23 @@ static bool is_sealed_file(const struct reading *reading, const struct dirent_en
     return entry.cached && (reading->listing->has_history || entry.cached->index == reading->index);
 }
 
+/* A brick gives no attributes for what a crash has half removed, which may be a linkto file. */
+static bool is_leftover(const struct reading *reading, const struct dirent_entry *dirent)
+{
+    DHT_ENTRY entry = { .parent = reading->in->fd->inode, .name = dirent->name };
+    struct call admin = dht_admin();
+
+    return dirent->stat->mode == 0 && dirent->type == iatt_dtype(S_IFREG) &&
+           dht_entry_resolve(reading->dht, &admin, &entry) == 0 && !entry.cached;
+}
+
 static bool is_listed(const struct reading *reading, const struct dirent_entry *entry,
                       uint64_t cookie)
 {
     struct dir_listing *listing = reading->listing;
 
-    if (dht_is_linkto(entry->stat, entry->dict) && !is_sealed_file(reading, entry))
+    if (dht_is_linkto(entry->stat, entry->dict) ? !is_sealed_file(reading, entry)
+                                                : is_leftover(reading, entry))
         return false;
     struct seen_name *name = listing->has_history ? seen_add(&listing->seen, entry->name) : NULL;
     if (name && name->cookie) /* the same subvolume and sweep: the caller has gone back */
@@ -251,7 +264,9 @@ static int add_entry(struct reading *reading, const struct batch *batch,
     reading->is_full = reading->bytes > 0 && reading->bytes + bytes > reading->in->size;
     if (reading->is_full || !is_listed(reading, entry, cookie))
         return 0;
-    bool is_current = has_current_stat(reading, batch, entry->stat);
+    /* A file that is being replaced is left to a lookup. */
+    bool is_current = has_current_stat(reading, batch, entry->stat) &&
+                      !dht_replace_is_marked(entry->dict, reading->in->fd->inode, entry->name);
     if (is_current)
         dht_cache_subvol(reading->dht, entry->stat, batch->subvol);
     int ret = dirents_add(&reading->out->entries, entry->name, entry->ino, cookie, entry->type,

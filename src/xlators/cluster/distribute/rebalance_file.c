@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "xlators/cluster/distribute/rebalance.h"
+#include "xlators/cluster/distribute/replace.h"
 
 enum {
     FILE_WORK = 256 * 1024,  /* a file takes about as long as so many bytes */
@@ -112,6 +113,15 @@ static int tidy_linkto(struct file_job *job)
     return ret == -EBUSY ? -EAGAIN : ret; /* it has the data again */
 }
 
+/* Under the new layout, lookups might not lead to the file that has the mark. */
+static int finish_rename(struct file_job *job)
+{
+    LOCKSET locks = lockset_init(job->migration.dht);
+    struct call admin = dht_admin();
+
+    return dht_entries_lock(job->migration.dht, &admin, &locks, &job->entry, 1);
+}
+
 static bool note_progress(struct migration *migration, uint64_t bytes)
 {
     struct file_job *job = container_of(migration, struct file_job, migration);
@@ -173,7 +183,8 @@ static void job_run(void *arg)
     struct file_job *job = arg;
     struct rebalance *rebalance = job->rebalance;
 
-    int ret = job->is_linkto                 ? tidy_linkto(job)
+    int ret = job->entry.searches_all        ? finish_rename(job)
+              : job->is_linkto               ? tidy_linkto(job)
               : rebalance->pass == PASS_LINK ? create_linkto(job)
                                              : move(job);
     if (ret < 0)
@@ -219,6 +230,7 @@ int rebalance_file(struct rebalance *rebalance, const struct dir_view *dir, stru
     bool moves = !is_linkto && (!is_placed || subvol->is_leaving) &&
                  should_move(rebalance, subvol, entry->stat);
     bool is_linking = rebalance->pass == PASS_LINK;
+    bool is_marked = is_linking && dht_replace_is_marked(entry->dict, dir->inode, entry->name);
     uint64_t work = moves ? entry->stat->blocks * 512 + FILE_WORK : 0;
 
     if (hashed < 0)
@@ -229,7 +241,8 @@ int rebalance_file(struct rebalance *rebalance, const struct dir_view *dir, stru
         rebalance->misplaced += moves;
         rebalance->work_total += work;
     }
-    if (is_linking ? is_placed && !(is_linkto && rebalance->kind == REBALANCE_REMOVE) : !moves)
+    if (is_linking ? is_placed && !is_marked && !(is_linkto && rebalance->kind == REBALANCE_REMOVE)
+                   : !moves)
         return 0;
     size_t name_size = strlen(entry->name) + 1;
     struct file_job *job = malloc(sizeof(*job) + name_size);
@@ -243,6 +256,7 @@ int rebalance_file(struct rebalance *rebalance, const struct dir_view *dir, stru
                        .goes_on = note_progress },
         .entry = { .parent = inode_ref(dir->inode),
                    .name = job->name,
+                   .searches_all = is_marked,
                    .layout = layout_ref(dir->layout),
                    .hashed = dht->subvol[hashed] },
         .is_linkto = is_linkto,

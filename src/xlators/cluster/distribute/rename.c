@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* RENAME, with both names locked. Data never moves: the new name gets a linkto file if it hashes
- * elsewhere. A name that is replaced always leads to the old file or to the new one. */
+ * elsewhere. A file's rename on its own subvolume is the commit: it is refused as a whole before
+ * that, and what fails after it is left to lookups. A directory commits on the new name's hashed
+ * subvolume. */
 #include <stdio.h>
 
 #include "fop/rename_flags.h"
 #include "xlators/cluster/distribute/directory.h"
+#include "xlators/cluster/distribute/durable.h"
+#include "xlators/cluster/distribute/replace.h"
 
 struct renaming {
     struct dht *dht;
@@ -14,136 +18,111 @@ struct renaming {
     struct dht_entry *from, *to;
 };
 
+/* A leftover linkto file is in the way of RENAME_NOREPLACE, and of a user in a sticky directory. */
 static int rename_on(const struct renaming *renaming, struct subvol *subvol)
 {
+    const struct dht_entry *to = renaming->to;
+
     rename_reply_fini(renaming->out);
     int ret = fop_rename(subvol->xl, renaming->call, renaming->in, renaming->out);
-    if (ret == -EEXIST && !renaming->to->cached &&
-        dht_linkto_remove(renaming->call, subvol, renaming->to) == 0) {
-        rename_reply_fini(renaming->out); /* RENAME_NOREPLACE met a leftover linkto file */
+    if ((ret == -EEXIST || ret == -EPERM) &&
+        (!to->cached || (subvol != to->cached && subvol != to->hashed)) &&
+        dht_linkto_remove(renaming->call, subvol, to) == 0) {
+        rename_reply_fini(renaming->out);
         ret = fop_rename(subvol->xl, renaming->call, renaming->in, renaming->out);
     }
     return ret;
 }
 
-static int unlink_on(const struct renaming *renaming, struct subvol *subvol,
-                     const struct dht_entry *entry)
+static bool replaces_remote(const struct renaming *renaming)
 {
-    const struct unlink_args args = { .parent = entry->parent, .name = entry->name };
-    int ret = dht_run(subvol->xl, renaming->call, FOP_UNLINK, &args);
-
-    return ret == -ENOENT ? 0 : ret;
+    return renaming->to->cached && renaming->to->cached != renaming->from->cached;
 }
 
-/* The new name does not exist. */
-static int rename_to_free_name(const struct renaming *renaming)
+static bool needs_linkto(const struct renaming *renaming)
+{
+    return !renaming->to->cached && renaming->from->cached != renaming->to->hashed;
+}
+
+/* Makes sure that lookups of the new name will find the file. */
+static int prepare_target(const struct renaming *renaming)
 {
     struct dht_entry *from = renaming->from, *to = renaming->to;
+    uint64_t connections = dht_connections(to->hashed);
 
+    if (to->cached && to->has_linkto && renaming->call->uid != 0)
+        dht_linkto_chown(to->hashed, &to->found.stat);
+    if (replaces_remote(renaming))
+        return dht_replace_begin(renaming->call, from, to);
+    if (!needs_linkto(renaming))
+        return 0;
     int ret = dht_linkto_create(renaming->call, to->hashed, to, &from->found.stat, from->cached);
     if (ret < 0)
         return ret == -EEXIST ? -EAGAIN : ret;
-    ret = rename_on(renaming, from->cached);
-    if (ret < 0 && ret != -ENOTCONN)
-        dht_linkto_remove(renaming->call, to->hashed, to);
-    return ret;
+    return dht_sync_dir(to->hashed, to->parent, connections);
 }
 
-/* Both files are on one subvolume. A failure after the first step leaves a stale linkto file,
- * which the next lookup repairs. */
-static int replace_neighbour(const struct renaming *renaming)
+static void cancel_target(const struct renaming *renaming)
 {
-    struct rename_args args = *renaming->in;
-
-    int ret = rename_on(renaming, renaming->from->cached);
-    args.xdata = NULL;
-    if (ret >= 0)
-        dht_run_admin(renaming->to->hashed->xl, renaming->call, FOP_RENAME, &args);
-    return ret;
+    if (replaces_remote(renaming))
+        dht_replace_cancel(renaming->from, renaming->to);
+    else if (needs_linkto(renaming))
+        dht_linkto_remove(renaming->call, renaming->to->hashed, renaming->to);
 }
 
-/* The data gets the new name as a hard link, and then the linkto file replaces the target. */
-static int replace_remote(const struct renaming *renaming)
+static void tidy_up(const struct renaming *renaming, uint64_t connections)
 {
     struct dht_entry *from = renaming->from, *to = renaming->to;
-    AUTO(inode) inode = inode_get(from->parent->table, &from->found.stat.gfid);
-    const struct link_args link = { .inode = inode, .newparent = to->parent, .newname = to->name };
-    const struct unlink_args undo = { .parent = to->parent, .name = to->name };
-    struct xlator *child = from->cached->xl;
-    struct call *call = renaming->call;
 
-    int ret = inode ? dht_run_admin(child, call, FOP_LINK, &link) : -ENOMEM;
-    if (ret == -EEXIST) { /* left by an interrupted rename, and about to be replaced anyway */
-        ret = dht_run(child, call, FOP_UNLINK, &undo);
-        ret = ret < 0 ? ret : dht_run_admin(child, call, FOP_LINK, &link);
-    }
-    if (ret < 0)
-        return ret;
-    ret = rename_on(renaming, to->hashed);
-    if (ret < 0) {
-        if (ret != -ENOTCONN)
-            dht_run_admin(child, call, FOP_UNLINK, &undo);
-        return ret;
-    }
-    ret = unlink_on(renaming, from->cached, from);
-    DHT_REPLY(stat) now = { 0 };
-    bool is_known = fop_stat(child, call, &(struct stat_args){ .inode = inode }, &now) >= 0;
-    renaming->out->stat = is_known ? now.stat : from->found.stat;
-    return ret;
-}
-
-/* Replaces the target on its hashed subvolume atomically, by renaming a linkto file over it. */
-static int replace_by_linkto(const struct renaming *renaming)
-{
-    struct dht_entry *from = renaming->from, *to = renaming->to;
-    bool exists = from->hashed == to->hashed && from->has_linkto && !from->needs_repair;
-    int ret = 0;
-
-    if (!exists)
-        ret = dht_linkto_replace(renaming->call, to->hashed, from, &from->found.stat, from->cached);
-    else if (renaming->call->uid != 0)
-        dht_linkto_chown(to->hashed, &from->found.stat);
-    if (ret < 0)
-        return ret;
-    ret = from->cached == to->cached ? replace_neighbour(renaming) : replace_remote(renaming);
-    if (ret < 0 && from->hashed != to->hashed)
-        dht_linkto_remove(renaming->call, to->hashed, from);
-    return ret;
+    if ((from->has_linkto || replaces_remote(renaming)) &&
+        dht_sync_dir(from->cached, to->parent, connections) < 0)
+        return;
+    if (replaces_remote(renaming))
+        (void)!dht_replace_finish(renaming->call, from, to);
+    else if (to->cached && to->cached != to->hashed)
+        (void)!dht_linkto_swap(renaming->call, to, &from->found.stat, from->cached);
+    if (from->has_linkto)
+        dht_linkto_remove(renaming->call, from->hashed, from);
 }
 
 static int rename_file(const struct renaming *renaming)
 {
-    struct dht_entry *from = renaming->from, *to = renaming->to;
-    int ret;
+    struct subvol *home = renaming->from->cached;
+    uint64_t connections = dht_connections(home);
 
-    if (to->cached && to->has_linkto && renaming->call->uid != 0)
-        dht_linkto_chown(to->hashed, &to->found.stat);
-    if (from->cached == to->hashed)
-        ret = rename_on(renaming, from->cached);
-    else
-        ret = to->cached ? replace_by_linkto(renaming) : rename_to_free_name(renaming);
+    int ret = prepare_target(renaming);
     if (ret < 0)
         return ret;
-    if (from->has_linkto)
-        dht_linkto_remove(renaming->call, from->hashed, from);
-    if (to->cached && to->cached != to->hashed && to->cached != from->cached)
-        return unlink_on(renaming, to->cached, to);
-    return 0;
+    if (dht_connections(home) != connections) /* a mark there may be lost */
+        return -EAGAIN;
+    ret = rename_on(renaming, home);
+    if (ret >= 0)
+        tidy_up(renaming, connections);
+    else if (ret != -ENOTCONN)
+        cancel_target(renaming);
+    return ret;
 }
 
+/* In the reverse order, so that one of the names is found at all times. */
 static void undo_dir_rename(const struct renaming *renaming, struct fanout *fan,
                             struct subvol *first)
 {
+    struct dht *dht = renaming->dht;
     const struct rename_args *in = renaming->in;
     const struct rename_args back = { .oldparent = in->newparent,
                                       .oldname = in->newname,
                                       .newparent = in->oldparent,
                                       .newname = in->oldname };
+    struct subvol *old = renaming->from->hashed;
+    uint64_t connections = dht_connections(old);
 
     for (uint32_t i = 0; i < fan->count; i++)
-        if (fan->leg[i].ret >= 0 || i == first->index)
-            fop_rename_start(fan, i, renaming->dht->subvol[i]->xl, &back);
+        if (fan->leg[i].ret >= 0 && i != first->index)
+            fop_rename_start(fan, i, dht->subvol[i]->xl, &back);
     fanout_wait(fan);
+    if (old == first || (fan->leg[old->index].ret != -ENOTCONN &&
+                         dht_sync_dir(old, in->oldparent, connections) == 0))
+        dht_run(first->xl, renaming->call, FOP_RENAME, &back);
 }
 
 /* A directory that was replaced on its hashed subvolume must be put back there to be found. */
@@ -158,15 +137,30 @@ static void restore_target(const struct renaming *renaming)
         dht_dir_create_missing(renaming->dht, renaming->call, to, &view);
 }
 
-static int rename_dir(const struct renaming *renaming)
+/* Otherwise the old name's subvolume could be the only one to keep the rename in a power cut, and
+ * neither name would be found. */
+static int rename_dir_first(const struct renaming *renaming, struct subvol *first)
+{
+    for (unsigned tries = 0; tries < DHT_TRIES_MAX; tries++) {
+        uint64_t connections = dht_connections(first);
+        int ret = tries == 0 ? rename_on(renaming, first)
+                             : dht_run(first->xl, renaming->call, FOP_RENAME, renaming->in);
+        if (ret < 0 && tries == 0)
+            return ret;
+        if (ret >= 0 || ret == -ENOENT)
+            ret = dht_sync_dir(first, renaming->to->parent, connections);
+        if (ret != -EAGAIN)
+            return ret < 0 ? -ENOTCONN : 0;
+    }
+    return -ENOTCONN;
+}
+
+static int rename_dir_others(const struct renaming *renaming, struct subvol *first,
+                             struct fanout *fan)
 {
     struct dht *dht = renaming->dht;
-    struct subvol *first = renaming->to->hashed;
-    AUTO(fanout) fan = fanout_new(renaming->call, dht->count);
+    int ret = 0;
 
-    int ret = !fan ? -ENOMEM : dht_all_up(dht) ? rename_on(renaming, first) : -ENOTCONN;
-    if (ret < 0)
-        return ret;
     for (uint32_t i = 0; i < dht->count; i++)
         if (i != first->index)
             fop_rename_start(fan, i, dht->subvol[i]->xl, renaming->in);
@@ -178,14 +172,31 @@ static int rename_dir(const struct renaming *renaming)
             leg->ret = dht_run(leg->child, renaming->call, FOP_RENAME, renaming->in);
         if (leg->ret >= 0)
             dht_merge_times(&renaming->out->stat, &leg->reply.rename.stat);
-        else if (leg->child && leg->ret != -ENOENT)
-            ret = leg->ret;
+        else if (leg->child && leg->ret != -ENOENT && ret != -ENOTCONN)
+            ret = leg->ret == -FOP_OUTDATED ? -ENOTCONN : leg->ret;
     }
+    return ret;
+}
+
+static int rename_dir(const struct renaming *renaming)
+{
+    struct dht *dht = renaming->dht;
+    struct subvol *first = renaming->to->hashed;
+    AUTO(fanout) fan = fanout_new(renaming->call, dht->count);
+
+    int ret = !fan ? -ENOMEM : dht_all_up(dht) ? rename_dir_first(renaming, first) : -ENOTCONN;
+    if (ret < 0)
+        return ret;
+    uint64_t connections = dht_all_connections(dht);
+    ret = rename_dir_others(renaming, first, fan);
     if (ret < 0) {
         undo_dir_rename(renaming, fan, first);
         restore_target(renaming);
+        return ret;
     }
-    return ret;
+    /* So that later renames never meet an older tree. A failure leaves the rest to lookups. */
+    (void)!dht_sync_dir_everywhere(dht, renaming->to->parent, first, connections);
+    return 0;
 }
 
 /* Takes other locks, so it runs before the names are locked. */
@@ -196,7 +207,8 @@ static int prepare_dir_rename(const struct renaming *renaming)
     struct dht *dht = renaming->dht;
 
     int ret = dht_run(dht->xl, renaming->call, FOP_LOOKUP, &source); /* creates missing parts */
-    if (ret < 0 || !renaming->to->cached)
+    if (ret < 0 || !renaming->to->cached ||
+        gfid_equal(&renaming->from->found.stat.gfid, &renaming->to->found.stat.gfid))
         return ret;
     AUTO(inode) target = inode_get(dht->xl->graph->inodes, &renaming->to->found.stat.gfid);
     return target ? dht_dir_check_empty(dht, renaming->call, target) : -ENOMEM;
@@ -213,7 +225,9 @@ static int rename_once(const struct renaming *renaming, bool *is_prepared)
         return ret < 0 ? ret : -ENOENT;
     if (to->cached && (rename_flags(renaming->in) & RENAME_NOREPLACE))
         return -EEXIST;
-    if (to->cached && gfid_equal(&from->found.stat.gfid, &to->found.stat.gfid)) {
+    /* A directory has two names only until its interrupted rename has been repaired. */
+    if (to->cached && gfid_equal(&from->found.stat.gfid, &to->found.stat.gfid) &&
+        (*is_prepared || !dht_entry_is_dir(from))) {
         renaming->out->stat = from->found.stat;
         return 0;
     }

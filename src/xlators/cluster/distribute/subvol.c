@@ -166,10 +166,27 @@ struct call dht_admin(void)
     return (struct call){ .pid = PID_REBALANCE };
 }
 
+static int run_privileged(struct xlator *xl, struct call *admin, struct call *call, enum fop op,
+                          const void *args)
+{
+    int ret = dht_run(xl, admin, op, args);
+
+    return (ret == -EACCES || ret == -EPERM) && call->uid != 0 ? dht_run(xl, call, op, args) : ret;
+}
+
 int dht_run_admin(struct xlator *xl, struct call *call, enum fop op, const void *args)
 {
     struct call admin = dht_admin();
-    int ret = dht_run(xl, &admin, op, args);
 
-    return (ret == -EACCES || ret == -EPERM) && call->uid != 0 ? dht_run(xl, call, op, args) : ret;
+    return run_privileged(xl, &admin, call, op, args);
+}
+
+int dht_run_stamped(struct xlator *xl, struct call *call, enum fop op, const void *args)
+{
+    struct call admin = dht_admin();
+
+    admin.times = call->times;
+    admin.ctime_sec = call->ctime_sec;
+    admin.ctime_nsec = call->ctime_nsec;
+    return run_privileged(xl, &admin, call, op, args);
 }

@@ -2,6 +2,7 @@
 /* Changes to the data and metadata of one inode, and syncs. */
 #include <fcntl.h>
 
+#include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "fop/write_flags.h"
 #include "xlators/cluster/replicate/operations.h"
@@ -265,5 +266,7 @@ int replicate_sync(struct replicate *rep, struct call *call, enum fop op, const 
         ret = replicate_on_all(rep, call, op, args, reply);
     if (ret >= 0 && burst_has_unsynced(rep, fd->inode, MARK_METADATA))
         ret = sync_metadata(rep, call, op, fd);
-    return ret < 0 ? ret : atomic_exchange(&state->sync_error, 0);
+    if (ret < 0 || dict_get(*fop_args_xdata(op, args), ORDERING_KEY))
+        return ret;
+    return atomic_exchange(&state->sync_error, 0);
 }

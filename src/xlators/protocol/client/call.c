@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "fop/cluster_keys.h"
 #include "fop/first_try.h"
 #include "fop/fop_codec.h"
 #include "fop/lock_keys.h"
@@ -789,7 +790,8 @@ int remote_any(struct xlator *xl, struct call *call, enum fop op, const void *ar
     if ((op == FOP_REMOVEXATTR || op == FOP_FREMOVEXATTR) && !call->fail_fast &&
         look_for_attribute(remote, call, op, args) < 0)
         return -ENODATA;
-    if ((op == FOP_FSYNC || op == FOP_FSYNCDIR) && !call->fail_fast)
+    if ((op == FOP_FSYNC || op == FOP_FSYNCDIR) && !call->fail_fast &&
+        !dict_get(*fop_args_xdata(op, args), ORDERING_KEY))
         return run_fsync(remote, call, op, args, reply);
     if (op == FOP_FLUSH)
         return end_flush(remote, args, reply, run_flush(remote, call, args, reply));

@@ -309,7 +309,9 @@ static int is_kept_by_request(const struct victim *victim, const struct dict *xd
 
     if (dict_get(xdata, "unlink-only-if-dht-linkto-file") && !is_linkto)
         return -EBUSY;
-    if (dict_get(xdata, PARENT_LAYOUT_KEY) && (is_linkto || !victim->is_last))
+    if (dict_get(xdata, PARENT_LAYOUT_KEY) &&
+        (is_linkto || !victim->is_last ||
+         object_getxattr(&victim->object, REPLACE_XATTR, NULL, 0) > 0))
         return -EBUSY;
     /* A GlusterFS client takes a sealed copy for a stale linkto file. */
     if (dict_get(xdata, "dont-unlink-for-open-fd") &&

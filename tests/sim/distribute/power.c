@@ -1,0 +1,369 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* cluster/distribute: changes of names that are interrupted by a client's death, by power cuts of
+ * some or all bricks, or by both. Whatever the disks keep, no file is lost, hidden or duplicated.
+ *
+ *     sim-distribute-power FIRST COUNT     runs seeds; with one number, traces that seed */
+#include <fcntl.h>
+#include <ftw.h>
+#include <stdlib.h>
+
+#include "volume.h"
+
+enum {
+    NAMES = 5,
+    OBJECTS_MAX = 128,
+    ENTRIES_MAX = 256,
+    ROUNDS = 3,
+    HANG_S = 900
+};
+
+struct object {
+    gfid_t gfid;
+    bool is_dir;
+    bool must_exist; /* it was on disk, and no operation has tried to remove it */
+    unsigned names_max;
+};
+
+struct entry {
+    gfid_t parent;
+    char name[8];
+    struct iatt stat;
+    bool must_exist; /* at most, other files were renamed over it */
+};
+
+struct tree {
+    struct entry list[ENTRIES_MAX];
+    unsigned count;
+};
+
+static struct object objects[OBJECTS_MAX];
+static struct tree durable; /* what a power cut could not undo when the round began */
+static unsigned object_count, requests_left, files_on_bricks, others_on_bricks;
+static bool is_busy, is_calm, client_survives;
+
+static struct object *object_of(const gfid_t *gfid)
+{
+    for (unsigned i = 0; i < object_count; i++)
+        if (gfid_equal(&objects[i].gfid, gfid))
+            return &objects[i];
+    wrong("an object that nobody created");
+}
+
+static struct inode *inode_of(const struct mount *mount, const gfid_t *gfid)
+{
+    return inode_get(mount->graph->inodes, gfid);
+}
+
+static int run(struct mount *mount, enum fop op, const void *args)
+{
+    int ret = dht_run(mount->graph->top, &mount->call, op, args);
+
+    tell("%s: %d", fop_info[op].name, ret);
+    return ret;
+}
+
+static int look_up(struct mount *mount, struct entry *entry)
+{
+    AUTO(inode) parent = inode_of(mount, &entry->parent);
+    AUTO(dict) xdata = gfid_request();
+    const struct lookup_args args = { .parent = parent, .name = entry->name, .xdata = xdata };
+    DHT_REPLY(lookup) found = { 0 };
+
+    int ret = fop_lookup(mount->graph->top, &mount->call, &args, &found);
+    entry->stat = ret < 0 ? (struct iatt){ 0 } : found.stat;
+    return ret;
+}
+
+/* --- changes --- */
+
+/* A name in the root or in a directory below it. */
+static struct entry pick(struct mount *mount)
+{
+    struct entry entry = { .parent = gfid_root };
+
+    for (;;) {
+        snprintf(entry.name, sizeof(entry.name), "n%u", chance(NAMES));
+        int ret = look_up(mount, &entry);
+        if (ret < 0 && ret != -ENOENT)
+            entry.name[0] = '\0';
+        if (!S_ISDIR(entry.stat.mode) || chance(3) == 0)
+            return entry;
+        entry.parent = entry.stat.gfid;
+    }
+}
+
+static void may_lose_name(const struct entry *entry)
+{
+    for (unsigned i = 0; i < durable.count; i++)
+        if (gfid_equal(&durable.list[i].parent, &entry->parent) &&
+            strcmp(durable.list[i].name, entry->name) == 0)
+            durable.list[i].must_exist = false;
+}
+
+static void create(struct mount *mount, const struct entry *entry, struct inode *parent)
+{
+    struct object *object = &objects[object_count++];
+    AUTO(dict) xdata = gfid_request();
+    uint32_t kind = chance(7);
+
+    must(dict_get_gfid(xdata, "gfid-req", &object->gfid), "make a gfid");
+    object->names_max = 1;
+    object->is_dir = kind < 2;
+    if (object->is_dir)
+        run(mount, FOP_MKDIR,
+            &(struct mkdir_args){
+                .parent = parent, .name = entry->name, .mode = 0755, .xdata = xdata });
+    else if (kind == 2)
+        run(mount, FOP_SYMLINK,
+            &(struct symlink_args){
+                .parent = parent, .name = entry->name, .target = "x", .xdata = xdata });
+    else
+        run(mount, FOP_MKNOD,
+            &(struct mknod_args){
+                .parent = parent, .name = entry->name, .mode = S_IFREG | 0644, .xdata = xdata });
+}
+
+static int remove_entry(struct mount *mount, const struct entry *entry)
+{
+    AUTO(inode) parent = inode_of(mount, &entry->parent);
+
+    if (S_ISDIR(entry->stat.mode))
+        return run(mount, FOP_RMDIR, &(struct rmdir_args){ .parent = parent, .name = entry->name });
+    return run(mount, FOP_UNLINK, &(struct unlink_args){ .parent = parent, .name = entry->name });
+}
+
+static void change(struct mount *mount)
+{
+    const struct entry from = pick(mount), to = pick(mount);
+    AUTO(inode) parent = inode_of(mount, &from.parent);
+    AUTO(inode) new_parent = inode_of(mount, &to.parent);
+    uint32_t kind = chance(10);
+
+    if (!from.name[0] || !to.name[0])
+        return;
+    tell("change %u of %s (%o) to %s (%o)", kind, from.name, from.stat.mode, to.name, to.stat.mode);
+    if (!from.stat.mode) {
+        create(mount, &from, parent);
+    } else if (kind < 2) {
+        object_of(&from.stat.gfid)->must_exist = false;
+        may_lose_name(&from);
+        remove_entry(mount, &from);
+    } else if (kind < 4 && !S_ISDIR(from.stat.mode)) {
+        AUTO(inode) inode = inode_of(mount, &from.stat.gfid);
+        object_of(&from.stat.gfid)->names_max++;
+        run(mount, FOP_LINK,
+            &(struct link_args){ .inode = inode, .newparent = new_parent, .newname = to.name });
+    } else {
+        if (to.stat.mode)
+            object_of(&to.stat.gfid)->must_exist = false;
+        if (S_ISDIR(to.stat.mode))
+            may_lose_name(&to); /* it is empty */
+        may_lose_name(&from);
+        run(mount, FOP_RENAME,
+            &(struct rename_args){ .oldparent = parent,
+                                   .oldname = from.name,
+                                   .newparent = new_parent,
+                                   .newname = to.name });
+    }
+}
+
+/* --- checks --- */
+
+static void list_dir(struct mount *mount, gfid_t gfid, struct tree *tree)
+{
+    AUTO(inode) dir = inode_of(mount, &gfid);
+    AUTO(fd) fd = fd_new(dir, O_RDONLY | O_DIRECTORY, 1);
+    struct readdirp_args args = { .fd = fd, .size = 65536 };
+
+    fd->is_dir = true;
+    must(run(mount, FOP_OPENDIR, &(struct opendir_args){ .inode = dir, .fd = fd }), "open a dir");
+    for (bool has_more = true; has_more;) {
+        DHT_REPLY(readdirp) page = { 0 };
+        must(fop_readdirp(mount->graph->top, &mount->call, &args, &page), "list");
+        has_more = page.entries.first;
+        for (const struct dirent_entry *at = page.entries.first; at; at = at->next) {
+            struct entry entry = { .parent = gfid, .must_exist = true };
+            args.offset = at->off;
+            if (dht_is_dot(at->name))
+                continue;
+            snprintf(entry.name, sizeof(entry.name), "%.7s", at->name);
+            int ret = look_up(mount, &entry);
+            if (ret == -ENOENT && at->type == iatt_dtype(S_IFDIR))
+                continue; /* it was half renamed, and its other name came first */
+            must(ret, "look up a listed name");
+            if (at->stat->mode && !gfid_equal(&at->stat->gfid, &entry.stat.gfid))
+                wrong("the listing and a lookup disagree about %s", at->name);
+            tree->list[tree->count++] = entry;
+        }
+    }
+}
+
+static void walk(struct mount *mount, struct tree *tree)
+{
+    tree->count = 0;
+    list_dir(mount, gfid_root, tree);
+    for (unsigned i = 0; i < tree->count; i++)
+        if (S_ISDIR(tree->list[i].stat.mode))
+            list_dir(mount, tree->list[i].stat.gfid, tree);
+}
+
+static int count_file(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+    (void)type;
+    if (strcmp(path + at->base, ".glusterfs") == 0)
+        return FTW_SKIP_SUBTREE;
+    if (!S_ISDIR(st->st_mode) && st->st_mode != LINKTO_MODE)
+        files_on_bricks++;
+    else if (S_ISDIR(st->st_mode) && at->level > 0)
+        others_on_bricks++;
+    tell("%s %o", path, st->st_mode);
+    return FTW_CONTINUE;
+}
+
+static void count_bricks(void)
+{
+    files_on_bricks = others_on_bricks = 0;
+    for (unsigned i = 0; i < brick_count(); i++)
+        nftw(world_brick_directory(i), count_file, 16, FTW_PHYS | FTW_ACTIONRETVAL);
+}
+
+static unsigned names_of(const struct tree *tree, const gfid_t *gfid)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < tree->count; i++)
+        count += gfid_equal(&tree->list[i].stat.gfid, gfid);
+    return count;
+}
+
+static void verify(struct mount *mount)
+{
+    static struct tree now;
+    unsigned files = 0;
+
+    walk(mount, &now);
+    count_bricks();
+    for (unsigned i = 0; i < object_count; i++) {
+        unsigned names = names_of(&now, &objects[i].gfid);
+        if (names > objects[i].names_max || (names == 0 && objects[i].must_exist))
+            wrong("%s %u has %u names", objects[i].is_dir ? "directory" : "file", i, names);
+        files += objects[i].is_dir ? 0 : names;
+        objects[i].must_exist = names > 0;
+        objects[i].names_max = names;
+    }
+    if (files != files_on_bricks)
+        wrong("%u files are visible, but the bricks have %u", files, files_on_bricks);
+    for (unsigned i = 0; i < durable.count; i++)
+        if (durable.list[i].must_exist)
+            must(look_up(mount, &durable.list[i]), "find a name that was only replaced");
+    durable = now;
+}
+
+/* --- the story --- */
+
+static void cut_power(void)
+{
+    uint32_t bricks = chance(2) ? ~0u : chance(1u << brick_count());
+
+    tell("POWER CUT of %x", bricks);
+    for (unsigned i = 0; i < brick_count(); i++)
+        if (bricks & 1u << i && sim_is_alive(FIRST_BRICK + i))
+            sim_power_loss(FIRST_BRICK + i);
+}
+
+static void inject(unsigned brick_host)
+{
+    (void)brick_host;
+    if (is_calm || --requests_left > 0)
+        return;
+    is_calm = true;
+    if (chance(2))
+        env_sleep(chance(2000) * NS_PER_US); /* parallel requests arrive */
+    if (client_survives || chance(3))
+        cut_power();
+    if (client_survives)
+        return;
+    tell("THE CLIENT DIES");
+    is_busy = false;
+    sim_kill(MIGRATOR);
+}
+
+static void change_main(void *count)
+{
+    struct mount mount;
+
+    volume_mount(&mount, "");
+    for (uintptr_t left = (uintptr_t)count; left > 0; left--)
+        change(&mount);
+    is_busy = false;
+}
+
+static void verify_main(void *is_last)
+{
+    struct mount mount;
+
+    volume_mount(&mount, "");
+    verify(&mount);
+    for (unsigned i = durable.count; is_last && i > 0; i--)
+        must(remove_entry(&mount, &durable.list[i - 1]), "remove the tree");
+    count_bricks();
+    if (is_last && files_on_bricks + others_on_bricks > 0)
+        wrong("%u files and %u directories are left", files_on_bricks, others_on_bricks);
+    is_busy = false;
+}
+
+static void run_client(fiber_fn *fn, uintptr_t arg)
+{
+    is_busy = true;
+    must(sim_start(MIGRATOR, "client", fn, (void *)arg), "start a client");
+    for (; is_busy; env_sleep(20 * NS_PER_MS)) {
+        volume_start_bricks();
+        if (env_now_ns() > HANG_S * NS_PER_S)
+            wrong("the client hangs");
+    }
+    if (sim_is_alive(MIGRATOR))
+        sim_kill(MIGRATOR);
+    volume_start_bricks();
+}
+
+static void run_faulty_client(void)
+{
+    is_calm = false;
+    client_survives = chance(4) == 0;
+    requests_left = 1 + chance(150);
+    run_client(change_main, 1 + chance(8));
+    is_calm = true;
+}
+
+static void story(void)
+{
+    before_request = inject;
+    is_calm = true;
+    volume_begin();
+    run_client(change_main, 16);
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        run_client(verify_main, false);
+        for (unsigned i = 0; i < brick_count(); i++)
+            sim_disk_sync(FIRST_BRICK + i);
+        run_faulty_client();
+        if (chance(2)) /* it meets what the first one has left, before that is on disk */
+            run_faulty_client();
+        cut_power();
+        volume_start_bricks();
+    }
+    run_client(verify_main, true);
+}
+
+int main(int argc, char **argv)
+{
+    uint64_t first = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
+    uint64_t count = argc > 2 ? strtoull(argv[2], NULL, 10) : 1, failed = 0;
+
+    volume_open();
+    world_is_loud = argc == 2;
+    for (uint64_t seed = first; seed < first + count; seed++)
+        failed += seed_run(seed, story) != 0;
+    world_close();
+    printf("%lu passed, %lu failed, 0 skipped\n", count - failed, failed);
+    return failed > 0;
+}
