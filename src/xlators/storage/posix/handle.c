@@ -581,7 +581,13 @@ static int locate_dir(struct posix *posix, struct inode *inode, struct located *
     if (ret < 0)
         return ret;
     located->object = object_fd(located->desc->fd);
-    return env_fstat(located->desc->fd, &located->st);
+    ret = env_fstat(located->desc->fd, &located->st);
+    if (ret < 0 || located->st.st_nlink > 0)
+        return ret;
+    /* Somebody has removed it from the brick, and only our descriptor still leads to it. */
+    desc_unref(TAKE(located->desc));
+    node_reset(posix, node_find(posix, inode));
+    return -ESTALE;
 }
 
 static int locate_unlinked(struct posix *posix, struct inode *inode, struct located *located)
