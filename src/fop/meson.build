@@ -14,6 +14,7 @@ fop_lib = static_library('fop',
     'name_hash.c',
     'quarantine.c',
     'rebalance_state.c',
+    'standing.c',
     fop_gen,
     include_directories: src,
     dependencies: [rpc])

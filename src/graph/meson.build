@@ -21,6 +21,7 @@ graph_sources = files(
     'lease_table.c',
     'meta.c',
     'oplist.c',
+    'standing_file.c',
     'statedump.c',
     'topology.c',
     'volfile.c',

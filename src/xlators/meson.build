@@ -19,6 +19,7 @@ xlator_sources = files(
     'features/index/index.c',
     'features/index/kind.c',
     'features/index/marks.c',
+    'features/index/reboot.c',
     'features/index/view.c',
     'features/index/watch.c',
     'features/leases/grants.c',
@@ -63,6 +64,7 @@ xlator_sources = files(
     'protocol/server/server.c',
     'protocol/server/session.c',
     'protocol/server/sessions.c',
+    'protocol/server/standing.c',
     'protocol/server/tidings.c',
 )
 subdir('features/shard')

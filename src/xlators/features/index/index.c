@@ -147,6 +147,8 @@ static void open_kinds(void *arg)
     opening->ret = open_base(opening->xl);
     for (int i = 0; i < KINDS && opening->ret == 0; i++)
         opening->ret = kind_open(opening->xl, index->base_dir, &index->kinds[i]);
+    if (opening->ret == 0)
+        index_note_reboot(opening->xl);
 }
 
 /* Not in init: storage/posix makes .glusterfs, in which index-base lies, in its own init and may

@@ -66,6 +66,9 @@ must_check int index_drop(struct xlator *xl, enum kind_id id, const gfid_t *gfid
 fop_xattrop_fn index_xattrop;
 fop_fxattrop_fn index_fxattrop;
 
+/* reboot.c; on a worker, before the brick serves. */
+void index_note_reboot(struct xlator *xl);
+
 /* view.c */
 struct view {
     struct kind *kind; /* NULL: the inode is not a virtual directory */

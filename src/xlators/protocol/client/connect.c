@@ -23,6 +23,7 @@
 #include "core/env.h"
 #include "fop/caller.h"
 #include "fop/cache_lease.h"
+#include "fop/standing.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/cache.h"
 #include "xlators/protocol/client/epoch.h"
@@ -134,7 +135,7 @@ static int setvolume_dict(struct remote *remote, const struct remote_target *tar
 {
     static const char *const fixed[][2] = {
         { "fops-version", "1298437" }, { "clnt-lk-version", "1" }, { "opversion", "100000" },
-        { "client-version", "Mortar" }, { TOPOLOGY_KEY, "1" },
+        { "client-version", "Mortar" }, { TOPOLOGY_KEY, "1" }, { STANDING_KEY, "1" },
     };
     const char *kind = remote->xl->graph->client_kind;
     AUTO(dict) dict = dict_copy(target->options);

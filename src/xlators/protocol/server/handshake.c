@@ -209,6 +209,7 @@ static int make_session(struct handshake *shake, struct xlator *export_, const c
     client->trusted = trusted;
     note_client(shake, client);
     shake->session->rules = shake->rules;
+    shake->session->obeys_standing = dict_get(shake->in, STANDING_KEY) != NULL;
     if (subdir) {
         shake->session->subdir_path = strdup(dict_get_str(shake->in, "subdir-mount"));
         if (!shake->session->subdir_path)
@@ -321,6 +322,8 @@ static int shake_hands(struct handshake *shake)
     int ret = check_volume_id(shake, export_);
     if (ret == 0)
         ret = authenticate(shake, brick, &trusted);
+    if (ret == 0 && standing_admit(export_, shake->in) < 0)
+        ret = refuse(shake, -EAGAIN, "the brick serves this version once self-heal has filled it");
     if (ret == 0)
         ret = check_epoch(shake);
     if (ret == 0)

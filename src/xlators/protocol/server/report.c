@@ -32,9 +32,11 @@ static void client_add(struct rpc_conn *conn, void *arg)
     if (!session)
         return;
     rpc_conn_counts(conn, &received, &sent);
-    report_add(arg, json_pack("{s:s, s:I, s:I, s:i, s:s}", "hostname", rpc_conn_peer(conn), "read",
-                              (json_int_t)received, "written", (json_int_t)sent, "op-version",
-                              session->client->op_version, "kind", session->client->kind));
+    report_add(arg, json_pack("{s:s, s:I, s:I, s:i, s:s, s:b}", "hostname", rpc_conn_peer(conn),
+                              "read", (json_int_t)received, "written", (json_int_t)sent,
+                              "op-version", session->client->op_version, "kind",
+                              session->client->kind, "obeys-standing",
+                              (int)session->obeys_standing));
 }
 
 /* --- open files ------------------------------------------------------------------------------- */

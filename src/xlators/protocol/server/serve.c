@@ -423,12 +423,16 @@ static int serve_admitted(void *arg)
     struct serving *serving = arg;
     struct session *session = serving->session;
 
+    if (standing_takes(session, serving->op, &serving->args))
+        return standing_serve(session, &serving->call, &serving->args.ipc, &serving->reply.ipc);
     return compound_call(cache_grant_call, session, &serving->call, serving->op, &serving->args,
                          &serving->reply);
 }
 
 static int serving_call(struct serving *serving)
 {
+    if (serving->op == FOP_IPC && serving->args.ipc.op == STANDING_GET)
+        return serve_admitted(serving); /* in any epoch */
     return epoch_call(serving->session, &serving->call, serving->op, &serving->args,
                       serve_admitted, serving);
 }

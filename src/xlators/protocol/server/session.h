@@ -13,6 +13,7 @@
 #include "xlators/protocol/server/fence.h"
 #include "xlators/protocol/server/later.h"
 #include "xlators/protocol/server/sessions.h"
+#include "xlators/protocol/server/standing.h"
 #include "xlators/protocol/server/tidings.h"
 
 struct server {
@@ -39,6 +40,7 @@ struct server {
     struct tidings tidings;
     struct fences fences;
     struct epochs epochs;
+    struct stamp_clock stamp;
     struct cache_holders cache;
     struct same_host *same_host;   /* NULL: all clients use the configured transport */
     _Atomic unsigned suspended_rights; /* enum bypass: not granted for a while after a recall */
@@ -65,6 +67,7 @@ struct session {
     } login;
     struct cache_holder *cache;    /* of its connection, or NULL; under server->cache.mutex */
     _Atomic bool is_local;         /* it has had a lease channel */
+    _Atomic bool obeys_standing;   /* it said so in its handshake */
     _Atomic int32_t local_pid;     /* of the process at its other end */
 
     struct identity identity;      /* of one that can come back; as all that follows */

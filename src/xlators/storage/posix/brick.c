@@ -10,6 +10,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/owner.h"
+#include "xlators/storage/posix/standing.h"
 #include "xlators/storage/posix/unlinked.h"
 
 enum { DIR_MODE_TOP = 0700, DIR_MODE_UNLINK = 0600, DIR_MODE_LANDFILL = 0755 };
@@ -261,7 +262,9 @@ int brick_attach(struct posix *posix)
                   "system must be writable, with free space and inodes", posix->root_path);
         return ret;
     }
-    ret = appends_open(posix);
+    ret = brick_standing_load(posix);
+    if (ret == 0)
+        ret = appends_open(posix);
     if (ret < 0)
         return ret;
     adopt_old_landfill(posix);

@@ -10,6 +10,7 @@
 #include "graph/ipc.h"
 #include "xlators/storage/posix/posix.h"
 #include "xlators/storage/posix/seal.h"
+#include "xlators/storage/posix/standing.h"
 
 enum { DIR_MODE = 0700, FILE_MODE = 0600 };
 
@@ -141,4 +142,12 @@ static int ipc_work(struct posix *posix, struct call *call, const struct ipc_arg
     }
 }
 
-POSIX_HOP(ipc)
+POSIX_HOPPED(ipc)
+
+int brick_ipc(struct xlator *xl, struct call *call, const struct ipc_args *in,
+              struct ipc_reply *out)
+{
+    if (in->op == STANDING_GET || in->op == STANDING_SET)
+        return brick_standing_command(xl->state, in, out);
+    return ipc_hopped(xl->state, call, in, out);
+}

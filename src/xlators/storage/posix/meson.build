@@ -28,6 +28,7 @@ xlator_sources += files(
     'quarantine_keep.c',
     'seal.c',
     'simple.c',
+    'standing.c',
     'unlinked.c',
     'virtual.c',
     'xattr.c',

@@ -10,6 +10,7 @@
 #include "core/env.h"
 #include "core/env_fs.h"
 #include "core/sync.h"
+#include "fop/standing.h"
 #include "graph/xlator.h"
 
 #define HANDLE_DIR ".glusterfs"
@@ -84,6 +85,8 @@ struct posix {
     uint32_t kept_count, kept_max;
     struct nodes dirty;                  /* nodes whose times are not on disk yet */
     bool flusher_runs;
+    struct standing standing;            /* standing.c */
+    bool is_storing_standing;
 
     /* fibers of its own (health.c, mdata.c) */
     bool stopping;

@@ -1,0 +1,298 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "graph/standing_file.h"
+
+#include <dirent.h>
+#include <endian.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/env.h"
+
+#define STORE ".glusterfs"
+#define FOLDER STORE "/mortar"
+#define FILE_PATH FOLDER "/standing"
+#define DRAFT_PATH FOLDER "/standing.new"
+#define ROOT_HANDLE "00000000-0000-0000-0000-000000000001"
+#define DIRTY_XATTR "trusted.afr.dirty"
+
+enum {
+    FILE_BYTES = 256, /* fixed, so that it can be overwritten on a full disk */
+    DENTS_BYTES = 4096,
+    HANDLE_FOLDERS = 256,
+};
+
+struct identity {
+    uint64_t inode, birth_ns; /* birth_ns is 0 where the file system does not record it */
+};
+
+static_assert(STANDING_BYTES_MAX + sizeof(struct identity) <= FILE_BYTES, "the file's size");
+
+static int identity_of(int fd, struct identity *ret_identity)
+{
+    struct statx statx;
+    int ret = env_statx(fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &statx);
+
+    if (ret < 0)
+        return ret;
+    *ret_identity = (struct identity){ .inode = statx.stx_ino };
+    if (statx.stx_mask & STATX_BTIME)
+        ret_identity->birth_ns = (uint64_t)statx.stx_btime.tv_sec * NS_PER_S +
+                                 statx.stx_btime.tv_nsec;
+    return 0;
+}
+
+/* --- reading and writing ---------------------------------------------------------------------- */
+
+/* -ENOENT: there is no file. -EBADMSG: it is damaged. */
+static int file_read(int root, struct standing *ret_standing, bool *ret_is_copy)
+{
+    uint8_t bytes[FILE_BYTES];
+    struct identity stored, actual;
+    AUTO_FD fd = env_openat(root, FILE_PATH, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+    int ret = fd < 0 ? fd : identity_of(fd, &actual);
+
+    if (ret < 0)
+        return ret;
+    ssize_t count = env_preadv(fd, &(struct iovec){ bytes, sizeof(bytes) }, 1, 0);
+    if (count < 0)
+        return (int)count;
+    struct reader r = reader_of(bytes, (size_t)count);
+    if (reader_u64(&r, &stored.inode) < 0 || reader_u64(&r, &stored.birth_ns) < 0)
+        return -EBADMSG;
+    *ret_is_copy = stored.inode != actual.inode ||
+                   (stored.birth_ns && actual.birth_ns && stored.birth_ns != actual.birth_ns);
+    return standing_read(&r, ret_standing);
+}
+
+int standing_load(int root, struct standing *ret_standing)
+{
+    bool is_copy;
+    int ret = file_read(root, ret_standing, &is_copy);
+
+    if (ret == -ENOENT)
+        *ret_standing = (struct standing){ 0 };
+    else if (ret == -EBADMSG)
+        *ret_standing = (struct standing){ .state = STANDING_SUSPECT, .stamp = 1 };
+    else
+        return ret;
+    return 0;
+}
+
+static int file_write(int root, const char *path, int flags, const struct standing *standing,
+                      bool is_durable)
+{
+    uint8_t bytes[FILE_BYTES] = { 0 };
+    struct writer w = writer_into(bytes, sizeof(bytes));
+    struct identity identity;
+    AUTO_FD fd = env_openat(root, path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
+    int ret = fd < 0 ? fd : identity_of(fd, &identity);
+
+    if (ret < 0)
+        return ret;
+    writer_u64(&w, identity.inode);
+    writer_u64(&w, identity.birth_ns);
+    standing_write(&w, standing);
+    assert(!w.on_heap);
+    ssize_t count = env_pwritev(fd, &(struct iovec){ bytes, sizeof(bytes) }, 1, 0, 0);
+    if (count != sizeof(bytes))
+        return count < 0 ? (int)count : -ENOSPC;
+    return is_durable ? env_fsync(fd, false) : 0;
+}
+
+static int folder_open(int dir, const char *path)
+{
+    return env_openat(dir, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+}
+
+static int folder_sync(int root, const char *path)
+{
+    AUTO_FD fd = folder_open(root, path);
+
+    return fd < 0 ? fd : env_fsync(fd, false);
+}
+
+/* Each version is a new inode, so a backup that is restored over the brick shows as a copy too. */
+int standing_store(int root, const struct standing *standing)
+{
+    int ret = env_unlinkat(root, DRAFT_PATH, 0);
+
+    if (ret == 0 || ret == -ENOENT)
+        ret = file_write(root, DRAFT_PATH, O_CREAT | O_EXCL, standing, true);
+    if (ret == -ENOSPC || ret == -EDQUOT)
+        return file_write(root, FILE_PATH, 0, standing, true) < 0 ? ret : 0;
+    if (ret == 0)
+        ret = env_renameat2(root, DRAFT_PATH, root, FILE_PATH, 0);
+    return ret < 0 ? ret : folder_sync(root, FOLDER);
+}
+
+/* --- what a brick contains -------------------------------------------------------------------- */
+
+typedef int name_fn(int dir, const char *name);
+
+/* The first result of fn that is not 0. A directory that does not exist is empty. */
+static int names_search(int parent, const char *path, name_fn *fn)
+{
+    _Alignas(struct dirent64) char dents[DENTS_BYTES];
+    AUTO_FD dir = folder_open(parent, path);
+    ssize_t bytes = 0;
+    int ret = 0;
+
+    if (dir < 0)
+        return dir == -ENOENT || dir == -ENOTDIR ? 0 : dir;
+    while (ret == 0 && (bytes = env_getdents(dir, dents, sizeof(dents))) > 0) {
+        for (ssize_t at = 0; at < bytes && ret == 0;) {
+            const struct dirent64 *entry = (const void *)(dents + at);
+            at += entry->d_reclen;
+            if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+                ret = fn(dir, entry->d_name);
+        }
+    }
+    return ret != 0 ? ret : (int)bytes;
+}
+
+static int is_of_volume(int dir, const char *name)
+{
+    (void)dir;
+    return strcmp(name, STORE) != 0 && strcmp(name, "lost+found") != 0;
+}
+
+static int is_handle(int dir, const char *name)
+{
+    (void)dir;
+    return strcmp(name, ROOT_HANDLE) != 0;
+}
+
+static int has_handles_in(int dir, const char *name)
+{
+    return names_search(dir, name, is_handle);
+}
+
+static int has_handles(int root)
+{
+    char path[sizeof(STORE "/00")];
+    int ret = 0;
+
+    for (unsigned i = 0; i < HANDLE_FOLDERS && ret == 0; i++) {
+        snprintf(path, sizeof(path), STORE "/%02x", i);
+        ret = names_search(root, path, has_handles_in);
+    }
+    return ret;
+}
+
+static int has_contents(int root)
+{
+    int ret = names_search(root, ".", is_of_volume);
+
+    return ret != 0 ? ret : has_handles(root);
+}
+
+/* --- what glusterd does ----------------------------------------------------------------------- */
+
+static int folders_make(int root)
+{
+    int ret = env_mkdirat(root, STORE, 0600);
+
+    if (ret == 0 || ret == -EEXIST)
+        ret = env_mkdirat(root, FOLDER, 0700);
+    return ret == -EEXIST ? 0 : ret;
+}
+
+/* Not synced: a brick that loses it is enlisted, and a set of such bricks is accepted. */
+int standing_found(int root)
+{
+    int ret = folders_make(root);
+
+    if (ret < 0)
+        return ret;
+    ret = file_write(root, FILE_PATH, O_CREAT, &(struct standing){ .stamp = 1 }, false);
+    return ret < 0 ? ret : names_search(root, ".", is_of_volume);
+}
+
+static int root_demote(int root)
+{
+    const uint32_t counters[] = { 0, htobe32(DIRTY_DEMOTED), htobe32(DIRTY_DEMOTED) };
+    int ret = env_fsetxattr(root, DIRTY_XATTR, counters, sizeof(counters), 0);
+
+    return ret < 0 ? ret : env_fsync(root, false);
+}
+
+static int is_changelog_set(int root)
+{
+    char names[DENTS_BYTES];
+    ssize_t bytes = env_flistxattr(root, names, sizeof(names));
+
+    if (bytes < 0)
+        return bytes == -ERANGE ? 1 : (int)bytes;
+    for (ssize_t at = 0; at < bytes; at += (ssize_t)strlen(names + at) + 1)
+        if (strncmp(names + at, "trusted.afr.", strlen("trusted.afr.")) == 0 &&
+            strcmp(names + at, DIRTY_XATTR) != 0)
+            return 1;
+    return 0;
+}
+
+/* A brick that is blank starts to fill at once. The heal daemon prepares any other. */
+int standing_enlist(int root)
+{
+    struct standing standing;
+    int is_used = has_contents(root);
+
+    if (is_used == 0)
+        is_used = is_changelog_set(root);
+    int ret = is_used < 0 ? is_used : standing_load(root, &standing);
+    if (ret == 0)
+        ret = folders_make(root);
+    if (ret == 0 && !is_used)
+        ret = root_demote(root);
+    if (ret < 0)
+        return ret;
+    if (!is_used)
+        standing = (struct standing){ .state = STANDING_FILLING };
+    else if (standing.state == STANDING_FILLED && names_search(root, ".", is_of_volume) > 0)
+        standing.stamp = MAX(standing.stamp, 1);
+    else /* stamp 0: it is certainly incomplete */
+        standing.stamp = standing.state == STANDING_SUSPECT ? standing.stamp : 0;
+    standing.state = is_used ? STANDING_SUSPECT : STANDING_FILLING;
+    ret = standing_store(root, &standing);
+    return ret < 0 ? ret : folder_sync(root, STORE);
+}
+
+static int has_lost_contents(int root, bool has_file)
+{
+    struct stat st;
+
+    /* Without a file, only a brick of an earlier release or of GlusterFS has been in service. */
+    int ret = has_file ? 0 : env_fstatat(root, STORE "/00", &st, AT_SYMLINK_NOFOLLOW);
+    if (ret < 0)
+        return ret == -ENOENT ? 1 : ret;
+    ret = names_search(root, ".", is_of_volume);
+    return ret == 0 ? has_handles(root) : MIN(ret, 0);
+}
+
+int standing_check(int root)
+{
+    struct standing standing = { 0 };
+    bool is_copy = false;
+    int ret = file_read(root, &standing, &is_copy);
+
+    if (ret == -EBADMSG || (ret == 0 && standing.state == STANDING_SUSPECT))
+        return 0;
+    if (ret < 0 && ret != -ENOENT)
+        return ret;
+    ret = is_copy ? 1 : has_lost_contents(root, ret == 0);
+    if (ret <= 0)
+        return ret;
+    ret = standing_enlist(root);
+    return ret < 0 ? ret : 1;
+}
+
+int standing_discard(int root)
+{
+    int ret = env_unlinkat(root, FILE_PATH, 0);
+
+    if (ret < 0)
+        return ret == -ENOENT || ret == -ENOTDIR ? 0 : ret;
+    if (env_unlinkat(root, FOLDER, AT_REMOVEDIR) == 0) /* the brick has never run */
+        (void)!env_fremovexattr(root, DIRTY_XATTR);
+    return 0;
+}

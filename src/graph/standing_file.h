@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A brick's standing on its disk, in .glusterfs/mortar/standing. The file also holds its own inode
+ * number and time of birth, so that a copy of it can be told from the original.
+ *
+ * root is a descriptor of the brick's directory. The functions block, so call them inside hop. While
+ * the brick runs, only its process may write the file. */
+#pragma once
+
+#include "fop/standing.h"
+
+/* A missing file gives the standing of zeros, and a damaged one STANDING_SUSPECT. */
+must_check int standing_load(int root, struct standing *ret_standing);
+must_check int standing_store(int root, const struct standing *standing);
+
+/* What glusterd does to a brick that is not running. */
+
+/* The brick is one of a new replica set. Returns 1 if it has contents. */
+must_check int standing_found(int root);
+/* The brick joins a set that has data. Whatever it contains does not count. */
+must_check int standing_enlist(int root);
+/* Before a replica starts: enlists it if it has been emptied, or is a copy of what it was. Returns
+ * 1 if it did so. */
+must_check int standing_check(int root);
+/* The brick is no replica any more. */
+must_check int standing_discard(int root);

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/protocol/server/standing.h"
+
+#include <errno.h>
+
+#include "core/env.h"
+#include "graph/gate.h"
+#include "xlators/protocol/server/session.h"
+
+/* Every heal daemon of the set asks, and the stamp need not rise for each. */
+#define STAMP_PAUSE_NS (1500 * NS_PER_MS)
+
+int standing_admit(struct xlator *export_, const struct dict *handshake)
+{
+    const struct ipc_args in = { .op = STANDING_GET };
+    struct standing standing = { 0 };
+    struct ipc_reply out = { 0 };
+
+    if (dict_get(handshake, STANDING_KEY))
+        return 0;
+    int ret = fop_ipc(export_, &(struct call){ .pid = PID_SELF_HEAL }, &in, &out);
+    bool is_known = ret >= 0 && standing_from_dict(out.xdata, &standing) == 0;
+    ipc_reply_fini(&out);
+    return ret == -ENOMEM || (is_known && standing.state != STANDING_FILLED) ? -EAGAIN : 0;
+}
+
+bool standing_takes(struct session *session, enum fop op, const void *args)
+{
+    struct stamp_clock *clock = &((struct server *)session->server->state)->stamp;
+    const struct ipc_args *ipc = args;
+
+    if (op == FOP_IPC)
+        return ipc->op == STANDING_GET || ipc->op == STANDING_SET;
+    if (fop_info[op].modifies != MODIFIES_NOTHING && !clock->has_changed)
+        clock->has_changed = true;
+    return false;
+}
+
+static void disconnect_other(struct rpc_conn *conn, void *arg)
+{
+    if (rpc_conn_user(conn) != arg)
+        rpc_conn_close(conn);
+}
+
+static int set(struct session *session, struct call *call, const struct ipc_args *in,
+               const struct standing *before)
+{
+    struct server *server = session->server->state;
+    struct ipc_reply out = { 0 };
+    struct standing next;
+
+    if (standing_from_dict(in->xdata, &next) < 0)
+        return -EINVAL;
+    bool had_changed = next.stamp > before->stamp &&
+                       atomic_exchange(&server->stamp.has_changed, false);
+    int ret = graph_call(session->server->graph, &session->export_, call, FOP_IPC, in, &out);
+    ipc_reply_fini(&out);
+    if (had_changed && ret < 0)
+        server->stamp.has_changed = true;
+    else if (had_changed)
+        server->stamp.raised_ns = env_now_ns();
+    if (ret < 0 || next.state == before->state)
+        return ret;
+    log_warn(session->server, 0, "brick %s was %s and is %s now", session->brick,
+             standing_state_name(before->state), standing_state_name(next.state));
+    if (next.state == STANDING_SUSPECT) /* clients read the standing when they connect */
+        rpc_server_each(server->rpc, disconnect_other, session);
+    return 0;
+}
+
+int standing_serve(struct session *session, struct call *call, const struct ipc_args *in,
+                   struct ipc_reply *out)
+{
+    const struct stamp_clock *clock = &((struct server *)session->server->state)->stamp;
+    const struct ipc_args get = { .op = STANDING_GET };
+    struct standing now;
+
+    if (in->op == STANDING_SET && call->pid != PID_SELF_HEAL)
+        return -EPERM;
+    int ret = graph_call(session->server->graph, &session->export_, call, FOP_IPC, &get, out);
+    if (ret < 0 || standing_from_dict(out->xdata, &now) < 0)
+        return ret < 0 ? ret : -EOPNOTSUPP;
+    if (in->op == STANDING_SET)
+        return set(session, call, in, &now);
+    if (clock->has_changed && env_now_ns() >= clock->raised_ns + STAMP_PAUSE_NS)
+        return dict_set_int(out->xdata, STANDING_STAMP_DUE_KEY, 1);
+    return 0;
+}

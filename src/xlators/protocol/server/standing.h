@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Enforces the brick's standing (fop/standing.h). A client that does not know standings would count
+ * an unfilled brick in its quorum, so such a brick is down as far as that client can tell. */
+#pragma once
+
+#include "fop/standing.h"
+#include "graph/fop_call.h"
+
+struct session;
+
+struct stamp_clock {
+    _Atomic bool has_changed; /* since the stamp was raised */
+    _Atomic uint64_t raised_ns;
+};
+
+/* -EAGAIN: the export is not filled, and the client that sent this handshake would not notice. */
+must_check int standing_admit(struct xlator *export_, const struct dict *handshake);
+/* Notes a request, for the stamp. Returns whether it is one for standing_serve. */
+must_check bool standing_takes(struct session *session, enum fop op, const void *args) nowait;
+must_check int standing_serve(struct session *session, struct call *call, const struct ipc_args *in,
+                              struct ipc_reply *out);

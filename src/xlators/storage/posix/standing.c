@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/storage/posix/standing.h"
+
+#include <errno.h>
+
+#include "graph/standing_file.h"
+
+int brick_standing_load(struct posix *posix)
+{
+    int ret = standing_load(posix->root_fd, &posix->standing);
+
+    if (ret < 0)
+        log_error(posix->xl, ret, "cannot read %s/.glusterfs/mortar/standing", posix->root_path);
+    else if (posix->standing.state != STANDING_FILLED)
+        log_warn(posix->xl, 0, "this brick is %s: it has no vote until self-heal has filled it",
+                 standing_state_name(posix->standing.state));
+    return ret;
+}
+
+struct update {
+    struct posix *posix;
+    struct standing standing;
+    int ret;
+};
+
+static void update_store(void *arg)
+{
+    struct update *update = arg;
+
+    update->ret = standing_store(update->posix->root_fd, &update->standing);
+}
+
+static int update_begin(struct posix *posix, const struct standing *next)
+{
+    HOLD(&posix->mutex);
+    if (posix->is_storing_standing || next->serial != posix->standing.serial + 1)
+        return -ESTALE;
+    posix->is_storing_standing = true;
+    return 0;
+}
+
+static void update_end(const struct update *update)
+{
+    struct posix *posix = update->posix;
+
+    HOLD(&posix->mutex);
+    assert(posix->is_storing_standing);
+    posix->is_storing_standing = false;
+    if (update->ret == 0)
+        posix->standing = update->standing;
+}
+
+int brick_standing_command(struct posix *posix, const struct ipc_args *in, struct ipc_reply *out)
+{
+    struct update update = { .posix = posix };
+
+    if (in->op == STANDING_GET) {
+        HOLD(&posix->mutex);
+        return standing_to_dict(&posix->standing, &out->xdata);
+    }
+    assert(in->op == STANDING_SET);
+    if (standing_from_dict(in->xdata, &update.standing) < 0)
+        return -EINVAL;
+    int ret = update_begin(posix, &update.standing);
+    if (ret < 0)
+        return ret;
+    hop(pool_default(), update_store, &update);
+    update_end(&update);
+    return update.ret;
+}
