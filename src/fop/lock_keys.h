@@ -8,6 +8,11 @@
 #define RECLAIM_KEY "mortar.reclaim"
 /* To protocol/client, in FGETXATTR: forget the descriptor's lost locks and open it again. */
 #define RENEW_KEY "mortar.renew"
+/* To protocol/client, in FGETXATTR with PID_REBALANCE: the locks that were granted through the
+ * descriptor, in the form of OWN_LOCKS_XATTR. With a range (first and last byte, in host order):
+ * those in it, and also the fcntl locks of the file's other descriptors. No request is sent. */
+#define KNOWN_LOCKS_XATTR "mortar.locks.known"
+#define KNOWN_LOCKS_RANGE_KEY "range"
 /* 1: mandatory, on a brick with `mandatory-locking optimal` (seen on the wire). */
 #define MANDATORY_KEY "glusterfs.lk.lkmode"
 

@@ -6,6 +6,7 @@
 #include "core/env.h"
 #include "fop/compound.h"
 #include "xlators/protocol/client/cache.h"
+#include "xlators/protocol/client/known_locks.h"
 
 /* Only clients of several subvolumes gain anything. Rebalance and heal need all bricks. */
 static bool is_below_distribute(const struct xlator *xl)
@@ -101,6 +102,8 @@ int idle_any(struct xlator *xl, struct call *call, enum fop op, const void *args
     struct remote *remote = xl->state;
     int in_flight = remote->idle_timeout_s != 0;
 
+    if (known_locks_is_request(call, op, args))
+        return known_locks_list(remote, args, reply);
     if (in_flight)
         remote->holds++;
     idle_wake(xl, true);

@@ -18,6 +18,11 @@ static struct remote_locks *bucket_of(struct remote *remote, const gfid_t *gfid)
     return &remote->locks[gfid->bytes[15] % LOCK_BUCKETS];
 }
 
+const struct remote_locks *remote_locks_bucket(struct remote *remote, const gfid_t *gfid)
+{
+    return bucket_of(remote, gfid);
+}
+
 static bool is_flock(const struct lk_args *in)
 {
     return dict_get(in->xdata, FLOCK_KEY) != NULL;

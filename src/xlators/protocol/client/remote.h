@@ -253,6 +253,8 @@ must_check bool remote_fd_has_locks_locked(struct remote *remote, const struct r
 /* Asks for those that the brick has forgotten. is_safe: it knows whether others had them
  * meanwhile. What cannot be had makes its file fail. -ENOTCONN. */
 must_check int remote_locks_reclaim(struct remote *remote, const struct visit *visit, bool is_safe);
+/* The list that has the file's locks, among others; under the mutex. */
+const struct remote_locks *remote_locks_bucket(struct remote *remote, const gfid_t *gfid) nowait;
 unsigned remote_locks_count(struct remote *remote) nowait;
 /* What is asked for; its rfd is the caller's to set. */
 struct remote_lock remote_lock_wanted(const struct call *call, const struct lk_args *in,

@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Answers KNOWN_LOCKS_XATTR (fop/lock_keys.h) from the client's own table, without the brick. */
+#pragma once
+
+#include "xlators/protocol/client/remote.h"
+
+bool known_locks_is_request(const struct call *call, enum fop op, const void *args) nowait;
+must_check int known_locks_list(struct remote *remote, const struct fgetxattr_args *in,
+                                struct fgetxattr_reply *out) nowait;
