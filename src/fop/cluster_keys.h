@@ -22,3 +22,7 @@ enum {
  * for each block that was read, in place of the usual checksums. */
 #define BLOCK_SUMS_KEY "mortar.block-sums"
 #define BLOCK_SEED_KEY "mortar.block-seed"
+
+/* Virtual xattrs that concern one replica set. For a directory, every set must be asked. */
+#define SPLIT_BRAIN_PREFIX "replica.split-brain-"
+#define NO_SPLIT_BRAIN_TEXT "The file is not under data or metadata split-brain"

@@ -180,11 +180,11 @@ static void a_second_failure_before_healing_is_survived(void)
     expect(read_value(&mine, fresh) == 2);
 }
 
-static int fill_first_disk(struct call *call, enum fop op, const void *args, void *reply)
+static int fail_first_disk(struct call *call, enum fop op, const void *args, void *reply)
 {
     bool is_refused = op == FOP_WRITEV && sim_self() == FIRST_BRICK;
 
-    return is_refused ? -ENOSPC : brick_call(call, op, args, reply);
+    return is_refused ? -EIO : brick_call(call, op, args, reply);
 }
 
 /* A failed write leaves the first brick shorter, and its heal fails too. */
@@ -194,7 +194,7 @@ static void the_thin_arbiter_knows_whom_self_heal_blames(void)
 
     expect_nothing_pending();
     sim_kill(FIRST_BRICK + 2);
-    brick_hook = fill_first_disk;
+    brick_hook = fail_first_disk;
     expect(mount_write(&mine, file, &value, sizeof(value), 0) < 0);
     restart_brick(2);
     replicas_start_healer();

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "fop/cluster_keys.h"
 #include "xlators/cluster/distribute/directory.h"
 
 #define HASHED_SUBVOL_PREFIX "dht.file.hashed-subvol."
@@ -142,6 +143,36 @@ static int get_real_name(struct dht *dht, struct call *call, const struct getxat
     return dht_first_error(fan);
 }
 
+/* A directory is in split-brain if it is so in any replica set. */
+static int get_split_brain(struct dht *dht, struct call *call, const struct getxattr_args *in,
+                           struct dict **ret_dict)
+{
+    AUTO(fanout) fan = dht_broadcast(dht, call, FOP_GETXATTR, in);
+    int error = fan ? 0 : -ENOMEM;
+
+    for (uint32_t i = 0; fan && i < dht->count; i++) {
+        const struct fanout_leg *leg = &fan->leg[i];
+        if (leg->ret >= 0 && strcmp(only_text(leg->reply.getxattr.dict), NO_SPLIT_BRAIN_TEXT) != 0)
+            return reply_text(ret_dict, in->name, only_text(leg->reply.getxattr.dict));
+        error = MIN(error, leg->ret);
+    }
+    return error < 0 ? error : reply_text(ret_dict, in->name, NO_SPLIT_BRAIN_TEXT);
+}
+
+/* The other sets say -EINVAL, since the value names none of their bricks. */
+static int set_split_brain(struct dht *dht, struct call *call, const struct setxattr_args *in)
+{
+    AUTO(fanout) fan = dht_broadcast(dht, call, FOP_SETXATTR, in);
+    int error = fan ? -EINVAL : -ENOMEM;
+
+    for (uint32_t i = 0; fan && i < dht->count; i++) {
+        if (fan->leg[i].ret >= 0)
+            return 0;
+        error = error == -EINVAL ? fan->leg[i].ret : error;
+    }
+    return error;
+}
+
 int dht_getxattr(struct dht *dht, struct call *call, enum fop op, const void *args, void *reply)
 {
     static const char *const hidden[] = { LAYOUT_XATTR, LINKTO_XATTR, MDS_XATTR, COMMIT_HASH_XATTR,
@@ -160,6 +191,8 @@ int dht_getxattr(struct dht *dht, struct call *call, enum fop op, const void *ar
         return get_hashed_subvol(dht, &in, dict);
     if (starts_with(in.name, REAL_NAME_PREFIX))
         return get_real_name(dht, call, &in, dict);
+    if (starts_with(in.name, SPLIT_BRAIN_PREFIX) && S_ISDIR(in.inode->type))
+        return get_split_brain(dht, call, &in, dict);
     int ret = dht_inode_call(dht, call, op, args, reply);
     for (size_t i = 0; *dict && i < ARRAY_SIZE(hidden); i++)
         dict_remove(*dict, hidden[i]);
@@ -181,5 +214,8 @@ int dht_setxattr(struct dht *dht, struct call *call, enum fop op, const void *ar
     for (uint32_t i = 0; (name = dict_at(names, i, &value)); i++)
         if (is_ours(name))
             return -EPERM;
+    if (op == FOP_SETXATTR && S_ISDIR(fop_subject(op, args)->type) &&
+        starts_with(dict_at(names, 0, &value), SPLIT_BRAIN_PREFIX))
+        return set_split_brain(dht, call, args);
     return dht_inode_call(dht, call, op, args, reply);
 }

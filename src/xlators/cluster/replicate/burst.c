@@ -320,3 +320,12 @@ bool burst_has_unsynced(struct replicate *rep, struct inode *inode, enum mark_ki
     const struct burst *burst = state->burst[kind];
     return state->unsynced[kind].holders || (burst && burst->changes != burst->synced);
 }
+
+bool burst_is_open(struct replicate *rep, struct inode *inode, enum mark_kind kind)
+{
+    const struct replica_inode *state = slot_get(&inode->slots, rep->xl);
+
+    HOLD(&rep->mutex);
+    const struct burst *burst = state ? state->burst[kind] : NULL;
+    return burst && burst->is_open && !burst->is_closing;
+}

@@ -17,6 +17,7 @@ struct early_write {
     const struct call *call;
     const struct writev_args *args;
     bool is_sent;
+    replica_set refused;    /* have not written, because of marks or somebody's lock */
     struct fanout *replies; /* if every brick has run it; otherwise it must be sent again */
 };
 
@@ -46,10 +47,15 @@ struct replica_inode {
     _Atomic int sync_error;          /* for the next fsync to report */
     _Atomic uint64_t empty_until_ns; /* this client has just created it and not yet written */
     uint64_t shared_until_ns;        /* another client had its lock lately; its opener's */
+    _Atomic unsigned locking;        /* application locks that are being taken */
     _Atomic bool is_large;           /* last seen above EARLY_WRITE_FILE_BYTES_MAX */
 
+    /* choice.c */
+    replica_set choice;
+    uint64_t choice_until_ns;
     /* sources.c */
     replica_set readable[MARK_KINDS];
+    unsigned dirty_kinds;
     uint64_t epoch, checked_ns, invalidated_ns;
 };
 
@@ -62,16 +68,22 @@ struct burst {
     /* Fixed once the burst is open. */
     struct replica_view view;
     struct replica_lock lock;
-    replica_set marked;  /* carry our dirty mark */
-    replica_set sources; /* were up to date at the start */
-    bool was_dirty;      /* an earlier burst did not finish */
+    replica_set marked; /* carry our dirty mark */
+    replica_set judges; /* have the current owner, mode and ACL */
+    bool was_dirty;     /* an earlier burst did not finish */
     bool has_glusterfs_brick;
 
+    /* sync.c */
+    _Atomic uint64_t epoch;      /* replicate.epoch when the next was found */
+    _Atomic bool needs_metadata; /* somebody else may have left the metadata unsynced */
+
     struct fmutex blaming;
-    _Atomic replica_set active; /* have every change of this burst; shrinks under `blaming` */
-    _Atomic replica_set blamed; /* grows under `blaming` */
-    _Atomic bool may_differ;    /* a change failed halfway: the dirty mark stays for self-heal */
-    _Atomic bool is_ahead;      /* some bricks have an early write that has no result yet */
+    _Atomic replica_set sources; /* are up to date; shrinks under `blaming` */
+    _Atomic replica_set active;  /* have every change of this burst; shrinks under `blaming` */
+    _Atomic replica_set blamed;  /* grows under `blaming` */
+    replica_set demoted;         /* under `blaming` */
+    _Atomic bool may_differ;     /* a change failed halfway: the dirty mark stays for self-heal */
+    _Atomic bool is_ahead;       /* some bricks have an early write that has no result yet */
     _Atomic uint64_t changes, synced; /* how many changes need a sync, and how many had one */
     _Atomic uint64_t polled_ns;       /* when a write last asked whether others want the lock */
     _Atomic uint64_t append_offset;   /* the file's size if the latest change was an append, or 0 */
@@ -101,6 +113,8 @@ void burst_leave(struct claim *claim) nowait;
 void burst_retire(struct burst *burst) nowait;
 /* Whether this client has changes of that kind that a sync must account for. */
 bool burst_has_unsynced(struct replicate *rep, struct inode *inode, enum mark_kind kind);
+/* Whether it has a burst of that kind open. */
+bool burst_is_open(struct replicate *rep, struct inode *inode, enum mark_kind kind) nowait;
 /* Ends the inode's burst soon, because somebody else wants its lock. */
 void burst_yield(struct replicate *rep, struct inode *inode, enum mark_kind kind) nowait;
 /* Yields if a brick counts more inodelks on the file than this client holds. */
@@ -121,5 +135,8 @@ must_check int changelog_open(struct burst *burst, struct early_write *early);
 bool changelog_is_viable(const struct burst *burst, replica_set survivors) nowait;
 /* Continues with the survivors only. On success every other brick is blamed on their disks. */
 must_check int changelog_settle(struct burst *burst, replica_set survivors);
+/* The losers stay in the burst, but are no sources any more: they record that themselves, and the
+ * other active bricks blame them. At least one source must remain. */
+must_check int changelog_demote(struct burst *burst, replica_set losers);
 /* The post-op: syncs, clears the dirty mark and unlocks. Also follows a failed pre-op. */
 void changelog_close(struct burst *burst);

@@ -5,13 +5,22 @@
  * the first change and cleared only after a sync, so it covers the death of the client and the
  * power loss of any brick. Blame means that a brick has missed changes. Only a quorum that includes
  * an up-to-date brick may blame, which is why some brick always stays free of it. */
+#include "fop/standing.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/compound.h"
+#include "xlators/cluster/replicate/held_locks.h"
 #include "xlators/cluster/replicate/operations.h"
 
 #define RECONNECT_GRACE_NS (2 * NS_PER_S)
 #define RECONNECT_POLL_NS (50 * NS_PER_MS)
 #define SHARED_NS (5 * NS_PER_S)
+
+/* A copy with marks takes no early write, so it never has two tags. */
+enum {
+    EARLY_TAG_UNIT = 64,
+    EARLY_TAGS = 1 << 16
+};
+static_assert(EARLY_TAG_UNIT * EARLY_TAGS < DIRTY_INTERRUPTED, "a tag is no flag");
 
 /* --- blame ------------------------------------------------------------------------------------ */
 
@@ -21,20 +30,27 @@ bool changelog_is_viable(const struct burst *burst, replica_set survivors)
     return (survivors & burst->sources) && replica_is_quorum(burst->rep, survivors);
 }
 
+static struct mark_delta blame_of(const struct burst *burst, replica_set bricks)
+{
+    struct mark_delta delta = { .is_durable = true };
+
+    for_each_replica(i, bricks) {
+        delta.pending[i][burst->kind] = 1;
+        if (burst->kind == MARK_ENTRY && burst->rep->granular_entry_heal)
+            delta.pending[i][MARK_DATA] = 1; /* no names are recorded: compare all of them */
+    }
+    return delta;
+}
+
 /* Returns where the blame is on disk. The thin arbiter stays locked until the brick has it too, so
  * that self-heal cannot find the brick clean and clear the arbiter in between. */
 static replica_set write_blame(struct burst *burst, replica_set missing, int *ret_error)
 {
     struct replicate *rep = burst->rep;
-    struct mark_delta delta = { .is_durable = true };
+    const struct mark_delta delta = blame_of(burst, missing);
     struct thin_arbiter arbiter = { 0 };
     struct marks marks = { 0 };
 
-    for_each_replica(i, missing) {
-        delta.pending[i][burst->kind] = 1;
-        if (burst->kind == MARK_ENTRY && rep->granular_entry_heal)
-            delta.pending[i][MARK_DATA] = 1; /* no names are recorded: compare all of them */
-    }
     if (rep->thin_arbiter_brick &&
         (thin_arbiter_begin(rep, &arbiter) < 0 || thin_arbiter_add(&arbiter, &delta) < 0))
         *ret_error = -ENOTCONN;
@@ -44,7 +60,7 @@ static replica_set write_blame(struct burst *burst, replica_set missing, int *re
     count_add(&rep->blames, 1);
     if (missing & replica_connected(rep))
         rep->epoch++;
-    return marks.known;
+    return replica_confirm_voters(rep, marks.known) == 0 ? marks.known : 0;
 }
 
 static int blame_all_but(struct burst *burst, replica_set survivors)
@@ -72,6 +88,38 @@ int changelog_settle(struct burst *burst, replica_set survivors)
     if (ret < 0)
         burst_retire(burst);
     return ret;
+}
+
+/* The losers go first. Blame alone would be on less than a quorum if a third brick is away. */
+static int write_demotion(struct burst *burst, replica_set losers, replica_set *ret_recorded)
+{
+    struct mark_delta own = { .is_durable = true };
+    struct marks demoted, blaming;
+
+    assert(burst->sources & burst->active & ~losers);
+    own.dirty[burst->kind] = DIRTY_DEMOTED;
+    /* One that is no source may be demoted already, and the counter must not overflow. */
+    int ret = marks_add(&burst->view, losers & ~burst->demoted, burst->inode, &own, &demoted);
+    burst->demoted |= demoted.known;
+    burst->sources &= ~losers;
+    const struct mark_delta blame = blame_of(burst, losers & burst->demoted);
+    int error = marks_add(&burst->view, burst->active & ~losers, burst->inode, &blame, &blaming);
+    *ret_recorded = (burst->demoted & losers) | blaming.known;
+    burst->rep->epoch++;
+    count_add(&burst->rep->blames, 1);
+    return ret < 0 ? ret : error;
+}
+
+int changelog_demote(struct burst *burst, replica_set losers)
+{
+    replica_set recorded = 0;
+    int ret = -ENOTCONN;
+
+    fmutex_lock(&burst->blaming);
+    if (burst->sources & burst->active & ~losers)
+        ret = write_demotion(burst, losers & burst->active, &recorded);
+    fmutex_unlock(&burst->blaming);
+    return ret == 0 ? 0 : changelog_settle(burst, recorded);
 }
 
 /* --- changes that outlive their burst unsynced ------------------------------------------------ */
@@ -164,26 +212,37 @@ static void mark_and_unlock(struct burst *burst, replica_set targets, int32_t di
     replica_unlock(&burst->view, &burst->lock);
 }
 
-/* Removes the marks of an early write now that the burst's own mark covers it. Self-heal may have
- * removed them while the file was unlocked. */
-static void drop_early_marks(struct burst *burst, replica_set early, struct marks *marks)
+/* What a partial early write adds to its marks before it unlocks, to recognize them afterwards. */
+static int32_t early_tag(void)
 {
-    replica_set doubled = 0;
+    uint32_t random;
+
+    env_random(&random, sizeof(random));
+    return (int32_t)(EARLY_TAG_UNIT * (1 + random % EARLY_TAGS));
+}
+
+/* Removes the marks of an early write now that the burst's own mark covers it. While the file was
+ * unlocked, self-heal may have removed them and another client may have left its own. */
+static void drop_early_marks(struct burst *burst, replica_set early, int32_t tag,
+                             struct marks *marks)
+{
+    replica_set ours = 0;
 
     for_each_replica(i, early & burst->marked)
-        if (marks->dirty[i][MARK_DATA] > 1) {
-            marks->dirty[i][MARK_DATA]--;
-            doubled |= REPLICA(i);
+        if (marks->dirty[i][MARK_DATA] == (uint32_t)tag + 2) {
+            marks->dirty[i][MARK_DATA] = 1;
+            ours |= REPLICA(i);
         }
-    if (doubled) /* a mark that cannot be cleared is left to self-heal */
-        fanout_free(marks_fanout(&burst->view, doubled, burst->inode,
-                                 &(struct mark_delta){ .dirty[MARK_DATA] = -1 }));
+    if (ours) /* a mark that cannot be cleared is left to self-heal */
+        fanout_free(marks_fanout(&burst->view, ours, burst->inode,
+                                 &(struct mark_delta){ .dirty[MARK_DATA] = -1 - tag }));
 }
 
 static bool may_write_early(const struct burst *burst, const struct early_write *early)
 {
     return early && !burst->state->is_large && !burst->state->unsynced[MARK_DATA].holders &&
-           compound_write_is_possible(&burst->view);
+           compound_write_is_possible(&burst->view) &&
+           fence_is_clear(&burst->view, early->args->fd);
 }
 
 /* One request if all goes well. Anything else is undone and done again step by step. */
@@ -191,6 +250,7 @@ static int lock_and_mark(struct burst *burst, struct early_write *early, struct 
 {
     struct mark_delta delta = { 0 };
     replica_set early_marks = 0;
+    int32_t tag = 0;
 
     /* Only an overwrite can reach the disk before the mark. Names, attributes and a new file's
      * size go through the file system's journal behind it. */
@@ -204,7 +264,12 @@ static int lock_and_mark(struct burst *burst, struct early_write *early, struct 
                 : compound_lock_and_mark(burst, &delta, ret_marks))
             return 0;
         burst->state->shared_until_ns = env_now_ns() + SHARED_NS;
-        early_marks = burst->is_ahead ? burst->marked : 0; /* they stay while the copies differ */
+        early_marks = burst->is_ahead ? burst->marked & ~early->refused : 0;
+        if (early_marks) { /* they stay while the copies differ */
+            tag = early_tag();
+            compound_mark_and_unlock(burst, early_marks,
+                                     &(struct mark_delta){ .dirty[MARK_DATA] = tag });
+        }
         mark_and_unlock(burst, burst->marked & ~early_marks, -1);
         burst->marked = 0;
     }
@@ -212,8 +277,40 @@ static int lock_and_mark(struct burst *burst, struct early_write *early, struct 
     if (ret == 0)
         ret = mark_dirty(burst, delta, ret_marks);
     if (ret == 0)
-        drop_early_marks(burst, early_marks, ret_marks);
+        drop_early_marks(burst, early_marks, tag, ret_marks);
     return ret;
+}
+
+static replica_set agreeing_size(const struct burst *burst, replica_set set)
+{
+    AUTO(fd) fd = fd_anonymous(burst->inode);
+    const struct fstat_args in = { .fd = fd };
+    AUTO(fanout) fan = fd ? replica_fanout(&burst->view, set, FOP_FSTAT, &in) : NULL;
+    uint64_t size[REPLICAS_MAX] = { 0 };
+
+    for_each_replica(i, replica_succeeded(fan))
+        size[i] = fan->leg[i].reply.fstat.stat.size;
+    return marks_agreeing_size(replica_succeeded(fan), size) | (set & ~replica_succeeded(fan));
+}
+
+/* An earlier burst did not finish, so the sources may differ. Readers have been using the preferred
+ * ones. That choice is made permanent before anything is built on it or synced. */
+static int adopt_dirty(struct burst *burst, const struct marks *marks)
+{
+    const replica_set sources = burst->sources & burst->active;
+    replica_set preferred = marks_preferred(burst->rep, marks, burst->kind, sources);
+
+    burst->changes++;
+    if (burst->kind == MARK_DATA && replica_count(preferred) > 1)
+        preferred = agreeing_size(burst, preferred);
+    /* Also those that are blamed already: that burst may have told less than a quorum. */
+    const replica_set storing = burst->kind == MARK_DATA ? burst->rep->data_bricks
+                                                         : burst->rep->all;
+    const replica_set losers = burst->active & storing & ~preferred & ~burst->demoted;
+    /* GlusterFS's clients and bricks do not keep a directory's mark over its changes. */
+    if (!losers || (burst->kind == MARK_ENTRY && burst->has_glusterfs_brick))
+        return 0;
+    return changelog_demote(burst, losers);
 }
 
 static int find_sources(struct burst *burst, struct marks *marks)
@@ -228,12 +325,23 @@ static int find_sources(struct burst *burst, struct marks *marks)
         return sources_missing(rep, &burst->inode->gfid, marks->known);
     burst->view.essential = burst->sources;
     burst->active = marks->known;
+    burst->demoted = marks_demoted(marks, burst->kind);
+    burst->judges = marks_sources(rep, marks, MARK_METADATA);
+    if (burst->kind == MARK_DATA && !burst->judges && marks->known == rep->all)
+        return sources_missing(rep, &burst->inode->gfid, marks->known);
     burst->was_dirty = dirty || marks_blamed(marks, burst->kind) == rep->all;
-    return burst->state->unsynced[burst->kind].holders ? adopt_unsynced(burst, dirty) : 0;
+    burst->needs_metadata = burst->kind != MARK_METADATA && marks_dirty(marks, MARK_METADATA) &&
+                            !burst_is_open(rep, burst->inode, MARK_METADATA);
+    int ret = burst->state->unsynced[burst->kind].holders ? adopt_unsynced(burst, dirty) : 0;
+    if (ret == 0 && (dirty & burst->sources) && changelog_is_viable(burst, burst->active))
+        ret = adopt_dirty(burst, marks);
+    burst->view.essential = burst->sources;
+    return ret;
 }
 
 void changelog_prepare(struct burst *burst)
 {
+    burst->epoch = burst->rep->epoch;
     burst->view = replica_view_internal(burst->rep, 0);
     memcpy(burst->view.call.owner.data, &burst->state->owner, sizeof(burst->state->owner));
     for_each_replica(i, burst->view.members)

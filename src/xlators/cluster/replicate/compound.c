@@ -138,6 +138,7 @@ bool compound_lock_mark_and_write(struct burst *burst, const struct mark_delta *
     bool is_open = take_pre_op(burst, fan, ret_marks);
 
     early->is_sent = true;
+    early->refused = refused;
     burst->is_ahead = (burst->lock.held & ~refused) || replica_failed_with(fan, -ENOTCONN);
     if (is_open && !refused)
         early->replies = TAKE(fan);

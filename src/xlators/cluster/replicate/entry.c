@@ -71,6 +71,7 @@ static int begin(struct txn *txn, struct call *call, enum fop op, const struct e
     }
     if (*victim)
         txn_claim(txn, *victim, MARK_ENTRY, 0, UINT64_MAX);
+    txn->victim = *victim == entries->parent[0] ? NULL : *victim;
     for (unsigned i = 0; i < entries->count; i++) {
         uint64_t hash = name_hash(entries->name[i]);
         txn_claim(txn, entries->parent[i], MARK_ENTRY, hash, hash + 1);
@@ -126,17 +127,17 @@ static void note_created(struct txn *txn, const struct iatt *stat)
     fanout_free(marks_fanout(&view, view.members, inode, &delta));
 }
 
-/* Removes a name that too few bricks accepted. What remains is left to self-heal. */
+/* Removes a name that too few bricks accepted. */
 static void undo_creation(struct txn *txn, enum fop op, const struct entries *entries)
 {
     const struct replica_view view = internal_view(txn);
     const struct rmdir_args dir = { .parent = entries->parent[0], .name = entries->name[0] };
     const struct unlink_args file = { .parent = entries->parent[0], .name = entries->name[0] };
+    AUTO(fanout)
+    fan = op == FOP_MKDIR ? replica_fanout(&view, txn->applied, FOP_RMDIR, &dir)
+                          : replica_fanout(&view, txn->applied, FOP_UNLINK, &file);
 
-    if (op == FOP_MKDIR)
-        fanout_free(replica_fanout(&view, txn->applied, FOP_RMDIR, &dir));
-    else
-        fanout_free(replica_fanout(&view, txn->applied, FOP_UNLINK, &file));
+    txn->to_revoke &= ~replica_succeeded(fan);
 }
 
 /* A file that is created for writing is locked and marked by the same request, so that its first
@@ -182,6 +183,7 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
         !replica_is_quorum(txn->rep, txn->applied) && ret != -ENOTCONN &&
         replica_view_alive(&txn->view) == txn->view.members)
         undo_creation(txn, op, entries);
+    txn_revoke(txn);
     return ret;
 }
 

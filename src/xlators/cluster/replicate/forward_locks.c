@@ -2,7 +2,13 @@
 /* Locks and leases of applications and of translators above. One is granted when a quorum grants it
  * and no brick reports a conflict. Bricks are asked one by one in child order, so that the first
  * settles every race and clients cannot deadlock. */
+#include <endian.h>
+
+#include "fop/lock_keys.h"
+#include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/held_locks.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/relock.h"
 
 /* A later brick may not have processed an unlock that the first one already has. */
 enum {
@@ -139,6 +145,106 @@ static int take(const struct replica_view *view, enum fop op, const void *args, 
     return 0;
 }
 
+/* --- fcntl locks that replace others ---------------------------------------------------------- */
+
+static void set_range(const struct replica_view *view, unsigned child, struct lk_args args,
+                      uint32_t type, uint64_t start, uint64_t end)
+{
+    struct lk_reply reply = { 0 };
+
+    args.cmd = LOCK_CMD_TRY;
+    args.type = args.lock.type = type;
+    args.lock.start = start;
+    args.lock.len = end == UINT64_MAX ? 0 : end - start + 1;
+    (void)!replica_call(view, child, FOP_LK, &args, &reply); /* a lock is lost with its brick */
+    lk_reply_fini(&reply);
+}
+
+/* The caller's first fcntl lock in the list that ends at `start` or later. */
+static bool next_own(const struct call *call, const struct dict *list, uint64_t start,
+                     struct migration_lock *ret_lock)
+{
+    struct migration_lock lock;
+    bool is_found = false;
+
+    for (size_t at = 0; migration_lock_at(list, at, &lock); at++) {
+        const struct lock decoded = migration_lock_decode(&lock);
+        if (lock.is_flock || !lkowner_equal(&decoded.owner, &call->owner) ||
+            be64toh(lock.end) < start || (is_found && decoded.start > be64toh(ret_lock->start)))
+            continue;
+        *ret_lock = lock;
+        is_found = true;
+    }
+    return is_found;
+}
+
+/* Undoes a request that one brick granted: the caller gets back what it had in the range. */
+static void restore(const struct replica_view *view, unsigned child, const struct lk_args *in,
+                    const struct dict *before)
+{
+    const uint64_t last = in->lock.len ? in->lock.start + in->lock.len - 1 : UINT64_MAX;
+    struct migration_lock own = { 0 };
+
+    for (uint64_t start = in->lock.start, end;; start = end + 1) {
+        bool has_next = next_own(&view->call, before, start, &own) && be64toh(own.start) <= last;
+        bool is_held = has_next && be64toh(own.start) <= start;
+        end = is_held ? MIN(be64toh(own.end), last) : has_next ? be64toh(own.start) - 1 : last;
+        set_range(view, child, *in,
+                  !is_held       ? RANGE_UNLOCK
+                  : own.is_write ? RANGE_WRITE
+                                 : RANGE_READ,
+                  start, end);
+        if (end == last)
+            return;
+    }
+}
+
+/* A brick that missed a downgrade would keep the write lock, or get it back when it returns. It is
+ * told to drop the range, and relock.c gives it the read lock. */
+static void forget_write_locks(struct replica_view view, replica_set missed,
+                               const struct fanout *before, const struct lk_args *unlock)
+{
+    struct migration_lock lock;
+    replica_set writers = 0;
+
+    for_each_replica(i, missed & replica_succeeded(before))
+        for (size_t at = 0; migration_lock_at(held_locks_of(before, i), at, &lock); at++)
+            writers |= lock.is_write ? REPLICA(i) : 0;
+    memset(view.link, 0, sizeof(view.link));
+    if (writers)
+        fanout_free(replica_fanout(&view, writers, FOP_LK, unlock));
+}
+
+static int take_application_lock(struct replica_view *view, const struct lk_args *in,
+                                 const struct lk_args *unlock, struct lk_reply *out)
+{
+    struct replicate *rep = view->rep;
+    struct replica_inode *state = replica_inode_of(rep, in->fd->inode);
+    AUTO(fanout) before = held_locks_list(rep, in->fd, &in->lock);
+    replica_set granted = 0;
+
+    if (!state || !before)
+        return -ENOMEM;
+    state->locking++;
+    int ret = take(view, FOP_LK, in, out, &granted);
+    view->call.cancel = NULL;
+    /* A brick that is away may not know that the last holder has lost this lock, and still take
+     * its writes. Other errors are for the next operation to report. */
+    if (ret == 0 && (rep->all & ~replica_view_alive(view)) &&
+        sync_exclude_absent(rep, in->fd) == -ENOTCONN)
+        ret = -ENOTCONN;
+    if (ret == 0 && in->lock.type == RANGE_READ)
+        forget_write_locks(*view, rep->all & ~granted, before, unlock);
+    for_each_replica(i, ret < 0 ? granted : 0)
+        restore(view, i, in, dict_get(in->xdata, FLOCK_KEY) ? NULL : held_locks_of(before, i));
+    state->locking--;
+    if (ret == 0 && (replica_connected(rep) & ~granted))
+        relock_request(rep);
+    return ret;
+}
+
+/* --- handlers --------------------------------------------------------------------------------- */
+
 int replicate_lock(struct replicate *rep, struct call *call, enum fop op, const void *args,
                    void *reply)
 {
@@ -156,7 +262,8 @@ int replicate_lock(struct replicate *rep, struct call *call, enum fop op, const 
         return test(&view, op, args, reply);
 
     view.call.cancel = call->cancel;
-    int ret = take(&view, op, args, reply, &granted);
+    int ret = op == FOP_LK ? take_application_lock(&view, args, &unlock.lk, reply)
+                           : take(&view, op, args, reply, &granted);
     if (ret == 0)
         sources_invalidate(rep, fop_subject(op, args)); /* see the last holder's writes */
     else if (granted)

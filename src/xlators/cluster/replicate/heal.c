@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/standing.h"
 #include "graph/gate.h"
 #include "xlators/cluster/replicate/heal_daemon.h"
 
@@ -63,6 +64,9 @@ static int split_brain_resolve(struct heal *heal, enum mark_kind type, unsigned 
         losers.pending[winner][i] = i != winner;
         against_winner.pending[i][winner] = heal->marks[type].pending[i][winner];
     }
+    if (marks_demoted(&heal->changelog, type) & REPLICA(winner))
+        against_winner.dirty[winner] = heal->marks[type].dirty[winner] / DIRTY_DEMOTED *
+                                       DIRTY_DEMOTED;
     log_warn(heal->xl, 0, "resolving the split-brain of gfid %s in favor of %s",
              gfid_format(&heal->inode->gfid, gfid), heal->xl->children[winner]->name);
     delta[type] = &losers;
@@ -98,7 +102,7 @@ static int thin_arbiter_accuse(const struct heal *heal, const struct heal_marks 
     if (thin_arbiter_begin(heal->rep, arbiter) < 0)
         return -ENOTCONN;
     int ret = thin_arbiter_add(arbiter, &delta);
-    return ret == -EINVAL ? 0 : ret; /* it blames the source until this heal is done */
+    return ret == -EINVAL ? 0 : ret; /* it blames the source; the demotion is enough */
 }
 
 /* Marks the sinks that a copy would leave looking like sources if it were interrupted: one that is
@@ -117,10 +121,12 @@ static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
     }
     if (heal_is_clean(&shorter) && heal_is_clean(&stripped))
         return 0;
+    const replica_set losers[MARK_KINDS] = { heal_accused(&shorter, heal->present),
+                                             heal_accused(&stripped, heal->present) };
     struct thin_arbiter arbiter = { 0 };
-    int ret = heal->rep->thin_arbiter_brick
-                  ? thin_arbiter_accuse(heal, &shorter, &stripped, &arbiter)
-                  : 0;
+    int ret = heal_demote(heal, losers);
+    if (ret == 0 && heal->rep->thin_arbiter_brick)
+        ret = thin_arbiter_accuse(heal, &shorter, &stripped, &arbiter);
     if (ret == 0)
         ret = heal_mark(heal, (const struct heal_marks *[]){ &shorter, &stripped, NULL });
     thin_arbiter_end(&arbiter);
@@ -204,7 +210,7 @@ static int contents_heal(struct heal *heal)
 
 int heal_run(struct heal *heal)
 {
-    if (heal->up != heal->settings.all)
+    if (heal->up != heal->settings.all || !replica_is_quorum(heal->rep, heal->up))
         return -ENOTCONN;
     if (heal->present != heal->up)
         return -ENOENT;

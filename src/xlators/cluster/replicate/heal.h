@@ -8,11 +8,12 @@
  */
 #pragma once
 
+#include "fop/cluster_keys.h"
 #include "xlators/cluster/replicate/replicate.h"
 
 #define PARKING_PREFIX ".glusterfs-anonymous-inode" /* see heal_park.c */
-#define HEAL_STATUS_KEY "replica.split-brain-status"
-#define HEAL_FINALIZE_KEY "replica.split-brain-heal-finalize"
+#define HEAL_STATUS_KEY SPLIT_BRAIN_PREFIX "status"
+#define HEAL_FINALIZE_KEY SPLIT_BRAIN_PREFIX "heal-finalize"
 
 struct healer;
 
@@ -34,6 +35,8 @@ must_check int healer_ask(struct healer *healer, const char *what, const struct 
 must_check int heal_inode(struct healer *healer, struct inode *inode);
 /* The virtual xattrs above. child: the name of the subvolume whose copy is to win. */
 must_check int heal_get_status(struct healer *healer, struct inode *inode, struct dict **ret_dict);
+/* -EINVAL: the inode is not in split-brain. */
+must_check int heal_check_split(struct healer *healer, struct inode *inode);
 must_check int heal_finalize(struct healer *healer, const struct call *call, struct inode *inode,
                              const char *child);
 

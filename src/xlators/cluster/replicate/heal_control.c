@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
-#include "xlators/cluster/replicate/heal_daemon.h"
+#include "xlators/cluster/replicate/heal_fill.h"
 
 enum {
     CONNECT_WAIT_MS = 3000,
@@ -43,6 +43,7 @@ struct listing {
     json_t *answer;
     json_int_t bytes_left; /* entries beyond this are only counted */
     replica_set leaving;
+    bool has_root;
 };
 
 static void listing_add(struct listing *listing, struct heal *heal, const char *state)
@@ -50,6 +51,7 @@ static void listing_add(struct listing *listing, struct heal *heal, const char *
     const char *only = text_of(listing->request, "only");
 
     counter_raise(listing->answer, state);
+    listing->has_root |= gfid_is_root(&heal->inode->gfid);
     if (listing->bytes_left <= 0 || (*only && strcmp(only, state) != 0))
         return;
     json_t *entry = heal_describe(heal, listing->crawl.brick);
@@ -58,10 +60,37 @@ static void listing_add(struct listing *listing, struct heal *heal, const char *
     json_array_append_new(json_object_get(listing->answer, "entries"), entry);
 }
 
+static replica_set leaving_of(const struct heal *root, const json_t *request)
+{
+    const json_t *ids = json_object_get(request, "leaving");
+    replica_set leaving = 0;
+
+    for (size_t i = 0; i < json_array_size(ids); i++)
+        leaving |= brick_by_id(root, json_string_value(json_array_get(ids, i)));
+    return leaving;
+}
+
+static void entry_classify(struct crawl *crawl, struct heal *heal, int inspected);
+
+/* A brick without a vote always has its root listed, so that an empty list means what it says. */
+static int listing_add_standing(struct listing *listing, struct heal *root, int ret)
+{
+    const unsigned brick = listing->crawl.brick;
+    json_t *report = heal_fill_report(root, brick);
+
+    if (!report)
+        return ret;
+    json_object_set_new(listing->answer, "unfilled", report);
+    if (!(replica_reachable(root->rep) & REPLICA(brick)))
+        return ret;
+    if (!listing->has_root)
+        listing_add(listing, root, "pending");
+    return root->up & REPLICA(brick) ? ret : 0;
+}
+
 static int listing_run(struct heal *root, const json_t *request, json_t *answer,
                        void (*visit)(struct crawl *crawl, struct heal *heal, int inspected))
 {
-    const json_t *leaving = json_object_get(request, "leaving");
     replica_set brick = brick_by_id(root, text_of(request, "brick"));
     if (!brick)
         return 0;
@@ -71,11 +100,12 @@ static int listing_run(struct heal *root, const json_t *request, json_t *answer,
         .request = request,
         .answer = answer,
         .bytes_left = json_integer_value(json_object_get(request, "bytes-max")),
+        .leaving = leaving_of(root, request),
     };
-    for (size_t i = 0; i < json_array_size(leaving); i++)
-        listing.leaving |= brick_by_id(root, json_string_value(json_array_get(leaving, i)));
     json_object_set_new(answer, "entries", json_array());
     int ret = root->up & brick ? crawl_index(&listing.crawl) : -ENOTCONN;
+    if (visit == entry_classify)
+        ret = listing_add_standing(&listing, root, ret);
     return json_object_set_new(answer, "error", json_integer(-ret)) < 0 ? -ENOMEM : 0;
 }
 
@@ -104,23 +134,93 @@ static int serve_info(struct heal *root, const json_t *request, json_t *answer)
     return listing_run(root, request, answer, entry_classify);
 }
 
-/* Lists an entry if every data brick that stays is accused of missing changes to it. */
+/* Lists an entry if every filled data brick that stays has missed changes to it. */
 static void entry_check_copies(struct crawl *crawl, struct heal *heal, int inspected)
 {
     struct listing *listing = container_of(crawl, struct listing, crawl);
-    replica_set staying = heal->settings.all & ~listing->leaving & ~heal->settings.arbiter;
+    replica_set staying = heal->rep->data_bricks & ~listing->leaving & ~heal->rep->unfilled;
     bool is_last_copy = false;
 
     (void)inspected;
-    for (unsigned type = 0; type < MARK_KINDS; type++)
-        is_last_copy |= !(staying & ~heal_accused(&heal->marks[type], heal->present));
+    for (unsigned type = 0; type < MARK_KINDS; type++) {
+        const replica_set current = heal->settings.all &
+                                    ~heal_accused(&heal->marks[type], heal->present) &
+                                    ~marks_demoted(&heal->changelog, type);
+        const replica_set sources = current & heal->present & heal->rep->data_bricks;
+        /* Whether a brick should have an inode that it lacks is for its directory to say. */
+        is_last_copy |= !(staying & ((current & ~heal->present) |
+                                     marks_preferred(heal->rep, &heal->changelog, type, sources)));
+    }
     if (is_last_copy)
         listing_add(listing, heal, "last-copy");
 }
 
+/* "obstacle" says why the bricks cannot leave, whatever the entries. Otherwise every connected brick
+ * is searched, until one lists an entry. */
 static int serve_last_copies(struct heal *root, const json_t *request, json_t *answer)
 {
-    return listing_run(root, request, answer, entry_check_copies);
+    struct replicate *rep = root->rep;
+    const replica_set leaving = leaving_of(root, request);
+
+    if (!brick_by_id(root, text_of(request, "brick")))
+        return 0;
+    standings_refresh(rep);
+    const replica_set voters = rep->all & ~rep->unfilled & ~(rep->dispensable & ~root->up);
+    const replica_set staying = voters & ~leaving;
+    const char *obstacle = NULL;
+    json_object_set_new(answer, "is-connected", json_boolean(root->up & leaving));
+    if (!(staying & rep->data_bricks))
+        obstacle = "incomplete";
+    else if (!(voters & leaving))
+        return 0;
+    else if (!rep->thin_arbiter_brick && !replica_is_enough(rep, staying) &&
+             !replica_is_quorum(rep, root->up))
+        obstacle = "unverified";
+    if (obstacle)
+        return json_object_set_new(answer, "obstacle", json_string(obstacle)) < 0 ? -ENOMEM : 0;
+
+    if (json_is_false(json_object_get(request, "search")))
+        return 0;
+    json_auto_t *each = json_deep_copy(request);
+    int ret = each ? 0 : -ENOMEM;
+    for_each_replica(i, root->up & voters) {
+        if (ret < 0 || json_object_get(answer, "last-copy"))
+            break;
+        json_object_set_new(each, "brick", json_string(root->xl->children[i]->name));
+        ret = listing_run(root, each, answer, entry_check_copies);
+        if (json_integer_value(json_object_get(answer, "error")) != 0)
+            break;
+    }
+    return ret;
+}
+
+/* --- standings -------------------------------------------------------------------------------- */
+
+static int serve_unfilled(struct heal *root, const json_t *request, json_t *answer)
+{
+    (void)request;
+    if (!json_object_get(answer, "unfilled"))
+        json_object_set_new(answer, "unfilled", json_object());
+    for_each_replica(i, root->settings.all)
+        json_object_set_new(json_object_get(answer, "unfilled"), root->xl->children[i]->name,
+                            heal_fill_report(root, i));
+    return 0;
+}
+
+static int serve_accept(struct heal *root, const json_t *request, json_t *answer)
+{
+    enum {
+        ATTEMPTS = 5
+    };
+    replica_set brick = brick_by_id(root, text_of(request, "brick"));
+    int ret = -ESTALE;
+
+    if (!brick)
+        return 0;
+    for (unsigned i = 0; i < ATTEMPTS && ret == -ESTALE; i++)
+        ret = standings_accept(root->rep, replica_first(brick));
+    healer_wake(root->healer);
+    return json_object_set_new(answer, "error", json_integer(-ret)) < 0 ? -ENOMEM : 0;
 }
 
 /* --- split-brain ------------------------------------------------------------------------------ */
@@ -202,13 +302,16 @@ int healer_ask(struct healer *healer, const char *what, const json_t *request, j
         { "heal-resolve", serve_resolve },
         { "heal-resolve-all", serve_resolve_all },
         { "heal-last-copies", serve_last_copies },
+        { "heal-unfilled", serve_unfilled },
+        { "heal-accept", serve_accept },
     };
 
     for (unsigned i = 0; i < ARRAY_SIZE(requests); i++) {
         if (strcmp(what, requests[i].what) != 0)
             continue;
         AUTO(heal) root = NULL;
-        connections_await(healer);
+        if (requests[i].serve != serve_unfilled) /* volume status does not wait */
+            connections_await(healer);
         int ret = heal_new(healer, &gfid_root, &root);
         return ret < 0 ? ret : requests[i].serve(root, request, answer);
     }

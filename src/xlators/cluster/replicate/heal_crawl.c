@@ -33,6 +33,13 @@ struct item {
     char name[];
 };
 
+static int job_new(const struct crawl *crawl, const gfid_t *gfid, struct heal **ret_heal)
+{
+    if (crawl->only)
+        return heal_new_in_view(crawl->only, gfid, ret_heal);
+    return heal_new(crawl->healer, gfid, ret_heal);
+}
+
 static int directory_push(struct walk *walk, const gfid_t *gfid)
 {
     struct directory *directory = malloc(sizeof(*directory));
@@ -99,7 +106,7 @@ static int index_entry_visit(struct walk *walk, const char *name)
 
     if (gfid_parse(name, &gfid) < 0)
         return 0;
-    int ret = heal_new(crawl->healer, &gfid, &heal);
+    int ret = job_new(crawl, &gfid, &heal);
     if (ret < 0 || !(heal->up & REPLICA(crawl->brick)))
         return ret < 0 ? ret : -ENOTCONN;
     ret = heal_inspect(heal, NULL);
@@ -119,7 +126,7 @@ static int index_entry_visit(struct walk *walk, const char *name)
 static int unindexed_visit(struct walk *walk, const gfid_t *gfid, bool is_full, bool descends)
 {
     AUTO(heal) heal = NULL;
-    int ret = heal_new(walk->crawl->healer, gfid, &heal);
+    int ret = job_new(walk->crawl, gfid, &heal);
     if (ret < 0)
         return ret;
 
@@ -131,7 +138,7 @@ static int unindexed_visit(struct walk *walk, const gfid_t *gfid, bool is_full, 
                      !is_left_alone(walk->crawl, heal);
     heal->is_full = is_full && heal->up == heal->settings.all;
     heal->is_sample = !descends;
-    if (is_marked || heal->is_full)
+    if (is_marked || heal->is_full || ret < 0 || (descends && walk->crawl->only))
         inode_visit(walk, heal, ret);
     return descends && has_children ? directory_push(walk, gfid) : 0;
 }
@@ -140,12 +147,15 @@ static int tree_entry_visit(struct walk *walk, const char *name)
 {
     AUTO(heal) dir = NULL;
     gfid_t gfid;
-    int ret = heal_new(walk->crawl->healer, &walk->listed, &dir);
+    int ret = job_new(walk->crawl, &walk->listed, &dir);
 
-    if (ret == 0 && dir->up != dir->settings.all)
+    if (ret == 0 && dir->up != dir->settings.all && !walk->crawl->only)
         ret = -ENOTCONN;
-    if (ret < 0 || heal_find(dir, walk->crawl->brick, &walk->listed, name, &gfid) < 0)
+    if (ret < 0)
         return ret;
+    ret = heal_find(dir, walk->crawl->brick, &walk->listed, name, &gfid);
+    if (ret < 0) /* the heal of the directory deals with a name that has no gfid */
+        return walk->crawl->only && !replica_is_absent(ret) && ret != -ENODATA ? ret : 0;
     return unindexed_visit(walk, &gfid, true, true);
 }
 
@@ -156,9 +166,10 @@ static void item_run(void *arg)
     struct healer *healer = walk->crawl->healer;
 
     graph_enter(healer->xl->graph);
-    int ret = healer->is_stopping ? -ECANCELED
-              : walk->index       ? index_entry_visit(walk, item->name)
-                                  : tree_entry_visit(walk, item->name);
+    int ret = healer->is_stopping  ? -ECANCELED
+              : walk->crawl->error ? walk->crawl->error
+              : walk->index        ? index_entry_visit(walk, item->name)
+                                   : tree_entry_visit(walk, item->name);
     graph_leave(healer->xl->graph);
     if (ret < 0)
         walk->error = ret;
@@ -182,7 +193,7 @@ static int page_read(struct walk *walk, uint64_t *offset, struct dirents *page)
 {
     AUTO(heal) heal = NULL;
     AUTO(heal) index = NULL;
-    int ret = heal_new(walk->crawl->healer, &walk->listed, &heal);
+    int ret = job_new(walk->crawl, &walk->listed, &heal);
 
     if (ret == 0 && walk->index && *offset == 0)
         ret = heal_open_index(heal, walk->crawl->brick, walk->index, &index);
@@ -198,7 +209,7 @@ static void listing_visit(struct walk *walk)
     uint64_t offset = 0;
     int ret = 1;
 
-    while (ret > 0 && walk->error == 0) {
+    while (ret > 0 && walk->error == 0 && walk->crawl->error == 0) {
         graph_enter(graph);
         ret = page_read(walk, &offset, &page);
         graph_leave(graph);
@@ -226,7 +237,7 @@ static int walk_end(struct walk *walk)
     for (unsigned i = 0; i < PARALLEL_DIRECTORIES; i++)
         fmutex_fini(&walk->directory_turns[i]);
     fgroup_fini(&walk->group);
-    return walk->error;
+    return walk->crawl->error ? walk->crawl->error : walk->error;
 }
 
 int crawl_index(struct crawl *crawl)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Schedules self-heal. In the heal daemon one fiber per replica set sweeps the indexes of this
- * server's bricks: at once when a brick returns or on request, and otherwise every few seconds. */
+ * server's bricks: at once when a brick returns or on request, and otherwise every few seconds.
+ * A second one looks after the bricks' standings. */
 #include "xlators/cluster/replicate/heal_daemon.h"
 
 #include <errno.h>
@@ -8,12 +9,14 @@
 
 #include "core/env.h"
 #include "graph/gate.h"
+#include "xlators/cluster/replicate/heal_fill.h"
 
 enum {
     RETRY_MS = 500, /* when another healer was in the way */
     POLL_S = 5,
     IDLE_FACTOR = 20, /* sweeps that achieve nothing take at most this fraction of the time */
-    NEW_BRICK_DELAY_S = 5,
+    STANDING_POLL_MS = 2000,
+    FILL_POLL_MS = 250,
 };
 
 struct sweep {
@@ -24,7 +27,7 @@ struct sweep {
 struct survey {
     struct heal_settings settings;
     replica_set bricks; /* to crawl */
-    bool is_complete, has_new_brick;
+    bool is_complete;
 };
 
 replica_set heal_own_bricks(struct heal *root)
@@ -67,9 +70,6 @@ static int survey_take(struct heal *root, void *arg)
     survey->settings = root->settings;
     survey->bricks = heal_own_bricks(root);
     survey->is_complete = root->up == root->settings.all;
-    survey->has_new_brick = survey->bricks && heal_inspect_all(root) == 0 &&
-                            heal_accused(&root->marks[MARK_DATA], root->up) &
-                                heal_accused(&root->marks[MARK_METADATA], root->up);
     return 0;
 }
 
@@ -133,8 +133,9 @@ int heal_sweep(struct healer *healer)
 {
     struct sweep sweep = { .heals_ancestry = true };
     struct survey survey;
-    int ret = with_root(healer, survey_take, &survey);
 
+    sweep.sum.found = heal_fill_step(healer);
+    int ret = with_root(healer, survey_take, &survey);
     if (ret == 0)
         ret = sweep_run(healer, &survey, &sweep);
     return ret < 0 ? ret : (int)MIN(sweep.sum.found, INT32_MAX);
@@ -143,16 +144,16 @@ int heal_sweep(struct healer *healer)
 /* --- the background fiber --------------------------------------------------------------------- */
 
 /* Returns whether it was woken. */
-static bool healer_pause(struct healer *healer, uint64_t pause_ns, bool is_wakeable)
+static bool healer_pause(struct healer *healer, uint64_t pause_ns, bool *is_woken)
 {
     uint64_t until_ns = env_now_ns() + pause_ns;
     HOLD(&healer->mutex);
     int ret = 0;
 
-    while (ret == 0 && !(is_wakeable && healer->is_woken) && !healer->is_stopping)
+    while (ret == 0 && !*is_woken && !healer->is_stopping)
         ret = fcond_wait_until(&healer->changed, &healer->mutex, "next sweep", until_ns);
-    bool was_woken = healer->is_woken;
-    healer->is_woken = false;
+    bool was_woken = *is_woken;
+    *is_woken = false;
     return was_woken;
 }
 
@@ -174,6 +175,29 @@ static uint64_t pause_after(const struct sweep *sweep, uint64_t took_ns, uint64_
     return MIN(MAX(POLL_S * NS_PER_S, IDLE_FACTOR * took_ns), timeout_s * NS_PER_S);
 }
 
+static void fiber_ended(struct healer *healer)
+{
+    HOLD(&healer->mutex);
+    assert(healer->fibers > 0);
+    healer->fibers--;
+    fcond_wake_all(&healer->changed);
+}
+
+/* Apart from the sweeps, which can take days, and also while healing is disabled. */
+static void filler_run(void *arg)
+{
+    struct healer *healer = arg;
+    uint64_t pause_ns = FILL_POLL_MS * NS_PER_MS;
+
+    for (;;) {
+        healer_pause(healer, pause_ns, &healer->is_filler_woken);
+        if (healer->is_stopping)
+            break;
+        pause_ns = (heal_fill_step(healer) ? FILL_POLL_MS : STANDING_POLL_MS) * NS_PER_MS;
+    }
+    fiber_ended(healer);
+}
+
 static void healer_run(void *arg)
 {
     struct healer *healer = arg;
@@ -184,14 +208,11 @@ static void healer_run(void *arg)
     while (!healer->is_stopping) {
         struct sweep sweep = { .is_background = true };
         struct survey survey;
-        sweep.is_routine = !healer_pause(healer, pause_ns, true) && !is_first;
+        sweep.is_routine = !healer_pause(healer, pause_ns, &healer->is_woken) && !is_first;
         pause_ns = POLL_S * NS_PER_S;
         if (healer->is_stopping || with_root(healer, survey_take, &survey) < 0 ||
             !survey.settings.is_enabled)
             continue;
-        /* Until a client has the new volfile it neither writes to an added brick nor accuses it. */
-        if (is_first && survey.has_new_brick)
-            healer_pause(healer, NEW_BRICK_DELAY_S * NS_PER_S, false);
         is_first &= !survey.is_complete;
         sweep.is_full = survey.is_complete && full_request_take(healer);
         /* Healing by path is slow, so it is for what the heal of directories has left over. */
@@ -201,16 +222,14 @@ static void healer_run(void *arg)
         pause_ns = pause_after(&sweep, env_now_ns() - start_ns, survey.settings.timeout_s);
         previous = sweep.sum;
     }
-    HOLD(&healer->mutex);
-    healer->is_running = false;
-    fcond_wake_all(&healer->changed);
+    fiber_ended(healer);
 }
 
 void healer_wake(struct healer *healer)
 {
     HOLD(&healer->mutex);
 
-    healer->is_woken = true;
+    healer->is_woken = healer->is_filler_woken = true;
     fcond_wake_all(&healer->changed);
 }
 
@@ -231,7 +250,10 @@ int healer_start(struct healer *healer)
         return 0;
     HOLD(&healer->mutex);
     int ret = fiber_start("healer", healer_run, healer);
-    healer->is_running = ret == 0;
+    healer->fibers += ret == 0;
+    if (ret == 0)
+        ret = fiber_start("filler", filler_run, healer);
+    healer->fibers += ret == 0;
     return ret;
 }
 
@@ -241,7 +263,7 @@ void healer_stop(struct healer *healer)
 
     healer->is_stopping = true;
     fcond_wake_all(&healer->changed);
-    while (healer->is_running)
+    while (healer->fibers > 0)
         fcond_wait(&healer->changed, &healer->mutex, "end of healing");
 }
 

@@ -31,6 +31,7 @@ struct heal_failures {
 /* Of the entries in one brick's index. */
 struct heal_progress {
     _Atomic uint64_t bytes, healed; /* since the healer was created */
+    _Atomic int fill_error;         /* the latest that was logged */
     /* The rest is protected by the healer's mutex. */
     uint64_t streak_start_ns, streak_healed; /* since the last crawl that achieved nothing */
     struct crawl_record running, latest, history[CRAWLS_KEPT];
@@ -56,7 +57,8 @@ struct healer {
 
     pthread_mutex_t mutex; /* protects the rest */
     struct fcond changed;
-    bool is_running, is_woken, wants_full;
+    unsigned fibers;
+    bool is_woken, is_filler_woken, wants_full;
     LIST_HEAD(, heal_transfer) transfers;
     unsigned transfer_count;
 };
@@ -77,6 +79,9 @@ struct crawl {
     unsigned brick;
     /* Called in parallel, inside the gate, with each inspected inode that needs healing. */
     void (*visit)(struct crawl *crawl, struct heal *heal, int inspected);
+    /* For a suspect brick: a view with only that member. A tree crawl then visits every inode. */
+    const struct replica_view *only;
+    int error;           /* visit may set it to end the crawl */
     bool prunes;         /* remove index entries that are out of date */
     bool compares_root;  /* visit the root with is_full set, to notice an emptied brick */
     bool visits_busy;    /* also visit what only a running transaction has marked */

@@ -9,6 +9,7 @@
 
 #include "core/env.h"
 #include "fop/cluster_keys.h"
+#include "fop/standing.h"
 #include "xlators/cluster/replicate/heal_daemon.h"
 
 enum {
@@ -196,6 +197,66 @@ static int range_copy(const struct copy *copy, uint64_t offset, uint64_t end)
     return ret;
 }
 
+/* A brick whose page most of the equally good copies share, if the source's page is another. */
+static int page_majority(const struct copy *copy, unsigned page)
+{
+    const struct heal *heal = copy->heal;
+    const replica_set equals = copy->verdict->equals;
+
+    for_each_replica(i, equals) {
+        const struct rchecksum_reply *sums = &heal_reply(heal, i)->rchecksum;
+        unsigned votes = 0;
+        if (sums_match(sums, &heal_reply(heal, copy->source)->rchecksum, page))
+            continue;
+        for_each_replica(j, equals)
+            votes += sums_match(sums, &heal_reply(heal, j)->rchecksum, page);
+        if (2 * votes > replica_count(equals) + 1)
+            return (int)i;
+    }
+    return -1;
+}
+
+/* After an interrupted write, the source first takes the pages on which it is outvoted. */
+static int range_outvote(const struct copy *copy, uint64_t offset, uint64_t end)
+{
+    struct heal *heal = copy->heal;
+    const unsigned pages = (unsigned)((end - offset + PAGE - 1) / PAGE);
+    signed char winner[WINDOW / PAGE];
+    uint32_t seed;
+
+    assert(offset % PAGE == 0 && end - offset <= WINDOW);
+    if (replica_count(copy->verdict->equals) < 2 || !(heal->mortar & REPLICA(copy->source)) ||
+        pages == 0)
+        return 0;
+    AUTO(dict) xdata = dict_new();
+    env_random(&seed, sizeof(seed));
+    if (!xdata || dict_set_uint(xdata, BLOCK_SEED_KEY, seed) < 0 ||
+        dict_set_uint(xdata, BLOCK_SUMS_KEY, PAGE) < 0)
+        return -ENOMEM;
+    int ret = heal_send(heal, copy->verdict->equals | REPLICA(copy->source), FOP_RCHECKSUM,
+                        rchecksum, .fd = heal->fd, .offset = offset, .size = pages * PAGE,
+                        .xdata = xdata);
+    for (unsigned page = 0; page < pages && ret == 0; page++)
+        winner[page] = (signed char)page_majority(copy, page);
+    for (unsigned page = 0; page < pages && ret == 0; page++, offset += PAGE) {
+        if (winner[page] < 0)
+            continue;
+        const struct copy back = { .heal = heal,
+                                   .source = (unsigned)winner[page],
+                                   .sinks = REPLICA(copy->source),
+                                   .read_bytes = PAGE };
+        ret = range_copy(&back, offset, MIN(offset + PAGE, end));
+    }
+    return ret;
+}
+
+static int range_heal(const struct copy *copy, uint64_t offset, uint64_t end)
+{
+    int ret = range_outvote(copy, offset, end);
+
+    return ret < 0 ? ret : range_copy(copy, offset, end);
+}
+
 /* -EAGAIN: while the file was unlocked the source missed a write, or marks were taken back. */
 static int lock_and_recheck(const struct copy *copy, struct heal_lock *lock)
 {
@@ -211,7 +272,7 @@ static int lock_and_recheck(const struct copy *copy, struct heal_lock *lock)
         if (now->pending[i][copy->source] != then->pending[i][copy->source] ||
             now->dirty[i] < then->dirty[i])
             return -EAGAIN;
-    return 0;
+    return now->dirty[copy->source] - then->dirty[copy->source] >= DIRTY_DEMOTED ? -EAGAIN : 0;
 }
 
 static int window_heal(struct copy *copy)
@@ -226,7 +287,7 @@ static int window_heal(struct copy *copy)
         ret = lock_and_recheck(copy, &lock);
     for (; ret == 0 && (count = run_next(copy, &first, copy->pages)); first += count) {
         uint64_t offset = copy->window + (uint64_t)first * PAGE;
-        ret = range_copy(copy, offset, MIN(offset + (uint64_t)count * PAGE, copy->size));
+        ret = range_heal(copy, offset, MIN(offset + (uint64_t)count * PAGE, copy->size));
     }
     return ret;
 }
@@ -278,7 +339,7 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
     int ret = heal_send(heal, resized, FOP_FTRUNCATE, ftruncate, .fd = heal->fd,
                         .offset = copy.size);
     if (ret < 0 || is_small)
-        return ret < 0 ? ret : range_copy(&copy, 0, copy.size);
+        return ret < 0 ? ret : range_heal(&copy, 0, copy.size);
     heal_unlock(whole);
     ret = windows_heal(&copy);
     return ret < 0 ? ret : lock_and_recheck(&copy, whole);

@@ -158,7 +158,8 @@ static bool records_suffice(const struct merge *merge)
     const struct heal_marks *marks = &dir->marks[MARK_ENTRY];
 
     return dir->settings.is_granular && !dir->is_full && heal_is_clean(&dir->marks[MARK_DATA]) &&
-           !heal_dirty(marks) && !heal_accused(marks, dir->present & ~merge->recorded);
+           !heal_dirty(marks) && !marks_demoted(&dir->changelog, MARK_ENTRY) &&
+           !heal_accused(marks, dir->present & ~merge->recorded);
 }
 
 static int names_heal(struct merge *merge)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "xlators/cluster/replicate/heal_daemon.h"
+#include "xlators/cluster/replicate/standing.h"
 
 enum {
     PAGE_BYTES = 16 * 1024,
@@ -72,6 +73,7 @@ int heal_new_in_view(const struct replica_view *view, const gfid_t *gfid, struct
 
 int heal_new(struct healer *healer, const gfid_t *gfid, struct heal **ret_heal)
 {
+    standings_update(healer->xl->state);
     struct replica_view view = replica_view_internal(healer->xl->state, PID_SELF_HEAL);
 
     return heal_new_in_view(&view, gfid, ret_heal);

@@ -47,6 +47,7 @@ struct heal_marks {
 struct heal_verdict {
     unsigned source;
     replica_set sinks;
+    replica_set equals;      /* of dirty data: as good as the source, which they can outvote */
     struct heal_marks marks; /* on which it rests, and which a finished heal subtracts */
 };
 
@@ -64,6 +65,7 @@ struct heal {
     bool is_full;    /* compare all names of a directory, whatever its changelog says */
     bool is_sample;  /* with is_full: of a clean directory, only the first names of each brick */
     bool skips_names;
+    replica_set fills;  /* of a name's heal: bricks on which it is part of their filling */
     struct fanout *fan; /* the replies to heal_send */
 
     /* The results of heal_inspect. */
@@ -159,6 +161,8 @@ bool heal_is_clean(const struct heal_marks *marks) nowait;
 /* Durably adds one delta per type (NULL: none) to the changelog, or subtracts it. */
 must_check int heal_mark(struct heal *heal, const struct heal_marks *const delta[MARK_KINDS]);
 must_check int heal_unmark(struct heal *heal, const struct heal_marks *const seen[MARK_KINDS]);
+/* Makes these bricks demote themselves, by type, unless they have. */
+must_check int heal_demote(struct heal *heal, const replica_set losers[MARK_KINDS]);
 /* Adds nothing, which makes the bricks drop index entries that are out of date. */
 must_check int heal_refresh_index(struct heal *heal, replica_set set, bool is_durable);
 

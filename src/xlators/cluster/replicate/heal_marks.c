@@ -5,6 +5,7 @@
 
 #include "fop/cluster_keys.h"
 #include "fop/migration.h"
+#include "fop/standing.h"
 #include "xlators/cluster/replicate/heal_job.h"
 
 enum {
@@ -90,7 +91,7 @@ replica_set heal_dirty(const struct heal_marks *marks)
     replica_set dirty = 0;
 
     for (unsigned i = 0; i < REPLICAS_MAX; i++)
-        dirty |= marks->dirty[i] || marks->pending[i][i] ? REPLICA(i) : 0;
+        dirty |= marks->dirty[i] % DIRTY_DEMOTED || marks->pending[i][i] ? REPLICA(i) : 0;
     return dirty;
 }
 
@@ -159,12 +160,45 @@ int heal_mark(struct heal *heal, const struct heal_marks *const delta[MARK_KINDS
     return delta_send(heal, delta, 1, 0, xdata);
 }
 
+int heal_demote(struct heal *heal, const replica_set losers[MARK_KINDS])
+{
+    struct heal_marks delta[MARK_KINDS] = { 0 };
+
+    for (unsigned type = 0; type < MARK_KINDS; type++)
+        for_each_replica(i, losers[type] & ~marks_demoted(&heal->changelog, type))
+            delta[type].dirty[i] = DIRTY_DEMOTED;
+    return heal_mark(heal, (const struct heal_marks *[]){ &delta[0], &delta[1], &delta[2] });
+}
+
+/* A thin arbiter may not know of the blame on a demoted copy. If that blame outlived the demotion,
+ * the copy could serve alone and blame its source in turn. */
+static int unmark_in_order(struct heal *heal, const struct heal_marks *const seen[MARK_KINDS],
+                           struct dict *xdata)
+{
+    struct heal_marks part[2][MARK_KINDS] = { 0 };
+    int ret = 0;
+
+    for (unsigned type = 0; type < MARK_KINDS; type++) {
+        if (!seen[type])
+            continue;
+        memcpy(part[0][type].pending, seen[type]->pending, sizeof(seen[type]->pending));
+        memcpy(part[1][type].dirty, seen[type]->dirty, sizeof(seen[type]->dirty));
+    }
+    for (unsigned i = 0; i < ARRAY_SIZE(part) && ret == 0; i++)
+        ret = delta_send(heal,
+                         (const struct heal_marks *[]){ &part[i][0], &part[i][1], &part[i][2] },
+                         UINT32_MAX, 0, xdata);
+    return ret;
+}
+
 /* Durable too: an accusation that came back after a power loss could meet a newer one in the
  * opposite direction, which would look like a split-brain. */
 int heal_unmark(struct heal *heal, const struct heal_marks *const seen[MARK_KINDS])
 {
     AUTO(dict) xdata = xattrop_request(true, seen[MARK_ENTRY] != NULL);
 
+    if (heal->settings.has_thin_arbiter)
+        return unmark_in_order(heal, seen, xdata);
     return delta_send(heal, seen, UINT32_MAX, 0, xdata);
 }
 

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Makes the bricks agree on one name of a directory: removes it where it is wrong, and creates it
  * where it is missing. A new inode is empty, and is marked first so that its own heal fills it. */
+#include <endian.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/sysmacros.h>
 
 #include "fop/migration.h"
+#include "fop/standing.h"
 #include "xlators/cluster/replicate/heal_job.h"
 #include "xlators/cluster/replicate/operations.h"
 
@@ -96,8 +98,18 @@ static int symlink_create(struct heal *object, unsigned winner, replica_set sink
     return heal_call(object, sinks, FOP_SYMLINK, &args);
 }
 
-static int object_create(struct heal *object, const struct heal *entry, const char *name,
-                         unsigned winner, replica_set sinks)
+/* The new inode is born demoted, in one step with its creation. */
+static int demotion_request(const struct heal *object, uint32_t mode, struct dict *xdata)
+{
+    const uint32_t demoted = htobe32(DIRTY_DEMOTED);
+    const uint32_t counters[] = { S_ISREG(mode) ? demoted : 0, demoted,
+                                  S_ISDIR(mode) ? demoted : 0 };
+
+    return dict_set_bytes(xdata, object->rep->dirty_key, counters, sizeof(counters));
+}
+
+static int object_make(struct heal *object, const struct heal *entry, const char *name,
+                       unsigned winner, replica_set sinks, bool is_demoted)
 {
     const struct iatt *stat = heal_stat(entry, winner);
     const char *linkto = dict_get_str(heal_xattrs(entry, winner), LINKTO_XATTR);
@@ -108,6 +120,8 @@ static int object_create(struct heal *object, const struct heal *entry, const ch
         ret = dict_set_int(xdata, "glusterfs-internal-fop", 1);
     if (ret == 0 && linkto && stat->mode == LINKTO_MODE) /* else it would pass for the data */
         ret = dict_set_str(xdata, LINKTO_XATTR, linkto);
+    if (ret == 0 && is_demoted)
+        ret = demotion_request(object, stat->mode, xdata);
     if (ret < 0)
         return ret;
     object->call.times = TIMES_CTIME | TIMES_MTIME | TIMES_ATIME;
@@ -124,6 +138,21 @@ static int object_create(struct heal *object, const struct heal *entry, const ch
     return heal_send(object, sinks, FOP_MKNOD, mknod, .parent = entry->inode, .name = name,
                      .mode = stat->mode & ~(uint32_t)(S_ISUID | S_ISGID), .xdata = xdata,
                      .dev = makedev((unsigned)(stat->rdev >> 32), (unsigned)stat->rdev));
+}
+
+/* The accusers' blame is enough if they are a majority, or if the sink has no vote. The progress of
+ * a filling is known from the demoted inodes in the brick's index. GlusterFS would take a demoted
+ * directory for a dirty one, and bring deleted names back. */
+static int object_create(struct heal *object, const struct heal *entry, const char *name,
+                         unsigned winner, replica_set accusers, replica_set sinks)
+{
+    const replica_set voters = ~object->rep->unfilled;
+    const bool is_minority = 2 * replica_count(accusers & voters) <= object->settings.count;
+    const bool is_demoted = (sinks & entry->fills) ||
+                            (is_minority && (sinks & voters) && !(object->up & ~object->mortar));
+    int ret = object_make(object, entry, name, winner, sinks, is_demoted);
+
+    return ret < 0 || !is_demoted ? ret : heal_refresh_index(object, sinks, false);
 }
 
 /* The brick has the directory elsewhere: it missed a rename. */
@@ -179,7 +208,7 @@ static int name_place(struct heal *object, struct heal *entry, const char *name,
             return ret;
     }
     ret = sinks_accuse(object, object, object->present, missing, mode);
-    return ret < 0 ? ret : object_create(object, entry, name, winner, missing);
+    return ret < 0 ? ret : object_create(object, entry, name, winner, object->present, missing);
 }
 
 static int name_restore(struct heal *entry, const char *name, unsigned winner, replica_set sources)
@@ -197,7 +226,7 @@ static int name_restore(struct heal *entry, const char *name, unsigned winner, r
             heal_send(object, sinks, FOP_LOOKUP, lookup, .inode = object->inode, .name = "")))
         return name_place(object, entry, name, winner, sources);
     ret = sinks_accuse(object, entry, holders, sinks, stat->mode);
-    return ret < 0 ? ret : object_create(object, entry, name, winner, sinks);
+    return ret < 0 ? ret : object_create(object, entry, name, winner, holders, sinks);
 }
 
 /* --- one name --------------------------------------------------------------------------------- */
@@ -222,6 +251,7 @@ int heal_locked_name(const struct heal *dir, const char *name, replica_set sourc
         ret = heal_inspect(entry, name);
     if (ret < 0)
         return ret;
+    entry->fills = dir->rep->unfilled & (dir->fills | marks_demoted(&dir->changelog, MARK_ENTRY));
     int winner = winner_of(dir, entry, sources);
     if (winner == -EIO)
         return winner;
@@ -249,7 +279,8 @@ int heal_one_name(struct heal *dir, const char *name)
 
     if (heal_name_is_private(dir, name))
         return -ENOENT;
-    int ret = replica_count(dir->up) < needed ? -ENOTCONN : heal_lock(&lock);
+    bool has_quorum = replica_count(dir->up) >= needed && replica_is_quorum(dir->rep, dir->up);
+    int ret = has_quorum ? heal_lock(&lock) : -ENOTCONN;
     if (ret == 0)
         ret = heal_inspect(dir, NULL);
     if (ret < 0 || dir->present != dir->up)
@@ -292,6 +323,7 @@ int heal_name(const struct replica_view *view, struct inode *parent, const char 
     /* Of the other bricks, only those that have the same inode take part: they accuse the sinks. */
     (void)!heal_inspect(dir, name);
     dir->up = REPLICA(source) | sinks | holders_of(dir, &heal_stat(dir, source)->gfid);
+    dir->fills = sinks; /* the directory's own marks are not known here */
     ret = heal_locked_name(dir, name, REPLICA(source));
     return MIN(ret, 0);
 }

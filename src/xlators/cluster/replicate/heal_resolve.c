@@ -98,7 +98,7 @@ int heal_resolve_file(struct heal *root, const char *file)
 static void status_print(const struct heal *heal, FILE *out)
 {
     if (!heal_is_split(heal)) {
-        fputs("The file is not under data or metadata split-brain", out);
+        fputs(NO_SPLIT_BRAIN_TEXT, out);
         return;
     }
     bool of_data = S_ISREG(heal_stat(heal, 0)->mode) && !heal_sources(heal, MARK_DATA);
@@ -127,6 +127,16 @@ int heal_get_status(struct healer *healer, struct inode *inode, struct dict **re
     *ret_dict = fclose(out) == 0 ? dict_new() : NULL;
     ret = *ret_dict ? dict_set_bytes(*ret_dict, HEAL_STATUS_KEY, text, (uint32_t)bytes) : -ENOMEM;
     return ret < 0 ? ret : (int)bytes;
+}
+
+int heal_check_split(struct healer *healer, struct inode *inode)
+{
+    AUTO(heal) heal = NULL;
+    int ret = heal_new(healer, &inode->gfid, &heal);
+
+    if (ret == 0)
+        ret = heal_inspect(heal, NULL);
+    return ret < 0 ? ret : heal_is_split(heal) ? 0 : -EINVAL;
 }
 
 int heal_finalize(struct healer *healer, const struct call *call, struct inode *inode,

@@ -51,7 +51,7 @@ static unsigned quorum_of(const struct replicate *rep)
 {
     unsigned quorum = 1;
 
-    while (quorum < rep->count && !replica_is_quorum(rep, REPLICA(quorum) - 1))
+    while (quorum < rep->count && !replica_is_enough(rep, REPLICA(quorum) - 1))
         quorum++;
     return rep->count > 2 && 2 * quorum > rep->count ? quorum : 0;
 }

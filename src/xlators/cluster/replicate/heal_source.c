@@ -56,6 +56,8 @@ replica_set heal_name_sources(const struct heal *heal)
     /* Only a source's own accusation allows deletions: an emptied brick accuses nobody. */
     replica_set sinks = heal_accused(marks, sources & credible(heal, marks)) & ~sources;
 
+    if (sources)
+        sinks |= marks_demoted(&heal->changelog, MARK_ENTRY);
     return heal->present & ~sinks;
 }
 
@@ -116,7 +118,18 @@ static replica_set agreeing_with(const struct heal *heal, enum mark_kind type, u
     return set;
 }
 
-/* Sources differ only by changes that were in flight. Prefers the one that got furthest. */
+/* The sources that readers use. They differ at most in changes that nobody was told of. */
+static replica_set preferred_of(const struct heal *heal, enum mark_kind type, replica_set sources)
+{
+    replica_set set = marks_preferred(heal->rep, &heal->changelog, type, sources);
+    uint64_t size[REPLICAS_MAX] = { 0 };
+
+    for_each_replica(i, set)
+        size[i] = heal_stat(heal, i)->size;
+    return type == MARK_DATA ? marks_agreeing_size(set, size) : set;
+}
+
+/* Among the preferred sources. Only a tie is left to the time of the last change. */
 static bool is_better(const struct heal *heal, enum mark_kind type, unsigned a, unsigned b,
                       replica_set sources)
 {
@@ -126,9 +139,7 @@ static bool is_better(const struct heal *heal, enum mark_kind type, unsigned a, 
     replica_set like_b = agreeing_with(heal, type, b, sources);
     bool may_differ = like_a != like_b || (dirty & sources);
     const int criteria[] = {
-        COMPARE(dirty >> a & 1, dirty >> b & 1),
-        type == MARK_DATA ? COMPARE(of_a->size, of_b->size)
-                          : COMPARE(replica_count(like_a), replica_count(like_b)),
+        COMPARE(replica_count(like_a), replica_count(like_b)),
         COMPARE(arbiter >> b & 1, arbiter >> a & 1),
         /* The root of an emptied brick is the newest, but bare. */
         gfid_is_root(&of_a->gfid)
@@ -152,9 +163,10 @@ int heal_decide(const struct heal *heal, enum mark_kind type, struct heal_verdic
     assert(heal->present == heal->settings.all);
     if (!sources)
         return -EIO;
-    unsigned source = replica_first(sources);
-    for_each_replica(i, sources & ~REPLICA(source))
-        if (is_better(heal, type, i, source, sources))
+    const replica_set preferred = preferred_of(heal, type, sources);
+    unsigned source = replica_first(preferred);
+    for_each_replica(i, preferred & ~REPLICA(source))
+        if (is_better(heal, type, i, source, preferred))
             source = i;
 
     replica_set accused = heal_accused(marks, heal->present);
@@ -165,6 +177,8 @@ int heal_decide(const struct heal *heal, enum mark_kind type, struct heal_verdic
         good |= heal->settings.arbiter & ~accused;
     verdict->source = source;
     verdict->sinks = heal->present & ~good & ~REPLICA(source);
+    verdict->equals = type == MARK_DATA ? preferred & verdict->sinks & heal->mortar : 0;
     verdict->marks = *marks;
+    assert(sources & REPLICA(verdict->source));
     return 0;
 }

@@ -5,6 +5,7 @@
 
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
+#include "fop/standing.h"
 #include "xlators/cluster/replicate/replicate.h"
 
 enum {
@@ -114,20 +115,73 @@ replica_set marks_blamed(const struct marks *marks, enum mark_kind kind)
     return blamed;
 }
 
+/* A counter that has been decremented below zero has no flags. */
+static replica_set flagged(const struct marks *marks, enum mark_kind kind, uint32_t flag)
+{
+    replica_set set = 0;
+
+    for_each_replica(i, marks->known)
+        if (marks->dirty[i][kind] <= INT32_MAX &&
+            (flag == DIRTY_DEMOTED ? marks->dirty[i][kind] >= flag : marks->dirty[i][kind] & flag))
+            set |= REPLICA(i);
+    return set;
+}
+
+replica_set marks_demoted(const struct marks *marks, enum mark_kind kind)
+{
+    return flagged(marks, kind, DIRTY_DEMOTED);
+}
+
 replica_set marks_dirty(const struct marks *marks, enum mark_kind kind)
 {
     replica_set dirty = 0;
 
     for_each_replica(i, marks->known)
-        if (marks->dirty[i][kind] || marks->pending[i][i][kind])
+        if (marks->dirty[i][kind] % DIRTY_DEMOTED || marks->pending[i][i][kind])
             dirty |= REPLICA(i);
     return dirty;
+}
+
+replica_set marks_preferred(const struct replicate *rep, const struct marks *marks,
+                            enum mark_kind kind, replica_set sources)
+{
+    const replica_set dirty = marks_dirty(marks, kind);
+
+    if (sources & ~rep->unfilled)
+        sources &= ~rep->unfilled;
+    if (!(dirty & sources))
+        return sources;
+    /* A majority of clean copies has every change that was ever synced. Names are merged instead,
+     * since a directory's mark is not on disk before its change. */
+    replica_set clean = marks->known & ~dirty & ~marks_blamed(marks, kind) &
+                        ~marks_demoted(marks, kind) & ~rep->unfilled;
+    if ((clean & sources) && 2 * replica_count(clean) > rep->count)
+        return kind == MARK_ENTRY ? sources : clean & sources;
+    /* A brick that has rebooted may have lost changes, and its mark with them. */
+    replica_set intact = dirty & sources & ~flagged(marks, kind, DIRTY_INTERRUPTED);
+    return intact ? intact : kind == MARK_ENTRY ? sources : dirty & sources;
+}
+
+replica_set marks_agreeing_size(replica_set set, const uint64_t size[REPLICAS_MAX])
+{
+    replica_set best = 0;
+
+    for_each_replica(i, set) {
+        replica_set same = 0;
+        for_each_replica(j, set)
+            same |= size[j] == size[i] ? REPLICA(j) : 0;
+        if (!best || replica_count(same) > replica_count(best) ||
+            (replica_count(same) == replica_count(best) && size[i] > size[replica_first(best)]))
+            best = same;
+    }
+    return best;
 }
 
 replica_set marks_sources(const struct replicate *rep, const struct marks *marks,
                           enum mark_kind kind)
 {
-    replica_set candidates = marks->known & (kind == MARK_DATA ? rep->data_bricks : rep->all);
+    replica_set candidates = marks->known & (kind == MARK_DATA ? rep->data_bricks : rep->all) &
+                             ~marks_demoted(marks, kind);
     replica_set sources = candidates & ~marks_blamed(marks, kind);
 
     if (sources || rep->count < 3 || rep->quorum_type != QUORUM_AUTO)

@@ -27,7 +27,21 @@ must_check int sources_take_reply(struct replicate *rep, struct fanout *fan, rep
 /* The readable bricks, from the cache if it is at most a second old. fd is optional. */
 must_check int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd,
                            enum mark_kind kind, replica_set *ret_sources);
+/* Sets of kinds, as KIND(kind): those of which a brick is dirty. The second asks the bricks. */
+#define KIND(kind) (1u << (kind))
+unsigned sources_dirty_kinds(const struct marks *marks) nowait;
+must_check int sources_find_dirty(struct replicate *rep, struct fd *fd, unsigned *ret_kinds);
 void sources_invalidate(struct replicate *rep, struct inode *inode) nowait;
+
+/* --- choice.c: reading one side of a split-brain ---------------------------------------------- */
+
+/* child: the name of a subvolume, or "none". -EINVAL: it is neither, or there is no split-brain. */
+must_check int choice_set(struct replicate *rep, const struct call *call, struct inode *inode,
+                          const char *child);
+must_check int choice_set_timeout(struct replicate *rep, const struct call *call,
+                                  const char *minutes) nowait;
+/* A set of one, or empty. */
+replica_set choice_of(struct replicate *rep, const gfid_t *gfid) nowait;
 
 /* --- names.c: names on which the bricks disagree ---------------------------------------------- */
 
@@ -71,7 +85,11 @@ replicate_fn replicate_opendir, replicate_readdir;
 void replicate_free_listings(struct replicate *rep) nowait; /* listing.c */
 void replicate_release_listing(struct xlator *xl, struct fd *fd, void *state);
 /* write.c */
-replicate_fn replicate_write, replicate_change, replicate_sync, replicate_copy;
+replicate_fn replicate_write, replicate_change, replicate_copy;
+/* sync.c */
+replicate_fn replicate_sync;
+/* If somebody else has left the file's data dirty, blames the bricks that are away. */
+must_check int sync_exclude_absent(struct replicate *rep, struct fd *fd);
 /* entry.c */
 replicate_fn replicate_entry, replicate_create;
 /* xattr.c */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Client quorum: which bricks may speak for the replica set, and what happens without enough. */
 #include "xlators/cluster/replicate/relock.h"
-#include "xlators/cluster/replicate/replicate.h"
+#include "xlators/cluster/replicate/standing.h"
 
 #define RETRY_PAUSE_NS (100 * NS_PER_MS)
 #define RETRY_MIN_NS (2 * NS_PER_S)
@@ -16,17 +16,22 @@ static bool is_connected(const struct replicate *rep, unsigned index)
     return child->told == EVENT_CHILD_UP && (link.connection || link.is_idle);
 }
 
-replica_set replica_connected(const struct replicate *rep)
+replica_set replica_reachable(const struct replicate *rep)
 {
-    replica_set connected = 0;
+    replica_set reachable = 0;
 
     for_each_replica(i, rep->all)
         if (is_connected(rep, i))
-            connected |= REPLICA(i);
-    return connected;
+            reachable |= REPLICA(i);
+    return reachable;
 }
 
-bool replica_is_quorum(const struct replicate *rep, replica_set set)
+replica_set replica_connected(const struct replicate *rep)
+{
+    return replica_reachable(rep) & rep->usable;
+}
+
+bool replica_is_enough(const struct replicate *rep, replica_set set)
 {
     unsigned count = replica_count(set);
 
@@ -44,11 +49,30 @@ bool replica_is_quorum(const struct replicate *rep, replica_set set)
     }
 }
 
+bool replica_is_quorum(const struct replicate *rep, replica_set set)
+{
+    const replica_set voters = set & ~rep->unfilled;
+
+    if (replica_is_enough(rep, voters))
+        return true;
+    return (voters & rep->data_bricks) && (voters | rep->dispensable) == rep->all;
+}
+
+/* The bricks outside a reduced quorum may have been given a vote since their standing was read. */
+int replica_confirm_voters(struct replicate *rep, replica_set set)
+{
+    if (replica_is_enough(rep, set & ~rep->unfilled))
+        return 0;
+    if (replica_is_quorum(rep, set))
+        standings_refresh(rep);
+    return replica_is_quorum(rep, set) ? 0 : -ENOTCONN;
+}
+
 int replica_confirm_quorum(struct replicate *rep, replica_set set)
 {
     replica_set blamed = 0;
 
-    if (!replica_is_quorum(rep, set))
+    if (replica_confirm_voters(rep, set) < 0)
         return -ENOTCONN;
     if (!rep->thin_arbiter_brick || set == rep->all)
         return 0;
@@ -82,8 +106,11 @@ void replica_update_quorum(struct replicate *rep)
 
 int replica_await_quorum(struct replicate *rep)
 {
+    standings_update(rep);
     if (replica_is_quorum(rep, replica_connected(rep)))
         return 0;
+    if (rep->unfilled) /* one of them may have just been filled */
+        standings_refresh(rep);
     HOLD(&rep->mutex);
     while (!has_quorum_locked(rep)) {
         uint64_t until_ns = rep->quorum_changed_ns + rep->quorum_wait_ns;
@@ -112,7 +139,7 @@ static bool all_have_reported(const struct replicate *rep)
     for (unsigned i = 0; i < rep->xl->child_count; i++)
         if (!rep->xl->children[i]->told)
             return false;
-    return true;
+    return standings_are_current(rep);
 }
 
 /* Waits for an event that the parents have not had yet. 0: the translator is stopping. */
@@ -124,7 +151,8 @@ static int next_announcement(struct replicate *rep)
         bool is_starting = !rep->xl->told && !all_have_reported(rep);
         uint64_t until_ns = rep->quorum_changed_ns + STARTUP_GRACE_NS;
 
-        if (event == rep->xl->told || (is_starting && event == EVENT_CHILD_DOWN))
+        if (event == rep->xl->told ||
+            (event == EVENT_CHILD_DOWN && (is_starting || !standings_are_current(rep))))
             fcond_wait(&rep->changed, &rep->mutex, "a change of quorum");
         else if (!is_starting ||
                  fcond_wait_until(&rep->changed, &rep->mutex, "more bricks", until_ns) < 0)
@@ -136,16 +164,24 @@ static int next_announcement(struct replicate *rep)
 static void announce(void *arg)
 {
     struct replicate *rep = arg;
-    struct fgroup relocker;
+    struct fgroup helpers;
 
-    fgroup_init(&relocker, 0);
-    int ret = fgroup_start(&relocker, "relock", relock_run, rep);
+    fgroup_init(&helpers, 0);
+    int ret = fgroup_start(&helpers, "standings", standings_watch, rep);
+    if (ret < 0)
+        log_error(rep->xl, ret, "bricks that return will be noticed only by operations");
+    ret = fgroup_start(&helpers, "relock", relock_run, rep);
     if (ret < 0)
         log_error(rep->xl, ret, "bricks that return will not get the locks of open files");
     for (int event; (event = next_announcement(rep));) {
         unsigned count = replica_count(replica_connected(rep));
         if (event == EVENT_CHILD_UP)
             log_info(rep->xl, 0, "quorum is met: %u of %u bricks are connected", count, rep->count);
+        else if (replica_reachable(rep) & rep->unfilled)
+            log_error(rep->xl, 0,
+                      "quorum is not met: %u of %u bricks are connected and filled; see 'volume "
+                      "heal VOLUME info'",
+                      replica_count(replica_connected(rep) & ~rep->unfilled), rep->count);
         else
             log_error(rep->xl, 0,
                       "quorum is not met: %u of %u bricks are connected; operations fail with "
@@ -153,8 +189,8 @@ static void announce(void *arg)
                       count, rep->count);
         xlator_notify(rep->xl, (enum xlator_event)event, NULL);
     }
-    fgroup_wait(&relocker, NULL, NULL);
-    fgroup_fini(&relocker);
+    fgroup_wait(&helpers, NULL, NULL);
+    fgroup_fini(&helpers);
     HOLD(&rep->mutex);
     rep->is_announcing = false;
     fcond_wake_all(&rep->changed);

@@ -8,7 +8,7 @@
 static bool is_brick_failure(int ret)
 {
     return ret == -ENOTCONN || ret == -EIO || ret == -EBADFD || ret == -EUCLEAN ||
-           replica_is_absent(ret);
+           ret == -EBADMSG || ret == -EREMOTEIO || ret == -ESHUTDOWN || replica_is_absent(ret);
 }
 
 int replicate_read(struct replicate *rep, struct call *call, enum fop op, const void *args,

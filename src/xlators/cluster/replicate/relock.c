@@ -2,55 +2,19 @@
 #include "xlators/cluster/replicate/relock.h"
 
 #include "fop/lock_keys.h"
-#include "fop/migration.h"
 #include "graph/gate.h"
-#include "xlators/cluster/replicate/replicate.h"
+#include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/held_locks.h"
+#include "xlators/cluster/replicate/standing.h"
 
 #define RETRY_MIN_NS (100 * NS_PER_MS)
 #define RETRY_MAX_NS (5 * NS_PER_S)
+#define RETRY_FILLING_NS (500 * NS_PER_MS) /* well within the wait before a brick gets its vote */
 
 struct pass {
     struct replica_view view;
     bool is_incomplete;
 };
-
-static const struct dict *list_of(const struct fanout *lists, unsigned child)
-{
-    return lists->leg[child].reply.fgetxattr.dict;
-}
-
-static struct fanout *list_locks(const struct replica_view *view, struct fd *fd)
-{
-    const struct fgetxattr_args args = { .fd = fd, .name = OWN_LOCKS_XATTR };
-
-    return replica_fanout(view, view->members, FOP_FGETXATTR, &args);
-}
-
-static replica_set holders_of(const struct fanout *lists, const struct migration_lock *lock)
-{
-    replica_set holders = 0;
-
-    for_each_replica(i, replica_succeeded(lists))
-        holders |= migration_locks_covering(list_of(lists, i), lock) > 0 ? REPLICA(i) : 0;
-    return holders;
-}
-
-/* Returns the bricks on which the descriptor has locks. */
-static replica_set survey(const struct replicate *rep, const struct fanout *lists,
-                          bool *ret_has_quorum)
-{
-    struct migration_lock lock;
-    replica_set locked = 0;
-
-    *ret_has_quorum = replica_is_quorum(rep, replica_succeeded(lists));
-    for_each_replica(i, replica_succeeded(lists)) {
-        for (size_t at = 0; migration_lock_at(list_of(lists, i), at, &lock); at++) {
-            locked |= REPLICA(i);
-            *ret_has_quorum &= replica_is_quorum(rep, holders_of(lists, &lock));
-        }
-    }
-    return locked;
-}
 
 static int renew(const struct replica_view *view, unsigned child, struct fd *fd)
 {
@@ -84,69 +48,89 @@ static int set_lock(struct replica_view view, unsigned child, struct fd *fd,
     return ret;
 }
 
-/* The application may unlock meanwhile, so what the quorum no longer has is taken back. */
-static void copy_locks(struct pass *pass, struct fd *fd, const struct dict *list, unsigned child)
+/* The application may unlock meanwhile, so what the donor no longer has is taken back. */
+static void copy_locks(struct pass *pass, struct fd *fd, const struct fanout *lists, unsigned donor,
+                       unsigned child)
 {
     const struct replica_view *view = &pass->view;
+    const struct dict *list = held_locks_of(lists, donor), *own = held_locks_of(lists, child);
     char gfid[UUID_TEXT_SIZE];
     struct migration_lock lock;
-    bool is_complete = true;
+    bool is_complete = true, has_sent = false;
 
-    for (size_t at = 0; migration_lock_at(list, at, &lock); at++)
-        is_complete &= set_lock(*view, child, fd, &lock, false) >= 0;
-    AUTO(fanout) now = list_locks(view, fd);
     for (size_t at = 0; migration_lock_at(list, at, &lock); at++) {
-        if (replica_is_quorum(view->rep, holders_of(now, &lock) & ~REPLICA(child)))
+        if (migration_locks_covering(own, &lock) > 0)
+            continue;
+        is_complete &= set_lock(*view, child, fd, &lock, false) >= 0;
+        has_sent = true;
+    }
+    AUTO(fanout) now = has_sent ? held_locks_list(view->rep, fd, NULL) : NULL;
+    for (size_t at = 0; has_sent && migration_lock_at(list, at, &lock); at++) {
+        if (migration_locks_covering(own, &lock) > 0 ||
+            (held_locks_holders(now, &lock) & REPLICA(donor)))
             continue;
         set_lock(*view, child, fd, &lock, true);
         is_complete = false;
     }
     pass->is_incomplete |= !is_complete;
-    if (is_complete)
+    if (has_sent && is_complete)
         log_info(view->rep->xl, 0, "%s now has the locks of gfid %s",
                  view->rep->xl->children[child]->name, gfid_format(fd_gfid(fd), gfid));
+}
+
+static replica_set locked_of(const struct fanout *lists)
+{
+    replica_set locked = 0;
+
+    for_each_replica(i, replica_succeeded(lists))
+        locked |= held_locks_of(lists, i) ? REPLICA(i) : 0;
+    return locked;
 }
 
 static void relock_descriptor(struct fd *fd, void *arg)
 {
     struct pass *pass = arg;
     const struct replica_view *view = &pass->view;
-    bool has_quorum;
+    const struct replica_inode *state = slot_get(&fd->inode->slots, view->rep->xl);
 
-    if (fd->anonymous || fd->is_dir || gate_is_shut(view->rep->xl->graph)) {
-        pass->is_incomplete |= !fd->anonymous && !fd->is_dir;
+    if (fd->anonymous || fd->is_dir)
+        return;
+    AUTO(fanout) lists = held_locks_list(view->rep, fd, NULL);
+    if (lists && !locked_of(lists) && !replica_failed_with(lists, -EBADFD))
+        return;
+    /* Locks are taken in the order of the bricks, and a copy must not overtake one. */
+    if (!lists || gate_is_shut(view->rep->xl->graph) || (state && state->locking)) {
+        pass->is_incomplete = true;
         return;
     }
-    AUTO(fanout) lists = list_locks(view, fd);
-    replica_set locked = survey(view->rep, lists, &has_quorum);
-    replica_set refusing = replica_failed_with(lists, -EBADFD);
-
-    if (!has_quorum) /* a lock is lost for good, or is just being taken or released */
+    const struct lock_survey survey = held_locks_survey(view, fd);
+    if (!held_locks_stand(view->rep, lists, &survey)) /* lost, or a brick must return first */
         return;
-    for_each_replica(i, refusing)
-        if (renew(view, i, fd) >= 0)
-            refusing &= ~REPLICA(i);
-    if (!locked)
-        return;
+    replica_set targets = survey.serving;
+    for_each_replica(i, survey.refusing)
+        targets |= renew(view, i, fd) >= 0 ? REPLICA(i) : 0;
     /* A new brick gets the file from self-heal. */
-    replica_set absent = refusing | replica_absent(lists);
-    pass->is_incomplete |= absent != 0;
-    for_each_replica(i, view->members & ~locked & ~absent)
-        copy_locks(pass, fd, list_of(lists, replica_first(locked)), i);
+    pass->is_incomplete |= locked_of(lists) && targets != view->members;
+    for_each_replica(donor, locked_of(lists) & survey.serving) {
+        fanout_free(lists);
+        lists = held_locks_list(view->rep, fd, NULL);
+        pass->is_incomplete |= !lists;
+        for_each_replica(i, lists ? targets & ~REPLICA(donor) : 0)
+            copy_locks(pass, fd, lists, donor, i);
+    }
 }
 
+/* Also those that this translator has not seen: it may have been added after they were locked. */
 static void relock_inode(struct inode *inode, void *arg)
 {
-    const struct pass *pass = arg;
-
-    if (slot_get(&inode->slots, pass->view.rep->xl))
-        inode_fds_each(inode, relock_descriptor, arg);
+    inode_fds_each(inode, relock_descriptor, arg);
 }
 
 /* Returns whether something is left to do. GlusterFS bricks cannot list a descriptor's locks. */
 static bool relock_all(struct replicate *rep)
 {
     graph_enter(rep->xl->graph);
+    standings_update(rep);
     struct pass pass = { .view = replica_view_internal(rep, PID_REBALANCE) };
     for_each_replica(i, pass.view.members)
         if (!pass.view.link[i].is_mortar)
@@ -159,10 +143,10 @@ static bool relock_all(struct replicate *rep)
 
 static uint64_t connections_of(const struct replicate *rep)
 {
-    uint64_t digest = 0;
+    uint64_t digest = rep->relocks_wanted;
 
     for_each_replica(i, replica_connected(rep))
-        digest = digest * 65599 + xlator_link(rep->xl->children[i]).connection + i;
+        digest = digest * 65599 + rep->checked[i] + i;
     return digest;
 }
 
@@ -185,6 +169,15 @@ void relock_run(void *arg)
     struct replicate *rep = arg;
     uint64_t seen = 0, pause_ns = 0;
 
-    while (await_pass(rep, &seen, pause_ns ? env_now_ns() + pause_ns : 0))
-        pause_ns = relock_all(rep) ? MIN(2 * pause_ns + RETRY_MIN_NS, RETRY_MAX_NS) : 0;
+    while (await_pass(rep, &seen, pause_ns ? env_now_ns() + pause_ns : 0)) {
+        uint64_t most_ns = rep->dispensable ? RETRY_FILLING_NS : RETRY_MAX_NS;
+        pause_ns = relock_all(rep) ? MIN(2 * pause_ns + RETRY_MIN_NS, most_ns) : 0;
+    }
+}
+
+void relock_request(struct replicate *rep)
+{
+    rep->relocks_wanted++;
+    HOLD(&rep->mutex);
+    fcond_wake_all(&rep->changed);
 }

@@ -2,8 +2,10 @@
 /* cluster/replicate: keeps the same files on every child (docs/translators/cluster-replicate.md).
  * Promises: a change is acknowledged when a quorum that includes an up-to-date brick has applied it
  *           and has blamed, on disk, every brick that missed it. Reads come from a brick that no
- *           member of a quorum blames. Locks and marks are those of GlusterFS.
- * Keeps:    per inode its bursts and readable bricks; per open directory its listing.
+ *           member of a quorum blames. Only filled bricks vote. An operation that is refused
+ *           changes nothing. Locks and marks are those of GlusterFS.
+ * Keeps:    per inode its bursts and readable bricks; per open directory its listing; per open file
+ *           the connections on which its locks were last found intact.
  * Locks:    on bricks: in gfid order, then child order. Here: listing.mutex or burst.blaming across
  *           waits, then replicate.mutex for a few lines.
  *
@@ -19,6 +21,7 @@
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/heal.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/standing.h"
 
 /* --- operations ------------------------------------------------------------------------------- */
 
@@ -91,6 +94,7 @@ static int replicate_any(struct xlator *xl, struct call *call, enum fop op, cons
         return -EOPNOTSUPP;
     for (uint64_t until_ns = 0;;) {
         xlator_wake_children(xl);
+        standings_update(rep);
         int ret = handlers[op](rep, call, op, args, reply);
         if (ret != -ENOTCONN || fop_info[op].modifies != MODIFIES_NOTHING ||
             !replica_may_retry(rep, &until_ns))
@@ -162,6 +166,7 @@ static void replicate_fini(struct xlator *xl)
     healer_free(rep->heal);
     for (size_t i = 0; i < ARRAY_SIZE(rep->pending_key); i++)
         free(rep->pending_key[i]);
+    fmutex_fini(&rep->reading);
     pthread_mutex_destroy(&rep->mutex);
 }
 
@@ -175,6 +180,7 @@ static int replicate_init(struct xlator *xl)
     rep->xl = xl;
     rep->epoch = 1;
     pthread_mutex_init(&rep->mutex, NULL);
+    fmutex_init(&rep->reading);
     fcond_init(&rep->changed);
     fcond_init(&rep->burst_ended);
     TAILQ_INIT(&rep->bursts);
@@ -223,14 +229,24 @@ static void replicate_resume(struct xlator *xl)
                         xl->child_count == rep->count + (rep->thin_arbiter_brick != NULL);
 
     if (!is_unchanged && replicate_read_layout(rep) < 0)
-        rep->all = 0; /* logged; without bricks every operation fails */
-    rep->epoch++;
+        rep->all = 0;                           /* logged; without bricks every operation fails */
+    for (unsigned i = 0; i < REPLICAS_MAX; i++) /* a child may be another brick now */
+        rep->checked[i] = 0;
+    replica_update_quorum(rep);
 }
 
 static void replicate_forget(struct xlator *xl, struct inode *inode, void *state)
 {
     (void)xl, (void)inode;
     free(state);
+}
+
+static void replicate_release(struct xlator *xl, struct fd *fd, void *state)
+{
+    if (fd->is_dir)
+        replicate_release_listing(xl, fd, state);
+    else
+        free(state); /* held_locks.c */
 }
 
 static void replicate_dump(struct xlator *xl, struct dump *dump)
@@ -243,6 +259,8 @@ static void replicate_dump(struct xlator *xl, struct dump *dump)
     for_each_replica(i, rep->all) {
         snprintf(key, sizeof(key), "child_up[%u]", i);
         dump_value(dump, key, "%d", (connected & REPLICA(i)) != 0);
+        snprintf(key, sizeof(key), "child_filled[%u]", i);
+        dump_value(dump, key, "%d", !(rep->unfilled & REPLICA(i)));
         snprintf(key, sizeof(key), "pending_key[%u]", i);
         dump_value(dump, key, "%s", rep->pending_key[i]);
     }
@@ -276,7 +294,7 @@ const struct xlator_type xlator_cluster_replicate = {
     .resume = replicate_resume,
     .event = replicate_event,
     .forget = replicate_forget,
-    .release = replicate_release_listing,
+    .release = replicate_release,
     .dump = replicate_dump,
     .ask = replicate_ask,
     .any = replicate_any,

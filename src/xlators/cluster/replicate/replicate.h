@@ -9,8 +9,9 @@
  *     replica_unlock(&view, &lock);
  *
  * The invariant behind every decision: before a change is acknowledged, each brick that missed it
- * is blamed on the disks of a quorum of the others. A brick that no member of some quorum blames
- * therefore has every acknowledged change. */
+ * is blamed on the disks of a quorum of the others. A brick that no member of some quorum blames,
+ * and that has not demoted itself, therefore has every acknowledged change. Only filled bricks make
+ * a quorum. docs/spec/mortar-replication.md has all the rules. */
 #pragma once
 
 #include <errno.h>
@@ -76,6 +77,17 @@ struct replicate {
     _Atomic uint64_t next_owner;
     _Atomic uint32_t no_compounds[REPLICAS_MAX];  /* by child: a connection that ignored one */
     _Atomic uint32_t has_compounds[REPLICAS_MAX]; /* by child: a connection that ran one */
+    _Atomic uint32_t choice_minutes;              /* choice.c; 0: the default */
+    _Atomic uint64_t relocks_wanted; /* counts the locks that a connected brick has missed */
+
+    /* standing.c */
+    struct fmutex reading;
+    _Atomic uint64_t readings;
+    _Atomic uint32_t checked[REPLICAS_MAX]; /* by child: the connection on which it was read */
+    _Atomic replica_set usable;             /* read, and not suspect */
+    _Atomic replica_set unfilled;           /* have no vote */
+    _Atomic replica_set dispensable;        /* known to be filling: no quorum needs them */
+
     _Atomic uint64_t bursts_opened, blames, slow_disconnects;
 
     pthread_mutex_t mutex; /* protects the rest, and the translator's state in inodes */
@@ -90,11 +102,18 @@ struct replicate {
 
 /* --- quorum.c --------------------------------------------------------------------------------- */
 
+/* The bricks that are up; and those of them that take part, which excludes suspect ones. */
+replica_set replica_reachable(const struct replicate *rep) nowait;
 replica_set replica_connected(const struct replicate *rep) nowait;
-/* With a thin arbiter one brick is enough here, subject to replica_confirm_quorum. */
+/* Whether these bricks are a quorum if all of them have a vote. */
+bool replica_is_enough(const struct replicate *rep, replica_set set) nowait;
+/* Whether the filled ones are enough, or are all the filled bricks that there are (a reduced
+ * quorum). That, and one brick beside a thin arbiter, is subject to replica_confirm_quorum. */
 bool replica_is_quorum(const struct replicate *rep, replica_set set) nowait;
-/* 0 if these bricks may speak for the replica set, else -ENOTCONN. May query the thin arbiter. */
+/* 0 if these bricks may speak for the replica set, else -ENOTCONN. May send requests. */
 must_check int replica_confirm_quorum(struct replicate *rep, replica_set set);
+/* The part of that which concerns a reduced quorum. */
+must_check int replica_confirm_voters(struct replicate *rep, replica_set set);
 /* Waits for quorum, up to quorum-wait after it was lost. -ENOTCONN. */
 must_check int replica_await_quorum(struct replicate *rep);
 /* After -ENOTCONN: pauses, and returns whether to try again. *until_ns starts as 0. */
@@ -121,6 +140,8 @@ struct replica_view {
 struct replica_view replica_view_of(struct replicate *rep, const struct call *call) nowait;
 /* The same as root, with a lock owner of its own. */
 struct replica_view replica_view_internal(struct replicate *rep, int32_t pid) nowait;
+/* The same with every brick that is up, whatever its standing. */
+struct replica_view replica_view_reachable(struct replicate *rep) nowait;
 /* The members that are still on the view's connection. */
 replica_set replica_view_alive(const struct replica_view *view) nowait;
 must_check int replica_call(const struct replica_view *view, unsigned child, enum fop op,
@@ -129,6 +150,9 @@ must_check int replica_call(const struct replica_view *view, unsigned child, enu
  * quorum is disconnected. NULL: no memory. */
 struct fanout *replica_fanout(const struct replica_view *view, replica_set targets, enum fop op,
                               const void *args);
+/* Adds legs to a finished fan-out. */
+void replica_fanout_more(const struct replica_view *view, struct fanout *fan, replica_set targets,
+                         enum fop op, const void *args);
 /* These accept NULL, as a fan-out that failed everywhere with -ENOMEM. */
 replica_set replica_succeeded(const struct fanout *fan) nowait;
 replica_set replica_failed_with(const struct fanout *fan, int error) nowait;
@@ -179,11 +203,18 @@ struct fanout *marks_fanout(const struct replica_view *view, replica_set targets
 replica_set marks_blamed(const struct marks *marks, enum mark_kind kind) nowait;
 /* The known bricks with an unfinished transaction: dirty, or blaming themselves. */
 replica_set marks_dirty(const struct marks *marks, enum mark_kind kind) nowait;
-/* The known bricks that have every acknowledged change, provided that `known` is a quorum. Never an
- * arbiter for data. If any brick is dirty they may differ in unacknowledged changes. Empty:
- * split-brain, or the good copy is on a brick that is not known. */
+/* The known bricks whose own mark says that they are no source. */
+replica_set marks_demoted(const struct marks *marks, enum mark_kind kind) nowait;
+/* The known bricks that have every synced change, provided that `known` is a quorum. Never an
+ * arbiter for data. If any brick is dirty they may differ in other changes. Empty: split-brain, or
+ * the good copy is on a brick that is not known. */
 replica_set marks_sources(const struct replicate *rep, const struct marks *marks,
                           enum mark_kind kind) nowait;
+/* The sources that readers, writers and self-heal all prefer. Never empty if sources is not. */
+replica_set marks_preferred(const struct replicate *rep, const struct marks *marks,
+                            enum mark_kind kind, replica_set sources) nowait;
+/* Of a set, those with the size that most of it has; the larger size wins a tie. */
+replica_set marks_agreeing_size(replica_set set, const uint64_t size[REPLICAS_MAX]) nowait;
 
 /* --- lock.c: internal write locks (docs/spec/disk.md 9) --------------------------------------- */
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Which bricks may be read. The marks of a quorum decide. The result is cached for a second, and
  * dropped when a brick comes or goes, when this client blames one, and on open and lock. */
+#include "fop/cache_lease.h"
 #include "fop/fop_codec.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/operations.h"
@@ -56,21 +57,30 @@ static const struct iatt *stat_of(const struct fanout *fan, unsigned child)
     return fop_reply_stat(fan->leg[child].op, &fan->leg[child].reply);
 }
 
-/* Self-heal keeps the largest of the copies that nobody blames, so readers see that one too. */
-static replica_set largest(const struct fanout *fan, replica_set set)
+/* The copies that a burst or self-heal would keep. */
+static replica_set readable_of(const struct replicate *rep, const struct fanout *fan,
+                               const struct marks *marks, enum mark_kind kind)
 {
-    uint64_t size = 0;
+    replica_set set = marks_preferred(rep, marks, kind, sources_of(rep, marks, kind));
+    uint64_t size[REPLICAS_MAX] = { 0 };
 
     for_each_replica(i, set)
-        size = MAX(size, stat_of(fan, i)->size);
-    for_each_replica(i, set)
-        if (stat_of(fan, i)->size < size)
-            set &= ~REPLICA(i);
-    return set;
+        size[i] = stat_of(fan, i)->size;
+    return kind == MARK_DATA ? marks_agreeing_size(set, size) : set;
+}
+
+/* A brick that has missed a rename or an unlink has a link too many until it is healed. */
+static uint32_t agreed_links(const struct fanout *fan, replica_set holders)
+{
+    uint64_t fewness[REPLICAS_MAX] = { 0 };
+
+    for_each_replica(i, holders)
+        fewness[i] = UINT32_MAX - stat_of(fan, i)->nlink;
+    return stat_of(fan, replica_first(marks_agreeing_size(holders, fewness)))->nlink;
 }
 
 static void store(struct replicate *rep, const struct iatt *stat, struct sources_stamp stamp,
-                  const replica_set readable[MARK_KINDS])
+                  const replica_set readable[MARK_KINDS], unsigned dirty_kinds)
 {
     AUTO(inode) inode = inode_get(rep->xl->graph->inodes, &stat->gfid);
     struct replica_inode *state = inode ? replica_inode_of(rep, inode) : NULL;
@@ -79,24 +89,66 @@ static void store(struct replicate *rep, const struct iatt *stat, struct sources
     if (!state || !stamp.epoch || stamp.ns < state->checked_ns)
         return;
     memcpy(state->readable, readable, sizeof(state->readable));
+    state->dirty_kinds = dirty_kinds;
     state->epoch = stamp.epoch;
     state->checked_ns = stamp.ns;
     state->is_large = stat->size > EARLY_WRITE_FILE_BYTES_MAX;
 }
 
-static void find_readable(const struct replicate *rep, const struct fanout *fan,
-                          replica_set holders, replica_set readable[MARK_KINDS])
+unsigned sources_dirty_kinds(const struct marks *marks)
+{
+    unsigned kinds = 0;
+
+    for (unsigned kind = 0; kind < MARK_KINDS; kind++)
+        kinds |= marks_dirty(marks, kind) ? KIND(kind) : 0;
+    return kinds;
+}
+
+/* Returns the kinds of which some holder is dirty. */
+static unsigned find_readable(const struct replicate *rep, const struct fanout *fan,
+                              replica_set holders, replica_set readable[MARK_KINDS])
 {
     uint32_t mode = stat_of(fan, replica_first(holders))->mode;
     struct marks marks;
 
     marks_from_replies(rep, fan, &marks);
     marks.known = holders;
-    readable[MARK_METADATA] = sources_of(rep, &marks, MARK_METADATA);
-    readable[MARK_ENTRY] = S_ISDIR(mode) ? sources_of(rep, &marks, MARK_ENTRY) : holders;
+    readable[MARK_METADATA] = readable_of(rep, fan, &marks, MARK_METADATA);
+    readable[MARK_ENTRY] = S_ISDIR(mode) ? readable_of(rep, fan, &marks, MARK_ENTRY) : holders;
     readable[MARK_DATA] = readable[MARK_ENTRY];
     if (S_ISREG(mode))
-        readable[MARK_DATA] = largest(fan, sources_of(rep, &marks, MARK_DATA));
+        readable[MARK_DATA] = readable_of(rep, fan, &marks, MARK_DATA);
+    return sources_dirty_kinds(&marks);
+}
+
+/* While a file's mode is disputed, nobody can tell who may read it. A split-brain can end without a
+ * change that bricks would recall, so the reply is not to be cached. */
+static void apply_split_brain(struct replicate *rep, const struct fanout *fan,
+                              const struct iatt *stat, replica_set readable[MARK_KINDS])
+{
+    const replica_set choice = choice_of(rep, &stat->gfid);
+    struct cache_cover *cover = fan->leg[0].call.cover;
+
+    if (cover)
+        cache_cover_lower(&cover->attr_until_ns, 0);
+    if (!readable[MARK_METADATA] && !choice && S_ISREG(stat->mode))
+        readable[MARK_DATA] = 0;
+    for (unsigned kind = 0; kind < MARK_KINDS; kind++)
+        readable[kind] = readable[kind] ? readable[kind] : choice;
+}
+
+/* Of a disputed mode, only the permissions that every copy gives to the same people. */
+static uint32_t common_mode(const struct fanout *fan, replica_set holders)
+{
+    const struct iatt *first = stat_of(fan, replica_first(holders));
+    uint32_t mode = first->mode;
+
+    for_each_replica(i, holders) {
+        mode &= stat_of(fan, i)->mode | S_IFMT;
+        mode &= stat_of(fan, i)->uid == first->uid ? ~0u : ~(uint32_t)(S_ISUID | S_IRWXU);
+        mode &= stat_of(fan, i)->gid == first->gid ? ~0u : ~(uint32_t)(S_ISGID | S_IRWXG);
+    }
+    return mode;
 }
 
 int sources_take_reply(struct replicate *rep, struct fanout *fan, replica_set holders,
@@ -106,23 +158,32 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, replica_set ho
     const struct iatt any = *stat_of(fan, replica_first(holders));
     replica_set readable[MARK_KINDS];
 
-    find_readable(rep, fan, holders, readable);
-    store(rep, &any, stamp, readable);
-    replica_set content = readable[MARK_DATA], metadata = readable[MARK_METADATA];
+    unsigned dirty_kinds = find_readable(rep, fan, holders, readable);
+    const replica_set contents = readable[MARK_DATA];
+    if (holders == rep->all && (!contents || !readable[MARK_METADATA]))
+        apply_split_brain(rep, fan, &any, readable);
+    store(rep, &any, stamp, readable, dirty_kinds);
+    replica_set content = contents ? contents : readable[MARK_DATA];
+    replica_set metadata = readable[MARK_METADATA];
     /* Paths must resolve despite split-brain, so that it can be inspected and repaired. */
     if ((!content || !metadata) && holders != rep->all && !S_ISDIR(any.mode))
         return sources_missing(rep, &any.gfid, holders);
+    const uint32_t mode_mask = metadata ? ~0u : common_mode(fan, holders);
     content = content ? content : holders;
     metadata = metadata ? metadata : holders;
+    /* A brick that is filling may not have all the names yet. */
+    const uint32_t links = agreed_links(fan, holders & ~rep->unfilled ? holders & ~rep->unfilled
+                                                                      : holders);
     if (content & metadata)
-        return fanout_take(fan, sources_choose(rep, &any.gfid, content & metadata), reply);
-
-    const struct iatt *current = stat_of(fan, sources_choose(rep, &any.gfid, content));
+        content = metadata = content & metadata;
+    const struct iatt current = *stat_of(fan, sources_choose(rep, &any.gfid, content));
     int ret = fanout_take(fan, sources_choose(rep, &any.gfid, metadata), reply);
     struct iatt *stat = fop_reply_stat(op, reply);
-    stat->size = current->size;
-    stat->blocks = current->blocks;
-    stat->mtime = current->mtime;
+    stat->mode &= mode_mask;
+    stat->size = current.size;
+    stat->blocks = current.blocks;
+    stat->mtime = current.mtime;
+    stat->nlink = S_ISDIR(any.mode) ? current.nlink : links;
     return ret;
 }
 
@@ -169,6 +230,16 @@ int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd, enum 
     (void)load(rep, state, kind, ret_sources); /* it is newer than this call, which is enough */
     connected &= replica_connected(rep);
     return *ret_sources ? 0 : sources_missing(rep, &inode->gfid, connected);
+}
+
+int sources_find_dirty(struct replicate *rep, struct fd *fd, unsigned *ret_kinds)
+{
+    const struct replica_inode *state = replica_inode_of(rep, fd->inode);
+    int ret = state ? refresh(rep, fd->inode, fd) : -ENOMEM;
+
+    HOLD(&rep->mutex);
+    *ret_kinds = ret < 0 ? 0 : state->dirty_kinds;
+    return MIN(ret, 0);
 }
 
 void sources_invalidate(struct replicate *rep, struct inode *inode)

@@ -4,6 +4,8 @@
 #include <fcntl.h>
 
 #include "fop/fop_codec.h"
+#include "fop/write_flags.h"
+#include "xlators/cluster/replicate/held_locks.h"
 #include "xlators/cluster/replicate/operations.h"
 
 void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64_t start,
@@ -49,13 +51,20 @@ static void retire_bursts(struct txn *txn, bool may_differ)
     }
 }
 
+/* A directory that the operation has removed cannot carry marks. Its parent's cover it. */
+static bool is_removed(const struct txn *txn, unsigned claim)
+{
+    return txn->applied && txn->claim[claim].inode == txn->victim;
+}
+
 int txn_settle(struct txn *txn, replica_set survivors)
 {
     txn->view.members &= survivors;
     int ret = is_viable(txn, txn->view.members) ? 0 : -ENOTCONN;
 
     for (unsigned i = 0; i < txn->count && ret == 0; i++)
-        ret = changelog_settle(txn->claim[i].burst, txn->view.members);
+        if (!is_removed(txn, i))
+            ret = changelog_settle(txn->claim[i].burst, txn->view.members);
     if (ret < 0)
         retire_bursts(txn, false);
     return ret;
@@ -69,6 +78,7 @@ static int join_bursts(struct txn *txn, const struct call *call)
         ret = burst_join(txn->rep, &txn->claim[i]);
     if (ret < 0)
         return ret;
+    txn->applied = txn->to_revoke = 0;
     txn->view = replica_view_of(txn->rep, call);
     txn->view.essential = txn->rep->all;
     replica_set locked = txn->rep->all;
@@ -154,20 +164,138 @@ static replica_set storing_bricks(const struct txn *txn)
     return txn->claim[0].kind == MARK_DATA ? txn->rep->data_bricks : txn->rep->all;
 }
 
-/* Nobody is blamed for an operation that failed. If it may have changed a copy, dirty stays. */
-static int fail(struct txn *txn, struct fanout *fan, enum fop op, void *reply)
+/* Whether a brick that replies so has certainly done nothing, and is in good order. */
+static bool is_refusal(enum fop op, int error)
 {
-    replica_set lost = replica_failed_with(fan, -ENOTCONN);
-    replica_set sources = txn->view.essential & txn->view.members;
-    int error = replica_error(fan, sources && !(sources & txn->applied) ? sources : txn->rep->all);
-    bool is_partial = error == -EIO ||
-                      (error == -ENOSPC && (op == FOP_FALLOCATE || op == FOP_ZEROFILL));
+    if (error == -ENOSPC)
+        return op != FOP_FALLOCATE && op != FOP_ZEROFILL;
+    return error < 0 && error != -ENOTCONN && error != -EIO && error != -EUCLEAN &&
+           error != -EBADMSG && error != -EROFS && error != -ENOMEM && error != -ERESTART;
+}
 
-    if (lost || is_partial || (txn->applied & storing_bricks(txn)))
+static replica_set refusing_of(const struct txn *txn, const struct fanout *fan, enum fop op)
+{
+    replica_set refusing = 0;
+
+    for_each_replica(i, txn->view.members)
+        if (fan->leg[i].child && is_refusal(op, fan->leg[i].ret))
+            refusing |= REPLICA(i);
+    return refusing;
+}
+
+static int demote(struct txn *txn, replica_set losers)
+{
+    int ret = 0;
+
+    for (unsigned i = 0; i < txn->count && ret == 0; i++)
+        if (!is_removed(txn, i))
+            ret = changelog_demote(txn->claim[i].burst, losers);
+    return ret;
+}
+
+void txn_revoke(struct txn *txn)
+{
+    if (txn->to_revoke)
+        (void)!demote(txn, txn->to_revoke); /* it fails only if quorum is lost */
+    txn->to_revoke = 0;
+}
+
+static bool creates_name(enum fop op)
+{
+    return op == FOP_CREATE || op == FOP_MKDIR || op == FOP_MKNOD || op == FOP_SYMLINK ||
+           op == FOP_LINK;
+}
+
+/* If the operation may have changed a copy, dirty stays. If a source has refused it, the copies
+ * that were changed or may have been lose to that source. */
+static int fail(struct txn *txn, struct fanout *fan, replica_set judges, enum fop op, void *reply)
+{
+    const replica_set lost = replica_failed_with(fan, -ENOTCONN);
+    const replica_set refusing = refusing_of(txn, fan, op);
+    const replica_set changed = txn->applied & storing_bricks(txn);
+    int error = replica_error(fan, judges & ~txn->applied & ~lost ? judges : txn->rep->all);
+    bool is_partial = error == -EIO || (error == -ENOSPC && !is_refusal(op, error));
+
+    if (lost || is_partial || changed)
         retire_bursts(txn, true);
-    if (error == -ENOTCONN)
-        return error;
+    if (lost && error != -ENOTCONN &&
+        (!is_viable(txn, refusing) || txn_settle(txn, txn->view.members & ~lost) < 0))
+        return -ENOTCONN;
+    if (error == -ENOTCONN || (error == -ERESTART && txn->applied))
+        return -ENOTCONN;
+    if (refusing & txn->view.essential)
+        txn->to_revoke = changed;
+    if (!creates_name(op))
+        txn_revoke(txn);
     return fanout_take(fan, replica_first(replica_failed_with(fan, error)), reply);
+}
+
+/* The bricks whose reply decides whether the operation is allowed. A stale one may not know that a
+ * directory has entries, that an xattr exists or that a mode has changed. */
+static replica_set judges_of(const struct txn *txn, enum fop op)
+{
+    const replica_set members = txn->view.members;
+    replica_set judges = members;
+
+    for (unsigned i = 0; i < txn->count; i++)
+        if (txn->claim[i].inode == txn->victim)
+            judges &= txn->claim[i].burst->sources;
+    if (judges & txn->view.essential)
+        judges &= txn->view.essential;
+    if (txn->claim[0].kind == MARK_DATA && op != FOP_TRUNCATE)
+        return judges;
+    for (unsigned i = 0; i < txn->count; i++)
+        if (judges & txn->claim[i].burst->judges)
+            judges &= txn->claim[i].burst->judges;
+    return judges;
+}
+
+/* Stale bricks get the operation only after a judge has accepted it. Those through a descriptor
+ * that change data, and syncs, depend on nothing that a stale brick could lack. */
+static struct fanout *dispatch(struct txn *txn, replica_set judges, enum fop op, const void *args)
+{
+    const replica_set members = txn->view.members;
+
+    if ((txn->claim[0].kind == MARK_DATA && op != FOP_TRUNCATE) || op == FOP_FSYNC ||
+        op == FOP_FSYNCDIR || op == FOP_XATTROP || op == FOP_FXATTROP)
+        judges = members;
+    struct fanout *fan = replica_fanout(&txn->view, judges, op, args);
+    if (judges != members && replica_succeeded(fan))
+        replica_fanout_more(&txn->view, fan, members & ~judges, op, args);
+    return fan;
+}
+
+/* Every judge has applied the operation, but the quorum needs a stale brick that refused it. The
+ * change cannot be taken back, and that brick is no source anyway: it only has to record that. */
+static int excuse_stale(struct txn *txn, const struct fanout *fan, replica_set judges, enum fop op,
+                        replica_set *ret_survivors)
+{
+    const replica_set excused = refusing_of(txn, fan, op) & ~replica_failed_with(fan, -EBADFD);
+
+    if ((judges & ~txn->applied) || !(judges & txn->view.essential) || !excused ||
+        !is_viable(txn, txn->applied | excused))
+        return -1;
+    const int result = fan->leg[replica_first(judges)].ret;
+    for_each_replica(i, txn->applied & storing_bricks(txn))
+        if (op == FOP_WRITEV && fan->leg[i].ret != result)
+            return -1;
+    if (demote(txn, excused) < 0)
+        return -1;
+    *ret_survivors = txn->applied | excused;
+    return result;
+}
+
+/* After a short write: a brick that wrote more has bytes that the caller will hear were refused. */
+static void revoke_surplus(struct txn *txn, const struct fanout *fan, replica_set set, int result)
+{
+    for_each_replica(i, set)
+        txn->to_revoke |= fan->leg[i].ret > result ? REPLICA(i) : 0;
+    if (!txn->to_revoke)
+        return;
+    retire_bursts(txn, true);
+    if (!(set & txn->view.essential & ~txn->to_revoke))
+        txn->to_revoke = 0;
+    txn_revoke(txn);
 }
 
 static void compare_replies(struct txn *txn, const struct fanout *fan, enum fop op, unsigned chosen)
@@ -193,12 +321,14 @@ static void compare_replies(struct txn *txn, const struct fanout *fan, enum fop 
 int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
 {
     AUTO(fanout) fan = TAKE(txn->early.replies);
+    const replica_set judges = judges_of(txn, op);
     replica_set survivors = 0;
 
+    assert(judges);
     if (fan)
         txn->claim[0].burst->is_ahead = false; /* judged below like any other write */
     else
-        fan = replica_fanout(&txn->view, txn->view.members, op, args);
+        fan = dispatch(txn, judges, op, args);
     if (txn->created.burst)
         burst_adopt(&txn->created, fan);
     if (!fan)
@@ -207,16 +337,18 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
     txn->applied = replica_succeeded(fan);
     int result = best_result(txn, fan, &survivors);
     if (result < 0)
-        return fail(txn, fan, op, reply);
+        result = excuse_stale(txn, fan, judges, op, &survivors);
+    if (result < 0)
+        return fail(txn, fan, judges, op, reply);
 
     int ret = txn_settle(txn, survivors);
     if (ret < 0) {
         retire_bursts(txn, true);
         return ret;
     }
-    for_each_replica(i, survivors & storing_bricks(txn))
-        if (fan->leg[i].ret > result)
-            retire_bursts(txn, true);
+    survivors &= txn->applied;
+    if (op == FOP_WRITEV)
+        revoke_surplus(txn, fan, survivors & storing_bricks(txn), result);
     for (unsigned i = 0; i < txn->count && !txn->is_stable; i++)
         txn->claim[i].burst->changes++;
 
@@ -226,4 +358,49 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
     compare_replies(txn, fan, op, chosen);
     fanout_take(fan, chosen, reply);
     return result;
+}
+
+/* Whether applying it a second time, under a new lock, has the effect of applying it once. */
+static bool is_repeatable(enum fop op, const void *args)
+{
+    const struct writev_args *write = args;
+
+    switch (op) {
+    case FOP_WRITEV:
+        return !write_appends(write->fd->flags, write->flags);
+    case FOP_FALLOCATE:
+        return !(((const struct fallocate_args *)args)->flags &
+                 (FALLOC_FL_COLLAPSE_RANGE | FALLOC_FL_INSERT_RANGE));
+    case FOP_SETXATTR:
+        return ((const struct setxattr_args *)args)->flags == 0;
+    case FOP_FSETXATTR:
+        return ((const struct fsetxattr_args *)args)->flags == 0;
+    case FOP_REMOVEXATTR:
+    case FOP_FREMOVEXATTR:
+        return false;
+    default:
+        return fop_info[op].replay == REPLAY_AGAIN;
+    }
+}
+
+int txn_transact(struct txn *txn, const struct call *call, txn_body_fn *body, enum fop op,
+                 const void *args, void *reply)
+{
+    struct fd *fd = fop_subject_fd(op, args);
+
+    for (uint64_t until_ns = 0;;) {
+        int ret = txn_begin(txn, call);
+        if (ret < 0)
+            return ret;
+        /* An early write has been fenced already, and has run. */
+        if (fd && !txn->early.replies && !fence_is_clear(&txn->view, fd))
+            ret = fence_check(txn->rep, fd);
+        bool has_run = ret == 0;
+        if (has_run)
+            ret = body(txn, op, args, reply);
+        txn_end(txn);
+        if (ret != -ENOTCONN || (has_run && !is_repeatable(op, args)) ||
+            !replica_may_retry(txn->rep, &until_ns))
+            return ret;
+    }
 }

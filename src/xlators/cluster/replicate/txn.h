@@ -20,15 +20,17 @@ struct txn {
     struct replicate *rep;
     struct claim claim[TXN_CLAIMS_MAX]; /* in gfid order, which is the order of locking */
     unsigned count;
-    bool is_stable;           /* the operation leaves nothing to sync */
-    struct replica_view view; /* the caller's identity on the bursts' connections */
+    const struct inode *victim; /* a claimed directory that the operation removes, or NULL */
+    bool is_stable;             /* the operation leaves nothing to sync */
+    struct replica_view view;   /* the caller's identity on the bursts' connections */
     struct claim created;     /* of a CREATE that opens its file's data burst; txn_run leaves it */
     struct early_write early; /* for claim[0]; txn_run uses its replies if there are any */
 
     /* Results of txn_run. */
-    bool sizes_differ;   /* the size in the reply may be that of a stale copy or of an arbiter */
-    int64_t lock_count;  /* the most inodelks on any brick, if the request asked */
-    replica_set applied; /* where the operation succeeded, even if the transaction failed */
+    bool sizes_differ;     /* the size in the reply may be that of a stale copy or of an arbiter */
+    int64_t lock_count;    /* the most inodelks on any brick, if the request asked */
+    replica_set to_revoke; /* where a refused operation has changed a copy */
+    replica_set applied;   /* where the operation succeeded, even if the transaction failed */
 };
 
 void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64_t start,
@@ -38,7 +40,15 @@ must_check int txn_begin(struct txn *txn, const struct call *call);
 /* Continues with these bricks only, and blames the others. */
 must_check int txn_settle(struct txn *txn, replica_set survivors);
 /* Succeeds if a quorum that includes a source has applied the operation and blamed the rest.
- * -ENOTCONN: quorum was lost, and the operation may or may not take effect. */
+ * -ENOTCONN: quorum was lost. That and an I/O error leave open whether the operation takes effect. */
 must_check int txn_run(struct txn *txn, enum fop op, const void *args, void *reply);
+/* Takes back what a refused operation did on some bricks, by demoting them. txn_run does this
+ * itself, except for operations that create a name, which the caller may be able to remove. */
+void txn_revoke(struct txn *txn);
 /* The transaction may be begun again afterwards. */
 void txn_end(struct txn *txn) nowait;
+
+typedef int txn_body_fn(struct txn *txn, enum fop op, const void *args, void *reply);
+/* Begin, fence, body, end; again after a loss of quorum, if the operation can be repeated. */
+must_check int txn_transact(struct txn *txn, const struct call *call, txn_body_fn *body,
+                            enum fop op, const void *args, void *reply);

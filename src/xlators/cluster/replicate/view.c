@@ -10,7 +10,7 @@ enum {
 };
 #define SLOW_CHECK_NS (250 * NS_PER_MS)
 
-struct replica_view replica_view_of(struct replicate *rep, const struct call *call)
+static struct replica_view view_of(struct replicate *rep, const struct call *call, bool is_checked)
 {
     struct replica_view view = {
         .rep = rep,
@@ -20,21 +20,43 @@ struct replica_view replica_view_of(struct replicate *rep, const struct call *ca
 
     view.call.fail_fast = true;
     view.call.deadline_ns = 0; /* a request that timed out could still run after the unlock */
-    for_each_replica(i, replica_connected(rep)) {
-        view.link[i] = xlator_link(rep->xl->children[i]);
-        if (view.link[i].connection)
-            view.members |= REPLICA(i);
+    for_each_replica(i, replica_reachable(rep)) {
+        const struct xlator_link link = xlator_link(rep->xl->children[i]);
+        if (!link.connection ||
+            (is_checked && (link.connection != rep->checked[i] || !(rep->usable & REPLICA(i)))))
+            continue;
+        view.link[i] = link;
+        view.members |= REPLICA(i);
     }
     return view;
 }
 
-struct replica_view replica_view_internal(struct replicate *rep, int32_t pid)
+struct replica_view replica_view_of(struct replicate *rep, const struct call *call)
+{
+    return view_of(rep, call, true);
+}
+
+static struct call internal_call(struct replicate *rep, int32_t pid)
 {
     uint64_t owner = ++rep->next_owner;
     struct call call = { .pid = pid, .owner.bytes = sizeof(owner) };
 
     memcpy(call.owner.data, &owner, sizeof(owner));
-    return replica_view_of(rep, &call);
+    return call;
+}
+
+struct replica_view replica_view_internal(struct replicate *rep, int32_t pid)
+{
+    const struct call call = internal_call(rep, pid);
+
+    return view_of(rep, &call, true);
+}
+
+struct replica_view replica_view_reachable(struct replicate *rep)
+{
+    const struct call call = internal_call(rep, PID_SELF_HEAL);
+
+    return view_of(rep, &call, false);
 }
 
 replica_set replica_view_alive(const struct replica_view *view)
@@ -144,19 +166,17 @@ static replica_set shorten_write(const struct replicate *rep, const struct write
     return rep->all & ~rep->data_bricks;
 }
 
-struct fanout *replica_fanout(const struct replica_view *view, replica_set targets, enum fop op,
-                              const void *args)
+void replica_fanout_more(const struct replica_view *view, struct fanout *fan, replica_set targets,
+                         enum fop op, const void *args)
 {
     struct replicate *rep = view->rep;
-    struct fanout *fan = fanout_new(&view->call, rep->count);
+    replica_set earlier = replica_succeeded(fan);
     uint64_t start_ns = env_now_ns();
     union fop_args restated;
     AUTO(fd) fd = use_descriptor(view, targets, &op, &args, &restated);
     struct writev_args short_write;
     replica_set shortened = op == FOP_WRITEV ? shorten_write(rep, args, &short_write) : 0;
 
-    if (!fan)
-        return NULL;
     for_each_replica(i, targets) {
         fan->leg[i].call.connection = view->link[i].connection;
         fanout_start(fan, i, rep->xl->children[i], op,
@@ -164,10 +184,19 @@ struct fanout *replica_fanout(const struct replica_view *view, replica_set targe
     }
     /* Without enforced quorum, dropping a live brick would invite split-brain. */
     if (rep->slow_brick_ns && rep->quorum_type != QUORUM_NONE)
-        disconnect_stragglers(view, fan, targets, start_ns);
+        disconnect_stragglers(view, fan, targets | earlier, start_ns);
     fanout_wait(fan);
     for_each_replica(i, shortened & replica_succeeded(fan))
         fan->leg[i].ret = (int)((const struct writev_args *)args)->payload.bytes;
+}
+
+struct fanout *replica_fanout(const struct replica_view *view, replica_set targets, enum fop op,
+                              const void *args)
+{
+    struct fanout *fan = fanout_new(&view->call, view->rep->count);
+
+    if (fan)
+        replica_fanout_more(view, fan, targets, op, args);
     return fan;
 }
 

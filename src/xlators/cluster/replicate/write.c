@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Changes to the data and metadata of one inode, and syncs. */
+/* Changes to the data and metadata of one inode. */
 #include <fcntl.h>
 
-#include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "fop/write_flags.h"
 #include "xlators/cluster/replicate/operations.h"
@@ -10,45 +9,6 @@
 
 #define POLL_NS (250 * NS_PER_MS)
 #define LOCK_COUNT_REQUEST "glusterfs.inodelk-dom-count"
-
-/* Whether applying it a second time, under a new lock, has the effect of applying it once. */
-static bool is_repeatable(enum fop op, const void *args)
-{
-    const struct writev_args *write = args;
-
-    switch (op) {
-    case FOP_WRITEV:
-        return !write_appends(write->fd->flags, write->flags);
-    case FOP_FALLOCATE:
-        return !(((const struct fallocate_args *)args)->flags &
-                 (FALLOC_FL_COLLAPSE_RANGE | FALLOC_FL_INSERT_RANGE));
-    case FOP_SETXATTR:
-        return ((const struct setxattr_args *)args)->flags == 0;
-    case FOP_FSETXATTR:
-        return ((const struct fsetxattr_args *)args)->flags == 0;
-    case FOP_REMOVEXATTR:
-    case FOP_FREMOVEXATTR:
-        return false;
-    default:
-        return fop_info[op].replay == REPLAY_AGAIN;
-    }
-}
-
-typedef int txn_body_fn(struct txn *txn, enum fop op, const void *args, void *reply);
-
-static int transact(struct txn *txn, const struct call *call, txn_body_fn *body, enum fop op,
-                    const void *args, void *reply)
-{
-    for (uint64_t until_ns = 0;;) {
-        int ret = txn_begin(txn, call);
-        if (ret < 0)
-            return ret;
-        ret = body(txn, op, args, reply);
-        txn_end(txn);
-        if (ret != -ENOTCONN || !is_repeatable(op, args) || !replica_may_retry(txn->rep, &until_ns))
-            return ret;
-    }
-}
 
 /* --- writes ----------------------------------------------------------------------------------- */
 
@@ -129,14 +89,14 @@ int replicate_write(struct replicate *rep, struct call *call, enum fop op, const
 
     if (write_appends(in->fd->flags, in->flags)) {
         claim_range(&txn, in->fd->inode, 0, UINT64_MAX);
-        return transact(&txn, call, run_append, op, args, reply);
+        return txn_transact(&txn, call, run_append, op, args, reply);
     }
     claim_range(&txn, in->fd->inode, in->offset, in->payload.bytes);
     if (txn.claim[0].end <= EARLY_WRITE_FILE_BYTES_MAX) {
         txn.early = (struct early_write){ .call = call, .args = in };
         txn.claim[0].early = &txn.early;
     }
-    return transact(&txn, call, run_write, op, args, reply);
+    return txn_transact(&txn, call, run_write, op, args, reply);
 }
 
 /* The data passes through the client, because a brick's own copy of the source may be stale. */
@@ -204,69 +164,8 @@ int replicate_change(struct replicate *rep, struct call *call, enum fop op, cons
         claim_range(&txn, inode, zerofill->offset, zerofill->size);
     else
         claim_range(&txn, inode, 0, UINT64_MAX);
-    int ret = transact(&txn, call, run_change, op, args, reply);
+    int ret = txn_transact(&txn, call, run_change, op, args, reply);
     if (ret >= 0 && txn.sizes_differ && (op == FOP_SETATTR || op == FOP_FSETATTR))
         return replicate_restat(rep, fop_reply_poststat(op, reply));
     return ret;
-}
-
-/* --- syncs ------------------------------------------------------------------------------------ */
-
-static int run_sync(struct txn *txn, enum fop op, const void *args, void *reply)
-{
-    struct burst *burst = txn->claim[0].burst;
-    uint64_t changes = burst->changes;
-    int ret = txn_run(txn, op, args, reply);
-
-    if (ret >= 0)
-        burst->synced = changes; /* if a later sync overtook this one, the post-op syncs again */
-    return ret;
-}
-
-/* Inside the burst, so that a brick which has lost its connection, and perhaps its page cache,
- * since the changes is blamed before the sync is acknowledged. */
-static int sync_burst(struct replicate *rep, struct call *call, enum mark_kind kind, enum fop op,
-                      const void *args, void *reply)
-{
-    struct txn txn = { .rep = rep, .is_stable = true };
-
-    txn_claim(&txn, fop_subject(op, args), kind, 0, 0);
-    return transact(&txn, call, run_sync, op, args, reply);
-}
-
-/* Also for fdatasync: features/shard keeps a file's size in an xattr. */
-static int sync_metadata(struct replicate *rep, struct call *call, enum fop op, struct fd *fd)
-{
-    struct fsync_reply file = { 0 };
-    struct fsyncdir_reply dir = { 0 };
-    int ret;
-
-    if (op == FOP_FSYNC)
-        ret = sync_burst(rep, call, MARK_METADATA, op, &(struct fsync_args){ .fd = fd }, &file);
-    else
-        ret = sync_burst(rep, call, MARK_METADATA, op, &(struct fsyncdir_args){ .fd = fd }, &dir);
-    fsync_reply_fini(&file);
-    fsyncdir_reply_fini(&dir);
-    return ret;
-}
-
-int replicate_sync(struct replicate *rep, struct call *call, enum fop op, const void *args,
-                   void *reply)
-{
-    struct fd *fd = fop_subject_fd(op, args);
-    enum mark_kind kind = op == FOP_FSYNCDIR || fd->is_dir ? MARK_ENTRY : MARK_DATA;
-    struct replica_inode *state = replica_inode_of(rep, fd->inode);
-    int ret;
-
-    if (!state)
-        return -ENOMEM;
-    if (burst_has_unsynced(rep, fd->inode, kind))
-        ret = sync_burst(rep, call, kind, op, args, reply);
-    else
-        ret = replicate_on_all(rep, call, op, args, reply);
-    if (ret >= 0 && burst_has_unsynced(rep, fd->inode, MARK_METADATA))
-        ret = sync_metadata(rep, call, op, fd);
-    if (ret < 0 || dict_get(*fop_args_xdata(op, args), ORDERING_KEY))
-        return ret;
-    return atomic_exchange(&state->sync_error, 0);
 }

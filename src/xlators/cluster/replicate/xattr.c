@@ -7,6 +7,8 @@
 #include "xlators/cluster/replicate/operations.h"
 
 #define CHANGELOG_PREFIX "trusted.afr."
+#define CHOICE_KEY SPLIT_BRAIN_PREFIX "choice"
+#define CHOICE_TIMEOUT_KEY SPLIT_BRAIN_PREFIX "choice-timeout"
 #define NODE_UUID_KEY "trusted.glusterfs.node-uuid"
 #define NODE_UUIDS_KEY "trusted.glusterfs.list-node-uuids"
 #define NULL_UUID "00000000-0000-0000-0000-000000000000"
@@ -38,6 +40,10 @@ int replicate_change_xattr(struct replicate *rep, struct call *call, enum fop op
     if (dict_get(set, HEAL_FINALIZE_KEY))
         return heal_finalize(rep->heal, call, fop_subject(op, args),
                              dict_get_str(set, HEAL_FINALIZE_KEY));
+    if (dict_get(set, CHOICE_KEY))
+        return choice_set(rep, call, fop_subject(op, args), dict_get_str(set, CHOICE_KEY));
+    if (dict_get(set, CHOICE_TIMEOUT_KEY))
+        return choice_set_timeout(rep, call, dict_get_str(set, CHOICE_TIMEOUT_KEY));
     return replicate_change(rep, call, op, args, reply);
 }
 

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/cluster/replicate/heal_fill.h"
+
+#include <errno.h>
+
+#include "graph/gate.h"
+
+/* For clients to copy their locks to a brick that has just got the files (relock.c). */
+#define RELOCK_NS (2 * NS_PER_S)
+
+struct fill {
+    struct healer *healer;
+    struct replicate *rep;
+    struct standings standings;
+    replica_set own;    /* this daemon's bricks among those without a vote */
+    replica_set filled; /* connected and voting */
+    bool has_quorum, is_reduced;
+};
+
+static void fill_survey(struct fill *fill)
+{
+    struct heal *root = NULL;
+
+    graph_enter(fill->healer->xl->graph);
+    standings_update(fill->rep);
+    standings_tend(fill->rep, &fill->standings);
+    struct replica_view unfilled = fill->standings.view;
+    unfilled.members = fill->standings.filling | fill->standings.suspect;
+    bool has_job = unfilled.members && heal_new_in_view(&unfilled, &gfid_root, &root) == 0;
+    fill->own = has_job ? heal_own_bricks(root) : 0;
+    heal_free(root);
+    fill->filled = standings_filled(&fill->standings);
+    fill->has_quorum = replica_is_quorum(fill->rep, fill->filled);
+    fill->is_reduced = !replica_is_enough(fill->rep, fill->filled);
+    graph_leave(fill->healer->xl->graph);
+}
+
+/* The work since the last survey counts only if the brick has not been exchanged meanwhile. */
+static int fill_advance(struct fill *fill, unsigned brick, enum standing_state state)
+{
+    const uint32_t connection = fill->standings.view.link[brick].connection;
+    const enum standing_state before = fill->standings.of[brick].state;
+
+    fill_survey(fill);
+    if (!(fill->standings.stored & REPLICA(brick)) || fill->standings.of[brick].state != before ||
+        fill->standings.view.link[brick].connection != connection ||
+        (state == STANDING_FILLED && !(fill->standings.filling & REPLICA(brick))))
+        return -ESTALE;
+    graph_enter(fill->healer->xl->graph);
+    int ret = standings_advance(&fill->standings, brick, state);
+    graph_leave(fill->healer->xl->graph);
+    fill_survey(fill);
+    return ret;
+}
+
+/* --- suspect to filling ----------------------------------------------------------------------- */
+
+/* Unless the filled bricks are a majority of the data bricks, or an administrator has chosen them,
+ * its own marks must show that nothing on it is needed. */
+static void suspect_prepare(struct fill *fill, unsigned brick)
+{
+    struct healer *healer = fill->healer;
+    const char *name = healer->xl->children[brick]->name;
+    int ret = fill->filled & fill->rep->data_bricks ? 0 : -ENOTCONN;
+
+    if (fill->standings.of[brick].state != STANDING_SUSPECT)
+        return;
+    if (ret == 0 && !standings_have_majority(&fill->standings) &&
+        !(fill->has_quorum && (fill->rep->dispensable & REPLICA(brick))))
+        ret = !fill->has_quorum && fill->standings.view.members != fill->rep->all
+                  ? -ENOTCONN
+                  : suspect_check_dispensable(healer, &fill->standings, brick, fill->filled);
+    if (ret == 0)
+        ret = suspect_demote_all(healer, &fill->standings, brick);
+    if (ret == 0)
+        ret = fill_advance(fill, brick, STANDING_FILLING);
+    if (ret == 0)
+        healer_wake(healer);
+    if (atomic_exchange(&healer->progress[brick].fill_error, ret) == ret || ret == -ESTALE)
+        return;
+    if (ret == -EBUSY)
+        log_error(healer->xl, 0,
+                  "%s has changes that the filled bricks lack: choose with 'volume heal VOLUME "
+                  "accept-brick'",
+                  name);
+    else if (ret < 0)
+        log_warn(healer->xl, ret, "cannot start to fill %s yet", name);
+}
+
+/* --- filling to filled ------------------------------------------------------------------------ */
+
+struct audit {
+    struct crawl crawl;
+    unsigned learner;
+    replica_set filled;
+};
+
+/* The brick may miss changes, as long as a quorum blames it. Blame between the filled bricks must be
+ * gone, because the brick that this one replaces may have been half of its quorum. */
+static bool is_obstacle(const struct audit *audit, const struct heal *heal, enum mark_kind kind)
+{
+    replica_set accusers = 0;
+
+    for_each_replica(i, heal->present & audit->filled)
+        accusers |= heal->marks[kind].pending[i][audit->learner] ? REPLICA(i) : 0;
+    return (marks_demoted(&heal->changelog, kind) & (audit->filled | REPLICA(audit->learner))) ||
+           (marks_blamed(&heal->changelog, kind) & audit->filled) ||
+           (accusers && !replica_is_quorum(heal->rep, accusers));
+}
+
+static void entry_audit(struct crawl *crawl, struct heal *heal, int inspected)
+{
+    if (inspected < 0 || heal->up != heal->settings.all)
+        crawl->error = -ENOTCONN;
+    for (unsigned kind = 0; kind < MARK_KINDS; kind++)
+        if (is_obstacle(container_of(crawl, struct audit, crawl), heal, kind))
+            crawl->error = -EAGAIN;
+}
+
+static int audit_run(const struct fill *fill, unsigned learner)
+{
+    struct audit audit = {
+        .crawl = { .healer = fill->healer, .brick = learner, .visit = entry_audit },
+        .learner = learner,
+        .filled = fill->filled,
+    };
+    int ret = crawl_index(&audit.crawl);
+
+    for_each_replica(i, fill->filled) {
+        audit.crawl.brick = i;
+        ret = ret < 0 ? ret : crawl_index(&audit.crawl);
+    }
+    return ret;
+}
+
+/* Two audits, because the heal of a directory can add entries behind the first. */
+static bool filling_promote(struct fill *fill, unsigned brick)
+{
+    if (fill->standings.view.members != fill->rep->all || !fill->has_quorum ||
+        !standings_are_settled(&fill->standings) || audit_run(fill, brick) < 0)
+        return false;
+    if (fill->is_reduced)
+        env_sleep(RELOCK_NS);
+    return audit_run(fill, brick) == 0 && fill_advance(fill, brick, STANDING_FILLED) == 0;
+}
+
+unsigned heal_fill_step(struct healer *healer)
+{
+    struct fill fill = { .healer = healer, .rep = healer->xl->state };
+
+    fill_survey(&fill);
+    const unsigned count = replica_count(fill.standings.filling | fill.standings.suspect);
+    for_each_replica(i, fill.own & fill.standings.suspect)
+        suspect_prepare(&fill, i);
+    /* One at a time: each vote changes what a quorum is, and so what the next audit must find. */
+    while (fill.standings.filling && (fill.own & REPLICA(replica_first(fill.standings.filling))))
+        if (!filling_promote(&fill, replica_first(fill.standings.filling)))
+            break;
+    return count;
+}
+
+/* Whether a suspect brick blames others, and the filled ones cannot do without it. */
+static bool has_own_changes(struct heal *root, unsigned brick)
+{
+    static const char key[] = "glusterfs.xattrop_index_count";
+    const struct replicate *rep = root->rep;
+    struct replica_view view = replica_view_reachable(root->rep);
+    AUTO(heal) job = NULL;
+    int64_t count = 0;
+
+    view.members &= REPLICA(brick);
+    if (2 * replica_count(root->up & ~rep->unfilled & rep->data_bricks) > rep->count ||
+        (rep->dispensable & REPLICA(brick)) || heal_new_in_view(&view, &gfid_root, &job) < 0)
+        return false;
+    return heal_send(job, REPLICA(brick), FOP_GETXATTR, getxattr, .inode = job->inode,
+                     .name = key) == 0 &&
+           dict_get_int(heal_reply(job, brick)->getxattr.dict, key, &count) == 0 && count > 0;
+}
+
+json_t *heal_fill_report(struct heal *root, unsigned brick)
+{
+    static const char key[] = "glusterfs.xattrop_dirty_count";
+    const struct replicate *rep = root->rep;
+    const bool is_suspect = replica_reachable(rep) & ~rep->usable & rep->unfilled & REPLICA(brick);
+    int64_t missing = 0;
+
+    if (!((rep->unfilled | (rep->dispensable & ~root->up)) & REPLICA(brick)))
+        return NULL;
+    bool is_counted = (root->up & REPLICA(brick)) &&
+                      heal_send(root, REPLICA(brick), FOP_GETXATTR, getxattr, .inode = root->inode,
+                                .name = key) == 0 &&
+                      dict_get_int(heal_reply(root, brick)->getxattr.dict, key, &missing) == 0;
+    return json_pack("{s:s, s:I, s:b, s:b}", "state",
+                     standing_state_name(is_suspect ? STANDING_SUSPECT : STANDING_FILLING),
+                     "missing", (json_int_t)(is_counted ? missing : -1), "has-quorum",
+                     (int)replica_is_quorum(rep, replica_connected(rep)), "has-changes",
+                     (int)(is_suspect && has_own_changes(root, brick)));
+}

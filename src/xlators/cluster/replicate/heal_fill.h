@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* How a brick gets its vote (docs/spec/mortar-replication.md):
+ *
+ *     suspect --- every inode demoted ---> filling --- none demoted any more ---> filled
+ *
+ * Ordinary self-heal does the copying. This part changes the standings around it. */
+#pragma once
+
+#include "xlators/cluster/replicate/heal_daemon.h"
+#include "xlators/cluster/replicate/standing.h"
+
+/* --- heal_standing.c; called inside the gate -------------------------------------------------- */
+
+/* Reads the standings and maintains them: stamps, floors, exclusions and detected rollbacks. */
+void standings_tend(struct replicate *rep, struct standings *ret_standings);
+/* Moves a brick on to that state. -ESTALE: somebody else has changed its standing. */
+must_check int standings_advance(struct standings *standings, unsigned brick,
+                                 enum standing_state state);
+/* Whether most data bricks of the set are connected and filled, and so have every change. */
+bool standings_have_majority(const struct standings *standings) nowait;
+/* Whether no standing says that a filled brick is still filling. */
+bool standings_are_settled(const struct standings *standings) nowait;
+/* An administrator's decision to go on with this brick's contents. The bricks that are away or
+ * suspect will be filled again. -ENOTCONN. -ENODATA: it is incomplete, or an arbiter.
+ * -EOPNOTSUPP: it has no standing. -EALREADY: the set needs no decision. */
+must_check int standings_accept(struct replicate *rep, unsigned brick);
+
+/* --- heal_prepare.c; called from outside the gate --------------------------------------------- */
+
+/* -EBUSY: the suspect brick has changes that one of the filled bricks lacks. */
+must_check int suspect_check_dispensable(struct healer *healer, const struct standings *standings,
+                                         unsigned brick, replica_set filled);
+/* Erases its blame and demotes every inode on it. */
+must_check int suspect_demote_all(struct healer *healer, const struct standings *standings,
+                                  unsigned brick);
+
+/* --- heal_fill.c ------------------------------------------------------------------------------ */
+
+/* Takes this daemon's bricks as far as they can go now. Returns the number of connected bricks that
+ * had no vote. Called from outside the gate. */
+unsigned heal_fill_step(struct healer *healer);
+/* "state", "missing" (entries known so far, or -1), "has-quorum" and "has-changes". NULL for a
+ * filled brick. */
+json_t *heal_fill_report(struct heal *root, unsigned brick);

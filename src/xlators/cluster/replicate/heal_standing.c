@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Changes to the bricks' standings. Every heal daemon of a set may make them: a brick accepts one
+ * only if it is based on its latest standing. */
+#include <errno.h>
+
+#include "xlators/cluster/replicate/heal_fill.h"
+
+/* More than the stamp of a brick that is away can rise in a lifetime. */
+#define ACCEPT_STEP (UINT64_C(1) << 32)
+
+static int store(struct standings *standings, unsigned brick, struct standing next)
+{
+    AUTO(dict) xdata = NULL;
+    struct ipc_reply reply = { 0 };
+
+    assert(standings->stored & REPLICA(brick));
+    assert(next.stamp >= standings->of[brick].stamp);
+    next.serial = standings->of[brick].serial + 1;
+    int ret = standing_to_dict(&next, &xdata);
+    if (ret == 0)
+        ret = replica_call(&standings->view, brick, FOP_IPC,
+                           &(struct ipc_args){ .op = STANDING_SET, .xdata = xdata }, &reply);
+    ipc_reply_fini(&reply);
+    if (ret < 0)
+        return ret;
+    standings->of[brick] = next;
+    return 0;
+}
+
+int standings_advance(struct standings *standings, unsigned brick, enum standing_state state)
+{
+    struct standing next = standings->of[brick];
+
+    assert(state != STANDING_SUSPECT);
+    next.state = state;
+    next.stamp = MAX(next.stamp, standings_floor(standings, brick)) + 1;
+    int ret = store(standings, brick, next);
+    if (ret < 0)
+        return ret;
+    standings->suspect &= ~REPLICA(brick);
+    standings->rolled_back &= ~REPLICA(brick);
+    standings->filling &= ~REPLICA(brick);
+    standings->filling |= state == STANDING_FILLING ? REPLICA(brick) : 0;
+    return 0;
+}
+
+/* Records on one brick what the others have on their disks. The outcasts get a floor that they
+ * cannot meet. */
+static int peers_record(struct standings *standings, unsigned brick, replica_set outcasts)
+{
+    const struct replicate *rep = standings->view.rep;
+    struct standing next = standings->of[brick];
+    bool has_changed = false;
+
+    next.peer_count = 0;
+    for_each_replica(i, rep->all & ~REPLICA(brick)) {
+        const struct standing_peer before = standing_peer_of(rep, &standings->of[brick], i);
+        struct standing_peer peer = before;
+        if (outcasts & REPLICA(i)) {
+            peer.floor = MAX(standings_floor(standings, i), standings->of[i].stamp) + ACCEPT_STEP;
+            peer.is_excluded = true;
+        } else if (standings->stored & ~standings->suspect & REPLICA(i)) {
+            peer.floor = MAX(peer.floor, standings->of[i].stamp);
+            peer.is_excluded = standings->filling & REPLICA(i);
+        }
+        has_changed |= peer.floor != before.floor || peer.is_excluded != before.is_excluded;
+        next.peer[next.peer_count++] = peer;
+    }
+    return has_changed ? store(standings, brick, next) : 0;
+}
+
+bool standings_have_majority(const struct standings *standings)
+{
+    const struct replicate *rep = standings->view.rep;
+
+    return rep->quorum_type == QUORUM_AUTO &&
+           2 * replica_count(standings_filled(standings) & rep->data_bricks) > rep->count;
+}
+
+bool standings_are_settled(const struct standings *standings)
+{
+    for_each_replica(i, standings->stored)
+        for_each_replica(j, standings_filled(standings))
+            if (standing_peer_of(standings->view.rep, &standings->of[i], j).is_excluded)
+                return false;
+    return true;
+}
+
+static void rollbacks_record(struct standings *standings)
+{
+    const struct xlator *xl = standings->view.rep->xl;
+
+    for_each_replica(i, standings->rolled_back) {
+        struct standing next = standings->of[i];
+        if (next.state == STANDING_SUSPECT)
+            continue;
+        log_warn(xl, 0, "%s is older than the other bricks remember it: it will be filled again",
+                 xl->children[i]->name);
+        next.stamp = next.state == STANDING_FILLED ? next.stamp : 0;
+        next.state = STANDING_SUSPECT;
+        standings->of[i].stamp = next.stamp; /* 0 says that it is incomplete */
+        (void)!store(standings, i, next);    /* clients see the rollback without it */
+    }
+}
+
+/* The bricks were all new, or were all moved together, so none has a better claim. */
+static bool are_all_alike(const struct standings *standings)
+{
+    const replica_set all = standings->view.rep->all;
+    replica_set blank = 0;
+
+    for_each_replica(i, standings->stored)
+        blank |= standings->of[i].stamp == 0 ? REPLICA(i) : 0;
+    if (standings->stored != all || standings_filled(standings) || standings->rolled_back)
+        return false;
+    return blank == all || (!blank && standings->suspect == all);
+}
+
+/* The roots of blank bricks are all demoted. Self-heal finds them equal and clears that. */
+static void accept_all(struct standings *standings)
+{
+    struct replicate *rep = standings->view.rep;
+
+    log_warn(rep->xl, 0, "all bricks are new, or have been moved together: accepting them");
+    for_each_replica(i, rep->all)
+        (void)!standings_advance(standings, i, STANDING_FILLED); /* else it is filled later */
+}
+
+void standings_tend(struct replicate *rep, struct standings *ret_standings)
+{
+    struct standings *standings = ret_standings;
+
+    standings_read(rep, standings);
+    rollbacks_record(standings);
+    if (are_all_alike(standings))
+        accept_all(standings);
+    if (((standings->filling | standings->suspect) ^ rep->unfilled) & standings->view.members)
+        standings_refresh(rep);
+    /* Without a quorum, the brick that could prove a rollback may be away. */
+    if (!replica_is_quorum(rep, standings_filled(standings)))
+        return;
+    const replica_set active = standings->stored & ~standings->suspect;
+    for_each_replica(i, active) /* whatever fails here is tried again soon */
+        if ((standings->stamp_due & REPLICA(i)) || standings->of[i].stamp == 0)
+            (void)!standings_advance(standings, i, standings->of[i].state);
+    for_each_replica(i, active)
+        (void)!peers_record(standings, i, 0);
+}
+
+int standings_accept(struct replicate *rep, unsigned brick)
+{
+    struct standings standings;
+
+    standings_read(rep, &standings);
+    const struct standing *own = &standings.of[brick];
+    const bool is_suspect = standings.suspect & REPLICA(brick);
+    const replica_set outcasts = (rep->all & ~standings.view.members) |
+                                 (standings.suspect & ~REPLICA(brick));
+    if (!(standings.view.members & REPLICA(brick)))
+        return -ENOTCONN;
+    if (!(standings.stored & REPLICA(brick)))
+        return -EOPNOTSUPP;
+    if (!(rep->data_bricks & REPLICA(brick)) || own->state == STANDING_FILLING ||
+        (is_suspect && own->stamp == 0))
+        return -ENODATA;
+    if (is_suspect ? standings_have_majority(&standings) : !outcasts)
+        return -EALREADY;
+
+    log_warn(rep->xl, 0, "an administrator has accepted %s as complete",
+             rep->xl->children[brick]->name);
+    int ret = is_suspect ? standings_advance(&standings, brick, STANDING_FILLED) : 0;
+    for_each_replica(i, standings_filled(&standings) & standings.stored)
+        ret = ret < 0 ? ret : peers_record(&standings, i, outcasts);
+    standings_refresh(rep);
+    return ret;
+}

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A brick gives a lock to somebody else only after the holder's connection has ended. A descriptor
+ * therefore needs checking once for each combination of connections. Its slot holds the last. */
+#include "xlators/cluster/replicate/held_locks.h"
+
+#include <stdlib.h>
+
+#include "fop/lock_keys.h"
+
+struct fence {
+    _Atomic uint64_t cleared; /* a digest of the connections */
+};
+
+struct fanout *held_locks_list(struct replicate *rep, struct fd *fd, const struct lock *range)
+{
+    struct call call = { .pid = PID_REBALANCE, .fail_fast = true };
+    AUTO(dict) xdata = range ? dict_new() : NULL;
+    const struct fgetxattr_args args = { .fd = fd, .name = KNOWN_LOCKS_XATTR, .xdata = xdata };
+
+    if (range) {
+        const uint64_t ends[] = { range->start,
+                                  range->len ? range->start + range->len - 1 : UINT64_MAX };
+        if (!xdata || dict_set_bytes(xdata, KNOWN_LOCKS_RANGE_KEY, ends, sizeof(ends)) < 0)
+            return NULL;
+    }
+    AUTO(fanout) lists = fanout_new(&call, rep->count);
+    for_each_replica(i, lists ? rep->all : 0) { /* in place: no call waits */
+        struct fanout_leg *leg = &lists->leg[i];
+        leg->child = rep->xl->children[i];
+        leg->op = FOP_FGETXATTR;
+        leg->ret = fop_fgetxattr(leg->child, &call, &args, &leg->reply.fgetxattr);
+    }
+    return replica_failed_with(lists, -ENOMEM) ? NULL : TAKE(lists);
+}
+
+replica_set held_locks_holders(const struct fanout *lists, const struct migration_lock *lock)
+{
+    replica_set holders = 0;
+
+    for_each_replica(i, replica_succeeded(lists))
+        holders |= migration_locks_covering(held_locks_of(lists, i), lock) > 0 ? REPLICA(i) : 0;
+    return holders;
+}
+
+/* Any request through the descriptor would do that no cache answers. */
+struct lock_survey held_locks_survey(const struct replica_view *view, struct fd *fd)
+{
+    const struct fgetxattr_args args = { .fd = fd, .name = OWN_LOCKS_XATTR };
+    AUTO(fanout) fan = replica_fanout(view, view->members, FOP_FGETXATTR, &args);
+    replica_set silent = replica_failed_with(fan, -ENOTCONN) | replica_failed_with(fan, -ENOMEM) |
+                         replica_failed_with(fan, -ERESTART);
+    replica_set answered = fan ? view->members & ~silent : 0;
+    struct lock_survey survey = { .refusing = replica_failed_with(fan, -EBADFD) };
+
+    survey.serving = answered & ~survey.refusing & ~replica_absent(fan);
+    survey.is_undisputed = answered == view->rep->all && !survey.refusing;
+    return survey;
+}
+
+bool held_locks_stand(const struct replicate *rep, const struct fanout *lists,
+                      const struct lock_survey *survey)
+{
+    struct migration_lock lock;
+
+    if (survey->is_undisputed)
+        return true;
+    for_each_replica(i, replica_succeeded(lists))
+        for (size_t at = 0; migration_lock_at(held_locks_of(lists, i), at, &lock); at++)
+            if (!replica_is_quorum(rep, held_locks_holders(lists, &lock) & survey->serving))
+                return false;
+    return replica_is_quorum(rep, survey->serving);
+}
+
+/* --- fencing ---------------------------------------------------------------------------------- */
+
+static uint64_t digest_of(const struct replica_view *view)
+{
+    uint64_t digest = 1 + view->rep->unfilled;
+
+    for_each_replica(i, view->rep->all)
+        digest = digest * 1000003 + view->link[i].connection;
+    return digest;
+}
+
+static void fence_clear(const struct replica_view *view, struct fd *fd)
+{
+    struct fence *fence = slot_get(&fd->slots, view->rep->xl);
+
+    if (!fence) {
+        struct fence *fresh = calloc(1, sizeof(*fresh));
+        fence = fresh ? slot_add(&fd->slots, view->rep->xl, fresh) : NULL;
+        if (fence != fresh)
+            free(fresh);
+    }
+    if (fence) /* otherwise the next change checks again */
+        fence->cleared = digest_of(view);
+}
+
+static bool has_no_locks(const struct fanout *lists)
+{
+    for_each_replica(i, replica_succeeded(lists))
+        if (held_locks_of(lists, i))
+            return false;
+    return lists && !replica_failed_with(lists, -EBADFD);
+}
+
+bool fence_is_clear(const struct replica_view *view, struct fd *fd)
+{
+    if (fd->anonymous || fd->is_dir)
+        return true;
+    const struct fence *fence = slot_get(&fd->slots, view->rep->xl);
+    if (fence && fence->cleared == digest_of(view))
+        return true;
+    AUTO(fanout) lists = held_locks_list(view->rep, fd, &(struct lock){ 0 });
+    if (!has_no_locks(lists))
+        return false;
+    fence_clear(view, fd);
+    return true;
+}
+
+int fence_check(struct replicate *rep, struct fd *fd)
+{
+    const struct replica_view view = replica_view_internal(rep, PID_REBALANCE);
+    char gfid[UUID_TEXT_SIZE];
+
+    if (fence_is_clear(&view, fd))
+        return 0;
+    AUTO(fanout) lists = held_locks_list(rep, fd, &(struct lock){ 0 });
+    if (!lists)
+        return -ENOMEM;
+    const struct lock_survey survey = held_locks_survey(&view, fd);
+    if (held_locks_stand(rep, lists, &survey)) {
+        fence_clear(&view, fd);
+        return 0;
+    }
+    if (!survey.refusing)
+        return -ENOTCONN;
+    log_error(rep->xl, -EBADFD, "no quorum has the locks on gfid %s any more: changes are refused",
+              gfid_format(fd_gfid(fd), gfid));
+    return -EBADFD;
+}

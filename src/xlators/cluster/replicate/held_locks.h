@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The fcntl and flock locks that this client holds, as a property of the whole replica set: a lock
+ * counts while a quorum has it. protocol/client knows what each brick has granted. */
+#pragma once
+
+#include "fop/migration.h"
+#include "xlators/cluster/replicate/replicate.h"
+
+/* The locks that each child, connected or not, believes to hold; leg i is child i's, and fails with
+ * -EBADFD if that child has lost one. Sends no request. With a range: the locks in it that protect
+ * fd, which include the fcntl locks of other descriptors. NULL: those taken through fd. */
+struct fanout *held_locks_list(struct replicate *rep, struct fd *fd, const struct lock *range);
+
+static inline const struct dict *held_locks_of(const struct fanout *lists, unsigned child)
+{
+    return lists->leg[child].reply.fgetxattr.dict;
+}
+
+/* The children that list the lock. */
+replica_set held_locks_holders(const struct fanout *lists, const struct migration_lock *lock)
+    nowait;
+
+/* What the bricks say about a descriptor. */
+struct lock_survey {
+    replica_set serving;  /* they accept it */
+    replica_set refusing; /* they gave one of its locks to somebody else */
+    bool is_undisputed;   /* every brick has replied, and none refuses */
+};
+
+struct lock_survey held_locks_survey(const struct replica_view *view, struct fd *fd);
+/* Whether nobody else can have been granted any of the listed locks. */
+bool held_locks_stand(const struct replicate *rep, const struct fanout *lists,
+                      const struct lock_survey *survey) nowait;
+
+/* Whether fd is known, without a request, not to have lost a lock on the view's connections. */
+bool fence_is_clear(const struct replica_view *view, struct fd *fd);
+/* Call it before a change through fd, under the burst's lock. -EBADFD: a lock is lost. -ENOTCONN:
+ * the bricks that could tell are away. */
+must_check int fence_check(struct replicate *rep, struct fd *fd);

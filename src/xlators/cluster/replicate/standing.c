@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/cluster/replicate/standing.h"
+
+#include <string.h>
+#include <xxhash.h>
+
+#include "graph/gate.h"
+#include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/heal.h"
+
+#define POLL_NS (500 * NS_PER_MS)
+#define RETRY_NS (50 * NS_PER_MS)
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+struct standing_peer standing_peer_of(const struct replicate *rep, const struct standing *standing,
+                                      unsigned brick)
+{
+    const uint64_t id = XXH64(rep->pending_key[brick], strlen(rep->pending_key[brick]), 0);
+
+    for (uint32_t i = 0; i < standing->peer_count; i++)
+        if (standing->peer[i].id == id)
+            return standing->peer[i];
+    return (struct standing_peer){ .id = id };
+}
+
+uint64_t standings_floor(const struct standings *standings, unsigned brick)
+{
+    uint64_t floor = 0;
+
+    for_each_replica(i, standings->stored & ~REPLICA(brick))
+        floor = MAX(floor, standing_peer_of(standings->view.rep, &standings->of[i], brick).floor);
+    return floor;
+}
+
+static void take_reply(struct standings *standings, unsigned brick, const struct fanout *fan)
+{
+    int ret = fan ? fan->leg[brick].ret : -ENOMEM;
+
+    if (ret >= 0)
+        ret = standing_from_dict(fan->leg[brick].reply.ipc.xdata, &standings->of[brick]);
+    if (ret == -EOPNOTSUPP || ret == -ENODATA)
+        return;
+    if (ret < 0) {
+        standings->view.members &= ~REPLICA(brick);
+        return;
+    }
+    standings->stored |= REPLICA(brick);
+    if (standings->of[brick].state == STANDING_FILLING)
+        standings->filling |= REPLICA(brick);
+    if (standings->of[brick].state == STANDING_SUSPECT)
+        standings->suspect |= REPLICA(brick);
+    if (dict_get(fan->leg[brick].reply.ipc.xdata, STANDING_STAMP_DUE_KEY))
+        standings->stamp_due |= REPLICA(brick);
+}
+
+static void read_once(struct replicate *rep, struct standings *standings)
+{
+    const struct ipc_args args = { .op = STANDING_GET };
+    replica_set asked = 0;
+
+    *standings = (struct standings){ .view = replica_view_reachable(rep) };
+    for_each_replica(i, standings->view.members)
+        asked |= standings->view.link[i].is_mortar ? REPLICA(i) : 0;
+    AUTO(fanout) fan = asked ? replica_fanout(&standings->view, asked, FOP_IPC, &args) : NULL;
+    for_each_replica(i, asked)
+        take_reply(standings, i, fan);
+}
+
+/* A new brick has stamp 0 and inherits the floors of the one that it replaces. */
+static replica_set below(const struct standings *standings, const uint64_t floor[REPLICAS_MAX])
+{
+    replica_set set = 0;
+
+    for_each_replica(i, standings->stored) {
+        const struct standing *own = &standings->of[i];
+        if (own->stamp < floor[i] && (own->stamp > 0 || own->state == STANDING_FILLED))
+            set |= REPLICA(i);
+    }
+    return set;
+}
+
+/* A stamp is raised before its floors, so it must be read after them to prove a rollback. */
+void standings_read(struct replicate *rep, struct standings *ret_standings)
+{
+    uint64_t floor[REPLICAS_MAX] = { 0 };
+
+    read_once(rep, ret_standings);
+    for_each_replica(i, ret_standings->stored)
+        floor[i] = standings_floor(ret_standings, i);
+    if (!below(ret_standings, floor))
+        return;
+    read_once(rep, ret_standings);
+    ret_standings->rolled_back = below(ret_standings, floor);
+    ret_standings->suspect |= ret_standings->rolled_back;
+    ret_standings->filling &= ~ret_standings->suspect;
+}
+
+/* --- applying --------------------------------------------------------------------------------- */
+
+/* The bricks that every filled brick in reach has recorded as filling. */
+static replica_set excluded_of(const struct standings *standings)
+{
+    const struct replicate *rep = standings->view.rep;
+    replica_set filled = standings_filled(standings), excluded = filled ? rep->all : 0;
+
+    for_each_replica(i, filled)
+        for_each_replica(j, rep->all)
+            if (!standing_peer_of(rep, &standings->of[i], j).is_excluded)
+                excluded &= ~REPLICA(j);
+    return excluded;
+}
+
+static void log_changes(const struct replicate *rep, const struct standings *standings)
+{
+    for_each_replica(i, (standings->filling | standings->suspect) & ~rep->unfilled)
+        log_warn(rep->xl, 0, "%s %s: it has no vote until self-heal has filled it",
+                 rep->xl->children[i]->name,
+                 standings->suspect & REPLICA(i) ? "has contents of unknown age" : "is new");
+    for_each_replica(i, standings_filled(standings) & rep->unfilled)
+        log_info(rep->xl, 0, "%s is filled", rep->xl->children[i]->name);
+}
+
+/* A brick that did not reply keeps its last standing, for calls that are still under way. */
+static void apply(struct replicate *rep, const struct standings *standings)
+{
+    const replica_set members = standings->view.members;
+    const replica_set unfilled = (rep->unfilled & ~members) | standings->filling |
+                                 standings->suspect;
+    const replica_set usable = (rep->usable & ~members) | (members & ~standings->suspect);
+    const replica_set dispensable = standings->filling | excluded_of(standings);
+    bool has_changed = unfilled != rep->unfilled || usable != rep->usable ||
+                       dispensable != rep->dispensable;
+    const bool has_joined = usable & ~rep->usable;
+
+    log_changes(rep, standings);
+    rep->unfilled |= unfilled; /* no moment in which a brick votes too early */
+    rep->dispensable = dispensable;
+    rep->unfilled = unfilled;
+    rep->usable = usable;
+    for_each_replica(i, rep->all) {
+        uint32_t connection = members & REPLICA(i) ? standings->view.link[i].connection : 0;
+        has_changed |= atomic_exchange(&rep->checked[i], connection) != connection;
+    }
+    if (has_changed)
+        replica_update_quorum(rep);
+    if (has_joined) {
+        bursts_yield_all(rep); /* the next ones include the brick */
+        healer_wake(rep->heal);
+    }
+}
+
+void standings_refresh(struct replicate *rep)
+{
+    const uint64_t begun = rep->readings;
+    struct standings standings;
+
+    FLOCK(&rep->reading);
+    if (rep->readings != begun) /* one that began after this call has finished */
+        return;
+    rep->readings++;
+    standings_read(rep, &standings);
+    apply(rep, &standings);
+}
+
+bool standings_are_current(const struct replicate *rep)
+{
+    for_each_replica(i, rep->all) {
+        struct xlator *child = rep->xl->children[i];
+        uint32_t connection = xlator_link(child).connection;
+        if (connection && connection != rep->checked[i] && child->told == EVENT_CHILD_UP)
+            return false;
+    }
+    return true;
+}
+
+void standings_update(struct replicate *rep)
+{
+    if (standings_are_current(rep))
+        return;
+    fmutex_lock(&rep->reading); /* a reading that is under way may be enough */
+    fmutex_unlock(&rep->reading);
+    if (!standings_are_current(rep))
+        standings_refresh(rep);
+}
+
+/* --- watching --------------------------------------------------------------------------------- */
+
+/* Whether the heal daemon or an administrator may be about to change a standing. */
+static bool is_unsettled(const struct replicate *rep)
+{
+    replica_set reachable = replica_reachable(rep);
+
+    return (reachable & rep->unfilled) || rep->dispensable ||
+           (reachable && !replica_is_quorum(rep, replica_connected(rep)));
+}
+
+/* false: the translator is stopping. */
+static bool await_need(struct replicate *rep)
+{
+    const uint64_t until_ns = env_now_ns() + POLL_NS;
+
+    HOLD(&rep->mutex);
+    while (!rep->is_stopping && standings_are_current(rep)) {
+        if (!is_unsettled(rep))
+            fcond_wait(&rep->changed, &rep->mutex, "a brick");
+        else if (fcond_wait_until(&rep->changed, &rep->mutex, "standings", until_ns) < 0)
+            break;
+    }
+    return !rep->is_stopping;
+}
+
+void standings_watch(void *arg)
+{
+    struct replicate *rep = arg;
+
+    while (await_need(rep)) {
+        graph_enter(rep->xl->graph);
+        if (standings_are_current(rep))
+            standings_refresh(rep);
+        else
+            standings_update(rep);
+        bool has_failed = !standings_are_current(rep);
+        graph_leave(rep->xl->graph);
+        if (has_failed)
+            env_sleep(RETRY_NS);
+    }
+}

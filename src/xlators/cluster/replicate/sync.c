@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* FSYNC and FSYNCDIR make an inode durable, whoever changed it. A burst is synced before its dirty
+ * mark is cleared, so a clean inode needs nothing special. A dirty one is synced inside a burst,
+ * which blames the bricks that are away or have lost their connection, and perhaps their page
+ * cache, and demotes the copies that readers do not use. */
+#include "fop/cluster_keys.h"
+#include "fop/fop_codec.h"
+#include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/txn.h"
+
+struct sync {
+    struct txn txn;
+    bool needs_metadata;
+};
+
+/* The pre-op has read the marks of the metadata too. They are good until a brick comes or goes. */
+static int check_metadata(struct sync *sync, struct burst *burst, struct fd *fd)
+{
+    const uint64_t epoch = burst->rep->epoch;
+    unsigned dirty_kinds = 0;
+
+    if (burst->epoch != epoch) {
+        int ret = sources_find_dirty(burst->rep, fd, &dirty_kinds);
+        if (ret == -ENOTCONN || ret == -ENOMEM)
+            return ret;
+        burst->epoch = epoch;
+    }
+    sync->needs_metadata |= atomic_exchange(&burst->needs_metadata, false) ||
+                            (dirty_kinds & KIND(MARK_METADATA));
+    return 0;
+}
+
+static int run_sync(struct txn *txn, enum fop op, const void *args, void *reply)
+{
+    struct burst *burst = txn->claim[0].burst;
+    uint64_t changes = burst->changes;
+    int ret = 0;
+
+    if (burst->kind != MARK_METADATA)
+        ret = check_metadata(container_of(txn, struct sync, txn), burst, fop_subject_fd(op, args));
+    if (ret == 0)
+        ret = txn_run(txn, op, args, reply);
+    if (ret >= 0)
+        burst->synced = changes; /* if a later sync overtook this one, the post-op syncs again */
+    return ret;
+}
+
+static int sync_burst(struct sync *sync, struct call *call, enum mark_kind kind, enum fop op,
+                      const void *args, void *reply)
+{
+    sync->txn = (struct txn){ .rep = sync->txn.rep, .is_stable = true };
+    txn_claim(&sync->txn, fop_subject(op, args), kind, 0, 0);
+    return txn_transact(&sync->txn, call, run_sync, op, args, reply);
+}
+
+/* Also for fdatasync: features/shard keeps a file's size in an xattr. */
+static int sync_metadata(struct sync *sync, struct call *call, enum fop op, struct fd *fd)
+{
+    struct fsync_reply file = { 0 };
+    struct fsyncdir_reply dir = { 0 };
+    int ret;
+
+    if (op == FOP_FSYNC)
+        ret = sync_burst(sync, call, MARK_METADATA, op, &(struct fsync_args){ .fd = fd }, &file);
+    else
+        ret = sync_burst(sync, call, MARK_METADATA, op, &(struct fsyncdir_args){ .fd = fd }, &dir);
+    fsync_reply_fini(&file);
+    fsyncdir_reply_fini(&dir);
+    return ret == -EROFS ? 0 : ret;
+}
+
+/* -EROFS: a read-only volume takes no marks. */
+static int sync_contents(struct sync *sync, struct call *call, enum fop op, const void *args,
+                         void *reply)
+{
+    struct replicate *rep = sync->txn.rep;
+    struct fd *fd = fop_subject_fd(op, args);
+    enum mark_kind kind = op == FOP_FSYNCDIR || fd->is_dir ? MARK_ENTRY : MARK_DATA;
+    unsigned dirty_kinds = KIND(kind);
+
+    if (!burst_has_unsynced(rep, fd->inode, kind) && !burst_is_open(rep, fd->inode, kind)) {
+        int ret = sources_find_dirty(rep, fd, &dirty_kinds);
+        if (ret == -ENOTCONN || ret == -ENOMEM)
+            return ret;
+    }
+    sync->needs_metadata = (dirty_kinds & KIND(MARK_METADATA)) &&
+                           !burst_is_open(rep, fd->inode, MARK_METADATA);
+    if (dirty_kinds & KIND(kind)) {
+        int ret = sync_burst(sync, call, kind, op, args, reply);
+        if (ret != -EROFS)
+            return ret;
+        fop_reply_fini(op, reply);
+    }
+    return replicate_on_all(rep, call, op, args, reply);
+}
+
+int replicate_sync(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                   void *reply)
+{
+    struct fd *fd = fop_subject_fd(op, args);
+    struct replica_inode *state = replica_inode_of(rep, fd->inode);
+    struct sync sync = { .txn.rep = rep };
+    int ret = state ? sync_contents(&sync, call, op, args, reply) : -ENOMEM;
+
+    if (ret >= 0 && (sync.needs_metadata || burst_has_unsynced(rep, fd->inode, MARK_METADATA)))
+        ret = sync_metadata(&sync, call, op, fd);
+    if (ret < 0 || dict_get(*fop_args_xdata(op, args), ORDERING_KEY))
+        return ret;
+    return atomic_exchange(&state->sync_error, 0);
+}
+
+int sync_exclude_absent(struct replicate *rep, struct fd *fd)
+{
+    struct txn txn = { .rep = rep };
+    unsigned dirty_kinds = 0;
+
+    if (fd->is_dir || burst_is_open(rep, fd->inode, MARK_DATA))
+        return 0;
+    int ret = sources_find_dirty(rep, fd, &dirty_kinds);
+    if (ret < 0 || !(dirty_kinds & KIND(MARK_DATA)))
+        return ret;
+    txn_claim(&txn, fd->inode, MARK_DATA, 0, 0);
+    ret = txn_begin(&txn, &(struct call){ 0 });
+    txn_end(&txn);
+    return ret;
+}
