@@ -68,6 +68,7 @@ static const struct form {
     { { "split-brain", "latest-mtime", "*" }, &resolve, "" },
     { { "split-brain", "source-brick", "*" }, &resolve, "" },
     { { "split-brain", "source-brick", "*", "*" }, &resolve, "" },
+    { { "accept-brick", "*" }, &toggle, "Accepting the brick as complete" },
     { { "quarantine", "list" }, &list, "" },
     { { "quarantine", "list", "*" }, &list, "" },
     { { "quarantine", "restore", "*" }, &restore, "" },

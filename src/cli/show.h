@@ -16,6 +16,8 @@ show_fn volume_info_show, volume_info_xml, volume_list_show, volume_list_xml, qu
 /* show_heal.c */
 show_fn heal_info_show, heal_info_xml, heal_resolved_show, heal_count_show, heal_statistics_show,
     heal_progress_show;
+/* One line about a brick that has no vote, from the heal daemon's report. */
+void unfilled_print(const char *prefix, const json_t *report);
 /* show_quarantine.c */
 show_fn quarantine_list_show, quarantine_restore_show, quarantine_purge_show, quarantine_xml;
 /* show_rebalance.c */

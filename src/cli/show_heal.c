@@ -54,6 +54,27 @@ static const char *count_text(const json_t *brick, long long count, char text[SI
     return number_of(brick, "error") ? "-" : text;
 }
 
+void unfilled_print(const char *prefix, const json_t *report)
+{
+    const char *advice = command_truth(report, "has-quorum")
+                             ? ""
+                             : "; its set has no quorum: start the other bricks, or see "
+                               "'volume heal VOLUME accept-brick'";
+
+    if (command_truth(report, "has-changes"))
+        say("%sNot filled: it may have changes that the others lack; choose a brick with 'volume "
+            "heal VOLUME accept-brick'",
+            prefix);
+    else if (strcmp(command_text(report, "state", ""), "suspect") == 0)
+        say("%sNot filled: its contents are of unknown age, and are checked first%s", prefix,
+            advice);
+    else if (number_of(report, "missing") < 0)
+        say("%sNot filled: it is not connected%s", prefix, advice);
+    else
+        say("%sNot filled: it has no vote yet; %lld entries known to be left%s", prefix,
+            number_of(report, "missing"), advice);
+}
+
 /* --- info ------------------------------------------------------------------------------------- */
 
 static void entries_print(const struct order *order, const json_t *brick)
@@ -81,6 +102,8 @@ int heal_info_show(const struct order *order)
         if (!is_summary)
             entries_print(order, brick);
         say("Status: %s", status_text(brick));
+        if (json_object_get(brick, "unfilled"))
+            unfilled_print("", json_object_get(brick, "unfilled"));
         say("%sNumber of entries%s: %s", is_summary ? "Total " : "",
             is_view(order, "split-brain") ? " in split-brain" : "",
             count_text(brick, total_of(order, brick), text));
@@ -114,6 +137,9 @@ static void brick_xml(const struct order *order, const json_t *brick, struct xml
     for (unsigned i = 0; is_summary && i < ARRAY_SIZE(states); i++)
         xml_text(xml, states[i].element, "%s",
                  count_text(brick, number_of(brick, states[i].key), text));
+    if (json_object_get(brick, "unfilled"))
+        xml_text(xml, "standing", "%s",
+                 command_text(json_object_get(brick, "unfilled"), "state", ""));
     xml_close(xml);
 }
 

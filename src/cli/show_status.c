@@ -366,6 +366,11 @@ static void volume_print(const struct order *order, const json_t *volume)
 
     if (!*view)
         nodes_print(volume);
+    for (size_t i = 0; i < json_array_size(json_object_get(volume, "unfilled")); i++) {
+        const json_t *report = json_array_get(json_object_get(volume, "unfilled"), i);
+        say("Replica %s", command_text(report, "name", ""));
+        unfilled_print("    ", report);
+    }
     if (strcmp(view, "tasks") == 0 || (!*view && !is_about_one_node(order)))
         tasks_print(volume);
     if (strcmp(view, "detail") == 0)

@@ -143,7 +143,8 @@ static const struct order_kind kinds[] = {
                  "|granular-entry-heal {enable | disable}]",
       .list = HELP_VOLUME,
       .help = "repair replicas; 'volume heal <VOLNAME> progress' shows time left and failures, "
-              "and 'quarantine {list|restore|purge}' handles the files that it discarded",
+              "'quarantine {list|restore|purge}' handles the files that it discarded, and "
+              "'accept-brick <HOSTNAME:BRICKNAME>' continues without bricks that are lost",
       .command = "volume-heal",
       .parse = volume_heal_parse },
     { .pattern = "volume help",

@@ -17,6 +17,7 @@
 #include <xxhash.h>
 
 #include "core/log.h"
+#include "mgmt/brick_standing.h"
 #include "core/pidfd.h"
 #include "core/process.h"
 #include "mgmt/unsupported.h"
@@ -560,6 +561,12 @@ int brick_process_start(const struct paths *paths, const struct volume *volume, 
 {
     if (unsupported_check(volume, error, BRICKS_ERROR_SIZE) < 0)
         return -EOPNOTSUPP;
+    int checked = brick_standing_check(volume, index);
+    if (checked < 0) {
+        snprintf(error, BRICKS_ERROR_SIZE, "cannot check whether it is complete: %s",
+                 strerror(-checked));
+        return checked;
+    }
     AUTO_FD output = memfd_create("output", MFD_CLOEXEC);
     struct words words;
     pid_t pid;

@@ -6,6 +6,7 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/rebalance.h"
+#include "mgmt/commands/replica_standing.h"
 
 enum {
     START_LIMIT_S = 100
@@ -50,7 +51,9 @@ static int add_prepare(struct change *change)
         ret = brick_list_append(change, volume, json_string_value(json_array_get(names, i)));
     if (ret == 0)
         ret = brick_list_check_spread(change, volume, first);
-    return ret < 0 ? ret : brick_list_prepare(change, volume, first);
+    if (ret == 0)
+        ret = brick_list_prepare(change, volume, first);
+    return ret < 0 ? ret : standings_found_sets(change, volume, first);
 }
 
 json_t *volume_add_bricks(const json_t *request, void *arg)

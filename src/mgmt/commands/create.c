@@ -12,6 +12,7 @@
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/view.h"
 #include "rpc/rdma.h"
 
@@ -155,7 +156,9 @@ static int volume_fill(struct change *change, struct volume *volume, const json_
         ret = family_choose(&change->glusterd->paths, volume, volume->bricks[0].host);
     if (ret == 0)
         ret = brick_list_check_spread(change, volume, 0);
-    return ret < 0 ? ret : brick_list_prepare(change, volume, 0);
+    if (ret == 0)
+        ret = brick_list_prepare(change, volume, 0);
+    return ret < 0 ? ret : standings_found_sets(change, volume, 0);
 }
 
 static int create_prepare(struct change *change)

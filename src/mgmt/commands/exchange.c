@@ -15,6 +15,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/replica_member.h"
+#include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/heal_service.h"
 
@@ -52,6 +53,8 @@ static int brick_swap(struct change *change, unsigned index)
         ret = brick_list_prepare(change, volume, last);
     if (ret == 0)
         ret = member_check_empty(change, &volume->bricks[last]);
+    if (ret == 0)
+        ret = standing_enlist_brick(change, &volume->bricks[last]);
     if (ret < 0)
         return ret;
     struct brick fresh = volume->bricks[last];
@@ -85,14 +88,8 @@ json_t *volume_replace_brick(const json_t *request, void *arg)
 {
     CHANGE change = change_of(arg, request, NULL);
     int ret = change_run(&change, replace_prepare);
-    if (ret < 0)
-        return change_answer(&change, ret);
 
-    ret = members_await(&change);
-    /* Again: until it stopped, the old brick may have been healed in the new one's place. */
-    int index = brick_name_find(arg, change.volume, command_text(request, "new-brick", ""));
-    int accused = index < 0 ? index : member_accuse(&change, (unsigned)index, 1);
-    return change_answer(&change, ret < 0 ? ret : accused);
+    return change_answer(&change, ret < 0 ? ret : members_await(&change));
 }
 
 /* --- reset ------------------------------------------------------------------------------------ */
@@ -110,6 +107,8 @@ static int out_prepare(struct change *change)
     int ret = brick_asked(change, &brick);
     if (ret == 0 && change->volume->type == VOLUME_DISTRIBUTE)
         ret = leases_recall(change, RECALL_WRITERS);
+    if (ret == 0 && change->volume->type == VOLUME_REPLICATE && !brick->is_out)
+        ret = member_check_resettable(change, (unsigned)(brick - change->volume->bricks));
     if (ret == 0)
         brick->is_out = true;
     return ret;
@@ -181,7 +180,7 @@ static int in_prepare(struct change *change)
     if (ret == 0)
         ret = brick_dir_check(change, brick, true);
     if (ret == 0 && change->volume->type == VOLUME_REPLICATE)
-        ret = member_accuse(change, (unsigned)(brick - change->volume->bricks), 1);
+        ret = standing_enlist_brick(change, brick);
     if (ret == 0)
         brick->is_out = false;
     return ret;

@@ -158,6 +158,27 @@ static json_t *split_brain_run(const struct heal_command *command)
     return resolution_reply(file, policy, outcome_of(json_object_get(reply, "results")));
 }
 
+static json_t *accept_run(const struct heal_command *command)
+{
+    const char *name = word_at(command->request, 2);
+    int brick = brick_name_find(command->glusterd, command->volume, name);
+
+    if (brick < 0)
+        return no_such_brick(name);
+    json_t *fields = json_pack("{s:o}", "brick", heal_brick_id(command->volume, (unsigned)brick));
+    json_auto_t *reply = heal_service_ask(command->glusterd, command->volume, "heal-accept", fields,
+                                          ASK_LIMIT_S);
+    const int error = (int)command_number(reply, "error", 0);
+    if (is_failure(reply) || error == 0)
+        return TAKE(reply);
+    return command_error(-1, error, "%s: %s", name,
+                         error == EALREADY     ? "its replica set needs no decision"
+                         : error == ENODATA    ? "it has no complete copy of the data"
+                         : error == ENOTCONN   ? "it is not connected"
+                         : error == EOPNOTSUPP ? "it runs GlusterFS or an earlier Mortar"
+                                               : strerror(error));
+}
+
 /* --- every server's daemon -------------------------------------------------------------------- */
 
 json_t *heal_ask_here(const json_t *request, void *arg)
@@ -322,6 +343,7 @@ json_t *volume_heal(const json_t *request, void *arg)
         { "info", NEEDS_BRICKS, info_run },
         { "split-brain", NEEDS_BRICKS, split_brain_run },
         { "quarantine", NEEDS_VOLUME, quarantine_command_run },
+        { "accept-brick", NEEDS_BRICKS, accept_run },
         { "enable", NEEDS_VOLUME, switch_run },
         { "disable", NEEDS_VOLUME, switch_run },
         { "granular-entry-heal", NEEDS_VOLUME, granular_run },

@@ -12,6 +12,7 @@
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/replica_member.h"
+#include "mgmt/commands/replica_standing.h"
 #include "mgmt/heal_service.h"
 
 bool replica_count_changes(const json_t *request, void *arg)
@@ -80,7 +81,10 @@ static int raise_check(struct change *change, long long replica, int64_t arbiter
     if (count != (size_t)(replica - volume->replica) * (volume->brick_count / volume->replica))
         return refuse(change, "Incorrect number of bricks (%zu) supplied for replica count (%lld).",
                       count, replica);
-    return bricks_check_online(change);
+    int ret = bricks_check_online(change);
+    if (ret == 0 && replica > 2 && 2 * volume->replica < replica)
+        ret = standings_check_clients(change);
+    return ret;
 }
 
 /* Moves the new bricks from the end of the list to the ends of their sets. */
@@ -107,6 +111,8 @@ static int bricks_append(struct change *change, const json_t *names)
         ret = brick_list_prepare(change, volume, first_new);
     for (unsigned i = first_new; i < volume->brick_count && ret == 0; i++)
         ret = member_check_empty(change, &volume->bricks[i]);
+    for (unsigned i = first_new; i < volume->brick_count && ret == 0; i++)
+        ret = standing_enlist_brick(change, &volume->bricks[i]);
     return ret;
 }
 

@@ -131,6 +131,29 @@ int member_accuse(struct change *change, unsigned first, unsigned count)
     return 0;
 }
 
+static int obstacle_refuse(struct change *change, const char *obstacle)
+{
+    if (strcmp(obstacle, "incomplete") == 0)
+        return refuse(change,
+                      "The remaining bricks lack changes: none has a complete copy. Wait until "
+                      "'gluster volume heal %s info' lists nothing.",
+                      change->name);
+    return refuse(change,
+                  "Too few bricks are running to show that the remaining ones have everything. "
+                  "Start the others. If they are lost, 'gluster volume heal %s accept-brick BRICK' "
+                  "continues with what that brick has.",
+                  change->name);
+}
+
+static json_t *copies_ask(struct change *change, const json_t *leaving, size_t index, bool searches)
+{
+    json_t *fields = json_pack("{s:O, s:O, s:i, s:b}", "brick", json_array_get(leaving, index),
+                               "leaving", leaving, "bytes-max", 1, "search", searches);
+
+    return heal_service_ask(change->glusterd, change->volume, "heal-last-copies", fields,
+                            MEMBER_LIMIT_S);
+}
+
 int member_check_dispensable(struct change *change, const json_t *leaving)
 {
     if (change->volume->status == VOLUME_CREATED)
@@ -139,14 +162,11 @@ int member_check_dispensable(struct change *change, const json_t *leaving)
         return refuse(change, "Start volume %s first, so that pending heals can be checked",
                       change->name);
     for (size_t i = 0; i < json_array_size(leaving); i++) {
-        json_t *fields = json_pack("{s:O, s:O, s:i}", "brick", json_array_get(leaving, i),
-                                   "leaving", leaving, "bytes-max", 1);
-        json_auto_t *reply = heal_service_ask(change->glusterd, change->volume, "heal-last-copies",
-                                              fields, MEMBER_LIMIT_S);
+        json_auto_t *reply = copies_ask(change, leaving, i, true);
+        const char *obstacle = command_text(reply, "obstacle", NULL);
         long long count = command_number(reply, "last-copy", 0);
-        if (command_number(reply, "ret", -1) != 0)
-            return refuse(change, "Cannot check for pending heals. %s",
-                          command_text(reply, "message", ""));
+        if (obstacle)
+            return obstacle_refuse(change, obstacle);
         if (count > 0)
             return refuse(change,
                           "The remaining bricks lack changes to %lld entries, such as %s. Wait "
@@ -155,7 +175,21 @@ int member_check_dispensable(struct change *change, const json_t *leaving)
                           command_text(json_array_get(json_object_get(reply, "entries"), 0), "path",
                                        ""),
                           change->name);
+        if (command_number(reply, "ret", -1) != 0 || command_number(reply, "error", 0) != 0)
+            return refuse(change, "Cannot check for pending heals. %s",
+                          command_text(reply, "message", "A brick has gone away; try again."));
     }
+    return 0;
+}
+
+int member_check_resettable(struct change *change, unsigned index)
+{
+    json_auto_t *ids = json_pack("[o]", heal_brick_id(change->volume, index));
+    json_auto_t *reply = ids ? copies_ask(change, ids, 0, false) : NULL;
+    const char *obstacle = command_text(reply, "obstacle", "");
+
+    if (command_truth(reply, "is-connected") && strcmp(obstacle, "incomplete") == 0)
+        return obstacle_refuse(change, obstacle);
     return 0;
 }
 

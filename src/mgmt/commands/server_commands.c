@@ -7,6 +7,7 @@
 #include "mgmt/commands/quarantine.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
+#include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/topology_change.h"
 
@@ -31,6 +32,7 @@ const struct command server_commands[] = {
     { "quarantine-restore", quarantine_restore_here, 0 },
     { "brick-is-empty", brick_is_empty_here, COMMAND_READS },
     { "brick-accuse", brick_accuse_here, 0 },
+    { "brick-standing", brick_standing_here, 0 },
     { "brick-leftover", brick_leftover_here, COMMAND_READS },
     { "task-progress", task_progress_here, COMMAND_READS },
     { 0 },

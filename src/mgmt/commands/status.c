@@ -13,6 +13,7 @@
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/rebalance.h"
+#include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/view.h"
 
@@ -168,8 +169,9 @@ static json_t *status_view(const struct asked *asked, const struct volume *volum
         unknown_drop(nodes);
     if (!asked->view[0] && asked->only == ALL_BRICKS && has_service(asked->glusterd, volume, ""))
         services_add(asked, volume, nodes);
-    return json_pack("{s:s, s:o, s:o}", "name", volume->name, "nodes", nodes, "tasks",
-                     task_list(asked->glusterd, volume));
+    return json_pack("{s:s, s:o, s:o, s:o*}", "name", volume->name, "nodes", nodes, "tasks",
+                     task_list(asked->glusterd, volume), "unfilled",
+                     asked->view[0] ? NULL : standings_list_unfilled(asked->glusterd, volume));
 }
 
 /* --- volumes ---------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 
 #include "core/env.h"
 #include "core/log.h"
+#include "graph/standing_file.h"
 #include "rpc/command.h"
 
 #define JOURNAL "mortar/new-bricks" /* in the working directory */
@@ -130,7 +131,7 @@ static void dir_undo(const struct brick_dir *dir, const gfid_t *ours)
     int ret = fd < 0 ? 0 : brick_dir_label(fd, &label);
 
     if (fd >= 0 && ret == 0 && gfid_equal(&label, ours)) {
-        if (dir->has_new_store)
+        if (dir->has_new_store && standing_discard(fd) == 0)
             (void)!env_unlinkat(fd, BRICK_STORE, AT_REMOVEDIR); /* not made yet; or in use */
         ret = gfid_is_null(&dir->label_before)
                   ? env_fremovexattr(fd, BRICK_LABEL)

@@ -72,7 +72,7 @@ static void program_main(void *arg)
     struct graph *graph = NULL;
 
     program->text = fetch(program);
-    program->has_failed = !program->text;
+    program->has_failed = !program->text || (program->prepare && program->prepare() < 0);
     if (program->has_failed)
         return;
     AUTO(volfile) volfile = parse(program->text);

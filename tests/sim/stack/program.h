@@ -23,6 +23,7 @@ struct program {
     unsigned life; /* of the host, when it was started */
     struct graph *graph;
     bool has_failed;
+    int (*prepare)(void); /* optional: what its supervisor does first, on its host */
     char *text;
     struct follow follow;
     struct fmutex work; /* keeps edits and requests apart */

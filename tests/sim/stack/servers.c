@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "disks.h"
+#include "mgmt/brick_standing.h"
 #include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/heal_service.h"
@@ -92,6 +93,15 @@ static bool wants_brick(unsigned host)
     return index >= 0 && brick_is_wanted(volume, (unsigned)index);
 }
 
+static int check_standing(void)
+{
+    AUTO(config) config = config_ref(servers[sim_self()].config);
+    const struct volume *volume = config_volume(config, VOLUME);
+    int index = brick_index(volume, sim_self());
+
+    return index < 0 ? -ENOENT : brick_standing_check(volume, (unsigned)index);
+}
+
 static void brick_launch(unsigned host)
 {
     struct server *server = &servers[host];
@@ -102,6 +112,7 @@ static void brick_launch(unsigned host)
     brick_dashes(brick, dashes, sizeof(dashes));
     snprintf(server->brick.volfile_id, sizeof(server->brick.volfile_id), VOLUME ".%s.%s",
              brick->host, dashes);
+    server->brick.prepare = check_standing;
     program_start(&server->brick);
 }
 
