@@ -14,10 +14,12 @@ OPTIONS = ["performance.write-behind", "performance.open-behind", "cluster.choos
 
 
 class Administrator(threading.Thread):
-    def __init__(self, round_, faults):
+    def __init__(self, round_, faults, names=None):
         super().__init__(daemon=True)
         self.round, self.faults, self.test = round_, faults, round_.test
         self.random = random.Random(f"{round_.seed} commands")
+        self.commands = {command: weight for command, weight in COMMANDS.items()
+                         if not names or command.__name__ in names}
         self.must_stop = threading.Event()
         self.server = self.failure = None
         self.leaving = []           # the bricks of a remove-brick that has started
@@ -43,7 +45,7 @@ class Administrator(threading.Thread):
                 servers = [server for server in self.round.pool.servers
                            if server not in self.faults.affected]
                 self.server = self.random.choice(servers or self.round.pool.servers)
-                command = self.random.choices(list(COMMANDS), COMMANDS.values())[0]
+                command = self.random.choices(list(self.commands), self.commands.values())[0]
                 if layout := self.round.layout(self.server):
                     (finish_removal if self.leaving and self.random.random() < 0.5
                      else command)(self, layout)

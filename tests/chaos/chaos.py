@@ -33,15 +33,13 @@ def back_up_bricks(round_):
 def disturb(round_, seconds):
     args = round_.test.args
     schedule = faults.Faults(round_)
-    administrator = administration.Administrator(round_, schedule)
+    administrator = administration.Administrator(round_, schedule, args.command)
     back_up_bricks(round_)
-    if not args.no_commands:
-        administrator.start()
+    administrator.start()
     try:
         schedule.run(seconds, args.faults)
     finally:
-        if not args.no_commands:
-            administrator.stop()
+        administrator.stop()
 
 
 def play(round_, seconds):
@@ -82,7 +80,8 @@ def add_arguments(parser):
     parser.add_argument("--pause", type=float, default=0.7,
                         help="mean seconds between the steps of a workload on a client")
     parser.add_argument("--faults", type=int, default=2, choices=range(4), help="at a time")
-    parser.add_argument("--no-commands", action="store_true", help="leave the volume's shape alone")
+    parser.add_argument("--command", action="append", help="default: all",
+                        choices=[command.__name__ for command in administration.COMMANDS])
     parser.add_argument("--keep-going", action="store_true", help="after a round has failed")
     parser.set_defaults(limit=10 ** 7)      # each round has its own
 
