@@ -118,6 +118,21 @@ def purging_deletes_what_is_named(test, volume):
     test.equal(os.listdir(volume.bricks[1].dir + STORE), [], "the directory on the brick")
 
 
+def a_file_that_is_open_on_the_brick_is_copied(test, volume):
+    write(volume.dir + "/open", b"still in use")
+    volume.await_healed()
+    volume.command("heal", "disable")
+    with open(volume.dir + "/open", "rb", buffering=0) as file:
+        with volume.outage(1):
+            os.unlink(file.name)
+        volume.command("heal", "enable")
+        volume.await_true(lambda: "/open" in entries(volume), "it is kept")
+        test.equal((file.read(), os.fstat(file.fileno()).st_nlink), (b"still in use", 0), "reader")
+    name, = os.listdir(volume.bricks[1].dir + STORE)
+    test.equal(read(f"{volume.bricks[1].dir}{STORE}/{name}"), b"still in use", "the entry")
+    volume.command("heal", "quarantine", "purge", "/")
+
+
 def the_option_turns_it_off(test, volume):
     volume.command("set", "storage.quarantine", "off")
     remove_behind_its_back(volume, "tree")
@@ -240,9 +255,10 @@ def main(test):
     volume = healing.Replicas(pool, "v", "replica 3", bricks=bricks)
     for scenario in (removed_files_are_listed, entries_outlive_the_brick_process,
                      files_are_restored_with_their_attributes, restoring_overwrites_nothing,
-                     purging_deletes_what_is_named, the_option_turns_it_off,
-                     the_oldest_entries_make_way, a_full_disk_takes_the_space_back,
-                     glusterfs_heals_into_the_quarantine, glusterfs_accepts_the_brick):
+                     purging_deletes_what_is_named, a_file_that_is_open_on_the_brick_is_copied,
+                     the_option_turns_it_off, the_oldest_entries_make_way,
+                     a_full_disk_takes_the_space_back, glusterfs_heals_into_the_quarantine,
+                     glusterfs_accepts_the_brick):
         with test.step(scenario.__name__, limit=300):
             scenario(test, volume)
     for scenario in (the_loser_of_a_split_brain_is_kept,
