@@ -216,6 +216,8 @@ static struct attributes times_of(const struct timespec times[2])
     times = times ? times : now;
     time_set(&times[0], VALID_ATIME, &wanted, &wanted.stat.atime);
     time_set(&times[1], VALID_MTIME, &wanted, &wanted.stat.mtime);
+    if (times[0].tv_nsec == UTIME_NOW && times[1].tv_nsec == UTIME_NOW)
+        wanted.stat.atime = wanted.stat.mtime;
     return wanted;
 }
 

@@ -54,6 +54,7 @@ xlator_sources = files(
     'protocol/server/fence.c',
     'protocol/server/fence_commands.c',
     'protocol/server/handshake.c',
+    'protocol/server/internal_work.c',
     'protocol/server/later.c',
     'protocol/server/lease_admin.c',
     'protocol/server/lease_grant.c',

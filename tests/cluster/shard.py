@@ -7,6 +7,7 @@ import glob
 import mmap
 import os
 import shutil
+import signal
 import sys
 import threading
 
@@ -280,6 +281,35 @@ def writers_survive_brick_failures(test, scene):
         scene.wait(is_healed, "the brick is healed")
 
 
+def blocks_are_freed_after_an_outage(test, scene):
+    """A replica that missed the unlink still has the file until it is healed."""
+    def gluster(*words):
+        return scene.pool[0].gluster("volume", *words)
+
+    paths = [f"{scene.one}/f{number}" for number in range(4)]
+    for path in paths:
+        write(path, b"data", BLOCK)
+    gluster("heal", "v", "disable")
+    stopped = scene.volume.bricks[::3]
+    with contextlib.ExitStack() as files:
+        for path in paths:  # so that the blocks stay until the replicas are back
+            files.enter_context(opened(path))
+        scene.pool[0].glusterd.signal(signal.SIGSTOP)
+        for brick in stopped:
+            brick.kill()
+        for path in paths:
+            os.unlink(path)
+        scene.pool[0].glusterd.signal(signal.SIGCONT)
+        gluster("start", "v", "force")
+        scene.pool.mount("v").umount()  # every new client looks at the markers
+    scene.pool.mount("v")
+    gluster("heal", "v", "enable")
+    gluster("heal", "v")
+    scene.wait(lambda: not any(glob.glob(brick.dir + "/f?") for brick in stopped), "heal ends")
+    scene.pool.mount("v")
+    scene.wait_until_freed("the blocks are freed")
+
+
 def writers_survive_rebalance(test, scene):
     def gluster(*words):
         return scene.pool[0].gluster("volume", *words)
@@ -293,7 +323,8 @@ def writers_survive_rebalance(test, scene):
     test.check(glob.glob(bricks[0].dir + "/.shard/*"), "the new bricks hold blocks")
 
 
-OF_OUR_SERVERS = [writers_survive_brick_failures, writers_survive_rebalance]
+OF_OUR_SERVERS = [writers_survive_brick_failures, blocks_are_freed_after_an_outage,
+                  writers_survive_rebalance]
 CHECKS = [older_files_stay_whole, random_changes_match_a_local_file,
           size_is_right_under_concurrent_writers, appends_are_neither_lost_nor_torn,
           write_after_anothers_truncate_is_kept, overwriting_a_block_changes_the_mtime,

@@ -2,5 +2,5 @@
 # One program, run on mounts by tests/run.py and on any directory by hand: see main.c.
 executable('posix-cases',
     'acl.c', 'attr.c', 'data.c', 'dir.c', 'error.c', 'harness.c', 'link.c', 'lock.c', 'main.c',
-    'map.c', 'name.c', 'open.c', 'perm.c', 'rename.c', 'share.c', 'times.c', 'xattr.c',
+    'map.c', 'name.c', 'open.c', 'perm.c', 'rename.c', 'share.c', 'spread.c', 'times.c', 'xattr.c',
     dependencies: libacl)

@@ -2,3 +2,4 @@
 executable('sim-distribute', 'lockers.c', 'sweep.c', 'volume.c', 'writers.c', '../world.c',
     dependencies: [xlators])
 executable('sim-distribute-power', 'power.c', 'volume.c', '../world.c', dependencies: [xlators])
+executable('sim-shard-power', 'shard_power.c', 'volume.c', '../world.c', dependencies: [xlators])

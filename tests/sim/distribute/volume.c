@@ -7,6 +7,7 @@
 #include "graph/registry.h"
 
 unsigned replicas = 1;
+bool is_sharded;
 void (*before_request)(unsigned host);
 static bool is_serving[BRICKS_MAX];
 
@@ -135,6 +136,10 @@ void volume_mount(struct mount *mount, const char *options)
             "end-volume\nvolume utime\n type features/utime\n subvolumes v-dht\nend-volume\n",
             options,
             replicas > 1 ? "v-replicate-0 v-replicate-1" : "v-client-0 v-client-1 v-client-2");
+    if (is_sharded)
+        fputs("volume shard\n type features/shard\n option shard-block-size 4MB\n"
+              " subvolumes utime\nend-volume\n",
+              stream);
     fclose(stream);
     *mount = (struct mount){ .call = { .pid = (int32_t)sim_self(), .owner.bytes = 8 } };
     env_random(mount->call.owner.data, 8);

@@ -14,6 +14,7 @@ enum {
 }; /* hosts */
 
 extern unsigned replicas; /* 1 or 3; set before volume_open */
+extern bool is_sharded;   /* with blocks of 4 MiB */
 /* Called before each request of the migrator, with the host of the brick that it goes to. */
 extern void (*before_request)(unsigned host);
 

@@ -2,10 +2,13 @@
 /* features/read-only: refuses what would change the volume.
  * Promises: with `read-only on` every changing operation answers -EROFS, except those of internal
  *           callers (negative pid: heal, rebalance), as the genuine one lets them pass.
+ *           A client of replicas may clear the dirty mark of changes that it made before.
  * Keeps:    nothing.
  * Locks:    none. */
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 
 #include "fop/lock_keys.h"
 #include "graph/bypass.h"
@@ -14,6 +17,26 @@
 struct read_only {
     _Atomic bool on; /* live */
 };
+
+static bool only_clears_dirty(uint32_t type, const struct dict *dict)
+{
+    enum { ADD_32 = 0 };
+    const struct dict_value *value;
+    const char *key;
+    bool clears = false;
+
+    for (uint32_t i = 0; type == ADD_32 && (key = dict_at(dict, i, &value)); i++)
+        for (uint32_t at = 0, word; value->data && at < value->bytes; at += sizeof(word)) {
+            if (value->bytes - at < sizeof(word))
+                return false;
+            memcpy(&word, (const char *)value->data + at, sizeof(word));
+            int32_t delta = (int32_t)be32toh(word);
+            if (delta > 0 || (delta < 0 && strcmp(key, "trusted.afr.dirty") != 0))
+                return false;
+            clears |= delta < 0;
+        }
+    return clears;
+}
 
 static bool op_changes(enum fop op, const void *args)
 {
@@ -29,8 +52,16 @@ static bool op_changes(enum fop op, const void *args)
     case FOP_WRITEV: case FOP_SETXATTR: case FOP_REMOVEXATTR:
     case FOP_FREMOVEXATTR: case FOP_SETATTR: case FOP_FSETATTR: case FOP_FALLOCATE:
     case FOP_DISCARD: case FOP_ZEROFILL: case FOP_PUT: case FOP_ICREATE: case FOP_NAMELINK:
-    case FOP_COPY_FILE_RANGE: case FOP_XATTROP: case FOP_FXATTROP:
+    case FOP_COPY_FILE_RANGE:
         return true;
+    case FOP_XATTROP: {
+        const struct xattrop_args *in = args;
+        return !only_clears_dirty(in->op, in->dict);
+    }
+    case FOP_FXATTROP: {
+        const struct fxattrop_args *in = args;
+        return !only_clears_dirty(in->op, in->dict);
+    }
     default:
         return false;
     }

@@ -108,6 +108,7 @@ static struct shard_file *file_get(struct xlator *xl, struct inode *inode, uint6
     file->block_size = block_size;
     file->stat = *stat;
     file->size_is_dirty = true; /* it may have been written before the inode was last evicted */
+    file->foreign_seen = stat->size > block_size;
     frwlock_init(&file->content);
     fmutex_init(&file->creating);
     fmutex_init(&file->raising);
@@ -140,6 +141,14 @@ struct iatt shard_stat_cached(const struct shard_op *op)
     return stat_locked(op->file);
 }
 
+/* No change of ours can have set that mtime. */
+static bool is_foreign_locked(const struct shard_file *file, const struct iatt *stat)
+{
+    uint64_t own_ns = MAX(shard_time_ns(file->stat.mtime), shard_time_ns(file->mtime));
+
+    return shard_time_ns(stat->mtime) > MAX(own_ns, file->own_change_ns);
+}
+
 static void stat_merge(struct shard *shard, struct shard_file *file, uint64_t began,
                        struct iatt *stat)
 {
@@ -150,6 +159,9 @@ static void stat_merge(struct shard *shard, struct shard_file *file, uint64_t be
         file->size_is_dirty = true;
         file->synced_size = 0;
     }
+    if (is_foreign_locked(file, stat) ||
+        (stat->size > file->stat.size && stat->size > file->size_wanted))
+        file->foreign_seen++;
     file->stat = *stat;
     *stat = stat_locked(file);
 }

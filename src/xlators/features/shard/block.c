@@ -15,6 +15,16 @@ void shard_block_name(const gfid_t *gfid, uint64_t index, char name[SHARD_NAME_S
     snprintf(name, SHARD_NAME_SIZE, "%s.%" PRIu64, gfid_format(gfid, text), index);
 }
 
+uint64_t shard_block_index(const gfid_t *gfid, const char *name)
+{
+    char expected[SHARD_NAME_SIZE];
+    const char *dot = strchr(name, '.');
+    uint64_t index = dot ? strtoull(dot + 1, NULL, 10) : 0;
+
+    shard_block_name(gfid, index, expected);
+    return strcmp(name, expected) == 0 ? index : 0;
+}
+
 static int block_compare(const void *left, const void *right)
 {
     const struct shard_block *a = left, *b = right;
@@ -193,7 +203,7 @@ static int block_create(struct shard_op *op, struct inode *dir, uint64_t index, 
         ret = marker_extend(op, index, &base);
     if (ret < 0)
         return ret;
-    in.mode = S_IFREG | (base.mode & 0777);
+    in.mode = S_IFREG | SHARD_BLOCK_MODE;
     ret = shard_call(op, FOP_MKNOD, &in, &out);
     *ret_gfid = out.stat.gfid;
     mknod_reply_fini(&out);
@@ -249,6 +259,8 @@ static int request_send(struct shard_op *op, const struct shard_request *request
 {
     struct fd *base = *request->fd;
 
+    if (fop_info[request->fop].modifies == MODIFIES_DATA)
+        shard_note_begin(op);
     *request->fd = fd;
     int ret = shard_forward(op, request->fop, request->args, request->reply);
     *request->fd = base;

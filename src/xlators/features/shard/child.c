@@ -14,8 +14,8 @@ enum {
 static const struct {
     const char *name, *gfid;
 } dirs[SHARD_DIRS] = {
-    [SHARD_BLOCKS] = { SHARD_DIR_NAME, "be318638-e8a0-4c6d-977d-7a937aa84806" },
-    [SHARD_MARKERS] = { ".remove_me", "77dd5a45-dbf5-4592-b31b-b440382302e9" },
+    [SHARD_BLOCKS] = { SHARD_DIR_NAME, SHARD_DIR_GFID },
+    [SHARD_MARKERS] = { SHARD_MARKERS_NAME, SHARD_MARKERS_GFID },
 };
 
 struct shard_op shard_op_of(struct xlator *xl, struct call *call)
@@ -27,7 +27,7 @@ struct shard_op shard_op_of(struct xlator *xl, struct call *call)
 }
 
 /* The caller's pid is kept, so that a read-only or full brick refuses. Only when root is squashed
- * does it try the pid that exempts trusted clients. */
+ * does it try the pid that exempts trusted clients, and then the caller's own rights. */
 int shard_call(struct shard_op *op, enum fop fop, const void *args, void *reply)
 {
     union fop_reply unused;
@@ -39,6 +39,15 @@ int shard_call(struct shard_op *op, enum fop fop, const void *args, void *reply)
         exempt.pid = PID_NO_ROOT_SQUASH;
         fop_reply_fini(fop, out);
         ret = fop_call(first_child(op->xl), &exempt, fop, args, out);
+    }
+    if ((ret == -EACCES || ret == -EPERM) && op->caller->uid != 0) {
+        struct call user = op->root;
+        user.uid = op->caller->uid;
+        user.gid = op->caller->gid;
+        user.groups = op->caller->groups;
+        user.group_count = op->caller->group_count;
+        fop_reply_fini(fop, out);
+        ret = fop_call(first_child(op->xl), &user, fop, args, out);
     }
     if (!reply)
         fop_reply_fini(fop, out);
@@ -94,6 +103,8 @@ static int dir_remember(struct shard_op *op, enum shard_dir dir, const struct ia
     inode->type = S_IFDIR;
     if (!atomic_compare_exchange_strong(&op->shard->dirs[dir], &none, inode))
         inode_unref(inode);
+    else if (dir == SHARD_BLOCKS && (stat->mode & S_IROTH))
+        shard_worker_wake(&op->shard->protector);
     return 0;
 }
 
@@ -118,7 +129,7 @@ static int dir_create(struct shard_op *op, enum shard_dir dir)
     const struct mkdir_args in = {
         .parent = parent,
         .name = dirs[dir].name,
-        .mode = 0755,
+        .mode = SHARD_DIR_MODE,
         .xdata = xdata,
     };
     int ret = parent && xdata ? shard_call(op, FOP_MKDIR, &in, NULL) : -ENOMEM;

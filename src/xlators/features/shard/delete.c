@@ -1,15 +1,21 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Deletes the blocks of a file that has lost its last name (spec/disk.md 4).
  *
- *     unlink:   lock the marker's name, create /.shard/.remove_me/<gfid>, unlink, unlock
- *     deleter:  the file has a name: drop the marker.  It is still open: try later.
- *               It is gone: remove the blocks, then the marker.
+ *     unlink:   lock the marker's name, create /.shard/.remove_me/<gfid>, sync, unlink, unlock
+ *     deleter:  a name leads to the file: drop the marker.  It is still open: try later.
+ *               It is gone, also on disk: remove the blocks, then the marker.
  *
  * A marker outlives a crash, and any client finishes the work. */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "xlators/features/shard/shard.h"
 
+#define PATH_KEY "glusterfs.gfid2path"
+
+enum {
+    XATTROP_SET = 4
+};
 enum {
     ENTRYLK_LOCK,
     ENTRYLK_UNLOCK,
@@ -87,9 +93,9 @@ static int marker_raise(struct shard_op *op, const char *name, const struct shar
         return ret;
     AUTO(inode) inode = inode_get(op->xl->graph->inodes, &marker.gfid);
     AUTO(dict) dict = dict_new();
-    const struct setxattr_args in = { .inode = inode, .dict = dict };
+    const struct xattrop_args in = { .inode = inode, .op = XATTROP_SET, .dict = dict };
     ret = inode ? shard_layout_write(dict, layout) : -ENOMEM;
-    return ret < 0 ? ret : shard_call(op, FOP_SETXATTR, &in, NULL);
+    return ret < 0 ? ret : shard_call(op, FOP_XATTROP, &in, NULL);
 }
 
 int shard_marker_put(struct shard_op *op, const gfid_t *gfid, const struct shard_layout *layout)
@@ -116,6 +122,30 @@ static int marker_remove(struct shard_op *op, const char *name)
     return shard_is_gone(ret) ? 0 : ret;
 }
 
+/* A file that a power cut brought back must find its blocks. Its directory is unknown, but a disk
+ * that has synced a later change has the unlink too. -EBUSY: the file has come back already. */
+static int removal_commit(struct shard_op *op, const gfid_t *gfid)
+{
+    struct found base;
+    struct inode *dir;
+    int ret = shard_dir_get(op, SHARD_MARKERS, false, &dir);
+
+    if (ret == -ENOENT)
+        ret = shard_dir_get(op, SHARD_BLOCKS, false, &dir);
+    if (ret < 0)
+        return ret == -ENOENT ? 0 : ret;
+    const struct setattr_args touch = { .inode = dir,
+                                        .stat.atime.sec = env_wallclock().tv_sec,
+                                        .valid = VALID_ATIME };
+    ret = shard_call(op, FOP_SETATTR, &touch, NULL);
+    if (ret >= 0)
+        ret = shard_dir_sync(op, dir);
+    if (ret < 0)
+        return ret;
+    ret = find_gfid(op, gfid, &base);
+    return shard_is_gone(ret) ? 0 : ret < 0 ? ret : -EBUSY;
+}
+
 static int blocks_delete(struct shard_op *op, const gfid_t *gfid, const struct shard_layout *layout)
 {
     AUTO(inode) inode = inode_find(op->xl->graph->inodes, gfid);
@@ -124,7 +154,10 @@ static int blocks_delete(struct shard_op *op, const gfid_t *gfid, const struct s
     uint64_t last = layout->block_size ? shard_last_index(layout->size, layout->block_size)
                                        : INT64_MAX;
     uint64_t sectors;
+    int ret = removal_commit(op, gfid);
 
+    if (ret < 0)
+        return ret;
     if (file)
         shard_blocks_forget(op->shard, file, 0);
     return shard_blocks_remove(op, gfid, 1, last, &sectors);
@@ -152,7 +185,12 @@ static int mark_if_last(struct shard_op *op, const gfid_t *gfid)
     struct found base = { 0 };
     int ret = find_gfid(op, gfid, &base);
 
-    return ret < 0 || base.nlink > 1 ? ret : shard_marker_put(op, gfid, &base.layout);
+    if (ret < 0 || base.nlink > 1)
+        return ret;
+    ret = shard_marker_put(op, gfid, &base.layout);
+    if (ret >= 0) /* after a failure, a power cut could at worst leave the blocks behind */
+        (void)!shard_dir_sync(op, op->shard->dirs[SHARD_MARKERS]);
+    return ret;
 }
 
 int shard_drop_name(struct shard_op *op, struct inode *parent, const char *name, enum fop fop,
@@ -161,19 +199,39 @@ int shard_drop_name(struct shard_op *op, struct inode *parent, const char *name,
     struct found victim;
     int ret = find_name(op, parent, name, &victim);
 
-    if (ret == -ENOTCONN || ret == -ENOMEM)
+    if (ret == -ENOTCONN || ret == -ENOMEM || ret == -FOP_OUTDATED)
         return ret;
     if (ret < 0 || !victim.layout.block_size || victim.layout.size < victim.layout.block_size)
         return shard_forward(op, fop, args, reply);
     int locked = marker_lock(op, &victim.gfid, ENTRYLK_LOCK);
     int marked = locked < 0 ? locked : mark_if_last(op, &victim.gfid);
-    ret = marked == -ENOTCONN ? marked : shard_forward(op, fop, args, reply);
+    ret = marked == -ENOTCONN || marked == -FOP_OUTDATED ? marked
+                                                         : shard_forward(op, fop, args, reply);
     if (locked >= 0)
         marker_unlock(op, &victim.gfid);
     if (ret >= 0 && marked < 0)
         delete_unmarked(op, &victim);
     shard_worker_wake(&op->shard->deleter);
     return ret;
+}
+
+/* A replica that missed the unlink still has the file by gfid, but its name is not found. */
+static bool is_reachable(struct shard_op *op, const gfid_t *gfid)
+{
+    AUTO(inode) inode = inode_get(op->xl->graph->inodes, gfid);
+    const struct getxattr_args in = { .inode = inode, .name = PATH_KEY };
+    struct getxattr_reply out = { 0 };
+    int ret = inode ? shard_call(op, FOP_GETXATTR, &in, &out) : -ENOMEM;
+    const char *text = ret < 0 ? NULL : dict_get_str(out.dict, PATH_KEY);
+    AUTO_FREE char *path = text && text[0] == '/' ? strdup(text + 1) : NULL;
+    struct found at = { .gfid = gfid_root };
+
+    getxattr_reply_fini(&out);
+    for (char *rest = path; rest && ret >= 0;) {
+        AUTO(inode) parent = inode_get(op->xl->graph->inodes, &at.gfid);
+        ret = parent ? find_name(op, parent, strsep(&rest, "/"), &at) : -ENOMEM;
+    }
+    return ret >= 0 && gfid_equal(&at.gfid, gfid);
 }
 
 /* 1: the file is gone. 0: its unlink failed, and the marker was dropped. -EBUSY: it is open. */
@@ -188,7 +246,7 @@ static int marker_check(struct shard_op *op, const char *name, const gfid_t *gfi
     if (shard_is_gone(ret))
         ret = 1;
     else if (ret >= 0)
-        ret = base.nlink > 0 ? marker_remove(op, name) : -EBUSY;
+        ret = base.nlink > 0 && is_reachable(op, gfid) ? marker_remove(op, name) : -EBUSY;
     marker_unlock(op, gfid);
     return ret;
 }

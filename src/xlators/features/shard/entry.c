@@ -80,11 +80,19 @@ static int file_rename(struct shard_op *op, const struct rename_args *in, struct
     return ret;
 }
 
+/* Nothing may fail once the name exists. */
 static int file_link(struct shard_op *op, const struct link_args *in, struct link_reply *out)
 {
-    int ret = shard_forward(op, FOP_LINK, in, out);
+    int is_sharded = shard_op_open(op, in->inode);
+    int ret = is_sharded < 0 && !shard_is_gone(is_sharded) ? is_sharded
+                                                           : shard_forward(op, FOP_LINK, in, out);
 
-    return ret < 0 ? ret : stat_complete(op, &out->stat);
+    if (ret >= 0 && is_sharded != 0 && stat_complete(op, &out->stat) < 0 && is_sharded > 0) {
+        struct iatt cached = shard_stat_cached(op);
+        out->stat.size = cached.size;
+        out->stat.blocks = cached.blocks;
+    }
+    return ret;
 }
 
 static bool makes_file(const struct mknod_args *in)

@@ -104,13 +104,9 @@ static int remove_by_probing(struct shard_op *op, struct removal *removal, uint6
 static int remove_if_ours(struct shard_op *op, const char *name, void *arg)
 {
     struct removal *removal = arg;
-    char expected[SHARD_NAME_SIZE];
-    const char *dot = strchr(name, '.');
-    uint64_t index = dot ? strtoull(dot + 1, NULL, 10) : 0;
+    uint64_t index = shard_block_index(removal->gfid, name);
 
-    shard_block_name(removal->gfid, index, expected);
-    return index >= removal->first && strcmp(name, expected) == 0 ? batch_add(op, removal, index)
-                                                                  : 0;
+    return index >= removal->first ? batch_add(op, removal, index) : 0;
 }
 
 /* A listing omits subvolumes that are down, but only all of them can deny an unused gfid. */

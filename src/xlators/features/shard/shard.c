@@ -2,8 +2,8 @@
 /* features/shard: stores a large file as blocks of a fixed size (spec/disk.md 4). Block 0 is the
  * base file under its own name; block n is /.shard/<gfid>.<n>, and a missing one is a hole.
  * Promises: a file's size is the largest end of any acknowledged write since its last truncate.
- *           Appends of several clients are neither lost nor torn. fsync covers every block that
- *           this client changed. Blocks are deleted only when their file has no name and is open
+ *           Appends of several clients are neither lost nor torn. fsync covers every block,
+ *           whoever changed it. Blocks are deleted only when their file has no name and is open
  *           nowhere. Files created without sharding pass through.
  * Keeps:    per file its attributes, and up to shard-lru-limit resolved blocks in all.
  * Locks:    a file's content lock comes first, then creating, then raising, storing or syncing.
@@ -54,8 +54,11 @@ static int copy_piece(struct shard_op *op, const struct copy_file_range_args *in
     struct writev_args to = { .fd = in->out, .offset = in->out_offset + done };
     struct readv_reply read = { 0 };
     struct writev_reply written = { 0 };
-    int ret = serve_contents(op, FOP_READV, &from, &read);
+    struct call unstamped = call_clone(op->caller);
 
+    unstamped.times = 0;
+    struct shard_op reader = shard_op_of(op->xl, &unstamped);
+    int ret = serve_contents(&reader, FOP_READV, &from, &read);
     to.payload = read.payload;
     if (ret > 0)
         ret = serve_contents(op, FOP_WRITEV, &to, &written);
@@ -222,6 +225,8 @@ static int shard_init(struct xlator *xl)
     shard->deleter = (struct shard_worker){ .xl = xl,
                                             .name = "shard-delete",
                                             .run = shard_delete_marked };
+    shard->protector =
+        (struct shard_worker){ .xl = xl, .name = "shard-protect", .run = shard_protect };
     return 0;
 }
 

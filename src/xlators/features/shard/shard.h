@@ -5,9 +5,9 @@
 #include "core/env.h"
 #include "core/sync.h"
 #include "fop/fop_codec.h"
+#include "fop/shard_names.h"
 #include "graph/fanout.h"
 
-#define SHARD_DIR_NAME ".shard"
 #define SHARD_XATTR_PREFIX "trusted.glusterfs.shard."
 #define SHARD_BLOCK_SIZE_KEY SHARD_XATTR_PREFIX "block-size"
 #define SHARD_FILE_SIZE_KEY SHARD_XATTR_PREFIX "file-size"
@@ -50,7 +50,10 @@ struct shard_file {
     _Atomic bool base_is_dirty, size_is_dirty; /* since the base file's last fsync */
     _Atomic uint64_t synced_size;              /* a size that is known to be on disk */
     int sync_error;                            /* under syncing: not reported yet */
+    _Atomic uint64_t foreign_seen, foreign_synced; /* count changes by other clients */
+    _Atomic uint64_t own_change_ns;                /* wall clock when our latest change began */
     /* Under shard->mutex: */
+    uint32_t writer;        /* uid of the latest change */
     struct iatt stat;       /* as last seen; the size may be out of date in either direction */
     uint64_t raised_at;     /* shard->clock when this client last raised the size */
     int64_t sectors_added;  /* not stored yet */
@@ -96,7 +99,7 @@ struct shard {
     struct shard_blocks lru; /* oldest first */
     int64_t block_count;
     TAILQ_HEAD(, shard_file) queue; /* with attributes to store; holds their inodes */
-    struct shard_worker storer, deleter;
+    struct shard_worker storer, deleter, protector;
 };
 
 static inline bool shard_is_gone(int ret)
@@ -107,6 +110,11 @@ static inline bool shard_is_gone(int ret)
 static inline uint64_t shard_last_index(uint64_t size, uint64_t block_size)
 {
     return size ? (size - 1) / block_size : 0;
+}
+
+static inline uint64_t shard_time_ns(struct iatt_time time)
+{
+    return time.sec < 0 ? 0 : (uint64_t)time.sec * NS_PER_S + time.nsec;
 }
 
 /* A file has fewer than 2^31 blocks: 8 PiB with the smallest ones. */
@@ -164,6 +172,8 @@ void shard_forget(struct xlator *xl, struct inode *inode, void *state) nowait;
 /* Makes the file at least that long. is_locked: the caller holds shard_lock. */
 must_check int shard_size_raise(struct shard_op *op, uint64_t size, bool is_locked);
 must_check int shard_size_set(struct shard_op *op, uint64_t size, uint64_t sectors);
+/* Before a block is changed. */
+void shard_note_begin(struct shard_op *op) nowait;
 /* Records a change of a block. The mtime and the sector count are stored within a second. */
 void shard_note_change(struct shard_op *op, uint64_t index, const struct iatt *pre,
                        const struct iatt *post) nowait;
@@ -172,6 +182,8 @@ bool shard_store_queued(struct shard_op *op);
 
 /* block.c */
 void shard_block_name(const gfid_t *gfid, uint64_t index, char name[SHARD_NAME_SIZE]) nowait;
+/* The index in the name of one of that file's blocks; 0 for any other name. */
+uint64_t shard_block_index(const gfid_t *gfid, const char *name) nowait;
 /* An operation on one block. *fd, a member of args, is the base file's at first. */
 struct shard_request {
     enum fop fop;
@@ -213,6 +225,10 @@ must_check int shard_marker_put(struct shard_op *op, const gfid_t *gfid,
 int shard_drop_name(struct shard_op *op, struct inode *parent, const char *name, enum fop fop,
                     const void *args, void *reply);
 bool shard_delete_marked(struct shard_op *op);
+
+/* protect.c */
+must_check int shard_chmod(struct shard_op *op, struct inode *inode, uint32_t mode);
+bool shard_protect(struct shard_op *op);
 
 /* entry.c */
 int shard_entry(struct shard_op *op, enum fop fop, const void *args, void *reply);

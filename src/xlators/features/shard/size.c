@@ -75,6 +75,7 @@ static int raise_send(struct shard_op *op, uint64_t size, bool is_locked)
     if (ret == -ENOTCONN) { /* it may have arrived: repeat only the part that is idempotent */
         layout = (struct shard_layout){ .size = size };
         ret = raise_once(op, &layout, is_locked);
+        ret = ret == -FOP_OUTDATED ? -ENOTCONN : ret; /* an append must not be repeated */
     }
     if (ret < 0)
         return ret;
@@ -148,6 +149,7 @@ static bool change_record(struct shard_op *op, uint64_t index, const struct iatt
     struct shard_file *file = op->file;
 
     HOLD(&op->shard->mutex);
+    file->writer = op->caller->uid;
     file->sectors_added += (int64_t)(post->blocks - pre->blocks);
     if (index > 0 || file->mtime.sec) {
         struct timespec now = env_wallclock();
@@ -164,6 +166,13 @@ static bool change_record(struct shard_op *op, uint64_t index, const struct iatt
     return true;
 }
 
+void shard_note_begin(struct shard_op *op)
+{
+    struct timespec now = env_wallclock();
+
+    op->file->own_change_ns = (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
+}
+
 void shard_note_change(struct shard_op *op, uint64_t index, const struct iatt *pre,
                        const struct iatt *post)
 {
@@ -171,16 +180,19 @@ void shard_note_change(struct shard_op *op, uint64_t index, const struct iatt *p
         shard_worker_wake(&op->shard->storer);
 }
 
-static struct iatt_time mtime_pending(const struct shard_op *op)
+/* Where root is squashed, the mtime is stored by the user who changed the file. */
+static struct iatt_time mtime_pending(const struct shard_op *op, struct call *ret_writer)
 {
     HOLD(&op->shard->mutex);
+    *ret_writer = (struct call){ .uid = op->file->writer, .gid = op->file->stat.gid };
     return op->file->mtime;
 }
 
 static int mtime_store(const struct shard_op *op)
 {
     struct shard_file *file = op->file;
-    const struct iatt_time mtime = mtime_pending(op);
+    struct call writer;
+    const struct iatt_time mtime = mtime_pending(op, &writer);
     const struct setattr_args in = {
         .inode = file->inode,
         .stat.mtime = mtime,
@@ -190,13 +202,15 @@ static int mtime_store(const struct shard_op *op)
 
     if (!mtime.sec)
         return 0;
+    stamped.caller = &writer;
     stamped.root.times = 0;
     stamped.root.ctime_sec = (uint64_t)mtime.sec;
     stamped.root.ctime_nsec = mtime.nsec;
     int ret = shard_call(&stamped, FOP_SETATTR, &in, NULL);
     HOLD(&op->shard->mutex);
     file->stat.mtime = file->stat.ctime = mtime;
-    if (ret != -ENOTCONN && file->mtime.sec == mtime.sec && file->mtime.nsec == mtime.nsec)
+    if (ret != -ENOTCONN && ret != -FOP_OUTDATED && file->mtime.sec == mtime.sec &&
+        file->mtime.nsec == mtime.nsec)
         file->mtime = (struct iatt_time){ 0 };
     return ret;
 }

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* FSYNC reaches every block that this client has changed, and the base file with its size. */
+/* FSYNC reaches every block that this client has changed, and the base file with its size. If
+ * another client may have changed the file since, it reaches all blocks. */
 #include <errno.h>
 #include <stdlib.h>
 
 #include "xlators/features/shard/shard.h"
 
 enum {
-    SYNCS_PARALLEL = 32
+    SYNCS_PARALLEL = 32,
+    PROBES_MAX = 16384, /* for a longer file, which may be mostly holes, /.shard is listed */
 };
 
 struct block_sync {
@@ -87,6 +89,89 @@ int shard_write_back(struct shard_op *op)
     return ret;
 }
 
+struct sweep {
+    struct shard_op *op;
+    struct fgroup group;
+    _Atomic int error;
+};
+
+struct sweep_job {
+    struct sweep *sweep;
+    uint64_t index;
+};
+
+static void sweep_block(void *arg)
+{
+    AUTO_FREE struct sweep_job *job = arg;
+    struct call call = call_clone(job->sweep->op->caller);
+    struct shard_op op = shard_op_of(job->sweep->op->xl, &call);
+    struct fsync_args args = { .datasync = 1 };
+    struct fsync_reply out = { 0 };
+    const struct shard_request request = {
+        .fop = FOP_FSYNC, .index = job->index, .args = &args, .fd = &args.fd, .reply = &out
+    };
+
+    op.file = job->sweep->op->file;
+    int ret = shard_block_call(&op, &request);
+    fsync_reply_fini(&out);
+    if (ret < 0 && ret != -ENOENT)
+        job->sweep->error = ret;
+}
+
+static int sweep_add(struct sweep *sweep, uint64_t index)
+{
+    struct sweep_job *job = malloc(sizeof(*job));
+
+    if (!job)
+        return -ENOMEM;
+    *job = (struct sweep_job){ sweep, index };
+    if (fgroup_start(&sweep->group, "shard-sync", sweep_block, job) < 0)
+        sweep_block(job);
+    return sweep->error;
+}
+
+static int sweep_listed(struct shard_op *op, const char *name, void *sweep)
+{
+    uint64_t index = shard_block_index(&op->file->inode->gfid, name);
+
+    return index ? sweep_add(sweep, index) : 0;
+}
+
+static int sync_all_blocks(struct shard_op *op, uint64_t last)
+{
+    struct sweep sweep = { .op = op };
+    struct inode *dir;
+    int ret = last == 0 ? -ENOENT : shard_dir_get(op, SHARD_BLOCKS, false, &dir);
+
+    if (ret < 0)
+        return ret == -ENOENT ? 0 : ret;
+    fgroup_init(&sweep.group, SYNCS_PARALLEL);
+    if (last > PROBES_MAX)
+        ret = shard_dir_each(op, dir, sweep_listed, &sweep);
+    for (uint64_t index = 1; last <= PROBES_MAX && index <= last && ret == 0; index++)
+        ret = sweep_add(&sweep, index);
+    fgroup_wait(&sweep.group, NULL, NULL);
+    fgroup_fini(&sweep.group);
+    return ret < 0 ? ret : sweep.error;
+}
+
+/* Without file->syncing, which the eviction of a block takes. */
+static int sync_foreign(struct shard_op *op)
+{
+    struct shard_file *file = op->file;
+    struct iatt stat;
+    int ret = shard_stat_fetch(op, file->inode, &stat);
+    uint64_t seen = file->foreign_seen;
+
+    if (ret < 0 || seen == file->foreign_synced)
+        return ret;
+    file->base_is_dirty = true;
+    ret = sync_all_blocks(op, shard_last_index(stat.size, file->block_size));
+    if (ret == 0)
+        file->foreign_synced = seen;
+    return ret;
+}
+
 static int sync_base(struct shard_op *op, const struct fsync_args *in, struct fsync_reply *out,
                      bool has_synced_blocks)
 {
@@ -109,8 +194,10 @@ int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_r
 
     if (!in->datasync)
         shard_store_attributes(op);
+    int ret = sync_foreign(op);
     FLOCK(&file->syncing);
-    int ret = sync_blocks(op);
+    if (ret >= 0)
+        ret = sync_blocks(op);
     if (ret >= 0)
         ret = sync_base(op, in, out, ret > 0);
     if (file->sync_error)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* TRUNCATE and FTRUNCATE. Data is cut before the size: an interrupted truncate leaves zeros in the
- * part that was to go, never old data past the end that a later extension would bring back. */
+ * part that was to go, never old data past the end that a later extension would bring back.
+ * Where several blocks are involved, both steps are synced, so a power cut has the same effect. */
 #include <errno.h>
 #include <fcntl.h>
 
@@ -15,6 +16,7 @@ static int base_truncate(struct shard_op *op, enum fop fop, const void *args, ui
     memcpy(&copy, args, fop_info[fop].args_size);
     *(fop == FOP_TRUNCATE ? &copy.truncate.offset
                           : &copy.ftruncate.offset) = MIN(size, op->file->block_size);
+    shard_note_begin(op);
     int ret = shard_forward(op, fop, &copy, reply);
     if (ret >= 0)
         shard_note_change(op, 0, fop_reply_prestat(fop, reply), fop_reply_poststat(fop, reply));
@@ -38,6 +40,13 @@ static int block_truncate(struct shard_op *op, uint64_t index, uint64_t size)
     return ret == -ENOENT ? 0 : ret;
 }
 
+static int size_sync(struct shard_op *op)
+{
+    AUTO(fd) fd = fd_anonymous(op->file->inode);
+
+    return fd ? shard_call(op, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, NULL) : -ENOMEM;
+}
+
 static int shrink(struct shard_op *op, uint64_t old_size, uint64_t size, const struct iatt *base)
 {
     struct shard_file *file = op->file;
@@ -47,11 +56,14 @@ static int shrink(struct shard_op *op, uint64_t old_size, uint64_t size, const s
 
     if (ret == 0 && last > 0)
         ret = block_truncate(op, last, size - last * file->block_size);
+    if (ret >= 0 && last > 0 && size < old_size)
+        ret = shard_write_back(op);
     if (ret < 0)
         return ret;
     shard_blocks_forget(op->shard, file, last + 1);
     uint64_t sectors = shard_stat_cached(op).blocks;
-    return shard_size_set(op, size, last == 0 ? base->blocks : sectors - MIN(sectors, freed));
+    ret = shard_size_set(op, size, last == 0 ? base->blocks : sectors - MIN(sectors, freed));
+    return ret < 0 || old_size <= MAX(size, file->block_size) ? ret : size_sync(op);
 }
 
 static int truncate_locked(struct shard_op *op, enum fop fop, const void *args, uint64_t size,

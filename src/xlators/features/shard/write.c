@@ -135,7 +135,10 @@ static int size_cover(struct shard_op *op, const struct change *change)
         ret = shard_stat_fetch(op, op->file->inode, &stat);
     if (ret == 0 && end > stat.size)
         ret = shard_size_raise(op, end, change->appends);
-    return ret < 0 || !change->is_sync ? ret : shard_sync_size(op, change->fd, end);
+    if (ret < 0 || !change->is_sync)
+        return ret;
+    ret = shard_sync_size(op, change->fd, end);
+    return ret == -FOP_OUTDATED && change->appends ? -ENOTCONN : ret; /* it is done */
 }
 
 /* Blocks past the one that holds the end of the file would never be deleted. */

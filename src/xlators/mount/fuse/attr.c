@@ -356,10 +356,11 @@ static int32_t setattr_read(const struct fuse_setattr_in *in, struct iatt *stat)
     stat->atime = (struct iatt_time){ .sec = (int64_t)in->atime, .nsec = in->atimensec };
     stat->mtime = (struct iatt_time){ .sec = (int64_t)in->mtime, .nsec = in->mtimensec };
     stat->ctime = (struct iatt_time){ .sec = (int64_t)in->ctime, .nsec = in->ctimensec };
+    struct iatt_time now = time_now();
     if (in->valid & FATTR_ATIME_NOW)
-        stat->atime = time_now();
+        stat->atime = now;
     if (in->valid & FATTR_MTIME_NOW)
-        stat->mtime = time_now();
+        stat->mtime = now;
     return valid;
 }
 

@@ -14,6 +14,7 @@
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/compound.h"
 #include "xlators/protocol/server/cache_grant.h"
+#include "xlators/protocol/server/internal_work.h"
 #include "xlators/protocol/server/lease_grant.h"
 #include "xlators/protocol/server/session.h"
 
@@ -413,6 +414,9 @@ static bool serving_init(struct serving *serving, struct rpc_request *req, int *
     *ret_result = resolve(serving);
     if (*ret_result == 0)
         *ret_result = rights_renew(serving, req);
+    if (*ret_result == 0 && is_squashed && req->cred.uid == 0 &&
+        internal_work_keeps_shards(serving->op, &serving->args))
+        serving->call.uid = serving->call.gid = 0;
     if (*ret_result == 0 && !is_squashed)
         groups_manage(serving);
     return true;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "xlators/protocol/server/auth.h"
+#include "xlators/protocol/server/internal_work.h"
 
 static struct sessions *sessions_of(const struct session *session)
 {
@@ -141,6 +142,7 @@ bool session_call(struct session *session, const struct rpc_request *req, struct
     memcpy(call->owner.data, cred->lk_owner, cred->lk_owner_bytes);
     if ((server->root_squash || server->all_squash) && !session->client->trusted)
         call->pid &= INT32_MAX; /* an internal caller's lets in whoever he says that he is */
+    internal_work_identify(call);
     bool squashed = is_squashed(server, session, call);
     if (squashed)
         squash(server, call);

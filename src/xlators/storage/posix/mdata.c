@@ -331,7 +331,8 @@ static bool stamp_locked(struct node *node, const struct stamp *stamp)
         (stamp->only_raises ? raise_to : change_to)(&node->mdata.ctime, stamp->now);
     if (stamp->times & TIMES_MTIME)
         (stamp->only_raises ? raise_to : change_to)(&node->mdata.mtime, stamp->now);
-    if (stamp->times & TIMES_ATIME)
+    /* Each replica's root was created by itself, at another time. */
+    if ((stamp->times & TIMES_ATIME) || (is_first && gfid_is_root(&node->inode->gfid)))
         raise_to(&node->mdata.atime, stamp->now);
     return is_first || memcmp(&was, &node->mdata, sizeof(was)) != 0;
 }
@@ -355,7 +356,9 @@ static void node_stamp(struct posix *posix, struct node *node, const struct stam
 void mdata_touch(struct posix *posix, struct node *node, const struct call *call,
                  const struct dict *xdata, uint32_t times)
 {
-    struct stamp stamp = stamp_of(posix, call, xdata, call->times & TIMES_OWN, times);
+    /* A read that is part of a copy may come with the stamp of the write. */
+    uint32_t said = call->times & (times == TIMES_ATIME ? TIMES_ATIME : TIMES_OWN);
+    struct stamp stamp = stamp_of(posix, call, xdata, said, times);
     node_stamp(posix, node, &stamp);
 }
 

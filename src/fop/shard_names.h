@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The two directories of features/shard (spec/disk.md 4), which bricks know too. */
+#pragma once
+
+#define SHARD_DIR_NAME ".shard"
+#define SHARD_DIR_GFID "be318638-e8a0-4c6d-977d-7a937aa84806"
+#define SHARD_MARKERS_NAME ".remove_me"
+#define SHARD_MARKERS_GFID "77dd5a45-dbf5-4592-b31b-b440382302e9"
+
+enum {
+    SHARD_DIR_MODE = 0711, /* GlusterFS clients look blocks up as the user */
+    SHARD_BLOCK_MODE = 0600,
+};
