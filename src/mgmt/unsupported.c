@@ -25,7 +25,7 @@ int unsupported_check(const struct volume *volume, char *error, size_t size)
             continue;
         snprintf(error, size,
                  "this version cannot serve %s (%s). The brick is unchanged. To go back, stop "
-                 "glusterd and install glusterfs-server and glusterfs-client",
+                 "glusterd and install glusterfs-server, glusterfs-client and libgfapi0",
                  rows[i].description, rows[i].key);
         return -EOPNOTSUPP;
     }

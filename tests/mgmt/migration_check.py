@@ -1,7 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """gluster-migration-check on a GlusterFS server, and glusterd's refusal of an unsafe volume."""
+import glob
 import os
+import pathlib
+import re
+import shutil
 import sys
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
@@ -28,6 +32,20 @@ def story(test):
         create(pool, "images", "replica 3", "features.shard", "on", "features.trash", "Off")
         test.equal(server.run([CHECK], ok=None).status, 0, "a sharded replica 3")
         test.equal(test.run([CHECK, server.dir], ok=None).status, 2, "a wrong directory fails")
+    with test.step("losses that need no action are noted", limit=300):
+        server.gluster("volume", "set", "all", "cluster.brick-multiplex", "on")
+        harness.write_text(server.work + "/hooks/1/start/post/S30samba-start.sh", "")
+        text = server.run([CHECK]).text
+        for word in "brick-multiplex", "hook scripts", "file locks":
+            test.check(word in text, f"{word} in\n{text}")
+    with test.step("bricks that only GlusterFS mounts are found", limit=300):
+        # As a restore leaves them; making one needs thin LVM.
+        copy = shutil.copytree(server.work, test.scratch + "/restored")
+        brick = pathlib.Path(glob.glob(copy + "/vols/images/bricks/*")[0])
+        brick.write_text(re.sub("(?m)^path=.*", "path=/run/gluster/snaps/0a1b/brick1/b",
+                                brick.read_text()))
+        test.check("volume images: bricks of a restored or cloned snapshot"
+                   in test.run([CHECK, copy], ok=(1,)).text, "the finding")
     with test.step("unsupported ones are listed", limit=300):
         create(pool, "coded", "disperse 3")
         brick, = create(pool, "cloud", "distribute 1", "features.cloudsync", "enable")
@@ -36,7 +54,8 @@ def story(test):
             "  volume cloud: files kept in another store (features.cloudsync=enable)",
             "  volume coded: mounting and healing of dispersed volumes (disperse_count=3)",
         ], "each finding names its volume")
-        test.check("install glusterfs-server" in text, "the way back is given")
+        test.check("install glusterfs-server" in text and "libgfapi0" in text,
+                   "the way back is given")
     with test.step("an unsafe volume does not start", limit=300):
         server.kill()
         server.start("ours")

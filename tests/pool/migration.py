@@ -57,11 +57,23 @@ def await_healed(test, server, volume, writer):
     pools.eventually(test, is_healed, f"all bricks have all files after the move of {server.name}")
 
 
+def drop_unknown_lines(server):
+    """The commands of the guide's way back."""
+    with open(os.path.join(os.path.dirname(__file__), "../../docs/guide/pools.md"),
+              encoding="utf-8") as guide:
+        any_version, only_11 = re.findall(r"(?m)^ *(sed -i .*)", guide.read())
+    version = server.run([cluster.program("genuine", "gluster"), "--version"]).text
+    for command in [any_version] + [only_11] * ("glusterfs 11" in version):
+        server.run(["sh", "-c", command])
+
+
 def move_all(test, pool, kind, volume, writer):
     for server in pool.servers:
         server.kill()
         shutil.rmtree(server.run_dir + "/gluster")      # as a reboot does
         os.mkdir(server.run_dir + "/gluster")
+        if kind == "genuine":
+            drop_unknown_lines(server)
         server.start(kind)
         if kind == "genuine" and server is pool[0]:     # it waits for a peer of its own kind
             server.gluster("volume", "start", "v", "force")
@@ -69,6 +81,8 @@ def move_all(test, pool, kind, volume, writer):
         if server is not pool[-1]:
             ours = server if kind == "ours" else pool[-1]
             pools.refused(ours, "volume set v user.refused 1", "GlusterFS runs on")
+            test.check("runs GlusterFS" in ours.gluster("volume", "heal", "v", "progress"),
+                       "heal progress does not call their bricks disconnected")
 
 
 def await_glusterfs_pool(test, pool):
@@ -85,9 +99,12 @@ def there_and_back(test, pool):
         writing = threads.submit(writer.run)
         try:
             move_all(test, pool, "ours", volume, writer)
-            pool[1].gluster("volume", "set", "v", "user.second", "mortar")
+            pool[1].gluster("volume", "set", "v", "user.second", "mortar", "nfs.disable", "on")
             pool[2].gluster("volume", "create", "w", "replica", "3",
                             *(brick.name for brick in pool.new_bricks(3)), "force")
+            guest = pool.add_server("ours")     # a detach adds a line to each info file
+            pool.probe(pool.servers.pop())
+            pool[0].gluster("peer", "detach", guest.name)
             pools.await_whole(pool.servers)
             move_all(test, pool, "genuine", volume, writer)
         finally:
