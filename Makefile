@@ -19,10 +19,13 @@ $(BUILD)/build.ninja:
 deps-%:
 	./scripts/install-packages $*
 
-# Debian packages of Mortar, in $(BUILD)/deb.
+# Debian packages of Mortar, in $(BUILD)/deb. apt removes GlusterFS before they can refuse to replace
+# it, so this ends with their check.
 deb: deps-deb
-	$(MAKE) build
+	$(MAKE) $(BUILD)/build.ninja
 	packaging/debian/make-packages $(BUILD)
+	@if [ -d /var/lib/glusterd/vols ] && ! scripts/gluster-migration-check; then \
+	    echo "The packages are built, but do not install them on this server yet." >&2; exit 1; fi
 
 demo: deps-demo
 	$(MAKE) $(BUILD)/build.ninja

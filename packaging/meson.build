@@ -2,8 +2,13 @@
 # For the prefix /usr/local, meson's default is outside the prefix.
 state_dir = get_option('localstatedir') == '/var/local' ? 'var' : get_option('localstatedir')
 subdir('groups')
+subdir('hooks')
 install_data('glusterd.vol', install_dir: get_option('sysconfdir') / 'glusterfs')
-install_data('glusterd.service', install_dir: get_option('prefix') / 'lib/systemd/system')
+foreach unit : ['glusterd.service', 'gluster-bricks.service']
+    configure_file(input: unit, output: unit,
+        configuration: { 'SBINDIR': get_option('prefix') / get_option('sbindir') },
+        install: true, install_dir: get_option('prefix') / 'lib/systemd/system')
+endforeach
 # Named as GlusterFS's: with both files in place logrotate would refuse every log.
 install_data('glusterfs-common.logrotate', rename: 'glusterfs-common',
     install_dir: get_option('sysconfdir') / 'logrotate.d')

@@ -140,6 +140,9 @@ def install_build(test, system):
     test.run([MAKE, harness.build_dir()], limit=1400)
     packages = glob.glob(harness.build_dir() + "/deb/*.deb")
     test.equal(len(packages), len(OURS + LIBRARY), "packages")
+    said = test.run(["lintian", "--allow-root", "--fail-on", "error,warning", *packages], limit=600,
+                    ok=None)
+    test.equal(said.status, 0, "lintian: " + said.text)
     for package in packages:
         shutil.copy(package, system.path("tmp"))
     if system.has("glusterfs-server"):
@@ -212,9 +215,9 @@ def judge_upgrade(test, system):
                "glusterd is a new one")
     with open(profile, encoding="ascii") as lines:
         test.equal(lines.read(), PROFILE, "a profile that was changed")
-    system.run("pkill", "-x", "glusterfsd")
+    system.run("gluster-daemons", "restart")
     test.check(harness.wait_for(lambda: list(bricks().values()) == [False] * len(served),
-                                BACK_LIMIT_S)[0], "who ends them has the new program")
+                                BACK_LIMIT_S)[0], "restarted bricks run the new program")
 
 
 def judge_service(test, system):
@@ -261,4 +264,5 @@ def story(test):
         judge_removal(test, system)
 
 
-harness.main(story, __doc__)
+if __name__ == "__main__":
+    harness.main(story, __doc__)

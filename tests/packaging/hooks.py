@@ -1,0 +1,118 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""The hook scripts for Samba and CTDB, and gluster-daemons."""
+import os
+import pathlib
+import re
+import shutil
+import sys
+
+ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+sys.path.insert(0, ROOT + "/tests/lib")
+import cluster
+import harness
+
+SMB_CONF = """[global]
+   workgroup = OURS
+[gluster-manual]
+   path = /
+   comment = available = by hand
+"""
+
+
+def eventually(test, is_true, what):
+    test.require(harness.wait_for(is_true, cluster.LIMIT_S)[0], what)
+
+
+def install(test, server):
+    """Gives the server an /etc of its own, and returns its path."""
+    etc, work = test.fresh_dir("etc"), test.fresh_dir("work")
+    os.mkdir(etc + "/samba")
+    os.mkdir(etc + "/default")
+    shutil.copy("/etc/hosts", etc)
+    harness.write_text(etc + "/samba/smb.conf", SMB_CONF)
+    harness.write_text(etc + "/fstab", "# no line end")
+    harness.write_text(etc + "/default/glusterd", f"CTDB_VOLUME=lock\nCTDB_MOUNT={server.dir}/m\n")
+    server.run(["mount", "-t", "overlay", "etc", "-o",
+                f"lowerdir=/etc,upperdir={etc},workdir={work}", "/etc"])
+    table = pathlib.Path(ROOT, "packaging/hooks/meson.build").read_text()
+    for name, events in re.findall(r"'(\w+)': \[(.*)\]", table):
+        for event in re.findall(r"'(.*?)'", events):
+            os.symlink(os.path.realpath(f"{ROOT}/packaging/hooks/{name}"),
+                       f"{server.work}/hooks/1/{event}/S30mortar-{name}")
+    return pathlib.Path(f"/proc/{server.holder.pid}/root/etc")
+
+
+def share_follows_the_volume(test, pool, etc):
+    server, config = pool[0], etc / "samba/smb.conf"
+
+    def parameter(name):
+        argv = ["testparm", "-s", "--section-name=gluster-v", "--parameter-name=" + name]
+        return server.run(argv, ok=None).text.splitlines()[-1]
+
+    def after(command, available):
+        server.gluster("volume", *command.split())
+        eventually(test, lambda: f"\n   available = {available}\n" in config.read_text(), command)
+        test.equal(parameter("available").lower(), available, "what Samba reads")
+
+    pool.create("manual")
+    pool.create("v")
+    after("set v user.smb enable", "yes")
+    test.check(config.read_text().startswith(SMB_CONF), "other shares are unchanged")
+    test.equal(parameter("vfs objects"), "glusterfs", "the share's module")
+    config.write_text(config.read_text() + "   valid users = alice\n")
+    for command, available in (("stop v", "no"), ("start v", "yes"), ("set v user.cifs off", "no"),
+                               ("reset v user.cifs", "yes"), ("reset v user.smb", "no")):
+        after(command, available)
+    test.equal(parameter("valid users"), "alice", "a setting made by hand")
+    test.equal(config.read_text().count("[gluster-"), 2, "shares")
+
+
+def lock_volume_is_mounted_while_it_runs(test, pool, etc):
+    target = pool[0].dir + "/m"
+    pool.create("lock")
+    eventually(test, lambda: harness.is_mount_point(target), "it is mounted")
+    test.equal(pool[0].run(["findmnt", "--fstab", "-no", "SOURCE", target]).text,
+               "localhost:/lock\n", "its line in fstab")
+    pool[0].gluster("volume", "stop", "lock")
+    test.check(not harness.is_mount_point(target), "it is unmounted")
+    test.equal((etc / "fstab").read_text(), "# no line end\n", "fstab")
+
+
+def daemons_can_be_restarted_and_stopped(test, pool, _):
+    server, sbin = pool[0], test.fresh_dir("sbin")
+    script = shutil.copy(ROOT + "/scripts/gluster-daemons", sbin)
+    os.symlink(cluster.program("ours", "gluster"), sbin + "/gluster")
+
+    def listed():
+        rows = map(str.split, server.run([script, "list"]).text.splitlines())
+        return {row[2]: int(row[0]) for row in rows if len(row) == 3}
+
+    pool.create("r", "replica 2", {"nfs.disable": "off"})
+    mount = pool.mount("r", on=server)
+    before = listed()
+    test.equal(set(before.values()), set(server.pids()) - {server.glusterd.pid, mount.pid},
+               "it lists all but glusterd and mounts")
+    test.check({"shd/r", "gluster/nfs"} < set(before), f"the daemons are among {before}")
+    server.run([script, "stop"], ok=(1,))
+    server.run([script, "restart"])
+    eventually(test, lambda: listed().keys() == before.keys(), "all are back")
+    test.check(set(listed().values()).isdisjoint(before.values()), "each is a new process")
+    mount.umount()
+    server.gluster("volume", "start", "r", "force")
+    server.glusterd.stop()
+    server.run([script, "restart"], ok=(1,))
+    server.run([script, "stop"])
+    test.equal(server.pids(), [], "processes left")
+
+
+def story(test):
+    pool = cluster.Cluster(test, servers=1)
+    etc = install(test, pool[0])
+    for case in (share_follows_the_volume, lock_volume_is_mounted_while_it_runs,
+                 daemons_can_be_restarted_and_stopped):
+        with test.step(case.__name__, limit=600):
+            case(test, pool, etc)
+
+
+harness.main(story, __doc__)

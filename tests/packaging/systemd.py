@@ -1,0 +1,207 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""The packages' units under systemd, in a container that is one server of a replica 3.
+
+An upgrade leaves the bricks running. A shutdown ends them while the network is up and before their
+disk is unmounted, so a GlusterFS client does not wait for its ping timeout."""
+import contextlib
+import glob
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import threading
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster
+import deb
+import harness
+
+LIMIT_S = 180
+ADDRESS = cluster.NETWORK + "3"
+UNITS = {
+    # Only these, not whatever else this host has enabled.
+    "test.target": "[Unit]\nRequires=basic.target\nWants=glusterd.service test-network.service\n",
+    # Ordered as ifupdown's unit is. It records what still runs when the link goes down.
+    "test-network.service": f"""[Unit]
+        Wants=network.target
+        Before=network.target network-online.target
+        [Service]
+        Type=oneshot
+        RemainAfterExit=yes
+        ExecStart=ip address add {ADDRESS}/24 dev host0
+        ExecStart=ip link set host0 up
+        ExecStop=sh -c 'pgrep -a ^gluster >/disk/running; ip link set host0 down'
+        """,
+    "srv.mount": "[Mount]\nWhat=/disk/srv\nWhere=/srv\nOptions=bind\n",
+}
+
+
+@contextlib.contextmanager
+def own_cgroups():
+    """Yields shell commands that enter new cgroups, which systemd-nspawn may then fill."""
+    with open("/proc/self/mounts", encoding="utf-8") as mounts:
+        roots = [fields[1] for fields in map(str.split, mounts)
+                 if fields[1].startswith("/sys/fs/cgroup")
+                 and (fields[2] == "cgroup2" or "name=systemd" in fields[3])]
+    name = "mortar-test-" + os.urandom(4).hex()
+    for root in roots:
+        os.mkdir(f"{root}/{name}")
+    try:
+        yield "".join(f"echo $$ >{root}/{name}/cgroup.procs; " for root in roots)
+    finally:
+        for root in roots:
+            for path, _, _ in os.walk(f"{root}/{name}", topdown=False):
+                harness.wait_for(lambda: not harness.errno_of(os.rmdir, path), 10)
+
+
+class Container:
+    def __init__(self, test, system, enter):
+        self.test, self.system, self.enter = test, system, enter
+        self.disk, self.console = test.fresh_dir("disk"), test.scratch + "/console"
+        self.process = self.init = None
+        os.mkdir(self.disk + "/srv")
+        for name, text in UNITS.items():
+            harness.write_text(system.path("etc/systemd/system/" + name), text)
+        wanted = system.path("etc/systemd/system/local-fs.target.requires")
+        os.makedirs(wanted, exist_ok=True)
+        os.symlink("../srv.mount", wanted + "/srv.mount")
+        harness.write_text(system.path("etc/fstab"), "")
+        shutil.copy("/etc/hosts", system.path("etc/hosts"))
+
+    def boot(self):
+        def find_init():
+            pids = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
+            self.init = next(iter(pids.read_text().split()), None)
+            return self.init and "test.target" in self.run(
+                "systemctl", "list-units", "--state=active", "test.target", ok=None).split()
+
+        with open(self.console, "wb") as console:
+            self.process = subprocess.Popen(
+                ["sh", "-ec", self.enter + 'exec "$@"', "sh", "systemd-nspawn", "--boot",
+                 "--directory=" + self.system.root, "--machine=s3", "--register=no", "--keep-unit",
+                 "--network-bridge=eth0", "--resolv-conf=off", "--link-journal=no",
+                 "--console=read-only", f"--bind={self.disk}:/disk", "--",
+                 "--unit=test.target", "--show-status=true"],
+                stdin=subprocess.DEVNULL, stdout=console, stderr=console)
+        self.test.require(harness.wait_for(lambda: self.process.poll() or find_init(), LIMIT_S)[0]
+                          and self.process.poll() is None, "it boots\n" + self.said())
+
+    def said(self):
+        return pathlib.Path(self.console).read_text(errors="replace")
+
+    def run(self, *argv, ok=(0,)):
+        return self.test.run(["nsenter", "-t", self.init, "-a", "env", "-i", "LC_ALL=C",
+                              "PATH=/usr/sbin:/usr/bin:/sbin:/bin", *argv], LIMIT_S, ok).text
+
+    def daemons(self):
+        return self.run("gluster-daemons", "list").split()
+
+    def power_off(self):
+        self.run("systemctl", "--no-block", "start", "poweroff.target", ok=None)
+        self.process.wait(LIMIT_S)
+
+
+class Writer(threading.Thread):
+    def __init__(self, path):
+        super().__init__(daemon=True)
+        self.path, self.must_stop, self.count, self.longest_s = path, False, 0, 0
+
+    def run(self):
+        with open(self.path, "wb", buffering=0) as file:
+            while not self.must_stop:
+                began = time.monotonic()
+                file.write(b"x")
+                os.fsync(file.fileno())
+                self.longest_s = max(self.longest_s, time.monotonic() - began)
+                self.count += 1
+                time.sleep(0.05)
+
+
+def await_brick(test, pool):
+    test.require(harness.wait_for(
+        lambda: pool[0].try_gluster("volume", "heal", "v", "info").text.count(": Connected") == 3,
+        LIMIT_S)[0], "all three bricks serve")
+
+
+def upgrade_leaves_bricks_running(test, pool, server):
+    before = server.daemons()
+    text = server.run("sh", "-c", "dpkg -i /var/tmp/mortar-client_*.deb /var/tmp/mortar-server_*")
+    test.equal(server.daemons(), [word.replace("current", "outdated") for word in before],
+               "the same processes")
+    test.check("gluster-daemons restart" in text, "the installation says so\n" + text)
+    server.run("gluster-daemons", "restart")
+    test.require(harness.wait_for(lambda: server.daemons()[1::3] == ["current"] * 2, LIMIT_S)[0],
+                 "the brick and the heal daemon run the new program")
+    await_brick(test, pool)
+    test.check("unset environment" not in server.run("journalctl", "-u", "glusterd").lower(),
+               "the unit's variables are set")
+    test.check("rpc-statd.service" in server.run("systemctl", "show", "-p", "Wants", "glusterd"),
+               "rpc.statd starts with glusterd")
+
+
+def shutdown_ends_bricks_first(test, pool, server):
+    writer = Writer(pool.mount("v", "genuine").dir + "/f")
+    writer.start()
+    copy = server.disk + "/srv/brick/f"
+    test.require(harness.wait_for(lambda: os.path.exists(copy) and os.path.getsize(copy),
+                                  LIMIT_S)[0], "the client writes to the container's brick")
+    server.power_off()
+    count = writer.count
+    test.check(harness.wait_for(lambda: writer.count > count + 1, LIMIT_S)[0], "writes go on")
+    writer.must_stop = True
+    writer.join()
+    print(f"  the longest write took {writer.longest_s:.2f} s", flush=True)
+    test.timed(writer.longest_s < 10, "the client does not wait for its ping timeout")
+    test.equal(pathlib.Path(server.disk, "running").read_text(), "", "what outlived the network")
+    test.check("Unmounted" in server.said() and "Failed unmounting" not in server.said(),
+               "the disk is unmounted\n" + server.said())
+
+
+def boot_starts_bricks(test, pool, server):
+    server.boot()
+    await_brick(test, pool)
+
+
+def removal_ends_every_daemon(test, _, server):
+    server.run("dpkg", "--remove", "--force-depends", "mortar-server")
+    test.equal(server.run("pgrep", "-a", "^gluster", ok=None), "", "processes left")
+    server.power_off()
+
+
+def install(test):
+    system = deb.System(test)
+    test.run([deb.MAKE, harness.build_dir()], limit=1400)
+    for package in glob.glob(harness.build_dir() + "/deb/*.deb"):
+        shutil.copy(package, system.path("var/tmp"))
+    system.run("sh", "-c", " ".join(deb.APT) + " install /var/tmp/mortar-*.deb")
+    system.run("service", "glusterd", "stop")
+    for name in "proc", "sys", "run", "tmp", "dev":
+        test.run(["umount", "-l", system.path(name)])
+    return system
+
+
+def story(test):
+    if not shutil.which("systemd-nspawn"):
+        test.skip("no systemd-nspawn")
+        return
+    with own_cgroups() as enter:
+        with test.step("a pool with one server in a container", limit=1500):
+            pool = cluster.Cluster(test, servers=2)
+            server = Container(test, install(test), enter)
+            server.boot()
+            pool[0].gluster("peer", "probe", "s3")
+            pool[0].gluster("volume", "create", "v", "replica", "3",
+                            *(brick.name for brick in pool.new_bricks(2)), "s3:/srv/brick", "force")
+            pool[0].gluster("volume", "start", "v")
+        if test.failed:
+            return
+        for case in (upgrade_leaves_bricks_running, shutdown_ends_bricks_first, boot_starts_bricks,
+                     removal_ends_every_daemon):
+            with test.step(case.__name__, limit=900):
+                case(test, pool, server)
+
+
+harness.main(story, __doc__)
