@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* volume heal: its forms, and how the answer to each is shown (docs/spec/cli.md 10). */
+/* volume heal: its forms, and how the answer to each is shown. */
 #include <string.h>
 
 #include "cli/names.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The answers to volume heal (docs/spec/cli.md 10). */
+/* The answers to volume heal. */
 #include <string.h>
 #include <time.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The answers to `volume rebalance` and `volume remove-brick` (docs/spec/cli.md 8.2, 8.4). */
+/* The answers to `volume rebalance` and `volume remove-brick`. */
 #include <stdio.h>
 #include <string.h>
 

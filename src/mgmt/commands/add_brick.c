@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* `volume add-brick` of whole subvolumes (docs/spec/cli.md 8.1). */
+/* `volume add-brick` of whole subvolumes. */
 #include <string.h>
 
 #include "mgmt/commands/brick_list.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* volume-heal (docs/spec/cli.md 10). Listings and split-brain resolutions come from this server's
+/* volume-heal. Listings and split-brain resolutions come from this server's
  * heal daemon, which reaches every brick. Crawls and their figures concern all daemons. */
 #include <errno.h>
 #include <string.h>

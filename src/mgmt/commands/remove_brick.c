@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* `volume remove-brick` of whole subvolumes (docs/spec/cli.md 8.2). */
+/* `volume remove-brick` of whole subvolumes. */
 #include <errno.h>
 #include <string.h>
 
