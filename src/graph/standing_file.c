@@ -231,29 +231,42 @@ static int is_changelog_set(int root)
     return 0;
 }
 
+/* Its standing as a brick with contents. Stamp 0 says that it is certainly incomplete. */
+static int suspect_of(int root, struct standing *ret_standing)
+{
+    struct standing standing = { 0 };
+    bool is_copy = false;
+    int has_names = names_search(root, ".", is_of_volume);
+    int ret = has_names < 0 ? has_names : file_read(root, &standing, &is_copy);
+
+    if (ret < 0 && ret != -ENOENT && ret != -EBADMSG)
+        return ret;
+    if (standing.state == STANDING_FILLED) {
+        standing.stamp = has_names ? MAX(standing.stamp, 1) : 0;
+        standing.is_intact = has_names && ret == 0;
+    } else if (standing.state == STANDING_FILLING) {
+        standing.stamp = 0;
+    }
+    standing.is_intact &= !is_copy;
+    standing.state = STANDING_SUSPECT;
+    *ret_standing = standing;
+    return 0;
+}
+
 /* A brick that is blank starts to fill at once. The heal daemon prepares any other. */
 int standing_enlist(int root)
 {
-    struct standing standing;
-    int is_used = has_contents(root);
+    struct standing standing = { .state = STANDING_FILLING };
+    int ret = has_contents(root);
 
-    if (is_used == 0)
-        is_used = is_changelog_set(root);
-    int ret = is_used < 0 ? is_used : standing_load(root, &standing);
+    if (ret == 0)
+        ret = is_changelog_set(root);
+    if (ret >= 0)
+        ret = ret ? suspect_of(root, &standing) : root_demote(root);
     if (ret == 0)
         ret = folders_make(root);
-    if (ret == 0 && !is_used)
-        ret = root_demote(root);
-    if (ret < 0)
-        return ret;
-    if (!is_used)
-        standing = (struct standing){ .state = STANDING_FILLING };
-    else if (standing.state == STANDING_FILLED && names_search(root, ".", is_of_volume) > 0)
-        standing.stamp = MAX(standing.stamp, 1);
-    else /* stamp 0: it is certainly incomplete */
-        standing.stamp = standing.state == STANDING_SUSPECT ? standing.stamp : 0;
-    standing.state = is_used ? STANDING_SUSPECT : STANDING_FILLING;
-    ret = standing_store(root, &standing);
+    if (ret == 0)
+        ret = standing_store(root, &standing);
     return ret < 0 ? ret : folder_sync(root, STORE);
 }
 
@@ -275,7 +288,8 @@ int standing_check(int root)
     bool is_copy = false;
     int ret = file_read(root, &standing, &is_copy);
 
-    if (ret == -EBADMSG || (ret == 0 && standing.state == STANDING_SUSPECT))
+    if (ret == -EBADMSG ||
+        (ret == 0 && standing.state == STANDING_SUSPECT && !(standing.is_intact && is_copy)))
         return 0;
     if (ret < 0 && ret != -ENOENT)
         return ret;

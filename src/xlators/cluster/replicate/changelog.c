@@ -281,16 +281,23 @@ static int lock_and_mark(struct burst *burst, struct early_write *early, struct 
     return ret;
 }
 
-static replica_set agreeing_size(const struct burst *burst, replica_set set)
+/* A brick that does not tell its size is left out. */
+static int narrow(const struct burst *burst, const struct marks *marks, replica_set *set)
 {
-    AUTO(fd) fd = fd_anonymous(burst->inode);
-    const struct fstat_args in = { .fd = fd };
-    AUTO(fanout) fan = fd ? replica_fanout(&burst->view, set, FOP_FSTAT, &in) : NULL;
     uint64_t size[REPLICAS_MAX] = { 0 };
 
-    for_each_replica(i, replica_succeeded(fan))
-        size[i] = fan->leg[i].reply.fstat.stat.size;
-    return marks_agreeing_size(replica_succeeded(fan), size) | (set & ~replica_succeeded(fan));
+    if (burst->kind == MARK_DATA && replica_count(*set) > 1) {
+        AUTO(fd) fd = fd_anonymous(burst->inode);
+        const struct fstat_args in = { .fd = fd };
+        AUTO(fanout) fan = fd ? replica_fanout(&burst->view, *set, FOP_FSTAT, &in) : NULL;
+        if (!replica_succeeded(fan))
+            return replica_error(fan, *set);
+        *set = replica_succeeded(fan);
+        for_each_replica(i, *set)
+            size[i] = fan->leg[i].reply.fstat.stat.size;
+    }
+    *set = marks_narrow(marks, burst->kind, *set, size);
+    return 0;
 }
 
 /* An earlier burst did not finish, so the sources may differ. Readers have been using the preferred
@@ -300,9 +307,10 @@ static int adopt_dirty(struct burst *burst, const struct marks *marks)
     const replica_set sources = burst->sources & burst->active;
     replica_set preferred = marks_preferred(burst->rep, marks, burst->kind, sources);
 
+    int ret = narrow(burst, marks, &preferred);
+    if (ret < 0)
+        return ret;
     burst->changes++;
-    if (burst->kind == MARK_DATA && replica_count(preferred) > 1)
-        preferred = agreeing_size(burst, preferred);
     /* Also those that are blamed already: that burst may have told less than a quorum. */
     const replica_set storing = burst->kind == MARK_DATA ? burst->rep->data_bricks
                                                          : burst->rep->all;

@@ -106,7 +106,7 @@ static int thin_arbiter_accuse(const struct heal *heal, const struct heal_marks 
 }
 
 /* Marks the sinks that a copy would leave looking like sources if it were interrupted: one that is
- * about to be extended with zeros, or to lose its file capabilities to a write. */
+ * about to get the right size with the wrong contents, or to lose its capabilities to a write. */
 static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
 {
     struct heal_marks shorter = { 0 }, stripped = { 0 };
@@ -119,13 +119,15 @@ static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
                                         heal_stat(heal, sink)->size < heal_stat(heal, source)->size;
         stripped.pending[source][sink] = has_capability;
     }
-    if (heal_is_clean(&shorter) && heal_is_clean(&stripped))
+    if (heal_is_clean(&shorter) && heal_is_clean(&stripped) && !data->outranked)
         return 0;
-    const replica_set losers[MARK_KINDS] = { heal_accused(&shorter, heal->present),
+    const replica_set losers[MARK_KINDS] = { heal_accused(&shorter, heal->present) |
+                                                 data->outranked,
                                              heal_accused(&stripped, heal->present) };
     struct thin_arbiter arbiter = { 0 };
     int ret = heal_demote(heal, losers);
-    if (ret == 0 && heal->rep->thin_arbiter_brick)
+    if (ret == 0 && heal->rep->thin_arbiter_brick &&
+        !(heal_is_clean(&shorter) && heal_is_clean(&stripped)))
         ret = thin_arbiter_accuse(heal, &shorter, &stripped, &arbiter);
     if (ret == 0)
         ret = heal_mark(heal, (const struct heal_marks *[]){ &shorter, &stripped, NULL });

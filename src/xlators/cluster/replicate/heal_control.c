@@ -76,8 +76,10 @@ static void entry_classify(struct crawl *crawl, struct heal *heal, int inspected
 static int listing_add_standing(struct listing *listing, struct heal *root, int ret)
 {
     const unsigned brick = listing->crawl.brick;
-    json_t *report = heal_fill_report(root, brick);
 
+    if (root->rep->unfilled) /* this daemon may not be the one that changes them */
+        standings_refresh(root->rep);
+    json_t *report = heal_fill_report(root, brick);
     if (!report)
         return ret;
     json_object_set_new(listing->answer, "unfilled", report);

@@ -55,21 +55,37 @@ static int fill_advance(struct fill *fill, unsigned brick, enum standing_state s
 
 /* --- suspect to filling ----------------------------------------------------------------------- */
 
-/* Unless the filled bricks are a majority of the data bricks, or an administrator has chosen them,
- * its own marks must show that nothing on it is needed. */
+/* Unless an administrator has chosen the filled bricks, the marks must show that nothing on the
+ * suspect is needed. An intact one also gets its vote back if no filled data brick is left. */
+static int suspect_check(struct fill *fill, unsigned brick)
+{
+    const bool is_complete = fill->standings.view.members == fill->rep->all;
+
+    if (fill->has_quorum && (fill->rep->dispensable & REPLICA(brick)))
+        return 0;
+    if (!fill->has_quorum && !is_complete)
+        return -ENOTCONN;
+    if (!(fill->filled & fill->rep->data_bricks))
+        return is_complete && fill->standings.of[brick].stamp > 0 ? -EBUSY : -ENOTCONN;
+    return suspect_check_dispensable(fill->healer, &fill->standings, brick);
+}
+
 static void suspect_prepare(struct fill *fill, unsigned brick)
 {
     struct healer *healer = fill->healer;
     const char *name = healer->xl->children[brick]->name;
-    int ret = fill->filled & fill->rep->data_bricks ? 0 : -ENOTCONN;
 
     if (fill->standings.of[brick].state != STANDING_SUSPECT)
         return;
-    if (ret == 0 && !standings_have_majority(&fill->standings) &&
-        !(fill->has_quorum && (fill->rep->dispensable & REPLICA(brick))))
-        ret = !fill->has_quorum && fill->standings.view.members != fill->rep->all
-                  ? -ENOTCONN
-                  : suspect_check_dispensable(healer, &fill->standings, brick, fill->filled);
+    int ret = suspect_check(fill, brick);
+    if (ret == -EBUSY) {
+        graph_enter(healer->xl->graph);
+        (void)!standings_note_needed(&fill->standings, brick); /* or at the next step */
+        graph_leave(healer->xl->graph);
+        fill_survey(fill);
+        if (!(fill->standings.suspect & REPLICA(brick)))
+            return;
+    }
     if (ret == 0)
         ret = suspect_demote_all(healer, &fill->standings, brick);
     if (ret == 0)
@@ -159,24 +175,6 @@ unsigned heal_fill_step(struct healer *healer)
     return count;
 }
 
-/* Whether a suspect brick blames others, and the filled ones cannot do without it. */
-static bool has_own_changes(struct heal *root, unsigned brick)
-{
-    static const char key[] = "glusterfs.xattrop_index_count";
-    const struct replicate *rep = root->rep;
-    struct replica_view view = replica_view_reachable(root->rep);
-    AUTO(heal) job = NULL;
-    int64_t count = 0;
-
-    view.members &= REPLICA(brick);
-    if (2 * replica_count(root->up & ~rep->unfilled & rep->data_bricks) > rep->count ||
-        (rep->dispensable & REPLICA(brick)) || heal_new_in_view(&view, &gfid_root, &job) < 0)
-        return false;
-    return heal_send(job, REPLICA(brick), FOP_GETXATTR, getxattr, .inode = job->inode,
-                     .name = key) == 0 &&
-           dict_get_int(heal_reply(job, brick)->getxattr.dict, key, &count) == 0 && count > 0;
-}
-
 json_t *heal_fill_report(struct heal *root, unsigned brick)
 {
     static const char key[] = "glusterfs.xattrop_dirty_count";
@@ -194,5 +192,5 @@ json_t *heal_fill_report(struct heal *root, unsigned brick)
                      standing_state_name(is_suspect ? STANDING_SUSPECT : STANDING_FILLING),
                      "missing", (json_int_t)(is_counted ? missing : -1), "has-quorum",
                      (int)replica_is_quorum(rep, replica_connected(rep)), "has-changes",
-                     (int)(is_suspect && has_own_changes(root, brick)));
+                     (int)(is_suspect && (rep->needed & REPLICA(brick))));
 }

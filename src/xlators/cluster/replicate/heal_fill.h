@@ -16,7 +16,10 @@ void standings_tend(struct replicate *rep, struct standings *ret_standings);
 /* Moves a brick on to that state. -ESTALE: somebody else has changed its standing. */
 must_check int standings_advance(struct standings *standings, unsigned brick,
                                  enum standing_state state);
-/* Whether most data bricks of the set are connected and filled, and so have every change. */
+/* A suspect brick has changes that the others lack. If it is intact it gets its vote back, as after
+ * any outage. Otherwise it waits for an administrator. */
+must_check int standings_note_needed(struct standings *standings, unsigned brick);
+/* Whether most data bricks of the set are connected and filled, and so know of every change. */
 bool standings_have_majority(const struct standings *standings) nowait;
 /* Whether no standing says that a filled brick is still filling. */
 bool standings_are_settled(const struct standings *standings) nowait;
@@ -27,9 +30,10 @@ must_check int standings_accept(struct replicate *rep, unsigned brick);
 
 /* --- heal_prepare.c; called from outside the gate --------------------------------------------- */
 
-/* -EBUSY: the suspect brick has changes that one of the filled bricks lacks. */
+/* -EBUSY: the suspect brick blames a filled one, and no majority of filled bricks shows that one of
+ * them is a source. */
 must_check int suspect_check_dispensable(struct healer *healer, const struct standings *standings,
-                                         unsigned brick, replica_set filled);
+                                         unsigned brick);
 /* Erases its blame and demotes every inode on it. */
 must_check int suspect_demote_all(struct healer *healer, const struct standings *standings,
                                   unsigned brick);

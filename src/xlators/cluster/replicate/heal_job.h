@@ -47,6 +47,7 @@ struct heal_marks {
 struct heal_verdict {
     unsigned source;
     replica_set sinks;
+    replica_set outranked;   /* sinks that are sources too, but not preferred ones */
     replica_set equals;      /* of dirty data: as good as the source, which they can outvote */
     struct heal_marks marks; /* on which it rests, and which a finished heal subtracts */
 };

@@ -8,7 +8,8 @@
 struct preparation {
     struct crawl crawl;
     struct replica_view view;
-    replica_set filled;
+    struct replica_view filled;
+    bool has_majority;
 };
 
 static void preparation_init(struct preparation *preparation, struct healer *healer,
@@ -22,24 +23,44 @@ static void preparation_init(struct preparation *preparation, struct healer *hea
     preparation->view.members = REPLICA(brick);
 }
 
-static void entry_check(struct crawl *crawl, struct heal *heal, int inspected)
+/* Each of a majority may have missed a different change. */
+static int filled_check_source(const struct preparation *preparation, const struct heal *suspect,
+                               enum mark_kind kind)
+{
+    const struct replicate *rep = suspect->rep;
+    AUTO(heal) heal = NULL;
+    int ret = heal_new_in_view(&preparation->filled, &suspect->inode->gfid, &heal);
+
+    if (ret == 0)
+        ret = heal_inspect(heal, NULL);
+    if (ret < 0 || !heal->present) /* it has been deleted, or its directory will object */
+        return ret;
+    const replica_set sources = heal->present & (kind == MARK_DATA ? rep->data_bricks : rep->all) &
+                                ~marks_blamed(&heal->changelog, kind) &
+                                ~marks_demoted(&heal->changelog, kind);
+    return sources ? 0 : -EBUSY;
+}
+
+static void entry_check(struct crawl *crawl, struct heal *heal, int ret)
 {
     const struct preparation *preparation = container_of(crawl, struct preparation, crawl);
 
-    if (inspected < 0)
-        crawl->error = inspected;
-    for (unsigned kind = 0; kind < MARK_KINDS; kind++)
-        if (marks_blamed(&heal->changelog, kind) & preparation->filled)
-            crawl->error = -EBUSY;
+    for (unsigned kind = 0; kind < MARK_KINDS && ret == 0; kind++)
+        if (marks_blamed(&heal->changelog, kind) & preparation->filled.members)
+            ret = preparation->has_majority ? filled_check_source(preparation, heal, kind) : -EBUSY;
+    if (ret < 0)
+        crawl->error = ret;
 }
 
 int suspect_check_dispensable(struct healer *healer, const struct standings *standings,
-                              unsigned brick, replica_set filled)
+                              unsigned brick)
 {
     struct preparation preparation;
 
     preparation_init(&preparation, healer, standings, brick);
-    preparation.filled = filled;
+    preparation.filled = standings->view;
+    preparation.filled.members = standings_filled(standings);
+    preparation.has_majority = standings_have_majority(standings);
     preparation.crawl.visit = entry_check;
     return crawl_index(&preparation.crawl);
 }

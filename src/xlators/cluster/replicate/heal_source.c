@@ -126,7 +126,7 @@ static replica_set preferred_of(const struct heal *heal, enum mark_kind type, re
 
     for_each_replica(i, set)
         size[i] = heal_stat(heal, i)->size;
-    return type == MARK_DATA ? marks_agreeing_size(set, size) : set;
+    return marks_narrow(&heal->changelog, type, set, size);
 }
 
 /* Among the preferred sources. Only a tie is left to the time of the last change. */
@@ -178,6 +178,7 @@ int heal_decide(const struct heal *heal, enum mark_kind type, struct heal_verdic
     verdict->source = source;
     verdict->sinks = heal->present & ~good & ~REPLICA(source);
     verdict->equals = type == MARK_DATA ? preferred & verdict->sinks & heal->mortar : 0;
+    verdict->outranked = verdict->sinks & sources & ~preferred;
     verdict->marks = *marks;
     assert(sources & REPLICA(verdict->source));
     return 0;

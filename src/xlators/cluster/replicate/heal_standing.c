@@ -33,6 +33,7 @@ int standings_advance(struct standings *standings, unsigned brick, enum standing
 
     assert(state != STANDING_SUSPECT);
     next.state = state;
+    next.is_intact = next.is_needed = false;
     next.stamp = MAX(next.stamp, standings_floor(standings, brick)) + 1;
     int ret = store(standings, brick, next);
     if (ret < 0)
@@ -42,6 +43,17 @@ int standings_advance(struct standings *standings, unsigned brick, enum standing
     standings->filling &= ~REPLICA(brick);
     standings->filling |= state == STANDING_FILLING ? REPLICA(brick) : 0;
     return 0;
+}
+
+int standings_note_needed(struct standings *standings, unsigned brick)
+{
+    struct standing next = standings->of[brick];
+
+    assert(next.state == STANDING_SUSPECT);
+    if (next.is_intact && !(standings->rolled_back & REPLICA(brick)))
+        return standings_advance(standings, brick, STANDING_FILLED);
+    next.is_needed = true;
+    return standings->of[brick].is_needed ? 0 : store(standings, brick, next);
 }
 
 /* Records on one brick what the others have on their disks. The outcasts get a floor that they
@@ -163,7 +175,7 @@ int standings_accept(struct replicate *rep, unsigned brick)
     if (!(rep->data_bricks & REPLICA(brick)) || own->state == STANDING_FILLING ||
         (is_suspect && own->stamp == 0))
         return -ENODATA;
-    if (is_suspect ? standings_have_majority(&standings) : !outcasts)
+    if (is_suspect ? standings_have_majority(&standings) && !own->is_needed : !outcasts)
         return -EALREADY;
 
     log_warn(rep->xl, 0, "an administrator has accepted %s as complete",

@@ -177,6 +177,17 @@ replica_set marks_agreeing_size(replica_set set, const uint64_t size[REPLICAS_MA
     return best;
 }
 
+replica_set marks_narrow(const struct marks *marks, enum mark_kind kind, replica_set preferred,
+                         const uint64_t size[REPLICAS_MAX])
+{
+    if (kind == MARK_DATA)
+        preferred = marks_agreeing_size(preferred, size);
+    /* Each has lost a different part of what was unsynced, so all must agree on one. */
+    if (kind != MARK_ENTRY && preferred && !(preferred & ~flagged(marks, kind, DIRTY_INTERRUPTED)))
+        return REPLICA(replica_first(preferred));
+    return preferred;
+}
+
 replica_set marks_sources(const struct replicate *rep, const struct marks *marks,
                           enum mark_kind kind)
 {
@@ -187,8 +198,9 @@ replica_set marks_sources(const struct replicate *rep, const struct marks *marks
     if (sources || rep->count < 3 || rep->quorum_type != QUORUM_AUTO)
         return sources;
     /* Blame that cannot have reached a quorum belongs to a change that was never acknowledged. */
+    const replica_set silent = (rep->all & ~marks->known) | rep->unfilled; /* or it has forgotten */
     for_each_replica(i, candidates)
-        if (!replica_is_quorum(rep, accusers_of(marks, i, kind) | (rep->all & ~marks->known)))
+        if (!replica_is_enough(rep, accusers_of(marks, i, kind) | silent))
             sources |= REPLICA(i);
     return sources;
 }

@@ -86,6 +86,7 @@ struct replicate {
     _Atomic uint32_t checked[REPLICAS_MAX]; /* by child: the connection on which it was read */
     _Atomic replica_set usable;             /* read, and not suspect */
     _Atomic replica_set unfilled;           /* have no vote */
+    _Atomic replica_set needed;             /* suspect, and waiting for an administrator */
     _Atomic replica_set dispensable;        /* known to be filling: no quorum needs them */
 
     _Atomic uint64_t bursts_opened, blames, slow_disconnects;
@@ -213,6 +214,9 @@ replica_set marks_sources(const struct replicate *rep, const struct marks *marks
 /* The sources that readers, writers and self-heal all prefer. Never empty if sources is not. */
 replica_set marks_preferred(const struct replicate *rep, const struct marks *marks,
                             enum mark_kind kind, replica_set sources) nowait;
+/* The last step of that choice, for which data needs the sizes of the preferred copies. */
+replica_set marks_narrow(const struct marks *marks, enum mark_kind kind, replica_set preferred,
+                         const uint64_t size[REPLICAS_MAX]) nowait;
 /* Of a set, those with the size that most of it has; the larger size wins a tie. */
 replica_set marks_agreeing_size(replica_set set, const uint64_t size[REPLICAS_MAX]) nowait;
 

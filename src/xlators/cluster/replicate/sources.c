@@ -66,7 +66,7 @@ static replica_set readable_of(const struct replicate *rep, const struct fanout 
 
     for_each_replica(i, set)
         size[i] = stat_of(fan, i)->size;
-    return kind == MARK_DATA ? marks_agreeing_size(set, size) : set;
+    return marks_narrow(marks, kind, set, size);
 }
 
 /* A brick that has missed a rename or an unlink has a link too many until it is healed. */

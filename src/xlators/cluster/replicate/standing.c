@@ -138,6 +138,10 @@ static void apply(struct replicate *rep, const struct standings *standings)
     rep->dispensable = dispensable;
     rep->unfilled = unfilled;
     rep->usable = usable;
+    replica_set needed = 0;
+    for_each_replica(i, standings->suspect)
+        needed |= standings->of[i].is_needed ? REPLICA(i) : 0;
+    rep->needed = needed;
     for_each_replica(i, rep->all) {
         uint32_t connection = members & REPLICA(i) ? standings->view.link[i].connection : 0;
         has_changed |= atomic_exchange(&rep->checked[i], connection) != connection;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* After the host has rebooted, whatever is dirty may have lost unsynced changes. Before the brick
- * serves, such marks get a flag, so that the copies of other bricks are preferred. */
+/* After the host has rebooted or the disk was mounted again, whatever is dirty may have lost unsynced
+ * changes. Before the brick serves, such marks get a flag, so that other copies are preferred. */
 #include <endian.h>
 #include <errno.h>
 #include <string.h>
@@ -10,11 +10,17 @@
 #include "fop/standing.h"
 #include "xlators/features/index/index.h"
 
-#define BOOT_XATTR "trusted.mortar.boot" /* of the index base: the boot of the latest start */
+#define BOOT_XATTR "trusted.mortar.boot" /* of the index base: struct boot of the latest start */
+#define STATX_UNIQUE_MOUNT 0x4000U       /* Linux 6.8; earlier ones give an ID that may be reused */
 
 enum {
     COUNTERS = 3,
     DENTS_BYTES = 4096
+};
+
+struct boot {
+    gfid_t host;
+    uint64_t mount;
 };
 
 /* Adds to the counters, and replaces them by the sums. */
@@ -80,13 +86,16 @@ static int entries_flag(struct xlator *xl)
 void index_note_reboot(struct xlator *xl)
 {
     const struct index *index = xl->state;
-    gfid_t boot, stored;
+    struct boot boot = { 0 }, stored;
+    struct statx statx;
 
     if (!index->watch_dirty || strcmp(index->watch_dirty, "trusted.afr.dirty") != 0 ||
-        boot_id_get(&boot) < 0)
+        boot_id_get(&boot.host) < 0)
         return;
+    if (env_statx(index->base_dir, "", AT_EMPTY_PATH, STATX_UNIQUE_MOUNT, &statx) == 0)
+        boot.mount = statx.stx_mnt_id;
     ssize_t bytes = env_fgetxattr(index->base_dir, BOOT_XATTR, &stored, sizeof(stored));
-    if (bytes == sizeof(stored) && gfid_equal(&stored, &boot))
+    if (bytes == sizeof(stored) && memcmp(&stored, &boot, sizeof(boot)) == 0)
         return;
     int ret = index->kinds[KIND_DIRTY].base_count > 0 ? entries_flag(xl) : 0;
     if (ret < 0)
