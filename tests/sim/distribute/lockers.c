@@ -34,8 +34,9 @@ static void verify(const struct lock_model *model)
 {
     for (unsigned i = 0; i <= LOCKED_BYTES; i++) {
         uint32_t type = request(mounts[1], model->rival, LOCK_TEST, RANGE_WRITE, i);
-        /* A replica that the holder is disconnected from gets an unlock when it reconnects, which
-         * a freeze can delay. A lock must never be missing. */
+        /* A replica that the holder cannot reach keeps the lock until the holder reconnects or has
+         * been silent for 8 s. Others must wait that long: the brick cannot know of the unlock, and
+         * overruling it could give the lock two holders. A lock must never be missing. */
         for (unsigned waited_s = 0; replicas > 1 && model->type[i] == RANGE_UNLOCK &&
                                     type != RANGE_UNLOCK && waited_s < RECONNECT_S;
              waited_s++) {

@@ -129,7 +129,6 @@ static void await_heal(void)
     start_healer();
     for (clean_heals = 0; clean_heals < brick_count() / replicas;)
         env_sleep(100 * NS_PER_MS);
-    links_are_exact = true;
 }
 
 /* Subvolume 0 is the one that is added or removed. */
@@ -176,7 +175,6 @@ static void clients_main(void *unused)
     (void)unused;
     for (unsigned i = 0; i < MOUNTS; i++)
         volume_mount(&mounts[i], "");
-    links_are_exact = replicas == 1;
     set_leaving(!is_removing);
     writers_populate();
     set_leaving(is_removing);

@@ -29,7 +29,6 @@ static struct model {
 } writers[WRITERS];
 
 struct mount mounts[MOUNTS];
-bool links_are_exact;
 
 static void run(struct mount *mount, enum fop op, const void *args)
 {
@@ -83,7 +82,7 @@ static void verify_name(struct mount *mount, const struct name *name)
     if (!file)
         return;
     if (!gfid_equal(&stat.gfid, &file->gfid) || stat.mode != file->mode ||
-        (stat.nlink != file->links && links_are_exact))
+        stat.nlink != file->links)
         wrong("%s: mode %o and %u links, expected %o and %u, or another file", name->text,
               stat.mode, stat.nlink, file->mode, file->links);
     if (S_ISREG(file->mode)) {

@@ -18,6 +18,3 @@ void writers_verify(void);
 void writers_close(void);
 /* The number of names that should exist. */
 unsigned writers_names(void);
-
-/* False while replicas may need healing: one that missed a rename counts the old name too. */
-extern bool links_are_exact;
