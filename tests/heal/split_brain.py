@@ -47,6 +47,8 @@ def it_is_listed_and_left_alone(test, volume):
         test.run(["xmllint", "--noout", "--relaxng", SCHEMA, "-"],
                  input=volume.command("heal", "info", *view, "--xml").encode())
     test.equal(harness.errno_of(read, volume.dir + "/size"), errno.EIO, "reading")
+    test.equal(harness.errno_of(read, volume.dir + "/mode"), errno.EIO, "reading, by its mode")
+    test.equal(os.stat(volume.dir + "/mode").st_mode & 0o777, 0o600, "what both modes allow")
     test.equal(tuple(read(b.dir + "/size") for b in volume.bricks), VERSIONS, "both versions stay")
 
 
@@ -75,6 +77,15 @@ def a_mount_can_inspect_and_resolve(test, volume):
     test.equal(os.getxattr(volume.dir + "/xattr", "replica.split-brain-status"),
                b"data-split-brain:yes    metadata-split-brain:no    Choices:v-client-0,v-client-1",
                "the status")
+    for side in (0, 1, 0):
+        os.setxattr(volume.dir + "/xattr", "replica.split-brain-choice", b"v-client-%d" % side)
+        test.equal(read(volume.dir + "/xattr"), VERSIONS[side], "the chosen version")
+    test.equal(harness.errno_of(write, volume.dir + "/xattr", b"x", 0), errno.EIO, "writing")
+    for name, choice in (("xattr", b"v-client-7"), ("size", b"v-client-0")):
+        test.equal(harness.errno_of(os.setxattr, f"{volume.dir}/{name}",
+                                    "replica.split-brain-choice", choice), errno.EINVAL, name)
+    os.setxattr(volume.dir + "/xattr", "replica.split-brain-choice", b"none")
+    test.equal(harness.errno_of(read, volume.dir + "/xattr"), errno.EIO, "reading without a choice")
     os.setxattr(volume.dir + "/xattr", "replica.split-brain-heal-finalize", b"v-client-1")
     check_winner(test, volume, "xattr", 1)
 
@@ -97,6 +108,26 @@ def a_policy_resolves_it_unattended(test, volume):
         check_winner(test, volume, name, 1)
 
 
+def a_directory_is_inspected_in_every_replica_set(test, pool):
+    volume = healing.Replicas(pool, "d", "2 x replica 2", {"cluster.self-heal-daemon": "off"})
+    os.mkdir(volume.dir + "/d")
+    volume.await_healed()
+    for first in (0, 2):
+        volume.stop()
+        for own, other in ((first, first + 1), (first + 1, first)):
+            os.chmod(volume.bricks[own].dir + "/d", 0o750 + own)
+            os.setxattr(volume.bricks[own].dir + "/d", f"trusted.afr.d-client-{other}",
+                        bytes(7) + b"\1" + bytes(4))
+        volume.command("start")
+        volume.mounts.clear()
+        path = volume.mount("ours") + "/d"
+        test.equal(os.getxattr(path, "replica.split-brain-status").decode(),
+                   "data-split-brain:no    metadata-split-brain:yes    "
+                   f"Choices:d-client-{first},d-client-{first + 1}", "the status")
+        os.setxattr(path, "replica.split-brain-heal-finalize", b"d-client-%d" % first)
+        test.check(b"not under" in os.getxattr(path, "replica.split-brain-status"), "it is resolved")
+
+
 def main(test):
     with test.step("start", limit=120):
         volume = healing.Replicas(cluster.Cluster(test, servers=1), "v", "replica 2")
@@ -105,6 +136,8 @@ def main(test):
                  a_policy_resolves_it_unattended):
         with test.step(case.__name__, limit=300):
             case(test, volume)
+    with test.step("distributed", limit=300):
+        a_directory_is_inspected_in_every_replica_set(test, volume.pool)
 
 
 harness.main(main, __doc__)

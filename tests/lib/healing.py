@@ -55,14 +55,23 @@ def snapshot(brick, with_data=True):
     return {(path[len(brick.dir):], describe(path, with_data)) for path in paths_in(brick.dir)}
 
 
+def standing_of(brick):
+    """From the brick's disk (docs/spec/mortar-replication.md)."""
+    with contextlib.suppress(FileNotFoundError):
+        return ("filled", "filling", "suspect")[read(brick.dir + "/.glusterfs/mortar/standing")[23]]
+    return "filled"
+
+
 def unfinished(brick):
-    """What is in the brick's indexes, parked or being purged, and its root if that is marked."""
+    """What is in the brick's indexes, parked or being purged, its root if that is marked, and its
+    standing if it has no vote."""
     folders = [".glusterfs/indices/xattrop", ".glusterfs/indices/dirty", ".glusterfs/landfill"]
     folders += [name for name in os.listdir(brick.dir) if name.startswith(".glusterfs-anonymous")]
     found = [f"{folder}/{name}" for folder in folders if os.path.isdir(f"{brick.dir}/{folder}")
              for name in os.listdir(f"{brick.dir}/{folder}") if len(name) == 36]
     marks = xattrs_of(brick.dir, "trusted.afr.")
-    return found + [key for key, value in marks.items() if any(value)]
+    return (found + [key for key, value in marks.items() if any(value)]
+            + [state for state in [standing_of(brick)] if state != "filled"])
 
 
 class Replicas:
