@@ -302,6 +302,35 @@ static void a_missed_rename_does_not_show_in_the_link_count(void)
     expect(stat.nlink == 1);
 }
 
+static void mark_root(replica_set accusers, replica_set accused, int32_t count)
+{
+    struct replicate *rep = replicas_translator(&mine)->state;
+    struct replica_view view = replica_view_internal(rep, 0);
+    AUTO(inode) root = inode_get(mine.graph->inodes, &gfid_root);
+    struct mark_delta delta = { 0 };
+    struct marks marks;
+
+    for_each_replica(i, accused) {
+        delta.pending[i][MARK_DATA] = delta.pending[i][MARK_METADATA] = count;
+        delta.pending[i][MARK_ENTRY] = 1;
+    }
+    must(marks_add(&view, accusers, root, &delta, &marks), "mark");
+}
+
+/* What an earlier release leaves when one replica becomes three and the old brick is away. */
+static void empty_bricks_without_standings_do_not_empty_the_full_one(void)
+{
+    const replica_set added = REPLICA(second) | REPLICA(third);
+    AUTO(inode) root = inode_get(mine.graph->inodes, &gfid_root);
+    struct replica_view view = replica_view_internal(replicas_translator(&mine)->state, 0);
+
+    fanout_free(replica_fanout(&view, added, FOP_UNLINK,
+                               &(struct unlink_args){ .parent = root, .name = "file" }));
+    mark_root(REPLICA(odd), added, 1);
+    mark_root(added, REPLICA(odd), 0);
+    expect_after_heal(OLD);
+}
+
 /* --- locks ------------------------------------------------------------------------------------ */
 
 static int lock(struct xlator *xl, struct mount *mount, struct fd *fd, uint32_t cmd, uint32_t type)
@@ -396,6 +425,7 @@ static const struct rule {
     RULE(fsync_outranks_a_copy_that_is_away, THREE),
     RULE(fsync_outranks_a_copy_that_has_returned, THREE),
     RULE(a_missed_rename_does_not_show_in_the_link_count, THREE),
+    RULE(empty_bricks_without_standings_do_not_empty_the_full_one, 1 << REPLICA_3),
     RULE(a_refused_upgrade_keeps_the_read_lock, THREE),
     RULE(a_downgrade_reaches_a_brick_that_was_away, THREE),
     RULE(a_lost_lock_is_fenced_on_a_brick_that_never_had_it, THREE),

@@ -188,6 +188,25 @@ replica_set marks_narrow(const struct marks *marks, enum mark_kind kind, replica
     return preferred;
 }
 
+/* GlusterFS and earlier releases fill new bricks without standings. The old brick then is alone in
+ * blaming all others for the whole inode, and that counts although it is no quorum. A directory's
+ * data counter asks for all its names, and is cleared with its entry counter. */
+static bool has_sole_holder(const struct replicate *rep, const struct marks *marks,
+                            enum mark_kind kind)
+{
+    const enum mark_kind companion = kind == MARK_DATA ? MARK_METADATA : MARK_DATA;
+
+    for_each_replica(i, marks->known) {
+        replica_set lacking = 0;
+        for_each_replica(j, rep->all)
+            if (accusers_of(marks, j, kind) == REPLICA(i) && marks->pending[i][j][companion])
+                lacking |= REPLICA(j);
+        if ((lacking | REPLICA(i)) == rep->all)
+            return true;
+    }
+    return false;
+}
+
 replica_set marks_sources(const struct replicate *rep, const struct marks *marks,
                           enum mark_kind kind)
 {
@@ -195,7 +214,8 @@ replica_set marks_sources(const struct replicate *rep, const struct marks *marks
                              ~marks_demoted(marks, kind);
     replica_set sources = candidates & ~marks_blamed(marks, kind);
 
-    if (sources || rep->count < 3 || rep->quorum_type != QUORUM_AUTO)
+    if (sources || rep->count < 3 || rep->quorum_type != QUORUM_AUTO ||
+        has_sole_holder(rep, marks, kind))
         return sources;
     /* Blame that cannot have reached a quorum belongs to a change that was never acknowledged. */
     const replica_set silent = (rep->all & ~marks->known) | rep->unfilled; /* or it has forgotten */
