@@ -39,7 +39,8 @@ libxml2 = dependency('libxml-2.0')
 libedit = dependency('libedit')
 libmicrohttpd = dependency('libmicrohttpd')
 # Static where possible, so that the packages install on a Debian 12 without backports.
-libraft = declare_dependency(dependencies: [dependency('raft', version: '>=0.22', static: true),
+# Only the tested release: later ones change who frees the entries of an event.
+libraft = declare_dependency(dependencies: [dependency('raft', version: '==0.22.1', static: true),
     dependency('libuv'), dependency('liblz4')])
 libuv = dependency('libuv')
 libibverbs = dependency('libibverbs', required: get_option('rdma'))
