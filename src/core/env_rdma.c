@@ -56,13 +56,26 @@ static int pin_error(void)
 
 /* --- the host --------------------------------------------------------------------------------- */
 
+/* The protocol is written for InfiniBand's rules, which RoCE shares and iWARP does not. */
+static bool is_iwarp(const struct ibv_device *device)
+{
+    return device->transport_type == IBV_TRANSPORT_IWARP;
+}
+
 static void check_job(void *arg)
 {
     int *ret = arg, count = 0;
     struct ibv_device **devices = ibv_get_device_list(&count);
+    int iwarp_count = 0;
 
+    for (int i = 0; devices && i < count; i++)
+        iwarp_count += is_iwarp(devices[i]);
     if (devices)
         ibv_free_device_list(devices);
+    if (iwarp_count > 0 && iwarp_count == count) {
+        *ret = -EMEDIUMTYPE;
+        return;
+    }
     struct rdma_event_channel *events = devices && count ? rdma_create_event_channel() : NULL;
     *ret = events ? 0 : errno == EMFILE ? -EMFILE : -ENODEV;
     if (events)
@@ -137,6 +150,8 @@ int env_rdma_create_queues(struct env_rdma *rdma, unsigned sends, unsigned recei
 {
     struct ibv_context *device = rdma->id->verbs;
 
+    if (is_iwarp(device->device)) /* the host has other devices too */
+        return -EMEDIUMTYPE;
     if (!(rdma->pd = ibv_alloc_pd(device)) || !(rdma->channel = ibv_create_comp_channel(device)))
         return last_error();
     rdma->cq = ibv_create_cq(device, (int)(sends + receives), NULL, rdma->channel, 0);

@@ -7,6 +7,7 @@
  *
  * Each connection has its own protection domain, so a key is valid on one connection only.
  * Errors: -EPROTONOSUPPORT: built without rdma-core; -ENODEV: the host has no usable device;
+ * -EMEDIUMTYPE: the device is iWARP;
  * -ENETUNREACH: none of them has the address or a route to it; -ENOMEM: memory cannot be pinned. */
 #pragma once
 

@@ -26,6 +26,8 @@ void rpc_rdma_explain(int ret, char why[RPC_RDMA_WHY_SIZE])
         text = "this build has no RDMA support";
     else if (ret == -ENODEV)
         text = "this host has no usable RDMA device";
+    else if (ret == -EMEDIUMTYPE)
+        text = "the RDMA device is iWARP, which is not supported";
     else if (ret == -ENETUNREACH)
         text = "the address is not on the network of an RDMA device";
     else if (ret == -EKEYREJECTED)
@@ -57,7 +59,8 @@ static int refused(uint32_t status, char why[RPC_RDMA_WHY_SIZE])
 static int failed(int ret, char why[RPC_RDMA_WHY_SIZE])
 {
     rpc_rdma_explain(ret, why);
-    return ret == -ENODEV || ret == -ENETUNREACH || ret == -ENOMEM || ret == -EKEYREJECTED
+    return ret == -ENODEV || ret == -EMEDIUMTYPE || ret == -ENETUNREACH || ret == -ENOMEM ||
+                   ret == -EKEYREJECTED
                ? -EPROTONOSUPPORT
                : ret;
 }

@@ -25,6 +25,7 @@ static enum rdma_status status_of(int ret)
     case -EPROTONOSUPPORT:
         return RDMA_NOT_BUILT;
     case -ENODEV:
+    case -EMEDIUMTYPE:
         return RDMA_NO_DEVICE;
     case -ENOMEM:
         return RDMA_NO_MEMORY;

@@ -20,8 +20,8 @@ import machine
 KERNEL = "linux-image-[0-9]*[0-9]-amd64_*.deb"
 # In the order of their dependencies.
 MODULES = """virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci virtio_blk
-    crc32c_generic crc16 mbcache jbd2 ext4 fuse dummy configfs ib_core ib_uverbs iw_cm ib_cm rdma_cm
-    rdma_ucm udp_tunnel ip6_udp_tunnel crc32_generic rdma_rxe""".split()
+    crc32c_generic crc16 mbcache jbd2 ext4 fuse dummy veth configfs ib_core ib_uverbs iw_cm ib_cm
+    rdma_cm rdma_ucm udp_tunnel ip6_udp_tunnel crc32_generic rdma_rxe""".split()
 PROVIDER = "/usr/lib/x86_64-linux-gnu/libibverbs/librxe-rdmav*.so"
 FILES = {"/etc/libibverbs.d/rxe.driver": "driver rxe\n", "/etc/hosts": "127.0.0.1 localhost\n"}
 MTU = 4096                      # of the RDMA device

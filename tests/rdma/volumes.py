@@ -41,6 +41,14 @@ PLAIN_CLIENT = f"""volume client
  option remote-subvolume posix
 end-volume
 """
+FAR_SERVER = SERVER.replace(".posix", ".locks").replace("es posix", "es locks").replace(
+    "volume server", """volume locks
+ type features/locks
+ subvolumes posix
+end-volume
+volume server""")
+NEAR_CLIENT = PLAIN_CLIENT.replace(HOST, "10.79.0.1").replace("posix", "locks").replace(
+    "ib-verbs", "tcp\n option prefer-rdma on")
 PLAIN_BRICK = f"glusterfsd -f /server.vol -l {LOGS}/plain.log -p /run/plain.pid"
 PLAIN_MOUNT = "glusterfs -f /client.vol -p /run/client.pid /mnt"
 
@@ -187,9 +195,28 @@ def tls_stays_on_tcp(test, host):
     unmount(host)
 
 
+def a_lock_survives_when_rdma_gets_no_answer(test, host):
+    """The brick is in a network namespace that RDMA packets reach, but that has no device."""
+    inside = "nsenter -t $holder -n"
+    host.run("unshare -n sleep 100000 & holder=$!; sleep 1; "
+             "/bin/ip link add v0 type veth peer name v1 netns $holder && "
+             "ip address add 10.79.0.2/24 dev v0 && ip link set v0 up && "
+             f"{inside} sh -c 'ip address add 10.79.0.1/24 dev v1 && ip link set v1 up' && "
+             "rdma link add rxe1 type rxe netdev v0")
+    brick = f"{inside} {PLAIN_BRICK.replace('/server.vol', '/far.vol')}"
+    restart_plain_brick(host, brick)
+    host.run(f"glusterfs -f /near.vol -l {LOGS}/near.log -p /run/client.pid /mnt")
+    test.check("timed out" in host.run(f"grep 'instead of RDMA' {LOGS}/near.log"), "a timeout")
+    host.run("exec 8>/mnt/locked && /bin/flock 8")
+    restart_plain_brick(host, brick + " 8>&-")
+    test.equal(host.attempt("echo x >&8 && ! /bin/flock -n /mnt/locked true")[0], 0,
+               "the holder can write, and has its lock")
+    host.run("exec 8>&-; kill $holder $(cat /run/plain.pid); rdma link delete rxe1")
+
+
 CASES = [the_volume_and_the_mount_choose_the_transport, libgfapi_prefers_rdma, access_rules_apply,
          a_brick_is_killed_under_load, a_replica_is_killed_under_load_and_healed,
-         a_low_memlock_limit_is_named, tls_stays_on_tcp]
+         a_low_memlock_limit_is_named, tls_stays_on_tcp, a_lock_survives_when_rdma_gets_no_answer]
 
 
 def certificate(test):
@@ -206,8 +233,10 @@ def story(test):
         return
     helper = os.path.join(harness.build_dir(), "scripts", "mount.glusterfs")
     files = {"/server.vol": SERVER, "/client.vol": PLAIN_CLIENT, **certificate(test),
+             "/far.vol": FAR_SERVER, "/near.vol": NEAR_CLIENT,
              "/bin/mount.glusterfs": test.run(["cat", helper]).text}
-    with roce.Host(test, ["fio", "setpriv", roce.program("rdma-gfapi")], files) as host:
+    programs = ["fio", "setpriv", "ip", "flock", roce.program("rdma-gfapi")]
+    with roce.Host(test, programs, files) as host:
         host.run("dd if=/dev/urandom of=/tmp/data bs=1M count=4 && glusterd")
         for name, transport in VOLUMES.items():
             create(host, name, transport)

@@ -8,6 +8,10 @@
 #include "rpc/rdma_stream.h"
 #include "xlators/protocol/client/same_host.h"
 
+/* A restarted brick waits 8 s for its clients to reclaim their locks. */
+#define LOCK_HOLDER_WAIT_NS (2 * NS_PER_S)
+#define RETRY_AFTER_TIMEOUT_NS (600 * NS_PER_S)
+
 int remote_rdma_check(struct remote *remote)
 {
     char why[RPC_RDMA_WHY_SIZE];
@@ -42,10 +46,15 @@ static void try_rdma(struct remote *remote, const struct remote_target *target,
                      const struct rpc_peer_programs *programs, uint64_t until_ns)
 {
     char why[RPC_RDMA_WHY_SIZE] = "the previous handshake over RDMA failed";
-    int ret = remote->skips_rdma
-                  ? -EIO
-                  : rpc_rdma_switch(remote->rpc, programs, target->bind, until_ns, why);
+    const uint64_t now_ns = env_now_ns();
+    int ret = -EIO;
 
+    if (remote_locks_count(remote) > 0)
+        until_ns = MIN(until_ns, now_ns + LOCK_HOLDER_WAIT_NS);
+    if (!remote->skips_rdma && now_ns >= remote->rdma_retry_ns)
+        ret = rpc_rdma_switch(remote->rpc, programs, target->bind, until_ns, why);
+    if (ret == -ETIMEDOUT)
+        remote->rdma_retry_ns = env_now_ns() + RETRY_AFTER_TIMEOUT_NS;
     remote->is_rdma = ret == 0;
     if (ret < 0 && ret != -ECANCELED && ret != remote->rdma_failure)
         log_warn(remote->xl, 0, "using TCP instead of RDMA for brick %s at %s: %s",

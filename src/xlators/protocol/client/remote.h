@@ -120,6 +120,7 @@ struct remote {
     _Atomic bool uses_locks;
     _Atomic bool is_same_host;        /* connected by a unix socket, with a lease channel */
     _Atomic bool is_rdma;
+    uint64_t rdma_retry_ns;           /* after a timeout, none tries it before. The connector's */
     bool skips_rdma;                  /* the next connection does not try it. The connector's */
     int rdma_failure;                 /* the latest that was logged. Likewise */
     _Atomic bool is_watched_closely;
