@@ -146,7 +146,7 @@ bool pool_log_propose(struct pool_log *log, const gfid_t *epoch, const char *tex
     } else if (leader) {
         engine_send(log, leader, json_pack("{s:s, s:s}", "type", "propose", "text", text));
     } else if (log->file.state.term == 1) { /* a new epoch has no leader to wait for */
-        log->skew_ms += 2 * LOG_ELECTION_MS;
+        log->skew_ms += 2 * (uint64_t)log->election_ms;
         engine_timeout(log);
     }
     status_publish(log);

@@ -17,6 +17,10 @@ enum {
     /* Longer than an election, so that a server with a working disk wins it. */
     PAUSE_MS = 2 * LOG_ELECTION_MS,
     SNAPSHOT_RETRY_MS = 5000,
+    ELECTION_SYNCS = 3, /* a peer may sync twice between two messages */
+    ELECTION_MAX_MS = 12000,
+    SYNC_MEMORY_S = 30,
+    PEER_SYNC_MEMORY_S = 15,
 };
 
 raft_time engine_now(const struct pool_log *log)
@@ -49,10 +53,47 @@ static bool is_only_voter(const struct log_group *group)
     return group->self != 0;
 }
 
+/* --- slow disks ------------------------------------------------------------------------------- */
+
+static uint64_t sync_ms(const struct log_sync *sync)
+{
+    return env_now_ns() < sync->until_ns ? sync->ms : 0;
+}
+
+static void sync_note(struct log_sync *sync, uint64_t ms, unsigned memory_s)
+{
+    if (ms >= sync_ms(sync))
+        *sync = (struct log_sync){ ms, env_now_ns() + memory_s * NS_PER_S };
+}
+
+/* A server hears nothing while it writes, so that time does not count toward its timeouts. */
+static void write_ended(struct pool_log *log, uint64_t began_ns)
+{
+    const uint64_t ms = env_now_ns() / NS_PER_MS - began_ns / NS_PER_MS;
+
+    log->skew_ms -= ms;
+    sync_note(&log->own_sync, ms, SYNC_MEMORY_S);
+}
+
+static void election_timeout_update(struct pool_log *log)
+{
+    const uint64_t slowest_ms = MAX(sync_ms(&log->own_sync), sync_ms(&log->peer_sync));
+    const unsigned ms = (unsigned)MIN(MAX(ELECTION_SYNCS * slowest_ms, (uint64_t)LOG_ELECTION_MS),
+                                      (uint64_t)ELECTION_MAX_MS);
+
+    if (ms != log->election_ms)
+        raft_set_election_timeout(&log->raft, ms);
+    log->election_ms = ms;
+}
+
 /* --- sending ---------------------------------------------------------------------------------- */
 
 void engine_send(struct pool_log *log, unsigned server, json_t *message)
 {
+    const uint64_t own_ms = sync_ms(&log->own_sync);
+
+    if (ELECTION_SYNCS * own_ms > LOG_ELECTION_MS)
+        json_object_set_new(message, "sync-ms", json_integer((json_int_t)own_ms));
     if (json_object_set_new(message, "epoch", uuid_to_json(&log->group.epoch)) == 0)
         log->machine.send(server, message, log->machine.arg);
     json_decref(message);
@@ -132,7 +173,9 @@ static int update_persist(struct pool_log *log, const struct raft_update *update
     } else {
         return 0;
     }
+    const uint64_t began_ns = env_now_ns();
     int ret = log_file_append(&log->file, record);
+    write_ended(log, began_ns);
     if (ret == 0)
         log->error = 0;
     return ret;
@@ -143,6 +186,7 @@ static int step(struct pool_log *log, struct raft_event event, const json_t *off
     struct raft_update update;
 
     do {
+        election_timeout_update(log);
         event.time = engine_now(log);
         int status = raft_step(&log->raft, &event, &update);
         if (status != 0)
@@ -150,6 +194,7 @@ static int step(struct pool_log *log, struct raft_event event, const json_t *off
         int ret = update_persist(log, &update, offered);
         if (ret < 0)
             return engine_fail(log, ret);
+        election_timeout_update(log);
         for (unsigned i = 0; i < update.messages.n; i++)
             message_send(log, &update.messages.batch[i]);
         event = (struct raft_event){ .type = RAFT_PERSISTED_ENTRIES,
@@ -188,7 +233,9 @@ static int file_compact(struct pool_log *log)
     next.base_term = log_term_at(&next, log->applied);
     next.entries = log_entries_slice(next.entries, log->applied - next.base, UINT64_MAX);
     next.base = log->applied;
+    const uint64_t began_ns = env_now_ns();
     int ret = log_file_rewrite(&log->file, &next, snapshot);
+    write_ended(log, began_ns);
     if (ret == 0)
         log->error = 0;
     return ret;
@@ -264,7 +311,8 @@ static int instance_init(struct pool_log *log)
     log->is_running = true;
     env_random(&seed, sizeof(seed));
     raft_seed(&log->raft, seed);
-    raft_set_election_timeout(&log->raft, LOG_ELECTION_MS);
+    log->election_ms = 0;
+    election_timeout_update(log);
     raft_set_heartbeat_timeout(&log->raft, LOG_HEARTBEAT_MS);
     raft_set_install_snapshot_timeout(&log->raft, SNAPSHOT_RETRY_MS);
     raft_set_max_inflight_entries(&log->raft, LOG_MESSAGE_ENTRIES_MAX);
@@ -419,6 +467,9 @@ void engine_receive(struct pool_log *log, unsigned sender, const json_t *json)
 
     if (log_message_decode(json, &message) < 0)
         return;
+    const json_int_t peer_ms = json_integer_value(json_object_get(json, "sync-ms"));
+    if (peer_ms > 0)
+        sync_note(&log->peer_sync, (uint64_t)MIN(peer_ms, ELECTION_MAX_MS), PEER_SYNC_MEMORY_S);
     message.server_id = sender;
     if (message.type == RAFT_REQUEST_VOTE)
         message.request_vote.candidate_id = sender;

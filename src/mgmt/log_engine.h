@@ -23,7 +23,11 @@ struct pool_log {
     struct raft raft;
     bool is_running;    /* raft is initialised */
     uint64_t resume_ns; /* when to start it again after a failure */
-    uint64_t skew_ms;   /* added to libraft's clock, to bring an election forward */
+    uint64_t skew_ms;   /* added to libraft's clock: forward for an election, back for a sync */
+    unsigned election_ms;
+    struct log_sync {
+        uint64_t ms, until_ns;
+    } own_sync, peer_sync; /* the slowest of late */
 
     struct fgroup ticker;
     pthread_mutex_t mutex; /* protects the rest */
