@@ -535,6 +535,18 @@ static void volume_stop(void *arg)
         graph_stop(volume->graph);
 }
 
+/* Translators may keep the root until their fini, which must not run while others are in use. */
+static uint64_t inodes_in_use(struct graph *graph)
+{
+    struct inode *root = inode_find(graph->inodes, &gfid_root);
+    uint64_t others = inode_table_count(graph->inodes) - (root != NULL);
+
+    inode_unref(root);
+    if (others == 0)
+        graph_fini(graph);
+    return inode_table_count(graph->inodes);
+}
+
 /* Nobody is inside any more. */
 static void volume_clear(void *arg)
 {
@@ -545,7 +557,7 @@ static void volume_clear(void *arg)
     way_unref(TAKE(volume->root));
     tree_end(volume);
     struct graph *graph = TAKE(volume->graph);
-    uint64_t inodes = graph ? inode_table_count(graph->inodes) : 0;
+    uint64_t inodes = graph ? inodes_in_use(graph) : 0;
     if (inodes > 0) /* our mistake, and no reason to end the program */
         log_error("glfs", 0, "%llu inodes are still in use: their memory is lost",
                   (unsigned long long)inodes);

@@ -329,7 +329,7 @@ void xlator_fini(struct xlator *xl)
     xl->inited = false;
 }
 
-static void graph_fini(struct graph *graph)
+void graph_fini(struct graph *graph)
 {
     if (graph->inodes)
         inode_table_set_lru_limit(graph->inodes, 0);

@@ -41,6 +41,8 @@ must_check int graph_init(struct graph *graph);
 /* Children before parents. */
 must_check int graph_start(struct graph *graph);
 void graph_stop(struct graph *graph);
+/* The first half of graph_free: ends the translators, which drop the inodes that they keep. */
+void graph_fini(struct graph *graph);
 /* Also of a graph that is not, or half, initialised. */
 void graph_free(struct graph *graph);
 
