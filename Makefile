@@ -5,7 +5,7 @@ PREFIX  ?= /usr
 DESTDIR ?=
 CHAOS_SECONDS ?= 3600
 
-.PHONY: all build deb demo demo-cluster quick check soak chaos bench install clean
+.PHONY: all build deb demo demo-cluster quick check soak soak-all soak-summary chaos bench install clean
 
 all: build
 
@@ -43,8 +43,15 @@ quick: deps-check
 check: deps-check
 	python3 tests/run.py check --build $(BUILD)
 
+# One sitting of at most 30 minutes; the next goes on where it stopped.
 soak: deps-soak
 	python3 tests/run.py soak --build $(BUILD)
+
+soak-all: deps-soak
+	python3 tests/run.py soak --build $(BUILD) --all
+
+soak-summary:
+	python3 tests/run.py soak --build $(BUILD) --summary
 
 # CHAOS_SECONDS of faults with a new seed, which MORTAR_SEED overrides.
 chaos: deps-check

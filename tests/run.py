@@ -3,6 +3,7 @@
 """Builds and runs the tests of one level.
 
     tests/run.py quick|check|soak [--build DIR] [--only PART]... [--list]
+    tests/run.py soak [--minutes N] [--all] [--summary]
 
 The parts are listed in tests/parts/*.toml; docs/testing.md describes the levels and the format.
 The last line of output is `N passed, N failed, N skipped`."""
@@ -17,7 +18,7 @@ import sys
 import time
 import tomllib
 
-from lib import schedule
+from lib import schedule, soak
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 LEVELS = ["quick", "check", "soak"]
@@ -30,7 +31,8 @@ SHOWN_MAX = 20000       # of a program's output; of what came before, what follo
 EARLY = re.compile(r"^FAIL.*(?:\n(?!FAIL).*){0,30}", re.MULTILINE)
 REASONS_MAX = 12        # lines told again at the end: a log is often read from there
 REASON = re.compile(r"FAIL|TIMEOUT|ERROR: |[a-z]\.c:\d+: |not done after|Sanitizer: ")
-PART_KEYS = {"run", "soak_run", "level", "seconds", "cpu", "env", "build", "targets", "alone"}
+PART_KEYS = {"run", "soak_run", "level", "seconds", "cpu", "env", "build", "targets", "alone",
+             "glusterfs"}
 CHECK_LIMIT_S, SOAK_LIMIT_S = 1200, 10800       # a part that takes longer is hung
 
 # Decoders on the data path are fuzzed for longer.
@@ -83,7 +85,7 @@ def fuzz_parts():
                                     "build": "fuzz", "targets": [target]}
 
 
-def chosen_parts(args):
+def chosen_parts(args, only):
     parts = dict(fuzz_parts())
     for path in sorted(glob.glob("tests/parts/*.toml")):
         with open(path, "rb") as table:
@@ -93,7 +95,7 @@ def chosen_parts(args):
                 parts[name] = part
     return {name: part for name, part in parts.items()
             if LEVELS.index(part["level"]) <= LEVELS.index(args.rounds)
-            and any(word in name for word in args.only or [""])}
+            and any(word in name for word in only or [""])}
 
 
 def build_dir(args, build):
@@ -114,16 +116,16 @@ def build_job(args, build, parts, after):
 
 
 def test_job(args, name, part, after):
-    soak, build = args.rounds == "soak", part.get("build", "")
+    is_soak, build = args.rounds == "soak", part.get("build", "")
     folder = build_dir(args, build)
-    command = part.get("soak_run", part["run"]) if soak else part["run"]
+    command = part.get("soak_run", part["run"]) if is_soak else part["run"]
     argv = [word.replace("{build}", folder) for word in shlex.split(command)]
     if argv[0].endswith(".py"):
         argv.insert(0, sys.executable)
-    env = {"MORTAR_BUILD": folder, "MORTAR_ROUNDS": "soak" if soak else "check",
-           **({} if soak else {"MORTAR_SEED": os.environ.get("MORTAR_SEED", "1"), "PYTHONHASHSEED": "1"}),
+    env = {"MORTAR_BUILD": folder, "MORTAR_ROUNDS": "soak" if is_soak else "check",
+           **({} if is_soak else {"MORTAR_SEED": os.environ.get("MORTAR_SEED", "1"), "PYTHONHASHSEED": "1"}),
            **BUILDS[build][1], **part.get("env", {})}
-    return schedule.Job(name, argv, part["seconds"], part["cpu"], SOAK_LIMIT_S if soak else CHECK_LIMIT_S,
+    return schedule.Job(name, argv, part["seconds"], part["cpu"], SOAK_LIMIT_S if is_soak else CHECK_LIMIT_S,
                         env, after, part.get("alone", False))
 
 
@@ -161,6 +163,57 @@ def report(outcome, counts, verbose):
           % (outcome.job.name, *counts, outcome.seconds, outcome.cpu), flush=True)
 
 
+def planned(record, name, part):
+    """A part that was stopped needs at least that long. If that was long, it now runs alone."""
+    seconds = max(part["seconds"], record.get(name, "stopped_s", 0))
+    return {**part, "seconds": seconds, "cpu": part["cpu"] * seconds / part["seconds"],
+            "alone": part.get("alone", False) or record.get(name, "runs_alone", False)}
+
+
+def soak_sitting(args, record, parts):
+    """Returns the names of the parts that have a result now, or None if a build is broken."""
+    limit_s, done, tally = args.minutes * 60, set(), Tally()
+    jobs = jobs_of(args, {name: planned(record, name, part) for name, part in parts.items()})
+    with contextlib.closing(schedule.run(jobs, limit_s)) as outcomes:
+        for outcome in outcomes:
+            name, counts = outcome.job.name, counts_of(outcome)
+            is_too_long = outcome.was_stopped and outcome.seconds > limit_s / 2
+            if outcome.was_stopped and not (is_too_long and outcome.job.alone):
+                print("--- %s: stopped at the end of this sitting" % name, flush=True)
+                if not outcome.job.is_build:
+                    record.update(name, stopped_s=outcome.seconds, runs_alone=is_too_long)
+                continue
+            if outcome.was_stopped and outcome.seconds < limit_s * 0.8:
+                record.update(name, stopped_s=limit_s)
+                continue
+            if outcome.was_stopped:
+                outcome.output += "\nFAIL  it does not fit into a sitting of %g minutes\n" % args.minutes
+                counts[1] += 1
+            report(outcome, counts, args.verbose)
+            if outcome.job.is_build and counts[1]:
+                print("the build is broken: nothing else is run")
+                return None
+            if not outcome.job.is_build:
+                done.add(name)
+                if record.add(name, counts, outcome.output, outcome.seconds,
+                              parts[name].get("glusterfs", False)) == soak.FAILED:
+                    tally.add(name, *counts, outcome.output)
+    tally.tell_broken()
+    return done
+
+
+def run_soak(args, chosen):
+    """Runs what has no result for this commit yet; with --only, what is named."""
+    record = soak.Record(os.path.join(build_dir(args, ""), "soak"), soak.version(ROOT))
+    names, done = list(chosen_parts(args, None)), set()
+    left = [] if args.summary else list(chosen) if args.only else record.pending(names)
+    while left and done is not None:
+        done = soak_sitting(args, record, {name: chosen[name] for name in left})
+        left = [name for name in left if args.all and name not in (done or ())]
+    is_good = record.summarize(names) and done is not None and bool(chosen)
+    sys.exit(0 if is_good and not (args.summary and record.pending(names)) else 1)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("rounds", choices=LEVELS)
@@ -168,13 +221,22 @@ def main():
     parser.add_argument("--only", action="append", help="parts whose name contains this (or that)")
     parser.add_argument("--list", action="store_true")
     parser.add_argument("--verbose", action="store_true")
+    parser.add_argument("--minutes", type=float, default=soak.SITTING_MINUTES,
+                        help="the length of one sitting of the soak")
+    parser.add_argument("--all", action="store_true", help="go on until the soak is complete")
+    parser.add_argument("--summary", action="store_true",
+                        help="only show the soak's state; fails unless it is complete and green")
     args = parser.parse_args()
+    if args.minutes <= 0:
+        parser.error("--minutes must be above 0")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     os.chdir(ROOT)
-    parts = chosen_parts(args)
+    parts = chosen_parts(args, args.only)
     if args.list:
         print("\n".join(parts))
         return
+    if args.rounds == "soak":
+        run_soak(args, parts)
 
     began, tally = time.monotonic(), Tally()
     with contextlib.closing(schedule.run(jobs_of(args, parts))) as outcomes:

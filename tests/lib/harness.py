@@ -96,6 +96,7 @@ class Daemon:
     def __init__(self, test, name, kind, program, env):
         self.test, self.name, self.kind = test, name, kind
         self.program = program_path(kind, program)
+        self.is_gluster_program = program in ("glusterd", "glusterfs", "glusterfsd")
         self.home = test.fresh_dir(name)
         self.log = os.path.join(self.home, "log")
         self.env = {**os.environ, **(env or {})}
@@ -125,6 +126,9 @@ class Daemon:
     @property
     def pid(self):
         return self.process.pid
+
+    def is_glusterfs(self):
+        return self.kind == "genuine" and self.is_gluster_program
 
     def is_running(self):
         return self.process is not None and self.process.poll() is None
@@ -163,7 +167,7 @@ class Daemon:
         try:
             self.process.wait(STOP_LIMIT_S)
         except subprocess.TimeoutExpired:
-            self.test.fail("%s did not end within %d s" % (self.name, STOP_LIMIT_S))
+            self.test.fail("%s did not end within %d s" % (self.name, STOP_LIMIT_S), self)
             self.expected.add(-signal.SIGKILL)
             self.process.kill()
             self.process.wait()
@@ -175,7 +179,7 @@ class Daemon:
             return
         status, self.process = self.process.returncode, None
         if status not in self.expected:
-            self.test.fail("%s (%s) ended by itself: %s" % (self.name, self.kind, said(status)))
+            self.test.fail("%s (%s) ended by itself: %s" % (self.name, self.kind, said(status)), self)
             self.test.show_core(self)
 
     def await_true(self, what, is_true, limit_s=BIG_BRICK_LIMIT_S):
@@ -338,10 +342,14 @@ class Test:
         if self.args.verbose:
             print("ok    %s" % message.split("\n")[0], flush=True)
 
-    def fail(self, message):
+    def fail(self, message, culprit=None):
+        """`culprit`: the daemon whose own end is the failure."""
         self.failed += 1
         where = ": ".join(step for step in self.steps)
-        print("FAIL  %s%s%s" % (where, ": " if where else "", message), flush=True)
+        mark = glusterfs_mark(daemon.home for daemon in self.daemons)
+        if culprit:
+            mark = "[GlusterFS itself] " if culprit.is_glusterfs() else ""
+        print("FAIL  %s%s%s%s" % (mark, where, ": " if where else "", message), flush=True)
         self.notify("count", passed=self.passed, failed=self.failed, skipped=self.skipped)
 
     def skip(self, reason):
@@ -445,6 +453,19 @@ class Test:
 
 
 # ---------------------------------------------------------------- small parts
+
+def glusterfs_mark(homes):
+    """What begins the line of a failure once a process of GlusterFS has crashed, else "". Only
+    GlusterFS writes such a report. The soak does not count these failures."""
+    patterns = ["/var/log/glusterfs/**/*.log"] + [
+        glob.escape(home) + name for home in homes for name in ("/log", "/logs/**/*.log")]
+    for path in (path for one in patterns for path in glob.glob(one, recursive=True)):
+        with contextlib.suppress(OSError), open(path, "rb") as log:
+            log.seek(max(0, os.path.getsize(path) - 65536))
+            if b"\nsignal received: " in log.read():
+                return "[GlusterFS crashed: %s] " % path
+    return ""
+
 
 def program_path(kind, program):
     folder = os.path.join(build_dir(), "src", "daemon") if kind == "ours" else GENUINE_DIR
@@ -576,7 +597,7 @@ class Watcher:
             name, due = min(self.steps, key=lambda step: step[1])
             wait_s = due - time.monotonic()
             if wait_s <= 0:
-                return self.give_up("FAIL  %s: over its time limit" % name)
+                return self.give_up("FAIL  %s%s: over its time limit" % (glusterfs_mark(self.homes), name))
             if not select.select([self.pipe], [], [], wait_s)[0]:
                 continue
             data = os.read(self.pipe, 65536)

@@ -2,7 +2,8 @@
 """Runs programs in parallel, by their recorded wall and CPU time.
 
 The longest job starts first. Further jobs start while the expected demand fits the machine, so
-many jobs that mostly wait run beside a few that compute.
+many jobs that mostly wait run beside a few that compute. With a time limit, a job starts only if it
+is expected to end in time, and what still runs at the limit is stopped.
 """
 import contextlib
 import dataclasses
@@ -15,6 +16,7 @@ import threading
 import time
 
 OVERCOMMIT = 1.4        # expected demand per core
+STOP_S = 20             # from SIGTERM to SIGKILL
 DEMAND_MIN = 0.15       # even a job that sleeps has bursts
 
 
@@ -42,6 +44,7 @@ class Outcome:
     output: str
     seconds: float
     cpu: float
+    was_stopped: bool = False       # at the time limit of the whole run
 
 
 def signal_group(process, number):
@@ -75,20 +78,49 @@ def start(job, outcomes):
     return process
 
 
-def run(jobs):
-    """Yields an Outcome for each job. Closing the generator ends the jobs that still run."""
+def stop(running, outcomes):
+    """Yields the outcomes of the jobs that are running."""
+    number = signal.SIGTERM
+    while running:
+        for process in running.values():
+            signal_group(process, number)
+        number = signal.SIGKILL
+        with contextlib.suppress(queue.Empty):
+            due = time.monotonic() + STOP_S
+            while running:
+                outcome = outcomes.get(timeout=max(0, due - time.monotonic()))
+                del running[outcome.job]
+                yield dataclasses.replace(outcome, was_stopped=True)
+
+
+def run(jobs, limit_s=None):
+    """Yields an Outcome for each job that starts. Closing the generator ends those that run."""
     capacity = OVERCOMMIT * len(os.sched_getaffinity(0))
     waiting = sorted(jobs, key=lambda job: (job.alone, not job.is_build, -job.seconds))
-    running, outcomes = {}, queue.Queue()
+    running, outcomes, has_tested = {}, queue.Queue(), False
+    due = limit_s and time.monotonic() + limit_s - min(STOP_S, limit_s / 10)
+
+    def has_time(job):
+        """The first test starts in any case, so that every run makes progress."""
+        return not due or job.is_build or not has_tested or \
+            time.monotonic() + OVERCOMMIT * job.seconds <= due
+
     try:
         while waiting or running:
             for job in list(waiting):
-                if job.after in waiting or job.after in running:
+                if job.after in waiting or job.after in running or not has_time(job):
                     continue
                 if not running or sum(one.demand for one in [job, *running]) <= capacity:
                     waiting.remove(job)
                     running[job] = start(job, outcomes)
-            outcome = outcomes.get()
+                    has_tested |= not job.is_build
+            if not running:
+                return
+            try:
+                outcome = outcomes.get(timeout=due and max(0, due - time.monotonic()))
+            except queue.Empty:
+                yield from stop(running, outcomes)
+                return
             del running[outcome.job]
             yield outcome
     finally:

@@ -1,0 +1,119 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""The soak resumes, keeps to its time and names GlusterFS's failures. The real runner runs on a
+small tree whose parts are shell commands."""
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+
+TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path.insert(0, TESTS + "/lib")
+import harness
+
+PASS = "echo 1 passed, 0 failed"
+CRASH = f"""
+import os, signal, sys
+sys.path.insert(0, {TESTS + "/lib"!r})
+import harness
+def story(test):
+    brick = test.brick(test.args.brick)
+    brick.signal(signal.SIGSEGV)
+    brick.process.wait()
+    test.check(False, "what follows from it")
+harness.main(story)
+"""
+
+
+class Tree:
+    def __init__(self, test, **parts):
+        """A part is a shell command, or a command and further keys."""
+        self.test, self.dir = test, test.fresh_dir("tree")
+        for folder in ("build", "tests/parts"):
+            os.makedirs(f"{self.dir}/{folder}")
+        shutil.copy(TESTS + "/run.py", self.dir + "/tests")
+        os.symlink(TESTS + "/lib", self.dir + "/tests/lib")
+        harness.write_text(self.dir + "/build/build.ninja", "build all: phony\n")
+        text = ""
+        for name, part in parts.items():
+            command, keys = (part, {}) if isinstance(part, str) else part
+            script = f"{self.dir}/tests/{name}.sh"
+            harness.write_text(script, f"echo {name} >>build/ran; {command}")
+            keys = {"run": "sh " + script, "level": "soak", "seconds": 0.01, "cpu": 0, **keys}
+            text += f"[{name}]\n" + "".join(f"{key} = {json.dumps(value)}\n"
+                                            for key, value in keys.items())
+        harness.write_text(self.dir + "/tests/parts/all.toml", text)
+        self.argv = [sys.executable, self.dir + "/tests/run.py", "soak"]
+
+    def run(self, *args):
+        """The status, the parts that were started, and the state in the summary."""
+        harness.write_text(self.dir + "/build/ran", "")
+        self.result = self.test.run([*self.argv, *args], ok=None, limit=300)
+        state = self.result.text.splitlines()[-2].split(": ")[1].split(";")[0]
+        return self.result.status, self.started(), state
+
+    def started(self):
+        with open(self.dir + "/build/ran", encoding="ascii") as lines:
+            return sorted(lines.read().split())
+
+
+def sittings_add_up_to_one_summary(test):
+    long = (PASS, {"seconds": 3000, "alone": True})
+    tree = Tree(test, a=PASS, b=long, c=long)
+    test.equal(tree.run("--summary"), (1, [], "incomplete"), "nothing has run")
+    test.equal([tree.run() for _ in range(3)],
+               [(0, ["a"], "incomplete"), (0, ["b"], "incomplete"), (0, ["c"], "green")],
+               "long parts get sittings of their own, and nothing is repeated")
+    test.equal(tree.run("--summary"), (0, [], "green"), "the summary")
+    test.equal(tree.result.text.splitlines()[-1], "3 passed, 0 failed, 0 skipped", "its totals")
+    harness.write_text(tree.dir + "/tests/new", "")
+    test.equal(tree.run("--all"), (0, ["a", "b", "c"], "green"), "other sources start over")
+
+
+def a_killed_sitting_is_resumed(test):
+    tree = Tree(test, a=PASS, b=(f"test -e build/go || sleep 600; {PASS}", {"alone": True}))
+    harness.write_text(tree.dir + "/build/ran", "")
+    with subprocess.Popen(tree.argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as run:
+        harness.wait_for(lambda: "b" in tree.started(), 120)
+        run.send_signal(signal.SIGTERM)
+    harness.write_text(tree.dir + "/build/go", "")
+    test.equal(tree.run(), (0, ["b"], "green"), "only the unfinished part runs")
+
+
+def a_part_that_outlasts_two_sittings_fails(test):
+    tree = Tree(test, a="sleep 600")
+    test.equal(tree.run("--minutes", "0.02")[::2], (0, "incomplete"), "it is stopped in time")
+    test.equal(tree.run("--minutes", "0.02", "--all")[::2], (1, "red"), "and then fails")
+
+
+def failures_stay_in_the_summary(test):
+    tree = Tree(test, a=f"test -e build/go && {PASS}", b=("exit 1", {"glusterfs": True}))
+    test.equal(tree.run(), (1, ["a", "b"], "red"), "Mortar's failure")
+    test.equal(tree.run(), (1, [], "red"), "it is not tried again by itself")
+    harness.write_text(tree.dir + "/build/go", "")
+    test.equal(tree.run("--only", "a"), (0, ["a"], "green"), "GlusterFS's failure does not count")
+    for line in ("passed after a failure: a", "failed in GlusterFS: b"):
+        test.check(line in tree.result.text, "the summary has: " + line)
+
+
+def a_crash_counts_against_whoever_crashed(test):
+    home = test.fresh_dir("crash")
+    harness.write_text(home + "/crash.py", CRASH)
+    for kind, expected in (("genuine", (0, "green")), ("ours", (1, "red"))):
+        tree = Tree(test, a=f"MORTAR_BUILD={harness.build_dir()} MORTAR_TEST_DIR={home} "
+                            f"{sys.executable} {home}/crash.py --brick {kind}")
+        test.equal(tree.run()[::2], expected, kind)
+        test.equal("failed in GlusterFS: a" in tree.result.text, kind == "genuine", "its report")
+
+
+def scenario(test):
+    for check in (sittings_add_up_to_one_summary, a_killed_sitting_is_resumed,
+                  a_part_that_outlasts_two_sittings_fails, failures_stay_in_the_summary,
+                  a_crash_counts_against_whoever_crashed):
+        with test.step(check.__name__, limit=600):
+            check(test)
+
+
+harness.main(scenario, __doc__)
