@@ -35,7 +35,7 @@ enum key {
     KEY_QLEN, KEY_CONGESTION, KEY_KEEP_CACHE, KEY_WRITEBACK, KEY_GRANULARITY, KEY_AUTO_INVAL,
     KEY_READDIRP, KEY_EVENT_HISTORY, KEY_READERS, KEY_NO_ROOT_SQUASH, KEY_MAP_ROOT, KEY_DUMP_FUSE,
     KEY_MOUNTOPTS, KEY_TABLE_SIZE, KEY_FLUSH_INTERRUPT, KEY_EPERM_RATELIMIT, KEY_METRICS_PORT,
-    KEY_HANDLE_LIMIT, KEY_DISPLAY_NAME, KEY_POLL_USEC,
+    KEY_HANDLE_LIMIT, KEY_DISPLAY_NAME, KEY_POLL_USEC, KEY_PASSTHROUGH,
 };
 
 #define HIDDEN OPTION_HIDDEN
@@ -146,6 +146,8 @@ static const struct argp_option argp_options[] = {
       "Keep cached pages of unchanged files over open(2) [default: on]", 0 },
     { "kernel-writeback-cache", KEY_WRITEBACK, "BOOL", MAYBE,
       "Let the kernel gather writes [default: off]", 0 },
+    { "kernel-passthrough", KEY_PASSTHROUGH, "BOOL", MAYBE,
+      "Let the kernel do the I/O on local bricks; uses a stacking level [default: on]", 0 },
     { "attr-times-granularity", KEY_GRANULARITY, "NS", MAYBE, "Of file times, 0 to 1000000000", 0 },
     { "auto-invalidation", KEY_AUTO_INVAL, "BOOL", MAYBE,
       "Drop cached pages of a file that changed elsewhere [default: on]", 0 },
@@ -183,6 +185,8 @@ static const struct {
       0, 0, NULL },
     { KEY_WRITEBACK, "kernel-writeback-cache", FUSE_BOOL, "yes",
       "unknown kernel writeback cache setting \"%s\"", 0, 0, NULL },
+    { KEY_PASSTHROUGH, "kernel-passthrough", FUSE_BOOL, "yes",
+      "unknown kernel-passthrough setting \"%s\"", 0, 0, NULL },
     { KEY_AUTO_INVAL, "auto-invalidation", FUSE_BOOL, "yes",
       "unknown auto-invalidation setting \"%s\"", 0, 0, NULL },
     { KEY_READDIRP, "use-readdirp", FUSE_BOOL, "yes", "unknown use-readdirp setting \"%s\"",

@@ -69,6 +69,14 @@ uint64_t alias_get(const struct request *req, struct inode *inode)
     return alias_nodeid(alias);
 }
 
+bool aliases_have(struct fuse *fuse, struct inode *inode, uint64_t way)
+{
+    const struct alias wanted = { .inode = inode, .from = way };
+
+    HOLD(&fuse->aliases_mutex);
+    return tfind(&wanted, &fuse->aliases, alias_compare) != NULL;
+}
+
 static void alias_free(void *arg)
 {
     struct alias *alias = arg;

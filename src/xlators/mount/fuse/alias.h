@@ -30,6 +30,7 @@ static inline bool name_is_gfid_dir(const struct fuse *fuse, uint64_t parent, co
 const struct operation *alias_operation(struct request *req) nowait;
 /* Counts a look-up of the directory by the request's way. 0: no memory. */
 uint64_t alias_get(const struct request *req, struct inode *inode) nowait;
+bool aliases_have(struct fuse *fuse, struct inode *inode, uint64_t way) nowait;
 void alias_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count) nowait;
 /* Calls fn with the number of each. It must not wait. */
 void aliases_each(struct fuse *fuse, void (*fn)(uint64_t nodeid, void *arg), void *arg) nowait;

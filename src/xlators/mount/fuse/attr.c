@@ -14,6 +14,7 @@
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/replaced.h"
+#include "xlators/mount/fuse/watch.h"
 
 enum {
     BLOCK_BYTES = 128 * 1024
@@ -115,6 +116,7 @@ int attr_reply(struct request *req, const struct iatt *stat)
 
     timeout_fill(coherence_attr_timeout(req), &out.attr_valid, &out.attr_valid_nsec);
     attr_fill(req->fuse, stat, &out.attr);
+    watch_note_size(req->fuse, stat);
     return request_reply(req, &out, sizeof(out));
 }
 

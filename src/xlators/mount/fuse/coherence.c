@@ -2,6 +2,7 @@
 #include "xlators/mount/fuse/coherence.h"
 
 #include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/watch.h"
 
 #define CONTENDED_NS (5 * NS_PER_S)
 /* The kernel starts a timeout when the caller runs again, which may be much later. */
@@ -209,6 +210,7 @@ static void attr_job_run(void *arg)
 static void recall_attributes(struct fuse *fuse, struct inode *inode,
                               const struct cache_notice *notice)
 {
+    watch_recall(fuse, inode);
     if (kernel_forget_attributes(fuse, inode))
         return;
     struct attr_job *job = malloc(sizeof(*job));

@@ -12,6 +12,7 @@
 #include "xlators/mount/fuse/coherence.h"
 #include "xlators/mount/fuse/export.h"
 #include "xlators/mount/fuse/file.h"
+#include "xlators/mount/fuse/moved.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
 #include "xlators/mount/fuse/whiteout.h"
@@ -49,6 +50,9 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
     uint64_t nodeid = nodeid_get(req, inode);
     if (!nodeid)
         return -ENOMEM;
+    if (S_ISDIR(inode->type) && !req->way && name && strcmp(name, ".") != 0 &&
+        strcmp(name, "..") != 0)
+        moved_note_parent(req->fuse, inode, request_inode(req));
 
     entry_out_fill(req, name, nodeid, stat, ret_entry);
     *ret_inode = TAKE(inode);
@@ -104,6 +108,8 @@ int lookup_run(struct request *req)
         replaced_over(req);
     if (ret == -ENOENT && !req->way)
         return negative_reply(req, name);
+    if (ret >= 0)
+        moved_lookup(req, &stat);
     return ret < 0 ? ret : entry_reply(req, name, &stat);
 }
 
@@ -233,7 +239,7 @@ static int create_reply_send(struct request *req, const char *name, const struct
     if (ret < 0)
         return ret;
     fd_bind(handle->fd, inode); /* the leaf has done it, or nobody */
-    const struct opened_file file = { .size = stat->size };
+    const struct opened_file file = { .size = stat->size, .is_for_root = req->in.uid == 0 };
     ret = open_reply_fill(req->fuse, handle, &file, &out.open);
     if (ret == 0)
         ret = request_reply(req, &out, sizeof(out));
@@ -358,6 +364,9 @@ static int rename_do(struct request *req, uint64_t newdir, size_t offset, uint32
     coherence_note_moved(req->fuse, &args.newparent->gfid, args.newname);
     ret = flags & RENAME_WHITEOUT ? whiteout_rename(req, &args)
                                   : fop_rename(fuse_child(req->fuse), &req->call, &args, &out);
+    if (ret >= 0)
+        moved_note_rename(req->fuse, &args,
+                          out.stat.mode && !(flags & RENAME_EXCHANGE) ? &out.stat : NULL);
     rename_reply_fini(&out);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }

@@ -97,6 +97,8 @@ int open_reply_fill(struct fuse *fuse, struct handle *handle, const struct opene
     if (!passthrough_open(fuse, handle, file, ret_out))
         ret_out->open_flags = cache_flags(fuse, handle, file->version);
     handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
+    if (handle->is_direct || !(ret_out->open_flags & WIRE_OPEN_PASSTHROUGH))
+        watch_open(fuse, handle, file->version, file->size);
     return 0;
 }
 
@@ -142,7 +144,7 @@ static void revalidate_leg(void *arg)
 
     if (fop_stat(fuse_child(leg->fuse), &leg->call, &args, &out) >= 0) {
         leg->is_valid = attr_is_told(leg->fuse, &out.stat);
-        leg->file = (struct opened_file){ out.stat.size, page_cache_version(&out) };
+        leg->file = (struct opened_file){ out.stat.size, page_cache_version(&out), false };
     }
     stat_reply_fini(&out);
 }
@@ -217,6 +219,7 @@ int open_run(struct request *req)
     if (!handle)
         return -ENOMEM;
     (void)TAKE(fd); /* the handle's now */
+    file.is_for_root = req->in.uid == 0;
     return open_reply_send(req, handle, &file);
 }
 
@@ -357,6 +360,7 @@ int write_run(struct request *req)
         request_owner(req, in->lock_owner);
     int ret = write_do(req, handle);
     handle->changes++;
+    watch_note_write(handle, ret > 0 ? in->offset + (uint64_t)ret : 0);
     /* When an asynchronous write has failed at the end of the file, Linux truncates the file to the
      * size it knows: others may have written beyond. */
     if (ret < (int)in->size && is_direct(req))
@@ -488,6 +492,8 @@ int fallocate_run(struct request *req)
         return -EFBIG;
     handle->changes++;
     int ret = fallocate_mode(req, handle->fd, &stat);
+    if (ret >= 0)
+        watch_note_write(handle, stat.size);
     if (ret >= 0 && req->in.uid != 0) /* no flag tells whether the caller might keep them */
         ret = privileges_drop(req, handle->fd->inode, handle->fd, &stat);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
@@ -495,7 +501,7 @@ int fallocate_run(struct request *req)
 
 /* --- LSEEK, COPY_FILE_RANGE ------------------------------------------------------------------- */
 /* Whoever can read and write a file can map it, and change it so that not even the kernel knows. */
-static bool may_be_mapped(struct inode *inode)
+bool may_be_mapped(struct inode *inode)
 {
     const struct fd *fd;
 
@@ -576,6 +582,7 @@ static int copy_range(struct request *req)
     int ret = fop_copy_file_range(fuse_child(req->fuse), &req->call, &args, &out);
     struct iatt stat = out.postparent; /* the destination's, afterwards (spec/wire.md 4) */
     copy_file_range_reply_fini(&out);
+    watch_note_write(to, stat.size);
     if (ret > 0 && req->in.uid != 0) { /* no flag tells whether the caller might keep them */
         int dropped = privileges_drop(req, to->fd->inode, to->fd, &stat);
         ret = dropped < 0 ? dropped : ret;

@@ -12,9 +12,13 @@
  * the application's back. */
 uint32_t fuse_child_flags(const struct fuse *fuse, uint32_t flags) nowait;
 
+/* Whether it is open so that a mapping could change it. */
+bool may_be_mapped(struct inode *inode) nowait;
+
 struct opened_file { /* what an open has learned of its file; 0 where it has not */
     uint64_t size;
     uint64_t version; /* see page_cache.h */
+    bool is_for_root;
 };
 /* Chooses passthrough, direct I/O or the page cache for a new handle. -ENOMEM. */
 must_check int open_reply_fill(struct fuse *fuse, struct handle *handle,

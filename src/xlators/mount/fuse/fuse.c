@@ -28,6 +28,7 @@
 #include "xlators/mount/fuse/request.h"
 #include "xlators/mount/fuse/traffic.h"
 #include "xlators/mount/fuse/tree.h"
+#include "xlators/mount/fuse/watch.h"
 
 enum {
     UMOUNT_WAIT_MS = 10000, /* for a plain unmount, which writes back what the kernel holds */
@@ -67,11 +68,14 @@ static void chores_start(struct fuse *fuse)
 {
     int ret = fuse_chore_start(fuse, "fuse killed readers", requests_of_killed_end);
 
+    if (ret == 0)
+        ret = fuse_chore_start(fuse, "fuse open files", watch_poll);
     if (ret == 0 && fuse->options.lru_limit)
         ret = fuse_chore_start(fuse, "fuse limit", limit_keep);
     if (ret < 0)
         log_warn(fuse->xl, ret,
-                 "killed programs may wait for their bricks, and lru-limit is not kept");
+                 "killed programs may wait for their bricks, sendfile may return old data, "
+                 "and lru-limit is not kept");
 }
 
 static int fuse_prepare(struct fuse *fuse, const struct fuse_mount_config *config)
@@ -473,6 +477,8 @@ static const struct option fuse_options[] = {
                .max = INT32_MAX, .help = "How many of them it is asked to forget at once; 0: 512."),
     OPTION_BOOL(struct fuse, FIELD(auto_invalidation), "auto-invalidation", .fallback = "true",
                 .help = "The kernel drops a file's pages when its time or size changed elsewhere."),
+    OPTION_BOOL(struct fuse, FIELD(passthrough), "kernel-passthrough", .fallback = "true",
+                .help = "Off leaves both of the kernel's stacking levels to overlayfs."),
     OPTION_NONE(OPT_INT, "fuse-dev-eperm-ratelimit-ns", .fallback = "10000000", .min = 0,
                 .max = 1000000000,
                 .help = "No effect: reading the device is not retried on EPERM."),

@@ -35,7 +35,7 @@ static uint64_t flags_wanted(const struct fuse_options *options)
         flags |= FUSE_POSIX_ACL | FUSE_DONT_MASK;
     if (options->writeback_cache)
         flags |= FUSE_WRITEBACK_CACHE;
-    else /* the kernel allows only one of the two */
+    else if (options->passthrough) /* the kernel allows only one of the two */
         flags |= WIRE_INIT_PASSTHROUGH;
     if (env_has_commands())
         flags |= WIRE_INIT_OVER_IO_URING;

@@ -1,18 +1,23 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* What a mount keeps of a file that has been opened or locked: its slot on the inode. */
+/* What a mount keeps of a file that has been opened or locked, or of a directory: its slot on the
+ * inode. */
 #pragma once
 
-#include "xlators/mount/fuse/state.h"
+#include "xlators/mount/fuse/watch.h"
 
 struct inode_state {
     _Atomic bool was_locked;
     _Atomic uint64_t cached_version; /* see page_cache.h */
+    _Atomic uint64_t parent_key;     /* see moved.h; valid while the next is fuse->parents_epoch */
+    _Atomic uint32_t parent_epoch;
+    struct watch watch;
     /* It was just created or truncated, so it has no security.capability. Ends with a close. */
     _Atomic uint64_t no_capability_until_ns;
 
     struct fmutex mutex; /* what follows; see passthrough.h */
     _Atomic unsigned opens;
-    int32_t backing_id; /* 0: the file is not in passthrough */
+    int32_t backing_id;        /* 0: the file is not in passthrough */
+    bool backing_keeps_set_id; /* the kernel writes to it with CAP_FSETID */
 };
 
 /* Creates it if necessary. NULL: no memory. */

@@ -17,6 +17,7 @@ xlator_sources += files(
     'limit.c',
     'lock.c',
     'mount.c',
+    'moved.c',
     'notify.c',
     'page_cache.c',
     'passthrough.c',
@@ -26,6 +27,7 @@ xlator_sources += files(
     'subjects.c',
     'traffic.c',
     'tree.c',
+    'watch.c',
     'whiteout.c',
     'xattr.c',
 )

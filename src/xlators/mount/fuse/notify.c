@@ -168,7 +168,8 @@ static int size_get(struct request *req, struct fd *fd, uint64_t *ret_size)
 }
 
 /* Of the file, whatever its opener may do. */
-static int byte_read(struct request *req, struct inode *inode, uint64_t offset, char *ret_byte)
+int file_byte_read(struct fuse *fuse, struct call *call, struct inode *inode, uint64_t offset,
+                   char *ret_byte)
 {
     AUTO(fd) fd = fd_anonymous(inode);
     struct readv_args args = { .fd = fd, .offset = offset, .size = 1 };
@@ -176,7 +177,7 @@ static int byte_read(struct request *req, struct inode *inode, uint64_t offset, 
 
     if (!fd)
         return -ENOMEM;
-    int ret = fop_readv(fuse_child(req->fuse), &req->call, &args, &out);
+    int ret = fop_readv(fuse_child(fuse), call, &args, &out);
     if (ret >= 0 && out.payload.bytes == 0)
         ret = -ENODATA; /* it was truncated meanwhile */
     if (ret >= 0)
@@ -205,18 +206,23 @@ static void tell_hop(void *arg)
 }
 
 /* There is no notification of a size: data does it that is stored beyond the one it knows. */
+void kernel_raise_size(struct fuse *fuse, const struct inode *inode, uint64_t size, char last_byte)
+{
+    struct telling frame = { fuse,
+                             { .nodeid = inode_nodeid(inode), .offset = size - 1, .size = 1 },
+                             last_byte };
+
+    hop(forgetters_get(), tell_hop, &frame);
+}
+
 void kernel_tell_size(struct request *req, struct fd *fd)
 {
-    struct telling frame = { .fuse = req->fuse };
     uint64_t size;
+    char byte;
 
     if (size_get(req, fd, &size) < 0 || size == 0)
         return;
     kernel_forget_file(req->fuse, fd->inode, size - 1); /* a mapping may have changed that byte */
-    if (byte_read(req, fd->inode, size - 1, &frame.byte) < 0)
-        return;
-    frame.where = (struct fuse_notify_store_out){ .nodeid = inode_nodeid(fd->inode),
-                                                  .offset = size - 1,
-                                                  .size = 1 };
-    hop(forgetters_get(), tell_hop, &frame);
+    if (file_byte_read(req->fuse, &req->call, fd->inode, size - 1, &byte) >= 0)
+        kernel_raise_size(req->fuse, fd->inode, size, byte);
 }

@@ -2,8 +2,11 @@
 #include "xlators/mount/fuse/passthrough.h"
 
 #include <errno.h>
+#include <linux/capability.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "core/env_local.h"
 #include "graph/held_lease.h"
@@ -71,16 +74,38 @@ static struct held_lease *pin_for_io(const struct fuse *fuse, struct fd *fd, uin
     return lease && is_direct && has_large_sectors(lease) ? NULL : TAKE(lease);
 }
 
+/* The kernel writes to a backing file with the credentials of the thread that registered it.
+ * Without CAP_FSETID those writes clear set-ID bits, also bits that this mount has not seen. */
+static int backing_register(int device, struct backing_map *map, bool keeps_set_id)
+{
+    struct __user_cap_header_struct header = { .version = _LINUX_CAPABILITY_VERSION_3 };
+    struct __user_cap_data_struct usual[_LINUX_CAPABILITY_U32S_3], less[_LINUX_CAPABILITY_U32S_3];
+
+    if (keeps_set_id)
+        return ioctl(device, BACKING_OPEN, map);
+    if (syscall(SYS_capget, &header, usual) < 0)
+        return -1;
+    memcpy(less, usual, sizeof(less));
+    less[CAP_TO_INDEX(CAP_FSETID)].effective &= ~CAP_TO_MASK(CAP_FSETID);
+    if (syscall(SYS_capset, &header, less) < 0)
+        return -1;
+    int id = ioctl(device, BACKING_OPEN, map), error = errno;
+    long restored = syscall(SYS_capset, &header, usual);
+    assert(restored == 0);
+    errno = error;
+    return id;
+}
+
 /* Returns the backing ID, or 0. The backing file stays open as long as any reader does, and the
  * kernel takes only its path, so it must not be one that the brick counts as a writer. */
-static int32_t backing_open(struct fuse *fuse, const struct held_lease *lease)
+static int32_t backing_open(struct fuse *fuse, const struct held_lease *lease, bool keeps_set_id)
 {
     AUTO_FD fd = lease->rights & BYPASS_WRITE ? env_reopen(lease->fd, O_RDONLY | O_CLOEXEC)
                                               : env_dup(lease->fd);
     if (fd < 0)
         return 0;
     struct backing_map map = { .fd = fd };
-    int id = ioctl(fuse->devices[0].fd, BACKING_OPEN, &map);
+    int id = backing_register(fuse->devices[0].fd, &map, keeps_set_id);
 
     if (id < 0 && errno != ENOMEM) { /* no privilege, or the brick is on a stacked file system */
         log_info(fuse->xl, -errno, "the kernel refuses passthrough: this process does the I/O");
@@ -99,7 +124,8 @@ static void open_first(struct fuse *fuse, struct handle *handle, const struct op
         return;
     AUTO(held_lease) lease = pin_for_io(fuse, handle->fd, file->size);
     if (lease)
-        handle->inode_state->backing_id = backing_open(fuse, lease);
+        handle->inode_state->backing_id = backing_open(fuse, lease, file->is_for_root);
+    handle->inode_state->backing_keeps_set_id = file->is_for_root;
     if (handle->inode_state->backing_id)
         handle->lease = TAKE(lease);
 }
@@ -112,7 +138,8 @@ bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct ope
     FLOCK(&state->mutex);
     if (state->opens++ == 0)
         open_first(fuse, handle, file);
-    else if (state->backing_id)
+    else if (state->backing_id && ((handle->fd->flags & O_ACCMODE) == O_RDONLY ||
+                                   state->backing_keeps_set_id == file->is_for_root))
         handle->lease = pin_for_io(fuse, handle->fd, file->size);
     if (!state->backing_id)
         return false;
@@ -132,6 +159,7 @@ void passthrough_release(struct fuse *fuse, struct handle *handle)
 
     if (!state)
         return;
+    watch_release(handle);
     AUTO(held_lease) lease = TAKE(handle->lease);
     FLOCK(&state->mutex);
     assert(state->opens > 0);

@@ -620,7 +620,7 @@ static void request_admit(struct request *req)
     req->operation = export_operation(req);
     if (!req->operation)
         req->operation = tree_operation(req);
-    if (!req->operation && req->fuse->options.gfid_access)
+    if (!req->operation)
         req->operation = alias_operation(req);
     if (!req->operation)
         req->operation = operation_of(req->in.opcode);

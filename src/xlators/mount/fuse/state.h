@@ -40,7 +40,7 @@ struct fuse_options {
     int64_t lru_limit, invalidate_limit;
     int64_t file_handle_limit, poll_usec;
     bool read_only, keep_cache, acl, selinux, ino32, use_readdirp, no_root_squash, capability;
-    bool writeback_cache, auto_invalidation, gfid_access;
+    bool writeback_cache, auto_invalidation, gfid_access, passthrough;
 };
 
 /* One descriptor of the connection, with the fiber that reads it. */
@@ -68,6 +68,7 @@ struct handle { /* an open file or directory: fh of the protocol */
     struct inode_state *inode_state; /* of a regular file, once its open is counted there */
     struct held_lease *lease;    /* see passthrough.h; or NULL */
     _Atomic uint64_t version;    /* see page_cache.h */
+    _Atomic bool is_watched;     /* see watch.h */
     bool is_direct;              /* opened with FOPEN_DIRECT_IO */
     _Atomic uint64_t end_offset; /* of a directory: where the list ended; 0: not known */
     unsigned cookie_depth;       /* of a directory: see graph/cookie_depth.h */
@@ -150,6 +151,7 @@ struct fuse {
     pthread_mutex_t aliases_mutex;
     void *aliases; /* see alias.h; under it, as the next */
     uint64_t alias_ways;
+    _Atomic uint32_t parents_epoch; /* see inode_state.h */
     /* Released, but not yet without locks: who asks for one of these files waits. Under mutex. */
     LIST_HEAD(, handle) unlocking;
     gfid_t *forgotten; /* a ring of file_handle_limit entries (export.c); under mutex */

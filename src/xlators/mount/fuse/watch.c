@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/watch.h"
+
+#include <fcntl.h>
+
+#include "graph/gate.h"
+#include "xlators/mount/fuse/file.h"
+#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/page_cache.h"
+
+#define POLL_NS NS_PER_S
+#define LEASED_POLL_NS (30 * NS_PER_S) /* a lease can end without a recall */
+#define PAUSE_NS (20 * NS_PER_MS)      /* between the checks of a file that keeps changing */
+#define STAT_LIMIT_NS (2 * NS_PER_S)
+
+enum {
+    POLLED_MAX = 128 /* files in each POLL_NS */
+};
+
+struct check {
+    struct fuse *fuse;
+    struct inode *inode;
+    struct watch *watch;
+};
+
+/* Without automatic invalidation, or with the write-back cache, the mount is the only writer. */
+void watch_open(const struct fuse *fuse, struct handle *handle, uint64_t version, uint64_t size)
+{
+    struct watch *watch = &handle->inode_state->watch;
+
+    if (!(fuse->flags & FUSE_AUTO_INVAL_DATA) || (fuse->flags & FUSE_WRITEBACK_CACHE) ||
+        (handle->fd->flags & O_ACCMODE) == O_WRONLY || (handle->fd->flags & O_DIRECT))
+        return;
+    if (watch->readers++ == 0) {
+        watch->version = version;
+        watch->size = size;
+    }
+    watch->due_ns = MIN(watch->due_ns ?: UINT64_MAX, env_now_ns() + POLL_NS);
+    handle->is_watched = true;
+}
+
+void watch_release(struct handle *handle)
+{
+    if (handle->is_watched && --handle->inode_state->watch.readers == 0)
+        handle->inode_state->watch.due_ns = 0;
+}
+
+void watch_note_write(struct handle *handle, uint64_t size)
+{
+    struct watch *watch = handle->inode_state ? &handle->inode_state->watch : NULL;
+
+    if (!watch)
+        return;
+    watch->was_written = true;
+    if (size > watch->size)
+        watch->size = size;
+}
+
+void watch_note_size(const struct fuse *fuse, const struct iatt *stat)
+{
+    AUTO(inode) inode = S_ISREG(stat->mode) ? inode_find(fuse->root->table, &stat->gfid) : NULL;
+    struct inode_state *state = inode ? slot_get(&inode->slots, fuse->xl) : NULL;
+
+    if (state)
+        state->watch.size = stat->size;
+}
+
+/* The stored byte would overwrite what a mapping has put there. So a file that may be mapped gets
+ * it only if the kernel does not have that byte yet. */
+static bool may_raise_size(const struct check *check, uint64_t size)
+{
+    return size > check->watch->size || (size > 0 && !may_be_mapped(check->inode));
+}
+
+static int size_raise(const struct check *check, uint64_t size)
+{
+    struct fuse *fuse = check->fuse;
+    struct call call = { .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
+    char byte;
+
+    if (!may_raise_size(check, size))
+        return 0;
+    graph_enter(fuse->xl->graph);
+    int ret = file_byte_read(fuse, &call, check->inode, size - 1, &byte);
+    graph_leave(fuse->xl->graph);
+    if (ret < 0 || !may_raise_size(check, size))
+        return ret;
+    kernel_raise_size(fuse, check->inode, size, byte);
+    kernel_forget_file(fuse, check->inode, size - 1); /* a write may have overtaken the byte */
+    return 0;
+}
+
+static int stat_watched(const struct check *check, struct call *call, struct stat_reply *out)
+{
+    struct xlator *child = fuse_child(check->fuse);
+    int ret = fop_stat(child, call, &(struct stat_args){ .inode = check->inode }, out);
+
+    if (ret != -ESTALE && ret != -ENOENT)
+        return ret;
+    AUTO(fd) fd = handle_fd_of(check->fuse, check->inode); /* it has no name any more */
+    struct fstat_reply by_fd = { 0 };
+    ret = fd ? fop_fstat(child, call, &(struct fstat_args){ .fd = fd }, &by_fd) : ret;
+    out->stat = by_fd.stat;
+    fstat_reply_fini(&by_fd);
+    return ret;
+}
+
+/* The pages go before the size grows, or the old last page would supply zeros. A smaller size needs
+ * no message: the kernel learns it from a short READ. */
+static void check_once(const struct check *check)
+{
+    struct fuse *fuse = check->fuse;
+    struct cache_cover cover = { CACHE_UNLEASED, CACHE_UNLEASED };
+    struct call call = { .cover = &cover, .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
+    struct stat_reply out = { 0 };
+
+    graph_enter(fuse->xl->graph);
+    int ret = stat_watched(check, &call, &out);
+    graph_leave(fuse->xl->graph);
+    const uint64_t version = ret < 0 ? 0 : page_cache_version(&out), size = out.stat.size;
+    stat_reply_fini(&out);
+    bool is_leased = version && cover.attr_until_ns != CACHE_UNLEASED && cover.attr_until_ns != 0;
+    check->watch->due_ns = env_now_ns() + (is_leased ? LEASED_POLL_NS : POLL_NS);
+    if (ret < 0 || (version && version == check->watch->version) || fuse->stopping)
+        return;
+    kernel_forget_file(fuse, check->inode, 0);
+    if (size_raise(check, size) < 0) {
+        check->watch->due_ns = env_now_ns() + POLL_NS;
+        return;
+    }
+    check->watch->version = version;
+    check->watch->size = size;
+}
+
+static void check_run(void *arg)
+{
+    struct check *check = arg;
+    struct fuse *fuse = check->fuse;
+
+    for (unsigned wanted = check->watch->wanted; wanted > 0;) {
+        if (check->watch->readers > 0 && !fuse->stopping) {
+            check_once(check);
+            env_sleep(PAUSE_NS);
+        }
+        wanted = atomic_fetch_sub(&check->watch->wanted, wanted) - wanted;
+    }
+    inode_unref(check->inode);
+    free(check);
+    fuse_fiber_leave(fuse);
+}
+
+static void check_start(struct fuse *fuse, struct inode *inode, struct watch *watch)
+{
+    if (watch->wanted++ > 0)
+        return;
+    struct check *check = malloc(sizeof(*check));
+    if (!check || fiber_start("fuse watch", check_run, check) < 0) { /* runs once we wait */
+        free(check);
+        watch->due_ns = 1;
+        watch->wanted = 0;
+        return;
+    }
+    *check = (struct check){ fuse, inode_ref(inode), watch };
+    fuse_fiber_enter(fuse);
+}
+
+void watch_recall(struct fuse *fuse, struct inode *inode)
+{
+    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+
+    if (state && state->watch.readers > 0)
+        check_start(fuse, inode, &state->watch);
+}
+
+/* A file that this mount is writing waits, because its own changes would cost it its pages. */
+static bool is_due(const struct handle *handle, uint64_t now_ns)
+{
+    struct watch *watch = handle->is_watched ? &handle->inode_state->watch : NULL;
+
+    if (!watch || now_ns < watch->due_ns || watch->wanted > 0)
+        return false;
+    watch->due_ns = now_ns + POLL_NS;
+    return !atomic_exchange(&watch->was_written, false);
+}
+
+/* Handles that have had their turn go to the end of the list. */
+static unsigned due_take(struct fuse *fuse, struct inode *ret_inodes[POLLED_MAX])
+{
+    const uint64_t now_ns = env_now_ns();
+    unsigned count = 0;
+
+    HOLD(&fuse->handles_mutex);
+    for (struct handle *handle = TAILQ_FIRST(&fuse->handles), *next; handle && count < POLLED_MAX;
+         handle = next) {
+        next = TAILQ_NEXT(handle, link);
+        if (!is_due(handle, now_ns))
+            continue;
+        ret_inodes[count++] = inode_ref(handle->fd->inode);
+        TAILQ_REMOVE(&fuse->handles, handle, link);
+        TAILQ_INSERT_TAIL(&fuse->handles, handle, link);
+    }
+    return count;
+}
+
+uint64_t watch_poll(struct fuse *fuse)
+{
+    struct inode *inodes[POLLED_MAX];
+    unsigned count = due_take(fuse, inodes);
+
+    for (unsigned i = 0; i < count; i++) {
+        watch_recall(fuse, inodes[i]);
+        inode_unref(inodes[i]);
+    }
+    return POLL_NS;
+}

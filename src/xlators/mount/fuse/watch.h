@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Keeps the pages and the size of open files current.
+ *
+ * read(2) notices new attributes and drops old pages. sendfile(2), splice(2) and mappings never ask
+ * for attributes. So the mount examines an open file itself: after each recall, which also renews
+ * the lease, and periodically in case there is no lease. */
+#pragma once
+
+#include "xlators/mount/fuse/state.h"
+
+struct watch {                /* in an inode_state */
+    _Atomic uint64_t version; /* of the pages (page_cache.h); 0: unknown */
+    _Atomic uint64_t size;    /* that the kernel was last given */
+    _Atomic uint64_t due_ns;  /* of the next periodic check */
+    _Atomic unsigned readers; /* handles that may use the pages */
+    _Atomic unsigned wanted;  /* checks; while nonzero, a fiber is making them */
+    _Atomic bool was_written; /* by this mount, since the latest periodic check */
+};
+
+/* For a handle that is not served by passthrough. */
+void watch_open(const struct fuse *fuse, struct handle *handle, uint64_t version, uint64_t size)
+    nowait;
+/* This mount has changed the file, which now has at least that size. */
+void watch_note_write(struct handle *handle, uint64_t size) nowait;
+/* The kernel is being given these attributes. */
+void watch_note_size(const struct fuse *fuse, const struct iatt *stat) nowait;
+void watch_release(struct handle *handle) nowait;
+/* Starts a check if the file is watched. */
+void watch_recall(struct fuse *fuse, struct inode *inode) nowait;
+fuse_chore_fn watch_poll;

@@ -1,0 +1,94 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""What another client has changed, in the places where a mount's kernel does not ask for it."""
+import mmap
+import os
+import socket
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cache"))
+import support
+from support import harness
+
+SIZE = 300000       # not a whole number of pages
+
+
+def sent(fd, offset):
+    sender, receiver = socket.socketpair()
+    with sender, receiver:
+        return receiver.recv(4) if os.sendfile(sender.fileno(), fd, offset, 4) else b""
+
+
+def follow_open_file(test, volume):
+    mine, theirs = volume.mount().path / "f", volume.mount().path / "f"
+    theirs.write_bytes(b"A" * SIZE)
+    # Python's mmap would call fstat if it came later.
+    with open(mine, "rb") as file, mmap.mmap(file.fileno(), 4, prot=mmap.PROT_READ) as mapping:
+        def seen():
+            return [mapping[:4], *(sent(file.fileno(), at) for at in (0, SIZE - 2, 2 * SIZE - 4))]
+
+        def expect(what, expected):
+            harness.wait_for(lambda: seen() == expected, 20)     # less than the periodic check
+            test.equal(seen(), expected, what)
+
+        test.equal(seen(), [b"AAAA", b"AAAA", b"AA", b""], "the first contents")
+        with open(theirs, "r+b", buffering=0) as writer:
+            for data in (b"B" * 4, b"C" * 4):
+                os.pwrite(writer.fileno(), data * (SIZE // 2), 0)
+                os.fsync(writer.fileno())
+                expect("after a rewrite that extends it", [data] * 4)
+            writer.truncate(SIZE)
+            expect("after a truncation", [b"CCCC", b"CCCC", b"CC", b""])
+
+
+def sendfile_and_mappings_follow_changes(test, volume):
+    follow_open_file(test, volume)
+
+
+def they_do_so_without_leases(test, volume):
+    volume.set("performance.cache-lease", "off")
+    follow_open_file(test, volume)
+
+
+def a_moved_directory_can_be_renamed(test, volume):
+    mine, theirs = volume.mount(args=["--entry-timeout=0"]).path, volume.mount().path
+    for name in "pqr":
+        (theirs / name).mkdir()
+    for name, target, is_held in (("a", "r", False), ("b", "p", False), ("c", "r", True)):
+        (mine / "p" / name).mkdir()
+        (mine / "p" / name / "f").write_bytes(b"data")
+        held = os.open(mine / "p" / name, os.O_RDONLY) if is_held else None
+        (theirs / "p" / name).rename(theirs / "q" / name)
+        test.equal(harness.errno_of(os.rename, mine / "q" / name, mine / target / name), 0,
+                   f"the rename of {name} into {target}")
+        test.equal([(path / target / name / "f").read_bytes() for path in (mine, theirs)],
+                   [b"data"] * 2, "its contents")
+        if is_held:
+            test.equal(os.readlink(f"/proc/self/fd/{held}"), str(mine / target / name),
+                       "a descriptor follows it")
+            os.close(held)
+    (theirs / "r" / "a").rename(theirs / "q" / "a")
+    (theirs / "q" / "a" / "f").unlink()
+    test.equal(harness.errno_of(os.rename, mine / "p" / "b", mine / "q" / "a"), 0,
+               "a rename over a moved directory")
+
+
+def overlays_stack_twice_without_passthrough(test, volume):
+    lower, home = volume.mount(args=["--kernel-passthrough=off"]).path, test.fresh_dir("overlays")
+    (lower / "f").write_bytes(b"data")
+    for level in "12":
+        upper, work, merged = (f"{home}/{name}{level}" for name in ("upper", "work", "merged"))
+        test.run(["mkdir", upper, work, merged])
+        test.run(["mount", "-t", "overlay", "-o",
+                  f"lowerdir={lower},upperdir={upper},workdir={work}", "overlay", merged])
+        volume.cleanup.callback(test.run, ["umount", merged])
+        lower = merged
+    test.equal(test.run(["cat", lower + "/f"]).text, "data", "the file, through both")
+
+
+support.main([
+    sendfile_and_mappings_follow_changes,
+    they_do_so_without_leases,
+    a_moved_directory_can_be_renamed,
+    overlays_stack_twice_without_passthrough,
+], __doc__)
