@@ -173,6 +173,9 @@ static inline struct xlator *guest_top(const struct guest *guest)
 void caller_fill(struct guest *guest) nowait;
 /* uid, gid and lease where this thread has set any. */
 void caller_fill_file(const struct file *file, struct call *call) nowait;
+/* set_id_clear after a change through a file, whose calls carry no groups. */
+must_check int caller_clear_set_id(const struct file *file, const struct call *call,
+                                   struct iatt *stat);
 
 /* --- paths (walk.c) --------------------------------------------------------------------------- */
 

@@ -5,6 +5,7 @@
 #include <sys/sysmacros.h>
 
 #include "api/api.h"
+#include "graph/set_id.h"
 
 enum { BLOCK_BYTES = 128 * 1024 }; /* st_blksize: what programs size their buffers by */
 #define STAT_BASIC 0x7ffull          /* all but the time of birth */
@@ -176,6 +177,8 @@ long size_set(struct guest *guest, const struct spot *spot, void *arg)
     if ((spot->inode->type & S_IFMT) == S_IFDIR)
         return -EISDIR;
     int ret = fop_truncate(guest_top(guest), &guest->call, &args, &out);
+    if (ret >= 0)
+        ret = set_id_clear(guest_top(guest), &guest->call, spot->inode, NULL, &out.poststat);
     truncate_reply_fini(&out);
     return MIN(ret, 0);
 }

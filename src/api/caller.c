@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/api.h"
+#include "graph/set_id.h"
 
 static _Thread_local struct {
     bool has_uid, has_gid, has_groups;
@@ -48,6 +49,19 @@ void caller_fill_file(const struct file *file, struct call *call)
     call->uid = caller.has_uid ? caller.uid : file->uid;
     call->gid = caller.has_gid ? caller.gid : file->gid;
     memcpy(call->lease_id, caller.lease_id, sizeof(call->lease_id));
+}
+
+int caller_clear_set_id(const struct file *file, const struct call *call, struct iatt *stat)
+{
+    if (!(stat->mode & (S_ISUID | S_ISGID)))
+        return 0;
+    struct guest guest = { 0 };
+    caller_fill(&guest);
+    guest.call.pid = call->pid;
+    guest.call.uid = call->uid;
+    guest.call.gid = call->gid;
+    memcpy(guest.call.lease_id, call->lease_id, sizeof(call->lease_id));
+    return set_id_clear(file->top, &guest.call, file->fd->inode, file->fd, stat);
 }
 
 int glfs_setfsuid(uid_t fsuid)

@@ -268,7 +268,7 @@ static void piece_end(struct pipeline *pipeline, const struct deed *piece, uint6
     }
     if (ret >= 0 && start == 0)
         pipeline->deed->pre = piece->pre;
-    if (ret >= 0 && piece->post.size >= pipeline->deed->post.size)
+    if (piece->post.mode && piece->post.size >= pipeline->deed->post.size)
         pipeline->deed->post = piece->post;
 }
 
@@ -464,6 +464,10 @@ long deed_do(struct file *file, struct call *call, struct deed *deed)
         ret = give_back(top, file->fd, call, deed);
     else if (deed->op == FOP_ZEROFILL)
         ret = fill_with_zeros(top, file->fd, call, deed);
+    if (is_written(deed)) { /* a write that failed may have written a part */
+        int cleared = caller_clear_set_id(file, call, &deed->post);
+        ret = ret >= 0 && cleared < 0 ? cleared : ret;
+    }
     if (deed->op != FOP_READV && deed->op != FOP_WRITEV)
         return MIN(ret, 0);
     offset_move(file, deed, ret);

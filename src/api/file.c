@@ -8,6 +8,7 @@
 #include "api/api.h"
 #include "api/place.h"
 #include "graph/gate.h"
+#include "graph/set_id.h"
 
 enum { SEEK_WHAT_DATA = 0, SEEK_WHAT_HOLE = 1 };
 #define LOOK_NS (20 * NS_PER_MS) /* whether a brick is still there */
@@ -131,6 +132,8 @@ static int open_file(struct guest *guest, const struct spot *spot, const struct 
     int ret = fop_open(guest_top(guest), &guest->call, &args, &out);
 
     open_reply_fini(&out);
+    if (ret >= 0 && (fd->flags & O_TRUNC))
+        ret = set_id_clear_open(guest_top(guest), &guest->call, fd);
     return ret < 0 ? ret : file_new(guest, TAKE(fd), NULL, ret_handle);
 }
 
@@ -157,7 +160,11 @@ static int create_file(struct guest *guest, const struct spot *spot, struct open
         return -ENOMEM;
     inode->type = S_IFREG;
     fd_bind(fd, inode); /* the leaf has done it, or nobody */
-    return 0;
+    gfid_t wanted;
+    if (!(fd->flags & O_TRUNC) || dict_get_gfid(xdata, "gfid-req", &wanted) < 0 ||
+        gfid_equal(&wanted, &inode->gfid))
+        return 0;
+    return set_id_clear(guest_top(guest), &guest->call, inode, fd, &opening->stat); /* it existed */
 }
 
 static int open_new(struct guest *guest, const struct spot *spot, struct opening *opening)

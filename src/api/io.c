@@ -178,6 +178,10 @@ static long copy_do(struct guest *guest, struct copy *copy)
     caller_fill_file(copy->in, &guest->call);
     graph_enter(guest->volume->graph);
     ret = fop_copy_file_range(guest_top(guest), &guest->call, &args, &out);
+    if (ret > 0) {
+        caller_fill_file(copy->out, &guest->call);
+        ret = caller_clear_set_id(copy->out, &guest->call, &out.postparent) ?: ret;
+    }
     graph_leave(guest->volume->graph);
     copy->stat = out.stat;
     copy->pre = out.preparent; /* of the second file, before and after */

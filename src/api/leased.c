@@ -14,6 +14,14 @@ static uint64_t bytes_of(const struct deed *deed)
     return bytes;
 }
 
+/* The bits may have been set since the grant, and this process may be root acting for a user. */
+static bool may_have_set_id(const struct held_lease *lease)
+{
+    struct stat st;
+
+    return env_fstat_timeless(lease->fd, &st) < 0 || (st.st_mode & (S_ISUID | S_ISGID));
+}
+
 struct held_lease *leased_begin(const struct file *file, const struct call *call,
                                 const struct deed *deed)
 {
@@ -25,7 +33,8 @@ struct held_lease *leased_begin(const struct file *file, const struct call *call
     unsigned right = is_write ? BYPASS_WRITE : BYPASS_READ;
     AUTO(held_lease) lease = held_lease_find(file->top, file->fd, right);
     if (!lease || !lease_io_fits(lease, lease->flags | deed->flags) ||
-        !lease_io_is_aligned(lease, deed->iov, deed->iov_count))
+        !lease_io_is_aligned(lease, deed->iov, deed->iov_count) ||
+        (is_write && call->uid != 0 && may_have_set_id(lease)))
         return NULL;
     return TAKE(lease);
 }

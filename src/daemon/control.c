@@ -333,9 +333,10 @@ static json_t *refresh(const json_t *request, void *arg)
 {
     struct control *control = arg;
 
-    (void)request;
     uint64_t until_ns = env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S;
     int ret = follow_refresh(&control->service->follow, until_ns);
+    if (ret == 0) /* so that no cache grants what the new access rules refuse; only a brick can */
+        json_decref(ask(control, "reset-caches", request));
     return ret < 0 ? failed(ret, "the volume file") : command_ok();
 }
 

@@ -22,6 +22,7 @@ graph_sources = files(
     'meta.c',
     'oplist.c',
     'standing_file.c',
+    'set_id.c',
     'statedump.c',
     'topology.c',
     'volfile.c',

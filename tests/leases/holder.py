@@ -38,6 +38,9 @@ class Client:
     def open(self, name, flags):
         self.fd = self.api.open(self.fs, name, flags)
 
+    def act_for(self, uid):
+        self.api.setfsuid(uid)
+
     def close(self):
         self.api.close(self.fd)
 

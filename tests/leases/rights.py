@@ -103,6 +103,15 @@ def a_passthrough_write_clears_set_id_bits(test, volume):
         test.equal(os.stat(volume.backing).st_mode & 0o7777, expected, f"after a write by {uid}")
 
 
+def a_leased_write_for_a_user_clears_set_id_bits(test, volume):
+    """A gateway runs as root, so the kernel leaves the bits to it."""
+    holder = volume.holder().lease()
+    os.chmod(volume.mount().dir + "/f", 0o6777)
+    holder.call("act_for", USER)
+    test.equal(holder.call("write", "x"), 1, "the write")
+    test.equal(os.stat(volume.backing).st_mode & 0o7777, 0o777, "the mode")
+
+
 def a_squashed_client_gets_no_descriptor(test, volume):
     holder = volume.holder().lease()
     volume.command("set", "server.root-squash", "on")
@@ -158,6 +167,7 @@ support.main([
     the_brick_checks_every_request,
     a_reader_cannot_write_even_to_its_own_file,
     a_passthrough_write_clears_set_id_bits,
+    a_leased_write_for_a_user_clears_set_id_bits,
     a_squashed_client_gets_no_descriptor,
     address_rules_apply_on_the_unix_socket,
     a_subdirectory_client_gets_only_its_own_files,

@@ -7,11 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/cache_lease.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/hooks.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/topology_change.h"
+#include "mgmt/nfs_service.h"
 #include "mgmt/peers.h"
 
 enum { SETTLE_LIMIT_S = 10, RETRY_LIMIT_S = 90, BACKOFF_MS_MAX = 100 };
@@ -152,12 +154,29 @@ static void change_settle(struct glusterd *glusterd)
                              env_now_ns() + SETTLE_LIMIT_S * NS_PER_S));
 }
 
+static bool has_nfs_server(const struct config *config)
+{
+    for (unsigned i = 0; i < config->volume_count; i++)
+        if (nfs_service_is_wanted(config, config->volumes[i]))
+            return true;
+    return false;
+}
+
+/* New access rules are in force afterwards, also in clients' caches and in the NFS servers. */
 void change_await_bricks(const struct change *change)
 {
-    if (change->volume && change->volume->status == VOLUME_STARTED)
-        json_decref(bricks_ask_all(change->glusterd, change->volume, ALL_BRICKS,
-                                   json_pack("{s:s}", "command", "refresh"),
-                                   env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S));
+    const uint64_t limit_ns = COMMAND_REFRESH_LIMIT_S * NS_PER_S;
+
+    if (!change->volume || change->volume->status != VOLUME_STARTED)
+        return;
+    json_decref(bricks_ask_all(change->glusterd, change->volume, ALL_BRICKS,
+                               json_pack("{s:s}", "command", "refresh"),
+                               env_now_ns() + limit_ns + CACHE_TERM_NS + CACHE_MARGIN_NS));
+    if (has_nfs_server(change->next))
+        json_decref(servers_call(change->glusterd, NULL,
+                                 json_pack("{s:s, s:s}", "command", "nfs-refresh", "volume",
+                                           change->volume->name),
+                                 env_now_ns() + limit_ns));
 }
 
 static int change_retry(struct change *change, change_fn *prepare, bool is_rehearsal)

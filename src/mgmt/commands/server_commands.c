@@ -23,6 +23,7 @@ const struct command server_commands[] = {
     { "host-is-here", host_is_here, COMMAND_READS },
     { "is-changing", is_changing_here, COMMAND_READS },
     { "leases-inspect", leases_inspect_here, COMMAND_READS },
+    { "nfs-refresh", nfs_refresh_here, 0 },
     { "nfs-statedump", nfs_statedump_here, COMMAND_READS },
     { "peers-refresh", peers_refresh_here, 0 },
     { "topology-supported", topology_supported_here, COMMAND_READS },

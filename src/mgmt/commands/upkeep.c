@@ -89,6 +89,20 @@ json_t *nfs_statedump_here(const json_t *request, void *arg)
     return reply;
 }
 
+json_t *nfs_refresh_here(const json_t *request, void *arg)
+{
+    struct glusterd *glusterd = arg;
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, command_text(request, "volume", ""));
+    json_auto_t *refresh = json_pack("{s:s}", "command", "refresh");
+    json_t *reply = NULL;
+
+    if (!volume || services_ask(glusterd->services, "nfs", volume, refresh,
+                                env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S, &reply) < 0)
+        return command_ok(); /* it reads the new rules when it starts */
+    return reply;
+}
+
 /* The request's first word is "nfs"; the others name the parts. */
 static json_t *nfs_statedump(struct glusterd *glusterd, const struct config *config,
                              const struct volume *volume, const json_t *request)

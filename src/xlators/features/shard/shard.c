@@ -15,6 +15,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 
+#include "fop/cache_lease.h"
 #include "graph/bypass.h"
 
 enum {
@@ -280,6 +281,20 @@ static const struct option shard_options[] = {
     OPTION_END,
 };
 
+/* Another client may have changed the mode. */
+static void shard_event(struct xlator *xl, struct xlator *child, enum xlator_event event,
+                        void *data)
+{
+    const struct cache_notice *notice = event == EVENT_CACHE_RECALL ? data : NULL;
+    AUTO(inode) inode = notice ? inode_find(xl->graph->inodes, &notice->change->gfid) : NULL;
+    struct shard_file *file = inode ? slot_get(&inode->slots, xl) : NULL;
+
+    (void)child;
+    if (file)
+        file->mode_due_ns = 0;
+    xlator_notify(xl, event, data);
+}
+
 const struct xlator_type xlator_features_shard = {
     .name = "features/shard",
     .state_size = sizeof(struct shard),
@@ -290,6 +305,7 @@ const struct xlator_type xlator_features_shard = {
     .stop = shard_stop,
     .fini = shard_fini,
     .detach = shard_detach,
+    .event = shard_event,
     .forget = shard_forget,
     .release = shard_release,
     .bypass = shard_bypass,

@@ -49,6 +49,7 @@ struct shard_file {
     uint64_t raises_served;                    /* under raising */
     _Atomic bool base_is_dirty, size_is_dirty; /* since the base file's last fsync */
     _Atomic uint64_t synced_size;              /* a size that is known to be on disk */
+    _Atomic uint64_t mode_due_ns;              /* when a user's write fetches the mode again */
     int sync_error;                            /* under syncing: not reported yet */
     _Atomic uint64_t foreign_seen, foreign_synced; /* count changes by other clients */
     _Atomic uint64_t own_change_ns;                /* wall clock when our latest change began */

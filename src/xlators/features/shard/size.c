@@ -151,6 +151,8 @@ static bool change_record(struct shard_op *op, uint64_t index, const struct iatt
     HOLD(&op->shard->mutex);
     file->writer = op->caller->uid;
     file->sectors_added += (int64_t)(post->blocks - pre->blocks);
+    if (index == 0 && S_ISREG(post->mode))
+        file->stat.mode = post->mode;
     if (index > 0 || file->mtime.sec) {
         struct timespec now = env_wallclock();
         file->mtime = (struct iatt_time){ now.tv_sec, (uint32_t)now.tv_nsec };

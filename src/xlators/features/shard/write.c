@@ -152,11 +152,23 @@ static int change_confine(struct shard_op *op, struct change *change, uint64_t s
     return change->fop == FOP_DISCARD ? 0 : -EOPNOTSUPP;
 }
 
+/* Frontends clear set-ID bits by the mode in the reply, which only the first block has. */
+static bool is_mode_due(const struct shard_op *op)
+{
+    uint64_t now_ns = env_now_ns();
+
+    if (op->caller->uid == 0 || now_ns < op->file->mode_due_ns)
+        return false;
+    op->file->mode_due_ns = now_ns + NS_PER_S;
+    return true;
+}
+
 static int change_prepare(struct shard_op *op, struct change *change, struct iatt *pre)
 {
     int ret = 0;
 
-    if (change->appends || change->keeps_size)
+    if (change->appends || change->keeps_size ||
+        (change->offset >= op->file->block_size && is_mode_due(op)))
         ret = shard_stat_fetch(op, op->file->inode, pre);
     if (ret < 0)
         return ret;

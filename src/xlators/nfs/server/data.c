@@ -4,6 +4,7 @@
  * A client keeps unstable data until COMMIT returns the verifier that WRITE returned. So WRITE
  * reads the verifier before it writes and COMMIT after it has synced: any loss in between shows. */
 #include "fop/write_flags.h"
+#include "graph/set_id.h"
 #include "xlators/nfs/server/files.h"
 #include "xlators/nfs/server/nfs3.h"
 
@@ -73,6 +74,8 @@ static int write_file(struct nfs_request *req, struct nfs_file *file, void *arg)
         file->is_dirty = true;
     else if (ret < 0) /* the error may be about earlier writes, and is reported only once */
         req->export->verifier_base++;
+    if (ret >= 0) /* the bits may have been set since the cached permission check */
+        ret = set_id_clear(nfs_top(req), &req->call, req->inode, NULL, &out.poststat) ?: ret;
     if (ret < 0)
         return ret;
     nfs_put_change(req, &out.prestat, &out.poststat);
@@ -161,9 +164,10 @@ static int truncate_file(struct nfs_request *req, struct nfs_file *file, void *a
     REPLY(ftruncate) out = { 0 };
     int ret = fop_ftruncate(nfs_top(req), &req->call, &in, &out);
 
-    if (ret >= 0)
-        *stat = out.poststat;
-    return ret;
+    if (ret < 0)
+        return ret;
+    *stat = out.poststat;
+    return set_id_clear(nfs_top(req), &req->call, req->inode, NULL, stat);
 }
 
 int nfs_truncate(struct nfs_request *req, uint64_t size, struct iatt *ret_stat)

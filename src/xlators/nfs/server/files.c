@@ -3,6 +3,7 @@
 
 #include <xxhash.h>
 
+#include "graph/set_id.h"
 #include "xlators/nfs/server/nfs3.h"
 
 enum {
@@ -29,23 +30,6 @@ struct nfs_files {
 
 /* --- checking and opening --------------------------------------------------------------------- */
 
-/* Bricks write as root, so their kernel does not do this. */
-static int clear_set_id(struct nfs_request *req, const struct iatt *stat)
-{
-    uint32_t bits = stat->mode & (S_ISUID | (stat->mode & S_IXGRP ? S_ISGID : 0));
-    if (!bits)
-        return 0;
-
-    const struct setattr_args in = {
-        .inode = req->inode,
-        .stat.mode = stat->mode & ~bits,
-        .valid = VALID_MODE,
-    };
-    REPLY(setattr) out = { 0 };
-    int ret = fop_setattr(nfs_top(req), &req->call, &in, &out);
-    return MIN(ret, 0);
-}
-
 /* The owner may always read and write, and who may execute may read (RFC 1813, 4.4). */
 int nfs_file_authorize(struct nfs_request *req, enum nfs_use use)
 {
@@ -61,7 +45,9 @@ int nfs_file_authorize(struct nfs_request *req, enum nfs_use use)
         ret = nfs_check_access(req, use == NFS_FOR_READ ? R_OK : W_OK);
     if (ret == -EACCES && use == NFS_FOR_READ)
         ret = nfs_check_access(req, X_OK);
-    return ret == 0 && use != NFS_FOR_READ ? clear_set_id(req, &stat) : ret;
+    if (ret < 0 || use == NFS_FOR_READ)
+        return ret;
+    return set_id_clear(nfs_top(req), &req->call, req->inode, NULL, &stat);
 }
 
 static int open_as(struct nfs_request *req, struct call *call, uint32_t flags, struct fd **ret_fd)

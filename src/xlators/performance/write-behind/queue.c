@@ -11,6 +11,7 @@
 #include "fop/caller.h"
 #include "fop/write_flags.h"
 #include "graph/gate.h"
+#include "graph/set_id.h"
 
 enum {
     QUEUE_CHUNKS_MAX = 16,
@@ -192,6 +193,11 @@ static int send_rest(struct chunk *chunk)
         if (chunk->queue->replied_ns)
             note_reply_locked(chunk->queue, &out.poststat);
     }
+    /* The bits may have been set after the reply that the frontend has seen. */
+    if (ret > 0)
+        ret = set_id_clear(first_child(chunk->wb->xl), &chunk->call, in.fd->inode, in.fd,
+                           &out.poststat)
+                  ?: ret;
     payload_fini(&in.payload);
     writev_reply_fini(&out);
     return ret == 0 ? -EIO : MIN(ret, 0);
@@ -374,8 +380,9 @@ static bool is_any_active_locked(const struct write_behind *wb, enum drain_mode 
     {
         bool is_stuck = chunk->queue && stall_of_locked(chunk->queue) &&
                         (chunk->stall || (!chunk->is_sending && is_blocked_locked(chunk)));
-        if (mode == DRAIN_KEEP && chunk->queue && (chunk->is_outdated ||
-            (is_outdated_locked(chunk->queue) && !chunk->is_sending && is_blocked_locked(chunk))))
+        if (mode == DRAIN_KEEP && chunk->queue &&
+            (chunk->is_outdated ||
+             (is_outdated_locked(chunk->queue) && !chunk->is_sending && is_blocked_locked(chunk))))
             continue;
         if (!is_stuck)
             return true;

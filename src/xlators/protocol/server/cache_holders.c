@@ -240,6 +240,20 @@ static uint64_t deadline_locked(const struct recall_waiter *waiter)
     return until_ns;
 }
 
+static void waiter_wait(struct cache_holders *holders, struct recall_waiter *waiter)
+{
+    HOLD(&holders->mutex);
+    for (uint64_t until_ns; (until_ns = deadline_locked(waiter)) > env_now_ns();)
+        holders->expiries += fcond_wait_until(&waiter->changed, &holders->mutex, "cache recall",
+                                              until_ns) < 0;
+    for (struct recall_wait *wait = SLIST_FIRST(&waiter->waits), *next; wait; wait = next) {
+        next = SLIST_NEXT(wait, of_waiter);
+        LIST_REMOVE(wait, of_holder);
+        free(wait);
+    }
+    sweep_locked(holders, env_now_ns());
+}
+
 void cache_holders_recall(struct session *session, const struct call *call,
                           const struct cache_recall *changes)
 {
@@ -251,16 +265,43 @@ void cache_holders_recall(struct session *session, const struct call *call,
         return;
     if (call)
         call_step_aside(call);
-    HOLD(&holders->mutex);
-    for (uint64_t until_ns; (until_ns = deadline_locked(&waiter)) > env_now_ns();)
-        holders->expiries += fcond_wait_until(&waiter.changed, &holders->mutex, "cache recall",
-                                              until_ns) < 0;
-    for (struct recall_wait *wait = SLIST_FIRST(&waiter.waits), *next; wait; wait = next) {
-        next = SLIST_NEXT(wait, of_waiter);
-        LIST_REMOVE(wait, of_holder);
-        free(wait);
+    waiter_wait(holders, &waiter);
+}
+
+/* Repeats the latest confirmation with a new epoch. The empty recall behind it is acknowledged. */
+static void reset_locked(const struct server *server, struct cache_holder *holder,
+                         struct cache_recall *marker)
+{
+    const bool squashes = server->root_squash || server->all_squash;
+    const struct cache_renewal renewal = { holder->renewed_ns, ++holder->epoch,
+                                           holder->flags | (squashes ? CACHE_SQUASHES : 0) };
+    uint8_t room[sizeof(renewal)];
+    struct writer body = writer_into(room, sizeof(room));
+
+    cache_renewal_write(&body, &renewal);
+    if (holder->conn && send_locked(holder, CACHE_RENEW, &body) == 0)
+        notify_locked(holder, marker);
+}
+
+void cache_holders_reset(struct xlator *xl)
+{
+    struct server *server = xl->state;
+    struct cache_holders *holders = &server->cache;
+    struct recall_waiter waiter = { 0 };
+
+    fcond_init(&waiter.changed);
+    {
+        HOLD(&holders->mutex);
+        for (struct cache_holder *one = LIST_FIRST(&holders->list); one;
+             one = LIST_NEXT(one, link)) {
+            if (one->graph_epoch == xl->graph->cache_epoch || env_now_ns() >= one->until_ns)
+                continue;
+            struct cache_recall marker = { .id = holders->started_ns + ++holders->recalls };
+            reset_locked(server, one, &marker);
+            expect_locked(&waiter, one, marker.id);
+        }
     }
-    sweep_locked(holders, env_now_ns());
+    waiter_wait(holders, &waiter);
 }
 
 void cache_holders_recall_inode(struct session *session, const struct call *call,
@@ -315,6 +356,7 @@ static int renew(struct session *session, struct rpc_request *req)
     holder->epoch += holder->graph_epoch != graph_epoch;
     holder->graph_epoch = graph_epoch;
     holder->flags = flags;
+    holder->renewed_ns = renewal.sent_ns;
     holder->has_kernel = renewal.flags != 0;
     if (flags & CACHE_GRANTS)
         holder->until_ns = env_now_ns() + CACHE_TERM_NS + CACHE_MARGIN_NS;

@@ -22,8 +22,8 @@ struct cache_holder {
     LIST_ENTRY(cache_holder) link;
     struct rpc_conn *conn; /* NULL: it has ended */
     char session_id[UUID_TEXT_SIZE];
-    gfid_t root; /* the directory that it knows as the root */
-    uint64_t until_ns;
+    gfid_t root;                   /* the directory that it knows as the root */
+    uint64_t until_ns, renewed_ns; /* the latter on the client's clock */
     uint32_t epoch, graph_epoch, flags;
     uint32_t unacknowledged;
     bool has_kernel;
@@ -60,5 +60,8 @@ void cache_holders_recall(struct session *session, const struct call *call,
 /* Puts a change of the inode on the clock and recalls it. */
 void cache_holders_recall_inode(struct session *session, const struct call *call,
                                 const gfid_t *gfid);
+/* After a change of options: has every holder drop its cache, and waits until each has done so or
+ * expired. Call outside the graph's gate. */
+void cache_holders_reset(struct xlator *server);
 
 extern const struct rpc_program server_cache_program;

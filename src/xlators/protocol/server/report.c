@@ -125,6 +125,10 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
 
     if (strcmp(what, "recall") == 0)
         return lease_admin_recall(xl, request, answer);
+    if (strcmp(what, "reset-caches") == 0) {
+        cache_holders_reset(xl);
+        return 0;
+    }
     if (strcmp(what, "rdma-port") == 0)
         return json_object_set_new(answer, what, json_integer(rpc_rdma_service_port(server->rdma)))
                    ? -ENOMEM : 0;
