@@ -135,7 +135,9 @@ static bool relock_all(struct replicate *rep)
     for_each_replica(i, pass.view.members)
         if (!pass.view.link[i].is_mortar)
             pass.view.members &= ~REPLICA(i);
-    if (replica_count(pass.view.members) > 1)
+    /* The edit that adds this translator may still fail, and must then leave the files as they are. */
+    pass.is_incomplete = rep->xl->is_apart;
+    if (replica_count(pass.view.members) > 1 && !pass.is_incomplete)
         inode_table_each(rep->xl->graph->inodes, relock_inode, &pass);
     graph_leave(rep->xl->graph);
     return pass.is_incomplete;

@@ -218,15 +218,15 @@ void standings_watch(void *arg)
 {
     struct replicate *rep = arg;
 
-    while (await_need(rep)) {
+    for (unsigned misses = 0; await_need(rep);) {
         graph_enter(rep->xl->graph);
         if (standings_are_current(rep))
             standings_refresh(rep);
         else
             standings_update(rep);
-        bool has_failed = !standings_are_current(rep);
+        misses = standings_are_current(rep) ? 0 : misses + 1;
         graph_leave(rep->xl->graph);
-        if (has_failed)
+        if (misses > REPLICAS_MAX) /* more than bricks that connect meanwhile can explain */
             env_sleep(RETRY_NS);
     }
 }
