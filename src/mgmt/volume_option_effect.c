@@ -47,15 +47,6 @@ static bool graphs_have(const struct config *config, const struct volume *volume
            volgen_brick(config, volume, volume->brick_count - 1, &brick) < 0 || strstr(brick, line);
 }
 
-static bool is_exported(const struct config *config, const struct volume *volume,
-                        const struct volume_option *option)
-{
-    for (unsigned i = 0; !strchr(option->option, '*') && i < config->volume_count; i++)
-        if (has_value(config->volumes[i], "nfs.disable", false))
-            return true; /* an option of the whole NFS server */
-    return has_value(volume, "nfs.disable", false);
-}
-
 static const char *absence_explain(const struct volume_option *option, char *text, size_t size)
 {
     const struct volume_option *row;
@@ -82,9 +73,7 @@ static const char *absence(const struct config *config, const struct volume *vol
     const char *value = volume_option(volume, option->key);
 
     if (strcmp(option->xlator, "nfs/server") == 0)
-        return strcmp(option->key, "nfs.disable") == 0 || is_exported(config, volume, option)
-                   ? NULL
-                   : "nfs.disable is on";
+        return NULL; /* an export is meant to be configured before it is enabled */
     if (strcmp(option->key, "client.ta-brick-port") == 0 && !volume->thin_arbiter)
         return "the volume has no thin arbiter";
     if (strcmp(option->xlator, "mgmt/glusterd") == 0 || strncmp(option->xlator, "rpc-", 4) == 0)

@@ -17,7 +17,7 @@ WITHOUT_EFFECT = """config.brick-threads 0, network.compression.mem-level -1,
     disperse.shd-wait-qlength 2048, cluster.shd-wait-qlength 2048, cluster.eager-lock on,
     diagnostics.brick-sys-log-level ERROR, features.shard-block-size 512MB, storage.linux-aio on,
     performance.md-cache-statfs on, features.trash-max-filesize 1GB, cluster.nufa off,
-    debug.log-file on, debug.trace arbiter, nfs.volume-access read-only, client.send-gids off"""
+    debug.log-file on, debug.trace arbiter, client.send-gids off"""
 WITH_EFFECT = """network.ping-timeout 20, diagnostics.brick-log-level INFO, features.ctime on,
     server.statedump-path /var/tmp, transport.listen-backlog 100000, ssl.certificate-depth 2,
     features.trash off, user.note text, performance.cache-size 0, performance.io-cache on,

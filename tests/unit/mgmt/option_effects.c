@@ -190,7 +190,9 @@ static void volume_check(unsigned replica, unsigned sets, const char *const *opt
     assert_int_equal(config_put_volume(scene.config, scene.volume), 0);
     AUTO_FREE char *before = scene_describe(&scene);
     for (unsigned i = 0; (option = volume_option_at(i)) != NULL; i++)
-        option_check(&scene, option, before);
+        if (strcmp(option->xlator, "nfs/server") != 0 || strcmp(option->key, "nfs.disable") == 0 ||
+            nfs_service_is_wanted(scene.config, scene.volume)) /* they describe its export */
+            option_check(&scene, option, before);
     print_message("values that act: %u, that do not: %u; options that take no other value: %u\n",
                   scene.acting, scene.idle, scene.refused);
     config_unref(scene.config);
