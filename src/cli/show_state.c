@@ -62,7 +62,8 @@ static void shape_write(FILE *file, const char *prefix, const json_t *volume, si
     fprintf(file, "%sarbiter_count: %lld\n", prefix, number_of(volume, "arbiter"));
     fprintf(file, "%sdisperse_count: %lld\n", prefix, disperse);
     fprintf(file, "%sredundancy_count: %lld\n", prefix, number_of(volume, "redundancy"));
-    fprintf(file, "%squorum_status: not_applicable\n", prefix);
+    fprintf(file, "%squorum_status: %s\n", prefix,
+            command_text(volume, "server-quorum", "not_applicable"));
 }
 
 static void helpers_write(FILE *file, const char *prefix)

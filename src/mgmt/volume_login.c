@@ -20,6 +20,13 @@ bool volume_login_is_renewing(const struct volume *volume)
     return option_set_get(&volume->others, RENEWAL_KEY);
 }
 
+bool volume_login_is_switching(const struct volume *volume)
+{
+    const char *text = option_set_get(&volume->others, RENEWAL_KEY);
+
+    return text && strncmp(text, "former ", strlen("former ")) == 0;
+}
+
 bool volume_login_spare(const struct volume *volume, struct volume_login *ret_login)
 {
     const char *text = option_set_get(&volume->others, RENEWAL_KEY);
@@ -60,12 +67,10 @@ static int next_choose(struct volume *volume)
 
 int volume_login_advance(struct volume *volume)
 {
-    const char *text = option_set_get(&volume->others, RENEWAL_KEY);
     struct volume_login next;
 
-    assert(text);
-    if (strncmp(text, "former ", strlen("former ")) == 0 || !volume->username ||
-        !volume->password) {
+    assert(volume_login_is_renewing(volume));
+    if (volume_login_is_switching(volume) || !volume->username || !volume->password) {
         option_set_drop(&volume->others, RENEWAL_KEY);
         return 0;
     }

@@ -22,6 +22,8 @@ struct volume_login {
 /* Starts a renewal, or starts it again. -ENOMEM. */
 must_check int volume_login_revoke(struct volume *volume) nowait;
 bool volume_login_is_renewing(const struct volume *volume) nowait;
+/* Whether clients have been given the new login, and bricks still accept the old one. */
+bool volume_login_is_switching(const struct volume *volume) nowait;
 /* Moves a renewal to its next stage. -ENOMEM. */
 must_check int volume_login_advance(struct volume *volume) nowait;
 /* The second login that bricks accept during a renewal. False: there is none. */

@@ -33,6 +33,10 @@ def minority_stops_its_bricks(test, pool):
     await_running(test, [True, True, False], "the isolated server stops its brick")
     test.equal((pids("v")[:2], pids("plain")), (before[:2], plain), "all other bricks")
     pools.refused(s3, "volume start v force", "Quorum not met. Volume operation not allowed.")
+    for server, status in (s1, "meets"), (s3, "does_not_meet"):
+        server.gluster("get-state", "odir", server.dir, "file", "state")
+        test.check(f"quorum_status: {status}\n" in pathlib.Path(server.dir, "state").read_text(),
+                   f"get-state on {server.name}")
     pathlib.Path(pool.mount("v").dir, "f").write_text("data")
 
 

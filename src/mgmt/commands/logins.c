@@ -9,6 +9,7 @@
 
 enum {
     AWAIT_LIMIT_S = 60,
+    SWITCH_S = 3, /* for clients to fetch their volfiles and connect again */
     POLL_MS = 100
 };
 
@@ -63,9 +64,21 @@ static bool is_leader(struct glusterd *glusterd)
                                     gfid_equal(&now->members.list[leader - 1].node, &now->node));
 }
 
+static bool are_clients_switching(struct glusterd *glusterd)
+{
+    AUTO(config) now = pool_get(glusterd->pool);
+
+    for (unsigned i = 0; i < now->volume_count; i++)
+        if (now->volumes[i]->status == VOLUME_STARTED && volume_login_is_switching(now->volumes[i]))
+            return true;
+    return false;
+}
+
 bool logins_upkeep(struct glusterd *glusterd)
 {
     if (is_renewing(glusterd) && is_leader(glusterd)) {
+        if (are_clients_switching(glusterd))
+            env_sleep(SWITCH_S * NS_PER_S);
         CHANGE change = change_of(glusterd, NULL, NULL);
         int ret = change_run(&change, advance_prepare);
         if (ret < 0)

@@ -296,6 +296,10 @@ json_t *get_state(const json_t *request, void *arg)
     for (unsigned i = 0; i < config->volume_count; i++) {
         json_t *volume = volume_view(config, config->volumes[i]);
         json_object_update_missing(volume, json_array_get(views, i));
+        if (server_quorum_applies(config->volumes[i]))
+            json_object_set_new(volume, "server-quorum",
+                                json_string(asked.glusterd->quorum_grace_ns ? "does_not_meet"
+                                                                            : "meets"));
         json_array_append_new(volumes, volume);
     }
     json_decref(views);
