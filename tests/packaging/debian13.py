@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""On a bare Debian 13: build the packages, install them beside fio, create a volume and use it."""
+"""On a bare Debian 13: build the packages, install them over GlusterFS 11, use them, go back."""
 import os
 import shutil
 import sys
@@ -16,7 +16,15 @@ apt-get install --simulate --no-install-recommends $build $deb $demo $check $soa
 BUILD = """meson setup build --prefix=/usr -Doptimization=0 -Ddebug=false -Dtests=false
 make deb"""
 INSTALL = """printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d
-DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ./build/deb/*.deb fio
+export DEBIAN_FRONTEND=noninteractive
+apt-get install -y --no-install-recommends glusterfs-server attr procps lintian
+lintian --allow-root --fail-on error build/deb/*.deb
+# dpkg ends with an error: it tries to configure glusterfs-server again after removing it.
+dpkg -i --auto-deconfigure build/deb/mortar-server_*.deb build/deb/mortar-client_*.deb || true
+test "$(dpkg-query -Wf '${db:Status-Abbrev}' mortar-server mortar-client)" = "ii ii "
+ls /usr/sbin/mount.glusterfs /usr/lib/systemd/system/glusterd.service
+test -z "$(dpkg --verify mortar-server mortar-client | tee /dev/stderr)"
+apt-get install -y --no-install-recommends ./build/deb/*.deb fio
 apt-get install --simulate --no-remove --no-install-recommends qemu-block-extra \\
     samba-vfs-glusterfs nfs-ganesha-gluster"""
 USE = f"""glusterd
@@ -33,6 +41,10 @@ mount -o remount,rw /mnt
 cp /mnt/f /mnt/copy
 umount {harness.ADDRESS}:v
 echo result: $(stat -c %s /brick/copy)"""
+
+BACK = """DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \\
+    glusterfs-server glusterfs-client
+dpkg-query -S libgfapi.so.0"""
 
 
 def story(test):
@@ -55,6 +67,9 @@ def story(test):
         shell(INSTALL, system.outside)
         results = [line for line in shell(USE).splitlines() if line.startswith("result: ")]
         test.equal(results, ["result: read-only", "result: 1048576"], "the volume works")
+    with test.step("back to GlusterFS", limit=LIMIT_S):
+        test.check(shell(BACK, system.outside).splitlines()[-1].startswith("libgfapi0"),
+                   "GlusterFS has its own libgfapi again")
 
 
 bare.keep_network()
