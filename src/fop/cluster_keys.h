@@ -4,6 +4,10 @@
 
 /* XATTROP: the new values and their index entries are on disk before the reply. */
 #define DURABLE_KEY "mortar.durable"
+/* XATTROP: four big-endian 64-bit times in ns, two for the mtime and two for the ctime. If a stored
+ * time is the first, it becomes the second. */
+#define ALIGN_TIMES_KEY "mortar.align-times"
+#define ALIGN_TIMES_MAX_NS 1000000 /* between the two */
 /* FSYNCDIR, within a client: it only orders two steps. Changes that were lost earlier are not its
  * concern, and remain to be reported to the application. */
 #define ORDERING_KEY "mortar.ordering"

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Replicas of a sharded volume agree on times, and reading a file changes none."""
+import concurrent.futures
+import mmap
 import os
 import sys
 
@@ -22,6 +24,21 @@ def sync(path):
     os.close(handle)
 
 
+def write_in_parallel(path):
+    handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_DIRECT)
+    page = mmap.mmap(-1, 4096)
+    os.ftruncate(handle, 64 * len(page))
+    with concurrent.futures.ThreadPoolExecutor(16) as threads:
+        list(threads.map(lambda number: os.pwrite(handle, page, number * len(page)), range(64)))
+    os.close(handle)
+
+
+def create_in_parallel(path):
+    os.mkdir(path)
+    with concurrent.futures.ThreadPoolExecutor(16) as threads:
+        list(threads.map(lambda number: os.mknod(f"{path}/{number}"), range(32)))
+
+
 def story(test):
     pool = cluster.Cluster(test, servers=1)
     volume = pool.create("v", "replica 3",
@@ -40,9 +57,12 @@ def story(test):
         test.equal(status.st_atime_ns, status.st_mtime_ns, "touch sets equal times")
     test.run(["sh", "-ec", f"""cd {top}; chmod 600 f2; ln f3 link; mv f4 f5; truncate -s 9M f0
               fallocate -l 5M f1; setfattr -n user.a -v b f2; echo more >>f3"""])
+    for number in range(5):
+        write_in_parallel(f"{top}/parallel{number}")
+        create_in_parallel(f"{top}/dir{number}")
     for name in [".", *os.listdir(top)]:
         sync(f"{top}/{name}")
-        test.check(harness.wait_for(lambda name=name: len(stored(volume, name)) == 1, 60)[0],
+        test.check(harness.wait_for(lambda name=name: len(stored(volume, name)) == 1, 30)[0],
                    f"the replicas agree on the times of {name}")
 
 

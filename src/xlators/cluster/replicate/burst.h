@@ -59,6 +59,10 @@ struct replica_inode {
     uint64_t epoch, checked_ns, invalidated_ns;
 };
 
+struct burst_times { /* times.h */
+    uint64_t mtime_ns, ctime_ns;
+};
+
 struct burst {
     struct replicate *rep;
     struct inode *inode;
@@ -90,6 +94,7 @@ struct burst {
 
     /* Under replicate.mutex. */
     TAILQ_ENTRY(burst) link;
+    struct burst_times times[REPLICAS_MAX];
     TAILQ_HEAD(, claim) claims;
     struct fcond closer;
     bool is_open, is_closing, is_contended;

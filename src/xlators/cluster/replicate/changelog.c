@@ -10,6 +10,7 @@
 #include "xlators/cluster/replicate/compound.h"
 #include "xlators/cluster/replicate/held_locks.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/times.h"
 
 #define RECONNECT_GRACE_NS (2 * NS_PER_S)
 #define RECONNECT_POLL_NS (50 * NS_PER_MS)
@@ -405,6 +406,7 @@ static void sync_changes(struct burst *burst)
 
 void changelog_close(struct burst *burst)
 {
+    times_align(burst);
     if (burst->changes != burst->synced && burst->rep->ensure_durability)
         sync_changes(burst);
     if (burst->may_differ || burst->is_ahead)

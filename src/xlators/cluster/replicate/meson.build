@@ -41,6 +41,7 @@ xlator_sources += files(
     'standing.c',
     'sync.c',
     'thin_arbiter.c',
+    'times.c',
     'txn.c',
     'view.c',
     'write.c',

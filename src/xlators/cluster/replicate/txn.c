@@ -7,6 +7,7 @@
 #include "fop/write_flags.h"
 #include "xlators/cluster/replicate/held_locks.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/times.h"
 
 void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64_t start,
                uint64_t end)
@@ -351,6 +352,7 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
         revoke_surplus(txn, fan, survivors & storing_bricks(txn), result);
     for (unsigned i = 0; i < txn->count && !txn->is_stable; i++)
         txn->claim[i].burst->changes++;
+    times_note(txn, fan, survivors);
 
     if (survivors & txn->view.essential)
         survivors &= txn->view.essential;

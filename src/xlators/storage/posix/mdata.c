@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <errno.h>
 
+#include "fop/cluster_keys.h"
 #include "xlators/storage/posix/handle.h"
 
 struct mdata_wire { /* all big-endian */
@@ -466,4 +467,34 @@ bool mdata_value(struct posix *posix, struct node *node, uint8_t bytes[MDATA_BYT
     if (is_there)
         mdata_encode(&mdata, bytes);
     return is_there;
+}
+
+static bool align_time(struct iatt_time *time, uint64_t from_ns, uint64_t to_ns)
+{
+    if ((uint64_t)time->sec * NS_PER_S + time->nsec != from_ns || time->sec < 0 ||
+        MAX(from_ns, to_ns) - MIN(from_ns, to_ns) > ALIGN_TIMES_MAX_NS)
+        return false;
+    *time = (struct iatt_time){ (int64_t)(to_ns / NS_PER_S), (uint32_t)(to_ns % NS_PER_S) };
+    return true;
+}
+
+void mdata_align(struct posix *posix, struct node *node, const struct dict *xdata)
+{
+    const struct dict_value *value = dict_get(xdata, ALIGN_TIMES_KEY);
+    uint64_t words[4];
+    bool list;
+
+    if (!posix->ctime || !value || !value->data || value->bytes != sizeof(words))
+        return;
+    memcpy(words, value->data, sizeof(words));
+    {
+        HOLD(&node->mutex);
+        if (node->mdata_state != MDATA_PRESENT)
+            return;
+        bool is_changed = align_time(&node->mdata.mtime, be64toh(words[0]), be64toh(words[1]));
+        is_changed |= align_time(&node->mdata.ctime, be64toh(words[2]), be64toh(words[3]));
+        list = is_changed && !__atomic_exchange_n(&node->is_dirty, true, __ATOMIC_RELEASE);
+    }
+    if (list)
+        dirty_list(posix, node);
 }

@@ -52,3 +52,5 @@ bool mdata_is_dirty(struct node *node) nowait;
 void mdata_store_all(struct posix *posix);
 /* The times that stand in the place of the object's own. false: there are none. */
 bool mdata_get(struct posix *posix, struct node *node, struct mdata *ret_mdata) nowait;
+/* Carries out ALIGN_TIMES_KEY if the xdata have it. */
+void mdata_align(struct posix *posix, struct node *node, const struct dict *xdata);

@@ -182,6 +182,8 @@ static int operate_and_reply(struct operation *operation, struct dict **ret_dict
 
     int ret = operate_all(operation, ret_dict);
     if (ret == 0)
+        mdata_align(operation->posix, operation->node, operation->xdata);
+    if (ret == 0)
         ret = stat_iatt(operation->posix, operation->node, operation->object, ret_stat);
     if (ret == 0 && dict_get(operation->xdata, DURABLE_KEY))
         ret = sync_values(operation->object, ret_stat->mode);

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Concurrent changes reach the bricks in different orders. A brick advances a time by 1 ns for a
+ * change whose stamp is older, so the copies can end a burst some nanoseconds apart. They are then
+ * set to the times of the copy that is read, which this client's programs have seen. */
+#pragma once
+
+#include "xlators/cluster/replicate/txn.h"
+
+/* After a change has succeeded on `survivors`. */
+void times_note(const struct txn *txn, struct fanout *fan, replica_set survivors) nowait;
+/* Before the burst's unlock. Sends nothing if the copies agree. */
+void times_align(struct burst *burst);
