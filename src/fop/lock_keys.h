@@ -13,6 +13,11 @@
  * those in it, and also the fcntl locks of the file's other descriptors. No request is sent. */
 #define KNOWN_LOCKS_XATTR "mortar.locks.known"
 #define KNOWN_LOCKS_RANGE_KEY "range"
+/* In FSTAT: fail with -EBADFD unless the descriptor's locks still hold. No cache answers it. */
+#define CHECK_LOCKS_KEY "mortar.locks.check"
+/* To protocol/client, in a change that depends on a lock of another file: fail with -ETIME instead
+ * of sending it, or sending it again, after this time of env_now_ns. */
+#define SEND_BEFORE_KEY "mortar.send-before"
 /* 1: mandatory, on a brick with `mandatory-locking optimal` (seen on the wire). */
 #define MANDATORY_KEY "glusterfs.lk.lkmode"
 

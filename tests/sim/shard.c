@@ -192,10 +192,62 @@ static void lost_lock_stops_writes_to_blocks(void)
     application_run(lose_lock, NULL);
 }
 
+static void overwrite_under_lock(void *is_done)
+{
+    static struct mount mount;
+    struct fd *fd = NULL;
+
+    mount_begin(&mount, 6);
+    must(mount_open(&mount, "f", O_RDWR, &fd), "open");
+    must(mount_lock(&mount, fd, LOCK_WAIT, false), "the second client's lock");
+    must(mount_write(&mount, fd, "new", 3, BLOCK_BYTES + 100), "the second client's write");
+    *(bool *)is_done = true;
+    env_sleep(60 * NS_PER_S);
+    char got[3];
+    if (mount_read(&mount, fd, got, 3, BLOCK_BYTES + 100) != 3 || memcmp(got, "new", 3) != 0)
+        wrong("the former holder's write came after the new holder's");
+}
+
+static void mend_later(void *is_done)
+{
+    while (!*(bool *)is_done)
+        env_sleep(10 * NS_PER_MS);
+    sim_mend(CLIENT, BRICK);
+}
+
+static void write_while_cut_off(void *arg)
+{
+    static struct mount mount;
+    static bool is_done;
+    AUTO(fd) fd = NULL;
+    AUTO(fd) second = NULL;
+
+    (void)arg;
+    mount_begin(&mount, 5);
+    must(mount_create(&mount, "f", O_RDWR, &fd), "create");
+    must(mount_open(&mount, "f", O_RDWR, &second), "open");
+    must(mount_lock(&mount, fd, LOCK_TRY, false), "lock");
+    struct fd *used = chance(2) ? fd : second;
+    must(mount_write(&mount, used, "first", 5, BLOCK_BYTES + 100), "write");
+    sim_cut(CLIENT, BRICK);
+    must(sim_start(CLIENT + 1, "rival", overwrite_under_lock, &is_done), "the rival's start");
+    must(sim_start(SIM_WORLD, "mend", mend_later, &is_done), "the repair's start");
+    if (mount_write(&mount, used, "old", 3, BLOCK_BYTES + 100) >= 0)
+        wrong("a write under a lost lock has succeeded");
+    env_sleep(70 * NS_PER_S);
+}
+
+static void delayed_write_does_not_outlive_its_lock(void)
+{
+    must(brick_start(), "the brick's start");
+    application_run(write_while_cut_off, NULL);
+}
+
 static void (*const scenarios[])(void) = {
     synced_writes_survive_power_loss,
     interrupted_unlink_leaves_all_or_nothing,
     lost_lock_stops_writes_to_blocks,
+    delayed_write_does_not_outlive_its_lock,
 };
 
 int main(int argc, char **argv)

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* LOOKUP and STAT go to every brick with a request for the marks: one parallel round trip. */
 #include "fop/fop_codec.h"
+#include "fop/lock_keys.h"
 #include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/held_locks.h"
 #include "xlators/cluster/replicate/operations.h"
 
 static int check_quorum(struct replicate *rep, const struct fanout *fan)
@@ -33,6 +35,8 @@ int replicate_stat(struct replicate *rep, struct call *call, enum fop op, const 
     *fop_args_xdata(op, &in) = xdata;
     AUTO(fanout) fan = replica_fanout(&view, view.members, op, &in);
     int ret = check_quorum(rep, fan);
+    if (ret >= 0 && op == FOP_FSTAT && dict_get(xdata, CHECK_LOCKS_KEY))
+        ret = fence_check(rep, fop_subject_fd(op, args));
     if (ret < 0)
         return ret;
 

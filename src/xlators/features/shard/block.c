@@ -258,13 +258,16 @@ static int block_changed(struct shard_op *op, uint64_t index, struct fd *fd)
 static int request_send(struct shard_op *op, const struct shard_request *request, struct fd *fd)
 {
     struct fd *base = *request->fd;
+    bool is_change = fop_info[request->fop].modifies == MODIFIES_DATA;
 
-    if (fop_info[request->fop].modifies == MODIFIES_DATA)
+    if (is_change)
         shard_note_begin(op);
     *request->fd = fd;
-    int ret = shard_forward(op, request->fop, request->args, request->reply);
+    int ret = is_change && fd->anonymous
+                  ? shard_fenced(op, shard_forward, request->fop, request->args, request->reply)
+                  : shard_forward(op, request->fop, request->args, request->reply);
     *request->fd = base;
-    if (ret < 0 || fop_info[request->fop].modifies != MODIFIES_DATA)
+    if (ret < 0 || !is_change)
         return ret;
     shard_note_change(op, request->index, fop_reply_prestat(request->fop, request->reply),
                       fop_reply_poststat(request->fop, request->reply));

@@ -1,25 +1,31 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A brick refuses a descriptor whose locks went to another client, but sees only the base file.
- * So a descriptor that has taken a lock is verified there before it changes other blocks. Once a
- * second is enough: a client keeps its locks through several seconds of silence. */
+/* A brick refuses a descriptor whose locks went to another client, but sees only the base file. So
+ * the locks are verified there, and a change of another block is sent only shortly after that. It
+ * arrives within 3.5 s or not at all, and a silent client keeps its locks for 8 s. */
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/lock_keys.h"
 #include "xlators/features/shard/shard.h"
 
+#define RECHECK_NS (NS_PER_S / 2)
+#define VALID_NS NS_PER_S          /* also shorter than a closed connection's locks last */
+#define VALID_SLOW_NS (4 * NS_PER_S) /* after that has proved too short */
+
 struct fence { /* the slot of an fd */
-    _Atomic uint64_t valid_until_ns;
+    _Atomic uint64_t checked_ns; /* when the latest successful check began */
 };
 
+/* An fcntl lock protects all of its process's descriptors, so the file remembers it. */
 int shard_lk(struct xlator *xl, struct call *call, const struct lk_args *in, struct lk_reply *out)
 {
-    if (!slot_get(&in->fd->slots, xl)) {
-        struct fence *fence = calloc(1, sizeof(*fence));
-        const struct fence *stored = fence ? slot_add(&in->fd->slots, xl, fence) : NULL;
-        if (stored != fence)
-            free(fence);
-        if (!stored)
-            return -ENOLCK;
+    struct shard_op op = shard_op_of(xl, call);
+
+    if (in->lock.type != RANGE_UNLOCK && !in->fd->is_dir) {
+        int ret = shard_op_open(&op, in->fd->inode);
+        if (ret < 0)
+            return ret;
+        op.file->was_locked = true;
     }
     return fop_lk(first_child(xl), call, in, out);
 }
@@ -31,19 +37,85 @@ void shard_release(struct xlator *xl, struct fd *fd, void *state)
     free(state);
 }
 
-int shard_fence_check(struct shard_op *op, struct fd *fd)
+void shard_fence_begin(struct shard_op *op, struct fd *fd)
 {
-    struct fence *fence = slot_get(&fd->slots, op->xl);
-    /* With xdata the request is never answered from a leased descriptor. */
-    const struct fstat_args in = { .fd = fd, .xdata = op->shard->layout_request };
+    op->fenced = fd && !fd->anonymous && op->file->was_locked ? fd : NULL;
+}
+
+static struct fence *fence_of(struct shard_op *op)
+{
+    struct fence *fence = slot_get(&op->fenced->slots, op->xl);
+    struct fence *fresh = fence ? NULL : calloc(1, sizeof(*fresh));
+
+    if (!fresh)
+        return fence;
+    fence = slot_add(&op->fenced->slots, op->xl, fresh);
+    if (fence != fresh)
+        free(fresh);
+    return fence;
+}
+
+/* Gives the time of a recent check. */
+static int fence_verify(struct shard_op *op, uint64_t *ret_checked_ns)
+{
+    struct fence *fence = fence_of(op);
+    uint64_t now_ns = env_now_ns();
 
     if (!fence)
+        return -ENOMEM;
+    *ret_checked_ns = fence->checked_ns;
+    if (*ret_checked_ns && now_ns < *ret_checked_ns + RECHECK_NS)
         return 0;
-    uint64_t now_ns = env_now_ns();
-    if (now_ns < fence->valid_until_ns)
-        return 0;
-    int ret = shard_call(op, FOP_FSTAT, &in, NULL);
+    AUTO(dict) xdata = dict_new();
+    if (!xdata || dict_set_int(xdata, CHECK_LOCKS_KEY, 1) < 0)
+        return -ENOMEM;
+    int ret = shard_call(op, FOP_FSTAT, &(struct fstat_args){ .fd = op->fenced, .xdata = xdata },
+                         NULL);
     if (ret >= 0)
-        fence->valid_until_ns = now_ns + NS_PER_S;
-    return ret;
+        fence->checked_ns = *ret_checked_ns = now_ns;
+    return MIN(ret, 0);
+}
+
+int shard_fence_check(struct shard_op *op)
+{
+    uint64_t checked_ns;
+
+    return op->fenced ? fence_verify(op, &checked_ns) : 0;
+}
+
+int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned attempt,
+                      struct dict **ret_xdata)
+{
+    uint64_t checked_ns;
+    int ret = fence_verify(op, &checked_ns);
+
+    if (ret < 0)
+        return ret;
+    AUTO(dict) stamped = dict_copy(xdata);
+    uint64_t before_ns = checked_ns + (attempt < 2 ? VALID_NS : VALID_SLOW_NS);
+    if (!stamped || dict_set_int(stamped, SEND_BEFORE_KEY, (int64_t)before_ns) < 0)
+        return -ENOMEM;
+    *ret_xdata = TAKE(stamped);
+    return 0;
+}
+
+int shard_fenced(struct shard_op *op, shard_send_fn *send, enum fop fop, const void *args,
+                 void *reply)
+{
+    union fop_args copy;
+
+    if (!op->fenced)
+        return send(op, fop, args, reply);
+    memcpy(&copy, args, fop_info[fop].args_size);
+    for (unsigned attempt = 0; attempt < 2 * SHARD_TRIES_MAX; attempt++) {
+        AUTO(dict) xdata = NULL;
+        int ret = shard_fence_stamp(op, *fop_args_xdata(fop, args), attempt, &xdata);
+        *fop_args_xdata(fop, &copy) = xdata;
+        if (ret == 0)
+            ret = send(op, fop, &copy, reply);
+        if (ret != -ETIME)
+            return ret;
+        fop_reply_fini(fop, reply);
+    }
+    return -ENOTCONN;
 }

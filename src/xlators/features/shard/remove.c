@@ -31,9 +31,9 @@ static int victim_finish(struct shard_op *op, struct removal *removal, struct fa
     int64_t sectors = 0;
     int ret = leg->ret;
 
-    if (ret == -EACCES) { /* root is squashed */
+    if (ret == -EACCES || ret == -ETIME) { /* root is squashed, or the fence has expired */
         unlink_reply_fini(&leg->reply.unlink);
-        ret = shard_call(op, FOP_UNLINK, leg->args, &leg->reply);
+        ret = shard_fenced(op, shard_call, FOP_UNLINK, leg->args, &leg->reply);
     }
     if (ret < 0)
         return shard_is_gone(ret) ? 0 : ret;
@@ -47,13 +47,18 @@ static int batch_run(struct shard_op *op, struct removal *removal)
 {
     unsigned count = removal->count;
     AUTO(fanout) fan = fanout_new(&op->root, count);
+    AUTO(dict) stamped = NULL;
     int ret = fan ? shard_checkpoint(op) : -ENOMEM;
 
+    if (ret == 0 && op->fenced && count > 0)
+        ret = shard_fence_stamp(op, removal->xdata, 0, &stamped);
     if (ret < 0)
         return ret;
     removal->count = 0;
-    for (unsigned i = 0; i < count; i++)
+    for (unsigned i = 0; i < count; i++) {
+        removal->batch[i].args.xdata = stamped ? stamped : removal->xdata;
         fop_unlink_start(fan, i, first_child(op->xl), &removal->batch[i].args);
+    }
     fanout_wait(fan);
     for (unsigned i = 0; i < count && ret == 0; i++)
         ret = victim_finish(op, removal, &fan->leg[i]);
@@ -65,11 +70,7 @@ static int batch_add(struct shard_op *op, struct removal *removal, uint64_t inde
     struct victim *victim = &removal->batch[removal->count++];
 
     shard_block_name(removal->gfid, index, victim->name);
-    victim->args = (struct unlink_args){
-        .parent = removal->dir,
-        .name = victim->name,
-        .xdata = removal->xdata,
-    };
+    victim->args = (struct unlink_args){ .parent = removal->dir, .name = victim->name };
     return removal->count == removal->batch_size ? batch_run(op, removal) : 0;
 }
 

@@ -51,6 +51,7 @@ struct shard_file {
     _Atomic uint64_t synced_size;              /* a size that is known to be on disk */
     _Atomic uint64_t mode_due_ns;              /* when a user's write fetches the mode again */
     int sync_error;                            /* under syncing: not reported yet */
+    _Atomic bool was_locked;                   /* by an application on this client */
     _Atomic uint64_t foreign_seen, foreign_synced; /* count changes by other clients */
     _Atomic uint64_t own_change_ns;                /* wall clock when our latest change began */
     /* Under shard->mutex: */
@@ -74,6 +75,7 @@ struct shard_op {
     struct call *caller;
     struct call root;
     struct shard_file *file; /* NULL until shard_op_open */
+    struct fd *fenced;       /* whose locks protect the operation; NULL: it may have none */
     bool is_background;
 };
 
@@ -239,8 +241,17 @@ fop_readdirp_fn shard_readdirp;
 /* fence.c */
 fop_lk_fn shard_lk;
 void shard_release(struct xlator *xl, struct fd *fd, void *state);
-/* Fails if locks taken through the base file's descriptor have gone to another client. */
-must_check int shard_fence_check(struct shard_op *op, struct fd *fd);
+/* The operation changes op->file through fd, which may be NULL. */
+void shard_fence_begin(struct shard_op *op, struct fd *fd) nowait;
+/* Fails if the locks of that descriptor have gone to another client. */
+must_check int shard_fence_check(struct shard_op *op);
+/* The same, and copies xdata for a request that gives -ETIME once the check is too old. */
+must_check int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned attempt,
+                                 struct dict **ret_xdata);
+/* Sends a change so that it takes effect only while those locks hold. */
+typedef int shard_send_fn(struct shard_op *op, enum fop fop, const void *args, void *reply);
+must_check int shard_fenced(struct shard_op *op, shard_send_fn *send, enum fop fop,
+                            const void *args, void *reply);
 
 /* worker.c */
 void shard_worker_wake(struct shard_worker *worker) nowait;

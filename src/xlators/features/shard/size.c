@@ -22,7 +22,8 @@ static int size_xattrop(struct shard_op *op, uint32_t type, struct shard_layout 
     int ret = shard_size_write(dict, layout->size, layout->sectors);
 
     if (ret == 0)
-        ret = shard_call(op, FOP_XATTROP, &in, &out);
+        ret = type == XATTROP_SET ? shard_fenced(op, shard_call, FOP_XATTROP, &in, &out)
+                                  : shard_call(op, FOP_XATTROP, &in, &out);
     if (ret >= 0)
         ret = shard_size_read(out.dict, layout);
     xattrop_reply_fini(&out);

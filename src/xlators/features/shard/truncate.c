@@ -105,6 +105,7 @@ int shard_truncate(struct shard_op *op, enum fop fop, const void *args, void *re
 
     if (size > INT64_MAX)
         return -EINVAL;
+    shard_fence_begin(op, fop_subject_fd(fop, args));
     return shard_size_fits(op->file, size) ? truncate_run(op, fop, args, size, reply) : -EFBIG;
 }
 

@@ -215,7 +215,8 @@ int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply
         return -EBADF;
     if (change.offset > INT64_MAX || (change.bytes == 0 && !change.payload))
         return -EINVAL;
-    int ret = shard_fence_check(op, opened);
+    shard_fence_begin(op, opened);
+    int ret = shard_fence_check(op);
     if (ret < 0)
         return ret;
     /* On an O_APPEND descriptor the brick would write at the end of the first block. */

@@ -14,6 +14,7 @@
 #include "fop/rename_flags.h"
 #include "fop/write_flags.h"
 #include "rpc/dict_wire.h"
+#include "xlators/protocol/client/expiry.h"
 #include "xlators/protocol/client/leased_io.h"
 #include "xlators/protocol/client/remote.h"
 
@@ -465,6 +466,8 @@ int remote_attempt(struct remote *remote, struct call *call, enum fop op, const 
     if (op == FOP_FGETXATTR)
         renew_descriptor(remote, args);
     int ret = fd_numbers(remote, call, op, args, visit->generation, numbers);
+    if (ret == 0)
+        ret = remote_expiry_check(remote, op, args, visit->generation);
     *ret_fate = ret == -ENOTCONN ? UNSENT : ANSWERED;
     if (ret == -EBADFD && is_giving_up(op, args))
         return 0;

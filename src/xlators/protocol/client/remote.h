@@ -124,6 +124,7 @@ struct remote {
     bool skips_rdma;                  /* the next connection does not try it. The connector's */
     int rdma_failure;                 /* the latest that was logged. Likewise */
     _Atomic bool is_watched_closely;
+    _Atomic uint32_t bounded_generation; /* expiry.c */
     _Atomic bool is_idle, was_used;   /* idle.h */
     _Atomic int64_t holds;            /* calls, internal locks and leases that keep it open */
     struct cache *cache;              /* cache.h */
