@@ -72,6 +72,8 @@ def cases(test):
     argv = [test.tool("posix-cases"), "--timeout", str(60 + entries // 200), "--control",
             test.fresh_dir("control")]
     argv += ["--only", test.args.only] if test.args.only else []
+    for glob in test.args.skip.split():
+        argv += ["--skip", glob]
     for glob, reason in [] if test.args.local else common.cases_left_out(test.args):
         argv += ["--skip", glob]
         test.skip("%s: %s" % (glob, reason))
@@ -101,6 +103,7 @@ def add_arguments(parser):
     parser.add_argument("--same-host", action="store_true", help="with --volume: mount on a server")
     parser.add_argument("--one-down", action="store_true", help="with --volume: kill one server")
     parser.add_argument("--only", help="cases, as posix-cases takes them")
+    parser.add_argument("--skip", default="", help="cases, separated by spaces")
     parser.add_argument("--local", action="store_true", help="no mount: a directory")
     parser.add_argument("--entries", type=int, help="of the large directories (%d)" % ENTRIES)
     parser.add_argument("--large", action="store_true", help="%d of them in a soak" % ENTRIES_LARGE)
