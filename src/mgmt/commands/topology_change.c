@@ -23,9 +23,9 @@ static bool is_too_old(const json_t *reply)
 /* Such a server would hand out volfiles without the epoch. */
 static int check_servers(struct change *change)
 {
-    json_auto_t *replies =
-        servers_call(change->glusterd, NULL, json_pack("{s:s}", "command", "topology-supported"),
-                     env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+    json_auto_t *replies = servers_call(change->glusterd, NULL,
+                                        json_pack("{s:s}", "command", "topology-supported"),
+                                        env_now_ns() + ASK_LIMIT_S * NS_PER_S);
 
     for (size_t i = 0; i < json_array_size(replies); i++)
         if (is_too_old(json_array_get(replies, i)))
@@ -40,10 +40,10 @@ static int check_bricks(struct change *change, const struct volume *volume)
 {
     if (volume->status != VOLUME_STARTED)
         return 0;
-    json_auto_t *replies = bricks_ask_all(
-        change->glusterd, volume, ALL_BRICKS,
-        json_pack("{s:s, s:s}", "command", "ask", "what", TOPOLOGY_OPTION),
-        env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S);
+    json_auto_t *replies = bricks_ask_all(change->glusterd, volume, ALL_BRICKS,
+                                          json_pack("{s:s, s:s}", "command", "ask", "what",
+                                                    TOPOLOGY_OPTION),
+                                          env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S);
 
     for (size_t i = 0; i < json_array_size(replies); i++)
         if (is_too_old(json_array_get(replies, i)))

@@ -279,7 +279,7 @@ static int lock_once(struct dht *dht, struct call *call, struct lockset *locks,
         lockset_add_name(locks, entries[i].hashed, entries[i].parent, entries[i].name);
     }
     int ret = lockset_take(locks);
-    if (dht_is_absent(ret)) /* the subvolume has lost the directory, and a fresh layout repairs it */
+    if (dht_is_absent(ret)) /* the subvolume has lost the directory; a fresh layout repairs it */
         return -EREMCHG;
     for (uint32_t i = 0; i < count && ret == 0; i++)
         ret = find_and_repair(dht, call, &entries[i]);

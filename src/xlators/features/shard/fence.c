@@ -9,10 +9,10 @@
 #include "xlators/features/shard/shard.h"
 
 #define RECHECK_NS (NS_PER_S / 2)
-#define VALID_NS NS_PER_S          /* also shorter than a closed connection's locks last */
+#define VALID_NS NS_PER_S            /* also shorter than a closed connection's locks last */
 #define VALID_SLOW_NS (4 * NS_PER_S) /* after that has proved too short */
 
-struct fence { /* the slot of an fd */
+struct fence {                   /* the slot of an fd */
     _Atomic uint64_t checked_ns; /* when the latest successful check began */
 };
 
@@ -99,20 +99,20 @@ int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned at
     return 0;
 }
 
-int shard_fenced(struct shard_op *op, shard_send_fn *send, enum fop fop, const void *args,
+int shard_fenced(struct shard_op *op, shard_send_fn *sender, enum fop fop, const void *args,
                  void *reply)
 {
     union fop_args copy;
 
     if (!op->fenced)
-        return send(op, fop, args, reply);
+        return sender(op, fop, args, reply);
     memcpy(&copy, args, fop_info[fop].args_size);
     for (unsigned attempt = 0; attempt < 2 * SHARD_TRIES_MAX; attempt++) {
         AUTO(dict) xdata = NULL;
         int ret = shard_fence_stamp(op, *fop_args_xdata(fop, args), attempt, &xdata);
         *fop_args_xdata(fop, &copy) = xdata;
         if (ret == 0)
-            ret = send(op, fop, &copy, reply);
+            ret = sender(op, fop, &copy, reply);
         if (ret != -ETIME)
             return ret;
         fop_reply_fini(fop, reply);

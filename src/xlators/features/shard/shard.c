@@ -226,8 +226,9 @@ static int shard_init(struct xlator *xl)
     shard->deleter = (struct shard_worker){ .xl = xl,
                                             .name = "shard-delete",
                                             .run = shard_delete_marked };
-    shard->protector =
-        (struct shard_worker){ .xl = xl, .name = "shard-protect", .run = shard_protect };
+    shard->protector = (struct shard_worker){ .xl = xl,
+                                              .name = "shard-protect",
+                                              .run = shard_protect };
     return 0;
 }
 

@@ -46,12 +46,12 @@ struct shard_file {
     uint64_t block_size;    /* fixed; 0: not sharded */
     struct frwlock content; /* exclusive for truncate and append */
     struct fmutex creating, raising, syncing, storing;
-    uint64_t raises_served;                    /* under raising */
-    _Atomic bool base_is_dirty, size_is_dirty; /* since the base file's last fsync */
-    _Atomic uint64_t synced_size;              /* a size that is known to be on disk */
-    _Atomic uint64_t mode_due_ns;              /* when a user's write fetches the mode again */
-    int sync_error;                            /* under syncing: not reported yet */
-    _Atomic bool was_locked;                   /* by an application on this client */
+    uint64_t raises_served;                        /* under raising */
+    _Atomic bool base_is_dirty, size_is_dirty;     /* since the base file's last fsync */
+    _Atomic uint64_t synced_size;                  /* a size that is known to be on disk */
+    _Atomic uint64_t mode_due_ns;                  /* when a user's write fetches the mode again */
+    int sync_error;                                /* under syncing: not reported yet */
+    _Atomic bool was_locked;                       /* by an application on this client */
     _Atomic uint64_t foreign_seen, foreign_synced; /* count changes by other clients */
     _Atomic uint64_t own_change_ns;                /* wall clock when our latest change began */
     /* Under shard->mutex: */
@@ -250,7 +250,7 @@ must_check int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, 
                                  struct dict **ret_xdata);
 /* Sends a change so that it takes effect only while those locks hold. */
 typedef int shard_send_fn(struct shard_op *op, enum fop fop, const void *args, void *reply);
-must_check int shard_fenced(struct shard_op *op, shard_send_fn *send, enum fop fop,
+must_check int shard_fenced(struct shard_op *op, shard_send_fn *sender, enum fop fop,
                             const void *args, void *reply);
 
 /* worker.c */

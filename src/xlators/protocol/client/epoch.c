@@ -14,8 +14,8 @@ void remote_epoch_announce_locked(struct remote *remote, uint32_t generation)
 
     if (!generation || !remote->takes_epoch || remote->announced_epoch == remote->epoch)
         return;
-    struct rpc_call *call =
-        rpc_call_new(remote->rpc, TOPOLOGY_PROGRAM, TOPOLOGY_VERSION, TOPOLOGY_ANNOUNCE, &cred);
+    struct rpc_call *call = rpc_call_new(remote->rpc, TOPOLOGY_PROGRAM, TOPOLOGY_VERSION,
+                                         TOPOLOGY_ANNOUNCE, &cred);
     if (call) {
         call->generation = generation;
         writer_u64(rpc_call_writer(call), (uint64_t)remote->epoch);

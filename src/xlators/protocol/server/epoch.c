@@ -10,7 +10,7 @@
 
 #include "xlators/protocol/server/session.h"
 
-#define QUIET_NS (2 * NS_PER_S)        /* without a change: an older client is not in an operation */
+#define QUIET_NS (2 * NS_PER_S)        /* with no change: an older client is between operations */
 #define HOLD_MAX_NS (8 * NS_PER_S)     /* that a newer client waits for busy older ones */
 #define GRACE_NS (12 * NS_PER_S)       /* after this an old epoch ends as if somebody waited */
 #define UNCONFIRMED_NS (30 * NS_PER_S) /* see forget_unconfirmed_locked */
