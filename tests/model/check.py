@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Verifies replica.pml with spin.
+
+    tests/model/check.py              the old rules fail, and the present ones hold
+    tests/model/check.py --soak       also larger searches, and each rule switched off alone
+    tests/model/check.py WORD...      one search, such as GROWN=1 NO_VOTE=0; prints a failure's steps
+"""
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+LOST, FENCED, SPLIT = "synced|intact", "refused", "sources"
+
+# (what the search shows, its settings, the assertion that must fail or None)
+CHECK = [
+    ("old rules: empty bricks outvote the full one", "OLD_RULES GROWN=1 WRITES=1", LOST),
+    ("old rules: a client writes after losing its lock", "OLD_RULES LOCKS=1 WRITES=1", FENCED),
+    ("old rules: heal undoes another client's fsync", "OLD_RULES POWER_LOSSES=1 WRITES=1", LOST),
+    ("one replica becomes three", "GROWN=1 OLD_CLIENT=1 WRITES=1", None),
+    ("a lock changes hands", "LOCKS=1 WRITES=1", None),
+    ("a brick loses power", "POWER_LOSSES=1 WRITES=1", None),
+    ("a brick is replaced or restored", "REPLACEMENTS=1 WRITES=1", None),
+]
+LARGE = [
+    "WRITES=2 FAULTS=3 POWER_LOSSES=1",
+    "WRITES=1 POWER_LOSSES=3",
+    "WRITES=2 REPLACEMENTS=2",
+    "WRITES=2 GROWN=1",
+    "WRITES=1 GROWN=1 LOCKS=1",
+    "WRITES=1 FAULTS=1 GROWN=1 POWER_LOSSES=1 REPLACEMENTS=1",
+    "WRITES=1 FAULTS=1 LOCKS=1 POWER_LOSSES=1 REPLACEMENTS=1",
+]
+# For each rule, a search that passes with all rules, and what fails without this one.
+NEEDED = {
+    "NO_VOTE": ("REPLACEMENTS=1 WRITES=1", LOST),
+    "DISTRUST": ("REPLACEMENTS=1 WRITES=1", LOST),
+    "CONFIRM": ("GROWN=1 WRITES=1", LOST),
+    "ONE_AT_A_TIME": ("GROWN=1 WRITES=1", LOST),
+    "AUDIT_BLAME": ("REPLACEMENTS=1 WRITES=1", LOST),
+    "AUDIT_DIRTY": ("GROWN=1 LOCKS=1 WRITES=1", FENCED),
+    "AUDIT_LOCKS": ("GROWN=1 LOCKS=1 WRITES=1", FENCED),
+    "LAST_COPY": ("REPLACEMENTS=1 WRITES=2", SPLIT + "|" + LOST),
+    "EPOCH": ("GROWN=1 OLD_CLIENT=1 WRITES=1", LOST),
+    "FENCE_SET": ("LOCKS=1 WRITES=1", FENCED),
+    "LOCK_BURST": ("LOCKS=1 WRITES=1", FENCED),
+    "FSYNC_BURST": ("POWER_LOSSES=1 WRITES=1", LOST),
+    "RANK": ("POWER_LOSSES=1 WRITES=1", LOST),
+    "ADOPT": ("POWER_LOSSES=1 WRITES=1", LOST),
+    "ADOPT_BLAME": ("POWER_LOSSES=1 WRITES=1 FAULTS=3", LOST),
+    "FILLED_FIRST": ("GROWN=1 WRITES=2", LOST),
+    "ONE_SURVIVOR": ("POWER_LOSSES=2 WRITES=1", LOST),
+    "HEAL_DEMOTES": ("GROWN=1 POWER_LOSSES=1 REPLACEMENTS=1 WRITES=1 FAULTS=1", LOST),
+}
+
+
+def search(settings, level):
+    """Returns the assertion that fails or None, the number of states, and the failure's steps."""
+    defines = ["-D" + word for word in settings.split()]
+    with tempfile.TemporaryDirectory(dir=os.environ.get("MORTAR_TEST_DIR", "/var/tmp")) as work:
+        def run(*argv):
+            return subprocess.run(argv, cwd=work, text=True, check=True,
+                                  stdout=subprocess.PIPE).stdout
+
+        for name in ("replica.pml", "rules.pml"):
+            shutil.copy(os.path.join(HERE, name), work)
+        run("spin", *defines, "-a", "replica.pml")
+        run("cc", level, "-w", "-DSAFETY", "-DNOREDUCE", "-DNOFAIR", "-DMEMLIM=8000", "-o", "pan",
+            "pan.c")
+        report = run("./pan", "-E", "-m100000", "-w22")
+        states = int(float(re.search(r"(\S+) states, stored", report)[1]))
+        if failure := re.search(r"assertion violated (.*) \(at depth", report):
+            trail = run("spin", *defines, "-T", "-t", "replica.pml")
+            return failure[1], states, re.findall(r"(?m)^[A-Z][a-z]+ (?:on|of|\d).*", trail)
+        if "errors: 0" not in report or re.search("too small|not completed", report, re.I):
+            sys.exit("the search is incomplete:\n" + report)
+        return None, states, []
+
+
+def verify(title, settings, expected):
+    # Optimizing takes longer than a small search.
+    failure, states, steps = search(settings, "-O1" if settings in LARGE else "-O0")
+    is_right = bool(failure and re.search(expected, failure)) if expected else not failure
+    print(f"{'ok' if is_right else 'FAILED'}: {title}: {failure or 'holds'} ({states} states)")
+    if not is_right:
+        print("\n".join([f"    {settings}"] + steps))
+    sys.stdout.flush()
+    return is_right
+
+
+def main():
+    words = [word for word in sys.argv[1:] if word != "--soak"]
+    searches = [("search", " ".join(words), None)] if words else list(CHECK)
+    if "--soak" in sys.argv:
+        searches += [("without " + rule, f"{settings} {rule}=0", expected)
+                     for rule, (settings, expected) in NEEDED.items()]
+        controls = [settings for settings, _ in NEEDED.values()]
+        searches += [(settings, settings, None) for settings in dict.fromkeys(controls + LARGE)]
+    results = [verify(*one) for one in searches]
+    print(f"{sum(results)} passed, {results.count(False)} failed")
+    return not all(results)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
