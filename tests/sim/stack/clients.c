@@ -44,7 +44,7 @@ void client_await_bricks(const struct client_host *client)
         wrong("the client does not start");
     for (uint32_t i = 0; i < graph->count;) {
         struct xlator *xl = graph->xlators[i];
-        if (xl->told == EVENT_CHILD_UP || xl->child_count > 0) {
+        if (xl->told == EVENT_CHILD_UP || xl->child_count == 1) {
             i++;
             continue;
         }

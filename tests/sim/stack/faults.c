@@ -3,11 +3,15 @@
 
 #include "admin.h"
 #include "files.h"
+#include "workload.h"
 
 enum {
     AFTERMATH_S = 15 /* in which clients may still be reconnecting */
 };
 
+bool faults_are_suspended;
+
+static void (*kinds[4])(void);
 static unsigned faults_running;
 
 static void outage(void)
@@ -183,7 +187,7 @@ static void links_fail(void)
     change_links(host, servers, directions, network_mend);
 }
 
-static void fault_main(void *unused)
+void faults_choose(void)
 {
     static void (*const faults[])(void) = {
         server_crashes,
@@ -201,15 +205,31 @@ static void fault_main(void *unused)
         links_fail,
     };
 
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
+        kinds[i] = faults[chance(ARRAY_SIZE(faults))];
+    if (focus == FOCUS_NAMES)
+        kinds[0] = chance(2) ? servers_restart_in_turn : all_servers_lose_power;
+    if (focus == FOCUS_DATA)
+        kinds[0] = server_and_client_lose_power;
+    if (focus == FOCUS_LOCKS) {
+        kinds[0] = kinds[1] = client_is_unplugged;
+        kinds[2] = server_crashes;
+    }
+}
+
+static void fault_main(void *unused)
+{
     (void)unused;
     disturbance_begin();
-    faults[chance(ARRAY_SIZE(faults))]();
+    kinds[chance(ARRAY_SIZE(kinds))]();
     run_later(AFTERMATH_S * NS_PER_S, disturbance_end, NULL);
     faults_running--;
 }
 
 void fault_start(uint64_t delay_ns)
 {
+    if (faults_are_suspended)
+        return;
     faults_running++;
     run_later(delay_ns + chance(chance(2) ? NS_PER_MS : 20 * NS_PER_MS), fault_main, NULL);
 }

@@ -4,9 +4,13 @@
 
 #include "hosts.h"
 
+/* Picks the few kinds of fault that this seed has. */
+void faults_choose(void);
 /* Starts a random fault in the background. It repairs itself after some seconds. */
 void fault_start(uint64_t delay_ns);
 bool faults_are_over(void);
+/* While this is set, fault_start does nothing. */
+extern bool faults_are_suspended;
 
 /* For scenarios. server_boot and host_plug end them. */
 void fault_crash(unsigned host, bool is_power_loss);

@@ -7,6 +7,9 @@
 
 /* A mount may serve from its cache until it notices that a server is gone. */
 #define DETECTION_NS (6 * NS_PER_S)
+/* What a power loss has left on some bricks only may still be rolled back after a read. An fsync
+ * vouches for the value only if it follows at once. */
+#define AT_ONCE_NS (100 * NS_PER_MS)
 
 static uint64_t ticks;
 static unsigned power_losses;
@@ -109,6 +112,7 @@ void variable_note_read(struct variable *variable, unsigned value, unsigned moun
     for (struct update *update = variable->updates; update; update = update->next) {
         if (update->values == VALUE(value)) {
             update->seen = history_now();
+            update->seen_ns = env_now_ns();
             update->seen_by = mount;
             update->seen_power_losses = power_losses;
         }
@@ -120,7 +124,7 @@ void variable_note_sync(struct variable *variable, uint64_t begun, unsigned moun
 {
     for (struct update *update = variable->updates; update; update = update->next) {
         bool is_own = update->owner == owner && update->returned < begun;
-        bool is_seen = update->seen_by == mount && update->seen < begun &&
+        bool is_seen = update->seen_by == mount && update->seen < begun && env_now_ns() < update->seen_ns + AT_ONCE_NS &&
                        had_power_since(update->seen_power_losses);
         bool is_intact = update->ended < begun && had_power_since(update->power_losses);
         if (update->outcome == OUTCOME_APPLIED && (is_own || is_seen || is_intact))

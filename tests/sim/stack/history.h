@@ -46,7 +46,7 @@ struct update {
     const void *writer;    /* the open file, or NULL */
     const void *owner;     /* whose fsync vouches for it even across a power loss, or NULL */
     unsigned seen_by, seen_power_losses; /* the mount that read it last, and when */
-    uint64_t seen;
+    uint64_t seen, seen_ns;
 };
 
 /* Strictly increasing. */

@@ -59,6 +59,8 @@ static void random_run(void)
     bool is_long = chance(10) == 0; /* most seeds are short, to be cheap */
 
     client_count = is_long ? 3 : 2;
+    focus = chance(4) ? chance(FOCUSES) : FOCUS_NONE;
+    faults_choose();
     plugins_choose();
     run_begin(shapes[chance(ARRAY_SIZE(shapes))], chance(8) == 0);
     workload_prepare();

@@ -3,6 +3,7 @@
 
 #include "admin.h"
 #include "disks.h"
+#include "faults.h"
 #include "plugins.h"
 
 enum {
@@ -11,7 +12,6 @@ enum {
 };
 
 static unsigned jobs_left;
-static bool is_redundant = true; /* no brick is new since `heal info` was last empty */
 
 static unsigned any_brick(void)
 {
@@ -74,7 +74,6 @@ static bool raise_replica(void)
 
     if (pool_volume()->replica == 3)
         return false;
-    is_redundant = false;
     admin_raise_replica(replica, replica == 3 && chance(4) == 0);
     return true;
 }
@@ -94,19 +93,22 @@ static bool replace_brick(void)
 {
     if (pool_volume()->replica == 1)
         return false;
-    is_redundant = false;
     admin_replace_brick(any_brick());
     return true;
 }
 
-/* No command can make up for an administrator who destroys a last copy. With three complete
- * bricks, every acknowledged change is on two. */
+/* No command can make up for a disk that is destroyed with the last copy of something. So this
+ * suspends the faults and waits for heal. The caller resumes them once the brick has stopped. */
 static bool may_destroy_disk(void)
 {
-    if (pool_volume()->replica != 3 || pool_volume()->arbiter)
+    if (pool_volume()->replica - pool_volume()->arbiter < 2)
         return false;
-    is_redundant = is_redundant || admin_await_heal(chance(15));
-    return is_redundant;
+    faults_are_suspended = true;
+    while (!faults_are_over())
+        sleep_ms(250);
+    sleep_ms(1500); /* for bursts that have lost a brick */
+    faults_are_suspended = admin_await_heal(20);
+    return faults_are_suspended;
 }
 
 static void await_stop(unsigned host)
@@ -117,21 +119,18 @@ static void await_stop(unsigned host)
 
 static bool reset_brick(void)
 {
-    enum {
-        KEEP,
-        EMPTY,
-        RESTORE
-    } plan = may_destroy_disk() ? chance(3) : KEEP;
     unsigned brick = any_brick(), host = admin_server(brick);
+    enum { KEEP, EMPTY, RESTORE } plan = chance(3);
 
-    if (plan == RESTORE) {
+    if (plan == RESTORE)
         disk_back_up(host);
-        sleep_ms(chance(6000));
-    }
-    if (!admin_reset_brick(brick, "start") && !pool_volume()->bricks[brick].is_out)
+    if (plan != KEEP && !may_destroy_disk())
+        plan = KEEP;
+    admin_reset_brick(brick, "start");
+    faults_are_suspended = false;
+    if (!pool_volume()->bricks[brick].is_out)
         return true;
     pause_briefly();
-    is_redundant = false;
     await_stop(host);
     if (plan != KEEP)
         (plan == EMPTY ? disk_replace : disk_restore)(host);
@@ -147,8 +146,8 @@ static bool change_disk(void)
     if (!may_destroy_disk())
         return false;
     unsigned host = admin_server(any_brick());
-    is_redundant = false;
     host_crash(host, false);
+    faults_are_suspended = false;
     disk_replace(host);
     pause_briefly();
     server_boot(host);

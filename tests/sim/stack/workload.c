@@ -18,6 +18,8 @@ struct worker {
     bool is_for_names;
 };
 
+enum focus focus;
+
 static struct worker workers[CLIENTS * APPS_PER_CLIENT];
 static unsigned step_count, workers_running, first_file;
 static bool is_stopping;
@@ -122,7 +124,7 @@ static void name_step(struct app *app)
 
 static struct file *open_any(struct app *app)
 {
-    if (chance(3))
+    if (focus != FOCUS_NONE || chance(3))
         return file_open(app, first_file);
     unsigned dir = any_directory(app);
     int file = name_lookup(app, dir, any_file_name(dir));
@@ -132,7 +134,7 @@ static struct file *open_any(struct app *app)
 static int change_data(struct file *file)
 {
     unsigned choice = chance(8);
-    int ret = choice == 0 ? file_truncate(file, chance(CELLS))
+    int ret = choice % 4 == 0 ? file_truncate(file, chance(CELLS))
                           : file_write(file, choice == 1 ? OWNER : chance(CELLS));
 
     return ret >= 0 && chance(2) ? file_sync(file) : ret;
@@ -147,6 +149,13 @@ static int read_data(struct file *file)
     return ret >= 0 && chance(2) ? file_sync(file) : ret;
 }
 
+static int lock_and_change(struct file *file)
+{
+    int ret = file_lock(file);
+
+    return ret >= 0 && chance(2) ? change_data(file) : ret;
+}
+
 static void data_step(struct worker *worker)
 {
     struct file *file = worker->file = worker->file ? worker->file : open_any(&worker->app);
@@ -155,11 +164,11 @@ static void data_step(struct worker *worker)
 
     if (!file)
         return;
-    if (choice <= 1)
+    if (choice <= (focus == FOCUS_DATA ? 4 : 1))
         ret = read_data(file);
-    else if (choice <= 4 && !file->is_locked)
-        ret = file_lock(file);
-    else if (choice == 2)
+    else if (!file->is_locked && (focus == FOCUS_LOCKS || (focus == FOCUS_NONE && choice <= 4)))
+        ret = lock_and_change(file);
+    else if (file->is_locked && choice == 2)
         ret = file_unlock(file);
     else
         ret = change_data(file);
@@ -205,7 +214,7 @@ void workload_start(unsigned steps, void (*hook)(void))
     before_step = hook;
     for (unsigned i = 0; i < client_count * APPS_PER_CLIENT; i++, workers_running++) {
         workers[i].app = app_new(&clients[i / APPS_PER_CLIENT]);
-        workers[i].is_for_names = i % APPS_PER_CLIENT;
+        workers[i].is_for_names = focus == FOCUS_NONE ? i % APPS_PER_CLIENT : focus == FOCUS_NAMES;
         run_later(0, worker_main, &workers[i]);
     }
 }

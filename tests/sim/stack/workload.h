@@ -4,6 +4,16 @@
 
 #include "clients.h"
 
+/* Seeds that concentrate on one thing reach its corners sooner. */
+enum focus {
+    FOCUS_NONE,
+    FOCUS_NAMES,
+    FOCUS_DATA,
+    FOCUS_LOCKS,
+    FOCUSES
+};
+extern enum focus focus;
+
 /* Creates and syncs a few files and directories. */
 void workload_prepare(void);
 /* Starts applications on each client. They call the hook before each step. */
