@@ -238,14 +238,37 @@ static int begin(const struct edit *edit)
     return ret < 0 ? ret : bricks_wait(edit);
 }
 
+/* Its last slots may be with an inode or a file that is just ending, and does it itself. */
+static bool slots_end(struct graph *graph, struct xlator *xl)
+{
+    uint64_t until_ns = env_now_ns() + SLOTS_WAIT_S * NS_PER_S;
+
+    while (xl->slots > 0) {
+        fds_detach(graph->inodes, xl);
+        inodes_detach(graph->inodes, xl);
+        clients_detach(xl);
+        if (xl->slots == 0)
+            break;
+        if (graph->is_ending || env_now_ns() >= until_ns)
+            return false;
+        env_sleep(LOOK_MS * NS_PER_MS);
+    }
+    return true;
+}
+
+/* What a new translator does in the background may have left slots on open files. */
 static void begin_undo(const struct edit *edit)
 {
     for (uint32_t i = edit->count; i > 0; i--)
         if (edit->list[i - 1]->is_apart)
             xlator_stop(edit->list[i - 1]);
-    for (uint32_t i = edit->count; i > 0; i--)
-        if (edit->list[i - 1]->is_apart)
-            xlator_fini(edit->list[i - 1]);
+    for (uint32_t i = edit->count; i > 0; i--) {
+        struct xlator *xl = edit->list[i - 1];
+        if (xl->is_apart && !slots_end(edit->graph, xl))
+            xl->is_apart = false; /* it stays in memory */
+        if (xl->is_apart)
+            xlator_fini(xl);
+    }
 }
 
 /* --- change ----------------------------------------------------------------------------------- */
@@ -361,24 +384,6 @@ static void fd_open_anew(struct fd *fd, void *arg)
     (void)!fop_fstat(graph->top, &call, &(struct fstat_args){ .fd = fd }, &reply);
     graph_leave(graph);
     fstat_reply_fini(&reply);
-}
-
-/* Its last slots may be with an inode or a file that is just ending, and does it itself. */
-static bool slots_end(struct graph *graph, struct xlator *xl)
-{
-    uint64_t until_ns = env_now_ns() + SLOTS_WAIT_S * NS_PER_S;
-
-    while (xl->slots > 0) {
-        fds_detach(graph->inodes, xl);
-        inodes_detach(graph->inodes, xl);
-        clients_detach(xl);
-        if (xl->slots == 0)
-            break;
-        if (graph->is_ending || env_now_ns() >= until_ns)
-            return false;
-        env_sleep(LOOK_MS * NS_PER_MS);
-    }
-    return true;
 }
 
 static void leaver_end(struct graph *graph, struct xlator *xl)
