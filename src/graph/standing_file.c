@@ -79,8 +79,7 @@ int standing_load(int root, struct standing *ret_standing)
     return 0;
 }
 
-static int file_write(int root, const char *path, int flags, const struct standing *standing,
-                      bool is_durable)
+static int file_write(int root, const char *path, int flags, const struct standing *standing)
 {
     uint8_t bytes[FILE_BYTES] = { 0 };
     struct writer w = writer_into(bytes, sizeof(bytes));
@@ -97,7 +96,7 @@ static int file_write(int root, const char *path, int flags, const struct standi
     ssize_t count = env_pwritev(fd, &(struct iovec){ bytes, sizeof(bytes) }, 1, 0, 0);
     if (count != sizeof(bytes))
         return count < 0 ? (int)count : -ENOSPC;
-    return is_durable ? env_fsync(fd, false) : 0;
+    return env_fsync(fd, false);
 }
 
 static int folder_open(int dir, const char *path)
@@ -118,9 +117,9 @@ int standing_store(int root, const struct standing *standing)
     int ret = env_unlinkat(root, DRAFT_PATH, 0);
 
     if (ret == 0 || ret == -ENOENT)
-        ret = file_write(root, DRAFT_PATH, O_CREAT | O_EXCL, standing, true);
+        ret = file_write(root, DRAFT_PATH, O_CREAT | O_EXCL, standing);
     if (ret == -ENOSPC || ret == -EDQUOT)
-        return file_write(root, FILE_PATH, 0, standing, true) < 0 ? ret : 0;
+        return file_write(root, FILE_PATH, 0, standing) < 0 ? ret : 0;
     if (ret == 0)
         ret = env_renameat2(root, DRAFT_PATH, root, FILE_PATH, 0);
     return ret < 0 ? ret : folder_sync(root, FOLDER);
@@ -198,14 +197,15 @@ static int folders_make(int root)
     return ret == -EEXIST ? 0 : ret;
 }
 
-/* Not synced: a brick that loses it is enlisted, and a set of such bricks is accepted. */
 int standing_found(int root)
 {
     int ret = folders_make(root);
 
     if (ret < 0)
         return ret;
-    ret = file_write(root, FILE_PATH, O_CREAT, &(struct standing){ .stamp = 1 }, false);
+    ret = file_write(root, FILE_PATH, O_CREAT, &(struct standing){ .stamp = 1 });
+    if (ret == 0)
+        ret = folder_sync(root, FOLDER);
     return ret < 0 ? ret : names_search(root, ".", is_of_volume);
 }
 
