@@ -58,10 +58,11 @@ static uint64_t next_tick_ns(const struct pool_log *log)
 static void status_publish(struct pool_log *log)
 {
     const uint64_t last = log_last(&log->file.state), due_ns = next_tick_ns(log);
+    const unsigned slowness_ms = MAX(log->election_ms, (unsigned)LOG_ELECTION_MS) - LOG_ELECTION_MS;
     HOLD(&log->mutex);
 
     log->status = (struct log_status){ last, log_term_at(&log->file.state, last), leader_of(log),
-                                       log->error };
+                                       log->error, slowness_ms };
     if (due_ns && (!log->due_ns || due_ns < log->due_ns)) {
         log->due_ns = due_ns;
         fcond_wake_all(&log->changed);

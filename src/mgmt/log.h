@@ -58,6 +58,7 @@ struct log_status {
     uint64_t last, last_term; /* of the last entry, committed or not */
     unsigned leader;          /* 0: none is known */
     int error;                /* of the latest write */
+    unsigned slowness_ms; /* by which slow disks have lengthened the election timeout */
 };
 struct log_status pool_log_status(struct pool_log *log) nowait;
 

@@ -13,6 +13,7 @@
 
 enum {
     COMMIT_LIMIT_S = 20,
+    SLOW_TIMEOUTS = 6,
     LEADER_POLL_MS = 20,
     REPEAT_MS = 500,
     FILES_RETRY_S = 2,
@@ -110,10 +111,18 @@ static int outcome_of(struct pool *pool, const struct config *before, uint64_t i
     return logged->index - before->index > PROPOSALS_KEPT ? -EINPROGRESS : -ESTALE;
 }
 
+/* With slow disks it takes longer, and an election or two may come first. */
+static bool has_time_to_commit(struct pool *pool, uint64_t began_ns)
+{
+    const uint64_t extra_ms = (uint64_t)SLOW_TIMEOUTS * pool_log_status(pool->log).slowness_ms;
+
+    return env_now_ns() < began_ns + COMMIT_LIMIT_S * NS_PER_S + extra_ms * NS_PER_MS;
+}
+
 int pool_propose(struct pool *pool, const struct config *before, struct config *next)
 {
     const struct epoch *epoch = &before->members.epoch;
-    const uint64_t until_ns = env_now_ns() + COMMIT_LIMIT_S * NS_PER_S;
+    const uint64_t began_ns = env_now_ns();
     bool was_passed = false;
     uint64_t id;
     int ret = 0;
@@ -124,7 +133,8 @@ int pool_propose(struct pool *pool, const struct config *before, struct config *
     AUTO_FREE char *text = change_text(before, next);
     if (!text)
         return -EILSEQ;
-    while (env_now_ns() < until_ns && (ret = pool->settings.may_commit(pool->settings.arg)) == 0) {
+    while (has_time_to_commit(pool, began_ns) &&
+           (ret = pool->settings.may_commit(pool->settings.arg)) == 0) {
         bool is_passed = pool_log_propose(pool->log, &epoch->id, text);
         uint64_t wait_ns = (is_passed ? REPEAT_MS : LEADER_POLL_MS) * NS_PER_MS;
         was_passed |= is_passed;
