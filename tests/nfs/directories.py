@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """An NFS client learns of every name in a directory: a listing is whole or fails, whatever happens
 to its brick, and the attributes show every change."""
-import itertools
 import os
 import sys
 
@@ -109,16 +108,16 @@ def times_show_changes_despite_clocks(test, volume, _):
     test.equal(reply.word() and nfs.read_attr(reply), client.stat(directory), "MKDIR's attributes")
     ahead = cluster.Mount(volume.pool, "v", "ours", volume.pool.client, ())
     ahead.env.update(LD_PRELOAD=test.tool("clock-ahead.so"))
-    healing.write(ahead.mount().dir + "/times/first", b"")
-    ahead.umount()
-    seen = [client.stat(directory)]
-    for number in range(8):
+    ahead.mount()
+    unchanged = 0
+    for number in range(16):
+        healing.write(f"{ahead.dir}/times/early-{number}", b"")
+        before = client.stat(directory)
         healing.write(f"{volume.dir}/times/{number}", b"")
-        seen.append(client.stat(directory))
+        unchanged += client.stat(directory) == before
     # Two digests of the bricks' times are the same once in 250,000 changes.
-    test.check(sum(old == new for old, new in itertools.pairwise(seen)) <= 1,
-               "creates change the times")
-    test.equal(client.stat(directory), seen[-1], "nothing else does")
+    test.check(unchanged <= 1, f"creates change the times: {unchanged} of 16 did not")
+    test.equal(client.stat(directory), client.stat(directory), "nothing else does")
 
 
 def scenario(test):

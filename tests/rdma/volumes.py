@@ -196,7 +196,8 @@ def tls_stays_on_tcp(test, host):
 
 
 def a_lock_survives_when_rdma_gets_no_answer(test, host):
-    """The brick is in a network namespace that RDMA packets reach, but that has no device."""
+    """The brick is in a network namespace that RDMA packets reach, but that has no device.
+    This case comes last: Linux 6.1 cannot delete the second device again."""
     inside = "nsenter -t $holder -n"
     host.run("unshare -n sleep 100000 & holder=$!; sleep 1; "
              "/bin/ip link add v0 type veth peer name v1 netns $holder && "
@@ -211,7 +212,7 @@ def a_lock_survives_when_rdma_gets_no_answer(test, host):
     restart_plain_brick(host, brick + " 8>&-")
     test.equal(host.attempt("echo x >&8 && ! /bin/flock -n /mnt/locked true")[0], 0,
                "the holder can write, and has its lock")
-    host.run("exec 8>&-; kill $holder $(cat /run/plain.pid); rdma link delete rxe1")
+    host.run("exec 8>&-; kill $holder $(cat /run/plain.pid)")
 
 
 CASES = [the_volume_and_the_mount_choose_the_transport, libgfapi_prefers_rdma, access_rules_apply,
