@@ -43,10 +43,13 @@ static bool is_renewing(struct glusterd *glusterd)
     return false;
 }
 
-static void bricks_refresh(struct glusterd *glusterd, const struct config *config)
+static void bricks_refresh(struct glusterd *glusterd, struct config *config)
 {
     for (unsigned i = 0; i < config->volume_count; i++)
-        change_await_bricks(&(struct change){ .glusterd = glusterd, .volume = config->volumes[i] });
+        change_await_bricks(&(struct change){ .glusterd = glusterd,
+                                              .name = config->volumes[i]->name,
+                                              .next = config,
+                                              .volume = config->volumes[i] });
 }
 
 static int advance_prepare(struct change *change)
