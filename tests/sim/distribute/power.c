@@ -38,8 +38,8 @@ struct tree {
 
 static struct object objects[OBJECTS_MAX];
 static struct tree durable; /* what a power cut could not undo when the round began */
-static unsigned object_count, requests_left, files_on_bricks, others_on_bricks;
-static bool is_busy, is_calm, client_survives;
+static unsigned object_count, moves, requests_left, files_on_bricks, others_on_bricks;
+static bool is_busy, is_calm, client_survives, wants_bystander;
 
 static struct object *object_of(const gfid_t *gfid)
 {
@@ -271,6 +271,20 @@ static void cut_power(void)
             sim_power_loss(FIRST_BRICK + i);
 }
 
+/* Its lookups repair what it finds half done, while the first client waits to reconnect. */
+static void bystander_main(void *unused)
+{
+    struct mount mount;
+
+    (void)unused;
+    volume_mount(&mount, "");
+    for (unsigned i = 0; i < NAMES; i++) {
+        struct entry entry = { .parent = gfid_root };
+        snprintf(entry.name, sizeof(entry.name), "n%u", i);
+        look_up(&mount, &entry);
+    }
+}
+
 static void inject(unsigned brick_host)
 {
     (void)brick_host;
@@ -281,8 +295,10 @@ static void inject(unsigned brick_host)
         env_sleep(chance(2000) * NS_PER_US); /* parallel requests arrive */
     if (client_survives || chance(3))
         cut_power();
-    if (client_survives)
+    if (client_survives) {
+        wants_bystander = true;
         return;
+    }
     tell("THE CLIENT DIES");
     is_busy = false;
     sim_kill(MIGRATOR);
@@ -295,6 +311,31 @@ static void change_main(void *count)
     volume_mount(&mount, "");
     for (uintptr_t left = (uintptr_t)count; left > 0; left--)
         change(&mount);
+    is_busy = false;
+}
+
+/* Random changes seldom hit this. */
+static void move_directory_main(void *unused)
+{
+    AUTO(inode) root = NULL;
+    struct mount mount;
+    char name[8];
+
+    (void)unused;
+    volume_mount(&mount, "");
+    root = inode_of(&mount, &gfid_root);
+    snprintf(name, sizeof(name), "m%u", moves++);
+    for (unsigned i = 0; i < durable.count && is_busy; i++) {
+        const struct entry *entry = &durable.list[i];
+        if (!S_ISDIR(entry->stat.mode) || !gfid_is_root(&entry->parent))
+            continue;
+        may_lose_name(entry);
+        is_calm = false;
+        run(&mount, FOP_RENAME,
+            &(struct rename_args){
+                .oldparent = root, .oldname = entry->name, .newparent = root, .newname = name });
+        break;
+    }
     is_busy = false;
 }
 
@@ -318,20 +359,25 @@ static void run_client(fiber_fn *fn, uintptr_t arg)
     must(sim_start(MIGRATOR, "client", fn, (void *)arg), "start a client");
     for (; is_busy; env_sleep(20 * NS_PER_MS)) {
         volume_start_bricks();
+        if (wants_bystander && !sim_is_alive(CLIENTS))
+            must(sim_start(CLIENTS, "bystander", bystander_main, NULL), "start a client");
         if (env_now_ns() > HANG_S * NS_PER_S)
             wrong("the client hangs");
     }
     if (sim_is_alive(MIGRATOR))
         sim_kill(MIGRATOR);
+    if (sim_is_alive(CLIENTS))
+        sim_kill(CLIENTS);
+    wants_bystander = false;
     volume_start_bricks();
 }
 
 static void run_faulty_client(void)
 {
-    is_calm = false;
-    client_survives = chance(4) == 0;
-    requests_left = 1 + chance(150);
-    run_client(change_main, 1 + chance(8));
+    is_calm = chance(5) == 0;
+    client_survives = is_calm || chance(4) == 0;
+    requests_left = 1 + chance(is_calm ? 30 * brick_count() / 2 : 150);
+    run_client(is_calm ? move_directory_main : change_main, 1 + chance(8));
     is_calm = true;
 }
 

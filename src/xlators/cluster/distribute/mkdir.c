@@ -123,6 +123,18 @@ int dht_mkdir(struct xlator *xl, struct call *call, const struct mkdir_args *in,
     return dht_is_absent(ret) ? -ENOTCONN : ret;
 }
 
+/* While the name's lock was lost, a lookup may have recreated parts, which are hidden now. */
+static bool restore_parts(struct dht *dht, struct call *call, const struct dht_entry *entry)
+{
+    const struct lookup_args args = { .parent = entry->parent, .name = entry->name };
+    DIR_VIEW view = { 0 };
+
+    if (dht_dir_view(dht, call, &args, &entry->found.stat.gfid, &view) < 0)
+        return false;
+    dht_dir_create_missing(dht, call, entry, &view);
+    return true;
+}
+
 static int rmdir_locked(struct dht *dht, struct call *call, const struct rmdir_args *in,
                         struct rmdir_reply *out)
 {
@@ -146,7 +158,13 @@ static int rmdir_locked(struct dht *dht, struct call *call, const struct rmdir_a
     ret = dht_first_error(fan);
     if (ret == 0)
         ret = dht_sync_dir_everywhere(dht, in->parent, entry.cached, connections);
-    return ret < 0 ? ret : fop_rmdir(entry.cached->xl, call, in, out);
+    if (ret == 0)
+        ret = fop_rmdir(entry.cached->xl, call, in, out);
+    if (ret >= 0 && dht_all_connections(dht) != connections && restore_parts(dht, call, &entry)) {
+        rmdir_reply_fini(out);
+        return -EAGAIN;
+    }
+    return ret;
 }
 
 int dht_rmdir(struct xlator *xl, struct call *call, const struct rmdir_args *in,

@@ -137,24 +137,6 @@ static void restore_target(const struct renaming *renaming)
         dht_dir_create_missing(renaming->dht, renaming->call, to, &view);
 }
 
-/* Otherwise the old name's subvolume could be the only one to keep the rename in a power cut, and
- * neither name would be found. */
-static int rename_dir_first(const struct renaming *renaming, struct subvol *first)
-{
-    for (unsigned tries = 0; tries < DHT_TRIES_MAX; tries++) {
-        uint64_t connections = dht_connections(first);
-        int ret = tries == 0 ? rename_on(renaming, first)
-                             : dht_run(first->xl, renaming->call, FOP_RENAME, renaming->in);
-        if (ret < 0 && tries == 0)
-            return ret;
-        if (ret >= 0 || ret == -ENOENT)
-            ret = dht_sync_dir(first, renaming->to->parent, connections);
-        if (ret != -EAGAIN)
-            return ret < 0 ? -ENOTCONN : 0;
-    }
-    return -ENOTCONN;
-}
-
 static int rename_dir_others(const struct renaming *renaming, struct subvol *first,
                              struct fanout *fan)
 {
@@ -178,16 +160,21 @@ static int rename_dir_others(const struct renaming *renaming, struct subvol *fir
     return ret;
 }
 
-static int rename_dir(const struct renaming *renaming)
+/* Follows the rename on the new name's subvolume. Without the first sync, the old name's subvolume
+ * could be the only one to keep the rename in a power cut, and neither name would be found.
+ * -EAGAIN: a connection has changed, and steps or locks may be lost. */
+static int spread_dir_rename(const struct renaming *renaming)
 {
     struct dht *dht = renaming->dht;
     struct subvol *first = renaming->to->hashed;
+    const uint64_t connections = renaming->from->connections;
     AUTO(fanout) fan = fanout_new(renaming->call, dht->count);
 
-    int ret = !fan ? -ENOMEM : dht_all_up(dht) ? rename_dir_first(renaming, first) : -ENOTCONN;
+    int ret = fan ? dht_sync_dir(first, renaming->to->parent, dht_connections(first)) : -ENOMEM;
+    if (dht_all_connections(dht) != connections)
+        return -EAGAIN;
     if (ret < 0)
-        return ret;
-    uint64_t connections = dht_all_connections(dht);
+        return -ENOTCONN;
     ret = rename_dir_others(renaming, first, fan);
     if (ret < 0) {
         undo_dir_rename(renaming, fan, first);
@@ -196,7 +183,54 @@ static int rename_dir(const struct renaming *renaming)
     }
     /* So that later renames never meet an older tree. A failure leaves the rest to lookups. */
     (void)!dht_sync_dir_everywhere(dht, renaming->to->parent, first, connections);
-    return 0;
+    return dht_all_connections(dht) != connections ? -EAGAIN : 0;
+}
+
+static bool has_dir(struct subvol *subvol, const struct dht_entry *entry, const gfid_t *gfid)
+{
+    const struct lookup_args args = { .parent = entry->parent, .name = entry->name };
+    DHT_REPLY(lookup) found = { 0 };
+    struct call admin = dht_admin();
+
+    return fop_lookup(subvol->xl, &admin, &args, &found) >= 0 && gfid_equal(&found.stat.gfid, gfid);
+}
+
+static bool names_other(const struct dht_entry *entry, const gfid_t *one, const gfid_t *two)
+{
+    const gfid_t *gfid = &entry->found.stat.gfid;
+
+    return entry->cached && !gfid_equal(gfid, one) && !gfid_equal(gfid, two);
+}
+
+/* While the locks were lost, a lookup may have completed the rename or turned it back. */
+static int resume_dir_rename(const struct renaming *renaming, struct lockset *locks,
+                             const gfid_t *gfid, const gfid_t *replaced)
+{
+    const struct dht_entry *from = renaming->from, *to = renaming->to;
+
+    lockset_release(locks);
+    if (dht_entries_lock(renaming->dht, renaming->call, locks, renaming->from, 2) < 0 ||
+        names_other(from, gfid, gfid) || names_other(to, gfid, replaced))
+        return -ENOTCONN;
+    if (has_dir(to->hashed, from, gfid)
+            ? dht_run(to->hashed->xl, renaming->call, FOP_RENAME, renaming->in) < 0
+            : !has_dir(to->hashed, to, gfid))
+        return -ENOTCONN;
+    return spread_dir_rename(renaming);
+}
+
+static int rename_dir(const struct renaming *renaming, struct lockset *locks)
+{
+    const gfid_t gfid = renaming->from->found.stat.gfid;
+    const gfid_t replaced = renaming->to->cached ? renaming->to->found.stat.gfid : gfid;
+
+    int ret = dht_all_up(renaming->dht) ? rename_on(renaming, renaming->to->hashed) : -ENOTCONN;
+    if (ret < 0)
+        return ret;
+    ret = spread_dir_rename(renaming);
+    for (unsigned tries = 0; tries < DHT_TRIES_MAX && ret == -EAGAIN; tries++)
+        ret = resume_dir_rename(renaming, locks, &gfid, &replaced);
+    return ret == -EAGAIN ? -ENOTCONN : ret;
 }
 
 /* Takes other locks, so it runs before the names are locked. */
@@ -236,7 +270,7 @@ static int rename_once(const struct renaming *renaming, bool *is_prepared)
     if (!dht_entry_is_dir(from))
         return rename_file(renaming);
     if (*is_prepared)
-        return rename_dir(renaming);
+        return rename_dir(renaming, &locks);
     lockset_release(&locks);
     *is_prepared = true;
     ret = prepare_dir_rename(renaming);
