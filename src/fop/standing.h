@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A brick's standing in its replica set: whether it has a vote, and what it knows of the other
- * bricks (docs/spec/mortar-replication.md). The brick stores it. Clients read it and the heal daemon
- * changes it, both with FOP_IPC. */
+ * bricks (docs/spec/mortar-replication.md). The brick stores it. Clients read it and the heal
+ * daemon changes it, both with FOP_IPC. */
 #pragma once
 
 #include "core/dict.h"

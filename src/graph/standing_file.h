@@ -2,8 +2,8 @@
 /* A brick's standing on its disk, in .glusterfs/mortar/standing. The file also holds its own inode
  * number and time of birth, so that a copy of it can be told from the original.
  *
- * root is a descriptor of the brick's directory. The functions block, so call them inside hop. While
- * the brick runs, only its process may write the file. */
+ * root is a descriptor of the brick's directory. The functions block, so call them inside hop.
+ * While the brick runs, only its process may write the file. */
 #pragma once
 
 #include "fop/standing.h"

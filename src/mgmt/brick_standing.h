@@ -4,7 +4,7 @@
 
 #include "mgmt/config.h"
 
-/* A replica that has been emptied, or replaced by a copy, loses its vote until it is filled. A brick
- * that is no replica loses its standing. A directory that is missing or belongs to another volume
- * is left alone: the brick itself reports that. */
+/* A replica that has been emptied, or replaced by a copy, loses its vote until it is filled. A
+ * brick that is no replica loses its standing. A directory that is missing or belongs to another
+ * volume is left alone: the brick itself reports that. */
 must_check int brick_standing_check(const struct volume *volume, unsigned index);

@@ -40,7 +40,7 @@ must_check int txn_begin(struct txn *txn, const struct call *call);
 /* Continues with these bricks only, and blames the others. */
 must_check int txn_settle(struct txn *txn, replica_set survivors);
 /* Succeeds if a quorum that includes a source has applied the operation and blamed the rest.
- * -ENOTCONN: quorum was lost. That and an I/O error leave open whether the operation takes effect. */
+ * -ENOTCONN: quorum was lost. That and an I/O error leave the outcome open. */
 must_check int txn_run(struct txn *txn, enum fop op, const void *args, void *reply);
 /* Takes back what a refused operation did on some bricks, by demoting them. txn_run does this
  * itself, except for operations that create a name, which the caller may be able to remove. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* After the host has rebooted or the disk was mounted again, whatever is dirty may have lost unsynced
- * changes. Before the brick serves, such marks get a flag, so that other copies are preferred. */
+/* After the host has rebooted or the disk was mounted again, whatever is dirty may have lost
+ * unsynced changes. Before the brick serves, such marks get a flag, so that other copies are
+ * preferred. */
 #include <endian.h>
 #include <errno.h>
 #include <string.h>
@@ -82,7 +83,7 @@ static int entries_flag(struct xlator *xl)
     return error < 0 ? error : (int)bytes;
 }
 
-/* A failure does not stop the brick: the flags only choose among copies that have all synced data. */
+/* A failure does not stop the brick: the flags choose among copies that have all synced data. */
 void index_note_reboot(struct xlator *xl)
 {
     const struct index *index = xl->state;
