@@ -242,6 +242,25 @@ static void a_lock_survives_going_from_one_replica_to_three(void)
     run_verify();
 }
 
+static void fsync_reports_a_loss_from_before_more_replicas(void)
+{
+    begin(world_seed % 4 < 2 ? one_brick : (struct shape){ 1, 2, 0 });
+    struct file *file = open_file(&first, make_file(ROOT, NAME_A, 0));
+    const unsigned count = world_seed % 4 < 2 ? 1 : 2;
+    sleep_ms(3000);
+    must(file_write(file, 0), "write");
+    sleep_ms(300);
+    for (unsigned brick = 0; brick < count; brick++)
+        fault_crash(admin_server(brick), true);
+    sleep_ms(8000);
+    for (unsigned brick = 0; brick < count; brick++)
+        boot_brick(brick);
+    demand(admin_raise_replica(3, 0), "add-brick");
+    run_settle();
+    file_sync(file);
+    run_verify();
+}
+
 const struct scenario scenarios[] = {
     { "one-to-three-outage", empty_bricks_do_not_outvote_the_full_one },
     { "lost-lock-writes", a_lost_lock_writes_nothing },
@@ -252,5 +271,6 @@ const struct scenario scenarios[] = {
     { "restored-brick", a_restored_brick_is_no_source },
     { "lost-directory", heal_full_restores_a_lost_directory },
     { "one-to-three-locks", a_lock_survives_going_from_one_replica_to_three },
+    { "loss-before-add-brick", fsync_reports_a_loss_from_before_more_replicas },
     { 0 },
 };

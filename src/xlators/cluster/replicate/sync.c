@@ -106,7 +106,8 @@ int replicate_sync(struct replicate *rep, struct call *call, enum fop op, const 
         ret = sync_metadata(&sync, call, op, fd);
     if (ret < 0 || dict_get(*fop_args_xdata(op, args), ORDERING_KEY))
         return ret;
-    return atomic_exchange(&state->sync_error, 0);
+    ret = atomic_exchange(&state->sync_error, 0);
+    return atomic_exchange(&fd->inode->has_lost_changes, false) && ret == 0 ? -EIO : ret;
 }
 
 int sync_exclude_absent(struct replicate *rep, struct fd *fd)

@@ -710,7 +710,15 @@ static int run_fsync(struct remote *remote, struct call *call, enum fop op, cons
     struct fd *fd = fop_subject_fd(op, args);
     unsynced_begin(remote, fd);
     int ret = run(remote, call, op, args, reply);
-    if (!unsynced_end(remote, fd, ret >= 0))
+    bool is_lost = unsynced_end(remote, fd, ret >= 0);
+    if (call->fail_fast) { /* changes from before the brick became a replica: the set reports it */
+        if (is_lost)
+            fd->inode->has_lost_changes = true;
+        return ret;
+    }
+    if (ret >= 0 && atomic_exchange(&fd->inode->has_lost_changes, false))
+        is_lost = true;
+    if (!is_lost)
         return ret;
     fop_reply_fini(op, reply);
     return -EIO;
@@ -793,7 +801,8 @@ int remote_any(struct xlator *xl, struct call *call, enum fop op, const void *ar
     if ((op == FOP_REMOVEXATTR || op == FOP_FREMOVEXATTR) && !call->fail_fast &&
         look_for_attribute(remote, call, op, args) < 0)
         return -ENODATA;
-    if ((op == FOP_FSYNC || op == FOP_FSYNCDIR) && !call->fail_fast &&
+    if ((op == FOP_FSYNC || op == FOP_FSYNCDIR) &&
+        (!call->fail_fast || slot_get(&fop_subject_fd(op, args)->inode->slots, remote->xl)) &&
         !dict_get(*fop_args_xdata(op, args), ORDERING_KEY))
         return run_fsync(remote, call, op, args, reply);
     if (op == FOP_FLUSH)
