@@ -196,6 +196,22 @@ def a_reset_does_not_discard_the_only_current_copy(test, pool):
     end_with(test, volume, NEW)
 
 
+def a_set_shrinks_only_to_current_bricks(test, pool):
+    volume = volume_with(pool, "shrunk", OLD)
+    removal = f"remove-brick replica 2 {volume.bricks[2].name} force"
+    volume.command("heal", "disable")
+    with volume.outage(0):
+        store(volume.dir, NEW)
+        volume.refuses(removal, "not running")
+    volume.await_daemon()
+    volume.refuses(removal, "lack changes")
+    volume.command("heal", "enable")
+    volume.await_healed()
+    volume.command(*removal.split())
+    volume.bricks.pop()
+    end_with(test, volume, NEW)
+
+
 def a_copy_of_the_only_current_brick_waits_for_a_decision(test, pool):
     volume = volume_with(pool, "two", OLD, "replica 2")
     current = volume.bricks[0]
@@ -246,7 +262,7 @@ CASES = (two_new_disks_do_not_outvote_the_old_one, a_backup_is_noticed_without_a
          a_disk_snapshot_is_noticed_by_its_stamp, bricks_that_are_moved_together_keep_their_votes,
          a_volume_is_created_over_one_brick_with_files,
          lost_bricks_are_dropped_only_after_a_decision,
-         a_reset_does_not_discard_the_only_current_copy,
+         a_reset_does_not_discard_the_only_current_copy, a_set_shrinks_only_to_current_bricks,
          a_copy_of_the_only_current_brick_waits_for_a_decision,
          glusterfs_clients_do_not_count_an_unfilled_brick)
 

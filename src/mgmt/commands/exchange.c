@@ -45,7 +45,7 @@ static int brick_swap(struct change *change, unsigned index)
     struct volume *volume = change->volume;
     unsigned last = volume->brick_count;
     json_auto_t *ids = json_pack("[o]", heal_brick_id(volume, index));
-    int ret = ids ? member_check_dispensable(change, ids) : -ENOMEM;
+    int ret = ids ? member_check_dispensable(change, ids, DEPARTURE_REPLACE) : -ENOMEM;
 
     if (ret == 0)
         ret = brick_list_append(change, volume, command_text(change->request, "new-brick", ""));

@@ -224,7 +224,7 @@ static int lower_prepare(struct change *change)
     if (ret == 0)
         ret = leaving_check(change, is_leaving, (unsigned)replica);
     if (ret == 0)
-        ret = member_check_dispensable(change, ids);
+        ret = member_check_dispensable(change, ids, DEPARTURE_REMOVE);
     if (ret < 0)
         return ret;
     for (unsigned i = volume->brick_count; i-- > 0;)

@@ -138,6 +138,8 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
                       "The remaining bricks lack changes: none has a complete copy. Wait until "
                       "'gluster volume heal %s info' lists nothing.",
                       change->name);
+    if (strcmp(obstacle, "absent") == 0)
+        return refuse(change, "A brick that would remain is not running. Start it first.");
     return refuse(change,
                   "Too few bricks are running to show that the remaining ones have everything. "
                   "Start the others. If they are lost, 'gluster volume heal %s accept-brick BRICK' "
@@ -145,16 +147,19 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
                   change->name);
 }
 
-static json_t *copies_ask(struct change *change, const json_t *leaving, size_t index, bool searches)
+static json_t *copies_ask(struct change *change, const json_t *leaving, size_t index,
+                          enum departure departure)
 {
-    json_t *fields = json_pack("{s:O, s:O, s:i, s:b}", "brick", json_array_get(leaving, index),
-                               "leaving", leaving, "bytes-max", 1, "search", searches);
+    json_t *fields = json_pack("{s:O, s:O, s:i, s:b, s:b}", "brick", json_array_get(leaving, index),
+                               "leaving", leaving, "bytes-max", 1, "search",
+                               departure != DEPARTURE_RESET, "shrinks",
+                               departure == DEPARTURE_REMOVE);
 
     return heal_service_ask(change->glusterd, change->volume, "heal-last-copies", fields,
                             MEMBER_LIMIT_S);
 }
 
-int member_check_dispensable(struct change *change, const json_t *leaving)
+int member_check_dispensable(struct change *change, const json_t *leaving, enum departure departure)
 {
     if (change->volume->status == VOLUME_CREATED)
         return 0;
@@ -162,7 +167,7 @@ int member_check_dispensable(struct change *change, const json_t *leaving)
         return refuse(change, "Start volume %s first, so that pending heals can be checked",
                       change->name);
     for (size_t i = 0; i < json_array_size(leaving); i++) {
-        json_auto_t *reply = copies_ask(change, leaving, i, true);
+        json_auto_t *reply = copies_ask(change, leaving, i, departure);
         const char *obstacle = command_text(reply, "obstacle", NULL);
         long long count = command_number(reply, "last-copy", 0);
         if (obstacle)
@@ -185,7 +190,7 @@ int member_check_dispensable(struct change *change, const json_t *leaving)
 int member_check_resettable(struct change *change, unsigned index)
 {
     json_auto_t *ids = json_pack("[o]", heal_brick_id(change->volume, index));
-    json_auto_t *reply = ids ? copies_ask(change, ids, 0, false) : NULL;
+    json_auto_t *reply = ids ? copies_ask(change, ids, 0, DEPARTURE_RESET) : NULL;
     const char *obstacle = command_text(reply, "obstacle", "");
 
     if (command_truth(reply, "is-connected") && strcmp(obstacle, "incomplete") == 0)

@@ -5,12 +5,19 @@
 
 #include "mgmt/commands/change.h"
 
+enum departure {
+    DEPARTURE_RESET,
+    DEPARTURE_REPLACE,
+    DEPARTURE_REMOVE
+};
+
 /* Heal would delete foreign files on a new brick, and take old replicas there for current ones. */
 must_check int member_check_empty(struct change *change, const struct brick *brick);
 /* Refuses if the bricks that are `leaving` (brick ids) have, or may have, changes that the others
  * lack. */
-must_check int member_check_dispensable(struct change *change, const json_t *leaving);
-/* Refuses if the brick is running and no other is filled. Taking it out destroys nothing by itself. */
+must_check int member_check_dispensable(struct change *change, const json_t *leaving,
+                                        enum departure departure);
+/* Refuses if the brick is running and no other is filled. Stopping it destroys nothing. */
 must_check int member_check_resettable(struct change *change, unsigned index);
 /* Makes the other bricks of the set accuse `count` bricks from `first` on of lacking everything.
  * It writes to their root directories, so that the marks precede the new bricks' first request. */

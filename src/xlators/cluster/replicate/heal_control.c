@@ -136,7 +136,15 @@ static int serve_info(struct heal *root, const json_t *request, json_t *answer)
     return listing_run(root, request, answer, entry_classify);
 }
 
-/* Lists an entry if every filled data brick that stays has missed changes to it. */
+/* A smaller set has smaller quorums, and one of them might consist of outdated bricks alone. */
+static bool needs_all_current(const struct replicate *rep, const json_t *request,
+                              replica_set leaving)
+{
+    return json_is_true(json_object_get(request, "shrinks")) &&
+           replica_count(rep->all & ~leaving) > 1;
+}
+
+/* Lists an entry if the filled data bricks that stay have all missed changes to it. */
 static void entry_check_copies(struct crawl *crawl, struct heal *heal, int inspected)
 {
     struct listing *listing = container_of(crawl, struct listing, crawl);
@@ -152,13 +160,15 @@ static void entry_check_copies(struct crawl *crawl, struct heal *heal, int inspe
         /* Whether a brick should have an inode that it lacks is for its directory to say. */
         is_last_copy |= !(staying & ((current & ~heal->present) |
                                      marks_preferred(heal->rep, &heal->changelog, type, sources)));
+        is_last_copy |= (staying & ~current) &&
+                        needs_all_current(heal->rep, listing->request, listing->leaving);
     }
     if (is_last_copy)
         listing_add(listing, heal, "last-copy");
 }
 
-/* "obstacle" says why the bricks cannot leave, whatever the entries. Otherwise every connected brick
- * is searched, until one lists an entry. */
+/* "obstacle" says why the bricks cannot leave, whatever the entries. Otherwise every connected
+ * brick is searched, until one lists an entry. */
 static int serve_last_copies(struct heal *root, const json_t *request, json_t *answer)
 {
     struct replicate *rep = root->rep;
@@ -173,6 +183,8 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
     json_object_set_new(answer, "is-connected", json_boolean(root->up & leaving));
     if (!(staying & rep->data_bricks))
         obstacle = "incomplete";
+    else if ((staying & ~root->up) && needs_all_current(rep, request, leaving))
+        obstacle = "absent";
     else if (!(voters & leaving))
         return 0;
     else if (!rep->thin_arbiter_brick && !replica_is_enough(rep, staying) &&

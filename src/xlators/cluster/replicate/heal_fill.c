@@ -111,17 +111,21 @@ struct audit {
     replica_set filled;
 };
 
-/* The brick may miss changes, as long as a quorum blames it. Blame between the filled bricks must be
- * gone, because the brick that this one replaces may have been half of its quorum. */
+/* The brick may miss changes, as long as a quorum blames it. Blame between the filled bricks must
+ * be gone, because the brick that this one replaces may have been half of its quorum. A brick that
+ * is a quorum by itself would not see any blame. */
 static bool is_obstacle(const struct audit *audit, const struct heal *heal, enum mark_kind kind)
 {
+    const bool is_enough_alone = heal->rep->quorum_type == QUORUM_AUTO &&
+                                 !heal->rep->thin_arbiter_brick &&
+                                 replica_is_enough(heal->rep, REPLICA(audit->learner));
     replica_set accusers = 0;
 
     for_each_replica(i, heal->present & audit->filled)
         accusers |= heal->marks[kind].pending[i][audit->learner] ? REPLICA(i) : 0;
     return (marks_demoted(&heal->changelog, kind) & (audit->filled | REPLICA(audit->learner))) ||
            (marks_blamed(&heal->changelog, kind) & audit->filled) ||
-           (accusers && !replica_is_quorum(heal->rep, accusers));
+           (accusers && (is_enough_alone || !replica_is_quorum(heal->rep, accusers)));
 }
 
 static void entry_audit(struct crawl *crawl, struct heal *heal, int inspected)
