@@ -2,6 +2,7 @@
 """One round of chaos: a new volume, its clients, and the checks at the end."""
 import collections
 import contextlib
+import glob
 import itertools
 import os
 import select
@@ -68,6 +69,7 @@ class Client:
         servers = [server.name for server in round_.pool.servers]
         if self.kind.startswith("fuse"):
             self.mount = cluster.Mount(round_.pool, round_.volume, "ours", self.host, ())
+            self.mount.argv.insert(0, "--wd=.")     # for a core file
             round_.mounts[self.name] = self.mount
             self.mount.mount()
             arguments = [self.mount.dir]
@@ -241,7 +243,19 @@ class Round:
         self.test.check(not found, "\n      ".join(["the replicas are equal after heal",
                                                     *found[:SHOWN_MAX]]))
 
+    def dump_states(self):
+        """What mounts and bricks wait for, and who holds which lock."""
+        self.command("statedump")
+        for mount in self.mounts.values():
+            mount.signal(signal.SIGUSR1)
+        time.sleep(1)
+        for host in self.pool.servers + self.machines.hosts:
+            for path in glob.glob(host.run_dir + "/gluster/*.dump.*"):
+                shutil.move(path, f"{self.dir}/{host.name}-{os.path.basename(path)[-60:]}")
+
     def end(self, keeps_evidence):
+        if keeps_evidence:
+            self.dump_states()
         for client in self.clients:
             client.kill()
         self.command("stop", "force")
