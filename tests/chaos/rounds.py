@@ -187,12 +187,19 @@ class Round:
                 raise harness.Failed(complaint())
             time.sleep(0.5)
 
+    def start_bricks(self):
+        """Returns whether all run. The command passes over servers that are not connected yet."""
+        status = self.command("start", "force") and self.command("status", "--xml")
+        online = [node for node in (ElementTree.fromstring(status).iter("node") if status else ())
+                  if node.findtext("path", "").startswith("/") and node.findtext("status") == "1"]
+        return len(online) == sum(map(len, self.layout().sets))
+
     def settle(self):
         """Waits until applications, migration and heal have finished."""
         def is_migrating():
             return "in progress" in (self.command("status", "tasks") or "in progress")
 
-        self.await_true(lambda: self.command("start", "force"), lambda: "bricks do not start")
+        self.await_true(self.start_bricks, lambda: "bricks do not start")
         self.clients = [client for client in self.clients if client.process]
         tell(self.clients, "stop")
         self.await_true(lambda: not is_migrating(),
