@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """An NFS client learns of every name in a directory: a listing is whole or fails, whatever happens
 to its brick, and the attributes show every change."""
+import contextlib
 import os
 import sys
 
@@ -46,15 +47,20 @@ class Listing:
         return sorted(self.names)
 
 
-def own_brick_down(volume):
-    """A server lists from its own bricks."""
-    return volume.outage(0)
+@contextlib.contextmanager
+def own_brick_down(volume, directory):
+    """A server lists from its own bricks, and does so again once it has reconnected."""
+    client = nfs.Client("s1")
+    usual = client.page(directory)
+    with volume.outage(0):
+        yield
+    volume.await_true(lambda: client.page(directory) == usual, "s1 lists from its brick again")
 
 
 def listings_move_to_another_brick(test, volume, directory):
     client = nfs.Client("s1")
     listings = [Listing(client, directory, pages) for pages in (1, 2, 5)]
-    with own_brick_down(volume):
+    with own_brick_down(volume, directory):
         test.equal(Listing(client, directory, 0).finish(), NAMES, "a new listing")
         while running := [one for one in listings if not one.is_at_end]:
             for listing in running:
@@ -73,7 +79,7 @@ def another_server_continues_a_listing(test, _, directory):
 def lost_listing_fails(test, volume, directory):
     listing = Listing(nfs.Client("s1"), directory, 3)
     listing.client = nfs.Client("s3")
-    with own_brick_down(volume):
+    with own_brick_down(volume, directory):
         test.equal(listing.finish(), nfs.IO, "neither the brick nor the history is there")
     harness.wait_for(lambda: listing.finish() != nfs.IO, nfs.LIMIT_S)
     test.equal(listing.finish(), NAMES, "it goes on when the brick is back")
@@ -131,8 +137,8 @@ def scenario(test):
     for name in NAMES:
         os.mknod(f"{volume.dir}/d/{name}")
     directory = nfs.Client("s1").lookup(nfs.mount("s1", "/v"), "d")
-    for check in (another_server_continues_a_listing, lost_listing_fails,
-                  listings_move_to_another_brick, listing_survives_a_new_disk,
+    for check in (listings_move_to_another_brick, another_server_continues_a_listing,
+                  lost_listing_fails, listing_survives_a_new_disk,
                   changes_claim_no_atomic_attributes, times_show_changes_despite_clocks):
         with test.step(check.__name__, limit=300):
             check(test, volume, directory)

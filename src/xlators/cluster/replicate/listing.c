@@ -125,19 +125,20 @@ static int history_append(struct replica_listing *listing, struct listed_name na
         listing->room = room;
     }
     listing->history[listing->count++] = name;
+    listing->known = listing->count;
     return 0;
 }
 
 /* How many names of the history follow the cookie. -ENOENT: it is not there. */
 static ssize_t history_after(const struct replica_listing *listing, uint64_t cookie)
 {
-    size_t at = listing->count;
+    size_t at = listing->known;
 
     while (at > listing->skipped && listing->history[at - 1].cookie != cookie)
         at--;
     if (at == listing->skipped && cookie != listing->start_cookie)
         return -ENOENT;
-    return (ssize_t)(listing->count - at);
+    return (ssize_t)(listing->known - at);
 }
 
 /* Keeps only the position. */
@@ -145,7 +146,7 @@ static void history_shorten(struct replica_listing *listing)
 {
     listing->history[listing->skipped] = listing->history[listing->count - 1];
     listing->serial_base += listing->count - listing->skipped - 1;
-    listing->count = listing->skipped + 1;
+    listing->known = listing->count = listing->skipped + 1;
     listing->is_incomplete = true;
 }
 
@@ -191,7 +192,7 @@ int replica_listing_seek(const struct replicate *rep, struct replica_listing *li
     ssize_t after = history_after(listing, cookie);
     if (after < 0)
         return seek_without_history(rep, listing, cookie);
-    listing->count -= (size_t)after;
+    listing->count = listing->known - (size_t)after;
     if (listing->count - listing->skipped > HISTORY_MAX)
         history_shorten(listing);
     return 0;
@@ -204,12 +205,32 @@ uint64_t replica_listing_offset(const struct replica_listing *listing, size_t ba
                : 0;
 }
 
-void replica_listing_move(const struct replicate *rep, struct replica_listing *listing,
-                          unsigned brick)
+/* Other callers with cookies of the former brick may depend on this history too. */
+static void park_copy(struct replicate *rep, const struct replica_listing *listing)
+{
+    const size_t bytes = listing->known * sizeof(listing->history[0]);
+    struct replica_listing *copy = malloc(sizeof(*copy));
+    struct listed_name *history = copy ? malloc(bytes) : NULL;
+
+    if (!history) {
+        free(copy);
+        return;
+    }
+    *copy = *listing;
+    copy->history = memcpy(history, listing->history, bytes);
+    copy->room = listing->known;
+    copy->is_at_end = false;
+    replica_listing_park(rep, copy);
+}
+
+void replica_listing_move(struct replicate *rep, struct replica_listing *listing, unsigned brick)
 {
     uint32_t tags[REPLICAS_MAX];
 
     assert(!listing->is_incomplete);
+    if (listing->count > 0 && listing->tag)
+        park_copy(rep, listing);
+    listing->known = listing->count;
     brick_tags(rep, tags);
     listing->brick_id = brick_id(rep, brick);
     listing->tag = listing->count ? 0 : tags[brick];

@@ -25,8 +25,9 @@ struct replica_listing {
     uint64_t brick_id; /* 0: none */
     uint32_t connection, tag;
     struct listed_name *history; /* [0, skipped): of former bricks, by hash; the rest in order */
-    size_t skipped, count, room;
-    uint64_t start_cookie; /* stands for the start of this brick */
+    size_t skipped, count, room; /* count: the position */
+    size_t known;                /* names after the position stay until they are read again */
+    uint64_t start_cookie;       /* stands for the start of this brick */
     uint64_t serial_base;
     uint64_t parked_ns;
     bool is_incomplete; /* the history lacks names, so the listing cannot move */
@@ -35,7 +36,7 @@ struct replica_listing {
 };
 
 struct replica_listing *replica_listing_new(const gfid_t *dir) nowait; /* NULL: no memory */
-/* Goes to the position after the cookie, and forgets the names that follow it. -EIO: the cookie is
+/* Goes to the position after the cookie. -EIO: the cookie is
  * of no brick of this set, or needs a history that is gone. */
 must_check int replica_listing_seek(const struct replicate *rep, struct replica_listing *listing,
                                     uint64_t cookie) nowait;
@@ -45,8 +46,8 @@ uint64_t replica_listing_offset(const struct replica_listing *listing, size_t ba
 replica_set replica_listing_brick(const struct replicate *rep,
                                   const struct replica_listing *listing) nowait;
 /* Continues from the start of that brick. */
-void replica_listing_move(const struct replicate *rep, struct replica_listing *listing,
-                          unsigned brick) nowait;
+void replica_listing_move(struct replicate *rep, struct replica_listing *listing, unsigned brick)
+    nowait;
 /* Records the entry and replaces its offset by a cookie. -EEXIST: a former brick has returned the
  * name. -ENOMEM. */
 must_check int replica_listing_add(struct replica_listing *listing, struct dirent_entry *entry)

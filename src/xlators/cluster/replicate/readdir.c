@@ -27,7 +27,7 @@ void replicate_release_listing(struct xlator *xl, struct fd *fd, void *state)
     struct replica_listing *listing = dir->listing;
 
     (void)fd;
-    if (listing && listing->count && !listing->is_raw && dir->requests <= PAGE_REQUESTS_MAX)
+    if (listing && listing->known && !listing->is_raw && dir->requests <= PAGE_REQUESTS_MAX)
         replica_listing_park(xl->state, listing);
     else
         replica_listing_free(listing);
