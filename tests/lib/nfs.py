@@ -200,7 +200,8 @@ def check_clean_stop(test, server, starts=1):
     server.gluster("volume", "set", "v", "nfs.disable", "on")
     eventually(test, lambda: server.pids("gluster/nfs"), [], "the server ends with its last export")
     log = server_log(server)
-    test.check("ended with status 0" in log.splitlines()[-1], "it stops cleanly\n" + log[-1000:])
+    lines = [line for line in log.splitlines() if not line.startswith("The message ")]
+    test.check("ended with status 0" in lines[-1], "it stops cleanly\n" + log[-1000:])
     test.equal(log.count("exporting volume v\n") - log.count("cannot listen"), starts,
                "it never crashed")
 
