@@ -18,6 +18,7 @@ xlator_sources = files(
     'features/index/changes.c',
     'features/index/index.c',
     'features/index/kind.c',
+    'features/index/leaving.c',
     'features/index/marks.c',
     'features/index/reboot.c',
     'features/index/view.c',

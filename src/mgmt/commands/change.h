@@ -36,6 +36,7 @@ struct change {
     gfid_t id;              /* of the volume: for the answer */
     struct brick_dirs dirs; /* of new bricks */
     gfid_t attempt;         /* names them in a pool (brick_pending.h); null: there are none */
+    bool has_leavers;       /* bricks were told that they are leaving (replica_member.h) */
     char *message;          /* why it is refused */
     int status, error;      /* of the answer: -1 and ERROR_MANAGEMENT unless told otherwise */
 };

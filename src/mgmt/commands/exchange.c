@@ -89,6 +89,8 @@ json_t *volume_replace_brick(const json_t *request, void *arg)
     CHANGE change = change_of(arg, request, NULL);
     int ret = change_run(&change, replace_prepare);
 
+    if (ret < 0 && ret != -EINPROGRESS)
+        members_stay(&change);
     return change_answer(&change, ret < 0 ? ret : members_await(&change));
 }
 

@@ -241,6 +241,8 @@ json_t *replica_count_lower(const json_t *request, void *arg)
     CHANGE change = change_of(arg, request, "remove-brick");
     int ret = change_run(&change, lower_prepare);
 
+    if (ret < 0 && ret != -EINPROGRESS)
+        members_stay(&change);
     if (ret == 0 && change.volume->status == VOLUME_STARTED)
         env_sleep(REPLICA_LINGER_S * NS_PER_S); /* until the removed bricks stop */
     return change_answer(&change, ret);

@@ -14,6 +14,7 @@
 
 enum {
     MEMBER_LIMIT_S = 60,
+    LEAVING_S = 300, /* longer than the check and the commit take; for a glusterd that dies */
     CHANGELOG_WORDS = 3
 };
 
@@ -159,6 +160,34 @@ static json_t *copies_ask(struct change *change, const json_t *leaving, size_t i
                             MEMBER_LIMIT_S);
 }
 
+/* Tells the bricks with these ids, or all with NULL, not to blame the others for so long. One that
+ * is down acknowledges nothing, and one of an earlier version does not understand. */
+static void leavers_tell(struct glusterd *glusterd, const struct volume *volume,
+                         const json_t *leaving, unsigned seconds)
+{
+    for (unsigned i = 0; i < volume->brick_count; i++) {
+        json_auto_t *id = heal_brick_id(volume, i);
+        bool is_leaving = !leaving;
+        for (size_t j = 0; j < json_array_size(leaving); j++)
+            is_leaving |= json_equal(id, json_array_get(leaving, j));
+        if (!is_leaving)
+            continue;
+        json_t *request = json_pack("{s:s, s:s, s:O*, s:i}", "command", "ask", "what", "leaving",
+                                    "leaving", leaving, "seconds", seconds);
+        json_decref(bricks_ask_all(glusterd, volume, (int)i, request,
+                                   env_now_ns() + ASK_LIMIT_S * NS_PER_S));
+    }
+}
+
+void members_stay(struct change *change)
+{
+    AUTO(config) config = pool_get(change->glusterd->pool);
+    const struct volume *volume = config_volume(config, change->name);
+
+    if (volume && change->has_leavers)
+        leavers_tell(change->glusterd, volume, NULL, 0);
+}
+
 int member_check_dispensable(struct change *change, const json_t *leaving, enum departure departure)
 {
     if (change->volume->status == VOLUME_CREATED)
@@ -166,6 +195,8 @@ int member_check_dispensable(struct change *change, const json_t *leaving, enum 
     if (change->volume->status != VOLUME_STARTED)
         return refuse(change, "Start volume %s first, so that pending heals can be checked",
                       change->name);
+    change->has_leavers = true;
+    leavers_tell(change->glusterd, change->volume, leaving, LEAVING_S);
     for (size_t i = 0; i < json_array_size(leaving); i++) {
         json_auto_t *reply = copies_ask(change, leaving, i, departure);
         const char *obstacle = command_text(reply, "obstacle", NULL);

@@ -14,9 +14,11 @@ enum departure {
 /* Heal would delete foreign files on a new brick, and take old replicas there for current ones. */
 must_check int member_check_empty(struct change *change, const struct brick *brick);
 /* Refuses if the bricks that are `leaving` (brick ids) have, or may have, changes that the others
- * lack. */
+ * lack. From then on they acknowledge no such change, until members_stay. */
 must_check int member_check_dispensable(struct change *change, const json_t *leaving,
                                         enum departure departure);
+/* After a change that has certainly failed. */
+void members_stay(struct change *change);
 /* Refuses if the brick is running and no other is filled. Stopping it destroys nothing. */
 must_check int member_check_resettable(struct change *change, unsigned index);
 /* Makes the other bricks of the set accuse `count` bricks from `first` on of lacking everything.

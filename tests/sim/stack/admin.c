@@ -167,6 +167,14 @@ bool admin_heal_full(void)
     return run(heal_request("full"));
 }
 
+/* A brick that was reset before it had a standing cannot show that its disk is the same. */
+static void accept_if_asked(const json_t *row, unsigned host)
+{
+    if (command_truth(json_object_get(row, "unfilled"), "has-changes") && !disk_is_restored(host))
+        run(json_pack("{s:s, s:[s, s, o]}", "command", "volume-heal", "words", VOLUME,
+                      "accept-brick", server_brick_name(host)));
+}
+
 bool admin_sees_healed(void)
 {
     if (pool_volume()->replica == 1)
@@ -183,6 +191,7 @@ bool admin_sees_healed(void)
         is_healed = false;
         AUTO_FREE char *text = world_is_loud ? json_dumps(brick, 0) : NULL;
         tell("ADMIN: heal info: %s", text);
+        accept_if_asked(brick, admin_server((unsigned)i));
     }
     return is_healed;
 }

@@ -16,7 +16,7 @@ enum {
 };
 
 static char work_paths[MANAGER + 1][PATH_BYTES / 2];
-static bool is_open[MANAGER];
+static bool is_open[MANAGER], is_restored[MANAGER];
 
 const char *disk_path(unsigned host)
 {
@@ -109,6 +109,7 @@ void disk_replace(unsigned host)
     if (!is_open[host])
         world_open_disk(host - FIRST_SERVER, host);
     is_open[host] = true;
+    is_restored[host] = false;
 }
 
 void disk_remove(unsigned host, const char *path)
@@ -201,8 +202,14 @@ void disk_restore(unsigned host)
 
     disk_replace(host);
     tell("the disk of host %u is restored", host);
+    is_restored[host] = true;
     linked_count = 0;
     copy_tree(join(backup, disk_work_path(host), "backup"), disk_path(host));
+}
+
+bool disk_is_restored(unsigned host)
+{
+    return is_restored[host];
 }
 
 /* --- setting up ------------------------------------------------------------------------------- */

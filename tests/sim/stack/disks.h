@@ -18,5 +18,6 @@ void disk_replace(unsigned host);
 void disk_back_up(unsigned host);
 /* Replaces the contents by the last backup. The brick must not be running. */
 void disk_restore(unsigned host);
+bool disk_is_restored(unsigned host);
 /* Deletes a tree below the brick's root, as rm -r does. */
 void disk_remove(unsigned host, const char *path);

@@ -74,6 +74,12 @@ static void boot_brick(unsigned brick)
     sleep_ms(5000);
 }
 
+static void write_and_sync(void *file)
+{
+    if (file_write(file, 0) >= 0)
+        file_sync(file);
+}
+
 /* --- the scenarios ---------------------------------------------------------------------------- */
 
 static void empty_bricks_do_not_outvote_the_full_one(void)
@@ -261,6 +267,24 @@ static void fsync_reports_a_loss_from_before_more_replicas(void)
     run_verify();
 }
 
+/* The client reaches only the bricks that are about to go, and does not hear of the command. */
+static void leaving_bricks_acknowledge_nothing_alone(void)
+{
+    begin(replica_3);
+    unsigned object = make_file(ROOT, NAME_A, 0), staying = admin_server(2);
+    run_settle();
+    network_cut(FIRST_CLIENT, staying);
+    client_lose_glusterd(&clients[0]);
+    sleep_ms(6000);
+    struct file *file = open_file(&first, object);
+    run_later(500 * NS_PER_MS, write_and_sync, file);
+    demand(admin_lower_replica(1 | 2), "remove-brick");
+    network_mend(FIRST_CLIENT, staying);
+    client_regain_glusterd(&clients[0]);
+    sleep_ms(20000);
+    run_verify();
+}
+
 const struct scenario scenarios[] = {
     { "one-to-three-outage", empty_bricks_do_not_outvote_the_full_one },
     { "lost-lock-writes", a_lost_lock_writes_nothing },
@@ -272,5 +296,6 @@ const struct scenario scenarios[] = {
     { "lost-directory", heal_full_restores_a_lost_directory },
     { "one-to-three-locks", a_lock_survives_going_from_one_replica_to_three },
     { "loss-before-add-brick", fsync_reports_a_loss_from_before_more_replicas },
+    { "leaving-bricks", leaving_bricks_acknowledge_nothing_alone },
     { 0 },
 };

@@ -128,6 +128,7 @@ static int index_init(struct xlator *xl)
     struct index *index = xl->state;
 
     memcpy(index->kinds, kinds, sizeof(kinds));
+    pthread_mutex_init(&index->leaving_mutex, NULL);
     index->base_dir = -1;
     for (int i = 0; i < KINDS; i++)
         index->kinds[i].dir = -1;
@@ -172,6 +173,7 @@ static void index_fini(struct xlator *xl)
     }
     if (index->base_dir >= 0)
         env_close(index->base_dir);
+    leaving_fini(index);
 }
 
 static const struct option index_options[] = {
@@ -195,6 +197,7 @@ const struct xlator_type xlator_features_index = {
     .init = index_init,
     .start = index_start,
     .fini = index_fini,
+    .ask = leaving_ask,
     .forget = index_forget,
     .fops = {
         .xattrop = index_xattrop,

@@ -30,6 +30,9 @@ struct index {
     char *watch64, *watch_dirty, *watch_pending;
     int base_dir;
     struct kind kinds[KINDS];
+    pthread_mutex_t leaving_mutex;
+    struct json_t *leaving; /* ids of the bricks that are about to leave, this one among them */
+    _Atomic uint64_t leaving_until_ns;
 };
 
 /* On a worker or fiber alike; each does a few system calls. */
@@ -66,6 +69,13 @@ must_check int index_drop(struct xlator *xl, enum kind_id id, const gfid_t *gfid
 fop_xattrop_fn index_xattrop;
 fop_fxattrop_fn index_fxattrop;
 
+/* leaving.c */
+must_check int leaving_ask(struct xlator *xl, const char *what, const struct json_t *request,
+                           struct json_t *answer);
+/* Whether these changes of marks would blame a brick that stays while this one leaves. */
+bool leaving_refuses(struct index *index, const struct dict *deltas) nowait;
+void leaving_fini(struct index *index) nowait;
+
 /* reboot.c; on a worker, before the brick serves. */
 void index_note_reboot(struct xlator *xl);
 
@@ -86,6 +96,7 @@ fop_unlink_fn index_unlink;
 fop_rmdir_fn index_rmdir;
 
 /* watch.c: what a request's or reply's values say about an index. */
+bool watch_is_pending(const struct index *index, const char *key) nowait;
 enum watch_says { WATCH_NOTHING, WATCH_ZERO, WATCH_NONZERO };
 enum watch_says watch_values(const struct index *index, enum kind_id kind,
                              const struct dict *values) nowait;

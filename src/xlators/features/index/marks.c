@@ -191,6 +191,8 @@ static int mark(struct xlator *xl, struct call *call, const struct request *requ
         return -ENOMEM;
     struct marking marking = { .update = update, .call = call, .request = request };
     FLOCK(&update.cached->order);
+    if (leaving_refuses(xl->state, request->deltas))
+        return -EIO;
     if (request->op == FOP_XATTROP)
         hop(pool_default(), mark_work, &marking);
     else /* storage/posix prepares an fd on its fiber */

@@ -23,6 +23,11 @@ static bool watched(const struct index *index, enum kind_id kind, const char *ke
     return listed(index->watch_pending, key) || listed(index->watch64, key);
 }
 
+bool watch_is_pending(const struct index *index, const char *key)
+{
+    return listed(index->watch_pending, key);
+}
+
 static bool all_zero(const struct dict_value *value)
 {
     const uint8_t *bytes = value->data;
