@@ -148,7 +148,8 @@ static bool needs_all_current(const struct replicate *rep, const json_t *request
 static void entry_check_copies(struct crawl *crawl, struct heal *heal, int inspected)
 {
     struct listing *listing = container_of(crawl, struct listing, crawl);
-    replica_set staying = heal->rep->data_bricks & ~listing->leaving & ~heal->rep->unfilled;
+    replica_set staying = heal->rep->data_bricks & heal->up & ~listing->leaving &
+                          ~heal->rep->unfilled;
     bool is_last_copy = false;
 
     (void)inspected;
@@ -187,7 +188,9 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
         obstacle = "absent";
     else if (!(voters & leaving))
         return 0;
-    else if (!rep->thin_arbiter_brick && !replica_is_enough(rep, staying) &&
+    else if (!(staying & rep->data_bricks & root->up)) /* one that is down may have been emptied */
+        obstacle = "unverified";
+    else if (!rep->thin_arbiter_brick && !replica_is_enough(rep, staying & root->up) &&
              !replica_is_quorum(rep, root->up))
         obstacle = "unverified";
     if (obstacle)

@@ -45,9 +45,12 @@ static void entry_check(struct crawl *crawl, struct heal *heal, int ret)
 {
     const struct preparation *preparation = container_of(crawl, struct preparation, crawl);
 
-    for (unsigned kind = 0; kind < MARK_KINDS && ret == 0; kind++)
+    for (unsigned kind = 0; kind < MARK_KINDS && ret == 0; kind++) {
         if (marks_blamed(&heal->changelog, kind) & preparation->filled.members)
             ret = preparation->has_majority ? filled_check_source(preparation, heal, kind) : -EBUSY;
+        else if (marks_dirty(&heal->changelog, kind)) /* the others may be demoted in its favor */
+            ret = filled_check_source(preparation, heal, kind);
+    }
     if (ret < 0)
         crawl->error = ret;
 }
