@@ -70,7 +70,7 @@ static int mkdir_others(struct dht *dht, struct call *call, const struct mkdir_a
 
 /* -EAGAIN: start over. -EALREADY: an earlier attempt has created it on the hashed subvolume. */
 static int mkdir_once(struct xlator *xl, struct call *call, const struct mkdir_args *in,
-                      struct mkdir_reply *out)
+                      struct mkdir_reply *out, bool *has_run)
 {
     struct dht *dht = xl->state;
     DHT_ENTRY entry = { .parent = in->parent, .name = in->name };
@@ -91,6 +91,7 @@ static int mkdir_once(struct xlator *xl, struct call *call, const struct mkdir_a
     AUTO(dict) xdata = args.xdata = mkdir_request(in->xdata, layout, entry.hashed->index);
     uint64_t connections = dht_connections(entry.hashed);
     ret = xdata ? fop_mkdir(entry.hashed->xl, call, &args, out) : -ENOMEM;
+    *has_run |= ret >= 0;
     if (ret >= 0 && dht->count > 1)
         ret = dht_sync_dir(entry.hashed, in->parent, connections);
     if (ret < 0)
@@ -110,14 +111,18 @@ int dht_mkdir(struct xlator *xl, struct call *call, const struct mkdir_args *in,
 {
     const struct lookup_args lookup = { .parent = in->parent, .name = in->name };
     DHT_REPLY(lookup) found = { 0 };
+    bool has_run = false;
     int ret = -EAGAIN;
 
     for (unsigned tries = 0; tries < DHT_TRIES_MAX && ret == -EAGAIN; tries++) {
         mkdir_reply_fini(out);
-        ret = mkdir_once(xl, call, in, out);
+        ret = mkdir_once(xl, call, in, out, &has_run);
     }
+    /* What is in the way may be our own directory, whose gfid a power cut has taken. */
+    if (ret == -EAGAIN || (has_run && (ret == -EEXIST || ret == -ENODATA)))
+        return -ENOTCONN;
     if (ret != -EALREADY)
-        return ret == -EAGAIN ? -ENOTCONN : ret;
+        return ret;
     ret = dht_lookup(xl, call, &lookup, &found); /* creates the other parts */
     out->stat = found.stat;
     return dht_is_absent(ret) ? -ENOTCONN : ret;
