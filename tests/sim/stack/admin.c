@@ -7,6 +7,10 @@
 #include "mgmt/task.h"
 #include "rpc/command.h"
 
+enum {
+    PATIENCE_S = 600
+};
+
 static bool run(json_t *request)
 {
     if (world_is_loud) {
@@ -16,6 +20,13 @@ static bool run(json_t *request)
     json_auto_t *reply = pool_command(request);
     tell("ADMIN: %s", command_text(reply, "message", "success"));
     return command_number(reply, "ret", -1) == 0;
+}
+
+void admin_wait_to_retry(uint64_t since_ns, const char *what)
+{
+    if (env_now_ns() > since_ns + PATIENCE_S * NS_PER_S)
+        wrong("unavailable: %s never succeeds", what);
+    sleep_ms(2000);
 }
 
 unsigned admin_set_count(void)
@@ -109,6 +120,19 @@ bool admin_reset_brick(unsigned brick, const char *verb)
                          name, "new-brick", name, "verb", verb, "force", true));
 }
 
+void admin_await_stop(unsigned host)
+{
+    for (uint64_t since_ns = env_now_ns(); server_runs_brick(host) || !server_is_current(host);)
+        admin_wait_to_retry(since_ns, "stopping a brick");
+}
+
+void admin_commit_reset(unsigned brick)
+{
+    for (uint64_t since_ns = env_now_ns(); pool_volume()->bricks[brick].is_out;)
+        if (!admin_reset_brick(brick, "commit"))
+            admin_wait_to_retry(since_ns, "reset-brick commit");
+}
+
 bool admin_start_force(void)
 {
     return run(json_pack("{s:s, s:b}", "command", "volume-start", "force", true));
@@ -167,12 +191,25 @@ bool admin_heal_full(void)
     return run(heal_request("full"));
 }
 
-/* A brick that was reset before it had a standing cannot show that its disk is the same. */
-static void accept_if_asked(const json_t *row, unsigned host)
+/* The marks cannot always show whether a brick that was reset is needed. The administrator knows:
+ * a backup is restored only when the others have everything. */
+static void decide_if_asked(const json_t *row, unsigned brick)
 {
-    if (command_truth(json_object_get(row, "unfilled"), "has-changes") && !disk_is_restored(host))
+    unsigned host = admin_server(brick);
+
+    if (!command_truth(json_object_get(row, "unfilled"), "has-changes"))
+        return;
+    if (!disk_is_restored(host)) {
         run(json_pack("{s:s, s:[s, s, o]}", "command", "volume-heal", "words", VOLUME,
                       "accept-brick", server_brick_name(host)));
+        return;
+    }
+    admin_reset_brick(brick, "start");
+    if (!pool_volume()->bricks[brick].is_out)
+        return;
+    admin_await_stop(host);
+    disk_replace(host);
+    admin_commit_reset(brick);
 }
 
 bool admin_sees_healed(void)
@@ -191,7 +228,7 @@ bool admin_sees_healed(void)
         is_healed = false;
         AUTO_FREE char *text = world_is_loud ? json_dumps(brick, 0) : NULL;
         tell("ADMIN: heal info: %s", text);
-        accept_if_asked(brick, admin_server((unsigned)i));
+        decide_if_asked(brick, (unsigned)i);
     }
     return is_healed;
 }

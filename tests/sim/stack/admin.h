@@ -11,6 +11,8 @@ struct shape {
 
 /* Creates and starts the volume, on the first servers. options: key, value, ..., NULL. */
 void admin_create(struct shape shape, const char *const *options);
+/* Pauses, or fails the seed if the first attempt was long ago. */
+void admin_wait_to_retry(uint64_t since_ns, const char *what);
 unsigned admin_set_count(void);
 /* The server of the volume's nth brick. */
 unsigned admin_server(unsigned brick);
@@ -22,6 +24,10 @@ bool admin_lower_replica(unsigned positions);
 bool admin_replace_brick(unsigned brick);
 /* verb: "start" or "commit". */
 bool admin_reset_brick(unsigned brick, const char *verb);
+/* Waits until a brick that was taken out has stopped. */
+void admin_await_stop(unsigned host);
+/* Repeats the commit until it succeeds. */
+void admin_commit_reset(unsigned brick);
 bool admin_start_force(void);
 /* verb: "start", "stop" or "commit". */
 bool admin_remove_set(unsigned set, const char *verb);

@@ -7,8 +7,7 @@
 #include "plugins.h"
 
 enum {
-    SETS_MAX = 3,
-    PATIENCE_S = 600
+    SETS_MAX = 3
 };
 
 static unsigned jobs_left;
@@ -21,13 +20,6 @@ static unsigned any_brick(void)
 static void pause_briefly(void)
 {
     sleep_ms(chance(2) ? chance(50) : chance(3000));
-}
-
-static void await_limit(uint64_t since_ns, const char *what)
-{
-    if (env_now_ns() > since_ns + PATIENCE_S * NS_PER_S)
-        wrong("unavailable: %s never succeeds", what);
-    sleep_ms(2000);
 }
 
 /* --- replica sets ----------------------------------------------------------------------------- */
@@ -111,12 +103,6 @@ static bool may_destroy_disk(void)
     return faults_are_suspended;
 }
 
-static void await_stop(unsigned host)
-{
-    for (uint64_t since_ns = env_now_ns(); server_runs_brick(host) || !server_is_current(host);)
-        await_limit(since_ns, "stopping a brick");
-}
-
 static bool reset_brick(void)
 {
     unsigned brick = any_brick(), host = admin_server(brick);
@@ -131,12 +117,10 @@ static bool reset_brick(void)
     if (!pool_volume()->bricks[brick].is_out)
         return true;
     pause_briefly();
-    await_stop(host);
+    admin_await_stop(host);
     if (plan != KEEP)
         (plan == EMPTY ? disk_replace : disk_restore)(host);
-    for (uint64_t since_ns = env_now_ns(); pool_volume()->bricks[brick].is_out;)
-        if (!admin_reset_brick(brick, "commit"))
-            await_limit(since_ns, "reset-brick commit");
+    admin_commit_reset(brick);
     return true;
 }
 
@@ -152,7 +136,7 @@ static bool change_disk(void)
     pause_briefly();
     server_boot(host);
     for (uint64_t since_ns = env_now_ns(); !admin_start_force() || !server_serves(host);)
-        await_limit(since_ns, "start force");
+        admin_wait_to_retry(since_ns, "start force");
     return true;
 }
 
