@@ -13,6 +13,7 @@
 
 enum {
     RETRY_MS = 500, /* when another healer was in the way */
+    APART_POLL_MS = 50,
     POLL_S = 5,
     IDLE_FACTOR = 20, /* sweeps that achieve nothing take at most this fraction of the time */
     STANDING_POLL_MS = 2000,
@@ -175,6 +176,14 @@ static uint64_t pause_after(const struct sweep *sweep, uint64_t took_ns, uint64_
     return MIN(MAX(POLL_S * NS_PER_S, IDLE_FACTOR * took_ns), timeout_s * NS_PER_S);
 }
 
+/* A translator that an edit has started uses connections that still have the old topology epoch.
+ * Bricks would go on serving clients with the old graph, which do not write to a new brick. */
+static void await_graph(const struct healer *healer)
+{
+    while (healer->xl->is_apart && !healer->is_stopping)
+        env_sleep(APART_POLL_MS * NS_PER_MS);
+}
+
 static void fiber_ended(struct healer *healer)
 {
     HOLD(&healer->mutex);
@@ -189,6 +198,7 @@ static void filler_run(void *arg)
     struct healer *healer = arg;
     uint64_t pause_ns = FILL_POLL_MS * NS_PER_MS;
 
+    await_graph(healer);
     for (;;) {
         healer_pause(healer, pause_ns, &healer->is_filler_woken);
         if (healer->is_stopping)
@@ -205,6 +215,7 @@ static void healer_run(void *arg)
     uint64_t pause_ns = RETRY_MS * NS_PER_MS;
     bool is_first = true;
 
+    await_graph(healer);
     while (!healer->is_stopping) {
         struct sweep sweep = { .is_background = true };
         struct survey survey;

@@ -119,8 +119,13 @@ static bool is_obstacle(const struct audit *audit, const struct heal *heal, enum
     const bool is_enough_alone = heal->rep->quorum_type == QUORUM_AUTO &&
                                  !heal->rep->thin_arbiter_brick &&
                                  replica_is_enough(heal->rep, REPLICA(audit->learner));
+    const replica_set dirty = marks_dirty(&heal->changelog, kind);
     replica_set accusers = 0;
 
+    /* A burst from under a reduced quorum must show in every later quorum. */
+    if ((dirty & audit->filled) &&
+        !replica_is_enough(heal->rep, dirty & (audit->filled | REPLICA(audit->learner))))
+        return true;
     for_each_replica(i, heal->present & audit->filled)
         accusers |= heal->marks[kind].pending[i][audit->learner] ? REPLICA(i) : 0;
     return (marks_demoted(&heal->changelog, kind) & (audit->filled | REPLICA(audit->learner))) ||
