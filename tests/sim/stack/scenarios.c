@@ -267,6 +267,31 @@ static void fsync_reports_a_loss_from_before_more_replicas(void)
     run_verify();
 }
 
+/* The holder misses the whole change, and its rival reaches only the new bricks. */
+static void a_lock_that_missed_the_new_replicas_has_one_holder(void)
+{
+    begin(one_brick);
+    unsigned object = make_file(ROOT, NAME_A, 0);
+    struct file *holder = open_file(&first, object);
+    disturbance_begin();
+    must(file_lock(holder), "lock");
+    host_unplug(FIRST_CLIENT);
+    client_lose_glusterd(&clients[0]);
+    demand(admin_raise_replica(3, 0), "add-brick");
+    run_settle();
+    network_cut(FIRST_CLIENT + 1, admin_server(0));
+    sleep_ms(6000);
+    struct file *rival = open_file(&second, object);
+    if (file_lock(rival) == 0)
+        write_and_sync(rival);
+    network_mend(FIRST_CLIENT + 1, admin_server(0));
+    host_plug(FIRST_CLIENT);
+    client_regain_glusterd(&clients[0]);
+    sleep_ms(20000);
+    write_and_sync(holder);
+    run_verify();
+}
+
 /* The client reaches only the bricks that are about to go, and does not hear of the command. */
 static void leaving_bricks_acknowledge_nothing_alone(void)
 {
@@ -296,6 +321,7 @@ const struct scenario scenarios[] = {
     { "lost-directory", heal_full_restores_a_lost_directory },
     { "one-to-three-locks", a_lock_survives_going_from_one_replica_to_three },
     { "loss-before-add-brick", fsync_reports_a_loss_from_before_more_replicas },
+    { "lock-misses-new-replicas", a_lock_that_missed_the_new_replicas_has_one_holder },
     { "leaving-bricks", leaving_bricks_acknowledge_nothing_alone },
     { 0 },
 };
