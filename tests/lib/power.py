@@ -10,6 +10,7 @@ import fcntl
 import os
 import signal
 import struct
+import uuid
 
 import cluster
 import harness
@@ -69,7 +70,17 @@ def cut(disks, committing=()):
         disk.server.kill()
 
 
+def renew_boot_id(server):
+    """By this, clients and bricks know that the server's page cache is gone."""
+    path = server.glusterd.home + "/boot_id"
+    is_mounted = os.path.exists(path)
+    harness.write_text(path, f"{uuid.uuid4()}\n")
+    if not is_mounted:
+        server.run(["mount", "--bind", path, "/proc/sys/kernel/random/boot_id"])
+
+
 def restore(disks):
     for disk in disks:
         disk.remount()
+        renew_boot_id(disk.server)
         disk.server.start()
