@@ -284,11 +284,11 @@ static void a_lock_that_missed_the_new_replicas_has_one_holder(void)
     struct file *rival = open_file(&second, object);
     if (file_lock(rival) == 0)
         write_and_sync(rival);
-    network_mend(FIRST_CLIENT + 1, admin_server(0));
     host_plug(FIRST_CLIENT);
     client_regain_glusterd(&clients[0]);
     sleep_ms(20000);
     write_and_sync(holder);
+    network_mend(FIRST_CLIENT + 1, admin_server(0));
     run_verify();
 }
 

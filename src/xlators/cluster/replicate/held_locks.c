@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "fop/lock_keys.h"
+#include "xlators/cluster/replicate/burst.h"
 
 struct fence {
     _Atomic uint64_t cleared; /* a digest of the connections */
@@ -47,13 +48,15 @@ struct lock_survey held_locks_survey(const struct replica_view *view, struct fd 
 {
     const struct fgetxattr_args args = { .fd = fd, .name = OWN_LOCKS_XATTR };
     AUTO(fanout) fan = replica_fanout(view, view->members, FOP_FGETXATTR, &args);
+    const struct replica_inode *state = slot_get(&fd->inode->slots, view->rep->xl);
     replica_set silent = replica_failed_with(fan, -ENOTCONN) | replica_failed_with(fan, -ENOMEM) |
                          replica_failed_with(fan, -ERESTART);
     replica_set answered = fan ? view->members & ~silent : 0;
     struct lock_survey survey = { .refusing = replica_failed_with(fan, -EBADFD) };
 
     survey.serving = answered & ~survey.refusing & ~replica_absent(fan);
-    survey.is_undisputed = answered == view->rep->all && !survey.refusing;
+    survey.is_complete = answered == view->rep->all;
+    survey.is_locking = state && state->locking;
     return survey;
 }
 
@@ -62,7 +65,9 @@ bool held_locks_stand(const struct replicate *rep, const struct fanout *lists,
 {
     struct migration_lock lock;
 
-    if (survey->is_undisputed)
+    /* That no brick refuses proves nothing: bricks that got their vote without a lock may have
+     * given it to somebody else. But a lock that is being taken is on too few for a moment. */
+    if (survey->is_complete && !survey->refusing && survey->is_locking)
         return true;
     for_each_replica(i, replica_succeeded(lists))
         for (size_t at = 0; migration_lock_at(held_locks_of(lists, i), at, &lock); at++)
@@ -133,7 +138,7 @@ int fence_check(struct replicate *rep, struct fd *fd)
         fence_clear(&view, fd);
         return 0;
     }
-    if (!survey.refusing)
+    if (!survey.refusing && !(survey.is_complete && replica_is_quorum(rep, survey.serving)))
         return -ENOTCONN;
     log_error(rep->xl, -EBADFD, "no quorum has the locks on gfid %s any more: changes are refused",
               gfid_format(fd_gfid(fd), gfid));

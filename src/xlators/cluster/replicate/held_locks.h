@@ -24,7 +24,8 @@ replica_set held_locks_holders(const struct fanout *lists, const struct migratio
 struct lock_survey {
     replica_set serving;  /* they accept it */
     replica_set refusing; /* they gave one of its locks to somebody else */
-    bool is_undisputed;   /* every brick has replied, and none refuses */
+    bool is_complete;     /* every brick has replied */
+    bool is_locking;      /* a lock on the file is being taken */
 };
 
 struct lock_survey held_locks_survey(const struct replica_view *view, struct fd *fd);
