@@ -292,6 +292,31 @@ static void a_lock_that_missed_the_new_replicas_has_one_holder(void)
     run_verify();
 }
 
+/* The holder's lock is on the new bricks, and its rival reaches only the old one. */
+static void a_reduced_quorum_gives_no_lock_away_alone(void)
+{
+    begin(one_brick);
+    unsigned object = make_file(ROOT, NAME_A, 0);
+    demand(admin_raise_replica(3, 0), "add-brick");
+    sleep_ms(1500); /* the file is copied, but no new brick has its vote */
+    fault_crash(HEALER, false);
+    struct file *holder = open_file(&first, object), *rival = open_file(&second, object);
+    disturbance_begin();
+    must(file_lock(holder), "lock");
+    network_cut(FIRST_CLIENT, admin_server(0));
+    network_cut(FIRST_CLIENT + 1, admin_server(1));
+    network_cut(FIRST_CLIENT + 1, admin_server(2));
+    sleep_ms(12000);
+    file_lock(rival);
+    server_boot(HEALER);
+    run_settle();
+    write_and_sync(holder);
+    network_mend(FIRST_CLIENT, admin_server(0));
+    network_mend(FIRST_CLIENT + 1, admin_server(1));
+    network_mend(FIRST_CLIENT + 1, admin_server(2));
+    run_verify();
+}
+
 /* The client reaches only the bricks that are about to go, and does not hear of the command. */
 static void leaving_bricks_acknowledge_nothing_alone(void)
 {
@@ -322,6 +347,7 @@ const struct scenario scenarios[] = {
     { "one-to-three-locks", a_lock_survives_going_from_one_replica_to_three },
     { "loss-before-add-brick", fsync_reports_a_loss_from_before_more_replicas },
     { "lock-misses-new-replicas", a_lock_that_missed_the_new_replicas_has_one_holder },
+    { "lock-under-reduced-quorum", a_reduced_quorum_gives_no_lock_away_alone },
     { "leaving-bricks", leaving_bricks_acknowledge_nothing_alone },
     { 0 },
 };

@@ -228,6 +228,10 @@ static int take_application_lock(struct replica_view *view, const struct lk_args
     state->locking++;
     int ret = take(view, FOP_LK, in, out, &granted);
     view->call.cancel = NULL;
+    /* The bricks outside a reduced quorum may have the last holder's lock, and be a quorum soon. */
+    if (ret == 0 && rep->unfilled && !rep->thin_arbiter_brick &&
+        !replica_is_enough(rep, replica_view_alive(view)))
+        ret = -ENOTCONN;
     /* A brick that is away may not know that the last holder has lost this lock, and still take
      * its writes. Other errors are for the next operation to report. */
     if (ret == 0 && (rep->all & ~replica_view_alive(view)) &&
