@@ -176,7 +176,7 @@ inline settle()
 }
 
 #define LOCK_STANDS(set) \
-    ((set) == ALL && !refusing || QUORUM((set) & locked[0] & ~refusing))
+    (!LOCK_QUORUM && (set) == ALL && !refusing || QUORUM((set) & locked[0] & ~refusing))
 
 /* The pre-op on the bricks in `reached`. ok: the burst is open. */
 inline open_burst(client)
@@ -293,12 +293,14 @@ inline close_burst()
     fi
 }
 
+#define MAY_GRANT(set) (QUORUM(set) && (!LOCK_MAJORITY || COUNT(set) >= 2))
+
 /* A brick hands the lock over only when it has ended the holder's connection. */
 inline take_lock()
 {
     reach(reached, ALL);
     if
-    :: QUORUM(reached) ->
+    :: MAY_GRANT(reached) ->
         refusing = refusing | reached & locked[0];
         members = (owner == 0 -> members & ~(reached & locked[0]) : members);
         locked[0] = locked[0] & ~reached;
@@ -321,7 +323,7 @@ inline copy_lock()
 {
     reach(reached, ALL);
     if
-    :: (has_locked -> LOCK_STANDS(reached) : QUORUM(reached) && !locked[1]) ->
+    :: (has_locked -> LOCK_STANDS(reached) : MAY_GRANT(reached) && !locked[1]) ->
         has_locked = 1;
         locked[0] = locked[0] | reached & ~locked[1];
         refusing = refusing & ~locked[0]
@@ -403,14 +405,11 @@ inline heal()
 }
 
 #define HAS_WEAK_BLAME(b) (ACCUSERS(b) && !QUORUM_WITH(ACCUSERS(b), 0))
-#define LACKS_LOCK(b, client) \
-    (locked[client] && COUNT(locked[client] & (~unfilled | BIT(b))) < 2)
 #define PASSES_AUDIT(b) \
     (IN(unfilled, b) && !IN(audited, b) && !IN(demoted, b) && !HAS_WEAK_BLAME(b) && \
      !(ONE_AT_A_TIME && audited) && \
      !(AUDIT_BLAME && (BLAMED_BY(ALL) | demoted) & ~unfilled) && \
-     !(AUDIT_DIRTY && DIRTY && COUNT(DIRTY & (~unfilled | BIT(b))) < 2) && \
-     !(AUDIT_LOCKS && (LACKS_LOCK(b, 0) || LACKS_LOCK(b, 1))))
+     !(AUDIT_DIRTY && DIRTY && COUNT(DIRTY & (~unfilled | BIT(b))) < 2))
 
 inline fill(b)
 {
@@ -431,7 +430,7 @@ end:
     od
 }
 
-/* --- the administrator and the weather -------------------------------------------------------- */
+/* --- the administrator, and power losses ------------------------------------------------------ */
 
 #define OTHERS(b) (ALL & ~BIT(b))
 #define STAYING(b) (OTHERS(b) & ~unfilled)
@@ -495,6 +494,7 @@ init
         demoted = GROWN * DISTRUST * 6;
         unfilled = GROWN * NO_VOTE * 6;
         has_old_graph = GROWN && !EPOCH && OLD_CLIENT;
+        if :: LOCKS && GROWN -> has_locked = 1; locked[0] = 1 :: skip fi; /* from before */
         run client(0); run client(1); run healer(); run accidents()
     }
 }

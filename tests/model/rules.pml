@@ -27,9 +27,6 @@
 #ifndef AUDIT_DIRTY /* nor while a dirty mark would be on less than a quorum */
 #define AUDIT_DIRTY RULE
 #endif
-#ifndef AUDIT_LOCKS /* nor while an application's lock would be */
-#define AUDIT_LOCKS RULE
-#endif
 #ifndef LAST_COPY /* no command drops the last complete copy */
 #define LAST_COPY RULE
 #endif
@@ -38,6 +35,12 @@
 #endif
 #ifndef FENCE_SET /* a lock's holder changes nothing unless a quorum still has the lock */
 #define FENCE_SET RULE
+#endif
+#ifndef LOCK_QUORUM /* also if no brick has taken the lock away */
+#define LOCK_QUORUM RULE
+#endif
+#ifndef LOCK_MAJORITY /* a reduced quorum grants a lock only if a majority has heard of it */
+#define LOCK_MAJORITY RULE
 #endif
 #ifndef LOCK_BURST /* taking a lock on a dirty file blames the bricks that are away */
 #define LOCK_BURST RULE
