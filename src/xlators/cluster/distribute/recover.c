@@ -27,23 +27,65 @@ static int unseal(struct subvol *subvol, struct dict *xdata)
     return dht_first_error(fan);
 }
 
+/* -EALREADY if a brick has the file unsealed. Every brick must answer. */
+static int check_all_sealed(struct dht *dht, struct subvol *target, const gfid_t *gfid)
+{
+    AUTO(inode) inode = inode_get(dht->xl->graph->inodes, gfid);
+    AUTO(dict) xdata = dht_lookup_request(NULL);
+    const struct stat_args args = { .inode = inode, .xdata = xdata };
+    struct call admin = dht_admin();
+    AUTO(fanout) fan = inode && xdata ? subvol_bricks_call(target, &admin, FOP_STAT, &args) : NULL;
+    int ret = fan ? 0 : -ENOMEM;
+
+    for (uint32_t i = 0; fan && i < fan->count; i++) {
+        const struct stat_reply *reply = &fan->leg[i].reply.stat;
+        if (fan->leg[i].ret >= 0 && !dht_is_linkto(&reply->stat, reply->xdata))
+            return -EALREADY;
+        if (fan->leg[i].ret < 0 && !dht_is_absent(fan->leg[i].ret))
+            ret = fan->leg[i].ret;
+    }
+    return ret;
+}
+
+/* Returns as CANCEL does. A first brick that does not know the migration may be a new one, so
+ * -ESTALE needs the word of all. */
+static int cancel(struct dht *dht, struct subvol *target, const gfid_t *gfid, struct dict *xdata)
+{
+    const struct ipc_args args = { .op = MIGRATION_CANCEL, .xdata = xdata };
+    struct call admin = dht_admin();
+
+    int ret = dht_run(subvol_first_brick(target), &admin, FOP_IPC, &args);
+    if (ret != -ESTALE || !subvol_replicas(target))
+        return ret;
+    ret = check_all_sealed(dht, target, gfid);
+    if (ret < 0)
+        return ret;
+    AUTO(fanout) fan = subvol_bricks_call(target, &admin, FOP_IPC, &args);
+    ret = fan ? -ESTALE : -ENOMEM;
+    for (uint32_t i = 0; fan && i < fan->count; i++) {
+        if (fan->leg[i].ret >= 0)
+            ret = 0;
+        else if (fan->leg[i].ret != -ESTALE)
+            return fan->leg[i].ret;
+    }
+    return ret;
+}
+
 /* is_partial: `sealed` also has a replica that is not sealed. */
 static int decide(struct dht *dht, struct subvol *sealed, const gfid_t *gfid, const char *text,
                   bool is_partial)
 {
     struct migration_record record;
-    struct call admin = dht_admin();
 
     if (migration_record_parse(text, &record) < 0)
         return 0;
     struct subvol *target = dht_subvol_named(dht, record.target);
     AUTO(dict) xdata = dht_migration_request(gfid, text);
-    const struct ipc_args cancel = { .op = MIGRATION_CANCEL, .xdata = xdata };
     if (!xdata)
         return -ENOMEM;
     if (sealed == target)
         return is_partial ? unseal(target, xdata) : 0;
-    int ret = target ? dht_run(subvol_first_brick(target), &admin, FOP_IPC, &cancel) : 0;
+    int ret = target ? cancel(dht, target, gfid, xdata) : 0;
     if (ret == -EALREADY)
         return unseal(target, xdata);
     if (ret == -ESTALE && !is_partial)
