@@ -124,7 +124,8 @@ void variable_note_sync(struct variable *variable, uint64_t begun, unsigned moun
 {
     for (struct update *update = variable->updates; update; update = update->next) {
         bool is_own = update->owner == owner && update->returned < begun;
-        bool is_seen = update->seen_by == mount && update->seen < begun && env_now_ns() < update->seen_ns + AT_ONCE_NS &&
+        bool is_seen = update->seen_by == mount && update->seen < begun &&
+                       env_now_ns() < update->seen_ns + AT_ONCE_NS &&
                        had_power_since(update->seen_power_losses);
         bool is_intact = update->ended < begun && had_power_since(update->power_losses);
         if (update->outcome == OUTCOME_APPLIED && (is_own || is_seen || is_intact))

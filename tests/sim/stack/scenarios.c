@@ -5,6 +5,7 @@
 #include "faults.h"
 #include "files.h"
 #include "names.h"
+#include "plugins.h"
 #include "verify.h"
 
 enum {
@@ -267,6 +268,24 @@ static void fsync_reports_a_loss_from_before_more_replicas(void)
     run_verify();
 }
 
+static void fsync_reports_a_shard_that_a_power_cut_took(void)
+{
+    plugins_enable("shard");
+    plugins_enable("write-through");
+    begin(world_seed % 2 ? one_brick : replica_3);
+    struct file *file = open_file(&first, make_file(ROOT, NAME_A, 0));
+    sleep_ms(3000);
+    must(file_write(file, 3), "write");
+    for (unsigned brick = 0; brick < pool_volume()->brick_count; brick++)
+        fault_crash(admin_server(brick), true);
+    for (unsigned brick = 0; brick < pool_volume()->brick_count; brick++)
+        boot_brick(brick);
+    if (chance(2))
+        file_write(file, 2);
+    file_sync(file);
+    run_verify();
+}
+
 /* The holder misses the whole change, and its rival reaches only the new bricks. */
 static void a_lock_that_missed_the_new_replicas_has_one_holder(void)
 {
@@ -348,6 +367,7 @@ const struct scenario scenarios[] = {
     { "loss-before-add-brick", fsync_reports_a_loss_from_before_more_replicas },
     { "lock-misses-new-replicas", a_lock_that_missed_the_new_replicas_has_one_holder },
     { "lock-under-reduced-quorum", a_reduced_quorum_gives_no_lock_away_alone },
+    { "lost-shard", fsync_reports_a_shard_that_a_power_cut_took },
     { "leaving-bricks", leaving_bricks_acknowledge_nothing_alone },
     { 0 },
 };

@@ -106,7 +106,11 @@ static bool may_destroy_disk(void)
 static bool reset_brick(void)
 {
     unsigned brick = any_brick(), host = admin_server(brick);
-    enum { KEEP, EMPTY, RESTORE } plan = chance(3);
+    enum {
+        KEEP,
+        EMPTY,
+        RESTORE
+    } plan = chance(3);
 
     if (plan == RESTORE)
         disk_back_up(host);

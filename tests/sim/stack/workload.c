@@ -135,7 +135,7 @@ static int change_data(struct file *file)
 {
     unsigned choice = chance(8);
     int ret = choice % 4 == 0 ? file_truncate(file, chance(CELLS))
-                          : file_write(file, choice == 1 ? OWNER : chance(CELLS));
+                              : file_write(file, choice == 1 ? OWNER : chance(CELLS));
 
     return ret >= 0 && chance(2) ? file_sync(file) : ret;
 }

@@ -102,8 +102,11 @@ static void block_forget_stale(struct shard_op *op, uint64_t index, const struct
     DROPPED(dropped);
     HOLD(&op->shard->mutex);
     struct shard_block *block = block_find_locked(op->file, index);
-    if (block && block->fd->inode == fd->inode)
-        block_drop_locked(op->shard, block, &dropped);
+    if (!block || block->fd->inode != fd->inode)
+        return;
+    if (block->is_dirty)
+        shard_note_gone(op, block->boots);
+    block_drop_locked(op->shard, block, &dropped);
 }
 
 /* -EEXIST: the cache has another inode for that index, and one of the two is stale. */
@@ -119,6 +122,7 @@ int shard_block_remember(struct shard_op *op, uint64_t index, struct fd *fd, boo
         return -EEXIST;
     if (is_dirty && !block->is_dirty) {
         block->is_dirty = true;
+        block->boots = shard_boots(op);
         TAILQ_INSERT_TAIL(&op->file->dirty, block, in_dirty);
     }
     return 0;

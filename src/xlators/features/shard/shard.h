@@ -34,8 +34,9 @@ struct shard_layout {
 struct shard_block {
     uint64_t index;
     struct shard_file *file;
-    struct fd *fd; /* anonymous */
-    bool is_dirty; /* written since its last fsync began */
+    struct fd *fd;  /* anonymous */
+    bool is_dirty;  /* written since its last fsync began */
+    uint64_t boots; /* shard_boots when it became dirty */
     TAILQ_ENTRY(shard_block) in_lru, in_dirty;
 };
 TAILQ_HEAD(shard_blocks, shard_block);
@@ -50,7 +51,7 @@ struct shard_file {
     _Atomic bool base_is_dirty, size_is_dirty;     /* since the base file's last fsync */
     _Atomic uint64_t synced_size;                  /* a size that is known to be on disk */
     _Atomic uint64_t mode_due_ns;                  /* when a user's write fetches the mode again */
-    int sync_error;                                /* under syncing: not reported yet */
+    _Atomic int sync_error;                        /* not reported yet */
     _Atomic bool was_locked;                       /* by an application on this client */
     _Atomic uint64_t foreign_seen, foreign_synced; /* count changes by other clients */
     _Atomic uint64_t own_change_ns;                /* wall clock when our latest change began */
@@ -205,6 +206,10 @@ void shard_blocks_forget(struct shard *shard, const struct shard_file *file, uin
 /* sync.c */
 /* Syncs dirty blocks so that they can be evicted. A failure is kept for the next fsync. */
 must_check int shard_write_back(struct shard_op *op);
+/* A digest that changes when the host of any brick reboots. */
+uint64_t shard_boots(const struct shard_op *op) nowait;
+/* A dirty block no longer exists. Unless a truncate must be the cause, the next fsync fails. */
+void shard_note_gone(struct shard_op *op, uint64_t boots) nowait;
 int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_reply *out);
 /* After an O_SYNC write: makes a size of at least end durable. */
 must_check int shard_sync_size(struct shard_op *op, struct fd *fd, uint64_t end);

@@ -12,9 +12,27 @@ enum {
 };
 
 struct block_sync {
-    uint64_t index;
+    uint64_t index, boots;
     struct fsync_args args;
 };
+
+uint64_t shard_boots(const struct shard_op *op)
+{
+    const struct graph *graph = op->xl->graph;
+    uint64_t digest = 0;
+
+    for (uint32_t i = 0; i < graph->count; i++)
+        if (graph->xlators[i]->child_count == 0)
+            digest += xlator_link(graph->xlators[i]).boot;
+    return digest;
+}
+
+/* A power cut can take a new block away as a whole, and then no fsync of it reports the loss. */
+void shard_note_gone(struct shard_op *op, uint64_t boots)
+{
+    if (boots != shard_boots(op))
+        op->file->sync_error = -EIO;
+}
 
 /* Marks the dirty blocks clean and returns them with references. NULL: no memory. */
 static struct block_sync *dirty_take(struct shard_op *op, unsigned *ret_count)
@@ -31,7 +49,9 @@ static struct block_sync *dirty_take(struct shard_op *op, unsigned *ret_count)
     TAILQ_FOREACH(block, &op->file->dirty, in_dirty)
     {
         block->is_dirty = false;
-        *next++ = (struct block_sync){ block->index, { .fd = fd_ref(block->fd), .datasync = 1 } };
+        *next++ = (struct block_sync){ block->index,
+                                       block->boots,
+                                       { .fd = fd_ref(block->fd), .datasync = 1 } };
     }
     TAILQ_INIT(&op->file->dirty);
     *ret_count = count;
@@ -43,6 +63,8 @@ static int sync_finish(struct shard_op *op, struct block_sync *sync, int ret)
 {
     AUTO(fd) fd = sync->args.fd;
 
+    if (shard_is_gone(ret))
+        shard_note_gone(op, sync->boots);
     if (ret >= 0 || shard_is_gone(ret))
         return 0;
     (void)!shard_block_remember(op, sync->index, fd, true); /* the error is reported anyway */
@@ -200,9 +222,8 @@ int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_r
         ret = sync_blocks(op);
     if (ret >= 0)
         ret = sync_base(op, in, out, ret > 0);
-    if (file->sync_error)
-        ret = file->sync_error;
-    file->sync_error = 0;
+    int earlier = atomic_exchange(&file->sync_error, 0);
+    ret = earlier ? earlier : ret;
     out->prestat = out->poststat = shard_stat_cached(op);
     return ret;
 }
