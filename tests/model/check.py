@@ -4,7 +4,7 @@
 
     tests/model/check.py              the old rules fail, and the present ones hold
     tests/model/check.py --soak       also larger searches, and each rule switched off alone
-    tests/model/check.py WORD...      one search, such as GROWN=1 NO_VOTE=0; prints a failure's steps
+    tests/model/check.py WORD...      one search, such as GROWN=1 CONFIRM=0, with a failure's steps
 """
 import os
 import re

@@ -66,6 +66,8 @@ static struct inode *journalled_in(enum fop op, const void *args)
     case FOP_SETATTR: case FOP_SETXATTR: case FOP_REMOVEXATTR:
     case FOP_FSETATTR: case FOP_FSETXATTR: case FOP_FREMOVEXATTR:
         return fop_subject(op, args);
+    case FOP_XATTROP: /* a sharded file's size; type 0 is for marks, which their users sync */
+        return ((const struct xattrop_args *)args)->op ? fop_subject(op, args) : NULL;
     case FOP_LINK:
         return ((const struct link_args *)args)->newparent;
     case FOP_RENAME:
