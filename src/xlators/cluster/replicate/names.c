@@ -107,7 +107,9 @@ static char *path_of_partial(struct replicate *rep, struct inode *inode)
 
     for_each_replica(i, replica_absent(fan) ? replica_succeeded(fan) : 0) {
         const char *path = dict_get_str(fan->leg[i].reply.getxattr.dict, PATH_KEY);
-        if (path && path[0] == '/')
+        /* A parked copy is what a stale brick has left of a deleted file. */
+        if (path && path[0] == '/' &&
+            strncmp(path + 1, PARKING_PREFIX, strlen(PARKING_PREFIX)) != 0)
             return strdup(path);
     }
     return NULL;
