@@ -88,7 +88,7 @@ static bool compare_copies(const struct set *set, const char *path)
             what = "mode or owner";
         else if (i < set->data_count && S_ISREG(first.stat.st_mode) &&
                  (first.stat.st_size != other.stat.st_size || first.hash != other.hash))
-            what = "data";
+            what = first.stat.st_size != other.stat.st_size ? "size" : "data";
         if (what)
             wrong("replicas differ: the %s of %s/ on hosts %u and %u", what, path,
                   server_of_brick(&set->bricks[0]), server_of_brick(&set->bricks[i]));
