@@ -15,6 +15,7 @@
 enum {
     MEMBER_LIMIT_S = 60,
     LEAVING_S = 300, /* longer than the check and the commit take; for a glusterd that dies */
+    CHECKS_MAX = 3,
     CHANGELOG_WORDS = 3
 };
 
@@ -161,10 +162,13 @@ static json_t *copies_ask(struct change *change, const json_t *leaving, size_t i
 }
 
 /* Tells the bricks with these ids, or all with NULL, not to blame the others for so long. One that
- * is down acknowledges nothing, and one of an earlier version does not understand. */
-static void leavers_tell(struct glusterd *glusterd, const struct volume *volume,
+ * is down acknowledges nothing, and one of an earlier version does not understand. Returns whether
+ * that was news to one of them. */
+static bool leavers_tell(struct glusterd *glusterd, const struct volume *volume,
                          const json_t *leaving, unsigned seconds)
 {
+    bool is_news = false;
+
     for (unsigned i = 0; i < volume->brick_count; i++) {
         json_auto_t *id = heal_brick_id(volume, i);
         bool is_leaving = !leaving;
@@ -174,9 +178,11 @@ static void leavers_tell(struct glusterd *glusterd, const struct volume *volume,
             continue;
         json_t *request = json_pack("{s:s, s:s, s:O*, s:i}", "command", "ask", "what", "leaving",
                                     "leaving", leaving, "seconds", seconds);
-        json_decref(bricks_ask_all(glusterd, volume, (int)i, request,
-                                   env_now_ns() + ASK_LIMIT_S * NS_PER_S));
+        json_auto_t *replies = bricks_ask_all(glusterd, volume, (int)i, request,
+                                              env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+        is_news |= json_is_true(json_object_get(json_array_get(replies, i), "is-news"));
     }
+    return is_news;
 }
 
 void members_stay(struct change *change)
@@ -188,15 +194,8 @@ void members_stay(struct change *change)
         leavers_tell(change->glusterd, volume, NULL, 0);
 }
 
-int member_check_dispensable(struct change *change, const json_t *leaving, enum departure departure)
+static int copies_check(struct change *change, const json_t *leaving, enum departure departure)
 {
-    if (change->volume->status == VOLUME_CREATED)
-        return 0;
-    if (change->volume->status != VOLUME_STARTED)
-        return refuse(change, "Start volume %s first, so that pending heals can be checked",
-                      change->name);
-    change->has_leavers = true;
-    leavers_tell(change->glusterd, change->volume, leaving, LEAVING_S);
     for (size_t i = 0; i < json_array_size(leaving); i++) {
         json_auto_t *reply = copies_ask(change, leaving, i, departure);
         const char *obstacle = command_text(reply, "obstacle", NULL);
@@ -216,6 +215,24 @@ int member_check_dispensable(struct change *change, const json_t *leaving, enum 
                           command_text(reply, "message", "A brick has gone away; try again."));
     }
     return 0;
+}
+
+int member_check_dispensable(struct change *change, const json_t *leaving, enum departure departure)
+{
+    if (change->volume->status == VOLUME_CREATED)
+        return 0;
+    if (change->volume->status != VOLUME_STARTED)
+        return refuse(change, "Start volume %s first, so that pending heals can be checked",
+                      change->name);
+    change->has_leavers = true;
+    leavers_tell(change->glusterd, change->volume, leaving, LEAVING_S);
+    for (unsigned tries = 0; tries < CHECKS_MAX; tries++) {
+        /* A brick that has started during the check may have taken changes behind it. */
+        int ret = copies_check(change, leaving, departure);
+        if (ret < 0 || !leavers_tell(change->glusterd, change->volume, leaving, LEAVING_S))
+            return ret;
+    }
+    return refuse(change, "Cannot check for pending heals. A brick keeps restarting; try again.");
 }
 
 int member_check_resettable(struct change *change, unsigned index)

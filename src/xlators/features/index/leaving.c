@@ -22,7 +22,6 @@ int leaving_ask(struct xlator *xl, const char *what, const json_t *request, json
     struct index *index = xl->state;
     const json_int_t seconds = json_integer_value(json_object_get(request, "seconds"));
 
-    (void)answer;
     if (strcmp(what, "leaving") != 0)
         return -EOPNOTSUPP;
     if (seconds < 0 || seconds > LEAVING_S_MAX)
@@ -31,6 +30,7 @@ int leaving_ask(struct xlator *xl, const char *what, const json_t *request, json
     if (!ids && seconds > 0)
         return -EINVAL;
     HOLD(&index->leaving_mutex);
+    json_object_set_new(answer, "is-news", json_boolean(env_now_ns() >= index->leaving_until_ns));
     json_decref(index->leaving);
     index->leaving = ids;
     index->leaving_until_ns = seconds ? env_now_ns() + (uint64_t)seconds * NS_PER_S : 0;
