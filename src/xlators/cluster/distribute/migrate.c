@@ -202,7 +202,7 @@ static int lock_current_names(struct migration *migration, struct lockset *locks
     return -EAGAIN;
 }
 
-/* Frees the blocks of a copy that descriptors or linkto names keep in existence. */
+/* Frees the blocks of a copy that descriptors, linkto names or a restarted brick keep. */
 static void discard_copy(struct migration *migration, struct subvol *subvol)
 {
     const struct truncate_args args = { .inode = migration->inode };
@@ -227,7 +227,7 @@ static int migrate_file(struct migration *migration)
     if (ret == 0)
         ret = migration_leave_source(migration);
     migration_unlock_names(migration, &locks);
-    if (ret == 0 && migration->has_users)
+    if (ret == 0)
         discard_copy(migration, migration->source);
     if (ret < 0 && !migration->is_decisive)
         discard_copy(migration, migration->target);
