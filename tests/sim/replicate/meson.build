@@ -15,3 +15,7 @@ test('sim/replicate-compounds',
 test('sim/replicate-rules',
     executable('sim-replicate-rules', 'rules.c', link_with: sim_replicas, dependencies: [xlators]),
     suite: 'sim', timeout: 600)
+test('sim/replicate-read-errors',
+    executable('sim-replicate-read-errors', 'read_errors.c', link_with: sim_replicas,
+        dependencies: [xlators]),
+    suite: 'sim', timeout: 120)

@@ -103,3 +103,6 @@ extern const struct option replicate_options[];
 /* Derives the sets of bricks and their xattr names from the children and the options. */
 must_check int replicate_read_layout(struct replicate *rep) nowait;
 void replicate_read_live_options(struct replicate *rep, const struct option_set *set) nowait;
+
+/* Whether another brick could do better. After -ENOTCONN the whole operation is tried again. */
+bool replica_is_read_failure(int ret) nowait;

@@ -4,11 +4,10 @@
 
 #include "xlators/cluster/replicate/operations.h"
 
-/* Whether another brick could do better. */
-static bool is_brick_failure(int ret)
+bool replica_is_read_failure(int ret)
 {
-    return ret == -ENOTCONN || ret == -EIO || ret == -EBADFD || ret == -EUCLEAN ||
-           ret == -EBADMSG || ret == -EREMOTEIO || ret == -ESHUTDOWN || replica_is_absent(ret);
+    return ret == -EIO || ret == -EBADFD || ret == -EUCLEAN || ret == -EBADMSG ||
+           ret == -EREMOTEIO || ret == -ESHUTDOWN || replica_is_absent(ret);
 }
 
 int replicate_read(struct replicate *rep, struct call *call, enum fop op, const void *args,
@@ -28,7 +27,7 @@ int replicate_read(struct replicate *rep, struct call *call, enum fop op, const 
     for (;;) {
         unsigned child = sources_choose(rep, &inode->gfid, sources);
         ret = fop_call(rep->xl->children[child], &direct, op, args, reply);
-        if (!is_brick_failure(ret))
+        if (ret != -ENOTCONN && !replica_is_read_failure(ret))
             return ret;
         if (ret == -ENOTCONN) /* the retry checks the marks, which may have changed meanwhile */
             sources_invalidate(rep, inode);

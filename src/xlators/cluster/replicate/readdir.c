@@ -287,13 +287,6 @@ static int read_brick(struct reading *reading, unsigned brick, enum fop op, cons
     return (int)entries->count;
 }
 
-/* Whether another brick could do better. After -ENOTCONN the whole operation is tried again. */
-static bool is_disk_failure(int ret)
-{
-    return ret == -EIO || ret == -EBADFD || ret == -EUCLEAN || ret == -EBADMSG ||
-           replica_is_absent(ret);
-}
-
 int replicate_readdir(struct replicate *rep, struct call *call, enum fop op, const void *args,
                       void *reply)
 {
@@ -315,6 +308,6 @@ int replicate_readdir(struct replicate *rep, struct call *call, enum fop op, con
             return reading.failed ? ret : brick;
         ret = read_brick(&reading, (unsigned)brick, op, args, reply);
         reading.failed |= REPLICA(brick);
-    } while (is_disk_failure(ret));
+    } while (replica_is_read_failure(ret));
     return ret;
 }
