@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "graph/fanout.h"
+#include "graph/graph.h"
 
 static bool is_in_group(const struct call *call, uint32_t gid)
 {
@@ -14,10 +15,15 @@ static bool is_in_group(const struct call *call, uint32_t gid)
     return call->gid == gid;
 }
 
+static uint32_t bits_of(const struct iatt *stat)
+{
+    return S_ISREG(stat->mode) ? stat->mode & (S_ISUID | S_ISGID) : 0;
+}
+
 /* As on Linux: set-group-ID without group execute stays if the caller is in the group. */
 static uint32_t bits_to_clear(const struct call *call, const struct iatt *stat)
 {
-    if (call->uid == 0 || !S_ISREG(stat->mode) || !(stat->mode & (S_ISUID | S_ISGID)))
+    if (!bits_of(stat))
         return 0;
     bool keeps_gid = !(stat->mode & S_IXGRP) && is_in_group(call, stat->gid);
     return stat->mode & (keeps_gid ? S_ISUID : S_ISUID | S_ISGID);
@@ -39,10 +45,10 @@ static int mode_set(struct xlator *top, struct call *call, struct inode *inode, 
 }
 
 /* Mortar's bricks let any writer clear the bits. GlusterFS's allow only the owner and root. */
-int set_id_clear(struct xlator *top, const struct call *call, struct inode *inode, struct fd *fd,
-                 struct iatt *stat)
+static int clear(struct xlator *top, const struct call *call, struct inode *inode, struct fd *fd,
+                 uint32_t bits, struct iatt *stat)
 {
-    const uint32_t bits = bits_to_clear(call, stat), mode = stat->mode & ALLPERMS & ~bits;
+    const uint32_t mode = stat->mode & ALLPERMS & ~bits;
 
     if (!bits)
         return 0;
@@ -57,12 +63,35 @@ int set_id_clear(struct xlator *top, const struct call *call, struct inode *inod
     return ret;
 }
 
+/* Only a brick knows whom it squashes. The question is about the root directory, because the file
+ * may have no name. */
+int set_id_clear_if_squashed(struct xlator *top, const struct call *call, struct inode *inode,
+                             struct fd *fd, struct iatt *stat)
+{
+    if (!bits_of(stat))
+        return 0;
+    AUTO(inode) root = inode_get(top->graph->inodes, &gfid_root);
+    AUTO(dict) xdata = dict_new();
+    if (!root || !xdata || dict_set_int(xdata, UNSQUASHED_KEY, 1) < 0)
+        return -ENOMEM;
+    struct call own = call_clone(call);
+    struct access_reply out = { 0 };
+    int ret = fop_access(top, &own, &(struct access_args){ .inode = root, .xdata = xdata }, &out);
+
+    access_reply_fini(&out);
+    return ret == -EACCES ? clear(top, call, inode, fd, bits_of(stat), stat) : MIN(ret, 0);
+}
+
+int set_id_clear(struct xlator *top, const struct call *call, struct inode *inode, struct fd *fd,
+                 struct iatt *stat)
+{
+    return call->uid == 0 ? set_id_clear_if_squashed(top, call, inode, fd, stat)
+                          : clear(top, call, inode, fd, bits_to_clear(call, stat), stat);
+}
+
 int set_id_clear_open(struct xlator *top, const struct call *call, struct fd *fd)
 {
     struct fstat_reply out = { 0 };
-
-    if (call->uid == 0)
-        return 0;
     struct call own = call_clone(call);
     int ret = fop_fstat(top, &own, &(struct fstat_args){ .fd = fd }, &out);
     if (ret >= 0)

@@ -10,8 +10,15 @@
 
 #include "graph/xlator.h"
 
-/* Acts on the mode in *stat, and updates it. Root's changes keep the bits. fd may be NULL. */
+/* In ACCESS: a brick that squashes the caller fails with -EACCES. GlusterFS's ignore it. */
+#define UNSQUASHED_KEY "mortar.unsquashed"
+
+/* Acts on the mode in *stat, and updates it. Root's changes keep the bits, unless the bricks squash
+ * it. fd may be NULL. */
 must_check int set_id_clear(struct xlator *top, const struct call *call, struct inode *inode,
                             struct fd *fd, struct iatt *stat);
+/* The same for a caller that is privileged on its own host. */
+must_check int set_id_clear_if_squashed(struct xlator *top, const struct call *call,
+                                        struct inode *inode, struct fd *fd, struct iatt *stat);
 /* For a change whose reply has no attributes. */
 must_check int set_id_clear_open(struct xlator *top, const struct call *call, struct fd *fd);

@@ -49,15 +49,15 @@ def the_nfs_server_obeys_new_rules_at_once(test, volume):
 class Program:
     """A file of root that USER may write as a member of GROUP."""
 
-    def __init__(self, volume):
-        self.test, self.path = volume.test, volume.mount().path / "prog"
+    def __init__(self, volume, path=None):
+        self.test, self.path = volume.test, path or volume.mount().path / "prog"
         self.backing = [brick.dir + "/prog" for brick in volume.bricks]
         self.path.write_bytes(bytes(1 << 18))
         os.chown(self.path, 0, GROUP)
         self.path.chmod(CLEARED)
 
-    def check(self, what, change, expected=CLEARED):
-        self.path.chmod(SET_ID)
+    def check(self, what, change, expected=CLEARED, mode=SET_ID):
+        self.path.chmod(mode)
         change()
         self.test.equal({os.stat(path).st_mode & 0o7777 for path in self.backing
                          if os.path.exists(path)}, {expected}, what)
@@ -129,10 +129,46 @@ def a_mount_clears_bits_that_another_has_set(test, volume):
         program.check("a write to a file that was open before", write)
 
 
+def a_squashed_root_clears_set_id_bits(test, volume):
+    admin = volume.mount(on=volume.server, args=["--no-root-squash"]).path
+    program = Program(volume, admin / "prog")
+    path, view = volume.mount().path / "prog", support.ApiView(volume, "/")
+    api, fs = view.api, view.fs
+    program.path.chmod(0o777)
+    fd, handle = os.open(path, os.O_RDWR), api.open(fs, "prog", os.O_RDWR)
+    on_open_files = {
+        "write": lambda: (os.write(fd, b"x"), os.fsync(fd)),
+        "ftruncate": lambda: os.ftruncate(fd, 9000),
+        "fallocate": lambda: os.posix_fallocate(fd, 0, 4096),
+        "copy_file_range": lambda: os.copy_file_range(fd, fd, 9, 0, 100),
+        "glfs_write": lambda: (api.put(handle, b"x"), api.fsync(handle, None, None)),
+        "glfs_ftruncate": lambda: api.ftruncate(handle, 9, None, None),
+    }
+    by_path = {
+        "truncate": lambda: os.truncate(path, 5),
+        "O_TRUNC": lambda: os.close(os.open(path, os.O_WRONLY | os.O_TRUNC)),
+        "glfs_truncate": lambda: api.truncate(fs, "prog", 5),
+        "glfs_open": lambda: api.close(api.open(fs, "prog", os.O_WRONLY | os.O_TRUNC)),
+    }
+    for what, change in (on_open_files | by_path).items():
+        program.check(f"root keeps them: {what}", change, SET_ID)
+    for key in ("server.root-squash", "server.all-squash"):
+        volume.set(key, "on")
+        for what, change in (on_open_files | by_path).items():
+            program.check(f"{key}: {what}", change, 0o777, 0o6777)
+        for what, change in on_open_files.items():
+            program.check(f"{key}: {what} after the permission has gone", change)
+        program.check("an exempt root keeps them", lambda: program.path.write_bytes(b"x"), SET_ID)
+        volume.set(key, "off")
+    api.close(handle)
+    os.close(fd)
+
+
 support.main([
     caches_obey_new_rules_at_once,
     the_nfs_server_obeys_new_rules_at_once,
     libgfapi_clears_set_id_bits,
     nfs_clears_set_id_bits,
     a_mount_clears_bits_that_another_has_set,
+    a_squashed_root_clears_set_id_bits,
 ], __doc__, leases=True)

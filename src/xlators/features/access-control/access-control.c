@@ -254,7 +254,8 @@ static bool only_loses_setid(uint32_t from, uint32_t to)
            (to & 07777) == (without | (from & MODE_SETGID)));
 }
 
-static int judge_setattr(struct xlator *xl, struct call *call, struct inode *inode,
+/* is_writer: by a descriptor that is open for writing, whatever the mode says now. */
+static int judge_setattr(struct xlator *xl, struct call *call, struct inode *inode, bool is_writer,
                          const struct iatt *to, int32_t valid)
 {
     struct iatt stat;
@@ -267,7 +268,7 @@ static int judge_setattr(struct xlator *xl, struct call *call, struct inode *ino
     bool owner = stat.uid == call->uid;
     if ((valid & VALID_MODE) && !owner)
         return only_loses_setid(stat.mode, to->mode) && !(valid & (VALID_UID | VALID_GID))
-                   ? judge(xl, call, inode, &stat, ACL_WRITE)
+                   ? (is_writer ? 0 : judge(xl, call, inode, &stat, ACL_WRITE))
                    : -EPERM;
     if ((valid & VALID_UID) && !(owner && to->uid == stat.uid))
         return -EPERM;
@@ -303,7 +304,7 @@ static int control_setattr(struct xlator *xl, struct call *call, const struct se
                            struct setattr_reply *out)
 {
     struct setattr_args args = *in;
-    int ret = judge_setattr(xl, call, in->inode, &in->stat, in->valid);
+    int ret = judge_setattr(xl, call, in->inode, false, &in->stat, in->valid);
     if (ret == 0)
         ret = drop_setgid(xl, call, in->inode, in->valid, &args.stat);
     return ret < 0 ? ret : fop_setattr(first_child(xl), call, &args, out);
@@ -313,7 +314,9 @@ static int control_fsetattr(struct xlator *xl, struct call *call, const struct f
                             struct fsetattr_reply *out)
 {
     struct fsetattr_args args = *in;
-    int ret = judge_setattr(xl, call, in->fd->inode, &in->stat, in->valid);
+    bool is_writer = !in->fd->anonymous && (in->fd->flags & O_ACCMODE) != O_RDONLY &&
+                     in->valid == VALID_MODE;
+    int ret = judge_setattr(xl, call, in->fd->inode, is_writer, &in->stat, in->valid);
     if (ret == 0)
         ret = drop_setgid(xl, call, in->fd->inode, in->valid, &args.stat);
     return ret < 0 ? ret : fop_fsetattr(first_child(xl), call, &args, out);

@@ -10,6 +10,7 @@
 #include <xxhash.h>
 
 #include "core/env.h"
+#include "graph/set_id.h"
 #include "xlators/mount/fuse/coherence.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/passthrough.h"
@@ -327,6 +328,17 @@ int privileges_drop(struct request *req, struct inode *inode, struct fd *fd, str
     return ret;
 }
 
+int privileges_drop_if_squashed(struct request *req, struct inode *inode, struct fd *fd,
+                                struct iatt *stat)
+{
+    const uint32_t mode = stat->mode;
+    int ret = set_id_clear_if_squashed(fuse_child(req->fuse), &req->call, inode, fd, stat);
+
+    if (stat->mode != mode && inode)
+        kernel_forget_attributes(req->fuse, inode);
+    return ret;
+}
+
 static struct iatt_time time_now(void)
 {
     struct timespec now = env_wallclock();
@@ -390,6 +402,8 @@ static int setattr_size(struct request *req, const struct fuse_setattr_in *in, s
                  : size_set_by_path(req, in->size, ret_stat);
     if (ret == 0 && (in->valid & FATTR_KILL_SUIDGID))
         ret = privileges_drop(req, request_inode(req), fd, ret_stat);
+    else if (ret == 0)
+        ret = privileges_drop_if_squashed(req, request_inode(req), fd, ret_stat);
     return ret;
 }
 

@@ -35,3 +35,6 @@ uint32_t mode_without_privileges(const struct iatt *stat, const struct call *cal
 /* Takes them away when stat has them. fd may be NULL. *stat follows. */
 must_check int privileges_drop(struct request *req, struct inode *inode, struct fd *fd,
                                struct iatt *stat);
+/* For a caller that the kernel lets keep them: takes them away if the bricks squash it. */
+must_check int privileges_drop_if_squashed(struct request *req, struct inode *inode, struct fd *fd,
+                                           struct iatt *stat);

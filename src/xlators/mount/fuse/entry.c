@@ -270,6 +270,8 @@ static int create_file(struct request *req, const char *name, struct fd *fd, str
                    !gfid_equal(&wanted, &ret_stat->gfid);
     if (ret >= 0 && existed && (in->open_flags & FUSE_OPEN_KILL_SUIDGID)) /* it was emptied */
         ret = privileges_drop(req, NULL, fd, ret_stat);
+    else if (ret >= 0 && existed && (in->flags & O_TRUNC))
+        ret = privileges_drop_if_squashed(req, NULL, fd, ret_stat);
     return ret;
 }
 

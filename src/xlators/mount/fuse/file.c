@@ -102,15 +102,22 @@ int open_reply_fill(struct fuse *fuse, struct handle *handle, const struct opene
     return 0;
 }
 
-/* After O_TRUNC by somebody who may not keep set-user-id (the kernel says so). */
-static int open_drop_privileges(struct request *req, struct fd *fd)
+/* may_keep: as far as this host knows. */
+static int privileges_settle(struct request *req, struct fd *fd, bool may_keep, struct iatt *stat)
+{
+    return may_keep ? privileges_drop_if_squashed(req, fd->inode, fd, stat)
+                    : privileges_drop(req, fd->inode, fd, stat);
+}
+
+/* After O_TRUNC. */
+static int open_drop_privileges(struct request *req, struct fd *fd, bool may_keep)
 {
     struct fstat_args args = { .fd = fd };
     struct fstat_reply out = {};
     int ret = fop_fstat(fuse_child(req->fuse), &req->call, &args, &out);
 
     if (ret == 0)
-        ret = privileges_drop(req, fd->inode, fd, &out.stat);
+        ret = privileges_settle(req, fd, may_keep, &out.stat);
     fstat_reply_fini(&out);
     return ret;
 }
@@ -123,8 +130,9 @@ static int open_file(struct request *req, struct fd *fd)
     int ret = fop_open(fuse_child(req->fuse), &req->call, &args, &out);
 
     open_reply_fini(&out);
-    if (ret >= 0 && (in->open_flags & FUSE_OPEN_KILL_SUIDGID))
-        ret = open_drop_privileges(req, fd);
+    bool may_keep = !(in->open_flags & FUSE_OPEN_KILL_SUIDGID);
+    if (ret >= 0 && (!may_keep || (in->flags & O_TRUNC)))
+        ret = open_drop_privileges(req, fd, may_keep);
     return ret;
 }
 
@@ -324,18 +332,17 @@ static int write_data(struct request *req, struct fd *fd, struct iatt *ret_stat)
 static int write_do(struct request *req, struct handle *handle)
 {
     const struct fuse_write_in *in = request_in(req);
-    struct iatt stat;
+    struct iatt stat = { 0 };
     int ret = write_data(req, handle->fd, &stat);
 
     if (ret < 0)
         return ret;
     count_add(&req->fuse->bytes_written, (uint64_t)ret);
-    /* a write-back is nobody's write: whoever happens to cause it drops nothing */
-    if ((in->write_flags & FUSE_WRITE_KILL_SUIDGID) && !(in->write_flags & FUSE_WRITE_CACHE)) {
-        int dropped = privileges_drop(req, handle->fd->inode, handle->fd, &stat);
-        ret = dropped < 0 ? dropped : ret;
-    }
-    return ret;
+    /* A write-back is nobody's write, but it may carry the data of a squashed root. */
+    bool may_keep = !(in->write_flags & FUSE_WRITE_KILL_SUIDGID) ||
+                    (in->write_flags & FUSE_WRITE_CACHE);
+    int dropped = privileges_settle(req, handle->fd, may_keep, &stat);
+    return dropped < 0 ? dropped : ret;
 }
 
 /* The kernel drops the range before a direct write. A mapping that another open file has made since
@@ -494,8 +501,8 @@ int fallocate_run(struct request *req)
     int ret = fallocate_mode(req, handle->fd, &stat);
     if (ret >= 0)
         watch_note_write(handle, stat.size);
-    if (ret >= 0 && req->in.uid != 0) /* no flag tells whether the caller might keep them */
-        ret = privileges_drop(req, handle->fd->inode, handle->fd, &stat);
+    if (ret >= 0) /* no flag tells whether the caller might keep them */
+        ret = privileges_settle(req, handle->fd, req->in.uid == 0, &stat);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 
@@ -583,8 +590,8 @@ static int copy_range(struct request *req)
     struct iatt stat = out.postparent; /* the destination's, afterwards (spec/wire.md 4) */
     copy_file_range_reply_fini(&out);
     watch_note_write(to, stat.size);
-    if (ret > 0 && req->in.uid != 0) { /* no flag tells whether the caller might keep them */
-        int dropped = privileges_drop(req, to->fd->inode, to->fd, &stat);
+    if (ret > 0) { /* no flag tells whether the caller might keep them */
+        int dropped = privileges_settle(req, to->fd, req->in.uid == 0, &stat);
         ret = dropped < 0 ? dropped : ret;
     }
     return ret;

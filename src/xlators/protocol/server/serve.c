@@ -10,6 +10,7 @@
 #include "fop/fop_codec.h"
 #include "graph/gate.h"
 #include "graph/ipc.h"
+#include "graph/set_id.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/compound.h"
@@ -417,6 +418,9 @@ static bool serving_init(struct serving *serving, struct rpc_request *req, int *
     if (*ret_result == 0 && is_squashed && req->cred.uid == 0 &&
         internal_work_keeps_shards(serving->op, &serving->args))
         serving->call.uid = serving->call.gid = 0;
+    if (*ret_result == 0 && is_squashed && serving->call.uid != 0 && serving->op == FOP_ACCESS &&
+        dict_get(serving->args.access.xdata, UNSQUASHED_KEY))
+        *ret_result = -EACCES;
     if (*ret_result == 0 && !is_squashed)
         groups_manage(serving);
     return true;
