@@ -163,8 +163,9 @@ def start_statd(host):
     for name in ("sm", "sm.bak"):
         os.mkdir(f"{state}/{name}")
     # It writes its state number to /proc/sys/fs/nfs, which no namespace covers.
-    subprocess.Popen([*host.prefix, "unshare", "-m", "--propagation", "slave", "sh", "-ec",
-                      'mount -t tmpfs private /proc/sys/fs; exec rpc.statd -F -L -P "$0"', state])
+    host.statd = subprocess.Popen([
+        *host.prefix, "unshare", "-m", "--propagation", "slave", "sh", "-ec",
+        'mount -t tmpfs private /proc/sys/fs; exec rpc.statd -F -L -P "$0"', state])
     await_program(host, "status")
 
 

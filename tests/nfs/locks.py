@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """NLM 4 against the locks of a FUSE mount, and recovery through rpc.statd on both hosts."""
+import contextlib
 import fcntl
 import os
+import signal
 import socket
 import sys
 
@@ -55,9 +57,15 @@ class File:
     """A file as processes on the NFS client see it, and open on the FUSE mount."""
 
     def __init__(self, mount, name, volume="v"):
-        self.server = "s1"
+        self.server, self.name = "s1", name
         self.fd = os.open(f"{mount.dir}/{name}", os.O_RDWR | os.O_CREAT, 0o600)
         self.handle = nfs.Client("s1").lookup(nfs.mount("s1", "/" + volume), name)
+
+    def io(self):
+        """The statuses of a write, a truncation and a read."""
+        client = nfs.Client("s1")
+        return [nfs.status(client.write, self.handle, b"nfs"),
+                nfs.status(client.set, self.handle, size=3), nfs.status(client.read, self.handle)]
 
     def call(self, procedure, *args, **more):
         connection = oncrpc.Connection(self.server, nfs.NLM_PORT, **more)
@@ -93,7 +101,11 @@ def locks_conflict_with_the_mount(test, file, *_):
     test.equal([file.lock(1), file.lock(1, 5, 2**64 - 1, exclusive=False)], [DENIED, GRANTED],
                "readers share")
     test.equal(file.lock(3, user=(7, 7)), FAILED, "a user without access")
-    test.equal(file.lock(4, reclaim=True), GRACE, "no reclaim without a restart")
+    test.equal(file.lock(4, 0, 20, reclaim=True), GRACE, "no reclaim without a restart")
+    test.equal([file.io(), file.unlock(1), file.unlock(4, 0, 10), file.io()],
+               [[nfs.IO] * 3, GRANTED, GRANTED, [nfs.IO] * 3], "a refused reclaim stops all I/O")
+    test.equal([file.lock(4, 10, 10), file.io()], [GRANTED, [0] * 3],
+               "until all of the range is unlocked or locked again")
     file.handle = file.handle[:-8] + bytes(8)
     test.equal(file.lock(1), STALE, "a forged handle")
 
@@ -141,6 +153,21 @@ def rebooted_client_loses_its_locks(test, file, *_):
     test.check(not file.is_free(10, 10), "the one taken since then stays")
 
 
+def a_lock_lost_on_the_bricks_fences_the_client(test, file, _, volume):
+    test.equal([file.lock(1), file.io()], [GRANTED, [0] * 3], "I/O under a lock")
+    # The command reports an error if some bricks lack the file. The mount's lock shows its effect.
+    volume.pool[0].try_gluster("volume", "clear-locks", "v", "/" + file.name, "kind", "all",
+                               "posix")
+    fcntl.lockf(file.fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    os.write(file.fd, b"mount")
+    test.equal([file.io(), file.io(), os.pread(file.fd, 9, 0)], [[nfs.IO] * 3] * 2 + [b"mount"],
+               "the former holder changes nothing")
+    file.unlock(1)
+    fcntl.lockf(file.fd, fcntl.LOCK_UN)
+    test.equal([file.io(), file.lock(1), file.io(), file.unlock(1)],
+               [[0] * 3, GRANTED, [0] * 3, GRANTED], "unlocking ends the fence")
+
+
 def callbacks_come_from_the_mounted_address(test, file, callbacks, _):
     file.server = FLOATING
     for is_udp in (False, True):
@@ -154,6 +181,29 @@ def callbacks_come_from_the_mounted_address(test, file, callbacks, _):
     callbacks.expect(LOCK_RES)
     test.equal(callbacks.caller, FLOATING, "LOCK_RES")
     file.unlock(1)
+
+
+@contextlib.contextmanager
+def stopped(pids):
+    assert pids
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+
+def overtaken_reclaim_fences_the_client(test, taken):
+    test.equal(harness.wait_for(lambda: set(taken.io()) - {nfs.JUKEBOX}, nfs.LIMIT_S)[1], {nfs.IO},
+               "I/O waits for the reclaim, and fails with it")
+    test.equal([taken.io(), os.pread(taken.fd, 9, 0)], [[nfs.IO] * 3, b"mount"],
+               "the holder's data is intact")
+    eventually(test, lambda: taken.lock(1), DENIED, "the lock is the mount's")
+    test.equal([taken.io(), taken.unlock(1), taken.io()], [[nfs.IO] * 3, GRANTED, [0] * 3],
+               "unlocking ends the fence")
+    os.close(taken.fd)
 
 
 def locks_survive_restarts(test, file, callbacks, volume):
@@ -171,11 +221,20 @@ def locks_survive_restarts(test, file, callbacks, volume):
     volume.bricks[0].kill()
     test.check(not file.is_free(), "a lock survives the restart of a brick")
     server.gluster("volume", "stop", "w")
-    nfs.kill_server(server)
+    taken = File(volume.mount, "taken")
+    fcntl.lockf(taken.fd, fcntl.LOCK_EX)
+    os.write(taken.fd, b"mount")
+    with stopped([volume.pool.client.statd.pid]):
+        nfs.kill_server(server)
+        test.equal(taken.io(), [nfs.JUKEBOX] * 3, "I/O waits until the client has named its locks")
     callbacks.expect(REBOOTED)
     test.equal([late.lock(1, start, 10, reclaim=True) for start in (0, 20)], [GRANTED] * 2,
                "reclaims need no bricks")
+    with stopped([pid for brick in volume.bricks for pid in brick.server.pids(brick.dir)]):
+        test.equal(taken.lock(1, reclaim=True), GRANTED, "the server cannot know of the mount's")
     test.equal([file.lock(2), file.lock(1, reclaim=True)], [GRACE, GRANTED], "only reclaims pass")
+    eventually(test, file.io, [0] * 3, "I/O goes on under a reclaimed lock")
+    overtaken_reclaim_fences_the_client(test, taken)
     eventually(test, lambda: file.lock(2, is_udp=True), DENIED, "the grace period ends")
     test.equal([file.is_free(), file.lock(2, block=True)], [False, BLOCKED], "the lock is back")
     server.gluster("volume", "start", "w")
@@ -194,12 +253,13 @@ def scenario(test):
         nfs.start_rpcbind(host)
         nfs.start_statd(host)
     nfs.await_program(pool[0], "nlockmgr")
-    mount, callbacks = pool.mount("v"), Callbacks()
+    volume.mount, callbacks = pool.mount("v"), Callbacks()
     for check in (locks_conflict_with_the_mount, blocked_locks_are_granted_later,
                   messages_and_shares_work, rebooted_client_loses_its_locks,
+                  a_lock_lost_on_the_bricks_fences_the_client,
                   callbacks_come_from_the_mounted_address, locks_survive_restarts):
         with test.step(check.__name__, limit=300):
-            file = File(mount, check.__name__)
+            file = File(volume.mount, check.__name__)
             check(test, file, callbacks, volume)
             os.close(file.fd)
     nfs.check_clean_stop(test, pool[0], starts=2)   # with one lock held and one blocked

@@ -6,14 +6,19 @@
 #include "fop/write_flags.h"
 #include "graph/set_id.h"
 #include "xlators/nfs/server/files.h"
+#include "xlators/nfs/server/locks.h"
 #include "xlators/nfs/server/nfs3.h"
 
 typedef int file_fn(struct nfs_request *req, struct nfs_file *file, void *arg);
+
+static file_fn sync_file;
 
 static int try_with_file(struct nfs_request *req, enum nfs_use use, file_fn *fn, void *arg)
 {
     AUTO(nfs_file) file = NULL;
     int ret = nfs_file_get(req, use, &file);
+    if (ret == 0 && fn != sync_file)
+        ret = nfs_locks_verify(req, file->opened_ns);
     if (ret < 0)
         return ret;
 
@@ -54,7 +59,7 @@ static int read_file(struct nfs_request *req, struct nfs_file *file, void *arg)
 
 int nfs3_read(struct nfs_request *req)
 {
-    return with_file(req, NFS_FOR_READ, read_file, &req->args.range);
+    return nfs_locks_check_io(req) ?: with_file(req, NFS_FOR_READ, read_file, &req->args.range);
 }
 
 static int write_file(struct nfs_request *req, struct nfs_file *file, void *arg)
@@ -94,7 +99,7 @@ int nfs3_write(struct nfs_request *req)
         return -EFBIG;
     payload_truncate(req->data, (uint32_t)MIN(args->count, req->server->write_bytes));
     enum nfs_use use = args->stability == NFS_UNSTABLE ? NFS_FOR_WRITE : NFS_FOR_STABLE_WRITE;
-    return with_file(req, use, write_file, args);
+    return nfs_locks_check_io(req) ?: with_file(req, use, write_file, args);
 }
 
 struct commit {
@@ -175,5 +180,5 @@ int nfs_truncate(struct nfs_request *req, uint64_t size, struct iatt *ret_stat)
     if (size > INT64_MAX)
         return -EFBIG;
     ret_stat->size = size;
-    return with_file(req, NFS_FOR_WRITE, truncate_file, ret_stat);
+    return nfs_locks_check_io(req) ?: with_file(req, NFS_FOR_WRITE, truncate_file, ret_stat);
 }

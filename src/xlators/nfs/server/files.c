@@ -187,6 +187,7 @@ static int file_add(struct nfs_request *req, uint32_t flags, struct nfs_file **r
     if (!file)
         return -ENOMEM;
     *file = (struct nfs_file){ .refs = 2, .fd = TAKE(fd), .is_cached = true, .used_ns = now_ns };
+    file->opened_ns = now_ns;
     fmutex_init(&file->commit_mutex);
     LIST_INSERT_HEAD(&files->buckets[bucket_of(req->inode)], file, in_bucket);
     TAILQ_INSERT_TAIL(&files->by_use, file, by_use);

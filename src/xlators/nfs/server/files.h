@@ -27,6 +27,7 @@ struct nfs_grant {
 struct nfs_file {
     _Atomic unsigned refs;
     struct fd *fd;
+    uint64_t opened_ns;
     _Atomic bool is_dirty;
     struct fmutex commit_mutex;
     uint64_t retried_session; /* under commit_mutex: see sync_file */

@@ -3,12 +3,15 @@
 
 #include <xxhash.h>
 
+#include "core/env.h"
+#include "fop/lock_keys.h"
 #include "xlators/nfs/server/files.h"
 #include "xlators/nfs/server/waiters.h"
 
 enum {
     BUCKETS = 256,
-    OWNERS_MAX = 16384
+    OWNERS_MAX = 16384,
+    VERIFY_EVERY_S = 1
 };
 
 struct nfs_locks {
@@ -89,6 +92,7 @@ static void owner_free(struct nfs_owner *owner)
     nfs_monitor_release(owner->host);
     fmutex_fini(&owner->mutex);
     free(owner->held.ranges);
+    free(owner->lost.ranges);
     free(owner);
 }
 
@@ -99,7 +103,8 @@ void nfs_owner_unref(struct nfs_owner *owner)
     {
         struct nfs_locks *locks = owner->export->locks;
         HOLD(&locks->mutex);
-        if (--owner->refs > 0 || owner->held.count > 0 || owner->share_access || owner->share_deny)
+        if (--owner->refs > 0 || owner->held.count > 0 || owner->is_fenced || owner->share_access ||
+            owner->share_deny)
             return;
         LIST_REMOVE(owner, link);
         locks->count--;
@@ -155,17 +160,112 @@ int nfs_owner_set_locked(struct nfs_owner *owner, struct lock lock)
     struct byte_range range = nfs_lock_range(&lock);
     bool is_unlock = lock.type == RANGE_UNLOCK;
 
-    if (is_unlock && !owner->fd)
-        return 0;
     int ret = range_set_reserve(&owner->held);
+    if (ret == 0 && owner->is_fenced)
+        ret = range_set_reserve(&owner->lost);
     if (ret < 0)
         return ret;
-    ret = nfs_owner_call(owner, NFS_LOCK_TRY, &lock, NULL);
+    if (owner->fd || !is_unlock)
+        ret = nfs_owner_call(owner, NFS_LOCK_TRY, &lock, NULL);
     if (is_unlock) /* after a failure too: closing the file will release the lock */
         range_set_remove(&owner->held, range);
     else if (ret == 0)
         range_set_add(&owner->held, range);
+    owner->has_locks = owner->held.count > 0;
+    if (owner->is_fenced && (is_unlock || ret == 0)) {
+        range_set_remove(&owner->lost, range);
+        owner->is_fenced = owner->lost.count > 0;
+    }
     return ret;
+}
+
+void nfs_owner_fence_locked(struct nfs_owner *owner, const struct lock *lock)
+{
+    char gfid[UUID_TEXT_SIZE];
+
+    if (!owner->is_fenced)
+        log_warn(owner->export->server->xl, 0,
+                 "%s has lost a lock on gfid %s of volume %s: its reads and writes of that file "
+                 "fail until the process unlocks it",
+                 owner->address, gfid_format(&owner->inode->gfid, gfid), owner->export->name);
+    if (range_set_reserve(&owner->lost) == 0) /* otherwise its next unlock ends the fence */
+        range_set_add(&owner->lost, nfs_lock_range(lock));
+    owner->is_fenced = true;
+}
+
+/* READ and WRITE do not name a process, so this holds for the whole host. */
+int nfs_locks_check_io(const struct nfs_request *req)
+{
+    struct nfs_locks *locks = req->export->locks;
+    char address[INET6_ADDRSTRLEN];
+    const struct nfs_owner *owner;
+    int ret = nfs_monitor_expects_reclaims(req->server->monitor, req->peer) ? -EAGAIN : 0;
+    HOLD(&locks->mutex);
+
+    LIST_FOREACH(owner, bucket_of(locks, req->inode), link)
+    {
+        /* In this order: a reclaim that fails sets the fence before it ends. */
+        if (owner->inode != req->inode || (owner->reclaims == 0 && !owner->is_fenced))
+            continue;
+        address_host(req->peer, address);
+        if (strcmp(address, owner->address) != 0)
+            continue;
+        if (owner->is_fenced)
+            return -EIO;
+        ret = -EAGAIN;
+    }
+    return ret;
+}
+
+static struct nfs_owner *owner_find_unverified(const struct nfs_request *req, uint64_t since_ns)
+{
+    struct nfs_locks *locks = req->export->locks;
+    char address[INET6_ADDRSTRLEN];
+    struct nfs_owner *owner;
+    HOLD(&locks->mutex);
+
+    LIST_FOREACH(owner, bucket_of(locks, req->inode), link)
+    {
+        if (owner->inode != req->inode || !owner->has_locks || owner->verified_ns >= since_ns)
+            continue;
+        address_host(req->peer, address);
+        if (strcmp(address, owner->address) == 0) {
+            owner->refs++;
+            break;
+        }
+    }
+    return owner;
+}
+
+static int owner_verify(struct nfs_request *req, struct nfs_owner *owner)
+{
+    struct call call = { .pid = NFS_PID, .owner = owner->id };
+    const uint64_t now_ns = env_now_ns();
+    AUTO(dict) xdata = dict_new();
+    REPLY(fstat) out = { 0 };
+
+    if (!xdata || dict_set_int(xdata, CHECK_LOCKS_KEY, 1) < 0)
+        return -ENOMEM;
+    const struct fstat_args in = { .fd = owner->fd, .xdata = xdata };
+    int ret = fop_fstat(nfs_top(req), &call, &in, &out);
+    owner->verified_ns = ret >= 0 ? now_ns : 0;
+    return ret == -EBADFD || ret == -EBADF ? -EIO : MIN(ret, 0);
+}
+
+/* A read may not notice the loss, because a brick can open a read-only descriptor late. */
+int nfs_locks_verify(struct nfs_request *req, uint64_t opened_ns)
+{
+    const uint64_t period_ns = VERIFY_EVERY_S * NS_PER_S;
+    const uint64_t since_ns = MAX(opened_ns + period_ns, env_now_ns()) - period_ns;
+
+    for (;;) {
+        AUTO(nfs_owner) owner = owner_find_unverified(req, since_ns);
+        if (!owner)
+            return 0;
+        int ret = owner_verify(req, owner);
+        if (ret < 0)
+            return ret;
+    }
 }
 
 int nfs_owner_share(struct nfs_owner *owner, uint32_t access, uint32_t deny)

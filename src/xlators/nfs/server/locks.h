@@ -22,8 +22,11 @@ struct nfs_owner { /* a client's process, and one file */
     char address[INET6_ADDRSTRLEN];
     struct lkowner id;
     uint32_t pid;
-    _Atomic unsigned reclaims; /* that the bricks have not granted yet */
-    _Atomic uint32_t reboots;  /* of the client, since this owner was made */
+    _Atomic unsigned reclaims;    /* that the bricks have not granted yet */
+    _Atomic bool is_fenced;       /* it believes in a lock that it does not have */
+    _Atomic bool has_locks;       /* `held` is not empty, so `fd` is set and stays */
+    _Atomic uint64_t verified_ns; /* the locks still held at this time */
+    _Atomic uint32_t reboots;     /* of the client, since this owner was made */
 
     LIST_ENTRY(nfs_owner) link; /* these: under the table's mutex */
     unsigned refs;
@@ -33,7 +36,7 @@ struct nfs_owner { /* a client's process, and one file */
     struct fd *fd;
     struct nfs_host *host;
     uint32_t state; /* of the client: changes when it reboots */
-    struct range_set held;
+    struct range_set held, lost;
     LIST_HEAD(, nfs_waiter) waiters;
 };
 
@@ -61,6 +64,16 @@ must_check int nfs_owner_call(struct nfs_owner *owner, enum nfs_lock_command com
                               struct lock *lock, struct call_cancel *cancel);
 /* Locks or unlocks without waiting. -EAGAIN: a conflict. */
 must_check int nfs_owner_set_locked(struct nfs_owner *owner, struct lock lock);
+/* Notes a failed reclaim. NLM cannot tell the process, so nfs_locks_check_io refuses its host's I/O
+ * until the owner has unlocked the range or locked it again. */
+void nfs_owner_fence_locked(struct nfs_owner *owner, const struct lock *lock);
+/* Whether the request's client may read or change the data of its file. -EIO: it has lost a lock on
+ * it. -EAGAIN: that is not known yet. */
+must_check int nfs_locks_check_io(const struct nfs_request *req);
+/* When the bricks take a lock away, every descriptor that we have on the file fails. One that was
+ * opened later does not, so call this before I/O through it, inside the graph. -EIO: the client has
+ * lost a lock. */
+must_check int nfs_locks_verify(struct nfs_request *req, uint64_t opened_ns);
 /* Replaces the owner's share reservation. -EAGAIN: a conflict. */
 must_check int nfs_owner_share(struct nfs_owner *owner, uint32_t access, uint32_t deny) nowait;
 

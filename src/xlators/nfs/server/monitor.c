@@ -33,12 +33,21 @@ struct nfs_host {
     char line[2 * INET6_ADDRSTRLEN]; /* in the file */
 };
 
+/* A client that had locks before the restart. */
+struct returner {
+    char address[INET6_ADDRSTRLEN];
+    _Atomic unsigned busy; /* notices and reclaims in progress */
+    _Atomic uint64_t quiet_at_ns;
+};
+
 struct nfs_monitor {
     struct nfs_server *server;
     uint64_t started_ns;
     _Atomic uint64_t grace_until_ns;
-    _Atomic unsigned reclaims; /* whose clients wait for the reply */
-    uint32_t state;            /* odd, and different after each start */
+    _Atomic unsigned reclaims;  /* whose clients wait for the reply */
+    uint32_t state;             /* odd, and different after each start */
+    struct returner *returners; /* the array is fixed once the server has started */
+    unsigned returner_count;
     struct fmutex mutex;
     struct line_file file;
     LIST_HEAD(, nfs_host) hosts;
@@ -63,6 +72,61 @@ static struct nfs_host *host_add(struct nfs_monitor *monitor, const char *addres
 }
 
 /* --- when the server restarts ----------------------------------------------------------------- */
+
+static struct returner *returner_find(const struct nfs_monitor *monitor, const char *address)
+{
+    for (unsigned i = 0; i < monitor->returner_count; i++)
+        if (strcmp(monitor->returners[i].address, address) == 0)
+            return &monitor->returners[i];
+    return NULL;
+}
+
+static void returner_begin(struct nfs_monitor *monitor, const char *address)
+{
+    struct returner *returner = returner_find(monitor, address);
+
+    if (returner)
+        returner->busy++;
+}
+
+static void returner_end(struct nfs_monitor *monitor, const char *address)
+{
+    struct returner *returner = returner_find(monitor, address);
+
+    if (!returner)
+        return;
+    returner->quiet_at_ns = env_now_ns() + NEXT_RECLAIM_S * NS_PER_S;
+    returner->busy--;
+}
+
+/* Each is busy until host_notify has ended. */
+static int returners_list(struct nfs_monitor *monitor)
+{
+    const struct nfs_host *host;
+
+    monitor->returners = calloc(monitor->count + 1, sizeof(*monitor->returners));
+    if (!monitor->returners)
+        return -ENOMEM;
+    LIST_FOREACH(host, &monitor->hosts, link)
+    {
+        if (!returner_find(monitor, host->address))
+            memcpy(monitor->returners[monitor->returner_count++].address, host->address,
+                   sizeof(host->address));
+        returner_begin(monitor, host->address);
+    }
+    return 0;
+}
+
+bool nfs_monitor_expects_reclaims(const struct nfs_monitor *monitor, const struct env_address *peer)
+{
+    char address[INET6_ADDRSTRLEN];
+
+    if (monitor->returner_count == 0 || !nfs_monitor_in_grace(monitor))
+        return false;
+    address_host(peer, address);
+    const struct returner *returner = returner_find(monitor, address);
+    return returner && (returner->busy > 0 || env_now_ns() < returner->quiet_at_ns);
+}
 
 static void host_load(const char *line, void *arg)
 {
@@ -92,7 +156,10 @@ struct nfs_monitor *nfs_monitor_new(struct nfs_server *server)
     snprintf(path, sizeof(path), "%s/lock-clients", server->work_dir);
     line_file_open(&monitor->file, path);
     line_file_each(&monitor->file, host_load, monitor);
-    return monitor;
+    if (returners_list(monitor) == 0)
+        return monitor;
+    nfs_monitor_free(monitor);
+    return NULL;
 }
 
 void nfs_monitor_free(struct nfs_monitor *monitor)
@@ -106,6 +173,7 @@ void nfs_monitor_free(struct nfs_monitor *monitor)
     }
     line_file_fini(&monitor->file);
     fmutex_fini(&monitor->mutex);
+    free(monitor->returners);
     free(monitor);
 }
 
@@ -127,13 +195,15 @@ static void grace_extend(struct nfs_monitor *monitor, unsigned seconds)
         ;
 }
 
-void nfs_monitor_reclaim_begin(struct nfs_monitor *monitor)
+void nfs_monitor_reclaim_begin(struct nfs_monitor *monitor, const char *address)
 {
+    returner_begin(monitor, address);
     monitor->reclaims++;
 }
 
-void nfs_monitor_reclaim_end(struct nfs_monitor *monitor)
+void nfs_monitor_reclaim_end(struct nfs_monitor *monitor, const char *address)
 {
+    returner_end(monitor, address);
     grace_extend(monitor, NEXT_RECLAIM_S);
     monitor->reclaims--;
 }
@@ -173,6 +243,7 @@ static void host_notify(void *arg)
         log_warn(monitor->server->xl, ret,
                  "cannot reach rpc.statd on %s from %s: its locks are lost", host->address,
                  host->local_address[0] ? host->local_address : "this host");
+    returner_end(monitor, host->address);
     nfs_monitor_release(host);
 }
 

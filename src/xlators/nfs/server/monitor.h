@@ -6,6 +6,7 @@
 
 #include <netinet/in.h>
 
+#include "core/address.h"
 #include "xlators/nfs/server/state.h"
 
 enum {
@@ -22,8 +23,11 @@ void nfs_monitor_free(struct nfs_monitor *monitor) nowait;
 void nfs_monitor_announce(struct nfs_monitor *monitor);
 bool nfs_monitor_in_grace(const struct nfs_monitor *monitor) nowait;
 /* A client sends its next reclaim after the reply to this one, so the grace period goes on. */
-void nfs_monitor_reclaim_begin(struct nfs_monitor *monitor) nowait;
-void nfs_monitor_reclaim_end(struct nfs_monitor *monitor) nowait;
+void nfs_monitor_reclaim_begin(struct nfs_monitor *monitor, const char *address) nowait;
+void nfs_monitor_reclaim_end(struct nfs_monitor *monitor, const char *address) nowait;
+/* Whether the client had locks before the restart, and may not have named them all yet. */
+bool nfs_monitor_expects_reclaims(const struct nfs_monitor *monitor, const struct env_address *peer)
+    nowait;
 /* Forgets clients that have had no lock for a while. */
 void nfs_monitor_expire(struct nfs_monitor *monitor);
 

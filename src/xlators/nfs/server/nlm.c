@@ -133,8 +133,12 @@ static int lock_take(struct nfs_request *req)
     FLOCK(&owner->mutex);
     if (nfs_waiters_note_request_locked(owner, &lock) && args->block)
         return -EINPROGRESS;
-    if (is_reclaim) /* after the grace period, only a repeated one */
-        return owner->held.count > 0 ? lock_try_locked(req, owner, &lock) : RETRY_LATER;
+    if (is_reclaim) { /* after the grace period, only a repeated one */
+        ret = owner->held.count > 0 ? lock_try_locked(req, owner, &lock) : RETRY_LATER;
+        if (ret < 0)
+            nfs_reclaim_refuse_locked(req, owner, &lock);
+        return ret;
+    }
     ret = lock_try_locked(req, owner, &lock);
     if (ret != -EAGAIN || !args->block || !owner->fd)
         return ret;

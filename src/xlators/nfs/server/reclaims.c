@@ -87,9 +87,13 @@ static void reclaim_run(void *arg)
     struct nfs_export *export = owner->export;
     int ret = reclaim_persist(reclaim);
 
-    if (ret < 0 && ret != -ECANCELED)
+    if (ret < 0 && ret != -ECANCELED) {
         log_warn(export->server->xl, ret, "%s cannot reclaim a lock on volume %s", owner->address,
                  export->name);
+        FLOCK(&owner->mutex);
+        if (owner->reboots == reclaim->reboots)
+            nfs_owner_fence_locked(owner, &reclaim->lock);
+    }
     owner->reclaims--;
     export->server->reclaims--;
     nfs_monitor_release(reclaim->host);
@@ -146,22 +150,38 @@ static int reclaim_await(struct reclaim *reclaim, struct nfs_server *server)
     return ret;
 }
 
+void nfs_reclaim_refuse_locked(struct nfs_request *req, struct nfs_owner *owner,
+                               const struct lock *lock)
+{
+    if (!owner->host) /* the client's reboot ends the fence */
+        owner->host = nfs_monitor_watch(req->server->monitor, owner->address, req->local_address);
+    owner->state = req->args.lock.state;
+    nfs_owner_fence_locked(owner, lock);
+}
+
+static int refuse(struct nfs_request *req, struct nfs_owner *owner, const struct lock *lock)
+{
+    FLOCK(&owner->mutex);
+    nfs_reclaim_refuse_locked(req, owner, lock);
+    return -ENOLCK;
+}
+
 int nfs_reclaim(struct nfs_request *req, struct nfs_owner *owner, const struct lock *lock)
 {
     struct nfs_server *server = req->server;
     AUTO_FREE struct reclaim *reclaim = calloc(1, sizeof(*reclaim));
 
     if (!reclaim || server->reclaims >= RECLAIMS_MAX)
-        return -ENOLCK;
+        return refuse(req, owner, lock);
     reclaim->lock = *lock;
     reclaim->host = nfs_monitor_watch(server->monitor, owner->address, req->local_address);
     if (!reclaim->host || fiber_start("nlm-reclaim", reclaim_run, reclaim) < 0) {
         nfs_monitor_release(reclaim->host);
-        return -ENOLCK;
+        return refuse(req, owner, lock);
     }
     reclaim_fill(reclaim, req, owner); /* the fiber runs once we wait */
-    nfs_monitor_reclaim_begin(server->monitor);
+    nfs_monitor_reclaim_begin(server->monitor, owner->address);
     int ret = reclaim_await(TAKE(reclaim), server);
-    nfs_monitor_reclaim_end(server->monitor);
+    nfs_monitor_reclaim_end(server->monitor, owner->address);
     return ret;
 }

@@ -3,7 +3,8 @@
  *
  * Linux sends each reclaim once, one after another, and gives the lock up unless it is granted. So
  * a reclaim whose bricks are not reachable is accepted, and a fiber takes the lock when they are.
- * Until then the file stays in its grace period, and other files and volumes are not held up. */
+ * Until then the file stays in its grace period, and other files and volumes are not held up.
+ * The client's I/O on the file waits too, and fails if the reclaim does. */
 #pragma once
 
 #include "xlators/nfs/server/locks.h"
@@ -11,3 +12,6 @@
 /* Call it without the owner's mutex. -EAGAIN: somebody else has the lock. */
 must_check int nfs_reclaim(struct nfs_request *req, struct nfs_owner *owner,
                            const struct lock *lock);
+/* For a reclaim that is refused without an attempt. Its process does not learn of that. */
+void nfs_reclaim_refuse_locked(struct nfs_request *req, struct nfs_owner *owner,
+                               const struct lock *lock);
