@@ -32,5 +32,6 @@ xlator_sources += files(
     'unlinked.c',
     'virtual.c',
     'xattr.c',
+    'xattr_room.c',
     'xattrop.c',
 )

@@ -15,6 +15,7 @@
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/quarantine.h"
 #include "xlators/storage/posix/seal.h"
+#include "xlators/storage/posix/xattr_room.h"
 
 static bool begins(const char *text, const char *with)
 {
@@ -198,6 +199,8 @@ static bool is_for_replicate(const char *name)
 static int answer_all(struct answer *answer)
 {
     int ret = answer_list(answer);
+    if (answer->has_too_many && answer->call->pid == PID_SELF_HEAL)
+        return -E2BIG; /* it would make a copy without them */
     FOR_EACH_NAME(name, answer->names, answer->names_bytes)
         if (ret == 0 && is_for_replicate(name))
             ret = answer_one(answer, name);
@@ -471,6 +474,8 @@ static int set_one(const struct setting *setting, const char *key, const struct 
         return -EPERM;
     if (setting->call->pid == PID_REBALANCE)
         return migrator_setxattr(setting->object, key, data, bytes, setting->flags);
+    if (setting->call->pid >= 0 && !begins(key, "trusted.g"))
+        return xattr_set_leaving_room(setting->object, key, data, bytes, setting->flags);
     return object_setxattr(setting->object, key, data, bytes, setting->flags);
 }
 

@@ -10,6 +10,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/xattr.h"
+#include "xlators/storage/posix/xattr_room.h"
 
 enum xattrop_type {
     ADD_ARRAY, ADD_ARRAY64, OR_ARRAY, AND_ARRAY, GET_AND_SET, ADD_ARRAY_WITH_DEFAULT,
@@ -106,7 +107,7 @@ static int read_stored(const struct operation *operation, const char *key, uint8
 static int store_result(const struct operation *operation, const char *key, const uint8_t *value,
                         size_t bytes)
 {
-    int ret = object_setxattr(operation->object, key, value, bytes, 0);
+    int ret = xattr_set_making_room(operation->object, key, value, bytes);
     if (ret < 0)
         log_error(operation->posix->xl, ret, "cannot store %s: the operation fails", key);
     return ret;
