@@ -77,7 +77,10 @@ static int name_remove(struct heal *entry, const char *name, unsigned brick)
 static int sinks_accuse(struct heal *object, const struct heal *seen, replica_set accusers,
                         replica_set sinks, uint32_t mode)
 {
-    const bool applies[MARK_KINDS] = { S_ISREG(mode) || S_ISDIR(mode), true, S_ISDIR(mode) };
+    /* An arbiter has no contents to offer, and copies that are made from it alone are demoted. */
+    const bool has_data = (accusers & object->rep->data_bricks) || (object->up & ~object->mortar);
+    const bool applies[MARK_KINDS] = { (S_ISREG(mode) && has_data) || S_ISDIR(mode), true,
+                                       S_ISDIR(mode) };
     struct heal_marks delta[MARK_KINDS] = { 0 };
 
     for (unsigned type = 0; type < MARK_KINDS; type++)

@@ -31,12 +31,22 @@ static bool is_same_everywhere(const struct heal *heal, enum mark_kind type)
     return true;
 }
 
+/* The arbiter knows of contents that only the disk before a new one had. */
+static bool is_lost_with_a_disk(const struct heal *heal)
+{
+    const replica_set data = heal->rep->data_bricks, unfilled = heal->rep->unfilled;
+    const replica_set accused = heal_accused(&heal->marks[MARK_DATA],
+                                             heal->settings.arbiter & ~unfilled);
+
+    return accused && (data & unfilled) && !(data & ~unfilled & ~accused);
+}
+
 replica_set heal_sources(const struct heal *heal, enum mark_kind type)
 {
     replica_set sources = marks_sources(heal->rep, &heal->changelog, type);
 
     if (sources || type == MARK_ENTRY || heal->present != heal->settings.all ||
-        !is_same_everywhere(heal, type))
+        !is_same_everywhere(heal, type) || (type == MARK_DATA && is_lost_with_a_disk(heal)))
         return sources;
     return type == MARK_DATA ? heal->rep->data_bricks : heal->present;
 }
