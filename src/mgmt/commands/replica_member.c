@@ -140,6 +140,11 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
                       "The remaining bricks lack changes: none has a complete copy. Wait until "
                       "'gluster volume heal %s info' lists nothing.",
                       change->name);
+    if (strcmp(obstacle, "undecided") == 0)
+        return refuse(change,
+                      "The brick may have changes that the others lack. Choose the one to keep "
+                      "with 'gluster volume heal %s accept-brick BRICK'.",
+                      change->name);
     if (strcmp(obstacle, "absent") == 0)
         return refuse(change, "A brick that would remain is not running. Start it first.");
     return refuse(change,

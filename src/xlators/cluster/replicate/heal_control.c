@@ -180,12 +180,16 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
     standings_refresh(rep);
     const replica_set voters = rep->all & ~rep->unfilled & ~(rep->dispensable & ~root->up);
     const replica_set staying = voters & ~leaving;
+    const replica_set suspects = replica_reachable(rep) & rep->unfilled & ~rep->usable;
+    const bool has_majority = 2 * replica_count(staying & root->up) > rep->count;
     const char *obstacle = NULL;
     json_object_set_new(answer, "is-connected", json_boolean(root->up & leaving));
     if (!(staying & rep->data_bricks))
         obstacle = "incomplete";
-    else if ((staying & ~root->up) && needs_all_current(rep, request, leaving))
+    else if ((staying & ~root->up) && json_is_true(json_object_get(request, "shrinks")))
         obstacle = "absent";
+    else if (leaving & suspects & (has_majority ? rep->needed : ~rep->dispensable))
+        obstacle = "undecided";
     else if (!(voters & leaving))
         return 0;
     else if (!(staying & rep->data_bricks & root->up)) /* one that is down may have been emptied */
