@@ -154,8 +154,14 @@ static int tree_entry_visit(struct walk *walk, const char *name)
     if (ret < 0)
         return ret;
     ret = heal_find(dir, walk->crawl->brick, &walk->listed, name, &gfid);
-    if (ret < 0) /* the heal of the directory deals with a name that has no gfid */
-        return walk->crawl->only && !replica_is_absent(ret) && ret != -ENODATA ? ret : 0;
+    /* Otherwise it could later take the gfid of the other copies, and pass for one of them. */
+    if (ret == -ENODATA && walk->crawl->only) {
+        ret = heal_inspect(dir, name);
+        if (ret == 0)
+            ret = heal_find(dir, walk->crawl->brick, &walk->listed, name, &gfid);
+    }
+    if (ret < 0) /* the heal of the directory deals with it */
+        return walk->crawl->only && !replica_is_absent(ret) ? ret : 0;
     return unindexed_visit(walk, &gfid, true, true);
 }
 
