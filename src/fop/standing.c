@@ -26,6 +26,10 @@ void standing_write(struct writer *w, const struct standing *standing)
         writer_u64(w, standing->peer[i].floor);
         writer_u32(w, standing->peer[i].is_excluded);
     }
+    for (unsigned i = 0; i < STANDING_GAPS; i++) {
+        writer_u64(w, standing->gap[i].from);
+        writer_u64(w, standing->gap[i].to);
+    }
 }
 
 static int peer_read(struct reader *r, struct standing_peer *ret_peer)
@@ -55,6 +59,9 @@ int standing_read(struct reader *r, struct standing *ret_standing)
     for (uint32_t i = 0; i < standing.peer_count; i++)
         if (peer_read(r, &standing.peer[i]) < 0)
             return -EBADMSG;
+    for (unsigned i = 0; i < STANDING_GAPS; i++)
+        if (reader_u64(r, &standing.gap[i].from) < 0 || reader_u64(r, &standing.gap[i].to) < 0)
+            return -EBADMSG;
     *ret_standing = standing;
     return 0;
 }
@@ -82,6 +89,14 @@ int standing_from_dict(const struct dict *dict, struct standing *ret_standing)
         return -EBADMSG;
     struct reader r = reader_of(memcpy(bytes, value->data, value->bytes), value->bytes);
     return standing_read(&r, ret_standing);
+}
+
+bool standing_lacks(const struct standing *standing, uint64_t stamp)
+{
+    for (unsigned i = 0; i < STANDING_GAPS; i++)
+        if (standing->gap[i].from < stamp && stamp < standing->gap[i].to)
+            return true;
+    return stamp > standing->stamp;
 }
 
 const char *standing_state_name(enum standing_state state)

@@ -11,6 +11,10 @@
 #define STANDING_KEY "mortar.standing"
 /* In the reply to STANDING_GET: the brick has been changed since its stamp was raised. */
 #define STANDING_STAMP_DUE_KEY "mortar.stamp-due"
+/* Likewise: the stamp has not been raised since the brick started. */
+#define STANDING_RESTARTED_KEY "mortar.restarted"
+/* Likewise, and in the reply to the handshake: the ID of the mount that holds the brick. */
+#define STANDING_MOUNT_KEY "mortar.mount"
 
 enum standing_command {
     STANDING_GET = 0x4d6f0401,
@@ -32,7 +36,13 @@ enum {
 
 enum {
     STANDING_PEERS_MAX = 8,
-    STANDING_BYTES_MAX = 28 + 20 * STANDING_PEERS_MAX,
+    STANDING_GAPS = 3,
+    STANDING_BYTES_MAX = 28 + 20 * STANDING_PEERS_MAX + 16 * STANDING_GAPS,
+};
+
+/* The brick has never had a stamp that lies strictly between these two. */
+struct standing_gap {
+    uint64_t from, to;
 };
 
 struct standing_peer {
@@ -50,8 +60,11 @@ struct standing {
     uint64_t stamp;  /* rises while the brick is in use, so that a rollback shows */
     uint32_t peer_count;
     struct standing_peer peer[STANDING_PEERS_MAX];
+    struct standing_gap gap[STANDING_GAPS]; /* the latest first */
 };
 
+/* Whether a stamp that another brick has recorded is from a past that this one has lost. */
+bool standing_lacks(const struct standing *standing, uint64_t stamp) nowait;
 void standing_write(struct writer *w, const struct standing *standing) nowait;
 /* -EBADMSG */
 must_check int standing_read(struct reader *r, struct standing *ret_standing) nowait;

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <endian.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -13,6 +14,8 @@
 #define FOLDER STORE "/mortar"
 #define FILE_PATH FOLDER "/standing"
 #define DRAFT_PATH FOLDER "/standing.new"
+#define PLACE_PATH FOLDER "/place"
+#define LANDFILL STORE "/landfill"
 #define ROOT_HANDLE "00000000-0000-0000-0000-000000000001"
 #define DIRTY_XATTR "trusted.afr.dirty"
 
@@ -40,6 +43,14 @@ static int identity_of(int fd, struct identity *ret_identity)
         ret_identity->birth_ns = (uint64_t)statx.stx_btime.tv_sec * NS_PER_S +
                                  statx.stx_btime.tv_nsec;
     return 0;
+}
+
+uint64_t standing_mount_id(int fd)
+{
+    const unsigned unique_mount = 0x4000; /* Linux 6.8; earlier ones may reuse the ID */
+    struct statx statx;
+
+    return env_statx(fd, "", AT_EMPTY_PATH, unique_mount, &statx) < 0 ? 0 : statx.stx_mnt_id;
 }
 
 /* --- reading and writing ---------------------------------------------------------------------- */
@@ -167,14 +178,14 @@ static int has_handles_in(int dir, const char *name)
     return names_search(dir, name, is_handle);
 }
 
-static int has_handles(int root)
+static int handles_search(int root, name_fn *fn)
 {
     char path[sizeof(STORE "/00")];
     int ret = 0;
 
     for (unsigned i = 0; i < HANDLE_FOLDERS && ret == 0; i++) {
         snprintf(path, sizeof(path), STORE "/%02x", i);
-        ret = names_search(root, path, has_handles_in);
+        ret = names_search(root, path, fn);
     }
     return ret;
 }
@@ -183,7 +194,85 @@ static int has_contents(int root)
 {
     int ret = names_search(root, ".", is_of_volume);
 
-    return ret != 0 ? ret : has_handles(root);
+    return ret != 0 ? ret : handles_search(root, has_handles_in);
+}
+
+static int is_visible(int dir, const char *name)
+{
+    return name[0] != '.' && is_of_volume(dir, name);
+}
+
+/* A directory's handle is a symlink with one link. Any other shares its inode with a name. */
+static int is_orphan(int dir, const char *name)
+{
+    struct stat st;
+    int ret = env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW);
+
+    if (ret < 0 || st.st_nlink != 1)
+        return ret;
+    return !S_ISLNK(st.st_mode) || env_fstatat(dir, name, &st, 0) == -ENOENT;
+}
+
+static int has_orphans_in(int dir, const char *name)
+{
+    return names_search(dir, name, is_orphan);
+}
+
+/* The shell's wildcard spares names that begin with a dot, such as .shard. */
+static int was_emptied(int root)
+{
+    int ret = names_search(root, ".", is_visible);
+
+    if (ret != 0)
+        return MIN(ret, 0);
+    ret = names_search(root, ".", is_of_volume);
+    return ret < 0 ? ret : handles_search(root, ret ? has_orphans_in : has_handles_in);
+}
+
+enum {
+    HANDLE_LABELLED = 1,
+    HANDLE_UNLABELLED
+};
+
+/* Only the handle of a regular file is the file itself. */
+static int handle_classify(int dir, const char *name)
+{
+    struct stat st;
+    int ret = env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW);
+
+    if (ret < 0 || !S_ISREG(st.st_mode))
+        return ret;
+    AUTO_FD fd = env_openat(dir, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+    ssize_t bytes = fd < 0 ? fd : env_fgetxattr(fd, "trusted.gfid", NULL, 0);
+    if (bytes == -ENODATA)
+        return HANDLE_UNLABELLED;
+    return bytes < 0 ? (int)bytes : HANDLE_LABELLED;
+}
+
+static int handles_classify_in(int dir, const char *name)
+{
+    return names_search(dir, name, handle_classify);
+}
+
+/* In a backup without xattrs the files get new gfids, and their old handles would lead to them
+ * still. The brick empties its landfill, and makes a new handle for each name that is looked up. */
+static int unlabelled_handles_discard(int root)
+{
+    char path[sizeof(STORE "/00")], target[sizeof(LANDFILL "/") + UUID_TEXT_SIZE];
+    char text[UUID_TEXT_SIZE];
+    int ret = handles_search(root, handles_classify_in);
+
+    if (ret != HANDLE_UNLABELLED)
+        return MIN(ret, 0);
+    ret = env_mkdirat(root, LANDFILL, 0755);
+    for (unsigned i = HANDLE_FOLDERS; i-- > 0 && (ret == 0 || ret == -EEXIST || ret == -ENOENT);) {
+        gfid_t unique;
+        gfid_generate(&unique);
+        snprintf(path, sizeof(path), STORE "/%02x", i);
+        snprintf(target, sizeof(target), LANDFILL "/%s", gfid_format(&unique, text));
+        ret = env_renameat2(root, path, root, target, 0);
+    }
+    return ret == -ENOENT ? 0 : ret;
 }
 
 /* --- what glusterd does ----------------------------------------------------------------------- */
@@ -197,16 +286,93 @@ static int folders_make(int root)
     return ret == -EEXIST ? 0 : ret;
 }
 
+/* The next start records the brick's place anew. */
+static int place_forget(int root)
+{
+    int ret = env_unlinkat(root, PLACE_PATH, 0);
+
+    return ret == -ENOENT || ret == -ENOTDIR ? 0 : ret;
+}
+
+int standing_check_place(int root, const char *brick_id)
+{
+    char found[NAME_MAX + 1] = "";
+    ssize_t bytes = env_readlinkat(root, PLACE_PATH, found, sizeof(found) - 1);
+
+    if (bytes >= 0)
+        return strncmp(found, brick_id, sizeof(found) - 1) == 0 ? 0 : -EXDEV;
+    /* A full or read-only disk must still start. */
+    if (bytes == -ENOENT && folders_make(root) == 0 &&
+        env_symlinkat(brick_id, root, PLACE_PATH) == 0)
+        (void)!folder_sync(root, FOLDER);
+    return 0;
+}
+
 int standing_found(int root)
 {
     int ret = folders_make(root);
 
+    if (ret == 0)
+        ret = place_forget(root);
     if (ret < 0)
         return ret;
     ret = file_write(root, FILE_PATH, O_CREAT, &(struct standing){ .stamp = 1 });
     if (ret == 0)
         ret = folder_sync(root, FOLDER);
     return ret < 0 ? ret : names_search(root, ".", is_of_volume);
+}
+
+static int has_foreign_blame(int fd, const char *prefix)
+{
+    static const uint8_t zeros[3 * sizeof(uint32_t)];
+    char names[DENTS_BYTES];
+    const ssize_t bytes = env_flistxattr(fd, names, sizeof(names));
+    uint8_t value[sizeof(zeros)];
+
+    for (ssize_t at = 0; at < bytes; at += (ssize_t)strlen(names + at) + 1)
+        if (strncmp(names + at, "trusted.afr.", strlen("trusted.afr.")) == 0 &&
+            strstr(names + at, "-client-") && strncmp(names + at, prefix, strlen(prefix)) != 0 &&
+            env_fgetxattr(fd, names + at, value, sizeof(value)) == sizeof(value) &&
+            memcmp(value, zeros, sizeof(value)) != 0)
+            return 1;
+    return 0;
+}
+
+/* A user's symlink or device is not opened: its directory is in the index too. */
+static int entry_has_foreign_blame(int root, const char *name, const char *prefix)
+{
+    char path[sizeof(STORE "/00/00/") + UUID_TEXT_SIZE];
+    struct stat st;
+    gfid_t gfid;
+
+    if (gfid_parse(name, &gfid) < 0)
+        return 0;
+    snprintf(path, sizeof(path), STORE "/%02x/%02x/%.36s", gfid.bytes[0], gfid.bytes[1], name);
+    if (env_fstatat(root, path, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+        !(S_ISREG(st.st_mode) || (S_ISLNK(st.st_mode) && st.st_nlink == 1)))
+        return 0;
+    AUTO_FD fd = env_openat(root, path,
+                            O_RDONLY | O_CLOEXEC | (S_ISLNK(st.st_mode) ? O_DIRECTORY : 0), 0);
+    return fd < 0 ? 0 : has_foreign_blame(fd, prefix);
+}
+
+int standing_check_blame(int root, const char *volume_name)
+{
+    _Alignas(struct dirent64) char dents[DENTS_BYTES];
+    char prefix[XATTR_NAME_MAX + 1];
+    AUTO_FD index = folder_open(root, STORE "/indices/xattrop");
+    ssize_t bytes = 0;
+
+    snprintf(prefix, sizeof(prefix), "trusted.afr.%s-client-", volume_name);
+    while (index >= 0 && (bytes = env_getdents(index, dents, sizeof(dents))) > 0) {
+        for (ssize_t at = 0; at < bytes;) {
+            const struct dirent64 *entry = (const void *)(dents + at);
+            at += entry->d_reclen;
+            if (entry_has_foreign_blame(root, entry->d_name, prefix))
+                return -EUCLEAN;
+        }
+    }
+    return (int)bytes;
 }
 
 static int root_demote(int root)
@@ -243,7 +409,7 @@ static int suspect_of(int root, struct standing *ret_standing)
         return ret;
     if (standing.state == STANDING_FILLED) {
         standing.stamp = has_names ? MAX(standing.stamp, 1) : 0;
-        standing.is_intact = has_names && ret == 0;
+        standing.is_intact = has_names && ret == 0 && was_emptied(root) == 0;
     } else if (standing.state == STANDING_FILLING) {
         standing.stamp = 0;
     }
@@ -267,6 +433,10 @@ int standing_enlist(int root)
         ret = folders_make(root);
     if (ret == 0)
         ret = standing_store(root, &standing);
+    if (ret == 0)
+        ret = place_forget(root);
+    if (ret == 0 && !standing.is_intact)
+        ret = unlabelled_handles_discard(root);
     return ret < 0 ? ret : folder_sync(root, STORE);
 }
 
@@ -278,8 +448,7 @@ static int has_lost_contents(int root, bool has_file)
     int ret = has_file ? 0 : env_fstatat(root, STORE "/00", &st, AT_SYMLINK_NOFOLLOW);
     if (ret < 0)
         return ret == -ENOENT ? 1 : ret;
-    ret = names_search(root, ".", is_of_volume);
-    return ret == 0 ? has_handles(root) : MIN(ret, 0);
+    return was_emptied(root);
 }
 
 int standing_check(int root)
@@ -302,6 +471,7 @@ int standing_check(int root)
 
 int standing_discard(int root)
 {
+    (void)!place_forget(root); /* joining a set again does it too */
     int ret = env_unlinkat(root, FILE_PATH, 0);
 
     if (ret < 0)

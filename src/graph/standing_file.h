@@ -11,9 +11,13 @@
 /* A missing file gives the standing of zeros, and a damaged one STANDING_SUSPECT. */
 must_check int standing_load(int root, struct standing *ret_standing);
 must_check int standing_store(int root, const struct standing *standing);
+/* Changes when the disk is mounted again, which may have lost what was not synced. 0: unknown. */
+uint64_t standing_mount_id(int fd);
 
 /* What glusterd does to a brick that is not running. */
 
+/* -EUCLEAN: it has pending heals from a volume of another name, which this one would not see. */
+must_check int standing_check_blame(int root, const char *volume_name);
 /* The brick is one of a new replica set. Returns 1 if it has contents. */
 must_check int standing_found(int root);
 /* The brick joins a set that has data. Whatever it contains does not count. */
@@ -21,5 +25,7 @@ must_check int standing_enlist(int root);
 /* Before a replica starts: enlists it if it has been emptied, or is a copy of what it was. Returns
  * 1 if it did so. */
 must_check int standing_check(int root);
+/* After that: records which brick of the volume this is. -EXDEV: it was another one before. */
+must_check int standing_check_place(int root, const char *brick_id);
 /* The brick is no replica any more. */
 must_check int standing_discard(int root);

@@ -562,6 +562,12 @@ int brick_process_start(const struct paths *paths, const struct volume *volume, 
     if (unsupported_check(volume, error, BRICKS_ERROR_SIZE) < 0)
         return -EOPNOTSUPP;
     int checked = brick_standing_check(volume, index);
+    if (checked == -EXDEV) {
+        snprintf(error, BRICKS_ERROR_SIZE,
+                 "it holds another brick of this volume: mount each disk in its own place, or "
+                 "have this one overwritten with reset-brick");
+        return checked;
+    }
     if (checked < 0) {
         snprintf(error, BRICKS_ERROR_SIZE, "cannot check whether it is complete: %s",
                  strerror(-checked));

@@ -6,10 +6,12 @@
 #include "core/env.h"
 #include "core/log.h"
 #include "graph/standing_file.h"
+#include "mgmt/heal_service.h"
 
 struct check {
     const struct volume *volume;
     const struct brick *brick;
+    const char *id;
     int ret;
 };
 
@@ -27,13 +29,19 @@ static void check_job(void *arg)
                                                          : standing_discard(fd);
     if (check->ret == -EROFS && check->volume->type != VOLUME_REPLICATE)
         check->ret = 0;
+    if (check->ret >= 0 && check->volume->type == VOLUME_REPLICATE &&
+        standing_check_place(fd, check->id) < 0)
+        check->ret = -EXDEV;
 }
 
 int brick_standing_check(const struct volume *volume, unsigned index)
 {
-    struct check check = { volume, &volume->bricks[index], 0 };
-
     assert(index < volume->brick_count);
+    json_auto_t *id = heal_brick_id(volume, index);
+    struct check check = { volume, &volume->bricks[index], json_string_value(id), 0 };
+
+    if (!id)
+        return -ENOMEM;
     hop(pool_default(), check_job, &check);
     if (check.ret > 0)
         log_warn("management", 0,

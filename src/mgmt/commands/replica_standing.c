@@ -31,6 +31,8 @@ static void step_job(void *arg)
     step->ret = fd < 0 ? fd : brick_dir_label(fd, &label);
     if (step->ret == 0 && !gfid_equal(&label, &volume))
         step->ret = -ESTALE;
+    if (step->ret == 0 && !command_truth(step->request, "enlist"))
+        step->ret = standing_check_blame(fd, command_text(step->request, "volume", ""));
     if (step->ret == 0)
         step->ret = command_truth(step->request, "enlist") ? standing_enlist(fd)
                                                            : standing_found(fd);
@@ -53,8 +55,9 @@ json_t *brick_standing_here(const json_t *request, void *arg)
  * directory that does not exist keeps its brick from starting. */
 static int step_run(struct change *change, const struct brick *brick, bool enlists)
 {
-    json_t *request = json_pack("{s:s, s:s, s:o, s:b}", "command", "brick-standing", "path",
-                                brick->path, "id", uuid_to_json(&change->id), "enlist", enlists);
+    json_t *request = json_pack("{s:s, s:s, s:o, s:b, s:s}", "command", "brick-standing", "path",
+                                brick->path, "id", uuid_to_json(&change->id), "enlist", enlists,
+                                "volume", change->name);
     json_auto_t *reply = server_call(change->glusterd, &brick->node, request,
                                      env_now_ns() + ASK_LIMIT_S * NS_PER_S);
     const int64_t error = command_number(reply, "errno", 0);
@@ -63,6 +66,11 @@ static int step_run(struct change *change, const struct brick *brick, bool enlis
         return command_truth(reply, "has-contents");
     if (error == ENOENT || (error == EOPNOTSUPP && !enlists))
         return 0;
+    if (error == EUCLEAN)
+        return refuse(change,
+                      "Brick %s:%s has pending heals from a volume of another name. Create the "
+                      "volume under that name, and let it heal first",
+                      brick->host, brick->path);
     if (error == EOPNOTSUPP)
         return refuse(change, "Server %s runs an earlier version of Mortar: upgrade it first",
                       brick->host);

@@ -7,6 +7,8 @@
 
 /* For clients to copy their locks to a brick that has just got the files (relock.c). */
 #define RELOCK_NS (2 * NS_PER_S)
+/* For another daemon to finish accepting bricks that were moved together. It only saves work. */
+#define ACCEPTANCE_NS NS_PER_S
 
 struct fill {
     struct healer *healer;
@@ -70,6 +72,19 @@ static int suspect_check(struct fill *fill, unsigned brick)
     return suspect_check_dispensable(fill->healer, &fill->standings, brick);
 }
 
+/* -ESTALE: its standing has changed since the survey. */
+static int suspect_give_up(struct fill *fill, unsigned brick)
+{
+    if (fill->standings.of[brick].state != STANDING_SUSPECT)
+        return -ESTALE;
+    if (!fill->has_quorum && fill->standings.of[brick].stamp > 0)
+        env_sleep(ACCEPTANCE_NS);
+    graph_enter(fill->healer->xl->graph);
+    int ret = standings_give_up(&fill->standings, brick);
+    graph_leave(fill->healer->xl->graph);
+    return ret;
+}
+
 static void suspect_prepare(struct fill *fill, unsigned brick)
 {
     struct healer *healer = fill->healer;
@@ -86,6 +101,8 @@ static void suspect_prepare(struct fill *fill, unsigned brick)
         if (!(fill->standings.suspect & REPLICA(brick)))
             return;
     }
+    if (ret == 0)
+        ret = suspect_give_up(fill, brick);
     if (ret == 0)
         ret = suspect_demote_all(healer, &fill->standings, brick);
     if (ret == 0)

@@ -19,6 +19,8 @@ must_check int standings_advance(struct standings *standings, unsigned brick,
 /* A suspect brick has changes that the others lack. If it is intact it gets its vote back, as after
  * any outage. Otherwise it waits for an administrator. */
 must_check int standings_note_needed(struct standings *standings, unsigned brick);
+/* Before a suspect is demoted: from then on nobody can accept it as complete. */
+must_check int standings_give_up(struct standings *standings, unsigned brick);
 /* Whether most data bricks of the set are connected and filled, and so know of every change. */
 bool standings_have_majority(const struct standings *standings) nowait;
 /* Whether no standing says that a filled brick is still filling. */

@@ -2,11 +2,13 @@
 /* Changes to the bricks' standings. Every heal daemon of a set may make them: a brick accepts one
  * only if it is based on its latest standing. */
 #include <errno.h>
+#include <string.h>
 
+#include "core/env.h"
 #include "xlators/cluster/replicate/heal_fill.h"
 
 /* More than the stamp of a brick that is away can rise in a lifetime. */
-#define ACCEPT_STEP (UINT64_C(1) << 32)
+#define ACCEPT_STEP (UINT64_C(1) << 44)
 
 static int store(struct standings *standings, unsigned brick, struct standing next)
 {
@@ -27,17 +29,34 @@ static int store(struct standings *standings, unsigned brick, struct standing ne
     return 0;
 }
 
+/* A brick that was rolled back may serve while the only witness is away. It must not count through
+ * the stamps that it has lost, so after each start it skips a random number of them. */
+static void stamp_skip(struct standing *standing)
+{
+    uint32_t count;
+
+    env_random(&count, sizeof(count));
+    memmove(&standing->gap[1], &standing->gap[0], (STANDING_GAPS - 1) * sizeof(standing->gap[0]));
+    standing->gap[0] = (struct standing_gap){ standing->stamp, standing->stamp + count + 1 };
+    standing->stamp += count;
+}
+
 int standings_advance(struct standings *standings, unsigned brick, enum standing_state state)
 {
     struct standing next = standings->of[brick];
 
     assert(state != STANDING_SUSPECT);
+    if (next.state == STANDING_SUSPECT)
+        memset(next.gap, 0, sizeof(next.gap));
+    else if (next.stamp > 0 && (standings->restarted & REPLICA(brick)))
+        stamp_skip(&next);
     next.state = state;
     next.is_intact = next.is_needed = false;
     next.stamp = MAX(next.stamp, standings_floor(standings, brick)) + 1;
     int ret = store(standings, brick, next);
     if (ret < 0)
         return ret;
+    standings->restarted &= ~REPLICA(brick);
     standings->suspect &= ~REPLICA(brick);
     standings->rolled_back &= ~REPLICA(brick);
     standings->filling &= ~REPLICA(brick);
@@ -54,6 +73,16 @@ int standings_note_needed(struct standings *standings, unsigned brick)
         return standings_advance(standings, brick, STANDING_FILLED);
     next.is_needed = true;
     return standings->of[brick].is_needed ? 0 : store(standings, brick, next);
+}
+
+int standings_give_up(struct standings *standings, unsigned brick)
+{
+    struct standing next = standings->of[brick];
+
+    assert(next.state == STANDING_SUSPECT);
+    next.is_intact = next.is_needed = false;
+    standings->of[brick].stamp = next.stamp = 0;
+    return store(standings, brick, next);
 }
 
 /* Records on one brick what the others have on their disks. The outcasts get a floor that they
@@ -166,8 +195,8 @@ int standings_accept(struct replicate *rep, unsigned brick)
     standings_read(rep, &standings);
     const struct standing *own = &standings.of[brick];
     const bool is_suspect = standings.suspect & REPLICA(brick);
-    const replica_set outcasts = (rep->all & ~standings.view.members) |
-                                 (standings.suspect & ~REPLICA(brick));
+    replica_set outcasts = (rep->all & ~standings.view.members) |
+                           (standings.suspect & ~REPLICA(brick));
     if (!(standings.view.members & REPLICA(brick)))
         return -ENOTCONN;
     if (!(standings.stored & REPLICA(brick)))
@@ -177,6 +206,9 @@ int standings_accept(struct replicate *rep, unsigned brick)
         return -ENODATA;
     if (is_suspect ? standings_have_majority(&standings) && !own->is_needed : !outcasts)
         return -EALREADY;
+    /* An arbiter cannot supply what it blames the last data brick for. */
+    if ((rep->data_bricks & ~outcasts & ~standings.filling) == REPLICA(brick))
+        outcasts |= rep->all & ~rep->data_bricks;
 
     log_warn(rep->xl, 0, "an administrator has accepted %s as complete",
              rep->xl->children[brick]->name);

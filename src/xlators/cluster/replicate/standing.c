@@ -52,6 +52,8 @@ static void take_reply(struct standings *standings, unsigned brick, const struct
         standings->suspect |= REPLICA(brick);
     if (dict_get(fan->leg[brick].reply.ipc.xdata, STANDING_STAMP_DUE_KEY))
         standings->stamp_due |= REPLICA(brick);
+    if (dict_get(fan->leg[brick].reply.ipc.xdata, STANDING_RESTARTED_KEY))
+        standings->restarted |= REPLICA(brick);
 }
 
 static void read_once(struct replicate *rep, struct standings *standings)
@@ -68,14 +70,18 @@ static void read_once(struct replicate *rep, struct standings *standings)
 }
 
 /* A new brick has stamp 0 and inherits the floors of the one that it replaces. */
-static replica_set below(const struct standings *standings, const uint64_t floor[REPLICAS_MAX])
+static replica_set rollbacks_of(const struct standings *standings,
+                                const struct standings *witnesses)
 {
+    const struct replicate *rep = standings->view.rep;
     replica_set set = 0;
 
     for_each_replica(i, standings->stored) {
         const struct standing *own = &standings->of[i];
-        if (own->stamp < floor[i] && (own->stamp > 0 || own->state == STANDING_FILLED))
-            set |= REPLICA(i);
+        for_each_replica(j, witnesses->stored & ~REPLICA(i))
+            if (standing_lacks(own, standing_peer_of(rep, &witnesses->of[j], i).floor) &&
+                (own->stamp > 0 || own->state == STANDING_FILLED))
+                set |= REPLICA(i);
     }
     return set;
 }
@@ -83,15 +89,12 @@ static replica_set below(const struct standings *standings, const uint64_t floor
 /* A stamp is raised before its floors, so it must be read after them to prove a rollback. */
 void standings_read(struct replicate *rep, struct standings *ret_standings)
 {
-    uint64_t floor[REPLICAS_MAX] = { 0 };
-
     read_once(rep, ret_standings);
-    for_each_replica(i, ret_standings->stored)
-        floor[i] = standings_floor(ret_standings, i);
-    if (!below(ret_standings, floor))
+    if (!rollbacks_of(ret_standings, ret_standings))
         return;
+    const struct standings witnesses = *ret_standings;
     read_once(rep, ret_standings);
-    ret_standings->rolled_back = below(ret_standings, floor);
+    ret_standings->rolled_back = rollbacks_of(ret_standings, &witnesses);
     ret_standings->suspect |= ret_standings->rolled_back;
     ret_standings->filling &= ~ret_standings->suspect;
 }

@@ -13,7 +13,7 @@ struct standings {
     replica_set stored;       /* support standings; the others count as filled */
     replica_set filling, suspect;
     replica_set rolled_back; /* suspect, though their own standing may not say so yet */
-    replica_set stamp_due;
+    replica_set stamp_due, restarted;
     struct standing of[REPLICAS_MAX];
 };
 

@@ -9,10 +9,10 @@
 #include "core/env.h"
 #include "fop/cluster_keys.h"
 #include "fop/standing.h"
+#include "graph/standing_file.h"
 #include "xlators/features/index/index.h"
 
 #define BOOT_XATTR "trusted.mortar.boot" /* of the index base: struct boot of the latest start */
-#define STATX_UNIQUE_MOUNT 0x4000U       /* Linux 6.8; earlier ones give an ID that may be reused */
 
 enum {
     COUNTERS = 3,
@@ -88,13 +88,11 @@ void index_note_reboot(struct xlator *xl)
 {
     const struct index *index = xl->state;
     struct boot boot = { 0 }, stored;
-    struct statx statx;
 
     if (!index->watch_dirty || strcmp(index->watch_dirty, "trusted.afr.dirty") != 0 ||
         boot_id_get(&boot.host) < 0)
         return;
-    if (env_statx(index->base_dir, "", AT_EMPTY_PATH, STATX_UNIQUE_MOUNT, &statx) == 0)
-        boot.mount = statx.stx_mnt_id;
+    boot.mount = standing_mount_id(index->base_dir);
     ssize_t bytes = env_fgetxattr(index->base_dir, BOOT_XATTR, &stored, sizeof(stored));
     if (bytes == sizeof(stored) && memcmp(&stored, &boot, sizeof(boot)) == 0)
         return;

@@ -225,7 +225,11 @@ static void note_boot(struct remote *remote, const struct dict *answer)
     gfid_t boot = gfid_null;
     if (text && gfid_parse(text, &boot) < 0)
         log_warn(remote->xl, 0, "%s has a boot id that is none", rpc_client_peer(remote->rpc));
-    if (gfid_equal(&boot, &remote->boot_id))
+    int64_t mount_id = 0;
+    (void)!dict_get_int(answer, STANDING_MOUNT_KEY, &mount_id);
+    const bool is_remounted = mount_id && remote->mount_id && mount_id != remote->mount_id;
+    remote->mount_id = mount_id;
+    if (gfid_equal(&boot, &remote->boot_id) && !is_remounted)
         return;
     remote->boot_id = boot;
     remote->boot_end_ns[remote->boot % BOOTS_KNOWN] = remote->left_ns;

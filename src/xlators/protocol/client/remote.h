@@ -114,6 +114,7 @@ struct remote {
     _Atomic uint32_t generation;      /* of the connection that serves; 0: none does */
     _Atomic uint32_t era;             /* counts how often a brick began anew with us */
     _Atomic uint32_t boot;            /* counts how often the brick's host began anew */
+    int64_t mount_id;                 /* of the brick's disk; 0: unknown. The connector's */
     gfid_t boot_id;                   /* by which we know. The connector's */
     uint64_t boot_end_ns[BOOTS_KNOWN]; /* when we last saw the host in boot n % BOOTS_KNOWN */
     _Atomic bool has_session;         /* the brick keeps ours when a connection ends */

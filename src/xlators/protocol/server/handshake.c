@@ -327,6 +327,8 @@ static int shake_hands(struct handshake *shake)
     if (ret == 0)
         ret = check_epoch(shake);
     if (ret == 0)
+        ret = standing_announce_mount(export_, shake->out);
+    if (ret == 0)
         ret = make_session(shake, export_, uid, trusted);
     if (ret == 0)
         ret = find_former(shake);

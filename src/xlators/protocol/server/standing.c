@@ -24,6 +24,19 @@ int standing_admit(struct xlator *export_, const struct dict *handshake)
     return ret == -ENOMEM || (is_known && standing.state != STANDING_FILLED) ? -EAGAIN : 0;
 }
 
+int standing_announce_mount(struct xlator *export_, struct dict *answer)
+{
+    const struct ipc_args in = { .op = STANDING_GET };
+    struct ipc_reply out = { 0 };
+    int64_t mount = 0;
+    int ret = fop_ipc(export_, &(struct call){ .pid = PID_SELF_HEAL }, &in, &out);
+
+    if (ret >= 0 && dict_get_int(out.xdata, STANDING_MOUNT_KEY, &mount) == 0)
+        ret = dict_set_int(answer, STANDING_MOUNT_KEY, mount);
+    ipc_reply_fini(&out);
+    return ret == -ENOMEM ? ret : 0;
+}
+
 bool standing_takes(struct session *session, enum fop op, const void *args)
 {
     struct stamp_clock *clock = &((struct server *)session->server->state)->stamp;

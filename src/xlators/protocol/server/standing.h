@@ -19,3 +19,5 @@ must_check int standing_admit(struct xlator *export_, const struct dict *handsha
 must_check bool standing_takes(struct session *session, enum fop op, const void *args) nowait;
 must_check int standing_serve(struct session *session, struct call *call, const struct ipc_args *in,
                               struct ipc_reply *out);
+/* Tells a client which mount holds the brick, if the export knows it. */
+must_check int standing_announce_mount(struct xlator *export_, struct dict *answer);

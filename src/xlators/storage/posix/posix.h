@@ -86,7 +86,8 @@ struct posix {
     struct nodes dirty;                  /* nodes whose times are not on disk yet */
     bool flusher_runs;
     struct standing standing;            /* standing.c */
-    bool is_storing_standing;
+    uint64_t mount_id;
+    bool is_storing_standing, has_raised_stamp;
 
     /* fibers of its own (health.c, mdata.c) */
     bool stopping;

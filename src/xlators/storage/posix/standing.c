@@ -9,6 +9,7 @@ int brick_standing_load(struct posix *posix)
 {
     int ret = standing_load(posix->root_fd, &posix->standing);
 
+    posix->mount_id = standing_mount_id(posix->root_fd);
     if (ret < 0)
         log_error(posix->xl, ret, "cannot read %s/.glusterfs/mortar/standing", posix->root_path);
     else if (posix->standing.state != STANDING_FILLED)
@@ -46,8 +47,10 @@ static void update_end(const struct update *update)
     HOLD(&posix->mutex);
     assert(posix->is_storing_standing);
     posix->is_storing_standing = false;
-    if (update->ret == 0)
-        posix->standing = update->standing;
+    if (update->ret < 0)
+        return;
+    posix->has_raised_stamp |= update->standing.stamp > posix->standing.stamp;
+    posix->standing = update->standing;
 }
 
 int brick_standing_command(struct posix *posix, const struct ipc_args *in, struct ipc_reply *out)
@@ -56,7 +59,12 @@ int brick_standing_command(struct posix *posix, const struct ipc_args *in, struc
 
     if (in->op == STANDING_GET) {
         HOLD(&posix->mutex);
-        return standing_to_dict(&posix->standing, &out->xdata);
+        int ret = standing_to_dict(&posix->standing, &out->xdata);
+        if (ret == 0)
+            ret = dict_set_int(out->xdata, STANDING_MOUNT_KEY, (int64_t)posix->mount_id);
+        return ret < 0 || posix->has_raised_stamp
+                   ? ret
+                   : dict_set_int(out->xdata, STANDING_RESTARTED_KEY, 1);
     }
     assert(in->op == STANDING_SET);
     if (standing_from_dict(in->xdata, &update.standing) < 0)
