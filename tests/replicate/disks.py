@@ -4,6 +4,7 @@ import contextlib
 import fcntl
 import os
 import struct
+import tempfile
 
 import cluster
 import harness
@@ -14,12 +15,11 @@ IOCTL_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
 
 class Disk:
     def __init__(self, server, mib):
-        self.test, self.dir = server.test, server.dir + "/disk"
+        self.test, self.dir = server.test, tempfile.mkdtemp(prefix="disk", dir=server.dir)
         memory = self.test.fresh_dir("image")
         self.image = memory + "/image"
         self.test.run(["mount", "-t", "tmpfs", "image", memory])
         self.test.run(["mkfs.ext4", "-q", "-m0", "-b4096", "-I512", self.image, f"{mib}M"])
-        os.mkdir(self.dir)
         self.mount()
         self.brick = cluster.Brick(server, self.dir + "/brick")
 

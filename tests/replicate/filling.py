@@ -3,6 +3,7 @@
 """A brick that is empty, partial or old has no vote until it is filled, however it came to be so."""
 import contextlib
 import errno
+import itertools
 import os
 import shutil
 import sys
@@ -115,31 +116,78 @@ def a_backup_is_noticed_without_a_command(test, pool):
     end_with(test, volume, NEW)
 
 
-def a_disk_snapshot_is_noticed_by_its_stamp(test, pool):
-    def stamp_of(brick, offset=32):
-        return read(brick.dir + "/.glusterfs/mortar/standing")[offset:offset + 8]
+def a_backup_without_xattrs_is_no_source(test, pool):
+    volume = volume_with(pool, "plain", OLD)
+    for brick, flags in zip(volume.bricks, ("-aH", "-a")):
+        test.run(["rsync", flags, brick.dir + "/", brick.dir + ".backup"])
+    store(volume.dir, NEW)
+    for index, brick in enumerate(volume.bricks[:2]):
+        volume.await_healed()
+        volume.command("heal", "disable")
+        take_out(volume, index)
+        shutil.rmtree(brick.dir)
+        os.rename(brick.dir + ".backup", brick.dir)
+        volume.command("reset-brick", brick.name, brick.name, "commit", "force")
+        volume.command("heal", "enable")
+        await_standings(volume, "filled", "filled", "filled")
+    end_with(test, volume, NEW)
 
-    disk = disks.Disk(pool[0], 64)
-    bricks = [disk.brick, *pool.new_bricks(2, pool.servers[1:])]
-    volume = volume_with(pool, "snapshot", OLD, bricks=bricks)
+
+def stamp_of(brick, offset=32):
+    return read(brick.dir + "/.glusterfs/mortar/standing")[offset:offset + 8]
+
+
+def roll_back_first_brick(test, volume, disk):
+    """Takes a snapshot, stores NEW, and leaves the brick stopped on the snapshot."""
     test.run(["fsfreeze", "--freeze", disk.dir])
     shutil.copy(disk.image, disk.dir + ".snapshot")
     stamp = stamp_of(disk.brick)
     test.run(["fsfreeze", "--unfreeze", disk.dir])
     store(volume.dir, NEW)
-    volume.await_healed()
-    volume.await_true(lambda: stamp_of(bricks[1], 52) > stamp, "the others know a later stamp")
+    volume.await_true(lambda: stamp_of(volume.bricks[1], 52) > stamp, "a later stamp is known")
     take_out(volume, 0)
     disk.lose_power()
     test.run(["umount", disk.dir])
     shutil.copy(disk.dir + ".snapshot", disk.image)
     disk.mount()
     test.equal((standing_of(disk.brick), files_in(disk.brick.dir)), ("filled", OLD), "the old disk")
-    restart(volume)
-    test.equal(files_in(volume.dir), NEW, "the files right after the restart")
-    volume.await_true(lambda: not harness.errno_of(read, disk.brick.dir + "/a/b/created"),
+
+
+def await_refill(test, volume):
+    volume.await_true(lambda: not harness.errno_of(read, volume.bricks[0].dir + "/a/b/created"),
                       "the brick is filled again")
     end_with(test, volume, NEW)
+
+
+def a_disk_snapshot_is_noticed_by_its_stamp(test, pool):
+    disk = disks.Disk(pool[0], 64)
+    bricks = [disk.brick, *pool.new_bricks(2, pool.servers[1:])]
+    volume = volume_with(pool, "snapshot", OLD, bricks=bricks)
+    roll_back_first_brick(test, volume, disk)
+    restart(volume)
+    test.equal(files_in(volume.dir), NEW, "the files right after the restart")
+    await_refill(test, volume)
+
+
+def a_snapshot_does_not_catch_up_while_its_witness_is_away(test, pool):
+    def has_caught_up():
+        healing.write(volume.dir + "/other", b"change")
+        return stamp_of(disk.brick) >= stamp_of(witness, 52)
+
+    disk = disks.Disk(pool[0], 64)
+    bricks = [disk.brick, *pool.new_bricks(2, pool.servers[1:])]
+    volume, witness = volume_with(pool, "witness", OLD, bricks=bricks), bricks[1]
+    volume.await_true(lambda: int.from_bytes(stamp_of(disk.brick), "big") > 1,
+                      "the stamp has made its first, random step")
+    take_out(volume, 2)
+    roll_back_first_brick(test, volume, disk)
+    witness.server.kill()
+    volume.await_true(lambda: pool[0].try_gluster("v", "start", "witness", "force").status == 0,
+                      "the other two bricks start")
+    volume.await_true(lambda: not harness.errno_of(has_caught_up) and has_caught_up(),
+                      "the stamp passes its floor")
+    witness.server.start()
+    await_refill(test, volume)
 
 
 def bricks_that_are_moved_together_keep_their_votes(test, pool):
@@ -151,6 +199,99 @@ def bricks_that_are_moved_together_keep_their_votes(test, pool):
     volume.command("start")
     volume.mounts.clear()
     end_with(test, volume, NEW)
+
+
+def a_brick_that_keeps_only_its_dot_files_is_refilled(test, pool):
+    volume = volume_with(pool, "dots", NEW)
+    healing.write(volume.dir + "/.hidden", b"stays")
+    volume.await_healed()
+    volume.stop()
+    shutil.rmtree(volume.bricks[0].dir + "/a")
+    volume.command("heal", "disable")
+    volume.command("start")
+    test.equal(standing_of(volume.bricks[0]), "suspect", "the standing of the emptied brick")
+    volume.command("heal", "enable")
+    volume.mounts.clear()
+    end_with(test, volume, NEW)
+
+
+def fsync_fails_after_the_disk_was_mounted_again(test, pool):
+    disk = disks.Disk(pool[0], 64)
+    volume = volume_with(pool, "remounted", OLD, "distribute 1", bricks=[disk.brick])
+    fd = os.open(volume.dir + "/a/b/same", os.O_WRONLY)
+    os.pwrite(fd, b"new", 0)
+    volume.await_true(lambda: read(disk.brick.dir + "/a/b/same") == b"new", "the brick has it")
+    pool[0].kill()
+    disk.lose_power()
+    pool[0].start()
+    volume.await_true(lambda: not harness.errno_of(os.listdir, volume.dir), "the brick is back")
+    test.equal(harness.errno_of(os.fsync, fd), errno.EIO, "fsync of what the disk may have lost")
+    harness.errno_of(os.close, fd)
+    volume.stop()
+
+
+def xattrs_leave_room_for_marks(test, pool):
+    bricks = [disks.Disk(server, 32).brick for server in pool.servers]
+    volume = volume_with(pool, "room", OLD, bricks=bricks)
+    names = (f"user.{number}" for number in itertools.count())
+    for size in (500, 100, 20, 1):
+        while not harness.errno_of(os.setxattr, volume.dir + "/a/b/same", next(names), b"x" * size):
+            pass
+    for number in range(80):
+        os.link(volume.dir + "/a/b/longer", f"{volume.dir}/link-{number}")
+    with volume.outage(2):
+        for name in ("same", "longer"):
+            healing.write(f"{volume.dir}/a/b/{name}", b"new", 0)
+    end_with(test, volume, {**OLD, "same": b"new", "longer": b"new"})
+
+
+def a_lost_file_is_not_served_as_an_empty_one(test, pool):
+    volume = volume_with(pool, "empty", OLD, "replica 3 arbiter 1")
+    lost = volume.bricks[1]
+    volume.command("heal", "disable")
+    with volume.outage(0):
+        healing.write(volume.dir + "/a/b/created", b"new")
+        test.run(["sync", volume.dir + "/a/b/created", volume.dir + "/a/b"])
+    take_out(volume, 1)
+    shutil.rmtree(lost.dir)
+    os.mkdir(lost.dir)
+    volume.command("reset-brick", lost.name, lost.name, "commit")
+    volume.command("heal", "enable")
+    volume.await_true(lambda: "created" in volume.command("heal", "info", "split-brain"),
+                      "the file is listed")
+    test.equal(harness.errno_of(read, volume.dir + "/a/b/created"), errno.EIO, "reading it")
+    volume.command("heal", "split-brain", "source-brick", volume.bricks[0].name, "/a/b/created")
+    end_with(test, volume, {**OLD, "created": b""})
+
+
+def pending_heals_keep_a_volume_from_being_renamed(test, pool):
+    volume = volume_with(pool, "before", OLD)
+    volume.command("heal", "disable")
+    with volume.outage(0):
+        store(volume.dir, NEW)
+    volume.stop()
+    volume.command("delete")
+    names = [brick.name for brick in volume.bricks]
+    result = pool[0].try_gluster("volume", "create", "after", "replica", "3", *names, "force")
+    test.check(result.status != 0 and "pending heals" in result.text, result.text)
+
+
+def swapped_disks_do_not_start(test, pool):
+    def swap():
+        first, second = volume.bricks[0].dir, volume.bricks[3].dir
+        for source, target in ((first, first + "~"), (second, first), (first + "~", second)):
+            os.rename(source, target)
+
+    volume = healing.Replicas(pool, "swapped", "replica 3", bricks=pool.new_bricks(6))
+    store(volume.dir, OLD)
+    volume.stop()
+    swap()
+    volume.refuses("start", "another brick of this volume")
+    swap()
+    volume.command("start")
+    volume.mounts.clear()
+    test.equal(files_in(volume.mount("ours")), OLD, "the files once the disks are in their places")
+    volume.stop()
 
 
 def a_volume_is_created_over_one_brick_with_files(test, pool):
@@ -181,6 +322,21 @@ def lost_bricks_are_dropped_only_after_a_decision(test, pool):
     end_with(test, volume, OLD)
 
 
+def an_arbiter_does_not_contradict_an_accepted_brick(test, pool):
+    volume = volume_with(pool, "arbiter", OLD, "replica 3 arbiter 1")
+    volume.command("heal", "disable")
+    with volume.outage(0):
+        store(volume.dir, NEW)
+    volume.await_daemon()
+    take_out(volume, 1)
+    volume.command("heal", "accept-brick", volume.bricks[0].name)
+    volume.command("heal", "enable")
+    restart(volume)
+    volume.await_true(lambda: not harness.errno_of(read, volume.bricks[1].dir + "/a/b/deleted"),
+                      "the other data brick is filled from it")
+    end_with(test, volume, OLD)
+
+
 def a_reset_does_not_discard_the_only_current_copy(test, pool):
     volume = volume_with(pool, "reset", OLD)
     current = volume.bricks[0]
@@ -203,6 +359,8 @@ def a_set_shrinks_only_to_current_bricks(test, pool):
     with volume.outage(0):
         store(volume.dir, NEW)
         volume.refuses(removal, "not running")
+        others = " ".join(brick.name for brick in volume.bricks[1:])
+        volume.refuses(f"remove-brick replica 1 {others} force", "not running")
     volume.await_daemon()
     volume.refuses(removal, "lack changes")
     volume.command("heal", "enable")
@@ -226,6 +384,8 @@ def a_copy_of_the_only_current_brick_waits_for_a_decision(test, pool):
     volume.command("heal", "enable")
     volume.await_true(lambda: "changes that the others lack" in volume.command("heal", "info"),
                       "heal info asks for a decision")
+    spare = pool.new_bricks(1)[0].name
+    volume.refuses(f"replace-brick {current.name} {spare} commit force", "accept-brick")
     test.equal(files_in(current.dir), NEW, "the current copy")
     volume.command("heal", "accept-brick", current.name)
     end_with(test, volume, NEW)
@@ -260,8 +420,14 @@ def glusterfs_clients_do_not_count_an_unfilled_brick(test, pool):
 
 CASES = (two_new_disks_do_not_outvote_the_old_one, a_backup_is_noticed_without_a_command,
          a_disk_snapshot_is_noticed_by_its_stamp, bricks_that_are_moved_together_keep_their_votes,
-         a_volume_is_created_over_one_brick_with_files,
-         lost_bricks_are_dropped_only_after_a_decision,
+         a_backup_without_xattrs_is_no_source, a_volume_is_created_over_one_brick_with_files,
+         a_snapshot_does_not_catch_up_while_its_witness_is_away,
+         a_brick_that_keeps_only_its_dot_files_is_refilled,
+         fsync_fails_after_the_disk_was_mounted_again,
+         xattrs_leave_room_for_marks, a_lost_file_is_not_served_as_an_empty_one,
+         pending_heals_keep_a_volume_from_being_renamed,
+         swapped_disks_do_not_start, lost_bricks_are_dropped_only_after_a_decision,
+         an_arbiter_does_not_contradict_an_accepted_brick,
          a_reset_does_not_discard_the_only_current_copy, a_set_shrinks_only_to_current_bricks,
          a_copy_of_the_only_current_brick_waits_for_a_decision,
          glusterfs_clients_do_not_count_an_unfilled_brick)
