@@ -125,7 +125,7 @@ def a_directory_is_inspected_in_every_replica_set(test, pool):
                    "data-split-brain:no    metadata-split-brain:yes    "
                    f"Choices:d-client-{first},d-client-{first + 1}", "the status")
         os.setxattr(path, "replica.split-brain-heal-finalize", b"d-client-%d" % first)
-        test.check(b"not under" in os.getxattr(path, "replica.split-brain-status"), "it is resolved")
+        test.check(b"not under" in os.getxattr(path, "replica.split-brain-status"), "resolved")
 
 
 def main(test):

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A brick that is empty, partial or old has no vote until it is filled, however it came to be so."""
+"""A brick that is empty, partial or old has no vote until it is filled, whatever the cause."""
 import contextlib
 import errno
 import itertools
@@ -394,7 +394,8 @@ def a_copy_of_the_only_current_brick_waits_for_a_decision(test, pool):
 def glusterfs_clients_do_not_count_an_unfilled_brick(test, pool):
     volume = volume_with(pool, "old", OLD, "distribute 1", client="genuine")
     new = pool.new_bricks(3)[1:]
-    volume.refuses(f"add-brick replica 3 {new[0].name} {new[1].name} force", "one replica at a time")
+    volume.refuses(f"add-brick replica 3 {new[0].name} {new[1].name} force",
+                   "one replica at a time")
     for count, brick in enumerate(new, 2):
         volume.command("add-brick", "replica", str(count), brick.name, "force")
         volume.bricks.append(brick)

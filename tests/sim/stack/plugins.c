@@ -39,7 +39,7 @@ void plugins_enable(const char *name)
 
 const char *const *plugins_begin(void)
 {
-    /* The real disk's free space must not steer a seed, and replica 2 is safe only with a quorum. */
+    /* The real disk's free space must not steer a seed. Replica 2 is safe only with a quorum. */
     static const char *options[OPTIONS_MAX] = {
         "cluster.min-free-disk",
         "0%",

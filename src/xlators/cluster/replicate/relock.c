@@ -135,7 +135,7 @@ static bool relock_all(struct replicate *rep)
     for_each_replica(i, pass.view.members)
         if (!pass.view.link[i].is_mortar)
             pass.view.members &= ~REPLICA(i);
-    /* The edit that adds this translator may still fail, and must then leave the files as they are. */
+    /* The edit that adds this translator may still fail, and must then leave the files alone. */
     pass.is_incomplete = rep->xl->is_apart;
     if (replica_count(pass.view.members) > 1 && !pass.is_incomplete)
         inode_table_each(rep->xl->graph->inodes, relock_inode, &pass);
