@@ -591,6 +591,19 @@ void inode_fds_each(struct inode *inode, void (*fn)(struct fd *fd, void *arg), v
     fds_visit(inode, &(struct fds_walk){ .fn = fn, .arg = arg });
 }
 
+static void fd_note_loss(struct fd *fd, void *arg)
+{
+    (void)arg;
+    fd->owes_error = !fd->anonymous;
+}
+
+int fd_report_loss(struct fd *fd, int loss)
+{
+    if (loss < 0)
+        inode_fds_each(fd->inode, fd_note_loss, NULL);
+    return atomic_exchange(&fd->owes_error, false) && loss == 0 ? -EIO : loss;
+}
+
 void fds_each_with(struct inode_table *table, const struct xlator *xl,
                    void (*fn)(struct fd *fd, void *arg), void *arg)
 {

@@ -98,6 +98,7 @@ struct fd {
     const struct client *_Atomic client; /* who opened it, to compare only; NULL: this process */
     _Atomic bool lost_locks;     /* locks taken through it went to others */
     _Atomic bool is_void;        /* locks that may have protected it did: it serves no more */
+    _Atomic bool owes_error;     /* another descriptor's fsync has learned of lost changes */
     struct slots slots;          /* ended by xlator_type.release */
     LIST_ENTRY(fd) of_inode;     /* in inode->fds */
 };
@@ -113,6 +114,9 @@ void fd_unref(struct fd *fd);
 AUTO_DEFINE(fd, fd_unref)
 /* Calls fn on every open file of the inode, referenced meanwhile. */
 void inode_fds_each(struct inode *inode, void (*fn)(struct fd *fd, void *arg), void *arg);
+/* Returns what an fsync of fd reports, given the loss of earlier changes that it has learned of, or
+ * 0. The changes may be anybody's, so every descriptor that is open now reports the loss once. */
+must_check int fd_report_loss(struct fd *fd, int loss);
 /* Whether that client has it open. */
 must_check bool inode_is_open_by(struct inode *inode, const struct client *client) nowait;
 

@@ -107,7 +107,9 @@ int replicate_sync(struct replicate *rep, struct call *call, enum fop op, const 
     if (ret < 0 || dict_get(*fop_args_xdata(op, args), ORDERING_KEY))
         return ret;
     ret = atomic_exchange(&state->sync_error, 0);
-    return atomic_exchange(&fd->inode->has_lost_changes, false) && ret == 0 ? -EIO : ret;
+    if (atomic_exchange(&fd->inode->has_lost_changes, false) && ret == 0)
+        ret = -EIO;
+    return fd_report_loss(fd, ret);
 }
 
 int sync_exclude_absent(struct replicate *rep, struct fd *fd)

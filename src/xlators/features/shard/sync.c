@@ -222,7 +222,7 @@ int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_r
         ret = sync_blocks(op);
     if (ret >= 0)
         ret = sync_base(op, in, out, ret > 0);
-    int earlier = atomic_exchange(&file->sync_error, 0);
+    int earlier = fd_report_loss(in->fd, atomic_exchange(&file->sync_error, 0));
     ret = earlier ? earlier : ret;
     out->prestat = out->poststat = shard_stat_cached(op);
     return ret;
