@@ -23,13 +23,23 @@ static replica_set holders_of(const struct heal *entry, const gfid_t *gfid)
     return set;
 }
 
+/* An interrupted change has left a file on the arbiter alone. Restored, it would be empty. */
+static bool is_hollow(const struct heal *dir, const struct heal *entry, replica_set sources)
+{
+    const replica_set data_bricks = dir->rep->data_bricks;
+
+    return entry->up == entry->settings.all && !(entry->present & data_bricks) &&
+           (sources & data_bricks & ~dir->rep->unfilled) && heal_dirty(&dir->marks[MARK_ENTRY]) &&
+           S_ISREG(heal_stat(entry, replica_first(entry->present))->mode);
+}
+
 /* The brick that has the right inode under the name. -ENOENT: the name was deleted. */
 static int winner_of(const struct heal *dir, const struct heal *entry, replica_set sources)
 {
     const struct heal_settings *settings = &entry->settings;
     replica_set candidates = entry->present & sources;
 
-    if (!candidates)
+    if (!candidates || is_hollow(dir, entry, sources))
         return -ENOENT;
     for_each_replica(i, candidates) {
         replica_set holders = holders_of(entry, &heal_stat(entry, i)->gfid) & candidates;
