@@ -14,7 +14,7 @@
 
 enum {
     MEMBER_LIMIT_S = 60,
-    LEAVING_S = 300, /* longer than the check and the commit take; for a glusterd that dies */
+    LEAVING_S_MAX = 3600,
     CHECKS_MAX = 3,
     CHANGELOG_WORDS = 3
 };
@@ -229,12 +229,15 @@ int member_check_dispensable(struct change *change, const json_t *leaving, enum 
     if (change->volume->status != VOLUME_STARTED)
         return refuse(change, "Start volume %s first, so that pending heals can be checked",
                       change->name);
+    /* For the check and the commit. A brick that misses members_stay waits so long. */
+    const size_t seconds = MIN((json_array_size(leaving) + 1) * MEMBER_LIMIT_S,
+                               (size_t)LEAVING_S_MAX);
     change->has_leavers = true;
-    leavers_tell(change->glusterd, change->volume, leaving, LEAVING_S);
+    leavers_tell(change->glusterd, change->volume, leaving, (unsigned)seconds);
     for (unsigned tries = 0; tries < CHECKS_MAX; tries++) {
         /* A brick that has started during the check may have taken changes behind it. */
         int ret = copies_check(change, leaving, departure);
-        if (ret < 0 || !leavers_tell(change->glusterd, change->volume, leaving, LEAVING_S))
+        if (ret < 0 || !leavers_tell(change->glusterd, change->volume, leaving, (unsigned)seconds))
             return ret;
     }
     return refuse(change, "Cannot check for pending heals. A brick keeps restarting; try again.");
