@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* One pass of rebalance over the directory tree, depth first and by gfid. */
+#include <endian.h>
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "fop/standing.h"
 #include "xlators/cluster/distribute/rebalance.h"
 #include "xlators/cluster/distribute/seen.h"
+
+#define DIRTY_XATTR "trusted.afr.dirty"
 
 struct crawl {
     struct rebalance *rebalance;
@@ -165,18 +169,45 @@ static int sync_linktos(struct dht *dht, struct inode *dir)
     return dht_first_error(fan) < 0 ? -EAGAIN : 0;
 }
 
+/* After a power loss each replica may have other names. A listing shows those of one, and self-heal
+ * adds the rest later, without linkto files. */
+static bool awaits_merge(const struct subvol *subvol, struct inode *dir)
+{
+    AUTO(dict) xdata = dict_new();
+    const struct lookup_args args = { .inode = dir, .name = "", .xdata = xdata };
+    struct call admin = dht_admin();
+    uint32_t counters[3]; /* data, metadata, entries */
+
+    if (!xdata || dict_set_int(xdata, DIRTY_XATTR, sizeof(counters)) < 0)
+        return true;
+    AUTO(fanout) fan = subvol_bricks_call(subvol, &admin, FOP_LOOKUP, &args);
+    for (uint32_t i = 0; fan && i < fan->count; i++) {
+        const struct dict_value *mark = dict_get(fan->leg[i].reply.lookup.xdata, DIRTY_XATTR);
+        if (!mark || !mark->data || mark->bytes != sizeof(counters))
+            continue;
+        memcpy(counters, mark->data, sizeof(counters));
+        if (be32toh(counters[2]) & DIRTY_INTERRUPTED)
+            return true;
+    }
+    return !fan;
+}
+
 static int visit_dir(struct crawl *crawl, struct inode *dir)
 {
     struct rebalance *rebalance = crawl->rebalance;
     struct dht *dht = rebalance->dht;
     uint64_t problems = rebalance->problems;
     struct call admin = dht_admin();
+    bool may_settle = true;
 
     int ret = prepare_dir(crawl, dir);
     for (uint32_t i = 0; i < dht->count && ret == 0; i++) {
         crawl->subvol = dht->subvol[i];
         if (rebalance->is_local[i] && crawl->subvol->is_leaving && rebalance->pass == PASS_LINK)
             hand_over_times(dht, crawl->subvol, dir);
+        if (rebalance->is_local[i] && rebalance->pass == PASS_LINK &&
+            subvol_replicas(crawl->subvol))
+            may_settle &= !awaits_merge(crawl->subvol, dir);
         /* A new subvolume has no subdirectories yet, so the oldest one is listed too. */
         if ((rebalance->is_local[i] || (i == 0 && rebalance->pass == PASS_LINK)) &&
             range_has_dir(&crawl->dir.layout->range[i]))
@@ -190,7 +221,7 @@ static int visit_dir(struct crawl *crawl, struct inode *dir)
     if (ret < 0)
         return ret;
     AUTO(layout) linked = layout_ref(crawl->dir.layout);
-    return problems == rebalance->problems ? edit_layout(crawl, mark_done, linked) : 0;
+    return may_settle && problems == rebalance->problems ? edit_layout(crawl, mark_done, linked) : 0;
 }
 
 void rebalance_pass(struct rebalance *rebalance, enum pass_kind pass)
