@@ -217,7 +217,7 @@ int shard_lock(struct shard_op *op)
     return ret == -ENOTCONN ? inode_lock(op, INODELK_SET_WAIT, RANGE_WRITE) : ret;
 }
 
-void shard_unlock(struct shard_op *op)
+bool shard_unlock(struct shard_op *op)
 {
-    (void)inode_lock(op, INODELK_SET, RANGE_UNLOCK); /* else it ended with the connection */
+    return inode_lock(op, INODELK_SET, RANGE_UNLOCK) != -EINVAL;
 }

@@ -149,7 +149,7 @@ must_check int shard_dir_each(struct shard_op *op, struct inode *dir, shard_visi
                               void *arg);
 /* Excludes other clients' appends and truncates of op->file. */
 must_check int shard_lock(struct shard_op *op);
-void shard_unlock(struct shard_op *op);
+bool shard_unlock(struct shard_op *op); /* false: the lock had ended with an earlier connection */
 void shard_set_owner(struct shard_op *op) nowait;
 
 /* attr.c */

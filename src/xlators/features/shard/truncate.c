@@ -7,6 +7,10 @@
 
 #include "xlators/features/shard/shard.h"
 
+enum {
+    TRIES_MAX = 2
+};
+
 /* As the caller, so that the brick checks permissions and sets the times. */
 static int base_truncate(struct shard_op *op, enum fop fop, const void *args, uint64_t size,
                          void *reply)
@@ -86,12 +90,16 @@ static int truncate_locked(struct shard_op *op, enum fop fop, const void *args, 
 static int truncate_run(struct shard_op *op, enum fop fop, const void *args, uint64_t size,
                         void *reply)
 {
+    unsigned tries = 0;
+
     frwlock_write(&op->file->content);
     shard_store_attributes(op);
-    int ret = shard_lock(op);
-    if (ret >= 0) {
+    int ret;
+    while ((ret = shard_lock(op)) >= 0) {
         ret = truncate_locked(op, fop, args, size, reply);
-        shard_unlock(op);
+        if (shard_unlock(op) || ret < 0 || ++tries == TRIES_MAX)
+            break;
+        fop_reply_fini(fop, reply); /* others may have written between the cut and the new size */
     }
     shard_store_attributes(op);
     frwlock_unlock(&op->file->content);
