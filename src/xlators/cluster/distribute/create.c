@@ -13,6 +13,7 @@ struct creation {
     const void *args;
     void *reply;
     struct dht_entry *entry;
+    bool has_failed;
 };
 
 /* Always exclusive: an existing name may be a linkto file, which must not be opened. */
@@ -66,6 +67,16 @@ static int create_elsewhere(const struct creation *creation, struct subvol *subv
     return ret;
 }
 
+/* An attempt that failed with EIO may have made the file, and EEXIST would deny that. */
+static bool is_own_work(const struct creation *creation)
+{
+    gfid_t gfid;
+
+    return creation->has_failed &&
+           dict_get_gfid(*fop_args_xdata(creation->op, creation->args), "gfid-req", &gfid) == 0 &&
+           gfid_equal(&gfid, &creation->entry->found.stat.gfid);
+}
+
 /* The name's lock keeps the file from being migrated, though not from being deleted. */
 static int open_existing(const struct creation *creation)
 {
@@ -74,7 +85,7 @@ static int open_existing(const struct creation *creation)
     struct dht_entry *entry = creation->entry;
 
     if (creation->op != FOP_CREATE || (in->flags & O_EXCL))
-        return -EEXIST;
+        return is_own_work(creation) ? -EIO : -EEXIST;
     if (dht_entry_is_dir(entry))
         return -EISDIR;
     create_reply_fini(out);
@@ -105,7 +116,7 @@ static int create_locked(const struct creation *creation)
 int dht_create(struct dht *dht, struct call *call, enum fop op, const void *args, void *reply)
 {
     DHT_ENTRY entry = { .parent = fop_subject(op, args), .name = fop_subject_name(op, args) };
-    const struct creation creation = { dht, call, op, args, reply, &entry };
+    struct creation creation = { dht, call, op, args, reply, &entry, false };
 
     int ret = dht_entry_hash(dht, &entry, false);
     if (ret == 0 && !entry.layout->is_settled)
@@ -118,6 +129,7 @@ int dht_create(struct dht *dht, struct call *call, enum fop op, const void *args
         ret = create_unlocked(&creation);
         if (ret != -EEXIST && ret != -EIO && !dht_is_absent(ret)) /* EIO: a stale layout */
             return ret;
+        creation.has_failed = ret == -EIO;
     }
     for (unsigned tries = 0; tries < DHT_TRIES_MAX; tries++) {
         ret = create_locked(&creation);
