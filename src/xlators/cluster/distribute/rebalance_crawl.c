@@ -221,7 +221,8 @@ static int visit_dir(struct crawl *crawl, struct inode *dir)
     if (ret < 0)
         return ret;
     AUTO(layout) linked = layout_ref(crawl->dir.layout);
-    return may_settle && problems == rebalance->problems ? edit_layout(crawl, mark_done, linked) : 0;
+    return may_settle && problems == rebalance->problems ? edit_layout(crawl, mark_done, linked)
+                                                         : 0;
 }
 
 void rebalance_pass(struct rebalance *rebalance, enum pass_kind pass)
