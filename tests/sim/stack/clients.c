@@ -73,7 +73,7 @@ void client_regain_glusterd(void *arg)
 struct app app_new(struct client_host *client)
 {
     static int32_t pids = 100;
-    struct app app = { client, { .pid = ++pids, .owner.bytes = 8 } };
+    struct app app = { .client = client, .call = { .pid = ++pids, .owner.bytes = 8 } };
 
     env_random(app.call.owner.data, 8);
     return app;

@@ -15,6 +15,7 @@ struct client_host {
 struct app {
     struct client_host *client;
     struct call call;
+    void (*between_pages)(unsigned page); /* optional: runs after each page of a listing */
 };
 
 extern struct client_host clients[CLIENTS];

@@ -238,10 +238,12 @@ static int name_bit(const char *text)
     return 0;
 }
 
+/* With app->between_pages, each page has one entry. */
 static int read_names(struct app *app, struct fd *fd)
 {
-    struct readdirp_args args = { .fd = fd, .size = 4096 };
+    struct readdirp_args args = { .fd = fd, .size = app->between_pages ? 1 : 4096 };
     int listed = 0, ret = 0;
+    unsigned page = 0;
 
     for (bool has_more = true; has_more;) {
         union fop_reply reply;
@@ -252,6 +254,8 @@ static int read_names(struct app *app, struct fd *fd)
             args.offset = at->off;
         }
         fop_reply_fini(FOP_READDIRP, &reply);
+        if (has_more && app->between_pages)
+            app->between_pages(page++);
     }
     return ret < 0 ? ret : listed;
 }

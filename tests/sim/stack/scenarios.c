@@ -354,6 +354,35 @@ static void leaving_bricks_acknowledge_nothing_alone(void)
     run_verify();
 }
 
+static void raise_replica_unheard(unsigned page)
+{
+    if (page > 0)
+        return;
+    for (unsigned brick = 2; brick < 4; brick++)
+        network_mend(FIRST_CLIENT + 1, admin_server(brick));
+    client_await_bricks(&clients[1]);
+    client_lose_glusterd(&clients[1]);
+    demand(admin_raise_replica(3, 0), "add-brick");
+    run_settle();
+    run_later(10 * NS_PER_S, client_regain_glusterd, &clients[1]);
+}
+
+/* The second set is out of reach at first, so it is not read ahead. Later it refuses the client. */
+static void a_refused_listing_goes_on_under_the_new_graph(void)
+{
+    begin((struct shape){ 2, 2, 0 });
+    unsigned dir = make_directory(ROOT);
+    for (unsigned name = 0; name < FILE_NAMES; name++)
+        make_file(dir, name, 0);
+    must(name_lookup(&second, ROOT, NAME_P), "look up");
+    for (unsigned brick = 2; brick < 4; brick++)
+        network_cut(FIRST_CLIENT + 1, admin_server(brick));
+    sleep_ms(60000);
+    second.between_pages = raise_replica_unheard;
+    must(directory_list(&second, dir), "list");
+    run_verify();
+}
+
 const struct scenario scenarios[] = {
     { "one-to-three-outage", empty_bricks_do_not_outvote_the_full_one },
     { "lost-lock-writes", a_lost_lock_writes_nothing },
@@ -369,5 +398,6 @@ const struct scenario scenarios[] = {
     { "lock-under-reduced-quorum", a_reduced_quorum_gives_no_lock_away_alone },
     { "lost-shard", fsync_reports_a_shard_that_a_power_cut_took },
     { "leaving-bricks", leaving_bricks_acknowledge_nothing_alone },
+    { "refused-listing", a_refused_listing_goes_on_under_the_new_graph },
     { 0 },
 };

@@ -313,11 +313,12 @@ static int read_batch(struct reading *reading)
             return ret;
         reading->offset = entry->off;
     }
-    if (batch->error == -EIO && batch->offset != 0) {
-        /* At once: a later page may come without the history that would remember the error. */
+    /* These are returned at once and not remembered. A refused request is repeated under the next
+     * graph. After EIO, a later page may come without the history that would hold the error. */
+    if (batch->error == -FOP_OUTDATED || (batch->error == -EIO && batch->offset != 0)) {
         reading->is_full = reading->bytes > 0;
         batch->subvol = NULL;
-        return reading->is_full ? 0 : -EIO;
+        return reading->is_full ? 0 : batch->error;
     }
     if (batch->error < 0 && !dht_is_absent(batch->error))
         reading->listing->error = batch->error;
@@ -375,15 +376,19 @@ int dht_readdirp(struct xlator *xl, struct call *call, const struct readdirp_arg
     struct dir_listing *listing = dir->listing;
     struct reading reading = { .dht = dht, .call = call, .in = in, .out = out, .listing = listing };
     /* After a change of the graph, a cookie may name a subvolume that has been replaced. */
-    reading.is_second_sweep = in->offset != 0 && listing->has_history && !listing->seen.is_full &&
-                              listing->generation != dht->generation;
-    if (reading.is_second_sweep)
+    const uint32_t generation = listing->generation;
+    const bool restarts = in->offset != 0 && listing->has_history && !listing->seen.is_full &&
+                          generation != dht->generation;
+    reading.is_second_sweep = restarts;
+    if (restarts)
         dir_listing_restart(listing, in->offset);
     int ret = listing_prepare(dht, listing, in);
     if (ret == 0 && !reading.is_second_sweep)
         ret = cookie_decode(&reading, in->offset);
     while (ret == 0 && !reading.is_full && reading.index < dht->count)
         ret = read_batch(&reading);
+    if (ret < 0 && restarts)
+        listing->generation = generation; /* the caller still has its cookie of the old graph */
     if (ret < 0)
         return ret;
     /* A listing that lacks a subvolume must not look complete. */
