@@ -397,7 +397,7 @@ static void sync_changes(struct burst *burst)
         return;
     burst->may_differ = true;
     int error = replica_error(fan, burst->active & ~done);
-    if (error == -ENOTCONN || error == -ENOMEM)
+    if (error == -ENOTCONN || error == -ENOMEM || error == -FOP_OUTDATED)
         set_unsynced(burst,
                      (burst->kind == MARK_DATA ? rep->data_bricks : rep->all) & ~burst->blamed);
     else

@@ -106,7 +106,7 @@ int shard_write_back(struct shard_op *op)
 {
     FLOCK(&op->file->syncing);
     int ret = sync_blocks(op);
-    if (ret < 0)
+    if (ret < 0 && ret != -FOP_OUTDATED) /* a refused block stays dirty, and nothing is lost */
         op->file->sync_error = ret;
     return ret;
 }
