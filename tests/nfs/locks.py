@@ -155,9 +155,7 @@ def rebooted_client_loses_its_locks(test, file, *_):
 
 def a_lock_lost_on_the_bricks_fences_the_client(test, file, _, volume):
     test.equal([file.lock(1), file.io()], [GRANTED, [0] * 3], "I/O under a lock")
-    # The command reports an error if some bricks lack the file. The mount's lock shows its effect.
-    volume.pool[0].try_gluster("volume", "clear-locks", "v", "/" + file.name, "kind", "all",
-                               "posix")
+    volume.pool[0].gluster("volume", "clear-locks", "v", "/" + file.name, "kind", "all", "posix")
     fcntl.lockf(file.fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     os.write(file.fd, b"mount")
     test.equal([file.io(), file.io(), os.pread(file.fd, 9, 0)], [[nfs.IO] * 3] * 2 + [b"mount"],

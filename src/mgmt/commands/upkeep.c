@@ -202,6 +202,10 @@ json_t *volume_clear_locks(const json_t *request, void *arg)
         granted += command_number(reply, "granted", 0);
         blocked += command_number(reply, "blocked", 0);
     }
+    /* A file is on some of the bricks only. */
+    for (i = replies_count(replies) > 0 ? json_array_size(replies) : 0; i-- > 0;)
+        if (command_number(json_array_get(replies, i), "errno", 0) == ENOENT)
+            json_array_remove(replies, i);
     const char *message = replies_refusal(replies, "the brick gave none");
     if (message)
         reply = command_error(-1, ERROR_MANAGEMENT,
