@@ -8,6 +8,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import cluster  # noqa: E402
 import harness  # noqa: E402
+import healing  # noqa: E402
 import pools  # noqa: E402
 
 
@@ -135,6 +136,7 @@ def lost_disks_are_refilled(test, pool):
     def await_refilled(brick):
         pools.eventually(test, lambda: test.run(["cat", brick.dir + "/f"], ok=None).text == "data",
                          f"the brick on {brick.server.name} is refilled")
+        pools.eventually(test, lambda: healing.standing_of(brick) == "filled", "it has its vote")
 
     pools.reinstall(s2)
     shutil.rmtree(second.dir)
