@@ -112,7 +112,7 @@ def wrong_volfiles(case, brick):
                      " option remote-subvolume b\nend-volume" % transport, refusal)
     case.volfile("no end", "volume a\n type storage/posix\n option directory /x\n",
                  "'end-volume' not defined for volume 'a' (line 1)")
-    case.volfile("an empty file", "", "syntax error in line 1: \"\"")
+    case.volfile("an empty file", "", "no volume is defined: the file is empty")
     case.volfile("a command in back-quotes", "volume a\n type `id`\nend-volume",
                  "line (2), column (7): commands in back-quotes are never run")
     with open("/bin/ls", "rb") as junk:
@@ -318,7 +318,7 @@ def a_log_without_a_disk(test, case):
     path = case.file("")
     for log in "/log", "/new/log":
         done = case.run("glusterfsd", ["-f", path, "-l" + place + log])
-        case.refused("a read-only disk's log", done, 1, "syntax error in line 1", lines=2)
+        case.refused("a read-only disk's log", done, 1, "the file is empty", lines=2)
         test.check("(Read-only file system): logging to syslog" in done.stderr, done.stderr)
     test.run(["umount", place])
 
