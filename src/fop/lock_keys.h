@@ -18,6 +18,9 @@
 /* To protocol/client, in a change that depends on a lock of another file: fail with -ETIME instead
  * of sending it, or sending it again, after this time of env_now_ns. */
 #define SEND_BEFORE_KEY "mortar.send-before"
+/* To protocol/client, in a request that depends on an internal lock: fail with -ETIME if a
+ * connection to the brick, and so perhaps the lock, has ended since this time of env_now_ns. */
+#define LOCKED_SINCE_KEY "mortar.locked-since"
 /* 1: mandatory, on a brick with `mandatory-locking optimal` (seen on the wire). */
 #define MANDATORY_KEY "glusterfs.lk.lkmode"
 

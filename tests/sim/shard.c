@@ -243,11 +243,62 @@ static void delayed_write_does_not_outlive_its_lock(void)
     application_run(write_while_cut_off, NULL);
 }
 
+enum {
+    APPEND_US = 3000 /* about as long as an append takes */
+};
+
+static bool is_rival_done;
+
+static void append_as_rival(void *arg)
+{
+    static struct mount mount;
+    AUTO(fd) fd = NULL;
+
+    (void)arg;
+    mount_begin(&mount, 5);
+    must(mount_open(&mount, "f", O_RDWR | O_APPEND, &fd), "open");
+    must(mount_write(&mount, fd, "rival", 5, 0), "the rival's append");
+    is_rival_done = true;
+}
+
+static void cut_and_start_rival(void *arg)
+{
+    (void)arg;
+    env_sleep(chance(APPEND_US) * NS_PER_MS / 1000);
+    sim_cut(CLIENT, BRICK);
+    must(sim_start(CLIENT + 1, "rival", append_as_rival, NULL), "the rival's start");
+    mend_later(&is_rival_done);
+}
+
+static void append_while_cut_off(void *arg)
+{
+    static struct mount mount;
+    AUTO(fd) fd = NULL;
+    char found[16] = "";
+
+    (void)arg;
+    mount_begin(&mount, 5);
+    must(mount_create(&mount, "f", O_RDWR | O_APPEND, &fd), "create");
+    must(sim_start(SIM_WORLD, "cut", cut_and_start_rival, NULL), "the cut's start");
+    int slow_result = mount_write(&mount, fd, "mine.", 5, 0);
+    env_sleep(70 * NS_PER_S);
+    must(mount_read(&mount, fd, found, sizeof(found) - 1, 0), "read");
+    if (!strstr(found, "rival") || (slow_result >= 0 && !strstr(found, "mine.")))
+        wrong("an acknowledged append is lost: the file holds '%s'", found);
+}
+
+static void delayed_append_overwrites_no_other(void)
+{
+    must(brick_start(), "the brick's start");
+    application_run(append_while_cut_off, NULL);
+}
+
 static void (*const scenarios[])(void) = {
     synced_writes_survive_power_loss,
     interrupted_unlink_leaves_all_or_nothing,
     lost_lock_stops_writes_to_blocks,
     delayed_write_does_not_outlive_its_lock,
+    delayed_append_overwrites_no_other,
 };
 
 int main(int argc, char **argv)

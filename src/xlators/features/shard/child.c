@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "fop/lock_keys.h"
 #include "xlators/features/shard/shard.h"
 
 enum {
@@ -26,19 +27,35 @@ struct shard_op shard_op_of(struct xlator *xl, struct call *call)
     return op;
 }
 
+/* The steps of an append give -ETIME if its lock may have ended with a connection. */
+static int child_call(struct shard_op *op, struct call *call, enum fop fop, const void *args,
+                      void *reply)
+{
+    union fop_args copy;
+
+    if (!op->locked_ns || (fop != FOP_STAT && fop != FOP_WRITEV && fop != FOP_XATTROP))
+        return fop_call(first_child(op->xl), call, fop, args, reply);
+    AUTO(dict) xdata = dict_copy(*fop_args_xdata(fop, args));
+    if (!xdata || dict_set_int(xdata, LOCKED_SINCE_KEY, (int64_t)op->locked_ns) < 0)
+        return -ENOMEM;
+    memcpy(&copy, args, fop_info[fop].args_size);
+    *fop_args_xdata(fop, &copy) = xdata;
+    return fop_call(first_child(op->xl), call, fop, &copy, reply);
+}
+
 /* The caller's pid is kept, so that a read-only or full brick refuses. Only when root is squashed
  * does it try the pid that exempts trusted clients, and then the caller's own rights. */
 int shard_call(struct shard_op *op, enum fop fop, const void *args, void *reply)
 {
     union fop_reply unused;
     void *out = reply ? reply : memset(&unused, 0, fop_info[fop].reply_size);
-    int ret = fop_call(first_child(op->xl), &op->root, fop, args, out);
+    int ret = child_call(op, &op->root, fop, args, out);
 
     if (ret == -EACCES || ret == -EPERM) {
         struct call exempt = op->root;
         exempt.pid = PID_NO_ROOT_SQUASH;
         fop_reply_fini(fop, out);
-        ret = fop_call(first_child(op->xl), &exempt, fop, args, out);
+        ret = child_call(op, &exempt, fop, args, out);
     }
     if ((ret == -EACCES || ret == -EPERM) && op->caller->uid != 0) {
         struct call user = op->root;
@@ -47,7 +64,7 @@ int shard_call(struct shard_op *op, enum fop fop, const void *args, void *reply)
         user.groups = op->caller->groups;
         user.group_count = op->caller->group_count;
         fop_reply_fini(fop, out);
-        ret = fop_call(first_child(op->xl), &user, fop, args, out);
+        ret = child_call(op, &user, fop, args, out);
     }
     if (!reply)
         fop_reply_fini(fop, out);
@@ -56,7 +73,7 @@ int shard_call(struct shard_op *op, enum fop fop, const void *args, void *reply)
 
 int shard_forward(struct shard_op *op, enum fop fop, const void *args, void *reply)
 {
-    return fop_call(first_child(op->xl), op->caller, fop, args, reply);
+    return child_call(op, op->caller, fop, args, reply);
 }
 
 static gfid_t dir_gfid(enum shard_dir dir)

@@ -117,5 +117,5 @@ int shard_fenced(struct shard_op *op, shard_send_fn *sender, enum fop fop, const
             return ret;
         fop_reply_fini(fop, reply);
     }
-    return -ENOTCONN;
+    return op->locked_ns ? -ETIME : -ENOTCONN;
 }

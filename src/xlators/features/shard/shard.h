@@ -77,6 +77,7 @@ struct shard_op {
     struct call root;
     struct shard_file *file; /* NULL until shard_op_open */
     struct fd *fenced;       /* whose locks protect the operation; NULL: it may have none */
+    uint64_t locked_ns;      /* when an append asked for its lock; 0: it depends on none */
     bool is_background;
 };
 

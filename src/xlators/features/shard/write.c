@@ -7,6 +7,10 @@
 #include "fop/write_flags.h"
 #include "xlators/features/shard/shard.h"
 
+enum {
+    APPEND_TRIES_MAX = 8
+};
+
 struct change {
     enum fop fop;
     struct fd *fd;
@@ -16,6 +20,7 @@ struct change {
     bool keeps_size, appends, is_sync;
     uint64_t done;
     bool block_grew;
+    uint64_t raised_from; /* 1 + the offset of an earlier attempt whose raise may have arrived */
 };
 
 static struct change change_of_write(const struct writev_args *in)
@@ -135,6 +140,7 @@ static int size_cover(struct shard_op *op, const struct change *change)
         ret = shard_stat_fetch(op, op->file->inode, &stat);
     if (ret == 0 && end > stat.size)
         ret = shard_size_raise(op, end, change->appends);
+    op->locked_ns = 0;
     if (ret < 0 || !change->is_sync)
         return ret;
     ret = shard_sync_size(op, change->fd, end);
@@ -172,6 +178,8 @@ static int change_prepare(struct shard_op *op, struct change *change, struct iat
         ret = shard_stat_fetch(op, op->file->inode, pre);
     if (ret < 0)
         return ret;
+    if (change->raised_from && change->raised_from != 1 + pre->size)
+        return -ENOTCONN; /* what is there now may be this append or another */
     if (change->appends)
         change->offset = pre->size;
     if (change->bytes > INT64_MAX - change->offset ||
@@ -187,7 +195,11 @@ static int change_run(struct shard_op *op, struct change *change, void *reply)
 
     while (ret == 0 && change->done < change->bytes)
         ret = change_block(op, change, reply);
+    if (ret == -ETIME)
+        return ret;
     int covered = change->done > 0 && !change->keeps_size ? size_cover(op, change) : 0;
+    if (covered == -ETIME)
+        change->raised_from = 1 + change->offset;
     if (covered < 0)
         return covered;
     *fop_reply_prestat(change->fop, reply) = pre;
@@ -195,15 +207,23 @@ static int change_run(struct shard_op *op, struct change *change, void *reply)
     return change->payload && change->done > 0 ? (int)change->done : ret;
 }
 
+/* If the lock is lost, another client can take the same offset, so the append starts again. */
 static int append_run(struct shard_op *op, struct change *change, void *reply)
 {
-    int ret = shard_lock(op);
+    int ret = -ETIME;
 
-    if (ret < 0)
-        return ret;
-    ret = change_run(op, change, reply);
-    shard_unlock(op);
-    return ret;
+    for (unsigned tries = 0; ret == -ETIME && tries < APPEND_TRIES_MAX; tries++) {
+        const uint64_t asked_ns = env_now_ns();
+        ret = shard_lock(op);
+        if (ret < 0)
+            return ret;
+        op->locked_ns = asked_ns;
+        change->done = 0;
+        ret = change_run(op, change, reply);
+        op->locked_ns = 0;
+        shard_unlock(op);
+    }
+    return ret == -ETIME ? -ENOTCONN : ret;
 }
 
 int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply)

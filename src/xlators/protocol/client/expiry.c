@@ -32,8 +32,13 @@ static int bound_delay(struct remote *remote, struct inode *inode, uint32_t gene
 int remote_expiry_check(struct remote *remote, enum fop op, const void *args, uint32_t generation)
 {
     struct dict **xdata = fop_args_xdata(op, args);
-    int64_t before_ns;
+    int64_t before_ns, since_ns;
 
+    if (xdata && *xdata && dict_get_int(*xdata, LOCKED_SINCE_KEY, &since_ns) == 0) {
+        HOLD(&remote->mutex);
+        if (remote->left_ns >= (uint64_t)since_ns)
+            return -ETIME;
+    }
     if (fop_info[op].modifies == MODIFIES_NOTHING || !xdata || !*xdata ||
         dict_get_int(*xdata, SEND_BEFORE_KEY, &before_ns) < 0)
         return 0;
