@@ -176,6 +176,8 @@ static int spread_dir_rename(const struct renaming *renaming)
     if (ret < 0)
         return -ENOTCONN;
     ret = rename_dir_others(renaming, first, fan);
+    if (ret < 0 && ret != -ENOTCONN && dht_all_connections(dht) != connections)
+        return -EAGAIN; /* others may have completed it and used the names again */
     if (ret < 0) {
         undo_dir_rename(renaming, fan, first);
         restore_target(renaming);
