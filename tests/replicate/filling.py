@@ -352,6 +352,22 @@ def a_reset_does_not_discard_the_only_current_copy(test, pool):
     end_with(test, volume, NEW)
 
 
+def a_reset_keeps_a_copy_that_only_the_arbiter_vouches_for(test, pool):
+    volume = volume_with(pool, "vouched", OLD, "replica 3 arbiter 1")
+    current = volume.bricks[1]
+    volume.command("heal", "disable")
+    with volume.outage(0):
+        healing.write(volume.dir + "/a/b/same", b"new", 0)
+        test.run(["sync", volume.dir + "/a/b/same"])
+    volume.await_daemon()
+    take_out(volume, 1)
+    for name in ("vouched-client-0", "dirty"):  # as if the blame had not reached it
+        os.removexattr(current.dir + "/a/b/same", "trusted.afr." + name)
+    volume.command("reset-brick", current.name, current.name, "commit", "force")
+    volume.command("heal", "enable")
+    end_with(test, volume, {**OLD, "same": b"new"})
+
+
 def a_set_shrinks_only_to_current_bricks(test, pool):
     volume = volume_with(pool, "shrunk", OLD)
     removal = f"remove-brick replica 2 {volume.bricks[2].name} force"
@@ -429,6 +445,7 @@ CASES = (two_new_disks_do_not_outvote_the_old_one, a_backup_is_noticed_without_a
          pending_heals_keep_a_volume_from_being_renamed,
          swapped_disks_do_not_start, lost_bricks_are_dropped_only_after_a_decision,
          an_arbiter_does_not_contradict_an_accepted_brick,
+         a_reset_keeps_a_copy_that_only_the_arbiter_vouches_for,
          a_reset_does_not_discard_the_only_current_copy, a_set_shrinks_only_to_current_bricks,
          a_copy_of_the_only_current_brick_waits_for_a_decision,
          glusterfs_clients_do_not_count_an_unfilled_brick)

@@ -55,6 +55,19 @@ static void entry_check(struct crawl *crawl, struct heal *heal, int ret)
         crawl->error = ret;
 }
 
+/* Blame that reached only a filled brick leaves no trace on the suspect. */
+static void filled_entry_check(struct crawl *crawl, struct heal *heal, int ret)
+{
+    const struct preparation *preparation = container_of(crawl, struct preparation, crawl);
+
+    for (unsigned kind = 0; kind < MARK_KINDS && ret == 0; kind++)
+        if ((marks_blamed(&heal->changelog, kind) | marks_demoted(&heal->changelog, kind)) &
+            preparation->filled.members)
+            ret = filled_check_source(preparation, heal, kind);
+    if (ret < 0)
+        crawl->error = ret;
+}
+
 int suspect_check_dispensable(struct healer *healer, const struct standings *standings,
                               unsigned brick)
 {
@@ -65,7 +78,15 @@ int suspect_check_dispensable(struct healer *healer, const struct standings *sta
     preparation.filled.members = standings_filled(standings);
     preparation.has_majority = standings_have_majority(standings);
     preparation.crawl.visit = entry_check;
-    return crawl_index(&preparation.crawl);
+    int ret = crawl_index(&preparation.crawl);
+
+    preparation.crawl.visit = filled_entry_check;
+    preparation.crawl.only = &preparation.filled;
+    for_each_replica(i, preparation.filled.members) {
+        preparation.crawl.brick = i;
+        ret = ret < 0 ? ret : crawl_index(&preparation.crawl);
+    }
+    return ret;
 }
 
 /* Replaces the inode's marks, so a second walk changes nothing. */
