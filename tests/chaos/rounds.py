@@ -100,8 +100,13 @@ class Client:
             self.process.send_signal(signal.SIGSTOP)
         if self.mount:
             if self.mount.process:
-                self.mount.kill9()
-            self.round.test.run(["umount", "-l", self.mount.dir], ok=None)
+                self.mount.expected = {-signal.SIGKILL}
+                self.mount.signal(signal.SIGKILL)
+            # A thread that was invalidating pages waits in the kernel until the connection ends.
+            self.round.test.run(["umount", "--force", "--lazy", "--no-canonicalize",
+                                 self.mount.dir], ok=None)
+            if self.mount.process:
+                self.mount.await_end()
         if self.process:
             self.process.kill()
             self.process.communicate()
