@@ -513,6 +513,8 @@ static int write_to_setuid(struct kernel *kernel, struct call *call, enum fop op
         stat_of_file(&((struct writev_reply *)reply)->poststat, S_IFREG | 06755);
         return 1;
     }
+    if (op == FOP_ACCESS) /* the caller is not squashed */
+        return 0;
     check_equal(op, FOP_FSETATTR);
     const struct fsetattr_args *in = args;
     check_equal(in->valid, VALID_MODE);
