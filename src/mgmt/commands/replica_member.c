@@ -172,6 +172,7 @@ static json_t *copies_ask(struct change *change, const json_t *leaving, size_t i
 static bool leavers_tell(struct glusterd *glusterd, const struct volume *volume,
                          const json_t *leaving, unsigned seconds)
 {
+    const bool is_majority = 2 * json_array_size(leaving) > volume->brick_count;
     bool is_news = false;
 
     for (unsigned i = 0; i < volume->brick_count; i++) {
@@ -181,8 +182,9 @@ static bool leavers_tell(struct glusterd *glusterd, const struct volume *volume,
             is_leaving |= json_equal(id, json_array_get(leaving, j));
         if (!is_leaving)
             continue;
-        json_t *request = json_pack("{s:s, s:s, s:O*, s:i}", "command", "ask", "what", "leaving",
-                                    "leaving", leaving, "seconds", seconds);
+        json_t *request = json_pack("{s:s, s:s, s:O*, s:i, s:b}", "command", "ask", "what",
+                                    "leaving", "leaving", leaving, "seconds", seconds,
+                                    "may-be-quorum", is_majority);
         json_auto_t *replies = bricks_ask_all(glusterd, volume, (int)i, request,
                                               env_now_ns() + ASK_LIMIT_S * NS_PER_S);
         is_news |= json_is_true(json_object_get(json_array_get(replies, i), "is-news"));

@@ -209,5 +209,6 @@ const struct xlator_type xlator_features_index = {
         .unlink = index_unlink,
         .rmdir = index_rmdir,
         .fstat = index_fstat,
+        .lk = leaving_lk,
     },
 };

@@ -33,6 +33,7 @@ struct index {
     pthread_mutex_t leaving_mutex;
     struct json_t *leaving; /* ids of the bricks that are about to leave, this one among them */
     _Atomic uint64_t leaving_until_ns;
+    _Atomic bool leavers_may_be_quorum;
 };
 
 /* On a worker or fiber alike; each does a few system calls. */
@@ -74,6 +75,8 @@ must_check int leaving_ask(struct xlator *xl, const char *what, const struct jso
                            struct json_t *answer);
 /* Whether these changes of marks would blame a brick that stays while this one leaves. */
 bool leaving_refuses(struct index *index, const struct dict *deltas) nowait;
+must_check int leaving_lk(struct xlator *xl, struct call *call, const struct lk_args *in,
+                          struct lk_reply *out);
 void leaving_fini(struct index *index) nowait;
 
 /* reboot.c; on a worker, before the brick serves. */

@@ -33,6 +33,7 @@ int leaving_ask(struct xlator *xl, const char *what, const json_t *request, json
     json_object_set_new(answer, "is-news", json_boolean(env_now_ns() >= index->leaving_until_ns));
     json_decref(index->leaving);
     index->leaving = ids;
+    index->leavers_may_be_quorum = json_is_true(json_object_get(request, "may-be-quorum"));
     index->leaving_until_ns = seconds ? env_now_ns() + (uint64_t)seconds * NS_PER_S : 0;
     return 0;
 }
@@ -73,6 +74,17 @@ bool leaving_refuses(struct index *index, const struct dict *deltas)
             raises_counter(delta) && !is_listed(index->leaving, key + strlen(MARK_PREFIX)))
             return true;
     return false;
+}
+
+/* Clients with the new graph hold their locks on the remaining bricks alone. */
+int leaving_lk(struct xlator *xl, struct call *call, const struct lk_args *in, struct lk_reply *out)
+{
+    const struct index *index = xl->state;
+
+    if (index->leavers_may_be_quorum && env_now_ns() < index->leaving_until_ns &&
+        in->lock.type != RANGE_UNLOCK)
+        return -ENOTCONN;
+    return fop_lk(first_child(xl), call, in, out);
 }
 
 void leaving_fini(struct index *index)
