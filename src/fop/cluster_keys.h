@@ -11,6 +11,9 @@
 /* FSYNCDIR, within a client: it only orders two steps. Changes that were lost earlier are not its
  * concern, and remain to be reported to the application. */
 #define ORDERING_KEY "mortar.ordering"
+/* A directory's sync, to a subvolume that is down: nothing is sent, and it fails with -ENOTCONN
+ * only if this client has unsynced changes to the directory there. */
+#define IF_UNSYNCED_KEY "mortar.if-unsynced"
 
 /* Bricks keep replicate's metadata inodelk, which starts at 2^63 - 2, in a domain with this suffix,
  * so that it does not conflict with a data lock on the whole file. Contention notices show it. */

@@ -268,6 +268,19 @@ static void fsync_reports_a_loss_from_before_more_replicas(void)
     run_verify();
 }
 
+static void fsync_of_a_directory_reports_names_on_an_absent_brick(void)
+{
+    begin(two_bricks);
+    unsigned dir = make_directory(ROOT);
+    for (unsigned name = 0; name < FILE_NAMES; name++)
+        must(file_close(file_create(&first, dir, name)), "close");
+    fault_crash(admin_server(world_seed % 2), true);
+    sleep_ms(70000);
+    directory_sync(&first, dir);
+    boot_brick(world_seed % 2);
+    run_verify();
+}
+
 static void fsync_reports_a_shard_that_a_power_cut_took(void)
 {
     plugins_enable("shard");
@@ -399,5 +412,6 @@ const struct scenario scenarios[] = {
     { "lost-shard", fsync_reports_a_shard_that_a_power_cut_took },
     { "leaving-bricks", leaving_bricks_acknowledge_nothing_alone },
     { "refused-listing", a_refused_listing_goes_on_under_the_new_graph },
+    { "names-on-absent-brick", fsync_of_a_directory_reports_names_on_an_absent_brick },
     { 0 },
 };

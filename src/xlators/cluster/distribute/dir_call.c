@@ -3,6 +3,8 @@
  * first and then to all others; one that misses a change is repaired from the authority. */
 #include <endian.h>
 
+#include "fop/cluster_keys.h"
+#include "fop/fop_codec.h"
 #include "xlators/cluster/distribute/directory.h"
 
 int dht_dir_add_pending(struct subvol *authority, struct inode *dir, int32_t delta)
@@ -113,16 +115,34 @@ static int dir_change(struct dht *dht, struct call *call, enum fop op, const voi
     return ret;
 }
 
-/* A subvolume that is down is left out, or no file elsewhere could be made durable. */
+static int absent_check_synced(struct subvol *subvol, struct call *call, enum fop op,
+                               const void *args)
+{
+    AUTO(dict) xdata = dict_new();
+    union fop_args in;
+
+    if (!xdata || dict_set_int(xdata, IF_UNSYNCED_KEY, 1) < 0)
+        return -ENOMEM;
+    memcpy(&in, args, fop_info[op].args_size);
+    *fop_args_xdata(op, &in) = xdata;
+    return dht_run(subvol->xl, call, op, &in);
+}
+
+/* A subvolume that is down is left out, or no file elsewhere could be made durable, unless this
+ * client has unsynced changes on it. */
 static int dir_sync(struct dht *dht, struct call *call, enum fop op, const void *args)
 {
     AUTO(fanout) fan = dht_broadcast(dht, call, op, args);
 
     if (!fan)
         return -ENOMEM;
-    for (uint32_t i = 0; i < dht->count; i++)
+    for (uint32_t i = 0; i < dht->count; i++) {
+        int ret = fan->leg[i].child ? 0 : absent_check_synced(dht->subvol[i], call, op, args);
+        if (ret < 0)
+            return ret;
         if (dht_is_absent(fan->leg[i].ret) || fan->leg[i].ret == -EBADFD)
             fan->leg[i].ret = 0; /* it does not have the directory */
+    }
     return dht_first_error(fan);
 }
 

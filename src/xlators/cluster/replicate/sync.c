@@ -100,8 +100,13 @@ int replicate_sync(struct replicate *rep, struct call *call, enum fop op, const 
     struct fd *fd = fop_subject_fd(op, args);
     struct replica_inode *state = replica_inode_of(rep, fd->inode);
     struct sync sync = { .txn.rep = rep };
-    int ret = state ? sync_contents(&sync, call, op, args, reply) : -ENOMEM;
 
+    if (state && dict_get(*fop_args_xdata(op, args), IF_UNSYNCED_KEY)) {
+        const bool is_pending = burst_has_unsynced(rep, fd->inode, MARK_ENTRY) ||
+                                burst_has_unsynced(rep, fd->inode, MARK_METADATA);
+        return is_pending ? -ENOTCONN : atomic_exchange(&state->sync_error, 0);
+    }
+    int ret = state ? sync_contents(&sync, call, op, args, reply) : -ENOMEM;
     if (ret >= 0 && (sync.needs_metadata || burst_has_unsynced(rep, fd->inode, MARK_METADATA)))
         ret = sync_metadata(&sync, call, op, fd);
     if (ret < 0 || dict_get(*fop_args_xdata(op, args), ORDERING_KEY))

@@ -794,6 +794,9 @@ int remote_any(struct xlator *xl, struct call *call, enum fop op, const void *ar
         return bytes;
     if (op == FOP_NAMELINK) /* kills genuine bricks, and nobody needs it */
         return -EOPNOTSUPP;
+    if ((op == FOP_FSYNC || op == FOP_FSYNCDIR) &&
+        dict_get(*fop_args_xdata(op, args), IF_UNSYNCED_KEY))
+        return unsynced_is_pending(remote, fop_subject(op, args)) ? -ENOTCONN : 0;
     if (call->fail_fast)
         remote_watch_closely(remote);
     if (op == FOP_WRITEV && is_append(args) && remote->has_session && !call->fail_fast)

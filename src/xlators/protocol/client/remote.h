@@ -280,6 +280,8 @@ must_check bool unsynced_is_lost(struct remote *remote, struct fd *fd) nowait;
 void unsynced_begin(struct remote *remote, struct fd *fd) nowait;
 must_check bool unsynced_end(struct remote *remote, struct fd *fd, bool is_synced) nowait;
 /* The host has just begun anew: names the files that this matters to. */
+/* Whether changes may not have been on the disk when the connection ended. */
+bool unsynced_is_pending(struct remote *remote, struct inode *inode) nowait;
 void unsynced_report(struct remote *remote) nowait;
 
 /* names.c: which file a name meant when it was seen last, of the latest names only. */

@@ -183,6 +183,15 @@ bool unsynced_is_lost(struct remote *remote, struct fd *fd)
     return unsynced && unsynced->losses != rfd->losses_before && unsynced->losses != rfd->losses;
 }
 
+bool unsynced_is_pending(struct remote *remote, struct inode *inode)
+{
+    const struct unsynced *unsynced = slot_get(&inode->slots, remote->xl);
+    HOLD(&remote->mutex);
+    return unsynced && (((unsynced->since || unsynced->under_way) &&
+                         unsynced->due_ns > remote->left_ns) ||
+                        (unsynced->losses && !unsynced->is_told));
+}
+
 void unsynced_begin(struct remote *remote, struct fd *fd)
 {
     struct unsynced *unsynced = of_inode(remote, fd->inode);
