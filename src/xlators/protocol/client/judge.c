@@ -8,7 +8,7 @@
  *   link                            exists, and is the inode: done
  *   unlink, rmdir                   gone, or another file's name now: done
  *   rename                          the new name is the file's, or the old one another's: done;
- *                                   under neither: EIO; an exchange needs to know whose they were
+ *                                   an exchange of names needs to know whose they were
  *   setxattr that must create       there, with our value: done */
 #include <errno.h>
 #include <stdio.h>
@@ -217,10 +217,7 @@ static int is_renamed(struct judge *judge, const struct rename_args *in)
     if (ret < 0)
         return ret;
     /* Who renames has seen the old name, or he would not ask. */
-    if (!is_known)
-        return !gfid_is_null(&at_new);
-    /* Somebody has moved the file on, from one name or the other. ENOENT would deny our rename. */
-    return gfid_equal(&was, &at_new) ? 1 : -EIO;
+    return is_known ? gfid_equal(&was, &at_new) : !gfid_is_null(&at_new);
 }
 
 static int judge_gone(struct judge *judge, enum fop op, const void *args, void *reply)
