@@ -294,10 +294,8 @@ static void delayed_append_overwrites_no_other(void)
 }
 
 static void (*const scenarios[])(void) = {
-    synced_writes_survive_power_loss,
-    interrupted_unlink_leaves_all_or_nothing,
-    lost_lock_stops_writes_to_blocks,
-    delayed_write_does_not_outlive_its_lock,
+    synced_writes_survive_power_loss,   interrupted_unlink_leaves_all_or_nothing,
+    lost_lock_stops_writes_to_blocks,   delayed_write_does_not_outlive_its_lock,
     delayed_append_overwrites_no_other,
 };
 
