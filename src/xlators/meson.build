@@ -28,6 +28,7 @@ xlator_sources = files(
     'features/locks/clear.c',
     'features/locks/contention.c',
     'features/locks/counts.c',
+    'features/locks/fence.c',
     'features/locks/handover.c',
     'features/locks/held.c',
     'features/locks/journal.c',

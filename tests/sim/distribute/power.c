@@ -38,7 +38,7 @@ struct tree {
 static struct object objects[OBJECTS_MAX];
 static struct tree durable; /* what a power cut could not undo when the round began */
 static unsigned object_count, moves, cuts, requests_left, files_on_bricks, others_on_bricks;
-static bool is_busy, is_calm, client_survives, wants_bystander;
+static bool is_busy, is_calm, client_survives, stalls, wants_bystander;
 
 static struct object *object_of(const gfid_t *gfid)
 {
@@ -89,6 +89,17 @@ static struct entry pick(struct mount *mount)
             return entry;
         entry.parent = entry.stat.gfid;
     }
+}
+
+/* If possible a file in the root, where the bystander looks. */
+static struct entry pick_file(struct mount *mount)
+{
+    struct entry entry = pick(mount);
+
+    for (unsigned tries = 0; tries < NAMES; tries++)
+        if (!S_ISREG(entry.stat.mode) || !gfid_is_root(&entry.parent))
+            entry = pick(mount);
+    return entry;
 }
 
 static void may_lose_name(const struct entry *entry)
@@ -144,10 +155,11 @@ static int remove_entry(struct mount *mount, const struct entry *entry)
 static void change(struct mount *mount)
 {
     const unsigned cuts_before = cuts;
-    const struct entry from = pick(mount), to = pick(mount);
+    const struct entry from = stalls ? pick_file(mount) : pick(mount);
+    const struct entry to = stalls && chance(3) ? pick_file(mount) : pick(mount);
     AUTO(inode) parent = inode_of(mount, &from.parent);
     AUTO(inode) new_parent = inode_of(mount, &to.parent);
-    uint32_t kind = chance(10);
+    uint32_t kind = stalls ? 9 : chance(10);
 
     if (!from.name[0] || !to.name[0])
         return;
@@ -300,9 +312,28 @@ static void bystander_main(void *unused)
     }
 }
 
-static void inject(unsigned brick_host)
+/* The request is sent late: its locks are gone, and another client has looked. Then its sender dies
+ * before it can repair anything. */
+static void stall(void)
+{
+    stalls = false;
+    is_calm = true;
+    cut_power();
+    env_sleep(NS_PER_S);
+    wants_bystander = true;
+    env_sleep(2 * NS_PER_S);
+    is_calm = client_survives = false;
+    requests_left = 1 + chance(4);
+}
+
+static void inject(unsigned brick_host, enum fop op)
 {
     (void)brick_host;
+    if (stalls) {
+        if (op == FOP_RENAME && !is_calm)
+            stall();
+        return;
+    }
     if (is_calm || --requests_left > 0)
         return;
     is_calm = true;
@@ -392,7 +423,9 @@ static void run_faulty_client(void)
     is_calm = chance(5) == 0;
     client_survives = is_calm || chance(4) == 0;
     requests_left = 1 + chance(is_calm ? 30 * brick_count() / 2 : 150);
+    stalls = !is_calm && chance(3) == 0;
     run_client(is_calm ? move_directory_main : change_main, 1 + chance(8));
+    stalls = false;
     is_calm = true;
 }
 

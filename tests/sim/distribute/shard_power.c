@@ -223,9 +223,10 @@ static void check_file_or_its_removal(void)
 
 /* --- faults --- */
 
-static void inject(unsigned brick_host)
+static void inject(unsigned brick_host, enum fop op)
 {
     (void)brick_host;
+    (void)op;
     if (requests_left > 0 && --requests_left == 0)
         fault();
 }

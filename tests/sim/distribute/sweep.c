@@ -53,8 +53,9 @@ static void writers_add_steps(unsigned count)
     }
 }
 
-static void inject(unsigned brick_host)
+static void inject(unsigned brick_host, enum fop op)
 {
+    (void)op;
     if (is_finished) /* delayed unlocks must not start writers during the verification */
         return;
     if (requests < 2000)

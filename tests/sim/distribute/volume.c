@@ -8,7 +8,7 @@
 
 unsigned replicas = 1;
 bool is_sharded;
-void (*before_request)(unsigned host);
+void (*before_request)(unsigned host, enum fop op);
 unsigned allocations_left;
 static bool is_serving[BRICKS_MAX];
 
@@ -93,7 +93,7 @@ static int probe_any(struct xlator *xl, struct call *call, enum fop op, const vo
     char gfid[UUID_TEXT_SIZE];
 
     if (sim_self() == MIGRATOR)
-        before_request(FIRST_BRICK + brick);
+        before_request(FIRST_BRICK + brick, op);
     if (op == FOP_FALLOCATE && allocations_left > 0 && --allocations_left == 0)
         return -ENOSPC;
     int ret = fop_call(first_child(xl), call, op, args, reply);

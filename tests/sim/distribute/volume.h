@@ -16,7 +16,7 @@ enum {
 extern unsigned replicas; /* 1 or 3; set before volume_open */
 extern bool is_sharded;   /* with blocks of 4 MiB */
 /* Called before each request of the migrator, with the host of the brick that it goes to. */
-extern void (*before_request)(unsigned host);
+extern void (*before_request)(unsigned host, enum fop op);
 extern unsigned
     allocations_left; /* FALLOCATE requests, the last of which gets ENOSPC; 0: none does */
 

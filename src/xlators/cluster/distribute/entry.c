@@ -5,6 +5,7 @@
 
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
+#include "xlators/cluster/distribute/fence.h"
 #include "xlators/cluster/distribute/replace.h"
 
 enum {
@@ -92,7 +93,9 @@ static int follow_linkto(struct dht *dht, struct call *call, struct dht_entry *e
 
     entry->has_linkto = true;
     entry->linkto_gfid = found->stat.gfid;
-    int ret = target ? ask(call, entry, target) : -ENOENT;
+    int ret = target && entry->is_locked ? dht_guard_await(entry, target) : 0;
+    if (ret == 0)
+        ret = target ? ask(call, entry, target) : -ENOENT;
     if (ret < 0)
         return dht_is_absent(ret) ? ASK_ALL : ret;
     if (dht_is_linkto(&found->stat, found->xdata) ||
@@ -283,10 +286,12 @@ static int lock_once(struct dht *dht, struct call *call, struct lockset *locks,
         return -EREMCHG;
     for (uint32_t i = 0; i < count && ret == 0; i++) {
         entries[i].connections = connections;
+        entries[i].owner = locks->call.owner;
         ret = find_and_repair(dht, call, &entries[i]);
     }
     /* A lock ends with its connection, while the lookups wait for the next one. */
-    return ret == 0 && dht_all_connections(dht) != connections ? -EREMCHG : ret;
+    const bool may_be_lost = dht_all_connections(dht) != connections;
+    return may_be_lost && (ret == 0 || (ret == -ENOTCONN && dht_all_up(dht))) ? -EREMCHG : ret;
 }
 
 int dht_entries_lock(struct dht *dht, struct call *call, struct lockset *locks,
@@ -327,7 +332,7 @@ int dht_entry_resolve(struct dht *dht, struct call *call, struct dht_entry *entr
         LOCKSET locks = lockset_init(dht);
         entry->only_looks = true;
         ret = dht_entries_lock(dht, call, &locks, entry, 1);
-        entry->only_looks = false;
+        entry->only_looks = entry->is_locked = false;
     }
     if (ret == 0 && entry->cached && !dht_entry_is_dir(entry))
         dht_cache_subvol(dht, &entry->found.stat, entry->cached);

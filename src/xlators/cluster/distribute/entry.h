@@ -28,6 +28,7 @@ struct dht_entry {
     bool needs_repair;      /* the linkto file is missing or stale, or an operation is under way */
     unsigned stale_layouts; /* lookups that the bricks have refused for their layout */
     uint64_t connections;   /* dht_all_connections before the lock was taken */
+    struct lkowner owner;   /* of that lock */
     bool is_locked;
     bool only_looks; /* the name is not going to be changed */
 };

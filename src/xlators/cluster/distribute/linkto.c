@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "xlators/cluster/distribute/durable.h"
-#include "xlators/cluster/distribute/entry.h"
+#include "xlators/cluster/distribute/fence.h"
 
 bool dht_is_linkto(const struct iatt *stat, const struct dict *xattrs)
 {
@@ -71,7 +71,8 @@ int dht_linkto_create(struct call *call, struct subvol *subvol, const struct dht
 
 int dht_linkto_remove(struct call *call, struct subvol *subvol, const struct dht_entry *entry)
 {
-    AUTO(dict) xdata = dict_new();
+    const bool is_fenced = entry->is_locked && subvol == entry->hashed;
+    AUTO(dict) xdata = is_fenced ? dht_fenced(entry, NULL) : dict_new();
     const struct unlink_args args = { .parent = entry->parent,
                                       .name = entry->name,
                                       .xdata = xdata };
@@ -98,13 +99,14 @@ int dht_linkto_swap(struct call *call, const struct dht_entry *entry, const stru
 {
     char name[LINKTO_SPARE_NAME_SIZE];
     const struct dht_entry spare = { .parent = entry->parent, .name = dht_linkto_spare_name(name) };
+    AUTO(dict) xdata = dht_fenced(entry, NULL);
     const struct rename_args args = { .oldparent = entry->parent,
                                       .oldname = name,
                                       .newparent = entry->parent,
-                                      .newname = entry->name };
+                                      .newname = entry->name,
+                                      .xdata = xdata };
 
-    assert(entry->is_locked);
-    int ret = dht_linkto_create(call, entry->hashed, &spare, file, target);
+    int ret = xdata ? dht_linkto_create(call, entry->hashed, &spare, file, target) : -ENOMEM;
     if (ret < 0)
         return ret;
     ret = dht_run_stamped(entry->hashed->xl, call, FOP_RENAME, &args);

@@ -5,6 +5,7 @@
 
 #define LAYOUT_DOMAIN "dht.layout.heal"
 #define NAME_DOMAIN "dht.entry.sync"
+#define GUARD_DOMAIN "mortar.dht.guard"
 #define ATTRIBUTE_DOMAIN "mortar.dht.attributes"
 
 enum action {
@@ -20,6 +21,7 @@ struct brick_lock {
     const char *domain, *name;
     bool is_inner;    /* a lock of cluster/replicate, which is taken inside ours */
     bool is_metadata; /* replicate's metadata lock, which a lock of the whole file leaves free */
+    bool is_guard;    /* needless where the directory is missing */
     bool is_held;
     union {
         struct inodelk_args inodelk;
@@ -89,6 +91,17 @@ void lockset_add_name(struct lockset *set, struct subvol *hashed, struct inode *
                                    .inode = parent,
                                    .domain = NAME_DOMAIN,
                                    .name = name });
+}
+
+void lockset_add_guard(struct lockset *set, struct subvol *subvol, struct inode *parent,
+                       const char *name)
+{
+    add(set, &(struct brick_lock){ .child = subvol->xl,
+                                   .op = FOP_ENTRYLK,
+                                   .inode = parent,
+                                   .domain = GUARD_DOMAIN,
+                                   .name = name,
+                                   .is_guard = true });
 }
 
 void lockset_add_layout(struct lockset *set, struct subvol *subvol, struct inode *dir)
@@ -190,6 +203,10 @@ int lockset_take(struct lockset *set)
         if (ret == -ENOTCONN) /* lock requests are not resent after a reconnect */
             ret = dht_run(lock->child, &set->call, lock->op, args_for(lock, WAIT));
         lock->is_held = ret == 0;
+        if (lock->is_guard && dht_is_absent(ret)) {
+            set->is_incomplete = true;
+            continue;
+        }
         if (ret < 0 && ret != -EOPNOTSUPP && ret != -ENOSYS) { /* those: no features/locks */
             unlock_all(set);
             return ret;

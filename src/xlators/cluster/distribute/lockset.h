@@ -17,13 +17,17 @@ struct lockset {
     struct call call;
     struct brick_lock *locks;
     uint32_t count;
-    int error; /* of an add, reported by lockset_take */
+    int error;          /* of an add, reported by lockset_take */
+    bool is_incomplete; /* a guard was left out because its subvolume lacks the directory */
 };
 
 struct lockset lockset_init(struct dht *dht) nowait;
 /* Excludes other multi-step operations on the name, and changes of the parent's layout. */
 void lockset_add_name(struct lockset *set, struct subvol *hashed, struct inode *parent,
                       const char *name) nowait;
+/* Covers steps on a subvolume that is not the name's hashed one (fence.h). */
+void lockset_add_guard(struct lockset *set, struct subvol *subvol, struct inode *parent,
+                       const char *name) nowait;
 /* Excludes all of those in the directory, and entry transactions of cluster/replicate. */
 void lockset_add_layout(struct lockset *set, struct subvol *subvol, struct inode *dir) nowait;
 /* Orders changes and repairs of a directory's mode, owner and xattrs. */

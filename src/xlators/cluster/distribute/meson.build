@@ -9,6 +9,7 @@ xlator_sources += files(
     'directory.c',
     'distribute.c',
     'durable.c',
+    'fence.c',
     'entry.c',
     'file.c',
     'follow.c',

@@ -8,6 +8,7 @@
 #include "fop/rename_flags.h"
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
+#include "xlators/cluster/distribute/fence.h"
 #include "xlators/cluster/distribute/replace.h"
 
 struct renaming {
@@ -16,20 +17,23 @@ struct renaming {
     const struct rename_args *in;
     struct rename_reply *out;
     struct dht_entry *from, *to;
+    gfid_t *doubted; /* the file of an earlier attempt whose outcome is open, or all zero */
 };
 
 /* A leftover linkto file is in the way of RENAME_NOREPLACE, and of a user in a sticky directory. */
-static int rename_on(const struct renaming *renaming, struct subvol *subvol)
+static int rename_on(const struct renaming *renaming, struct subvol *subvol, struct dict *xdata)
 {
     const struct dht_entry *to = renaming->to;
+    struct rename_args args = *renaming->in;
 
+    args.xdata = xdata;
     rename_reply_fini(renaming->out);
-    int ret = fop_rename(subvol->xl, renaming->call, renaming->in, renaming->out);
+    int ret = fop_rename(subvol->xl, renaming->call, &args, renaming->out);
     if ((ret == -EEXIST || ret == -EPERM) &&
         (!to->cached || (subvol != to->cached && subvol != to->hashed)) &&
         dht_linkto_remove(renaming->call, subvol, to) == 0) {
         rename_reply_fini(renaming->out);
-        ret = fop_rename(subvol->xl, renaming->call, renaming->in, renaming->out);
+        ret = fop_rename(subvol->xl, renaming->call, &args, renaming->out);
     }
     return ret;
 }
@@ -85,17 +89,45 @@ static void tidy_up(const struct renaming *renaming, uint64_t connections)
         dht_linkto_remove(renaming->call, from->hashed, from);
 }
 
+/* A client that took the name's lock before the guards were set has not waited for them. A reply
+ * from the hashed subvolume on the same connections shows that there was none. */
+static int confirm_lock(const struct renaming *renaming)
+{
+    const struct dht_entry *to = renaming->to;
+    int ret = 0;
+
+    if (to->cached && to->cached != to->hashed) /* or prepare_target has had that reply */
+        ret = dht_sync_dir(to->hashed, to->parent, dht_connections(to->hashed));
+    /* A mark may also have been lost in a power cut. */
+    return ret == 0 && dht_all_connections(renaming->dht) != to->connections ? -EAGAIN : ret;
+}
+
 static int rename_file(const struct renaming *renaming)
 {
+    const struct dht_entry *to = renaming->to;
     struct subvol *home = renaming->from->cached;
     uint64_t connections = dht_connections(home);
+    AUTO(dict) xdata = dht_fenced(to, renaming->in->xdata);
+    LOCKSET guards = dht_guards_init(to);
 
-    int ret = prepare_target(renaming);
+    dht_guards_add(&guards, to, home);
+    if (replaces_remote(renaming))
+        dht_guards_add(&guards, to, to->cached);
+    int ret = xdata ? lockset_take(&guards) : -ENOMEM;
+    if (ret == 0 && guards.is_incomplete)
+        return -ESTALE;
+    if (ret == 0)
+        ret = prepare_target(renaming);
+    if (ret == 0)
+        ret = confirm_lock(renaming);
     if (ret < 0)
         return ret;
-    if (dht_connections(home) != connections) /* a mark there may be lost */
+    ret = rename_on(renaming, home, xdata);
+    if (ret == -ENOTCONN && dht_all_connections(renaming->dht) != to->connections &&
+        subvol_is_up(home)) {
+        *renaming->doubted = renaming->from->found.stat.gfid;
         return -EAGAIN;
-    ret = rename_on(renaming, home);
+    }
     if (ret >= 0)
         tidy_up(renaming, connections);
     else if (ret != -ENOTCONN)
@@ -103,7 +135,7 @@ static int rename_file(const struct renaming *renaming)
     return ret;
 }
 
-/* A request that waits for its brick to return is carried out without the locks. If a lookup has
+/* A brick that knows no fences carries out a late request without the locks. If a lookup has
  * taken the replacement for abandoned meanwhile, both files have the name now. */
 static int rename_file_and_settle(const struct renaming *renaming, struct lockset *locks)
 {
@@ -113,6 +145,8 @@ static int rename_file_and_settle(const struct renaming *renaming, struct lockse
     struct subvol *remote = replaces_remote(renaming) ? renaming->to->cached : NULL;
 
     int ret = rename_file(renaming);
+    if (ret == -EAGAIN)
+        return ret;
     if (ret >= 0 && remote && dht_all_connections(dht) != connections) {
         lockset_release(locks);
         int locked = dht_entries_lock(dht, renaming->call, locks, renaming->to, 1);
@@ -246,7 +280,9 @@ static int rename_dir(const struct renaming *renaming, struct lockset *locks)
     const gfid_t gfid = renaming->from->found.stat.gfid;
     const gfid_t replaced = renaming->to->cached ? renaming->to->found.stat.gfid : gfid;
 
-    int ret = dht_all_up(renaming->dht) ? rename_on(renaming, renaming->to->hashed) : -ENOTCONN;
+    if (!dht_all_up(renaming->dht))
+        return -ENOTCONN;
+    int ret = rename_on(renaming, renaming->to->hashed, renaming->in->xdata);
     if (ret < 0)
         return ret;
     ret = spread_dir_rename(renaming);
@@ -270,6 +306,24 @@ static int prepare_dir_rename(const struct renaming *renaming)
     return target ? dht_dir_check_empty(dht, renaming->call, target) : -ENOMEM;
 }
 
+static bool leads_to(const struct dht_entry *entry, const gfid_t *gfid)
+{
+    return entry->cached && gfid_equal(&entry->found.stat.gfid, gfid);
+}
+
+/* The file no longer has just its old name, so the doubted attempt may have run. A single brick
+ * shows whether it has. Replicas may still undo it. */
+static int judge_doubted(const struct renaming *renaming)
+{
+    const struct dht_entry *to = renaming->to;
+
+    if (leads_to(renaming->from, renaming->doubted) || !leads_to(to, renaming->doubted) ||
+        subvol_replicas(to->cached))
+        return -ENOTCONN;
+    renaming->out->stat = to->found.stat;
+    return 0;
+}
+
 /* -EAGAIN: start over. */
 static int rename_once(const struct renaming *renaming, bool *is_prepared)
 {
@@ -277,6 +331,9 @@ static int rename_once(const struct renaming *renaming, bool *is_prepared)
     LOCKSET locks = lockset_init(renaming->dht);
 
     int ret = dht_entries_lock(renaming->dht, renaming->call, &locks, renaming->from, 2);
+    if (ret == 0 && !gfid_is_null(renaming->doubted) &&
+        (!leads_to(from, renaming->doubted) || leads_to(to, renaming->doubted)))
+        return judge_doubted(renaming);
     if (ret < 0 || !from->cached)
         return ret < 0 ? ret : -ENOENT;
     if (to->cached && (rename_flags(renaming->in) & RENAME_NOREPLACE))
@@ -304,7 +361,8 @@ int dht_rename(struct xlator *xl, struct call *call, const struct rename_args *i
 {
     struct dht_entry names[] = { { .parent = in->oldparent, .name = in->oldname },
                                  { .parent = in->newparent, .name = in->newname } };
-    const struct renaming renaming = { xl->state, call, in, out, &names[0], &names[1] };
+    gfid_t doubted = { 0 };
+    const struct renaming renaming = { xl->state, call, in, out, &names[0], &names[1], &doubted };
     bool is_prepared = false;
     int ret = -EAGAIN;
 
@@ -317,5 +375,7 @@ int dht_rename(struct xlator *xl, struct call *call, const struct rename_args *i
     }
     dht_entry_fini(&names[0]);
     dht_entry_fini(&names[1]);
+    if (ret < 0 && !gfid_is_null(&doubted))
+        return -ENOTCONN;
     return ret == -EAGAIN ? -ESTALE : ret;
 }

@@ -4,6 +4,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/name_hash.h"
 #include "xlators/cluster/distribute/durable.h"
+#include "xlators/cluster/distribute/fence.h"
 
 enum {
     XATTROP_SET = 4
@@ -37,11 +38,11 @@ bool dht_replace_is_marked(const struct dict *xattrs, const struct inode *parent
 
 /* By XATTROP, which a client whose root is squashed may use too. */
 static int mark_write(struct subvol *subvol, const gfid_t *gfid, const struct replace_mark *mark,
-                      bool is_durable)
+                      const struct dict *fence, bool is_durable)
 {
     AUTO(inode) inode = inode_get(subvol->xl->graph->inodes, gfid);
     AUTO(dict) dict = dict_new();
-    AUTO(dict) xdata = dict_new();
+    AUTO(dict) xdata = dict_copy(fence);
     const struct xattrop_args args = {
         .inode = inode, .op = XATTROP_SET, .dict = dict, .xdata = xdata
     };
@@ -53,16 +54,18 @@ static int mark_write(struct subvol *subvol, const gfid_t *gfid, const struct re
     return dht_run(subvol->xl, &admin, FOP_XATTROP, &args);
 }
 
-static int unmark(struct subvol *subvol, const gfid_t *gfid)
+/* Fenced, or it could remove the mark of a later rename. */
+static int unmark(const struct dht_entry *entry, struct subvol *subvol, const gfid_t *gfid)
 {
     static const struct replace_mark none;
     AUTO(inode) inode = inode_get(subvol->xl->graph->inodes, gfid);
-    const struct removexattr_args args = { .inode = inode, .name = REPLACE_XATTR };
+    AUTO(dict) fence = dht_fenced(entry, NULL);
+    const struct removexattr_args args = { .inode = inode, .name = REPLACE_XATTR, .xdata = fence };
     struct call admin = dht_admin();
 
-    int ret = inode ? dht_run(subvol->xl, &admin, FOP_REMOVEXATTR, &args) : -ENOMEM;
+    int ret = inode && fence ? dht_run(subvol->xl, &admin, FOP_REMOVEXATTR, &args) : -ENOMEM;
     if (ret == -EPERM || ret == -EACCES)
-        ret = mark_write(subvol, gfid, &none, false);
+        ret = mark_write(subvol, gfid, &none, fence, false);
     return ret == -ENODATA || dht_is_absent(ret) ? 0 : ret;
 }
 
@@ -107,7 +110,7 @@ static int mark_durably(struct call *call, const struct dht_entry *from, const s
     char name[LINKTO_SPARE_NAME_SIZE];
     const struct dht_entry spare = { .parent = to->parent, .name = dht_linkto_spare_name(name) };
 
-    int ret = mark_write(to->cached, &to->found.stat.gfid, mark, can_sync);
+    int ret = mark_write(to->cached, &to->found.stat.gfid, mark, NULL, can_sync);
     if (ret < 0 || can_sync)
         return ret;
     ret = dht_linkto_create(call, to->cached, &spare, &from->found.stat, from->cached);
@@ -132,7 +135,7 @@ int dht_replace_begin(struct call *call, const struct dht_entry *from, const str
         return ret == -ENOENT ? -EAGAIN : ret;
     ret = mark_durably(call, from, to, &mark);
     if (ret == 0 && marks_source(from, to))
-        ret = mark_write(from->cached, &mark.winner, &mark, false);
+        ret = mark_write(from->cached, &mark.winner, &mark, NULL, false);
     if (ret < 0 && ret != -ENOTCONN)
         dht_replace_cancel(from, to);
     return ret == -ENOENT ? -EAGAIN : ret;
@@ -141,9 +144,9 @@ int dht_replace_begin(struct call *call, const struct dht_entry *from, const str
 /* A mark that stays is removed by the next lookup. */
 void dht_replace_cancel(const struct dht_entry *from, const struct dht_entry *to)
 {
-    unmark(to->cached, &to->found.stat.gfid);
+    unmark(to, to->cached, &to->found.stat.gfid);
     if (marks_source(from, to))
-        unmark(from->cached, &from->found.stat.gfid);
+        unmark(to, from->cached, &from->found.stat.gfid);
 }
 
 /* --- after it --- */
@@ -156,7 +159,8 @@ struct copy { /* one of the files that have the name */
 static int remove_loser(struct call *call, const struct dht_entry *entry, struct copy loser,
                         struct copy winner)
 {
-    const struct unlink_args args = { .parent = entry->parent, .name = entry->name };
+    AUTO(dict) fence = dht_fenced(entry, NULL);
+    const struct unlink_args args = { .parent = entry->parent, .name = entry->name, .xdata = fence };
     uint64_t connections = dht_connections(loser.subvol);
     int ret;
 
@@ -165,12 +169,12 @@ static int remove_loser(struct call *call, const struct dht_entry *entry, struct
     if (loser.subvol == entry->hashed)
         ret = dht_linkto_swap(call, entry, winner.stat, winner.subvol);
     else
-        ret = dht_run_stamped(loser.subvol->xl, call, FOP_UNLINK, &args);
+        ret = fence ? dht_run_stamped(loser.subvol->xl, call, FOP_UNLINK, &args) : -ENOMEM;
     /* The mark would return with the file, but by then the winner may have another name. */
     if (ret == 0 || ret == -ENOENT)
         ret = dht_sync_dir(loser.subvol, entry->parent, connections);
     if (ret == 0 && loser.stat->nlink > 1)
-        unmark(loser.subvol, &loser.stat->gfid); /* it means nothing under its other names */
+        unmark(entry, loser.subvol, &loser.stat->gfid); /* it means nothing under other names */
     return ret;
 }
 
@@ -182,7 +186,7 @@ int dht_replace_finish(struct call *call, const struct dht_entry *from, const st
     if (ret == 0 && to->hashed != to->cached && to->hashed != winner.subvol)
         ret = dht_linkto_swap(call, to, winner.stat, winner.subvol);
     if (ret == 0 && marks_source(from, to))
-        ret = unmark(winner.subvol, &winner.stat->gfid);
+        ret = unmark(to, winner.subvol, &winner.stat->gfid);
     return ret;
 }
 
@@ -215,7 +219,7 @@ static struct subvol *find_winner(struct dht *dht, const struct fanout *fan,
     return NULL;
 }
 
-int dht_replace_recover(struct dht *dht, struct call *call, const struct dht_entry *entry)
+static int recover_guarded(struct dht *dht, struct call *call, const struct dht_entry *entry)
 {
     AUTO(dict) xdata = dht_lookup_request(NULL);
     const struct lookup_args args = { .parent = entry->parent,
@@ -240,8 +244,18 @@ int dht_replace_recover(struct dht *dht, struct call *call, const struct dht_ent
     for (uint32_t i = 0; i < dht->count && ret == 0; i++)
         if (file_at(fan, i) &&
             dht_replace_is_marked(file_at(fan, i)->xdata, entry->parent, entry->name))
-            ret = unmark(dht->subvol[i], &file_at(fan, i)->stat.gfid);
+            ret = unmark(entry, dht->subvol[i], &file_at(fan, i)->stat.gfid);
     return ret;
+}
+
+int dht_replace_recover(struct dht *dht, struct call *call, const struct dht_entry *entry)
+{
+    LOCKSET guards = dht_guards_init(entry);
+
+    for (uint32_t i = 0; i < dht->count; i++)
+        dht_guards_add(&guards, entry, dht->subvol[i]);
+    int ret = lockset_take(&guards);
+    return ret < 0 ? ret : recover_guarded(dht, call, entry);
 }
 
 int dht_replace_resume(struct dht *dht, struct call *call, const struct dht_entry *to,
@@ -255,6 +269,6 @@ int dht_replace_resume(struct dht *dht, struct call *call, const struct dht_entr
     int ret = fop_lookup(subvol->xl, &admin, &args, &found);
     if (ret < 0 || !gfid_equal(&found.stat.gfid, loser) || found.stat.mode == LINKTO_MODE)
         return dht_is_absent(ret) ? 0 : MIN(ret, 0);
-    ret = mark_write(subvol, loser, &mark, false);
+    ret = mark_write(subvol, loser, &mark, NULL, false);
     return ret < 0 ? ret : dht_replace_recover(dht, call, to);
 }

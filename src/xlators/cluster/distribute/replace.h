@@ -15,7 +15,8 @@
 /* Whether a file's xattrs have a mark for that name. */
 bool dht_replace_is_marked(const struct dict *xattrs, const struct inode *parent, const char *name)
     nowait;
-/* Checks that the caller may replace `to`, and sets the marks. Both names are locked. */
+/* Checks that the caller may replace `to`, and sets the marks. Both names are locked, and the
+ * subvolumes of both files are guarded until the rename is cancelled or finished. */
 must_check int dht_replace_begin(struct call *call, const struct dht_entry *from,
                                  const struct dht_entry *to);
 /* After the rename has been refused. */
@@ -26,7 +27,7 @@ must_check int dht_replace_finish(struct call *call, const struct dht_entry *fro
 /* Finishes or cancels what a client has left of that locked name. */
 must_check int dht_replace_recover(struct dht *dht, struct call *call,
                                    const struct dht_entry *entry);
-/* For a rename that took effect after its lock was lost, when a lookup may have removed the mark.
+/* Bricks that know no fences may carry out a rename after a lookup has removed the mark.
  * The name is locked again. `loser` is the replaced file, on `subvol`. */
 must_check int dht_replace_resume(struct dht *dht, struct call *call, const struct dht_entry *to,
                                   const gfid_t *winner, struct subvol *subvol, const gfid_t *loser);

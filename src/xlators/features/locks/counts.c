@@ -93,11 +93,12 @@ int locks_lookup(struct xlator *xl, struct call *call, const struct lookup_args 
 
 int locks_forward(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply)
 {
-    int ret = fop_call(first_child(xl), call, op, args, reply);
-    if (ret < 0)
-        return ret;
     const struct dict *request = *fop_args_xdata(op, args);
-    if (request)
+    int ret = request ? locks_check_fence(xl, call, request) : 0;
+
+    if (ret == 0)
+        ret = fop_call(first_child(xl), call, op, args, reply);
+    if (ret >= 0 && request)
         reply_counts(xl, fop_subject(op, args), request, fop_reply_xdata(op, reply));
     return ret;
 }

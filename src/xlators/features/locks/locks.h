@@ -210,6 +210,10 @@ void contention_send(struct xlator *xl, struct notice *notices) nowait;
 fop_lookup_fn locks_lookup;
 int locks_forward(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply);
 
+/* fence.c: -ENOTCONN if the request names an entry lock that its client does not hold. */
+must_check int locks_check_fence(struct xlator *xl, const struct call *call,
+                                 const struct dict *xdata) nowait;
+
 /* migration.c: answers MIGRATION_TRACK and MIGRATION_FREEZE with -EBUSY if the file's locks cannot
  * move; serves ALL_LOCKS_XATTR and OWN_LOCKS_XATTR. */
 fop_ipc_fn locks_ipc;
