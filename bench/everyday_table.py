@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The everyday table of gluster-bench for Mortar, GlusterFS and MooseFS, with default options.
+"""The everyday or cluster table of gluster-bench for Mortar, GlusterFS and MooseFS, with default options.
 
 The client and each server have their own network namespace. MooseFS has its master on the first
 server and keeps as many copies as the volume; it is left out if it is not installed."""
@@ -19,7 +19,7 @@ from typing import Any, Iterator
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "tests", "lib"))
 import cluster  # noqa: E402
 import harness  # noqa: E402
-from gluster_bench import everyday  # noqa: E402
+from gluster_bench import everyday, two_mounts  # noqa: E402
 from gluster_bench.target import Target  # noqa: E402
 
 SYSTEMS = {"mortar": "ours", "glusterfs": "genuine", "moosefs": ""}
@@ -29,7 +29,7 @@ Rates = dict[str, float]
 
 
 @contextlib.contextmanager
-def gluster_mount(test: Any, pool: Any, kind: str, volume_type: str) -> Iterator[str]:
+def gluster_mount(test: Any, pool: Any, kind: str, volume_type: str) -> Iterator[list[str]]:
     servers = pool.servers[:cluster.layout(volume_type)[1]]
     for server in servers:
         test.run(["find", server.work, "-mindepth", "1", "-delete"])
@@ -39,9 +39,10 @@ def gluster_mount(test: Any, pool: Any, kind: str, volume_type: str) -> Iterator
     pool.create("v", volume_type, dict(pair.split("=", 1) for pair in test.args.set))
     if test.args.requests:
         pool[0].gluster("volume", "profile", "v", "start")
-    mount = pool.mount("v", kind)
-    yield mount.dir
-    mount.umount()
+    mounts = [pool.mount("v", kind) for _ in range(1 + test.args.cluster)]
+    yield [mount.dir for mount in mounts]
+    for mount in mounts:
+        mount.umount()
 
 
 def start_moosefs_daemon(server: Any, program: str, **settings: str) -> None:
@@ -59,14 +60,15 @@ def start_moosefs_daemon(server: Any, program: str, **settings: str) -> None:
 
 
 @contextlib.contextmanager
-def moosefs_mount(test: Any, pool: Any, volume_type: str) -> Iterator[str]:
+def moosefs_mount(test: Any, pool: Any, volume_type: str) -> Iterator[list[str]]:
     copies = re.search(r"replica (\d+)", volume_type)
     start_moosefs_daemon(pool[0], "mfsmaster")
     for server in pool.servers[:cluster.layout(volume_type)[1]]:
         start_moosefs_daemon(server, "mfschunkserver", MASTER_HOST=pool[0].name)
-    directory = test.fresh_dir("moosefs")
-    subprocess.run(["mfsmount", directory, "-H", pool[0].name], check=True,
-                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    directories = [test.fresh_dir("moosefs") for _ in range(1 + test.args.cluster)]
+    for directory in directories:
+        subprocess.run(["mfsmount", directory, "-H", pool[0].name], check=True,
+                       stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     goal = copies[1] if copies else "1"
     test.run(["mfssetgoal", goal, directory])
 
@@ -76,8 +78,8 @@ def moosefs_mount(test: Any, pool: Any, volume_type: str) -> Iterator[str]:
         return f"copy {goal}:" in test.run(["mfsfileinfo", directory + "/probe"]).text
 
     test.require(harness.wait_for(has_all_copies, 120)[0], "the chunk servers are ready")
-    yield directory
-    test.run(["umount", directory])
+    yield directories
+    test.run(["umount", *directories])
 
 
 def segments_sent() -> int:
@@ -107,13 +109,19 @@ def operations(pool: Any) -> str:
     return ", ".join(f"{name} {count}" for name, count in counts.most_common())
 
 
+def tasks(args: argparse.Namespace, target: Target) -> Iterator[tuple[str, float, str]]:
+    if args.cluster:
+        return two_mounts.measure(target, args.files // 2, args.mib)
+    return everyday.measure(target, args.files, args.mib, args.rows or everyday.GROUPS)
+
+
 def measure(test: Any, pool: Any, system: str, volume_type: str) -> Rates:
     kind, rates = SYSTEMS[system], {}
     with (gluster_mount(test, pool, kind, volume_type) if kind else
-          moosefs_mount(test, pool, volume_type)) as directory:
+          moosefs_mount(test, pool, volume_type)) as directories:
         segments, cpu_ns = segments_sent(), cpu_time_ns()
-        for name, rate, unit in everyday.measure(Target(system, directory, ""), test.args.files,
-                                                 test.args.mib, test.args.rows or everyday.GROUPS):
+        target = Target(system, directories[0], "", other=directories[-1])
+        for name, rate, unit in tasks(test.args, target):
             rates[f"{name} ({unit})"] = rate
             if test.args.requests and kind:
                 used = ", ".join(f"{role} {ns / 1e6:.0f} ms"
@@ -138,15 +146,15 @@ def measure_in_turns(test: Any, pool: Any, systems: list[str],
 
 def show(volume_type: str, table: dict[str, Rates]) -> None:
     first, *others = table
-    print(f"\n{volume_type:26}" + "".join(f"{system:>11}" for system in table)
+    print(f"\n{volume_type:30}" + "".join(f"{system:>11}" for system in table)
           + "".join(f"{'/ ' + system:>13}" for system in others))
     for row, rate in table[first].items():
-        print(f"{row:26}" + "".join(f"{rates[row]:11.0f}" for rates in table.values())
+        print(f"{row:30}" + "".join(f"{rates[row]:11.0f}" for rates in table.values())
               + "".join(f"{rate / table[system][row]:13.2f}" for system in others))
     means = (statistics.geometric_mean(rate / table[system][row]
                                        for row, rate in table[first].items()) for system in others)
     if others:
-        print(f"{'geometric mean':{26 + 11 * len(table)}}"
+        print(f"{'geometric mean':{30 + 11 * len(table)}}"
               + "".join(f"{mean:13.2f}" for mean in means), flush=True)
 
 
@@ -166,6 +174,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--system", action="append", choices=SYSTEMS,
                         help="ratios are of the first to the others")
     parser.add_argument("--volume", action="append", help='volume type, such as "replica 3"')
+    parser.add_argument("--cluster", action="store_true", help="the table for two mounts")
     parser.add_argument("--rows", action="append", choices=everyday.GROUPS, help="a group of rows")
     parser.add_argument("--requests", action="store_true",
                         help="show each row's requests and CPU time; turns the data cache off")

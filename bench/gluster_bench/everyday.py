@@ -32,13 +32,8 @@ def append_lines(path: pathlib.Path, count: int) -> None:
         os.fsync(log.fileno())
 
 
-def measure(target: Target, files: int, large_mib: int,
-            groups: Collection[str] = GROUPS) -> Iterator[tuple[str, float, str]]:
-    """Yields the name, rate and unit of each task."""
-    home = pathlib.Path(tempfile.mkdtemp(dir=target.directory))
-    small = [home / "small" / f"f{number}" for number in range(files)]
-    sources, lines, large_mb = files // 4, files * 10 // 3, large_mib * MB_PER_MIB
-
+def stopwatch(target: Target, home: pathlib.Path) -> Callable[..., tuple[str, float, str]]:
+    """Returns a function that runs a task, or a shell command in `home`, and gives its rate."""
     def timed(name: str, amount: float, work: str | Callable[[], object],
               unit: str = "ops/s") -> tuple[str, float, str]:
         began = time.perf_counter()
@@ -47,6 +42,18 @@ def measure(target: Target, files: int, large_mib: int,
         else:       # without the user's git configuration and GIT_DIR
             target.run(["env", "-i", "-C", str(home), "sh", "-ec", work])
         return name, amount / (time.perf_counter() - began), unit
+
+    return timed
+
+
+def measure(target: Target, files: int, large_mib: int,
+            groups: Collection[str] = GROUPS) -> Iterator[tuple[str, float, str]]:
+    """Yields the name, rate and unit of each task."""
+    home = pathlib.Path(tempfile.mkdtemp(dir=target.directory))
+    small = [home / "small" / f"f{number}" for number in range(files)]
+    sources, lines, large_mb = files // 4, files * 10 // 3, large_mib * MB_PER_MIB
+
+    timed = stopwatch(target, home)
 
     if "small" in groups:
         (home / "small").mkdir()

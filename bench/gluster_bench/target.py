@@ -33,6 +33,7 @@ class Target:
     remote: VolumePath | None = None
     env: dict[str, str] = dataclasses.field(default_factory=dict)
     preload: tuple[str, ...] = ()
+    other: str = ""                     # the same directory through a second mount
 
     def through_gfapi(self, name: str, **env: str) -> "Target":
         return Target(name, self.directory, self.helpers, locate(self.directory), env)

@@ -84,5 +84,7 @@ struct dict *dht_migration_request(const gfid_t *gfid, const char *record) nowai
 /* Completes or undoes a migration that left the file sealed on `source`. Returns whether there was
  * one, or -errno. */
 int dht_recover(struct dht *dht, struct subvol *source, const gfid_t *gfid);
-/* The same for each sealed copy among the replies to a broadcast lookup. Returns their number. */
+/* After -ESTALE: some replicas of the file may still be sealed, which a lookup does not show. */
+void dht_recover_partial(struct dht *dht, struct subvol *subvol, const gfid_t *gfid);
+/* The same as dht_recover for each sealed copy that a broadcast found. Returns their number. */
 must_check int dht_recover_found(struct dht *dht, const struct fanout *lookups);

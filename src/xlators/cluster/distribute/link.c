@@ -52,6 +52,9 @@ int dht_link(struct xlator *xl, struct call *call, const struct link_args *in,
 
     /* The file has moved, its subvolume lacks the directory, or a brick has restarted. */
     for (unsigned tries = 1; tries < DHT_TRIES_MAX && (ret == -ESTALE || ret == -EAGAIN); tries++) {
+        struct subvol *subvol = NULL;
+        if (ret == -ESTALE && dht_locate(xl->state, in->inode, &subvol) >= 0)
+            dht_recover_partial(xl->state, subvol, &in->inode->gfid);
         dht_cache_layout(xl->state, in->newparent, NULL);
         link_reply_fini(out);
         ret = link_once(xl->state, call, in, out);

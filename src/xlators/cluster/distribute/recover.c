@@ -118,6 +118,12 @@ int dht_recover(struct dht *dht, struct subvol *source, const gfid_t *gfid)
     return decide(dht, source, gfid, record, is_partial);
 }
 
+void dht_recover_partial(struct dht *dht, struct subvol *subvol, const gfid_t *gfid)
+{
+    if (subvol && subvol_replicas(subvol))
+        dht_recover(dht, subvol, gfid);
+}
+
 int dht_recover_found(struct dht *dht, const struct fanout *lookups)
 {
     int sealed = 0;

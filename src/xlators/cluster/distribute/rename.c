@@ -371,6 +371,8 @@ int dht_rename(struct xlator *xl, struct call *call, const struct rename_args *i
     for (unsigned tries = 0; tries < DHT_TRIES_MAX && (ret == -EAGAIN || ret == -ESTALE); tries++) {
         if (ret == -ESTALE) /* a subvolume may lack the new parent */
             dht_cache_layout(xl->state, in->newparent, NULL);
+        for (unsigned i = 0; i < 2 && ret == -ESTALE; i++)
+            dht_recover_partial(xl->state, names[i].cached, &names[i].found.stat.gfid);
         ret = rename_once(&renaming, &is_prepared);
     }
     dht_entry_fini(&names[0]);

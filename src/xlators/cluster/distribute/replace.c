@@ -160,7 +160,9 @@ static int remove_loser(struct call *call, const struct dht_entry *entry, struct
                         struct copy winner)
 {
     AUTO(dict) fence = dht_fenced(entry, NULL);
-    const struct unlink_args args = { .parent = entry->parent, .name = entry->name, .xdata = fence };
+    const struct unlink_args args = { .parent = entry->parent,
+                                      .name = entry->name,
+                                      .xdata = fence };
     uint64_t connections = dht_connections(loser.subvol);
     int ret;
 
