@@ -51,7 +51,7 @@ cmocka = dependency('cmocka', required: get_option('tests'))
 src = include_directories('src')
 
 # One static library a folder; a folder knows the ones before it. Each has its list of files.
-foreach folder : ['core', 'rpc', 'fop', 'graph', 'xlators', 'volume', 'api', 'nbd', 'restore',
+foreach folder : ['core', 'rpc', 'fop', 'graph', 'cluster', 'xlators', 'volume', 'api', 'nbd', 'restore',
                   'daemon', 'mgmt', 'cli']
     if fs.exists('src' / folder / 'meson.build')
         subdir('src' / folder)

@@ -50,6 +50,13 @@ struct xlator_link {
     bool is_in_grace;     /* it has restarted, and cannot recall the cache leases from before */
 };
 
+/* What the children of a translator with several have of each file. */
+enum children_hold {
+    CHILDREN_HOLD_OTHER,     /* different files, or nothing that the translator keeps consistent */
+    CHILDREN_HOLD_COPIES,    /* the same bytes */
+    CHILDREN_HOLD_FRAGMENTS, /* different bytes, which depend on the child's position */
+};
+
 struct xlator_type {
     const char *name;                  /* "storage/posix" */
     const char *aliases[4];            /* other type names that mean this one */
@@ -57,6 +64,7 @@ struct xlator_type {
     const struct option *options;
     const char *empty_because;         /* registered as empty: why, one line; no fops then */
     unsigned children_min, children_max; /* 0, 0: a leaf; max UINT32_MAX: any */
+    enum children_hold children_hold;
 
     /* Life, each on a fiber, may wait. init: children's are not yet up, use no child; errors are
      * logged by init itself with the cure. start: begin working (children first): connect, listen.

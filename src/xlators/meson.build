@@ -79,7 +79,7 @@ subdir('cluster/replicate')
 subdir('cluster/distribute')
 subdir('mount/fuse')
 subdir('protocol/client')
-xlators_lib = static_library('xlators', xlator_sources,
+xlators_lib = static_library('xlators', xlator_sources, cluster_sources,
     include_directories: src,
     dependencies: [graph, libxxhash, libacl, zlib, libcrypto, jansson])
 xlators = declare_dependency(link_with: xlators_lib, include_directories: src,

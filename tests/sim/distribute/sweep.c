@@ -112,7 +112,7 @@ static void healer_main(void *unused)
     for (;; env_sleep(HEAL_INTERVAL_S * NS_PER_S)) {
         for (unsigned i = 0; i < dht->child_count; i++) {
             const struct replicate *rep = dht->children[i]->state;
-            int found = heal_sweep(rep->heal);
+            int found = heal_sweep(rep->cluster.heal);
             tell("a heal of subvolume %u finds %d", i, found);
             clean_heals = found == 0 ? clean_heals + 1 : 0;
         }

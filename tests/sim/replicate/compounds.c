@@ -151,12 +151,12 @@ static void a_first_write_that_reaches_only_some_bricks_is_healed(void)
 static void blame(struct inode *inode, unsigned accuser, unsigned accused, int32_t count)
 {
     struct replicate *rep = replicas_translator(&mine)->state;
-    struct replica_view view = replica_view_internal(rep, 0);
+    struct cluster_view view = view_internal(&rep->cluster, 0);
     struct mark_delta delta = { 0 };
     struct marks marks;
 
     delta.pending[accused][MARK_DATA] = count;
-    must(marks_add(&view, REPLICA(accuser), inode, &delta, &marks), "xattrop");
+    must(marks_add(&view, BRICK_BIT(accuser), inode, &delta, &marks), "xattrop");
 }
 
 static void blame_each_other(struct inode *inode, int32_t count)

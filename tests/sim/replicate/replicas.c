@@ -278,7 +278,7 @@ static int heal_once(void)
     const struct replicate *rep = replicas_translator(&healer)->state;
 
     replicas_await_bricks(&healer);
-    int found = heal_sweep(rep->heal);
+    int found = heal_sweep(rep->cluster.heal);
     tell("a sweep of the indices finds %d", found);
     return found;
 }

@@ -20,18 +20,18 @@ static struct fd *file, *others_file;
 /* The bricks take turns in each role. */
 static unsigned odd, second, third;
 
-static replica_set refusing;
+static brick_set refusing;
 static enum fop refused_op;
 static int refusal;
 
 static int refuse(struct call *call, enum fop op, const void *args, void *reply)
 {
-    if (op == refused_op && (refusing & REPLICA(sim_self() - FIRST_BRICK)))
+    if (op == refused_op && (refusing & BRICK_BIT(sim_self() - FIRST_BRICK)))
         return refusal;
     return brick_call(call, op, args, reply);
 }
 
-static void refuse_on(replica_set bricks, enum fop op, int error)
+static void refuse_on(brick_set bricks, enum fop op, int error)
 {
     refusing = bricks;
     refused_op = op;
@@ -90,7 +90,7 @@ static void expect_after_heal(const char *text)
 
 static void a_write_that_a_quorum_refuses_changes_nothing(void)
 {
-    refuse_on(REPLICA(second) | REPLICA(third), FOP_WRITEV, -ENOSPC);
+    refuse_on(BRICK_BIT(second) | BRICK_BIT(third), FOP_WRITEV, -ENOSPC);
     expect(put(&mine, file, "a refused write, which is the longest of all") == -ENOSPC);
     expect(reads(OLD));
     expect_after_heal(OLD);
@@ -99,7 +99,7 @@ static void a_write_that_a_quorum_refuses_changes_nothing(void)
 static void a_write_that_one_of_two_bricks_refuses_changes_nothing(void)
 {
     sim_kill(FIRST_BRICK + third);
-    refuse_on(REPLICA(second), FOP_WRITEV, -ENOSPC);
+    refuse_on(BRICK_BIT(second), FOP_WRITEV, -ENOSPC);
     expect(put(&mine, file, "a refused write, which is the longest of all") == -ENOSPC);
     expect(reads(OLD));
     sim_kill(FIRST_BRICK + second);
@@ -115,7 +115,7 @@ static void a_rename_that_a_quorum_refuses_changes_nothing(void)
 {
     struct iatt stat;
 
-    refuse_on(REPLICA(second) | REPLICA(third), FOP_RENAME, -ENOSPC);
+    refuse_on(BRICK_BIT(second) | BRICK_BIT(third), FOP_RENAME, -ENOSPC);
     expect(mount_rename(&mine, "file", "renamed", 0) == -ENOSPC);
     expect(mount_lookup(&mine, "renamed", &stat) == -ENOENT);
     expect_after_heal(OLD);
@@ -187,7 +187,7 @@ static void reads_go_to_another_brick_after_an_io_error(void)
         AUTO(fd) dir = fd_anonymous(root);
         dir->is_dir = true;
         env_sleep(40 * NS_PER_S); /* until nothing is cached */
-        refuse_on(REPLICA(odd), ops[i], -EIO);
+        refuse_on(BRICK_BIT(odd), ops[i], -EIO);
         expect(reads(OLD));
         must(call_on(top, mine.call, FOP_STAT, &(struct stat_args){ .inode = inode }), "stat");
         must(call_on(top, mine.call, FOP_FSTAT, &(struct fstat_args){ .fd = file }), "fstat");
@@ -210,18 +210,18 @@ static void reads_go_to_another_brick_after_an_io_error(void)
 static void interrupt_write(const char *text)
 {
     struct replicate *rep = replicas_translator(&mine)->state;
-    struct replica_view view = replica_view_internal(rep, 0);
+    struct cluster_view view = view_internal(&rep->cluster, 0);
     AUTO(fd) fd = fd_anonymous(file->inode);
     struct writev_args args = { .fd = fd };
     struct marks marks;
 
-    must(marks_add(&view, rep->all, file->inode, &(struct mark_delta){ .dirty[MARK_DATA] = 1 },
-                   &marks),
+    must(marks_add(&view, rep->cluster.all, file->inode,
+                   &(struct mark_delta){ .dirty[MARK_DATA] = 1 }, &marks),
          "mark");
     payload_add_borrowed(&args.payload, (void *)(uintptr_t)text, (uint32_t)strlen(text));
     view.call.times = TIMES_CTIME | TIMES_MTIME;
     view.call.ctime_sec = (uint64_t)env_wallclock().tv_sec + 100;
-    fanout_free(replica_fanout(&view, REPLICA(odd), FOP_WRITEV, &args));
+    fanout_free(view_fanout(&view, BRICK_BIT(odd), FOP_WRITEV, &args));
 }
 
 static void a_larger_copy_does_not_beat_a_majority(void)
@@ -301,15 +301,15 @@ static void a_missed_rename_does_not_show_in_the_link_count(void)
     expect(stat.nlink == 1);
 }
 
-static void mark_root(replica_set accusers, replica_set accused, int32_t count)
+static void mark_root(brick_set accusers, brick_set accused, int32_t count)
 {
     struct replicate *rep = replicas_translator(&mine)->state;
-    struct replica_view view = replica_view_internal(rep, 0);
+    struct cluster_view view = view_internal(&rep->cluster, 0);
     AUTO(inode) root = inode_get(mine.graph->inodes, &gfid_root);
     struct mark_delta delta = { 0 };
     struct marks marks;
 
-    for_each_replica(i, accused) {
+    for_each_brick(i, accused) {
         delta.pending[i][MARK_DATA] = delta.pending[i][MARK_METADATA] = count;
         delta.pending[i][MARK_ENTRY] = 1;
     }
@@ -319,14 +319,14 @@ static void mark_root(replica_set accusers, replica_set accused, int32_t count)
 /* What an earlier release leaves when one replica becomes three and the old brick is away. */
 static void empty_bricks_without_standings_do_not_empty_the_full_one(void)
 {
-    const replica_set added = REPLICA(second) | REPLICA(third);
+    const brick_set added = BRICK_BIT(second) | BRICK_BIT(third);
     AUTO(inode) root = inode_get(mine.graph->inodes, &gfid_root);
-    struct replica_view view = replica_view_internal(replicas_translator(&mine)->state, 0);
+    struct cluster_view view = view_internal(replicas_translator(&mine)->state, 0);
 
-    fanout_free(replica_fanout(&view, added, FOP_UNLINK,
-                               &(struct unlink_args){ .parent = root, .name = "file" }));
-    mark_root(REPLICA(odd), added, 1);
-    mark_root(added, REPLICA(odd), 0);
+    fanout_free(view_fanout(&view, added, FOP_UNLINK,
+                            &(struct unlink_args){ .parent = root, .name = "file" }));
+    mark_root(BRICK_BIT(odd), added, 1);
+    mark_root(added, BRICK_BIT(odd), 0);
     expect_after_heal(OLD);
 }
 
@@ -346,7 +346,7 @@ static void a_refused_upgrade_keeps_the_read_lock(void)
     struct xlator *others_first = replicas_translator(&other)->children[0];
 
     must(lock(NULL, &mine, file, LOCK_TRY, RANGE_READ), "lock");
-    refuse_on(REPLICA(BRICKS - 1), FOP_LK, -EAGAIN);
+    refuse_on(BRICK_BIT(BRICKS - 1), FOP_LK, -EAGAIN);
     expect(lock(NULL, &mine, file, LOCK_TRY, RANGE_WRITE) == -EAGAIN);
     brick_hook = NULL;
     expect(lock(others_first, &other, others_file, LOCK_TRY, RANGE_WRITE) == -EAGAIN);

@@ -5,10 +5,10 @@
  * the first change and cleared only after a sync, so it covers the death of the client and the
  * power loss of any brick. Blame means that a brick has missed changes. Only a quorum that includes
  * an up-to-date brick may blame, which is why some brick always stays free of it. */
+#include "cluster/held_locks.h"
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/compound.h"
-#include "xlators/cluster/replicate/held_locks.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/times.h"
 
@@ -25,17 +25,18 @@ static_assert(EARLY_TAG_UNIT * EARLY_TAGS < DIRTY_INTERRUPTED, "a tag is no flag
 
 /* --- blame ------------------------------------------------------------------------------------ */
 
-bool changelog_is_viable(const struct burst *burst, replica_set survivors)
+bool changelog_is_viable(const struct replica_burst *burst, brick_set survivors)
 {
     survivors &= burst->active;
-    return (survivors & burst->sources) && replica_is_quorum(burst->rep, survivors);
+    return (survivors & burst->sources) && cluster_is_quorum(&burst->rep->cluster, survivors);
 }
 
-static struct mark_delta blame_of(const struct burst *burst, replica_set bricks, int32_t count)
+static struct mark_delta blame_of(const struct replica_burst *burst, brick_set bricks,
+                                  int32_t count)
 {
     struct mark_delta delta = { .is_durable = true };
 
-    for_each_replica(i, bricks) {
+    for_each_brick(i, bricks) {
         delta.pending[i][burst->kind] = count;
         if (burst->kind == MARK_ENTRY && burst->rep->granular_entry_heal)
             delta.pending[i][MARK_DATA] = count; /* no names are recorded: compare all of them */
@@ -45,11 +46,12 @@ static struct mark_delta blame_of(const struct burst *burst, replica_set bricks,
 
 /* An arbiter gets blame on data only after a source has. On the arbiter alone, it would leave no
  * source once the brick that did not take it has been replaced. */
-static int add_blame(const struct burst *burst, const struct mark_delta *delta,
+static int add_blame(const struct replica_burst *burst, const struct mark_delta *delta,
                      struct marks *ret_marks)
 {
-    const replica_set arbiter = burst->kind == MARK_DATA ? burst->active & ~burst->rep->data_bricks
-                                                         : 0;
+    const brick_set arbiter = burst->kind == MARK_DATA
+                                  ? burst->active & ~burst->rep->cluster.data_bricks
+                                  : 0;
     struct marks later;
     int ret = marks_add(&burst->view, burst->active & ~arbiter, burst->inode, delta, ret_marks);
 
@@ -62,7 +64,7 @@ static int add_blame(const struct burst *burst, const struct mark_delta *delta,
 
 /* Returns where the blame is on disk. The thin arbiter stays locked until the brick has it too, so
  * that self-heal cannot find the brick clean and clear the arbiter in between. */
-static replica_set write_blame(struct burst *burst, replica_set missing, int *ret_error)
+static brick_set write_blame(struct replica_burst *burst, brick_set missing, int *ret_error)
 {
     struct replicate *rep = burst->rep;
     const struct mark_delta delta = blame_of(burst, missing, 1);
@@ -76,9 +78,9 @@ static replica_set write_blame(struct burst *burst, replica_set missing, int *re
         *ret_error = add_blame(burst, &delta, &marks);
     thin_arbiter_end(&arbiter);
     count_add(&rep->blames, 1);
-    if (missing & replica_connected(rep))
-        rep->epoch++;
-    if (replica_confirm_voters(rep, marks.known) == 0)
+    if (missing & cluster_connected(&rep->cluster))
+        rep->cluster.epoch++;
+    if (cluster_confirm_voters(&rep->cluster, marks.known) == 0)
         return marks.known;
     /* A brick that is leaving has refused. Without it, this blame could pass for a quorum's. */
     if (*ret_error == -EIO && !rep->thin_arbiter_brick) {
@@ -88,16 +90,16 @@ static replica_set write_blame(struct burst *burst, replica_set missing, int *re
     return 0;
 }
 
-static int blame_all_but(struct burst *burst, replica_set survivors)
+static int blame_all_but(struct replica_burst *burst, brick_set survivors)
 {
-    replica_set missing = 0;
+    brick_set missing = 0;
     int error = -ENOTCONN;
 
     FLOCK(&burst->blaming);
     while (changelog_is_viable(burst, survivors)) {
         burst->blamed |= missing;
         burst->active &= survivors;
-        missing = burst->rep->all & ~burst->active & ~burst->blamed;
+        missing = burst->rep->cluster.all & ~burst->active & ~burst->blamed;
         if (!missing)
             return 0;
         survivors = write_blame(burst, missing, &error);
@@ -105,18 +107,18 @@ static int blame_all_but(struct burst *burst, replica_set survivors)
     return error < 0 ? error : -ENOTCONN;
 }
 
-int changelog_settle(struct burst *burst, replica_set survivors)
+int changelog_settle(struct replica_burst *burst, brick_set survivors)
 {
-    if ((survivors | burst->blamed) == burst->rep->all)
+    if ((survivors | burst->blamed) == burst->rep->cluster.all)
         return 0;
     int ret = blame_all_but(burst, survivors);
     if (ret < 0)
-        burst_retire(burst);
+        burst_retire(&burst->base);
     return ret;
 }
 
 /* The losers go first. Blame alone would be on less than a quorum if a third brick is away. */
-static int write_demotion(struct burst *burst, replica_set losers, replica_set *ret_recorded)
+static int write_demotion(struct replica_burst *burst, brick_set losers, brick_set *ret_recorded)
 {
     struct mark_delta own = { .is_durable = true };
     struct marks demoted, blaming;
@@ -130,14 +132,14 @@ static int write_demotion(struct burst *burst, replica_set losers, replica_set *
     const struct mark_delta blame = blame_of(burst, losers & burst->demoted, 1);
     int error = marks_add(&burst->view, burst->active & ~losers, burst->inode, &blame, &blaming);
     *ret_recorded = (burst->demoted & losers) | blaming.known;
-    burst->rep->epoch++;
+    burst->rep->cluster.epoch++;
     count_add(&burst->rep->blames, 1);
     return ret < 0 ? ret : error;
 }
 
-int changelog_demote(struct burst *burst, replica_set losers)
+int changelog_demote(struct replica_burst *burst, brick_set losers)
 {
-    replica_set recorded = 0;
+    brick_set recorded = 0;
     int ret = -ENOTCONN;
 
     fmutex_lock(&burst->blaming);
@@ -149,48 +151,49 @@ int changelog_demote(struct burst *burst, replica_set losers)
 
 /* --- changes that outlive their burst unsynced ------------------------------------------------ */
 
-static void report_loss(struct burst *burst, int error)
+static void report_loss(struct replica_burst *burst, int error)
 {
     char gfid[UUID_TEXT_SIZE];
 
-    log_error(burst->rep->xl, error,
+    log_error(burst->rep->cluster.xl, error,
               "unsynced changes to gfid %s may be lost: its next fsync fails",
               gfid_format(&burst->inode->gfid, gfid));
     burst->state->sync_error = error;
 }
 
-static void set_unsynced(struct burst *burst, replica_set holders)
+static void set_unsynced(struct replica_burst *burst, brick_set holders)
 {
     struct unsynced_changes *unsynced = &burst->state->unsynced[burst->kind];
 
-    HOLD(&burst->rep->mutex);
+    HOLD(&burst->rep->cluster.mutex);
     unsynced->holders = holders;
-    for_each_replica(i, holders)
+    for_each_brick(i, holders)
         unsynced->boot[i] = burst->view.link[i].boot;
 }
 
 /* After an outage bricks reconnect one by one, and only a connected one can be vouched for. */
-static void await_holders(const struct burst *burst)
+static void await_holders(const struct burst *base)
 {
-    replica_set holders = burst->state->unsynced[burst->kind].holders;
+    const struct replica_inode *state = (const struct replica_inode *)base->state;
+    brick_set holders = state->unsynced[base->kind].holders;
     uint64_t until_ns = env_now_ns() + RECONNECT_GRACE_NS;
 
-    while ((holders & ~replica_connected(burst->rep)) && env_now_ns() < until_ns)
+    while ((holders & ~cluster_connected(base->cluster)) && env_now_ns() < until_ns)
         env_sleep(RECONNECT_POLL_NS);
 }
 
 /* A holder that is back after a reboot has lost the changes, and self-heal may have copied the loss
  * to the others, even if their dirty marks are still set: an unfinished heal leaves them. For one
  * that is disconnected, blame is enough while another holder has the old dirty mark. */
-static int adopt_unsynced(struct burst *burst, replica_set dirty)
+static int adopt_unsynced(struct replica_burst *burst, brick_set dirty)
 {
     const struct unsynced_changes *unsynced = &burst->state->unsynced[burst->kind];
-    replica_set suspects = unsynced->holders;
+    brick_set suspects = unsynced->holders;
 
-    for_each_replica(i, unsynced->holders & burst->active)
+    for_each_brick(i, unsynced->holders & burst->active)
         if (burst->view.link[i].boot == unsynced->boot[i])
-            suspects &= ~REPLICA(i);
-    replica_set intact = unsynced->holders & ~suspects & burst->sources & dirty;
+            suspects &= ~BRICK_BIT(i);
+    brick_set intact = unsynced->holders & ~suspects & burst->sources & dirty;
     if ((suspects & burst->active) ||
         (suspects && !(intact && changelog_is_viable(burst, ~suspects)))) {
         report_loss(burst, -EIO);
@@ -204,27 +207,40 @@ static int adopt_unsynced(struct burst *burst, replica_set dirty)
     return 0;
 }
 
+bool burst_has_unsynced(struct replicate *rep, struct inode *inode, enum mark_kind kind)
+{
+    struct replica_inode *state = slot_get(&inode->slots, rep->cluster.xl);
+
+    if (!state)
+        return false;
+    HOLD(&rep->cluster.mutex);
+    while (state->base.burst[kind] && state->base.burst[kind]->is_closing)
+        fcond_wait(&state->base.changed, &rep->cluster.mutex, "a post-op");
+    const struct replica_burst *burst = (const struct replica_burst *)state->base.burst[kind];
+    return state->unsynced[kind].holders || (burst && burst->changes != burst->synced);
+}
+
 /* --- pre-op ----------------------------------------------------------------------------------- */
 
-static int mark_dirty(struct burst *burst, struct mark_delta delta, struct marks *ret_marks)
+static int mark_dirty(struct replica_burst *burst, struct mark_delta delta, struct marks *ret_marks)
 {
-    const struct replica_view *view = &burst->view;
+    const struct cluster_view *view = &burst->view;
 
     /* GlusterFS's heal daemon brings deleted names back if a stale brick's directory is dirty.
      * Where it may run, do as its clients do and leave a healthy directory unmarked. */
     bool is_optimistic = burst->kind == MARK_ENTRY && burst->has_glusterfs_brick &&
-                         view->members == burst->rep->all;
+                         view->members == burst->rep->cluster.all;
     delta.dirty[burst->kind] = !is_optimistic;
     int ret = marks_add(view, view->members, burst->inode, &delta, ret_marks);
     burst->marked = is_optimistic ? 0 : ret_marks->known;
     if (ret == -ENOSPC) /* deleting must work on a brick that has no room for a mark */
         ret = marks_add(view, view->members, burst->inode, &(struct mark_delta){ 0 }, ret_marks);
-    if (replica_is_quorum(burst->rep, ret_marks->known))
+    if (cluster_is_quorum(&burst->rep->cluster, ret_marks->known))
         return 0;
     return ret < 0 ? ret : -ENOTCONN;
 }
 
-static void mark_and_unlock(struct burst *burst, replica_set targets, int32_t dirty)
+static void mark_and_unlock(struct replica_burst *burst, brick_set targets, int32_t dirty)
 {
     struct mark_delta delta = { 0 };
 
@@ -234,7 +250,7 @@ static void mark_and_unlock(struct burst *burst, replica_set targets, int32_t di
         compound_mark_and_unlock(burst, targets, &delta);
     else if (targets)
         fanout_free(marks_fanout(&burst->view, targets, burst->inode, &delta));
-    replica_unlock(&burst->view, &burst->lock);
+    view_unlock(&burst->view, &burst->lock);
 }
 
 /* What a partial early write adds to its marks before it unlocks, to recognize them afterwards. */
@@ -248,22 +264,22 @@ static int32_t early_tag(void)
 
 /* Removes the marks of an early write now that the burst's own mark covers it. While the file was
  * unlocked, self-heal may have removed them and another client may have left its own. */
-static void drop_early_marks(struct burst *burst, replica_set early, int32_t tag,
+static void drop_early_marks(struct replica_burst *burst, brick_set early, int32_t tag,
                              struct marks *marks)
 {
-    replica_set ours = 0;
+    brick_set ours = 0;
 
-    for_each_replica(i, early & burst->marked)
+    for_each_brick(i, early & burst->marked)
         if (marks->dirty[i][MARK_DATA] == (uint32_t)tag + 2) {
             marks->dirty[i][MARK_DATA] = 1;
-            ours |= REPLICA(i);
+            ours |= BRICK_BIT(i);
         }
     if (ours) /* a mark that cannot be cleared is left to self-heal */
         fanout_free(marks_fanout(&burst->view, ours, burst->inode,
                                  &(struct mark_delta){ .dirty[MARK_DATA] = -1 - tag }));
 }
 
-static bool may_write_early(const struct burst *burst, const struct early_write *early)
+static bool may_write_early(const struct replica_burst *burst, const struct early_write *early)
 {
     return early && !burst->state->is_large && !burst->state->unsynced[MARK_DATA].holders &&
            compound_write_is_possible(&burst->view) &&
@@ -271,10 +287,11 @@ static bool may_write_early(const struct burst *burst, const struct early_write 
 }
 
 /* One request if all goes well. Anything else is undone and done again step by step. */
-static int lock_and_mark(struct burst *burst, struct early_write *early, struct marks *ret_marks)
+static int lock_and_mark(struct replica_burst *burst, struct early_write *early,
+                         struct marks *ret_marks)
 {
     struct mark_delta delta = { 0 };
-    replica_set early_marks = 0;
+    brick_set early_marks = 0;
     int32_t tag = 0;
 
     /* Only an overwrite can reach the disk before the mark. Names, attributes and a new file's
@@ -298,7 +315,7 @@ static int lock_and_mark(struct burst *burst, struct early_write *early, struct 
         mark_and_unlock(burst, burst->marked & ~early_marks, -1);
         burst->marked = 0;
     }
-    int ret = replica_lock(&burst->view, &burst->lock);
+    int ret = view_lock(&burst->view, &burst->lock);
     if (ret == 0)
         ret = mark_dirty(burst, delta, ret_marks);
     if (ret == 0)
@@ -307,18 +324,18 @@ static int lock_and_mark(struct burst *burst, struct early_write *early, struct 
 }
 
 /* A brick that does not tell its size is left out. */
-static int narrow(const struct burst *burst, const struct marks *marks, replica_set *set)
+static int narrow(const struct replica_burst *burst, const struct marks *marks, brick_set *set)
 {
     uint64_t size[REPLICAS_MAX] = { 0 };
 
-    if (burst->kind == MARK_DATA && replica_count(*set) > 1) {
+    if (burst->kind == MARK_DATA && bricks_count(*set) > 1) {
         AUTO(fd) fd = fd_anonymous(burst->inode);
         const struct fstat_args in = { .fd = fd };
-        AUTO(fanout) fan = fd ? replica_fanout(&burst->view, *set, FOP_FSTAT, &in) : NULL;
-        if (!replica_succeeded(fan))
-            return replica_error(fan, *set);
-        *set = replica_succeeded(fan);
-        for_each_replica(i, *set)
+        AUTO(fanout) fan = fd ? view_fanout(&burst->view, *set, FOP_FSTAT, &in) : NULL;
+        if (!legs_succeeded(fan))
+            return legs_error(fan, *set);
+        *set = legs_succeeded(fan);
+        for_each_brick(i, *set)
             size[i] = fan->leg[i].reply.fstat.stat.size;
     }
     *set = marks_narrow(marks, burst->kind, *set, size);
@@ -327,32 +344,32 @@ static int narrow(const struct burst *burst, const struct marks *marks, replica_
 
 /* An earlier burst did not finish, so the sources may differ. Readers have been using the preferred
  * ones. That choice is made permanent before anything is built on it or synced. */
-static int adopt_dirty(struct burst *burst, const struct marks *marks)
+static int adopt_dirty(struct replica_burst *burst, const struct marks *marks)
 {
-    const replica_set sources = burst->sources & burst->active;
-    replica_set preferred = marks_preferred(burst->rep, marks, burst->kind, sources);
+    const brick_set sources = burst->sources & burst->active;
+    brick_set preferred = marks_preferred(burst->rep, marks, burst->kind, sources);
 
     int ret = narrow(burst, marks, &preferred);
     if (ret < 0)
         return ret;
     burst->changes++;
     /* Also those that are blamed already: that burst may have told less than a quorum. */
-    const replica_set storing = burst->kind == MARK_DATA ? burst->rep->data_bricks
-                                                         : burst->rep->all;
-    const replica_set losers = burst->active & storing & ~preferred & ~burst->demoted;
+    const brick_set storing = burst->kind == MARK_DATA ? burst->rep->cluster.data_bricks
+                                                       : burst->rep->cluster.all;
+    const brick_set losers = burst->active & storing & ~preferred & ~burst->demoted;
     /* GlusterFS's clients and bricks do not keep a directory's mark over its changes. */
     if (!losers || (burst->kind == MARK_ENTRY && burst->has_glusterfs_brick))
         return 0;
     return changelog_demote(burst, losers);
 }
 
-static int find_sources(struct burst *burst, struct marks *marks)
+static int find_sources(struct replica_burst *burst, struct marks *marks)
 {
     struct replicate *rep = burst->rep;
 
-    for_each_replica(i, burst->marked & marks->known)
+    for_each_brick(i, burst->marked & marks->known)
         marks->dirty[i][burst->kind]--; /* our own */
-    replica_set dirty = marks_dirty(marks, burst->kind);
+    brick_set dirty = marks_dirty(marks, burst->kind);
     burst->sources = sources_of(rep, marks, burst->kind);
     if (!burst->sources)
         return sources_missing(rep, &burst->inode->gfid, marks->known);
@@ -360,11 +377,11 @@ static int find_sources(struct burst *burst, struct marks *marks)
     burst->active = marks->known;
     burst->demoted = marks_demoted(marks, burst->kind);
     burst->judges = marks_sources(rep, marks, MARK_METADATA);
-    if (burst->kind == MARK_DATA && !burst->judges && marks->known == rep->all)
+    if (burst->kind == MARK_DATA && !burst->judges && marks->known == rep->cluster.all)
         return sources_missing(rep, &burst->inode->gfid, marks->known);
-    burst->was_dirty = dirty || marks_blamed(marks, burst->kind) == rep->all;
+    burst->was_dirty = dirty || marks_blamed(marks, burst->kind) == rep->cluster.all;
     burst->needs_metadata = burst->kind != MARK_METADATA && marks_dirty(marks, MARK_METADATA) &&
-                            !burst_is_open(rep, burst->inode, MARK_METADATA);
+                            !burst_is_open(&rep->cluster, burst->inode, MARK_METADATA);
     int ret = burst->state->unsynced[burst->kind].holders ? adopt_unsynced(burst, dirty) : 0;
     if (ret == 0 && (dirty & burst->sources) && changelog_is_viable(burst, burst->active))
         ret = adopt_dirty(burst, marks);
@@ -372,64 +389,84 @@ static int find_sources(struct burst *burst, struct marks *marks)
     return ret;
 }
 
-void changelog_prepare(struct burst *burst)
+void changelog_prepare(struct replica_burst *burst)
 {
-    burst->epoch = burst->rep->epoch;
-    burst->view = replica_view_internal(burst->rep, 0);
-    memcpy(burst->view.call.owner.data, &burst->state->owner, sizeof(burst->state->owner));
-    for_each_replica(i, burst->view.members)
+    burst->rep = replicate_of(burst->base.cluster);
+    burst->inode = burst->base.inode;
+    burst->state = (struct replica_inode *)burst->base.state;
+    burst->kind = (enum mark_kind)burst->base.kind;
+    burst->base.polls = burst->kind == MARK_DATA;
+    fmutex_init(&burst->blaming);
+    burst->epoch = burst->rep->cluster.epoch;
+    burst->view = view_internal(&burst->rep->cluster, 0);
+    memcpy(burst->view.call.owner.data, &burst->state->base.owner,
+           sizeof(burst->state->base.owner));
+    for_each_brick(i, burst->view.members)
         burst->has_glusterfs_brick |= !burst->view.link[i].is_mortar;
     burst->lock = replica_lock_of(burst->rep, burst->inode, burst->kind);
 }
 
-int changelog_open(struct burst *burst, struct early_write *early)
+int changelog_open(struct claim *claim)
 {
+    struct replica_burst *burst = claim_burst(claim);
     struct marks marks;
 
-    await_holders(burst);
+    await_holders(&burst->base);
     changelog_prepare(burst);
-    int ret = lock_and_mark(burst, early, &marks);
-    return ret < 0 ? ret : find_sources(burst, &marks);
+    int ret = lock_and_mark(burst, claim->context, &marks);
+    if (ret == 0)
+        ret = find_sources(burst, &marks);
+    /* GlusterFS bricks do not reliably report contention, and only data bursts poll for it. */
+    if (ret == 0 && burst->kind != MARK_DATA && burst->has_glusterfs_brick)
+        burst_yield(&burst->rep->cluster, burst->inode, burst->kind);
+    burst->polled_ns = env_now_ns();
+    return ret;
 }
 
-bool changelog_open_created(struct burst *burst, const struct fanout *fan)
+void changelog_adopt(struct claim *claim, const struct fanout *fan)
 {
+    struct replica_burst *burst = claim_burst(claim);
     struct marks marks;
 
-    return compound_create_result(burst, fan, &marks) && find_sources(burst, &marks) == 0;
+    burst->polled_ns = env_now_ns();
+    burst_adopt(claim, fan && compound_create_result(burst, fan, &marks) &&
+                           find_sources(burst, &marks) == 0);
 }
 
 /* --- post-op ---------------------------------------------------------------------------------- */
 
-static struct fanout *sync_active(struct burst *burst)
+static struct fanout *sync_active(struct replica_burst *burst)
 {
     if (burst->kind != MARK_DATA)
         return marks_fanout(&burst->view, burst->active, burst->inode,
                             &(struct mark_delta){ .is_durable = true });
     AUTO(fd) fd = fd_anonymous(burst->inode);
     const struct fsync_args in = { .fd = fd, .datasync = 1 };
-    return fd ? replica_fanout(&burst->view, burst->active, FOP_FSYNC, &in) : NULL;
+    return fd ? view_fanout(&burst->view, burst->active, FOP_FSYNC, &in) : NULL;
 }
 
-static void sync_changes(struct burst *burst)
+static void sync_changes(struct replica_burst *burst)
 {
     const struct replicate *rep = burst->rep;
     AUTO(fanout) fan = sync_active(burst);
-    replica_set done = replica_succeeded(fan) | replica_absent(fan); /* absent: deleted since */
+    brick_set done = legs_succeeded(fan) | legs_absent(fan); /* absent: deleted since */
 
     if (changelog_settle(burst, done) == 0)
         return;
     burst->may_differ = true;
-    int error = replica_error(fan, burst->active & ~done);
+    int error = legs_error(fan, burst->active & ~done);
     if (error == -ENOTCONN || error == -ENOMEM || error == -FOP_OUTDATED)
         set_unsynced(burst,
-                     (burst->kind == MARK_DATA ? rep->data_bricks : rep->all) & ~burst->blamed);
+                     (burst->kind == MARK_DATA ? rep->cluster.data_bricks : rep->cluster.all) &
+                         ~burst->blamed);
     else
         report_loss(burst, error);
 }
 
-void changelog_close(struct burst *burst)
+void changelog_close(struct burst *base)
 {
+    struct replica_burst *burst = (struct replica_burst *)base;
+
     times_align(burst);
     if (burst->changes != burst->synced && burst->rep->ensure_durability)
         sync_changes(burst);
@@ -437,4 +474,5 @@ void changelog_close(struct burst *burst)
         mark_and_unlock(burst, burst->active & ~burst->marked, 1);
     else
         mark_and_unlock(burst, burst->marked, -1);
+    fmutex_fini(&burst->blaming);
 }

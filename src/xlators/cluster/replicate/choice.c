@@ -15,12 +15,12 @@ enum {
     MINUTES_MAX = 24 * 60
 };
 
-replica_set choice_of(struct replicate *rep, const gfid_t *gfid)
+brick_set choice_of(struct replicate *rep, const gfid_t *gfid)
 {
-    AUTO(inode) inode = inode_find(rep->xl->graph->inodes, gfid);
-    const struct replica_inode *state = inode ? slot_get(&inode->slots, rep->xl) : NULL;
+    AUTO(inode) inode = inode_find(rep->cluster.xl->graph->inodes, gfid);
+    const struct replica_inode *state = inode ? slot_get(&inode->slots, rep->cluster.xl) : NULL;
 
-    HOLD(&rep->mutex);
+    HOLD(&rep->cluster.mutex);
     return state && env_now_ns() < state->choice_until_ns ? state->choice : 0;
 }
 
@@ -32,16 +32,16 @@ static void caches_drop(struct replicate *rep, struct inode *inode)
 
     sources_invalidate(rep, inode);
     fgroup_init(&pending, 0);
-    xlator_notify(rep->xl, EVENT_CACHE_RECALL, &(struct cache_notice){ &change, &pending });
+    xlator_notify(rep->cluster.xl, EVENT_CACHE_RECALL, &(struct cache_notice){ &change, &pending });
     fgroup_wait(&pending, NULL, NULL);
     fgroup_fini(&pending);
 }
 
-static void choice_store(struct replicate *rep, struct replica_inode *state, replica_set choice)
+static void choice_store(struct replicate *rep, struct replica_inode *state, brick_set choice)
 {
     const uint64_t minutes = rep->choice_minutes ? rep->choice_minutes : MINUTES_DEFAULT;
 
-    HOLD(&rep->mutex);
+    HOLD(&rep->cluster.mutex);
     state->choice = choice;
     state->choice_until_ns = env_now_ns() + minutes * MINUTE_NS;
 }
@@ -49,15 +49,15 @@ static void choice_store(struct replicate *rep, struct replica_inode *state, rep
 int choice_set(struct replicate *rep, const struct call *call, struct inode *inode,
                const char *child)
 {
-    replica_set choice = 0;
+    brick_set choice = 0;
 
     if (call->uid != 0)
         return -EPERM;
-    for_each_replica(i, child ? rep->data_bricks : 0)
-        choice |= strcmp(child, rep->xl->children[i]->name) == 0 ? REPLICA(i) : 0;
+    for_each_brick(i, child ? rep->cluster.data_bricks : 0)
+        choice |= strcmp(child, rep->cluster.xl->children[i]->name) == 0 ? BRICK_BIT(i) : 0;
     if (!choice && (!child || strcmp(child, "none") != 0))
         return -EINVAL;
-    int ret = choice ? heal_check_split(rep->heal, inode) : 0;
+    int ret = choice ? heal_check_split(rep->cluster.heal, inode) : 0;
     struct replica_inode *state = ret < 0 ? NULL : replica_inode_of(rep, inode);
     if (!state)
         return ret < 0 ? ret : -ENOMEM;

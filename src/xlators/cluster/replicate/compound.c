@@ -7,16 +7,17 @@
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
 
-bool compound_is_possible(const struct replica_view *view)
+bool compound_is_possible(const struct cluster_view *view)
 {
-    for_each_replica(i, view->members)
-        if (!view->link[i].is_mortar || view->rep->no_compounds[i] == view->link[i].connection)
+    for_each_brick(i, view->members)
+        if (!view->link[i].is_mortar ||
+            replicate_of(view->cluster)->no_compounds[i] == view->link[i].connection)
             return false;
-    return replica_is_quorum(view->rep, view->members);
+    return cluster_is_quorum(view->cluster, view->members);
 }
 
 static struct dict *with_lock(const struct dict *xdata, const char *key,
-                              const struct replica_lock *lock)
+                              const struct cluster_lock *lock)
 {
     AUTO(dict) request = dict_copy(xdata);
 
@@ -27,21 +28,21 @@ static struct dict *with_lock(const struct dict *xdata, const char *key,
 }
 
 /* A WRITE that fails has still locked and marked, so this does not look at the results. */
-static replica_set acknowledged(const struct burst *burst, const struct fanout *fan)
+static brick_set acknowledged(const struct replica_burst *burst, const struct fanout *fan)
 {
-    replica_set done = 0;
+    brick_set done = 0;
 
-    for_each_replica(i, fan ? burst->view.members : 0) {
+    for_each_brick(i, fan ? burst->view.members : 0) {
         if (!fan->leg[i].child ||
             !dict_get(*fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply), COMPOUND_DONE_KEY))
             continue;
-        done |= REPLICA(i);
+        done |= BRICK_BIT(i);
         burst->rep->has_compounds[i] = burst->view.link[i].connection;
     }
     return done;
 }
 
-static struct fanout *mark_with(struct burst *burst, replica_set targets, const char *key,
+static struct fanout *mark_with(struct replica_burst *burst, brick_set targets, const char *key,
                                 struct mark_delta delta)
 {
     AUTO(dict) xdata = with_lock(delta.xdata, key, &burst->lock);
@@ -50,22 +51,22 @@ static struct fanout *mark_with(struct burst *burst, replica_set targets, const 
     return xdata ? marks_fanout(&burst->view, targets, burst->inode, &delta) : NULL;
 }
 
-bool compound_lock_and_mark(struct burst *burst, const struct mark_delta *delta,
+bool compound_lock_and_mark(struct replica_burst *burst, const struct mark_delta *delta,
                             struct marks *ret_marks)
 {
     AUTO(fanout) fan = mark_with(burst, burst->view.members, COMPOUND_LOCK_KEY, *delta);
 
-    burst->marked = replica_succeeded(fan);
+    burst->marked = legs_succeeded(fan);
     burst->lock.held = acknowledged(burst, fan);
     *ret_marks = (struct marks){ 0 };
-    for_each_replica(i, burst->lock.held)
+    for_each_brick(i, burst->lock.held)
         marks_parse(burst->rep, ret_marks, i, fan->leg[i].reply.xattrop.dict);
-    for_each_replica(i, burst->marked & ~burst->lock.held)
+    for_each_brick(i, burst->marked & ~burst->lock.held)
         burst->rep->no_compounds[i] = burst->view.link[i].connection;
     return burst->lock.held == burst->view.members;
 }
 
-void compound_mark_and_unlock(struct burst *burst, replica_set targets,
+void compound_mark_and_unlock(struct replica_burst *burst, brick_set targets,
                               const struct mark_delta *delta)
 {
     AUTO(fanout) fan = mark_with(burst, targets, COMPOUND_UNLOCK_KEY, *delta);
@@ -74,7 +75,7 @@ void compound_mark_and_unlock(struct burst *burst, replica_set targets,
 }
 
 /* A copy of xdata that carries the burst's lock and the marks to add. */
-static struct dict *with_pre_op(const struct burst *burst, const struct dict *xdata,
+static struct dict *with_pre_op(const struct replica_burst *burst, const struct dict *xdata,
                                 const struct mark_delta *delta)
 {
     const struct lkowner *owner = &burst->view.call.owner;
@@ -96,50 +97,52 @@ static struct dict *with_pre_op(const struct burst *burst, const struct dict *xd
 }
 
 /* Reads the replies to with_pre_op. Returns whether every member has locked and marked. */
-static bool take_pre_op(struct burst *burst, const struct fanout *fan, struct marks *ret_marks)
+static bool take_pre_op(struct replica_burst *burst, const struct fanout *fan,
+                        struct marks *ret_marks)
 {
     burst->marked = burst->lock.held = acknowledged(burst, fan);
     *ret_marks = (struct marks){ 0 };
-    for_each_replica(i, burst->lock.held)
+    for_each_brick(i, burst->lock.held)
         marks_parse(burst->rep, ret_marks, i, *fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply));
-    burst->lock.held |= replica_failed_with(fan, -ENOMEM); /* we may have dropped its reply */
+    burst->lock.held |= legs_failed_with(fan, -ENOMEM); /* we may have dropped its reply */
     return burst->marked == burst->view.members;
 }
 
-struct dict *compound_create_request(const struct burst *burst, const struct dict *xdata)
+struct dict *compound_create_request(const struct replica_burst *burst, const struct dict *xdata)
 {
     return with_pre_op(burst, xdata, &(struct mark_delta){ .dirty[MARK_DATA] = 1 });
 }
 
-bool compound_create_result(struct burst *burst, const struct fanout *fan, struct marks *ret_marks)
+bool compound_create_result(struct replica_burst *burst, const struct fanout *fan,
+                            struct marks *ret_marks)
 {
     return take_pre_op(burst, fan, ret_marks);
 }
 
-bool compound_write_is_possible(const struct replica_view *view)
+bool compound_write_is_possible(const struct cluster_view *view)
 {
-    for_each_replica(i, view->members)
-        if (view->rep->has_compounds[i] != view->link[i].connection)
+    for_each_brick(i, view->members)
+        if (replicate_of(view->cluster)->has_compounds[i] != view->link[i].connection)
             return false;
-    return view->members == view->rep->all;
+    return view->members == view->cluster->all;
 }
 
-bool compound_lock_mark_and_write(struct burst *burst, const struct mark_delta *delta,
+bool compound_lock_mark_and_write(struct replica_burst *burst, const struct mark_delta *delta,
                                   struct early_write *early, struct marks *ret_marks)
 {
     struct writev_args in = *early->args;
     AUTO(dict) xdata = with_pre_op(burst, in.xdata, delta);
-    struct replica_view view = burst->view;
+    struct cluster_view view = burst->view;
 
-    view.call = replica_view_of(burst->rep, early->call).call;
+    view.call = view_connected(&burst->rep->cluster, early->call).call;
     in.xdata = xdata;
-    AUTO(fanout) fan = xdata ? replica_fanout(&view, view.members, FOP_WRITEV, &in) : NULL;
-    replica_set refused = replica_failed_with(fan, -EAGAIN);
+    AUTO(fanout) fan = xdata ? view_fanout(&view, view.members, FOP_WRITEV, &in) : NULL;
+    brick_set refused = legs_failed_with(fan, -EAGAIN);
     bool is_open = take_pre_op(burst, fan, ret_marks);
 
     early->is_sent = true;
     early->refused = refused;
-    burst->is_ahead = (burst->lock.held & ~refused) || replica_failed_with(fan, -ENOTCONN);
+    burst->is_ahead = (burst->lock.held & ~refused) || legs_failed_with(fan, -ENOTCONN);
     if (is_open && !refused)
         early->replies = TAKE(fan);
     return is_open;

@@ -6,20 +6,21 @@
 #include "xlators/cluster/replicate/burst.h"
 
 /* Whether all members of the view are expected to run compounds. */
-bool compound_is_possible(const struct replica_view *view) nowait;
+bool compound_is_possible(const struct cluster_view *view) nowait;
 /* Returns whether every member is now locked and marked. */
-bool compound_lock_and_mark(struct burst *burst, const struct mark_delta *delta,
+bool compound_lock_and_mark(struct replica_burst *burst, const struct mark_delta *delta,
                             struct marks *ret_marks);
 /* Whether all bricks are members and have run a compound. Others would write without the lock. */
-bool compound_write_is_possible(const struct replica_view *view) nowait;
+bool compound_write_is_possible(const struct cluster_view *view) nowait;
 /* The same as compound_lock_and_mark, with the write as a third step. */
-bool compound_lock_mark_and_write(struct burst *burst, const struct mark_delta *delta,
+bool compound_lock_mark_and_write(struct replica_burst *burst, const struct mark_delta *delta,
                                   struct early_write *early, struct marks *ret_marks);
 /* Adds delta on the targets. What is left in burst->lock.held is still to be unlocked. */
-void compound_mark_and_unlock(struct burst *burst, replica_set targets,
+void compound_mark_and_unlock(struct replica_burst *burst, brick_set targets,
                               const struct mark_delta *delta);
 /* A copy of a CREATE's xdata that also locks the new file and marks it dirty. NULL: no memory. */
-struct dict *compound_create_request(const struct burst *burst, const struct dict *xdata) nowait;
-/* Returns whether every member has locked and marked the file. */
-bool compound_create_result(struct burst *burst, const struct fanout *fan, struct marks *ret_marks)
+struct dict *compound_create_request(const struct replica_burst *burst, const struct dict *xdata)
     nowait;
+/* Returns whether every member has locked and marked the file. */
+bool compound_create_result(struct replica_burst *burst, const struct fanout *fan,
+                            struct marks *ret_marks) nowait;

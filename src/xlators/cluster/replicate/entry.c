@@ -50,7 +50,7 @@ static int find_victim(struct replicate *rep, struct call *call, const struct en
     unsigned last = entries->count - 1;
     const struct lookup_args in = { .parent = entries->parent[last], .name = entries->name[last] };
     struct lookup_reply out = { 0 };
-    int ret = fop_lookup(rep->xl, call, &in, &out);
+    int ret = fop_lookup(rep->cluster.xl, call, &in, &out);
 
     if (ret >= 0 && S_ISDIR(out.stat.mode)) {
         *ret_victim = inode_get(in.parent->table, &out.stat.gfid);
@@ -80,32 +80,32 @@ static int begin(struct txn *txn, struct call *call, enum fop op, const struct e
     return txn_begin(txn, call);
 }
 
-static struct replica_view internal_view(const struct txn *txn)
+static struct cluster_view internal_view(const struct txn *txn)
 {
-    struct replica_view view = txn->view;
+    struct cluster_view view = txn->view;
 
     view.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
     return view;
 }
 
-static const struct burst *burst_of(const struct txn *txn, const struct inode *inode)
+static const struct replica_burst *burst_of(const struct txn *txn, const struct inode *inode)
 {
     const struct claim *claim = txn->claim;
 
     while (claim->inode != inode)
         claim++;
-    return claim->burst;
+    return claim_burst(claim);
 }
 
 /* In a directory that awaits healing, the operation must find the same name on every brick. */
 static int align_name(struct txn *txn, struct inode *parent, const char *name)
 {
-    const struct burst *burst = burst_of(txn, parent);
-    replica_set agreeing = 0;
+    const struct replica_burst *burst = burst_of(txn, parent);
+    brick_set agreeing = 0;
 
     if (!burst->was_dirty && !(txn->view.members & ~burst->sources))
         return 0;
-    const struct replica_view view = internal_view(txn);
+    const struct cluster_view view = internal_view(txn);
     const struct locked_dir dir = { &view, parent, burst->sources, burst->was_dirty };
     int ret = names_reconcile(&dir, name, &agreeing);
     return ret < 0 ? ret : txn_settle(txn, agreeing);
@@ -115,17 +115,17 @@ static int align_name(struct txn *txn, struct inode *parent, const char *name)
  * brick is a source for the parent, the directory would come back with those names. */
 static int align_victim(struct txn *txn)
 {
-    const struct burst *burst = burst_of(txn, txn->victim);
-    const struct replica_view view = internal_view(txn);
-    const replica_set sources = view.members & burst->sources;
-    replica_set failed = 0;
+    const struct replica_burst *burst = burst_of(txn, txn->victim);
+    const struct cluster_view view = internal_view(txn);
+    const brick_set sources = view.members & burst->sources;
+    brick_set failed = 0;
 
     assert(sources);
-    for_each_replica(i, view.members & ~sources) {
-        int ret = heal_empty_directory(&view, txn->victim, replica_first(sources), i);
+    for_each_brick(i, view.members & ~sources) {
+        int ret = heal_empty_directory(&view, txn->victim, bricks_first(sources), i);
         if (ret == -ENOTEMPTY)
             return 0; /* the source will refuse the operation */
-        failed |= ret < 0 ? REPLICA(i) : 0;
+        failed |= ret < 0 ? BRICK_BIT(i) : 0;
     }
     return failed ? txn_settle(txn, view.members & ~failed) : 0;
 }
@@ -134,36 +134,36 @@ static int align_victim(struct txn *txn)
 static void note_created(struct txn *txn, const struct iatt *stat)
 {
     struct replicate *rep = txn->rep;
-    AUTO(inode) inode = inode_get(rep->xl->graph->inodes, &stat->gfid);
+    AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &stat->gfid);
     struct replica_inode *state = inode ? replica_inode_of(rep, inode) : NULL;
     struct mark_delta delta = { 0 };
     bool is_dir = S_ISDIR(stat->mode);
 
     if (state && stat->size == 0 && !txn->created.inode)
         state->empty_until_ns = env_now_ns() + NEW_FILE_NS;
-    if (!inode || txn->view.members == rep->all)
+    if (!inode || txn->view.members == rep->cluster.all)
         return;
-    for_each_replica(i, rep->all & ~txn->view.members) {
+    for_each_brick(i, rep->cluster.all & ~txn->view.members) {
         delta.pending[i][MARK_DATA] = S_ISREG(stat->mode) || (is_dir && rep->granular_entry_heal);
         delta.pending[i][MARK_METADATA] = 1;
         delta.pending[i][MARK_ENTRY] = is_dir;
     }
     /* If this fails, self-heal sets the same marks when it creates the name. */
-    const struct replica_view view = internal_view(txn);
+    const struct cluster_view view = internal_view(txn);
     fanout_free(marks_fanout(&view, view.members, inode, &delta));
 }
 
 /* Removes a name that too few bricks accepted. */
 static void undo_creation(struct txn *txn, enum fop op, const struct entries *entries)
 {
-    const struct replica_view view = internal_view(txn);
+    const struct cluster_view view = internal_view(txn);
     const struct rmdir_args dir = { .parent = entries->parent[0], .name = entries->name[0] };
     const struct unlink_args file = { .parent = entries->parent[0], .name = entries->name[0] };
     AUTO(fanout)
-    fan = op == FOP_MKDIR ? replica_fanout(&view, txn->applied, FOP_RMDIR, &dir)
-                          : replica_fanout(&view, txn->applied, FOP_UNLINK, &file);
+    fan = op == FOP_MKDIR ? view_fanout(&view, txn->applied, FOP_RMDIR, &dir)
+                          : view_fanout(&view, txn->applied, FOP_UNLINK, &file);
 
-    txn->to_revoke &= ~replica_succeeded(fan);
+    txn->to_revoke &= ~legs_succeeded(fan);
 }
 
 /* A file that is created for writing is locked and marked by the same request, so that its first
@@ -174,16 +174,16 @@ static int run_create(struct txn *txn, const struct create_args *in, struct crea
     struct create_args args = *in;
     gfid_t gfid;
 
-    if ((in->flags & O_ACCMODE) == O_RDONLY || txn->view.call.pid < 0 || !rep->eager_lock ||
-        txn->view.members != rep->all || !compound_is_possible(&txn->view) ||
+    if ((in->flags & O_ACCMODE) == O_RDONLY || txn->view.call.pid < 0 || !rep->cluster.eager_lock ||
+        txn->view.members != rep->cluster.all || !compound_is_possible(&txn->view) ||
         dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
         return txn_run(txn, FOP_CREATE, in, out);
-    AUTO(inode) inode = inode_get(rep->xl->graph->inodes, &gfid);
+    AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &gfid);
     txn->created = (struct claim){ .inode = inode, .kind = MARK_DATA };
-    if (!inode || !burst_reserve(rep, &txn->created))
+    if (!inode || !burst_reserve(&rep->cluster, &txn->created))
         return txn_run(txn, FOP_CREATE, in, out);
 
-    struct burst *burst = txn->created.burst;
+    struct replica_burst *burst = claim_burst(&txn->created);
     changelog_prepare(burst);
     burst->view.members = txn->view.members;
     memcpy(burst->view.link, txn->view.link, sizeof(burst->view.link));
@@ -208,8 +208,8 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
         note_created(txn, fop_reply_stat(op, reply));
     /* After a lost connection others may have found the name and be using it. */
     if (ret < 0 && txn->applied && (creates_inode(op) || op == FOP_LINK) &&
-        !replica_is_quorum(txn->rep, txn->applied) && ret != -ENOTCONN &&
-        replica_view_alive(&txn->view) == txn->view.members)
+        !cluster_is_quorum(&txn->rep->cluster, txn->applied) && ret != -ENOTCONN &&
+        view_alive(&txn->view) == txn->view.members)
         undo_creation(txn, op, entries);
     txn_revoke(txn);
     return ret;
@@ -231,7 +231,7 @@ int replicate_entry(struct replicate *rep, struct call *call, enum fop op, const
         return -EPERM; /* the bricks would not agree on a gfid */
     do
         ret = begin(&txn, call, op, &entries, &victim);
-    while (victim && replica_is_absent(ret) && ++attempts < RACE_ATTEMPTS);
+    while (victim && error_is_absent(ret) && ++attempts < RACE_ATTEMPTS);
     if (ret < 0)
         return ret;
     ret = run_entry(&txn, &entries, op, args, reply);
@@ -256,7 +256,7 @@ static int open_found(struct replicate *rep, struct call *call, const struct cre
     };
     struct open_reply out = { 0 };
     fd_bind(in->fd, inode);
-    int ret = fop_open(rep->xl, call, &args, &out);
+    int ret = fop_open(rep->cluster.xl, call, &args, &out);
     open_reply_fini(&out);
     if (ret >= 0 && (in->flags & O_TRUNC))
         ret = replicate_restat(rep, stat);
@@ -269,7 +269,7 @@ static int open_existing(struct replicate *rep, struct call *call, const struct 
 {
     const struct lookup_args args = { .parent = in->parent, .name = in->name };
     struct lookup_reply found = { 0 };
-    int ret = fop_lookup(rep->xl, call, &args, &found);
+    int ret = fop_lookup(rep->cluster.xl, call, &args, &found);
 
     out->stat = found.stat;
     out->preparent = out->postparent = found.postparent;

@@ -12,44 +12,24 @@
 
 #include "fop/standing.h"
 #include "graph/gate.h"
-#include "xlators/cluster/replicate/heal_daemon.h"
-
-bool heal_must_yield(const struct heal *heal)
-{
-    const struct graph *graph = heal->xl->graph;
-
-    return heal->healer->is_stopping || graph->is_ending || gate_is_shut(graph);
-}
+#include "xlators/cluster/replicate/heal_job.h"
 
 bool heal_is_needed(const struct heal *heal)
 {
     if (!heal->present)
         return false;
     for (unsigned type = 0; type < MARK_KINDS; type++)
-        if (!heal_is_clean(&heal->marks[type]))
+        if (!heal_is_clean(&replica_job(heal)->marks[type]))
             return true;
-    unsigned first = replica_first(heal->present);
+    unsigned first = bricks_first(heal->present);
     const struct iatt *stat = heal_stat(heal, first);
-    for_each_replica(i, heal->present) {
-        bool has_data = S_ISREG(stat->mode) && !(heal->settings.arbiter & REPLICA(i));
+    for_each_brick(i, heal->present) {
+        bool has_data = S_ISREG(stat->mode) && !(replica_job(heal)->arbiter & BRICK_BIT(i));
         if (!heal_metadata_matches(heal, first, i) ||
             (has_data && heal_stat(heal, i)->size != stat->size))
             return true;
     }
     return heal->present != heal->up;
-}
-
-bool heal_is_locked(const struct heal *heal)
-{
-    static const char *const keys[] = { "glusterfs.inodelk-count", "glusterfs.entrylk-count" };
-    bool is_locked = false;
-    int64_t locks;
-
-    for_each_replica(i, heal->present) {
-        for (unsigned k = 0; k < ARRAY_SIZE(keys); k++)
-            is_locked |= dict_get_int(heal_xattrs(heal, i), keys[k], &locks) == 0 && locks > 0;
-    }
-    return is_locked;
 }
 
 /* Rewrites the changelog so that the winner is the only source. The choice then survives an
@@ -60,13 +40,13 @@ static int split_brain_resolve(struct heal *heal, enum mark_kind type, unsigned 
     const struct heal_marks *delta[MARK_KINDS] = { 0 };
     char gfid[UUID_TEXT_SIZE];
 
-    for_each_replica(i, heal->present) {
+    for_each_brick(i, heal->present) {
         losers.pending[winner][i] = i != winner;
-        against_winner.pending[i][winner] = heal->marks[type].pending[i][winner];
+        against_winner.pending[i][winner] = replica_job(heal)->marks[type].pending[i][winner];
     }
-    if (marks_demoted(&heal->changelog, type) & REPLICA(winner))
-        against_winner.dirty[winner] = heal->marks[type].dirty[winner] / DIRTY_DEMOTED *
-                                       DIRTY_DEMOTED;
+    if (marks_demoted(&replica_job(heal)->changelog, type) & BRICK_BIT(winner))
+        against_winner.dirty[winner] = replica_job(heal)->marks[type].dirty[winner] /
+                                       DIRTY_DEMOTED * DIRTY_DEMOTED;
     log_warn(heal->xl, 0, "resolving the split-brain of gfid %s in favor of %s",
              gfid_format(&heal->inode->gfid, gfid), heal->xl->children[winner]->name);
     delta[type] = &losers;
@@ -79,7 +59,7 @@ static int split_brain_resolve(struct heal *heal, enum mark_kind type, unsigned 
 
 static int policy_apply(struct heal *heal)
 {
-    int winner = heal_favorite(heal, heal->settings.policy, heal->present);
+    int winner = heal_favorite(heal, replica_job(heal)->policy, heal->present);
     int ret = winner >= 0 ? heal_keep_losers(heal, (unsigned)winner) : 0;
 
     if (winner >= 0 && ret == 0 && S_ISREG(heal_stat(heal, 0)->mode) &&
@@ -96,10 +76,9 @@ static int thin_arbiter_accuse(const struct heal *heal, const struct heal_marks 
 {
     struct mark_delta delta = { .is_durable = true };
 
-    for_each_replica(i,
-                     heal_accused(shorter, heal->present) | heal_accused(stripped, heal->present))
+    for_each_brick(i, heal_accused(shorter, heal->present) | heal_accused(stripped, heal->present))
         delta.pending[i][MARK_DATA] = 1;
-    if (thin_arbiter_begin(heal->rep, arbiter) < 0)
+    if (thin_arbiter_begin(replicate_of(heal->cluster), arbiter) < 0)
         return -ENOTCONN;
     int ret = thin_arbiter_add(arbiter, &delta);
     return ret == -EINVAL ? 0 : ret; /* it blames the source; the demotion is enough */
@@ -112,21 +91,20 @@ static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
     struct heal_marks shorter = { 0 }, stripped = { 0 };
     unsigned source = data->source;
     bool has_capability = dict_get(heal_xattrs(heal, source), "security.capability") &&
-                          heal_sources(heal, MARK_METADATA) & REPLICA(source);
+                          heal_sources(heal, MARK_METADATA) & BRICK_BIT(source);
 
-    for_each_replica(sink, data->sinks & ~heal->settings.arbiter) {
-        shorter.pending[source][sink] = heal_sources(heal, MARK_DATA) & REPLICA(sink) &&
+    for_each_brick(sink, data->sinks & ~replica_job(heal)->arbiter) {
+        shorter.pending[source][sink] = heal_sources(heal, MARK_DATA) & BRICK_BIT(sink) &&
                                         heal_stat(heal, sink)->size < heal_stat(heal, source)->size;
         stripped.pending[source][sink] = has_capability;
     }
     if (heal_is_clean(&shorter) && heal_is_clean(&stripped) && !data->outranked)
         return 0;
-    const replica_set losers[MARK_KINDS] = { heal_accused(&shorter, heal->present) |
-                                                 data->outranked,
-                                             heal_accused(&stripped, heal->present) };
+    const brick_set losers[MARK_KINDS] = { heal_accused(&shorter, heal->present) | data->outranked,
+                                           heal_accused(&stripped, heal->present) };
     struct thin_arbiter arbiter = { 0 };
     int ret = heal_demote(heal, losers);
-    if (ret == 0 && heal->rep->thin_arbiter_brick &&
+    if (ret == 0 && replicate_of(heal->cluster)->thin_arbiter_brick &&
         !(heal_is_clean(&shorter) && heal_is_clean(&stripped)))
         ret = thin_arbiter_accuse(heal, &shorter, &stripped, &arbiter);
     if (ret == 0)
@@ -134,7 +112,7 @@ static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
     thin_arbiter_end(&arbiter);
     if (ret == 0)
         ret = heal_inspect_all(heal);
-    data->marks = heal->marks[MARK_DATA];
+    data->marks = replica_job(heal)->marks[MARK_DATA];
     return ret;
 }
 
@@ -151,7 +129,7 @@ static int data_step(struct heal *heal, struct heal_verdict *data, struct heal_l
     return ret;
 }
 
-static int inode_sync(struct heal *heal, replica_set set)
+static int inode_sync(struct heal *heal, brick_set set)
 {
     uint32_t mode = heal_stat(heal, 0)->mode;
 
@@ -165,13 +143,13 @@ static int inode_sync(struct heal *heal, replica_set set)
 static int contents_commit(struct heal *heal, const struct heal_verdict *data,
                            const struct heal_verdict *metadata)
 {
-    replica_set sinks = data->sinks | metadata->sinks;
+    brick_set sinks = data->sinks | metadata->sinks;
     unsigned source = data->sinks ? data->source : metadata->source;
     bool is_dirty = heal_dirty(&data->marks) || heal_dirty(&metadata->marks);
 
     if (!sinks && heal_is_clean(&data->marks) && heal_is_clean(&metadata->marks))
         return 0;
-    int ret = heal_times(heal, source, sinks & ~REPLICA(source));
+    int ret = heal_times(heal, source, sinks & ~BRICK_BIT(source));
     if (ret == 0)
         ret = inode_sync(heal, is_dirty ? heal->present : sinks);
     if (ret == 0)
@@ -200,11 +178,11 @@ static int contents_heal(struct heal *heal)
     if (S_ISREG(heal_stat(heal, 0)->mode))
         ret = data_step(heal, &data, &whole);
     else if (!S_ISDIR(heal_stat(heal, 0)->mode))
-        data.marks = heal->marks[MARK_DATA]; /* there is nothing to copy */
+        data.marks = replica_job(heal)->marks[MARK_DATA]; /* there is nothing to copy */
     if (ret < 0)
         return ret;
     int decided = heal_decide(heal, MARK_METADATA, &metadata);
-    ret = heal_metadata(heal, &metadata);
+    ret = heal_metadata(heal, metadata.source, metadata.sinks);
     if (ret == 0)
         ret = contents_commit(heal, &data, &metadata);
     return decided < 0 ? decided : ret;
@@ -212,34 +190,20 @@ static int contents_heal(struct heal *heal)
 
 int heal_run(struct heal *heal)
 {
-    if (heal->up != heal->settings.all || !replica_is_quorum(heal->rep, heal->up))
+    if (heal->up != heal->settings.all || !cluster_is_quorum(heal->cluster, heal->up))
         return -ENOTCONN;
     if (heal->present != heal->up)
         return -ENOENT;
     uint32_t type = heal_stat(heal, 0)->mode & S_IFMT;
-    for_each_replica(i, heal->present)
+    for_each_brick(i, heal->present)
         if ((heal_stat(heal, i)->mode & S_IFMT) != type)
             return -EIO;
 
     int ret = heal_is_needed(heal) ? contents_heal(heal) : 0;
-    if (type != S_IFDIR || heal->skips_names || (ret < 0 && ret != -EIO))
+    if (type != S_IFDIR || replica_job(heal)->skips_names || (ret < 0 && ret != -EIO))
         return ret;
     int entries = heal_entries(heal);
     return ret < 0 || entries == 0 ? ret : entries;
-}
-
-int heal_run_with_ancestry(struct heal *heal)
-{
-    int ret = heal_run(heal);
-    if (ret != -ENOENT || !heal->present)
-        return ret;
-
-    ret = heal_ancestry(heal, replica_first(heal->present));
-    if (ret >= 0)
-        ret = heal_inspect(heal, NULL);
-    if (ret < 0)
-        return ret;
-    return heal->present ? heal_run(heal) : 1;
 }
 
 int heal_inode(struct healer *healer, struct inode *inode)

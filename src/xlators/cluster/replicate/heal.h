@@ -2,32 +2,18 @@
 /* Self-heal of one replica set. It talks to the children directly and shares no state with the
  * transactions of the I/O path: the two meet only in the bricks' locks and changelog xattrs.
  *
- *     ret = healer_new(xl, &healer);
- *     ret = healer_start(healer);            // in the heal daemon, crawls in the background
  *     ret = heal_inode(healer, inode);
  */
 #pragma once
 
+#include "cluster/heal_daemon.h"
 #include "fop/cluster_keys.h"
 #include "xlators/cluster/replicate/replicate.h"
 
 #define HEAL_STATUS_KEY SPLIT_BRAIN_PREFIX "status"
 #define HEAL_FINALIZE_KEY SPLIT_BRAIN_PREFIX "heal-finalize"
 
-struct healer;
-
-must_check int healer_new(struct xlator *xl, struct healer **ret_healer);
-void healer_free(struct healer *healer); /* accepts NULL */
-must_check int healer_start(struct healer *healer);
-/* Interrupts background heals and waits for them. */
-void healer_stop(struct healer *healer);
-/* The options have changed, or a child has come up. */
-void healer_wake(struct healer *healer) nowait;
-/* For xlator_type.ask. */
-must_check int healer_ask(struct healer *healer, const char *what, const struct json_t *request,
-                          struct json_t *answer);
-/* The request "heal-rates". It asks no brick, so it is quick however busy they are. */
-must_check int healer_report_rates(struct healer *healer, struct json_t *answer);
+extern const struct heal_ops replicate_heal_ops; /* heal_policy.c */
 
 /* The callers of the following must be inside the graph's gate and hold no lock on the bricks. */
 
@@ -42,14 +28,10 @@ must_check int heal_finalize(struct healer *healer, const struct call *call, str
                              const char *child);
 
 /* Makes one name on the sinks what it is on the source. Here the caller holds the name's lock. */
-must_check int heal_name(const struct replica_view *view, const struct inode *parent,
-                         const char *name, unsigned source, replica_set sinks);
+must_check int heal_name(const struct cluster_view *view, const struct inode *parent,
+                         const char *name, unsigned source, brick_set sinks);
 
 /* If the directory is empty on the source, empties it on the sink. -ENOTEMPTY: it is not. The
  * caller holds the directory's lock. */
-must_check int heal_empty_directory(const struct replica_view *view, const struct inode *inode,
+must_check int heal_empty_directory(const struct cluster_view *view, const struct inode *inode,
                                     unsigned source, unsigned sink);
-
-/* One pass over the index of every connected brick; call it from outside the gate. Returns the
- * number of entries that it found, so 0 means that nothing was pending. */
-must_check int heal_sweep(struct healer *healer);

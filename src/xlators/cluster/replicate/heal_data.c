@@ -10,7 +10,7 @@
 #include "core/env.h"
 #include "fop/cluster_keys.h"
 #include "fop/standing.h"
-#include "xlators/cluster/replicate/heal_daemon.h"
+#include "xlators/cluster/replicate/heal_job.h"
 
 enum {
     PAGE = 4096,
@@ -25,7 +25,7 @@ struct copy {
     struct heal *heal;
     const struct heal_verdict *verdict;
     unsigned source;
-    replica_set sinks; /* the sinks that hold data */
+    brick_set sinks; /* the sinks that hold data */
     uint64_t size;
     uint32_t read_bytes;
     bool is_sparse, sinks_were_empty;
@@ -74,14 +74,14 @@ static int window_narrow(struct copy *copy, unsigned block_bytes, struct dict *x
     if (xdata && dict_set_uint(xdata, BLOCK_SUMS_KEY, block_bytes) < 0)
         return -ENOMEM;
     for (unsigned first = 0; (count = run_next(copy, &first, count_max)); first += count) {
-        int ret = heal_send(heal, copy->sinks | REPLICA(copy->source), FOP_RCHECKSUM, rchecksum,
+        int ret = heal_send(heal, copy->sinks | BRICK_BIT(copy->source), FOP_RCHECKSUM, rchecksum,
                             .fd = heal->fd, .offset = copy->window + (uint64_t)first * PAGE,
                             .size = count * PAGE, .xdata = xdata);
         if (ret < 0)
             return ret;
         for (unsigned page = 0; page < count; page += block_pages) {
             bool differs = false;
-            for_each_replica(sink, copy->sinks)
+            for_each_brick(sink, copy->sinks)
                 differs |= !sums_match(&heal_reply(heal, copy->source)->rchecksum,
                                        &heal_reply(heal, sink)->rchecksum, page / block_pages);
             memset(&copy->differs[first + page], differs, MIN(block_pages, count - page));
@@ -97,8 +97,8 @@ static int window_compare(struct copy *copy)
 
     if (copy->sinks_were_empty)
         return 0;
-    if ((copy->sinks | REPLICA(copy->source)) & ~heal->mortar)
-        return heal->settings.copies_in_full ? 0 : window_narrow(copy, COARSE_BLOCK, NULL);
+    if ((copy->sinks | BRICK_BIT(copy->source)) & ~heal->mortar)
+        return replica_job(heal)->copies_in_full ? 0 : window_narrow(copy, COARSE_BLOCK, NULL);
 
     AUTO(dict) xdata = dict_new();
     env_random(&seed, sizeof(seed));
@@ -112,14 +112,14 @@ static int window_compare(struct copy *copy)
 static uint64_t next_data(const struct copy *copy, uint64_t offset)
 {
     struct heal *heal = copy->heal;
-    replica_set set = copy->sinks | REPLICA(copy->source);
+    brick_set set = copy->sinks | BRICK_BIT(copy->source);
     uint64_t next = UINT64_MAX;
 
     if (!copy->is_sparse || offset >= copy->size)
         return offset;
     (void)!heal_send(heal, set, FOP_SEEK, seek, .fd = heal->fd, .offset = offset,
                      .what = SEEK_FOR_DATA); /* each result is looked at below */
-    for_each_replica(i, set) {
+    for_each_brick(i, set) {
         int ret = heal->fan->leg[i].ret;
         if (ret >= 0)
             next = MIN(next, heal_reply(heal, i)->seek.offset);
@@ -145,7 +145,7 @@ static int extent_write(const struct copy *copy, uint64_t offset, char *data, ui
     int ret = heal_call(heal, copy->sinks, FOP_WRITEV, &args);
     if (ret < 0)
         return ret;
-    for_each_replica(sink, copy->sinks)
+    for_each_brick(sink, copy->sinks)
         if (heal->fan->leg[sink].ret != (int)bytes)
             return -ENOSPC;
     count_add(&heal->healer->progress[heal->origin].bytes, bytes);
@@ -183,7 +183,7 @@ static int range_copy(const struct copy *copy, uint64_t offset, uint64_t end)
     int ret = 0;
 
     while (offset < end && ret == 0) {
-        ret = heal_send(heal, REPLICA(copy->source), FOP_READV, readv, .fd = heal->fd,
+        ret = heal_send(heal, BRICK_BIT(copy->source), FOP_READV, readv, .fd = heal->fd,
                         .offset = offset, .size = (uint32_t)MIN(end - offset, copy->read_bytes));
         const struct payload *data = &heal_reply(heal, copy->source)->readv.payload;
         if (data->bytes == 0) /* a client has truncated the file */
@@ -201,16 +201,16 @@ static int range_copy(const struct copy *copy, uint64_t offset, uint64_t end)
 static int page_majority(const struct copy *copy, unsigned page)
 {
     const struct heal *heal = copy->heal;
-    const replica_set equals = copy->verdict->equals;
+    const brick_set equals = copy->verdict->equals;
 
-    for_each_replica(i, equals) {
+    for_each_brick(i, equals) {
         const struct rchecksum_reply *sums = &heal_reply(heal, i)->rchecksum;
         unsigned votes = 0;
         if (sums_match(sums, &heal_reply(heal, copy->source)->rchecksum, page))
             continue;
-        for_each_replica(j, equals)
+        for_each_brick(j, equals)
             votes += sums_match(sums, &heal_reply(heal, j)->rchecksum, page);
-        if (2 * votes > replica_count(equals) + 1)
+        if (2 * votes > bricks_count(equals) + 1)
             return (int)i;
     }
     return -1;
@@ -225,7 +225,7 @@ static int range_outvote(const struct copy *copy, uint64_t offset, uint64_t end)
     uint32_t seed;
 
     assert(offset % PAGE == 0 && end - offset <= WINDOW);
-    if (replica_count(copy->verdict->equals) < 2 || !(heal->mortar & REPLICA(copy->source)) ||
+    if (bricks_count(copy->verdict->equals) < 2 || !(heal->mortar & BRICK_BIT(copy->source)) ||
         pages == 0)
         return 0;
     AUTO(dict) xdata = dict_new();
@@ -233,7 +233,7 @@ static int range_outvote(const struct copy *copy, uint64_t offset, uint64_t end)
     if (!xdata || dict_set_uint(xdata, BLOCK_SEED_KEY, seed) < 0 ||
         dict_set_uint(xdata, BLOCK_SUMS_KEY, PAGE) < 0)
         return -ENOMEM;
-    int ret = heal_send(heal, copy->verdict->equals | REPLICA(copy->source), FOP_RCHECKSUM,
+    int ret = heal_send(heal, copy->verdict->equals | BRICK_BIT(copy->source), FOP_RCHECKSUM,
                         rchecksum, .fd = heal->fd, .offset = offset, .size = pages * PAGE,
                         .xdata = xdata);
     for (unsigned page = 0; page < pages && ret == 0; page++)
@@ -243,7 +243,7 @@ static int range_outvote(const struct copy *copy, uint64_t offset, uint64_t end)
             continue;
         const struct copy back = { .heal = heal,
                                    .source = (unsigned)winner[page],
-                                   .sinks = REPLICA(copy->source),
+                                   .sinks = BRICK_BIT(copy->source),
                                    .read_bytes = PAGE };
         ret = range_copy(&back, offset, MIN(offset + PAGE, end));
     }
@@ -261,14 +261,15 @@ static int range_heal(const struct copy *copy, uint64_t offset, uint64_t end)
 static int lock_and_recheck(const struct copy *copy, struct heal_lock *lock)
 {
     struct heal *heal = copy->heal;
-    const struct heal_marks *then = &copy->verdict->marks, *now = &heal->marks[MARK_DATA];
+    const struct heal_marks *then = &copy->verdict->marks,
+                            *now = &replica_job(heal)->marks[MARK_DATA];
     int ret = heal_lock(lock);
 
     if (ret == 0)
         ret = heal_inspect_all(heal);
     if (ret < 0)
         return ret;
-    for_each_replica(i, heal->present)
+    for_each_brick(i, heal->present)
         if (now->pending[i][copy->source] != then->pending[i][copy->source] ||
             now->dirty[i] < then->dirty[i])
             return -EAGAIN;
@@ -319,22 +320,22 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
         .heal = heal,
         .verdict = verdict,
         .source = verdict->source,
-        .sinks = verdict->sinks & ~heal->settings.arbiter,
+        .sinks = verdict->sinks & ~replica_job(heal)->arbiter,
         .size = stat->size,
         .read_bytes = stat->size > LARGE_FILE ? BUF_BYTES_MAX : SMALL_FILE,
         .is_sparse = stat->blocks * 512 < stat->size,
         .sinks_were_empty = true,
     };
     bool is_small = copy.size <= SMALL_FILE;
-    replica_set resized = 0;
+    brick_set resized = 0;
 
     if (!copy.sinks)
         return 0;
-    for_each_replica(sink, copy.sinks) {
+    for_each_brick(sink, copy.sinks) {
         uint64_t size = heal_stat(heal, sink)->size;
         copy.sinks_were_empty &= size == 0;
         if (size > copy.size || (size < copy.size && (copy.is_sparse || !is_small)))
-            resized |= REPLICA(sink);
+            resized |= BRICK_BIT(sink);
     }
     int ret = heal_send(heal, resized, FOP_FTRUNCATE, ftruncate, .fd = heal->fd,
                         .offset = copy.size);

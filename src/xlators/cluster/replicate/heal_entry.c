@@ -17,8 +17,8 @@ enum {
 struct merge {
     struct heal *dir;
     struct heal *records[REPLICAS_MAX]; /* each brick's list of changed names, or NULL */
-    replica_set recorded;               /* the bricks that have one */
-    replica_set sources;
+    brick_set recorded;                 /* the bricks that have one */
+    brick_set sources;
     uint64_t *seen, seed; /* a cache of the hashes of healed names, to visit most only once */
     bool is_sample, has_changed;
     int error; /* of a name; the others are healed regardless */
@@ -45,7 +45,7 @@ static int records_open(struct heal *dir, unsigned brick, struct heal **ret_reco
 
 static void merge_fini(struct merge *merge)
 {
-    for_each_replica(i, merge->recorded)
+    for_each_brick(i, merge->recorded)
         heal_free(merge->records[i]);
     free(merge->seen);
 }
@@ -77,8 +77,8 @@ static void task_forget(void *arg)
 
     if (task->ret < 0 || heal_fork(merge->dir, &gfid_root, &job) < 0)
         return;
-    for_each_replica(i, merge->recorded) /* a record that stays costs one more lookup */
-        (void)!heal_send(job, REPLICA(i), FOP_UNLINK, unlink, .parent = merge->records[i]->inode,
+    for_each_brick(i, merge->recorded) /* a record that stays costs one more lookup */
+        (void)!heal_send(job, BRICK_BIT(i), FOP_UNLINK, unlink, .parent = merge->records[i]->inode,
                          .name = task->name);
 }
 
@@ -155,10 +155,11 @@ static int listing_heal(struct merge *merge, struct heal *listed, unsigned brick
 static bool records_suffice(const struct merge *merge)
 {
     const struct heal *dir = merge->dir;
-    const struct heal_marks *marks = &dir->marks[MARK_ENTRY];
+    const struct heal_marks *marks = &replica_job(dir)->marks[MARK_ENTRY];
 
-    return dir->settings.is_granular && !dir->is_full && heal_is_clean(&dir->marks[MARK_DATA]) &&
-           !heal_dirty(marks) && !marks_demoted(&dir->changelog, MARK_ENTRY) &&
+    return replica_job(dir)->is_granular && !dir->is_full &&
+           heal_is_clean(&replica_job(dir)->marks[MARK_DATA]) && !heal_dirty(marks) &&
+           !marks_demoted(&replica_job(dir)->changelog, MARK_ENTRY) &&
            !heal_accused(marks, dir->present & ~merge->recorded);
 }
 
@@ -171,19 +172,20 @@ static int names_heal(struct merge *merge)
     merge->seen = calloc(SEEN_SLOTS, sizeof(*merge->seen));
     if (!merge->seen)
         return -ENOMEM;
-    for_each_replica(i, dir->up)
-        merge->recorded |= records_open(dir, i, &merge->records[i]) == 0 ? REPLICA(i) : 0;
-    replica_set listed = records_suffice(merge) ? 0 : dir->up;
-    for_each_replica(i, merge->recorded)
+    for_each_brick(i, dir->up)
+        merge->recorded |= records_open(dir, i, &merge->records[i]) == 0 ? BRICK_BIT(i) : 0;
+    brick_set listed = records_suffice(merge) ? 0 : dir->up;
+    for_each_brick(i, merge->recorded)
         ret = ret < 0 ? ret : listing_heal(merge, merge->records[i], i);
-    for_each_replica(i, listed)
+    for_each_brick(i, listed)
         ret = ret < 0 ? ret : listing_heal(merge, dir, i);
     return ret < 0 ? ret : merge->error;
 }
 
 static bool is_marked(const struct heal *dir)
 {
-    return !heal_is_clean(&dir->marks[MARK_ENTRY]) || !heal_is_clean(&dir->marks[MARK_DATA]);
+    return !heal_is_clean(&replica_job(dir)->marks[MARK_ENTRY]) ||
+           !heal_is_clean(&replica_job(dir)->marks[MARK_DATA]);
 }
 
 static int entries_commit(struct heal *dir, const struct heal_marks *const seen[MARK_KINDS])
@@ -193,10 +195,10 @@ static int entries_commit(struct heal *dir, const struct heal_marks *const seen[
     if (ret < 0)
         return ret;
 
-    replica_set sources = heal_name_sources(dir);
+    brick_set sources = heal_name_sources(dir);
     int newest = heal_favorite(dir, POLICY_MTIME, sources);
-    unsigned source = newest < 0 ? replica_first(sources) : (unsigned)newest;
-    ret = heal_times(dir, source, dir->up & ~REPLICA(source));
+    unsigned source = newest < 0 ? bricks_first(sources) : (unsigned)newest;
+    ret = heal_times(dir, source, dir->up & ~BRICK_BIT(source));
     if (ret == 0)
         ret = heal_send(dir, dir->up, FOP_FSYNCDIR, fsyncdir, .fd = dir->fd);
     return ret < 0 ? ret : heal_unmark(dir, seen);
@@ -207,7 +209,7 @@ static int merge_schedule(struct heal *dir)
 {
     struct heal_marks dirty = { 0 };
 
-    for_each_replica(i, dir->up)
+    for_each_brick(i, dir->up)
         dirty.dirty[i] = 1;
     int ret = heal_mark(dir, (const struct heal_marks *[]){ NULL, NULL, &dirty });
     return ret < 0 ? ret : 1;
@@ -229,7 +231,8 @@ int heal_entries(struct heal *dir)
     if (ret < 0 || (!was_marked && !dir->is_full))
         return ret;
 
-    const struct heal_marks data = dir->marks[MARK_DATA], entry = dir->marks[MARK_ENTRY];
+    const struct heal_marks data = replica_job(dir)->marks[MARK_DATA],
+                            entry = replica_job(dir)->marks[MARK_ENTRY];
     merge.is_sample = dir->is_sample && !was_marked;
     ret = names_heal(&merge);
     if (merge.is_sample && merge.has_changed)

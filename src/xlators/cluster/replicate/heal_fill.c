@@ -14,8 +14,8 @@ struct fill {
     struct healer *healer;
     struct replicate *rep;
     struct standings standings;
-    replica_set own;    /* this daemon's bricks among those without a vote */
-    replica_set filled; /* connected and voting */
+    brick_set own;    /* this daemon's bricks among those without a vote */
+    brick_set filled; /* connected and voting */
     bool has_quorum, is_reduced;
 };
 
@@ -26,14 +26,14 @@ static void fill_survey(struct fill *fill)
     graph_enter(fill->healer->xl->graph);
     standings_update(fill->rep);
     standings_tend(fill->rep, &fill->standings);
-    struct replica_view unfilled = fill->standings.view;
+    struct cluster_view unfilled = fill->standings.view;
     unfilled.members = fill->standings.filling | fill->standings.suspect;
     bool has_job = unfilled.members && heal_new_in_view(&unfilled, &gfid_root, &root) == 0;
     fill->own = has_job ? heal_own_bricks(root) : 0;
     heal_free(root);
     fill->filled = standings_filled(&fill->standings);
-    fill->has_quorum = replica_is_quorum(fill->rep, fill->filled);
-    fill->is_reduced = !replica_is_enough(fill->rep, fill->filled);
+    fill->has_quorum = cluster_is_quorum(&fill->rep->cluster, fill->filled);
+    fill->is_reduced = !cluster_is_enough(&fill->rep->cluster, fill->filled);
     graph_leave(fill->healer->xl->graph);
 }
 
@@ -44,9 +44,9 @@ static int fill_advance(struct fill *fill, unsigned brick, enum standing_state s
     const enum standing_state before = fill->standings.of[brick].state;
 
     fill_survey(fill);
-    if (!(fill->standings.stored & REPLICA(brick)) || fill->standings.of[brick].state != before ||
+    if (!(fill->standings.stored & BRICK_BIT(brick)) || fill->standings.of[brick].state != before ||
         fill->standings.view.link[brick].connection != connection ||
-        (state == STANDING_FILLED && !(fill->standings.filling & REPLICA(brick))))
+        (state == STANDING_FILLED && !(fill->standings.filling & BRICK_BIT(brick))))
         return -ESTALE;
     graph_enter(fill->healer->xl->graph);
     int ret = standings_advance(&fill->standings, brick, state);
@@ -61,13 +61,13 @@ static int fill_advance(struct fill *fill, unsigned brick, enum standing_state s
  * suspect is needed. An intact one also gets its vote back if no filled data brick is left. */
 static int suspect_check(struct fill *fill, unsigned brick)
 {
-    const bool is_complete = fill->standings.view.members == fill->rep->all;
+    const bool is_complete = fill->standings.view.members == fill->rep->cluster.all;
 
-    if (fill->has_quorum && (fill->rep->dispensable & REPLICA(brick)))
-        return standings_outcasts_ahead(&fill->standings) & REPLICA(brick) ? -EBUSY : 0;
+    if (fill->has_quorum && (fill->rep->cluster.dispensable & BRICK_BIT(brick)))
+        return standings_outcasts_ahead(&fill->standings) & BRICK_BIT(brick) ? -EBUSY : 0;
     if (!fill->has_quorum && !is_complete)
         return -ENOTCONN;
-    if (!(fill->filled & fill->rep->data_bricks))
+    if (!(fill->filled & fill->rep->cluster.data_bricks))
         return is_complete && fill->standings.of[brick].stamp > 0 ? -EBUSY : -ENOTCONN;
     return suspect_check_dispensable(fill->healer, &fill->standings, brick);
 }
@@ -98,7 +98,7 @@ static void suspect_prepare(struct fill *fill, unsigned brick)
         (void)!standings_note_needed(&fill->standings, brick); /* or at the next step */
         graph_leave(healer->xl->graph);
         fill_survey(fill);
-        if (!(fill->standings.suspect & REPLICA(brick)))
+        if (!(fill->standings.suspect & BRICK_BIT(brick)))
             return;
     }
     if (ret == 0)
@@ -125,7 +125,7 @@ static void suspect_prepare(struct fill *fill, unsigned brick)
 struct audit {
     struct crawl crawl;
     unsigned learner;
-    replica_set filled;
+    brick_set filled;
 };
 
 /* The brick may miss changes, as long as a quorum blames it. Blame between the filled bricks must
@@ -133,21 +133,22 @@ struct audit {
  * is a quorum by itself would not see any blame. */
 static bool is_obstacle(const struct audit *audit, const struct heal *heal, enum mark_kind kind)
 {
-    const bool is_enough_alone = heal->rep->quorum_type == QUORUM_AUTO &&
-                                 !heal->rep->thin_arbiter_brick &&
-                                 replica_is_enough(heal->rep, REPLICA(audit->learner));
-    const replica_set dirty = marks_dirty(&heal->changelog, kind);
-    replica_set accusers = 0;
+    const bool is_enough_alone = replicate_of(heal->cluster)->quorum_type == QUORUM_AUTO &&
+                                 !replicate_of(heal->cluster)->thin_arbiter_brick &&
+                                 cluster_is_enough(heal->cluster, BRICK_BIT(audit->learner));
+    const brick_set dirty = marks_dirty(&replica_job(heal)->changelog, kind);
+    brick_set accusers = 0;
 
     /* A burst from under a reduced quorum must show in every later quorum. */
     if ((dirty & audit->filled) &&
-        !replica_is_enough(heal->rep, dirty & (audit->filled | REPLICA(audit->learner))))
+        !cluster_is_enough(heal->cluster, dirty & (audit->filled | BRICK_BIT(audit->learner))))
         return true;
-    for_each_replica(i, heal->present & audit->filled)
-        accusers |= heal->marks[kind].pending[i][audit->learner] ? REPLICA(i) : 0;
-    return (marks_demoted(&heal->changelog, kind) & (audit->filled | REPLICA(audit->learner))) ||
-           (marks_blamed(&heal->changelog, kind) & audit->filled) ||
-           (accusers && (is_enough_alone || !replica_is_quorum(heal->rep, accusers)));
+    for_each_brick(i, heal->present & audit->filled)
+        accusers |= replica_job(heal)->marks[kind].pending[i][audit->learner] ? BRICK_BIT(i) : 0;
+    return (marks_demoted(&replica_job(heal)->changelog, kind) &
+            (audit->filled | BRICK_BIT(audit->learner))) ||
+           (marks_blamed(&replica_job(heal)->changelog, kind) & audit->filled) ||
+           (accusers && (is_enough_alone || !cluster_is_quorum(heal->cluster, accusers)));
 }
 
 static void entry_audit(struct crawl *crawl, struct heal *heal, int inspected)
@@ -168,7 +169,7 @@ static int audit_run(const struct fill *fill, unsigned learner)
     };
     int ret = crawl_index(&audit.crawl);
 
-    for_each_replica(i, fill->filled) {
+    for_each_brick(i, fill->filled) {
         audit.crawl.brick = i;
         ret = ret < 0 ? ret : crawl_index(&audit.crawl);
     }
@@ -178,7 +179,7 @@ static int audit_run(const struct fill *fill, unsigned learner)
 /* Two audits, because the heal of a directory can add entries behind the first. */
 static bool filling_promote(struct fill *fill, unsigned brick)
 {
-    if (fill->standings.view.members != fill->rep->all || !fill->has_quorum ||
+    if (fill->standings.view.members != fill->rep->cluster.all || !fill->has_quorum ||
         !standings_are_settled(&fill->standings) || audit_run(fill, brick) < 0)
         return false;
     if (fill->is_reduced)
@@ -191,12 +192,12 @@ unsigned heal_fill_step(struct healer *healer)
     struct fill fill = { .healer = healer, .rep = healer->xl->state };
 
     fill_survey(&fill);
-    const unsigned count = replica_count(fill.standings.filling | fill.standings.suspect);
-    for_each_replica(i, fill.own & fill.standings.suspect)
+    const unsigned count = bricks_count(fill.standings.filling | fill.standings.suspect);
+    for_each_brick(i, fill.own & fill.standings.suspect)
         suspect_prepare(&fill, i);
     /* One at a time: each vote changes what a quorum is, and so what the next audit must find. */
-    while (fill.standings.filling && (fill.own & REPLICA(replica_first(fill.standings.filling))))
-        if (!filling_promote(&fill, replica_first(fill.standings.filling)))
+    while (fill.standings.filling && (fill.own & BRICK_BIT(bricks_first(fill.standings.filling))))
+        if (!filling_promote(&fill, bricks_first(fill.standings.filling)))
             break;
     return count;
 }
@@ -204,19 +205,20 @@ unsigned heal_fill_step(struct healer *healer)
 json_t *heal_fill_report(struct heal *root, unsigned brick)
 {
     static const char key[] = "glusterfs.xattrop_dirty_count";
-    const struct replicate *rep = root->rep;
-    const bool is_suspect = replica_reachable(rep) & ~rep->usable & rep->unfilled & REPLICA(brick);
+    const struct replicate *rep = replicate_of(root->cluster);
+    const bool is_suspect = cluster_reachable(&rep->cluster) & ~rep->cluster.usable &
+                            rep->cluster.unfilled & BRICK_BIT(brick);
     int64_t missing = 0;
 
-    if (!((rep->unfilled | (rep->dispensable & ~root->up)) & REPLICA(brick)))
+    if (!((rep->cluster.unfilled | (rep->cluster.dispensable & ~root->up)) & BRICK_BIT(brick)))
         return NULL;
-    bool is_counted = (root->up & REPLICA(brick)) &&
-                      heal_send(root, REPLICA(brick), FOP_GETXATTR, getxattr, .inode = root->inode,
-                                .name = key) == 0 &&
+    bool is_counted = (root->up & BRICK_BIT(brick)) &&
+                      heal_send(root, BRICK_BIT(brick), FOP_GETXATTR, getxattr,
+                                .inode = root->inode, .name = key) == 0 &&
                       dict_get_int(heal_reply(root, brick)->getxattr.dict, key, &missing) == 0;
     return json_pack("{s:s, s:I, s:b, s:b}", "state",
                      standing_state_name(is_suspect ? STANDING_SUSPECT : STANDING_FILLING),
                      "missing", (json_int_t)(is_counted ? missing : -1), "has-quorum",
-                     (int)replica_is_quorum(rep, replica_connected(rep)), "has-changes",
-                     (int)(is_suspect && (rep->needed & REPLICA(brick))));
+                     (int)cluster_is_quorum(&rep->cluster, cluster_connected(&rep->cluster)),
+                     "has-changes", (int)(is_suspect && (rep->needed & BRICK_BIT(brick))));
 }

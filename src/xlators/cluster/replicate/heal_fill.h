@@ -6,7 +6,7 @@
  * Ordinary self-heal does the copying. This part changes the standings around it. */
 #pragma once
 
-#include "xlators/cluster/replicate/heal_daemon.h"
+#include "xlators/cluster/replicate/heal_job.h"
 #include "xlators/cluster/replicate/standing.h"
 
 /* --- heal_standing.c; called inside the gate -------------------------------------------------- */
@@ -25,7 +25,7 @@ must_check int standings_give_up(struct standings *standings, unsigned brick);
 bool standings_have_majority(const struct standings *standings) nowait;
 /* The bricks that accept-brick has passed over, if they are a quorum and have changes that nobody
  * had heard of then. Those may have been acknowledged after the decision. */
-replica_set standings_outcasts_ahead(const struct standings *standings) nowait;
+brick_set standings_outcasts_ahead(const struct standings *standings) nowait;
 /* Whether no standing says that a filled brick is still filling. */
 bool standings_are_settled(const struct standings *standings) nowait;
 /* An administrator's decision to go on with this brick's contents. The bricks that are away or

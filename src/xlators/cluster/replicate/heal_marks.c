@@ -14,84 +14,41 @@ enum {
 
 static void marks_read(struct heal *heal, unsigned brick)
 {
-    marks_parse(heal->rep, &heal->changelog, brick, heal_xattrs(heal, brick));
+    marks_parse(replicate_of(heal->cluster), &replica_job(heal)->changelog, brick,
+                heal_xattrs(heal, brick));
     for (unsigned type = 0; type < MARK_KINDS; type++) {
-        heal->marks[type].dirty[brick] = heal->changelog.dirty[brick][type];
-        for_each_replica(j, heal->settings.all)
-            heal->marks[type].pending[brick][j] = heal->changelog.pending[brick][j][type];
+        replica_job(heal)->marks[type].dirty[brick] = replica_job(heal)
+                                                          ->changelog.dirty[brick][type];
+        for_each_brick(j, heal->settings.all)
+            replica_job(heal)->marks[type].pending[brick][j] =
+                replica_job(heal)->changelog.pending[brick][j][type];
     }
 }
 
-static struct dict *lookup_request(const struct heal *heal, bool is_named)
+void heal_marks_read(struct heal *heal)
 {
-    static const char *const keys[] = { "list-xattr", "glusterfs.inodelk-count",
-                                        "glusterfs.entrylk-count" };
-    AUTO(dict) xdata = is_named ? gfid_request() : dict_new();
-    int ret = xdata ? 0 : -ENOMEM;
-
-    for (unsigned i = 0; i < ARRAY_SIZE(keys) && ret == 0 && !is_named; i++)
-        ret = dict_set_uint(xdata, keys[i], 1);
-    if (ret == 0 && is_named)
-        ret = dict_set_uint(xdata, LINKTO_XATTR, MIGRATION_NAME_SIZE);
-    return ret < 0 ? NULL : marks_request(heal->rep, xdata);
+    replica_job(heal)->changelog = (struct marks){ 0 };
+    memset(replica_job(heal)->marks, 0, sizeof(replica_job(heal)->marks));
+    for_each_brick(i, heal->present)
+        marks_read(heal, i);
 }
 
-int heal_inspect(struct heal *heal, const char *name)
+brick_set heal_accused(const struct heal_marks *marks, brick_set accusers)
 {
-    AUTO(dict) xdata = lookup_request(heal, name != NULL);
-    const struct lookup_args args = {
-        .inode = name ? NULL : heal->inode,
-        .parent = name ? heal->inode : NULL,
-        .name = name ? name : "",
-        .xdata = xdata,
-    };
-    int ret = 0;
+    brick_set accused = 0;
 
-    if (!xdata)
-        return -ENOMEM;
-    for_each_replica(i, heal->up)
-        heal_start(heal, heal->lookups, i, FOP_LOOKUP, &args);
-    fanout_wait(heal->lookups);
-    heal->present = 0;
-    heal->changelog = (struct marks){ 0 };
-    memset(heal->marks, 0, sizeof(heal->marks));
-    for_each_replica(i, heal->up) {
-        int result = heal->lookups->leg[i].ret;
-        if (result >= 0) {
-            heal->present |= REPLICA(i);
-            marks_read(heal, i);
-        } else if (result != -ENOENT && (name || result != -ESTALE)) {
-            ret = result == -EIO ? -EREMOTEIO : result;
-        }
-    }
-    return ret;
-}
-
-int heal_inspect_all(struct heal *heal)
-{
-    int ret = heal_inspect(heal, NULL);
-
-    if (ret == 0 && heal->up != heal->settings.all)
-        return -ENOTCONN;
-    return ret == 0 && heal->present != heal->up ? -ENOENT : ret;
-}
-
-replica_set heal_accused(const struct heal_marks *marks, replica_set accusers)
-{
-    replica_set accused = 0;
-
-    for_each_replica(i, accusers)
+    for_each_brick(i, accusers)
         for (unsigned j = 0; j < REPLICAS_MAX; j++)
-            accused |= marks->pending[i][j] ? REPLICA(j) : 0;
+            accused |= marks->pending[i][j] ? BRICK_BIT(j) : 0;
     return accused;
 }
 
-replica_set heal_dirty(const struct heal_marks *marks)
+brick_set heal_dirty(const struct heal_marks *marks)
 {
-    replica_set dirty = 0;
+    brick_set dirty = 0;
 
     for (unsigned i = 0; i < REPLICAS_MAX; i++)
-        dirty |= marks->dirty[i] % DIRTY_DEMOTED || marks->pending[i][i] ? REPLICA(i) : 0;
+        dirty |= marks->dirty[i] % DIRTY_DEMOTED || marks->pending[i][i] ? BRICK_BIT(i) : 0;
     return dirty;
 }
 
@@ -113,17 +70,17 @@ static int delta_encode(const struct heal *heal, const struct heal_marks *const 
         if (!delta[type])
             continue;
         own.dirty[type] = (int32_t)(factor * delta[type]->dirty[brick]);
-        for_each_replica(j, heal->settings.all)
+        for_each_brick(j, heal->settings.all)
             own.pending[j][type] = (int32_t)(factor * delta[type]->pending[brick][j]);
-        changes |= own.dirty[type] || heal_accused(delta[type], REPLICA(brick));
+        changes |= own.dirty[type] || heal_accused(delta[type], BRICK_BIT(brick));
     }
-    *ret_dict = marks_encode(heal->rep, &own);
+    *ret_dict = marks_encode(replicate_of(heal->cluster), &own);
     return *ret_dict ? changes : -ENOMEM;
 }
 
 /* Goes to the bricks on which something changes, and to those in `set`. */
 static int delta_send(struct heal *heal, const struct heal_marks *const delta[MARK_KINDS],
-                      uint32_t factor, replica_set set, struct dict *xdata)
+                      uint32_t factor, brick_set set, struct dict *xdata)
 {
     struct xattrop_args args[REPLICAS_MAX] = { 0 };
     int ret = xdata ? 0 : -ENOMEM;
@@ -131,10 +88,10 @@ static int delta_send(struct heal *heal, const struct heal_marks *const delta[MA
     for (unsigned i = 0; i < heal->settings.count && ret >= 0; i++) {
         args[i] = (struct xattrop_args){ .inode = heal->inode, .op = XATTROP_ADD, .xdata = xdata };
         ret = delta_encode(heal, delta, i, factor, &args[i].dict);
-        set |= ret > 0 ? REPLICA(i) : 0;
+        set |= ret > 0 ? BRICK_BIT(i) : 0;
     }
     if (ret >= 0) {
-        for_each_replica(i, set)
+        for_each_brick(i, set)
             heal_start(heal, heal->fan, i, FOP_XATTROP, &args[i]);
         ret = heal_wait(heal, set);
     }
@@ -160,12 +117,12 @@ int heal_mark(struct heal *heal, const struct heal_marks *const delta[MARK_KINDS
     return delta_send(heal, delta, 1, 0, xdata);
 }
 
-int heal_demote(struct heal *heal, const replica_set losers[MARK_KINDS])
+int heal_demote(struct heal *heal, const brick_set losers[MARK_KINDS])
 {
     struct heal_marks delta[MARK_KINDS] = { 0 };
 
     for (unsigned type = 0; type < MARK_KINDS; type++)
-        for_each_replica(i, losers[type] & ~marks_demoted(&heal->changelog, type))
+        for_each_brick(i, losers[type] & ~marks_demoted(&replica_job(heal)->changelog, type))
             delta[type].dirty[i] = DIRTY_DEMOTED;
     return heal_mark(heal, (const struct heal_marks *[]){ &delta[0], &delta[1], &delta[2] });
 }
@@ -197,15 +154,22 @@ int heal_unmark(struct heal *heal, const struct heal_marks *const seen[MARK_KIND
 {
     AUTO(dict) xdata = xattrop_request(true, seen[MARK_ENTRY] != NULL);
 
-    if (heal->settings.has_thin_arbiter)
+    if (replica_job(heal)->has_thin_arbiter)
         return unmark_in_order(heal, seen, xdata);
     return delta_send(heal, seen, UINT32_MAX, 0, xdata);
 }
 
-int heal_refresh_index(struct heal *heal, replica_set set, bool is_durable)
+int heal_refresh_index(struct heal *heal, brick_set set, bool is_durable)
 {
     static const struct heal_marks *const nothing[MARK_KINDS];
     AUTO(dict) xdata = xattrop_request(is_durable, false);
 
     return delta_send(heal, nothing, 0, set, xdata);
+}
+
+struct heal_lock heal_lock_of(struct heal *heal, enum mark_kind type)
+{
+    struct cluster_lock like = replica_lock_of(replicate_of(heal->cluster), heal->inode, type);
+
+    return (struct heal_lock){ .heal = heal, .is_entry = like.is_entry, .start = like.start };
 }

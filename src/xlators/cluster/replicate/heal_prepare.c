@@ -7,8 +7,8 @@
 
 struct preparation {
     struct crawl crawl;
-    struct replica_view view;
-    struct replica_view filled;
+    struct cluster_view view;
+    struct cluster_view filled;
     bool has_majority;
 };
 
@@ -20,14 +20,14 @@ static void preparation_init(struct preparation *preparation, struct healer *hea
         .crawl = { .healer = healer, .brick = brick, .only = &preparation->view },
         .view = standings->view,
     };
-    preparation->view.members = REPLICA(brick);
+    preparation->view.members = BRICK_BIT(brick);
 }
 
 /* Each of a majority may have missed a different change. */
 static int filled_check_source(const struct preparation *preparation, const struct heal *suspect,
                                enum mark_kind kind)
 {
-    const struct replicate *rep = suspect->rep;
+    const struct replicate *rep = replicate_of(suspect->cluster);
     AUTO(heal) heal = NULL;
     int ret = heal_new_in_view(&preparation->filled, &suspect->inode->gfid, &heal);
 
@@ -35,9 +35,10 @@ static int filled_check_source(const struct preparation *preparation, const stru
         ret = heal_inspect(heal, NULL);
     if (ret < 0 || !heal->present) /* it has been deleted, or its directory will object */
         return ret;
-    const replica_set sources = heal->present & (kind == MARK_DATA ? rep->data_bricks : rep->all) &
-                                ~marks_blamed(&heal->changelog, kind) &
-                                ~marks_demoted(&heal->changelog, kind);
+    const brick_set sources = heal->present &
+                              (kind == MARK_DATA ? rep->cluster.data_bricks : rep->cluster.all) &
+                              ~marks_blamed(&replica_job(heal)->changelog, kind) &
+                              ~marks_demoted(&replica_job(heal)->changelog, kind);
     return sources ? 0 : -EBUSY;
 }
 
@@ -46,9 +47,10 @@ static void entry_check(struct crawl *crawl, struct heal *heal, int ret)
     const struct preparation *preparation = container_of(crawl, struct preparation, crawl);
 
     for (unsigned kind = 0; kind < MARK_KINDS && ret == 0; kind++) {
-        if (marks_blamed(&heal->changelog, kind) & preparation->filled.members)
+        if (marks_blamed(&replica_job(heal)->changelog, kind) & preparation->filled.members)
             ret = preparation->has_majority ? filled_check_source(preparation, heal, kind) : -EBUSY;
-        else if (marks_dirty(&heal->changelog, kind)) /* the others may be demoted in its favor */
+        else if (marks_dirty(&replica_job(heal)->changelog,
+                             kind)) /* the others may be demoted in its favor */
             ret = filled_check_source(preparation, heal, kind);
     }
     if (ret < 0)
@@ -61,7 +63,8 @@ static void filled_entry_check(struct crawl *crawl, struct heal *heal, int ret)
     const struct preparation *preparation = container_of(crawl, struct preparation, crawl);
 
     for (unsigned kind = 0; kind < MARK_KINDS && ret == 0; kind++)
-        if ((marks_blamed(&heal->changelog, kind) | marks_demoted(&heal->changelog, kind)) &
+        if ((marks_blamed(&replica_job(heal)->changelog, kind) |
+             marks_demoted(&replica_job(heal)->changelog, kind)) &
             preparation->filled.members)
             ret = filled_check_source(preparation, heal, kind);
     if (ret < 0)
@@ -82,7 +85,7 @@ int suspect_check_dispensable(struct healer *healer, const struct standings *sta
 
     preparation.crawl.visit = filled_entry_check;
     preparation.crawl.only = &preparation.filled;
-    for_each_replica(i, preparation.filled.members) {
+    for_each_brick(i, preparation.filled.members) {
         preparation.crawl.brick = i;
         ret = ret < 0 ? ret : crawl_index(&preparation.crawl);
     }
@@ -95,19 +98,19 @@ static void entry_demote(struct crawl *crawl, struct heal *heal, int ret)
     const unsigned brick = crawl->brick;
     struct heal_marks delta[MARK_KINDS] = { 0 };
 
-    assert(heal->up == REPLICA(brick));
+    assert(heal->up == BRICK_BIT(brick));
     if (ret == 0 && heal->present) {
         const uint32_t mode = heal_stat(heal, brick)->mode;
         const bool applies[MARK_KINDS] = { S_ISREG(mode), true, S_ISDIR(mode) };
         for (unsigned kind = 0; kind < MARK_KINDS; kind++) {
-            const struct heal_marks *seen = &heal->marks[kind];
+            const struct heal_marks *seen = &replica_job(heal)->marks[kind];
             delta[kind].dirty[brick] = (applies[kind] ? DIRTY_DEMOTED : 0) - seen->dirty[brick];
-            for_each_replica(i, heal->settings.all)
+            for_each_brick(i, heal->settings.all)
                 delta[kind].pending[brick][i] = 0 - seen->pending[brick][i];
         }
         ret = heal_mark(heal, (const struct heal_marks *[]){ &delta[0], &delta[1], &delta[2] });
         if (ret == 0) /* a restored mark may lack its index entry */
-            ret = heal_refresh_index(heal, REPLICA(brick), false);
+            ret = heal_refresh_index(heal, BRICK_BIT(brick), false);
     }
     if (ret < 0)
         crawl->error = ret;

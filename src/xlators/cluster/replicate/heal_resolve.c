@@ -29,7 +29,8 @@ int heal_keep_losers(struct heal *heal, unsigned winner)
         return 0;
     AUTO(dict) xdata = dict_new();
     int ret = xdata ? dict_set_int(xdata, QUARANTINE_KEY, 1) : -ENOMEM;
-    replica_set losers = heal->present & heal->mortar & ~heal->settings.arbiter & ~REPLICA(winner);
+    brick_set losers = heal->present & heal->mortar & ~replica_job(heal)->arbiter &
+                       ~BRICK_BIT(winner);
 
     if (ret < 0)
         return ret;
@@ -46,10 +47,11 @@ static int inode_resolve(const struct heal *root, const gfid_t *gfid, bool was_n
     if (ret < 0)
         return ret == -ENOENT && heal->present ? -EALREADY : ret;
     if (!was_name_split && !heal_is_split(heal)) {
-        heal->settings.policy = POLICY_NONE;
+        replica_job(heal)->policy = POLICY_NONE;
         return heal_check_names(heal, 0, NULL, 0) < 0 ? -EISDIR : -EALREADY;
     }
-    heal->skips_names = true; /* the choice is for this inode, not for what it contains */
+    replica_job(heal)
+        ->skips_names = true; /* the choice is for this inode, not for what it contains */
     ret = heal_run_patiently(heal);
     return MIN(ret, 0);
 }
@@ -64,10 +66,10 @@ static int name_resolve(const struct heal *root, const gfid_t *parent, const cha
         ret = heal_inspect_all(dir);
     if (ret < 0)
         return ret;
-    dir->settings.policy = POLICY_NONE;
+    replica_job(dir)->policy = POLICY_NONE;
     if (heal_check_name(dir, name, heal_name_sources(dir)) != -EIO)
         return 0;
-    dir->settings.policy = root->settings.policy;
+    replica_job(dir)->policy = replica_job(root)->policy;
     return heal_one_name(dir, name);
 }
 
@@ -105,7 +107,7 @@ static void status_print(const struct heal *heal, FILE *out)
     fprintf(out,
             "data-split-brain:%s    metadata-split-brain:%s    Choices:", of_data ? "yes" : "no",
             heal_sources(heal, MARK_METADATA) ? "no" : "yes");
-    for_each_replica(i, heal->present)
+    for_each_brick(i, heal->present)
         fprintf(out, "%s%s", i ? "," : "", heal->xl->children[i]->name);
 }
 
@@ -147,11 +149,11 @@ int heal_finalize(struct healer *healer, const struct call *call, struct inode *
     if (ret < 0)
         return ret;
 
-    for_each_replica(i, root->settings.all) {
+    for_each_brick(i, root->settings.all) {
         if (!child || strcmp(child, root->xl->children[i]->name) != 0)
             continue;
-        root->settings.policy = POLICY_BRICK;
-        root->settings.favorite = i;
+        replica_job(root)->policy = POLICY_BRICK;
+        replica_job(root)->favorite = i;
         ret = inode_resolve(root, &inode->gfid, false);
         return ret == -EALREADY ? -EINVAL : ret;
     }

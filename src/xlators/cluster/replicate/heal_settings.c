@@ -4,39 +4,6 @@
 
 #include "xlators/cluster/replicate/heal_job.h"
 
-enum {
-    TIMEOUT_DEFAULT_S = 600,
-    LARGE_FILES_MIN = 2
-};
-
-static const char *text_of(const struct xlator *xl, const char *key, const char *fallback)
-{
-    const char *text = option_set_get(&xl->options, key);
-
-    return text ? text : fallback;
-}
-
-static bool flag_of(const struct xlator *xl, const char *key, bool fallback)
-{
-    bool value;
-
-    return option_parse_bool(text_of(xl, key, ""), &value) == 0 ? value : fallback;
-}
-
-static unsigned number_of(const struct xlator *xl, const char *key, unsigned fallback)
-{
-    int64_t value;
-
-    return option_parse_int(text_of(xl, key, ""), &value) == 0 ? (unsigned)value : fallback;
-}
-
-static gfid_t uuid_of(const struct xlator *xl, const char *key)
-{
-    gfid_t value;
-
-    return gfid_parse(text_of(xl, key, ""), &value) == 0 ? value : gfid_null;
-}
-
 enum heal_policy heal_policy_parse(const char *name)
 {
     static const char *const names[] = { "none", "size", "ctime", "mtime", "majority", "brick" };
@@ -51,28 +18,32 @@ static unsigned quorum_of(const struct replicate *rep)
 {
     unsigned quorum = 1;
 
-    while (quorum < rep->count && !replica_is_enough(rep, REPLICA(quorum) - 1))
+    while (quorum < rep->cluster.count && !cluster_is_enough(&rep->cluster, BRICK_BIT(quorum) - 1))
         quorum++;
-    return rep->count > 2 && 2 * quorum > rep->count ? quorum : 0;
+    return rep->cluster.count > 2 && 2 * quorum > rep->cluster.count ? quorum : 0;
 }
 
-void heal_settings_read(const struct xlator *xl, struct heal_settings *settings)
+void heal_settings_init(struct heal *heal, const struct heal *parent)
 {
-    const struct replicate *rep = xl->state;
-    HOLD(&xl->graph->shown);
+    const struct replicate *rep = replicate_of(heal->cluster);
+    struct replica_heal *job = replica_job(heal);
 
-    settings->has_thin_arbiter = rep->thin_arbiter_brick != NULL;
-    settings->count = rep->count;
-    settings->all = rep->all;
-    settings->arbiter = rep->all & ~rep->data_bricks;
-    settings->quorum = quorum_of(rep);
-    settings->is_daemon = flag_of(xl, "iam-self-heal-daemon", false);
-    settings->is_enabled = flag_of(xl, "self-heal-daemon", true);
-    settings->is_granular = rep->granular_entry_heal;
-    settings->copies_in_full = strcasecmp(text_of(xl, "data-self-heal-algorithm", ""), "full") == 0;
-    settings->policy = heal_policy_parse(text_of(xl, "favorite-child-policy", ""));
-    settings->large_files_max = MAX(number_of(xl, "shd-max-threads", 0), LARGE_FILES_MIN);
-    settings->timeout_s = number_of(xl, "heal-timeout", TIMEOUT_DEFAULT_S);
-    settings->volume = uuid_of(xl, "volume-id");
-    settings->node = uuid_of(xl, "node-uuid");
+    job->has_thin_arbiter = rep->thin_arbiter_brick != NULL;
+    job->arbiter = rep->cluster.all & ~rep->cluster.data_bricks;
+    if (parent) {
+        const struct replica_heal *from = replica_job(parent);
+        job->quorum = from->quorum;
+        job->is_granular = from->is_granular;
+        job->copies_in_full = from->copies_in_full;
+        job->policy = from->policy;
+        job->favorite = from->favorite;
+        return;
+    }
+    HOLD(&heal->xl->graph->shown);
+    const char *algorithm = option_set_get(&heal->xl->options, "data-self-heal-algorithm");
+    const char *policy = option_set_get(&heal->xl->options, "favorite-child-policy");
+    job->quorum = quorum_of(rep);
+    job->is_granular = rep->granular_entry_heal;
+    job->copies_in_full = algorithm && strcasecmp(algorithm, "full") == 0;
+    job->policy = heal_policy_parse(policy ? policy : "");
 }

@@ -15,13 +15,13 @@ static int store(struct standings *standings, unsigned brick, struct standing ne
     AUTO(dict) xdata = NULL;
     struct ipc_reply reply = { 0 };
 
-    assert(standings->stored & REPLICA(brick));
+    assert(standings->stored & BRICK_BIT(brick));
     assert(next.stamp >= standings->of[brick].stamp);
     next.serial = standings->of[brick].serial + 1;
     int ret = standing_to_dict(&next, &xdata);
     if (ret == 0)
-        ret = replica_call(&standings->view, brick, FOP_IPC,
-                           &(struct ipc_args){ .op = STANDING_SET, .xdata = xdata }, &reply);
+        ret = view_send(&standings->view, brick, FOP_IPC,
+                        &(struct ipc_args){ .op = STANDING_SET, .xdata = xdata }, &reply);
     ipc_reply_fini(&reply);
     if (ret < 0)
         return ret;
@@ -48,7 +48,7 @@ int standings_advance(struct standings *standings, unsigned brick, enum standing
     assert(state != STANDING_SUSPECT);
     if (next.state == STANDING_SUSPECT)
         memset(next.gap, 0, sizeof(next.gap));
-    else if (next.stamp > 0 && (standings->restarted & REPLICA(brick)))
+    else if (next.stamp > 0 && (standings->restarted & BRICK_BIT(brick)))
         stamp_skip(&next);
     next.state = state;
     next.is_intact = next.is_needed = false;
@@ -56,11 +56,11 @@ int standings_advance(struct standings *standings, unsigned brick, enum standing
     int ret = store(standings, brick, next);
     if (ret < 0)
         return ret;
-    standings->restarted &= ~REPLICA(brick);
-    standings->suspect &= ~REPLICA(brick);
-    standings->rolled_back &= ~REPLICA(brick);
-    standings->filling &= ~REPLICA(brick);
-    standings->filling |= state == STANDING_FILLING ? REPLICA(brick) : 0;
+    standings->restarted &= ~BRICK_BIT(brick);
+    standings->suspect &= ~BRICK_BIT(brick);
+    standings->rolled_back &= ~BRICK_BIT(brick);
+    standings->filling &= ~BRICK_BIT(brick);
+    standings->filling |= state == STANDING_FILLING ? BRICK_BIT(brick) : 0;
     return 0;
 }
 
@@ -69,7 +69,7 @@ int standings_note_needed(struct standings *standings, unsigned brick)
     struct standing next = standings->of[brick];
 
     assert(next.state == STANDING_SUSPECT);
-    if (next.is_intact && !(standings->rolled_back & REPLICA(brick)))
+    if (next.is_intact && !(standings->rolled_back & BRICK_BIT(brick)))
         return standings_advance(standings, brick, STANDING_FILLED);
     next.is_needed = true;
     return standings->of[brick].is_needed ? 0 : store(standings, brick, next);
@@ -87,23 +87,23 @@ int standings_give_up(struct standings *standings, unsigned brick)
 
 /* Records on one brick what the others have on their disks. The outcasts get a floor that they
  * cannot meet. */
-static int peers_record(struct standings *standings, unsigned brick, replica_set outcasts)
+static int peers_record(struct standings *standings, unsigned brick, brick_set outcasts)
 {
-    const struct replicate *rep = standings->view.rep;
+    const struct replicate *rep = replicate_of(standings->view.cluster);
     struct standing next = standings->of[brick];
     bool has_changed = false;
 
     next.peer_count = 0;
-    for_each_replica(i, rep->all & ~REPLICA(brick)) {
+    for_each_brick(i, rep->cluster.all & ~BRICK_BIT(brick)) {
         const struct standing_peer before = standing_peer_of(rep, &standings->of[brick], i);
         struct standing_peer peer = before;
-        if (outcasts & REPLICA(i)) {
+        if (outcasts & BRICK_BIT(i)) {
             peer.floor = MAX(standings_floor(standings, i), standings->of[i].stamp) + ACCEPT_STEP;
-            peer.floor += (standings->stamp_due & REPLICA(i)) != 0;
+            peer.floor += (standings->stamp_due & BRICK_BIT(i)) != 0;
             peer.is_excluded = true;
-        } else if (standings->stored & ~standings->suspect & REPLICA(i)) {
+        } else if (standings->stored & ~standings->suspect & BRICK_BIT(i)) {
             peer.floor = MAX(peer.floor, standings->of[i].stamp);
-            peer.is_excluded = standings->filling & REPLICA(i);
+            peer.is_excluded = standings->filling & BRICK_BIT(i);
         }
         has_changed |= peer.floor != before.floor || peer.is_excluded != before.is_excluded;
         next.peer[next.peer_count++] = peer;
@@ -113,17 +113,19 @@ static int peers_record(struct standings *standings, unsigned brick, replica_set
 
 bool standings_have_majority(const struct standings *standings)
 {
-    const struct replicate *rep = standings->view.rep;
+    const struct replicate *rep = replicate_of(standings->view.cluster);
 
     return rep->quorum_type == QUORUM_AUTO &&
-           2 * replica_count(standings_filled(standings) & rep->data_bricks) > rep->count;
+           2 * bricks_count(standings_filled(standings) & rep->cluster.data_bricks) >
+               rep->cluster.count;
 }
 
 bool standings_are_settled(const struct standings *standings)
 {
-    for_each_replica(i, standings->stored)
-        for_each_replica(j, standings_filled(standings))
-            if (standing_peer_of(standings->view.rep, &standings->of[i], j).is_excluded)
+    for_each_brick(i, standings->stored)
+        for_each_brick(j, standings_filled(standings))
+            if (standing_peer_of(replicate_of(standings->view.cluster), &standings->of[i], j)
+                    .is_excluded)
                 return false;
     return true;
 }
@@ -131,30 +133,30 @@ bool standings_are_settled(const struct standings *standings)
 static bool is_outcast_ahead(const struct standings *standings, unsigned brick)
 {
     const uint64_t floor = standings_floor(standings, brick), stamp = standings->of[brick].stamp;
-    const bool has_changed = standings->stamp_due & REPLICA(brick);
+    const bool has_changed = standings->stamp_due & BRICK_BIT(brick);
 
     if (floor < ACCEPT_STEP)
         return false;
-    if (!(standings->stored & REPLICA(brick)))
-        return !(standings->view.members & REPLICA(brick)); /* it cannot be asked */
+    if (!(standings->stored & BRICK_BIT(brick)))
+        return !(standings->view.members & BRICK_BIT(brick)); /* it cannot be asked */
     return stamp > 0 && floor > stamp && stamp + has_changed > floor - ACCEPT_STEP;
 }
 
-replica_set standings_outcasts_ahead(const struct standings *standings)
+brick_set standings_outcasts_ahead(const struct standings *standings)
 {
-    const struct replicate *rep = standings->view.rep;
-    replica_set ahead = 0;
+    const struct replicate *rep = replicate_of(standings->view.cluster);
+    brick_set ahead = 0;
 
-    for_each_replica(i, rep->all)
-        ahead |= is_outcast_ahead(standings, i) ? REPLICA(i) : 0;
-    return rep->quorum_type == QUORUM_AUTO && replica_is_enough(rep, ahead) ? ahead : 0;
+    for_each_brick(i, rep->cluster.all)
+        ahead |= is_outcast_ahead(standings, i) ? BRICK_BIT(i) : 0;
+    return rep->quorum_type == QUORUM_AUTO && cluster_is_enough(&rep->cluster, ahead) ? ahead : 0;
 }
 
 static void rollbacks_record(struct standings *standings)
 {
-    const struct xlator *xl = standings->view.rep->xl;
+    const struct xlator *xl = standings->view.cluster->xl;
 
-    for_each_replica(i, standings->rolled_back) {
+    for_each_brick(i, standings->rolled_back) {
         struct standing next = standings->of[i];
         if (next.state == STANDING_SUSPECT)
             continue;
@@ -170,11 +172,11 @@ static void rollbacks_record(struct standings *standings)
 /* The bricks are all blank, or were all moved together, so none has a better claim. */
 static bool are_all_alike(const struct standings *standings)
 {
-    const replica_set all = standings->view.rep->all;
-    replica_set blank = 0;
+    const brick_set all = standings->view.cluster->all;
+    brick_set blank = 0;
 
-    for_each_replica(i, standings->stored)
-        blank |= standings->of[i].stamp == 0 ? REPLICA(i) : 0;
+    for_each_brick(i, standings->stored)
+        blank |= standings->of[i].stamp == 0 ? BRICK_BIT(i) : 0;
     if (standings->stored != all || standings_filled(standings) || standings->rolled_back)
         return false;
     return blank == all || (!blank && standings->suspect == all);
@@ -185,9 +187,9 @@ static bool is_all_lost(const struct standings *standings)
 {
     bool has_new_disk = false;
 
-    for_each_replica(i, standings->filling)
+    for_each_brick(i, standings->filling)
         has_new_disk |= !standings->of[i].is_intact;
-    for_each_replica(i, standings->suspect)
+    for_each_brick(i, standings->suspect)
         has_new_disk |= standings->of[i].stamp == 0 && standings->of[i].is_needed;
     return has_new_disk && are_all_alike(standings);
 }
@@ -195,12 +197,12 @@ static bool is_all_lost(const struct standings *standings)
 /* The roots of blank bricks are all demoted. Self-heal finds them equal and clears that. */
 static int accept_all(struct standings *standings)
 {
-    struct replicate *rep = standings->view.rep;
+    struct replicate *rep = replicate_of(standings->view.cluster);
     int ret = 0;
 
     assert(are_all_alike(standings));
-    log_warn(rep->xl, 0, "all bricks are new, or have been moved together: accepting them");
-    for_each_replica(i, rep->all) {
+    log_warn(rep->cluster.xl, 0, "all bricks are new, or have been moved together: accepting them");
+    for_each_brick(i, rep->cluster.all) {
         const int advanced = standings_advance(standings, i, STANDING_FILLED);
         ret = MIN(ret, advanced);
     }
@@ -215,16 +217,17 @@ void standings_tend(struct replicate *rep, struct standings *ret_standings)
     rollbacks_record(standings);
     if (are_all_alike(standings) && !is_all_lost(standings))
         (void)!accept_all(standings); /* a brick that fails is filled later */
-    if (((standings->filling | standings->suspect) ^ rep->unfilled) & standings->view.members)
+    if (((standings->filling | standings->suspect) ^ rep->cluster.unfilled) &
+        standings->view.members)
         standings_refresh(rep);
     /* Without a quorum, the brick that could prove a rollback may be away. */
-    if (!replica_is_quorum(rep, standings_filled(standings)))
+    if (!cluster_is_quorum(&rep->cluster, standings_filled(standings)))
         return;
-    const replica_set active = standings->stored & ~standings->suspect;
-    for_each_replica(i, active) /* whatever fails here is tried again soon */
-        if ((standings->stamp_due & REPLICA(i)) || standings->of[i].stamp == 0)
+    const brick_set active = standings->stored & ~standings->suspect;
+    for_each_brick(i, active) /* whatever fails here is tried again soon */
+        if ((standings->stamp_due & BRICK_BIT(i)) || standings->of[i].stamp == 0)
             (void)!standings_advance(standings, i, standings->of[i].state);
-    for_each_replica(i, active)
+    for_each_brick(i, active)
         (void)!peers_record(standings, i, 0);
 }
 
@@ -232,7 +235,7 @@ static int accept_loss(struct standings *standings)
 {
     const int ret = accept_all(standings);
 
-    standings_refresh(standings->view.rep);
+    standings_refresh(replicate_of(standings->view.cluster));
     return ret;
 }
 
@@ -242,28 +245,28 @@ int standings_accept(struct replicate *rep, unsigned brick, bool needs_data)
 
     standings_read(rep, &standings);
     const struct standing *own = &standings.of[brick];
-    const bool is_suspect = standings.suspect & REPLICA(brick);
-    replica_set outcasts = (rep->all & ~standings.view.members) |
-                           (standings.suspect & ~REPLICA(brick));
-    if (!(standings.view.members & REPLICA(brick)))
+    const bool is_suspect = standings.suspect & BRICK_BIT(brick);
+    brick_set outcasts = (rep->cluster.all & ~standings.view.members) |
+                         (standings.suspect & ~BRICK_BIT(brick));
+    if (!(standings.view.members & BRICK_BIT(brick)))
         return -ENOTCONN;
-    if (!(standings.stored & REPLICA(brick)))
+    if (!(standings.stored & BRICK_BIT(brick)))
         return -EOPNOTSUPP;
     if (is_all_lost(&standings))
         return needs_data ? -ENOMEDIUM : accept_loss(&standings);
-    if (!(rep->data_bricks & REPLICA(brick)) || own->state == STANDING_FILLING ||
+    if (!(rep->cluster.data_bricks & BRICK_BIT(brick)) || own->state == STANDING_FILLING ||
         (is_suspect && own->stamp == 0))
         return -ENODATA;
     if (is_suspect ? standings_have_majority(&standings) && !own->is_needed : !outcasts)
         return -EALREADY;
     /* An arbiter cannot supply what it blames the last data brick for. */
-    if ((rep->data_bricks & ~outcasts & ~standings.filling) == REPLICA(brick))
-        outcasts |= rep->all & ~rep->data_bricks;
+    if ((rep->cluster.data_bricks & ~outcasts & ~standings.filling) == BRICK_BIT(brick))
+        outcasts |= rep->cluster.all & ~rep->cluster.data_bricks;
 
-    log_warn(rep->xl, 0, "an administrator has accepted %s as complete",
-             rep->xl->children[brick]->name);
+    log_warn(rep->cluster.xl, 0, "an administrator has accepted %s as complete",
+             rep->cluster.xl->children[brick]->name);
     int ret = is_suspect ? standings_advance(&standings, brick, STANDING_FILLED) : 0;
-    for_each_replica(i, standings_filled(&standings) & standings.stored)
+    for_each_brick(i, standings_filled(&standings) & standings.stored)
         ret = ret < 0 ? ret : peers_record(&standings, i, outcasts);
     standings_refresh(rep);
     return ret;

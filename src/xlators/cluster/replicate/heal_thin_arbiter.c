@@ -3,7 +3,7 @@
 #include <errno.h>
 
 #include "graph/gate.h"
-#include "xlators/cluster/replicate/heal_daemon.h"
+#include "xlators/cluster/replicate/heal_job.h"
 
 struct search {
     struct crawl crawl;
@@ -23,7 +23,7 @@ static void entry_examine(struct crawl *crawl, struct heal *heal, int ret)
         ret = heal_lock(&lock);
         if (ret == 0)
             ret = heal_inspect_all(heal);
-        search->has_found |= !heal_is_clean(&heal->marks[type]);
+        search->has_found |= !heal_is_clean(&replica_job(heal)->marks[type]);
     }
     search->has_found |= ret < 0;
 }
@@ -31,7 +31,7 @@ static void entry_examine(struct crawl *crawl, struct heal *heal, int ret)
 /* GlusterFS clients cache the thin arbiter's verdict for as long as they hold this lock. */
 static int notify_lock(const struct thin_arbiter *seen, uint32_t type)
 {
-    struct replicate *rep = seen->view.rep;
+    struct replicate *rep = replicate_of(seen->view.cluster);
     const struct inodelk_args args = {
         .inode = seen->file,
         .cmd = type == RANGE_UNLOCK ? LOCK_CMD_TRY : LOCK_CMD_WAIT,
@@ -40,7 +40,7 @@ static int notify_lock(const struct thin_arbiter *seen, uint32_t type)
         .domain = "afr.ta.dom-notify",
     };
     struct inodelk_reply reply = { 0 };
-    int ret = replica_call(&seen->view, rep->count, FOP_INODELK, &args, &reply);
+    int ret = view_send(&seen->view, rep->cluster.count, FOP_INODELK, &args, &reply);
 
     inodelk_reply_fini(&reply);
     return ret;
@@ -58,7 +58,7 @@ static int accusation_clear(const struct thin_arbiter *seen)
     for (unsigned i = 0; i < ARRAY_SIZE(seen->pending); i++)
         for (unsigned type = 0; type < MARK_KINDS; type++)
             delta.pending[i][type] = (int32_t)(0 - seen->pending[i][type]);
-    ret = thin_arbiter_begin(seen->view.rep, &now);
+    ret = thin_arbiter_begin(replicate_of(seen->view.cluster), &now);
     if (ret == 0 && memcmp(now.pending, seen->pending, sizeof(now.pending)) != 0)
         ret = -EAGAIN;
     if (ret == 0)

@@ -1,25 +1,25 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* LOOKUP and STAT go to every brick with a request for the marks: one parallel round trip. */
+#include "cluster/held_locks.h"
 #include "fop/cache_lease.h"
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "fop/lock_keys.h"
 #include "xlators/cluster/replicate/burst.h"
-#include "xlators/cluster/replicate/held_locks.h"
 #include "xlators/cluster/replicate/operations.h"
 
 static int check_quorum(struct replicate *rep, const struct fanout *fan)
 {
-    replica_set answered = replica_succeeded(fan) | replica_absent(fan);
+    brick_set answered = legs_succeeded(fan) | legs_absent(fan);
 
-    if (!replica_is_quorum(rep, answered))
-        return replica_error(fan, rep->all & ~answered);
-    return replica_confirm_quorum(rep, answered);
+    if (!cluster_is_quorum(&rep->cluster, answered))
+        return legs_error(fan, rep->cluster.all & ~answered);
+    return cluster_confirm_quorum(&rep->cluster, answered);
 }
 
 static int absence_error(const struct fanout *fan)
 {
-    return replica_failed_with(fan, -ENOENT) ? -ENOENT : -ESTALE;
+    return legs_failed_with(fan, -ENOENT) ? -ENOENT : -ESTALE;
 }
 
 /* Also serves a LOOKUP by gfid. */
@@ -28,7 +28,7 @@ int replicate_stat(struct replicate *rep, struct call *call, enum fop op, const 
 {
     AUTO(dict) xdata = marks_request(rep, *fop_args_xdata(op, args));
     struct sources_stamp stamp = sources_stamp(rep);
-    struct replica_view view = replica_view_of(rep, call);
+    struct cluster_view view = view_connected(&rep->cluster, call);
     struct cache_cover cover = { CACHE_UNLEASED, CACHE_UNLEASED };
     union fop_args in;
 
@@ -37,32 +37,33 @@ int replicate_stat(struct replicate *rep, struct call *call, enum fop op, const 
     view.call.cover = call->cover ? call->cover : &cover;
     memcpy(&in, args, fop_info[op].args_size);
     *fop_args_xdata(op, &in) = xdata;
-    AUTO(fanout) fan = replica_fanout(&view, view.members, op, &in);
+    AUTO(fanout) fan = view_fanout(&view, view.members, op, &in);
     int ret = check_quorum(rep, fan);
     if (ret >= 0 && op == FOP_FSTAT && dict_get(xdata, CHECK_LOCKS_KEY))
-        ret = fence_check(rep, fop_subject_fd(op, args));
+        ret = fence_check(&rep->cluster, fop_subject_fd(op, args));
     if (ret < 0)
         return ret;
 
-    replica_set holders = replica_succeeded(fan), lacking = replica_absent(fan);
+    brick_set holders = legs_succeeded(fan), lacking = legs_absent(fan);
     struct inode *inode = fop_subject(op, args);
     /* features/shard deletes a file's blocks on this answer, so every brick must agree. */
     if (dict_get(xdata, UNLINKED_KEY) && !dict_get(xdata, QUORUM_SUFFICES_KEY) &&
-        lacking != rep->all) {
+        lacking != rep->cluster.all) {
         stamp.epoch = 0; /* not for reads: it may be a leftover on a stale brick */
         return holders ? sources_take_reply(rep, fan, holders, stamp, reply) : -EAGAIN;
     }
     if (!holders)
         return absence_error(fan);
     /* Either the holders missed its deletion, or the others its creation: its path tells. */
-    if (replica_is_quorum(rep, lacking) && op != FOP_FSTAT && inode && !names_restore(rep, inode))
+    if (cluster_is_quorum(&rep->cluster, lacking) && op != FOP_FSTAT && inode &&
+        !names_restore(rep, inode))
         return -ESTALE;
     return sources_take_reply(rep, fan, holders, stamp, reply);
 }
 
 int replicate_restat(struct replicate *rep, struct iatt *stat)
 {
-    AUTO(inode) inode = inode_get(rep->xl->graph->inodes, &stat->gfid);
+    AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &stat->gfid);
     const struct stat_args in = { .inode = inode };
     struct stat_reply out = { 0 };
     int ret = inode ? replicate_stat(rep, &(struct call){ 0 }, FOP_STAT, &in, &out) : -ENOMEM;
@@ -73,15 +74,15 @@ int replicate_restat(struct replicate *rep, struct iatt *stat)
     return ret;
 }
 
-static int reconcile(struct replica_view *view, const struct lookup_args *in,
-                     replica_set *ret_agreeing)
+static int reconcile(struct cluster_view *view, const struct lookup_args *in,
+                     brick_set *ret_agreeing)
 {
-    struct replicate *rep = view->rep;
+    struct replicate *rep = replicate_of(view->cluster);
     struct marks marks;
     int ret = marks_add(view, view->members, in->parent, &(struct mark_delta){ 0 }, &marks);
 
-    if (replica_confirm_quorum(rep, marks.known) < 0)
-        return replica_is_absent(ret) ? -ESTALE : ret < 0 ? ret : -ENOTCONN;
+    if (cluster_confirm_quorum(&rep->cluster, marks.known) < 0)
+        return error_is_absent(ret) ? -ESTALE : ret < 0 ? ret : -ENOTCONN;
     view->members = marks.known;
     const struct locked_dir dir = {
         .view = view,
@@ -98,29 +99,29 @@ static int reconcile(struct replica_view *view, const struct lookup_args *in,
 static int lookup_disputed(struct replicate *rep, struct call *call, const struct lookup_args *in,
                            struct lookup_reply *out)
 {
-    struct replica_view view = replica_view_internal(rep, PID_SELF_HEAL);
-    struct replica_lock lock = replica_lock_of(rep, in->parent, MARK_ENTRY);
-    replica_set agreeing = 0;
+    struct cluster_view view = view_internal(&rep->cluster, PID_SELF_HEAL);
+    struct cluster_lock lock = replica_lock_of(rep, in->parent, MARK_ENTRY);
+    brick_set agreeing = 0;
 
     lock.name = in->name;
-    burst_yield(rep, in->parent, MARK_ENTRY);
-    int ret = replica_lock(&view, &lock);
+    burst_yield(&rep->cluster, in->parent, MARK_ENTRY);
+    int ret = view_lock(&view, &lock);
     if (ret == 0)
         ret = reconcile(&view, in, &agreeing);
     struct sources_stamp stamp = sources_stamp(rep);
-    struct replica_view caller = replica_view_of(rep, call);
-    AUTO(fanout) fan = ret < 0 ? NULL : replica_fanout(&caller, agreeing, FOP_LOOKUP, in);
-    replica_unlock(&view, &lock);
+    struct cluster_view caller = view_connected(&rep->cluster, call);
+    AUTO(fanout) fan = ret < 0 ? NULL : view_fanout(&caller, agreeing, FOP_LOOKUP, in);
+    view_unlock(&view, &lock);
     if (ret < 0)
         return ret;
 
-    replica_set holders = replica_succeeded(fan);
+    brick_set holders = legs_succeeded(fan);
     if (!holders)
-        return replica_error(fan, agreeing);
-    if (replica_failed_with(fan, -ENOTCONN))
+        return legs_error(fan, agreeing);
+    if (legs_failed_with(fan, -ENOTCONN))
         return -ENOTCONN;
-    holders = names_same_file(fan, replica_first(holders));
-    if (!replica_is_quorum(rep, holders))
+    holders = names_same_file(fan, bricks_first(holders));
+    if (!cluster_is_quorum(&rep->cluster, holders))
         stamp.epoch = 0; /* not for reads: bricks that have it under another name may blame these */
     return sources_take_reply(rep, fan, holders, stamp, out);
 }
@@ -130,7 +131,7 @@ int replicate_lookup_name(struct replicate *rep, struct call *call, const struct
 {
     AUTO(dict) xdata = marks_request(rep, args->xdata);
     struct sources_stamp stamp = sources_stamp(rep);
-    struct replica_view view = replica_view_of(rep, call);
+    struct cluster_view view = view_connected(&rep->cluster, call);
     struct cache_cover cover = { CACHE_UNLEASED, CACHE_UNLEASED };
     struct lookup_args in = *args;
 
@@ -140,19 +141,19 @@ int replicate_lookup_name(struct replicate *rep, struct call *call, const struct
     /* Without the lock, this could give a second gfid to a file that is just being created. */
     dict_remove(xdata, "gfid-req");
     in.xdata = xdata;
-    AUTO(fanout) fan = replica_fanout(&view, view.members, FOP_LOOKUP, &in);
-    if (replica_failed_with(fan, -ENODATA))
+    AUTO(fanout) fan = view_fanout(&view, view.members, FOP_LOOKUP, &in);
+    if (legs_failed_with(fan, -ENODATA))
         return lookup_disputed(rep, call, &in, out);
     int ret = check_quorum(rep, fan);
     if (ret < 0)
         return ret;
 
-    replica_set holders = replica_succeeded(fan);
+    brick_set holders = legs_succeeded(fan);
     if (!holders)
         return absence_error(fan);
-    replica_set same = names_same_file(fan, replica_first(holders));
+    brick_set same = names_same_file(fan, bricks_first(holders));
     bool is_dot = strcmp(in.name, ".") == 0 || strcmp(in.name, "..") == 0;
-    if (!is_dot && (same != holders || replica_absent(fan)))
+    if (!is_dot && (same != holders || legs_absent(fan)))
         return lookup_disputed(rep, call, &in, out);
     return sources_take_reply(rep, fan, same, stamp, out);
 }

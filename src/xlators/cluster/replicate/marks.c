@@ -8,6 +8,8 @@
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/replicate.h"
 
+#define METADATA_LOCK_START ((uint64_t)INT64_MAX - 1)
+
 enum {
     MARK_BYTES = MARK_KINDS * sizeof(uint32_t)
 };
@@ -17,7 +19,7 @@ struct dict *marks_request(const struct replicate *rep, const struct dict *xdata
     AUTO(dict) request = dict_copy(xdata);
     int ret = request ? dict_set_uint(request, rep->dirty_key, MARK_BYTES) : -ENOMEM;
 
-    for (unsigned i = 0; i < rep->count && ret == 0; i++)
+    for (unsigned i = 0; i < rep->cluster.count && ret == 0; i++)
         ret = dict_set_uint(request, rep->pending_key[i], MARK_BYTES);
     return ret < 0 ? NULL : TAKE(request);
 }
@@ -35,9 +37,9 @@ static void parse_counters(const struct dict_value *value, uint32_t counters[MAR
 void marks_parse(const struct replicate *rep, struct marks *marks, unsigned child,
                  const struct dict *dict)
 {
-    marks->known |= REPLICA(child);
+    marks->known |= BRICK_BIT(child);
     parse_counters(dict_get(dict, rep->dirty_key), marks->dirty[child]);
-    for (unsigned i = 0; i < rep->count; i++)
+    for (unsigned i = 0; i < rep->cluster.count; i++)
         parse_counters(dict_get(dict, rep->pending_key[i]), marks->pending[child][i]);
 }
 
@@ -45,7 +47,7 @@ void marks_from_replies(const struct replicate *rep, const struct fanout *fan,
                         struct marks *ret_marks)
 {
     *ret_marks = (struct marks){ 0 };
-    for_each_replica(i, replica_succeeded(fan))
+    for_each_brick(i, legs_succeeded(fan))
         marks_parse(rep, ret_marks, i, *fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply));
 }
 
@@ -64,127 +66,127 @@ struct dict *marks_encode(const struct replicate *rep, const struct mark_delta *
     AUTO(dict) dict = dict_new();
     int ret = dict ? 0 : -ENOMEM;
 
-    for (unsigned i = 0; i < rep->count && ret == 0; i++)
+    for (unsigned i = 0; i < rep->cluster.count && ret == 0; i++)
         ret = encode_counters(dict, rep->pending_key[i], delta->pending[i]);
     if (ret == 0)
         ret = encode_counters(dict, rep->dirty_key, delta->dirty);
     return ret < 0 ? NULL : TAKE(dict);
 }
 
-struct fanout *marks_fanout(const struct replica_view *view, replica_set targets,
-                            struct inode *inode, const struct mark_delta *delta)
+struct fanout *marks_fanout(const struct cluster_view *view, brick_set targets, struct inode *inode,
+                            const struct mark_delta *delta)
 {
-    AUTO(dict) dict = marks_encode(view->rep, delta);
+    AUTO(dict) dict = marks_encode(replicate_of(view->cluster), delta);
     AUTO(dict) xdata = dict_copy(delta->xdata);
     const struct xattrop_args in = { .inode = inode, .dict = dict, .xdata = xdata };
 
     if (!dict || !xdata || (delta->is_durable && dict_set_int(xdata, DURABLE_KEY, 1) < 0))
         return NULL;
-    return replica_fanout(view, targets, FOP_XATTROP, &in);
+    return view_fanout(view, targets, FOP_XATTROP, &in);
 }
 
-int marks_add(const struct replica_view *view, replica_set targets, struct inode *inode,
+int marks_add(const struct cluster_view *view, brick_set targets, struct inode *inode,
               const struct mark_delta *delta, struct marks *ret_marks)
 {
     AUTO(fanout) fan = marks_fanout(view, targets, inode, delta);
 
     *ret_marks = (struct marks){ 0 };
-    for_each_replica(i, replica_succeeded(fan))
-        marks_parse(view->rep, ret_marks, i, fan->leg[i].reply.xattrop.dict);
-    return ret_marks->known == targets ? 0 : replica_error(fan, targets);
+    for_each_brick(i, legs_succeeded(fan))
+        marks_parse(replicate_of(view->cluster), ret_marks, i, fan->leg[i].reply.xattrop.dict);
+    return ret_marks->known == targets ? 0 : legs_error(fan, targets);
 }
 
 /* Counters of a brick that blames itself are the pre-op of old GlusterFS releases, not blame. */
-static replica_set accusers_of(const struct marks *marks, unsigned child, enum mark_kind kind)
+static brick_set accusers_of(const struct marks *marks, unsigned child, enum mark_kind kind)
 {
-    replica_set accusers = 0;
+    brick_set accusers = 0;
 
-    for_each_replica(i, marks->known)
+    for_each_brick(i, marks->known)
         if (marks->pending[i][child][kind] && !marks->pending[i][i][kind])
-            accusers |= REPLICA(i);
+            accusers |= BRICK_BIT(i);
     return accusers;
 }
 
-replica_set marks_blamed(const struct marks *marks, enum mark_kind kind)
+brick_set marks_blamed(const struct marks *marks, enum mark_kind kind)
 {
-    replica_set blamed = 0;
+    brick_set blamed = 0;
 
     for (unsigned i = 0; i < REPLICAS_MAX; i++)
         if (accusers_of(marks, i, kind))
-            blamed |= REPLICA(i);
+            blamed |= BRICK_BIT(i);
     return blamed;
 }
 
 /* A counter that has been decremented below zero has no flags. */
-static replica_set flagged(const struct marks *marks, enum mark_kind kind, uint32_t flag)
+static brick_set flagged(const struct marks *marks, enum mark_kind kind, uint32_t flag)
 {
-    replica_set set = 0;
+    brick_set set = 0;
 
-    for_each_replica(i, marks->known)
+    for_each_brick(i, marks->known)
         if (marks->dirty[i][kind] <= INT32_MAX &&
             (flag == DIRTY_DEMOTED ? marks->dirty[i][kind] >= flag : marks->dirty[i][kind] & flag))
-            set |= REPLICA(i);
+            set |= BRICK_BIT(i);
     return set;
 }
 
-replica_set marks_demoted(const struct marks *marks, enum mark_kind kind)
+brick_set marks_demoted(const struct marks *marks, enum mark_kind kind)
 {
     return flagged(marks, kind, DIRTY_DEMOTED);
 }
 
-replica_set marks_dirty(const struct marks *marks, enum mark_kind kind)
+brick_set marks_dirty(const struct marks *marks, enum mark_kind kind)
 {
-    replica_set dirty = 0;
+    brick_set dirty = 0;
 
-    for_each_replica(i, marks->known)
+    for_each_brick(i, marks->known)
         if (marks->dirty[i][kind] % DIRTY_DEMOTED || marks->pending[i][i][kind])
-            dirty |= REPLICA(i);
+            dirty |= BRICK_BIT(i);
     return dirty;
 }
 
-replica_set marks_preferred(const struct replicate *rep, const struct marks *marks,
-                            enum mark_kind kind, replica_set sources)
+brick_set marks_preferred(const struct replicate *rep, const struct marks *marks,
+                          enum mark_kind kind, brick_set sources)
 {
-    const replica_set dirty = marks_dirty(marks, kind);
+    const brick_set dirty = marks_dirty(marks, kind);
 
-    if (sources & ~rep->unfilled)
-        sources &= ~rep->unfilled;
+    if (sources & ~rep->cluster.unfilled)
+        sources &= ~rep->cluster.unfilled;
     if (!(dirty & sources))
         return sources;
     /* A majority of clean copies has every change that was ever synced. Names are merged instead,
      * since a directory's mark is not on disk before its change. */
-    replica_set clean = marks->known & ~dirty & ~marks_blamed(marks, kind) &
-                        ~marks_demoted(marks, kind) & ~rep->unfilled;
-    if ((clean & sources) && 2 * replica_count(clean) > rep->count)
+    brick_set clean = marks->known & ~dirty & ~marks_blamed(marks, kind) &
+                      ~marks_demoted(marks, kind) & ~rep->cluster.unfilled;
+    if ((clean & sources) && 2 * bricks_count(clean) > rep->cluster.count)
         return kind == MARK_ENTRY ? sources : clean & sources;
     /* A brick that has rebooted may have lost changes, and its mark with them. */
-    replica_set intact = dirty & sources & ~flagged(marks, kind, DIRTY_INTERRUPTED);
+    brick_set intact = dirty & sources & ~flagged(marks, kind, DIRTY_INTERRUPTED);
     return intact ? intact : kind == MARK_ENTRY ? sources : dirty & sources;
 }
 
-replica_set marks_agreeing_size(replica_set set, const uint64_t size[REPLICAS_MAX])
+brick_set marks_agreeing_size(brick_set set, const uint64_t size[REPLICAS_MAX])
 {
-    replica_set best = 0;
+    brick_set best = 0;
 
-    for_each_replica(i, set) {
-        replica_set same = 0;
-        for_each_replica(j, set)
-            same |= size[j] == size[i] ? REPLICA(j) : 0;
-        if (!best || replica_count(same) > replica_count(best) ||
-            (replica_count(same) == replica_count(best) && size[i] > size[replica_first(best)]))
+    for_each_brick(i, set) {
+        brick_set same = 0;
+        for_each_brick(j, set)
+            same |= size[j] == size[i] ? BRICK_BIT(j) : 0;
+        if (!best || bricks_count(same) > bricks_count(best) ||
+            (bricks_count(same) == bricks_count(best) && size[i] > size[bricks_first(best)]))
             best = same;
     }
     return best;
 }
 
-replica_set marks_narrow(const struct marks *marks, enum mark_kind kind, replica_set preferred,
-                         const uint64_t size[REPLICAS_MAX])
+brick_set marks_narrow(const struct marks *marks, enum mark_kind kind, brick_set preferred,
+                       const uint64_t size[REPLICAS_MAX])
 {
     if (kind == MARK_DATA)
         preferred = marks_agreeing_size(preferred, size);
     /* Each has lost a different part of what was unsynced, so all must agree on one. */
     if (kind != MARK_ENTRY && preferred && !(preferred & ~flagged(marks, kind, DIRTY_INTERRUPTED)))
-        return REPLICA(replica_first(preferred));
+        return BRICK_BIT(bricks_first(preferred));
     return preferred;
 }
 
@@ -196,31 +198,43 @@ static bool has_sole_holder(const struct replicate *rep, const struct marks *mar
 {
     const enum mark_kind companion = kind == MARK_DATA ? MARK_METADATA : MARK_DATA;
 
-    for_each_replica(i, marks->known) {
-        replica_set lacking = 0;
-        for_each_replica(j, rep->all)
-            if (accusers_of(marks, j, kind) == REPLICA(i) && marks->pending[i][j][companion])
-                lacking |= REPLICA(j);
-        if ((lacking | REPLICA(i)) == rep->all)
+    for_each_brick(i, marks->known) {
+        brick_set lacking = 0;
+        for_each_brick(j, rep->cluster.all)
+            if (accusers_of(marks, j, kind) == BRICK_BIT(i) && marks->pending[i][j][companion])
+                lacking |= BRICK_BIT(j);
+        if ((lacking | BRICK_BIT(i)) == rep->cluster.all)
             return true;
     }
     return false;
 }
 
-replica_set marks_sources(const struct replicate *rep, const struct marks *marks,
-                          enum mark_kind kind)
+brick_set marks_sources(const struct replicate *rep, const struct marks *marks, enum mark_kind kind)
 {
-    replica_set candidates = marks->known & (kind == MARK_DATA ? rep->data_bricks : rep->all) &
-                             ~marks_demoted(marks, kind);
-    replica_set sources = candidates & ~marks_blamed(marks, kind);
+    brick_set candidates = marks->known &
+                           (kind == MARK_DATA ? rep->cluster.data_bricks : rep->cluster.all) &
+                           ~marks_demoted(marks, kind);
+    brick_set sources = candidates & ~marks_blamed(marks, kind);
 
-    if (sources || rep->count < 3 || rep->quorum_type != QUORUM_AUTO ||
+    if (sources || rep->cluster.count < 3 || rep->quorum_type != QUORUM_AUTO ||
         has_sole_holder(rep, marks, kind))
         return sources;
     /* Blame that cannot have reached a quorum belongs to a change that was never acknowledged. */
-    const replica_set silent = (rep->all & ~marks->known) | rep->unfilled; /* or it has forgotten */
-    for_each_replica(i, candidates)
-        if (!replica_is_enough(rep, accusers_of(marks, i, kind) | silent))
-            sources |= REPLICA(i);
+    const brick_set silent = (rep->cluster.all & ~marks->known) |
+                             rep->cluster.unfilled; /* or it has forgotten */
+    for_each_brick(i, candidates)
+        if (!cluster_is_enough(&rep->cluster, accusers_of(marks, i, kind) | silent))
+            sources |= BRICK_BIT(i);
     return sources;
+}
+
+struct cluster_lock replica_lock_of(const struct replicate *rep, struct inode *inode,
+                                    enum mark_kind kind)
+{
+    return (struct cluster_lock){
+        .inode = inode,
+        .domain = rep->cluster.xl->name,
+        .is_entry = kind == MARK_ENTRY,
+        .start = kind == MARK_METADATA ? METADATA_LOCK_START : 0,
+    };
 }

@@ -9,30 +9,24 @@
 
 #define PATH_KEY "glusterfs.gfid2path"
 
-bool names_is_private(const struct call *call, const struct inode *parent, const char *name)
-{
-    return gfid_is_root(&parent->gfid) && call->pid != PID_SELF_HEAL &&
-           strncmp(name, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0;
-}
-
-replica_set names_same_file(const struct fanout *fan, unsigned child)
+brick_set names_same_file(const struct fanout *fan, unsigned child)
 {
     const struct iatt *stat = &fan->leg[child].reply.lookup.stat;
-    replica_set same = 0;
+    brick_set same = 0;
 
-    for_each_replica(i, replica_succeeded(fan)) {
+    for_each_brick(i, legs_succeeded(fan)) {
         const struct iatt *other = &fan->leg[i].reply.lookup.stat;
         if (gfid_equal(&other->gfid, &stat->gfid) && !((other->mode ^ stat->mode) & S_IFMT))
-            same |= REPLICA(i);
+            same |= BRICK_BIT(i);
     }
     return same;
 }
 
-unsigned names_newest(const struct fanout *fan, replica_set holders)
+unsigned names_newest(const struct fanout *fan, brick_set holders)
 {
-    unsigned best = replica_first(holders);
+    unsigned best = bricks_first(holders);
 
-    for_each_replica(i, holders) {
+    for_each_brick(i, holders) {
         struct iatt_time a = fan->leg[i].reply.lookup.stat.ctime;
         struct iatt_time b = fan->leg[best].reply.lookup.stat.ctime;
         if (a.sec > b.sec || (a.sec == b.sec && a.nsec > b.nsec))
@@ -44,20 +38,20 @@ unsigned names_newest(const struct fanout *fan, replica_set holders)
 /* The source whose reply counts, or -errno. */
 static int find_authority(const struct locked_dir *dir, const struct fanout *fan)
 {
-    const struct replicate *rep = dir->view->rep;
-    replica_set holders = replica_succeeded(fan) & dir->sources;
-    replica_set lacking = replica_absent(fan) & dir->sources;
+    const struct replicate *rep = replicate_of(dir->view->cluster);
+    brick_set holders = legs_succeeded(fan) & dir->sources;
+    brick_set lacking = legs_absent(fan) & dir->sources;
 
     if (!holders)
-        return lacking ? (int)replica_first(lacking) : replica_error(fan, dir->sources);
-    for_each_replica(i, holders)
+        return lacking ? (int)bricks_first(lacking) : legs_error(fan, dir->sources);
+    for_each_brick(i, holders)
         if (names_same_file(fan, i) == (names_same_file(fan, i) | holders))
             return (int)i;
     /* Two files under one name. Only under quorum can one of them be an interrupted change. */
     if (rep->quorum_type != QUORUM_AUTO)
         return -EIO;
-    for_each_replica(i, holders)
-        if (2 * replica_count(names_same_file(fan, i) & holders) > replica_count(holders))
+    for_each_brick(i, holders)
+        if (2 * bricks_count(names_same_file(fan, i) & holders) > bricks_count(holders))
             return (int)i;
     return dir->is_dirty ? (int)names_newest(fan, holders) : -EIO;
 }
@@ -66,10 +60,10 @@ static int find_authority(const struct locked_dir *dir, const struct fanout *fan
 static struct fanout *look_up(const struct locked_dir *dir, const char *name)
 {
     struct lookup_args in = { .parent = dir->inode, .name = name };
-    AUTO(fanout) fan = replica_fanout(dir->view, dir->view->members, FOP_LOOKUP, &in);
-    replica_set holders = replica_succeeded(fan);
+    AUTO(fanout) fan = view_fanout(dir->view, dir->view->members, FOP_LOOKUP, &in);
+    brick_set holders = legs_succeeded(fan);
 
-    if (!replica_failed_with(fan, -ENODATA))
+    if (!legs_failed_with(fan, -ENODATA))
         return TAKE(fan);
     AUTO(dict) xdata = gfid_request();
     if (!xdata || (holders &&
@@ -77,36 +71,36 @@ static struct fanout *look_up(const struct locked_dir *dir, const char *name)
                                  &fan->leg[names_newest(fan, holders)].reply.lookup.stat.gfid) < 0))
         return NULL;
     in.xdata = xdata;
-    return replica_fanout(dir->view, dir->view->members, FOP_LOOKUP, &in);
+    return view_fanout(dir->view, dir->view->members, FOP_LOOKUP, &in);
 }
 
-int names_reconcile(const struct locked_dir *dir, const char *name, replica_set *ret_agreeing)
+int names_reconcile(const struct locked_dir *dir, const char *name, brick_set *ret_agreeing)
 {
     AUTO(fanout) fan = look_up(dir, name);
     int ret = fan ? find_authority(dir, fan) : -ENOMEM;
     char gfid[UUID_TEXT_SIZE];
 
     if (ret == -EIO)
-        log_error(dir->view->rep->xl, ret, "cannot decide which file '%s' in gfid %s is", name,
+        log_error(dir->view->cluster->xl, ret, "cannot decide which file '%s' in gfid %s is", name,
                   gfid_format(&dir->inode->gfid, gfid));
     if (ret < 0)
         return ret;
     unsigned source = (unsigned)ret;
-    *ret_agreeing = fan->leg[source].ret < 0 ? replica_absent(fan) : names_same_file(fan, source);
-    for_each_replica(i, dir->view->members & ~*ret_agreeing)
-        if (heal_name(dir->view, dir->inode, name, source, REPLICA(i)) == 0)
-            *ret_agreeing |= REPLICA(i);
+    *ret_agreeing = fan->leg[source].ret < 0 ? legs_absent(fan) : names_same_file(fan, source);
+    for_each_brick(i, dir->view->members & ~*ret_agreeing)
+        if (heal_name(dir->view, dir->inode, name, source, BRICK_BIT(i)) == 0)
+            *ret_agreeing |= BRICK_BIT(i);
     return 0;
 }
 
 /* The caller frees it. NULL unless some bricks have the inode and others lack it. */
 static char *path_of_partial(struct replicate *rep, struct inode *inode)
 {
-    struct replica_view view = replica_view_internal(rep, PID_SELF_HEAL);
+    struct cluster_view view = view_internal(&rep->cluster, PID_SELF_HEAL);
     const struct getxattr_args in = { .inode = inode, .name = PATH_KEY };
-    AUTO(fanout) fan = replica_fanout(&view, view.members, FOP_GETXATTR, &in);
+    AUTO(fanout) fan = view_fanout(&view, view.members, FOP_GETXATTR, &in);
 
-    for_each_replica(i, replica_absent(fan) ? replica_succeeded(fan) : 0) {
+    for_each_brick(i, legs_absent(fan) ? legs_succeeded(fan) : 0) {
         const char *path = dict_get_str(fan->leg[i].reply.getxattr.dict, PATH_KEY);
         /* A parked copy is what a stale brick has left of a deleted file. */
         if (path && path[0] == '/' &&

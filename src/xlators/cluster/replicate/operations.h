@@ -15,19 +15,19 @@ struct sources_stamp {
 
 struct sources_stamp sources_stamp(const struct replicate *rep) nowait;
 /* marks_sources, except that directories which all blame each other are merged, not refused. */
-replica_set sources_of(const struct replicate *rep, const struct marks *marks, enum mark_kind kind)
+brick_set sources_of(const struct replicate *rep, const struct marks *marks, enum mark_kind kind)
     nowait;
 /* Logs why no known brick is a source, and returns -EIO (split-brain) or -ENOTCONN. */
-int sources_missing(const struct replicate *rep, const gfid_t *gfid, replica_set known);
+int sources_missing(const struct replicate *rep, const gfid_t *gfid, brick_set known);
 /* The preferred brick of a set: the configured one, a local one, or one by gfid. */
-unsigned sources_choose(const struct replicate *rep, const gfid_t *gfid, replica_set set) nowait;
+unsigned sources_choose(const struct replicate *rep, const gfid_t *gfid, brick_set set) nowait;
 /* From the holders' replies to a LOOKUP, STAT or FSTAT with marks_request: caches the readable
  * bricks and takes an up-to-date reply. */
-must_check int sources_take_reply(struct replicate *rep, struct fanout *fan, replica_set holders,
+must_check int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set holders,
                                   struct sources_stamp stamp, void *reply);
 /* The readable bricks, from the cache if it is at most a second old. fd is optional. */
 must_check int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd,
-                           enum mark_kind kind, replica_set *ret_sources);
+                           enum mark_kind kind, brick_set *ret_sources);
 /* Sets of kinds, as KIND(kind): those of which a brick is dirty. The second asks the bricks. */
 #define KIND(kind) (1u << (kind))
 unsigned sources_dirty_kinds(const struct marks *marks) nowait;
@@ -42,30 +42,28 @@ must_check int choice_set(struct replicate *rep, const struct call *call, struct
 must_check int choice_set_timeout(struct replicate *rep, const struct call *call,
                                   const char *minutes) nowait;
 /* A set of one, or empty. */
-replica_set choice_of(struct replicate *rep, const gfid_t *gfid) nowait;
+brick_set choice_of(struct replicate *rep, const gfid_t *gfid) nowait;
 
 /* --- names.c: names on which the bricks disagree ---------------------------------------------- */
 
 /* A directory whose entry lock is held through the view. */
 struct locked_dir {
-    const struct replica_view *view;
+    const struct cluster_view *view;
     struct inode *inode;
-    replica_set sources;
+    brick_set sources;
     bool is_dirty;
 };
 
 /* The bricks whose reply to a LOOKUP names the same file as that child's. */
-replica_set names_same_file(const struct fanout *fan, unsigned child) nowait;
+brick_set names_same_file(const struct fanout *fan, unsigned child) nowait;
 /* Decides what the name means and repairs it on the other members where possible. */
 must_check int names_reconcile(const struct locked_dir *dir, const char *name,
-                               replica_set *ret_agreeing);
+                               brick_set *ret_agreeing);
 /* Looks up the path of an inode that some bricks lack, which creates it there. Returns whether
  * the path still leads to it. The caller holds no lock. */
 bool names_restore(struct replicate *rep, struct inode *inode);
 /* Of these replies to LOOKUP, the one with the latest ctime. */
-unsigned names_newest(const struct fanout *fan, replica_set holders) nowait;
-/* Self-heal's own directory in the root is not for applications. */
-bool names_is_private(const struct call *call, const struct inode *parent, const char *name) nowait;
+unsigned names_newest(const struct fanout *fan, brick_set holders) nowait;
 
 /* --- handlers --------------------------------------------------------------------------------- */
 
@@ -81,10 +79,7 @@ must_check int replicate_lookup_name(struct replicate *rep, struct call *call,
 must_check int replicate_restat(struct replicate *rep, struct iatt *stat);
 /* read.c */
 replicate_fn replicate_read, replicate_on_all, replicate_open, replicate_statfs;
-/* readdir.c */
-replicate_fn replicate_opendir, replicate_readdir;
-void replicate_free_listings(struct replicate *rep) nowait; /* listing.c */
-void replicate_release_listing(struct xlator *xl, struct fd *fd, void *state);
+
 /* write.c */
 replicate_fn replicate_write, replicate_change, replicate_copy;
 /* clone.c. -EOPNOTSUPP: the data must pass through the client. */
@@ -99,8 +94,6 @@ must_check int sync_exclude_absent(struct replicate *rep, struct fd *fd);
 replicate_fn replicate_entry, replicate_create;
 /* xattr.c */
 replicate_fn replicate_getxattr, replicate_change_xattr;
-/* forward_locks.c */
-replicate_fn replicate_lock, replicate_flush;
 
 /* --- options.c -------------------------------------------------------------------------------- */
 
@@ -108,6 +101,3 @@ extern const struct option replicate_options[];
 /* Derives the sets of bricks and their xattr names from the children and the options. */
 must_check int replicate_read_layout(struct replicate *rep) nowait;
 void replicate_read_live_options(struct replicate *rep, const struct option_set *set) nowait;
-
-/* Whether another brick could do better. After -ENOTCONN the whole operation is tried again. */
-bool replica_is_read_failure(int ret) nowait;

@@ -8,27 +8,29 @@ void replicate_read_live_options(struct replicate *rep, const struct option_set 
 {
     const char *quorum = option_set_get(set, "quorum-type");
     const char *preferred = option_set_get(set, "read-subvolume");
-    replica_set preference = 0;
+    brick_set preference = 0;
 
     if (rep->thin_arbiter_brick || rep->arbiter_count)
         quorum = "auto"; /* an arbiter exists only to make a majority */
     else if (!quorum)
-        quorum = rep->count > 2 ? "auto" : "none";
+        quorum = rep->cluster.count > 2 ? "auto" : "none";
     if (strcasecmp(quorum, "fixed") == 0)
         rep->quorum_type = QUORUM_FIXED;
     else
         rep->quorum_type = strcasecmp(quorum, "auto") == 0 ? QUORUM_AUTO : QUORUM_NONE;
 
-    for_each_replica(i, rep->all)
+    rep->cluster.enforces_quorum = rep->quorum_type != QUORUM_NONE;
+
+    for_each_brick(i, rep->cluster.all)
         if (rep->read_index == i || (rep->read_index < 0 && preferred &&
-                                     strcmp(rep->xl->children[i]->name, preferred) == 0))
-            preference = REPLICA(i);
+                                     strcmp(rep->cluster.xl->children[i]->name, preferred) == 0))
+            preference = BRICK_BIT(i);
     rep->read_preference = preference;
 }
 
 static int read_pending_keys(struct replicate *rep)
 {
-    const struct xlator *xl = rep->xl;
+    const struct xlator *xl = rep->cluster.xl;
     const char *list = rep->pending_names;
 
     for (unsigned i = 0; i < xl->child_count; i++) {
@@ -52,7 +54,7 @@ static int read_pending_keys(struct replicate *rep)
 
 int replicate_read_layout(struct replicate *rep)
 {
-    struct xlator *xl = rep->xl;
+    struct xlator *xl = rep->cluster.xl;
     bool is_thin = rep->thin_arbiter_brick != NULL;
 
     if ((is_thin && rep->arbiter_count) ||
@@ -60,9 +62,9 @@ int replicate_read_layout(struct replicate *rep)
         log_error(xl, 0, "arbiter-count and thin-arbiter need 3 subvolumes and exclude each other");
         return -EINVAL;
     }
-    rep->count = xl->child_count - is_thin;
-    rep->all = REPLICA(rep->count) - 1;
-    rep->data_bricks = rep->all >> rep->arbiter_count;
+    rep->cluster.count = xl->child_count - is_thin;
+    rep->cluster.all = BRICK_BIT(rep->cluster.count) - 1;
+    rep->cluster.data_bricks = rep->cluster.all >> rep->arbiter_count;
     replicate_read_live_options(rep, &xl->options);
     return read_pending_keys(rep);
 }
@@ -101,11 +103,11 @@ const struct option replicate_options[] = {
     OPTION_INT(struct replicate, quorum_count, "quorum-count", .fallback = "1", .min = 1,
                .max = INT32_MAX, .flags = OPTION_LIVE | OPTION_CLAMPED,
                .help = "The number of bricks that quorum-type fixed requires."),
-    OPTION_TIME(struct replicate, quorum_wait_ns, "quorum-wait", .fallback = "5", .min = 0,
+    OPTION_TIME(struct replicate, cluster.quorum_wait_ns, "quorum-wait", .fallback = "5", .min = 0,
                 .max = 3600 * (double)NS_PER_S, .flags = OPTION_LIVE,
                 .help = "How long after the loss of quorum operations wait before they fail."),
-    OPTION_TIME(struct replicate, slow_brick_ns, "slow-brick-timeout", .fallback = "4", .min = 0,
-                .max = 3600 * (double)NS_PER_S, .flags = OPTION_LIVE,
+    OPTION_TIME(struct replicate, cluster.slow_brick_ns, "slow-brick-timeout", .fallback = "4",
+                .min = 0, .max = 3600 * (double)NS_PER_S, .flags = OPTION_LIVE,
                 .help = "A brick that lags this far behind a quorum is disconnected; 0: never."),
 
     OPTION_(struct replicate, read_subvolume, OPT_XLATOR, "read-subvolume", .flags = OPTION_BY_HOOK,
@@ -118,10 +120,12 @@ const struct option replicate_options[] = {
                .max = 5, .flags = OPTION_LIVE,
                .help = "0: read from the first brick. Otherwise files are spread by gfid."),
 
-    OPTION_BOOL(struct replicate, eager_lock, "eager-lock", .fallback = "on", .flags = OPTION_LIVE,
+    OPTION_BOOL(struct replicate, cluster.eager_lock, "eager-lock", .fallback = "on",
+                .flags = OPTION_LIVE,
                 .help = "Keep the lock and the dirty mark from one change to the next."),
-    OPTION_INT(struct replicate, post_op_delay_s, "post-op-delay-secs", .fallback = "1", .min = 0,
-               .max = INT32_MAX, .flags = OPTION_LIVE, .help = "How long an idle lock is kept."),
+    OPTION_INT(struct replicate, cluster.post_op_delay_s, "post-op-delay-secs", .fallback = "1",
+               .min = 0, .max = INT32_MAX, .flags = OPTION_LIVE,
+               .help = "How long an idle lock is kept."),
     OPTION_BOOL(struct replicate, ensure_durability, "ensure-durability", .fallback = "on",
                 .flags = OPTION_LIVE,
                 .help = "Sync the dirty mark before changes, and changes before clearing it."),

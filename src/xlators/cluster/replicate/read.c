@@ -4,19 +4,13 @@
 
 #include "xlators/cluster/replicate/operations.h"
 
-bool replica_is_read_failure(int ret)
-{
-    return ret == -EIO || ret == -EBADFD || ret == -EUCLEAN || ret == -EBADMSG ||
-           ret == -EREMOTEIO || ret == -ESHUTDOWN || replica_is_absent(ret);
-}
-
 int replicate_read(struct replicate *rep, struct call *call, enum fop op, const void *args,
                    void *reply)
 {
     bool is_data = op == FOP_READV || op == FOP_SEEK || op == FOP_RCHECKSUM || op == FOP_READLINK;
     struct inode *inode = fop_subject(op, args);
     struct call direct = *call; /* keeps the caller's receive buffer */
-    replica_set sources = 0;
+    brick_set sources = 0;
     int ret = sources_get(rep, inode, fop_subject_fd(op, args), is_data ? MARK_DATA : MARK_METADATA,
                           &sources);
 
@@ -26,12 +20,12 @@ int replicate_read(struct replicate *rep, struct call *call, enum fop op, const 
     direct.connection = 0;
     for (;;) {
         unsigned child = sources_choose(rep, &inode->gfid, sources);
-        ret = fop_call(rep->xl->children[child], &direct, op, args, reply);
-        if (ret != -ENOTCONN && !replica_is_read_failure(ret))
+        ret = fop_call(rep->cluster.xl->children[child], &direct, op, args, reply);
+        if (ret != -ENOTCONN && !error_is_read_failure(ret))
             return ret;
         if (ret == -ENOTCONN) /* the retry checks the marks, which may have changed meanwhile */
             sources_invalidate(rep, inode);
-        sources &= ~REPLICA(child);
+        sources &= ~BRICK_BIT(child);
         if (!sources || ret == -ENOTCONN)
             return ret;
         fop_reply_fini(op, reply);
@@ -42,16 +36,16 @@ int replicate_read(struct replicate *rep, struct call *call, enum fop op, const 
 int replicate_on_all(struct replicate *rep, struct call *call, enum fop op, const void *args,
                      void *reply)
 {
-    struct replica_view view = replica_view_of(rep, call);
-    AUTO(fanout) fan = replica_fanout(&view, view.members, op, args);
-    replica_set done = replica_succeeded(fan), answered = done | replica_absent(fan);
+    struct cluster_view view = view_connected(&rep->cluster, call);
+    AUTO(fanout) fan = view_fanout(&view, view.members, op, args);
+    brick_set done = legs_succeeded(fan), answered = done | legs_absent(fan);
     struct inode *inode = fop_subject(op, args);
 
-    if (!replica_is_quorum(rep, answered))
-        return replica_error(fan, rep->all & ~answered);
-    if (!(done & rep->data_bricks))
-        return replica_error(fan, rep->data_bricks);
-    if (!replica_is_quorum(rep, done) && !(inode && names_restore(rep, inode)))
+    if (!cluster_is_quorum(&rep->cluster, answered))
+        return legs_error(fan, rep->cluster.all & ~answered);
+    if (!(done & rep->cluster.data_bricks))
+        return legs_error(fan, rep->cluster.data_bricks);
+    if (!cluster_is_quorum(&rep->cluster, done) && !(inode && names_restore(rep, inode)))
         return -ESTALE;
     return fanout_take(fan, sources_choose(rep, inode ? &inode->gfid : &gfid_root, done), reply);
 }
@@ -63,7 +57,7 @@ static int truncate_opened(struct replicate *rep, struct call *call, const struc
                                &(struct truncate_args){ .inode = in->inode }, &out);
 
     truncate_reply_fini(&out);
-    if (!replica_is_absent(ret) || !dict_get(in->xdata, "mortar.again"))
+    if (!error_is_absent(ret) || !dict_get(in->xdata, "mortar.again"))
         return ret;
 
     /* The file has no name any more, so only its descriptor leads to it. */
@@ -80,10 +74,10 @@ int replicate_open(struct replicate *rep, struct call *call, enum fop op, const 
 {
     struct open_args in = *(const struct open_args *)args;
     bool truncates = in.flags & O_TRUNC;
-    replica_set sources = 0;
+    brick_set sources = 0;
     int ret = sources_get(rep, in.inode, NULL, MARK_DATA, &sources);
 
-    if (ret < 0 && !replica_is_absent(ret)) /* the bricks decide about a file without a name */
+    if (ret < 0 && !error_is_absent(ret)) /* the bricks decide about a file without a name */
         return ret;
     sources_invalidate(rep, in.inode);
     in.flags &= ~(uint32_t)O_TRUNC;
@@ -102,14 +96,14 @@ static uint64_t available_bytes(const struct fanout *fan, unsigned child)
 int replicate_statfs(struct replicate *rep, struct call *call, enum fop op, const void *args,
                      void *reply)
 {
-    struct replica_view view = replica_view_of(rep, call);
-    AUTO(fanout) fan = replica_fanout(&view, view.members & rep->data_bricks, op, args);
-    replica_set done = replica_succeeded(fan);
+    struct cluster_view view = view_connected(&rep->cluster, call);
+    AUTO(fanout) fan = view_fanout(&view, view.members & rep->cluster.data_bricks, op, args);
+    brick_set done = legs_succeeded(fan);
 
     if (!done)
-        return replica_error(fan, rep->all);
-    unsigned fullest = replica_first(done);
-    for_each_replica(i, done)
+        return legs_error(fan, rep->cluster.all);
+    unsigned fullest = bricks_first(done);
+    for_each_brick(i, done)
         if (available_bytes(fan, i) < available_bytes(fan, fullest))
             fullest = i;
     return fanout_take(fan, fullest, reply);

@@ -7,7 +7,7 @@
  * Keeps:    per inode its bursts and readable bricks; per open directory its listing; per open file
  *           the connections on which its locks were last found intact.
  * Locks:    on bricks: in gfid order, then child order. Here: listing.mutex or burst.blaming across
- *           waits, then replicate.mutex for a few lines.
+ *           waits, then cluster.mutex for a few lines.
  *
  * To follow a write, read write.c, txn.c and changelog.c. */
 #include "xlators/cluster/replicate/replicate.h"
@@ -24,7 +24,31 @@
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/standing.h"
 
+static_assert(offsetof(struct replicate, cluster) == 0, "xl->state is the cluster too");
+
 /* --- operations ------------------------------------------------------------------------------- */
+
+static int replicate_lock(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                          void *reply)
+{
+    if (op == FOP_FLUSH)
+        return cluster_flush(&rep->cluster, call, args, reply);
+    return cluster_forward_lock(&rep->cluster, call, op, args, reply);
+}
+
+static int replicate_opendir(struct replicate *rep, struct call *call, enum fop op,
+                             const void *args, void *reply)
+{
+    int ret = cluster_prepare_listing(&rep->cluster, ((const struct opendir_args *)args)->fd);
+
+    return ret < 0 ? ret : replicate_on_all(rep, call, op, args, reply);
+}
+
+static int replicate_readdir(struct replicate *rep, struct call *call, enum fop op,
+                             const void *args, void *reply)
+{
+    return cluster_readdir(&rep->cluster, call, op, args, reply);
+}
 
 /* ICREATE, NAMELINK and PUT have no handler; no frontend sends them. */
 static replicate_fn *const handlers[FOP_COUNT] = {
@@ -81,7 +105,7 @@ static replicate_fn *const handlers[FOP_COUNT] = {
     [FOP_ENTRYLK] = replicate_lock,
     [FOP_FENTRYLK] = replicate_lock,
     [FOP_LEASE] = replicate_lock,
-    [FOP_FLUSH] = replicate_flush,
+    [FOP_FLUSH] = replicate_lock,
 };
 
 /* An operation that changes nothing is simply tried again when it loses its bricks. Transactions
@@ -98,7 +122,7 @@ static int replicate_any(struct xlator *xl, struct call *call, enum fop op, cons
         standings_update(rep);
         int ret = handlers[op](rep, call, op, args, reply);
         if (ret != -ENOTCONN || fop_info[op].modifies != MODIFIES_NOTHING ||
-            !replica_may_retry(rep, &until_ns))
+            !cluster_may_retry(&rep->cluster, &until_ns))
             return ret;
         fop_reply_fini(op, reply);
     }
@@ -109,25 +133,25 @@ static int replicate_any(struct xlator *xl, struct call *call, enum fop op, cons
 /* Returns whether the upcall was about a lock of ours. */
 static bool yield_to_contender(struct replicate *rep, const struct upcall *upcall)
 {
-    size_t length = strlen(rep->xl->name);
+    size_t length = strlen(rep->cluster.xl->name);
 
-    if (!upcall->contention || strncmp(upcall->domain, rep->xl->name, length) != 0)
+    if (!upcall->contention || strncmp(upcall->domain, rep->cluster.xl->name, length) != 0)
         return false;
     bool is_metadata = strcmp(upcall->domain + length, METADATA_DOMAIN_SUFFIX) == 0;
     if (!is_metadata && upcall->domain[length] != '\0')
         return false;
-    AUTO(inode) inode = inode_find(rep->xl->graph->inodes, &upcall->gfid);
+    AUTO(inode) inode = inode_find(rep->cluster.xl->graph->inodes, &upcall->gfid);
     if (inode && upcall->contention == CONTENTION_ENTRYLK)
-        burst_yield(rep, inode, MARK_ENTRY);
+        burst_yield(&rep->cluster, inode, MARK_ENTRY);
     else if (inode)
-        burst_yield(rep, inode, is_metadata ? MARK_METADATA : MARK_DATA);
+        burst_yield(&rep->cluster, inode, is_metadata ? MARK_METADATA : MARK_DATA);
     return true;
 }
 
 /* Another client may have blamed a brick. */
 static void note_recall(struct replicate *rep, const struct cache_notice *notice)
 {
-    AUTO(inode) inode = inode_find(rep->xl->graph->inodes, &notice->change->gfid);
+    AUTO(inode) inode = inode_find(rep->cluster.xl->graph->inodes, &notice->change->gfid);
 
     if (inode)
         sources_invalidate(rep, inode);
@@ -141,54 +165,35 @@ static void replicate_event(struct xlator *xl, struct xlator *child, enum xlator
     (void)child;
     if (event == EVENT_CACHE_RECALL)
         note_recall(rep, data);
-    if (event == EVENT_CHILD_UP) {
-        bursts_yield_all(rep); /* the next ones include the brick */
-        healer_wake(rep->heal);
-    }
-    if (event == EVENT_CHILD_UP || event == EVENT_CHILD_DOWN)
-        replica_update_quorum(rep);
-    else if (event != EVENT_UPCALL || !yield_to_contender(rep, data))
-        xlator_notify(xl, event, data);
+    if (event != EVENT_UPCALL || !yield_to_contender(rep, data))
+        cluster_event(&rep->cluster, event, data);
 }
 
 /* --- life cycle ------------------------------------------------------------------------------- */
 
 static struct healer *healer_of(const struct xlator *xl)
 {
-    return ((const struct replicate *)xl->state)->heal;
+    return ((const struct replicate *)xl->state)->cluster.heal;
 }
 
 static void replicate_fini(struct xlator *xl)
 {
     struct replicate *rep = xl->state;
 
-    assert(rep->burst_count == 0);
-    replicate_free_listings(rep);
-    healer_free(rep->heal);
     for (size_t i = 0; i < ARRAY_SIZE(rep->pending_key); i++)
         free(rep->pending_key[i]);
     fmutex_fini(&rep->reading);
-    pthread_mutex_destroy(&rep->mutex);
+    cluster_fini(&rep->cluster);
 }
 
 static int replicate_init(struct xlator *xl)
 {
     struct replicate *rep = xl->state;
-    uint64_t first_owner;
 
-    env_random(&first_owner, sizeof(first_owner)); /* unlike those of other translators */
-    rep->next_owner = first_owner;
-    rep->xl = xl;
-    rep->epoch = 1;
-    pthread_mutex_init(&rep->mutex, NULL);
     fmutex_init(&rep->reading);
-    fcond_init(&rep->changed);
-    fcond_init(&rep->burst_ended);
-    TAILQ_INIT(&rep->bursts);
-    TAILQ_INIT(&rep->parked);
-    int ret = replicate_read_layout(rep);
+    int ret = cluster_init(&rep->cluster, xl, &replicate_cluster_ops);
     if (ret == 0)
-        ret = healer_new(xl, &rep->heal);
+        ret = replicate_read_layout(rep);
     if (ret < 0)
         replicate_fini(xl);
     return ret;
@@ -197,22 +202,19 @@ static int replicate_init(struct xlator *xl)
 static int replicate_start(struct xlator *xl)
 {
     struct replicate *rep = xl->state;
-    int ret = replica_start_announcer(rep);
 
-    return ret < 0 ? ret : healer_start(rep->heal);
+    return cluster_start(&rep->cluster);
 }
 
 static void replicate_stop(struct xlator *xl)
 {
-    healer_stop(healer_of(xl));
-    replica_stop_announcer(xl->state);
-    bursts_drain(xl->state);
+    cluster_stop(xl->state);
 }
 
 static int replicate_reconfigure(struct xlator *xl, const struct option_set *set)
 {
     replicate_read_live_options(xl->state, set);
-    replica_update_quorum(xl->state);
+    cluster_update_quorum(xl->state);
     healer_wake(healer_of(xl));
     return 0;
 }
@@ -227,13 +229,13 @@ static void replicate_resume(struct xlator *xl)
 {
     struct replicate *rep = xl->state;
     bool is_unchanged = rep->pending_names &&
-                        xl->child_count == rep->count + (rep->thin_arbiter_brick != NULL);
+                        xl->child_count == rep->cluster.count + (rep->thin_arbiter_brick != NULL);
 
     if (!is_unchanged && replicate_read_layout(rep) < 0)
-        rep->all = 0;                           /* logged; without bricks every operation fails */
+        rep->cluster.all = 0;                   /* logged; without bricks every operation fails */
     for (unsigned i = 0; i < REPLICAS_MAX; i++) /* a child may be another brick now */
-        rep->checked[i] = 0;
-    replica_update_quorum(rep);
+        rep->cluster.checked[i] = 0;
+    cluster_update_quorum(&rep->cluster);
 }
 
 static void replicate_forget(struct xlator *xl, struct inode *inode, void *state)
@@ -250,40 +252,27 @@ static void replicate_forget(struct xlator *xl, struct inode *inode, void *state
 
 static void replicate_release(struct xlator *xl, struct fd *fd, void *state)
 {
-    if (fd->is_dir)
-        replicate_release_listing(xl, fd, state);
-    else
-        free(state); /* held_locks.c */
+    cluster_release(xl->state, fd, state);
 }
 
 static void replicate_dump(struct xlator *xl, struct dump *dump)
 {
     struct replicate *rep = xl->state;
-    replica_set connected = replica_connected(rep);
     char key[32];
 
-    dump_value(dump, "child_count", "%u", rep->count);
-    for_each_replica(i, rep->all) {
-        snprintf(key, sizeof(key), "child_up[%u]", i);
-        dump_value(dump, key, "%d", (connected & REPLICA(i)) != 0);
+    cluster_dump(&rep->cluster, dump);
+    for_each_brick(i, rep->cluster.all) {
         snprintf(key, sizeof(key), "child_filled[%u]", i);
-        dump_value(dump, key, "%d", !(rep->unfilled & REPLICA(i)));
+        dump_value(dump, key, "%d", !(rep->cluster.unfilled & BRICK_BIT(i)));
         snprintf(key, sizeof(key), "pending_key[%u]", i);
         dump_value(dump, key, "%s", rep->pending_key[i]);
     }
-    dump_value(dump, "up", "%d", replica_is_quorum(rep, connected));
-    dump_value(dump, "bursts-opened", "%lu", (unsigned long)rep->bursts_opened);
     dump_value(dump, "blames", "%lu", (unsigned long)rep->blames);
-    dump_value(dump, "slow-brick-disconnects", "%lu", (unsigned long)rep->slow_disconnects);
-    HOLD(&rep->mutex);
-    dump_value(dump, "bursts", "%u", rep->burst_count);
 }
 
 static int replicate_ask(struct xlator *xl, const char *what, const struct json_t *request,
                          struct json_t *answer)
 {
-    if (strcmp(what, "heal-rates") == 0)
-        return healer_report_rates(healer_of(xl), answer);
     return healer_ask(healer_of(xl), what, request, answer);
 }
 
@@ -292,6 +281,7 @@ const struct xlator_type xlator_cluster_replicate = {
     .aliases = { "cluster/afr" },
     .state_size = sizeof(struct replicate),
     .options = replicate_options,
+    .children_hold = CHILDREN_HOLD_COPIES,
     .children_min = 1,
     .children_max = REPLICAS_MAX,
     .init = replicate_init,

@@ -11,46 +11,48 @@
 
 struct sources_stamp sources_stamp(const struct replicate *rep)
 {
-    return (struct sources_stamp){ .epoch = rep->epoch, .ns = env_now_ns() };
+    return (struct sources_stamp){ .epoch = rep->cluster.epoch, .ns = env_now_ns() };
 }
 
-replica_set sources_of(const struct replicate *rep, const struct marks *marks, enum mark_kind kind)
+brick_set sources_of(const struct replicate *rep, const struct marks *marks, enum mark_kind kind)
 {
-    replica_set sources = marks_sources(rep, marks, kind);
+    brick_set sources = marks_sources(rep, marks, kind);
 
-    return !sources && kind == MARK_ENTRY && marks->known == rep->all ? rep->all : sources;
+    return !sources && kind == MARK_ENTRY && marks->known == rep->cluster.all ? rep->cluster.all
+                                                                              : sources;
 }
 
-int sources_missing(const struct replicate *rep, const gfid_t *gfid, replica_set known)
+int sources_missing(const struct replicate *rep, const gfid_t *gfid, brick_set known)
 {
     char text[UUID_TEXT_SIZE];
 
     gfid_format(gfid, text);
-    if (known == rep->all) {
-        log_error(rep->xl, 0, "gfid %s is in split-brain: see 'volume heal VOLUME info'", text);
+    if (known == rep->cluster.all) {
+        log_error(rep->cluster.xl, 0, "gfid %s is in split-brain: see 'volume heal VOLUME info'",
+                  text);
         return -EIO;
     }
-    log_error(rep->xl, 0, "no connected brick has an up-to-date copy of gfid %s", text);
+    log_error(rep->cluster.xl, 0, "no connected brick has an up-to-date copy of gfid %s", text);
     return -ENOTCONN;
 }
 
-unsigned sources_choose(const struct replicate *rep, const gfid_t *gfid, replica_set set)
+unsigned sources_choose(const struct replicate *rep, const gfid_t *gfid, brick_set set)
 {
-    replica_set preferred = rep->read_preference, local = 0;
+    brick_set preferred = rep->read_preference, local = 0;
 
-    if (set & rep->data_bricks)
-        set &= rep->data_bricks;
+    if (set & rep->cluster.data_bricks)
+        set &= rep->cluster.data_bricks;
     if (set & preferred)
-        return replica_first(preferred);
-    for_each_replica(i, rep->choose_local ? set : 0)
-        if (xlator_link(rep->xl->children[i]).is_local)
-            local |= REPLICA(i);
+        return bricks_first(preferred);
+    for_each_brick(i, rep->choose_local ? set : 0)
+        if (xlator_link(rep->cluster.xl->children[i]).is_local)
+            local |= BRICK_BIT(i);
     if (local)
         set = local;
-    uint64_t skip = rep->read_hash_mode ? gfid_ino(gfid) % replica_count(set) : 0;
+    uint64_t skip = rep->read_hash_mode ? gfid_ino(gfid) % bricks_count(set) : 0;
     for (; skip > 0; skip--)
         set &= set - 1;
-    return replica_first(set);
+    return bricks_first(set);
 }
 
 static const struct iatt *stat_of(const struct fanout *fan, unsigned child)
@@ -59,34 +61,34 @@ static const struct iatt *stat_of(const struct fanout *fan, unsigned child)
 }
 
 /* The copies that a burst or self-heal would keep. */
-static replica_set readable_of(const struct replicate *rep, const struct fanout *fan,
-                               const struct marks *marks, enum mark_kind kind)
+static brick_set readable_of(const struct replicate *rep, const struct fanout *fan,
+                             const struct marks *marks, enum mark_kind kind)
 {
-    replica_set set = marks_preferred(rep, marks, kind, sources_of(rep, marks, kind));
+    brick_set set = marks_preferred(rep, marks, kind, sources_of(rep, marks, kind));
     uint64_t size[REPLICAS_MAX] = { 0 };
 
-    for_each_replica(i, set)
+    for_each_brick(i, set)
         size[i] = stat_of(fan, i)->size;
     return marks_narrow(marks, kind, set, size);
 }
 
 /* A brick that has missed a rename or an unlink has a link too many until it is healed. */
-static uint32_t agreed_links(const struct fanout *fan, replica_set holders)
+static uint32_t agreed_links(const struct fanout *fan, brick_set holders)
 {
     uint64_t fewness[REPLICAS_MAX] = { 0 };
 
-    for_each_replica(i, holders)
+    for_each_brick(i, holders)
         fewness[i] = UINT32_MAX - stat_of(fan, i)->nlink;
-    return stat_of(fan, replica_first(marks_agreeing_size(holders, fewness)))->nlink;
+    return stat_of(fan, bricks_first(marks_agreeing_size(holders, fewness)))->nlink;
 }
 
 static void store(struct replicate *rep, const struct iatt *stat, struct sources_stamp stamp,
-                  const replica_set readable[MARK_KINDS], unsigned dirty_kinds)
+                  const brick_set readable[MARK_KINDS], unsigned dirty_kinds)
 {
-    AUTO(inode) inode = inode_get(rep->xl->graph->inodes, &stat->gfid);
+    AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &stat->gfid);
     struct replica_inode *state = inode ? replica_inode_of(rep, inode) : NULL;
 
-    HOLD(&rep->mutex);
+    HOLD(&rep->cluster.mutex);
     if (!state || !stamp.epoch || stamp.ns < state->checked_ns)
         return;
     memcpy(state->readable, readable, sizeof(state->readable));
@@ -108,9 +110,9 @@ unsigned sources_dirty_kinds(const struct marks *marks)
 
 /* Returns the kinds of which some holder is dirty. */
 static unsigned find_readable(const struct replicate *rep, const struct fanout *fan,
-                              replica_set holders, replica_set readable[MARK_KINDS])
+                              brick_set holders, brick_set readable[MARK_KINDS])
 {
-    uint32_t mode = stat_of(fan, replica_first(holders))->mode;
+    uint32_t mode = stat_of(fan, bricks_first(holders))->mode;
     struct marks marks;
 
     marks_from_replies(rep, fan, &marks);
@@ -126,9 +128,9 @@ static unsigned find_readable(const struct replicate *rep, const struct fanout *
 /* While a file's mode is disputed, nobody can tell who may read it. A split-brain can end without a
  * change that bricks would recall, so the reply is not to be cached. */
 static void apply_split_brain(struct replicate *rep, const struct fanout *fan,
-                              const struct iatt *stat, replica_set readable[MARK_KINDS])
+                              const struct iatt *stat, brick_set readable[MARK_KINDS])
 {
-    const replica_set choice = choice_of(rep, &stat->gfid);
+    const brick_set choice = choice_of(rep, &stat->gfid);
     struct cache_cover *cover = fan->leg[0].call.cover;
 
     if (cover)
@@ -140,12 +142,12 @@ static void apply_split_brain(struct replicate *rep, const struct fanout *fan,
 }
 
 /* Of a disputed mode, only the permissions that every copy gives to the same people. */
-static uint32_t common_mode(const struct fanout *fan, replica_set holders)
+static uint32_t common_mode(const struct fanout *fan, brick_set holders)
 {
-    const struct iatt *first = stat_of(fan, replica_first(holders));
+    const struct iatt *first = stat_of(fan, bricks_first(holders));
     uint32_t mode = first->mode;
 
-    for_each_replica(i, holders) {
+    for_each_brick(i, holders) {
         mode &= stat_of(fan, i)->mode | S_IFMT;
         mode &= stat_of(fan, i)->uid == first->uid ? ~0u : ~(uint32_t)(S_ISUID | S_IRWXU);
         mode &= stat_of(fan, i)->gid == first->gid ? ~0u : ~(uint32_t)(S_ISGID | S_IRWXG);
@@ -153,31 +155,32 @@ static uint32_t common_mode(const struct fanout *fan, replica_set holders)
     return mode;
 }
 
-int sources_take_reply(struct replicate *rep, struct fanout *fan, replica_set holders,
+int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set holders,
                        struct sources_stamp stamp, void *reply)
 {
-    enum fop op = fan->leg[replica_first(holders)].op;
-    const struct iatt any = *stat_of(fan, replica_first(holders));
-    replica_set readable[MARK_KINDS];
+    enum fop op = fan->leg[bricks_first(holders)].op;
+    const struct iatt any = *stat_of(fan, bricks_first(holders));
+    brick_set readable[MARK_KINDS];
 
     unsigned dirty_kinds = find_readable(rep, fan, holders, readable);
-    const struct cache_cover *cover = fan->leg[replica_first(holders)].call.cover;
+    const struct cache_cover *cover = fan->leg[bricks_first(holders)].call.cover;
     stamp.is_unwatched = !cover || cover->attr_until_ns == 0;
-    const replica_set contents = readable[MARK_DATA];
-    if (holders == rep->all && (!contents || !readable[MARK_METADATA]))
+    const brick_set contents = readable[MARK_DATA];
+    if (holders == rep->cluster.all && (!contents || !readable[MARK_METADATA]))
         apply_split_brain(rep, fan, &any, readable);
     store(rep, &any, stamp, readable, dirty_kinds);
-    replica_set content = contents ? contents : readable[MARK_DATA];
-    replica_set metadata = readable[MARK_METADATA];
+    brick_set content = contents ? contents : readable[MARK_DATA];
+    brick_set metadata = readable[MARK_METADATA];
     /* Paths must resolve despite split-brain, so that it can be inspected and repaired. */
-    if ((!content || !metadata) && holders != rep->all && !S_ISDIR(any.mode))
+    if ((!content || !metadata) && holders != rep->cluster.all && !S_ISDIR(any.mode))
         return sources_missing(rep, &any.gfid, holders);
     const uint32_t mode_mask = metadata ? ~0u : common_mode(fan, holders);
     content = content ? content : holders;
     metadata = metadata ? metadata : holders;
     /* A brick that is filling may not have all the names yet. */
-    const uint32_t links = agreed_links(fan, holders & ~rep->unfilled ? holders & ~rep->unfilled
-                                                                      : holders);
+    const uint32_t links = agreed_links(fan, holders & ~rep->cluster.unfilled
+                                                 ? holders & ~rep->cluster.unfilled
+                                                 : holders);
     if (content & metadata)
         content = metadata = content & metadata;
     const struct iatt current = *stat_of(fan, sources_choose(rep, &any.gfid, content));
@@ -193,16 +196,16 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, replica_set ho
 
 /* Returns whether the result is fresh. */
 static bool load(struct replicate *rep, const struct replica_inode *state, enum mark_kind kind,
-                 replica_set *ret_sources)
+                 brick_set *ret_sources)
 {
-    HOLD(&rep->mutex);
-    const struct burst *burst = state->burst[kind];
+    HOLD(&rep->cluster.mutex);
+    const struct burst *burst = state->base.burst[kind];
     const bool is_ours = burst && burst->is_open && burst->opened_ns < state->checked_ns;
 
     *ret_sources = state->readable[kind];
     if (state->is_unwatched && kind != MARK_METADATA && !is_ours)
         return false;
-    return state->epoch == rep->epoch && state->checked_ns > state->invalidated_ns &&
+    return state->epoch == rep->cluster.epoch && state->checked_ns > state->invalidated_ns &&
            env_now_ns() < state->checked_ns + CACHE_NS;
 }
 
@@ -224,7 +227,7 @@ static int refresh(struct replicate *rep, struct inode *inode, struct fd *fd)
 }
 
 int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd, enum mark_kind kind,
-                replica_set *ret_sources)
+                brick_set *ret_sources)
 {
     struct replica_inode *state = replica_inode_of(rep, inode);
 
@@ -232,12 +235,12 @@ int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd, enum 
         return -ENOMEM;
     if (load(rep, state, kind, ret_sources) && *ret_sources)
         return 0;
-    replica_set connected = replica_connected(rep);
+    brick_set connected = cluster_connected(&rep->cluster);
     int ret = refresh(rep, inode, fd);
     if (ret < 0)
         return ret;
     (void)load(rep, state, kind, ret_sources); /* it is newer than this call, which is enough */
-    connected &= replica_connected(rep);
+    connected &= cluster_connected(&rep->cluster);
     return *ret_sources ? 0 : sources_missing(rep, &inode->gfid, connected);
 }
 
@@ -246,16 +249,16 @@ int sources_find_dirty(struct replicate *rep, struct fd *fd, unsigned *ret_kinds
     const struct replica_inode *state = replica_inode_of(rep, fd->inode);
     int ret = state ? refresh(rep, fd->inode, fd) : -ENOMEM;
 
-    HOLD(&rep->mutex);
+    HOLD(&rep->cluster.mutex);
     *ret_kinds = ret < 0 ? 0 : state->dirty_kinds;
     return MIN(ret, 0);
 }
 
 void sources_invalidate(struct replicate *rep, struct inode *inode)
 {
-    struct replica_inode *state = slot_get(&inode->slots, rep->xl);
+    struct replica_inode *state = slot_get(&inode->slots, rep->cluster.xl);
 
-    HOLD(&rep->mutex);
+    HOLD(&rep->cluster.mutex);
     if (state)
         state->invalidated_ns = env_now_ns();
 }

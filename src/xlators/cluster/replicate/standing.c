@@ -28,8 +28,10 @@ uint64_t standings_floor(const struct standings *standings, unsigned brick)
 {
     uint64_t floor = 0;
 
-    for_each_replica(i, standings->stored & ~REPLICA(brick))
-        floor = MAX(floor, standing_peer_of(standings->view.rep, &standings->of[i], brick).floor);
+    for_each_brick(i, standings->stored & ~BRICK_BIT(brick))
+        floor = MAX(floor, standing_peer_of(replicate_of(standings->view.cluster),
+                                            &standings->of[i], brick)
+                               .floor);
     return floor;
 }
 
@@ -42,46 +44,45 @@ static void take_reply(struct standings *standings, unsigned brick, const struct
     if (ret == -EOPNOTSUPP || ret == -ENODATA)
         return;
     if (ret < 0) {
-        standings->view.members &= ~REPLICA(brick);
+        standings->view.members &= ~BRICK_BIT(brick);
         return;
     }
-    standings->stored |= REPLICA(brick);
+    standings->stored |= BRICK_BIT(brick);
     if (standings->of[brick].state == STANDING_FILLING)
-        standings->filling |= REPLICA(brick);
+        standings->filling |= BRICK_BIT(brick);
     if (standings->of[brick].state == STANDING_SUSPECT)
-        standings->suspect |= REPLICA(brick);
+        standings->suspect |= BRICK_BIT(brick);
     if (dict_get(fan->leg[brick].reply.ipc.xdata, STANDING_STAMP_DUE_KEY))
-        standings->stamp_due |= REPLICA(brick);
+        standings->stamp_due |= BRICK_BIT(brick);
     if (dict_get(fan->leg[brick].reply.ipc.xdata, STANDING_RESTARTED_KEY))
-        standings->restarted |= REPLICA(brick);
+        standings->restarted |= BRICK_BIT(brick);
 }
 
 static void read_once(struct replicate *rep, struct standings *standings)
 {
     const struct ipc_args args = { .op = STANDING_GET };
-    replica_set asked = 0;
+    brick_set asked = 0;
 
-    *standings = (struct standings){ .view = replica_view_reachable(rep) };
-    for_each_replica(i, standings->view.members)
-        asked |= standings->view.link[i].is_mortar ? REPLICA(i) : 0;
-    AUTO(fanout) fan = asked ? replica_fanout(&standings->view, asked, FOP_IPC, &args) : NULL;
-    for_each_replica(i, asked)
+    *standings = (struct standings){ .view = view_reachable(&rep->cluster) };
+    for_each_brick(i, standings->view.members)
+        asked |= standings->view.link[i].is_mortar ? BRICK_BIT(i) : 0;
+    AUTO(fanout) fan = asked ? view_fanout(&standings->view, asked, FOP_IPC, &args) : NULL;
+    for_each_brick(i, asked)
         take_reply(standings, i, fan);
 }
 
 /* A new brick has stamp 0 and inherits the floors of the one that it replaces. */
-static replica_set rollbacks_of(const struct standings *standings,
-                                const struct standings *witnesses)
+static brick_set rollbacks_of(const struct standings *standings, const struct standings *witnesses)
 {
-    const struct replicate *rep = standings->view.rep;
-    replica_set set = 0;
+    const struct replicate *rep = replicate_of(standings->view.cluster);
+    brick_set set = 0;
 
-    for_each_replica(i, standings->stored) {
+    for_each_brick(i, standings->stored) {
         const struct standing *own = &standings->of[i];
-        for_each_replica(j, witnesses->stored & ~REPLICA(i))
+        for_each_brick(j, witnesses->stored & ~BRICK_BIT(i))
             if (standing_lacks(own, standing_peer_of(rep, &witnesses->of[j], i).floor) &&
                 (own->stamp > 0 || own->state == STANDING_FILLED))
-                set |= REPLICA(i);
+                set |= BRICK_BIT(i);
     }
     return set;
 }
@@ -102,58 +103,58 @@ void standings_read(struct replicate *rep, struct standings *ret_standings)
 /* --- applying --------------------------------------------------------------------------------- */
 
 /* The bricks that every filled brick in reach has recorded as filling. */
-static replica_set excluded_of(const struct standings *standings)
+static brick_set excluded_of(const struct standings *standings)
 {
-    const struct replicate *rep = standings->view.rep;
-    replica_set filled = standings_filled(standings), excluded = filled ? rep->all : 0;
+    const struct replicate *rep = replicate_of(standings->view.cluster);
+    brick_set filled = standings_filled(standings), excluded = filled ? rep->cluster.all : 0;
 
-    for_each_replica(i, filled)
-        for_each_replica(j, rep->all)
+    for_each_brick(i, filled)
+        for_each_brick(j, rep->cluster.all)
             if (!standing_peer_of(rep, &standings->of[i], j).is_excluded)
-                excluded &= ~REPLICA(j);
+                excluded &= ~BRICK_BIT(j);
     return excluded;
 }
 
 static void log_changes(const struct replicate *rep, const struct standings *standings)
 {
-    for_each_replica(i, (standings->filling | standings->suspect) & ~rep->unfilled)
-        log_warn(rep->xl, 0, "%s %s: it has no vote until self-heal has filled it",
-                 rep->xl->children[i]->name,
-                 standings->suspect & REPLICA(i) ? "has contents of unknown age" : "is new");
-    for_each_replica(i, standings_filled(standings) & rep->unfilled)
-        log_info(rep->xl, 0, "%s is filled", rep->xl->children[i]->name);
+    for_each_brick(i, (standings->filling | standings->suspect) & ~rep->cluster.unfilled)
+        log_warn(rep->cluster.xl, 0, "%s %s: it has no vote until self-heal has filled it",
+                 rep->cluster.xl->children[i]->name,
+                 standings->suspect & BRICK_BIT(i) ? "has contents of unknown age" : "is new");
+    for_each_brick(i, standings_filled(standings) & rep->cluster.unfilled)
+        log_info(rep->cluster.xl, 0, "%s is filled", rep->cluster.xl->children[i]->name);
 }
 
 /* A brick that did not reply keeps its last standing, for calls that are still under way. */
 static void apply(struct replicate *rep, const struct standings *standings)
 {
-    const replica_set members = standings->view.members;
-    const replica_set unfilled = (rep->unfilled & ~members) | standings->filling |
-                                 standings->suspect;
-    const replica_set usable = (rep->usable & ~members) | (members & ~standings->suspect);
-    const replica_set dispensable = standings->filling | excluded_of(standings);
-    bool has_changed = unfilled != rep->unfilled || usable != rep->usable ||
-                       dispensable != rep->dispensable;
-    const bool has_joined = usable & ~rep->usable;
+    const brick_set members = standings->view.members;
+    const brick_set unfilled = (rep->cluster.unfilled & ~members) | standings->filling |
+                               standings->suspect;
+    const brick_set usable = (rep->cluster.usable & ~members) | (members & ~standings->suspect);
+    const brick_set dispensable = standings->filling | excluded_of(standings);
+    bool has_changed = unfilled != rep->cluster.unfilled || usable != rep->cluster.usable ||
+                       dispensable != rep->cluster.dispensable;
+    const bool has_joined = usable & ~rep->cluster.usable;
 
     log_changes(rep, standings);
-    rep->unfilled |= unfilled; /* no moment in which a brick votes too early */
-    rep->dispensable = dispensable;
-    rep->unfilled = unfilled;
-    rep->usable = usable;
-    replica_set needed = 0;
-    for_each_replica(i, standings->suspect)
-        needed |= standings->of[i].is_needed ? REPLICA(i) : 0;
+    rep->cluster.unfilled |= unfilled; /* no moment in which a brick votes too early */
+    rep->cluster.dispensable = dispensable;
+    rep->cluster.unfilled = unfilled;
+    rep->cluster.usable = usable;
+    brick_set needed = 0;
+    for_each_brick(i, standings->suspect)
+        needed |= standings->of[i].is_needed ? BRICK_BIT(i) : 0;
     rep->needed = needed;
-    for_each_replica(i, rep->all) {
-        uint32_t connection = members & REPLICA(i) ? standings->view.link[i].connection : 0;
-        has_changed |= atomic_exchange(&rep->checked[i], connection) != connection;
+    for_each_brick(i, rep->cluster.all) {
+        uint32_t connection = members & BRICK_BIT(i) ? standings->view.link[i].connection : 0;
+        has_changed |= atomic_exchange(&rep->cluster.checked[i], connection) != connection;
     }
     if (has_changed)
-        replica_update_quorum(rep);
+        cluster_update_quorum(&rep->cluster);
     if (has_joined) {
-        bursts_yield_all(rep); /* the next ones include the brick */
-        healer_wake(rep->heal);
+        bursts_yield_all(&rep->cluster); /* the next ones include the brick */
+        healer_wake(rep->cluster.heal);
     }
 }
 
@@ -172,10 +173,10 @@ void standings_refresh(struct replicate *rep)
 
 bool standings_are_current(const struct replicate *rep)
 {
-    for_each_replica(i, rep->all) {
-        struct xlator *child = rep->xl->children[i];
+    for_each_brick(i, rep->cluster.all) {
+        struct xlator *child = rep->cluster.xl->children[i];
         uint32_t connection = xlator_link(child).connection;
-        if (connection && connection != rep->checked[i] && child->told == EVENT_CHILD_UP)
+        if (connection && connection != rep->cluster.checked[i] && child->told == EVENT_CHILD_UP)
             return false;
     }
     return true;
@@ -196,10 +197,10 @@ void standings_update(struct replicate *rep)
 /* Whether the heal daemon or an administrator may be about to change a standing. */
 static bool is_unsettled(const struct replicate *rep)
 {
-    replica_set reachable = replica_reachable(rep);
+    brick_set reachable = cluster_reachable(&rep->cluster);
 
-    return (reachable & rep->unfilled) || rep->dispensable ||
-           (reachable && !replica_is_quorum(rep, replica_connected(rep)));
+    return (reachable & rep->cluster.unfilled) || rep->cluster.dispensable ||
+           (reachable && !cluster_is_quorum(&rep->cluster, cluster_connected(&rep->cluster)));
 }
 
 /* false: the translator is stopping. */
@@ -207,28 +208,29 @@ static bool await_need(struct replicate *rep)
 {
     const uint64_t until_ns = env_now_ns() + POLL_NS;
 
-    HOLD(&rep->mutex);
-    while (!rep->is_stopping && standings_are_current(rep)) {
+    HOLD(&rep->cluster.mutex);
+    while (!rep->cluster.is_stopping && standings_are_current(rep)) {
         if (!is_unsettled(rep))
-            fcond_wait(&rep->changed, &rep->mutex, "a brick");
-        else if (fcond_wait_until(&rep->changed, &rep->mutex, "standings", until_ns) < 0)
+            fcond_wait(&rep->cluster.changed, &rep->cluster.mutex, "a brick");
+        else if (fcond_wait_until(&rep->cluster.changed, &rep->cluster.mutex, "standings",
+                                  until_ns) < 0)
             break;
     }
-    return !rep->is_stopping;
+    return !rep->cluster.is_stopping;
 }
 
 void standings_watch(void *arg)
 {
-    struct replicate *rep = arg;
+    struct replicate *rep = replicate_of(arg);
 
     for (unsigned misses = 0; await_need(rep);) {
-        graph_enter(rep->xl->graph);
+        graph_enter(rep->cluster.xl->graph);
         if (standings_are_current(rep))
             standings_refresh(rep);
         else
             standings_update(rep);
         misses = standings_are_current(rep) ? 0 : misses + 1;
-        graph_leave(rep->xl->graph);
+        graph_leave(rep->cluster.xl->graph);
         if (misses > REPLICAS_MAX) /* more than bricks that connect meanwhile can explain */
             env_sleep(RETRY_NS);
     }

@@ -9,15 +9,15 @@
 static_assert((int)REPLICAS_MAX <= (int)STANDING_PEERS_MAX, "a standing names all other bricks");
 
 struct standings {
-    struct replica_view view; /* its members have replied */
-    replica_set stored;       /* support standings; the others count as filled */
-    replica_set filling, suspect;
-    replica_set rolled_back; /* suspect, though their own standing may not say so yet */
-    replica_set stamp_due, restarted;
+    struct cluster_view view; /* its members have replied */
+    brick_set stored;         /* support standings; the others count as filled */
+    brick_set filling, suspect;
+    brick_set rolled_back; /* suspect, though their own standing may not say so yet */
+    brick_set stamp_due, restarted;
     struct standing of[REPLICAS_MAX];
 };
 
-static inline replica_set standings_filled(const struct standings *standings)
+static inline brick_set standings_filled(const struct standings *standings)
 {
     return standings->view.members & ~standings->filling & ~standings->suspect;
 }
@@ -35,5 +35,5 @@ bool standings_are_current(const struct replicate *rep) nowait;
 /* Reads and applies the standings; the second only if they are not current. */
 void standings_refresh(struct replicate *rep);
 void standings_update(struct replicate *rep);
-/* A fiber that keeps them current until the translator stops. */
-void standings_watch(void *rep);
+/* A fiber that keeps them current until the translator stops; arg is the struct cluster. */
+void standings_watch(void *arg);

@@ -14,9 +14,9 @@ struct sync {
 };
 
 /* The pre-op has read the marks of the metadata too. They are good until a brick comes or goes. */
-static int check_metadata(struct sync *sync, struct burst *burst, struct fd *fd)
+static int check_metadata(struct sync *sync, struct replica_burst *burst, struct fd *fd)
 {
-    const uint64_t epoch = burst->rep->epoch;
+    const uint64_t epoch = burst->rep->cluster.epoch;
     unsigned dirty_kinds = 0;
 
     if (burst->epoch != epoch) {
@@ -32,7 +32,7 @@ static int check_metadata(struct sync *sync, struct burst *burst, struct fd *fd)
 
 static int run_sync(struct txn *txn, enum fop op, const void *args, void *reply)
 {
-    struct burst *burst = txn->claim[0].burst;
+    struct replica_burst *burst = claim_burst(&txn->claim[0]);
     uint64_t changes = burst->changes;
     int ret = 0;
 
@@ -78,13 +78,14 @@ static int sync_contents(struct sync *sync, struct call *call, enum fop op, cons
     enum mark_kind kind = op == FOP_FSYNCDIR || fd->is_dir ? MARK_ENTRY : MARK_DATA;
     unsigned dirty_kinds = KIND(kind);
 
-    if (!burst_has_unsynced(rep, fd->inode, kind) && !burst_is_open(rep, fd->inode, kind)) {
+    if (!burst_has_unsynced(rep, fd->inode, kind) &&
+        !burst_is_open(&rep->cluster, fd->inode, kind)) {
         int ret = sources_find_dirty(rep, fd, &dirty_kinds);
         if (ret == -ENOTCONN || ret == -ENOMEM)
             return ret;
     }
     sync->needs_metadata = (dirty_kinds & KIND(MARK_METADATA)) &&
-                           !burst_is_open(rep, fd->inode, MARK_METADATA);
+                           !burst_is_open(&rep->cluster, fd->inode, MARK_METADATA);
     if (dirty_kinds & KIND(kind)) {
         int ret = sync_burst(sync, call, kind, op, args, reply);
         if (ret != -EROFS)
@@ -122,7 +123,7 @@ int sync_exclude_absent(struct replicate *rep, struct fd *fd)
     struct txn txn = { .rep = rep };
     unsigned dirty_kinds = 0;
 
-    if (fd->is_dir || burst_is_open(rep, fd->inode, MARK_DATA))
+    if (fd->is_dir || burst_is_open(&rep->cluster, fd->inode, MARK_DATA))
         return 0;
     int ret = sources_find_dirty(rep, fd, &dirty_kinds);
     if (ret < 0 || !(dirty_kinds & KIND(MARK_DATA)))

@@ -15,10 +15,10 @@ static int look_up(struct thin_arbiter *arbiter, struct inode *root)
 {
     const struct lookup_args in = {
         .parent = root,
-        .name = arbiter->view.rep->pending_key[ARBITER],
+        .name = replicate_of(arbiter->view.cluster)->pending_key[ARBITER],
     };
     struct lookup_reply out = { 0 };
-    int ret = replica_call(&arbiter->view, ARBITER, FOP_LOOKUP, &in, &out);
+    int ret = view_send(&arbiter->view, ARBITER, FOP_LOOKUP, &in, &out);
 
     if (ret >= 0) {
         arbiter->file = inode_get(root->table, &out.stat.gfid);
@@ -37,11 +37,11 @@ static int create(struct thin_arbiter *arbiter, struct inode *root)
         .fd = fd,
         .flags = O_RDWR | O_CREAT | O_EXCL,
         .mode = S_IFREG | 0664,
-        .name = arbiter->view.rep->pending_key[ARBITER],
+        .name = replicate_of(arbiter->view.cluster)->pending_key[ARBITER],
         .xdata = xdata,
     };
     struct create_reply out = { 0 };
-    int ret = xdata && fd ? replica_call(&arbiter->view, ARBITER, FOP_CREATE, &in, &out) : -ENOMEM;
+    int ret = xdata && fd ? view_send(&arbiter->view, ARBITER, FOP_CREATE, &in, &out) : -ENOMEM;
 
     create_reply_fini(&out);
     return ret == -EEXIST ? 0 : ret;
@@ -49,11 +49,11 @@ static int create(struct thin_arbiter *arbiter, struct inode *root)
 
 static int find_file(struct replicate *rep, struct thin_arbiter *arbiter)
 {
-    AUTO(inode) root = inode_get(rep->xl->graph->inodes, &gfid_root);
+    AUTO(inode) root = inode_get(rep->cluster.xl->graph->inodes, &gfid_root);
 
-    assert(rep->count == ARBITER);
-    *arbiter = (struct thin_arbiter){ .view = replica_view_internal(rep, PID_NO_ROOT_SQUASH) };
-    arbiter->view.link[ARBITER] = xlator_link(rep->xl->children[ARBITER]);
+    assert(rep->cluster.count == ARBITER);
+    *arbiter = (struct thin_arbiter){ .view = view_internal(&rep->cluster, PID_NO_ROOT_SQUASH) };
+    arbiter->view.link[ARBITER] = xlator_link(rep->cluster.xl->children[ARBITER]);
     if (!arbiter->view.link[ARBITER].connection)
         return -ENOTCONN;
     int ret = root ? look_up(arbiter, root) : -ENOMEM;
@@ -73,7 +73,7 @@ static int set_lock(struct thin_arbiter *arbiter, uint32_t cmd, uint32_t type)
         .domain = MODIFY_DOMAIN,
     };
     struct inodelk_reply out = { 0 };
-    int ret = replica_call(&arbiter->view, ARBITER, FOP_INODELK, &in, &out);
+    int ret = view_send(&arbiter->view, ARBITER, FOP_INODELK, &in, &out);
 
     inodelk_reply_fini(&out);
     return ret;
@@ -81,7 +81,7 @@ static int set_lock(struct thin_arbiter *arbiter, uint32_t cmd, uint32_t type)
 
 int thin_arbiter_add(struct thin_arbiter *arbiter, const struct mark_delta *delta)
 {
-    struct replicate *rep = arbiter->view.rep;
+    struct replicate *rep = replicate_of(arbiter->view.cluster);
     AUTO(dict) dict = marks_encode(rep, delta);
     const struct xattrop_args in = { .inode = arbiter->file, .dict = dict };
     struct xattrop_reply out = { 0 };
@@ -90,7 +90,7 @@ int thin_arbiter_add(struct thin_arbiter *arbiter, const struct mark_delta *delt
     if (!dict)
         return -ENOMEM;
     dict_remove(dict, rep->dirty_key);
-    int ret = replica_call(&arbiter->view, ARBITER, FOP_XATTROP, &in, &out);
+    int ret = view_send(&arbiter->view, ARBITER, FOP_XATTROP, &in, &out);
     if (ret >= 0) {
         marks_parse(rep, &marks, ARBITER, out.dict);
         memcpy(arbiter->pending, marks.pending[ARBITER], sizeof(arbiter->pending));
@@ -113,15 +113,15 @@ int thin_arbiter_begin(struct replicate *rep, struct thin_arbiter *arbiter)
 
 void thin_arbiter_end(struct thin_arbiter *arbiter)
 {
-    const struct replica_view *view = &arbiter->view;
+    const struct cluster_view *view = &arbiter->view;
 
     if (arbiter->is_locked && set_lock(arbiter, LOCK_CMD_TRY, RANGE_UNLOCK) < 0)
-        xlator_disconnect(view->rep->xl->children[ARBITER], view->link[ARBITER].connection);
+        xlator_disconnect(view->cluster->xl->children[ARBITER], view->link[ARBITER].connection);
     arbiter->is_locked = false;
     inode_unref(TAKE(arbiter->file));
 }
 
-int thin_arbiter_query(struct replicate *rep, replica_set *ret_blamed)
+int thin_arbiter_query(struct replicate *rep, brick_set *ret_blamed)
 {
     struct thin_arbiter arbiter;
     int ret = find_file(rep, &arbiter);
@@ -132,7 +132,7 @@ int thin_arbiter_query(struct replicate *rep, replica_set *ret_blamed)
     for (unsigned i = 0; i < ARBITER; i++)
         for (unsigned kind = 0; kind < MARK_KINDS; kind++)
             if (arbiter.pending[i][kind])
-                *ret_blamed |= REPLICA(i);
+                *ret_blamed |= BRICK_BIT(i);
     thin_arbiter_end(&arbiter);
     return ret;
 }

@@ -25,21 +25,21 @@ static void note_stat(struct iatt *stat, void *arg)
         *sighting->times = (struct burst_times){ ns_of(stat->mtime), ns_of(stat->ctime) };
 }
 
-void times_note(const struct txn *txn, struct fanout *fan, replica_set survivors)
+void times_note(const struct txn *txn, struct fanout *fan, brick_set survivors)
 {
     if (!txn->view.call.times)
         return; /* each brick uses its own clock */
-    HOLD(&txn->rep->mutex);
+    HOLD(&txn->rep->cluster.mutex);
     for (unsigned claim = 0; claim < txn->count; claim++) {
-        struct burst *burst = txn->claim[claim].burst;
-        for_each_replica(i, survivors)
+        struct replica_burst *burst = claim_burst(&txn->claim[claim]);
+        for_each_brick(i, survivors)
             fop_reply_each_iatt(fan->leg[i].op, &fan->leg[i].reply, note_stat,
                                 &(struct sighting){ &burst->inode->gfid, &burst->times[i] });
     }
 }
 
 /* A failure costs only the agreement. */
-static void align_one(struct burst *burst, unsigned brick, struct burst_times wanted)
+static void align_one(struct replica_burst *burst, unsigned brick, struct burst_times wanted)
 {
     const uint64_t words[] = { htobe64(burst->times[brick].mtime_ns), htobe64(wanted.mtime_ns),
                                htobe64(burst->times[brick].ctime_ns), htobe64(wanted.ctime_ns) };
@@ -48,18 +48,18 @@ static void align_one(struct burst *burst, unsigned brick, struct burst_times wa
     const struct xattrop_args in = { .inode = burst->inode, .dict = nothing, .xdata = xdata };
 
     if (nothing && xdata && dict_set_bytes(xdata, ALIGN_TIMES_KEY, words, sizeof(words)) == 0)
-        fanout_free(replica_fanout(&burst->view, REPLICA(brick), FOP_XATTROP, &in));
+        fanout_free(view_fanout(&burst->view, BRICK_BIT(brick), FOP_XATTROP, &in));
 }
 
-void times_align(struct burst *burst)
+void times_align(struct replica_burst *burst)
 {
-    const replica_set current = burst->active & burst->sources;
+    const brick_set current = burst->active & burst->sources;
 
     if (burst->has_glusterfs_brick || !current)
         return;
     const struct burst_times wanted =
         burst->times[sources_choose(burst->rep, &burst->inode->gfid, current)];
-    for_each_replica(i, current) {
+    for_each_brick(i, current) {
         const struct burst_times *own = &burst->times[i];
         uint64_t distance_ns = MAX(own->ctime_ns, wanted.ctime_ns) -
                                MIN(own->ctime_ns, wanted.ctime_ns);

@@ -7,6 +7,6 @@
 #include "xlators/cluster/replicate/txn.h"
 
 /* After a change has succeeded on `survivors`. */
-void times_note(const struct txn *txn, struct fanout *fan, replica_set survivors) nowait;
+void times_note(const struct txn *txn, struct fanout *fan, brick_set survivors) nowait;
 /* Before the burst's unlock. Sends nothing if the copies agree. */
-void times_align(struct burst *burst);
+void times_align(struct replica_burst *burst);

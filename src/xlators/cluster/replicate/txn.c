@@ -3,9 +3,9 @@
 
 #include <fcntl.h>
 
+#include "cluster/held_locks.h"
 #include "fop/fop_codec.h"
 #include "fop/write_flags.h"
-#include "xlators/cluster/replicate/held_locks.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/times.h"
 
@@ -37,10 +37,10 @@ void txn_end(struct txn *txn)
     txn->early.is_sent = false;
 }
 
-static bool is_viable(const struct txn *txn, replica_set survivors)
+static bool is_viable(const struct txn *txn, brick_set survivors)
 {
     for (unsigned i = 0; i < txn->count; i++)
-        if (!changelog_is_viable(txn->claim[i].burst, survivors))
+        if (!changelog_is_viable(claim_burst(&txn->claim[i]), survivors))
             return false;
     return true;
 }
@@ -49,8 +49,8 @@ static void retire_bursts(struct txn *txn, bool may_differ)
 {
     for (unsigned i = 0; i < txn->count; i++) {
         if (may_differ)
-            txn->claim[i].burst->may_differ = true;
-        burst_retire(txn->claim[i].burst);
+            claim_burst(&txn->claim[i])->may_differ = true;
+        burst_retire(&claim_burst(&txn->claim[i])->base);
     }
 }
 
@@ -60,14 +60,14 @@ static bool is_removed(const struct txn *txn, unsigned claim)
     return txn->applied && txn->claim[claim].inode == txn->victim;
 }
 
-int txn_settle(struct txn *txn, replica_set survivors)
+int txn_settle(struct txn *txn, brick_set survivors)
 {
     txn->view.members &= survivors;
     int ret = is_viable(txn, txn->view.members) ? 0 : -ENOTCONN;
 
     for (unsigned i = 0; i < txn->count && ret == 0; i++)
         if (!is_removed(txn, i))
-            ret = changelog_settle(txn->claim[i].burst, txn->view.members);
+            ret = changelog_settle(claim_burst(&txn->claim[i]), txn->view.members);
     if (ret < 0)
         retire_bursts(txn, false);
     return ret;
@@ -75,19 +75,19 @@ int txn_settle(struct txn *txn, replica_set survivors)
 
 static int join_bursts(struct txn *txn, const struct call *call)
 {
-    int ret = replica_await_quorum(txn->rep);
+    int ret = cluster_await_quorum(&txn->rep->cluster);
 
     for (unsigned i = 0; i < txn->count && ret == 0; i++)
-        ret = burst_join(txn->rep, &txn->claim[i]);
+        ret = burst_join(&txn->rep->cluster, &txn->claim[i]);
     if (ret < 0)
         return ret;
     txn->applied = txn->to_revoke = 0;
-    txn->view = replica_view_of(txn->rep, call);
-    txn->view.essential = txn->rep->all;
-    replica_set locked = txn->rep->all;
+    txn->view = view_connected(&txn->rep->cluster, call);
+    txn->view.essential = txn->rep->cluster.all;
+    brick_set locked = txn->rep->cluster.all;
     for (unsigned i = 0; i < txn->count; i++) {
-        const struct burst *burst = txn->claim[i].burst;
-        locked &= burst->active & replica_view_alive(&burst->view);
+        const struct replica_burst *burst = claim_burst(&txn->claim[i]);
+        locked &= burst->active & view_alive(&burst->view);
         txn->view.essential &= burst->sources;
     }
     return txn_settle(txn, locked);
@@ -112,9 +112,9 @@ int txn_begin(struct txn *txn, const struct call *call)
         if (ret == 0)
             return 0;
         txn_end(txn);
-        if (replica_is_absent(ret) && !is_restored && restore_inodes(txn))
+        if (error_is_absent(ret) && !is_restored && restore_inodes(txn))
             is_restored = true;
-        else if (ret != -ENOTCONN || !replica_may_retry(txn->rep, &until_ns))
+        else if (ret != -ENOTCONN || !cluster_may_retry(&txn->rep->cluster, &until_ns))
             return ret;
     }
 }
@@ -128,12 +128,12 @@ static bool may_be_short(enum fop op)
  * holds the lock, the brick is kept up to date through an anonymous descriptor. */
 static void retry_anonymously(struct txn *txn, struct fanout *fan, enum fop op, const void *args)
 {
-    replica_set refusing = replica_failed_with(fan, -EBADFD);
+    brick_set refusing = legs_failed_with(fan, -EBADFD);
     struct inode *const no_inodes[3] = { 0 };
     union fop_args again;
 
     if (!refusing || op == FOP_CREATE || op == FOP_COPY_FILE_RANGE || !fop_subject_fd(op, args) ||
-        !replica_is_quorum(txn->rep, replica_succeeded(fan)))
+        !cluster_is_quorum(&txn->rep->cluster, legs_succeeded(fan)))
         return;
     AUTO(fd) fd = fd_anonymous(fop_subject(op, args));
     if (!fd)
@@ -142,22 +142,22 @@ static void retry_anonymously(struct txn *txn, struct fanout *fan, enum fop op, 
     fop_bind(op, &again, no_inodes, (struct fd *[2]){ fd });
     if (op == FOP_WRITEV)
         again.writev.flags |= fop_subject_fd(op, args)->flags & O_SYNC;
-    for_each_replica(i, refusing)
+    for_each_brick(i, refusing)
         fanout_start(fan, i, fan->leg[i].child, op, &again);
     fanout_wait(fan);
 }
 
 /* The largest result that a viable set of bricks reached; only short writes make results differ.
  * Negative if there is no such set. */
-static int best_result(const struct txn *txn, const struct fanout *fan, replica_set *ret_survivors)
+static int best_result(const struct txn *txn, const struct fanout *fan, brick_set *ret_survivors)
 {
     int best = -1;
 
-    for_each_replica(i, txn->applied) {
-        replica_set reached = 0;
-        for_each_replica(j, txn->applied)
+    for_each_brick(i, txn->applied) {
+        brick_set reached = 0;
+        for_each_brick(j, txn->applied)
             if (!may_be_short(fan->leg[j].op) || fan->leg[j].ret >= fan->leg[i].ret)
-                reached |= REPLICA(j);
+                reached |= BRICK_BIT(j);
         if (fan->leg[i].ret > best && is_viable(txn, reached)) {
             best = fan->leg[i].ret;
             *ret_survivors = reached;
@@ -167,9 +167,9 @@ static int best_result(const struct txn *txn, const struct fanout *fan, replica_
 }
 
 /* An arbiter accepts every data change without storing it. */
-static replica_set storing_bricks(const struct txn *txn)
+static brick_set storing_bricks(const struct txn *txn)
 {
-    return txn->claim[0].kind == MARK_DATA ? txn->rep->data_bricks : txn->rep->all;
+    return txn->claim[0].kind == MARK_DATA ? txn->rep->cluster.data_bricks : txn->rep->cluster.all;
 }
 
 /* Whether a brick that replies so has certainly done nothing, and is in good order. */
@@ -181,23 +181,23 @@ static bool is_refusal(enum fop op, int error)
            error != -EBADMSG && error != -EROFS && error != -ENOMEM && error != -ERESTART;
 }
 
-static replica_set refusing_of(const struct txn *txn, const struct fanout *fan, enum fop op)
+static brick_set refusing_of(const struct txn *txn, const struct fanout *fan, enum fop op)
 {
-    replica_set refusing = 0;
+    brick_set refusing = 0;
 
-    for_each_replica(i, txn->view.members)
+    for_each_brick(i, txn->view.members)
         if (fan->leg[i].child && is_refusal(op, fan->leg[i].ret))
-            refusing |= REPLICA(i);
+            refusing |= BRICK_BIT(i);
     return refusing;
 }
 
-static int demote(struct txn *txn, replica_set losers)
+static int demote(struct txn *txn, brick_set losers)
 {
     int ret = 0;
 
     for (unsigned i = 0; i < txn->count && ret == 0; i++)
         if (!is_removed(txn, i))
-            ret = changelog_demote(txn->claim[i].burst, losers);
+            ret = changelog_demote(claim_burst(&txn->claim[i]), losers);
     return ret;
 }
 
@@ -216,12 +216,12 @@ static bool creates_name(enum fop op)
 
 /* If the operation may have changed a copy, dirty stays. If a source has refused it, the copies
  * that were changed or may have been lose to that source. */
-static int fail(struct txn *txn, struct fanout *fan, replica_set judges, enum fop op, void *reply)
+static int fail(struct txn *txn, struct fanout *fan, brick_set judges, enum fop op, void *reply)
 {
-    const replica_set lost = replica_failed_with(fan, -ENOTCONN);
-    const replica_set refusing = refusing_of(txn, fan, op);
-    const replica_set changed = txn->applied & storing_bricks(txn);
-    int error = replica_error(fan, judges & ~txn->applied & ~lost ? judges : txn->rep->all);
+    const brick_set lost = legs_failed_with(fan, -ENOTCONN);
+    const brick_set refusing = refusing_of(txn, fan, op);
+    const brick_set changed = txn->applied & storing_bricks(txn);
+    int error = legs_error(fan, judges & ~txn->applied & ~lost ? judges : txn->rep->cluster.all);
     bool is_partial = error == -EIO || (error == -ENOSPC && !is_refusal(op, error));
 
     if (lost || is_partial || changed)
@@ -235,56 +235,56 @@ static int fail(struct txn *txn, struct fanout *fan, replica_set judges, enum fo
         txn->to_revoke = changed;
     if (!creates_name(op))
         txn_revoke(txn);
-    return fanout_take(fan, replica_first(replica_failed_with(fan, error)), reply);
+    return fanout_take(fan, bricks_first(legs_failed_with(fan, error)), reply);
 }
 
 /* The bricks whose reply decides whether the operation is allowed. A stale one may not know that a
  * directory has entries, that an xattr exists or that a mode has changed. */
-static replica_set judges_of(const struct txn *txn, enum fop op)
+static brick_set judges_of(const struct txn *txn, enum fop op)
 {
-    const replica_set members = txn->view.members;
-    replica_set judges = members;
+    const brick_set members = txn->view.members;
+    brick_set judges = members;
 
     for (unsigned i = 0; i < txn->count; i++)
         if (txn->claim[i].inode == txn->victim)
-            judges &= txn->claim[i].burst->sources;
+            judges &= claim_burst(&txn->claim[i])->sources;
     if (judges & txn->view.essential)
         judges &= txn->view.essential;
     if (txn->claim[0].kind == MARK_DATA && op != FOP_TRUNCATE)
         return judges;
     for (unsigned i = 0; i < txn->count; i++)
-        if (judges & txn->claim[i].burst->judges)
-            judges &= txn->claim[i].burst->judges;
+        if (judges & claim_burst(&txn->claim[i])->judges)
+            judges &= claim_burst(&txn->claim[i])->judges;
     return judges;
 }
 
 /* Stale bricks get the operation only after a judge has accepted it. Those through a descriptor
  * that change data, and syncs, depend on nothing that a stale brick could lack. */
-static struct fanout *dispatch(struct txn *txn, replica_set judges, enum fop op, const void *args)
+static struct fanout *dispatch(struct txn *txn, brick_set judges, enum fop op, const void *args)
 {
-    const replica_set members = txn->view.members;
+    const brick_set members = txn->view.members;
 
     if ((txn->claim[0].kind == MARK_DATA && op != FOP_TRUNCATE) || op == FOP_FSYNC ||
         op == FOP_FSYNCDIR || op == FOP_XATTROP || op == FOP_FXATTROP)
         judges = members;
-    struct fanout *fan = replica_fanout(&txn->view, judges, op, args);
-    if (judges != members && replica_succeeded(fan))
-        replica_fanout_more(&txn->view, fan, members & ~judges, op, args);
+    struct fanout *fan = view_fanout(&txn->view, judges, op, args);
+    if (judges != members && legs_succeeded(fan))
+        view_fanout_more(&txn->view, fan, members & ~judges, op, args);
     return fan;
 }
 
 /* Every judge has applied the operation, but the quorum needs a stale brick that refused it. The
  * change cannot be taken back, and that brick is no source anyway: it only has to record that. */
-static int excuse_stale(struct txn *txn, const struct fanout *fan, replica_set judges, enum fop op,
-                        replica_set *ret_survivors)
+static int excuse_stale(struct txn *txn, const struct fanout *fan, brick_set judges, enum fop op,
+                        brick_set *ret_survivors)
 {
-    const replica_set excused = refusing_of(txn, fan, op) & ~replica_failed_with(fan, -EBADFD);
+    const brick_set excused = refusing_of(txn, fan, op) & ~legs_failed_with(fan, -EBADFD);
 
     if ((judges & ~txn->applied) || !(judges & txn->view.essential) || !excused ||
         !is_viable(txn, txn->applied | excused))
         return -1;
-    const int result = fan->leg[replica_first(judges)].ret;
-    for_each_replica(i, txn->applied & storing_bricks(txn))
+    const int result = fan->leg[bricks_first(judges)].ret;
+    for_each_brick(i, txn->applied & storing_bricks(txn))
         if (may_be_short(op) && fan->leg[i].ret != result)
             return -1;
     if (demote(txn, excused) < 0)
@@ -294,10 +294,10 @@ static int excuse_stale(struct txn *txn, const struct fanout *fan, replica_set j
 }
 
 /* After a short write: a brick that wrote more has bytes that the caller will hear were refused. */
-static void revoke_surplus(struct txn *txn, const struct fanout *fan, replica_set set, int result)
+static void revoke_surplus(struct txn *txn, const struct fanout *fan, brick_set set, int result)
 {
-    for_each_replica(i, set)
-        txn->to_revoke |= fan->leg[i].ret > result ? REPLICA(i) : 0;
+    for_each_brick(i, set)
+        txn->to_revoke |= fan->leg[i].ret > result ? BRICK_BIT(i) : 0;
     if (!txn->to_revoke)
         return;
     retire_bursts(txn, true);
@@ -312,26 +312,26 @@ static void compare_replies(struct txn *txn, const struct fanout *fan, enum fop 
                                                           ? fop_reply_stat
                                                           : fop_reply_poststat;
     const struct iatt *stat = stat_of(op, &fan->leg[chosen].reply);
-    replica_set data_bricks = txn->rep->data_bricks;
+    brick_set data_bricks = txn->rep->cluster.data_bricks;
     bool is_file = stat && S_ISREG(stat->mode);
 
-    txn->sizes_differ = is_file && replica_count(txn->applied & data_bricks) < 2;
-    for_each_replica(i, txn->applied) {
+    txn->sizes_differ = is_file && bricks_count(txn->applied & data_bricks) < 2;
+    for_each_brick(i, txn->applied) {
         const union fop_reply *reply = &fan->leg[i].reply;
         int64_t count = 0;
         if (dict_get_int(*fop_reply_xdata(op, reply), "glusterfs.inodelk-count", &count) == 0)
             txn->lock_count = MAX(txn->lock_count, count);
-        if (is_file && (data_bricks & REPLICA(i)) && stat_of(op, reply)->size != stat->size)
+        if (is_file && (data_bricks & BRICK_BIT(i)) && stat_of(op, reply)->size != stat->size)
             txn->sizes_differ = true;
     }
 }
 
-static replica_set in_grace(const struct replicate *rep, replica_set set)
+static brick_set in_grace(const struct replicate *rep, brick_set set)
 {
-    replica_set found = 0;
+    brick_set found = 0;
 
-    for_each_replica(i, set)
-        found |= xlator_link(rep->xl->children[i]).is_in_grace ? REPLICA(i) : 0;
+    for_each_brick(i, set)
+        found |= xlator_link(rep->cluster.xl->children[i]).is_in_grace ? BRICK_BIT(i) : 0;
     return found;
 }
 
@@ -340,13 +340,14 @@ static replica_set in_grace(const struct replicate *rep, replica_set set)
 static void await_old_leases(const struct txn *txn)
 {
     const struct replicate *rep = txn->rep;
-    replica_set silent = 0;
+    brick_set silent = 0;
 
-    for_each_replica(i, txn->applied)
-        silent |= txn->view.link[i].is_in_grace ? REPLICA(i) : 0;
+    for_each_brick(i, txn->applied)
+        silent |= txn->view.link[i].is_in_grace ? BRICK_BIT(i) : 0;
     if (rep->quorum_type == QUORUM_NONE || rep->thin_arbiter_brick)
         return;
-    while (silent && replica_is_enough(rep, silent | (rep->all & ~txn->applied))) {
+    while (silent &&
+           cluster_is_enough(&rep->cluster, silent | (rep->cluster.all & ~txn->applied))) {
         env_sleep(GRACE_POLL_NS);
         silent = in_grace(rep, silent);
     }
@@ -355,20 +356,20 @@ static void await_old_leases(const struct txn *txn)
 int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
 {
     AUTO(fanout) fan = TAKE(txn->early.replies);
-    const replica_set judges = judges_of(txn, op);
-    replica_set survivors = 0;
+    const brick_set judges = judges_of(txn, op);
+    brick_set survivors = 0;
 
     assert(judges);
     if (fan)
-        txn->claim[0].burst->is_ahead = false; /* judged below like any other write */
+        claim_burst(&txn->claim[0])->is_ahead = false; /* judged below like any other write */
     else
         fan = dispatch(txn, judges, op, args);
-    if (txn->created.burst)
-        burst_adopt(&txn->created, fan);
+    if (claim_burst(&txn->created))
+        changelog_adopt(&txn->created, fan);
     if (!fan)
         return -ENOMEM;
     retry_anonymously(txn, fan, op, args);
-    txn->applied = replica_succeeded(fan);
+    txn->applied = legs_succeeded(fan);
     int result = best_result(txn, fan, &survivors);
     if (result < 0)
         result = excuse_stale(txn, fan, judges, op, &survivors);
@@ -384,7 +385,7 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
     if (may_be_short(op))
         revoke_surplus(txn, fan, survivors & storing_bricks(txn), result);
     for (unsigned i = 0; i < txn->count && !txn->is_stable; i++)
-        txn->claim[i].burst->changes++;
+        claim_burst(&txn->claim[i])->changes++;
     times_note(txn, fan, survivors);
     await_old_leases(txn);
 
@@ -430,13 +431,13 @@ int txn_transact(struct txn *txn, const struct call *call, txn_body_fn *body, en
             return ret;
         /* An early write has been fenced already, and has run. */
         if (fd && !txn->early.replies && !fence_is_clear(&txn->view, fd))
-            ret = fence_check(txn->rep, fd);
+            ret = fence_check(&txn->rep->cluster, fd);
         bool has_run = ret == 0;
         if (has_run)
             ret = body(txn, op, args, reply);
         txn_end(txn);
         if (ret != -ENOTCONN || (has_run && !is_repeatable(op, args)) ||
-            !replica_may_retry(txn->rep, &until_ns))
+            !cluster_may_retry(&txn->rep->cluster, &until_ns))
             return ret;
     }
 }

@@ -22,15 +22,15 @@ struct txn {
     unsigned count;
     const struct inode *victim; /* a claimed directory that the operation removes, or NULL */
     bool is_stable;             /* the operation leaves nothing to sync */
-    struct replica_view view;   /* the caller's identity on the bursts' connections */
+    struct cluster_view view;   /* the caller's identity on the bursts' connections */
     struct claim created;     /* of a CREATE that opens its file's data burst; txn_run leaves it */
     struct early_write early; /* for claim[0]; txn_run uses its replies if there are any */
 
     /* Results of txn_run. */
-    bool sizes_differ;     /* the size in the reply may be that of a stale copy or of an arbiter */
-    int64_t lock_count;    /* the most inodelks on any brick, if the request asked */
-    replica_set to_revoke; /* where a refused operation has changed a copy */
-    replica_set applied;   /* where the operation succeeded, even if the transaction failed */
+    bool sizes_differ;   /* the size in the reply may be that of a stale copy or of an arbiter */
+    int64_t lock_count;  /* the most inodelks on any brick, if the request asked */
+    brick_set to_revoke; /* where a refused operation has changed a copy */
+    brick_set applied;   /* where the operation succeeded, even if the transaction failed */
 };
 
 void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64_t start,
@@ -38,7 +38,7 @@ void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64
 /* Waits for quorum, joins the bursts and blames the bricks that cannot take part. */
 must_check int txn_begin(struct txn *txn, const struct call *call);
 /* Continues with these bricks only, and blames the others. */
-must_check int txn_settle(struct txn *txn, replica_set survivors);
+must_check int txn_settle(struct txn *txn, brick_set survivors);
 /* Succeeds if a quorum that includes a source has applied the operation and blamed the rest.
  * -ENOTCONN: quorum was lost. That and an I/O error leave the outcome open. */
 must_check int txn_run(struct txn *txn, enum fop op, const void *args, void *reply);

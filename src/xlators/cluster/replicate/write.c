@@ -15,7 +15,7 @@
 
 /* Contention notices can be lost or turned off, so a few writes a second ask for the number of
  * locks as well. Returns the xdata for such a write, or NULL. */
-static struct dict *contention_poll(struct burst *burst, const struct dict *xdata)
+static struct dict *contention_poll(struct replica_burst *burst, const struct dict *xdata)
 {
     uint64_t now_ns = env_now_ns();
 
@@ -30,7 +30,7 @@ static struct dict *contention_poll(struct burst *burst, const struct dict *xdat
 
 static int run_write(struct txn *txn, enum fop op, const void *args, void *reply)
 {
-    struct burst *burst = txn->claim[0].burst;
+    struct replica_burst *burst = claim_burst(&txn->claim[0]);
     struct writev_args in = *(const struct writev_args *)args;
     AUTO(dict) poll = contention_poll(burst, in.xdata);
 
@@ -39,7 +39,7 @@ static int run_write(struct txn *txn, enum fop op, const void *args, void *reply
     burst->append_offset = 0;
     int ret = txn_run(txn, op, &in, reply);
     if (poll)
-        burst_note_lock_count(burst, txn->lock_count);
+        burst_note_lock_count(&burst->base, txn->lock_count);
     if (txn->early.is_sent && ret == (int)in.payload.bytes)
         burst->is_ahead = false;
     if (ret >= 0)
@@ -49,20 +49,20 @@ static int run_write(struct txn *txn, enum fop op, const void *args, void *reply
 
 static int find_end(struct txn *txn, struct fd *fd, uint64_t *ret_offset)
 {
-    replica_set sources = txn->view.members & txn->view.essential;
+    brick_set sources = txn->view.members & txn->view.essential;
     AUTO(fanout)
-    fan = replica_fanout(&txn->view, sources, FOP_FSTAT, &(struct fstat_args){ .fd = fd });
+    fan = view_fanout(&txn->view, sources, FOP_FSTAT, &(struct fstat_args){ .fd = fd });
 
     *ret_offset = 0;
-    for_each_replica(i, replica_succeeded(fan))
+    for_each_brick(i, legs_succeeded(fan))
         *ret_offset = MAX(*ret_offset, fan->leg[i].reply.fstat.stat.size);
-    return replica_succeeded(fan) ? 0 : replica_error(fan, sources);
+    return legs_succeeded(fan) ? 0 : legs_error(fan, sources);
 }
 
 /* The offset is chosen here, under the lock: a stale brick would append elsewhere. */
 static int run_append(struct txn *txn, enum fop op, const void *args, void *reply)
 {
-    struct burst *burst = txn->claim[0].burst;
+    struct replica_burst *burst = claim_burst(&txn->claim[0]);
     struct writev_args in = *(const struct writev_args *)args;
 
     if (!(in.flags & O_ACCMODE))
@@ -95,7 +95,7 @@ int replicate_write(struct replicate *rep, struct call *call, enum fop op, const
     claim_range(&txn, in->fd->inode, in->offset, in->payload.bytes);
     if (txn.claim[0].end <= EARLY_WRITE_FILE_BYTES_MAX) {
         txn.early = (struct early_write){ .call = call, .args = in };
-        txn.claim[0].early = &txn.early;
+        txn.claim[0].context = &txn.early;
     }
     return txn_transact(&txn, call, run_write, op, args, reply);
 }
@@ -128,7 +128,7 @@ int replicate_copy(struct replicate *rep, struct call *call, enum fop op, const 
     if (ret != -EOPNOTSUPP)
         return ret;
     reader.times = 0;
-    ret = fop_readv(rep->xl, &reader, &from, &read);
+    ret = fop_readv(rep->cluster.xl, &reader, &from, &read);
     if (ret > 0 && is_large && !is_far && read.stat.size >= CLONE_BYTES_MIN) {
         int cloned = replicate_clone(rep, call, in, out);
         if (cloned != -EOPNOTSUPP) {
@@ -157,7 +157,7 @@ int replicate_copy(struct replicate *rep, struct call *call, enum fop op, const 
 
 static int run_change(struct txn *txn, enum fop op, const void *args, void *reply)
 {
-    txn->claim[0].burst->append_offset = 0;
+    claim_burst(&txn->claim[0])->append_offset = 0;
     return txn_run(txn, op, args, reply);
 }
 

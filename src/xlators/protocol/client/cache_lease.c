@@ -273,7 +273,7 @@ static void drop_from_other_replicas(const struct xlator *xl, const struct cache
 {
     const struct xlator *set = xl->parent_count == 1 ? xl->parents[0] : NULL;
 
-    if (!set || strcmp(set->type->name, "cluster/replicate") != 0)
+    if (!set || set->type->children_hold == CHILDREN_HOLD_OTHER)
         return;
     for (uint32_t i = 0; i < set->child_count; i++) {
         const struct xlator *other = set->children[i];

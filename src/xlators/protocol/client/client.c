@@ -340,7 +340,7 @@ static bool has_staying_replica(const struct xlator *xl)
 {
     const struct xlator *parent = xl->parent_count == 1 ? xl->parents[0] : NULL;
 
-    if (!parent || strcmp(parent->type->name, "cluster/replicate") != 0)
+    if (!parent || parent->type->children_hold == CHILDREN_HOLD_OTHER)
         return false;
     for (uint32_t i = 0; i < parent->child_count; i++) {
         const struct xlator *other = parent->children[i];

@@ -3,9 +3,9 @@
  * Without them it refuses the descriptor, and the next outage would cost the holder its quorum. */
 #pragma once
 
-#include "xlators/cluster/replicate/replicate.h"
+#include "cluster/cluster.h"
 
-/* A fiber; arg is the struct replicate. Runs until the translator stops. */
+/* A fiber; arg is the struct cluster. Runs until the translator stops. */
 void relock_run(void *arg);
 /* A connected brick lacks a lock that has just been granted. */
-void relock_request(struct replicate *rep) nowait;
+void relock_request(struct cluster *cluster) nowait;

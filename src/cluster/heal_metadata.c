@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <fnmatch.h>
 
-#include "xlators/cluster/replicate/heal_job.h"
+#include "cluster/heal_daemon.h"
 
 static bool is_replicated(const struct heal *heal, const char *key)
 {
@@ -29,7 +29,7 @@ static bool is_replicated(const struct heal *heal, const char *key)
     for (unsigned i = 0; i < ARRAY_SIZE(per_brick) && is_xattr; i++)
         if (fnmatch(per_brick[i], key, 0) == 0)
             return false;
-    return is_xattr && strcmp(key, heal->rep->dirty_key) != 0;
+    return is_xattr && !heal->healer->ops->is_mark(heal, key);
 }
 
 static bool has_xattrs_of(const struct heal *heal, unsigned brick, unsigned other)
@@ -57,11 +57,11 @@ bool heal_metadata_matches(const struct heal *heal, unsigned a, unsigned b)
             has_xattrs_of(heal, a, b) && has_xattrs_of(heal, b, a));
 }
 
-int heal_times(struct heal *heal, unsigned source, replica_set sinks)
+int heal_times(struct heal *heal, unsigned source, brick_set sinks)
 {
     const struct iatt *stat = heal_stat(heal, source);
 
-    if (S_ISREG(stat->mode) && heal->settings.arbiter & REPLICA(source))
+    if (S_ISREG(stat->mode) && !(heal->cluster->data_bricks & BRICK_BIT(source)))
         return 0; /* writes do not update an arbiter's times */
     return heal_send(heal, sinks, FOP_SETATTR, setattr, .inode = heal->inode, .stat = *stat,
                      .valid = VALID_ATIME | VALID_MTIME | VALID_CTIME);
@@ -75,8 +75,8 @@ static int xattrs_remove_extra(struct heal *heal, unsigned source, unsigned sink
     for (uint32_t i = 0; (key = dict_at(heal_xattrs(heal, sink), i, &value)); i++) {
         if (!is_replicated(heal, key) || dict_get(heal_xattrs(heal, source), key))
             continue;
-        int ret = heal_send(heal, REPLICA(sink), FOP_REMOVEXATTR, removexattr, .inode = heal->inode,
-                            .name = key);
+        int ret = heal_send(heal, BRICK_BIT(sink), FOP_REMOVEXATTR, removexattr,
+                            .inode = heal->inode, .name = key);
         if (ret < 0 && ret != -ENODATA)
             return ret;
     }
@@ -95,24 +95,24 @@ static int xattrs_copy(struct heal *heal, unsigned source, unsigned sink)
             ret = dict_set_bytes(xattrs, key, value->data, value->bytes);
     if (ret < 0 || dict_count(xattrs) == 0)
         return ret;
-    return heal_send(heal, REPLICA(sink), FOP_SETXATTR, setxattr, .inode = heal->inode,
+    return heal_send(heal, BRICK_BIT(sink), FOP_SETXATTR, setxattr, .inode = heal->inode,
                      .dict = xattrs);
 }
 
-int heal_metadata(struct heal *heal, const struct heal_verdict *verdict)
+int heal_metadata(struct heal *heal, unsigned source, brick_set sinks)
 {
-    const struct iatt *stat = heal_stat(heal, verdict->source);
+    const struct iatt *stat = heal_stat(heal, source);
     int32_t valid = VALID_UID | VALID_GID | (S_ISLNK(stat->mode) ? 0 : VALID_MODE);
 
-    for_each_replica(sink, verdict->sinks) {
-        if (heal_metadata_matches(heal, verdict->source, sink))
+    for_each_brick(sink, sinks) {
+        if (heal_metadata_matches(heal, source, sink))
             continue;
-        int ret = xattrs_remove_extra(heal, verdict->source, sink);
+        int ret = xattrs_remove_extra(heal, source, sink);
         if (ret == 0) /* before the xattrs: a change of owner clears security.capability */
-            ret = heal_send(heal, REPLICA(sink), FOP_SETATTR, setattr, .inode = heal->inode,
+            ret = heal_send(heal, BRICK_BIT(sink), FOP_SETATTR, setattr, .inode = heal->inode,
                             .stat = *stat, .valid = valid);
         if (ret == 0)
-            ret = xattrs_copy(heal, verdict->source, sink);
+            ret = xattrs_copy(heal, source, sink);
         if (ret < 0)
             return ret;
     }

@@ -4,11 +4,10 @@
  * settles every race and clients cannot deadlock. */
 #include <endian.h>
 
+#include "cluster/burst.h"
+#include "cluster/held_locks.h"
+#include "cluster/relock.h"
 #include "fop/lock_keys.h"
-#include "xlators/cluster/replicate/burst.h"
-#include "xlators/cluster/replicate/held_locks.h"
-#include "xlators/cluster/replicate/operations.h"
-#include "xlators/cluster/replicate/relock.h"
 
 /* A later brick may not have processed an unlock that the first one already has. */
 enum {
@@ -63,22 +62,22 @@ static enum action to_unlock(enum fop op, union fop_args *in)
 }
 
 /* A brick that was down when a lock was taken does not know it, so any conflict counts. */
-static int test(const struct replica_view *view, enum fop op, const void *args, void *reply)
+static int test(const struct cluster_view *view, enum fop op, const void *args, void *reply)
 {
-    AUTO(fanout) fan = replica_fanout(view, view->members, op, args);
-    replica_set done = replica_succeeded(fan);
+    AUTO(fanout) fan = view_fanout(view, view->members, op, args);
+    brick_set done = legs_succeeded(fan);
 
-    if (!replica_is_quorum(view->rep, done))
-        return replica_error(fan, view->members);
-    for_each_replica(i, op == FOP_LK ? done : 0)
+    if (!cluster_is_quorum(view->cluster, done))
+        return legs_error(fan, view->members);
+    for_each_brick(i, op == FOP_LK ? done : 0)
         if (fan->leg[i].reply.lk.lock.type != RANGE_UNLOCK)
             return fanout_take(fan, i, reply);
-    return fanout_take(fan, replica_first(done), reply);
+    return fanout_take(fan, bricks_first(done), reply);
 }
 
 /* An interrupted migration can leave one copy sealed until it is healed. It refuses ordinary
  * requests, and would then keep locks that the others no longer have. */
-static void repeat_on_sealed(struct replica_view view, replica_set sealed, enum fop op,
+static void repeat_on_sealed(struct cluster_view view, brick_set sealed, enum fop op,
                              const void *args)
 {
     if (op != FOP_LK || !sealed)
@@ -86,36 +85,36 @@ static void repeat_on_sealed(struct replica_view view, replica_set sealed, enum 
     struct lk_args again = *(const struct lk_args *)args;
     again.cmd = LOCK_CMD_TRY;
     view.call.pid = PID_REBALANCE;
-    fanout_free(replica_fanout(&view, sealed, op, &again));
+    fanout_free(view_fanout(&view, sealed, op, &again));
 }
 
 /* Disconnected children are told too, so that they do not reclaim the lock when they return. */
-static int release(struct replica_view *view, enum fop op, const void *args, void *reply)
+static int release(struct cluster_view *view, enum fop op, const void *args, void *reply)
 {
     memset(view->link, 0, sizeof(view->link));
-    AUTO(fanout) fan = replica_fanout(view, view->rep->all, op, args);
-    replica_set done = replica_succeeded(fan);
+    AUTO(fanout) fan = view_fanout(view, view->cluster->all, op, args);
+    brick_set done = legs_succeeded(fan);
 
     if (done) {
-        repeat_on_sealed(*view, replica_failed_with(fan, -ESTALE), op, args);
-        return fanout_take(fan, replica_first(done), reply);
+        repeat_on_sealed(*view, legs_failed_with(fan, -ESTALE), op, args);
+        return fanout_take(fan, bricks_first(done), reply);
     }
-    int ret = replica_error(fan, view->rep->all);
-    return ret == -ENOTCONN || replica_is_absent(ret) ? 0 : ret;
+    int ret = legs_error(fan, view->cluster->all);
+    return ret == -ENOTCONN || error_is_absent(ret) ? 0 : ret;
 }
 
-static int take_on(const struct replica_view *view, unsigned child, bool is_first, enum fop op,
+static int take_on(const struct cluster_view *view, unsigned child, bool is_first, enum fop op,
                    const void *args, void *reply)
 {
     union fop_reply discarded;
 
     if (is_first) {
         fop_reply_fini(op, reply);
-        return replica_call(view, child, op, args, reply);
+        return view_send(view, child, op, args, reply);
     }
     memset(&discarded, 0, sizeof(discarded));
     for (unsigned attempt = 0;; attempt++) {
-        int ret = replica_call(view, child, op, args, &discarded);
+        int ret = view_send(view, child, op, args, &discarded);
         fop_reply_fini(op, &discarded);
         if (ret != -EAGAIN || attempt == CONFLICT_RETRIES)
             return ret;
@@ -123,23 +122,23 @@ static int take_on(const struct replica_view *view, unsigned child, bool is_firs
     }
 }
 
-static int take(const struct replica_view *view, enum fop op, const void *args, void *reply,
-                replica_set *ret_granted)
+static int take(const struct cluster_view *view, enum fop op, const void *args, void *reply,
+                brick_set *ret_granted)
 {
-    replica_set sealed = 0;
+    brick_set sealed = 0;
     int error = -ENOTCONN;
 
-    for_each_replica(i, view->members) {
+    for_each_brick(i, view->members) {
         int ret = take_on(view, i, !*ret_granted, op, args, reply);
         if (ret >= 0)
-            *ret_granted |= REPLICA(i);
+            *ret_granted |= BRICK_BIT(i);
         else if (ret == -EAGAIN || ret == -EINTR || ret == -EDEADLK || ret == -EBUSY)
             return ret;
         else if (ret != -ENOTCONN)
             error = ret;
-        sealed |= ret == -ESTALE ? REPLICA(i) : 0;
+        sealed |= ret == -ESTALE ? BRICK_BIT(i) : 0;
     }
-    if (replica_confirm_quorum(view->rep, *ret_granted) < 0)
+    if (cluster_confirm_quorum(view->cluster, *ret_granted) < 0)
         return error;
     repeat_on_sealed(*view, sealed, op, args);
     return 0;
@@ -147,7 +146,7 @@ static int take(const struct replica_view *view, enum fop op, const void *args, 
 
 /* --- fcntl locks that replace others ---------------------------------------------------------- */
 
-static void set_range(const struct replica_view *view, unsigned child, struct lk_args args,
+static void set_range(const struct cluster_view *view, unsigned child, struct lk_args args,
                       uint32_t type, uint64_t start, uint64_t end)
 {
     struct lk_reply reply = { 0 };
@@ -156,7 +155,7 @@ static void set_range(const struct replica_view *view, unsigned child, struct lk
     args.type = args.lock.type = type;
     args.lock.start = start;
     args.lock.len = end == UINT64_MAX ? 0 : end - start + 1;
-    (void)!replica_call(view, child, FOP_LK, &args, &reply); /* a lock is lost with its brick */
+    (void)!view_send(view, child, FOP_LK, &args, &reply); /* a lock is lost with its brick */
     lk_reply_fini(&reply);
 }
 
@@ -179,7 +178,7 @@ static bool next_own(const struct call *call, const struct dict *list, uint64_t 
 }
 
 /* Undoes a request that one brick granted: the caller gets back what it had in the range. */
-static void restore(const struct replica_view *view, unsigned child, const struct lk_args *in,
+static void restore(const struct cluster_view *view, unsigned child, const struct lk_args *in,
                     const struct dict *before)
 {
     const uint64_t last = in->lock.len ? in->lock.start + in->lock.len - 1 : UINT64_MAX;
@@ -201,66 +200,59 @@ static void restore(const struct replica_view *view, unsigned child, const struc
 
 /* A brick that missed a downgrade would keep the write lock, or get it back when it returns. It is
  * told to drop the range, and relock.c gives it the read lock. */
-static void forget_write_locks(struct replica_view view, replica_set missed,
+static void forget_write_locks(struct cluster_view view, brick_set missed,
                                const struct fanout *before, const struct lk_args *unlock)
 {
     struct migration_lock lock;
-    replica_set writers = 0;
+    brick_set writers = 0;
 
-    for_each_replica(i, missed & replica_succeeded(before))
+    for_each_brick(i, missed & legs_succeeded(before))
         for (size_t at = 0; migration_lock_at(held_locks_of(before, i), at, &lock); at++)
-            writers |= lock.is_write ? REPLICA(i) : 0;
+            writers |= lock.is_write ? BRICK_BIT(i) : 0;
     memset(view.link, 0, sizeof(view.link));
     if (writers)
-        fanout_free(replica_fanout(&view, writers, FOP_LK, unlock));
+        fanout_free(view_fanout(&view, writers, FOP_LK, unlock));
 }
 
-static int take_application_lock(struct replica_view *view, const struct lk_args *in,
+static int take_application_lock(struct cluster_view *view, const struct lk_args *in,
                                  const struct lk_args *unlock, struct lk_reply *out)
 {
-    struct replicate *rep = view->rep;
-    struct replica_inode *state = replica_inode_of(rep, in->fd->inode);
-    AUTO(fanout) before = held_locks_list(rep, in->fd, &in->lock);
-    replica_set granted = 0;
+    struct cluster *cluster = view->cluster;
+    struct cluster_inode *state = cluster_inode_of(cluster, in->fd->inode);
+    AUTO(fanout) before = held_locks_list(cluster, in->fd, &in->lock);
+    brick_set granted = 0;
 
     if (!state || !before)
         return -ENOMEM;
     state->locking++;
     int ret = take(view, FOP_LK, in, out, &granted);
     view->call.cancel = NULL;
-    /* The bricks outside a reduced quorum may have the last holder's lock, and be a quorum soon. */
-    if (ret == 0 && rep->unfilled && !rep->thin_arbiter_brick &&
-        !replica_is_enough(rep, replica_view_alive(view)))
-        ret = -ENOTCONN;
-    /* A brick that is away may not know that the last holder has lost this lock, and still take
-     * its writes. Other errors are for the next operation to report. */
-    if (ret == 0 && (rep->all & ~replica_view_alive(view)) &&
-        sync_exclude_absent(rep, in->fd) == -ENOTCONN)
-        ret = -ENOTCONN;
+    if (ret == 0 && cluster->ops->confirm_lock)
+        ret = cluster->ops->confirm_lock(view, in->fd);
     if (ret == 0 && in->lock.type == RANGE_READ)
-        forget_write_locks(*view, rep->all & ~granted, before, unlock);
-    for_each_replica(i, ret < 0 ? granted : 0)
+        forget_write_locks(*view, cluster->all & ~granted, before, unlock);
+    for_each_brick(i, ret < 0 ? granted : 0)
         restore(view, i, in, dict_get(in->xdata, FLOCK_KEY) ? NULL : held_locks_of(before, i));
     state->locking--;
-    if (ret == 0 && (replica_connected(rep) & ~granted))
-        relock_request(rep);
+    if (ret == 0 && (cluster_connected(cluster) & ~granted))
+        relock_request(cluster);
     return ret;
 }
 
 /* --- handlers --------------------------------------------------------------------------------- */
 
-int replicate_lock(struct replicate *rep, struct call *call, enum fop op, const void *args,
-                   void *reply)
+int cluster_forward_lock(struct cluster *cluster, struct call *call, enum fop op, const void *args,
+                         void *reply)
 {
-    struct replica_view view = replica_view_of(rep, call);
-    replica_set granted = 0;
+    struct cluster_view view = view_connected(cluster, call);
+    brick_set granted = 0;
     union fop_args unlock;
 
     memcpy(&unlock, args, fop_info[op].args_size);
     enum action action = to_unlock(op, &unlock);
     if (action == ACTION_RELEASE)
         return release(&view, op, args, reply);
-    if (!replica_is_quorum(rep, view.members))
+    if (!cluster_is_quorum(cluster, view.members))
         return -ENOTCONN;
     if (action == ACTION_TEST)
         return test(&view, op, args, reply);
@@ -268,20 +260,20 @@ int replicate_lock(struct replicate *rep, struct call *call, enum fop op, const 
     view.call.cancel = call->cancel;
     int ret = op == FOP_LK ? take_application_lock(&view, args, &unlock.lk, reply)
                            : take(&view, op, args, reply, &granted);
-    if (ret == 0)
-        sources_invalidate(rep, fop_subject(op, args)); /* see the last holder's writes */
-    else if (granted)
-        fanout_free(replica_fanout(&view, granted, op, &unlock));
-    if (replica_is_absent(ret) && names_restore(rep, fop_subject(op, args)))
+    if (ret == 0 && cluster->ops->invalidate)
+        cluster->ops->invalidate(cluster, fop_subject(op, args)); /* see the last holder's writes */
+    if (ret != 0 && granted)
+        fanout_free(view_fanout(&view, granted, op, &unlock));
+    if (error_is_absent(ret) && cluster->ops->restore &&
+        cluster->ops->restore(cluster, fop_subject(op, args)))
         return -ENOTCONN; /* makes the caller try again */
     return ret;
 }
 
 /* No write is buffered here, so a flush only releases the caller's locks. */
-int replicate_flush(struct replicate *rep, struct call *call, enum fop op, const void *args,
-                    void *reply)
+int cluster_flush(struct cluster *cluster, struct call *call, const void *args, void *reply)
 {
-    struct replica_view view = replica_view_of(rep, call);
+    struct cluster_view view = view_connected(cluster, call);
 
-    return release(&view, op, args, reply);
+    return release(&view, FOP_FLUSH, args, reply);
 }

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/cluster/replicate/listing.h"
+#include "cluster/listing.h"
 
 #include <stdlib.h>
 #include <xxhash.h>
-
-#include "xlators/cluster/replicate/operations.h"
 
 enum {
     HISTORY_MAX = 1 << 20, /* names of one brick; a longer listing cannot move */
@@ -20,16 +18,16 @@ enum {
 #define COOKIE_LARGE (1ULL << (POSITION_BITS + TAG_BITS))
 #define PARKED_AT_END_NS (60 * NS_PER_S)
 
-struct replica_listing *replica_listing_new(const gfid_t *dir)
+struct cluster_listing *cluster_listing_new(const gfid_t *dir)
 {
-    struct replica_listing *listing = calloc(1, sizeof(*listing));
+    struct cluster_listing *listing = calloc(1, sizeof(*listing));
 
     if (listing)
         listing->dir = *dir;
     return listing;
 }
 
-void replica_listing_free(struct replica_listing *listing)
+void cluster_listing_free(struct cluster_listing *listing)
 {
     if (listing)
         free(listing->history);
@@ -44,21 +42,21 @@ static uint64_t hash_of(const char *text, uint64_t seed)
 }
 
 /* The same on every client. It changes when the brick is replaced. */
-static uint64_t brick_id(const struct replicate *rep, unsigned brick)
+static uint64_t brick_id(const struct cluster *cluster, unsigned brick)
 {
-    const struct xlator *child = rep->xl->children[brick];
+    const struct xlator *child = cluster->xl->children[brick];
 
-    HOLD(&rep->xl->graph->shown);
+    HOLD(&cluster->xl->graph->shown);
     uint64_t id = hash_of(option_set_get(&child->options, "remote-host"), hash_of(child->name, 0));
     return hash_of(option_set_get(&child->options, "remote-subvolume"), id) ?: 1;
 }
 
-static void brick_tags(const struct replicate *rep, uint32_t ret_tags[REPLICAS_MAX])
+static void brick_tags(const struct cluster *cluster, uint32_t ret_tags[CLUSTER_BRICKS_MAX])
 {
     uint64_t used = 0;
 
-    for_each_replica(i, rep->all) {
-        uint32_t tag = (uint32_t)(brick_id(rep, i) % TAG_MAX) + 1;
+    for_each_brick(i, cluster->all) {
+        uint32_t tag = (uint32_t)(brick_id(cluster, i) % TAG_MAX) + 1;
         while (used & 1ULL << tag)
             tag = tag % TAG_MAX + 1;
         used |= 1ULL << tag;
@@ -66,18 +64,18 @@ static void brick_tags(const struct replicate *rep, uint32_t ret_tags[REPLICAS_M
     }
 }
 
-replica_set replica_listing_brick(const struct replicate *rep,
-                                  const struct replica_listing *listing)
+brick_set cluster_listing_brick(const struct cluster *cluster,
+                                const struct cluster_listing *listing)
 {
-    for_each_replica(i, listing->brick_id ? rep->all : 0)
-        if (brick_id(rep, i) == listing->brick_id)
-            return REPLICA(i);
+    for_each_brick(i, listing->brick_id ? cluster->all : 0)
+        if (brick_id(cluster, i) == listing->brick_id)
+            return BRICK_BIT(i);
     return 0;
 }
 
 /* --- cookies ---------------------------------------------------------------------------------- */
 
-static uint64_t cookie_here(const struct replica_listing *listing)
+static uint64_t cookie_here(const struct cluster_listing *listing)
 {
     return listing->count > listing->skipped ? listing->history[listing->count - 1].cookie
                                              : listing->start_cookie;
@@ -85,7 +83,7 @@ static uint64_t cookie_here(const struct replica_listing *listing)
 
 /* Offsets are rounded down, so a cookie without its history may repeat a name but never skips one.
  * That takes two hashes with the same upper 44 bits. */
-static uint64_t cookie_next(const struct replica_listing *listing, uint64_t offset)
+static uint64_t cookie_next(const struct cluster_listing *listing, uint64_t offset)
 {
     if (listing->is_raw)
         return offset;
@@ -114,7 +112,7 @@ static int compare_hashes(const void *left, const void *right)
     return (a->hash > b->hash) - (a->hash < b->hash);
 }
 
-static int history_append(struct replica_listing *listing, struct listed_name name)
+static int history_append(struct cluster_listing *listing, struct listed_name name)
 {
     if (listing->count == listing->room) {
         size_t room = MAX(listing->room + listing->room / 2, (size_t)HISTORY_ROOM_MIN);
@@ -130,7 +128,7 @@ static int history_append(struct replica_listing *listing, struct listed_name na
 }
 
 /* How many names of the history follow the cookie. -ENOENT: it is not there. */
-static ssize_t history_after(const struct replica_listing *listing, uint64_t cookie)
+static ssize_t history_after(const struct cluster_listing *listing, uint64_t cookie)
 {
     size_t at = listing->known;
 
@@ -142,7 +140,7 @@ static ssize_t history_after(const struct replica_listing *listing, uint64_t coo
 }
 
 /* Keeps only the position. */
-static void history_shorten(struct replica_listing *listing)
+static void history_shorten(struct cluster_listing *listing)
 {
     listing->history[listing->skipped] = listing->history[listing->count - 1];
     listing->serial_base += listing->count - listing->skipped - 1;
@@ -150,26 +148,26 @@ static void history_shorten(struct replica_listing *listing)
     listing->is_incomplete = true;
 }
 
-static void history_clear(struct replica_listing *listing)
+static void history_clear(struct cluster_listing *listing)
 {
-    *listing = (struct replica_listing){ .dir = listing->dir,
+    *listing = (struct cluster_listing){ .dir = listing->dir,
                                          .history = listing->history,
                                          .room = listing->room };
 }
 
 /* add-brick appends, so the brick that returned raw offsets is the first. */
-static int seek_without_history(const struct replicate *rep, struct replica_listing *listing,
+static int seek_without_history(const struct cluster *cluster, struct cluster_listing *listing,
                                 uint64_t cookie)
 {
     const bool is_raw = listing->is_raw;
     const struct listed_name here = { 0, is_raw ? cookie : cookie_offset(cookie), cookie };
-    uint32_t tags[REPLICAS_MAX];
+    uint32_t tags[CLUSTER_BRICKS_MAX];
 
-    brick_tags(rep, tags);
-    for_each_replica(i, rep->all) {
+    brick_tags(cluster, tags);
+    for_each_brick(i, cluster->all) {
         if (!is_raw && (cookie >= 2 * COOKIE_LARGE || (cookie & TAG_MAX) != tags[i]))
             continue;
-        uint64_t id = brick_id(rep, i);
+        uint64_t id = brick_id(cluster, i);
         uint32_t connection = listing->brick_id == id ? listing->connection : 0;
         history_clear(listing);
         listing->brick_id = id;
@@ -182,7 +180,7 @@ static int seek_without_history(const struct replicate *rep, struct replica_list
     return -EIO;
 }
 
-int replica_listing_seek(const struct replicate *rep, struct replica_listing *listing,
+int cluster_listing_seek(const struct cluster *cluster, struct cluster_listing *listing,
                          uint64_t cookie)
 {
     if (cookie == 0) {
@@ -191,14 +189,14 @@ int replica_listing_seek(const struct replicate *rep, struct replica_listing *li
     }
     ssize_t after = history_after(listing, cookie);
     if (after < 0)
-        return seek_without_history(rep, listing, cookie);
+        return seek_without_history(cluster, listing, cookie);
     listing->count = listing->known - (size_t)after;
     if (listing->count - listing->skipped > HISTORY_MAX)
         history_shorten(listing);
     return 0;
 }
 
-uint64_t replica_listing_offset(const struct replica_listing *listing, size_t back)
+uint64_t cluster_listing_offset(const struct cluster_listing *listing, size_t back)
 {
     return listing->count > listing->skipped + back
                ? listing->history[listing->count - back - 1].offset
@@ -206,10 +204,10 @@ uint64_t replica_listing_offset(const struct replica_listing *listing, size_t ba
 }
 
 /* Other callers with cookies of the former brick may depend on this history too. */
-static void park_copy(struct replicate *rep, const struct replica_listing *listing)
+static void park_copy(struct cluster *cluster, const struct cluster_listing *listing)
 {
     const size_t bytes = listing->known * sizeof(listing->history[0]);
-    struct replica_listing *copy = malloc(sizeof(*copy));
+    struct cluster_listing *copy = malloc(sizeof(*copy));
     struct listed_name *history = copy ? malloc(bytes) : NULL;
 
     if (!history) {
@@ -220,19 +218,19 @@ static void park_copy(struct replicate *rep, const struct replica_listing *listi
     copy->history = memcpy(history, listing->history, bytes);
     copy->room = listing->known;
     copy->is_at_end = false;
-    replica_listing_park(rep, copy);
+    cluster_listing_park(cluster, copy);
 }
 
-void replica_listing_move(struct replicate *rep, struct replica_listing *listing, unsigned brick)
+void cluster_listing_move(struct cluster *cluster, struct cluster_listing *listing, unsigned brick)
 {
-    uint32_t tags[REPLICAS_MAX];
+    uint32_t tags[CLUSTER_BRICKS_MAX];
 
     assert(!listing->is_incomplete);
     if (listing->count > 0 && listing->tag)
-        park_copy(rep, listing);
+        park_copy(cluster, listing);
     listing->known = listing->count;
-    brick_tags(rep, tags);
-    listing->brick_id = brick_id(rep, brick);
+    brick_tags(cluster, tags);
+    listing->brick_id = brick_id(cluster, brick);
     listing->tag = listing->count ? 0 : tags[brick];
     if (listing->count == 0)
         return;
@@ -242,7 +240,7 @@ void replica_listing_move(struct replicate *rep, struct replica_listing *listing
     env_random(&listing->serial_base, sizeof(listing->serial_base));
 }
 
-int replica_listing_add(struct replica_listing *listing, struct dirent_entry *entry)
+int cluster_listing_add(struct cluster_listing *listing, struct dirent_entry *entry)
 {
     const struct listed_name name = { hash_of(entry->name, 0), entry->off,
                                       cookie_next(listing, entry->off) };
@@ -254,7 +252,7 @@ int replica_listing_add(struct replica_listing *listing, struct dirent_entry *en
     return history_append(listing, name);
 }
 
-bool replica_listing_ends_with(const struct replica_listing *listing,
+bool cluster_listing_ends_with(const struct cluster_listing *listing,
                                const struct dirent_entry *entry)
 {
     assert(listing->count > listing->skipped);
@@ -266,12 +264,12 @@ bool replica_listing_ends_with(const struct replica_listing *listing,
 /* --- parked listings, oldest first ------------------------------------------------------------ */
 
 /* Returns the one to drop, or NULL. Listings that have ended go first. */
-static struct replica_listing *parked_excess_locked(const struct replicate *rep, uint64_t now_ns)
+static struct cluster_listing *parked_excess_locked(const struct cluster *cluster, uint64_t now_ns)
 {
-    struct replica_listing *listing, *ended = NULL;
+    struct cluster_listing *listing, *ended = NULL;
     size_t count = 0, names = 0;
 
-    TAILQ_FOREACH(listing, &rep->parked, link)
+    TAILQ_FOREACH(listing, &cluster->parked, link)
     {
         count++;
         names += listing->room;
@@ -279,32 +277,32 @@ static struct replica_listing *parked_excess_locked(const struct replicate *rep,
             ended = listing;
     }
     if (count > PARKED_MAX || (count > 1 && names > PARKED_NAMES_MAX))
-        return ended ? ended : TAILQ_FIRST(&rep->parked);
+        return ended ? ended : TAILQ_FIRST(&cluster->parked);
     return ended && now_ns > ended->parked_ns + PARKED_AT_END_NS ? ended : NULL;
 }
 
-void replica_listing_park(struct replicate *rep, struct replica_listing *listing)
+void cluster_listing_park(struct cluster *cluster, struct cluster_listing *listing)
 {
     const uint64_t now_ns = env_now_ns();
 
     listing->parked_ns = now_ns;
-    HOLD(&rep->mutex);
-    TAILQ_INSERT_TAIL(&rep->parked, listing, link);
-    for (struct replica_listing *excess; (excess = parked_excess_locked(rep, now_ns));) {
-        TAILQ_REMOVE(&rep->parked, excess, link);
-        replica_listing_free(excess);
+    HOLD(&cluster->mutex);
+    TAILQ_INSERT_TAIL(&cluster->parked, listing, link);
+    for (struct cluster_listing *excess; (excess = parked_excess_locked(cluster, now_ns));) {
+        TAILQ_REMOVE(&cluster->parked, excess, link);
+        cluster_listing_free(excess);
     }
 }
 
 /* Several may have the cookie. The caller's own is most likely the one that ends nearest to it. */
-struct replica_listing *replica_listing_unpark(struct replicate *rep, const gfid_t *dir,
+struct cluster_listing *cluster_listing_unpark(struct cluster *cluster, const gfid_t *dir,
                                                uint64_t cookie)
 {
-    struct replica_listing *listing, *best = NULL;
+    struct cluster_listing *listing, *best = NULL;
     size_t best_cost = SIZE_MAX;
 
-    HOLD(&rep->mutex);
-    TAILQ_FOREACH(listing, &rep->parked, link)
+    HOLD(&cluster->mutex);
+    TAILQ_FOREACH(listing, &cluster->parked, link)
     {
         ssize_t after = gfid_equal(&listing->dir, dir) ? history_after(listing, cookie) : -ENOENT;
         size_t cost = (size_t)after + (listing->is_incomplete ? PARKED_NAMES_MAX : 0);
@@ -314,14 +312,14 @@ struct replica_listing *replica_listing_unpark(struct replicate *rep, const gfid
         }
     }
     if (best)
-        TAILQ_REMOVE(&rep->parked, best, link);
+        TAILQ_REMOVE(&cluster->parked, best, link);
     return best;
 }
 
-void replicate_free_listings(struct replicate *rep)
+void cluster_free_listings(struct cluster *cluster)
 {
-    for (struct replica_listing *listing; (listing = TAILQ_FIRST(&rep->parked));) {
-        TAILQ_REMOVE(&rep->parked, listing, link);
-        replica_listing_free(listing);
+    for (struct cluster_listing *listing; (listing = TAILQ_FIRST(&cluster->parked));) {
+        TAILQ_REMOVE(&cluster->parked, listing, link);
+        cluster_listing_free(listing);
     }
 }

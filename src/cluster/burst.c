@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* When bursts begin and end, and the order of the operations in one. */
-#include "xlators/cluster/replicate/burst.h"
+#include "cluster/burst.h"
 
 #include <stdlib.h>
 
@@ -11,22 +11,22 @@ enum {
 };
 /* A contended lock is kept this long, because each handover costs a sync. */
 #define TIME_SLICE_NS (10 * NS_PER_MS)
-/* Bounds the wait of others if a contention notice is lost. Data bursts poll instead. */
+/* Bounds the wait of others if a contention notice is lost. Some bursts poll instead. */
 #define AGE_MAX_NS (3 * NS_PER_S)
 
-struct replica_inode *replica_inode_of(struct replicate *rep, struct inode *inode)
+struct cluster_inode *cluster_inode_of(struct cluster *cluster, struct inode *inode)
 {
-    struct replica_inode *state = slot_get(&inode->slots, rep->xl);
+    struct cluster_inode *state = slot_get(&inode->slots, cluster->xl);
 
     inode_retain(inode);
     if (state)
         return state;
-    struct replica_inode *fresh = calloc(1, sizeof(*fresh));
+    struct cluster_inode *fresh = calloc(1, cluster->ops->inode_bytes);
     if (!fresh)
         return NULL;
     fcond_init(&fresh->changed);
-    fresh->owner = ++rep->next_owner;
-    state = slot_add(&inode->slots, rep->xl, fresh);
+    fresh->owner = ++cluster->next_owner;
+    state = slot_add(&inode->slots, cluster->xl, fresh);
     if (state != fresh)
         free(fresh);
     return state;
@@ -42,34 +42,34 @@ static void retire_locked(struct burst *burst)
 
 void burst_retire(struct burst *burst)
 {
-    HOLD(&burst->rep->mutex);
+    HOLD(&burst->cluster->mutex);
     retire_locked(burst);
 }
 
 static uint64_t expiry_locked(const struct burst *burst)
 {
-    uint64_t delay_ns = (uint64_t)burst->rep->post_op_delay_s * NS_PER_S;
+    uint64_t delay_ns = (uint64_t)burst->cluster->post_op_delay_s * NS_PER_S;
     uint64_t used_ns = TAILQ_EMPTY(&burst->claims) ? burst->used_ns : env_now_ns();
 
-    if (!burst->rep->eager_lock || delay_ns == 0)
+    if (!burst->cluster->eager_lock || delay_ns == 0)
         return 0;
     if (burst->is_contended)
         return burst->opened_ns + TIME_SLICE_NS;
-    if (burst->kind == MARK_DATA)
+    if (burst->polls)
         return used_ns + delay_ns;
     return MIN(used_ns + delay_ns, burst->opened_ns + AGE_MAX_NS);
 }
 
 static void await_end(struct burst *burst)
 {
-    struct replicate *rep = burst->rep;
-    pthread_mutex_t *mutex = &rep->mutex;
+    struct cluster *cluster = burst->cluster;
+    pthread_mutex_t *mutex = &cluster->mutex;
 
     HOLD(mutex);
     while (!burst->is_closing || !TAILQ_EMPTY(&burst->claims)) {
         uint64_t expiry_ns = expiry_locked(burst);
         burst->is_deferred = burst->is_open && env_now_ns() >= expiry_ns && !burst->is_contended &&
-                             rep->closing_count >= CLOSING_MAX;
+                             cluster->closing_count >= CLOSING_MAX;
         if (burst->is_closing || !burst->is_open || burst->is_deferred)
             fcond_wait(&burst->closer, mutex, "a burst's operations");
         else if (env_now_ns() >= expiry_ns)
@@ -78,16 +78,16 @@ static void await_end(struct burst *burst)
             (void)!fcond_wait_until(&burst->closer, mutex, "delayed post-op", expiry_ns);
     }
     burst->is_deferred = false;
-    rep->closing_count++;
+    cluster->closing_count++;
 }
 
 /* Wakes deferred bursts up to the first that is still due, which will do the same in its turn. */
-static void wake_deferred_locked(struct replicate *rep)
+static void wake_deferred_locked(struct cluster *cluster)
 {
     uint64_t now_ns = env_now_ns();
     struct burst *burst;
 
-    TAILQ_FOREACH(burst, &rep->bursts, link)
+    TAILQ_FOREACH(burst, &cluster->bursts, link)
     {
         if (!burst->is_deferred)
             continue;
@@ -102,29 +102,29 @@ static void wake_deferred_locked(struct replicate *rep)
 
 static void detach(struct burst *burst)
 {
-    HOLD(&burst->rep->mutex);
-    TAILQ_REMOVE(&burst->rep->bursts, burst, link);
+    HOLD(&burst->cluster->mutex);
+    TAILQ_REMOVE(&burst->cluster->bursts, burst, link);
     burst->state->burst[burst->kind] = NULL;
     fcond_wake_all(&burst->state->changed);
-    if (--burst->rep->closing_count < CLOSING_MAX)
-        wake_deferred_locked(burst->rep);
+    if (--burst->cluster->closing_count < CLOSING_MAX)
+        wake_deferred_locked(burst->cluster);
 }
 
 static void close_when_due(void *arg)
 {
     struct burst *burst = arg;
-    struct replicate *rep = burst->rep;
+    struct cluster *cluster = burst->cluster;
 
     await_end(burst);
-    changelog_close(burst);
+    cluster->ops->burst_close(burst);
     detach(burst);
     inode_unref(burst->inode);
-    fmutex_fini(&burst->blaming);
+
     free(burst);
 
-    HOLD(&rep->mutex);
-    rep->burst_count--; /* last, since the graph may be freed once it is 0 */
-    fcond_wake_all(&rep->burst_ended);
+    HOLD(&cluster->mutex);
+    cluster->burst_count--; /* last, since the graph may be freed once it is 0 */
+    fcond_wake_all(&cluster->burst_ended);
 }
 
 static void yield_locked(struct burst *burst)
@@ -133,47 +133,47 @@ static void yield_locked(struct burst *burst)
     fcond_wake_all(&burst->closer);
 }
 
-void burst_yield(struct replicate *rep, struct inode *inode, enum mark_kind kind)
+void burst_yield(struct cluster *cluster, struct inode *inode, unsigned kind)
 {
-    struct replica_inode *state = slot_get(&inode->slots, rep->xl);
+    struct cluster_inode *state = slot_get(&inode->slots, cluster->xl);
 
-    HOLD(&rep->mutex);
+    HOLD(&cluster->mutex);
     if (state && state->burst[kind])
         yield_locked(state->burst[kind]);
 }
 
 void burst_note_lock_count(struct burst *burst, int64_t count)
 {
-    HOLD(&burst->rep->mutex);
+    HOLD(&burst->cluster->mutex);
     if (count > 1)
         yield_locked(burst);
 }
 
-void bursts_yield_all(struct replicate *rep)
+void bursts_yield_all(struct cluster *cluster)
 {
     struct burst *burst;
 
-    HOLD(&rep->mutex);
-    TAILQ_FOREACH(burst, &rep->bursts, link)
+    HOLD(&cluster->mutex);
+    TAILQ_FOREACH(burst, &cluster->bursts, link)
     yield_locked(burst);
 }
 
-void bursts_drain(struct replicate *rep)
+void bursts_drain(struct cluster *cluster)
 {
     struct burst *burst;
 
-    HOLD(&rep->mutex);
-    TAILQ_FOREACH(burst, &rep->bursts, link)
+    HOLD(&cluster->mutex);
+    TAILQ_FOREACH(burst, &cluster->bursts, link)
     retire_locked(burst);
-    while (rep->burst_count > 0)
-        fcond_wait(&rep->burst_ended, &rep->mutex, "delayed post-ops");
+    while (cluster->burst_count > 0)
+        fcond_wait(&cluster->burst_ended, &cluster->mutex, "delayed post-ops");
 }
 
 /* --- joining ---------------------------------------------------------------------------------- */
 
-static void retire_oldest_locked(struct replicate *rep)
+static void retire_oldest_locked(struct cluster *cluster)
 {
-    struct burst *burst = TAILQ_FIRST(&rep->bursts);
+    struct burst *burst = TAILQ_FIRST(&cluster->bursts);
 
     while (burst && burst->is_closing)
         burst = TAILQ_NEXT(burst, link);
@@ -181,32 +181,32 @@ static void retire_oldest_locked(struct replicate *rep)
         retire_locked(burst);
 }
 
-static struct burst *burst_new_locked(struct replicate *rep, struct replica_inode *state,
+static struct burst *burst_new_locked(struct cluster *cluster, struct cluster_inode *state,
                                       const struct claim *claim)
 {
-    struct burst *burst = malloc(sizeof(*burst));
+    struct burst *burst = calloc(1, cluster->ops->burst_bytes);
 
     if (!burst)
         return NULL;
-    *burst = (struct burst){ .rep = rep, .state = state, .kind = claim->kind };
+    *burst = (struct burst){ .cluster = cluster, .state = state, .kind = claim->kind };
     if (fiber_start("post-op", close_when_due, burst) < 0) {
         free(burst);
         return NULL;
     }
     burst->inode = inode_ref(claim->inode);
-    fmutex_init(&burst->blaming);
+
     fcond_init(&burst->closer);
     TAILQ_INIT(&burst->claims);
-    if (++rep->burst_count > BURSTS_IDLE_MAX)
-        retire_oldest_locked(rep);
-    TAILQ_INSERT_TAIL(&rep->bursts, burst, link);
+    if (++cluster->burst_count > BURSTS_IDLE_MAX)
+        retire_oldest_locked(cluster);
+    TAILQ_INSERT_TAIL(&cluster->bursts, burst, link);
     state->burst[claim->kind] = burst;
-    count_add(&rep->bursts_opened, 1);
+    count_add(&cluster->bursts_opened, 1);
     return burst;
 }
 
 /* Returns an open burst, or a new one for the caller to open. NULL: no memory. */
-static struct burst *find_locked(struct replicate *rep, struct replica_inode *state,
+static struct burst *find_locked(struct cluster *cluster, struct cluster_inode *state,
                                  const struct claim *claim)
 {
     for (;;) {
@@ -214,11 +214,11 @@ static struct burst *find_locked(struct replicate *rep, struct replica_inode *st
         if (burst && burst->is_open && !burst->is_closing)
             return burst;
         if (burst)
-            fcond_wait(&state->changed, &rep->mutex, "a pre-op or post-op");
-        else if (rep->burst_count >= BURSTS_MAX)
-            fcond_wait(&rep->burst_ended, &rep->mutex, "room for a burst");
+            fcond_wait(&state->changed, &cluster->mutex, "a pre-op or post-op");
+        else if (cluster->burst_count >= BURSTS_MAX)
+            fcond_wait(&cluster->burst_ended, &cluster->mutex, "room for a burst");
         else
-            return burst_new_locked(rep, state, claim);
+            return burst_new_locked(cluster, state, claim);
     }
 }
 
@@ -227,44 +227,43 @@ static bool is_blocked_locked(const struct claim *claim)
     const struct claim *earlier = TAILQ_FIRST(&claim->burst->claims);
 
     for (; earlier != claim; earlier = TAILQ_NEXT(earlier, link))
-        if (earlier->start < claim->end && claim->start < earlier->end)
+        if (earlier->start < claim->end && claim->start < earlier->end &&
+            !(earlier->is_shared && claim->is_shared))
             return true;
     return false;
 }
 
 /* Returns whether the caller must open the burst. claim->burst is NULL without memory. */
-static bool enqueue(struct replicate *rep, struct replica_inode *state, struct claim *claim)
+static bool enqueue(struct cluster *cluster, struct cluster_inode *state, struct claim *claim)
 {
-    HOLD(&rep->mutex);
-    claim->burst = find_locked(rep, state, claim);
+    HOLD(&cluster->mutex);
+    claim->burst = find_locked(cluster, state, claim);
     if (!claim->burst)
         return false;
     TAILQ_INSERT_TAIL(&claim->burst->claims, claim, link);
     while (is_blocked_locked(claim))
-        fcond_wait(&state->changed, &rep->mutex, "an overlapping change");
+        fcond_wait(&state->changed, &cluster->mutex, "an overlapping change");
     return !claim->burst->is_open;
 }
 
 static void publish(struct burst *burst)
 {
-    HOLD(&burst->rep->mutex);
-    /* GlusterFS bricks do not reliably report contention, and only data bursts poll for it. */
-    burst->is_contended |= burst->kind != MARK_DATA && burst->has_glusterfs_brick;
+    HOLD(&burst->cluster->mutex);
     burst->is_open = true;
     burst->opened_ns = env_now_ns();
-    burst->polled_ns = burst->opened_ns;
+
     fcond_wake_all(&burst->state->changed);
     fcond_wake_all(&burst->closer);
 }
 
-int burst_join(struct replicate *rep, struct claim *claim)
+int burst_join(struct cluster *cluster, struct claim *claim)
 {
-    struct replica_inode *state = replica_inode_of(rep, claim->inode);
+    struct cluster_inode *state = cluster_inode_of(cluster, claim->inode);
 
     assert(!claim->burst);
-    if (!state || !enqueue(rep, state, claim))
+    if (!state || !enqueue(cluster, state, claim))
         return claim->burst ? 0 : -ENOMEM;
-    int ret = changelog_open(claim->burst, claim->early);
+    int ret = cluster->ops->burst_open(claim);
     if (ret < 0) {
         burst_retire(claim->burst);
         burst_leave(claim);
@@ -274,19 +273,19 @@ int burst_join(struct replicate *rep, struct claim *claim)
     return 0;
 }
 
-bool burst_reserve(struct replicate *rep, struct claim *claim)
+bool burst_reserve(struct cluster *cluster, struct claim *claim)
 {
-    struct replica_inode *state = replica_inode_of(rep, claim->inode);
+    struct cluster_inode *state = cluster_inode_of(cluster, claim->inode);
 
-    if (state && enqueue(rep, state, claim))
+    if (state && enqueue(cluster, state, claim))
         return true;
     burst_leave(claim);
     return false;
 }
 
-void burst_adopt(struct claim *claim, const struct fanout *fan)
+void burst_adopt(struct claim *claim, bool is_locked)
 {
-    if (fan && changelog_open_created(claim->burst, fan))
+    if (is_locked)
         publish(claim->burst);
     else
         burst_retire(claim->burst);
@@ -299,7 +298,7 @@ void burst_leave(struct claim *claim)
 
     if (!burst)
         return;
-    HOLD(&burst->rep->mutex);
+    HOLD(&burst->cluster->mutex);
     TAILQ_REMOVE(&burst->claims, claim, link);
     burst->used_ns = env_now_ns();
     if (!TAILQ_EMPTY(&burst->claims))
@@ -308,24 +307,11 @@ void burst_leave(struct claim *claim)
         fcond_wake_all(&burst->closer);
 }
 
-bool burst_has_unsynced(struct replicate *rep, struct inode *inode, enum mark_kind kind)
+bool burst_is_open(struct cluster *cluster, struct inode *inode, unsigned kind)
 {
-    struct replica_inode *state = slot_get(&inode->slots, rep->xl);
+    const struct cluster_inode *state = slot_get(&inode->slots, cluster->xl);
 
-    if (!state)
-        return false;
-    HOLD(&rep->mutex);
-    while (state->burst[kind] && state->burst[kind]->is_closing)
-        fcond_wait(&state->changed, &rep->mutex, "a post-op");
-    const struct burst *burst = state->burst[kind];
-    return state->unsynced[kind].holders || (burst && burst->changes != burst->synced);
-}
-
-bool burst_is_open(struct replicate *rep, struct inode *inode, enum mark_kind kind)
-{
-    const struct replica_inode *state = slot_get(&inode->slots, rep->xl);
-
-    HOLD(&rep->mutex);
+    HOLD(&cluster->mutex);
     const struct burst *burst = state ? state->burst[kind] : NULL;
     return burst && burst->is_open && !burst->is_closing;
 }

@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "cluster/heal_daemon.h"
 #include "fop/cluster_keys.h"
-#include "xlators/cluster/replicate/heal_daemon.h"
 
 bool heal_name_is_private(const struct heal *dir, const char *name)
 {
@@ -31,10 +31,10 @@ static int parking_create(struct heal *heal, unsigned brick, const gfid_t *gfid)
 
     snprintf(name, sizeof(name), PARKING_PREFIX "-%s", gfid_format(&heal->settings.volume, volume));
     if (ret == 0)
-        ret = heal_send(heal, REPLICA(brick), FOP_MKDIR, mkdir, .parent = heal->healer->root,
+        ret = heal_send(heal, BRICK_BIT(brick), FOP_MKDIR, mkdir, .parent = heal->healer->root,
                         .name = name, .mode = 0700, .xdata = xdata);
     if (ret == -EEXIST) /* after a crash in its creation, this gives it its gfid and handle */
-        ret = heal_send(heal, REPLICA(brick), FOP_LOOKUP, lookup, .parent = heal->healer->root,
+        ret = heal_send(heal, BRICK_BIT(brick), FOP_LOOKUP, lookup, .parent = heal->healer->root,
                         .name = name, .xdata = xdata);
     return ret;
 }
@@ -50,18 +50,19 @@ static bool is_parked(struct heal *object, unsigned brick)
 static int name_delete(struct heal *object, unsigned brick, struct inode *parent, const char *name)
 {
     if (S_ISDIR(heal_stat(object, brick)->mode))
-        return heal_send(object, REPLICA(brick), FOP_RMDIR, rmdir, .parent = parent, .name = name);
-    return heal_send(object, REPLICA(brick), FOP_UNLINK, unlink, .parent = parent, .name = name);
+        return heal_send(object, BRICK_BIT(brick), FOP_RMDIR, rmdir, .parent = parent,
+                         .name = name);
+    return heal_send(object, BRICK_BIT(brick), FOP_UNLINK, unlink, .parent = parent, .name = name);
 }
 
 int heal_remove_name(struct heal *object, unsigned brick, struct inode *parent, const char *name)
 {
     const struct iatt *stat = heal_stat(object, brick);
-    bool is_only_here = object->present == REPLICA(brick) && object->up == object->settings.all;
+    bool is_only_here = object->present == BRICK_BIT(brick) && object->up == object->settings.all;
     gfid_t gfid = parking_gfid(object);
     char text[UUID_TEXT_SIZE];
 
-    if (!(object->present & REPLICA(brick)))
+    if (!(object->present & BRICK_BIT(brick)))
         return -EAGAIN;
     if (!S_ISDIR(stat->mode) && (is_only_here || stat->nlink > 1))
         return name_delete(object, brick, parent, name);
@@ -69,19 +70,19 @@ int heal_remove_name(struct heal *object, unsigned brick, struct inode *parent, 
     int ret = parking ? parking_create(object, brick, &gfid) : -ENOMEM;
     if (ret < 0)
         return ret;
-    return heal_send(object, REPLICA(brick), FOP_RENAME, rename, .oldparent = parent,
+    return heal_send(object, BRICK_BIT(brick), FOP_RENAME, rename, .oldparent = parent,
                      .oldname = name, .newparent = parking,
                      .newname = gfid_format(&stat->gfid, text));
 }
 
-replica_set heal_named_on(struct heal *object)
+brick_set heal_named_on(struct heal *object)
 {
-    replica_set set = 0;
+    brick_set set = 0;
 
-    for_each_replica(i, object->present) {
+    for_each_brick(i, object->present) {
         const struct iatt *stat = heal_stat(object, i);
         if ((!S_ISDIR(stat->mode) && stat->nlink > 1) || !is_parked(object, i))
-            set |= REPLICA(i);
+            set |= BRICK_BIT(i);
     }
     return set;
 }
@@ -135,13 +136,13 @@ static int parked_dispose(struct heal_lock *lock, unsigned brick, struct inode *
 {
     struct heal *object = lock->heal;
     bool is_directory = S_ISDIR(heal_stat(object, brick)->mode);
-    replica_set named = heal_named_on(object);
+    brick_set named = heal_named_on(object);
 
-    if (named & REPLICA(brick))
+    if (named & BRICK_BIT(brick))
         return !is_directory && name_delete(object, brick, parking, name) == 0;
     if (named) {
         heal_unlock(lock);
-        return heal_ancestry(object, replica_first(named));
+        return heal_ancestry(object, bricks_first(named));
     }
     if (object->present == object->settings.all)
         return 0;       /* no brick has seen it deleted */
@@ -159,7 +160,7 @@ int heal_clean_parking(struct heal *heal, unsigned brick)
     int ret = heal->up == heal->settings.all ? heal_fork(heal, &gfid, &parking) : -ENOTCONN;
 
     if (ret == 0)
-        ret = heal_send(parking, REPLICA(brick), FOP_LOOKUP, lookup, .inode = parking->inode,
+        ret = heal_send(parking, BRICK_BIT(brick), FOP_LOOKUP, lookup, .inode = parking->inode,
                         .name = "");
     return ret < 0 ? ret : children_visit(parking, brick, parked_dispose);
 }

@@ -1,23 +1,19 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A heal job's requests to the bricks: calls, locks, listings and paths. */
-#include "xlators/cluster/replicate/heal_job.h"
+#include "cluster/heal_job.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "xlators/cluster/replicate/heal_daemon.h"
-#include "xlators/cluster/replicate/standing.h"
+#include "cluster/heal_daemon.h"
+#include "fop/migration.h"
+#include "graph/gate.h"
 
 enum {
     PAGE_BYTES = 16 * 1024,
     DOMAIN_SIZE = 384
 };
-enum {
-    NAME_WAIT = 0,
-    NAME_UNLOCK = 1,
-    NAME_TRY = 2
-}; /* commands of ENTRYLK */
 enum lock_step {
     STEP_TRY,
     STEP_WAIT,
@@ -37,13 +33,13 @@ void heal_free(struct heal *heal)
 
 static struct heal *heal_allocate(struct healer *healer, const gfid_t *gfid)
 {
-    AUTO(heal) heal = calloc(1, sizeof(*heal));
+    AUTO(heal) heal = calloc(1, healer->ops->job_bytes);
     if (!heal)
         return NULL;
 
     heal->healer = healer;
     heal->xl = healer->xl;
-    heal->rep = heal->xl->state;
+    heal->cluster = healer->cluster;
     heal->call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
     heal->call.owner.bytes = (uint32_t)snprintf((char *)heal->call.owner.data, LKOWNER_BYTES_MAX,
                                                 "heal-%llx", ++healer->jobs);
@@ -54,18 +50,20 @@ static struct heal *heal_allocate(struct healer *healer, const gfid_t *gfid)
     return heal->fd && heal->fan && heal->lookups ? TAKE(heal) : NULL;
 }
 
-int heal_new_in_view(const struct replica_view *view, const gfid_t *gfid, struct heal **ret_heal)
+int heal_new_in_view(const struct cluster_view *view, const gfid_t *gfid, struct heal **ret_heal)
 {
-    struct heal *heal = heal_allocate(view->rep->heal, gfid);
+    struct heal *heal = heal_allocate(view->cluster->heal, gfid);
     if (!heal)
         return -ENOMEM;
 
-    heal_settings_read(heal->xl, &heal->settings);
+    heal_settings_read(view->cluster, &heal->settings);
+    if (heal->healer->ops->job_init)
+        heal->healer->ops->job_init(heal, NULL);
     heal->up = view->members;
-    for_each_replica(i, view->members) {
+    for_each_brick(i, view->members) {
         heal->connection[i] = view->link[i].connection;
-        heal->local |= view->link[i].is_local ? REPLICA(i) : 0;
-        heal->mortar |= view->link[i].is_mortar ? REPLICA(i) : 0;
+        heal->local |= view->link[i].is_local ? BRICK_BIT(i) : 0;
+        heal->mortar |= view->link[i].is_mortar ? BRICK_BIT(i) : 0;
     }
     *ret_heal = heal;
     return 0;
@@ -73,8 +71,8 @@ int heal_new_in_view(const struct replica_view *view, const gfid_t *gfid, struct
 
 int heal_new(struct healer *healer, const gfid_t *gfid, struct heal **ret_heal)
 {
-    standings_update(healer->xl->state);
-    struct replica_view view = replica_view_internal(healer->xl->state, PID_SELF_HEAL);
+    cluster_update_standings(healer->cluster);
+    struct cluster_view view = view_internal(healer->cluster, PID_SELF_HEAL);
 
     return heal_new_in_view(&view, gfid, ret_heal);
 }
@@ -86,6 +84,8 @@ int heal_fork(const struct heal *parent, const gfid_t *gfid, struct heal **ret_h
         return -ENOMEM;
 
     heal->settings = parent->settings;
+    if (heal->healer->ops->job_init)
+        heal->healer->ops->job_init(heal, parent);
     memcpy(heal->connection, parent->connection, sizeof(heal->connection));
     heal->up = parent->up;
     heal->local = parent->local;
@@ -105,10 +105,10 @@ void heal_start(struct heal *heal, struct fanout *fan, unsigned brick, enum fop 
         fanout_start(fan, brick, heal->xl->children[brick], op, args);
 }
 
-int heal_wait(struct heal *heal, replica_set set)
+int heal_wait(struct heal *heal, brick_set set)
 {
     fanout_wait(heal->fan);
-    for_each_replica(i, set) {
+    for_each_brick(i, set) {
         int ret = heal->fan->leg[i].ret;
         if (ret < 0)
             return ret == -EIO ? -EREMOTEIO : ret; /* to our callers, -EIO means split-brain */
@@ -116,19 +116,19 @@ int heal_wait(struct heal *heal, replica_set set)
     return 0;
 }
 
-int heal_call(struct heal *heal, replica_set set, enum fop op, const void *args)
+int heal_call(struct heal *heal, brick_set set, enum fop op, const void *args)
 {
-    for_each_replica(i, set)
+    for_each_brick(i, set)
         heal_start(heal, heal->fan, i, op, args);
     return heal_wait(heal, set);
 }
 
 /* --- locks ------------------------------------------------------------------------------------ */
 
-static int lock_request(const struct heal_lock *lock, replica_set set, enum lock_step step)
+static int lock_request(const struct heal_lock *lock, brick_set set, enum lock_step step)
 {
     static const char *const suffixes[] = { "", ":self-heal", ":placement" };
-    static const uint32_t name_commands[] = { NAME_TRY, NAME_WAIT, NAME_UNLOCK };
+    static const uint32_t name_commands[] = { ENTRY_CMD_TRY, ENTRY_CMD_WAIT, ENTRY_CMD_UNLOCK };
     struct heal *heal = lock->heal;
     char domain[DOMAIN_SIZE], gfid[UUID_TEXT_SIZE];
 
@@ -152,12 +152,12 @@ static int lock_request(const struct heal_lock *lock, replica_set set, enum lock
                      .lock = range, .domain = domain);
 }
 
-static int lock_take(struct heal_lock *lock, replica_set set, enum lock_step step)
+static int lock_take(struct heal_lock *lock, brick_set set, enum lock_step step)
 {
     int ret = lock_request(lock, set, step);
 
-    for_each_replica(i, set)
-        lock->held |= lock->heal->fan->leg[i].ret >= 0 ? REPLICA(i) : 0;
+    for_each_brick(i, set)
+        lock->held |= lock->heal->fan->leg[i].ret >= 0 ? BRICK_BIT(i) : 0;
     return ret;
 }
 
@@ -170,20 +170,20 @@ static void lock_release(struct heal_lock *lock)
 
 static int lock_acquire(struct heal_lock *lock)
 {
-    replica_set set = lock->heal->up;
+    brick_set set = lock->heal->up;
 
     assert(lock->held == 0);
     if (set == 0)
         return -ENOTCONN;
     /* Every healer, GlusterFS's too, needs this lock on the first brick, so that one is enough. */
     if (lock->domain == DOMAIN_HEALER)
-        return lock_take(lock, REPLICA(replica_first(set)), STEP_TRY);
+        return lock_take(lock, BRICK_BIT(bricks_first(set)), STEP_TRY);
     int ret = lock_take(lock, set, STEP_TRY);
     if (ret != -EAGAIN)
         return ret;
     lock_release(lock);
-    for_each_replica(i, set) { /* in the order that clients use, to avoid deadlock */
-        ret = lock_take(lock, REPLICA(i), STEP_WAIT);
+    for_each_brick(i, set) { /* in the order that clients use, to avoid deadlock */
+        ret = lock_take(lock, BRICK_BIT(i), STEP_WAIT);
         if (ret < 0)
             break;
     }
@@ -205,13 +205,6 @@ void heal_unlock(struct heal_lock *lock)
         lock_release(lock);
 }
 
-struct heal_lock heal_lock_of(struct heal *heal, enum mark_kind type)
-{
-    struct replica_lock like = replica_lock_of(heal->rep, heal->inode, type);
-
-    return (struct heal_lock){ .heal = heal, .is_entry = like.is_entry, .start = like.start };
-}
-
 /* --- listings and paths ----------------------------------------------------------------------- */
 
 int heal_list(struct heal *heal, unsigned brick, uint64_t *offset, struct dirents *page)
@@ -220,7 +213,7 @@ int heal_list(struct heal *heal, unsigned brick, uint64_t *offset, struct dirent
     *page = (struct dirents){ 0 };
     if (heal_must_yield(heal))
         return -ECANCELED;
-    int ret = heal_send(heal, REPLICA(brick), FOP_READDIR, readdir, .fd = heal->fd,
+    int ret = heal_send(heal, BRICK_BIT(brick), FOP_READDIR, readdir, .fd = heal->fd,
                         .offset = *offset, .size = PAGE_BYTES);
     if (ret < 0)
         return ret;
@@ -239,15 +232,15 @@ int heal_open_index(struct heal *heal, unsigned brick, const char *key, struct h
 {
     AUTO(heal) index = NULL;
     gfid_t gfid;
-    int ret = heal_send(heal, REPLICA(brick), FOP_GETXATTR, getxattr, .inode = heal->healer->root,
+    int ret = heal_send(heal, BRICK_BIT(brick), FOP_GETXATTR, getxattr, .inode = heal->healer->root,
                         .name = key);
 
     if (ret == 0)
         ret = dict_get_gfid(heal_reply(heal, brick)->getxattr.dict, key, &gfid);
     if (ret == 0)
         ret = heal_fork(heal, &gfid, &index);
-    if (ret == 0 && !(heal->mortar & REPLICA(brick))) /* GlusterFS must have seen a lookup */
-        ret = heal_send(index, REPLICA(brick), FOP_LOOKUP, lookup, .inode = index->inode,
+    if (ret == 0 && !(heal->mortar & BRICK_BIT(brick))) /* GlusterFS must have seen a lookup */
+        ret = heal_send(index, BRICK_BIT(brick), FOP_LOOKUP, lookup, .inode = index->inode,
                         .name = "");
     if (ret == 0)
         *ret_index = TAKE(index);
@@ -262,7 +255,7 @@ char *heal_path(struct heal *heal, unsigned brick)
     if (gfid_is_root(&heal->inode->gfid))
         return strdup("/");
     for (unsigned i = 0; i < ARRAY_SIZE(keys); i++) {
-        if (heal_send(heal, REPLICA(brick), FOP_GETXATTR, getxattr, .inode = heal->inode,
+        if (heal_send(heal, BRICK_BIT(brick), FOP_GETXATTR, getxattr, .inode = heal->inode,
                       .name = keys[i]) < 0)
             continue;
         const struct dict_value *value = dict_get(heal_reply(heal, brick)->getxattr.dict, keys[i]);
@@ -283,7 +276,7 @@ int heal_find(struct heal *heal, unsigned brick, const gfid_t *parent, const cha
     if (!dir)
         return -ENOMEM;
 
-    int ret = heal_send(heal, REPLICA(brick), FOP_LOOKUP, lookup, .parent = dir, .name = name);
+    int ret = heal_send(heal, BRICK_BIT(brick), FOP_LOOKUP, lookup, .parent = dir, .name = name);
     if (ret == 0)
         *ret_gfid = heal_reply(heal, brick)->lookup.stat.gfid;
     return ret;
@@ -302,4 +295,78 @@ int heal_walk(struct heal *heal, unsigned brick, const char *path, size_t bytes,
             ret = heal_find(heal, brick, ret_gfid, name, ret_gfid);
     }
     return ret;
+}
+
+/* --- inspection ------------------------------------------------------------------------------- */
+
+static struct dict *lookup_request(const struct heal *heal, bool is_named)
+{
+    static const char *const keys[] = { "list-xattr", "glusterfs.inodelk-count",
+                                        "glusterfs.entrylk-count" };
+    AUTO(dict) xdata = is_named ? gfid_request() : dict_new();
+    int ret = xdata ? 0 : -ENOMEM;
+
+    for (unsigned i = 0; i < ARRAY_SIZE(keys) && ret == 0 && !is_named; i++)
+        ret = dict_set_uint(xdata, keys[i], 1);
+    if (ret == 0 && is_named)
+        ret = dict_set_uint(xdata, LINKTO_XATTR, MIGRATION_NAME_SIZE);
+    return ret < 0 ? NULL : heal->healer->ops->request_marks(heal, xdata);
+}
+
+int heal_inspect(struct heal *heal, const char *name)
+{
+    AUTO(dict) xdata = lookup_request(heal, name != NULL);
+    const struct lookup_args args = {
+        .inode = name ? NULL : heal->inode,
+        .parent = name ? heal->inode : NULL,
+        .name = name ? name : "",
+        .xdata = xdata,
+    };
+    int ret = 0;
+
+    if (!xdata)
+        return -ENOMEM;
+    for_each_brick(i, heal->up)
+        heal_start(heal, heal->lookups, i, FOP_LOOKUP, &args);
+    fanout_wait(heal->lookups);
+    heal->present = 0;
+    for_each_brick(i, heal->up) {
+        int result = heal->lookups->leg[i].ret;
+        if (result >= 0) {
+            heal->present |= BRICK_BIT(i);
+        } else if (result != -ENOENT && (name || result != -ESTALE)) {
+            ret = result == -EIO ? -EREMOTEIO : result;
+        }
+    }
+    heal->healer->ops->read_marks(heal);
+    return ret;
+}
+
+int heal_inspect_all(struct heal *heal)
+{
+    int ret = heal_inspect(heal, NULL);
+
+    if (ret == 0 && heal->up != heal->settings.all)
+        return -ENOTCONN;
+    return ret == 0 && heal->present != heal->up ? -ENOENT : ret;
+}
+
+bool heal_is_locked(const struct heal *heal)
+{
+    static const char *const keys[] = { "glusterfs.inodelk-count", "glusterfs.entrylk-count" };
+    bool is_locked = false;
+    int64_t locks;
+
+    for_each_brick(i, heal->present) {
+        for (unsigned k = 0; k < ARRAY_SIZE(keys); k++)
+            is_locked |= dict_get_int(heal_xattrs(heal, i), keys[k], &locks) == 0 && locks > 0;
+    }
+    return is_locked;
+}
+
+bool heal_must_yield(const struct heal *heal)
+{
+    const struct graph *graph = heal->xl->graph;
+
+    return heal->healer->is_stopping || graph->is_ending || gate_is_shut(graph);
 }

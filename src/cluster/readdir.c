@@ -3,9 +3,9 @@
  * another (listing.h), or else fails with EIO: it never omits a name. */
 #include <stdlib.h>
 
+#include "cluster/listing.h"
+#include "fop/cluster_keys.h"
 #include "fop/migration.h"
-#include "xlators/cluster/replicate/listing.h"
-#include "xlators/cluster/replicate/operations.h"
 
 enum {
     RESTATS_AT_ONCE = 32,
@@ -16,50 +16,46 @@ enum {
 
 struct open_dir {
     struct fmutex mutex;
-    struct replica_listing *listing;
+    struct cluster_listing *listing;
     uint64_t requests;
     bool was_opened; /* through this translator */
 };
 
-void replicate_release_listing(struct xlator *xl, struct fd *fd, void *state)
+void cluster_release_listing(struct cluster *cluster, void *state)
 {
     struct open_dir *dir = state;
-    struct replica_listing *listing = dir->listing;
+    struct cluster_listing *listing = dir->listing;
 
-    (void)fd;
     if (listing && listing->known && !listing->is_raw && dir->requests <= PAGE_REQUESTS_MAX)
-        replica_listing_park(xl->state, listing);
+        cluster_listing_park(cluster, listing);
     else
-        replica_listing_free(listing);
+        cluster_listing_free(listing);
     fmutex_fini(&dir->mutex);
     free(dir);
 }
 
-static struct open_dir *open_dir_of(struct replicate *rep, struct fd *fd, bool is_opening)
+static struct open_dir *open_dir_of(struct cluster *cluster, struct fd *fd, bool is_opening)
 {
-    struct open_dir *dir = slot_get(&fd->slots, rep->xl);
+    struct open_dir *dir = slot_get(&fd->slots, cluster->xl);
     struct open_dir *fresh = dir ? NULL : calloc(1, sizeof(*fresh));
 
     if (!fresh)
         return dir;
     fmutex_init(&fresh->mutex);
     fresh->was_opened = is_opening || fd->anonymous;
-    dir = slot_add(&fd->slots, rep->xl, fresh);
+    dir = slot_add(&fd->slots, cluster->xl, fresh);
     if (dir != fresh)
-        replicate_release_listing(rep->xl, fd, fresh);
+        cluster_release_listing(cluster, fresh);
     return dir;
 }
 
-int replicate_opendir(struct replicate *rep, struct call *call, enum fop op, const void *args,
-                      void *reply)
+int cluster_prepare_listing(struct cluster *cluster, struct fd *fd)
 {
-    if (!open_dir_of(rep, ((const struct opendir_args *)args)->fd, true))
-        return -ENOMEM;
-    return replicate_on_all(rep, call, op, args, reply);
+    return open_dir_of(cluster, fd, true) ? 0 : -ENOMEM;
 }
 
 /* A change of the replica count replaces this translator, and can give a tag to another brick. */
-static int open_dir_seek(struct replicate *rep, struct open_dir *dir, const struct fd *fd,
+static int open_dir_seek(struct cluster *cluster, struct open_dir *dir, const struct fd *fd,
                          uint64_t cookie)
 {
     const gfid_t *gfid = &fd->inode->gfid;
@@ -67,17 +63,17 @@ static int open_dir_seek(struct replicate *rep, struct open_dir *dir, const stru
 
     dir->requests++;
     if (!dir->listing && cookie && dir->was_opened)
-        dir->listing = replica_listing_unpark(rep, gfid, cookie);
+        dir->listing = cluster_listing_unpark(cluster, gfid, cookie);
     if (!dir->listing) {
-        dir->listing = replica_listing_new(gfid);
+        dir->listing = cluster_listing_new(gfid);
         if (!dir->listing)
             return -ENOMEM;
         dir->listing->is_raw = !dir->was_opened && !inherited;
     }
-    int ret = replica_listing_seek(rep, dir->listing, cookie);
+    int ret = cluster_listing_seek(cluster, dir->listing, cookie);
     if (!inherited || (ret == 0 && dir->listing->brick_id == inherited))
         return ret;
-    replica_listing_free(TAKE(dir->listing));
+    cluster_listing_free(TAKE(dir->listing));
     return ret < 0 ? ret : -EIO;
 }
 
@@ -85,27 +81,27 @@ static int open_dir_seek(struct replicate *rep, struct open_dir *dir, const stru
 
 /* One request. */
 struct reading {
-    struct replicate *rep;
+    struct cluster *cluster;
     const struct call *call;
     struct fd *fd;
-    struct replica_listing *listing;
-    struct replica_view view;
-    replica_set failed;
+    struct cluster_listing *listing;
+    struct cluster_view view;
+    brick_set failed;
 };
 
 /* After a reconnection the brick may have another disk, with other offsets. */
 static bool has_same_offsets(const struct reading *reading, unsigned brick)
 {
-    const struct replica_listing *listing = reading->listing;
+    const struct cluster_listing *listing = reading->listing;
     const struct readdir_args in = { .fd = reading->fd,
-                                     .offset = replica_listing_offset(listing, 1),
+                                     .offset = cluster_listing_offset(listing, 1),
                                      .size = PROBE_BYTES };
     struct readdir_reply out = { 0 };
 
     if (listing->count == listing->skipped)
         return true;
-    bool is_same = replica_call(&reading->view, brick, FOP_READDIR, &in, &out) >= 0 &&
-                   out.entries.first && replica_listing_ends_with(listing, out.entries.first);
+    bool is_same = view_send(&reading->view, brick, FOP_READDIR, &in, &out) >= 0 &&
+                   out.entries.first && cluster_listing_ends_with(listing, out.entries.first);
     readdir_reply_fini(&out);
     return is_same;
 }
@@ -113,36 +109,37 @@ static bool has_same_offsets(const struct reading *reading, unsigned brick)
 /* Returns the brick. -EHOSTDOWN: the listing cannot leave its brick, which is not usable. */
 static int try_choose_brick(struct reading *reading)
 {
-    struct replicate *rep = reading->rep;
-    struct replica_listing *listing = reading->listing;
-    replica_set sources = 0, own = replica_listing_brick(rep, listing) & ~reading->failed;
+    struct cluster *cluster = reading->cluster;
+    struct cluster_listing *listing = reading->listing;
+    brick_set sources = 0, own = cluster_listing_brick(cluster, listing) & ~reading->failed;
 
-    reading->view = replica_view_of(rep, reading->call);
+    reading->view = view_connected(cluster, reading->call);
     if ((own & reading->view.members) &&
-        reading->view.link[replica_first(own)].connection == listing->connection)
-        return (int)replica_first(own);
-    int ret = sources_get(rep, reading->fd->inode, reading->fd, MARK_ENTRY, &sources);
+        reading->view.link[bricks_first(own)].connection == listing->connection)
+        return (int)bricks_first(own);
+    int ret = cluster->ops->list_sources(cluster, reading->fd, &sources);
     if (ret < 0)
         return ret;
-    reading->view = replica_view_of(rep, reading->call);
+    reading->view = view_connected(cluster, reading->call);
     sources &= reading->view.members & ~reading->failed;
     if (listing->is_incomplete && !(own & sources))
         return -EHOSTDOWN;
     if (!sources)
         return -ENOTCONN;
-    unsigned brick = own & sources ? replica_first(own)
-                                   : sources_choose(rep, &reading->fd->inode->gfid, sources);
+    unsigned brick = own & sources
+                         ? bricks_first(own)
+                         : cluster->ops->choose(cluster, &reading->fd->inode->gfid, sources);
     if (!(own & sources) || !(listing->is_incomplete || has_same_offsets(reading, brick)))
-        replica_listing_move(rep, listing, brick);
+        cluster_listing_move(cluster, listing, brick);
     listing->connection = reading->view.link[brick].connection;
     return (int)brick;
 }
 
-static int cannot_continue(const struct replicate *rep, const struct fd *fd)
+static int cannot_continue(const struct cluster *cluster, const struct fd *fd)
 {
     char text[UUID_TEXT_SIZE];
 
-    log_warn(rep->xl, 0, "the brick of a listing of gfid %s is not usable: list it again",
+    log_warn(cluster->xl, 0, "the brick of a listing of gfid %s is not usable: list it again",
              gfid_format(&fd->inode->gfid, text));
     return -EIO;
 }
@@ -155,26 +152,26 @@ static int choose_brick(struct reading *reading)
 
     do
         ret = try_choose_brick(reading);
-    while (ret == -EHOSTDOWN && !reading->failed && replica_may_retry(reading->rep, &until_ns));
-    return ret == -EHOSTDOWN ? cannot_continue(reading->rep, reading->fd) : ret;
+    while (ret == -EHOSTDOWN && !reading->failed && cluster_may_retry(reading->cluster, &until_ns));
+    return ret == -EHOSTDOWN ? cannot_continue(reading->cluster, reading->fd) : ret;
 }
 
 /* --- attributes ------------------------------------------------------------------------------- */
 
 /* A brick does not know that it is blamed. Its attributes are current if no other brick has
  * anything in its pending index. */
-static bool may_be_stale(const struct replica_view *view, replica_set brick)
+static bool may_be_stale(const struct cluster_view *view, brick_set brick)
 {
-    AUTO(inode) root = inode_get(view->rep->xl->graph->inodes, &gfid_root);
+    AUTO(inode) root = inode_get(view->cluster->xl->graph->inodes, &gfid_root);
     AUTO(dict) xdata = dict_new();
     const struct lookup_args in = { .inode = root, .name = "", .xdata = xdata };
-    replica_set others = view->members & ~brick;
+    brick_set others = view->members & ~brick;
 
-    if (!(brick & view->rep->data_bricks) || !root || !xdata ||
+    if (!(brick & view->cluster->data_bricks) || !root || !xdata ||
         dict_set_str(xdata, PENDING_COUNT_KEY, "glusterfs.xattrop_index_count") < 0)
         return true;
-    AUTO(fanout) fan = replica_fanout(view, others, FOP_LOOKUP, &in);
-    for_each_replica(i, others) {
+    AUTO(fanout) fan = view_fanout(view, others, FOP_LOOKUP, &in);
+    for_each_brick(i, others) {
         int64_t count = 0;
         if (!fan || dict_get_int(fan->leg[i].reply.lookup.xdata, PENDING_COUNT_KEY, &count) < 0 ||
             count != 0)
@@ -184,20 +181,20 @@ static bool may_be_stale(const struct replica_view *view, replica_set brick)
 }
 
 struct restat {
-    struct replicate *rep;
+    struct cluster *cluster;
     struct dict *xdata;
     struct dirent_entry *_Atomic next;
 };
 
 static void restat_entry(const struct restat *restat, struct dirent_entry *entry)
 {
-    struct replicate *rep = restat->rep;
-    AUTO(inode) inode = inode_get(rep->xl->graph->inodes, &entry->stat->gfid);
+    struct cluster *cluster = restat->cluster;
+    AUTO(inode) inode = inode_get(cluster->xl->graph->inodes, &entry->stat->gfid);
     const struct stat_args in = { .inode = inode, .xdata = restat->xdata };
     struct call call = { .pid = PID_SELF_HEAL }; /* bricks refuse others a linkto file */
     struct stat_reply out = { 0 };
 
-    if (inode && replicate_stat(rep, &call, FOP_STAT, &in, &out) >= 0) {
+    if (inode && cluster->ops->stat(cluster, &call, &in, &out) >= 0) {
         dict_unref(entry->dict);
         entry->dict = TAKE(out.xdata);
     } else if (entry->stat->mode == LINKTO_MODE) {
@@ -217,6 +214,15 @@ static void restat_worker(void *arg)
             restat_entry(restat, entry);
 }
 
+static bool convert_all(const struct cluster *cluster, const struct dirents *entries)
+{
+    bool is_complete = true;
+
+    for (struct dirent_entry *entry = entries->first; entry; entry = entry->next)
+        is_complete &= !cluster->ops->convert_entry || cluster->ops->convert_entry(cluster, entry);
+    return is_complete;
+}
+
 /* Self-heal creates a linkto file before it copies the xattr, and may have finished since. */
 static bool has_bare_linkto(const struct dirents *entries, const struct dict *request)
 {
@@ -226,9 +232,9 @@ static bool has_bare_linkto(const struct dirents *entries, const struct dict *re
     return false;
 }
 
-static void restat_all(struct replicate *rep, struct dict *xdata, struct dirents *entries)
+static void restat_all(struct cluster *cluster, struct dict *xdata, struct dirents *entries)
 {
-    struct restat restat = { rep, xdata, entries->first };
+    struct restat restat = { cluster, xdata, entries->first };
     struct fgroup group;
 
     fgroup_init(&group, 0);
@@ -242,6 +248,12 @@ static void restat_all(struct replicate *rep, struct dict *xdata, struct dirents
 
 /* --- the operation ---------------------------------------------------------------------------- */
 
+bool names_is_private(const struct call *call, const struct inode *parent, const char *name)
+{
+    return gfid_is_root(&parent->gfid) && call->pid != PID_SELF_HEAL &&
+           strncmp(name, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0;
+}
+
 /* Removes private and already returned entries. *ret_offset is where the whole batch ends. */
 static int filter(const struct reading *reading, struct dirents *entries, uint64_t *ret_offset)
 {
@@ -251,7 +263,7 @@ static int filter(const struct reading *reading, struct dirents *entries, uint64
         *ret_offset = entry->off;
         int ret = names_is_private(reading->call, reading->fd->inode, entry->name)
                       ? -EEXIST
-                      : replica_listing_add(reading->listing, entry);
+                      : cluster_listing_add(reading->listing, entry);
         if (ret == -EEXIST) {
             dict_unref(TAKE(entry->dict));
             *at = entry->next;
@@ -277,10 +289,10 @@ static int read_brick(struct reading *reading, unsigned brick, enum fop op, cons
     uint64_t *offset = is_plus ? &in.readdirp.offset : &in.readdir.offset;
 
     memcpy(&in, args, fop_info[op].args_size);
-    *offset = replica_listing_offset(reading->listing, 0);
+    *offset = cluster_listing_offset(reading->listing, 0);
     do {
         fop_reply_fini(op, reply);
-        int ret = replica_call(&reading->view, brick, op, &in, reply);
+        int ret = view_send(&reading->view, brick, op, &in, reply);
         reading->listing->is_at_end = ret >= 0 &&
                                       (entries->count == 0 || (is_plus ? plus->eof : plain->eof));
         if (ret < 0 || entries->count == 0)
@@ -289,34 +301,37 @@ static int read_brick(struct reading *reading, unsigned brick, enum fop op, cons
         if (ret < 0)
             return ret;
     } while (entries->count == 0);
-    if (is_plus && (has_bare_linkto(entries, in.readdirp.xdata) ||
-                    may_be_stale(&reading->view, REPLICA(brick))))
-        restat_all(reading->rep, in.readdirp.xdata, entries);
+    if (is_plus &&
+        (!convert_all(reading->cluster, entries) || has_bare_linkto(entries, in.readdirp.xdata) ||
+         may_be_stale(&reading->view, BRICK_BIT(brick))))
+        restat_all(reading->cluster, in.readdirp.xdata, entries);
     return (int)entries->count;
 }
 
-int replicate_readdir(struct replicate *rep, struct call *call, enum fop op, const void *args,
-                      void *reply)
+int cluster_readdir(struct cluster *cluster, struct call *call, enum fop op, const void *args,
+                    void *reply)
 {
     struct fd *fd = fop_subject_fd(op, args);
-    struct open_dir *dir = open_dir_of(rep, fd, false);
+    struct open_dir *dir = open_dir_of(cluster, fd, false);
     uint64_t cookie = op == FOP_READDIRP ? ((const struct readdirp_args *)args)->offset
                                          : ((const struct readdir_args *)args)->offset;
 
     if (!dir)
         return -ENOMEM;
     FLOCK(&dir->mutex);
-    int ret = open_dir_seek(rep, dir, fd, cookie);
+    int ret = open_dir_seek(cluster, dir, fd, cookie);
     if (ret < 0)
-        return ret == -EIO ? cannot_continue(rep, fd) : ret;
-    struct reading reading = { .rep = rep, .call = call, .fd = fd, .listing = dir->listing };
+        return ret == -EIO ? cannot_continue(cluster, fd) : ret;
+    struct reading reading = {
+        .cluster = cluster, .call = call, .fd = fd, .listing = dir->listing
+    };
     do {
         int brick = choose_brick(&reading);
         if (brick < 0)
             return reading.failed ? ret : brick;
         ret = read_brick(&reading, (unsigned)brick, op, args, reply);
-        reading.failed |= REPLICA(brick);
-    } while (replica_is_read_failure(ret));
+        reading.failed |= BRICK_BIT(brick);
+    } while (error_is_read_failure(ret));
     if (ret > 0 && !fd->anonymous)
         fd->listed_brick = dir->listing->is_raw ? 0 : dir->listing->brick_id;
     return ret;

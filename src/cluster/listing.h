@@ -13,14 +13,14 @@
  * a new descriptor that continues at one of its cookies takes it over. */
 #pragma once
 
-#include "xlators/cluster/replicate/replicate.h"
+#include "cluster/cluster.h"
 
 struct listed_name {
     uint64_t hash, offset, cookie;
 };
 
-struct replica_listing {
-    TAILQ_ENTRY(replica_listing) link;
+struct cluster_listing {
+    TAILQ_ENTRY(cluster_listing) link;
     gfid_t dir;
     uint64_t brick_id; /* 0: none */
     uint32_t connection, tag;
@@ -35,30 +35,34 @@ struct replica_listing {
     bool is_at_end;
 };
 
-struct replica_listing *replica_listing_new(const gfid_t *dir) nowait; /* NULL: no memory */
+struct cluster_listing *cluster_listing_new(const gfid_t *dir) nowait; /* NULL: no memory */
 /* Goes to the position after the cookie. -EIO: the cookie is
  * of no brick of this set, or needs a history that is gone. */
-must_check int replica_listing_seek(const struct replicate *rep, struct replica_listing *listing,
+must_check int cluster_listing_seek(const struct cluster *cluster, struct cluster_listing *listing,
                                     uint64_t cookie) nowait;
 /* The brick's offset of the position, or of so many names before it. */
-uint64_t replica_listing_offset(const struct replica_listing *listing, size_t back) nowait;
+uint64_t cluster_listing_offset(const struct cluster_listing *listing, size_t back) nowait;
 /* The listing's brick; empty if it has none, or if that brick has left the set. */
-replica_set replica_listing_brick(const struct replicate *rep,
-                                  const struct replica_listing *listing) nowait;
+brick_set cluster_listing_brick(const struct cluster *cluster,
+                                const struct cluster_listing *listing) nowait;
 /* Continues from the start of that brick. */
-void replica_listing_move(struct replicate *rep, struct replica_listing *listing, unsigned brick)
+void cluster_listing_move(struct cluster *cluster, struct cluster_listing *listing, unsigned brick)
     nowait;
 /* Records the entry and replaces its offset by a cookie. -EEXIST: a former brick has returned the
  * name. -ENOMEM. */
-must_check int replica_listing_add(struct replica_listing *listing, struct dirent_entry *entry)
+must_check int cluster_listing_add(struct cluster_listing *listing, struct dirent_entry *entry)
     nowait;
 /* Whether the entry, as a brick returned it, is the one just before the position. */
-bool replica_listing_ends_with(const struct replica_listing *listing,
+bool cluster_listing_ends_with(const struct cluster_listing *listing,
                                const struct dirent_entry *entry) nowait;
 
-void replica_listing_free(struct replica_listing *listing) nowait;
+void cluster_listing_free(struct cluster_listing *listing) nowait;
 /* Takes the listing. */
-void replica_listing_park(struct replicate *rep, struct replica_listing *listing) nowait;
+void cluster_listing_park(struct cluster *cluster, struct cluster_listing *listing) nowait;
 /* Returns a parked listing that has this cookie, owned, or NULL. */
-struct replica_listing *replica_listing_unpark(struct replicate *rep, const gfid_t *dir,
+struct cluster_listing *cluster_listing_unpark(struct cluster *cluster, const gfid_t *dir,
                                                uint64_t cookie) nowait;
+
+void cluster_free_listings(struct cluster *cluster) nowait;
+/* readdir.c: the state of an open directory. */
+void cluster_release_listing(struct cluster *cluster, void *state);

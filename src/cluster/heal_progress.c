@@ -4,9 +4,8 @@
 #include <limits.h>
 #include <stdlib.h>
 
+#include "cluster/heal_daemon.h"
 #include "core/env.h"
-#include "xlators/cluster/replicate/heal_daemon.h"
-#include "xlators/cluster/replicate/standing.h"
 
 const char *heal_reason(int error)
 {
@@ -14,7 +13,7 @@ const char *heal_reason(int error)
     case EIO:
         return "split-brain: choose a source with 'volume heal VOLUME split-brain'";
     case ENOTCONN:
-        return "a brick of the replica set is not connected";
+        return "a brick of the set is not connected";
     case ENOENT:
     case ESTALE:
         return "missing on a brick until its parent directory is healed";
@@ -49,13 +48,13 @@ void heal_progress_begin(struct healer *healer, unsigned brick, bool is_full)
 static void failure_add_locked(const struct heal *heal, struct heal_progress *progress, int error)
 {
     const struct heal_failure failure = { heal->inode->gfid, error };
-    bool is_news = error != -ENOTCONN && !replica_is_absent(error);
+    bool is_news = error != -ENOTCONN && !error_is_absent(error);
     unsigned slot = progress->failing.count;
     char gfid[UUID_TEXT_SIZE];
 
     /* In a full list, a cause takes the place of one of its consequences. */
     for (unsigned i = 0; slot == FAILURES_KEPT && is_news && i < FAILURES_KEPT; i++)
-        if (replica_is_absent(progress->failing.list[i].error))
+        if (error_is_absent(progress->failing.list[i].error))
             slot = i;
     if (slot == FAILURES_KEPT)
         return;
@@ -84,7 +83,7 @@ void heal_progress_count(const struct heal *heal, int result)
     } else if (result < 0) {
         record->split += result == -EIO;
         record->failed += result != -EIO;
-        record->missing += replica_is_absent(result);
+        record->missing += error_is_absent(result);
         failure_add_locked(heal, progress, result);
     }
 }
@@ -147,17 +146,6 @@ json_t *heal_describe(struct heal *heal, unsigned brick)
                      shown ? shown : json_sprintf("<gfid:%s>", gfid));
 }
 
-/* Of a directory that is stuck, the administrator needs the name that is in conflict. */
-static void conflict_add(struct heal *heal, unsigned brick, json_t *file)
-{
-    char name[NAME_MAX + 1];
-
-    if (heal_inspect_all(heal) == 0 && heal_check_names(heal, brick, name, sizeof(name)) < 0)
-        json_object_set_new(file, "reason",
-                            json_sprintf("split-brain: the bricks have different files named '%s'",
-                                         name));
-}
-
 static void paths_add(const struct heal *root, unsigned brick, json_t *files)
 {
     for (size_t i = 0; i < json_array_size(files); i++) {
@@ -167,7 +155,8 @@ static void paths_add(const struct heal *root, unsigned brick, json_t *files)
         if (gfid_parse(json_string_value(json_object_get(file, "gfid")), &gfid) == 0 &&
             heal_fork(root, &gfid, &heal) == 0) {
             json_object_update_new(file, heal_describe(heal, brick));
-            conflict_add(heal, brick, file);
+            if (root->healer->ops->explain)
+                root->healer->ops->explain(heal, brick, file);
         }
     }
 }
@@ -260,8 +249,8 @@ json_t *heal_progress_report(struct heal *root, unsigned brick, bool with_paths)
     static const char key[] = "glusterfs.xattrop_index_count";
     int64_t pending;
 
-    if (heal_send(root, REPLICA(brick), FOP_GETXATTR, getxattr, .inode = root->inode, .name = key) <
-            0 ||
+    if (heal_send(root, BRICK_BIT(brick), FOP_GETXATTR, getxattr, .inode = root->inode,
+                  .name = key) < 0 ||
         dict_get_int(heal_reply(root, brick)->getxattr.dict, key, &pending) < 0)
         return NULL;
     json_t *report = figures_report(root->healer, brick, pending);
@@ -290,12 +279,13 @@ static json_t *rates_report(struct healer *healer, unsigned brick)
 
 int healer_report_rates(struct healer *healer, json_t *answer)
 {
-    const struct replicate *rep = healer->xl->state;
-    const replica_set bricks = standings_are_current(rep) ? replica_connected(rep) : 0;
+    const struct cluster *cluster = healer->cluster;
+    const brick_set bricks = cluster_standings_are_current(cluster) ? cluster_connected(cluster)
+                                                                    : 0;
 
     if (!json_object_get(answer, "bricks"))
         json_object_set_new(answer, "bricks", json_object());
-    for_each_replica(i, bricks)
+    for_each_brick(i, bricks)
         if (json_object_set_new(json_object_get(answer, "bricks"), healer->xl->children[i]->name,
                                 rates_report(healer, i)) < 0)
             return -ENOMEM;

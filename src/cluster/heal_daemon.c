@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Schedules self-heal. In the heal daemon one fiber per replica set sweeps the indexes of this
+/* Schedules self-heal. In the heal daemon one fiber per set sweeps the indexes of this
  * server's bricks: at once when a brick returns or on request, and otherwise every few seconds.
  * A second one looks after the bricks' standings. */
-#include "xlators/cluster/replicate/heal_daemon.h"
+#include "cluster/heal_daemon.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
 #include "core/env.h"
 #include "graph/gate.h"
-#include "xlators/cluster/replicate/heal_fill.h"
 
 enum {
     RETRY_MS = 500, /* when another healer was in the way */
@@ -27,25 +26,25 @@ struct sweep {
 
 struct survey {
     struct heal_settings settings;
-    replica_set bricks; /* to crawl */
+    brick_set bricks; /* to crawl */
     bool is_complete;
 };
 
-replica_set heal_own_bricks(struct heal *root)
+brick_set heal_own_bricks(struct heal *root)
 {
     static const char key[] = "trusted.glusterfs.node-uuid";
-    replica_set own = 0;
+    brick_set own = 0;
     gfid_t node;
 
     if (gfid_is_null(&root->settings.node))
         return root->up;
-    for_each_replica(i, root->up) {
-        if (heal_send(root, REPLICA(i), FOP_GETXATTR, getxattr, .inode = root->inode, .name = key) <
-            0)
+    for_each_brick(i, root->up) {
+        if (heal_send(root, BRICK_BIT(i), FOP_GETXATTR, getxattr, .inode = root->inode,
+                      .name = key) < 0)
             continue;
         const char *text = dict_get_str(heal_reply(root, i)->getxattr.dict, key);
         if (text && gfid_parse(text, &node) == 0 && gfid_equal(&node, &root->settings.node))
-            own |= REPLICA(i);
+            own |= BRICK_BIT(i);
     }
     return own;
 }
@@ -79,36 +78,20 @@ static int parking_clean(struct heal *root, void *arg)
     return heal_clean_parking(root, ((const struct crawl *)arg)->brick);
 }
 
-/* Whether clients cannot read the inspected inode until a disconnected brick returns. */
-static bool lacks_source(const struct heal *heal)
+static int crawl_prepare(struct heal *root, void *arg)
 {
-    if (!heal->present || heal->up == heal->settings.all)
-        return false;
-    return !heal_sources(heal, MARK_METADATA) ||
-           (S_ISREG(heal_stat(heal, replica_first(heal->present))->mode) &&
-            !heal_sources(heal, MARK_DATA));
-}
-
-/* A thin arbiter has no index. It blames a whole brick, which then serves nothing alone. */
-static int thin_arbiter_consult(struct heal *root, void *arg)
-{
-    const struct crawl *crawl = arg;
-    replica_set blamed;
-
-    if (root->settings.has_thin_arbiter && root->up != root->settings.all &&
-        thin_arbiter_query(root->rep, &blamed) == 0 && (blamed & REPLICA(crawl->brick)))
-        heal_progress_lack_source(crawl->healer, crawl->brick);
+    root->healer->ops->before_crawl(root, ((const struct crawl *)arg)->brick);
     return 0;
 }
 
 static void entry_heal(struct crawl *crawl, struct heal *heal, int ret)
 {
-    if (ret == 0 && lacks_source(heal))
+    if (ret == 0 && crawl->healer->ops->lacks_source(heal))
         heal_progress_lack_source(crawl->healer, crawl->brick);
     if (heal->settings.is_daemon && !heal->settings.is_enabled)
         ret = -ECANCELED;
     if (ret == 0)
-        ret = crawl->heals_ancestry ? heal_run_with_ancestry(heal) : heal_run(heal);
+        ret = crawl->heals_ancestry ? heal_run_with_ancestry(heal) : crawl->healer->ops->run(heal);
     heal_progress_count(heal, ret);
 }
 
@@ -126,7 +109,8 @@ static int brick_sweep(struct healer *healer, unsigned brick, struct sweep *swee
     };
 
     heal_progress_begin(healer, brick, is_full);
-    (void)with_root(healer, thin_arbiter_consult, &crawl); /* the next sweep asks again */
+    if (healer->ops->before_crawl)
+        (void)with_root(healer, crawl_prepare, &crawl); /* the next sweep asks again */
     int ret = is_full ? crawl_tree(&crawl) : crawl_index(&crawl);
     struct crawl_record record = heal_progress_end(healer, brick, sweep->is_routine);
     int removed = with_root(healer, parking_clean, &crawl);
@@ -146,12 +130,12 @@ static int sweep_run(struct healer *healer, const struct survey *survey, struct 
 {
     int ret = 0;
 
-    for_each_replica(i, survey->bricks) {
+    for_each_brick(i, survey->bricks) {
         int result = brick_sweep(healer, i, sweep);
         ret = ret < 0 ? ret : result;
     }
-    if (survey->settings.has_thin_arbiter && survey->bricks && survey->is_complete)
-        sweep->sum.found += heal_thin_arbiter(healer) != 0;
+    if (healer->ops->after_sweep && survey->bricks && survey->is_complete)
+        sweep->sum.found += healer->ops->after_sweep(healer);
     return ret;
 }
 
@@ -160,7 +144,7 @@ int heal_sweep(struct healer *healer)
     struct sweep sweep = { .heals_ancestry = true };
     struct survey survey;
 
-    sweep.sum.found = heal_fill_step(healer);
+    sweep.sum.found = healer->ops->fill ? healer->ops->fill(healer) : 0;
     int ret = with_root(healer, survey_take, &survey);
     if (ret == 0)
         ret = sweep_run(healer, &survey, &sweep);
@@ -228,7 +212,7 @@ static void filler_run(void *arg)
         healer_pause(healer, pause_ns, &healer->is_filler_woken);
         if (healer->is_stopping)
             break;
-        pause_ns = (heal_fill_step(healer) ? FILL_POLL_MS : STANDING_POLL_MS) * NS_PER_MS;
+        pause_ns = (healer->ops->fill(healer) ? FILL_POLL_MS : STANDING_POLL_MS) * NS_PER_MS;
     }
     fiber_ended(healer);
 }
@@ -281,14 +265,15 @@ int healer_start(struct healer *healer)
 {
     struct heal_settings settings;
 
-    heal_settings_read(healer->xl, &settings);
+    heal_settings_read(healer->cluster, &settings);
     if (!settings.is_daemon)
         return 0;
     HOLD(&healer->mutex);
     int ret = fiber_start("healer", healer_run, healer);
     healer->fibers += ret == 0;
-    if (ret == 0)
-        ret = fiber_start("filler", filler_run, healer);
+    if (ret < 0 || !healer->ops->fill)
+        return ret;
+    ret = fiber_start("filler", filler_run, healer);
     healer->fibers += ret == 0;
     return ret;
 }
@@ -303,15 +288,17 @@ void healer_stop(struct healer *healer)
         fcond_wait(&healer->changed, &healer->mutex, "end of healing");
 }
 
-int healer_new(struct xlator *xl, struct healer **ret_healer)
+int healer_new(struct cluster *cluster, struct healer **ret_healer)
 {
     AUTO_FREE struct healer *healer = calloc(1, sizeof(*healer));
     if (!healer)
         return -ENOMEM;
 
-    healer->xl = xl;
+    healer->xl = cluster->xl;
+    healer->cluster = cluster;
+    healer->ops = cluster->ops->heal;
     healer->created_ns = env_now_ns();
-    healer->root = inode_get(xl->graph->inodes, &gfid_root);
+    healer->root = inode_get(cluster->xl->graph->inodes, &gfid_root);
     if (!healer->root)
         return -ENOMEM;
     pthread_mutex_init(&healer->mutex, NULL);

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "cluster/heal_daemon.h"
 #include "graph/gate.h"
-#include "xlators/cluster/replicate/heal_daemon.h"
 
 enum {
     PARALLEL_INODES = 32,
@@ -53,7 +53,7 @@ static int directory_push(struct walk *walk, const gfid_t *gfid)
 
 static bool is_directory(const struct heal *heal)
 {
-    return heal->present && S_ISDIR(heal_stat(heal, replica_first(heal->present))->mode);
+    return heal->present && S_ISDIR(heal_stat(heal, bricks_first(heal->present))->mode);
 }
 
 static void inode_visit(struct walk *walk, struct heal *heal, int inspected)
@@ -69,30 +69,18 @@ static void inode_visit(struct walk *walk, struct heal *heal, int inspected)
         fmutex_unlock(turn);
 }
 
-static bool accuses(const struct heal *heal, unsigned brick)
-{
-    for (unsigned type = 0; type < MARK_KINDS; type++)
-        if (heal_accused(&heal->marks[type], REPLICA(brick)))
-            return true;
-    return false;
-}
-
 /* Whether its marks are only those of a transaction that is still running. */
 static bool is_left_alone(const struct crawl *crawl, const struct heal *heal)
 {
-    for_each_replica(i, heal->present)
-        for (unsigned type = 0; type < MARK_KINDS; type++)
-            if (accuses(heal, i) || heal->marks[type].dirty[i] > 1)
-                return false;
-    return !crawl->visits_busy && heal_is_locked(heal);
+    return crawl->healer->ops->may_be_running(heal) && !crawl->visits_busy && heal_is_locked(heal);
 }
 
 static int index_entry_prune(const struct walk *walk, struct heal *heal, const char *name)
 {
-    replica_set brick = REPLICA(walk->crawl->brick);
+    brick_set brick = BRICK_BIT(walk->crawl->brick);
 
     if (heal->present & brick)
-        return heal_refresh_index(heal, brick, false);
+        return heal->healer->ops->refresh_index(heal, brick);
     AUTO(inode) index = inode_get(heal->xl->graph->inodes, &walk->listed);
     return index ? heal_send(heal, brick, FOP_UNLINK, unlink, .parent = index, .name = name)
                  : -ENOMEM;
@@ -107,16 +95,17 @@ static int index_entry_visit(struct walk *walk, const char *name)
     if (gfid_parse(name, &gfid) < 0)
         return 0;
     int ret = job_new(crawl, &gfid, &heal);
-    if (ret < 0 || !(heal->up & REPLICA(crawl->brick)))
+    if (ret < 0 || !(heal->up & BRICK_BIT(crawl->brick)))
         return ret < 0 ? ret : -ENOTCONN;
     ret = heal_inspect(heal, NULL);
-    if (ret == 0 && (!(heal->present & REPLICA(crawl->brick)) || !heal_is_needed(heal))) {
+    if (ret == 0 &&
+        (!(heal->present & BRICK_BIT(crawl->brick)) || !heal->healer->ops->is_needed(heal))) {
         if (crawl->prunes)
             (void)index_entry_prune(walk, heal, name); /* otherwise the next crawl does */
         return 0;
     }
-    bool was_visited = gfid_is_root(&gfid) ||
-                       (strcmp(walk->index, INDEX_DIRTY) == 0 && accuses(heal, crawl->brick));
+    bool was_visited = gfid_is_root(&gfid) || (strcmp(walk->index, INDEX_DIRTY) == 0 &&
+                                               heal->healer->ops->accuses(heal, crawl->brick));
     if (!was_visited && !is_left_alone(crawl, heal))
         inode_visit(walk, heal, ret);
     return 0;
@@ -132,10 +121,9 @@ static int unindexed_visit(struct walk *walk, const gfid_t *gfid, bool is_full, 
 
     ret = heal_inspect(heal, NULL);
     bool has_children = is_directory(heal);
-    bool is_marked = accuses(heal, walk->crawl->brick);
-    for (unsigned type = 0; type < MARK_KINDS; type++)
-        is_marked |= heal->marks[type].dirty[walk->crawl->brick] &&
-                     !is_left_alone(walk->crawl, heal);
+    bool is_marked = heal->healer->ops->accuses(heal, walk->crawl->brick);
+    is_marked |= heal->healer->ops->is_dirty(heal, walk->crawl->brick) &&
+                 !is_left_alone(walk->crawl, heal);
     heal->is_full = is_full && heal->up == heal->settings.all;
     heal->is_sample = !descends;
     if (is_marked || heal->is_full || ret < 0 || (descends && walk->crawl->only))
@@ -161,7 +149,7 @@ static int tree_entry_visit(struct walk *walk, const char *name)
             ret = heal_find(dir, walk->crawl->brick, &walk->listed, name, &gfid);
     }
     if (ret < 0) /* the heal of the directory deals with it */
-        return walk->crawl->only && !replica_is_absent(ret) ? ret : 0;
+        return walk->crawl->only && !error_is_absent(ret) ? ret : 0;
     return unindexed_visit(walk, &gfid, true, true);
 }
 
@@ -223,7 +211,7 @@ static void listing_visit(struct walk *walk)
             item_start(walk, entry->name);
     }
     fgroup_wait(&walk->group, NULL, NULL);
-    if (ret < 0 && (walk->index || !replica_is_absent(ret)))
+    if (ret < 0 && (walk->index || !error_is_absent(ret)))
         walk->error = ret;
 }
 

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A burst is a run of changes of one kind to one inode that share a lock and a dirty mark:
+ *
+ *     lock, mark dirty | change, change, ... | sync, clear dirty, unlock
+ *       first change     one round trip each   in the background, when idle or contended
+ *
+ * This layer decides when a burst begins and ends. The translator locks and marks. */
+#pragma once
+
+#include "cluster/cluster.h"
+
+enum {
+    BURST_KINDS = 3 /* that an inode can have at once; their meaning is the translator's */
+};
+
+/* One operation's place in a burst. Claims that overlap run in order of arrival, so that every
+ * brick applies them in the same order. */
+struct claim {
+    struct inode *inode;
+    unsigned kind;
+    uint64_t start, end; /* bytes or name hashes; end is exclusive */
+    bool is_shared;      /* it does not wait for other shared claims */
+    void *context;       /* for cluster_ops.burst_open */
+    struct burst *burst;
+    TAILQ_ENTRY(claim) link;
+};
+
+/* The start of the translator's state in an inode. */
+struct cluster_inode {
+    struct burst *burst[BURST_KINDS]; /* under cluster.mutex */
+    struct fcond changed;
+    uint64_t owner;           /* shared by its bursts */
+    _Atomic unsigned locking; /* application locks that are being taken */
+};
+
+/* The start of the translator's state of a burst. The rest begins as zeros. */
+struct burst {
+    struct cluster *cluster;
+    struct inode *inode;
+    struct cluster_inode *state;
+    unsigned kind;
+    _Atomic bool polls; /* its operations ask for the lock count, so it needs no limit of age */
+
+    /* Under cluster.mutex. */
+    TAILQ_ENTRY(burst) link;
+    TAILQ_HEAD(, claim) claims;
+    struct fcond closer;
+    bool is_open, is_closing, is_contended;
+    bool is_deferred; /* due to end, but too many others are ending */
+    uint64_t opened_ns, used_ns;
+};
+
+/* Creates the state on first use. NULL: no memory. */
+struct cluster_inode *cluster_inode_of(struct cluster *cluster, struct inode *inode) nowait;
+/* Joins the inode's burst or opens one, then waits for earlier overlapping claims. */
+must_check int burst_join(struct cluster *cluster, struct claim *claim);
+/* Starts the burst of a file that is about to be created. Returns false if the inode has one
+ * already. The CREATE then locks and marks, and burst_adopt must follow. */
+must_check bool burst_reserve(struct cluster *cluster, struct claim *claim);
+/* Opens a reserved burst, or ends it. Leaves the claim. */
+void burst_adopt(struct claim *claim, bool is_locked);
+void burst_leave(struct claim *claim) nowait;
+/* Admits no more claims. */
+void burst_retire(struct burst *burst) nowait;
+/* Whether this client has a burst of that kind open. */
+bool burst_is_open(struct cluster *cluster, struct inode *inode, unsigned kind) nowait;
+/* Ends the inode's burst soon, because somebody else wants its lock. */
+void burst_yield(struct cluster *cluster, struct inode *inode, unsigned kind) nowait;
+/* Yields if a brick counts more inodelks on the file than this client holds. */
+void burst_note_lock_count(struct burst *burst, int64_t count) nowait;
+void bursts_yield_all(struct cluster *cluster) nowait;
+/* Ends every burst and waits for that. */
+void bursts_drain(struct cluster *cluster);

@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A set of bricks that a cluster translator keeps consistent, as copies or as fragments. This layer
+ * has what does not depend on which: connections, quorum, locks, bursts, listings and the heal
+ * daemon. The translator embeds a struct cluster and supplies its policy in struct cluster_ops.
+ *
+ *     struct cluster_view view = view_internal(cluster, PID_SELF_HEAL);
+ *     struct cluster_lock lock = { .inode = inode, .domain = cluster->xl->name };
+ *     ret = view_lock(&view, &lock);                     // view.members: the locked bricks
+ *     AUTO(fanout) fan = view_fanout(&view, view.members, FOP_STAT, &args);
+ *     view_unlock(&view, &lock); */
+#pragma once
+
+#include <errno.h>
+
+#include "core/env.h"
+#include "graph/fanout.h"
+
+enum {
+    CLUSTER_BRICKS_MAX = 31
+};
+
+/* Bit i stands for child i. A thin arbiter is in no set. */
+typedef unsigned brick_set;
+#define BRICK_BIT(i) (1u << (i))
+#define for_each_brick(i, set)                                                                     \
+    for (unsigned i = 0, set_##i = (set); set_##i >> i; i++)                                       \
+        if (set_##i & BRICK_BIT(i))
+
+static inline unsigned bricks_count(brick_set set)
+{
+    return (unsigned)__builtin_popcount(set);
+}
+
+static inline unsigned bricks_first(brick_set set)
+{
+    assert(set);
+    return (unsigned)__builtin_ctz(set);
+}
+
+/* Whether a brick's error says that it does not have the file. */
+static inline bool error_is_absent(int ret)
+{
+    return ret == -ENOENT || ret == -ESTALE;
+}
+
+struct burst;
+struct claim;
+struct cluster;
+struct heal_ops;
+struct healer;
+struct cluster_view;
+
+/* For a translator whose bricks can be without a vote (docs/spec/mortar-replication.md). */
+struct standing_ops {
+    /* Whether the standing of every connected brick has been read on its present connection. */
+    bool (*are_current)(const struct cluster *cluster);
+    /* Read and apply the standings; the second only if they are not current. */
+    void (*refresh)(struct cluster *cluster);
+    void (*update)(struct cluster *cluster);
+    /* A fiber that keeps them current until the translator stops. Its argument is the cluster. */
+    fiber_fn *watch;
+};
+
+struct cluster_ops {
+    /* Whether these bricks are a quorum if all of them have a vote. Never waits. */
+    bool (*is_enough)(const struct cluster *cluster, brick_set set);
+    /* Optional: a further condition on a quorum, which may send requests. -ENOTCONN. */
+    int (*confirm_quorum)(struct cluster *cluster, brick_set set);
+    const struct standing_ops *standings; /* NULL: every brick votes */
+
+    /* Of the translator's structs that begin with struct cluster_inode and struct burst. */
+    size_t inode_bytes, burst_bytes;
+    /* Locks and marks the inode for the burst's first claim. */
+    int (*burst_open)(struct claim *claim);
+    /* Ends the burst on the bricks. Also follows a failed burst_open. */
+    void (*burst_close)(struct burst *burst);
+
+    /* Optional: a quorum has granted an application's lock. An error takes it back. */
+    int (*confirm_lock)(const struct cluster_view *view, struct fd *fd);
+    /* Optional: another client may have changed the inode. */
+    void (*invalidate)(struct cluster *cluster, struct inode *inode);
+    /* Optional: tries to create the inode where it is missing. Returns whether to try again. */
+    bool (*restore)(struct cluster *cluster, struct inode *inode);
+
+    /* The bricks that have every name of the open directory. */
+    int (*list_sources)(struct cluster *cluster, struct fd *fd, brick_set *ret_sources);
+    /* The brick to list, of a set that is not empty. Never waits. */
+    unsigned (*choose)(const struct cluster *cluster, const gfid_t *gfid, brick_set set);
+    /* A STAT with current attributes. */
+    int (*stat)(struct cluster *cluster, struct call *call, const struct stat_args *in,
+                struct stat_reply *out);
+    /* Optional: turns a current brick's attributes into the file's. false: they need a STAT. */
+    bool (*convert_entry)(const struct cluster *cluster, struct dirent_entry *entry);
+
+    const struct heal_ops *heal;
+};
+
+struct cluster {
+    /* Options of the translator. */
+    _Atomic int64_t post_op_delay_s;
+    _Atomic uint64_t quorum_wait_ns, slow_brick_ns;
+    _Atomic bool eager_lock;
+    _Atomic bool enforces_quorum; /* otherwise a slow brick is never left behind */
+
+    struct xlator *xl; /* its name is the lock domain of transactions */
+    const struct cluster_ops *ops;
+    unsigned count;             /* children, without a thin arbiter */
+    brick_set all, data_bricks; /* data_bricks: all but an arbiter */
+    struct healer *heal;
+
+    _Atomic uint64_t epoch; /* advances when a brick comes, goes or is found to be stale */
+    _Atomic uint64_t next_owner;
+    _Atomic uint64_t relocks_wanted; /* counts the locks that a connected brick has missed */
+    _Atomic uint64_t bursts_opened, slow_disconnects;
+
+    /* Set by ops->standings. */
+    _Atomic uint32_t
+        checked[CLUSTER_BRICKS_MAX]; /* by child: the connection on which it was read */
+    _Atomic brick_set usable;        /* read, and not suspect */
+    _Atomic brick_set unfilled;      /* have no vote */
+    _Atomic brick_set dispensable;   /* known to be filling: no quorum needs them */
+
+    pthread_mutex_t mutex; /* protects the rest, and the translator's state in inodes */
+    struct fcond changed;
+    bool has_quorum, is_announcing, is_stopping;
+    uint64_t quorum_changed_ns;
+    struct fcond burst_ended;
+    TAILQ_HEAD(, burst) bursts; /* oldest first */
+    unsigned burst_count, closing_count;
+    TAILQ_HEAD(, cluster_listing) parked; /* listing.c */
+};
+
+/* --- cluster.c: for the translator's life cycle ----------------------------------------------- */
+
+/* The caller then sets count, all and data_bricks. Call cluster_fini whatever this returns. */
+must_check int cluster_init(struct cluster *cluster, struct xlator *xl,
+                            const struct cluster_ops *ops);
+void cluster_fini(struct cluster *cluster);
+must_check int cluster_start(struct cluster *cluster);
+void cluster_stop(struct cluster *cluster);
+/* Handles a child's coming and going, and passes other events on to the parents. */
+void cluster_event(struct cluster *cluster, enum xlator_event event, void *data);
+/* For xlator_type.release. The translator keeps nothing of its own in descriptors. */
+void cluster_release(struct cluster *cluster, struct fd *fd, void *state);
+void cluster_dump(struct cluster *cluster, struct dump *dump);
+/* ops->standings, if there are any. */
+bool cluster_standings_are_current(const struct cluster *cluster) nowait;
+void cluster_update_standings(struct cluster *cluster);
+void cluster_refresh_standings(struct cluster *cluster);
+
+/* --- quorum.c --------------------------------------------------------------------------------- */
+
+bool cluster_child_is_up(const struct cluster *cluster, unsigned index) nowait;
+/* The bricks that are up; and those of them that take part, which excludes suspect ones. */
+brick_set cluster_reachable(const struct cluster *cluster) nowait;
+brick_set cluster_connected(const struct cluster *cluster) nowait;
+/* Whether these bricks are a quorum if all of them have a vote. */
+bool cluster_is_enough(const struct cluster *cluster, brick_set set) nowait;
+/* Whether the filled ones are enough, or are all the filled bricks that there are (a reduced
+ * quorum). That, and what ops->confirm_quorum asks, is subject to cluster_confirm_quorum. */
+bool cluster_is_quorum(const struct cluster *cluster, brick_set set) nowait;
+/* 0 if these bricks may speak for the set, else -ENOTCONN. May send requests. */
+must_check int cluster_confirm_quorum(struct cluster *cluster, brick_set set);
+/* The part of that which concerns a reduced quorum. */
+must_check int cluster_confirm_voters(struct cluster *cluster, brick_set set);
+/* Waits for quorum, up to quorum-wait after it was lost. -ENOTCONN. */
+must_check int cluster_await_quorum(struct cluster *cluster);
+/* After -ENOTCONN: pauses, and returns whether to try again. *until_ns starts as 0. */
+bool cluster_may_retry(struct cluster *cluster, uint64_t *until_ns);
+/* Call it when a child or the quorum options have changed. */
+void cluster_update_quorum(struct cluster *cluster) nowait;
+/* The announcer is the fiber that reports gain and loss of quorum to the parents. */
+must_check int cluster_start_announcer(struct cluster *cluster);
+void cluster_stop_announcer(struct cluster *cluster);
+
+/* --- view.c ----------------------------------------------------------------------------------- */
+
+/* Some bricks, each on one connection. Calls through a view fail fast and never move to a later
+ * connection, so they run under the locks that were taken through it or not at all. */
+struct cluster_view {
+    struct cluster *cluster;
+    struct call call;
+    brick_set members;
+    brick_set essential; /* no slow brick is disconnected before one of these has replied */
+    struct xlator_link link[CLUSTER_BRICKS_MAX];
+};
+
+/* The bricks that are connected now, on behalf of a caller. */
+struct cluster_view view_connected(struct cluster *cluster, const struct call *call) nowait;
+/* The same as root, with a lock owner of its own. */
+struct cluster_view view_internal(struct cluster *cluster, int32_t pid) nowait;
+/* The same with every brick that is up, whatever its standing. */
+struct cluster_view view_reachable(struct cluster *cluster) nowait;
+/* The members that are still on the view's connection. */
+brick_set view_alive(const struct cluster_view *view) nowait;
+must_check int view_send(const struct cluster_view *view, unsigned child, enum fop op,
+                         const void *args, void *reply);
+/* Runs op on the targets in parallel; leg i belongs to child i. A brick that lags far behind a
+ * quorum is disconnected. NULL: no memory. */
+struct fanout *view_fanout(const struct cluster_view *view, brick_set targets, enum fop op,
+                           const void *args);
+/* Adds legs to a finished fan-out. */
+void view_fanout_more(const struct cluster_view *view, struct fanout *fan, brick_set targets,
+                      enum fop op, const void *args);
+/* Like view_fanout, with arguments of its own for each brick. */
+struct fanout *view_fanout_each(const struct cluster_view *view, brick_set targets, enum fop op,
+                                const void *const args[CLUSTER_BRICKS_MAX]);
+/* These accept NULL, as a fan-out that failed everywhere with -ENOMEM. */
+brick_set legs_succeeded(const struct fanout *fan) nowait;
+brick_set legs_failed_with(const struct fanout *fan, int error) nowait;
+brick_set legs_absent(const struct fanout *fan) nowait;
+/* The most frequent error among these legs other than -ENOTCONN, or else -ENOTCONN. */
+int legs_error(const struct fanout *fan, brick_set among) nowait;
+/* Whether another brick could do better. After -ENOTCONN the whole operation is tried again. */
+bool error_is_read_failure(int ret) nowait;
+
+/* --- lock.c: internal locks (docs/spec/disk.md 9) --------------------------------------------- */
+
+enum {
+    LOCK_CMD_GET,
+    LOCK_CMD_TRY,
+    LOCK_CMD_WAIT
+}; /* of LK and INODELK on the wire */
+enum {
+    ENTRY_CMD_WAIT,
+    ENTRY_CMD_UNLOCK,
+    ENTRY_CMD_TRY
+};
+
+struct cluster_lock {
+    struct inode *inode;
+    const char *domain;
+    bool is_entry;
+    bool is_shared;      /* inodelk: a read lock */
+    const char *name;    /* entrylk; NULL: the whole directory */
+    uint64_t start, len; /* inodelk; len 0: to the end */
+    brick_set held;
+};
+
+/* Locks every member that it can, waiting for other holders, and removes the rest from the view.
+ * Fails and holds nothing unless a quorum is locked. */
+must_check int view_lock(struct cluster_view *view, struct cluster_lock *lock);
+/* The same, but -EAGAIN where it would wait. */
+must_check int view_trylock(struct cluster_view *view, struct cluster_lock *lock);
+void view_unlock(const struct cluster_view *view, struct cluster_lock *lock);
+
+/* --- forward_locks.c: the locks of applications and of translators above ---------------------- */
+
+/* LK, LEASE, and INODELK and ENTRYLK in both forms. */
+must_check int cluster_forward_lock(struct cluster *cluster, struct call *call, enum fop op,
+                                    const void *args, void *reply);
+must_check int cluster_flush(struct cluster *cluster, struct call *call, const void *args,
+                             void *reply);
+
+/* --- readdir.c -------------------------------------------------------------------------------- */
+
+/* Call it before the bricks get an OPENDIR. */
+must_check int cluster_prepare_listing(struct cluster *cluster, struct fd *fd);
+must_check int cluster_readdir(struct cluster *cluster, struct call *call, enum fop op,
+                               const void *args, void *reply);
+/* Self-heal's own directory in the root is not for applications. */
+bool names_is_private(const struct call *call, const struct inode *parent, const char *name) nowait;
+
+/* --- brick_xattrs.c: virtual xattrs that combine the values of all bricks --------------------- */
+
+bool cluster_xattr_is_combined(const char *name) nowait;
+/* label: what the path information calls this translator. */
+must_check int cluster_get_combined(struct cluster *cluster, struct call *call, struct inode *inode,
+                                    const char *name, const char *label, struct dict **ret_dict);

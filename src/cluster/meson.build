@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+cluster_sources = files(
+    'brick_xattrs.c',
+    'burst.c',
+    'cluster.c',
+    'forward_locks.c',
+    'heal_control.c',
+    'heal_crawl.c',
+    'heal_daemon.c',
+    'heal_job.c',
+    'heal_metadata.c',
+    'heal_park.c',
+    'heal_place.c',
+    'heal_progress.c',
+    'heal_settings.c',
+    'held_locks.c',
+    'listing.c',
+    'lock.c',
+    'quorum.c',
+    'readdir.c',
+    'relock.c',
+    'view.c',
+)

@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Calls to the bricks of a set, pinned to their connections. */
+#include <string.h>
+
+#include "cluster/cluster.h"
+
+/* A brick may take this many times as long as the quorum did, plus slow-brick-timeout. */
+enum {
+    SLOW_FACTOR = 4
+};
+#define SLOW_CHECK_NS (250 * NS_PER_MS)
+
+static struct cluster_view view_with(struct cluster *cluster, const struct call *call,
+                                     bool is_checked)
+{
+    struct cluster_view view = {
+        .cluster = cluster,
+        .call = call_clone(call),
+        .essential = cluster->data_bricks,
+    };
+
+    view.call.fail_fast = true;
+    view.call.deadline_ns = 0; /* a request that timed out could still run after the unlock */
+    for_each_brick(i, cluster_reachable(cluster)) {
+        const struct xlator_link link = xlator_link(cluster->xl->children[i]);
+        if (!link.connection || (is_checked && (link.connection != cluster->checked[i] ||
+                                                !(cluster->usable & BRICK_BIT(i)))))
+            continue;
+        view.link[i] = link;
+        view.members |= BRICK_BIT(i);
+    }
+    return view;
+}
+
+struct cluster_view view_connected(struct cluster *cluster, const struct call *call)
+{
+    return view_with(cluster, call, cluster->ops->standings != NULL);
+}
+
+static struct call internal_call(struct cluster *cluster, int32_t pid)
+{
+    uint64_t owner = ++cluster->next_owner;
+    struct call call = { .pid = pid, .owner.bytes = sizeof(owner) };
+
+    memcpy(call.owner.data, &owner, sizeof(owner));
+    return call;
+}
+
+struct cluster_view view_internal(struct cluster *cluster, int32_t pid)
+{
+    const struct call call = internal_call(cluster, pid);
+
+    return view_connected(cluster, &call);
+}
+
+struct cluster_view view_reachable(struct cluster *cluster)
+{
+    const struct call call = internal_call(cluster, PID_SELF_HEAL);
+
+    return view_with(cluster, &call, false);
+}
+
+brick_set view_alive(const struct cluster_view *view)
+{
+    brick_set alive = 0;
+
+    for_each_brick(i, view->members)
+        if (xlator_link(view->cluster->xl->children[i]).connection == view->link[i].connection)
+            alive |= BRICK_BIT(i);
+    return alive;
+}
+
+/* GlusterFS's bricks find a deleted file that is still open only by a descriptor. Returns the
+ * anonymous one with which *op and *args have been restated in storage, or NULL. */
+static struct fd *use_descriptor(const struct cluster_view *view, brick_set targets, enum fop *op,
+                                 const void **args, union fop_args *storage)
+{
+    const struct inodelk_args *lock = *args;
+    const struct xattrop_args *xattrop = *args;
+    bool is_needed = false;
+
+    if (*op != FOP_INODELK && *op != FOP_XATTROP)
+        return NULL;
+    struct inode *inode = fop_subject(*op, *args);
+    for_each_brick(i, targets)
+        is_needed |= !view->link[i].is_mortar && S_ISREG(inode->type);
+    struct fd *fd = is_needed ? fd_anonymous(inode) : NULL;
+    if (!fd)
+        return NULL;
+    if (*op == FOP_INODELK)
+        storage->finodelk = (struct finodelk_args){ .fd = fd,
+                                                    .cmd = lock->cmd,
+                                                    .type = lock->type,
+                                                    .lock = lock->lock,
+                                                    .domain = lock->domain,
+                                                    .xdata = lock->xdata };
+    else
+        storage->fxattrop = (struct fxattrop_args){
+            .fd = fd, .op = xattrop->op, .dict = xattrop->dict, .xdata = xattrop->xdata
+        };
+    *op = *op == FOP_INODELK ? FOP_FINODELK : FOP_FXATTROP; /* their replies are alike */
+    *args = storage;
+    return fd;
+}
+
+int view_send(const struct cluster_view *view, unsigned child, enum fop op, const void *args,
+              void *reply)
+{
+    struct call call = view->call;
+    union fop_args restated;
+    AUTO(fd) fd = use_descriptor(view, BRICK_BIT(child), &op, &args, &restated);
+
+    call.connection = view->link[child].connection;
+    return fop_call(view->cluster->xl->children[child], &call, op, args, reply);
+}
+
+/* The legs that are still running long after a quorum has replied. */
+static brick_set stragglers(const struct cluster_view *view, const struct fanout *fan,
+                            brick_set targets, uint64_t start_ns)
+{
+    brick_set running = 0, replied = 0;
+    uint64_t last_ns = start_ns;
+
+    for_each_brick(i, targets) {
+        uint64_t done_ns = fan->leg[i].done_ns;
+        if (!done_ns) {
+            running |= BRICK_BIT(i);
+        } else if (fan->leg[i].ret >= 0 || error_is_absent(fan->leg[i].ret)) {
+            replied |= BRICK_BIT(i);
+            last_ns = MAX(last_ns, done_ns);
+        }
+    }
+    if (!cluster_is_quorum(view->cluster, replied) || !(replied & view->essential))
+        return 0;
+    uint64_t allowed_ns = SLOW_FACTOR * (last_ns - start_ns) + view->cluster->slow_brick_ns;
+    return env_now_ns() >= start_ns + allowed_ns ? running : 0;
+}
+
+static void disconnect_stragglers(const struct cluster_view *view, struct fanout *fan,
+                                  brick_set targets, uint64_t start_ns)
+{
+    struct cluster *cluster = view->cluster;
+    uint64_t until_ns = start_ns + cluster->slow_brick_ns;
+    brick_set slow = 0;
+
+    while (!slow && fanout_wait_until(fan, until_ns) < 0) {
+        slow = stragglers(view, fan, targets, start_ns);
+        until_ns = env_now_ns() + SLOW_CHECK_NS;
+    }
+    for_each_brick(i, slow) {
+        log_warn(cluster->xl, 0, "%s is far behind the other bricks with %s: continuing without it",
+                 cluster->xl->children[i]->name, fop_info[fan->leg[i].op].title);
+        count_add(&cluster->slow_disconnects, 1);
+        xlator_disconnect(cluster->xl->children[i], view->link[i].connection);
+    }
+}
+
+static void await_legs(const struct cluster_view *view, struct fanout *fan, brick_set targets,
+                       uint64_t start_ns)
+{
+    /* Without enforced quorum, dropping a live brick would invite split-brain. */
+    if (view->cluster->slow_brick_ns && view->cluster->enforces_quorum)
+        disconnect_stragglers(view, fan, targets, start_ns);
+    fanout_wait(fan);
+}
+
+/* An arbiter discards data, so it is sent only the first byte. Returns the arbiter if so. */
+static brick_set shorten_write(const struct cluster *cluster, const struct writev_args *in,
+                               struct writev_args *ret_short)
+{
+    if (cluster->all == cluster->data_bricks || in->payload.segs == 0 ||
+        in->payload.iov[0].iov_len == 0)
+        return 0;
+    *ret_short = *in;
+    ret_short->payload.segs = ret_short->payload.bytes = 1;
+    ret_short->payload.iov[0].iov_len = 1;
+    return cluster->all & ~cluster->data_bricks;
+}
+
+void view_fanout_more(const struct cluster_view *view, struct fanout *fan, brick_set targets,
+                      enum fop op, const void *args)
+{
+    struct cluster *cluster = view->cluster;
+    brick_set earlier = legs_succeeded(fan);
+    uint64_t start_ns = env_now_ns();
+    union fop_args restated;
+    AUTO(fd) fd = use_descriptor(view, targets, &op, &args, &restated);
+    struct writev_args short_write;
+    brick_set shortened = op == FOP_WRITEV ? shorten_write(cluster, args, &short_write) : 0;
+
+    for_each_brick(i, targets) {
+        fan->leg[i].call.connection = view->link[i].connection;
+        fanout_start(fan, i, cluster->xl->children[i], op,
+                     shortened & BRICK_BIT(i) ? &short_write : args);
+    }
+    await_legs(view, fan, targets | earlier, start_ns);
+    for_each_brick(i, shortened & legs_succeeded(fan))
+        fan->leg[i].ret = (int)((const struct writev_args *)args)->payload.bytes;
+}
+
+struct fanout *view_fanout(const struct cluster_view *view, brick_set targets, enum fop op,
+                           const void *args)
+{
+    struct fanout *fan = fanout_new(&view->call, view->cluster->count);
+
+    if (fan)
+        view_fanout_more(view, fan, targets, op, args);
+    return fan;
+}
+
+struct fanout *view_fanout_each(const struct cluster_view *view, brick_set targets, enum fop op,
+                                const void *const args[CLUSTER_BRICKS_MAX])
+{
+    struct fanout *fan = fanout_new(&view->call, view->cluster->count);
+    const uint64_t start_ns = env_now_ns();
+
+    if (!fan)
+        return NULL;
+    for_each_brick(i, targets) {
+        fan->leg[i].call.connection = view->link[i].connection;
+        fanout_start(fan, i, view->cluster->xl->children[i], op, args[i]);
+    }
+    await_legs(view, fan, targets, start_ns);
+    return fan;
+}
+
+brick_set legs_succeeded(const struct fanout *fan)
+{
+    brick_set set = 0;
+
+    for (unsigned i = 0; fan && i < fan->count; i++)
+        if (fan->leg[i].ret >= 0)
+            set |= BRICK_BIT(i);
+    return set;
+}
+
+brick_set legs_failed_with(const struct fanout *fan, int error)
+{
+    brick_set set = 0;
+
+    for (unsigned i = 0; fan && i < fan->count; i++)
+        if (fan->leg[i].child && fan->leg[i].ret == error)
+            set |= BRICK_BIT(i);
+    return set;
+}
+
+brick_set legs_absent(const struct fanout *fan)
+{
+    return legs_failed_with(fan, -ENOENT) | legs_failed_with(fan, -ESTALE);
+}
+
+int legs_error(const struct fanout *fan, brick_set among)
+{
+    unsigned most = 0;
+    int error = -ENOTCONN;
+
+    if (!fan)
+        return -ENOMEM;
+    for_each_brick(i, among) {
+        int ret = fan->leg[i].ret;
+        unsigned count = bricks_count(legs_failed_with(fan, ret) & among);
+        if (ret < 0 && ret != -ENOTCONN && count > most) {
+            most = count;
+            error = ret;
+        }
+    }
+    return error;
+}
+
+bool error_is_read_failure(int ret)
+{
+    return ret == -EIO || ret == -EBADFD || ret == -EUCLEAN || ret == -EBADMSG ||
+           ret == -EREMOTEIO || ret == -ESHUTDOWN || error_is_absent(ret);
+}

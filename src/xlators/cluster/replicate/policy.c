@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The decisions that the cluster layer leaves to cluster/replicate. */
+#include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/heal.h"
+#include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/standing.h"
+
+static bool is_enough(const struct cluster *cluster, brick_set set)
+{
+    struct replicate *rep = replicate_of(cluster);
+    unsigned count = bricks_count(set);
+
+    if (count == 0)
+        return false;
+    if (rep->thin_arbiter_brick)
+        return set == rep->cluster.all || cluster_child_is_up(cluster, rep->cluster.count);
+    switch ((enum quorum_type)rep->quorum_type) {
+    case QUORUM_AUTO:
+        return 2 * count > rep->cluster.count ||
+               (2 * count == rep->cluster.count && (set & BRICK_BIT(0)));
+    case QUORUM_FIXED:
+        return count >= rep->quorum_count;
+    default:
+        return true;
+    }
+}
+
+static int confirm_quorum(struct cluster *cluster, brick_set set)
+{
+    struct replicate *rep = replicate_of(cluster);
+    brick_set blamed = 0;
+
+    if (!rep->thin_arbiter_brick || set == rep->cluster.all)
+        return 0;
+    if (thin_arbiter_query(rep, &blamed) < 0)
+        return -ENOTCONN;
+    if (!(blamed & set))
+        return 0;
+    log_error(rep->cluster.xl, 0,
+              "the thin arbiter says that %s is out of date: start the other brick",
+              rep->cluster.xl->children[bricks_first(set)]->name);
+    return -ENOTCONN;
+}
+
+static bool are_current(const struct cluster *cluster)
+{
+    return standings_are_current(replicate_of(cluster));
+}
+
+static void refresh(struct cluster *cluster)
+{
+    standings_refresh(replicate_of(cluster));
+}
+
+static void update(struct cluster *cluster)
+{
+    standings_update(replicate_of(cluster));
+}
+
+static int confirm_lock(const struct cluster_view *view, struct fd *fd)
+{
+    struct replicate *rep = replicate_of(view->cluster);
+
+    /* The bricks outside a reduced quorum may have the last holder's lock, and be a quorum soon. */
+    if (rep->cluster.unfilled && !rep->thin_arbiter_brick &&
+        !cluster_is_enough(&rep->cluster, view_alive(view)))
+        return -ENOTCONN;
+    /* A brick that is away may not know that the last holder has lost this lock, and still take
+     * its writes. Other errors are for the next operation to report. */
+    if ((rep->cluster.all & ~view_alive(view)) && sync_exclude_absent(rep, fd) == -ENOTCONN)
+        return -ENOTCONN;
+    return 0;
+}
+
+static void invalidate(struct cluster *cluster, struct inode *inode)
+{
+    sources_invalidate(replicate_of(cluster), inode);
+}
+
+static bool restore(struct cluster *cluster, struct inode *inode)
+{
+    return names_restore(replicate_of(cluster), inode);
+}
+
+static int list_sources(struct cluster *cluster, struct fd *fd, brick_set *ret_sources)
+{
+    return sources_get(replicate_of(cluster), fd->inode, fd, MARK_ENTRY, ret_sources);
+}
+
+static unsigned choose(const struct cluster *cluster, const gfid_t *gfid, brick_set set)
+{
+    return sources_choose(replicate_of(cluster), gfid, set);
+}
+
+static int stat_current(struct cluster *cluster, struct call *call, const struct stat_args *in,
+                        struct stat_reply *out)
+{
+    return replicate_stat(replicate_of(cluster), call, FOP_STAT, in, out);
+}
+
+static const struct standing_ops standing_ops = {
+    .are_current = are_current,
+    .refresh = refresh,
+    .update = update,
+    .watch = standings_watch,
+};
+
+const struct cluster_ops replicate_cluster_ops = {
+    .is_enough = is_enough,
+    .confirm_quorum = confirm_quorum,
+    .standings = &standing_ops,
+    .inode_bytes = sizeof(struct replica_inode),
+    .burst_bytes = sizeof(struct replica_burst),
+    .burst_open = changelog_open,
+    .burst_close = changelog_close,
+    .confirm_lock = confirm_lock,
+    .invalidate = invalidate,
+    .restore = restore,
+    .list_sources = list_sources,
+    .choose = choose,
+    .stat = stat_current,
+    .heal = &replicate_heal_ops,
+};
