@@ -181,10 +181,12 @@ exit 0
 %{_sbindir}/gluster-migration-check
 %{_sbindir}/gluster-restore
 %{_sbindir}/glusterd
+%{_bindir}/glusterfind
 %{_datadir}/bash-completion/completions/gluster
 %doc %{_datadir}/doc/mortar
 %{_datadir}/glusterfs
 %{_mandir}/man8/gluster[-.d]*
+%{_mandir}/man8/glusterfind.8*
 %{state}
 
 %files gfapi

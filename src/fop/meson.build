@@ -8,7 +8,9 @@ fop_gen = custom_target('fop-gen',
 fop_lib = static_library('fop',
     'cache_lease.c', 'call.c',
     'caller.c',
+    'extents.c',
     'iatt.c',
+    'journal.c',
     'lease_message.c',
     'migration.c',
     'name_hash.c',
@@ -18,6 +20,6 @@ fop_lib = static_library('fop',
     'standing.c',
     fop_gen,
     include_directories: src,
-    dependencies: [rpc])
+    dependencies: [rpc, libxxhash])
 fop = declare_dependency(link_with: fop_lib, sources: [fop_gen[0], fop_gen[2]],
-    include_directories: src, dependencies: [rpc])
+    include_directories: src, dependencies: [rpc, libxxhash])

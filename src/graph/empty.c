@@ -22,7 +22,6 @@ static const struct {
     const char *refusal;
 } switches[] = {
     { "features/trash", "trash", false, "the trash directory is not supported in this version" },
-    { "features/changelog", "changelog", false, "the changelog is not supported in this version" },
     { "features/bitrot-stub", "bitrot", false, "file signing is not supported in this version" },
     { "features/marker", "xtime", false, "change indexing is not supported in this version" },
     { "features/simple-quota", "pass-through", true, "use `gluster volume quota` instead" },
@@ -74,34 +73,6 @@ static const struct xlator_type trash = {
     .name = "features/trash",
     .options = trash_options,
     .empty_because = "deleted files are not kept: the trash directory is off",
-    .children_min = 1,
-    .children_max = 1,
-    .init = empty_init,
-    .reconfigure = empty_reconfigure,
-};
-
-/* --- features/changelog ----------------------------------------------------------------------- */
-
-static const struct option changelog_options[] = {
-    ROW(OPT_BOOL, "changelog", .fallback = "off"),
-    ROW(OPT_BOOL, "changelog-notification", .fallback = "off"),
-    ROW(OPT_PATH, "changelog-brick"),
-    ROW(OPT_PATH, "changelog-dir"),
-    ROW(OPT_STR, "op-mode", .fallback = "realtime", .values = (const char *const[]){ "realtime",
-        NULL }),
-    ROW(OPT_STR, "encoding", .fallback = "ascii", .values = (const char *const[]){ "binary",
-        "ascii", NULL }),
-    ROW(OPT_TIME, "rollover-time", .fallback = "15"),
-    ROW(OPT_TIME, "fsync-interval", .fallback = "5"),
-    ROW(OPT_TIME, "changelog-barrier-timeout", .fallback = "120"),
-    ROW(OPT_BOOL, "capture-del-path", .fallback = "off"),
-    OPTION_END,
-};
-
-static const struct xlator_type changelog = {
-    .name = "features/changelog",
-    .options = changelog_options,
-    .empty_because = "the changelog is off",
     .children_min = 1,
     .children_max = 1,
     .init = empty_init,
@@ -341,7 +312,6 @@ static const struct xlator_type template = {
 
 const struct xlator_type *const registry_empty[] = {
     &trash,
-    &changelog,
     &bitrot_stub,
     &selinux,
     &marker,

@@ -17,6 +17,7 @@ REAL(xlator_protocol_server);
 REAL(xlator_features_access_control);
 REAL(xlator_features_arbiter);
 REAL(xlator_features_barrier);
+REAL(xlator_features_changelog);
 REAL(xlator_features_index);
 REAL(xlator_features_leases);
 REAL(xlator_features_locks);
@@ -51,6 +52,7 @@ static const struct {
     { "features/access-control", { "system/posix-acl" }, &xlator_features_access_control },
     { "features/arbiter", { 0 }, &xlator_features_arbiter },
     { "features/barrier", { 0 }, &xlator_features_barrier },
+    { "features/changelog", { 0 }, &xlator_features_changelog },
     { "features/index", { 0 }, &xlator_features_index },
     { "features/leases", { 0 }, &xlator_features_leases },
     { "features/locks", { "features/posix-locks" }, &xlator_features_locks },

@@ -230,11 +230,13 @@ static bool is_able(const struct config *config, const struct getspec_request *i
 
 /* The pool's own clients get its password. They are root's, as we are: another user of this server
  * is a stranger. Where the kernel does not tell who it is, a low port does. */
-static bool is_own_client(const struct glusterd *glusterd, struct rpc_conn *conn)
+static bool is_own_client(const struct glusterd *glusterd, struct rpc_conn *conn, const char *key)
 {
+    const bool asks_locally = rpc_conn_address(conn)->sockaddr.ss_family == AF_UNIX &&
+                              strncmp(key, OWN_CLIENT_PREFIX, strlen(OWN_CLIENT_PREFIX)) == 0;
     uid_t owner;
 
-    if (!address_is_local(&glusterd->paths, rpc_conn_address(conn)))
+    if (!asks_locally && !address_is_local(&glusterd->paths, rpc_conn_address(conn)))
         return false;
     int ret = rpc_conn_owner(conn, &owner);
     if (ret == -EOPNOTSUPP)
@@ -255,7 +257,7 @@ static void serve_getspec(struct rpc_request *req)
     }
     char key[GETSPEC_KEY_MAX + sizeof(BROWSING_SUFFIX)];
     snprintf(key, sizeof(key), "%s%s", in.key, in.browses_snapshots ? BROWSING_SUFFIX : "");
-    bool is_trusted = is_own_client(glusterd, req->conn);
+    bool is_trusted = is_own_client(glusterd, req->conn, key);
     FLOCK(&watchers->mutex);
     AUTO(config) config = pool_get(glusterd->pool);
     int ret = is_able(config, &in) ? volgen_by_id(config, key, is_trusted, &text) : -ENOTSUP;

@@ -7,6 +7,7 @@
 #include "mgmt/heal_service.h"
 #include "mgmt/health_metrics.h"
 #include "mgmt/peers.h"
+#include "mgmt/data/monitoring.h"
 #include "mgmt/quota/monitoring.h"
 
 enum {
@@ -170,6 +171,7 @@ void glusterd_page(FILE *out, void *arg)
     graph_page(out, "brick_", sources);
     heal_service_page(out, glusterd, until_ns);
     quota_metrics_page(out, glusterd, until_ns);
+    data_metrics_page(out, glusterd, until_ns);
     health_metrics_page(out, glusterd);
     json_decref(sources);
     json_decref(request);

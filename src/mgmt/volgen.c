@@ -13,6 +13,7 @@
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/volgen_graph.h"
+#include "rpc/mgmt.h"
 
 enum {
     ID_BYTES_MAX = 4096
@@ -192,6 +193,8 @@ int volgen_by_id(const struct config *config, const char *id, bool trusted, char
 {
     const char *suffix = strrchr(id, BROWSING_SUFFIX[0]);
 
+    if (strncmp(id, OWN_CLIENT_PREFIX, strlen(OWN_CLIENT_PREFIX)) == 0)
+        id += strlen(OWN_CLIENT_PREFIX);
     if (!suffix || strcmp(suffix, BROWSING_SUFFIX) != 0)
         return by_id(config, id, trusted, VOLGEN_NO_BROWSING, ret_text);
     AUTO_FREE char *plain = strndup(id, (size_t)(suffix - id));

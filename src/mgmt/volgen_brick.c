@@ -3,6 +3,7 @@
  * those of GlusterFS 10.3: a pool of both has to agree on the text. */
 #include <string.h>
 
+#include "mgmt/data/journal.h"
 #include "mgmt/quota/limits.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/volgen.h"
@@ -59,11 +60,7 @@ static void add_recorders(struct volgen *gen, const struct brick *brick)
     volgen_put(gen, "brick-path", "%s", brick->path);
     volgen_put(gen, "trash-internal-op", "off");
     volgen_debug(gen, "trash");
-    volgen_layer(gen, "features/changelog", "changelog");
-    volgen_put(gen, "changelog-brick", "%s", brick->path);
-    volgen_put(gen, "changelog-dir", "%s/.glusterfs/changelogs", brick->path);
-    volgen_put(gen, "changelog-notification", "%s",
-               volgen_is_on(gen, "features.bitrot") ? "on" : "off");
+    journal_volgen(gen, brick);
     volgen_debug(gen, "changelog");
     volgen_layer(gen, "features/bitrot-stub", "bitrot-stub");
     volgen_put(gen, "export", "%s", brick->path);
@@ -185,7 +182,8 @@ int volgen_brick(const struct config *config, const struct volume *volume, unsig
     volgen_debug(&gen, "io-stats");
     add_server(&gen, brick);
     volgen_apply_table(&gen);
-    if (quota_is_on(volume) && volume_option(volume, "storage.gfid2path"))
-        volgen_put_each(&gen, "storage/posix", "gfid2path", "on"); /* it finds a file's limits */
+    if ((quota_is_on(volume) || journal_generation(volume)) &&
+        volume_option(volume, "storage.gfid2path")) /* they need a file's names */
+        volgen_put_each(&gen, "storage/posix", "gfid2path", "on");
     return volgen_text(&gen, ret_text);
 }

@@ -66,3 +66,6 @@ must_check int glusterd_signin(struct rpc_client *client, const char *brick, uin
                                int32_t pid, uint64_t until_ns);
 must_check int glusterd_signout(struct rpc_client *client, const char *brick, uint16_t port,
                                 uint64_t until_ns);
+
+/* Before a volume's name in GETSPEC: root asks on the unix socket for the pool's login too. */
+#define OWN_CLIENT_PREFIX "mortar:"

@@ -19,6 +19,7 @@ import administration
 import faults
 import harness
 import rounds
+import services
 import snapshots
 import usage
 
@@ -56,6 +57,7 @@ def play(round_, seconds, due):
         round_.survey()
         round_.check_replicas()
         usage.check(round_)
+        services.check(round_)
         snapshots.check(round_)
     except harness.Failed as failure:
         test.fail(str(failure))

@@ -19,6 +19,7 @@ import harness
 import healing
 import history
 import power
+import services
 import usage
 
 SERVERS, CLIENT_HOSTS = 5, 3
@@ -33,6 +34,7 @@ VOLUMES = {
     "distributed": ("2 x replica 3", {}),
     "sharded": ("2 x replica 3", {"features.shard": "on", "features.shard-block-size": "4MB"}),
     "quota": ("2 x replica 3", {}),
+    "services": ("2 x replica 3", {}),
 }
 Layout = collections.namedtuple("Layout", "sets has_arbiter")
 
@@ -128,6 +130,7 @@ class Round:
         self.numbers, self.brick_numbers = itertools.count(1), itertools.count(1)
         self.clients, self.mounts, self.events = [], {}, collections.Counter()
         self.snapshots, self.numbers_of_snapshots = {}, itertools.count(1)
+        self.backup = None
 
     def note(self, text):
         with open(self.dir + "/events", "a", encoding="utf-8") as events:
@@ -173,6 +176,7 @@ class Round:
             self.clients.append(Client(self, kind, host).launch())
         tell(self.clients[:1], "prepare")
         usage.begin(self)
+        services.begin(self)
         tell(self.clients, "start")
 
     def replace_killed_clients(self):

@@ -25,7 +25,7 @@ NETWORK = "10.79.0."
 UNUSED_MAC = "02:00:00:00:00:99"
 HOSTS_MAX = 64
 LIMIT_S = 120
-PROGRAM_DIRS = {"glusterd": "mgmt", "gluster": "cli", "glusterfs": "daemon"}
+PROGRAM_DIRS = {"glusterd": "mgmt", "gluster": "cli", "glusterfs": "daemon", "glusterfind": "find"}
 
 
 def program(kind, name):

@@ -39,6 +39,8 @@ KNOWS = {
     "api": ("volume", "graph", "fop", "core"),
     "nbd": ("api",),
     "restore": ("api",),
+    "journal": ("core", "rpc", "fop", "graph", "volume"),
+    "find": ("core", "rpc", "fop", "graph", "journal"),
     "daemon": ("core", "rpc", "fop", "graph", "xlators", "volume"),
     "mgmt": ("core", "rpc", "fop", "graph"),
     "cli": ("core", "rpc"),

@@ -11,7 +11,7 @@
 
 static const struct finding_kind *const tables[] = { server_findings, volume_findings,
                                                      layout_findings, quota_findings,
-                                                     snapshot_findings };
+                                                     data_findings,   snapshot_findings };
 
 static const struct {
     const char *name, *status;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Joins the servers' surveys into the health report. */
 #include "mgmt/commands/change.h"
+#include "mgmt/data/monitoring.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/health.h"
 #include "mgmt/health/report_volume.h"
@@ -101,8 +102,10 @@ json_t *health_report(struct glusterd *glusterd, const char *volume)
     if (volume && !only)
         return NULL;
     struct quota_inquiry *quotas = quota_inquiry_start(glusterd, config, only, REPORT_LIMIT_MS);
+    struct data_inquiry *data = data_inquiry_start(glusterd, config, only, REPORT_LIMIT_MS);
     json_t *report = health_gather(glusterd, config, only, REPORT_LIMIT_MS);
     quota_inquiry_finish(quotas, report);
+    data_inquiry_finish(data, report);
     if (report)
         findings_add(report, config);
     return report;

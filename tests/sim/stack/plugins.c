@@ -2,6 +2,7 @@
 #include "plugins.h"
 
 #include "files.h"
+#include "journal.h"
 #include "quota.h"
 #include "snapshots.h"
 
@@ -22,6 +23,13 @@ static const struct plugin plugins[] = {
         .begin = shard_begin,
     },
     { .name = "quota", .one_in = 6, .operate = quota_operate, .verify = quota_check },
+    {
+        .name = "journal",
+        .one_in = 6,
+        .options = { "changelog.changelog", "on" },
+        .operate = journal_operate,
+        .verify = journal_check,
+    },
     { .name = "write-through", .one_in = 4, .options = { "performance.write-behind", "off" } },
     { .name = "io-cache", .one_in = 8, .options = { "performance.io-cache", "on" } },
     {

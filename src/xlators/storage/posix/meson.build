@@ -24,6 +24,7 @@ xlator_sources += files(
     'lookup.c',
     'mdata.c',
     'migration.c',
+    'names.c',
     'node.c',
     'object.c',
     'owner.c',

@@ -7,8 +7,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "fop/journal.h"
 #include "xlators/storage/posix/ancestry.h"
 #include "xlators/storage/posix/handle.h"
+#include "xlators/storage/posix/names.h"
 #include "xlators/storage/posix/xattr.h"
 
 #define ACL_ACCESS "system.posix_acl_access"
@@ -146,6 +148,12 @@ static int get_ancestry(const struct query *query)
     if (ret == -ENODATA && query->posix->update_link_count_parent)
         return get_one_path(query); /* the file is older than the option */
     return ret < 0 ? ret : answer_text(query, found);
+}
+
+static int get_names(const struct query *query)
+{
+    return recorded_names_get(query->posix, &query->node->inode->gfid, query->object,
+                              S_ISDIR(query->st->st_mode), query->dict);
 }
 
 static int get_pathinfo(const struct query *query)
@@ -376,6 +384,7 @@ static const struct {
     { "glusterfs.gfidtopath", get_all_paths },
     { "glusterfs.gfid2path", get_one_path },
     { "glusterfs.ancestry.path", get_ancestry },
+    { NAMES_XATTR, get_names },
     { "glusterfs.posix.acl", get_access_acl },
     { "glusterfs.posix.default_acl", get_default_acl },
     { "glusterfs.get_real_filename:", get_real_filename },

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The records of a brick's change journal, and the requests that read it
+ * (docs/spec/mortar-journal.md). */
+#pragma once
+
+#include "core/dict.h"
+#include "fop/extents.h"
+#include "rpc/xdr.h"
+
+/* Operations of FOP_IPC, for trusted clients. */
+enum journal_command {
+    JOURNAL_TELL = 0x4d6f0701, /* closes the interval; replies FIRST, END, SINCE and IS_WHOLE */
+    JOURNAL_READ,              /* takes CURSOR and END; replies BATCHES and the next CURSOR */
+};
+#define JOURNAL_CURSOR_KEY "cursor"
+#define JOURNAL_FIRST_KEY "first"
+#define JOURNAL_END_KEY "end"
+#define JOURNAL_SINCE_KEY "since"    /* the time of FIRST, in ns since 1970 */
+#define JOURNAL_IS_WHOLE_KEY "whole" /* the brick was empty at FIRST */
+#define JOURNAL_BATCHES_KEY "batches"
+
+/* GETXATTR on any brick: the inode's recorded names, each a parent's gfid and an XDR string. */
+#define NAMES_XATTR "glusterfs.mortar.names"
+
+enum {
+    JOURNAL_BATCH_HEADER_BYTES = 16,
+    JOURNAL_BATCH_BYTES_MAX = 128 << 10,
+    JOURNAL_CURSOR_TEXT_SIZE = 80,
+};
+
+struct journal_cursor {
+    gfid_t id; /* of the segment; null: no position */
+    uint64_t segment, offset;
+};
+
+enum journal_kind {
+    JOURNAL_ATTRIBUTES = 1, /* of the inode, or its xattrs */
+    JOURNAL_DATA,           /* the extents, or only the size */
+    JOURNAL_ADDED,          /* the name now leads to the inode */
+    JOURNAL_REMOVED,        /* the name led to the inode */
+};
+
+enum journal_flags {
+    JOURNAL_IS_NEW = 1,    /* ADDED: the inode was created with it */
+    JOURNAL_IS_UNSURE = 2, /* it may not have happened, and gfid may be null */
+    JOURNAL_IS_REPLAY = 4, /* other bricks may have recorded it long before */
+    JOURNAL_IS_DIR = 8,    /* REMOVED: it was a directory */
+};
+
+struct journal_record {
+    enum journal_kind kind;
+    unsigned flags;
+    gfid_t gfid, parent;
+    const char *name;
+    struct extents extents;
+};
+
+void journal_record_encode(struct writer *w, const struct journal_record *record) nowait;
+/* The name points into the input, which is changed. The extents are the caller's. -EBADMSG. */
+must_check int journal_record_decode(struct reader *r, struct journal_record *ret_record) nowait;
+
+/* Returns the batch's offset in w. Its records follow. */
+size_t journal_batch_begin(struct writer *w, uint64_t time_ns) nowait;
+void journal_batch_end(struct writer *w, size_t offset) nowait;
+/* Sets the time of all batches in w. */
+void journal_batches_stamp(struct writer *w, uint64_t time_ns) nowait;
+/* -EBADMSG, with r unchanged: no whole and intact batch begins here. */
+must_check int journal_batch_decode(struct reader *r, uint64_t *ret_time_ns,
+                                    struct reader *ret_records) nowait;
+
+char *journal_cursor_format(const struct journal_cursor *cursor,
+                            char text[JOURNAL_CURSOR_TEXT_SIZE]) nowait;
+/* -EINVAL, also for NULL. */
+must_check int journal_cursor_parse(const char *text, struct journal_cursor *ret_cursor) nowait;
+must_check int journal_cursor_put(struct dict *dict, const char *key,
+                                  const struct journal_cursor *cursor) nowait;
+
+/* A name of a directory entry: -EBADMSG also for "", "." and ".." and with a slash. */
+must_check int reader_name(struct reader *r, const char **ret_name) nowait;
+void writer_extents(struct writer *w, const struct extents *extents) nowait;
+/* Adds them to *extents. */
+must_check int reader_extents(struct reader *r, struct extents *extents) nowait;

@@ -1,0 +1,361 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "journal/feed.h"
+
+#include "core/env.h"
+#include "core/sync.h"
+#include "graph/gate.h"
+#include "graph/graph.h"
+#include "rpc/command.h"
+
+enum {
+    CALL_LIMIT_S = 30,
+    TELLS_AT_ONCE = 64,
+};
+
+void feed_free(struct feed *feed)
+{
+    for (unsigned i = 0; feed && i < feed->count; i++) {
+        free(feed->bricks[i].name);
+        free(feed->bricks[i].label);
+    }
+    if (feed)
+        free(feed->bricks);
+    free(feed);
+}
+
+/* --- the bricks of a graph -------------------------------------------------------------------- */
+
+static const char *option_of(const struct xlator *xl, const char *key)
+{
+    return option_set_get(&xl->options, key) ?: "";
+}
+
+/* The translator that gives it the same files as other bricks, or NULL. */
+static const struct xlator *set_of(const struct xlator *xl)
+{
+    while (xl->parent_count > 0 && xl->parents[0]->child_count == 1)
+        xl = xl->parents[0];
+    xl = xl->parent_count > 0 ? xl->parents[0] : NULL;
+    return xl && strcmp(xl->type->name, "cluster/distribute") != 0 ? xl : NULL;
+}
+
+/* They must overlap with every group of bricks that can acknowledge a change. */
+static unsigned needed_of(const struct xlator *set)
+{
+    const char *quorum = set ? option_of(set, "quorum-type") : "";
+
+    if (!set)
+        return 1;
+    if (*option_of(set, "thin-arbiter"))
+        return set->child_count - 1;
+    return *quorum && strcmp(quorum, "auto") != 0 ? set->child_count : set->child_count / 2 + 1;
+}
+
+static int bricks_find(struct graph *graph, struct feed *feed)
+{
+    const struct xlator *previous = NULL;
+    HOLD(&graph->shown);
+
+    feed->bricks = calloc(graph->count, sizeof(*feed->bricks));
+    for (uint32_t i = 0; feed->bricks && i < graph->count; i++) {
+        const struct xlator *xl = graph->xlators[i], *set = set_of(xl);
+        if (xl->child_count > 0 ||
+            (set && *option_of(set, "thin-arbiter") && xl == set->children[set->child_count - 1]))
+            continue;
+        struct feed_brick *brick = &feed->bricks[feed->count];
+        brick->set = set && set == previous ? brick[-1].set : feed->count;
+        brick->needed = needed_of(set);
+        brick->graph = graph;
+        brick->name = strdup(xl->name);
+        feed->count++;
+        feed->epoch = strtoll(option_of(xl, TOPOLOGY_OPTION), NULL, 10);
+        previous = set;
+        if (asprintf(&brick->label, "%s:%s", option_of(xl, "remote-host"),
+                     option_of(xl, "remote-subvolume")) < 0)
+            brick->label = NULL;
+        if (!brick->name || !brick->label)
+            return -ENOMEM;
+    }
+    return feed->bricks ? 0 : -ENOMEM;
+}
+
+static int brick_call(const struct feed_brick *brick, enum journal_command command,
+                      struct dict *request, struct dict **ret_reply)
+{
+    struct call call = { .pid = PID_GSYNCD,
+                         .fail_fast = true,
+                         .deadline_ns = env_now_ns() + CALL_LIMIT_S * NS_PER_S };
+    struct ipc_reply out = { 0 };
+
+    graph_enter(brick->graph);
+    struct xlator *xl = graph_find(brick->graph, brick->name);
+    int ret = xl ? fop_ipc(xl, &call, &(struct ipc_args){ .op = command, .xdata = request }, &out)
+                 : -ENOTCONN;
+    graph_leave(brick->graph);
+    *ret_reply = TAKE(out.xdata);
+    ipc_reply_fini(&out);
+    return MIN(ret, 0);
+}
+
+static void brick_tell(void *arg)
+{
+    struct feed_brick *brick = arg;
+    AUTO(dict) reply = NULL;
+    int64_t since_ns = 0, is_whole = 0;
+
+    brick->error = brick_call(brick, JOURNAL_TELL, NULL, &reply);
+    if (brick->error == 0 &&
+        (journal_cursor_parse(dict_get_str(reply, JOURNAL_FIRST_KEY), &brick->first) < 0 ||
+         journal_cursor_parse(dict_get_str(reply, JOURNAL_END_KEY), &brick->end) < 0 ||
+         dict_get_int(reply, JOURNAL_SINCE_KEY, &since_ns) < 0 ||
+         dict_get_int(reply, JOURNAL_IS_WHOLE_KEY, &is_whole) < 0))
+        brick->error = -EOPNOTSUPP;
+    brick->since_ns = (uint64_t)since_ns;
+    brick->is_whole = is_whole;
+}
+
+static int feed_new(struct graph *graph, struct feed **ret_feed)
+{
+    AUTO(feed) feed = calloc(1, sizeof(*feed));
+    struct fgroup legs;
+
+    graph_enter(graph);
+    int ret = feed ? bricks_find(graph, feed) : -ENOMEM;
+    graph_leave(graph);
+    if (ret != 0)
+        return ret;
+    feed->to_ns = UINT64_MAX;
+    fgroup_init(&legs, TELLS_AT_ONCE);
+    for (unsigned i = 0; i < feed->count; i++)
+        if (fgroup_start(&legs, "journal-tell", brick_tell, &feed->bricks[i]) < 0)
+            brick_tell(&feed->bricks[i]);
+    fgroup_wait(&legs, NULL, NULL);
+    fgroup_fini(&legs);
+    *ret_feed = TAKE(feed);
+    return 0;
+}
+
+/* --- positions -------------------------------------------------------------------------------- */
+
+static void brick_lose(struct feed_brick *brick)
+{
+    brick->is_lost = true;
+    brick->was_emptied = brick->is_whole && !gfid_is_null(&brick->cursor.id);
+    brick->cursor = brick->end;
+}
+
+/* A new brick has all its changes in its journal, or has not been reached yet. */
+static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be_new)
+{
+    const bool is_new = may_be_new && (!row || command_truth(row, "new"));
+
+    brick->is_behind = command_truth(row, "behind");
+    brick->is_new = is_new && brick->error;
+    if (is_new && brick->is_whole)
+        brick->cursor = brick->first;
+    else if (!brick->is_new &&
+             journal_cursor_parse(command_text(row, "cursor", NULL), &brick->cursor) < 0)
+        brick_lose(brick);
+}
+
+/* Each change of the bricks raises the epoch, so one that came and went shows there. */
+static bool bricks_have_left(const struct feed *feed, const json_t *position)
+{
+    const json_t *rows = json_object_get(position, "bricks");
+    size_t kept = 0;
+    int64_t explained = 0;
+
+    for (unsigned i = 0, last_set = UINT32_MAX; i < feed->count; i++) {
+        const struct feed_brick *brick = &feed->bricks[i];
+        const json_t *row = json_object_get(rows, brick->name);
+        const bool has_moved = strcmp(command_text(row, "brick", ""), brick->label) != 0;
+        kept += row != NULL;
+        explained += has_moved && (row || brick->set != last_set);
+        last_set = has_moved ? brick->set : last_set;
+    }
+    return kept < json_object_size(rows) ||
+           feed->epoch - command_number(position, "epoch", 0) > MAX(explained, 1);
+}
+
+int feed_open(struct graph *graph, const json_t *position, struct feed **ret_feed)
+{
+    const json_t *rows = json_object_get(position, "bricks");
+    int ret = feed_new(graph, ret_feed);
+
+    if (ret < 0)
+        return ret;
+    struct feed *feed = *ret_feed;
+    for (unsigned i = 0; i < feed->count; i++)
+        brick_place(&feed->bricks[i], json_object_get(rows, feed->bricks[i].name), rows);
+    feed->has_lost_bricks = rows && bricks_have_left(feed, position);
+    return 0;
+}
+
+int feed_open_span(struct graph *graph, uint64_t from_ns, uint64_t to_ns, struct feed **ret_feed)
+{
+    int ret = feed_new(graph, ret_feed);
+
+    if (ret < 0)
+        return ret;
+    struct feed *feed = *ret_feed;
+    feed->from_ns = from_ns;
+    feed->to_ns = to_ns;
+    for (struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++) {
+        brick->cursor = brick->first;
+        brick->is_lost = !brick->error && !brick->is_whole && brick->since_ns > from_ns;
+    }
+    return 0;
+}
+
+static bool brick_has_more(const struct feed_brick *brick)
+{
+    return !brick->error && memcmp(&brick->cursor, &brick->end, sizeof(brick->end)) != 0;
+}
+
+json_t *feed_position(const struct feed *feed)
+{
+    json_auto_t *rows = json_object();
+    char text[JOURNAL_CURSOR_TEXT_SIZE];
+
+    for (const struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count;
+         brick++) {
+        const char *cursor = gfid_is_null(&brick->cursor.id)
+                                 ? NULL
+                                 : journal_cursor_format(&brick->cursor, text);
+        json_t *row = json_pack("{s:s, s:s*, s:o*, s:o*}", "brick", brick->label, "cursor", cursor,
+                                "behind", brick->error ? json_true() : NULL, "new",
+                                brick->is_new ? json_true() : NULL);
+        if (json_object_set_new(rows, brick->name, row) < 0)
+            return NULL;
+    }
+    return json_pack("{s:I, s:O}", "epoch", (json_int_t)feed->epoch, "bricks", rows);
+}
+
+void feed_skip(struct feed *feed)
+{
+    feed->has_lost_bricks = false;
+    for (struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++) {
+        brick->is_lost = false;
+        if (!brick->error)
+            brick->cursor = brick->end;
+    }
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+struct reading {
+    const struct feed *feed;
+    unsigned brick;
+    feed_fn *fn;
+    void *arg;
+    int verdict; /* of fn */
+};
+
+static int batches_deliver(struct reading *reading, const struct dict_value *value)
+{
+    AUTO_FREE void *copy = malloc(value->bytes + 1);
+    struct reader r = reader_of(copy, value->bytes), records;
+    struct journal_record record;
+    uint64_t time_ns;
+
+    if (!copy)
+        return -ENOMEM;
+    memcpy(copy, value->data, value->bytes);
+    while (reader_left(&r) > 0) {
+        if (journal_batch_decode(&r, &time_ns, &records) < 0)
+            return -ESTALE;
+        while (time_ns >= reading->feed->from_ns && time_ns <= reading->feed->to_ns &&
+               reader_left(&records) > 0 && reading->verdict >= 0) {
+            if (journal_record_decode(&records, &record) < 0)
+                return -ESTALE;
+            if (reading->feed->bricks[reading->brick].is_behind)
+                record.flags |= JOURNAL_IS_REPLAY;
+            reading->verdict = reading->fn(reading->arg, reading->brick, &record)
+                                   ?: reading->verdict;
+            extents_clear(&record.extents);
+        }
+    }
+    return 0;
+}
+
+static int brick_read(struct feed_brick *brick, struct reading *reading)
+{
+    AUTO(dict) request = dict_new();
+    AUTO(dict) reply = NULL;
+    struct journal_cursor next;
+    int ret = request ? journal_cursor_put(request, JOURNAL_CURSOR_KEY, &brick->cursor) : -ENOMEM;
+
+    ret = ret ?: journal_cursor_put(request, JOURNAL_END_KEY, &brick->end)
+              ?: brick_call(brick, JOURNAL_READ, request, &reply)
+              ?: journal_cursor_parse(dict_get_str(reply, JOURNAL_CURSOR_KEY), &next);
+    if (ret == 0 && memcmp(&next, &brick->cursor, sizeof(next)) == 0)
+        ret = -EPROTO;
+    const struct dict_value *batches = dict_get(reply, JOURNAL_BATCHES_KEY);
+    if (ret == 0 && batches && batches->data)
+        ret = batches_deliver(reading, batches);
+    if (ret == 0)
+        brick->cursor = next;
+    return ret;
+}
+
+int feed_read(struct feed *feed, feed_fn *fn, void *arg)
+{
+    for (unsigned i = 0; i < feed->count; i++) {
+        struct feed_brick *brick = &feed->bricks[i];
+        struct reading reading = { .feed = feed, .brick = i, .fn = fn, .arg = arg };
+        while (reading.verdict == 0 && brick_has_more(brick)) {
+            int ret = brick_read(brick, &reading);
+            if (ret == -ESTALE)
+                brick_lose(brick);
+            else
+                brick->error = ret;
+        }
+        if (reading.verdict < 0)
+            return reading.verdict;
+    }
+    return 0;
+}
+
+bool feed_has_more(const struct feed *feed)
+{
+    for (unsigned i = 0; i < feed->count; i++)
+        if (brick_has_more(&feed->bricks[i]))
+            return true;
+    return false;
+}
+
+static enum feed_verdict set_judge(const struct feed *feed, unsigned set, char why[FEED_WHY_SIZE])
+{
+    const struct feed_brick *lost = NULL, *down = NULL;
+    unsigned read = 0, unread = 0;
+
+    for (const struct feed_brick *brick = &feed->bricks[set];
+         brick < feed->bricks + feed->count && brick->set == set; brick++) {
+        lost = brick->is_lost ? brick : lost;
+        down = !brick->is_lost && brick->error ? brick : down;
+        read += !brick->is_lost && !brick->error;
+        unread += !brick->is_lost && brick->error;
+    }
+    if (read >= feed->bricks[set].needed)
+        return FEED_COMPLETE;
+    if (down && read + unread >= feed->bricks[set].needed) {
+        snprintf(why, FEED_WHY_SIZE, "cannot read the journal of brick %s: %s", down->label,
+                 down->error == -EOPNOTSUPP ? "changelog.changelog is off"
+                                            : strerror(-down->error));
+        return FEED_UNREACHABLE;
+    }
+    snprintf(why, FEED_WHY_SIZE, "the journal of brick %s does not reach back far enough",
+             lost ? lost->label : "");
+    return FEED_LOST;
+}
+
+enum feed_verdict feed_judge(const struct feed *feed, char why[FEED_WHY_SIZE])
+{
+    enum feed_verdict verdict = feed->has_lost_bricks ? FEED_LOST : FEED_COMPLETE;
+
+    snprintf(why, FEED_WHY_SIZE, "%s", verdict ? "bricks have left the volume" : "");
+    for (unsigned i = 0; i < feed->count && verdict != FEED_LOST; i++)
+        if (feed->bricks[i].set == i)
+            verdict = set_judge(feed, i, why) ?: verdict;
+    return verdict;
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* One pass over the journals of all bricks of a volume, from a position to the present.
+ *
+ *     ret = feed_open(graph, position, &feed);
+ *     ret = feed_read(feed, note, arg);
+ *     if (feed_judge(feed, why) == FEED_COMPLETE)
+ *         ... act on the records, and then store feed_position(feed)
+ *
+ * A position is a JSON object with a cursor for each brick (docs/spec/mortar-journal.md). */
+#pragma once
+
+#include <jansson.h>
+
+#include "fop/journal.h"
+#include "graph/xlator.h"
+
+enum {
+    FEED_WHY_SIZE = 512
+};
+
+enum feed_verdict {
+    FEED_COMPLETE,    /* every acknowledged change is in the records */
+    FEED_UNREACHABLE, /* the rest is on bricks that cannot be read now */
+    FEED_LOST,        /* some records are gone */
+};
+
+struct feed_brick {
+    char *name, *label; /* of its translator, and HOST:/path */
+    unsigned set;       /* the index of its set's first brick */
+    unsigned needed;    /* so many bricks of the set have seen every change between them */
+    int error;          /* it cannot be read */
+    bool is_lost;       /* its cursor is unknown or invalid, and is now `end` */
+    bool was_emptied;   /* and it has started again without files */
+    bool is_behind;     /* the previous pass did not read it to the end */
+    bool is_new;        /* to the volume, and not reached yet */
+    bool is_whole;      /* it was empty at `first` */
+    uint64_t since_ns;
+    struct journal_cursor first, cursor, end;
+    struct graph *graph;
+};
+
+struct feed {
+    struct feed_brick *bricks;
+    unsigned count;
+    int64_t epoch;
+    bool has_lost_bricks; /* some have left the volume with their records */
+    uint64_t from_ns, to_ns;
+};
+
+/* Closes the interval on every brick. With a NULL position, all cursors count as lost. */
+must_check int feed_open(struct graph *graph, const json_t *position, struct feed **ret_feed);
+/* The same for the records of a span of wall-clock time. */
+must_check int feed_open_span(struct graph *graph, uint64_t from_ns, uint64_t to_ns,
+                              struct feed **ret_feed);
+void feed_free(struct feed *feed) nowait;
+AUTO_DEFINE(feed, feed_free)
+
+/* A positive result pauses the reading of that brick soon. brick: an index. */
+typedef int feed_fn(void *arg, unsigned brick, const struct journal_record *record);
+/* Reads one brick after the other. It fails only if fn does. */
+must_check int feed_read(struct feed *feed, feed_fn *fn, void *arg);
+/* Whether a brick that can be read has further records. */
+bool feed_has_more(const struct feed *feed) nowait;
+enum feed_verdict feed_judge(const struct feed *feed, char why[FEED_WHY_SIZE]) nowait;
+/* Moves all cursors to the end, for a reader that is about to look at every file. Afterwards the
+ * verdict tells whether the position can be used. */
+void feed_skip(struct feed *feed) nowait;
+/* NULL: no memory. */
+json_t *feed_position(const struct feed *feed) nowait;

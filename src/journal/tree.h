@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A volume's files by gfid, through a client's graph and past its caches. The functions return
+ * -ENOENT only if the volume says that the thing does not exist. */
+#pragma once
+
+#include <limits.h>
+
+#include "fop/journal.h"
+#include "graph/fop_call.h"
+
+enum {
+    TREE_DEPTH_MAX = 4096
+};
+
+/* Sized by tree_entry_bytes, it is also the key of a name in a map. */
+struct tree_entry {
+    gfid_t parent;
+    char name[NAME_MAX + 1];
+};
+
+struct tree_names {
+    struct tree_entry *list;
+    uint32_t count;
+    bool is_complete; /* a file's names may be unrecorded, and any name may be changing */
+};
+
+struct tree_entry tree_entry_of(const gfid_t *parent, const char *name) nowait;
+static inline size_t tree_entry_bytes(const struct tree_entry *entry)
+{
+    return sizeof(entry->parent) + strlen(entry->name);
+}
+/* Whether the name belongs to a translator. */
+bool tree_is_private(const gfid_t *parent, const char *name) nowait;
+
+/* Runs an operation as geo-replication. reply is NULL, or needs fop_reply_fini. */
+int tree_call(struct graph *graph, enum fop op, const void *args, void *reply);
+must_check int tree_stat(struct graph *graph, const gfid_t *gfid, struct iatt *ret_stat);
+must_check int tree_lookup(struct graph *graph, const gfid_t *parent, const char *name,
+                           struct iatt *ret_stat);
+/* path has no leading slash. */
+must_check int tree_resolve(struct graph *graph, const char *path, struct iatt *ret_stat);
+/* The inode's names, each confirmed by a lookup. The root has none. */
+must_check int tree_names(struct graph *graph, const struct iatt *stat,
+                          struct tree_names *ret_names);
+void tree_names_fini(struct tree_names *names) nowait;
+#define TREE_NAMES __attribute__((cleanup(tree_names_fini))) struct tree_names
+/* A directory's name. -EAGAIN: it keeps changing. */
+must_check int tree_place(struct graph *graph, const gfid_t *dir, struct tree_entry *ret_entry);
+/* One of the inode's paths, without a leading slash, for messages. NULL: unknown. */
+char *tree_path(struct graph *graph, const gfid_t *gfid);
+
+/* Calls fn on each entry until it fails. -ENOTCONN: some may have been missed. */
+typedef int tree_entry_fn(void *arg, const char *name, const struct iatt *stat);
+must_check int tree_list(struct graph *graph, const gfid_t *dir, tree_entry_fn *fn, void *arg);
+/* The same for everything below dir, parents first. The names are paths that begin with `path`. */
+must_check int tree_walk(struct graph *graph, const gfid_t *dir, const char *path,
+                         tree_entry_fn *fn, void *arg);
+/* "a/b", or "b" below "". The caller's. */
+char *path_join(const char *dir, const char *name) nowait;
+
+/* If the name is a block of a sharded file, gives the file and the block's number. */
+must_check bool tree_entry_is_block(const gfid_t *parent, const char *name, gfid_t *ret_file,
+                                    uint64_t *ret_number) nowait;
+/* The same for an inode: 1, 0 or -errno. */
+must_check int tree_is_block(struct graph *graph, const gfid_t *gfid, gfid_t *ret_file,
+                             uint64_t *ret_number);
+/* 0: the file is not sharded. */
+must_check int tree_block_size(struct graph *graph, const gfid_t *file, uint64_t *ret_bytes);
+bool tree_has(struct graph *graph, const char *xlator_type);

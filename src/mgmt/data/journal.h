@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* changelog.changelog: turning the bricks' change journal on and off. */
+#pragma once
+
+#include "mgmt/data/support.h"
+#include "mgmt/volgen_graph.h"
+
+#define JOURNAL_OPTION "changelog.changelog"
+
+/* 0: it is off, or GlusterFS turned it on. */
+uint64_t journal_generation(const struct volume *volume) nowait;
+/* In a prepare function that may have changed the option. */
+must_check int journal_options_check(struct change *change);
+/* Adds the translator. Its name changes with the option, so that the graph is drained. */
+void journal_volgen(struct volgen *gen, const struct brick *brick) nowait;

@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "mgmt/data/monitoring.h"
+
+#include <stdlib.h>
+
+#include "core/metrics.h"
+#include "mgmt/data/journal.h"
+#include "rpc/json_fields.h"
+
+struct question {
+    const struct data_inquiry *inquiry;
+    const struct volume *volume;
+    json_t *bricks;
+};
+
+struct data_inquiry {
+    struct glusterd *glusterd;
+    uint64_t until_ns;
+    struct fgroup legs;
+    size_t count;
+    struct question questions[];
+};
+
+static void question_run(void *arg)
+{
+    struct question *question = arg;
+
+    question->bricks = data_bricks_ask(question->inquiry->glusterd, question->volume, "data-state",
+                                       question->inquiry->until_ns);
+}
+
+struct data_inquiry *data_inquiry_start(struct glusterd *glusterd, const struct config *config,
+                                        const struct volume *only, unsigned limit_ms)
+{
+    struct data_inquiry *inquiry = calloc(1, sizeof(*inquiry) +
+                                                 config->volume_count * sizeof(struct question));
+
+    if (!inquiry)
+        return NULL;
+    inquiry->glusterd = glusterd;
+    inquiry->until_ns = env_now_ns() + limit_ms * NS_PER_MS;
+    fgroup_init(&inquiry->legs, 0);
+    for (unsigned i = 0; i < config->volume_count; i++) {
+        const struct volume *volume = config->volumes[i];
+        if ((only && only != volume) || volume->status != VOLUME_STARTED ||
+            !volume_has(volume, JOURNAL_OPTION))
+            continue;
+        struct question *question = &inquiry->questions[inquiry->count++];
+        *question = (struct question){ .inquiry = inquiry, .volume = volume };
+        if (fgroup_start(&inquiry->legs, "data-state", question_run, question) < 0)
+            question_run(question);
+    }
+    return inquiry;
+}
+
+static void inquiry_free(struct data_inquiry *inquiry)
+{
+    fgroup_fini(&inquiry->legs);
+    for (size_t i = 0; i < inquiry->count; i++)
+        json_decref(inquiry->questions[i].bricks);
+    free(inquiry);
+}
+
+static const json_t *part_of(const struct question *question, size_t brick, const char *part)
+{
+    return json_object_get(json_array_get(question->bricks, brick), part);
+}
+
+/* --- health ----------------------------------------------------------------------------------- */
+
+static json_t *journal_summary(const struct question *question)
+{
+    json_t *summary = json_pack("{s:i, s:i}", "bytes", 0, "failing", 0);
+
+    for (size_t i = 0; i < json_array_size(question->bricks); i++) {
+        const json_t *journal = part_of(question, i, "journal");
+        field_add(summary, "bytes", field_number(journal, "bytes"));
+        field_add(summary, "failing", journal && !command_truth(journal, "sound"));
+    }
+    return summary;
+}
+
+static void summaries_put(const struct question *question, json_t *row)
+{
+    if (volume_has(question->volume, JOURNAL_OPTION))
+        field_put(row, "journal", journal_summary(question));
+}
+
+void data_inquiry_finish(struct data_inquiry *inquiry, json_t *report)
+{
+    const json_t *rows = json_object_get(report, "volumes");
+
+    if (!inquiry)
+        return;
+    fgroup_wait(&inquiry->legs, NULL, NULL);
+    for (size_t i = 0; i < inquiry->count; i++)
+        for (size_t at = 0; at < json_array_size(rows); at++)
+            if (field_is(json_array_get(rows, at), "name", inquiry->questions[i].volume->name))
+                summaries_put(&inquiry->questions[i], json_array_get(rows, at));
+    inquiry_free(inquiry);
+}
+
+/* --- metrics ---------------------------------------------------------------------------------- */
+
+static const struct metric {
+    const char *part, *key, *name, *type, *help;
+} brick_metrics[] = {
+    { "journal", "bytes", "journal_bytes", "gauge", "Size of a brick's change journal." },
+    { "journal", "restarts", "journal_restarts_total", "counter",
+      "Times that a brick's change journal has lost its records." },
+};
+
+/* Each server reports its own bricks. */
+static void brick_metric_print(FILE *out, const struct data_inquiry *inquiry, const gfid_t *node,
+                               const struct metric *metric)
+{
+    bool has_family = false;
+
+    for (const struct question *question = inquiry->questions;
+         question < inquiry->questions + inquiry->count; question++)
+        for (unsigned i = 0; i < question->volume->brick_count; i++) {
+            const struct brick *brick = &question->volume->bricks[i];
+            const json_t *part = part_of(question, i, metric->part);
+            if (!part || !gfid_equal(&brick->node, node))
+                continue;
+            if (!has_family)
+                metrics_family(out, metric->name, metric->type, metric->help);
+            has_family = true;
+            fprintf(out, "mortar_%s{volume=\"%s\",brick=\"%s:", metric->name,
+                    question->volume->name, brick->host);
+            metrics_label(out, brick->path);
+            fprintf(out, "\"} %lld\n", field_number(part, metric->key));
+        }
+}
+
+void data_metrics_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns)
+{
+    const uint64_t left_ms = (until_ns - MIN(until_ns, env_now_ns())) / NS_PER_MS;
+    AUTO(config) config = pool_get(glusterd->pool);
+    struct data_inquiry *inquiry = data_inquiry_start(glusterd, config, NULL,
+                                                      (unsigned)MIN(left_ms, 1000u));
+
+    if (!inquiry)
+        return;
+    fgroup_wait(&inquiry->legs, NULL, NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(brick_metrics); i++)
+        brick_metric_print(out, inquiry, &config->node, &brick_metrics[i]);
+    inquiry_free(inquiry);
+}

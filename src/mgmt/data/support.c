@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "mgmt/data/support.h"
+
+#include <errno.h>
+
+#include "mgmt/commands/ask.h"
+#include "mgmt/commands/servers.h"
+
+bool volume_has(const struct volume *volume, const char *option)
+{
+    const char *text = volume ? volume_option(volume, option) : NULL;
+    bool is_on = false;
+
+    return text && option_parse_bool(text, &is_on) == 0 && is_on;
+}
+
+json_t *data_supported_here(const json_t *request, void *arg)
+{
+    (void)request, (void)arg;
+    return command_ok();
+}
+
+json_t *data_bricks_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,
+                        uint64_t until_ns)
+{
+    return bricks_ask_all(glusterd, volume, ALL_BRICKS,
+                          json_pack("{s:s, s:s}", "command", "ask", "what", what), until_ns);
+}
+
+static int servers_check(struct change *change, const char *feature)
+{
+    json_auto_t *replies = servers_call(change->glusterd, NULL,
+                                        json_pack("{s:s}", "command", "data-supported"),
+                                        env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+
+    for (size_t i = 0; i < json_array_size(replies); i++) {
+        const json_t *reply = json_array_get(replies, i);
+        const char *host = command_text(reply, "host", "");
+        if (command_number(reply, "errno", 0) == EOPNOTSUPP)
+            return refuse(change,
+                          "Server %s runs an earlier version of Mortar. Upgrade all servers before "
+                          "enabling %s",
+                          host, feature);
+        if (command_number(reply, "ret", -1) < 0)
+            return refuse(
+                change, "Server %s does not respond. Every server must confirm that it supports %s",
+                host, feature);
+    }
+    return replies ? 0 : -ENOMEM;
+}
+
+int data_support_check(struct change *change, const char *feature)
+{
+    const struct volume *volume = change->volume;
+    int ret = servers_check(change, feature);
+
+    if (ret < 0 || !volume || volume->status != VOLUME_STARTED)
+        return ret;
+    json_auto_t *replies = data_bricks_ask(change->glusterd, volume, "data-state",
+                                           env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+    for (size_t i = 0; i < json_array_size(replies); i++)
+        if (command_number(json_array_get(replies, i), "errno", 0) == EOPNOTSUPP)
+            return refuse(change,
+                          "Brick %s:%s still runs an earlier version of Mortar. Restart it before "
+                          "enabling %s",
+                          volume->bricks[i].host, volume->bricks[i].path, feature);
+    return replies ? 0 : -ENOMEM;
+}
+
+uint64_t generation_get(const struct volume *volume, const char *line)
+{
+    const char *text = option_set_get(&volume->others, line);
+    int64_t generation = 0;
+
+    return text && option_parse_int(text, &generation) == 0 && generation > 0 ? (uint64_t)generation
+                                                                              : 0;
+}
+
+/* The version is larger than any generation that GlusterFS has dropped from the store. */
+int generation_raise(struct volume *volume, const char *line)
+{
+    char text[24];
+
+    snprintf(text, sizeof(text), "%llu",
+             (unsigned long long)MAX(generation_get(volume, line), volume->version) + 1);
+    return option_set_put(&volume->others, line, text);
+}

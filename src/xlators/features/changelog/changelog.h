@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The state that the files of features/changelog share. */
+#pragma once
+
+#include "core/map.h"
+#include "core/sync.h"
+#include "graph/census.h"
+#include "xlators/features/changelog/store.h"
+
+/* What the operations that began in about one second have changed. */
+struct interval {
+    unsigned slot;         /* its file of intents */
+    unsigned running;      /* operations */
+    uint64_t intent_bytes; /* of that file */
+    struct map inodes;     /* gfid: struct changed_inode */
+    struct writer names;   /* batches of ADDED and REMOVED, in order */
+    size_t batch;          /* where the last of them begins */
+    bool is_used, has_lost_records;
+};
+
+struct changed_inode {
+    unsigned announced; /* bits by enum journal_kind: an intent is on disk */
+    unsigned changed;   /* likewise: there is to be a record */
+    struct extents extents;
+};
+
+struct changelog {
+    bool is_on;
+    char *brick;
+    int64_t generation;
+    _Atomic uint64_t max_bytes;
+
+    struct xlator *xl;
+    _Atomic uint64_t inserted_ns; /* when it entered a running graph; or 0 */
+    bool is_late, is_leaving;
+
+    struct fmutex closing; /* one interval at a time */
+    struct fmutex storing; /* over the store */
+    struct journal_store store;
+
+    pthread_mutex_t mutex; /* over the rest */
+    struct fcond changed;
+    struct interval intervals[2], *current;
+    bool is_stopping;
+    struct fgroup closer;
+};
+
+/* interval.c */
+void intervals_init(struct changelog *log) nowait;
+void intervals_fini(struct changelog *log) nowait;
+/* The fiber that closes them. Its argument is the changelog. */
+fiber_fn intervals_run;
+/* Afterwards the store has the records of all operations that had begun before. */
+void interval_close(struct changelog *log);
+/* Brackets an operation. Entering writes its intents, so that they outlive this process. Leaving
+ * takes what it did. */
+struct interval *interval_enter(struct changelog *log, const struct journal_record *intents,
+                                unsigned count);
+void interval_leave(struct changelog *log, struct interval *interval,
+                    const struct journal_record *records, unsigned count) nowait;
+
+/* record.c */
+must_check int changelog_record(struct changelog *log, struct call *call, enum fop op,
+                                const void *args, void *reply);

@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* From an operation to its records. What only moves or marks a file is left out. */
+#include <fcntl.h>
+#include <linux/fs.h>
+
+#include "fop/fop_codec.h"
+#include "fop/migration.h"
+#include "fop/rename_flags.h"
+#include "graph/footprint.h"
+#include "graph/written.h"
+#include "xlators/features/changelog/changelog.h"
+
+enum {
+    RECORDS_MAX = 4
+};
+
+struct request {
+    struct changelog *log;
+    struct call *call;
+    enum fop op;
+    const union fop_args *in;
+    void *reply;
+    struct journal_record records[RECORDS_MAX];
+    unsigned count;
+};
+
+static int request_run(const struct request *request)
+{
+    return fop_call(first_child(request->log->xl), request->call, request->op, request->in,
+                    request->reply);
+}
+
+static bool is_daemon(const struct call *call, const char *kind)
+{
+    return call->client && call->client->trusted && strcmp(call->client->kind, kind) == 0;
+}
+
+static bool begins(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* --- inodes ----------------------------------------------------------------------------------- */
+
+static bool is_bookkeeping(const char *key)
+{
+    return begins(key, "trusted.afr.") || begins(key, "trusted.ec.") ||
+           begins(key, "trusted.mortar.") || begins(key, "trusted.glusterfs.") ||
+           begins(key, "trusted.bit-rot.") || begins(key, "mortar.") || begins(key, "link-count");
+}
+
+static bool is_size(const char *key)
+{
+    return strcmp(key, "trusted.glusterfs.shard.file-size") == 0 ||
+           strcmp(key, "trusted.ec.size") == 0;
+}
+
+/* 0: none. */
+static enum journal_kind kind_of_keys(const struct dict *dict)
+{
+    const struct dict_value *value;
+    enum journal_kind kind = 0;
+    const char *key;
+
+    for (uint32_t i = 0; (key = dict_at(dict, i, &value)); i++)
+        if (!is_bookkeeping(key))
+            return JOURNAL_ATTRIBUTES;
+        else if (is_size(key))
+            kind = JOURNAL_DATA;
+    return kind;
+}
+
+static enum journal_kind kind_of_metadata(enum fop op, const union fop_args *in)
+{
+    const char *name = fop_subject_name(op, in);
+
+    switch (op) {
+    case FOP_XATTROP:
+        return kind_of_keys(in->xattrop.dict);
+    case FOP_FXATTROP:
+        return kind_of_keys(in->fxattrop.dict);
+    case FOP_SETXATTR:
+        return kind_of_keys(in->setxattr.dict);
+    case FOP_FSETXATTR:
+        return kind_of_keys(in->fsetxattr.dict);
+    default:
+        return name && is_bookkeeping(name) ? 0 : JOURNAL_ATTRIBUTES;
+    }
+}
+
+/* The brick chose the offset. */
+static struct extent appended_extent(const struct request *request, int ret, uint64_t bytes)
+{
+    const struct writev_reply *out = request->reply;
+    const uint64_t start = MIN(out->prestat.size,
+                               out->poststat.size - MIN(out->poststat.size, bytes));
+
+    return (struct extent){ ret < 0 ? 0 : MIN(start, request->in->writev.offset), UINT64_MAX };
+}
+
+/* A failed operation may have done a part. */
+static int inode_record(struct request *request, const gfid_t *gfid)
+{
+    struct journal_record record = { .kind = JOURNAL_DATA, .gfid = *gfid };
+    struct written written = { 0 };
+    const bool writes = written_by(request->op, request->in, &written);
+
+    if (!writes)
+        record.kind = request->op == FOP_IPC ? 0 : kind_of_metadata(request->op, request->in);
+    if (!record.kind || (is_daemon(request->call, "rebalance") && request->call->pid < 0))
+        return request_run(request);
+    record.extents.is_all = true;
+    struct interval *interval = interval_enter(request->log, &record, 1);
+    int ret = request_run(request);
+    if (written.appends)
+        written.extent = appended_extent(request, ret, written.extent.end - written.extent.start);
+    record.extents = (struct extents){ .list = &written.extent, .count = writes };
+    interval_leave(request->log, interval, &record, 1);
+    return ret;
+}
+
+/* --- names ------------------------------------------------------------------------------------ */
+
+static void name_add(struct request *request, enum journal_kind kind, const struct inode *parent,
+                     const char *name, const struct iatt *stat)
+{
+    const bool is_replay = request->call->pid == PID_SELF_HEAL ||
+                           request->call->pid == PID_GLFS_HEAL ||
+                           is_daemon(request->call, "rebalance");
+
+    assert(request->count < RECORDS_MAX);
+    request->records[request->count++] = (struct journal_record){
+        .kind = kind,
+        .flags = JOURNAL_IS_UNSURE | (is_replay ? JOURNAL_IS_REPLAY : 0) |
+                 (S_ISDIR(stat->mode) ? JOURNAL_IS_DIR : 0),
+        .gfid = stat->gfid,
+        .parent = parent->gfid,
+        .name = name,
+    };
+}
+
+/* -ENOLINK: a linkto file, which only points to the brick that records the name. After any
+ * other failure *ret_stat is zero. */
+static int name_find(const struct request *request, struct inode *parent, const char *name,
+                     struct iatt *ret_stat)
+{
+    struct xlator *child = first_child(request->log->xl);
+    struct lookup_args in = { .parent = parent, .name = name };
+    struct lookup_reply out = { 0 };
+    int ret = fop_lookup(child, &(struct call){ 0 }, &in, &out);
+
+    *ret_stat = ret < 0 ? (struct iatt){ 0 } : out.stat;
+    if (ret >= 0 && out.stat.mode == LINKTO_MODE) {
+        AUTO(dict) xdata = in.xdata = dict_new();
+        lookup_reply_fini(&out);
+        if (xdata && dict_set_uint(xdata, LINKTO_XATTR, MIGRATION_NAME_SIZE) == 0 &&
+            fop_lookup(child, &(struct call){ 0 }, &in, &out) >= 0 &&
+            dict_get(out.xdata, LINKTO_XATTR))
+            ret = -ENOLINK;
+    }
+    lookup_reply_fini(&out);
+    return MIN(ret, 0);
+}
+
+static void rename_plan(struct request *request, const struct rename_args *in)
+{
+    struct iatt moved, replaced;
+    const bool moves = name_find(request, in->oldparent, in->oldname, &moved) != -ENOLINK;
+    const int found = name_find(request, in->newparent, in->newname, &replaced);
+    const bool replaces = found != -ENOENT && found != -ENOLINK;
+
+    if (moves)
+        name_add(request, JOURNAL_REMOVED, in->oldparent, in->oldname, &moved);
+    if (replaces)
+        name_add(request, JOURNAL_REMOVED, in->newparent, in->newname, &replaced);
+    if (moves)
+        name_add(request, JOURNAL_ADDED, in->newparent, in->newname, &moved);
+    if (replaces && (rename_flags(in) & RENAME_EXCHANGE))
+        name_add(request, JOURNAL_ADDED, in->oldparent, in->oldname, &replaced);
+}
+
+/* The intents for the new inode spare its first writes their own. */
+static void creation_plan(struct request *request, const struct inode *parent, const char *name)
+{
+    const struct dict *xdata = *fop_args_xdata(request->op, request->in);
+    gfid_t gfid = gfid_null;
+
+    if (request->op == FOP_MKNOD && request->in->mknod.mode == LINKTO_MODE &&
+        dict_get(xdata, LINKTO_XATTR))
+        return;
+    if (request->op == FOP_MKDIR && is_daemon(request->call, "rebalance") &&
+        request->call->pid == PID_REBALANCE)
+        return;
+    (void)!dict_get_gfid(xdata, "gfid-req", &gfid); /* null otherwise */
+    name_add(request, JOURNAL_ADDED, parent, name, &(struct iatt){ .gfid = gfid });
+    request->records[0].flags |= JOURNAL_IS_NEW;
+    if (gfid_is_null(&gfid) || (request->op != FOP_CREATE && request->op != FOP_PUT))
+        return;
+    request->records[request->count++] = (struct journal_record){ .kind = JOURNAL_DATA,
+                                                                  .gfid = gfid,
+                                                                  .extents.is_all = true };
+    request->records[request->count++] = (struct journal_record){ .kind = JOURNAL_ATTRIBUTES,
+                                                                  .gfid = gfid };
+}
+
+static void names_plan(struct request *request, const struct footprint *footprint)
+{
+    struct inode *parent = footprint->parent[0];
+    const char *name = footprint->name[0];
+    struct iatt stat;
+
+    if (request->op == FOP_RENAME)
+        rename_plan(request, &request->in->rename);
+    else if (request->op == FOP_LINK)
+        name_add(request, JOURNAL_ADDED, parent, name,
+                 &(struct iatt){ .gfid = request->in->link.inode->gfid });
+    else if (!footprint->removes)
+        creation_plan(request, parent, name);
+    else if (name_find(request, parent, name, &stat) != -ENOLINK)
+        name_add(request, JOURNAL_REMOVED, parent, name, &stat);
+}
+
+static bool is_refusal(int ret)
+{
+    return ret == -EEXIST || ret == -ENOENT || ret == -ENOTEMPTY || ret == -EBUSY ||
+           ret == -EREMCHG || ret == -EISDIR || ret == -ENOTDIR || ret == -ESTALE;
+}
+
+/* CREATE and PUT may have opened, and emptied, a file that was there. */
+static void creation_settle(struct request *request)
+{
+    struct journal_record *added = &request->records[0];
+    const struct iatt *stat = fop_reply_stat(request->op, request->reply);
+    const bool is_new = stat && gfid_equal(&stat->gfid, &added->gfid);
+
+    request->count = 1;
+    if (stat)
+        added->gfid = stat->gfid;
+    if (!is_new)
+        added->flags = (added->flags & ~(unsigned)JOURNAL_IS_NEW) | JOURNAL_IS_UNSURE;
+    if (stat && (request->op == FOP_PUT || (!is_new && request->op == FOP_CREATE)))
+        request->records[request->count++] = (struct journal_record){ .kind = JOURNAL_DATA,
+                                                                      .gfid = stat->gfid,
+                                                                      .extents.is_all = true };
+}
+
+static int names_record(struct request *request, const struct footprint *footprint)
+{
+    for (unsigned i = 0; i < footprint->name_count; i++)
+        if (!footprint->parent[i] || !footprint->name[i] || !*footprint->name[i])
+            return request_run(request);
+    names_plan(request, footprint);
+    if (request->count == 0)
+        return request_run(request);
+    struct interval *interval = interval_enter(request->log, request->records, request->count);
+    int ret = request_run(request);
+    for (unsigned i = 0; ret >= 0 && i < request->count; i++)
+        if (!gfid_is_null(&request->records[i].gfid))
+            request->records[i].flags &= ~(unsigned)JOURNAL_IS_UNSURE;
+    if (ret >= 0 && (request->records[0].flags & JOURNAL_IS_NEW))
+        creation_settle(request);
+    interval_leave(request->log, interval, request->records, is_refusal(ret) ? 0 : request->count);
+    return ret;
+}
+
+int changelog_record(struct changelog *log, struct call *call, enum fop op, const void *args,
+                     void *reply)
+{
+    struct footprint footprint;
+
+    if (!footprint_of(op, args, &footprint))
+        return fop_call(first_child(log->xl), call, op, args, reply);
+    struct request request = { .log = log, .call = call, .op = op, .in = args, .reply = reply };
+    return footprint.name_count ? names_record(&request, &footprint)
+                                : inode_record(&request, &footprint.gfid);
+}

@@ -1,0 +1,201 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A backup that follows glusterfind stays equal to the volume, or is told that it cannot: the
+promise of features/changelog."""
+import os
+import random
+import shutil
+import sys
+
+sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
+                 for folder in ("lib", "health")]
+import backup
+import clinic as clinics
+import harness
+import power
+import trees
+
+SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
+UNCACHED = ["--attribute-timeout=0", "--entry-timeout=0"]
+
+
+def shuffle(root, choice, steps):
+    """Few names, so that they are swapped, reused and nested in one another."""
+    def path():
+        return os.path.join(root, *choice.choices("abc", k=choice.randint(1, 3)))
+
+    def write(target, _):
+        with open(target, "ab") as file:
+            file.write(choice.randbytes(9))
+
+    actions = [os.rename] * 6 + [write] * 2 + [lambda one, _: os.mkdir(one)] * 3 + [
+        os.link, lambda one, _: os.unlink(one), lambda one, _: shutil.rmtree(one)]
+    while steps > 0:
+        steps -= not harness.errno_of(choice.choice(actions), path(), path())
+
+
+class Subject:
+    def __init__(self, clinic, name, volume_type, options=None, bricks=None):
+        self.test, self.clinic, self.name = clinic.test, clinic, name
+        self.random = random.Random(self.test.seed)
+        self.bricks = clinic.create(name, volume_type, options, bricks).bricks
+        self.mount = clinic.pool.mount(name, args=UNCACHED)
+        self.root = self.mount.dir
+        trees.fill_named(self.root, "tree", self.random, 25)
+        self.copy = backup.Backup(clinic.here, "s", name, self.root)
+
+    def gluster(self, verb, *words):
+        return self.clinic.here.gluster("volume", verb, self.name, *words)
+
+    def change(self):
+        trees.change(self.root + "/tree", self.random, 6)
+        shuffle(self.root, self.random, self.random.randint(2, 14))
+
+    def check(self, what, *flags):
+        lines = self.copy.update(*flags)
+        self.test.equal(self.copy.differences(), [], f"{what}: {lines}"[:3000])
+        return lines
+
+    def check_refusal(self, text):
+        result = self.copy.pre(ok=None)
+        self.test.check(result.status == 1 and text in result.text, result.text)
+
+    def await_bricks(self):
+        self.test.require(clinics.await_true(lambda: not harness.errno_of(os.listdir, self.root)
+                                             and self.gluster("status").count(" N  ") == 0),
+                          "the bricks run")
+
+    def await_task(self, *words):
+        self.test.require(clinics.await_true(lambda: "in progress" not in self.gluster(*words)
+                                             and "completed" in self.gluster(*words)), "it ends")
+
+
+def random_changes_are_followed(test, clinic):
+    for index, volume_type in enumerate(["distribute 3", "2 x replica 3 arbiter 1"]):
+        subject = Subject(clinic, f"r{index}", volume_type)
+        for _ in range(test.number(8, 150)):
+            subject.change()
+            subject.check(volume_type)
+        clinic.delete(subject.name, subject.mount)
+
+
+def a_sharded_file_is_one_file(test, clinic):
+    subject = Subject(clinic, "sharded", "distribute 2", SHARDED)
+    for offset, line in (9 << 20, b"NEW"), (5 << 20, b"MODIFY"), (5 << 20, b"MODIFY"):
+        fd = os.open(subject.root + "/image", os.O_WRONLY | os.O_CREAT)
+        os.pwrite(fd, subject.random.randbytes(9), offset)
+        os.close(fd)
+        test.equal(subject.check("a block"), [[line, b"image"]], "its line")
+    clinic.delete(subject.name, subject.mount)
+
+
+def one_replica_may_be_down(test, clinic):
+    subject = Subject(clinic, "replicated", "replica 3")
+    subject.change()
+    clinics.unplug_disk(subject.bricks[1])
+    subject.change()
+    subject.check("without a brick")
+    subject.change()
+    clinics.plug_disk(subject.bricks[1])
+    subject.gluster("start", "force")
+    test.require(clinics.await_true(
+        lambda: subject.gluster("heal", "info").count("entries: 0") == 3), "it heals")
+    subject.check("after the heal")
+    clinic.delete(subject.name, subject.mount)
+
+
+def bricks_come_and_go(test, clinic):
+    subject = Subject(clinic, "growing", "distribute 2")
+    subject.gluster("add-brick", clinic.pool.new_bricks(1)[0].name, "force")
+    subject.gluster("rebalance", "start", "force")
+    subject.await_task("rebalance", "status")
+    moved = [line for line in subject.check("after a rebalance") if line[0] != b"NEW"]
+    test.equal(moved, [], "migration neither changes nor deletes")
+    subject.change()
+    subject.bricks[0].kill()
+    subject.await_bricks()
+    subject.check("after a brick was killed")
+    clinics.unplug_disk(subject.bricks[0])
+    subject.check_refusal("cannot read the journal of brick " + subject.bricks[0].name)
+    test.equal(subject.copy.pre("--full", ok=None).status, 1, "nor is a full list possible")
+    clinics.plug_disk(subject.bricks[0])
+    subject.gluster("start", "force")
+    subject.gluster("remove-brick", subject.bricks[1].name, "start")
+    subject.await_task("remove-brick", subject.bricks[1].name, "status")
+    subject.gluster("remove-brick", subject.bricks[1].name, "commit")
+    subject.check_refusal("bricks have left the volume. Use --full")
+    subject.check("a full list", "--full")
+    clinic.delete(subject.name, subject.mount)
+
+
+def lost_records_are_reported(test, clinic):
+    disk = power.Disk(clinic.pool[2], 300)
+    subject = Subject(clinic, "lossy", "distribute 1", {"storage.reserve": "0"}, [disk.brick("b")])
+
+    def overflow():
+        subject.gluster("set", "changelog.max-size", "64KB")
+        for number in range(400):
+            os.symlink("x", f"{subject.root}/{number:0200}")
+            os.unlink(f"{subject.root}/{number:0200}")
+            if number % 100 == 99:
+                backup.glusterfind(clinic.here, "query", "lossy", "/dev/null", "--since-time",
+                                   "4000000000")
+
+    def fill_disk():
+        subject.gluster("set", "storage.health-check-interval", "0")
+        for size in "1M", "1k":
+            test.run(["dd", "if=/dev/zero", f"of={disk.dir}/{size}", f"bs={size}"], ok=None)
+
+        def is_failing():
+            harness.errno_of(os.chmod, subject.root + "/tree", 0o755)
+            test.run(["dd", "if=/dev/zero", f"of={disk.dir}/1k", "bs=1k", "oflag=append",
+                      "conv=notrunc"], ok=None)
+            return "JOURNAL_FAILING" in clinics.codes_of(clinic.report())
+
+        clinics.await_true(is_failing)
+        finding = clinic.see("JOURNAL_FAILING", clinic.report()["status"])
+        os.unlink(disk.dir + "/1M")
+        os.chmod(subject.root + "/tree", 0o755)
+        clinic.await_gone(finding)
+
+    def switch_off_and_on():
+        subject.gluster("set", "changelog.changelog", "off")
+        subject.check_refusal("changelog.changelog is off")
+        test.check(clinics.await_true(lambda: not any(
+            name.startswith("journal") for name in os.listdir(disk.dir + "/b/.glusterfs/mortar"))),
+                   "its files are removed")
+        subject.gluster("set", "changelog.changelog", "on")
+
+    def cut_power():
+        test.run(["sync", "-f", disk.dir])
+        power.cut([disk])
+        power.restore([disk])
+        subject.await_bricks()
+
+    subject.change()
+    subject.gluster("stop")
+    power.renew_boot_id(clinic.pool[2])
+    subject.gluster("start")
+    subject.await_bricks()
+    subject.check("after an orderly reboot")
+    for loss in overflow, switch_off_and_on, cut_power, fill_disk:
+        subject.change()
+        loss()
+        subject.check_refusal("does not reach back far enough. Use --full")
+        subject.check(loss.__name__, "--full")
+        subject.change()
+        subject.check("afterwards")
+
+
+def every_server_must_agree(test, clinic):
+    clinic.create("plain", "distribute 1")
+    clinic.pool[1].kill()
+    result = backup.glusterfind(clinic.here, "create", "s", "plain", ok=None)
+    test.check(result.status == 1 and "Server s2 does not respond" in result.text, result.text)
+
+
+if __name__ == "__main__":
+    harness.main(lambda test: clinics.Clinic(test).run_cases([
+        random_changes_are_followed, a_sharded_file_is_one_file, one_replica_may_be_down,
+        bricks_come_and_go, lost_records_are_reported, every_server_must_agree]),
+                 __doc__, clinics.add_arguments)

@@ -1,0 +1,129 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""glusterfind's commands, messages and lines are those of GlusterFS."""
+import os
+import pathlib
+import re
+import sys
+import time
+
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import backup
+import cluster
+import harness
+
+
+class Site:
+    def __init__(self, test):
+        self.test, self.pool = test, cluster.Cluster(test, 1)
+        self.brick, = self.pool.create("v").bricks
+        self.root = pathlib.Path(self.pool.mount("v").dir)
+        self.out = pathlib.Path(test.fresh_dir("out")) / "new" / "list"
+
+    def says(self, words, status, text):
+        result = backup.glusterfind(self.pool[0], *words.split(), ok=None)
+        self.test.equal((result.status, result.text.strip()), (status, text), words)
+
+    def lines(self, words):
+        self.says(words, 0, f"Generated output file {self.out}")
+        return sorted(self.out.read_text().splitlines())
+
+    def changes(self, flags=""):
+        lines = self.lines(f"pre s v {self.out} {flags}")
+        self.says("post s v", 0, "Session s with volume v updated")
+        return lines
+
+
+def sessions_are_managed(test, site):
+    site.says("list", 0, "No sessions found.")
+    site.says("create s nowhere", 1, "Unable to get volume details: Volume nowhere does not exist")
+    site.says(f"pre s v {site.out}", 1, "Invalid session s")
+    site.says("create s v", 0, "Session s created with volume v")
+    site.says("create s v", 1, "Session s already created")
+    site.says("create s v --force", 0, "Session s created with volume v")
+    site.says("post s v", 1, "Pre script is not run")
+    test.equal(site.lines(f"pre s v {site.out}"), [], "no changes")
+    site.says(f"pre s v {site.out}", 1,
+              "Post command is not run after last pre, use --regenerate-outfile")
+    site.changes("--regenerate-outfile")
+    table = backup.glusterfind(site.pool[0], "list", "--volume", "v").text
+    test.check(re.fullmatch(r"SESSION {19}VOLUME {20}SESSION TIME {13}\n-{75}\n"
+                            r"s {25}v {25}\d{4}-\d\d-\d\d \d\d:\d\d:\d\d {6}\n", table), table)
+    for words in "create ../x v", "pre s v", "post s v --full", "query v o --since-time soon", "x":
+        test.equal(backup.glusterfind(site.pool[0], *words.split(), ok=None).status, 2, words)
+
+
+def each_change_has_its_line(test, site):
+    root = site.root
+    (root / "dir").mkdir()
+    for name in "dir/inner", "written", "chmod", "gone", "replaced", "a b%é\nc":
+        (root / name).write_text("1")
+    os.link(root / "written", root / "dir/link")
+    (root / "symlink").symlink_to("written")
+    test.equal(site.changes(), [f"NEW {name}" for name in (
+        "a%20b%25é%0Ac", "chmod", "dir", "dir/inner", "dir/link", "gone", "replaced", "symlink",
+        "written")], "new names")
+    (root / "written").write_text("2")
+    (root / "chmod").chmod(0o600)
+    (root / "gone").unlink()
+    for name in "brief", "draft":
+        (root / name).write_text("1")
+    (root / "brief").unlink()
+    (root / "draft").rename(root / "replaced")
+    (root / "dir").rename(root / "moved")
+    expected = ["DELETE gone", "MODIFY chmod", "MODIFY moved/link", "MODIFY written",
+                "NEW replaced", "RENAME dir moved"]
+    test.equal(site.lines(f"pre s v {site.out}"), expected, "changes")
+    test.equal(site.changes("--regenerate-outfile -N --output-prefix /mnt --field-separator ,"),
+               ["DELETE,/mnt/gone", "NEW,/mnt/replaced", "RENAME,/mnt/dir,/mnt/moved"], "options")
+    (root / "written").read_text()
+    test.equal(site.changes(), [], "reading changes nothing")
+
+
+def query_needs_no_session(test, site):
+    site.says(f"query v {site.out}", 1,
+              "Please specify either {--since-time and optionally --end-time} or --full")
+    test.equal(site.lines(f"query v {site.out} --full --type d --tag-for-full-find DIR"),
+               ["DIR moved"], "directories")
+    since = int(time.time()) + 1
+    harness.wait_for(lambda: time.time() > since, 5)
+    (site.root / "late one").touch()
+    test.equal(site.lines(f"query v {site.out} --since-time {since} --no-encode"),
+               ["NEW late one"], "since a time")
+    result = backup.glusterfind(site.pool[0], "query", "v", site.out, "--since-time", "1", ok=None)
+    test.check(result.status == 1 and "does not reach back" in result.text, result.text)
+
+
+def a_file_without_recorded_names_is_found(test, site):
+    site.changes()
+    for name in os.listxattr(site.brick.dir + "/chmod"):
+        if name.startswith("trusted.gfid2path."):
+            os.removexattr(site.brick.dir + "/chmod", name)
+    (site.root / "chmod").write_text("3")
+    test.equal(site.changes(), ["MODIFY chmod"], "by a walk")
+
+
+def a_session_of_glusterfs_lists_everything_once(test, site):
+    directory = pathlib.Path(site.pool[0].work) / "glusterfind/old/v"
+    directory.mkdir(parents=True)
+    (directory / "status").write_text("1700000000")
+    result = backup.glusterfind(site.pool[0], "pre", "old", "v", site.out)
+    test.check("all files" in result.text and "NEW moved/inner" in site.out.read_text(),
+               result.text)
+    site.says("post old v", 0, "Session old with volume v updated")
+    test.equal(site.lines(f"pre old v {site.out}"), [], "then only changes")
+    site.says("delete old v", 0, "Session old with volume v deleted")
+    site.says("delete old v", 1, "Invalid session old")
+
+
+def main(test):
+    site = Site(test)
+    for case in (sessions_are_managed, each_change_has_its_line, query_needs_no_session,
+                 a_file_without_recorded_names_is_found,
+                 a_session_of_glusterfs_lists_everything_once):
+        with test.step(case.__name__.replace("_", " "), limit=120):
+            case(test, site)
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__)
