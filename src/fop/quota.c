@@ -106,33 +106,87 @@ bool quota_report_get(const struct dict *dict, struct quota_report *ret_report)
     return true;
 }
 
-static bool report_confirms(const struct quota_report *witness, const struct quota_report *report)
+uint16_t quota_replica_bit(const char *name)
 {
-    return witness->files == report->files && witness->dirs == report->dirs &&
-           (witness->bytes == report->bytes || (witness->flags & QUOTA_ARBITER));
+    static const char infix[] = "-client-";
+    const char *last = strrchr(name, '-');
+    const size_t lead = strlen(infix) - 1;
+
+    if (!last || (size_t)(last - name) < lead || strncmp(last - lead, infix, lead) != 0)
+        return 0;
+    return (uint16_t)(1u << strtoul(last + 1, NULL, 10) % QUOTA_BLAME_BITS);
 }
 
-static bool report_is_fuller(const struct quota_report *a, const struct quota_report *b)
+uint16_t quota_mark_bit(const char *xattr)
 {
-    return !b || a->bytes > b->bytes ||
-           (a->bytes == b->bytes && quota_add(a->files, a->dirs) > quota_add(b->files, b->dirs));
+    static const char prefix[] = "trusted.afr.";
+
+    return strncmp(xattr, prefix, strlen(prefix)) == 0 ? quota_replica_bit(xattr) : 0;
 }
 
-const struct quota_report *quota_report_choose(const struct quota_report *reports, size_t count,
-                                               size_t set_size)
+void quota_replies_add(struct quota_replies *replies, const char *brick_id,
+                       const struct quota_report *report)
 {
-    const struct quota_report *fullest = NULL, *confirmed = NULL;
+    if (replies->count == QUOTA_REPLICAS_MAX)
+        return;
+    replies->bits[replies->count] = quota_replica_bit(brick_id);
+    replies->reports[replies->count++] = *report;
+}
 
-    for (size_t i = 0; i < count; i++) {
-        size_t votes = 0;
-        if (reports[i].flags & QUOTA_ARBITER)
+static uint64_t objects_of(const struct quota_report *report)
+{
+    return quota_add(report->files, report->dirs);
+}
+
+/* The largest of each figure, among the data bricks without those flags and bits. `reserved` is how
+ * much more they have in all. Returns their number. */
+static size_t replies_merge(const struct quota_replies *replies, uint64_t without_flags,
+                            uint16_t without_bits, struct quota_report *ret_usage)
+{
+    struct quota_report usage = { 0 };
+    uint64_t bytes = 0, objects = 0;
+    size_t count = 0;
+
+    for (size_t i = 0; i < replies->count; i++) {
+        const struct quota_report *report = &replies->reports[i];
+        if ((report->flags & (without_flags | QUOTA_ARBITER)) || (replies->bits[i] & without_bits))
             continue;
-        for (size_t j = 0; j < count; j++)
-            votes += report_confirms(&reports[j], &reports[i]);
-        if (report_is_fuller(&reports[i], fullest))
-            fullest = &reports[i];
-        if (2 * votes > set_size && report_is_fuller(&reports[i], confirmed))
-            confirmed = &reports[i];
+        usage.bytes = MAX(usage.bytes, report->bytes);
+        usage.files = MAX(usage.files, report->files);
+        usage.dirs = MAX(usage.dirs, report->dirs);
+        usage.held = MAX(usage.held, report->held);
+        usage.flags |= report->flags & QUOTA_SETTLING;
+        bytes = quota_add(bytes, report->bytes);
+        objects = quota_add(objects, objects_of(report));
+        count++;
     }
-    return confirmed ? confirmed : fullest;
+    usage.reserved[QUOTA_BYTES] = quota_subtract(bytes, usage.bytes);
+    usage.reserved[QUOTA_OBJECTS] = quota_subtract(objects, objects_of(&usage));
+    *ret_usage = usage;
+    return count;
+}
+
+/* A majority includes a brick of every quorum, so it knows who has missed what. */
+bool quota_replies_usage(const struct quota_replies *replies, struct quota_report *ret_usage)
+{
+    const uint64_t unfit = QUOTA_UNCOUNTED | QUOTA_UNFILLED;
+    size_t uncounted = 0;
+    uint16_t blamed = 0;
+
+    for (size_t i = 0; i < replies->count; i++) {
+        const uint64_t flags = replies->reports[i].flags;
+        uncounted += (flags & unfit) == QUOTA_UNCOUNTED;
+        if (!(flags & unfit))
+            blamed |= (uint16_t)(flags >> QUOTA_BLAMES_SHIFT) & (uint16_t)~replies->bits[i];
+    }
+    const bool has_witnesses = !uncounted || 2 * (replies->count - uncounted) > replies->set_size;
+    if (has_witnesses && replies_merge(replies, unfit, blamed, ret_usage) > 0) {
+        memset(ret_usage->reserved, 0, sizeof(ret_usage->reserved));
+        return true;
+    }
+    if (!uncounted)
+        return replies_merge(replies, unfit, 0, ret_usage) > 1;
+    const size_t count = replies_merge(replies, QUOTA_UNFILLED, 0, ret_usage);
+    ret_usage->flags |= QUOTA_UNCOUNTED;
+    return count > 0;
 }

@@ -9,6 +9,9 @@
 /* GETXATTR with a struct quota_bound under this key in xdata: replaces the client's reservation
  * under that limit. The value is a struct quota_report. */
 #define QUOTA_RESERVE_XATTR "mortar.quota.reserve"
+/* In the xdata of a write, from features/quota to features/shard: store the usage before the data,
+ * and up to so many bytes more for later writes. */
+#define QUOTA_PREPAY_KEY "mortar.quota.prepay"
 
 enum quota_kind {
     QUOTA_BYTES,
@@ -21,6 +24,7 @@ enum {
     QUOTA_BOUNDS_CACHE_MS = 100, /* a client uses a reply of QUOTA_BOUNDS_XATTR for so long */
     QUOTA_RESERVATION_S = 10,    /* a brick keeps a reservation that is not renewed */
     QUOTA_REPLICAS_MAX = 64,
+    QUOTA_BLAME_BITS = 16,
     QUOTA_SOFT_DEFAULT = -1,
     QUOTA_LIMIT_TEXT_SIZE = 64,
 };
@@ -45,6 +49,9 @@ struct quota_bound {
 enum quota_report_flags {
     QUOTA_SETTLING = 1, /* a recount has just begun, and is worth waiting for */
     QUOTA_ARBITER = 2,
+    QUOTA_UNCOUNTED = 4,     /* the figures may be too low until a recount ends */
+    QUOTA_UNFILLED = 8,      /* the replica has no vote yet */
+    QUOTA_BLAMES_SHIFT = 16, /* the quota_replica_bit of those that have missed a change here */
 };
 
 struct quota_report {
@@ -63,11 +70,23 @@ must_check bool quota_bound_get(const struct dict *dict, const char *key, size_t
 must_check int quota_report_put(struct dict *dict, const struct quota_report *report) nowait;
 must_check bool quota_report_get(const struct dict *dict, struct quota_report *ret_report) nowait;
 
-/* Of the replies from a set of set_size bricks, the one that counts: the fullest that a majority
- * confirms, or else the fullest. A replica that awaits heal may still have deleted files. NULL:
- * none is from a brick with data. */
-const struct quota_report *quota_report_choose(const struct quota_report *reports, size_t count,
-                                               size_t set_size) nowait;
+/* The bit of a brick with this ID; 0 for a thin arbiter. Bricks may share one. */
+uint16_t quota_replica_bit(const char *name) nowait;
+/* That of the brick which this xattr blames; 0 for any other xattr. */
+uint16_t quota_mark_bit(const char *xattr) nowait;
+
+/* The replies from one replica set. */
+struct quota_replies {
+    size_t set_size, count;
+    struct quota_report reports[QUOTA_REPLICAS_MAX];
+    uint16_t bits[QUOTA_REPLICAS_MAX];
+};
+void quota_replies_add(struct quota_replies *replies, const char *brick_id,
+                       const struct quota_report *report) nowait;
+/* The usage of the set: that of the fullest replica that no other one blames. If all are blamed,
+ * `reserved` is what the fullest may have missed. false: no reply tells. */
+must_check bool quota_replies_usage(const struct quota_replies *replies,
+                                    struct quota_report *ret_usage) nowait;
 
 /* Saturating arithmetic, since the figures come from peers. */
 static inline uint64_t quota_add(uint64_t a, uint64_t b)

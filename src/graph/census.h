@@ -26,6 +26,7 @@ struct census_record {
     uint32_t name_count; /* 0 for the root, and for the directories that hold Mortar's own files */
     struct census_name *names;
     uint64_t size, bytes; /* as clients see them: st_size, and st_blocks in bytes */
+    uint16_t blames;      /* the quota_replica_bit of each replica that has missed a change */
     bool is_sharded;      /* both figures are the whole file's */
     bool is_linkto;
     bool is_sealed;   /* a linkto file with data, in the middle of a migration */
@@ -69,6 +70,8 @@ must_check int census_get_xattr(struct census *census, const gfid_t *dir, const 
 must_check int census_set_xattr(struct census *census, const gfid_t *dir, const char *name,
                                 const void *value, size_t bytes);
 
+/* Whether the brick has a vote in its replica set, or is in none. */
+bool census_is_filled(struct census *census) nowait;
 /* Grows whenever an inode is found to have come or gone without an operation: in a crash, or
  * by hand. */
 uint64_t census_repairs(struct census *census) nowait;

@@ -14,6 +14,7 @@ struct client {
     _Atomic bool gone;          /* its connection ended: new locks are refused */
     _Atomic bool is_away;       /* it is between two connections: nobody hears an answer */
     bool trusted;               /* authenticated with the volume's own user name */
+    bool has_version;           /* it has named its release, as Mortar does since 0.3 */
     struct slots slots;         /* ended by xlator_type.client_free */
     LIST_ENTRY(client) link;    /* among the process's */
     char address[64];           /* peer, for dumps */

@@ -16,6 +16,7 @@ import oncrpc
 import volumes
 
 XATTR_MAX = 4096
+NFS3ERR_DQUOT = 69
 
 
 class Access:
@@ -145,7 +146,7 @@ class Nfs(Access):
     lacks = ("append", "lock", "xattr")     # NLM cannot tell a client that it has lost its lock
     TIMEOUT_S = 12
     ERRNOS = {nfs.NOENT: errno.ENOENT, nfs.EXIST: errno.EEXIST, nfs.NOTEMPTY: errno.ENOTEMPTY,
-              nfs.STALE: errno.ESTALE, nfs.JUKEBOX: errno.EAGAIN}
+              nfs.STALE: errno.ESTALE, nfs.JUKEBOX: errno.EAGAIN, NFS3ERR_DQUOT: errno.EDQUOT}
 
     def __init__(self, volume, *servers):
         oncrpc.LIMIT_S = self.TIMEOUT_S

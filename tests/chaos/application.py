@@ -17,12 +17,13 @@ sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", 
                  for folder in ("lib", "gfapi")]
 import access
 import appends
+import fillers
 import history
 import names
 import registers
 
 WORKLOADS = [registers.Blocks, registers.Sizes, registers.Xattrs, registers.Replacements,
-             registers.Locks, appends.Appends, names.Names]
+             registers.Locks, appends.Appends, names.Names, fillers.Fillers]
 NUMBERS_MAX = 100       # of applications in one round
 RECOVERY_S = 60
 

@@ -54,7 +54,7 @@ class Recorder:
     """An operation is written when it starts and again when it ends: its client may be killed."""
 
     def __init__(self, folder, client):
-        self.client, self.ids = client, itertools.count()
+        self.folder, self.client, self.ids = folder, client, itertools.count()
         self.fd = os.open(f"{folder}/{client}.history", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
         self.errors = []
 

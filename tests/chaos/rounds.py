@@ -172,6 +172,7 @@ class Round:
                                    cluster.layout(volume_type)[1])
         self.pool.create(self.volume, volume_type, {**OPTIONS, **options},
                          [self.new_brick(server) for server in servers])
+        usage.announce(self)
         for kind, host in zip(kinds, itertools.cycle(self.machines.hosts)):
             self.clients.append(Client(self, kind, host).launch())
         tell(self.clients[:1], "prepare")

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Rounds of the kind "quota": every workload runs under a limit that it never reaches. At the end,
-each limit's usage is what du finds, and a recount corrects nothing."""
+"""Rounds of the kind "quota": each workload has a limit, which only fillers.py reaches. At the
+end, each limit's usage is what du finds, and a recount corrects nothing."""
 import json
 import os
 
 import application
+import fillers
+import harness
 
 PATHS = ["/", *("/" + workload.name for workload in application.WORKLOADS)]
 
@@ -13,11 +15,18 @@ def quota(round_, *words):
     return json.loads(round_.pool[0].gluster("volume", "quota", round_.volume, *words, "--json"))
 
 
+def announce(round_):
+    """Before the applications start."""
+    if round_.kind == "quota":
+        harness.write_text(f"{round_.dir}/{fillers.Fillers.name}", "")
+
+
 def begin(round_):
     if round_.kind == "quota":
         quota(round_, "enable")
         for path in PATHS:
             quota(round_, "limit-usage", path, "1TB")
+        quota(round_, "limit-usage", "/" + fillers.Fillers.name, f"{fillers.LIMIT_FILES}MB")
 
 
 def du(bricks, path):

@@ -35,6 +35,11 @@ def story(test):
         text = server.run([CHECK]).text
         for word in "brick-multiplex", "hook scripts", "file locks":
             test.check(word in text, f"{word} in\n{text}")
+    with test.step("quota is no obstacle", limit=300):
+        copy = shutil.copytree(server.work, test.scratch + "/with-quota")
+        with open(copy + "/vols/images/info", "a", encoding="utf-8") as info:
+            info.write("features.quota=on\n")
+        test.check("upgrade clients first" in test.run([CHECK, copy]).text, "the note")
     with test.step("a snapshot is no obstacle", limit=300):
         copy = shutil.copytree(server.work, test.scratch + "/with-snapshot")
         os.makedirs(copy + "/snaps/monday")     # making one needs thin LVM

@@ -15,7 +15,6 @@ import access
 import cluster
 import harness
 
-NFS3ERR_DQUOT = 69
 NEW = os.O_RDWR | os.O_CREAT
 OPTIONS = {"nfs.disable": "off", "nfs.register-with-portmap": "off", "nfs.nlm": "off",
            "cluster.self-heal-daemon": "off"}
@@ -41,7 +40,6 @@ def fill(way, file):
 
 def every_frontend_stops_at_the_limit(test, volume):
     directory = volume.limited("/full", "12MB")
-    access.Nfs.ERRNOS[NFS3ERR_DQUOT] = errno.EDQUOT
     ways = {"fuse": access.Fuse(volume.root), "nfs": access.Nfs(volume.name, "s1"),
             "gfapi": access.Gfapi(volume.name, test.fresh_dir("gfapi") + "/log", "s1")}
     quotas.await_true(lambda: harness.errno_of(ways["nfs"].list, "full") == 0)
@@ -105,12 +103,51 @@ def a_killed_client_has_paid(test, volume):
     os.ftruncate(image, 50 * MIB)
     for offset in range(4 * MIB, 14 * MIB, 256 * KIB):
         os.pwrite(image, mmap.mmap(-1, 256 * KIB), offset)
+    os.pwrite(image, mmap.mmap(-1, 256 * KIB), 20 * MIB)
     mount.expected = {-signal.SIGKILL}
     mount.signal(signal.SIGKILL)
     mount.await_end()
     harness.errno_of(os.close, image)
     test.run(["umount", "--lazy", mount.dir])
-    test.check(volume.usage("/killed")[0] >= 9 * MIB, "for all but the last megabyte")
+    test.check(10 * MIB + 256 * KIB <= volume.usage("/killed")[0] <= 13 * MIB,
+               f"for every write, and little more: {volume.usage('/killed')}")
+    os.truncate(volume.root + "/killed/image", 0)
+    test.equal(volume.usage("/killed")[0], 0, "until the file is emptied")
+
+
+def old_clients_stay_within_the_limit(test, volume, is_partial):
+    """Four writers at once. Where a brick sees only part of the usage, they get no space."""
+    write(volume.limited("/old", "4MB") + "/image", MIB)
+    os.truncate(volume.root + "/old/image", 50 * MIB)
+    write(volume.root + "/outside", 5 * MIB)
+    mount = volume.pool.mount(volume.name, kind="genuine")
+    directory = mount.dir + "/old"
+    before = du(directory)[0]
+
+    def write_at(path, offset):
+        fd = os.open(path, NEW | os.O_SYNC)
+        try:
+            for done in range(0, 6 * MIB, 128 * KIB):
+                os.pwrite(fd, b"q" * 128 * KIB, offset + done)
+        finally:
+            os.close(fd)
+
+    with concurrent.futures.ThreadPoolExecutor(4) as threads:
+        results = threads.map(lambda args: refuses(write_at, *args), [
+            (directory + "/image", 8 * MIB), *((f"{directory}/{name}", 0) for name in "abc")])
+    test.equal(list(results), [True] * 4, "each is refused")
+    test.check(refuses(os.rename, mount.dir + "/outside", directory + "/in"), "a rename must fit")
+    test.check(refuses(os.link, mount.dir + "/outside", directory + "/in"), "a link must fit")
+    used = du(directory)[0]
+    if is_partial:
+        test.equal(used, before, "nothing is added")
+        test.check("QUOTA_OLD_CLIENT" in volume.pool[0].try_gluster("health", "--json").text,
+                   "health says why")
+    else:
+        test.check(3 * MIB <= used <= 5 * MIB, f"they fill the limit: {used}")
+    for path in ["/outside", *("/old/" + name for name in os.listdir(directory))]:
+        os.unlink(mount.dir + path)
+    mount.umount()
 
 
 def limits_nest(test, volume):
@@ -192,10 +229,9 @@ def users_cannot_get_around(test, volume):
 
 CASES = (every_frontend_stops_at_the_limit, a_full_directory_stays_usable,
          what_needs_no_space_fits, a_killed_client_has_paid, limits_nest,
-         names_carry_the_charge,
-         users_cannot_get_around)
+         names_carry_the_charge, users_cannot_get_around)
 VOLUMES = (("2 x replica 3 arbiter 1", quotas.SHARDED), ("distribute 2", {}), ("replica 3", {}),
-           ("distribute 1", quotas.SHARDED))
+           ("distribute 1", quotas.SHARDED), ("distribute 1", {}))
 
 
 def main(test):
@@ -215,6 +251,8 @@ def main(test):
             if "replica" in volume_type:
                 quotas.await_true(lambda volume=volume: not volume.blames())
                 test.equal(volume.blames(), [], "nothing is left to heal")
+        with test.step(volume_type + ": clients of GlusterFS", limit=180):
+            old_clients_stay_within_the_limit(test, volume, bool(options) or "2" in volume_type)
         os.chdir("/")
         volume.mount.umount()
         volume.gluster("stop")

@@ -13,6 +13,7 @@ import harness
 
 KIB, MIB = 1 << 10, 1 << 20
 LIMIT_S = 60
+PATHINFO = "trusted.glusterfs.pathinfo"
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
 ANY_DISK = {"cluster.min-free-disk": "1MB", "cluster.min-free-inodes": "0"}
 
@@ -91,6 +92,15 @@ class Volume:
         drift = [row for row in self.json("verify")["verified"]
                  if row["bytesCorrected"] or row["objectsCorrected"]]
         self.test.equal(drift, [], "corrections by a recount")
+
+    def await_bricks(self, bricks):
+        """Until the mount is connected to them."""
+        def is_connected():
+            if harness.errno_of(os.getxattr, self.root, PATHINFO):
+                return False
+            return all(brick.dir in os.getxattr(self.root, PATHINFO).decode() for brick in bricks)
+
+        self.test.require(await_true(is_connected), "the mount reaches the bricks")
 
     def is_healed(self):
         return self.gluster("heal", "info").count("Number of entries: 0\n") == len(self.bricks)

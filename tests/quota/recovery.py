@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Usage stays exact through recounts under load, a server's crash, heal and rebalance."""
 import concurrent.futures
+import contextlib
 import os
 import random
 import threading
@@ -11,6 +12,7 @@ from quotas import KIB, MIB, refuses, write
 
 import cluster
 import harness
+import healing
 
 
 def churn(root, seed, must_stop):
@@ -70,6 +72,75 @@ def limits_hold_while_a_server_is_down(test, volume):
     volume.check_no_drift()
 
 
+@contextlib.contextmanager
+def recounts_stalled(bricks):
+    """A recount fails, and is tried again, while a folder of handles is a file."""
+    obstacles = [brick.dir + "/.glusterfs/00/01" for brick in bricks]
+    for path in obstacles:
+        os.mknod(path)
+    try:
+        yield
+    finally:
+        for path in obstacles:
+            os.unlink(path)
+
+
+def restart(volume, bricks):
+    old = {pid for brick in bricks for pid in brick.server.pids(brick.dir)}
+    cluster.kill(old)
+    quotas.await_true(lambda: all(set(brick.server.pids(brick.dir)) - old for brick in bricks))
+    volume.await_bricks(volume.bricks)
+
+
+def limits_hold_during_long_recounts(test, volume):
+    def is_reported():
+        return "QUOTA_RECOUNT" in volume.pool[0].try_gluster("health", "--json").text
+
+    directory = volume.limited("/recounted", "6MB")
+    write(directory + "/doomed", KIB)
+    write(directory + "/first", 3 * MIB)
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        with recounts_stalled(volume.bricks):
+            restart(volume, volume.bricks[:1])
+            write(directory + "/first", MIB, os.O_APPEND)       # the other two know the usage
+            restart(volume, volume.bricks[1:])
+            writer = threads.submit(refuses, write, directory + "/first", 4 * MIB, os.O_APPEND)
+            test.check(quotas.await_true(is_reported), "health reports the recount")
+            os.unlink(directory + "/doomed")
+            test.check(not concurrent.futures.wait([writer], 1).done, "a writer waits")
+        test.check(writer.result(), "and then stops at the limit")
+    volume.check_usage("/recounted")
+    test.check(volume.usage("/recounted")[0] <= 6 * MIB, "which is not exceeded")
+
+
+def limits_hold_with_unhealed_replicas(test, volume):
+    """Two replicas have each missed another write of one size, so their figures are equal."""
+    directory = volume.limited("/unhealed", "5MB")
+    for name in "abc":
+        write(f"{directory}/{name}", 0)
+    test.require(quotas.await_true(lambda: volume.gluster("heal") and not any(
+        map(healing.unfinished, volume.bricks))), "no heal is pending")
+    volume.gluster("heal", "disable")
+    for brick, name in zip(volume.bricks, "ab"):
+        volume.gluster("reset-brick", brick.name, "start")
+        write(f"{directory}/{name}", 2 * MIB, os.O_SYNC)
+        volume.gluster("start", "force")
+        volume.await_bricks(volume.bricks)
+    test.check(quotas.await_true(lambda: volume.usage("/unhealed") == (4 * MIB, 4)),
+               "the replica that nobody blames counts")
+    test.check(refuses(write, directory + "/c", 3 * MIB), "the limit holds")
+    os.truncate(directory + "/c", 0)
+    if test.number(0, 1):       # the refusal comes after 12 s
+        volume.gluster("reset-brick", volume.bricks[2].name, "start")
+        test.check(refuses(write, directory + "/c", 3 * MIB), "also without that replica")
+        volume.gluster("start", "force")
+    volume.gluster("heal", "enable")
+    quotas.await_true(lambda: volume.pool[0].try_gluster("volume", "heal", volume.name) and
+                      volume.is_healed())
+    volume.check_usage("/unhealed")
+    test.check(volume.usage("/unhealed")[0] <= 5 * MIB, "it is not exceeded")
+
+
 def rebalance_moves_the_charge(test, volume):
     full = volume.limited("/full")
     for number in range(20):
@@ -116,6 +187,7 @@ def main(test):
     volume = quotas.Volume(cluster.Cluster(test, 3), "v", "replica 3", enable=False)
     slow = [soft_limits_are_logged_again] * test.number(0, 1)
     for case in (recounts_are_exact_under_load, limits_hold_while_a_server_is_down,
+                 limits_hold_during_long_recounts, limits_hold_with_unhealed_replicas,
                  rebalance_moves_the_charge, a_mounted_subdirectory_has_its_limit, *slow,
                  enable_needs_every_server):
         with test.step(case.__name__.replace("_", " "), limit=300):

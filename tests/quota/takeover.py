@@ -24,12 +24,6 @@ def switch(volume, kind):
     volume.root = volume.mount.dir
 
 
-def fills(directory, size):
-    """Whether small, synced files are refused before they add up to that size."""
-    return any(refuses(write, f"{directory}/{number}", 64 * KIB, os.O_SYNC)
-               for number in range(size // (64 * KIB)))
-
-
 def main(test):
     pool = cluster.Cluster(test, 1, kind="genuine")
     volume = quotas.Volume(pool, "v", "distribute 2")
@@ -52,9 +46,8 @@ def main(test):
     with test.step("a client of GlusterFS is refused", limit=180):
         theirs = pool.mount("v", kind="genuine")
         volume.limited("/theirs", "1MB")
-        test.check(fills(theirs.dir + "/theirs", 3 * MIB), "by each brick")
-        for name in os.listdir(theirs.dir + "/theirs"):
-            os.unlink(f"{theirs.dir}/theirs/{name}")
+        test.check(refuses(write, theirs.dir + "/theirs/file", KIB), "under a limit")
+        write(theirs.dir + "/elsewhere", MIB)
         volume.check_usage("/theirs")
         theirs.umount()
     with test.step("GlusterFS takes over again", limit=180):

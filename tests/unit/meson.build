@@ -23,7 +23,7 @@ unit_tests = {
     'features': [['access-control', 'barrier', 'index', 'io-threads', 'leases', 'locks', 'read-only',
                   'upcall', 'utime', 'worm'],
                  [fixture, sample, xlators, graph, fop, rpc, core]],
-    'fop': [['codec', 'name_hash'], [sample, graph, fop, rpc, core]],
+    'fop': [['codec', 'name_hash', 'quota'], [sample, graph, fop, rpc, core]],
     'fuse': [['packets', 'tree'], [xlators, graph, fop, rpc, core]],
     'graph': [['edit', 'fanout', 'graph', 'inode', 'layers', 'volfile'],
               [fixture, sample, xlators, graph, fop, rpc, core]],

@@ -6,6 +6,7 @@
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/quota/quota.h"
+#include "mgmt/topology.h"
 #include "mgmt/volume_option.h"
 
 static const char *const settings[] = { "features.quota-deem-statfs", "features.default-soft-limit",
@@ -98,6 +99,8 @@ static int enable(struct change *change)
         ret = leases_recall(change, RECALL_WRITERS);
     if (ret == 0)
         ret = quota_limits_begin(change->volume);
+    if (ret == 0) /* a client that misses the new volfile would reserve nothing */
+        ret = volume_topology_raise(change->volume);
     if (ret == 0)
         ret = volume_set_option(change->volume, "features.quota", "on");
     if (ret == 0)

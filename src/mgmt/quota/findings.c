@@ -44,14 +44,25 @@ static void quota_not_imported(struct finding *f)
     finding_fix(f, NULL, "gluster volume quota %s list", f->name);
 }
 
+static void quota_old_client(struct finding *f)
+{
+    const char *client = command_text(json_object_get(f->volume, "quota"), "refused-client", NULL);
+
+    if (client)
+        finding_text(f, "Client %s is too old to add data under the quota limits of volume %s.",
+                     client, f->name);
+}
+
 #define WHICH "`gluster volume quota VOLUME list` and `list-objects` show which."
 
 const struct finding_kind quota_findings[] = {
     { "QUOTA_NOT_IMPORTED", SEVERITY_WARNING, SCOPE_VOLUME, quota_not_imported,
       "The command imports them, or says what prevents it." },
+    { "QUOTA_OLD_CLIENT", SEVERITY_NOTICE, SCOPE_VOLUME, quota_old_client,
+      "It gets EDQUOT. Mount the volume there with this release." },
     { "QUOTA_FULL", SEVERITY_NOTICE, SCOPE_VOLUME, quota_full, WHICH },
     { "QUOTA_SOFT_LIMIT", SEVERITY_NOTICE, SCOPE_VOLUME, quota_soft_limit, WHICH },
     { "QUOTA_RECOUNT", SEVERITY_NOTICE, SCOPE_VOLUME, quota_recount,
-      "Until it ends, their limits are enforced against an estimate." },
+      "Until it ends, requests that need space there may wait." },
     { 0 },
 };

@@ -180,6 +180,9 @@ void quota_volgen_brick(struct volgen *gen, bool is_arbiter)
     volgen_put(gen, "volume-version", "%llu", (unsigned long long)gen->volume->version);
     if (is_arbiter)
         volgen_put(gen, "arbiter", "on");
+    if (gen->volume->brick_count > MAX(volume_set_size(gen->volume), 1u) ||
+        volgen_is_on(gen, "features.shard"))
+        volgen_put(gen, "partial", "on");
     limits_put(gen);
 }
 

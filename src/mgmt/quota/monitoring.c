@@ -98,10 +98,11 @@ static json_t *summary_of(const struct question *question)
         soft += is_soft && !is_full;
         recounting += usage->is_complete && !usage->is_exact && !usage->is_settling;
     }
-    return json_pack("{s:b, s:I, s:i, s:i, s:i}", "imported",
+    return json_pack("{s:b, s:I, s:i, s:i, s:i, s:s*}", "imported",
                      !quota_awaits_import(question->volume), "directories",
                      (json_int_t)question->survey.count, "full", full, "above-soft-limit", soft,
-                     "recounting", recounting);
+                     "recounting", recounting, "refused-client",
+                     question->survey.refused[0] ? question->survey.refused : NULL);
 }
 
 void quota_inquiry_finish(struct quota_inquiry *inquiry, json_t *report)

@@ -23,6 +23,7 @@ struct quota_usage {
 struct quota_survey {
     struct quota_usage *list;
     size_t count;
+    char refused[64]; /* a client that a brick has lately refused for being too old, or "" */
 };
 void quota_survey_fini(struct quota_survey *survey) nowait;
 #define QUOTA_SURVEY __attribute__((cleanup(quota_survey_fini))) struct quota_survey

@@ -5,6 +5,7 @@
 
 #include "fop/quarantine.h"
 #include "mgmt/commands/ask.h"
+#include "mgmt/heal_service.h"
 #include "mgmt/quota/quota.h"
 #include "rpc/json_name.h"
 
@@ -78,28 +79,32 @@ static void usage_sum(struct quota_usage *usage, const struct volume *volume, co
 
     usage->is_complete = usage->is_exact = usage->is_missing = usage->is_gone = true;
     for (unsigned first = 0; first < volume->brick_count; first += size) {
-        struct quota_report reports[QUOTA_REPLICAS_MAX];
-        size_t count = 0;
+        struct quota_replies figures = { .set_size = size };
+        struct quota_report set;
         for (unsigned i = 0; i < size; i++) {
             const json_t *rows = json_object_get(json_array_get(replies, first + i), "usage");
             const json_t *row = json_array_get(rows, index);
             brick_note(usage, row);
             has_reply |= row != NULL;
-            if (json_object_get(row, "bytes") && count < QUOTA_REPLICAS_MAX)
-                reports[count++] = (struct quota_report){
-                    .bytes = figure_of(row, "bytes"),
-                    .files = figure_of(row, "files"),
-                    .dirs = figure_of(row, "dirs"),
-                    .flags = volume->arbiter && i == size - 1 ? QUOTA_ARBITER : 0,
-                };
+            const struct quota_report report = {
+                .bytes = figure_of(row, "bytes"),
+                .files = figure_of(row, "files"),
+                .dirs = figure_of(row, "dirs"),
+                .flags = figure_of(row, "flags") |
+                         (volume->arbiter && i == size - 1 ? QUOTA_ARBITER : 0),
+            };
+            json_auto_t *id = heal_brick_id(volume, first + i);
+            if (json_object_get(row, "bytes"))
+                quota_replies_add(&figures, json_string_value(id) ?: "", &report);
         }
-        const struct quota_report *set = quota_report_choose(reports, count, size);
-        usage->is_complete &= set != NULL;
-        if (!set)
+        if (!quota_replies_usage(&figures, &set)) {
+            usage->is_complete = false;
             continue;
-        usage->bytes = MIN(usage->bytes + set->bytes, (uint64_t)INT64_MAX);
-        usage->files = MIN(usage->files + set->files, (uint64_t)INT64_MAX / 2);
-        usage->dirs = MAX(usage->dirs, set->dirs);
+        }
+        usage->bytes = MIN(usage->bytes + set.bytes, (uint64_t)INT64_MAX);
+        usage->files = MIN(usage->files + set.files, (uint64_t)INT64_MAX / 2);
+        usage->dirs = MAX(usage->dirs, set.dirs);
+        usage->is_exact &= !set.reserved[QUOTA_BYTES] && !set.reserved[QUOTA_OBJECTS];
     }
     usage->is_exact &= usage->is_complete;
     usage->is_missing &= has_reply;
@@ -122,6 +127,9 @@ static int survey_run(struct glusterd *glusterd, const struct volume *volume,
     survey->list = calloc(limits->count, sizeof(*survey->list));
     if (!replies || !survey->list)
         return -ENOMEM;
+    for (size_t i = 0; i < json_array_size(replies) && !survey->refused[0]; i++)
+        snprintf(survey->refused, sizeof(survey->refused), "%s",
+                 command_text(json_array_get(replies, i), "refused", ""));
     for (; survey->count < limits->count; survey->count++) {
         survey->list[survey->count].limit = limits->list[survey->count];
         usage_sum(&survey->list[survey->count], volume, replies, survey->count);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Periodic work for volumes with quota. Each server keeps its quota.conf current. The first
- * connected server with a brick imports GlusterFS's limits, tells the bricks which limits are full,
- * logs soft limits, and forgets the limits of directories that were removed. */
+ * connected server with a brick imports GlusterFS's limits, logs soft limits, and forgets
+ * the limits of directories that were removed. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -16,8 +16,7 @@
 
 enum {
     TICK_S = 1,
-    TICKS_PER_SURVEY = 4,
-    TICKS_PER_DETAILS = 5 * TICKS_PER_SURVEY,
+    TICKS_PER_SURVEY = 20,
 };
 
 struct quota_watch {
@@ -78,25 +77,6 @@ static void removed_forget(struct glusterd *glusterd, const struct volume *volum
         (void)change_volume(glusterd, volume, gfids, limits_drop); /* or the next time */
 }
 
-/* For the clients that do not enforce limits: a brick knows only its own share. */
-static void full_announce(struct glusterd *glusterd, const struct volume *volume,
-                          const struct quota_survey *survey)
-{
-    json_auto_t *bytes = json_array();
-    json_auto_t *objects = json_array();
-
-    for (size_t i = 0; i < survey->count; i++)
-        for (int kind = 0; kind < QUOTA_KINDS; kind++) {
-            const struct quota_usage *usage = &survey->list[i];
-            if (usage->limit.hard[kind] && quota_used(usage, kind) >= usage->limit.hard[kind])
-                gfid_append(kind == QUOTA_BYTES ? bytes : objects, usage);
-        }
-    if (json_array_size(bytes) + json_array_size(objects) > 0)
-        json_decref(quota_bricks_ask(glusterd, volume, "quota-full",
-                                     json_pack("{s:O, s:O}", "bytes", bytes, "objects", objects),
-                                     env_now_ns() + TICK_S * NS_PER_S));
-}
-
 static void alert_log(const struct volume *volume, const struct quota_usage *usage,
                       enum quota_kind kind)
 {
@@ -138,17 +118,11 @@ static void alerts_log(struct quota_watch *watch, const struct volume *volume,
     json_object_set_new(watch->alerted, id, now);
 }
 
-static void usage_watch(struct quota_watch *watch, const struct volume *volume, bool is_detailed)
+static void usage_watch(struct quota_watch *watch, const struct volume *volume)
 {
-    const bool has_sets = volume->brick_count > volume_set_size(volume);
     QUOTA_SURVEY survey = { 0 };
 
-    if ((!is_detailed && !has_sets) || quota_survey(watch->glusterd, volume, NULL, is_detailed,
-                                                    env_now_ns() + 2 * NS_PER_S, &survey) < 0)
-        return;
-    if (has_sets)
-        full_announce(watch->glusterd, volume, &survey);
-    if (!is_detailed)
+    if (quota_survey(watch->glusterd, volume, NULL, true, env_now_ns() + 2 * NS_PER_S, &survey) < 0)
         return;
     alerts_log(watch, volume, &survey);
     removed_forget(watch->glusterd, volume, &survey);
@@ -174,7 +148,7 @@ static void volume_watch(struct quota_watch *watch, const struct config *config,
     if (quota_awaits_import(volume)) /* `gluster health` reports it until it has worked */
         (void)change_volume(watch->glusterd, volume, NULL, quota_import);
     else if (tick % TICKS_PER_SURVEY == 0)
-        usage_watch(watch, volume, tick % TICKS_PER_DETAILS == 0);
+        usage_watch(watch, volume);
 }
 
 static void watch_run(void *arg)

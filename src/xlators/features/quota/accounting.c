@@ -30,61 +30,9 @@ static const struct dict *xdata_of(const struct request *request)
     return *fop_args_xdata(request->op, request->args);
 }
 
-/* --- clients that do not enforce limits ------------------------------------------------------- */
-
-/* GlusterFS's clients and those of earlier releases. Heal and rebalance are never refused. */
-static bool needs_enforcing(const struct request *request)
+static struct admission admission_of(const struct request *request)
 {
-    struct client *client = request->call->client;
-
-    return client && !(request->call->pid < 0 && client->trusted) &&
-           !slot_get(&client->slots, request->ledger->xl);
-}
-
-static bool counter_refuses(const struct counter *counter, enum quota_kind kind, uint64_t need)
-{
-    const struct usage *usage = &counter->used;
-    int64_t used = kind == QUOTA_BYTES ? usage->bytes : usage->files + usage->dirs;
-
-    return counter->limit.hard[kind] && need &&
-           (quota_add((uint64_t)MAX(used, 0), need) > counter->limit.hard[kind] ||
-            env_now_ns() < counter->full_until_ns[kind]);
-}
-
-static bool limits_refuse(struct ledger *ledger, struct item *item, uint64_t bytes,
-                          uint64_t objects)
-{
-    __attribute__((cleanup(gfids_fini))) struct gfids limits = { 0 };
-
-    if (!item || item_limits(ledger, item, &limits) < 0)
-        return false;
-    HOLD(&ledger->mutex);
-    for (size_t i = 0; i < limits.count; i++) {
-        const struct counter *counter = counter_find_locked(ledger, &limits.list[i]);
-        if (counter && (counter_refuses(counter, QUOTA_BYTES, bytes) ||
-                        counter_refuses(counter, QUOTA_OBJECTS, objects)))
-            return true;
-    }
-    return false;
-}
-
-/* Distribute makes linkto files and missing directories for what exists already. Mortar's clients
- * do so before they have reserved anything, and may not have been recognized yet. */
-static bool creation_is_refused(const struct request *request, struct inode *parent)
-{
-    if (!needs_enforcing(request) || dict_get(xdata_of(request), LINKTO_XATTR) ||
-        dict_get(xdata_of(request), "glusterfs-internal-fop") || request->call->pid < 0 ||
-        (request->call->client->session && request->op != FOP_CREATE))
-        return false;
-    AUTO(item) dir = item_get(request->ledger, &parent->gfid, false);
-    return limits_refuse(request->ledger, dir, 1, 1);
-}
-
-static uint64_t growth_of(struct ledger *ledger, const struct item *item,
-                          const struct quota_extent *extent)
-{
-    HOLD(&ledger->mutex);
-    return quota_extent_growth(extent, item->record.size, item->record.bytes);
+    return (struct admission){ .ledger = request->ledger, .call = request->call };
 }
 
 /* --- contents and attributes ------------------------------------------------------------------ */
@@ -93,11 +41,11 @@ static int serve_growth(const struct request *request, const struct quota_extent
 {
     struct ledger *ledger = request->ledger;
     AUTO(item) item = item_get(ledger, &extent->fd->inode->gfid, false);
-    const uint64_t reads = item ? item->reads : 0;
+    ADMISSION admission = admission_of(request);
 
-    if (item && needs_enforcing(request) &&
-        limits_refuse(ledger, item, growth_of(ledger, item, extent), 0))
+    if (admit_growth(&admission, item, extent) < 0)
         return -EDQUOT;
+    const uint64_t reads = item ? item->reads : 0;
     int ret = forward(request);
     bool only_adds = ret >= 0 && request->op == FOP_WRITEV;
     item_written(ledger, item, reads,
@@ -120,13 +68,22 @@ static bool is_charged_xattr(const char *name)
                     strcmp(name, MIGRATION_XATTR) == 0);
 }
 
+/* Replicate sends zeros with every change, and sizes when it asks for the marks. */
+static bool changes_blame(const char *name, const struct dict_value *value)
+{
+    static const uint32_t zeros[3];
+
+    return quota_mark_bit(name) && value->data && value->bytes == sizeof(zeros) &&
+           memcmp(value->data, zeros, sizeof(zeros)) != 0;
+}
+
 static bool has_charged_xattr(const struct dict *dict)
 {
     const struct dict_value *value;
     const char *name;
 
     for (uint32_t i = 0; (name = dict_at(dict, i, &value)) != NULL; i++)
-        if (is_charged_xattr(name))
+        if (is_charged_xattr(name) || changes_blame(name, value))
             return true;
     return false;
 }
@@ -160,6 +117,7 @@ static bool changes_charge(const struct request *request)
     case FOP_REMOVEXATTR:
     case FOP_FREMOVEXATTR:
         return is_charged_xattr(fop_subject_name(request->op, in)) ||
+               quota_mark_bit(fop_subject_name(request->op, in) ?: "") ||
                has_charged_xattr(xdata_of(request));
     default:
         return false;
@@ -177,8 +135,7 @@ struct fmutex *name_stripe(struct ledger *ledger, const gfid_t *parent, const ch
     return &ledger->names[hash % NAME_STRIPES];
 }
 
-/* NULL: nothing has the name. */
-static struct item *item_named(struct ledger *ledger, struct inode *parent, const char *name)
+struct item *item_named(struct ledger *ledger, struct inode *parent, const char *name)
 {
     struct iatt stat;
     int ret = census_lookup(ledger->census, parent, name, &stat);
@@ -188,17 +145,30 @@ static struct item *item_named(struct ledger *ledger, struct inode *parent, cons
     return ret < 0 ? NULL : item_get(ledger, &stat.gfid, false);
 }
 
+/* Distribute makes linkto files and missing directories for what exists already. A client that
+ * reserves may do so before the brick has recognized it. */
+static bool is_repair(const struct request *request)
+{
+    const struct client *client = request->call->client;
+
+    return dict_get(xdata_of(request), LINKTO_XATTR) ||
+           dict_get(xdata_of(request), "glusterfs-internal-fop") || request->call->pid < 0 ||
+           (client && client->has_version && request->op != FOP_CREATE);
+}
+
 static int serve_creation(const struct request *request, struct inode *parent, const char *name)
 {
     struct ledger *ledger = request->ledger;
     const struct census_name gained = census_name_of(&parent->gfid, name);
     const bool is_plain = request->op == FOP_CREATE && request->call->pid >= 0;
+    ADMISSION admission = admission_of(request);
+    const bool is_refused = !is_repair(request) && admit_creation(&admission, parent) < 0;
     gfid_t gfid = gfid_null;
 
     FLOCK(name_stripe(ledger, &parent->gfid, name));
     AUTO(item) item = item_named(ledger, parent, name);
     const bool existed = item != NULL;
-    if (!existed && creation_is_refused(request, parent))
+    if (!existed && is_refused)
         return -EDQUOT;
     if (!existed && dict_get_gfid(xdata_of(request), "gfid-req", &gfid) == 0)
         item = item_get(ledger, &gfid, is_plain);
@@ -218,7 +188,10 @@ static int serve_link(const struct request *request, const struct link_args *in)
 {
     struct ledger *ledger = request->ledger;
     const struct census_name gained = census_name_of(&in->newparent->gfid, in->newname);
+    ADMISSION admission = admission_of(request);
 
+    if (admit_arrival(&admission, in->inode, NULL, in->newparent) < 0)
+        return -EDQUOT;
     FLOCK(name_stripe(ledger, &in->newparent->gfid, in->newname));
     AUTO(item) item = item_get(ledger, &in->inode->gfid, false);
     int ret = forward(request);
@@ -263,7 +236,10 @@ static int serve_rename(const struct request *request, const struct rename_args 
 {
     struct fmutex *one = name_stripe(request->ledger, &in->oldparent->gfid, in->oldname);
     struct fmutex *other = name_stripe(request->ledger, &in->newparent->gfid, in->newname);
+    ADMISSION admission = admission_of(request);
 
+    if (admit_arrival(&admission, in->oldparent, in->oldname, in->newparent) < 0)
+        return -EDQUOT;
     FLOCK(MIN(one, other));
     if (one == other)
         return rename_locked(request, in);

@@ -13,6 +13,8 @@
 enum {
     SECTOR_BYTES = 512,
     COPY_BYTES_MIN = 4096,
+    PREPAY_BYTES = 1 << 20, /* or so many writes of up to that size */
+    PREPAY_WRITES = 4,
     SEEK_FOR_HOLE = 1, /* as on the wire */
 };
 
@@ -27,6 +29,7 @@ struct request {
 /* What an operation has taken from the grants, until the end of the block. */
 struct claim {
     struct enforcer *enforcer;
+    const struct call *call;
     struct scope *scope;
     uint64_t need[QUOTA_KINDS];
     bool is_taken;
@@ -40,13 +43,18 @@ static void claim_fini(struct claim *claim)
 }
 #define CLAIM __attribute__((cleanup(claim_fini))) struct claim
 
+static struct claim claim_of(const struct request *request)
+{
+    return (struct claim){ .enforcer = request->enforcer, .call = request->call };
+}
+
 static int claim_take(struct claim *claim, uint64_t bytes, uint64_t objects, bool may_wait)
 {
     if (claim->scope->count == 0 || (!bytes && !objects))
         return 0;
     claim->need[QUOTA_BYTES] = bytes;
     claim->need[QUOTA_OBJECTS] = objects;
-    int ret = grants_take(claim->enforcer, claim->scope, claim->need, may_wait);
+    int ret = grants_take(claim->enforcer, claim->call, claim->scope, claim->need, may_wait);
     claim->is_taken = ret == 0;
     return ret;
 }
@@ -139,30 +147,40 @@ static int extent_claim(const struct request *request, const struct quota_extent
     }
 }
 
-/* Shard stores a file's usage when its size grows, and otherwise only after a second. */
-static bool has_filled_hole(const struct request *request)
+/* Shard would store the usage after the data, and a client may die in between. */
+static int forward_prepaid(const struct request *request, const struct claim *claim)
 {
-    const struct iatt *pre = fop_reply_prestat(request->op, request->reply);
-    const struct iatt *post = fop_reply_poststat(request->op, request->reply);
+    const uint64_t ahead = MAX(MIN(claim->need[QUOTA_BYTES], (uint64_t)PREPAY_BYTES) *
+                                   PREPAY_WRITES,
+                               (uint64_t)PREPAY_BYTES);
+    AUTO(dict) xdata = dict_copy(*fop_args_xdata(request->op, request->args));
+    struct request prepaid = *request;
+    union fop_args args;
 
-    return !pre || !post || (pre->size == post->size && pre->blocks != post->blocks);
+    if (!xdata || dict_set_uint(xdata, QUOTA_PREPAY_KEY,
+                                MIN(ahead, grants_spare(request->enforcer, claim->scope))) < 0)
+        return -ENOMEM;
+    memcpy(&args, request->args, fop_info[request->op].args_size);
+    *fop_args_xdata(request->op, &args) = xdata;
+    prepaid.args = &args;
+    return forward(&prepaid);
 }
 
 static int serve_growth(const struct request *request, const struct quota_extent *extent)
 {
     struct enforcer *enforcer = request->enforcer;
     const struct quota *quota = enforcer->xl->state;
-    CLAIM claim = { .enforcer = enforcer };
+    CLAIM claim = claim_of(request);
     int ret = scope_get(enforcer, request->call, extent->fd->inode, extent->fd, &claim.scope);
 
     if (ret == 0)
         ret = extent_claim(request, extent, &claim);
     if (ret < 0)
         return ret;
-    ret = forward(request);
-    if (claim.is_taken && quota->has_shards)
-        subject_written(enforcer, extent->fd->inode,
-                        has_filled_hole(request) ? claim.need[QUOTA_BYTES] : 0);
+    if (!claim.is_taken || !quota->has_shards)
+        return forward(request);
+    ret = forward_prepaid(request, &claim);
+    subject_written(enforcer, extent->fd->inode);
     return ret;
 }
 
@@ -194,7 +212,7 @@ static uint64_t creation_bytes(const struct request *request)
 
 static int serve_creation(const struct request *request, struct inode *parent, const char *name)
 {
-    CLAIM claim = { .enforcer = request->enforcer };
+    CLAIM claim = claim_of(request);
     struct iatt stat;
     int ret = scope_get(request->enforcer, request->call, parent, NULL, &claim.scope);
 
@@ -238,7 +256,7 @@ static void scopes_expire(struct enforcer *enforcer)
 
 static int serve_link(const struct request *request, const struct link_args *in)
 {
-    CLAIM claim = { .enforcer = request->enforcer };
+    CLAIM claim = claim_of(request);
     AUTO(scope) dir = NULL;
     struct iatt stat;
     int ret = scope_get(request->enforcer, request->call, in->newparent, NULL, &dir);
@@ -278,8 +296,8 @@ static int serve_rename(const struct request *request, const struct rename_args 
                                          .oldname = in->newname,
                                          .newparent = in->oldparent,
                                          .newname = in->oldname };
-    CLAIM there = { .enforcer = enforcer };
-    CLAIM back = { .enforcer = enforcer };
+    CLAIM there = claim_of(request);
+    CLAIM back = claim_of(request);
     AUTO(scope) from = NULL;
     AUTO(scope) to = NULL;
 

@@ -52,7 +52,6 @@ struct enforcer {
     uint64_t epoch;                  /* advances when this client moves a name between limits */
     TAILQ_HEAD(, subject) unflushed; /* sharded files whose usage the bricks may not know yet */
     size_t unflushed_count;
-    uint64_t unstored_bytes;
     struct fmutex flushing;
     bool is_returning; /* the fiber that returns idle grants runs */
     _Atomic bool is_stopping;
@@ -77,8 +76,7 @@ must_check int scope_get(struct enforcer *enforcer, struct call *call, struct in
 void scope_inherit(struct enforcer *enforcer, struct inode *file, struct inode *dir) nowait;
 /* The limits that only the first scope has. NULL: no memory. */
 struct scope *scope_without(const struct scope *scope, const struct scope *except) nowait;
-/* unstored: bytes that would never be charged if this client died. It flushes at a megabyte. */
-void subject_written(struct enforcer *enforcer, struct inode *inode, uint64_t unstored);
+void subject_written(struct enforcer *enforcer, struct inode *inode) nowait;
 /* Has the usage of the files that were written so far stored on the bricks. */
 void subjects_flush(struct enforcer *enforcer);
 
@@ -88,8 +86,11 @@ must_check int account_usage(struct enforcer *enforcer, struct account *account,
                              struct quota_report *ret_report);
 /* Takes `need` from every limit, or from none. Without may_wait it fails with -EDQUOT at once,
  * also if the space is only reserved. */
-must_check int grants_take(struct enforcer *enforcer, const struct scope *scope,
-                           const uint64_t need[QUOTA_KINDS], bool may_wait);
+must_check int grants_take(struct enforcer *enforcer, const struct call *call,
+                           const struct scope *scope, const uint64_t need[QUOTA_KINDS],
+                           bool may_wait);
+/* The bytes that are left in all the grants. */
+uint64_t grants_spare(struct enforcer *enforcer, const struct scope *scope) nowait;
 /* After the request has ended. */
 void grants_settle(struct enforcer *enforcer, const struct scope *scope,
                    const uint64_t need[QUOTA_KINDS]) nowait;

@@ -74,30 +74,38 @@ static void report_note(struct quota_report *total, const struct quota_report *b
             total->hard[kind] = brick->hard[kind];
         total->reserved[kind] = MAX(total->reserved[kind], brick->reserved[kind]);
     }
-    total->flags |= brick->flags & QUOTA_SETTLING;
 }
 
-/* Files are on one set, and directories on all. */
-static int set_add(struct quota_report *total, const struct fanout_leg *legs, uint32_t size)
+/* Files are on one set, and directories on all. What a set may have missed goes to `unhealed`. */
+static int set_add(struct quota_report *total, uint64_t unhealed[QUOTA_KINDS],
+                   const struct fanout_leg *legs, const struct xlator *set)
 {
-    struct quota_report reports[QUOTA_REPLICAS_MAX];
-    bool lacks_limit = false;
-    size_t count = 0;
+    struct quota_replies replies = { 0 };
+    struct quota_report report;
+    size_t lacking = 0; /* the limit */
 
-    for (uint32_t i = 0; i < size && count < QUOTA_REPLICAS_MAX; i++) {
+    for (uint32_t i = 0; i < MAX(set->child_count, 1u); i++) {
+        const char *brick = set->child_count ? set->children[i]->name : set->name;
+        if (!quota_replica_bit(brick))
+            continue;
         if (legs[i].ret == -FOP_OUTDATED)
             return legs[i].ret;
-        lacks_limit |= legs[i].ret == -ENODATA || legs[i].ret == -EOPNOTSUPP;
-        if (legs[i].ret >= 0 && quota_report_get(legs[i].reply.getxattr.dict, &reports[count]))
-            report_note(total, &reports[count++]);
+        replies.set_size++;
+        lacking += legs[i].ret == -ENODATA || legs[i].ret == -EOPNOTSUPP;
+        if (legs[i].ret < 0 || !quota_report_get(legs[i].reply.getxattr.dict, &report))
+            continue;
+        report_note(total, &report);
+        quota_replies_add(&replies, brick, &report);
     }
-    const struct quota_report *set = count ? quota_report_choose(reports, count, size) : NULL;
-    if (!set)
-        return lacks_limit ? 0 : -ENOTCONN;
-    total->bytes = quota_add(total->bytes, set->bytes);
-    total->files = quota_add(total->files, set->files);
-    total->held = quota_add(total->held, set->held);
-    total->dirs = MAX(total->dirs, set->dirs);
+    if (2 * replies.count < replies.set_size || !quota_replies_usage(&replies, &report))
+        return lacking ? 0 : -ENOTCONN;
+    total->bytes = quota_add(total->bytes, report.bytes);
+    total->files = quota_add(total->files, report.files);
+    total->held = quota_add(total->held, report.held);
+    total->dirs = MAX(total->dirs, report.dirs);
+    total->flags |= report.flags;
+    for (int kind = 0; kind < QUOTA_KINDS; kind++)
+        unhealed[kind] = quota_add(unhealed[kind], report.reserved[kind]);
     return 0;
 }
 
@@ -118,12 +126,14 @@ static int bricks_reserve(struct enforcer *enforcer, const struct account *accou
     if (!fan || !ret_report)
         return fan ? 0 : -ENOMEM;
     *ret_report = (struct quota_report){ 0 };
+    uint64_t unhealed[QUOTA_KINDS] = { 0 };
     int ret = 0;
     for (uint32_t i = 0, leg = 0; ret == 0 && i < sets->child_count; i++) {
-        uint32_t bricks = MAX(set_at(sets, i)->child_count, 1u);
-        ret = set_add(ret_report, &fan->leg[leg], bricks);
-        leg += bricks;
+        ret = set_add(ret_report, unhealed, &fan->leg[leg], set_at(sets, i));
+        leg += MAX(set_at(sets, i)->child_count, 1u);
     }
+    for (int kind = 0; kind < QUOTA_KINDS; kind++)
+        ret_report->reserved[kind] = quota_add(ret_report->reserved[kind], unhealed[kind]);
     return ret;
 }
 
@@ -204,6 +214,7 @@ enum verdict {
     RESERVED, /* by requests in flight or by other clients, or a recount is about to end */
     HELD,     /* by files that may be gone in a moment */
     FULL,
+    UNCOUNTED, /* nobody knows until a recount ends */
 };
 
 static bool account_spend_locked(struct account *account, const uint64_t need[QUOTA_KINDS])
@@ -243,7 +254,8 @@ static void grant_size(struct enforcer *enforcer, struct account *account,
 }
 
 static enum verdict verdict_of(const struct quota_report *report, const uint64_t need[QUOTA_KINDS],
-                               const uint64_t flying[QUOTA_KINDS], uint64_t ret_room[QUOTA_KINDS])
+                               const uint64_t flying[QUOTA_KINDS], bool has_shards,
+                               uint64_t ret_room[QUOTA_KINDS])
 {
     const uint64_t used[QUOTA_KINDS] = { report->bytes, quota_add(report->files, report->dirs) };
     const uint64_t held[QUOTA_KINDS] = { report->held, 0 };
@@ -259,6 +271,12 @@ static enum verdict verdict_of(const struct quota_report *report, const uint64_t
                                                          : GRANTED;
         verdict = MAX(verdict, own);
     }
+    if (report->flags & QUOTA_UNCOUNTED)
+        return UNCOUNTED;
+    /* The usage of a sharded file is too high while it is being written. */
+    if (verdict == FULL && has_shards && need[QUOTA_BYTES] &&
+        (flying[QUOTA_BYTES] || report->reserved[QUOTA_BYTES]))
+        return RESERVED;
     return report->flags & QUOTA_SETTLING ? RESERVED : verdict;
 }
 
@@ -267,6 +285,7 @@ static int account_renew(struct enforcer *enforcer, struct account *account,
                          const uint64_t need[QUOTA_KINDS])
 {
     uint64_t size[QUOTA_KINDS], flying[QUOTA_KINDS], amount[QUOTA_KINDS], room[QUOTA_KINDS] = { 0 };
+    const struct quota *quota = enforcer->xl->state;
     struct quota_report report;
 
     account_close(enforcer, account, flying);
@@ -275,7 +294,7 @@ static int account_renew(struct enforcer *enforcer, struct account *account,
         amount[kind] = quota_add(size[kind], flying[kind]);
     int ret = bricks_reserve(enforcer, account, amount, &report);
     if (ret == 0)
-        ret = (int)verdict_of(&report, need, flying, room);
+        ret = (int)verdict_of(&report, need, flying, quota->has_shards, room);
     if (ret != GRANTED)
         (void)!account_return(enforcer, account, NULL); /* else it expires */
     HOLD(&enforcer->mutex);
@@ -335,6 +354,16 @@ static int accounts_take(struct enforcer *enforcer, const struct scope *scope,
     return GRANTED;
 }
 
+uint64_t grants_spare(struct enforcer *enforcer, const struct scope *scope)
+{
+    uint64_t bytes = UINT64_MAX;
+
+    HOLD(&enforcer->mutex);
+    for (size_t i = 0; i < scope->count; i++)
+        bytes = MIN(bytes, scope->accounts[i]->left[QUOTA_BYTES]);
+    return bytes;
+}
+
 /* Two clients that refuse each other must not try again in step. */
 static void back_off(unsigned attempt)
 {
@@ -344,7 +373,17 @@ static void back_off(unsigned attempt)
     env_sleep((1 + random % MIN(2u << MIN(attempt, 8u), BACKOFF_MS_MAX)) * NS_PER_MS);
 }
 
-int grants_take(struct enforcer *enforcer, const struct scope *scope,
+static bool is_abandoned(const struct enforcer *enforcer, const struct call *call)
+{
+    const struct graph *graph = enforcer->xl->graph;
+
+    if (graph->is_ending || graph->is_stopping || !call->cancel)
+        return graph->is_ending || graph->is_stopping;
+    HOLD(&call->cancel->guard);
+    return call->cancel->cancelled;
+}
+
+int grants_take(struct enforcer *enforcer, const struct call *call, const struct scope *scope,
                 const uint64_t need[QUOTA_KINDS], bool may_wait)
 {
     uint64_t began_ns = 0;
@@ -353,8 +392,11 @@ int grants_take(struct enforcer *enforcer, const struct scope *scope,
         int ret = accounts_take(enforcer, scope, need);
         if (ret == GRANTED)
             return 0;
-        began_ns = began_ns ?: env_now_ns();
-        bool may_pass = ret == RESERVED || ret == HELD || ret == -ENOTCONN;
+        if (may_wait && ret == UNCOUNTED && is_abandoned(enforcer, call))
+            return -EINTR;
+        if (!began_ns || ret == UNCOUNTED) /* a recount is waited for without a limit */
+            began_ns = env_now_ns();
+        bool may_pass = ret >= 0 ? ret != FULL : ret == -ENOTCONN;
         if (!may_wait || !may_pass || env_now_ns() - began_ns >= WAIT_NS)
             return ret < 0 ? ret : -EDQUOT;
         back_off(attempt);

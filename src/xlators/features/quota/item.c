@@ -16,10 +16,16 @@ enum {
 
 static struct usage charge_of(const struct census_record *record)
 {
+    struct usage charge = { 0 };
+
     if (!record->type || record->is_linkto || record->is_unlinked)
-        return (struct usage){ 0 };
-    return S_ISDIR(record->type) ? (struct usage){ .dirs = 1 }
-                                 : (struct usage){ .bytes = (int64_t)record->bytes, .files = 1 };
+        return charge;
+    charge.dirs = S_ISDIR(record->type);
+    charge.files = !charge.dirs;
+    charge.bytes = (int64_t)record->bytes;
+    for (unsigned bit = 0; record->blames >> bit; bit++)
+        charge.blames[bit] = record->blames >> bit & 1;
+    return charge;
 }
 
 static void usage_add(struct usage *sum, struct usage usage, int sign)
@@ -27,6 +33,8 @@ static void usage_add(struct usage *sum, struct usage usage, int sign)
     sum->bytes += sign * usage.bytes;
     sum->files += sign * usage.files;
     sum->dirs += sign * usage.dirs;
+    for (unsigned bit = 0; bit < QUOTA_BLAME_BITS; bit++)
+        sum->blames[bit] += sign * usage.blames[bit];
 }
 
 static bool is_open(struct inode *inode)
@@ -302,14 +310,15 @@ static void limits_charge_locked(struct ledger *ledger, const struct gfids *limi
 
 /* Doubts the limits that only the first set has. Returns whether there are any. */
 static bool limits_doubt_locked(struct ledger *ledger, const struct gfids *these,
-                                const struct gfids *except)
+                                const struct gfids *except,
+                                void (*doubt)(struct ledger *, struct counter *))
 {
     bool differs = false;
 
     for (size_t i = 0; i < these->count; i++) {
         if (gfids_contain(except, &these->list[i]))
             continue;
-        counter_doubt_locked(ledger, counter_find_locked(ledger, &these->list[i]));
+        doubt(ledger, counter_find_locked(ledger, &these->list[i]));
         differs = true;
     }
     return differs;
@@ -331,8 +340,8 @@ static void counters_move_locked(struct ledger *ledger, struct item *item,
         list_set_locked(ledger, item, LIST_AHEAD, true);
     if (!S_ISDIR(item->record.type) || !S_ISDIR(next->type))
         return;
-    bool has_left = limits_doubt_locked(ledger, &item->limits, limits);
-    if (limits_doubt_locked(ledger, limits, &item->limits) || has_left)
+    bool has_left = limits_doubt_locked(ledger, &item->limits, limits, counter_doubt_locked);
+    if (limits_doubt_locked(ledger, limits, &item->limits, counter_invalidate_locked) || has_left)
         ledger->generation++; /* what is below the directory has moved with it */
 }
 

@@ -75,6 +75,12 @@ void counter_doubt_locked(struct ledger *ledger, struct counter *counter)
     fcond_wake_all(&ledger->changed);
 }
 
+void counter_invalidate_locked(struct ledger *ledger, struct counter *counter)
+{
+    counter->awaited_recount = ledger->recount + 1;
+    counter_doubt_locked(ledger, counter);
+}
+
 void ledger_doubt(struct ledger *ledger, bool must_complete)
 {
     HOLD(&ledger->mutex);
@@ -94,6 +100,24 @@ static void counter_unreserve(struct counter *counter, const struct client *clie
             continue;
         LIST_REMOVE(reservation, link);
         free(reservation);
+    }
+}
+
+void counter_promised_locked(struct counter *counter, const struct client *replaced,
+                             uint64_t ret_sum[QUOTA_KINDS])
+{
+    struct reservation *next = LIST_FIRST(&counter->reservations);
+
+    memcpy(ret_sum, counter->admitted, sizeof(counter->admitted));
+    for (struct reservation *reservation; (reservation = next) != NULL;) {
+        next = LIST_NEXT(reservation, link);
+        if (reservation->client == replaced || env_now_ns() >= reservation->until_ns) {
+            LIST_REMOVE(reservation, link);
+            free(reservation);
+            continue;
+        }
+        for (int kind = 0; kind < QUOTA_KINDS; kind++)
+            ret_sum[kind] = quota_add(ret_sum[kind], reservation->amount[kind]);
     }
 }
 
@@ -155,14 +179,13 @@ static void counters_exchange(struct ledger *ledger, struct counter ***counters,
         if (memcmp(&kept->limit, &(*twin)->limit, sizeof(kept->limit)) != 0) {
             kept->limit = (*twin)->limit;
             kept->is_published = false;
-            memset(kept->full_until_ns, 0, sizeof(kept->full_until_ns));
         }
         old[i] = *twin;
         *twin = kept;
     }
     for (size_t i = 0; i < fresh_count; i++)
         if (fresh[i]->is_new)
-            counter_doubt_locked(ledger, fresh[i]);
+            counter_invalidate_locked(ledger, fresh[i]);
     ledger->counters = fresh;
     ledger->count = fresh_count;
     ledger->generation++;

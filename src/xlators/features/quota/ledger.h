@@ -13,6 +13,7 @@
 
 #include "core/sync.h"
 #include "graph/census.h"
+#include "graph/client.h"
 #include "xlators/features/quota/quota.h"
 
 enum {
@@ -21,6 +22,7 @@ enum {
 
 struct usage {
     int64_t bytes, files, dirs;
+    int32_t blames[QUOTA_BLAME_BITS]; /* inodes that blame each replica */
 };
 
 struct reservation {
@@ -32,13 +34,14 @@ struct reservation {
 struct counter {
     struct quota_limit limit;
     struct usage used, recounted, saved;
-    int64_t correction[QUOTA_KINDS];     /* by the latest recount */
-    uint64_t doubted_ns;                 /* since when `used` is only an estimate; 0: it is exact */
-    bool is_in_recount;                  /* the running recount will give it a value */
-    bool is_disturbed;                   /* but not an exact one */
-    bool is_new;                         /* nobody has looked whether the directory is empty */
-    bool is_published;                   /* the directory has GlusterFS's xattrs for this limit */
-    uint64_t full_until_ns[QUOTA_KINDS]; /* glusterd has found it full, over all bricks */
+    int64_t correction[QUOTA_KINDS]; /* by the latest recount */
+    uint64_t doubted_ns;             /* since when `used` is only an estimate; 0: it is exact */
+    uint64_t awaited_recount;        /* until this one ends, it may be far too low; 0: none */
+    bool is_in_recount;              /* the running recount will give it a value */
+    bool is_disturbed;               /* but not an exact one */
+    bool is_new;                     /* nobody has looked whether the directory is empty */
+    bool is_published;               /* the directory has GlusterFS's xattrs for this limit */
+    uint64_t admitted[QUOTA_KINDS];  /* for running requests of clients that do not reserve */
     LIST_HEAD(, reservation) reservations;
 };
 
@@ -91,6 +94,8 @@ struct ledger {
     bool must_complete; /* the next one begins with census_complete */
     bool is_completing;
     bool has_work, is_running;
+    char refused[sizeof(((struct client *)0)->address)]; /* the latest client that was too old */
+    uint64_t refused_ns;
     _Atomic bool is_stopping;
     struct fcond changed;
 };
@@ -102,8 +107,13 @@ must_check int ledger_configure(struct ledger *ledger, const struct option_set *
 struct counter *counter_find_locked(const struct ledger *ledger, const gfid_t *gfid) nowait;
 /* Marks the counter as an estimate, and asks for a recount. */
 void counter_doubt_locked(struct ledger *ledger, struct counter *counter) nowait;
-/* The same for all. With must_complete, the recount first looks for unrecorded names. */
+/* The same if it lacks whole trees. Nothing is granted from it until then. */
+void counter_invalidate_locked(struct ledger *ledger, struct counter *counter) nowait;
+/* Doubts all. With must_complete, the recount first looks for unrecorded names. */
 void ledger_doubt(struct ledger *ledger, bool must_complete) nowait;
+/* What is reserved or admitted. Drops the expired reservations, and that of `replaced`. */
+void counter_promised_locked(struct counter *counter, const struct client *replaced,
+                             uint64_t ret_sum[QUOTA_KINDS]) nowait;
 void reservations_drop(struct ledger *ledger, const struct client *client) nowait;
 bool gfids_contain(const struct gfids *gfids, const gfid_t *gfid) nowait;
 must_check int gfids_add(struct gfids *gfids, const gfid_t *gfid) nowait; /* unless it is there */
@@ -134,7 +144,27 @@ void items_refresh(struct ledger *ledger, enum item_list list);
 void items_release(struct ledger *ledger, enum item_list list) nowait;
 uint64_t items_held_locked(const struct ledger *ledger, const gfid_t *limit) nowait;
 
+/* admission.c: the brick's own check of a request from a client that does not reserve space. Each
+ * returns 0 or -EDQUOT. What it admits is set aside until the end of the block. */
+struct admission {
+    struct ledger *ledger;
+    const struct call *call;
+    struct gfids limits;
+    uint64_t need[QUOTA_KINDS];
+    bool is_taken;
+};
+void admission_fini(struct admission *admission) nowait;
+#define ADMISSION __attribute__((cleanup(admission_fini))) struct admission
+must_check int admit_growth(struct admission *admission, struct item *file,
+                            const struct quota_extent *extent);
+must_check int admit_creation(struct admission *admission, struct inode *parent);
+/* The inode gets a name in `parent`. name: the one that it has in `inode`, or NULL for itself. */
+must_check int admit_arrival(struct admission *admission, struct inode *inode, const char *name,
+                             struct inode *parent);
+
 /* accounting.c: operations */
+/* NULL: nothing has the name. */
+struct item *item_named(struct ledger *ledger, struct inode *parent, const char *name);
 must_check int ledger_serve(struct ledger *ledger, struct call *call, enum fop op, const void *args,
                             void *reply);
 struct fmutex *name_stripe(struct ledger *ledger, const gfid_t *parent, const char *name) nowait;

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
     'accounting.c',
+    'admission.c',
     'enforcer.c',
     'grant.c',
     'item.c',

@@ -10,7 +10,7 @@ struct ledger;
 
 struct quota {
     bool is_server, is_enabled, is_arbiter;
-    _Atomic bool deems_statfs, has_shards;
+    _Atomic bool deems_statfs, has_shards, is_partial;
     _Atomic int64_t volume_version;
     char *sets, *version;
     struct ledger *ledger;     /* on a brick */

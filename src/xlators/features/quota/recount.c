@@ -108,8 +108,9 @@ static void counters_load(struct ledger *ledger)
         struct counter *counter = ledger->counters[i];
         if (census_get_xattr(ledger->census, &counter->limit.gfid, USAGE_XATTR, value,
                              sizeof(value)) == 0)
-            counter->used = (struct usage){ saved_word(value[0]), saved_word(value[1]),
-                                            saved_word(value[2]) };
+            counter->used = (struct usage){ .bytes = saved_word(value[0]),
+                                            .files = saved_word(value[1]),
+                                            .dirs = saved_word(value[2]) };
         counter->saved = counter->used;
     }
 }
@@ -144,13 +145,14 @@ static void counter_settle_if_empty(struct ledger *ledger, const gfid_t *dir)
 {
     if (census_is_empty(ledger->census, dir) != 1)
         return;
-    size_t held = stripes_lock(ledger);
+    AUTO(item) item = item_get(ledger, dir, false);
+    size_t held = item ? stripes_lock(ledger) : 0;
     if (held == NAME_STRIPES && census_is_empty(ledger->census, dir) == 1) {
         HOLD(&ledger->mutex);
         struct counter *counter = counter_find_locked(ledger, dir);
-        if (counter) {
+        if (counter && !item->record.blames) {
             counter->used = (struct usage){ .dirs = 1 };
-            counter->doubted_ns = 0;
+            counter->doubted_ns = counter->awaited_recount = 0;
             counter->is_in_recount = false;
         }
     }
@@ -224,6 +226,8 @@ static void recount_end(struct ledger *ledger, bool is_complete)
             counter->correction[QUOTA_BYTES] = is->bytes - was->bytes;
             counter->correction[QUOTA_OBJECTS] = is->files + is->dirs - was->files - was->dirs;
             counter->used = *is;
+            if (counter->awaited_recount <= ledger->recount)
+                counter->awaited_recount = 0;
         }
         if (is_complete && counter->is_in_recount && !counter->is_disturbed)
             counter->doubted_ns = 0;

@@ -10,8 +10,8 @@
 #include "fop/quarantine.h"
 #include "xlators/features/quota/ledger.h"
 
-#define SETTLING_NS (2 * NS_PER_S) /* readers wait for a recount until it is this old */
-#define FULL_NS (7 * NS_PER_S)     /* glusterd repeats its verdict more often */
+#define SETTLING_NS (2 * NS_PER_S)  /* readers wait for a recount until it is this old */
+#define REFUSED_NS (600 * NS_PER_S) /* a refusal of an old client is reported for so long */
 
 char *limit_xattr(enum quota_kind kind, const char *version, char name[LIMIT_XATTR_SIZE])
 {
@@ -23,21 +23,38 @@ char *limit_xattr(enum quota_kind kind, const char *version, char name[LIMIT_XAT
     return name;
 }
 
+static bool is_settling(const struct counter *counter)
+{
+    return counter->doubted_ns && env_now_ns() < counter->doubted_ns + SETTLING_NS;
+}
+
+/* Clients that do not know QUOTA_UNCOUNTED wait for QUOTA_SETTLING. */
+static uint64_t flags_of(const struct ledger *ledger, const struct counter *counter)
+{
+    const struct quota *quota = ledger->xl->state;
+    uint64_t flags = (is_settling(counter) ? QUOTA_SETTLING : 0) |
+                     (counter->awaited_recount ? QUOTA_SETTLING | QUOTA_UNCOUNTED : 0) |
+                     (quota->is_arbiter ? QUOTA_ARBITER : 0) |
+                     (ledger->census && !census_is_filled(ledger->census) ? QUOTA_UNFILLED : 0);
+
+    for (unsigned bit = 0; bit < QUOTA_BLAME_BITS; bit++)
+        flags |= (uint64_t)(counter->used.blames[bit] > 0) << (QUOTA_BLAMES_SHIFT + bit);
+    return flags;
+}
+
 /* What a running recount has found so far is a lower bound. */
 static struct quota_report report_of(const struct ledger *ledger, const struct counter *counter)
 {
-    const struct quota *quota = ledger->xl->state;
     const bool is_estimate = counter->doubted_ns != 0;
     const struct usage floor = is_estimate && counter->is_in_recount ? counter->recounted
                                                                      : (struct usage){ 0 };
-    const bool is_settling = is_estimate && env_now_ns() < counter->doubted_ns + SETTLING_NS;
 
     return (struct quota_report){
         .hard = { counter->limit.hard[QUOTA_BYTES], counter->limit.hard[QUOTA_OBJECTS] },
         .bytes = (uint64_t)MAX(MAX(counter->used.bytes, floor.bytes), 0),
         .files = (uint64_t)MAX(MAX(counter->used.files, floor.files), 0),
         .dirs = (uint64_t)MAX(MAX(counter->used.dirs, floor.dirs), 0),
-        .flags = (is_settling ? QUOTA_SETTLING : 0) | (quota->is_arbiter ? QUOTA_ARBITER : 0),
+        .flags = flags_of(ledger, counter),
     };
 }
 
@@ -66,24 +83,6 @@ static int bounds_get(struct ledger *ledger, struct inode *inode, struct dict *d
     return quota_bounds_put(dict, QUOTA_BOUNDS_XATTR, bounds, count);
 }
 
-/* Drops the client's own reservation and the expired ones, and adds up the rest. */
-static void reservations_sum(struct counter *counter, const struct client *client,
-                             uint64_t sum[QUOTA_KINDS])
-{
-    struct reservation *next = LIST_FIRST(&counter->reservations);
-
-    for (struct reservation *reservation; (reservation = next) != NULL;) {
-        next = LIST_NEXT(reservation, link);
-        if (reservation->client == client || env_now_ns() >= reservation->until_ns) {
-            LIST_REMOVE(reservation, link);
-            free(reservation);
-            continue;
-        }
-        for (int kind = 0; kind < QUOTA_KINDS; kind++)
-            sum[kind] = quota_add(sum[kind], reservation->amount[kind]);
-    }
-}
-
 static int reserve(struct ledger *ledger, struct client *client, const struct dict *xdata,
                    struct dict *dict)
 {
@@ -105,7 +104,7 @@ static int reserve(struct ledger *ledger, struct client *client, const struct di
         return -ENODATA;
     struct quota_report report = report_of(ledger, counter);
     report.held = items_held_locked(ledger, &wanted.gfid);
-    reservations_sum(counter, client, report.reserved);
+    counter_promised_locked(counter, client, report.reserved);
     if (wanted.amount[QUOTA_BYTES] || wanted.amount[QUOTA_OBJECTS]) {
         LIST_INSERT_HEAD(&counter->reservations, reservation, link);
         reservation = NULL;
@@ -197,12 +196,12 @@ static json_t *usage_of(struct ledger *ledger, const gfid_t *gfid)
     if (!counter)
         return json_object();
     const struct quota_report report = report_of(ledger, counter);
-    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:b, s:b}", "bytes-corrected",
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:b, s:b, s:I}", "bytes-corrected",
                      (json_int_t)counter->correction[QUOTA_BYTES], "objects-corrected",
                      (json_int_t)counter->correction[QUOTA_OBJECTS], "bytes",
                      (json_int_t)report.bytes, "files", (json_int_t)report.files, "dirs",
                      (json_int_t)report.dirs, "exact", !counter->doubted_ns, "settling",
-                     (report.flags & QUOTA_SETTLING) != 0);
+                     is_settling(counter), "flags", (json_int_t)report.flags);
 }
 
 static int path_add(struct ledger *ledger, const gfid_t *gfid, json_t *row)
@@ -216,11 +215,19 @@ static int path_add(struct ledger *ledger, const gfid_t *gfid, json_t *row)
     return escaped ? json_object_set_new(row, "path", json_string(escaped)) : 0;
 }
 
+static int refused_add(struct ledger *ledger, json_t *answer)
+{
+    HOLD(&ledger->mutex);
+    if (!ledger->refused[0] || env_now_ns() - ledger->refused_ns > REFUSED_NS)
+        return 0;
+    return json_object_set_new(answer, "refused", json_string(ledger->refused));
+}
+
 static int ask_usage(struct ledger *ledger, const json_t *request, json_t *answer)
 {
     const bool is_detailed = json_is_true(json_object_get(request, "paths"));
     json_t *rows = json_array();
-    int failures = json_object_set_new(answer, "usage", rows);
+    int failures = json_object_set_new(answer, "usage", rows) ?: refused_add(ledger, answer);
     gfid_t gfid;
 
     if (is_detailed)
@@ -232,21 +239,6 @@ static int ask_usage(struct ledger *ledger, const json_t *request, json_t *answe
             failures = path_add(ledger, &gfid, row);
     }
     return failures ? -ENOMEM : 0;
-}
-
-static int ask_full(struct ledger *ledger, const json_t *request)
-{
-    static const char *const keys[QUOTA_KINDS] = { "bytes", "objects" };
-    gfid_t gfid;
-
-    HOLD(&ledger->mutex);
-    for (int kind = 0; kind < QUOTA_KINDS; kind++)
-        for (size_t i = 0; gfid_at(request, keys[kind], i, &gfid); i++) {
-            struct counter *counter = counter_find_locked(ledger, &gfid);
-            if (counter)
-                counter->full_until_ns[kind] = env_now_ns() + FULL_NS;
-        }
-    return 0;
 }
 
 /* The limit that GlusterFS has left on a directory, in the form of quota_limit_format. */
@@ -288,8 +280,6 @@ int ledger_ask(struct ledger *ledger, const char *what, const json_t *request, j
         return ask_resolve(ledger, request, answer);
     if (strcmp(what, "quota-usage") == 0)
         return ask_usage(ledger, request, answer);
-    if (strcmp(what, "quota-full") == 0)
-        return ask_full(ledger, request);
     if (strcmp(what, "quota-import") == 0)
         return ask_import(ledger, request, answer);
     if (strcmp(what, "quota-recount") != 0)

@@ -7,10 +7,6 @@
 #include "graph/fanout.h"
 #include "xlators/features/quota/enforcer.h"
 
-enum {
-    UNSTORED_BYTES_MAX = 1 << 20
-};
-
 static struct scope *scope_new(size_t capacity)
 {
     struct scope *scope = calloc(1, sizeof(*scope) + capacity * sizeof(struct account *));
@@ -197,18 +193,13 @@ static void unflushed_set_locked(struct enforcer *enforcer, struct subject *subj
     }
 }
 
-void subject_written(struct enforcer *enforcer, struct inode *inode, uint64_t unstored)
+void subject_written(struct enforcer *enforcer, struct inode *inode)
 {
     struct subject *subject = slot_get(&inode->slots, enforcer->xl);
-    {
-        HOLD(&enforcer->mutex);
-        if (subject)
-            unflushed_set_locked(enforcer, subject, true);
-        enforcer->unstored_bytes = quota_add(enforcer->unstored_bytes, unstored);
-        if (enforcer->unstored_bytes < UNSTORED_BYTES_MAX)
-            return;
-    }
-    subjects_flush(enforcer);
+
+    HOLD(&enforcer->mutex);
+    if (subject)
+        unflushed_set_locked(enforcer, subject, true);
 }
 
 static struct inode *unflushed_take(struct enforcer *enforcer)
@@ -222,17 +213,16 @@ static struct inode *unflushed_take(struct enforcer *enforcer)
     return inode;
 }
 
-static size_t flush_begin(struct enforcer *enforcer)
+static size_t unflushed_count(struct enforcer *enforcer)
 {
     HOLD(&enforcer->mutex);
-    enforcer->unstored_bytes = 0;
     return enforcer->unflushed_count;
 }
 
 void subjects_flush(struct enforcer *enforcer)
 {
     FLOCK(&enforcer->flushing);
-    for (size_t left = flush_begin(enforcer); left > 0; left--) {
+    for (size_t left = unflushed_count(enforcer); left > 0; left--) {
         AUTO(inode) inode = unflushed_take(enforcer);
         AUTO(fd) fd = inode && !enforcer->is_stopping ? fd_anonymous(inode) : NULL;
         struct flush_reply out = { 0 };

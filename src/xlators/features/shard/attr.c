@@ -136,6 +136,7 @@ static struct iatt stat_locked(const struct shard_file *file)
     const struct iatt_time *mtime = &file->mtime;
 
     stat.blocks = (uint64_t)MAX((int64_t)stat.blocks + file->sectors_added, 0);
+    stat.blocks = MIN(stat.blocks, (stat.size + 511) / 512);
     if (mtime->sec)
         stat.mtime = *mtime;
     if (mtime->sec == stat.ctime.sec ? mtime->nsec > stat.ctime.nsec : mtime->sec > stat.ctime.sec)
@@ -193,7 +194,7 @@ int shard_learn(struct xlator *xl, const struct dict *xattrs, uint64_t began, st
     if (!layout.block_size)
         return 0;
     stat->size = layout.size;
-    stat->blocks = MIN(layout.sectors, (layout.size + 511) / 512);
+    stat->blocks = layout.sectors;
     file = file_get(xl, inode, layout.block_size, stat);
     if (!file)
         return -ENOMEM;

@@ -158,6 +158,16 @@ static int seek_block(struct shard_op *op, const struct seek_args *in, uint64_t 
     return found < block_size;
 }
 
+uint32_t shard_hole_bytes(struct shard_op *op, struct fd *fd, uint64_t offset, uint32_t most)
+{
+    const struct seek_args in = { .fd = fd, .what = WHAT_DATA };
+    uint64_t end = offset;
+
+    while (end - offset < most && seek_block(op, &in, &end) == 0)
+        continue;
+    return (uint32_t)MIN(end - offset, most);
+}
+
 int shard_seek(struct shard_op *op, const struct seek_args *in, struct seek_reply *out)
 {
     uint64_t offset = in->offset;

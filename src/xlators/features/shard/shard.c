@@ -19,8 +19,10 @@
 #include "graph/bypass.h"
 
 enum {
-    COPY_BYTES_MAX = 64 << 20
-}; /* of one request; the caller repeats a short copy */
+    COPY_BYTES_MAX = 64 << 20, /* of one request; the caller repeats a short copy */
+    HOLE_BYTES_MIN = 64 << 10, /* that a copy skips */
+    HOLE_BYTES_MAX = 1 << 30,
+};
 
 static int serve_contents(struct shard_op *op, enum fop fop, const void *args, void *reply)
 {
@@ -52,7 +54,7 @@ static int copy_piece(struct shard_op *op, const struct copy_file_range_args *in
         .offset = in->in_offset + done,
         .size = MIN(in->size - done, (uint32_t)BUF_BYTES_MAX),
     };
-    struct writev_args to = { .fd = in->out, .offset = in->out_offset + done };
+    struct writev_args to = { .fd = in->out, .offset = in->out_offset + done, .xdata = in->xdata };
     struct readv_reply read = { 0 };
     struct writev_reply written = { 0 };
     struct call unstamped = call_clone(op->caller);
@@ -100,10 +102,45 @@ static int clone_piece(struct shard_op *op, const struct copy_file_range_args *i
         .out_offset = in->out_offset + done,
         .size = (uint32_t)MIN(shard_piece(reader.file, offset, in->size - done),
                               block.size - inside),
+        .xdata = in->xdata,
     };
     ret = shard_write(op, FOP_COPY_FILE_RANGE, &piece, &out);
     copy_file_range_reply_fini(&out);
     return MAX(ret, 0); /* an ordinary write shows any lasting error */
+}
+
+/* Leaves a hole of the source a hole. Its last byte is copied, so the destination gets its size.
+ * 0: there is data here, or soon. */
+static int hole_piece(struct shard_op *op, const struct copy_file_range_args *in, uint32_t done,
+                      uint64_t out_size)
+{
+    struct shard_op reader = shard_op_of(op->xl, op->caller);
+    struct copy_file_range_args last = *in;
+
+    if (in->size - done < HOLE_BYTES_MIN || shard_op_open(&reader, in->in->inode) <= 0)
+        return 0;
+    const uint32_t bytes = shard_hole_bytes(&reader, in->in, in->in_offset + done,
+                                            MIN(in->size - done, (uint32_t)HOLE_BYTES_MAX));
+    if (bytes < HOLE_BYTES_MIN)
+        return 0;
+    const struct discard_args old = { .fd = in->out,
+                                      .offset = in->out_offset + done,
+                                      .size = bytes };
+    struct discard_reply discarded = { 0 };
+    int ret = old.offset < out_size ? serve_contents(op, FOP_DISCARD, &old, &discarded) : 0;
+    discard_reply_fini(&discarded);
+    last.size = done + bytes;
+    if (ret >= 0 && old.offset + bytes > out_size)
+        ret = copy_piece(op, &last, last.size - 1) - 1;
+    return ret < 0 ? 0 : (int)bytes; /* an ordinary write shows any lasting error */
+}
+
+static int next_piece(struct shard_op *op, const struct copy_file_range_args *in, uint32_t done,
+                      uint64_t out_size)
+{
+    int ret = hole_piece(op, in, done, out_size) ?: clone_piece(op, in, done);
+
+    return ret ?: copy_piece(op, in, done);
 }
 
 static int serve_copy(struct shard_op *op, const struct copy_file_range_args *in,
@@ -124,7 +161,7 @@ static int serve_copy(struct shard_op *op, const struct copy_file_range_args *in
     if (in->flags || (in->in->inode == in->out->inode && distance < args.size))
         return -EINVAL;
     while (done < MIN(args.size, (uint32_t)COPY_BYTES_MAX) &&
-           (ret = clone_piece(op, &args, done) ?: copy_piece(op, &args, done)) > 0)
+           (ret = next_piece(op, &args, done, out->preparent.size)) > 0)
         done += (uint32_t)ret;
     if (ret >= 0 || done > 0)
         ret = shard_stat_fetch(op, in->out->inode, &out->postparent);

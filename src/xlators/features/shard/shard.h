@@ -68,7 +68,8 @@ struct shard_file {
     uint32_t writer;        /* uid of the latest change */
     struct iatt stat;       /* as last seen; the size may be out of date in either direction */
     uint64_t raised_at;     /* shard->clock when this client last raised the size */
-    int64_t sectors_added;  /* not stored yet */
+    int64_t sectors_added;  /* not stored yet; negative also for those that are prepaid */
+    int64_t sectors_due;    /* the most that the prepaid changes in progress can add */
     struct iatt_time mtime; /* not stored yet; sec 0: none */
     uint64_t size_wanted;   /* the largest among the raises that are in progress */
     uint64_t raises_begun, raises_ended;
@@ -198,6 +199,10 @@ must_check int shard_size_raise(struct shard_op *op, uint64_t size, bool is_lock
 must_check int shard_size_set(struct shard_op *op, const struct shard_layout *layout);
 /* Records that blocks may exist up to that offset, so that a truncate or unlink frees them. */
 must_check int shard_reach_raise(struct shard_op *op, uint64_t reach);
+/* Has the stored sector count cover a change in advance, and `ahead` more if it must be raised. The
+ * rest is returned with the other attributes. shard_prepay_end follows, also after a failure. */
+must_check int shard_prepay(struct shard_op *op, uint64_t sectors, uint64_t ahead);
+void shard_prepay_end(struct shard_op *op, uint64_t sectors) nowait;
 /* Before a block is changed. */
 void shard_note_begin(struct shard_op *op) nowait;
 /* Records a change of a block. The mtime and the sector count are stored within a second. */
@@ -248,6 +253,8 @@ must_check int shard_sync_size(struct shard_op *op, struct fd *fd, uint64_t end)
 /* read.c, write.c, truncate.c: operations on a sharded op->file. */
 int shard_read(struct shard_op *op, const struct readv_args *in, struct readv_reply *out);
 int shard_seek(struct shard_op *op, const struct seek_args *in, struct seek_reply *out);
+/* How much from that offset on is certainly a hole. */
+uint32_t shard_hole_bytes(struct shard_op *op, struct fd *fd, uint64_t offset, uint32_t most);
 int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply);
 int shard_truncate(struct shard_op *op, enum fop fop, const void *args, void *reply);
 /* Completes an interrupted truncate. The caller holds no lock. */

@@ -65,20 +65,54 @@ static int raise_once(struct shard_op *op, struct shard_layout *layout, bool is_
     return raise_by_adding(op, layout, is_locked);
 }
 
-static uint64_t sectors_take(struct shard_op *op)
+static void sectors_move_locked(struct shard_file *file, int64_t sectors)
+{
+    file->stat.blocks = (uint64_t)MAX((int64_t)file->stat.blocks + sectors, 0);
+    file->sectors_added -= sectors;
+}
+
+/* What is prepaid for changes in progress stays. */
+static uint64_t sectors_take(struct shard_op *op, bool may_lower)
 {
     struct shard_file *file = op->file;
 
     HOLD(&op->shard->mutex);
-    int64_t sectors = file->sectors_added;
-    file->stat.blocks = (uint64_t)MAX((int64_t)file->stat.blocks + sectors, 0);
-    file->sectors_added = 0;
+    int64_t sectors = MIN(file->sectors_added + file->sectors_due, MAX(file->sectors_added, 0));
+    if (sectors < 0 && !may_lower)
+        return 0;
+    sectors_move_locked(file, sectors);
     return (uint64_t)sectors;
+}
+
+/* Returns how many sectors are not prepaid. */
+static int64_t due_add(struct shard_op *op, int64_t sectors)
+{
+    HOLD(&op->shard->mutex);
+    op->file->sectors_due += sectors;
+    return op->file->sectors_added + op->file->sectors_due;
+}
+
+int shard_prepay(struct shard_op *op, uint64_t sectors, uint64_t ahead)
+{
+    if (due_add(op, (int64_t)sectors) <= 0)
+        return 0;
+    FLOCK(&op->file->storing);
+    const int64_t unpaid = due_add(op, 0);
+    if (unpaid <= 0)
+        return 0;
+    const uint64_t amount = (uint64_t)unpaid + ahead;
+    int ret = size_xattrop(op, XATTROP_ADD64, &(struct shard_layout){ .sectors = amount });
+    if (ret == -ENOTCONN) /* it may have arrived, but paying twice is safe */
+        ret = size_xattrop(op, XATTROP_ADD64, &(struct shard_layout){ .sectors = amount });
+    HOLD(&op->shard->mutex);
+    if (ret == 0)
+        sectors_move_locked(op->file, (int64_t)amount);
+    return ret;
 }
 
 static int raise_send(struct shard_op *op, uint64_t size, bool is_locked)
 {
-    struct shard_layout layout = { .size = size, .sectors = sectors_take(op) };
+    struct shard_layout layout = { .size = size, .sectors = sectors_take(op, false) };
     int ret = raise_once(op, &layout, is_locked);
 
     if (ret == -ENOTCONN) { /* it may have arrived: repeat only the part that is idempotent */
@@ -163,6 +197,29 @@ int shard_reach_raise(struct shard_op *op, uint64_t reach)
 }
 
 /* Returns whether the file joined the queue. */
+static bool queue_join_locked(struct shard_op *op)
+{
+    struct shard_file *file = op->file;
+
+    if (file->is_queued || (!file->mtime.sec && !file->sectors_added))
+        return false;
+    file->is_queued = true;
+    inode_ref(file->inode);
+    TAILQ_INSERT_TAIL(&op->shard->queue, file, in_queue);
+    return true;
+}
+
+void shard_prepay_end(struct shard_op *op, uint64_t sectors)
+{
+    {
+        HOLD(&op->shard->mutex);
+        op->file->sectors_due -= (int64_t)sectors;
+        if (!queue_join_locked(op))
+            return;
+    }
+    shard_worker_wake(&op->shard->storer);
+}
+
 static bool change_record(struct shard_op *op, uint64_t index, const struct iatt *pre,
                           const struct iatt *post)
 {
@@ -180,12 +237,7 @@ static bool change_record(struct shard_op *op, uint64_t index, const struct iatt
         file->stat.mtime = post->mtime;
         file->stat.ctime = post->ctime;
     }
-    if (file->is_queued || (!file->mtime.sec && !file->sectors_added))
-        return false;
-    file->is_queued = true;
-    inode_ref(file->inode);
-    TAILQ_INSERT_TAIL(&op->shard->queue, file, in_queue);
-    return true;
+    return queue_join_locked(op);
 }
 
 void shard_note_begin(struct shard_op *op)
@@ -243,7 +295,7 @@ void shard_store_attributes(struct shard_op *op)
     char gfid[UUID_TEXT_SIZE];
 
     FLOCK(&op->file->storing);
-    struct shard_layout delta = { .sectors = sectors_take(op) };
+    struct shard_layout delta = { .sectors = sectors_take(op, true) };
     int counted = delta.sectors ? size_xattrop(op, XATTROP_ADD64, &delta) : 0;
     int ret = mtime_store(op);
     if (ret >= 0)

@@ -4,8 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "fop/quota.h"
 #include "fop/write_flags.h"
 #include "xlators/features/shard/shard.h"
+
+enum {
+    PAGE_SECTORS = 8,
+    SECTOR_BYTES = 512,
+};
 
 struct change {
     enum fop fop;
@@ -15,6 +21,8 @@ struct change {
     const struct payload *payload;
     const struct copy_file_range_args *copy; /* whose source is one block, or part of one */
     bool keeps_size, appends, is_sync;
+    bool is_prepaid; /* under a quota limit */
+    int64_t prepay_ahead;
     uint64_t done;
     bool block_grew;
     uint64_t raised_from; /* 1 + the offset of an earlier attempt whose raise may have arrived */
@@ -216,6 +224,23 @@ static int allocation_abandon(struct shard_op *op, const struct change *change, 
     return error;
 }
 
+/* What extends the first block is stored with the size, and cannot be read before. */
+static int change_blocks(struct shard_op *op, struct change *change, uint64_t size, void *reply)
+{
+    const bool is_prepaid = change->is_prepaid &&
+                            (change->offset < size ||
+                             change->offset + change->bytes > op->file->block_size);
+    const uint64_t sectors = change->bytes / SECTOR_BYTES + 2 * PAGE_SECTORS;
+    int ret = is_prepaid ? shard_prepay(op, sectors, (uint64_t)change->prepay_ahead / SECTOR_BYTES)
+                         : 0;
+
+    while (ret == 0 && change->done < change->bytes)
+        ret = change_block(op, change, reply);
+    if (is_prepaid)
+        shard_prepay_end(op, sectors);
+    return ret;
+}
+
 static int change_run(struct shard_op *op, struct change *change, void *reply)
 {
     struct iatt pre = shard_stat_cached(op);
@@ -223,8 +248,7 @@ static int change_run(struct shard_op *op, struct change *change, void *reply)
 
     if (ret < 0)
         return ret;
-    while (ret == 0 && change->done < change->bytes)
-        ret = change_block(op, change, reply);
+    ret = change_blocks(op, change, pre.size, reply);
     if (ret == -ETIME)
         return ret;
     if (ret < 0 && !may_be_short(change))
@@ -273,6 +297,8 @@ int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply
         return -ENOMEM;
     change.fop = fop;
     change.fd = fd;
+    change.is_prepaid = dict_get_int(*fop_args_xdata(fop, args), QUOTA_PREPAY_KEY,
+                                     &change.prepay_ahead) == 0;
     do {
         (change.appends ? frwlock_write : frwlock_read)(&op->file->content);
         ret = (change.appends ? append_run : change_run)(op, &change, reply);

@@ -178,6 +178,7 @@ static void note_client(const struct handshake *shake, struct client *client)
     const char *version = dict_get_str(shake->in, "opversion");
 
     client->op_version = version ? atoi(version) : 0;
+    client->has_version = dict_get_str(shake->in, VERSION_KEY) != NULL;
     word_copy(client->kind, sizeof(client->kind), dict_get_str(shake->in, "process-name"));
     word_copy(shake->session->version, sizeof(shake->session->version),
               dict_get_str(shake->in, VERSION_KEY));

@@ -9,6 +9,7 @@
 
 #include "fop/cluster_keys.h"
 #include "fop/migration.h"
+#include "fop/quota.h"
 #include "fop/shard_names.h"
 #include "graph/fop_call.h"
 #include "xlators/storage/posix/xattr.h"
@@ -39,6 +40,14 @@ struct census_name census_name_of(const gfid_t *parent, const char *name)
 uint64_t census_repairs(struct census *census)
 {
     return census_posix(census)->heals;
+}
+
+bool census_is_filled(struct census *census)
+{
+    struct posix *posix = census_posix(census);
+
+    HOLD(&posix->mutex);
+    return posix->standing.state == STANDING_FILLED;
 }
 
 void census_record_fini(struct census_record *record)
@@ -162,6 +171,29 @@ static void shard_size_read(const struct object *object, const char *xattr,
     record->bytes = (uint64_t)MIN(MAX(sectors, 0), (int64_t)1 << 48) * SECTOR_BYTES;
 }
 
+static void blames_read(const struct object *object, const char *list, size_t bytes,
+                        struct census_record *record)
+{
+    for (size_t at = 0; at < bytes; at += strlen(list + at) + 1) {
+        const uint16_t bit = quota_mark_bit(list + at);
+        uint32_t counters[3] = { 0 };
+        if (bit && object_getxattr(object, list + at, counters, sizeof(counters)) > 0 &&
+            (counters[0] || counters[1] || counters[2]))
+            record->blames |= bit;
+    }
+}
+
+static int directory_blames_read(const struct object *object, struct census_record *record)
+{
+    AUTO_FREE char *list = NULL;
+    size_t bytes = 0;
+    int ret = object_listxattr_all(object, &list, &bytes);
+
+    if (ret == 0)
+        blames_read(object, list, bytes, record);
+    return ret == -E2BIG || ret == -ENOENT || ret == -ELOOP ? 0 : ret;
+}
+
 static int file_read(struct posix *posix, const struct object *object, const struct stat *st,
                      struct census_record *record)
 {
@@ -183,6 +215,7 @@ static int file_read(struct posix *posix, const struct object *object, const str
         if (strcmp(list + at, "trusted.glusterfs.shard.file-size") == 0)
             shard_size_read(object, list + at, record);
     }
+    blames_read(object, list, bytes, record);
     record->is_sealed &= record->is_linkto;
     bool is_doubtful = recorded != links && !record->is_unlinked;
     for (size_t at = 0; ret == 0 && at < bytes; at += strlen(list + at) + 1)
@@ -193,20 +226,18 @@ static int file_read(struct posix *posix, const struct object *object, const str
 }
 
 /* A crash can leave a handle that leads nowhere, or to a newer directory of the same name. */
-static bool directory_exists(struct posix *posix, const gfid_t *gfid, const char *handle)
+static bool directory_exists(struct posix *posix, const gfid_t *gfid, const struct object *object)
 {
-    char path[HANDLE_PATH_SIZE + 2];
     gfid_t found;
 
-    snprintf(path, sizeof(path), "%s/.", handle);
-    const struct object object = object_at(handle_dir_fd(posix, gfid), path);
-    return (object_gfid(&object, &found) == 0 && gfid_equal(&found, gfid)) ||
+    return (object_gfid(object, &found) == 0 && gfid_equal(&found, gfid)) ||
            handle_dir_lives(posix, gfid);
 }
 
 static int directory_read(struct posix *posix, const char *handle, struct census_record *record)
 {
-    char name[NAME_BYTES_MAX + 1], text[HANDLE_TEXT_SIZE];
+    char name[NAME_BYTES_MAX + 1], text[HANDLE_TEXT_SIZE], path[HANDLE_PATH_SIZE + 2];
+    const struct object object = object_at(handle_dir_fd(posix, &record->gfid), path);
     gfid_t parent;
     ssize_t bytes = env_readlinkat(handle_dir_fd(posix, &record->gfid), handle, text,
                                    sizeof(text) - 1);
@@ -214,14 +245,15 @@ static int directory_read(struct posix *posix, const char *handle, struct census
     if (bytes < 0)
         return (int)bytes;
     text[bytes] = '\0';
+    snprintf(path, sizeof(path), "%s/.", handle);
     if (handle_text_parse(text, &parent, name) < 0 ||
-        !directory_exists(posix, &record->gfid, handle))
+        !directory_exists(posix, &record->gfid, &object))
         return 0;
     record->type = S_IFDIR;
     if (gfid_is_root(&parent) && (strcmp(name, SHARD_DIR_NAME) == 0 ||
                                   strncmp(name, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0))
         return 0;
-    return name_add(record, &parent, name);
+    return directory_blames_read(&object, record) ?: name_add(record, &parent, name);
 }
 
 static int record_read(struct posix *posix, const gfid_t *gfid, struct census_record *record)
@@ -231,8 +263,10 @@ static int record_read(struct posix *posix, const gfid_t *gfid, struct census_re
     struct stat st;
 
     *record = (struct census_record){ .gfid = *gfid, .type = gfid_is_root(gfid) ? S_IFDIR : 0 };
-    if (record->type)
-        return 0;
+    if (record->type) {
+        object = object_fd(posix->root_fd);
+        return directory_blames_read(&object, record);
+    }
     handle_path(gfid, path);
     STRIPES_HELD held = inodes_lock(posix, gfid, NULL);
     int ret = object_stat(&object, &st);
