@@ -8,7 +8,8 @@ import harness
 import healing
 
 SHARDED = {"features.shard": "on", "features.shard-block-size": "8MB"}
-CASES = [("replica 3", SHARDED), ("replica 3", {}), ("distribute 1", SHARDED)]
+CASES = [("replica 3 arbiter 1", SHARDED), ("replica 3", SHARDED), ("replica 3", {}),
+         ("replica 3 arbiter 1", {}), ("distribute 1", SHARDED)]
 SIZE = 40 * support.MIB + 1234
 
 
@@ -32,6 +33,32 @@ def blocks_are_shared(test, site, name, root, data):
     test.check(healing.read(other.dir + "/copy") == data, "the copy is independent")
     test.check(healing.read(other.dir + "/shifted") == bytes(5) + data[77:], "any offsets work")
     other.umount()
+
+
+def data_bytes(path):
+    """st_blocks would include what XFS allocates ahead."""
+    with open(path, "rb", buffering=0) as file:
+        count = end = 0
+        while not harness.errno_of(file.seek, end, os.SEEK_DATA):
+            start = file.tell()
+            end = file.seek(start, os.SEEK_HOLE)
+            count += end - start
+        return count
+
+
+def holes_stay_holes(test, root):
+    """Into a new file, and over one that has data."""
+    support.write_synced(root + "/thin", b"head")
+    healing.write(root + "/thin", b"x" * support.MIB, 19 * support.MIB)
+    os.truncate(root + "/thin", SIZE)
+    support.write_synced(root + "/thick", b"y" * 12 * support.MIB)
+    for name, mode in (("new", "wb"), ("thick", "r+b")):
+        with open(root + "/thin", "rb") as source, open(f"{root}/{name}", mode) as target:
+            while os.copy_file_range(source.fileno(), target.fileno(), 1 << 30):
+                pass
+        test.check(healing.read(f"{root}/{name}") == healing.read(root + "/thin"), name)
+        count = data_bytes(f"{root}/{name}")
+        test.check(count < 3 * support.MIB, f"{name} has {count} bytes of data")
 
 
 def a_stale_source_is_not_copied(test, site, volume, root):
@@ -58,7 +85,10 @@ def main(test):
             mount = site.mount(volume.name)
             support.write_synced(mount.dir + "/image", data)
             blocks_are_shared(test, site, volume.name, mount.dir, data)
+            holes_stay_holes(test, mount.dir)
             if len(volume.bricks) > 1:
+                test.equal([name for brick in volume.bricks for name in healing.unfinished(brick)
+                            if "xattrop" in name], [], "no replica is blamed")
                 a_stale_source_is_not_copied(test, site, volume, mount.dir)
             mount.umount()
             site.here.gluster("volume", "stop", volume.name)

@@ -43,6 +43,19 @@ static int arbiter_writev(struct xlator *xl, struct call *call, const struct wri
     return ret < 0 ? ret : (int)in->payload.bytes;
 }
 
+/* The client asks for no more than the source has. */
+static int arbiter_copy(struct xlator *xl, struct call *call, const struct copy_file_range_args *in,
+                        struct copy_file_range_reply *out)
+{
+    struct stat_reply target = { 0 };
+    int ret = fop_stat(first_child(xl), call, &(struct stat_args){ .inode = in->out->inode },
+                       &target);
+
+    out->preparent = out->postparent = target.stat;
+    stat_reply_fini(&target);
+    return ret < 0 ? ret : (int)MIN(in->size, (uint32_t)INT32_MAX);
+}
+
 static int arbiter_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
                        void *reply)
 {
@@ -55,7 +68,6 @@ static int arbiter_any(struct xlator *xl, struct call *call, enum fop op, const 
         return skip_change(xl, call, op, args, reply);
     case FOP_READV:
     case FOP_SEEK:
-    case FOP_COPY_FILE_RANGE:
     case FOP_PUT:
         return -ENOSYS;
     default:
@@ -70,6 +82,6 @@ const struct xlator_type xlator_features_arbiter = {
     .options = arbiter_options,
     .children_min = 1,
     .children_max = 1,
-    .fops = { .writev = arbiter_writev },
+    .fops = { .writev = arbiter_writev, .copy_file_range = arbiter_copy },
     .any = arbiter_any,
 };
