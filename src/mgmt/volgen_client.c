@@ -107,7 +107,7 @@ static void put_replicate(struct volgen *gen, unsigned first)
     }
     volgen_put(gen, "afr-pending-xattr", "%s", names ? names : "");
     if (gen->config->op_version >= OP_VERSION_REPLICATE_ID)
-        volgen_put(gen, "volume-id", "%s", id);
+        volgen_put(gen, "volume-id", "%s", volume_parking_id(volume, id));
     if (volume->arbiter > 0)
         volgen_put(gen, "arbiter-count", "%u", volume->arbiter);
     if (volume->thin_arbiter > 0)
@@ -189,6 +189,8 @@ static void add_distribute(struct volgen *gen, unsigned first)
     volgen_layer_over(gen, first, volgen_count(gen) - first, type, "%s-dht", gen->volume->name);
     if (leaving)
         volgen_put(gen, "decommissioned-bricks", "%s", leaving);
+    if (volume_is_snapshot(gen->volume))
+        volgen_put(gen, "frozen", "on");
 }
 
 static void add_features(struct volgen *gen)

@@ -148,6 +148,23 @@ def rebalance(page, pool):
     page.await_text(".progress", "Rebalance of spread", "Completed", "100%", "0 files moved")
 
 
+def snapshots_and_quota(test, page, pool):
+    directory = pathlib.Path(pool.mount("spread").dir, FILE_NAME)
+    directory.mkdir()
+    (directory / "file").write_bytes(bytes(1 << 20))
+    pool[0].gluster("volume", "quota", "spread", "enable")
+    pool[0].gluster("volume", "quota", "spread", "limit-usage", "/" + FILE_NAME, "1MB")
+    pool[0].gluster("snapshot", "create", "monday", "spread", "no-timestamp", "force")
+    page.await_text(section("Snapshots") + "tr", "monday")
+    page.await_text(section("Snapshots"), "The latest of 1; the limit is 256")
+    page.await_text(section("Quota") + "tr", "/" + FILE_NAME, "Full", "1 MiB of 1 MiB")
+    test.equal(page.texts("#injected"), [], "elements made from a limit's path")
+    for width in 320, 1360:
+        page.emulate(width, 900, "light")
+        test.equal(page.evaluate("document.documentElement.scrollWidth"), width,
+                   f"the cards fit a screen of {width} pixels")
+
+
 def signs_in(test, page, pool):
     cert, key = monitoring.certificate(test, "DNS:s1")
     said = pool[0].gluster("console", "start", "listen", "s1:24443", "cert", cert, "key", key)
@@ -187,6 +204,8 @@ def story(test):
         recovers(page, pool)
     with test.step("rebalance", LIMIT_S):
         rebalance(page, pool)
+    with test.step("snapshots and quota", LIMIT_S):
+        snapshots_and_quota(test, page, pool)
     with test.step("TLS and the token", LIMIT_S):
         signs_in(test, page, pool)
     test.equal(page.errors, [], "exceptions and violations of the security policy")

@@ -4,6 +4,7 @@
 changed, and it lets no user past the modes that a snapshot has (features/snapshots)."""
 import errno
 import os
+import re
 import sys
 
 import support
@@ -75,6 +76,59 @@ def through_fuse(test, site, root, before):
     test.equal(os.listdir(root + "/private/../public/.snaps"), ["two"], "rights that differ")
 
 
+def each_path_is_a_directory_of_its_own(test, root):
+    inner = os.open(root + "/tree/.snaps/one", os.O_RDONLY)
+    test.check(os.fstat(inner).st_ino != os.stat(root + "/.snaps/one/tree").st_ino, "two inodes")
+    test.equal(sorted(os.listdir(root + "/.snaps/one/tree")), sorted(os.listdir(inner)),
+               "with the same entries")
+    test.equal(os.stat("../..", dir_fd=inner).st_ino, os.stat(root + "/tree").st_ino,
+               "the other path does not move it")
+    with os.scandir(inner) as entries:
+        test.check(all(entry.inode() == entry.stat(follow_symlinks=False).st_ino
+                       for entry in entries), "a listing has the inode numbers that stat has")
+    os.close(inner)
+
+
+def a_real_directory_comes_first(test, site, root):
+    os.makedirs(root + "/real/.old")
+    support.write_synced(root + "/real/.old/file", b"real")
+    site.here.gluster("volume", "set", "v", "features.uss", "on")
+    site.await_true(lambda: os.path.exists(root + "/.old"), "it is turned on")
+    test.equal(os.listdir(root + "/real/.old"), ["file"], "its entries")
+    test.run(["rm", "-r", root + "/real"])
+
+
+def a_half_renamed_directory_has_one_name(test, site):
+    """Each directory is renamed on the brick that its new name hashes to, as a rename begins."""
+    volume = site.volume("half", "distribute 3")
+    live = site.mount("half")
+    homes = {}
+    for number in range(8):
+        os.makedirs(f"{live.dir}/old{number}/below")
+        for name in "abcd":
+            os.mknod(f"{live.dir}/old{number}/{name}")
+        os.mknod(f"{live.dir}/new{number}")
+        homes[number] = next(brick for brick in volume.bricks
+                             if os.path.exists(f"{brick.dir}/new{number}"))
+        os.unlink(f"{live.dir}/new{number}")
+    live.umount()
+    text = site.here.gluster("system::", "getspec", "half")
+    for brick, block in zip(volume.bricks, re.findall(r"volume half-client.*?end-volume", text,
+                                                      re.DOTALL)):
+        alone = harness.Mount(test, "ours", volfile=block + "\n").mount()
+        for number in (number for number, home in homes.items() if home is brick):
+            os.rename(f"{alone.dir}/old{number}", f"{alone.dir}/new{number}")
+        alone.umount()
+    site.take("halves", "half")
+    root = site.open("halves", "half").dir
+    names = sorted(os.listdir(root))
+    test.equal(sorted(name[-1] for name in names), list("01234567"), f"each once in {names}")
+    test.equal([f"{age}{number}" for age in ("new", "old") for number in range(8)
+                if os.path.exists(f"{root}/{age}{number}")], names, "lookups agree")
+    test.equal({tuple(sorted(os.listdir(f"{root}/{name}"))) for name in names},
+               {("a", "b", "below", "c", "d")}, "with all its entries")
+
+
 def through_nfs(test, site):
     def handle(*names):
         found = nfs.mount("s1", "/v")
@@ -138,12 +192,16 @@ def main(test):
     before = prepare(test, site, mount.dir)
     with test.step("FUSE", limit=300):
         through_fuse(test, site, mount.dir, before)
+        each_path_is_a_directory_of_its_own(test, mount.dir)
     with test.step("NFS", limit=300):
         through_nfs(test, site)
     with test.step("libgfapi", limit=300):
         through_libgfapi(test)
     with test.step("changes reach a mount", limit=300):
         changes_reach_a_mount(test, site, mount.dir)
+        a_real_directory_comes_first(test, site, mount.dir)
+    with test.step("a directory that is being renamed", limit=300):
+        a_half_renamed_directory_has_one_name(test, site)
 
 
 if __name__ == "__main__":

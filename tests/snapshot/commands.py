@@ -155,11 +155,17 @@ def unusable_bricks_are_refused(test, site):
 def snapshots_outlive_glusterd(test, site):
     before = site.json("status")
     site.here.glusterd.stop()
-    site.here.start()
+    site.here.start(args=["--metrics-port=9101"])
     site.await_true(lambda: site.json("status") == before, "the same bricks run")
     report = json.loads(site.here.try_gluster("health", "S", "--json").text)
     test.equal([one["code"] for one in report["findings"] if "SNAPSHOT" in one["code"]], [],
                "findings")
+    records = site.records("S")
+    metrics = site.here.run(["curl", "-s", "http://localhost:9101/metrics"]).text.splitlines()
+    for name, value in (("snapshots", len(records)),
+                        ("snapshot_latest_seconds", records[-1]["time"])):
+        test.check(f'mortar_volume_{name}{{volume="S"}} {value}' in metrics,
+                   f"{name} is {value}: {[line for line in metrics if 'snapshot' in line]}")
 
 
 def main(test):

@@ -5,6 +5,7 @@ import contextlib
 import errno
 import os
 import random
+import re
 import subprocess
 import threading
 import time
@@ -160,6 +161,10 @@ def pending_heals_are_kept(test, site, volume):
     site.snapshot("activate", "source")
     site.snapshot("clone", "c", "source")
     site.here.gluster("volume", "start", "c")
+    test.equal(len({re.search(r"cluster/replicate.*?option volume-id (\S+)",
+                              site.here.gluster("system::", "getspec", name), re.DOTALL)[1]
+                    for name in ("v", "/snaps/source/v", "c")}), 1,
+               "each finds what the self-heal of its origin has parked")
     bricks = [cluster.Brick(site.here, path + "/brick") for path in site.copies()
               if path.rsplit("/", 1)[1][:32] != site.records("v")[0]["id"]]
     site.await_true(lambda: not any(map(healing.unfinished, bricks)), "the clone heals")
@@ -242,6 +247,8 @@ def a_disk_is_full(test, site, volume, kept):
     site.take("doomed", "v")
     with full(site.disks[1]):
         site.refuses("snapshot create more v", "No space left")
+        site.snapshot("activate", "doomed")
+        site.check_mounted("/snaps/doomed/v", kept, "a snapshot that is first activated now")
         site.snapshot("delete", "doomed")
     with full(site.disks[1]):
         site.here.gluster("volume", "stop", "v")

@@ -45,6 +45,8 @@ def round_trip(test, site, name, kind, volume, disks):
     support.write_synced(deep + "/large", generator.randbytes(9 * support.MIB))
     support.write_synced(live.dir + "/secret", b"secret")
     os.chmod(live.dir + "/secret", 0o600)
+    with open(live.dir + "/reserved", "wb") as file:
+        os.posix_fallocate(file.fileno(), 0, support.MIB)
     first = support.describe(live.dir)
     if kind == "ext4":
         site.refuses(f"snapshot create no {name}", "Snapshots need XFS with reflink=1")
@@ -62,6 +64,8 @@ def round_trip(test, site, name, kind, volume, disks):
                "the method")
     nothing_changes_it(test, site, name, mount)
     site.check_tree(mount.dir, first, "the snapshot")
+    if kind == "ext4":
+        test.equal(os.stat(mount.dir + "/reserved").st_blocks * 512, support.MIB, "preallocation")
 
     site.snapshot("clone", name + "-clone", name + "-a")
     site.here.gluster("volume", "start", name + "-clone")

@@ -88,7 +88,7 @@ static int step_place(struct making *making)
                       "Brick: %s:%s not available. Brick may be containing or be contained by an "
                       "existing brick.",
                       brick->host, brick->path);
-    return 0;
+    return snapshots_check_brick(making->change, brick, real);
 }
 
 static int step_directory(struct making *making)

@@ -228,7 +228,7 @@ static int detach_prepare(struct change *change)
                       "all bricks from the peer and attempt the peer detach again.",
                       detaching->host);
     }
-    if (snapshots_check_detach(change, &detaching->node, detaching->host) < 0)
+    if (snapshots_detach(change, &detaching->node, detaching->host) < 0)
         return -EINVAL;
     detaching->was_connected = server_is_connected(change->glusterd, &detaching->node);
     self->is_suspended = false; /* the pool keeps a voter */

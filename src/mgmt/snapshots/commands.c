@@ -35,6 +35,19 @@ int operation_find(struct operation *operation, const char *missing_suffix)
                      refuse(change, "Snapshot (%s) does not exist%s", name, missing_suffix));
 }
 
+int operation_edit_and_view(struct operation *operation, change_fn *edit,
+                            struct config **ret_config, const struct volume **ret_only)
+{
+    const char *name = command_text(operation->request, "volume", NULL);
+    int ret = edit ? change_run(&operation->change, edit) : 0;
+
+    *ret_config = pool_get(operation->change.glusterd->pool);
+    *ret_only = name ? config_volume(*ret_config, name) : NULL;
+    if (ret == 0 && name && !*ret_only)
+        return refuse(&operation->change, "Volume (%s) does not exist", name);
+    return ret;
+}
+
 json_t *operation_answer(struct operation *operation, int ret)
 {
     if (ret == -E2BIG)

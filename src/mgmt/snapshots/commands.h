@@ -25,6 +25,10 @@ void operation_fini(struct operation *operation);
 #define operation_in(change_) container_of(change_, struct operation, change)
 /* In a prepare function: sets `record` to the snapshot that the request names, or refuses. */
 must_check int operation_find(struct operation *operation, const char *missing_suffix) nowait;
+/* Runs `edit`, unless that is NULL. Then gets the configuration, and refuses a request's "volume"
+ * that it lacks. *ret_only is that volume, or NULL for all. */
+must_check int operation_edit_and_view(struct operation *operation, change_fn *edit,
+                                       struct config **ret_config, const struct volume **ret_only);
 /* The reply, with the record's name and UUID. */
 json_t *operation_answer(struct operation *operation, int ret);
 must_check int refuse_as(struct change *change, int error, int ret) nowait;
@@ -39,6 +43,10 @@ command_fn snapshot_schedule;                             /* schedule.c */
 
 /* quorum.c: refuses unless the entries with a copy hold every acknowledged change. */
 must_check int quorum_check(struct change *change, const json_t *record) nowait;
+/* If entries are "dropped", drops as many from each set, and lowers the record's replica count. */
+must_check int quorum_narrow(struct change *change, json_t *record) nowait;
+/* The index of the volume's brick that has the entry's ID, or -ENOENT. */
+int brick_with_id(const struct volume *volume, const json_t *entry) nowait;
 /* Whether, by the standings in the bricks' replies, this one is filled and not rolled back. */
 bool quorum_has_vote(const json_t *record, const json_t *replies, size_t index) nowait;
 

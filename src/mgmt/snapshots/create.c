@@ -45,6 +45,28 @@ static bool is_down(const json_t *reply)
     return command_number(reply, "errno", 0) == ENOTCONN;
 }
 
+/* For a clone: an empty brick beside the one that has replaced this one in the volume, or none. */
+static int entry_succeed(struct change *change, json_t *record, size_t index, const json_t *reply)
+{
+    const struct volume *volume = config_volume(change->next, field(record, "volume"));
+    json_t *entry = snapshot_entry(record, index);
+    const int present = brick_with_id(volume, entry);
+    const gfid_t node = uuid_field(entry, "node");
+
+    if (present >= 0 && gfid_equal(&volume->bricks[present].node, &node))
+        return step_refuse(change, entry, reply);
+    if (present >= 0 && json_array_set_new(json_object_get(record, "bricks"), index,
+                                           snapshot_entry_new(&volume->bricks[present],
+                                                              field(record, "id"), index + 1)) < 0)
+        return -ENOMEM;
+    return json_object_update_new(snapshot_entry(record, index),
+                                  json_pack("{s:s, s:s, s:b}", "method", METHOD_BLANK, "absence",
+                                            "its copy is on a server that does not respond",
+                                            "dropped", present < 0)) < 0
+               ? -ENOMEM
+               : 0;
+}
+
 static int entry_fill(struct change *change, json_t *record, const json_t *replies, size_t index)
 {
     const json_t *reply = json_array_get(replies, index);
@@ -59,7 +81,7 @@ static int entry_fill(struct change *change, json_t *record, const json_t *repli
     if (quorum_has_vote(record, replies, index))
         return json_object_update(entry, json_object_get(reply, "entry")) < 0 ? -ENOMEM : 0;
     if (*field(record, "source") && command_truth(reply, "unreachable"))
-        return step_refuse(change, entry, reply);
+        return entry_succeed(change, record, index, reply);
     if (*field(record, "source"))
         json_object_set_new(entry, "method", json_string(METHOD_BLANK));
     json_object_set_new(entry, "absence",
@@ -86,7 +108,11 @@ static int record_begin(struct creation *creation, const struct volume *source, 
                                : steps_run(change->glusterd, record, "probe", NULL, PROBE_LIMIT_S);
     for (size_t i = 0; i < snapshot_width(record) && ret == 0; i++)
         ret = replies ? entry_fill(change, record, replies, i) : -ENOMEM;
-    return ret ?: quorum_check(change, record) ?: snapshot_put(change->next, record);
+    ret = ret ?: quorum_check(change, record) ?: quorum_narrow(change, record);
+    for (size_t i = snapshot_width(record); ret == 0 && i-- > 0;)
+        if (command_truth(snapshot_entry(record, i), "dropped"))
+            json_array_remove(json_object_get(record, "bricks"), i);
+    return ret ?: snapshot_put(change->next, record);
 }
 
 /* A brick takes one snapshot at a time. -ESTALE makes the command wait and try again. */
@@ -120,7 +146,7 @@ static int volume_check(struct change *change, const struct volume *volume, cons
         return refuse_as(change, ERROR_REBALANCING,
                          refuse(change, "rebalance process is running for the volume %s", name));
     const int64_t limit = limit_hard(change->next, volume);
-    if ((int64_t)snapshot_count(volume) >= limit)
+    if ((int64_t)snapshot_count(volume) >= limit && !limit_is_enabled(change->next, AUTO_DELETE))
         return refuse_as(change, ERROR_HARD_LIMIT,
                          refuse(change,
                                 "The number of existing snaps has reached the effective maximum "
@@ -408,7 +434,7 @@ static int clone_fill(struct volume *clone, const struct volume *origin, json_t 
     clone->replica = origin->replica;
     clone->username = secret_make();
     clone->password = secret_make();
-    if (!clone->username || !clone->password ||
+    if (!clone->username || !clone->password || volume_take_parking(clone, origin) < 0 ||
         option_set_add(&clone->options, &origin->options) < 0)
         return -ENOMEM;
     volume_drop_origin_options(clone);

@@ -6,8 +6,11 @@
 #include <stdlib.h>
 
 #include "core/log.h"
+#include "graph/brick_contents.h"
+#include "mgmt/commands/undo.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/snapshots.h"
+#include "mgmt/topology.h"
 
 enum {
     STEP_LIMIT_S = 120,
@@ -211,19 +214,69 @@ int snapshots_check_volume_delete(struct change *change)
                   change->name, count);
 }
 
-int snapshots_check_detach(struct change *change, const gfid_t *node, const char *host)
+/* Returns whether the record had any. */
+static bool copies_forget(json_t *record, const gfid_t *node)
+{
+    bool had_any = false;
+
+    for (size_t i = 0; i < snapshot_width(record); i++) {
+        json_t *entry = snapshot_entry(record, i);
+        const gfid_t its = uuid_field(entry, "node");
+        if (!entry_has_copy(entry) || !gfid_equal(&its, node))
+            continue;
+        json_object_del(entry, "method");
+        json_object_del(entry, "device");
+        had_any = true;
+    }
+    return had_any;
+}
+
+int snapshots_detach(struct change *change, const gfid_t *node, const char *host)
 {
     json_auto_t *records = snapshots_all(change->next, SNAPSHOT_READY);
+    int ret = 0;
 
-    for (size_t i = 0; i < json_array_size(records); i++)
-        for (size_t j = 0; j < snapshot_width(json_array_get(records, i)); j++) {
-            const json_t *entry = snapshot_entry(json_array_get(records, i), j);
-            const gfid_t its = uuid_field(entry, "node");
-            if (entry_has_copy(entry) && gfid_equal(&its, node))
-                return refuse(change,
-                              "%s is part of existing snapshot. Remove those snapshots before "
-                              "proceeding ",
-                              host);
-        }
+    for (size_t i = 0; i < json_array_size(records) && ret == 0; i++) {
+        json_t *record = json_array_get(records, i);
+        if (!copies_forget(record, node))
+            continue;
+        if (!command_truth(change->request, "force"))
+            return refuse(change,
+                          "%s is part of existing snapshot. Remove those snapshots before "
+                          "proceeding ",
+                          host);
+        if (quorum_check(change, record) < 0)
+            return refuse(change, "Snapshot %s cannot do without its copy on %s. Delete it first",
+                          field(record, "name"), host);
+        ret = snapshot_put(change->next, record);
+    }
+    return ret;
+}
+
+/* A clone's brick lies among the copies, and may be reset. */
+int snapshots_check_brick(struct change *change, const struct brick *brick, const char *real)
+{
+    AUTO(config) config = pool_get(change->glusterd->pool);
+    const char *store = strstr(real, "/" SNAPSHOT_STORE);
+    const char *after = store ? store + strlen("/" SNAPSHOT_STORE) : "x";
+    gfid_t label;
+
+    for (unsigned i = 0; i < config->volume_count; i++)
+        if (gfid_equal(&config->volumes[i]->id, &change->id) &&
+            brick_at(config->volumes[i], &config->node, brick->path) >= 0)
+            return 0;
+    if (*after == '/' || *after == '\0')
+        return refuse(change, "Brick %s:%s is in " SNAPSHOT_STORE ", which is for snapshots only",
+                      brick->host, brick->path);
+    AUTO_FD root = brick_dir_open(brick->path);
+    if (root < 0 || brick_dir_label(root, &label) < 0 || !gfid_equal(&label, &change->id))
+        return 0;
+    for (unsigned i = 0; i < config->volume_count; i++)
+        if (gfid_equal(&config->volumes[i]->id, &label) &&
+            volume_restored_epoch(config->volumes[i]) > 0 && brick_has_contents(root) > 0)
+            return refuse(change,
+                          "Brick %s:%s has files from before the volume was restored from a "
+                          "snapshot. Empty it first",
+                          brick->host, brick->path);
     return 0;
 }

@@ -50,7 +50,8 @@ static void limit_reached(struct finding *f)
     const json_t *summary = json_object_get(f->volume, "snapshots");
     const int64_t count = command_number(summary, "count", 0);
 
-    if (count == 0 || count < command_number(summary, "limit", 0))
+    if (count == 0 || count < command_number(summary, "limit", 0) ||
+        limit_is_enabled(f->config, AUTO_DELETE))
         return;
     finding_text(f, "Volume %s has %lld snapshots and can have no more.", f->name,
                  (long long)count);

@@ -114,13 +114,11 @@ static json_t *limits_view(const struct config *config, const struct volume *onl
 json_t *snapshot_config(const json_t *request, void *arg)
 {
     OPERATION operation = operation_of(arg, request);
-    int ret = command_truth(request, "set") ? change_run(&operation.change, config_prepare) : 0;
-    AUTO(config) config = pool_get(operation.change.glusterd->pool);
-    const char *name = command_text(request, "volume", NULL);
+    AUTO(config) config = NULL;
+    const struct volume *only;
+    int ret = operation_edit_and_view(&operation,
+                                      command_truth(request, "set") ? config_prepare : NULL,
+                                      &config, &only);
 
-    if (ret == 0 && name && !config_volume(config, name))
-        ret = refuse(&operation.change, "Volume (%s) does not exist", name);
-    if (ret < 0)
-        return operation_answer(&operation, ret);
-    return limits_view(config, name ? config_volume(config, name) : NULL);
+    return ret < 0 ? operation_answer(&operation, ret) : limits_view(config, only);
 }

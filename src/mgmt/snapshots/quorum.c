@@ -71,7 +71,8 @@ int quorum_check(struct change *change, const json_t *record)
         const json_t *entry = snapshot_entry(record, i);
         if (i % set == 0)
             missing = 0;
-        if (entry_has_copy(entry) && !field_is(entry, "method", METHOD_BLANK))
+        if (entry_has_copy(entry) && !field_is(entry, "method", METHOD_BLANK) &&
+            !command_truth(entry, "dropped"))
             continue;
         if (!set_may_lack(record, i % set, ++missing))
             return refuse_as(change, ERROR_BRICK_DOWN,
@@ -80,4 +81,50 @@ int quorum_check(struct change *change, const json_t *record)
                                     command_text(entry, "absence", "it has no copy")));
     }
     return 0;
+}
+
+int brick_with_id(const struct volume *volume, const json_t *entry)
+{
+    for (unsigned i = 0; i < volume->brick_count; i++)
+        if (volume->bricks[i].id && field_is(entry, "id", volume->bricks[i].id))
+            return (int)i;
+    return -ENOENT;
+}
+
+static size_t dropped_in(const json_t *record, size_t first, size_t set)
+{
+    size_t count = 0;
+
+    for (size_t i = first; i < first + set; i++)
+        count += command_truth(snapshot_entry(record, i), "dropped");
+    return count;
+}
+
+/* remove-brick has taken a brick from every set, so each has one that the volume no longer has. */
+int quorum_narrow(struct change *change, json_t *record)
+{
+    const struct volume *volume = config_volume(change->next, field(record, "volume"));
+    const size_t set = (size_t)command_number(record, "set", 1);
+    size_t count = 0;
+
+    for (size_t first = 0; first < snapshot_width(record); first += set)
+        count = MAX(count, dropped_in(record, first, set));
+    if (count == 0)
+        return 0;
+    for (size_t i = snapshot_width(record); i-- > 0;) {
+        json_t *entry = snapshot_entry(record, i);
+        if (dropped_in(record, i - i % set, set) < count && brick_with_id(volume, entry) < 0 &&
+            json_object_update_new(entry, json_pack("{s:b, s:s}", "dropped", true, "absence",
+                                                    "it has left the volume")) < 0)
+            return -ENOMEM;
+        if (i % set == 0 && dropped_in(record, i, set) < count)
+            return refuse(change, "A brick without a copy has left the volume, and the other "
+                                  "replica sets cannot do without one");
+    }
+    int ret = quorum_check(change, record);
+    if (ret == 0 &&
+        json_object_update_new(record, json_pack("{s:I, s:i}", "set", (json_int_t)(set - count),
+                                                 "arbiter", 0)) < 0)
+        return -ENOMEM;
+    return ret;
 }

@@ -28,17 +28,14 @@ struct plan {
     int64_t stamp;
 };
 
-static int brick_with_id(const struct volume *volume, const json_t *entry)
+static bool is_dropped(const json_t *entry)
 {
-    for (unsigned i = 0; i < volume->brick_count; i++)
-        if (volume->bricks[i].id && field_is(entry, "id", volume->bricks[i].id))
-            return (int)i;
-    return -ENOENT;
+    return command_truth(entry, "dropped");
 }
 
 static bool is_blank(const json_t *entry)
 {
-    return field_is(entry, "method", METHOD_BLANK);
+    return field_is(entry, "method", METHOD_BLANK) && !is_dropped(entry);
 }
 
 static int volume_check(struct change *change, const struct volume *volume, const json_t *record)
@@ -65,7 +62,8 @@ static int volume_check(struct change *change, const struct volume *volume, cons
     return 0;
 }
 
-/* Where the copy cannot be used, the volume's present brick is emptied and then healed. */
+/* Where the copy cannot be used, the volume's present brick is emptied and then healed. If
+ * there is none, the volume does without that replica. */
 static int target_blank(struct plan *plan, size_t index, const json_t *reply)
 {
     json_t *entry = snapshot_entry(plan->targets, index);
@@ -77,6 +75,7 @@ static int target_blank(struct plan *plan, size_t index, const json_t *reply)
 
     if (json_array_set_new(json_object_get(plan->targets, "bricks"), index, blank) < 0 ||
         json_object_set_new(blank, "method", json_string(METHOD_BLANK)) < 0 ||
+        json_object_set_new(blank, "dropped", json_boolean(present < 0)) < 0 ||
         json_object_set_new(blank, "absence",
                             json_string(command_text(reply, "message", "it has no copy"))) < 0)
         return -ENOMEM;
@@ -90,17 +89,11 @@ static void stamps_note(struct plan *plan, const json_t *replies)
         plan->stamp = MAX(plan->stamp, command_number(json_array_get(replies, i), "stamp", 0));
 }
 
-/* A brick that is being emptied must be one of the volume, on a disk that is always there. */
 static int blanks_check(struct change *change, struct plan *plan)
 {
-    for (size_t i = 0; i < snapshot_width(plan->targets); i++) {
-        const json_t *entry = snapshot_entry(plan->targets, i);
-        if (is_blank(entry) && brick_with_id(plan->volume, entry) < 0)
-            return refuse(change, "Brick %s:%s has left the volume, and %s", field(entry, "host"),
-                          field(entry, "path"), field(entry, "absence"));
-    }
     json_auto_t *replies = steps_run(change->glusterd, plan->targets, "check-brick", is_blank,
                                      CHECK_LIMIT_S);
+
     stamps_note(plan, replies);
     return steps_check(change, plan->targets, replies);
 }
@@ -115,7 +108,8 @@ static int plan_make(struct change *change, struct plan *plan)
     for (size_t i = 0; i < snapshot_width(plan->record) && ret == 0; i++)
         if (!step_succeeded(json_array_get(replies, i)))
             ret = target_blank(plan, i, json_array_get(replies, i));
-    return ret ?: quorum_check(change, plan->targets) ?: blanks_check(change, plan);
+    ret = ret ?: quorum_check(change, plan->targets) ?: blanks_check(change, plan);
+    return ret ?: quorum_narrow(change, plan->targets);
 }
 
 /* A brick that was itself restored onto a device goes with that device. */
@@ -157,6 +151,8 @@ static int work_list_make(const struct plan *plan)
         json_t *target = snapshot_entry(plan->targets, i), *entry = snapshot_entry(record, i);
         if (!entry_has_copy(entry))
             ret = json_object_set_new(entry, "done", json_true());
+        if (is_dropped(target))
+            continue;
         if (is_blank(target) && ret == 0)
             ret = json_array_append(json_object_get(record, "bricks"), entry = target);
         ret = ret ?: json_object_set_new(entry, "restore", json_true());
@@ -191,9 +187,11 @@ static int volume_restore(struct config *next, const struct plan *plan)
     while (volume->brick_count > 0)
         volume_drop_brick(volume, volume->brick_count - 1);
     task_clear(volume);
-    int ret = volume_take_layout(volume, plan->record) ?: volume_topology_restore(volume);
+    int ret = volume_take_layout(volume, plan->targets) ?: volume_topology_restore(volume);
     for (size_t i = 0; i < snapshot_width(plan->targets) && ret == 0; i++) {
         const json_t *entry = snapshot_entry(plan->targets, i);
+        if (is_dropped(entry))
+            continue;
         ret = volume_take_brick(volume, entry, *field(entry, "device"))
                   ?: brick_lines_keep(volume, plan->volume, entry);
     }
@@ -218,18 +216,42 @@ static int restore_prepare(struct change *change)
     return ret ?: work_list_make(&plan) ?: snapshot_put(change->next, plan.record);
 }
 
+static void note_add(json_t *reply, json_t *note)
+{
+    const char *before = field(reply, "notes");
+
+    json_object_set_new(reply, "notes",
+                        json_sprintf("%s%s%s", before, *before ? "\n" : "",
+                                     json_string_value(note) ?: ""));
+    json_decref(note);
+}
+
+static void leavers_note(json_t *reply, const struct volume *old, const struct volume *restored)
+{
+    for (unsigned i = 0; old && i < old->brick_count; i++) {
+        const struct brick *brick = &old->bricks[i];
+        if (brick_at(restored, &brick->node, brick->path) < 0)
+            note_add(reply, json_sprintf("Brick %s:%s has left the volume. It still has the files "
+                                         "from before the restore.",
+                                         brick->host, brick->path));
+    }
+}
+
 json_t *snapshot_restore(const json_t *request, void *arg)
 {
+    AUTO(config) before = pool_get(((struct glusterd *)arg)->pool);
     AUTO_FREE char *problem = NULL;
     OPERATION operation = operation_of(arg, request);
     int ret = change_run(&operation.change, restore_prepare);
     json_t *reply = operation_answer(&operation, ret);
 
-    if (ret == 0 &&
-        snapshot_settle(arg, field(operation.record, "id"), env_now_ns() + AWAIT_LIMIT_S * NS_PER_S,
+    if (ret < 0)
+        return reply;
+    const char *name = field(operation.record, "volume");
+    leavers_note(reply, config_volume(before, name), config_volume(operation.change.next, name));
+    if (snapshot_settle(arg, field(operation.record, "id"), env_now_ns() + AWAIT_LIMIT_S * NS_PER_S,
                         &problem) < 0 &&
         problem)
-        json_object_set_new(reply, "notes",
-                            json_sprintf("A server will do its part when it is back. %s", problem));
+        note_add(reply, json_sprintf("A server will do its part when it is back. %s", problem));
     return reply;
 }

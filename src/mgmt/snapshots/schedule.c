@@ -105,18 +105,17 @@ static int schedule_prepare(struct change *change)
 json_t *snapshot_schedule(const json_t *request, void *arg)
 {
     OPERATION operation = operation_of(arg, request);
-    int ret = *field(request, "name") ? change_run(&operation.change, schedule_prepare) : 0;
-    AUTO(config) config = pool_get(operation.change.glusterd->pool);
-    const char *name = command_text(request, "volume", NULL);
+    AUTO(config) config = NULL;
+    const struct volume *only;
+    int ret = operation_edit_and_view(&operation, *field(request, "name") ? schedule_prepare : NULL,
+                                      &config, &only);
 
-    if (ret == 0 && name && !config_volume(config, name))
-        ret = refuse(&operation.change, "Volume (%s) does not exist", name);
     if (ret < 0)
         return operation_answer(&operation, ret);
     json_t *all = json_array();
     for (unsigned i = 0; i < config->volume_count; i++) {
         json_auto_t *schedules = schedules_of(config->volumes[i]);
-        if (!name || strcmp(name, config->volumes[i]->name) == 0)
+        if (!only || only == config->volumes[i])
             json_array_extend(all, schedules);
     }
     return json_pack("{s:i, s:o}", "ret", 0, "schedules", all);

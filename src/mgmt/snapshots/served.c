@@ -8,6 +8,7 @@
 #include "mgmt/store_text.h"
 
 #define ORIGIN_LINE "snapshot-origin"
+#define PARKING_LINE "mortar-parking-id"
 #define MOUNT_PREFIX "snaps/"
 #define HEALER_PREFIX "shd/"
 
@@ -19,6 +20,19 @@ bool volume_is_snapshot(const struct volume *volume)
 const char *volume_origin_name(const struct volume *volume)
 {
     return option_set_get(&volume->others, ORIGIN_LINE) ?: volume->name;
+}
+
+const char *volume_parking_id(const struct volume *volume, const char *own_id)
+{
+    return option_set_get(&volume->others, PARKING_LINE) ?: own_id;
+}
+
+int volume_take_parking(struct volume *volume, const struct volume *origin)
+{
+    char id[UUID_TEXT_SIZE];
+
+    return option_set_put(&volume->others, PARKING_LINE,
+                          volume_parking_id(origin, gfid_format(&origin->id, id)));
 }
 
 /* --- from a record to a volume ---------------------------------------------------------------- */
@@ -107,6 +121,7 @@ static int settings_take(struct volume *volume, const struct volume *origin)
         (origin->password && !(volume->password = strdup(origin->password))) ||
         (login && option_set_put(&volume->others, "mortar-login", login) < 0) ||
         option_set_put(&volume->others, ORIGIN_LINE, origin->name) < 0 ||
+        volume_take_parking(volume, origin) < 0 ||
         option_set_add(&volume->options, &origin->options) < 0)
         return -ENOMEM;
     volume_drop_origin_options(volume);

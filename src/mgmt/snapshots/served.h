@@ -30,3 +30,7 @@ must_check int volume_take_brick(struct volume *volume, const json_t *entry, boo
 /* Drops options that belong to the origin alone, and its thin arbiter. */
 void volume_drop_origin_options(struct volume *volume) nowait;
 const char *brick_line(const struct volume *volume, unsigned index, const char *key) nowait;
+/* Self-heal parks entries in a directory that is named after a volume's ID. A copy may have been
+ * taken with some in it, so snapshots and clones go on using that of their origin. */
+const char *volume_parking_id(const struct volume *volume, const char *own_id) nowait;
+must_check int volume_take_parking(struct volume *volume, const struct volume *origin) nowait;

@@ -215,11 +215,26 @@ static int bookkeeping_drop(int root)
     return store < 0 ? store : tree_remove(store, "mortar", UINT64_MAX);
 }
 
+/* What a brick needs for its first start, which must work on a full disk too. */
+static int folders_make(int root)
+{
+    static const char *const names[] = { "landfill", "unlink", "mortar", "indices/entry-changes" };
+    AUTO_FD store = brick_folder_open(root, BRICK_STORE);
+    int ret = MIN(store, 0);
+
+    for (unsigned i = 0; i <= UINT8_MAX + ARRAY_SIZE(names) && (ret == 0 || ret == -EEXIST); i++) {
+        char digits[3];
+        snprintf(digits, sizeof(digits), "%02x", i & UINT8_MAX);
+        ret = env_mkdirat(store, i <= UINT8_MAX ? digits : names[i - UINT8_MAX - 1], 0700);
+    }
+    return ret == -EEXIST || ret == -ENOENT ? 0 : ret;
+}
+
 int slot_seal(struct slot *slot)
 {
     const gfid_t id = snapshot_volume_id(slot->record);
     AUTO_FD root = folder_open(field(slot->entry, "copy"));
-    int ret = root < 0 ? root : bookkeeping_drop(root);
+    int ret = root < 0 ? root : bookkeeping_drop(root) ?: folders_make(root);
 
     if (ret == 0 && *field(slot->record, "source"))
         ret = marks_rename(root, field(slot->record, "name"));

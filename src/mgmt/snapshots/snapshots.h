@@ -14,10 +14,14 @@ must_check int snapshot_brick_prepare(const struct paths *paths, const struct vo
                                       unsigned index, char error[BRICKS_ERROR_SIZE]);
 /* The same for all its bricks on this server. A failure shows when the brick starts. */
 void snapshot_bricks_prepare(struct glusterd *glusterd, const char *volume);
-/* Refuse the change if it would leave snapshots without their volume, or without a server. */
+/* Refuses the change if it would leave snapshots without their volume. */
 must_check int snapshots_check_volume_delete(struct change *change) nowait;
-must_check int snapshots_check_detach(struct change *change, const gfid_t *node, const char *host)
-    nowait;
+/* With `force`, snapshots give up their copies on that server if they can. Otherwise it refuses. */
+must_check int snapshots_detach(struct change *change, const gfid_t *node, const char *host) nowait;
+/* Refuses a new brick of this server that lies among the copies, or has files that a restore has
+ * undone. `real` is its resolved path. Reads the disk. */
+must_check int snapshots_check_brick(struct change *change, const struct brick *brick,
+                                     const char *real);
 
 /* A fiber that, on the pool's leader, completes what commands have left and runs the schedules. */
 must_check int snapshots_start(struct glusterd *glusterd);

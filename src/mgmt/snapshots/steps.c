@@ -41,15 +41,19 @@ static int fail(struct step *step, int ret, const char *message)
     return ret;
 }
 
+int brick_at(const struct volume *volume, const gfid_t *node, const char *path)
+{
+    for (unsigned i = 0; volume && i < volume->brick_count; i++)
+        if (strcmp(path, volume->bricks[i].path) == 0 && gfid_equal(&volume->bricks[i].node, node))
+            return (int)i;
+    return -ENOENT;
+}
+
 static int brick_find(const struct volume *volume, const json_t *entry)
 {
     const gfid_t node = uuid_field(entry, "node");
 
-    for (unsigned i = 0; volume && i < volume->brick_count; i++)
-        if (field_is(entry, "path", volume->bricks[i].path) &&
-            gfid_equal(&volume->bricks[i].node, &node))
-            return (int)i;
-    return -ENOENT;
+    return brick_at(volume, &node, field(entry, "path"));
 }
 
 /* A clone is a snapshot of a snapshot. */

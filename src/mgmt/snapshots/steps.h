@@ -11,6 +11,8 @@ typedef bool entry_filter(const json_t *entry);
  * reply for each entry, null for those left out. NULL: no memory. */
 json_t *steps_run(struct glusterd *glusterd, const json_t *record, const char *verb,
                   entry_filter *filter, unsigned limit_s);
+/* The index of that brick in the volume, which may be NULL, or -ENOENT. */
+int brick_at(const struct volume *volume, const gfid_t *node, const char *path) nowait;
 bool entry_has_copy(const json_t *entry) nowait;
 static inline bool step_succeeded(const json_t *reply)
 {

@@ -113,25 +113,75 @@ static void restore_replaced(struct dht *dht, const struct dht_entry *entry, con
     }
 }
 
+/* The parent and the path that a directory has on one subvolume. */
+static int place_read(struct subvol *subvol, struct inode *dir, struct inode **ret_parent,
+                      char **ret_path)
+{
+    const struct lookup_args up = { .parent = dir, .name = ".." };
+    DHT_REPLY(lookup) found = { 0 };
+    struct call admin = dht_admin();
+
+    *ret_path = dht_dir_path(subvol, dir);
+    int ret = *ret_path ? fop_lookup(subvol->xl, &admin, &up, &found) : -ESTALE;
+    if (ret < 0)
+        return ret;
+    *ret_parent = inode_get(dir->table, &found.stat.gfid);
+    return *ret_parent ? 0 : -ENOMEM;
+}
+
+static uint32_t changed_last(const struct dir_view *view)
+{
+    uint32_t last = view->best;
+
+    for (uint32_t i = 0; i < view->layout->count; i++) {
+        const struct iatt_time *own = &view->fan->leg[i].reply.lookup.stat.ctime;
+        const struct iatt_time *best = &view->fan->leg[last].reply.lookup.stat.ctime;
+        if (range_has_dir(&view->layout->range[i]) &&
+            (own->sec == best->sec ? own->nsec > best->nsec : own->sec > best->sec))
+            last = i;
+    }
+    return last;
+}
+
+/* The name on the subvolume that has changed it last stands, if a lookup finds that name. */
+bool dht_dir_is_displaced(struct dht *dht, struct inode *parent, const char *name,
+                          const gfid_t *gfid)
+{
+    const struct lookup_args by_name = { .parent = parent, .name = name };
+    struct call admin = dht_admin();
+    AUTO(inode) other_parent = NULL;
+    AUTO_FREE char *path = NULL;
+    DIR_VIEW view = { 0 };
+
+    if (!dht->is_frozen || dht_is_dot(name) ||
+        dht_dir_view(dht, &admin, &by_name, gfid, &view) < 0 ||
+        layout_count(view.layout, RANGE_MISSING) == 0 || dht_dir_read(dht, view.inode, &view) < 0 ||
+        place_read(dht->subvol[changed_last(&view)], view.inode, &other_parent, &path) < 0)
+        return false;
+    DHT_ENTRY other = { .parent = other_parent, .name = strrchr(path, '/') + 1 };
+    if (other_parent == parent && strcmp(other.name, name) == 0)
+        return false;
+    return dht_entry_resolve(dht, &admin, &other) == 0 && other.cached &&
+           gfid_equal(&other.found.stat.gfid, gfid);
+}
+
 /* The subvolume has the directory under another name: a rename was interrupted. */
 static int finish_rename(struct dht *dht, struct subvol *subvol, const struct dht_entry *entry,
                          struct inode *dir)
 {
-    const struct lookup_args up = { .parent = dir, .name = ".." };
-    AUTO_FREE char *path = dht_dir_path(subvol, dir);
-    DHT_REPLY(lookup) found = { 0 };
+    AUTO(inode) parent = NULL;
+    AUTO_FREE char *path = NULL;
     struct call admin = dht_admin();
 
-    int ret = path ? fop_lookup(subvol->xl, &admin, &up, &found) : -ESTALE;
+    int ret = place_read(subvol, dir, &parent, &path);
     if (ret < 0)
         return ret;
-    AUTO(inode) parent = inode_get(dir->table, &found.stat.gfid);
     const struct rename_args args = { .oldparent = parent,
                                       .oldname = strrchr(path, '/') + 1,
                                       .newparent = entry->parent,
                                       .newname = entry->name };
     const struct dht_entry vacated = { .parent = parent, .name = args.oldname };
-    ret = parent ? dht_run(subvol->xl, &admin, FOP_RENAME, &args) : -ENOMEM;
+    ret = dht_run(subvol->xl, &admin, FOP_RENAME, &args);
     if (ret == 0)
         restore_replaced(dht, &vacated, &dir->gfid);
     return ret;

@@ -207,6 +207,8 @@ int dht_dir_lookup(struct dht *dht, struct call *call, const struct lookup_args 
 {
     DIR_VIEW view = { 0 };
 
+    if (in->name && in->name[0] && dht_dir_is_displaced(dht, in->parent, in->name, gfid))
+        return -ENOENT;
     int ret = dht_dir_view(dht, call, in, gfid, &view);
     if (ret < 0)
         return ret;

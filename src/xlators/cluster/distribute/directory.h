@@ -50,6 +50,9 @@ must_check int dht_dir_repair(struct dht *dht, struct call *call, const struct l
 /* Creates the directory where the view lacks it. Its name is locked. */
 void dht_dir_create_missing(struct dht *dht, struct call *call, const struct dht_entry *entry,
                             const struct dir_view *view);
+/* In a snapshot, whether this is the name to hide of a directory that was being renamed. */
+bool dht_dir_is_displaced(struct dht *dht, struct inode *parent, const char *name,
+                          const gfid_t *gfid);
 /* Copies mode, owner and xattrs from the view's best subvolume to another. */
 int dht_dir_copy_attributes(struct dht *dht, const struct dir_view *view, struct subvol *to,
                             bool with_times);

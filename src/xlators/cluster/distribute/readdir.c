@@ -255,6 +255,9 @@ static bool is_listed(const struct reading *reading, const struct dirent_entry *
     if (entry->type == iatt_dtype(S_IFDIR) && !is_source_of_dir(reading, entry->name) &&
         (!reading->is_second_sweep || (!dht_is_dot(entry->name) && is_missing(reading, entry))))
         return false;
+    if (entry->type == iatt_dtype(S_IFDIR) &&
+        dht_dir_is_displaced(reading->dht, reading->in->fd->inode, entry->name, &entry->stat->gfid))
+        return false;
     if (name)
         name->cookie = cookie;
     return true;

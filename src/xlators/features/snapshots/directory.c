@@ -40,7 +40,8 @@ static int entry_lookup(struct xlator *xl, struct call *call, struct view *view,
         ret = rights_check_path(xl, view, real);
     if (ret < 0)
         return ret == -ESTALE ? -ENOENT : ret;
-    identity_assign(view, &out->stat);
+    const gfid_t salt = identity_salt(xl, real);
+    identity_assign(view, &salt, &out->stat);
     return 0;
 }
 
@@ -79,7 +80,7 @@ static int directory_read(struct xlator *xl, struct call *call, const gfid_t *re
 {
     static const struct iatt unknown;
     struct snapshots *snapshots = xl->state;
-    const gfid_t own = identity_of_directory(real);
+    const gfid_t own = identity_of_directory(real), salt = identity_salt(xl, real);
     struct dirent_entry *entry;
     int ret = 0;
 
@@ -91,7 +92,7 @@ static int directory_read(struct xlator *xl, struct call *call, const gfid_t *re
         *ret_eof = offset >= DOTS && !view;
         if (*ret_eof)
             break;
-        const uint64_t ino = view          ? gfid_ino(real) ^ gfid_ino(&view->id)
+        const uint64_t ino = view          ? gfid_ino(real) ^ gfid_ino(&view->id) ^ gfid_ino(&salt)
                              : offset == 0 ? gfid_ino(&own)
                                            : gfid_ino(real);
         if (!view || is_listed(xl, call, view, real))

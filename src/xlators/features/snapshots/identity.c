@@ -5,9 +5,13 @@
  *
  *     4 -> b  in a snapshot        4 -> a  a snapshot directory        the root: 0 -> f, e
  *
- * Which snapshot it is stays in the inode's slot, or is found out again by asking each. */
+ * Which snapshot it is stays in the inode's slot, or is found out again by asking each.
+ *
+ * The kernel gives a directory one name, but DIR/.snaps/S is also .snaps/S/DIR. So on a FUSE mount,
+ * whose inodes stay while they are in use, directories are also XORed with a hash of DIR. */
 #include <errno.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "graph/fop_call.h"
 #include "xlators/features/snapshots/snapshots.h"
@@ -17,6 +21,11 @@ enum {
     VERSION_PLAIN = 4,
     FLIP_SNAPSHOT = 0xf,
     FLIP_DIRECTORY = 0xe,
+};
+
+/* The slot of an inode in a snapshot. */
+struct origin {
+    gfid_t id, salt;
 };
 
 static const gfid_t directory_key = { "snapshot folder" };
@@ -46,28 +55,49 @@ gfid_t identity_of_directory(const gfid_t *real)
     return flipped(real, &directory_key, FLIP_DIRECTORY);
 }
 
-static void remember(struct xlator *xl, struct inode *inode, const struct view *view)
+gfid_t identity_salt(const struct xlator *xl, const gfid_t *real)
+{
+    const XXH128_hash_t hash = XXH3_128bits(real, sizeof(*real));
+    const char *kind = xl->graph->client_kind;
+    gfid_t salt = gfid_null;
+
+    static_assert(sizeof(hash) == sizeof(salt), "a hash fills a gfid");
+    if ((!kind || strncmp(kind, "fuse", strlen("fuse")) == 0) && !gfid_is_root(real))
+        memcpy(&salt, &hash, sizeof(salt));
+    return salt;
+}
+
+static gfid_t translated(const gfid_t *gfid, const struct origin *origin)
+{
+    const gfid_t salted = flipped(gfid, &origin->salt, 0);
+
+    return flipped(&salted, &origin->id, FLIP_SNAPSHOT);
+}
+
+static void remember(struct xlator *xl, struct inode *inode, const struct origin *origin)
 {
     inode_retain(inode);
     if (slot_get(&inode->slots, xl))
         return;
-    gfid_t *id = malloc(sizeof(*id));
-    if (!id)
-        return; /* it can be found out again */
-    *id = view->id;
-    if (slot_add(&inode->slots, xl, id) != id)
-        free(id);
+    struct origin *kept = malloc(sizeof(*kept));
+    if (!kept)
+        return; /* it is found out again, or looked up again after ESTALE */
+    *kept = *origin;
+    if (slot_add(&inode->slots, xl, kept) != kept)
+        free(kept);
 }
 
-void identity_assign(struct view *view, struct iatt *stat)
+void identity_assign(struct view *view, const gfid_t *salt, struct iatt *stat)
 {
+    const struct origin origin = { view->id, S_ISDIR(stat->mode) ? *salt : gfid_null };
+
     if (gfid_is_null(&stat->gfid))
         return;
-    stat->gfid = flipped(&stat->gfid, &view->id, FLIP_SNAPSHOT);
+    stat->gfid = translated(&stat->gfid, &origin);
     stat->ino = gfid_ino(&stat->gfid);
     AUTO(inode) inode = inode_get(view->xl->graph->inodes, &stat->gfid);
     if (inode)
-        remember(view->xl, inode, view);
+        remember(view->xl, inode, &origin);
 }
 
 static int view_search(struct snapshots *snapshots, struct view *view, const gfid_t *real)
@@ -99,7 +129,7 @@ static int views_search(struct xlator *xl, struct inode *inode)
             continue;
         int ret = view_search(snapshots, view, &real);
         if (ret == 0) {
-            remember(xl, inode, view);
+            remember(xl, inode, &(struct origin){ .id = view->id });
             return 0;
         }
         if (ret != -ENOENT && ret != -ESTALE)
@@ -115,20 +145,21 @@ int identity_of(struct xlator *xl, struct inode *inode, struct identity *ret_ide
     if (inode_is_plain(inode))
         return 0;
     const gfid_t parent = identity_of_directory(&inode->gfid);
-    const gfid_t *id = slot_get(&inode->slots, xl);
-    if (!id && (version_of(&parent) == VERSION_PLAIN || gfid_is_root(&parent))) {
+    const struct origin *origin = slot_get(&inode->slots, xl);
+    if (!origin && (version_of(&parent) == VERSION_PLAIN || gfid_is_root(&parent))) {
         *ret_identity = (struct identity){ .kind = SNAPSHOT_DIRECTORY, .real = parent };
         return 0;
     }
-    int ret = id ? 0 : version_of(&inode->gfid) < 0xb ? -ENOENT : views_search(xl, inode);
+    int ret = origin ? 0 : version_of(&inode->gfid) < 0xb ? -ENOENT : views_search(xl, inode);
     if (ret < 0)
         return ret == -ENOENT ? 0 : ret; /* the volume may have a gfid that is no UUID */
-    id = slot_get(&inode->slots, xl);
-    ret_identity->view = id ? view_with_id(&snapshots->views, id) : NULL;
+    origin = slot_get(&inode->slots, xl);
+    ret_identity->view = origin ? view_with_id(&snapshots->views, &origin->id) : NULL;
     if (!ret_identity->view)
         return -ESTALE;
     ret_identity->kind = IN_SNAPSHOT;
-    ret_identity->real = flipped(&inode->gfid, id, FLIP_SNAPSHOT);
+    ret_identity->real = translated(&inode->gfid, origin);
+    ret_identity->salt = origin->salt;
     return view_open(&snapshots->views, ret_identity->view);
 }
 

@@ -43,9 +43,11 @@ static bool is_change(enum fop op, const void *args)
     return fop_info[op].modifies != MODIFIES_NOTHING;
 }
 
-static void stat_assign(struct iatt *stat, void *view)
+static void stat_assign(struct iatt *stat, void *arg)
 {
-    identity_assign(view, stat);
+    const struct identity *subject = arg;
+
+    identity_assign(subject->view, &subject->salt, stat);
 }
 
 /* An NFS client must not climb out of an exported directory by way of a snapshot. */
@@ -54,10 +56,10 @@ static bool hides_parents(const struct xlator *xl)
     return xl->graph->client_kind && strcmp(xl->graph->client_kind, "nfs") == 0;
 }
 
-static void entries_assign(struct xlator *xl, const struct view *view, struct dirents *entries)
+static void entries_assign(struct xlator *xl, const struct identity *dir, struct dirents *entries)
 {
     for (struct dirent_entry *entry = entries->first; entry; entry = entry->next) {
-        entry->ino ^= gfid_ino(&view->id);
+        entry->ino ^= gfid_ino(&dir->view->id) ^ (entry->type == DT_DIR ? gfid_ino(&dir->salt) : 0);
         if (entry->stat && strcmp(entry->name, "..") == 0 && hides_parents(xl))
             *entry->stat = (struct iatt){ 0 };
     }
@@ -89,7 +91,7 @@ static struct fd *inner_fd(struct xlator *xl, const struct view *view, struct in
     return fd ?: file && file->view == view ? fd_ref(file->fd) : NULL;
 }
 
-static int snapshot_call(struct xlator *xl, struct call *call, const struct identity *identity,
+static int snapshot_call(struct xlator *xl, struct call *call, struct identity *identity,
                          struct inode *outer, enum fop op, const void *args, void *reply)
 {
     struct view *view = identity->view;
@@ -120,15 +122,28 @@ static int snapshot_call(struct xlator *xl, struct call *call, const struct iden
     if (opened)
         *opened = fd;
     int ret = view_call(view, call, op, &copy, reply);
-    fop_reply_each_iatt(op, reply, stat_assign, view);
+    fop_reply_each_iatt(op, reply, stat_assign, identity);
     if (op == FOP_READDIR || op == FOP_READDIRP)
-        entries_assign(xl, view,
+        entries_assign(xl, identity,
                        op == FOP_READDIR ? &((struct readdir_reply *)reply)->entries
                                          : &((struct readdirp_reply *)reply)->entries);
     return ret >= 0 && opened ? file_keep(xl, outer_fd, view, fd) ?: ret : ret;
 }
 
 /* --- in the volume ---------------------------------------------------------------------------- */
+
+/* A real entry of that name comes first. It is from before the option, or from another client. */
+static bool is_hidden_entry(struct xlator *xl, struct inode *parent, const char *name)
+{
+    struct lookup_reply real = { 0 };
+
+    if (!parent || !is_directory_name(xl->state, name))
+        return false;
+    int ret = fop_lookup(first_child(xl), &(struct call){ .pid = PID_NO_ROOT_SQUASH },
+                         &(struct lookup_args){ .parent = parent, .name = name }, &real);
+    lookup_reply_fini(&real);
+    return ret < 0;
+}
 
 static int directory_find(struct xlator *xl, struct call *call, const struct lookup_args *in,
                           struct lookup_reply *out)
@@ -169,6 +184,8 @@ static int root_list(struct xlator *xl, struct call *call, enum fop op, const vo
         HOLD(&snapshots->views.mutex);
         strcpy(name, snapshots->directory);
     }
+    if (!is_hidden_entry(xl, fop_subject(op, args), name))
+        return 0;
     return dirents_add(op == FOP_READDIR ? &out->readdir.entries : &out->readdirp.entries, name,
                        stat.ino, LAST_OFFSET, DT_DIR, op == FOP_READDIRP ? &stat : NULL, &entry)
                ?: 1;
@@ -180,15 +197,15 @@ static int volume_call(struct xlator *xl, struct call *call, struct inode *subje
     struct snapshots *snapshots = xl->state;
     const union fop_args *in = args;
 
-    if (op == FOP_LOOKUP && in->lookup.parent && is_directory_name(snapshots, in->lookup.name))
+    if (op == FOP_LOOKUP && is_hidden_entry(xl, in->lookup.parent, in->lookup.name))
         return directory_find(xl, call, args, reply);
-    if (op == FOP_RENAME && (is_directory_name(snapshots, in->rename.oldname) ||
+    if (op == FOP_RENAME && (is_hidden_entry(xl, in->rename.oldparent, in->rename.oldname) ||
                              is_directory_name(snapshots, in->rename.newname)))
         return -EROFS;
     if (op == FOP_LINK && is_directory_name(snapshots, in->link.newname))
         return -EEXIST;
     if (fop_info[op].class_ == CLASS_ENTRY && op != FOP_LOOKUP && op != FOP_RENAME &&
-        op != FOP_LINK && is_directory_name(snapshots, fop_subject_name(op, args)))
+        op != FOP_LINK && is_hidden_entry(xl, subject, fop_subject_name(op, args)))
         return op == FOP_UNLINK || op == FOP_RMDIR ? -EROFS : -EEXIST;
     if ((op == FOP_READDIR || op == FOP_READDIRP) && snapshots->shows_directory &&
         gfid_is_root(&subject->gfid))
@@ -287,10 +304,10 @@ static void snapshots_stop(struct xlator *xl)
     free(TAKE(views->list));
 }
 
-static void snapshots_forget(struct xlator *xl, struct inode *inode, void *id)
+static void snapshots_forget(struct xlator *xl, struct inode *inode, void *origin)
 {
     (void)xl, (void)inode;
-    free(id);
+    free(origin);
 }
 
 static void snapshots_release(struct xlator *xl, struct fd *fd, void *state)

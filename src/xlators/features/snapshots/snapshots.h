@@ -21,6 +21,7 @@ struct identity {
         IN_SNAPSHOT,
     } kind;
     gfid_t real;
+    gfid_t salt;       /* of the directories below the entry through which it was reached */
     struct view *view; /* opened, and a reference */
 };
 void identity_fini(struct identity *identity);
@@ -32,7 +33,9 @@ bool inode_is_plain(const struct inode *inode) nowait;
 must_check int identity_of(struct xlator *xl, struct inode *inode, struct identity *ret_identity);
 gfid_t identity_of_directory(const gfid_t *real) nowait;
 /* Gives the attributes of a snapshot's inode the gfid that it has in the volume's graph. */
-void identity_assign(struct view *view, struct iatt *stat) nowait;
+void identity_assign(struct view *view, const gfid_t *salt, struct iatt *stat) nowait;
+/* The salt for the entries of that directory's snapshot directory. */
+gfid_t identity_salt(const struct xlator *xl, const gfid_t *real) nowait;
 
 /* --- directory.c: the snapshot directory --- */
 

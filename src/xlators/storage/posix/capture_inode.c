@@ -204,10 +204,24 @@ static int range_copy(const struct new_brick *brick, int from, int to, int64_t a
     return 0;
 }
 
-static int data_copy(const struct new_brick *brick, int from, int to, int64_t size)
+/* Seeking takes the unwritten part of a preallocated file for a hole. */
+static int space_reserve(const struct new_brick *brick, int to, int64_t size)
 {
+    int ret = 0;
+
+    for (int64_t at = 0; ret == 0 && at < size; at += CHUNK_BYTES)
+        ret = space_check(brick)
+                  ?: env_fallocate(to, 0, (uint64_t)at, (uint64_t)MIN(size - at, CHUNK_BYTES));
+    return ret == -EOPNOTSUPP ? 0 : ret;
+}
+
+static int data_copy(const struct new_brick *brick, int from, int to, const struct stat *st)
+{
+    const int64_t size = st->st_size;
     int ret = env_ftruncate(to, (uint64_t)size);
 
+    if (ret == 0 && st->st_blocks * S_BLKSIZE >= size && env_lseek(from, 0, SEEK_HOLE) < size)
+        ret = space_reserve(brick, to, size);
     for (int64_t end = 0; ret == 0 && end < size;) {
         const int64_t start = env_lseek(from, end, SEEK_DATA);
         if (start == -ENXIO)
@@ -230,7 +244,7 @@ static int regular_copy(const struct new_brick *brick, const gfid_t *gfid, const
     int ret = MIN(from, 0);
 
     if (ret == 0 && st->st_size > 0)
-        ret = brick->is_full ? data_copy(brick, from, to, st->st_size) : env_clone_file(from, to);
+        ret = brick->is_full ? data_copy(brick, from, to, st) : env_clone_file(from, to);
     return ret < 0 ? ret : attributes_copy(brick, gfid, &source, st, &target);
 }
 
