@@ -10,6 +10,7 @@
 
 /* System calls have had the same order on all architectures since Linux 5.1. */
 enum {
+    CALL_SETXATTRAT = SYS_openat2 + 26,
     CALL_GETXATTRAT = SYS_openat2 + 27,
     CALL_LISTXATTRAT = SYS_openat2 + 28,
 };
@@ -41,6 +42,16 @@ ssize_t env_getxattr_at(int dir, const char *path, const char *name, void *value
     assert(size <= UINT32_MAX);
     return env_call(
         syscall(CALL_GETXATTRAT, dir, path, AT_SYMLINK_NOFOLLOW, name, &args, sizeof(args)));
+}
+
+int env_setxattr_at(int dir, const char *path, const char *name, const void *value, size_t size,
+                    int flags)
+{
+    struct xattr_at_args args = { (uintptr_t)value, (uint32_t)size, (uint32_t)flags };
+
+    assert(size <= UINT32_MAX);
+    return (int)env_call(
+        syscall(CALL_SETXATTRAT, dir, path, AT_SYMLINK_NOFOLLOW, name, &args, sizeof(args)));
 }
 
 ssize_t env_listxattr_at(int dir, const char *path, char *names, size_t size)

@@ -88,6 +88,8 @@ int object_setxattr(const struct object *object, const char *name, const void *v
 
     if (object->form == OBJECT_FD)
         return env_fsetxattr(object->at, name, value, size, flags);
+    if (object->form == OBJECT_AT && env_has_xattr_at())
+        return env_setxattr_at(object->at, object->path, name, value, size, flags);
     return env_setxattr(proc_path(object, text), name, value, size, flags, proc_follow(object));
 }
 
