@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 cluster_sources = files(
+    'agreement.c',
     'brick_xattrs.c',
     'burst.c',
     'cluster.c',

@@ -3,6 +3,7 @@
  * another (listing.h), or else fails with EIO: it never omits a name. */
 #include <stdlib.h>
 
+#include "cluster/agreement.h"
 #include "cluster/listing.h"
 #include "fop/cluster_keys.h"
 #include "fop/migration.h"
@@ -292,7 +293,9 @@ static int read_brick(struct reading *reading, unsigned brick, enum fop op, cons
     *offset = cluster_listing_offset(reading->listing, 0);
     do {
         fop_reply_fini(op, reply);
-        int ret = view_send(&reading->view, brick, op, &in, reply);
+        int ret = is_plus && *offset == 0
+                      ? agreement_begin(&reading->view, brick, &in.readdirp, plus)
+                      : view_send(&reading->view, brick, op, &in, reply);
         reading->listing->is_at_end = ret >= 0 &&
                                       (entries->count == 0 || (is_plus ? plus->eof : plain->eof));
         if (ret < 0 || entries->count == 0)
@@ -303,7 +306,8 @@ static int read_brick(struct reading *reading, unsigned brick, enum fop op, cons
     } while (entries->count == 0);
     if (is_plus &&
         (!convert_all(reading->cluster, entries) || has_bare_linkto(entries, in.readdirp.xdata) ||
-         may_be_stale(&reading->view, BRICK_BIT(brick))))
+         (!agreement_confirms(&reading->view, brick, &in.readdirp, entries) &&
+          may_be_stale(&reading->view, BRICK_BIT(brick)))))
         restat_all(reading->cluster, in.readdirp.xdata, entries);
     return (int)entries->count;
 }

@@ -16,6 +16,9 @@
 #define CACHE_GRANT_KEY "mortar.cache"
 /* xdata of a reply: the gfid that the removed or replaced name referred to. */
 #define CACHE_VICTIM_KEY "mortar.cache-victim"
+/* Within a client. LOOKUP: answer from the cache, or fail with -EAGAIN. READDIRP: bring the start
+ * of the listing into the cache, and return nothing. */
+#define CACHE_PROBE_KEY "mortar.cache-probe"
 
 #define CACHE_TERM_NS (2 * NS_PER_S)
 #define CACHE_MARGIN_NS (200 * NS_PER_MS) /* for clock rates and the kernel's timer ticks */

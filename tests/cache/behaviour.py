@@ -53,6 +53,19 @@ def cached_reads_need_no_request(test, volume):
         test.check(count <= FEW, f"cached {name} take no request: {count}")
 
 
+def a_listing_answers_the_stats_that_follow(test, volume):
+    writer = volume.mount()
+    for number in range(FILES):
+        (writer.path / str(number % FEW)).mkdir(exist_ok=True)
+        (writer.path / str(number % FEW) / str(number)).write_bytes(b"x")
+    writer.umount()
+    mount = volume.mount()
+    count = requests(mount, lambda: test.run(["find", mount.dir, "-size", "+1"]))
+    test.check(count < FILES / 2, f"{count} requests for {FILES} files in {FEW} directories")
+    volume.mount().path.joinpath("0/0").write_bytes(b"longer")
+    test.equal((mount.path / "0/0").stat().st_size, 6, "the size after another mount's write")
+
+
 def a_direct_read_of_a_locked_file_is_one_request(test, volume):
     """As QEMU reads a backing file."""
     fill(volume, size=MIB, count=1)
@@ -212,6 +225,7 @@ def memory_stays_within_the_limit(test, volume):
 
 support.main([
     cached_reads_need_no_request,
+    a_listing_answers_the_stats_that_follow,
     a_direct_read_of_a_locked_file_is_one_request,
     options_switch_the_caches,
     option_groups_act,

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "fop/fop_codec.h"
 #include "xlators/protocol/client/cache_parts.h"
 
 int cache_new(struct remote *remote, struct cache **ret_cache)
@@ -114,6 +115,13 @@ static int serve(struct cache_request *req, enum fop op, const void *args, void 
     }
 }
 
+static int probe(struct cache_request *req, enum fop op, const void *args, void *reply)
+{
+    if (op == FOP_READDIRP)
+        return cache_fill_listing(req, args);
+    return op == FOP_LOOKUP ? cache_probe_name(req, args, reply) : -EAGAIN;
+}
+
 /* Heal and migration have to see what is on the brick. */
 static bool is_internal(const struct call *call)
 {
@@ -131,6 +139,8 @@ int cache_call(struct cache *cache, struct call *call, enum fop op, const void *
         return cache_change(&req, &footprint, op, args, reply);
     if (op == FOP_FLUSH && remote_fd_is_deferred(cache->remote, fop_subject_fd(op, args)))
         return 0;
+    if (dict_get(*fop_args_xdata(op, args), CACHE_PROBE_KEY))
+        return is_leased && !is_internal(call) ? probe(&req, op, args, reply) : -EAGAIN;
     if (is_leased && !is_internal(call))
         ret = serve(&req, op, args, reply);
     if (ret != CACHE_MISS)

@@ -172,6 +172,33 @@ bool cache_prefetch(struct cache_request *req, struct inode *inode)
     return ret >= 0;
 }
 
+static bool is_listing_wanted(const struct cache_request *req, const struct readdirp_args *in,
+                              uint64_t *ret_keys, uint32_t *ret_bytes)
+{
+    struct cache *cache = req->cache;
+
+    HOLD(&cache->mutex);
+    const struct cache_node *dir = cache_node_find(&cache->store, &in->fd->inode->gfid);
+    *ret_bytes = cache->policy.listing_bytes;
+    return req->generation && cache->policy.metadata_age_ns &&
+           cache_keys_of_locked(cache, in->xdata, ret_keys) &&
+           !(dir && dir->has_names_lease && dir->scan_ns &&
+             req->now_ns < dir->scan_ns + cache->policy.metadata_age_ns);
+}
+
+int cache_fill_listing(struct cache_request *req, const struct readdirp_args *args)
+{
+    struct readdirp_args in = { 0 };
+    struct readdirp_reply out = { 0 };
+    uint64_t keys = 0;
+
+    if (!is_listing_wanted(req, args, &keys, &in.size))
+        return 0;
+    int ret = fetch(req, args->fd->inode, &in, keys, &out);
+    readdirp_reply_fini(&out);
+    return MIN(ret, 0);
+}
+
 /* --- answering -------------------------------------------------------------------------------- */
 
 static const struct cache_entry *entry_after_locked(const struct cache_request *req,

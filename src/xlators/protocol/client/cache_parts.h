@@ -123,6 +123,9 @@ struct cache_node *cache_store_dir_locked(const struct cache_request *req, const
 /* Brings the inode's attributes and these further keys into the cache, if the brick allows. */
 void cache_refresh(struct cache_request *req, struct inode *inode, uint64_t keys);
 int cache_stat(struct cache_request *req, enum fop op, const void *args, void *reply);
+/* For CACHE_PROBE_KEY, as cache_fill_listing. */
+int cache_probe_name(struct cache_request *req, const struct lookup_args *in,
+                     struct lookup_reply *out);
 int cache_getxattr(struct cache_request *req, enum fop op, const void *args, void *reply);
 int cache_readlink(struct cache_request *req, const struct readlink_args *in,
                    struct readlink_reply *out);
@@ -133,6 +136,7 @@ int cache_readdirp(struct cache_request *req, const struct readdirp_args *in,
 /* Counts a lookup that missed, and fetches a part of the directory if there have been many.
  * Returns whether it did. */
 bool cache_prefetch(struct cache_request *req, struct inode *dir);
+int cache_fill_listing(struct cache_request *req, const struct readdirp_args *args);
 
 /* cache_data.c */
 int cache_open(struct cache_request *req, enum fop op, const void *args, void *reply);

@@ -295,6 +295,17 @@ int cache_stat(struct cache_request *req, enum fop op, const void *args, void *r
     return ret;
 }
 
+int cache_probe_name(struct cache_request *req, const struct lookup_args *in,
+                     struct lookup_reply *out)
+{
+    struct query query = { .op = FOP_LOOKUP, .args = in, .xdata = in->xdata, .name = in->name };
+
+    query.inode = in->name ? in->parent : in->inode;
+    assert(query.inode);
+    int ret = answer(req, &query, out);
+    return ret == CACHE_MISS ? -EAGAIN : ret;
+}
+
 /* --- GETXATTR --------------------------------------------------------------------------------- */
 
 /* *ret_missing: the key, if fetching it is likely to make this a hit. */

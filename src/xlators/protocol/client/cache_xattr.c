@@ -69,7 +69,8 @@ bool cache_keys_of_locked(struct cache *cache, const struct dict *xdata, uint64_
 
     *ret_keys = 0;
     for (uint32_t i = 0; (key = dict_at(xdata, i, &value)); i++) {
-        if (strcmp(key, "gfid-req") == 0 || strcmp(key, PARENT_LAYOUT_KEY) == 0)
+        if (strcmp(key, "gfid-req") == 0 || strcmp(key, PARENT_LAYOUT_KEY) == 0 ||
+            strcmp(key, CACHE_PROBE_KEY) == 0)
             continue;
         uint64_t bit = cache_key_bit_locked(cache, key);
         if (!bit)
