@@ -8,9 +8,14 @@ enum {
     BURSTS_IDLE_MAX = 1024, /* above this the oldest is ended early */
     CLOSING_MAX = 16,       /* post-ops of idle bursts at a time: they compete with applications */
     BURSTS_MAX = BURSTS_IDLE_MAX + 2 * CLOSING_MAX, /* at this a new one waits */
+    EVICTION_CHECK_EVERY = 32,                      /* new bursts */
 };
-/* A contended lock is kept this long, because each handover costs a sync. */
-#define TIME_SLICE_NS (10 * NS_PER_MS)
+/* A contended lock is kept for a time slice, because each handover costs a sync. The slice is longer
+ * for a holder that never pauses. */
+#define SLICE_NS (10 * NS_PER_MS)
+#define BUSY_SLICE_NS (50 * NS_PER_MS)
+#define PAUSE_NS (2 * NS_PER_MS)
+#define SYNC_RETRY_NS (10 * NS_PER_S)
 /* Bounds the wait of others if a contention notice is lost. Some bursts poll instead. */
 #define AGE_MAX_NS (3 * NS_PER_S)
 
@@ -30,6 +35,65 @@ struct cluster_inode *cluster_inode_of(struct cluster *cluster, struct inode *in
     if (state != fresh)
         free(fresh);
     return state;
+}
+
+/* --- one sync for many ------------------------------------------------------------------------ */
+
+static bool needs_sync_locked(const struct burst *burst)
+{
+    const struct cluster_ops *ops = burst->cluster->ops;
+
+    return ops->sync_all && burst->is_open && !burst->is_closing && ops->burst_needs_sync(burst);
+}
+
+static void sync_run(void *arg)
+{
+    struct cluster *cluster = arg;
+    const int ret = cluster->ops->sync_all(cluster);
+    struct burst *burst;
+
+    HOLD(&cluster->mutex);
+    if (ret < 0)
+        cluster->no_sync_until_ns = env_now_ns() + SYNC_RETRY_NS;
+    cluster->syncs_ended++;
+    assert(cluster->syncs_ended == cluster->syncs_begun);
+    TAILQ_FOREACH(burst, &cluster->bursts, link)
+    if (burst->awaited_sync)
+        fcond_wake_all(&burst->closer);
+    fcond_wake_all(&cluster->burst_ended);
+}
+
+static bool is_sync_worthwhile_locked(const struct cluster *cluster)
+{
+    const struct burst *burst = TAILQ_FIRST(&cluster->bursts);
+    const int64_t threshold = cluster->shared_sync_threshold;
+    int64_t count = 0;
+
+    for (; burst && count < threshold; burst = TAILQ_NEXT(burst, link))
+        count += needs_sync_locked(burst);
+    return count > 0 && count == threshold && env_now_ns() >= cluster->no_sync_until_ns;
+}
+
+/* Returns whether one is running. */
+static bool sync_start_locked(struct cluster *cluster)
+{
+    if (cluster->syncs_begun == cluster->syncs_ended && is_sync_worthwhile_locked(cluster) &&
+        fiber_start("shared sync", sync_run, cluster) == 0)
+        cluster->syncs_begun++;
+    return cluster->syncs_begun != cluster->syncs_ended;
+}
+
+/* For a burst that is due. It stays open meanwhile, so nobody who wants it waits for that sync. */
+static bool awaits_sync_locked(struct burst *burst)
+{
+    struct cluster *cluster = burst->cluster;
+
+    if (burst->is_contended || !needs_sync_locked(burst) ||
+        env_now_ns() < burst->used_ns + (uint64_t)cluster->post_op_delay_s * NS_PER_S)
+        return false;
+    if (!burst->awaited_sync)
+        burst->awaited_sync = cluster->syncs_begun + 1;
+    return cluster->syncs_ended < burst->awaited_sync && sync_start_locked(cluster);
 }
 
 /* --- ending ----------------------------------------------------------------------------------- */
@@ -54,10 +118,17 @@ static uint64_t expiry_locked(const struct burst *burst)
     if (!burst->cluster->eager_lock || delay_ns == 0)
         return 0;
     if (burst->is_contended)
-        return burst->opened_ns + TIME_SLICE_NS;
+        return MIN(MAX(burst->opened_ns + SLICE_NS, used_ns + PAUSE_NS),
+                   burst->opened_ns + BUSY_SLICE_NS);
     if (burst->polls)
         return used_ns + delay_ns;
-    return MIN(used_ns + delay_ns, burst->opened_ns + AGE_MAX_NS);
+    return MIN(used_ns + (delay_ns << burst->lingers), burst->opened_ns + AGE_MAX_NS);
+}
+
+static void set_deferred_locked(struct burst *burst, bool is_deferred)
+{
+    burst->cluster->deferred_count += (unsigned)is_deferred - burst->is_deferred;
+    burst->is_deferred = is_deferred;
 }
 
 static void await_end(struct burst *burst)
@@ -67,17 +138,24 @@ static void await_end(struct burst *burst)
 
     HOLD(mutex);
     while (!burst->is_closing || !TAILQ_EMPTY(&burst->claims)) {
-        uint64_t expiry_ns = expiry_locked(burst);
-        burst->is_deferred = burst->is_open && env_now_ns() >= expiry_ns && !burst->is_contended &&
-                             cluster->closing_count >= CLOSING_MAX;
+        const uint64_t expiry_ns = expiry_locked(burst), now_ns = env_now_ns();
+        const bool is_due = burst->is_open && now_ns >= expiry_ns;
+        if (is_due && now_ns < expiry_ns + AGE_MAX_NS && awaits_sync_locked(burst)) {
+            set_deferred_locked(burst, false);
+            (void)!fcond_wait_until(&burst->closer, mutex, "a shared sync", expiry_ns + AGE_MAX_NS);
+            continue;
+        }
+        burst->awaited_sync = is_due ? burst->awaited_sync : 0;
+        set_deferred_locked(burst, is_due && !burst->is_contended &&
+                                       cluster->closing_count >= CLOSING_MAX);
         if (burst->is_closing || !burst->is_open || burst->is_deferred)
             fcond_wait(&burst->closer, mutex, "a burst's operations");
-        else if (env_now_ns() >= expiry_ns)
+        else if (is_due)
             burst->is_closing = true;
         else
             (void)!fcond_wait_until(&burst->closer, mutex, "delayed post-op", expiry_ns);
     }
-    burst->is_deferred = false;
+    set_deferred_locked(burst, false);
     cluster->closing_count++;
 }
 
@@ -91,7 +169,7 @@ static void wake_deferred_locked(struct cluster *cluster)
     {
         if (!burst->is_deferred)
             continue;
-        burst->is_deferred = false;
+        set_deferred_locked(burst, false);
         fcond_wake_all(&burst->closer);
         if (now_ns >= expiry_locked(burst)) {
             burst->is_closing = true;
@@ -106,7 +184,7 @@ static void detach(struct burst *burst)
     TAILQ_REMOVE(&burst->cluster->bursts, burst, link);
     burst->state->burst[burst->kind] = NULL;
     fcond_wake_all(&burst->state->changed);
-    if (--burst->cluster->closing_count < CLOSING_MAX)
+    if (--burst->cluster->closing_count < CLOSING_MAX && burst->cluster->deferred_count)
         wake_deferred_locked(burst->cluster);
 }
 
@@ -165,7 +243,7 @@ void bursts_drain(struct cluster *cluster)
     HOLD(&cluster->mutex);
     TAILQ_FOREACH(burst, &cluster->bursts, link)
     retire_locked(burst);
-    while (cluster->burst_count > 0)
+    while (cluster->burst_count > 0 || cluster->syncs_begun != cluster->syncs_ended)
         fcond_wait(&cluster->burst_ended, &cluster->mutex, "delayed post-ops");
 }
 
@@ -179,6 +257,18 @@ static void retire_oldest_locked(struct cluster *cluster)
         burst = TAILQ_NEXT(burst, link);
     if (burst)
         retire_locked(burst);
+}
+
+/* Whether the burst that a few hundred more would evict still needs a sync. */
+static bool is_near_eviction_unsynced_locked(const struct cluster *cluster)
+{
+    const struct burst *burst = TAILQ_FIRST(&cluster->bursts);
+
+    if (cluster->burst_count < BURSTS_IDLE_MAX * 3 / 4)
+        return false;
+    for (unsigned i = BURSTS_IDLE_MAX * 3 / 4; i < cluster->burst_count && burst; i++)
+        burst = TAILQ_NEXT(burst, link);
+    return burst && needs_sync_locked(burst);
 }
 
 static struct burst *burst_new_locked(struct cluster *cluster, struct cluster_inode *state,
@@ -199,6 +289,9 @@ static struct burst *burst_new_locked(struct cluster *cluster, struct cluster_in
     TAILQ_INIT(&burst->claims);
     if (++cluster->burst_count > BURSTS_IDLE_MAX)
         retire_oldest_locked(cluster);
+    if (cluster->bursts_opened % EVICTION_CHECK_EVERY == 0 &&
+        is_near_eviction_unsynced_locked(cluster))
+        (void)sync_start_locked(cluster);
     TAILQ_INSERT_TAIL(&cluster->bursts, burst, link);
     state->burst[claim->kind] = burst;
     count_add(&cluster->bursts_opened, 1);
@@ -281,6 +374,44 @@ bool burst_reserve(struct cluster *cluster, struct claim *claim)
         return true;
     burst_leave(claim);
     return false;
+}
+
+bool bursts_have_room(struct cluster *cluster)
+{
+    HOLD(&cluster->mutex);
+    return cluster->burst_count + 1 < BURSTS_MAX;
+}
+
+static struct burst *find_open_locked(struct cluster *cluster, const struct claim *claim)
+{
+    const struct cluster_inode *state = slot_get(&claim->inode->slots, cluster->xl);
+    struct burst *burst = state ? state->burst[claim->kind] : NULL;
+
+    assert(!claim->burst && claim->start == claim->end); /* so nothing waits for it */
+    return burst && burst->is_open && !burst->is_closing ? burst : NULL;
+}
+
+bool burst_join_unsynced(struct cluster *cluster, struct claim *claim)
+{
+    HOLD(&cluster->mutex);
+    struct burst *burst = find_open_locked(cluster, claim);
+    if (!burst || !needs_sync_locked(burst))
+        return false;
+    claim->burst = burst;
+    TAILQ_INSERT_TAIL(&burst->claims, claim, link);
+    return true;
+}
+
+bool burst_seize(struct cluster *cluster, struct claim *claim)
+{
+    HOLD(&cluster->mutex);
+    struct burst *burst = find_open_locked(cluster, claim);
+    if (!burst || !TAILQ_EMPTY(&burst->claims) || needs_sync_locked(burst))
+        return false;
+    burst->is_closing = true;
+    claim->burst = burst;
+    TAILQ_INSERT_TAIL(&burst->claims, claim, link);
+    return true;
 }
 
 void burst_adopt(struct claim *claim, bool is_locked)

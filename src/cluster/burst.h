@@ -39,7 +39,8 @@ struct burst {
     struct inode *inode;
     struct cluster_inode *state;
     unsigned kind;
-    _Atomic bool polls; /* its operations ask for the lock count, so it needs no limit of age */
+    _Atomic bool polls;   /* its operations ask for the lock count, so it needs no limit of age */
+    _Atomic bool lingers; /* idles twice as long, for another burst to end it by burst_seize */
 
     /* Under cluster.mutex. */
     TAILQ_ENTRY(burst) link;
@@ -48,6 +49,7 @@ struct burst {
     bool is_open, is_closing, is_contended;
     bool is_deferred; /* due to end, but too many others are ending */
     uint64_t opened_ns, used_ns;
+    uint64_t awaited_sync; /* it is due, and waits until cluster.syncs_ended is this; or 0 */
 };
 
 /* Creates the state on first use. NULL: no memory. */
@@ -59,6 +61,13 @@ must_check int burst_join(struct cluster *cluster, struct claim *claim);
 must_check bool burst_reserve(struct cluster *cluster, struct claim *claim);
 /* Opens a reserved burst, or ends it. Leaves the claim. */
 void burst_adopt(struct claim *claim, bool is_locked);
+/* Whether burst_reserve would not have to wait for another burst to end. */
+bool bursts_have_room(struct cluster *cluster) nowait;
+/* Joins the inode's burst only if it is open and needs a sync. */
+must_check bool burst_join_unsynced(struct cluster *cluster, struct claim *claim) nowait;
+/* Retires the inode's burst if it is idle and needs no sync. It does not close before the claim has
+ * left it. Returns whether there was one. */
+must_check bool burst_seize(struct cluster *cluster, struct claim *claim) nowait;
 void burst_leave(struct claim *claim) nowait;
 /* Admits no more claims. */
 void burst_retire(struct burst *burst) nowait;

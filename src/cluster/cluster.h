@@ -74,6 +74,10 @@ struct cluster_ops {
     int (*burst_open)(struct claim *claim);
     /* Ends the burst on the bricks. Also follows a failed burst_open. */
     void (*burst_close)(struct burst *burst);
+    /* Optional: whether closing the open burst would cost a sync. Never waits. */
+    bool (*burst_needs_sync)(const struct burst *burst);
+    /* With it: syncs all open bursts at once. */
+    int (*sync_all)(struct cluster *cluster);
 
     /* Optional: a quorum has granted an application's lock. An error takes it back. */
     int (*confirm_lock)(const struct cluster_view *view, struct fd *fd);
@@ -97,7 +101,7 @@ struct cluster_ops {
 
 struct cluster {
     /* Options of the translator. */
-    _Atomic int64_t post_op_delay_s;
+    _Atomic int64_t post_op_delay_s, shared_sync_threshold;
     _Atomic uint64_t quorum_wait_ns, slow_brick_ns;
     _Atomic bool eager_lock;
     _Atomic bool enforces_quorum; /* otherwise a slow brick is never left behind */
@@ -126,7 +130,9 @@ struct cluster {
     uint64_t quorum_changed_ns;
     struct fcond burst_ended;
     TAILQ_HEAD(, burst) bursts; /* oldest first */
-    unsigned burst_count, closing_count;
+    unsigned burst_count, closing_count, deferred_count;
+    uint64_t syncs_begun, syncs_ended; /* of ops->sync_all, one at a time */
+    uint64_t no_sync_until_ns;
     TAILQ_HEAD(, cluster_listing) parked; /* listing.c */
 };
 

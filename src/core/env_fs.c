@@ -5,6 +5,7 @@
 #include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -25,6 +26,20 @@ enum env_fs_kind env_fs_kind(int fd)
     if (fs.f_type == EXT4_SUPER_MAGIC)
         return ENV_FS_EXT4;
     return fs.f_type == ZFS_MAGIC ? ENV_FS_ZFS : ENV_FS_OTHER;
+}
+
+/* Before Linux 5.17 it ignored errors of the journal. */
+bool env_syncfs_is_reliable(int fd)
+{
+    struct utsname system;
+    struct statfs fs;
+
+    if (env_kind() == ENV_SIM)
+        return true;
+    return uname(&system) == 0 && strverscmp(system.release, "5.17") >= 0 &&
+           fstatfs(fd, &fs) == 0 &&
+           (fs.f_type == XFS_SUPER_MAGIC || fs.f_type == EXT4_SUPER_MAGIC ||
+            (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC);
 }
 
 int env_rename_noreplace(int from_dir, const char *from, int to_dir, const char *to)

@@ -13,5 +13,10 @@
 /* CREATE and WRITE: the lock's owner, and the prefix of the keys of the XATTROP's dictionary. */
 #define COMPOUND_OWNER_KEY "mortar.lock-owner"
 #define COMPOUND_MARK_PREFIX "mortar.mark."
-/* In the reply: the lock and the XATTROP have succeeded. */
+/* Where a second inodelk starts, which is taken and released together with the first. */
+#define COMPOUND_SECOND_START_KEY "mortar.second-lock-start"
+/* In the reply: the locks and the XATTROP have succeeded. The value is the brick's level. */
 #define COMPOUND_DONE_KEY "mortar.compound"
+enum {
+    COMPOUND_LEVEL_TWO_LOCKS = 2 /* below it, the brick ignores a second lock */
+};

@@ -28,6 +28,7 @@ byte refusing;         /* bricks that took client 0's lock away and refuse its d
 /* --- the open burst --------------------------------------------------------------------------- */
 byte owner = NOBODY;
 byte members, marked, burst_sources, burst_blamed, burst_unfilled, burst_writes;
+bit is_covered; /* a shared sync has covered all its writes */
 
 /* --- what applications were told -------------------------------------------------------------- */
 byte synced = 1;   /* must survive everything */
@@ -56,7 +57,7 @@ hidden byte i, j, unblamed, best, weight[3]; /* within rank_copies */
 #define ACCUSERS(b) (IN(blame[0], b) | IN(blame[1], b) << 1 | IN(blame[2], b) << 2)
 #define SIZE(b) (size_order == 0 -> 0 : (size_order == 1 -> copy[b] : 15 - copy[b]))
 
-mtype = { Open, Write, Close, Read, Fsync, Lock, Relock, Heal, Fill, Replace, Power };
+mtype = { Open, Write, Share, Close, Read, Fsync, Lock, Relock, Heal, Fill, Replace, Power };
 
 inline end_step(step)
 {
@@ -153,7 +154,7 @@ inline abandon_burst()
         abandoned = DIRTY;
         owner = NOBODY;
         members = 0; marked = 0; burst_sources = 0; burst_blamed = 0; burst_unfilled = 0;
-        burst_writes = 0
+        burst_writes = 0; is_covered = 0
     }
 }
 
@@ -223,6 +224,7 @@ inline sync_burst()
 inline write(client)
 {
     writes++;
+    is_covered = 0;
     if :: client == 0 && is_fenced -> refused = refused | BIT(writes) :: else fi;
     reach(reached, members & SERVING(client));
     EACH(APPLY, reached);
@@ -281,9 +283,17 @@ inline fsync(client)
     fi
 }
 
+/* One sync for all of a client's bursts, on its present connections. It blames nobody. */
+inline shared_sync()
+{
+    reach(replied, ALL);
+    EACH(SYNC, replied);
+    is_covered = ((SAME_CONNECTION -> replied & members : replied) | burst_blamed) == ALL
+}
+
 inline close_burst()
 {
-    sync_burst();
+    if :: is_covered -> ok = 1 :: else -> sync_burst() fi;
     if
     :: ok ->
         reach(replied, members);
@@ -340,6 +350,7 @@ end:
         reach(reached, ALL); open_burst(self); end_step(Open)
     }
     :: atomic { owner == self && writes < WRITES -> write(self); end_step(Write) }
+    :: atomic { owner == self && !is_covered -> shared_sync(); end_step(Share) }
     :: atomic { owner == self -> close_burst(); end_step(Close) }
     :: atomic { owner == self && faults < FAULTS -> faults++; abandon_burst() }
     :: atomic { self == 1 -> choose_subset(reached, ALL); read(); end_step(Read) }

@@ -45,6 +45,9 @@
 #ifndef LOCK_BURST /* taking a lock on a dirty file blames the bricks that are away */
 #define LOCK_BURST RULE
 #endif
+#ifndef SAME_CONNECTION /* a shared sync counts only on the connections of the burst */
+#define SAME_CONNECTION 1
+#endif
 #ifndef FSYNC_BURST /* so does fsync, whoever made the file dirty */
 #define FSYNC_BURST RULE
 #endif

@@ -19,3 +19,7 @@ test('sim/replicate-read-errors',
     executable('sim-replicate-read-errors', 'read_errors.c', link_with: sim_replicas,
         dependencies: [xlators]),
     suite: 'sim', timeout: 120)
+test('sim/replicate-small-files',
+    executable('sim-replicate-small-files', 'small_files.c', link_with: sim_replicas,
+        dependencies: [xlators]),
+    suite: 'sim', timeout: 300)

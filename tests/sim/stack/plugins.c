@@ -31,6 +31,7 @@ static const struct plugin plugins[] = {
         .verify = journal_check,
     },
     { .name = "write-through", .one_in = 4, .options = { "performance.write-behind", "off" } },
+    { .name = "shared-sync", .one_in = 2, .options = { "cluster.shared-sync-threshold", "1" } },
     { .name = "io-cache", .one_in = 8, .options = { "performance.io-cache", "on" } },
     {
         /* Last, because its verification replaces the bricks' processes. */

@@ -76,7 +76,9 @@ struct replica_burst {
     _Atomic uint64_t polled_ns;       /* when a write last asked whether others want the lock */
     _Atomic uint64_t append_offset;   /* the file's size if the latest change was an append, or 0 */
 
-    struct burst_times times[REPLICAS_MAX]; /* under cluster.mutex */
+    /* Under cluster.mutex. */
+    struct burst_times times[REPLICAS_MAX];
+    uint64_t being_synced; /* `changes` when the latest shared sync began */
 };
 
 static_assert((int)MARK_KINDS == (int)BURST_KINDS, "each kind of mark has its own bursts");
@@ -100,9 +102,9 @@ bool burst_has_unsynced(struct replicate *rep, struct inode *inode, enum mark_ki
 
 /* Chooses the bricks and the lock. */
 void changelog_prepare(struct replica_burst *burst) nowait;
-/* Opens a reserved burst by the replies to the CREATE that did its pre-op (NULL: none), or ends it.
- * Leaves the claim. */
-void changelog_adopt(struct claim *claim, const struct fanout *fan);
+/* Opens reserved bursts by the replies to the CREATE that did their pre-op (NULL: none), or ends
+ * them. Leaves the claims. The one for metadata need not be in a burst. */
+void changelog_adopt(struct claim *data, struct claim *metadata, const struct fanout *fan);
 /* The pre-op: locks, marks dirty and finds the sources. claim->context is a struct early_write, or
  * NULL. */
 must_check int changelog_open(struct claim *claim);
@@ -115,3 +117,12 @@ must_check int changelog_settle(struct replica_burst *burst, brick_set survivors
 must_check int changelog_demote(struct replica_burst *burst, brick_set losers);
 /* The post-op: syncs, clears the dirty mark and unlocks. Also follows a failed pre-op. */
 void changelog_close(struct burst *base);
+
+/* --- shared_sync.c ---------------------------------------------------------------------------- */
+
+/* Whether a sync through another view, which succeeded on these bricks, counts for the burst. */
+bool changelog_is_covered(const struct replica_burst *burst, const struct cluster_view *view,
+                          brick_set done) nowait;
+/* For struct cluster_ops. */
+bool changelog_needs_sync(const struct burst *base) nowait;
+must_check int changelog_sync_all(struct cluster *cluster);

@@ -423,14 +423,29 @@ int changelog_open(struct claim *claim)
     return ret;
 }
 
-void changelog_adopt(struct claim *claim, const struct fanout *fan)
+/* Each burst takes its own mark off `marks`. */
+static void adopt_created(struct claim *claim, bool is_locked, struct marks *marks)
 {
     struct replica_burst *burst = claim_burst(claim);
-    struct marks marks;
 
     burst->polled_ns = env_now_ns();
-    burst_adopt(claim, fan && compound_create_result(burst, fan, &marks) &&
-                           find_sources(burst, &marks) == 0);
+    burst->base.lingers = burst->kind == MARK_METADATA;
+    burst_adopt(claim, is_locked && find_sources(burst, marks) == 0);
+}
+
+void changelog_adopt(struct claim *data, struct claim *metadata, const struct fanout *fan)
+{
+    const struct replica_burst *first = claim_burst(data);
+    struct replica_burst *second = claim_burst(metadata);
+    struct marks marks;
+    const bool is_locked = fan && compound_create_result(claim_burst(data), fan, &marks);
+
+    if (second) {
+        second->marked = first->marked;
+        second->lock.held = first->lock.held;
+        adopt_created(metadata, is_locked, &marks);
+    }
+    adopt_created(data, is_locked, &marks);
 }
 
 /* --- post-op ---------------------------------------------------------------------------------- */
@@ -463,6 +478,31 @@ static void sync_changes(struct replica_burst *burst)
         report_loss(burst, error);
 }
 
+static bool can_clear_both(const struct replica_burst *data, const struct replica_burst *metadata)
+{
+    const brick_set all = data->rep->cluster.all;
+
+    return !metadata->may_differ && (data->marked & data->lock.held) == all &&
+           (metadata->marked & metadata->lock.held) == all && view_alive(&data->view) == all &&
+           view_alive(&metadata->view) == all && compound_takes_two_locks(&metadata->view);
+}
+
+/* Saves a request if the file's metadata is ready for its post-op too. */
+static void clear_with_metadata(struct replica_burst *data)
+{
+    struct claim claim = { .inode = data->inode, .kind = MARK_METADATA };
+
+    if (!burst_seize(&data->rep->cluster, &claim))
+        return;
+    struct replica_burst *metadata = claim_burst(&claim);
+    assert(!changelog_needs_sync(&metadata->base));
+    if (can_clear_both(data, metadata)) {
+        times_align(metadata);
+        compound_clear_both(data, metadata);
+    }
+    burst_leave(&claim);
+}
+
 void changelog_close(struct burst *base)
 {
     struct replica_burst *burst = (struct replica_burst *)base;
@@ -470,9 +510,12 @@ void changelog_close(struct burst *base)
     times_align(burst);
     if (burst->changes != burst->synced && burst->rep->ensure_durability)
         sync_changes(burst);
-    if (burst->may_differ || burst->is_ahead)
+    if (burst->may_differ || burst->is_ahead) {
         mark_and_unlock(burst, burst->active & ~burst->marked, 1);
-    else
+    } else {
+        if (burst->kind == MARK_DATA)
+            clear_with_metadata(burst);
         mark_and_unlock(burst, burst->marked, -1);
+    }
     fmutex_fini(&burst->blaming);
 }

@@ -33,9 +33,12 @@ static brick_set acknowledged(const struct replica_burst *burst, const struct fa
     brick_set done = 0;
 
     for_each_brick(i, fan ? burst->view.members : 0) {
-        if (!fan->leg[i].child ||
-            !dict_get(*fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply), COMPOUND_DONE_KEY))
+        int64_t level = 0;
+        if (!fan->leg[i].child || dict_get_int(*fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply),
+                                               COMPOUND_DONE_KEY, &level) < 0)
             continue;
+        if (level >= COMPOUND_LEVEL_TWO_LOCKS)
+            burst->rep->has_two_locks[i] = burst->view.link[i].connection;
         done |= BRICK_BIT(i);
         burst->rep->has_compounds[i] = burst->view.link[i].connection;
     }
@@ -74,6 +77,40 @@ void compound_mark_and_unlock(struct replica_burst *burst, brick_set targets,
     burst->lock.held &= ~acknowledged(burst, fan);
 }
 
+bool compound_takes_two_locks(const struct cluster_view *view)
+{
+    for_each_brick(i, view->members)
+        if (replicate_of(view->cluster)->has_two_locks[i] != view->link[i].connection)
+            return false;
+    return true;
+}
+
+static struct dict *with_second_lock(const struct dict *xdata, const struct replica_burst *burst)
+{
+    AUTO(dict) request = dict_copy(xdata);
+
+    assert(burst->kind == MARK_METADATA && compound_takes_two_locks(&burst->view));
+    if (!request ||
+        dict_set_int(request, COMPOUND_SECOND_START_KEY, (int64_t)burst->lock.start) < 0)
+        return NULL;
+    return TAKE(request);
+}
+
+void compound_clear_both(struct replica_burst *data, struct replica_burst *metadata)
+{
+    AUTO(dict) xdata = with_second_lock(NULL, metadata);
+    const struct mark_delta delta = { .dirty[MARK_DATA] = -1,
+                                      .dirty[MARK_METADATA] = -1,
+                                      .xdata = xdata };
+
+    assert(data->inode == metadata->inode && data->marked == metadata->marked);
+    if (!xdata)
+        return;
+    compound_mark_and_unlock(data, data->marked, &delta);
+    metadata->lock.held = data->lock.held;
+    data->marked = metadata->marked = 0; /* a mark that stays is left to self-heal */
+}
+
 /* A copy of xdata that carries the burst's lock and the marks to add. */
 static struct dict *with_pre_op(const struct replica_burst *burst, const struct dict *xdata,
                                 const struct mark_delta *delta)
@@ -108,9 +145,13 @@ static bool take_pre_op(struct replica_burst *burst, const struct fanout *fan,
     return burst->marked == burst->view.members;
 }
 
-struct dict *compound_create_request(const struct replica_burst *burst, const struct dict *xdata)
+struct dict *compound_create_request(const struct replica_burst *data,
+                                     const struct replica_burst *metadata, const struct dict *xdata)
 {
-    return with_pre_op(burst, xdata, &(struct mark_delta){ .dirty[MARK_DATA] = 1 });
+    const struct mark_delta delta = { .dirty[MARK_DATA] = 1, .dirty[MARK_METADATA] = !!metadata };
+    AUTO(dict) request = metadata ? with_second_lock(xdata, metadata) : dict_copy(xdata);
+
+    return request ? with_pre_op(data, request, &delta) : NULL;
 }
 
 bool compound_create_result(struct replica_burst *burst, const struct fanout *fan,

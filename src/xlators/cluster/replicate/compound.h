@@ -18,8 +18,14 @@ bool compound_lock_mark_and_write(struct replica_burst *burst, const struct mark
 /* Adds delta on the targets. What is left in burst->lock.held is still to be unlocked. */
 void compound_mark_and_unlock(struct replica_burst *burst, brick_set targets,
                               const struct mark_delta *delta);
-/* A copy of a CREATE's xdata that also locks the new file and marks it dirty. NULL: no memory. */
-struct dict *compound_create_request(const struct replica_burst *burst, const struct dict *xdata)
+/* Whether every member is known to take and release a data and a metadata lock in one request. */
+bool compound_takes_two_locks(const struct cluster_view *view) nowait;
+/* Clears the dirty marks of two bursts that have the same bricks. Locks may be left as above. */
+void compound_clear_both(struct replica_burst *data, struct replica_burst *metadata);
+/* A copy of a CREATE's xdata that also locks the new file and marks it dirty, for one burst or two.
+ * NULL: no memory. */
+struct dict *compound_create_request(const struct replica_burst *data,
+                                     const struct replica_burst *metadata, const struct dict *xdata)
     nowait;
 /* Returns whether every member has locked and marked the file. */
 bool compound_create_result(struct replica_burst *burst, const struct fanout *fan,

@@ -166,8 +166,22 @@ static void undo_creation(struct txn *txn, enum fop op, const struct entries *en
     txn->to_revoke &= ~legs_succeeded(fan);
 }
 
+static struct replica_burst *reserve(struct txn *txn, struct claim *claim, struct inode *inode,
+                                     enum mark_kind kind)
+{
+    *claim = (struct claim){ .inode = inode, .kind = kind };
+    if (!inode || !burst_reserve(&txn->rep->cluster, claim))
+        return NULL;
+    struct replica_burst *burst = claim_burst(claim);
+    changelog_prepare(burst);
+    burst->view.members = txn->view.members;
+    memcpy(burst->view.link, txn->view.link, sizeof(burst->view.link));
+    return burst;
+}
+
 /* A file that is created for writing is locked and marked by the same request, so that its first
- * write needs no pre-op. Only while every brick takes part: otherwise it gets pending marks. */
+ * write and the setting of its times and mode need no pre-op. Only while every brick takes part:
+ * otherwise it gets pending marks. */
 static int run_create(struct txn *txn, const struct create_args *in, struct create_reply *out)
 {
     struct replicate *rep = txn->rep;
@@ -179,15 +193,15 @@ static int run_create(struct txn *txn, const struct create_args *in, struct crea
         dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
         return txn_run(txn, FOP_CREATE, in, out);
     AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &gfid);
-    txn->created = (struct claim){ .inode = inode, .kind = MARK_DATA };
-    if (!inode || !burst_reserve(&rep->cluster, &txn->created))
+    const struct replica_burst *data = reserve(txn, &txn->created, inode, MARK_DATA);
+    if (!data)
         return txn_run(txn, FOP_CREATE, in, out);
-
-    struct replica_burst *burst = claim_burst(&txn->created);
-    changelog_prepare(burst);
-    burst->view.members = txn->view.members;
-    memcpy(burst->view.link, txn->view.link, sizeof(burst->view.link));
-    AUTO(dict) xdata = compound_create_request(burst, in->xdata);
+    const struct replica_burst *metadata = compound_takes_two_locks(&txn->view) &&
+                                                   bursts_have_room(&rep->cluster)
+                                               ? reserve(txn, &txn->created_metadata, inode,
+                                                         MARK_METADATA)
+                                               : NULL;
+    AUTO(dict) xdata = compound_create_request(data, metadata, in->xdata);
     if (xdata)
         args.xdata = xdata;
     return txn_run(txn, FOP_CREATE, &args, out);

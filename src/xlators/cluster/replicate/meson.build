@@ -26,6 +26,7 @@ xlator_sources += files(
     'policy.c',
     'read.c',
     'replicate.c',
+    'shared_sync.c',
     'sources.c',
     'standing.c',
     'sync.c',

@@ -43,6 +43,7 @@ struct replicate {
     char *pending_key[REPLICAS_MAX + 1];          /* "trusted.afr.<id>", by child */
     _Atomic uint32_t no_compounds[REPLICAS_MAX];  /* by child: a connection that ignored one */
     _Atomic uint32_t has_compounds[REPLICAS_MAX]; /* by child: a connection that ran one */
+    _Atomic uint32_t has_two_locks[REPLICAS_MAX]; /* by child: one that can take two locks */
     _Atomic uint32_t choice_minutes;              /* choice.c; 0: the default */
     /* standing.c */
     struct fmutex reading;

@@ -30,6 +30,23 @@ static int check_metadata(struct sync *sync, struct replica_burst *burst, struct
     return 0;
 }
 
+/* A file's unsynced metadata would need a full fsync next, so this one is made that. */
+static int run_with_metadata(struct txn *txn, const struct fsync_args *in, void *reply)
+{
+    struct claim claim = { .inode = in->fd->inode, .kind = MARK_METADATA };
+
+    if (!burst_join_unsynced(&txn->rep->cluster, &claim))
+        return txn_run(txn, FOP_FSYNC, in, reply);
+    struct replica_burst *metadata = claim_burst(&claim);
+    const uint64_t changes = metadata->changes;
+    const struct fsync_args full = { .fd = in->fd, .xdata = in->xdata };
+    int ret = txn_run(txn, FOP_FSYNC, &full, reply);
+    if (ret >= 0 && changelog_is_covered(metadata, &txn->view, txn->applied))
+        metadata->synced = changes;
+    burst_leave(&claim);
+    return ret;
+}
+
 static int run_sync(struct txn *txn, enum fop op, const void *args, void *reply)
 {
     struct replica_burst *burst = claim_burst(&txn->claim[0]);
@@ -39,7 +56,8 @@ static int run_sync(struct txn *txn, enum fop op, const void *args, void *reply)
     if (burst->kind != MARK_METADATA)
         ret = check_metadata(container_of(txn, struct sync, txn), burst, fop_subject_fd(op, args));
     if (ret == 0)
-        ret = txn_run(txn, op, args, reply);
+        ret = burst->kind == MARK_DATA ? run_with_metadata(txn, args, reply)
+                                       : txn_run(txn, op, args, reply);
     if (ret >= 0)
         burst->synced = changes; /* if a later sync overtook this one, the post-op syncs again */
     return ret;

@@ -66,4 +66,6 @@ void times_align(struct replica_burst *burst)
         if (distance_ns <= ALIGN_TIMES_MAX_NS && memcmp(own, &wanted, sizeof(wanted)) != 0)
             align_one(burst, i, wanted);
     }
+    HOLD(&burst->rep->cluster.mutex);
+    memset(burst->times, 0, sizeof(burst->times));
 }

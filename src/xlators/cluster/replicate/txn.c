@@ -365,7 +365,7 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
     else
         fan = dispatch(txn, judges, op, args);
     if (claim_burst(&txn->created))
-        changelog_adopt(&txn->created, fan);
+        changelog_adopt(&txn->created, &txn->created_metadata, fan);
     if (!fan)
         return -ENOMEM;
     retry_anonymously(txn, fan, op, args);

@@ -23,7 +23,8 @@ struct txn {
     const struct inode *victim; /* a claimed directory that the operation removes, or NULL */
     bool is_stable;             /* the operation leaves nothing to sync */
     struct cluster_view view;   /* the caller's identity on the bursts' connections */
-    struct claim created;     /* of a CREATE that opens its file's data burst; txn_run leaves it */
+    /* Of a CREATE that opens its file's bursts. txn_run leaves them. */
+    struct claim created, created_metadata;
     struct early_write early; /* for claim[0]; txn_run uses its replies if there are any */
 
     /* Results of txn_run. */

@@ -25,9 +25,9 @@ struct compound {
 };
 
 /* Never waits for another holder. */
-static int set_lock(struct compound *compound, uint32_t type)
+static int set_one_lock(struct compound *compound, const char *start_key, uint32_t type)
 {
-    enum fop op = dict_get(compound->xdata, COMPOUND_START_KEY) ? FOP_INODELK : FOP_ENTRYLK;
+    enum fop op = dict_get(compound->xdata, start_key) ? FOP_INODELK : FOP_ENTRYLK;
     union fop_args args;
     union fop_reply reply;
     int64_t start;
@@ -39,7 +39,7 @@ static int set_lock(struct compound *compound, uint32_t type)
             .type = RANGE_WRITE,
             .domain = compound->domain,
         };
-    else if (dict_get_int(compound->xdata, COMPOUND_START_KEY, &start) == 0 && start >= 0)
+    else if (dict_get_int(compound->xdata, start_key, &start) == 0 && start >= 0)
         args.inodelk = (struct inodelk_args){
             .inode = compound->inode,
             .cmd = INODELK_TRY,
@@ -57,11 +57,24 @@ static int set_lock(struct compound *compound, uint32_t type)
     return ret;
 }
 
+/* Takes both locks or none. */
+static int set_lock(struct compound *compound, uint32_t type)
+{
+    int ret = set_one_lock(compound, COMPOUND_START_KEY, type);
+
+    if (!dict_get(compound->xdata, COMPOUND_SECOND_START_KEY) || (ret < 0 && type != RANGE_UNLOCK))
+        return ret;
+    int second = set_one_lock(compound, COMPOUND_SECOND_START_KEY, type);
+    if (second < 0 && type != RANGE_UNLOCK)
+        (void)set_one_lock(compound, COMPOUND_START_KEY, RANGE_UNLOCK); /* or with the connection */
+    return ret < 0 ? ret : second;
+}
+
 static int acknowledge(struct dict **xdata)
 {
     if (!*xdata)
         *xdata = dict_new();
-    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, 1) : -ENOMEM;
+    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, COMPOUND_LEVEL_TWO_LOCKS) : -ENOMEM;
 }
 
 /* The client does not expect to hold the lock unless it sees the acknowledgement. */

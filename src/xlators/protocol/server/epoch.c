@@ -8,6 +8,7 @@
 #include <endian.h>
 #include <fcntl.h>
 
+#include "fop/sync_all.h"
 #include "xlators/protocol/server/session.h"
 
 #define QUIET_NS (2 * NS_PER_S)        /* with no change: an older client is between operations */
@@ -305,6 +306,7 @@ static enum request_kind kind_of(const struct session *session, enum fop op,
     case FOP_LEASE:
         return args->lease.lease.cmd == LEASE_SET ? CHANGES : UPKEEP;
     case FOP_IPC:
+        return args->ipc.op == SYNC_ALL ? UPKEEP : CHANGES;
     case FOP_SETACTIVELK:
         return CHANGES;
     default:

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "fop/sync_all.h"
 #include "graph/ipc.h"
 #include "xlators/storage/posix/posix.h"
 #include "xlators/storage/posix/seal.h"
@@ -157,6 +158,8 @@ POSIX_HOPPED(ipc)
 int brick_ipc(struct xlator *xl, struct call *call, const struct ipc_args *in,
               struct ipc_reply *out)
 {
+    if (in->op == SYNC_ALL)
+        return brick_sync_all(xl->state);
     if (in->op == STANDING_GET || in->op == STANDING_SET)
         return brick_standing_command(xl->state, in, out);
     return ipc_hopped(xl->state, call, in, out);

@@ -35,6 +35,7 @@ xlator_sources += files(
     'seal.c',
     'simple.c',
     'standing.c',
+    'sync_all.c',
     'unlinked.c',
     'virtual.c',
     'xattr.c',

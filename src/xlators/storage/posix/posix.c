@@ -182,6 +182,7 @@ static void prepare(struct posix *posix, struct xlator *xl)
         pthread_mutex_init(&posix->inode_lock[i], NULL);
     }
     pthread_mutex_init(&posix->make_room, NULL);
+    fmutex_init(&posix->sync_all.running);
     pthread_mutex_init(&posix->dir_rename, NULL);
     pthread_mutex_init(&posix->mutex, NULL);
     TAILQ_INIT(&posix->kept);

@@ -12,6 +12,7 @@
 #include "core/sync.h"
 #include "fop/standing.h"
 #include "graph/xlator.h"
+#include "xlators/storage/posix/sync_all.h"
 
 #define HANDLE_DIR ".glusterfs"
 #define XATTR_GFID "trusted.gfid"
@@ -102,6 +103,7 @@ struct posix {
     struct standing standing;            /* standing.c */
     uint64_t mount_id;
     bool is_storing_standing, has_raised_stamp;
+    struct sync_all sync_all;
 
     /* fibers of its own (health.c, mdata.c) */
     bool stopping;

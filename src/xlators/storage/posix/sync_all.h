@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* SYNC_ALL (fop/sync_all.h): one syncfs for many small files. */
+#pragma once
+
+#include "core/sync.h"
+
+struct posix;
+
+struct sync_all {
+    struct fmutex running;
+    _Atomic uint64_t started; /* counts the syncs */
+    bool has_failed;          /* under `running` */
+};
+
+must_check int brick_sync_all(struct posix *posix);
