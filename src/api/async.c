@@ -119,6 +119,7 @@ static bool job_start_leased(struct job *job)
         .io = { .fd = job->lease->fd, .is_write = is_write, .iov = deed->iov,
                 .iov_count = deed->iov_count, .offset = deed->offset },
         .complete = job_complete_leased,
+        .is_direct = job->lease->flags & O_DIRECT,
     };
     if ((!is_write || lease_io_stat_cheaply(job->lease, &deed->pre) == 0) &&
         ring_submit(&job->ring_job))

@@ -3,6 +3,10 @@
 
 #include "api/api.h"
 
+enum {
+    LONE_MIN = 256 /* requests in a row; so short programs do not pay for Linux AIO either */
+};
+
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct {
     struct env_ring *ring;
@@ -10,6 +14,8 @@ static struct {
     bool is_driven;                /* the driver is queued or running */
     struct ring_job *first, *last; /* not yet submitted */
     unsigned in_flight;
+    unsigned lone_count; /* direct requests in a row that found no other, up to LONE_MIN */
+    bool has_asked, may_start;
 } state;
 static _Atomic bool is_waiting; /* the driver is about to block, or has */
 
@@ -35,6 +41,20 @@ static bool note_completed(unsigned count)
     return state.is_driven;
 }
 
+static void enqueue_locked(struct ring_job *job)
+{
+    job->next = NULL;
+    job->was_started = false;
+    *(state.first ? &state.last->next : &state.first) = job;
+    state.last = job;
+}
+
+static void enqueue(struct ring_job *job)
+{
+    HOLD(&mutex);
+    enqueue_locked(job);
+}
+
 static void drive(struct callback *driver)
 {
     struct env_ring_io *done[ENV_RING_DEPTH];
@@ -44,7 +64,10 @@ static void drive(struct callback *driver)
     is_waiting = false;
     for (unsigned i = 0; i < count; i++) {
         struct ring_job *job = container_of(done[i], struct ring_job, io);
-        job->complete(job);
+        if (job->was_started && job->io.result == -EAGAIN)
+            enqueue(job);
+        else
+            job->complete(job);
     }
     if (note_completed(count))
         callback_push(driver);
@@ -59,24 +82,43 @@ static bool ring_is_available_locked(void)
     return state.ring != NULL;
 }
 
+/* Only a program that waits for each request gains by it. Several requests reach the disk sooner as
+ * one batch of the driver. */
+static bool start_locked(struct ring_job *job)
+{
+    const bool is_alone = job->is_direct && state.in_flight == 0 && !state.first;
+
+    state.lone_count = is_alone ? MIN(state.lone_count + 1, (unsigned)LONE_MIN) : 0;
+    if (state.lone_count < LONE_MIN)
+        return false;
+    if (!state.has_asked)
+        state.may_start = env_ring_allow_start(state.ring);
+    state.has_asked = true;
+    job->was_started = true;
+    if (!state.may_start || !env_ring_start(state.ring, &job->io))
+        return false;
+    state.in_flight++;
+    return true;
+}
+
 bool ring_submit(struct ring_job *job)
 {
     static struct callback driver = { .run = drive };
-    bool was_driven;
+    bool was_driven, is_started;
     {
         HOLD(&mutex);
         if (!ring_is_available_locked())
             return false;
-        job->next = NULL;
-        *(state.first ? &state.last->next : &state.first) = job;
-        state.last = job;
+        is_started = start_locked(job);
+        if (!is_started)
+            enqueue_locked(job);
         was_driven = state.is_driven;
         state.is_driven = true;
     }
-    if (was_driven)
-        ring_interrupt();
-    else
+    if (!was_driven)
         callback_push(&driver);
+    else if (!is_started)
+        ring_interrupt();
     return true;
 }
 

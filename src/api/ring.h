@@ -3,8 +3,9 @@
  *
  * The ring is driven by a callback that queues itself again while I/O is in flight. The callback
  * thread that collects a completion thus also calls the application, without a further wake-up, and
- * another thread takes over if the application blocks. Application threads do not submit: the
- * kernel would interrupt them for each completion, and cancel their I/O when they exit. */
+ * another thread takes over if the application blocks. Application threads do not submit to it: the
+ * kernel would interrupt them for each completion, and cancel their I/O when they exit. They start
+ * a lone direct request through Linux AIO, which does neither. */
 #pragma once
 
 #include "core/env_ring.h"
@@ -12,6 +13,8 @@
 struct ring_job {
     struct env_ring_io io;
     void (*complete)(struct ring_job *job); /* on a callback thread; must not call the program */
+    bool is_direct;                         /* the descriptor has O_DIRECT */
+    bool was_started;
     struct ring_job *next;
 };
 

@@ -3,15 +3,19 @@
 
 #include <errno.h>
 #include <liburing.h>
+#include <linux/aio_abi.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/syscall.h>
 
 struct env_ring {
     struct io_uring uring;
     int wake_fd;
     bool is_wake_armed;
+    aio_context_t aio;        /* 0: none */
+    _Atomic unsigned started; /* in flight there */
 };
 
 struct env_ring *env_ring_new(void)
@@ -34,6 +38,8 @@ void env_ring_free(struct env_ring *ring)
 {
     if (!ring)
         return;
+    if (ring->aio)
+        syscall(SYS_io_destroy, ring->aio); /* fails in a forked child, which has none */
     io_uring_queue_exit(&ring->uring);
     close(ring->wake_fd);
     free(ring);
@@ -49,6 +55,50 @@ void env_ring_add(struct env_ring *ring, struct env_ring_io *io)
     else
         io_uring_prep_readv(sqe, io->fd, io->iov, (unsigned)io->iov_count, io->offset);
     io_uring_sqe_set_data(sqe, io);
+}
+
+bool env_ring_allow_start(struct env_ring *ring)
+{
+    assert(!ring->aio);
+    return syscall(SYS_io_setup, ENV_RING_DEPTH, &ring->aio) == 0;
+}
+
+bool env_ring_start(struct env_ring *ring, struct env_ring_io *io)
+{
+    struct iocb request = {
+        .aio_data = (uintptr_t)io,
+        .aio_rw_flags = RWF_NOWAIT,
+        .aio_lio_opcode = io->is_write ? IOCB_CMD_PWRITEV : IOCB_CMD_PREADV,
+        .aio_fildes = (uint32_t)io->fd,
+        .aio_buf = (uintptr_t)io->iov,
+        .aio_nbytes = (uint64_t)io->iov_count,
+        .aio_offset = (int64_t)io->offset,
+        .aio_flags = IOCB_FLAG_RESFD,
+        .aio_resfd = (uint32_t)ring->wake_fd,
+    };
+    struct iocb *list[] = { &request };
+
+    assert(ring->aio);
+    ring->started++;
+    if (syscall(SYS_io_submit, ring->aio, 1, list) == 1)
+        return true;
+    ring->started--;
+    return false;
+}
+
+static unsigned collect_started(struct env_ring *ring, struct env_ring_io **ret_done, unsigned room)
+{
+    struct io_event events[ENV_RING_DEPTH];
+    struct timespec no_wait = { 0 };
+    long count = ring->started ? syscall(SYS_io_getevents, ring->aio, 0, room, events, &no_wait)
+                               : 0;
+
+    for (long i = 0; i < count; i++) {
+        ret_done[i] = (struct env_ring_io *)(uintptr_t)events[i].data;
+        ret_done[i]->result = (int)events[i].res;
+        ring->started--;
+    }
+    return (unsigned)MAX(count, 0);
 }
 
 /* A multishot poll reports every write to the eventfd, so the counter is never read. */
@@ -84,7 +134,7 @@ unsigned env_ring_run(struct env_ring *ring, bool may_wait,
         }
         io_uring_cqe_seen(&ring->uring, cqe);
     }
-    return count;
+    return count + collect_started(ring, ret_done + count, ENV_RING_DEPTH - count);
 }
 
 void env_ring_wake(struct env_ring *ring)

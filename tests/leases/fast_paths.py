@@ -42,6 +42,17 @@ def libgfapi_needs_no_brick(test, volume):
         volume.expect(lambda: not volume.leases(), "close returns the lease")
 
 
+def lone_requests_start_on_the_callers_thread(test, volume):
+    """The second pass also extends the file, for which the kernel would have to wait."""
+    holder = volume.holder().lease(os.O_RDWR | os.O_DIRECT)
+    for seed, blocks in enumerate((600, 700)):
+        is_right, has_started = holder.call("write_and_read_in_turn", seed, blocks)
+        test.check(is_right, "every block reads back")
+        with open(volume.backing, "rb") as file:
+            test.check(file.read() == random.Random(seed).randbytes(blocks * 4096), "the brick")
+    test.check(has_started or os.environ.get("MORTAR_ENV") == "plain", "Linux AIO is in use")
+
+
 def no_io_is_lost_while_leases_come_and_go(test, volume):
     holder = volume.holder().lease(os.O_RDWR | os.O_DIRECT)
     for seed in range(test.number(check=4, soak=60)):
@@ -127,6 +138,7 @@ def pages_are_kept_only_while_the_file_is_unchanged(test, volume):
 support.main([
     local_clients_leave_tcp,
     libgfapi_needs_no_brick,
+    lone_requests_start_on_the_callers_thread,
     no_io_is_lost_while_leases_come_and_go,
     passthrough_needs_no_mount_process,
     without_passthrough_the_mount_uses_the_descriptor,

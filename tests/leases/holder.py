@@ -13,6 +13,7 @@ import queue
 import random
 import signal
 import sys
+import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "gfapi"))
 import glfs         # noqa: E402
@@ -95,6 +96,26 @@ class Client:
         results = self.transfer_all(self.api.pwrite_async, source, skew)
         results |= self.transfer_all(self.api.pread_async, target, skew)
         return [source[:] == target[:], sorted(results)]
+
+    def transfer_in_turn(self, function, memory):
+        """One block at a time, each from a thread that ends at once."""
+        results = queue.Queue()
+        callback = glfs.CALLBACK(lambda _fd, result, *_: results.put(result))
+        self.callbacks.append(callback)
+        start = ctypes.addressof(ctypes.c_char.from_buffer(memory))
+        for offset in range(0, len(memory), BLOCK):
+            threading.Thread(target=function, args=(self.fd, ctypes.c_char_p(start + offset), BLOCK,
+                                                    offset, 0, callback, None)).start()
+            assert results.get() == BLOCK
+
+    def write_and_read_in_turn(self, seed, blocks):
+        """Returns whether the data is right, and whether Linux AIO was used."""
+        source, target = (mmap.mmap(-1, blocks * BLOCK) for _ in range(2))
+        source[:] = random.Random(seed).randbytes(blocks * BLOCK)
+        self.transfer_in_turn(self.api.pwrite_async, source)
+        self.transfer_in_turn(self.api.pread_async, target)
+        with open("/proc/self/maps", encoding="utf-8") as maps:
+            return [source[:] == target[:], "[aio]" in maps.read()]
 
     def wait_for_a_read_in_a_callback(self):
         def read(on_completion=None):
