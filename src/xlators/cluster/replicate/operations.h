@@ -32,6 +32,8 @@ must_check int sources_get(struct replicate *rep, struct inode *inode, struct fd
 #define KIND(kind) (1u << (kind))
 unsigned sources_dirty_kinds(const struct marks *marks) nowait;
 must_check int sources_find_dirty(struct replicate *rep, struct fd *fd, unsigned *ret_kinds);
+/* What sources_get would return without a request, or none. */
+brick_set sources_cached(struct replicate *rep, struct inode *inode, enum mark_kind kind) nowait;
 void sources_invalidate(struct replicate *rep, struct inode *inode) nowait;
 
 /* --- choice.c: reading one side of a split-brain ---------------------------------------------- */
@@ -79,6 +81,7 @@ must_check int replicate_lookup_name(struct replicate *rep, struct call *call,
 must_check int replicate_restat(struct replicate *rep, struct iatt *stat);
 /* read.c */
 replicate_fn replicate_read, replicate_on_all, replicate_open, replicate_statfs;
+unsigned replicate_bypass(struct xlator *xl, struct inode *inode, struct xlator **child) nowait;
 
 /* write.c */
 replicate_fn replicate_write, replicate_change, replicate_copy;

@@ -2,6 +2,7 @@
 /* Operations that change nothing: reads from one up-to-date brick, and opens on all. */
 #include <fcntl.h>
 
+#include "graph/bypass.h"
 #include "xlators/cluster/replicate/operations.h"
 
 int replicate_read(struct replicate *rep, struct call *call, enum fop op, const void *args,
@@ -30,6 +31,20 @@ int replicate_read(struct replicate *rep, struct call *call, enum fop op, const 
             return ret;
         fop_reply_fini(op, reply);
     }
+}
+
+/* The choice of replicate_read, if that would need no request. It holds for one read only. */
+unsigned replicate_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
+{
+    struct replicate *rep = xl->state;
+    const brick_set sources = cluster_standings_are_current(&rep->cluster)
+                                  ? sources_cached(rep, inode, MARK_DATA)
+                                  : 0;
+
+    if (!sources)
+        return 0;
+    *child = xl->children[sources_choose(rep, &inode->gfid, sources)];
+    return BYPASS_READ;
 }
 
 /* A brick that does not have the file yet counts toward quorum; one that deleted it does not. */

@@ -297,4 +297,5 @@ const struct xlator_type xlator_cluster_replicate = {
     .dump = replicate_dump,
     .ask = replicate_ask,
     .any = replicate_any,
+    .bypass = replicate_bypass,
 };

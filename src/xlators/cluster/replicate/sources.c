@@ -244,6 +244,14 @@ int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd, enum 
     return *ret_sources ? 0 : sources_missing(rep, &inode->gfid, connected);
 }
 
+brick_set sources_cached(struct replicate *rep, struct inode *inode, enum mark_kind kind)
+{
+    const struct replica_inode *state = slot_get(&inode->slots, rep->cluster.xl);
+    brick_set sources = 0;
+
+    return state && load(rep, state, kind, &sources) ? sources : 0;
+}
+
 int sources_find_dirty(struct replicate *rep, struct fd *fd, unsigned *ret_kinds)
 {
     const struct replica_inode *state = replica_inode_of(rep, fd->inode);
