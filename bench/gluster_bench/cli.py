@@ -41,6 +41,8 @@ def parse_args() -> argparse.Namespace:
                                      "FUSE, libgfapi and NFS, and compares it with a local disk.")
     parser.add_argument("mount", help="a directory on the mounted volume")
     parser.add_argument("--local", metavar="DIR", help="a local directory, outside any brick")
+    parser.add_argument("--other", metavar="DIR",
+                        help="the same directory on a second mount, for the suite cluster")
     nfs = parser.add_mutually_exclusive_group()
     nfs.add_argument("--nfs", metavar="DIR", help="a directory on an NFS mount of the volume")
     nfs.add_argument("--libnfs", action="store_true", help="measure NFS without a kernel mount")
@@ -53,10 +55,12 @@ def parse_args() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def chosen_suites(names: list[str] | None, settings: Settings) -> list[Suite]:
+def chosen_suites(names: list[str] | None, settings: Settings, has_other: bool) -> list[Suite]:
     chosen = []
+    if "cluster" in (names or ()) and not has_other:
+        raise BenchError("the suite cluster needs a second mount: add --other DIR")
     for suite in suites.catalog(settings).values():
-        if names and suite.name not in names:
+        if (names and suite.name not in names) or (suite.name == "cluster" and not has_other):
             continue
         missing = ", ".join(name for name in suite.programs if not shutil.which(name))
         if not missing:
@@ -87,6 +91,12 @@ def open_targets(args: argparse.Namespace, settings: Settings, helpers: str,
         check_directory(directory, (2 * len(places) + 1) * settings.size_mib + 600)
     targets = {name: stack.enter_context(scratch(name, directory, helpers))
                for name, directory in places.items()}
+    if args.other:
+        other = os.path.join(os.path.realpath(args.other),
+                             os.path.basename(targets["fuse"].directory))
+        if other == targets["fuse"].directory or not os.path.isdir(other):
+            raise BenchError(f"{args.other} is not {args.mount} on a second mount")
+        targets["fuse"].other = other
     if not args.no_gfapi:
         targets["gfapi"] = targets["fuse"].through_gfapi("gfapi")
     if args.libnfs:
@@ -97,7 +107,7 @@ def open_targets(args: argparse.Namespace, settings: Settings, helpers: str,
 def measure(args: argparse.Namespace, helpers: str) -> bool:
     """Returns whether every run succeeded. Results are saved after each suite."""
     settings = settings_of(args, Settings())
-    chosen, tables, texts = chosen_suites(args.suite, settings), [], []
+    chosen, tables, texts = chosen_suites(args.suite, settings, bool(args.other)), [], []
     with contextlib.ExitStack() as stack:
         targets = open_targets(args, settings, helpers, stack)
         if args.output:

@@ -75,10 +75,15 @@ def run_suite(suite: Suite, targets: list[Target], settings: Settings, progress:
     return table
 
 
+def can_run(suite: Suite, target: Target) -> bool:
+    if suite.name == "cluster":
+        return bool(target.other) or target.name == "local"
+    return "fio" in suite.programs or not target.remote
+
+
 def run(suites: list[Suite], targets: list[Target], settings: Settings) -> Iterator[Table]:
     """Programs other than fio need a mount. A target that fails skips the rest of that suite."""
-    plan = [(suite, [one for one in targets if "fio" in suite.programs or not one.remote])
-            for suite in suites]
+    plan = [(suite, [one for one in targets if can_run(suite, one)]) for suite in suites]
     progress = Progress(sum(len(suite.cases) * len(able) for suite, able in plan) * settings.rounds)
     for suite, able in plan:
         yield run_suite(suite, able, settings, progress)

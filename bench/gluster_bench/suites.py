@@ -6,7 +6,7 @@ import time
 from functools import partial
 from typing import Any, Callable
 
-from . import everyday
+from . import everyday, qemu, two_mounts
 from .target import FioOptions, Target
 
 MIB = 1 << 20
@@ -134,6 +134,17 @@ def everyday_tasks(settings: Settings, target: Target) -> Rows:
     return {name: Sample(rate, unit) for name, rate, unit in tasks}
 
 
+def cluster_tasks(settings: Settings, target: Target) -> Rows:
+    tasks = two_mounts.measure(target, 150 if settings.is_quick else 1500,
+                               min(512, settings.size_mib))
+    return {name: Sample(rate, unit) for name, rate, unit in tasks}
+
+
+def qemu_load(row: qemu.Row, settings: Settings, target: Target) -> Rows:
+    data_file(settings, target)
+    return {row.name: Sample(qemu.measure(target.run, row, "data", settings.seconds), "ops/s")}
+
+
 def catalog(settings: Settings) -> dict[str, Suite]:
     """Every suite, with those that fill the page cache last."""
     step = 2 if settings.is_quick else 1
@@ -146,6 +157,8 @@ def catalog(settings: Settings) -> dict[str, Suite]:
         Suite("matrix", f"Pattern by block size: 8 synchronous jobs, {mode}",
               [load(pattern, block, 8, name=f"{pattern} {block}")
                for pattern in PATTERNS for block in small]),
+        Suite("qemu", "qemu-img bench: 4 KiB, cache=none",
+              [partial(qemu_load, row) for row in qemu.ROWS], ("qemu-img",)),
         Suite("blocks", "One large file, sequential, by block size",
               [partial(blocks, block) for block in large]),
         Suite("dd", "dd bs=1024k to a new file, including fsync",
@@ -153,5 +166,6 @@ def catalog(settings: Settings) -> dict[str, Suite]:
                for direct in sorted({False, settings.direct})], ("dd",)),
         Suite("bonnie", "bonnie++ -n 0 -f -b, with its worst latencies", [bonnie], ("bonnie++",)),
         Suite("everyday", "Everyday work", [everyday_tasks], ("git", "tar")),
+        Suite("cluster", "Work that no cache can answer", [cluster_tasks], ("tar",)),
     ]
     return {suite.name: suite for suite in suites}

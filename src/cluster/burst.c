@@ -10,8 +10,8 @@ enum {
     BURSTS_MAX = BURSTS_IDLE_MAX + 2 * CLOSING_MAX, /* at this a new one waits */
     EVICTION_CHECK_EVERY = 32,                      /* new bursts */
 };
-/* A contended lock is kept for a time slice, because each handover costs a sync. The slice is longer
- * for a holder that never pauses. */
+/* A contended lock is kept for a time slice, because each handover costs a sync. The slice is
+ * longer for a holder that never pauses. */
 #define SLICE_NS (10 * NS_PER_MS)
 #define BUSY_SLICE_NS (50 * NS_PER_MS)
 #define PAUSE_NS (2 * NS_PER_MS)

@@ -26,7 +26,7 @@ struct env_ring_io {
 struct env_ring *env_ring_new(void);
 void env_ring_free(struct env_ring *ring); /* NULL is fine */
 void env_ring_add(struct env_ring *ring, struct env_ring_io *io);
-/* Once, before env_ring_start. Freeing the ring then takes some 30 ms. false: the kernel refuses. */
+/* Once, before env_ring_start. It makes env_ring_free slow. false: the kernel refuses. */
 must_check bool env_ring_allow_start(struct env_ring *ring);
 /* From any thread: starts I/O on an O_DIRECT descriptor now, by Linux AIO, which neither interrupts
  * that thread later nor ends with it. env_ring_run collects it. Its result is -EAGAIN if it would

@@ -4,6 +4,7 @@
 import csv
 import glob
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -38,11 +39,21 @@ def reports_every_target(test, local, mounted):
     test.equal(len(bars), sum(row["suite"] == "aio" for row in rows), "one bar per result")
 
 
+def measures_two_mounts_and_qemu(test, mounted, other):
+    text = test.run([*BENCH, "--no-gfapi", "--other", other, "--suite=cluster", "--suite=qemu",
+                     mounted], limit=600).text
+    for row in "find, other mount", "4 writers, one dir", "write, depth 16, threads":
+        rates = re.findall(rf"(?m)^{row} +ops/s +([\d.]+)", text)
+        test.check(rates and float(rates[0]) > 0, f"a rate for {row}: {text}")
+
+
 def refuses_bad_input(test, local, mounted, brick):
     for words, message in ((["--local", brick, mounted], "inside the brick"),
                            ([local], "not a volume"), ([local + "/none"], "not a directory"),
                            (["--output", local, mounted], "File exists"),
                            (["--size=999999999", mounted], "free space"),
+                           (["--suite=cluster", mounted], "second mount"),
+                           (["--other", local, mounted], "second mount"),
                            (["--rounds=0", mounted], "minimum")):
         text = test.run(BENCH + words, ok=(1,)).text
         test.check(message in text and "Traceback" not in text, f"{words}: {text}")
@@ -67,6 +78,8 @@ def story(test):
         harness.write_text(directory + "/data", "the user's own")
     with test.step("reports", 700):
         reports_every_target(test, local, mounted)
+    with test.step("two mounts and QEMU", 700):
+        measures_two_mounts_and_qemu(test, mounted, pool.mount("v").dir + "/my: films")
     with test.step("bad input", 300):
         refuses_bad_input(test, local, mounted, volume.bricks[0].dir)
     with test.step("a signal", 300):

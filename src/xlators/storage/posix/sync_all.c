@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/storage/posix/sync_all.h"
+
 #include <errno.h>
 
 #include "core/env_clone.h"
