@@ -15,7 +15,7 @@ import harness
 import healing
 
 
-def churn(root, seed, must_stop):
+def churn(root, seed, must_stop, pause_s=0.005):
     """Any step may collide with another worker's."""
     choice = random.Random(seed)
     steps = (lambda a, _: write(a, choice.randrange(200 * KIB)),
@@ -26,7 +26,7 @@ def churn(root, seed, must_stop):
         names = [f"{root}/{choice.choice(['a', 'a/in', 'b', 'free'])}/{choice.randrange(12)}"
                  for _ in range(2)]
         harness.errno_of(choice.choice(steps), *names)
-        must_stop.wait(0.005)
+        must_stop.wait(pause_s)
 
 
 def recounts_are_exact_under_load(test, volume):
@@ -75,7 +75,9 @@ def limits_hold_while_a_server_is_down(test, volume):
 @contextlib.contextmanager
 def recounts_stalled(bricks):
     """A recount fails, and is tried again, while a folder of handles is a file."""
-    obstacles = [brick.dir + "/.glusterfs/00/01" for brick in bricks]
+    folders = [brick.dir + "/.glusterfs/7f/" for brick in bricks]
+    unused = {f"{number:02x}" for number in range(256)}.difference(*map(os.listdir, folders))
+    obstacles = [folder + min(unused) for folder in folders]
     for path in obstacles:
         os.mknod(path)
     try:
@@ -83,6 +85,18 @@ def recounts_stalled(bricks):
     finally:
         for path in obstacles:
             os.unlink(path)
+
+
+def ordinary_work_starts_no_recount(test, volume):
+    """A brick looks for a reason every 5 s."""
+    must_stop = threading.Event()
+    threading.Timer(6, must_stop.set).start()
+    with recounts_stalled(volume.bricks):
+        for number in range(5):
+            os.mkdir(f"{volume.root}/free/new{number}")
+            write(f"{volume.root}/free/new{number}/file", KIB)
+        churn(volume.root, test.seed, must_stop, 0.1)
+        test.check(volume.usage("/"), "the usage is not provisional")
 
 
 def restart(volume, bricks):
@@ -186,7 +200,8 @@ def enable_needs_every_server(test, volume):
 def main(test):
     volume = quotas.Volume(cluster.Cluster(test, 3), "v", "replica 3", enable=False)
     slow = [soft_limits_are_logged_again] * test.number(0, 1)
-    for case in (recounts_are_exact_under_load, limits_hold_while_a_server_is_down,
+    for case in (recounts_are_exact_under_load, ordinary_work_starts_no_recount,
+                 limits_hold_while_a_server_is_down,
                  limits_hold_during_long_recounts, limits_hold_with_unhealed_replicas,
                  rebalance_moves_the_charge, a_mounted_subdirectory_has_its_limit, *slow,
                  enable_needs_every_server):

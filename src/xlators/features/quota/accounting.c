@@ -156,29 +156,53 @@ static bool is_repair(const struct request *request)
            (client && client->has_version && request->op != FOP_CREATE);
 }
 
+/* With O_EXCL, nobody has to look whether the name exists. -EEXIST: the long way must decide. */
+static int create_exclusively(const struct request *request, const struct census_name *name)
+{
+    struct ledger *ledger = request->ledger;
+    union fop_args args = { .create = request->args->create };
+    struct request exclusive = *request;
+    gfid_t gfid;
+
+    if (dict_get_gfid(xdata_of(request), "gfid-req", &gfid) < 0)
+        return -EEXIST;
+    AUTO(item) item = item_get(ledger, &gfid, true);
+    args.create.flags |= O_EXCL;
+    exclusive.args = &args;
+    int ret = item ? forward(&exclusive) : -EEXIST;
+    const struct iatt *stat = fop_reply_stat(request->op, request->reply);
+    if (ret >= 0 && gfid_equal(&stat->gfid, &gfid))
+        item_created(ledger, item, name, stat);
+    else if (item_reconsider(ledger, item) || ret >= 0)
+        ledger_doubt(ledger, false);
+    return ret;
+}
+
 static int serve_creation(const struct request *request, struct inode *parent, const char *name)
 {
     struct ledger *ledger = request->ledger;
     const struct census_name gained = census_name_of(&parent->gfid, name);
-    const bool is_plain = request->op == FOP_CREATE && request->call->pid >= 0;
     ADMISSION admission = admission_of(request);
     const bool is_refused = !is_repair(request) && admit_creation(&admission, parent) < 0;
     gfid_t gfid = gfid_null;
 
     FLOCK(name_stripe(ledger, &parent->gfid, name));
+    if (!is_refused && request->op == FOP_CREATE && request->call->pid >= 0 &&
+        !has_charged_xattr(xdata_of(request))) {
+        int ret = create_exclusively(request, &gained);
+        if (ret != -EEXIST)
+            return ret;
+        create_reply_fini(request->reply);
+    }
     AUTO(item) item = item_named(ledger, parent, name);
-    const bool existed = item != NULL;
-    if (!existed && is_refused)
+    if (!item && is_refused)
         return -EDQUOT;
-    if (!existed && dict_get_gfid(xdata_of(request), "gfid-req", &gfid) == 0)
-        item = item_get(ledger, &gfid, is_plain);
+    if (!item && dict_get_gfid(xdata_of(request), "gfid-req", &gfid) == 0)
+        item = item_get(ledger, &gfid, false);
     int ret = forward(request);
     const struct iatt *stat = fop_reply_stat(request->op, request->reply);
     bool is_expected = item && gfid_equal(&stat->gfid, &item->inode->gfid);
-    if (ret >= 0 && is_expected && is_plain && !existed && !has_charged_xattr(xdata_of(request)))
-        item_created(ledger, item, &gained, stat);
-    else
-        item_refresh(ledger, item, ret >= 0 && is_expected ? &gained : NULL, NULL);
+    item_refresh(ledger, item, ret >= 0 && is_expected ? &gained : NULL, NULL);
     if (ret >= 0 && !is_expected)
         ledger_doubt(ledger, false);
     return ret;

@@ -473,6 +473,16 @@ void item_created(struct ledger *ledger, struct item *item, const struct census_
     item_replace(ledger, item, &next);
 }
 
+bool item_reconsider(struct ledger *ledger, struct item *item)
+{
+    if (!item)
+        return false;
+    FLOCK(&item->mutex);
+    const bool was_absent = !item->record.type;
+    item_reread(ledger, item, NULL, NULL);
+    return was_absent && item->record.type;
+}
+
 void item_unlinked(struct ledger *ledger, struct item *item, const struct census_name *name)
 {
     if (!item)

@@ -131,6 +131,9 @@ void item_refresh(struct ledger *ledger, struct item *item, const struct census_
 /* Shortcuts for item_refresh, which need no disk in the usual case. */
 void item_created(struct ledger *ledger, struct item *item, const struct census_name *name,
                   const struct iatt *stat);
+/* After a failed creation. Returns whether the inode exists though it was assumed not to, as when a
+ * request is repeated after a restart. It may then be counted twice. */
+bool item_reconsider(struct ledger *ledger, struct item *item);
 void item_unlinked(struct ledger *ledger, struct item *item, const struct census_name *name);
 /* reads: item->reads before the write. */
 void item_written(struct ledger *ledger, struct item *item, uint64_t reads,

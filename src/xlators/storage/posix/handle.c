@@ -531,7 +531,12 @@ static bool is_dangling(struct posix *posix, const gfid_t *gfid)
 
 void handle_drop_dangling(struct posix *posix, const gfid_t *gfid)
 {
-    if (gfid_is_root(gfid))
+    char path[HANDLE_PATH_SIZE];
+    struct stat st;
+
+    handle_path(gfid, path);
+    if (gfid_is_root(gfid) ||
+        env_fstatat(handle_dir_fd(posix, gfid), path, &st, AT_SYMLINK_NOFOLLOW) == -ENOENT)
         return;
     pthread_mutex_lock(&posix->dir_rename); /* else it may be on its way to a new place */
     if (is_dangling(posix, gfid)) {
