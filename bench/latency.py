@@ -47,7 +47,8 @@ def round_trip_ms(pool: Any) -> float:
 
 
 @contextlib.contextmanager
-def delayed(pool: Any, one_way_ms: float) -> Iterator[None]:
+def delayed(pool: Any, delay_ms: int) -> Iterator[None]:
+    """In one direction, because wirefilter counts in whole milliseconds."""
     with tempfile.TemporaryDirectory() as home, contextlib.ExitStack() as stack:
         def start(*argv: str) -> None:
             process = stack.enter_context(subprocess.Popen(
@@ -56,15 +57,15 @@ def delayed(pool: Any, one_way_ms: float) -> Iterator[None]:
             time.sleep(0.5)
 
         start("vde_switch", "--hub", "--tap", "near", "--sock", home + "/hub")
-        start("wirefilter", "-v", f"{home}/hub:tap://far", "-d", str(one_way_ms))
+        start("wirefilter", "-v", f"{home}/hub:tap://far", "-d", f"LR{delay_ms}")
         plug_servers(pool, "servers")
         stack.callback(plug_servers, pool, "eth0")
         yield
 
 
-def measure(pool: Any, target: Target, one_way_ms: float) -> tuple[float, dict[str, float]]:
+def measure(pool: Any, target: Target, delay_ms: int) -> tuple[float, dict[str, float]]:
     """The round-trip time, and the milliseconds of each operation."""
-    with delayed(pool, one_way_ms):
+    with delayed(pool, delay_ms):
         return round_trip_ms(pool), {
             name: 1000 / rate
             for name, rate, unit in two_mounts.measure(target, pool.test.args.files, 2)
@@ -81,7 +82,8 @@ def story(test: Any) -> None:
                   systems.mounted(pool, system, volume_type, [pool.client] * 2) as directories):
                 target = Target(system, directories[0], "", other=directories[1])
                 fast_ms, fast = measure(pool, target, 0)
-                slow_ms, slow = measure(pool, target, test.args.round_trip_ms / 2)
+                slow_ms, slow = measure(pool, target, test.args.round_trip_ms)
+                test.require(slow_ms > fast_ms + 0.5, "wirefilter delays the link")
                 print(f"\n{system}, {volume_type}\n{'round trip, ms':24}{fast_ms:8.2f}"
                       f"{slow_ms:8.2f}  round trips")
                 for name, took_ms in slow.items():
@@ -92,7 +94,7 @@ def story(test: Any) -> None:
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     systems.add_arguments(parser)
     parser.add_argument("--files", type=int, default=300, help="number of files in the tree")
-    parser.add_argument("--round-trip-ms", type=float, default=1, help="the delay to add")
+    parser.add_argument("--round-trip-ms", type=int, default=1, help="the delay to add")
 
 
 if __name__ == "__main__":

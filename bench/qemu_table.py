@@ -44,7 +44,8 @@ def exported(server: Any, url: str) -> Iterator[str]:
 def measure(test: Any, server: Any, kind: str, images: dict[str, str]) -> dict[str, list[float]]:
     """For each way, the median ratio of each row to "local", and for that one the rate."""
     def run(argv: list[str]) -> str:
-        return str(server.run([*library_path(kind or "ours"), *argv], limit=systems.LIMIT_S).text)
+        no_pauses = "LD_PRELOAD=" + test.tool("fio-preload.so")     # GlusterFS's glfs_fini sleeps
+        return str(server.run([*library_path(kind or "ours"), no_pauses, *argv]).text)
 
     table: dict[str, list[float]] = {way: [] for way in images}
     for row in qemu.ROWS:
