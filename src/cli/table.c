@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/console.h"
+#include "cli/data/data.h"
 #include "cli/events.h"
 #include "cli/health/health.h"
 #include "cli/parse.h"
@@ -357,6 +358,7 @@ static const struct order_kind kinds[] = {
       .command = "volume-bitrot",
       .flags = ORDER_XML_FAILS,
       .parse = volume_bitrot_parse,
+      .show = bitrot_show,
       .failed = "Bitrot command failed : $m",
       .show_xml = envelope_xml },
     { .pattern = "volume bitrot <VOLNAME> scrub-frequency {hourly|daily|weekly|biweekly|monthly}",
@@ -367,13 +369,13 @@ static const struct order_kind kinds[] = {
       .help = "limit the load that the scrubber causes" },
     { .pattern = "volume bitrot <VOLNAME> signer-threads <count>",
       .list = HELP_BITROT,
-      .help = "how many files are signed at once" },
+      .help = "accepted; each brick signs one file at a time" },
     { .pattern = "volume bitrot <VOLNAME> signing-time <time-in-secs>",
       .list = HELP_BITROT,
-      .help = "how long a file must be closed before it is signed" },
+      .help = "how long after a write the data is signed" },
     { .pattern = "volume bitrot <VOLNAME> {enable|disable}",
       .list = HELP_BITROT,
-      .help = "detect silent data corruption (not in this version)" },
+      .help = "detect silent data corruption, and repair it from replicas" },
     { .pattern = "volume bitrot help",
       .list = HELP_BITROT,
       .flags = ORDER_IS_LOCAL,

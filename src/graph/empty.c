@@ -22,7 +22,6 @@ static const struct {
     const char *refusal;
 } switches[] = {
     { "features/trash", "trash", false, "the trash directory is not supported in this version" },
-    { "features/bitrot-stub", "bitrot", false, "file signing is not supported in this version" },
     { "features/marker", "xtime", false, "change indexing is not supported in this version" },
     { "features/simple-quota", "pass-through", true, "use `gluster volume quota` instead" },
 };
@@ -73,24 +72,6 @@ static const struct xlator_type trash = {
     .name = "features/trash",
     .options = trash_options,
     .empty_because = "deleted files are not kept: the trash directory is off",
-    .children_min = 1,
-    .children_max = 1,
-    .init = empty_init,
-    .reconfigure = empty_reconfigure,
-};
-
-/* --- features/bitrot-stub --------------------------------------------------------------------- */
-
-static const struct option bitrot_stub_options[] = {
-    ROW(OPT_BOOL, "bitrot", .fallback = "off"),
-    ROW(OPT_PATH, "export"),
-    OPTION_END,
-};
-
-static const struct xlator_type bitrot_stub = {
-    .name = "features/bitrot-stub",
-    .options = bitrot_stub_options,
-    .empty_because = "files are not signed: bitrot detection is off",
     .children_min = 1,
     .children_max = 1,
     .init = empty_init,
@@ -312,7 +293,6 @@ static const struct xlator_type template = {
 
 const struct xlator_type *const registry_empty[] = {
     &trash,
-    &bitrot_stub,
     &selinux,
     &marker,
     &simple_quota,

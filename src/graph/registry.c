@@ -17,6 +17,7 @@ REAL(xlator_protocol_server);
 REAL(xlator_features_access_control);
 REAL(xlator_features_arbiter);
 REAL(xlator_features_barrier);
+REAL(xlator_features_bitrot_stub);
 REAL(xlator_features_changelog);
 REAL(xlator_features_index);
 REAL(xlator_features_leases);
@@ -52,6 +53,7 @@ static const struct {
     { "features/access-control", { "system/posix-acl" }, &xlator_features_access_control },
     { "features/arbiter", { 0 }, &xlator_features_arbiter },
     { "features/barrier", { 0 }, &xlator_features_barrier },
+    { "features/bitrot-stub", { 0 }, &xlator_features_bitrot_stub },
     { "features/changelog", { 0 }, &xlator_features_changelog },
     { "features/index", { 0 }, &xlator_features_index },
     { "features/leases", { 0 }, &xlator_features_leases },
@@ -88,7 +90,7 @@ static const struct {
 } refused[] = {
     { "cluster/disperse", LATER },
     { "cluster/ec", LATER },
-    { "features/bit-rot", LATER },
+    { "features/bit-rot", "bricks sign and scrub their files themselves, in features/bitrot-stub" },
     { "features/cdc", LATER ": the peer's compressed data could not be read" },
     { "features/cloudsync", LATER ": files in external storage would appear empty" },
     { "features/gfid-access", "use the mount option --aux-gfid-mount instead" },

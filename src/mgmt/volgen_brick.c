@@ -3,6 +3,7 @@
  * those of GlusterFS 10.3: a pool of both has to agree on the text. */
 #include <string.h>
 
+#include "mgmt/data/bitrot.h"
 #include "mgmt/data/journal.h"
 #include "mgmt/quota/limits.h"
 #include "mgmt/snapshots/served.h"
@@ -62,9 +63,7 @@ static void add_recorders(struct volgen *gen, const struct brick *brick)
     volgen_debug(gen, "trash");
     journal_volgen(gen, brick);
     volgen_debug(gen, "changelog");
-    volgen_layer(gen, "features/bitrot-stub", "bitrot-stub");
-    volgen_put(gen, "export", "%s", brick->path);
-    volgen_put(gen, "bitrot", "%s", volgen_value(gen, "features.bitrot"));
+    bitrot_volgen(gen, brick, is_arbiter(gen->volume, (unsigned)(brick - gen->volume->bricks)));
     volgen_debug(gen, "bitrot-stub");
 }
 

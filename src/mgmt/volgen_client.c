@@ -316,6 +316,8 @@ int volgen_healer(const struct config *config, const struct volume *volume, char
     volgen_apply_table(&gen);
     volgen_put_each(&gen, "cluster/replicate", "iam-self-heal-daemon", "yes");
     volgen_put_each(&gen, "cluster/disperse", "iam-self-heal-daemon", "yes");
+    if (volgen_is_on(&gen, "features.bitrot"))
+        volgen_put_each(&gen, "cluster/replicate", "repair-bitrot", "on");
     volgen_layer_over(&gen, first, sets, "debug/io-stats", "%s", volume->name);
     volgen_put_logging(&gen, "client");
     return volgen_text(&gen, ret_text);

@@ -78,6 +78,9 @@ static const char *absence(const struct config *config, const struct volume *vol
         return NULL; /* an export is meant to be configured before it is enabled */
     if (strcmp(option->key, "client.ta-brick-port") == 0 && !volume->thin_arbiter)
         return "the volume has no thin arbiter";
+    if (strcmp(option->key, "features.expiry-time") == 0 &&
+        !has_value(volume, "features.bitrot", true))
+        return "features.bitrot is off";
     if (strcmp(option->xlator, "mgmt/glusterd") == 0 || strncmp(option->xlator, "rpc-", 4) == 0)
         return NULL;
     if ((is_switch(option) || strcmp(option->key, "features.uss") == 0) &&

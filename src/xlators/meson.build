@@ -71,6 +71,7 @@ xlator_sources = files(
     'protocol/server/standing.c',
     'protocol/server/tidings.c',
 )
+subdir('features/bitrot')
 subdir('features/changelog')
 subdir('features/quota')
 subdir('features/shard')

@@ -178,7 +178,7 @@ REFUSED = """
     volume heal v info
     volume rebalance v start
     volume quota v limit-usage / 1GB
-    volume bitrot v enable
+    volume bitrot v disable
     volume sync 10.99.0.9
     snapshot create s v
     peer probe 10.99.0.9

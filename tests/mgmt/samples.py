@@ -210,7 +210,6 @@ text volume bitrot v scrub status
 ours snapshot status volume v
 ours volume bitrot v scrub status
 # not in this version, which is the reason that is given
-ours volume bitrot v enable
 ours snapshot create s v
 ours snapshot config v snap-max-hard-limit 10
 @umount

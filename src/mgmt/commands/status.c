@@ -12,6 +12,7 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/data/support.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/servers.h"
@@ -243,6 +244,9 @@ static json_t *daemon_refusal(const struct volume *volume, const char *daemon)
     if (strcmp(daemon, "shd") == 0 && volume->type == VOLUME_REPLICATE)
         return command_error(-1, ERROR_MANAGEMENT, "Self-heal Daemon is disabled for volume %s",
                              volume->name);
+    if ((strcmp(daemon, "bitd") == 0 || strcmp(daemon, "scrub") == 0) &&
+        volume_has(volume, "features.bitrot"))
+        return NULL;
     for (unsigned i = 0; i < ARRAY_SIZE(rows); i++)
         if (strcmp(rows[i].daemon, daemon) == 0)
             return command_error(-1, ERROR_MANAGEMENT, "Volume %s %s", volume->name, rows[i].why);

@@ -19,7 +19,7 @@ int journal_options_check(struct change *change)
         return 0;
     return data_support_check(change, "the change journal")
                ?: leases_recall(change, RECALL_WRITERS)
-               ?: generation_raise(change->volume, GENERATION_LINE);
+               ?: generation_renew(change->volume, GENERATION_LINE);
 }
 
 void journal_volgen(struct volgen *gen, const struct brick *brick)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "core/metrics.h"
+#include "mgmt/data/bitrot.h"
 #include "mgmt/data/journal.h"
 #include "rpc/json_fields.h"
 
@@ -43,7 +44,7 @@ struct data_inquiry *data_inquiry_start(struct glusterd *glusterd, const struct 
     for (unsigned i = 0; i < config->volume_count; i++) {
         const struct volume *volume = config->volumes[i];
         if ((only && only != volume) || volume->status != VOLUME_STARTED ||
-            !volume_has(volume, JOURNAL_OPTION))
+            (!volume_has(volume, JOURNAL_OPTION) && !volume_has(volume, BITROT_OPTION)))
             continue;
         struct question *question = &inquiry->questions[inquiry->count++];
         *question = (struct question){ .inquiry = inquiry, .volume = volume };
@@ -80,8 +81,30 @@ static json_t *journal_summary(const struct question *question)
     return summary;
 }
 
+static json_t *bitrot_summary(const struct question *question)
+{
+    json_t *summary = json_pack("{s:i, s:i, s:b, s:n}", "damaged", 0, "repaired", 0, "scrubbing",
+                                false, "scrubbed-at");
+    long long oldest_s = -1;
+
+    for (size_t i = 0; i < json_array_size(question->bricks); i++) {
+        const json_t *state = part_of(question, i, "bitrot");
+        field_add(summary, "damaged", field_number(state, "damaged"));
+        field_add(summary, "repaired", field_number(state, "repaired"));
+        if (command_truth(state, "scrubbing"))
+            field_put(summary, "scrubbing", json_true());
+        if (state && (oldest_s < 0 || field_number(state, "ended") < oldest_s))
+            oldest_s = field_number(state, "ended");
+    }
+    if (oldest_s > 0)
+        field_put(summary, "scrubbed-at", json_integer(oldest_s));
+    return summary;
+}
+
 static void summaries_put(const struct question *question, json_t *row)
 {
+    if (volume_has(question->volume, BITROT_OPTION))
+        field_put(row, "bitrot", bitrot_summary(question));
     if (volume_has(question->volume, JOURNAL_OPTION))
         field_put(row, "journal", journal_summary(question));
 }
@@ -108,6 +131,11 @@ static const struct metric {
     { "journal", "bytes", "journal_bytes", "gauge", "Size of a brick's change journal." },
     { "journal", "restarts", "journal_restarts_total", "counter",
       "Times that a brick's change journal has lost its records." },
+    { "bitrot", "damaged", "bitrot_damaged_files", "gauge", "Files with bad blocks on a brick." },
+    { "bitrot", "detected", "bitrot_detected_blocks_total", "counter", "Blocks found bad." },
+    { "bitrot", "repaired", "bitrot_repaired_blocks_total", "counter", "Blocks repaired." },
+    { "bitrot", "ended", "bitrot_scrub_end_seconds", "gauge",
+      "Unix time at which the last scrub ended, or 0." },
 };
 
 /* Each server reports its own bricks. */

@@ -76,12 +76,13 @@ uint64_t generation_get(const struct volume *volume, const char *line)
                                                                               : 0;
 }
 
-/* The version is larger than any generation that GlusterFS has dropped from the store. */
-int generation_raise(struct volume *volume, const char *line)
+/* At random, because a clone's bricks have the files of another volume's generations. */
+int generation_renew(struct volume *volume, const char *line)
 {
     char text[24];
+    uint32_t random;
 
-    snprintf(text, sizeof(text), "%llu",
-             (unsigned long long)MAX(generation_get(volume, line), volume->version) + 1);
+    env_random(&random, sizeof(random));
+    snprintf(text, sizeof(text), "%u", random / 4 + 1);
     return option_set_put(&volume->others, line, text);
 }

@@ -12,7 +12,7 @@ command_fn data_supported_here;
 
 /* Bricks keep a feature's files by generation, so that those of an earlier time are never used. */
 uint64_t generation_get(const struct volume *volume, const char *line) nowait;
-must_check int generation_raise(struct volume *volume, const char *line) nowait;
+must_check int generation_renew(struct volume *volume, const char *line) nowait;
 /* The bricks' replies to "ask" with `what`, as from bricks_ask_all. */
 json_t *data_bricks_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,
                         uint64_t until_ns);

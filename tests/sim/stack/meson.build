@@ -8,6 +8,7 @@ foreach name : ['bricks_ask', 'bricks_kick', 'bricks_state', 'bricks_wait', 'pee
 endforeach
 executable('sim-stack',
     'admin.c',
+    'bitrot.c',
     'clients.c',
     'compare.c',
     'disks.c',

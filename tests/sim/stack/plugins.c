@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "plugins.h"
 
+#include "bitrot.h"
 #include "files.h"
 #include "journal.h"
 #include "quota.h"
@@ -29,6 +30,13 @@ static const struct plugin plugins[] = {
         .options = { "changelog.changelog", "on" },
         .operate = journal_operate,
         .verify = journal_check,
+    },
+    {
+        .name = "bitrot",
+        .one_in = 8,
+        .options = { "features.expiry-time", "1" },
+        .operate = bitrot_operate,
+        .verify = bitrot_check,
     },
     { .name = "write-through", .one_in = 4, .options = { "performance.write-behind", "off" } },
     { .name = "shared-sync", .one_in = 2, .options = { "cluster.shared-sync-threshold", "1" } },

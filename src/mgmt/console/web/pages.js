@@ -203,12 +203,27 @@ function volumePage(view, volume) {
     filesCard(view, volume),
     quotaCard(view, volume),
     snapshotsCard(volume),
+    bitrotCard(volume),
     isStarted && card('Clients', clientTable([volume])),
     card('Options',
          table(['Option', 'Value'], options ?? [],
                options ? 'All have their defaults.' : 'Loading…')),
     recentEventsCard(view.events.filter(event => event.volume === volume.name)),
   ];
+}
+
+/** @param {Volume} volume */
+function bitrotCard({bitrot}) {
+  if (!bitrot) {
+    return null;
+  }
+  const date = bitrot.scrubbedAt === null ? null : new Date(1000 * bitrot.scrubbedAt);
+  const ended = date ? `${format.day(date)}, ${format.clock(date)}` : 'Never';
+  const row = [
+    bitrot.scrubbing ? `${ended}; one is running` : ended, format.count(bitrot.damaged),
+    format.count(bitrot.repaired)
+  ];
+  return card('Bitrot', table(['Last scrub', 'Damaged files', 'Repaired blocks'], [row], ''));
 }
 
 /** @param {Volume} volume */

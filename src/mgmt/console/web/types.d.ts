@@ -50,6 +50,7 @@ interface Volume {
   status: string;
   layout: string;
   quota?: {directories: number};
+  bitrot?: {damaged: number, repaired: number, scrubbing: boolean, scrubbedAt: number|null};
   snapshots?:
       {count: number, limit: number, recent: {name: string, time: number, active: boolean}[]};
   redundancy: number|null;

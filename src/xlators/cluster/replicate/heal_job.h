@@ -88,6 +88,11 @@ must_check int heal_decide(const struct heal *heal, enum mark_kind type,
 /* The bricks whose names count in a directory. The others are made to match their union. */
 brick_set heal_name_sources(const struct heal *heal) nowait;
 
+/* --- heal_bitrot.c ---------------------------------------------------------------------------- */
+
+/* Repairs the brick's bad blocks, as far as it can. */
+void heal_bitrot(struct heal *root, unsigned brick);
+
 /* --- heal_data.c ------------------------------------------------------------------------------ */
 
 /* Starts and, on success, ends with the whole file locked and inspected. In between it releases

@@ -70,6 +70,12 @@ static void thin_arbiter_consult(struct heal *root, unsigned brick)
         heal_progress_lack_source(root->healer, brick);
 }
 
+static void crawl_prepare(struct heal *root, unsigned brick)
+{
+    thin_arbiter_consult(root, brick);
+    heal_bitrot(root, brick);
+}
+
 static bool thin_arbiter_clear(struct healer *healer)
 {
     return replicate_of(healer->cluster)->thin_arbiter_brick && heal_thin_arbiter(healer) != 0;
@@ -102,7 +108,7 @@ const struct heal_ops replicate_heal_ops = {
     .run_name = heal_one_name,
     .refresh_index = refresh_index,
     .requests = replicate_heal_requests,
-    .before_crawl = thin_arbiter_consult,
+    .before_crawl = crawl_prepare,
     .after_sweep = thin_arbiter_clear,
     .fill = heal_fill_step,
     .report_fill = heal_fill_report,

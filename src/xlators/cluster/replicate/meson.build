@@ -6,6 +6,7 @@ xlator_sources += files(
     'compound.c',
     'entry.c',
     'heal.c',
+    'heal_bitrot.c',
     'heal_data.c',
     'heal_entry.c',
     'heal_fill.c',

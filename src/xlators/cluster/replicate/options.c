@@ -137,6 +137,8 @@ const struct option replicate_options[] = {
 
     HEAL_OPTION(OPT_BOOL, "iam-self-heal-daemon", .fallback = "off",
                 .help = "This process is the heal daemon."),
+    HEAL_OPTION(OPT_BOOL, "repair-bitrot", .fallback = "off",
+                .help = "The heal daemon asks its bricks for bad blocks, and repairs them."),
     HEAL_OPTION(OPT_BOOL, "self-heal-daemon", .fallback = "on",
                 .help = "The heal daemon works on this volume."),
     HEAL_OPTION(OPT_STR, "node-uuid", .help = "The server of the heal daemon."),

@@ -41,7 +41,8 @@ static bool is_brick_only(const char *name)
 {
     return is_identity(name) || begins(name, XATTR_GFID2PATH) || begins(name, XATTR_PGFID) ||
            begins(name, "trusted.glusterfs.quota.") || strcmp(name, XATTR_ORIGIN) == 0 ||
-           strcmp(name, "trusted.bit-rot.bad-file") == 0;
+           strcmp(name, "trusted.bit-rot.bad-file") == 0 ||
+           strcmp(name, "trusted.bit-rot.mortar") == 0;
 }
 
 bool xattr_is_visible(const char *name, const struct call *call)

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* volume bitrot: its arguments and its replies (spec/cli.md 13). */
+#include <string.h>
+
+#include "cli/data/data.h"
+#include "cli/names.h"
+#include "rpc/command.h"
+
+#define RULE "========================================================="
+
+static enum order_next value_take(struct order *order, const char *verb)
+{
+    static const struct {
+        const char *verb, *choices[8], *why;
+    } rows[] = {
+        { "scrub-throttle",
+          { "lazy", "normal", "aggressive" },
+          "Invalid scrub-throttle option for bitrot" },
+        { "scrub-frequency",
+          { "hourly", "daily", "weekly", "biweekly", "monthly", "minute" },
+          "Invalid frequency option for bitrot" },
+        { "scrub", { "pause", "resume", "status", "ondemand" }, "Invalid scrub option for bitrot" },
+    };
+    uint64_t number = 0;
+
+    for (unsigned i = 0; i < ARRAY_SIZE(rows); i++)
+        if (strcmp(rows[i].verb, verb) == 0) {
+            const int choice = word_choose(order->args[2], rows[i].choices);
+            if (choice < 0)
+                return WRONG("%s", rows[i].why);
+            order_set(order, "value", json_string(rows[i].choices[choice]));
+            return ORDER_SEND;
+        }
+    if (number_parse(order->args[2], &number) == 0 && number > 0) {
+        order_set(order, "value", json_sprintf("%llu", (unsigned long long)number));
+        return ORDER_SEND;
+    }
+    return WRONG("%s", strcmp(verb, "signing-time") == 0
+                           ? "Expiry time  value should not be less than 1"
+                           : "signer-thread count should not be less than 1");
+}
+
+enum order_next volume_bitrot_parse(struct order *order)
+{
+    static const char *const verbs[] = { "enable",          "disable", "scrub-throttle",
+                                         "scrub-frequency", "scrub",   "signing-time",
+                                         "signer-threads",  NULL };
+    enum order_next next = ORDER_SEND;
+
+    if (order->count < 2 || order->count > 3 || !volume_take(order))
+        return ORDER_USAGE;
+    int verb = word_choose(order->args[1], verbs);
+    if (verb < 0) {
+        say("Invalid bit rot option : %s", order->args[1]);
+        return ORDER_USAGE;
+    }
+    if ((verb < 2) != (order->count == 2))
+        return ORDER_USAGE;
+    if (verb >= 2)
+        next = value_take(order, verbs[verb]);
+    words_take(order);
+    order_set(order, "verb", json_string(verbs[verb]));
+    return next;
+}
+
+static void node_show(const json_t *node)
+{
+    const json_t *files = json_object_get(node, "files");
+    const long long seconds = number_of(node, "duration");
+    char when[TIME_TEXT_SIZE];
+
+    say("\n" RULE "\n\nNode: %s\n", command_text(node, "name", ""));
+    say("Number of Scrubbed files: %lld\n", number_of(node, "scrubbed"));
+    say("Number of Skipped files: %lld\n", number_of(node, "skipped"));
+    say("Last completed scrub time: %s\n",
+        time_text(number_of(node, "ended"), "Scrubber pending to complete.", when));
+    say("Duration of last scrub (D:M:H:M:S): %lld:%lld:%lld:%lld\n", seconds / 86400,
+        seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
+    say("Error count: %lld\n", number_of(node, "damaged"));
+    if (json_array_size(files) > 0)
+        say("Corrupted object's [GFID]:\n");
+    for (size_t i = 0; i < json_array_size(files); i++) {
+        const json_t *file = json_array_get(files, i);
+        say("%s ==> BRICK: %s\n path: %s\n", command_text(file, "gfid", ""),
+            command_text(file, "brick", ""), command_text(file, "path", "N/A"));
+    }
+    if (command_truth(node, "scrubbing"))
+        say("Progress: %lld%%\n", number_of(node, "percent"));
+    if (command_truth(node, "signing"))
+        say("Signing: in progress\n");
+    if (number_of(node, "repaired") > 0)
+        say("Repaired blocks: %lld\n", number_of(node, "repaired"));
+}
+
+int bitrot_show(const struct order *order)
+{
+    const json_t *nodes = json_object_get(order->reply, "nodes");
+    const char *notes = command_text(order->reply, "notes", "");
+
+    if (*notes)
+        complain("%s", notes);
+    if (!nodes) {
+        say("volume bitrot: %s", command_text(order->reply, "message", "success"));
+        return 0;
+    }
+    say("\nVolume name : %s\n", order_text(order, "volume"));
+    say("State of scrub: %s\n", command_text(order->reply, "state", ""));
+    say("Scrub impact: %s\n", command_text(order->reply, "impact", ""));
+    say("Scrub frequency: %s\n", command_text(order->reply, "frequency", ""));
+    say("Bitrot error log location: %s\n", command_text(order->reply, "logs", ""));
+    say("Scrubber error log location: %s\n", command_text(order->reply, "logs", ""));
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        node_show(json_array_get(nodes, i));
+    say(RULE "\n");
+    return 0;
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The commands for bitrot detection and geo-replication. */
+#pragma once
+
+#include <time.h>
+
+#include "cli/parse.h"
+#include "cli/show.h"
+
+enum {
+    TIME_TEXT_SIZE = 32
+};
+
+/* "2026-12-26 18:00:00" in local time, or `never` for 0. */
+static inline const char *time_text(time_t time_s, const char *never, char text[TIME_TEXT_SIZE])
+{
+    struct tm fields;
+
+    return time_s > 0 && localtime_r(&time_s, &fields) &&
+                   strftime(text, TIME_TEXT_SIZE, "%Y-%m-%d %H:%M:%S", &fields)
+               ? text
+               : never;
+}
+
+parse_fn volume_bitrot_parse;
+show_fn bitrot_show;

@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* features/bitrot-stub: detects data that the disk has changed (docs/spec/mortar-bitrot.md).
+ * Promises: no read returns bytes of a signed block that do not match its checksum. No write or
+ *           crash makes a good block bad. A bad block stays so until it is repaired or wholly
+ *           replaced. With `bitrot off`, no operation enters it.
+ * Keeps:    checksums, the list of damaged files and the scrubber's progress, all on the brick.
+ * Locks:    signing, then a file's lock, then mutex. */
+#include "xlators/features/bitrot/bitrot.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+
+#include "fop/fop_codec.h"
+#include "graph/bypass.h"
+#include "graph/own_files.h"
+#include "rpc/json_name.h"
+#include "rpc/xdr.h"
+
+#define DIR_PREFIX "bitrot."
+#define PATH_XATTR "glusterfs.gfid2path"
+
+enum {
+    LISTED_BLOCKS_MAX = 256
+};
+
+/* --- operations ------------------------------------------------------------------------------- */
+
+static int serve_list(struct bitrot *bitrot, struct ipc_reply *out)
+{
+    struct writer blocks = { 0 };
+    int ret = MIN(damage_list(bitrot, LISTED_BLOCKS_MAX, &blocks), 0);
+
+    if (ret == 0 && blocks.used > 0) {
+        out->xdata = dict_new();
+        ret = out->xdata ? dict_set_bytes(out->xdata, BITROT_BLOCKS_KEY, blocks.data,
+                                          (uint32_t)blocks.used)
+                         : -ENOMEM;
+    }
+    writer_fini(&blocks);
+    return ret;
+}
+
+/* These name no inode, but overwrite the file that has the name. */
+static struct inode *overwritten_by(struct bitrot *bitrot, enum fop op, const union fop_args *in)
+{
+    struct iatt stat;
+
+    if (op != FOP_PUT && (op != FOP_CREATE || (in->create.flags & (O_TRUNC | O_EXCL)) != O_TRUNC))
+        return NULL;
+    return census_lookup(bitrot->census, fop_subject(op, in), fop_subject_name(op, in), &stat) == 0
+               ? inode_get(bitrot->xl->graph->inodes, &stat.gfid)
+               : NULL;
+}
+
+static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                      void *reply)
+{
+    struct bitrot *bitrot = xl->state;
+    const union fop_args *in = args;
+
+    if (op == FOP_IPC && (in->ipc.op == BITROT_LIST || in->ipc.op == BITROT_REPAIR)) {
+        if (call->client && !call->client->trusted)
+            return -EPERM;
+        return in->ipc.op == BITROT_LIST ? serve_list(bitrot, reply)
+                                         : damage_repair(bitrot, in->ipc.xdata);
+    }
+    AUTO(inode) overwritten = overwritten_by(bitrot, op, in);
+    struct written written = { .inode = overwritten, .extent.end = UINT64_MAX };
+    if (!overwritten && !written_by(op, args, &written))
+        return fop_call(first_child(xl), call, op, args, reply);
+    int ret = op == FOP_COPY_FILE_RANGE
+                  ? range_verify(bitrot, in->copy_file_range.in->inode,
+                                 in->copy_file_range.in_offset, in->copy_file_range.size)
+                  : 0;
+    return ret ?: written_serve(bitrot, call, op, args, reply, &written);
+}
+
+static unsigned bitrot_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
+{
+    (void)inode, (void)child;
+    return ((const struct bitrot *)xl->state)->is_on ? 0 : BYPASS_ALL;
+}
+
+/* --- glusterd --------------------------------------------------------------------------------- */
+
+static json_t *damaged_file(struct bitrot *bitrot, const gfid_t *gfid)
+{
+    AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, gfid);
+    const struct getxattr_args in = { .inode = inode, .name = PATH_XATTR };
+    struct getxattr_reply out = { 0 };
+    char text[UUID_TEXT_SIZE];
+    int ret = inode ? fop_getxattr(first_child(bitrot->xl), &(struct call){ 0 }, &in, &out)
+                    : -ENOMEM;
+    const char *path = ret < 0 ? NULL : dict_get_str(out.dict, PATH_XATTR);
+    json_t *file = json_pack("{s:s, s:o*}", "gfid", gfid_format(gfid, text), "path",
+                             path ? name_to_json(path) : NULL);
+
+    getxattr_reply_fini(&out);
+    return file;
+}
+
+static json_t *state_of(struct bitrot *bitrot, bool with_files)
+{
+    json_auto_t *files = with_files ? json_array() : NULL;
+    struct writer blocks = { 0 };
+    const int damaged = damage_list(bitrot, 1, &blocks);
+
+    for (size_t at = 0; files && writer_ok(&blocks) && at < blocks.used;
+         at += sizeof(struct bitrot_block))
+        json_array_append_new(files, damaged_file(bitrot, (const gfid_t *)(blocks.data + at)));
+    writer_fini(&blocks);
+    HOLD(&bitrot->mutex);
+    const struct progress *progress = &bitrot->progress;
+    return json_pack("{s:I, s:b, s:i, s:b, s:I, s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:O*}",
+                     "generation", (json_int_t)bitrot->generation, "scrubbing",
+                     progress->is_scrubbing || bitrot->wants_scrub, "percent",
+                     progress->is_scrubbing
+                         ? census_bucket_of(&progress->last) * 100 / CENSUS_BUCKETS
+                         : 0,
+                     "scanning", bitrot->needs_scan || bitrot->is_scanning, "queued",
+                     (json_int_t)bitrot->queue.count + bitrot->is_signing, "scrubbed",
+                     (json_int_t)progress->scrubbed, "skipped", (json_int_t)progress->skipped,
+                     "ended", (json_int_t)progress->ended_s, "duration",
+                     (json_int_t)progress->duration_s, "damaged", MAX(damaged, 0), "detected",
+                     (json_int_t)bitrot->detected, "repaired", (json_int_t)progress->repaired,
+                     "files", files);
+}
+
+static void wake(struct bitrot *bitrot, bool wants_scrub)
+{
+    HOLD(&bitrot->mutex);
+
+    bitrot->wants_scrub |= wants_scrub && !bitrot->progress.is_scrubbing;
+    fcond_wake_all(&bitrot->changed);
+}
+
+static int bitrot_ask(struct xlator *xl, const char *what, const struct json_t *request,
+                      struct json_t *answer)
+{
+    struct bitrot *bitrot = xl->state;
+    const bool scrubs = strcmp(what, "bitrot-scrub") == 0,
+               lists = strcmp(what, "bitrot-status") == 0;
+
+    (void)request;
+    if (!scrubs && !lists && strcmp(what, "data-state") != 0)
+        return -EOPNOTSUPP;
+    if (!bitrot->is_on)
+        return 0;
+    if (scrubs)
+        wake(bitrot, true);
+    return json_object_set_new(answer, "bitrot", state_of(bitrot, lists)) < 0 ? -ENOMEM : 0;
+}
+
+/* --- life ------------------------------------------------------------------------------------- */
+
+/* It is first asked before the options are stored in the state. */
+static bool bitrot_passes_through(const struct xlator *xl)
+{
+    bool is_on = false;
+
+    if (xl->inited)
+        return !((const struct bitrot *)xl->state)->is_on;
+    (void)!option_parse_bool(option_set_get(&xl->options, "bitrot") ?: "off", &is_on);
+    return !is_on;
+}
+
+static int bitrot_init(struct xlator *xl)
+{
+    struct bitrot *bitrot = xl->state;
+
+    bitrot->census = census_of(xl);
+    if (bitrot->is_on && (!bitrot->brick || !bitrot->census)) {
+        log_error(xl, 0, "option bitrot on needs export, and storage/posix below it");
+        return -EINVAL;
+    }
+    bitrot->xl = xl;
+    bitrot->home = (struct sums_home){ -1, -1, .generation = (uint32_t)bitrot->generation };
+    bitrot->bad_dir = -1;
+    bitrot->may_have_bad = true;
+    bitrot->queue = map_of(sizeof(struct queued));
+    pthread_mutex_init(&bitrot->mutex, NULL);
+    fcond_init(&bitrot->changed);
+    fmutex_init(&bitrot->signing);
+    fgroup_init(&bitrot->fibers, 0);
+    return 0;
+}
+
+/* On a full or read-only disk the brick must still serve, so only the directories are required. */
+static void open_hop(void *arg)
+{
+    const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
+    struct bitrot *bitrot = arg;
+    struct sums_home *home = &bitrot->home;
+    char name[32];
+
+    snprintf(name, sizeof(name), DIR_PREFIX "%" PRIu32, home->generation);
+    home->root = env_openat(AT_FDCWD, bitrot->brick, flags, 0);
+    home->dir = home->root < 0 ? home->root : own_dir_open(home->root, name);
+    bitrot->bad_dir = home->dir;
+    if (home->dir < 0)
+        return;
+    own_dirs_remove(home->root, DIR_PREFIX, name);
+    (void)!env_mkdirat(home->dir, "bad", 0700); /* the open tells */
+    bitrot->bad_dir = env_openat(home->dir, "bad", flags, 0);
+    int ret = progress_open(bitrot);
+    if (ret < 0) { /* no later process may trust what this one leaves unsynced */
+        env_random(&home->run, sizeof(home->run));
+        home->run |= 1;
+        log_warn(bitrot->xl, ret, "cannot save the scrubber's state");
+    }
+}
+
+static int bitrot_start(struct xlator *xl)
+{
+    struct bitrot *bitrot = xl->state;
+
+    if (!bitrot->is_on)
+        return 0;
+    hop(pool_default(), open_hop, bitrot);
+    if (bitrot->bad_dir < 0) {
+        log_error(xl, bitrot->bad_dir, "cannot create the directory for checksums in %s/.glusterfs",
+                  bitrot->brick);
+        return bitrot->bad_dir;
+    }
+    bitrot->is_inserted = !xl->is_apart;
+    return fgroup_start(&bitrot->fibers, "signer", signer_run, bitrot)
+               ?: fgroup_start(&bitrot->fibers, "scrubber", scrubber_run, bitrot);
+}
+
+static void bitrot_resume(struct xlator *xl)
+{
+    ((struct bitrot *)xl->state)->is_inserted = true;
+}
+
+static int bitrot_reconfigure(struct xlator *xl, const struct option_set *set)
+{
+    (void)set;
+    wake(xl->state, false);
+    return 0;
+}
+
+static int bitrot_detach(struct xlator *xl)
+{
+    struct bitrot *bitrot = xl->state;
+
+    bitrot->is_leaving = true;
+    bitrot->is_stopping = true; /* a scrub must not judge writes that no longer pass through */
+    return 0;
+}
+
+static void close_hop(void *arg)
+{
+    struct bitrot *bitrot = arg;
+
+    if (bitrot->is_leaving)
+        own_dirs_remove(bitrot->home.root, DIR_PREFIX, "");
+    else
+        progress_close(bitrot);
+}
+
+static void bitrot_stop(struct xlator *xl)
+{
+    struct bitrot *bitrot = xl->state;
+
+    bitrot->is_stopping = true;
+    wake(bitrot, false);
+    fgroup_wait(&bitrot->fibers, NULL, NULL);
+    if (bitrot->bad_dir >= 0)
+        hop(pool_default(), close_hop, bitrot);
+}
+
+static void bitrot_fini(struct xlator *xl)
+{
+    struct bitrot *bitrot = xl->state;
+    const int fds[] = { bitrot->home.root, bitrot->home.dir, bitrot->bad_dir };
+
+    if (!bitrot->xl)
+        return;
+    for (size_t i = 0; i < ARRAY_SIZE(fds); i++)
+        if (fds[i] >= 0)
+            env_close(fds[i]);
+    map_clear(&bitrot->queue, NULL);
+    fgroup_fini(&bitrot->fibers);
+    fmutex_fini(&bitrot->signing);
+    pthread_mutex_destroy(&bitrot->mutex);
+}
+
+static void bitrot_forget(struct xlator *xl, struct inode *inode, void *state)
+{
+    (void)inode;
+    watched_free(xl->state, state);
+}
+
+#define FIXED "glusterd replaces the translator instead"
+
+static const struct option bitrot_options[] = {
+    OPTION_BOOL(struct bitrot, is_on, "bitrot", .fallback = "off", .fixed_because = FIXED,
+                .help = "Keep block checksums, and check every read."),
+    OPTION_PATH(struct bitrot, brick, "export", .fixed_because = FIXED,
+                .help = "The brick's directory."),
+    OPTION_INT(struct bitrot, generation, "generation", .fallback = "0", .max = UINT32_MAX,
+               .fixed_because = FIXED, .help = "Must differ each time that it is turned on."),
+    OPTION_INT(struct bitrot, signing_s, "signing-time", .fallback = "120", .min = 1,
+               .max = INT32_MAX, .flags = OPTION_LIVE | OPTION_CLAMPED,
+               .help = "Seconds after which written blocks get checksums."),
+    OPTION_INT(struct bitrot, period_s, "scrub-period", .fallback = "1209600", .min = 1,
+               .max = INT32_MAX, .flags = OPTION_LIVE,
+               .help = "Seconds between the starts of scrubs."),
+    OPTION_INT(struct bitrot, load_percent, "scrub-load", .fallback = "25", .min = 1, .max = 100,
+               .flags = OPTION_LIVE, .help = "Percentage of the time in which a scrub reads."),
+    OPTION_BOOL(struct bitrot, is_paused, "scrub-paused", .fallback = "off", .flags = OPTION_LIVE,
+                .help = "Do not scrub. Signing and the checks of reads go on."),
+    OPTION_END,
+};
+
+const struct xlator_type xlator_features_bitrot_stub = {
+    .name = "features/bitrot-stub",
+    .state_size = sizeof(struct bitrot),
+    .options = bitrot_options,
+    .children_min = 1,
+    .children_max = 1,
+    .init = bitrot_init,
+    .start = bitrot_start,
+    .resume = bitrot_resume,
+    .reconfigure = bitrot_reconfigure,
+    .detach = bitrot_detach,
+    .stop = bitrot_stop,
+    .fini = bitrot_fini,
+    .passes_through = bitrot_passes_through,
+    .forget = bitrot_forget,
+    .ask = bitrot_ask,
+    .bypass = bitrot_bypass,
+    .fops = { .readv = bitrot_readv, .lookup = bitrot_lookup },
+    .any = bitrot_any,
+};

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The state that the files of features/bitrot-stub share. */
+#pragma once
+
+#include "core/map.h"
+#include "core/sync.h"
+#include "graph/census.h"
+#include "graph/written.h"
+#include "xlators/features/bitrot/sums.h"
+
+struct json_t;
+
+/* In an inode's slot. Writes hold the lock shared, so no slot changes under them. */
+struct watched {
+    struct frwlock lock;
+    struct sums sums;
+    bool has_foreign;
+    _Atomic uint64_t noted_ns; /* when the signer was last told of a write */
+};
+
+/* What outlives the process, as big-endian words. */
+struct progress {
+    uint64_t run;
+    uint64_t is_signed;            /* the last process left nothing to be signed */
+    uint64_t is_scrubbing;         /* otherwise the next two are of the last scrub */
+    uint64_t scrubbed, skipped;    /* files */
+    uint64_t began_s, ended_s;     /* of the running or last scrub; ended_s of the last, or 0 */
+    uint64_t duration_s, repaired; /* of the last scrub; blocks ever */
+    gfid_t last;                   /* that the running scrub has finished */
+};
+
+struct bitrot {
+    bool is_on;
+    char *brick;
+    int64_t generation;
+    _Atomic int64_t signing_s, period_s, load_percent;
+    _Atomic bool is_paused;
+
+    struct xlator *xl;
+    struct census *census;
+    _Atomic bool is_inserted; /* every write passes through it */
+    struct sums_home home;
+    int bad_dir; /* an empty file for each file with bad blocks */
+    _Atomic bool may_have_bad, is_stopping;
+    _Atomic uint64_t detected; /* blocks, by this process */
+    bool is_leaving;
+    struct fmutex signing; /* held from marking blocks SETTLING until they are SIGNED */
+    struct fgroup fibers;
+
+    pthread_mutex_t mutex; /* over the rest */
+    struct fcond changed;
+    struct map queue; /* gfid: struct queued, oldest first */
+    struct progress progress;
+    bool needs_scan; /* files may be unsigned that are not in the queue */
+    bool wants_scrub, is_scanning, is_signing;
+    uint64_t owed_ns; /* of rest, for the throttle */
+};
+
+/* --- watched.c -------------------------------------------------------------------------------- */
+
+typedef int backing_fn(struct bitrot *bitrot, struct backing *backing, void *arg);
+/* Runs fn on a worker, with the file locked and its sums read again. fn may be NULL. -ENOENT: it is
+ * no regular file, or gone. */
+must_check int watched_run(struct bitrot *bitrot, struct inode *inode, backing_fn *fn, void *arg);
+/* Takes the shared lock with the sums known. After -ENOENT it holds nothing. */
+must_check int watched_enter(struct bitrot *bitrot, struct inode *inode,
+                             struct watched **ret_watched);
+void watched_leave(struct bitrot *bitrot, struct watched *watched);
+/* sums_get under that lock. */
+must_check int watched_slots(struct bitrot *bitrot, struct inode *inode, uint64_t first,
+                             unsigned count, uint64_t *slots);
+void watched_free(struct bitrot *bitrot, struct watched *watched) nowait;
+
+/* --- damage.c --------------------------------------------------------------------------------- */
+
+/* Reads a block that has a checksum, and makes its slot SIGNED or BAD. Returns 0, or -EIO if it is
+ * bad. */
+must_check int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block);
+/* The same on a fiber, for a block that has failed a check without the lock. */
+must_check int block_recheck(struct bitrot *bitrot, struct inode *inode, uint64_t block);
+/* Marks all blocks bad. */
+must_check int file_condemn(struct bitrot *bitrot, struct backing *backing);
+/* Appends struct bitrot_block for the first bad blocks of the first files. Returns the number of
+ * damaged files. */
+struct writer;
+must_check int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct writer *out);
+must_check int damage_repair(struct bitrot *bitrot, const struct dict *request);
+
+/* --- verify.c --------------------------------------------------------------------------------- */
+
+struct chunk {
+    int fd;
+    uint64_t first;
+    uint64_t wanted;              /* a bit for each block to be read */
+    uint64_t found[CHUNK_BLOCKS]; /* their slots; UNSIGNED where the disk fails */
+};
+void chunk_hash(void *chunk); /* for hop */
+/* Checks the blocks of one chunk that have checksums. Returns how many it read, or -EIO if one is
+ * bad, after it has checked all. */
+must_check int chunk_verify(struct bitrot *bitrot, struct inode *inode, int fd, uint64_t first,
+                            unsigned count);
+must_check int range_verify(struct bitrot *bitrot, struct inode *inode, uint64_t offset,
+                            uint64_t bytes);
+fop_readv_fn bitrot_readv;
+fop_lookup_fn bitrot_lookup;
+
+/* --- unsign.c --------------------------------------------------------------------------------- */
+
+/* Runs an operation that changes those bytes. */
+must_check int written_serve(struct bitrot *bitrot, struct call *call, enum fop op,
+                             const void *args, void *reply, struct written *written);
+
+/* --- foreign.c: GlusterFS's xattrs ------------------------------------------------------------ */
+
+/* All three block. The first takes over a verdict that the file is bad. */
+must_check int foreign_adopt(struct bitrot *bitrot, struct backing *backing);
+/* 0: it does not match its signature. That counts only if the xattrs are still there afterwards. */
+must_check int foreign_verify(struct bitrot *bitrot, const gfid_t *gfid);
+must_check int foreign_remove(struct bitrot *bitrot, struct backing *backing, bool is_bad);
+
+/* --- signer.c --------------------------------------------------------------------------------- */
+
+struct queued {
+    uint64_t queued_ns, written_ns;
+};
+
+enum pass_flags {
+    PASS_SIGNS_ALL = 1, /* otherwise only blocks that have been SETTLING */
+    PASS_VERIFIES = 2,
+    PASS_IS_THROTTLED = 4,
+};
+
+void signer_note(struct bitrot *bitrot, const gfid_t *gfid) nowait;
+fiber_fn signer_run;
+/* Goes through one file. Returns 1 if it has left blocks unsigned. -ECANCELED: the brick stops. */
+must_check int file_pass(struct bitrot *bitrot, const gfid_t *gfid, unsigned flags);
+/* Rests in proportion to the work since began_ns, and while paused. false: the brick stops. */
+must_check bool throttle(struct bitrot *bitrot, uint64_t began_ns, bool may_pause);
+
+/* --- scrubber.c ------------------------------------------------------------------------------- */
+
+/* Both block. */
+must_check int progress_open(struct bitrot *bitrot);
+void progress_close(struct bitrot *bitrot);
+fiber_fn scrubber_run;

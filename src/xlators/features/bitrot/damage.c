@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Bad blocks: deciding that one is bad, listing them, and putting good data in their place. */
+#include <endian.h>
+#include <inttypes.h>
+
+#include "graph/own_files.h"
+#include "rpc/xdr.h"
+#include "xlators/features/bitrot/bitrot.h"
+
+#define CAPABILITY_XATTR "security.capability"
+
+enum {
+    LISTED_FILES_MAX = 256,
+    CAPABILITY_BYTES_MAX = 64,
+};
+
+static uint64_t with_state(uint64_t slot, enum slot_state state)
+{
+    return (slot & ~(uint64_t)SLOT_STATE_MASK) | state;
+}
+
+static int index_add(struct bitrot *bitrot, const gfid_t *gfid)
+{
+    char name[UUID_TEXT_SIZE];
+    AUTO_FD fd = env_openat(bitrot->bad_dir, gfid_format(gfid, name),
+                            O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+    bitrot->may_have_bad = true;
+    return MIN(fd, 0);
+}
+
+/* --- judging ---------------------------------------------------------------------------------- */
+
+static bool copy_matches(int fd, uint64_t block, uint64_t slot)
+{
+    struct chunk chunk = { .fd = fd, .first = block, .wanted = 1 };
+
+    chunk_hash(&chunk);
+    return chunk.found[0] && slot_matches(slot, chunk.found[0]);
+}
+
+/* Both the page cache and the disk must be right. */
+int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
+{
+    char gfid[UUID_TEXT_SIZE];
+    uint64_t slot;
+    int ret = sums_get(backing->sums, block, 1, &slot);
+
+    if (ret < 0 || slot_state(slot) < SLOT_SIGNED || slot == SLOT_BAD)
+        return ret < 0 ? ret : slot == SLOT_BAD ? -EIO : 0;
+    AUTO_FD direct = handle_open(&bitrot->home, &backing->gfid, O_RDONLY | O_DIRECT);
+    const bool is_good = copy_matches(backing->fd, block, slot) &&
+                         (direct < 0 || copy_matches(direct, block, slot));
+    const uint64_t judged = with_state(slot, is_good ? SLOT_SIGNED : SLOT_BAD);
+    if (judged != slot && !is_good) {
+        log_error(bitrot->xl, 0, "block %" PRIu64 " of gfid %s does not match its checksum", block,
+                  gfid_format(&backing->gfid, gfid));
+        count_add(&bitrot->detected, 1);
+    }
+    ret = is_good ? 0 : index_add(bitrot, &backing->gfid);
+    if (ret == 0 && judged != slot) {
+        const bool was_dirty = backing->sums->is_dirty;
+        ret = sums_put(backing, block, 1, &judged)
+                  ?: (was_dirty ? sums_sync(backing) : sums_settle(backing));
+    }
+    if (ret < 0)
+        log_warn(bitrot->xl, ret, "cannot record the state of a block of gfid %s",
+                 gfid_format(&backing->gfid, gfid));
+    return is_good ? 0 : -EIO;
+}
+
+static int recheck(struct bitrot *bitrot, struct backing *backing, void *block)
+{
+    return block_judge(bitrot, backing, *(const uint64_t *)block);
+}
+
+int block_recheck(struct bitrot *bitrot, struct inode *inode, uint64_t block)
+{
+    int ret = watched_run(bitrot, inode, recheck, &block);
+
+    return ret == -ENOENT ? 0 : ret;
+}
+
+int file_condemn(struct bitrot *bitrot, struct backing *backing)
+{
+    const uint64_t count = ((uint64_t)backing->st.st_size + BITROT_BLOCK_BYTES - 1) /
+                           BITROT_BLOCK_BYTES;
+    uint64_t slots[CHUNK_BLOCKS];
+    char gfid[UUID_TEXT_SIZE];
+    int ret = index_add(bitrot, &backing->gfid);
+
+    log_error(bitrot->xl, 0, "gfid %s does not match the signature that GlusterFS gave it",
+              gfid_format(&backing->gfid, gfid));
+    count_add(&bitrot->detected, count);
+    for (unsigned i = 0; i < CHUNK_BLOCKS; i++)
+        slots[i] = SLOT_BAD;
+    for (uint64_t first = 0; ret == 0 && first < count; first += CHUNK_BLOCKS)
+        ret = sums_put(backing, first, (unsigned)MIN(count - first, CHUNK_BLOCKS), slots);
+    return ret ?: sums_sync(backing);
+}
+
+/* --- listing ---------------------------------------------------------------------------------- */
+
+struct listing {
+    struct bitrot *bitrot;
+    gfid_t gfid, files[LISTED_FILES_MAX];
+    unsigned count, blocks_each;
+    struct writer *out;
+    int ret;
+};
+
+/* A random choice of them, so that files beyond repair do not hide the others. */
+static int file_note(const char *name, void *arg)
+{
+    struct listing *listing = arg;
+    uint32_t place = listing->count;
+
+    if (place >= LISTED_FILES_MAX) {
+        env_random(&place, sizeof(place));
+        place %= listing->count + 1;
+    }
+    listing->count += place >= LISTED_FILES_MAX || gfid_parse(name, &listing->files[place]) == 0;
+    return 0;
+}
+
+static void files_hop(void *arg)
+{
+    struct listing *listing = arg;
+
+    listing->ret = dir_names_each(listing->bitrot->bad_dir, file_note, listing);
+}
+
+static void index_remove(void *arg)
+{
+    const struct listing *listing = arg;
+    char name[UUID_TEXT_SIZE];
+
+    /* The next listing tries again. */
+    (void)!env_unlinkat(listing->bitrot->bad_dir, gfid_format(&listing->gfid, name), 0);
+}
+
+static int blocks_list(struct bitrot *bitrot, struct backing *backing, void *arg)
+{
+    struct listing *listing = arg;
+    uint64_t slots[CHUNK_BLOCKS];
+    unsigned found = 0;
+    int count = 0;
+
+    (void)bitrot;
+    if (backing->st.st_nlink < 2) /* only a handle: it is deleted, but still open */
+        return 0;
+    for (uint64_t first = 0; found < listing->blocks_each &&
+                             (count = sums_get(backing->sums, first, CHUNK_BLOCKS, slots)) > 0;
+         first += CHUNK_BLOCKS)
+        for (int i = 0; i < count && found < listing->blocks_each; i++)
+            if (slot_state(slots[i]) == SLOT_BAD) {
+                writer_gfid(listing->out, &backing->gfid);
+                writer_u64(listing->out, first + (uint64_t)i);
+                found++;
+            }
+    if (count >= 0 && found == 0)
+        index_remove(listing);
+    return count < 0 ? count : found > 0;
+}
+
+int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct writer *out)
+{
+    AUTO_FREE struct listing *listing = calloc(1, sizeof(*listing));
+
+    if (!listing || !atomic_exchange(&bitrot->may_have_bad, false))
+        return listing ? 0 : -ENOMEM;
+    *listing = (struct listing){ .bitrot = bitrot, .blocks_each = blocks_each, .out = out };
+    hop(pool_default(), files_hop, listing);
+    unsigned damaged = listing->count;
+    if (listing->ret < 0 || damaged > 0)
+        bitrot->may_have_bad = true;
+    for (unsigned i = 0; i < MIN(listing->count, (unsigned)LISTED_FILES_MAX); i++) {
+        listing->gfid = listing->files[i];
+        AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &listing->gfid);
+        int ret = inode ? watched_run(bitrot, inode, blocks_list, listing) : -ENOMEM;
+        if (ret == -ENOENT)
+            hop(pool_default(), index_remove, listing);
+        damaged -= ret == 0 || ret == -ENOENT;
+    }
+    return listing->ret ?: (int)damaged;
+}
+
+/* --- repair ----------------------------------------------------------------------------------- */
+
+struct repair {
+    uint64_t block;
+    const void *data;
+    uint32_t bytes;
+    bool is_current;
+};
+
+/* Only a current replica knows where the file ends. Otherwise the size stays, unless the data needs
+ * more. */
+static int block_write(int fd, const struct stat *st, const struct repair *repair)
+{
+    const uint64_t offset = repair->block * BITROT_BLOCK_BYTES, size = (uint64_t)st->st_size;
+    const uint64_t end = offset + repair->bytes;
+    const bool cuts = repair->is_current && repair->bytes < BITROT_BLOCK_BYTES && size > end &&
+                      size <= offset + BITROT_BLOCK_BYTES && (repair->bytes > 0 || offset == 0);
+    const size_t own = MIN(size - MIN(size, offset), BITROT_BLOCK_BYTES);
+    AUTO_FREE char *padded = calloc(1, BITROT_BLOCK_BYTES);
+    size_t bytes = repair->bytes;
+
+    if (!padded)
+        return -ENOMEM;
+    memcpy(padded, repair->data, bytes);
+    while (!repair->is_current && bytes > 0 && padded[bytes - 1] == 0)
+        bytes--;
+    return file_write_at(fd, padded, MAX(bytes, own), offset)
+               ?: (cuts ? env_ftruncate(fd, end) : 0);
+}
+
+/* It is no change of the file, so its times and capabilities stay. */
+static int block_repair(struct bitrot *bitrot, struct backing *backing, void *arg)
+{
+    const struct repair *repair = arg;
+    const struct timespec times[2] = { backing->st.st_atim, backing->st.st_mtim };
+    const uint64_t repaired = slot_of_data(repair->data, repair->bytes);
+    char capability[CAPABILITY_BYTES_MAX], text[UUID_TEXT_SIZE];
+    uint64_t slot;
+    int ret = sums_get(backing->sums, repair->block, 1, &slot);
+
+    if (ret < 0 || slot_state(slot) != SLOT_BAD)
+        return ret < 0 ? ret : -EALREADY;
+    if (!repair->is_current && (slot == SLOT_BAD || !slot_matches(slot, repaired)))
+        return -EBADMSG;
+    const ssize_t kept = env_fgetxattr(backing->fd, CAPABILITY_XATTR, capability,
+                                       sizeof(capability));
+    AUTO_FD fd = handle_open(&bitrot->home, &backing->gfid, O_WRONLY);
+    ret = fd < 0 ? fd : block_write(fd, &backing->st, repair);
+    if (kept > 0)
+        ret = env_fsetxattr(backing->fd, CAPABILITY_XATTR, capability, (size_t)kept, 0) ?: ret;
+    ret = ret ?: env_utimensat(fd, "", times, AT_EMPTY_PATH)
+              ?: env_fsync(fd, false)
+              ?: sums_put(backing, repair->block, 1, &repaired)
+              ?: (backing->sums->kind == SUMS_TABLE ? sums_settle(backing) : sums_sync(backing));
+    if (ret == 0)
+        log_info(bitrot->xl, 0, "block %" PRIu64 " of gfid %s was repaired from a replica",
+                 repair->block, gfid_format(&backing->gfid, text));
+    return ret;
+}
+
+int damage_repair(struct bitrot *bitrot, const struct dict *request)
+{
+    const struct dict_value *which = dict_get(request, BITROT_BLOCKS_KEY);
+    const struct dict_value *data = dict_get(request, BITROT_DATA_KEY);
+    struct bitrot_block block;
+
+    if (!which || !which->data || which->bytes != sizeof(block) ||
+        (data && (!data->data || data->bytes > BITROT_BLOCK_BYTES)))
+        return -EINVAL;
+    memcpy(&block, which->data, sizeof(block));
+    struct repair repair = { .block = be64toh(block.number),
+                             .data = data ? data->data : "",
+                             .bytes = data ? data->bytes : 0,
+                             .is_current = dict_get(request, BITROT_IS_CURRENT_KEY) };
+    if (repair.block > INT64_MAX / BITROT_BLOCK_BYTES)
+        return -EINVAL;
+    AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &block.gfid);
+    int ret = inode ? watched_run(bitrot, inode, block_repair, &repair) : -ENOMEM;
+    HOLD(&bitrot->mutex);
+    bitrot->progress.repaired += ret == 0;
+    return ret == -EALREADY ? 0 : ret;
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A file that GlusterFS has signed keeps that signature until it is checked or first changed. It
+ * must not outlive a change, or GlusterFS would report corruption after a return. */
+#include <errno.h>
+#include <openssl/evp.h>
+#include <stdlib.h>
+
+#include "graph/own_files.h"
+#include "xlators/features/bitrot/bitrot.h"
+
+#define VERSION_XATTR "trusted.bit-rot.version"
+#define SIGNATURE_XATTR "trusted.bit-rot.signature"
+#define BAD_XATTR "trusted.bit-rot.bad-file"
+
+enum {
+    TYPE_SHA256 = 1,
+    VERSION_BYTES = 16,
+};
+
+struct signature {
+    uint8_t type, version[8], hash[32];
+};
+
+/* 1: it matches, or has no valid signature. */
+static int signature_check(int fd)
+{
+    uint8_t version[VERSION_BYTES], hash[EVP_MAX_MD_SIZE];
+    struct signature signature;
+
+    if (env_fgetxattr(fd, VERSION_XATTR, version, sizeof(version)) != sizeof(version) ||
+        env_fgetxattr(fd, SIGNATURE_XATTR, &signature, sizeof(signature)) != sizeof(signature) ||
+        signature.type != TYPE_SHA256 ||
+        memcmp(signature.version, version, sizeof(signature.version)) != 0)
+        return 1;
+    AUTO_FREE void *data = malloc(CHUNK_BYTES);
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    ssize_t bytes = data && context && EVP_DigestInit_ex(context, EVP_sha256(), NULL) ? 1 : -ENOMEM;
+    for (uint64_t offset = 0; bytes > 0; offset += (uint64_t)bytes) {
+        bytes = file_read_at(fd, data, CHUNK_BYTES, offset);
+        if (bytes > 0 && !EVP_DigestUpdate(context, data, (size_t)bytes))
+            bytes = -ENOMEM;
+    }
+    if (bytes == 0 && !EVP_DigestFinal_ex(context, hash, NULL))
+        bytes = -ENOMEM;
+    EVP_MD_CTX_free(context);
+    return bytes < 0 ? (int)bytes : memcmp(hash, signature.hash, sizeof(signature.hash)) == 0;
+}
+
+int foreign_verify(struct bitrot *bitrot, const gfid_t *gfid)
+{
+    AUTO_FD fd = handle_open(&bitrot->home, gfid, O_RDONLY);
+
+    return fd < 0 ? fd : signature_check(fd);
+}
+
+int foreign_remove(struct bitrot *bitrot, struct backing *backing, bool is_bad)
+{
+    static const char *const names[] = { VERSION_XATTR, SIGNATURE_XATTR, BAD_XATTR };
+    int ret = is_bad ? file_condemn(bitrot, backing) : 0;
+
+    for (size_t i = 0; ret == 0 && i < ARRAY_SIZE(names); i++) {
+        ret = env_fremovexattr(backing->fd, names[i]);
+        ret = ret == -ENODATA ? 0 : ret;
+    }
+    backing->has_foreign = ret < 0;
+    return ret ?: env_fsync(backing->fd, false);
+}
+
+int foreign_adopt(struct bitrot *bitrot, struct backing *backing)
+{
+    return env_fgetxattr(backing->fd, BAD_XATTR, NULL, 0) > 0
+               ? foreign_remove(bitrot, backing, true)
+               : 0;
+}

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+xlator_sources += files(
+    'bitrot.c',
+    'damage.c',
+    'foreign.c',
+    'scrubber.c',
+    'signer.c',
+    'sums.c',
+    'unsign.c',
+    'verify.c',
+    'watched.c')

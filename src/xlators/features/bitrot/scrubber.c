@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Goes through all handles in gfid order, which renames do not disturb. A scrub checks and signs,
+ * and goes on after a restart. A scan only signs, when the signer's queue may have missed files. */
+#include <endian.h>
+#include <errno.h>
+
+#include "graph/continuity.h"
+#include "graph/own_files.h"
+#include "xlators/features/bitrot/bitrot.h"
+
+#define PROGRESS_FILE "progress"
+
+enum {
+    PROGRESS_WORDS = offsetof(struct progress, last) / sizeof(uint64_t),
+    SAVE_EVERY_S = 10,
+    RETRY_S = 60,
+    LOOK_EVERY_S = 600, /* the clock may be set */
+};
+static_assert(sizeof(struct progress) == 88, "as on disk");
+
+static uint64_t now_s(void)
+{
+    return wallclock_ns() / NS_PER_S;
+}
+
+/* --- the progress file ------------------------------------------------------------------------ */
+
+static void progress_swap(struct progress *progress)
+{
+    uint64_t words[PROGRESS_WORDS];
+
+    memcpy(words, progress, sizeof(words));
+    for (unsigned i = 0; i < PROGRESS_WORDS; i++)
+        words[i] = htobe64(words[i]);
+    memcpy(progress, words, sizeof(words));
+}
+
+static int progress_write(struct bitrot *bitrot)
+{
+    AUTO_FD fd = env_openat(bitrot->home.dir, PROGRESS_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    struct progress stored;
+
+    {
+        HOLD(&bitrot->mutex);
+        stored = bitrot->progress;
+    }
+    progress_swap(&stored);
+    return fd < 0 ? fd : file_write_at(fd, &stored, sizeof(stored), 0) ?: env_fsync(fd, true);
+}
+
+int progress_open(struct bitrot *bitrot)
+{
+    struct sums_home *home = &bitrot->home;
+    struct progress *progress = &bitrot->progress;
+    AUTO_FD fd = env_openat(home->dir, PROGRESS_FILE, O_RDONLY | O_CLOEXEC, 0);
+
+    if (fd >= 0 && file_read_at(fd, progress, sizeof(*progress), 0) == sizeof(*progress))
+        progress_swap(progress);
+    else
+        *progress = (struct progress){ .began_s = now_s() };
+    if (!progress->run || continuity_check(home->root, home->dir) == CONTINUITY_BROKEN) {
+        env_random(&progress->run, sizeof(progress->run));
+        progress->run |= 1;
+        progress->is_signed = false;
+    }
+    home->run = progress->run;
+    bitrot->needs_scan = !progress->is_signed;
+    progress->is_signed = false;
+    return progress_write(bitrot) ?: continuity_begin(home->root, home->dir);
+}
+
+void progress_close(struct bitrot *bitrot)
+{
+    bitrot->progress.is_signed = !bitrot->needs_scan && bitrot->queue.count == 0;
+    int ret = progress_write(bitrot) ?: continuity_end(bitrot->home.root, bitrot->home.dir);
+
+    if (ret < 0)
+        log_warn(bitrot->xl, ret, "cannot save the scrubber's state");
+}
+
+static void save_hop(void *bitrot)
+{
+    (void)!progress_write(bitrot); /* after a restart, some files are checked twice */
+}
+
+/* --- passes ----------------------------------------------------------------------------------- */
+
+struct sweep {
+    struct bitrot *bitrot;
+    bool is_scrub;
+    gfid_t last;
+    uint64_t saved_ns;
+    unsigned pruned; /* first bytes of gfids */
+};
+
+static bool is_queued(struct bitrot *bitrot, const gfid_t *gfid)
+{
+    HOLD(&bitrot->mutex);
+
+    return map_get(&bitrot->queue, gfid, sizeof(*gfid));
+}
+
+static void progress_note(struct bitrot *bitrot, const gfid_t *gfid, int ret)
+{
+    HOLD(&bitrot->mutex);
+
+    bitrot->progress.last = *gfid;
+    bitrot->progress.scrubbed += ret == 0;
+    bitrot->progress.skipped += ret != 0 && ret != -ENOENT;
+}
+
+static int record_visit(struct sweep *sweep, const struct census_record *record)
+{
+    struct bitrot *bitrot = sweep->bitrot;
+    char text[UUID_TEXT_SIZE];
+
+    if (!S_ISREG(record->type) || (record->is_linkto && !record->is_sealed) ||
+        memcmp(&record->gfid, &sweep->last, sizeof(gfid_t)) <= 0)
+        return 0;
+    const bool is_busy = is_queued(bitrot, &record->gfid);
+    if (is_busy && !sweep->is_scrub)
+        return 0;
+    int ret = file_pass(bitrot, &record->gfid,
+                        PASS_IS_THROTTLED | (sweep->is_scrub ? PASS_VERIFIES : 0) |
+                            (is_busy ? 0 : PASS_SIGNS_ALL));
+    if (ret == -ECANCELED)
+        return ret;
+    if (ret < 0 && ret != -ENOENT)
+        log_warn(bitrot->xl, ret, "cannot check gfid %s", gfid_format(&record->gfid, text));
+    if (!sweep->is_scrub)
+        return 0;
+    progress_note(bitrot, &record->gfid, ret);
+    if (env_now_ns() - sweep->saved_ns > SAVE_EVERY_S * NS_PER_S) {
+        sweep->saved_ns = env_now_ns();
+        hop(pool_default(), save_hop, bitrot);
+    }
+    return 0;
+}
+
+static void prune_hop(void *arg)
+{
+    struct sweep *sweep = arg;
+
+    tables_prune(&sweep->bitrot->home, sweep->pruned++);
+}
+
+static int sweep_run(struct sweep *sweep)
+{
+    struct bitrot *bitrot = sweep->bitrot;
+    int ret = 0;
+
+    sweep->saved_ns = env_now_ns();
+    for (uint32_t bucket = census_bucket_of(&sweep->last); ret == 0 && bucket < CENSUS_BUCKETS;) {
+        const uint64_t began_ns = env_now_ns();
+        struct census_batch batch;
+        ret = census_scan(bitrot->census, &bucket, CENSUS_BUCKETS, &batch);
+        while (sweep->is_scrub && sweep->pruned < bucket >> 8)
+            hop(pool_default(), prune_hop, sweep);
+        if (!throttle(bitrot, began_ns, sweep->is_scrub))
+            ret = -ECANCELED;
+        for (size_t i = 0; ret == 0 && i < batch.count; i++)
+            ret = record_visit(sweep, &batch.records[i]);
+        census_batch_fini(&batch);
+    }
+    return ret;
+}
+
+/* Waits until there is one to run. A scrub from its start also does a scan's work. */
+static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sweep *ret_sweep)
+{
+    struct progress *progress = &bitrot->progress;
+    HOLD(&bitrot->mutex);
+
+    while (!bitrot->is_stopping) {
+        const uint64_t due_s = progress->began_s + (uint64_t)bitrot->period_s;
+        const bool may_run = bitrot->is_inserted && env_now_ns() >= not_before_ns;
+        if (may_run && !bitrot->is_paused && !progress->is_scrubbing &&
+            (bitrot->wants_scrub || now_s() >= due_s)) {
+            progress->is_scrubbing = true;
+            progress->began_s = now_s();
+            progress->scrubbed = progress->skipped = 0;
+            progress->last = gfid_null;
+        }
+        const bool scrubs = progress->is_scrubbing && !bitrot->is_paused;
+        if (may_run && (scrubs || bitrot->needs_scan)) {
+            *ret_sweep = (struct sweep){ bitrot, scrubs, scrubs ? progress->last : gfid_null, 0,
+                                         0 };
+            bitrot->needs_scan &= !gfid_is_null(&ret_sweep->last);
+            bitrot->wants_scrub &= !scrubs;
+            bitrot->is_scanning = !scrubs;
+            return true;
+        }
+        const uint64_t wait_s = due_s > now_s() ? MIN(due_s - now_s(), LOOK_EVERY_S) : LOOK_EVERY_S;
+        (void)!fcond_wait_until(&bitrot->changed, &bitrot->mutex, "next scrub",
+                                MAX(not_before_ns,
+                                    env_now_ns() + (may_run ? wait_s * NS_PER_S : NS_PER_S / 10)));
+    }
+    return false;
+}
+
+static void sweep_end(const struct sweep *sweep, int ret)
+{
+    struct progress *progress = &sweep->bitrot->progress;
+    HOLD(&sweep->bitrot->mutex);
+
+    sweep->bitrot->is_scanning = false;
+    sweep->bitrot->needs_scan |= ret < 0 && gfid_is_null(&sweep->last);
+    if (ret < 0 || !sweep->is_scrub)
+        return;
+    progress->is_scrubbing = false;
+    progress->ended_s = now_s();
+    progress->duration_s = progress->ended_s - MIN(progress->began_s, progress->ended_s);
+}
+
+void scrubber_run(void *arg)
+{
+    struct bitrot *bitrot = arg;
+    uint64_t not_before_ns = 0;
+    struct sweep sweep;
+
+    while (sweep_await(bitrot, not_before_ns, &sweep)) {
+        int ret = sweep_run(&sweep);
+        sweep_end(&sweep, ret);
+        if (sweep.is_scrub)
+            hop(pool_default(), save_hop, bitrot);
+        if (ret < 0 && ret != -ECANCELED) {
+            log_warn(bitrot->xl, ret, "cannot list the brick's files: trying again in a minute");
+            not_before_ns = env_now_ns() + RETRY_S * NS_PER_S;
+        }
+    }
+}

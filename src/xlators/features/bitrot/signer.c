@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Gives written blocks their checksums. It reads without the file's lock: a write in between takes
+ * a block out of SETTLING, and only blocks that are still in it become SIGNED. */
+#include <errno.h>
+
+#include "xlators/features/bitrot/bitrot.h"
+
+enum {
+    QUEUE_MAX = 200000,
+    REST_MIN_MS = 20,
+    PERCENT = 100,
+};
+
+struct pass {
+    struct bitrot *bitrot;
+    struct inode *inode;
+    unsigned flags;
+    int fd;
+    uint64_t blocks; /* of the file, or of its table if that is longer */
+    uint64_t data;   /* a bit for each block of the chunk that is not a hole */
+    struct chunk chunk;
+    bool has_foreign, is_dirty, is_unfinished;
+    int ret;
+};
+
+void signer_note(struct bitrot *bitrot, const gfid_t *gfid)
+{
+    HOLD(&bitrot->mutex);
+    struct queued *queued = bitrot->queue.count < QUEUE_MAX
+                                ? map_put(&bitrot->queue, gfid, sizeof(*gfid))
+                                : map_get(&bitrot->queue, gfid, sizeof(*gfid));
+
+    if (queued) {
+        queued->written_ns = env_now_ns();
+        queued->queued_ns = queued->queued_ns ?: queued->written_ns;
+    }
+    if (queued ? bitrot->queue.count == 1 : !bitrot->needs_scan)
+        fcond_wake_all(&bitrot->changed);
+    bitrot->needs_scan |= !queued;
+}
+
+bool throttle(struct bitrot *bitrot, uint64_t began_ns, bool may_pause)
+{
+    const uint64_t load = (uint64_t)bitrot->load_percent;
+    HOLD(&bitrot->mutex);
+
+    bitrot->owed_ns += (env_now_ns() - began_ns) * (PERCENT - load) / load;
+    if (bitrot->owed_ns >= REST_MIN_MS * NS_PER_MS) {
+        const uint64_t until_ns = env_now_ns() + MIN(bitrot->owed_ns, 10 * NS_PER_S);
+        bitrot->owed_ns = 0;
+        while (!bitrot->is_stopping &&
+               fcond_wait_until(&bitrot->changed, &bitrot->mutex, "scrub throttle", until_ns) == 0)
+            ;
+    }
+    while (may_pause && bitrot->is_paused && !bitrot->is_stopping)
+        fcond_wait(&bitrot->changed, &bitrot->mutex, "scrub resume");
+    return !bitrot->is_stopping;
+}
+
+/* --- one file --------------------------------------------------------------------------------- */
+
+static int small_sign(struct backing *backing)
+{
+    struct chunk chunk = { .fd = backing->fd, .wanted = 1 };
+
+    chunk_hash(&chunk);
+    return chunk.found[0] ? env_fsync(backing->fd, true) ?: sums_put(backing, 0, 1, chunk.found)
+                          : -EREMOTEIO;
+}
+
+/* Past the page cache, which it would otherwise fill. */
+static void small_verify(struct bitrot *bitrot, struct backing *backing)
+{
+    AUTO_FD fd = handle_open(&bitrot->home, &backing->gfid, O_RDONLY | O_DIRECT);
+    struct chunk chunk = { .fd = fd, .wanted = 1 };
+
+    if (fd >= 0)
+        chunk_hash(&chunk);
+    if (chunk.found[0] != backing->sums->value)
+        (void)!block_judge(bitrot, backing, 0); /* it records what it finds */
+}
+
+/* A file of one block is done here at once. */
+static int pass_begin(struct bitrot *bitrot, struct backing *backing, void *arg)
+{
+    struct pass *pass = arg;
+    const struct sums *sums = backing->sums;
+    struct stat table = { 0 };
+
+    pass->has_foreign = backing->has_foreign;
+    pass->is_dirty = sums->is_dirty;
+    if (pass->has_foreign)
+        return 0;
+    if (sums->kind != SUMS_TABLE && backing->st.st_size <= BITROT_BLOCK_BYTES) {
+        if (slot_state(sums->value) >= SLOT_SIGNED) {
+            if (pass->flags & PASS_VERIFIES)
+                small_verify(bitrot, backing);
+            return 0;
+        }
+        pass->is_unfinished = backing->st.st_size > 0 && !(pass->flags & PASS_SIGNS_ALL);
+        return backing->st.st_size > 0 && !pass->is_unfinished ? small_sign(backing) : 0;
+    }
+    int ret = sums->kind == SUMS_TABLE ? env_fstat(sums->fd, &table) : 0;
+    pass->blocks = MAX((uint64_t)backing->st.st_size / BITROT_BLOCK_BYTES + 1,
+                       (uint64_t)table.st_size / sizeof(uint64_t));
+    pass->fd = pass->flags & PASS_VERIFIES
+                   ? handle_open(&bitrot->home, &backing->gfid, O_RDONLY | O_DIRECT)
+                   : -EINVAL;
+    if (pass->fd == -EINVAL)
+        pass->fd = env_dup(backing->fd);
+    return ret ?: MIN(pass->fd, 0);
+}
+
+static void data_find(void *arg)
+{
+    struct pass *pass = arg;
+    const int64_t start = (int64_t)(pass->chunk.first * BITROT_BLOCK_BYTES);
+    int64_t data = start, hole = start;
+
+    pass->data = 0;
+    while (hole < start + CHUNK_BYTES && (data = env_lseek(pass->fd, hole, SEEK_DATA)) >= 0 &&
+           data < start + CHUNK_BYTES && (hole = env_lseek(pass->fd, data, SEEK_HOLE)) > data)
+        for (int64_t i = (data - start) / BITROT_BLOCK_BYTES;
+             i < CHUNK_BLOCKS && start + i * BITROT_BLOCK_BYTES < hole; i++)
+            pass->data |= (uint64_t)1 << i;
+}
+
+static int chunk_mark(struct bitrot *bitrot, struct backing *backing, void *arg)
+{
+    struct pass *pass = arg;
+    uint64_t slots[CHUNK_BLOCKS];
+    unsigned count = 0;
+    int ret = sums_get(backing->sums, pass->chunk.first, CHUNK_BLOCKS, slots);
+
+    (void)bitrot;
+    for (unsigned i = 0; ret >= 0 && i < CHUNK_BLOCKS; i++) {
+        if (!(pass->data >> i & 1) || slots[i] > SLOT_SETTLING)
+            continue;
+        if (slots[i] == SLOT_SETTLING || (pass->flags & PASS_SIGNS_ALL))
+            pass->chunk.wanted |= (uint64_t)1 << i;
+        else
+            pass->is_unfinished = true;
+        slots[i] = SLOT_SETTLING;
+        count = i + 1;
+    }
+    return ret < 0 || count == 0 ? MIN(ret, 0) : sums_put(backing, pass->chunk.first, count, slots);
+}
+
+static int chunk_commit(struct bitrot *bitrot, struct backing *backing, void *arg)
+{
+    const struct chunk *chunk = &((struct pass *)arg)->chunk;
+    uint64_t slots[CHUNK_BLOCKS];
+    const int count = sums_get(backing->sums, chunk->first, CHUNK_BLOCKS, slots);
+
+    (void)bitrot;
+    if (count <= 0 || backing->sums->kind != SUMS_TABLE)
+        return MIN(count, 0);
+    for (int i = 0; i < count; i++)
+        if (slots[i] == SLOT_SETTLING && chunk->found[i])
+            slots[i] = chunk->found[i];
+    return sums_put(backing, chunk->first, (unsigned)count, slots);
+}
+
+static int chunk_sign(struct pass *pass, uint64_t first)
+{
+    uint64_t slots[CHUNK_BLOCKS], open = 0;
+    int ret = watched_slots(pass->bitrot, pass->inode, first, CHUNK_BLOCKS, slots);
+
+    for (unsigned i = 0; i < CHUNK_BLOCKS; i++)
+        open |= (uint64_t)(slots[i] <= SLOT_SETTLING) << i;
+    if (ret < 0 || !open)
+        return MIN(ret, 0);
+    pass->chunk = (struct chunk){ .fd = pass->fd, .first = first };
+    hop(pool_default(), data_find, pass);
+    if (!(pass->data & open))
+        return 0;
+    FLOCK(&pass->bitrot->signing);
+    pass->is_dirty = true;
+    ret = watched_run(pass->bitrot, pass->inode, chunk_mark, pass);
+    if (ret < 0 || !pass->chunk.wanted)
+        return ret;
+    hop(pool_data(), chunk_hash, &pass->chunk);
+    return watched_run(pass->bitrot, pass->inode, chunk_commit, pass);
+}
+
+static int pass_end(struct bitrot *bitrot, struct backing *backing, void *arg)
+{
+    (void)bitrot, (void)arg;
+    return sums_settle(backing);
+}
+
+static int chunks_pass(struct pass *pass)
+{
+    int ret = 0;
+
+    for (uint64_t first = 0; ret >= 0 && first < pass->blocks; first += CHUNK_BLOCKS) {
+        const uint64_t began_ns = env_now_ns();
+        if (pass->flags & PASS_VERIFIES)
+            ret = chunk_verify(pass->bitrot, pass->inode, pass->fd, first, CHUNK_BLOCKS);
+        if (ret >= 0 || ret == -EIO)
+            ret = chunk_sign(pass, first);
+        if (pass->flags & PASS_IS_THROTTLED
+                ? !throttle(pass->bitrot, began_ns, pass->flags & PASS_VERIFIES)
+                : pass->bitrot->is_stopping)
+            return -ECANCELED;
+    }
+    if (ret < 0 || !pass->is_dirty)
+        return ret;
+    FLOCK(&pass->bitrot->signing); /* so that nothing is signed after the sync */
+    return env_fsync(pass->fd, true) ?: watched_run(pass->bitrot, pass->inode, pass_end, NULL);
+}
+
+static void foreign_hop(void *arg)
+{
+    struct pass *pass = arg;
+
+    pass->ret = foreign_verify(pass->bitrot, &pass->inode->gfid);
+}
+
+static int foreign_end(struct bitrot *bitrot, struct backing *backing, void *arg)
+{
+    return backing->has_foreign ? foreign_remove(bitrot, backing, ((struct pass *)arg)->ret == 0)
+                                : 0;
+}
+
+int file_pass(struct bitrot *bitrot, const gfid_t *gfid, unsigned flags)
+{
+    const uint64_t began_ns = env_now_ns();
+    AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, gfid);
+    struct pass pass = { .bitrot = bitrot, .inode = inode, .flags = flags, .fd = -1 };
+    int ret = inode ? watched_run(bitrot, inode, pass_begin, &pass) : -ENOMEM;
+
+    if (ret == 0 && pass.has_foreign) {
+        hop(pool_data(), foreign_hop, &pass);
+        ret = MIN(pass.ret, 0)
+                  ?: watched_run(bitrot, inode, foreign_end, &pass)
+                  ?: watched_run(bitrot, inode, pass_begin, &pass);
+    }
+    AUTO_FD fd = pass.fd;
+    if ((flags & PASS_IS_THROTTLED) && !throttle(bitrot, began_ns, flags & PASS_VERIFIES))
+        return -ECANCELED;
+    if (ret == 0 && fd >= 0)
+        ret = chunks_pass(&pass);
+    return ret ?: pass.is_unfinished;
+}
+
+/* --- the queue -------------------------------------------------------------------------------- */
+
+/* false: the brick stops. */
+static bool queue_take(struct bitrot *bitrot, gfid_t *ret_gfid, bool *ret_is_idle)
+{
+    HOLD(&bitrot->mutex);
+
+    bitrot->is_signing = false;
+    while (!bitrot->is_stopping) {
+        struct queued *queued = map_next(&bitrot->queue, NULL);
+        const uint64_t wait_ns = (uint64_t)bitrot->signing_s * NS_PER_S;
+        if (!queued) {
+            fcond_wait(&bitrot->changed, &bitrot->mutex, "a file to sign");
+        } else if (env_now_ns() < queued->queued_ns + wait_ns) {
+            (void)!fcond_wait_until(&bitrot->changed, &bitrot->mutex, "signing time",
+                                    queued->queued_ns + wait_ns); /* either way, look again */
+        } else {
+            *ret_gfid = *(const gfid_t *)map_key(&bitrot->queue, queued);
+            *ret_is_idle = env_now_ns() - queued->written_ns >= wait_ns / 2;
+            map_remove(&bitrot->queue, queued);
+            bitrot->is_signing = true;
+            return true;
+        }
+    }
+    return false;
+}
+
+void signer_run(void *arg)
+{
+    struct bitrot *bitrot = arg;
+    char text[UUID_TEXT_SIZE];
+    bool is_idle;
+    gfid_t gfid;
+
+    while (queue_take(bitrot, &gfid, &is_idle)) {
+        int ret = file_pass(bitrot, &gfid, is_idle ? PASS_SIGNS_ALL : 0);
+        if (ret > 0 || ret == -ECANCELED)
+            signer_note(bitrot, &gfid);
+        else if (ret < 0 && ret != -ENOENT)
+            log_warn(bitrot->xl, ret, "cannot sign gfid %s: the next scrub tries again",
+                     gfid_format(&gfid, text));
+    }
+}

@@ -1,0 +1,319 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/features/bitrot/sums.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <stdio.h>
+#include <xxhash.h>
+
+#include "graph/own_files.h"
+
+#define ANCHOR_XATTR "trusted.bit-rot.mortar"
+#define FOREIGN_XATTR "trusted.bit-rot.version"
+
+enum {
+    PATH_SIZE = 64
+};
+
+/* Both are big-endian on disk. */
+struct anchor {
+    uint32_t generation, kind;
+    uint64_t inode; /* a copy of the file has no checksums */
+    uint64_t value;
+};
+struct header {
+    uint64_t token;
+    uint64_t dirty_in; /* the run in which slots changed without a sync; or 0 */
+};
+static_assert(sizeof(struct anchor) == 24 && sizeof(struct header) == 16, "as on disk");
+
+uint64_t slot_of_data(const void *data, size_t bytes)
+{
+    static const char zeros[256];
+    const char *start = data;
+
+    while (bytes >= sizeof(zeros) &&
+           memcmp(start + bytes - sizeof(zeros), zeros, sizeof(zeros)) == 0)
+        bytes -= sizeof(zeros);
+    while (bytes > 0 && start[bytes - 1] == 0)
+        bytes--;
+    return (XXH3_64bits(data, bytes) & ~(uint64_t)SLOT_STATE_MASK) | SLOT_SIGNED;
+}
+
+/* --- files ------------------------------------------------------------------------------------ */
+
+/* Its last name may just be going, which moves it to unlink/; or it may be coming back. */
+int handle_open(const struct sums_home *home, const gfid_t *gfid, int flags)
+{
+    char text[UUID_TEXT_SIZE], path[PATH_SIZE];
+    struct stat st;
+    int ret = -ENOENT;
+
+    gfid_format(gfid, text);
+    for (unsigned tries = 0; tries < 3 && ret == -ENOENT; tries++) {
+        if (tries == 1)
+            snprintf(path, sizeof(path), ".glusterfs/unlink/%s", text);
+        else
+            snprintf(path, sizeof(path), ".glusterfs/%.2s/%.2s/%s", text, text + 2, text);
+        ret = env_fstatat(home->root, path, &st, AT_SYMLINK_NOFOLLOW);
+        if (ret == 0 && !S_ISREG(st.st_mode))
+            return -ENOENT;
+        if (ret == 0)
+            ret = env_openat(home->root, path, flags | O_NOFOLLOW | O_NOATIME | O_CLOEXEC, 0);
+    }
+    return ret;
+}
+
+static const char *table_path(const gfid_t *gfid, char path[PATH_SIZE])
+{
+    char text[UUID_TEXT_SIZE];
+
+    gfid_format(gfid, text);
+    snprintf(path, PATH_SIZE, "%.2s/%s", text, text);
+    return path;
+}
+
+struct pruning {
+    const struct sums_home *home;
+    int dir;
+};
+
+static int table_prune(const char *name, void *arg)
+{
+    const struct pruning *pruning = arg;
+    gfid_t gfid;
+    AUTO_FD fd = gfid_parse(name, &gfid) ?: handle_open(pruning->home, &gfid, O_PATH);
+
+    return fd == -ENOENT ? env_unlinkat(pruning->dir, name, 0) : 0;
+}
+
+void tables_prune(const struct sums_home *home, unsigned first_byte)
+{
+    char name[PATH_SIZE];
+
+    snprintf(name, sizeof(name), "%02x", first_byte);
+    AUTO_FD dir = env_openat(home->dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    if (dir >= 0) /* the next pass tries again */
+        (void)!dir_names_each(dir, table_prune, &(struct pruning){ home, dir });
+}
+
+/* --- slots ------------------------------------------------------------------------------------ */
+
+static uint64_t offset_of(uint64_t block)
+{
+    return sizeof(struct header) + block * sizeof(uint64_t);
+}
+
+int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *slots)
+{
+    const struct iovec iov = { slots, count * sizeof(*slots) };
+
+    assert(sums->kind != SUMS_UNKNOWN && count <= CHUNK_BLOCKS);
+    memset(slots, 0, iov.iov_len);
+    if (sums->kind == SUMS_INLINE && first == 0)
+        slots[0] = sums->value;
+    if (sums->kind != SUMS_TABLE)
+        return sums->kind == SUMS_INLINE && first == 0;
+    const ssize_t bytes = env_preadv(sums->fd, &iov, 1, offset_of(first));
+    for (unsigned i = 0; i < count; i++)
+        slots[i] = be64toh(slots[i]);
+    return (int)(bytes < 0 ? bytes : bytes / (ssize_t)sizeof(*slots));
+}
+
+static int slots_write(int fd, uint64_t first, unsigned count, const uint64_t *slots)
+{
+    uint64_t stored[CHUNK_BLOCKS];
+
+    assert(count <= CHUNK_BLOCKS);
+    for (unsigned i = 0; i < count; i++)
+        stored[i] = htobe64(slots[i]);
+    return file_write_at(fd, stored, count * sizeof(*stored), offset_of(first));
+}
+
+int sums_touch(const struct sums *sums, uint64_t first, unsigned count, const uint64_t *slots)
+{
+    assert(sums->kind == SUMS_TABLE);
+    return slots_write(sums->fd, first, count, slots);
+}
+
+static int header_write(const struct sums *sums, uint64_t dirty_in)
+{
+    const struct header header = { htobe64(sums->value), htobe64(dirty_in) };
+
+    return file_write_at(sums->fd, &header, sizeof(header), 0);
+}
+
+static int anchor_write(const struct backing *backing, enum sums_kind kind, uint64_t value)
+{
+    const struct anchor anchor = { htobe32(backing->home->generation), htobe32(kind),
+                                   htobe64(backing->st.st_ino), htobe64(value) };
+
+    return env_fsetxattr(backing->fd, ANCHOR_XATTR, &anchor, sizeof(anchor), 0);
+}
+
+void sums_forget(struct sums_home *home, struct sums *sums)
+{
+    if (sums->kind == SUMS_TABLE) {
+        env_close(sums->fd);
+        home->open--;
+    }
+    *sums = (struct sums){ .kind = SUMS_UNKNOWN };
+}
+
+static void table_adopt(struct backing *backing, const struct sums *table)
+{
+    sums_forget(backing->home, backing->sums);
+    *backing->sums = *table;
+    backing->home->open++;
+}
+
+/* Until the new anchor is on disk, a crash could bring back an inline slot that is outdated. */
+static int table_create(struct backing *backing)
+{
+    const struct sums before = *backing->sums;
+    struct sums table = { .kind = SUMS_TABLE, .is_dirty = true };
+    const uint64_t slot = before.kind == SUMS_INLINE ? before.value : 0;
+    char path[PATH_SIZE], dir[3];
+
+    snprintf(dir, sizeof(dir), "%02x", backing->gfid.bytes[0]);
+    (void)!env_mkdirat(backing->home->dir, dir, 0700); /* the open tells */
+    env_random(&table.value, sizeof(table.value));
+    AUTO_FD fd = table.fd = env_openat(backing->home->dir, table_path(&backing->gfid, path),
+                                       O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    int ret = fd < 0 ? fd
+                     : header_write(&table, backing->home->run)
+                           ?: slots_write(fd, 0, 1, &slot)
+                           ?: anchor_write(backing, SUMS_TABLE, table.value);
+    if (ret < 0)
+        return ret;
+    fd = -1;
+    table_adopt(backing, &table);
+    return before.kind == SUMS_INLINE ? env_fsync(backing->fd, false) : 0;
+}
+
+int sums_put(struct backing *backing, uint64_t first, unsigned count, const uint64_t *slots)
+{
+    struct sums *sums = backing->sums;
+    int ret = 0;
+
+    if (sums->kind != SUMS_TABLE && first + count == 1 &&
+        (sums->kind == SUMS_INLINE || backing->st.st_size <= BITROT_BLOCK_BYTES) &&
+        slot_state(slots[0]) != SLOT_SETTLING) {
+        ret = anchor_write(backing, SUMS_INLINE, slots[0]);
+        if (ret == 0)
+            *sums = (struct sums){ .kind = SUMS_INLINE, .value = slots[0] };
+        return ret;
+    }
+    if (sums->kind != SUMS_TABLE)
+        ret = table_create(backing);
+    else if (!sums->is_dirty)
+        ret = header_write(sums, backing->home->run) ?: env_fsync(sums->fd, true);
+    if (ret < 0)
+        return ret;
+    sums->is_dirty = true;
+    return slots_write(sums->fd, first, count, slots);
+}
+
+int sums_sync(const struct backing *backing)
+{
+    return env_fsync(backing->sums->kind == SUMS_TABLE ? backing->sums->fd : backing->fd, false);
+}
+
+int sums_settle(struct backing *backing)
+{
+    struct sums *sums = backing->sums;
+
+    if (sums->kind != SUMS_TABLE || !sums->is_dirty)
+        return 0;
+    sums->is_dirty = false;
+    return env_fsync(sums->fd, true) ?: header_write(sums, 0);
+}
+
+int sums_drop(struct backing *backing)
+{
+    int ret = env_fremovexattr(backing->fd, ANCHOR_XATTR);
+
+    sums_forget(backing->home, backing->sums);
+    backing->sums->kind = SUMS_NONE;
+    return ret < 0 && ret != -ENODATA ? ret : env_fsync(backing->fd, false);
+}
+
+/* --- loading ---------------------------------------------------------------------------------- */
+
+/* What was known to be bad stays so. */
+static int table_reset(struct backing *backing)
+{
+    const struct sums *sums = backing->sums;
+    uint64_t slots[CHUNK_BLOCKS];
+    int count;
+
+    for (uint64_t first = 0; (count = sums_get(sums, first, CHUNK_BLOCKS, slots)) > 0;
+         first += CHUNK_BLOCKS) {
+        bool changes = false;
+        for (int i = 0; i < count; i++)
+            if (slots[i] && slot_state(slots[i]) != SLOT_BAD) {
+                slots[i] = SLOT_UNSIGNED;
+                changes = true;
+            }
+        int ret = changes ? slots_write(sums->fd, first, (unsigned)count, slots) : 0;
+        if (ret < 0)
+            return ret;
+    }
+    backing->was_reset = true;
+    return count ?: header_write(sums, backing->home->run);
+}
+
+static int table_load(struct backing *backing, uint64_t token)
+{
+    char path[PATH_SIZE];
+    struct header header = { 0 };
+    AUTO_FD fd = env_openat(backing->home->dir, table_path(&backing->gfid, path),
+                            O_RDWR | O_CLOEXEC, 0);
+    const ssize_t bytes = fd < 0 ? fd : file_read_at(fd, &header, sizeof(header), 0);
+
+    if (bytes < 0 && bytes != -ENOENT)
+        return (int)bytes;
+    if (bytes != sizeof(header) || be64toh(header.token) != token)
+        return 0;
+    table_adopt(backing, &(struct sums){ SUMS_TABLE, token, TAKE_FD(fd), header.dirty_in != 0 });
+    return header.dirty_in && be64toh(header.dirty_in) != backing->home->run ? table_reset(backing)
+                                                                             : 0;
+}
+
+static int sums_load(struct backing *backing)
+{
+    struct anchor anchor;
+    const ssize_t bytes = env_fgetxattr(backing->fd, ANCHOR_XATTR, &anchor, sizeof(anchor));
+
+    backing->sums->kind = SUMS_NONE;
+    backing->has_foreign = backing->home->generation == 0 &&
+                           env_fgetxattr(backing->fd, FOREIGN_XATTR, NULL, 0) > 0;
+    if (bytes < 0 && bytes != -ENODATA && bytes != -ERANGE)
+        return (int)bytes;
+    if (bytes != sizeof(anchor) || be32toh(anchor.generation) != backing->home->generation ||
+        be64toh(anchor.inode) != backing->st.st_ino)
+        return 0;
+    if (backing->has_foreign) /* GlusterFS has served it since */
+        return sums_drop(backing);
+    if (be32toh(anchor.kind) == SUMS_TABLE)
+        return table_load(backing, be64toh(anchor.value));
+    if (be32toh(anchor.kind) == SUMS_INLINE)
+        *backing->sums = (struct sums){ .kind = SUMS_INLINE, .value = be64toh(anchor.value) };
+    return 0;
+}
+
+int backing_open(struct backing *backing)
+{
+    sums_forget(backing->home, backing->sums);
+    backing->fd = handle_open(backing->home, &backing->gfid, O_RDONLY);
+    int ret = backing->fd < 0 ? backing->fd : env_fstat(backing->fd, &backing->st) ?: sums_load(backing);
+    if (ret < 0)
+        sums_forget(backing->home, backing->sums);
+    return ret;
+}
+
+void backing_close(struct backing *backing)
+{
+    if (backing->fd >= 0)
+        env_close(TAKE_FD(backing->fd));
+}

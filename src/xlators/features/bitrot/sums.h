@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A file's block checksums on the brick's disk (docs/spec/mortar-bitrot.md).
+ *
+ * Each block has a slot: a state in its two low bits, and a checksum above them. A slot is never
+ * SIGNED for bytes that a crash may have replaced or lost. */
+#pragma once
+
+#include "core/env.h"
+#include "fop/bitrot.h"
+
+enum slot_state {
+    SLOT_UNSIGNED,
+    SLOT_SETTLING, /* unsigned, and not written since the signer last came by */
+    SLOT_SIGNED,
+    SLOT_BAD, /* without a checksum: it has been written to since */
+};
+
+enum {
+    SLOT_STATE_MASK = 3,
+    CHUNK_BLOCKS = 32, /* are read, hashed and looked up together */
+    CHUNK_BYTES = CHUNK_BLOCKS * BITROT_BLOCK_BYTES,
+};
+
+static inline enum slot_state slot_state(uint64_t slot)
+{
+    return slot & SLOT_STATE_MASK;
+}
+/* Trailing zeros do not count, so a file can grow without invalidating its last block. */
+uint64_t slot_of_data(const void *data, size_t bytes) nowait;
+static inline bool slot_matches(uint64_t slot, uint64_t of_data)
+{
+    return (slot | SLOT_STATE_MASK) == (of_data | SLOT_STATE_MASK);
+}
+
+/* What all files of a brick share. */
+struct sums_home {
+    int root, dir; /* of the brick, and .glusterfs/mortar/bitrot.GENERATION */
+    uint32_t generation;
+    uint64_t run;          /* changes when unsynced writes may have been lost */
+    _Atomic unsigned open; /* descriptors of tables */
+};
+
+enum sums_kind {
+    SUMS_UNKNOWN,
+    SUMS_NONE,
+    SUMS_INLINE, /* one slot, in the xattr */
+    SUMS_TABLE,  /* a file of its own */
+};
+
+struct sums {
+    enum sums_kind kind;
+    uint64_t value; /* the slot, or the token of the table */
+    int fd;         /* the table */
+    bool is_dirty;
+};
+
+/* A regular file on the brick with its checksums. Functions that take one block, and their caller
+ * excludes all other users of the sums. */
+struct backing {
+    struct sums_home *home;
+    struct sums *sums;
+    gfid_t gfid;
+    int fd;
+    struct stat st;
+    bool was_reset;   /* a crash had voided its checksums */
+    bool has_foreign; /* GlusterFS's xattrs, which count only in generation 0 */
+};
+
+/* -ENOENT: there is no such regular file. Blocks. */
+must_check int handle_open(const struct sums_home *home, const gfid_t *gfid, int flags);
+/* Opens the file and reads its sums again. */
+must_check int backing_open(struct backing *backing);
+void backing_close(struct backing *backing);
+void sums_forget(struct sums_home *home, struct sums *sums) nowait;
+
+/* These two need only a shared lock, and may run on a fiber. Slots that are not stored are 0. The
+ * first returns how many are. The second may only turn SETTLING into UNSIGNED. */
+must_check int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *slots);
+must_check int sums_touch(const struct sums *sums, uint64_t first, unsigned count,
+                          const uint64_t *slots);
+
+/* Before SIGNED is put into a file of one block, its data must be synced. */
+must_check int sums_put(struct backing *backing, uint64_t first, unsigned count,
+                        const uint64_t *slots);
+must_check int sums_sync(const struct backing *backing);
+/* Lets the table outlive a crash of the host. The signed data must have been synced. */
+must_check int sums_settle(struct backing *backing);
+/* Removes all checksums, durably. */
+must_check int sums_drop(struct backing *backing);
+/* Removes the tables of files that are gone, of the gfids that begin with this byte. */
+void tables_prune(const struct sums_home *home, unsigned first_byte);

@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Before a write, its blocks lose their checksums in a way that outlives a crash. A block that is
+ * overwritten only in part is checked first, so that its rot is not signed later. */
+#include <errno.h>
+#include <linux/falloc.h>
+
+#include "xlators/features/bitrot/bitrot.h"
+
+enum {
+    NOTE_EVERY_MS = 100
+};
+
+struct change {
+    struct extent extent;
+    bool has_bad; /* among its blocks */
+};
+
+static uint64_t block_end(const struct extent *extent)
+{
+    return extent->end / BITROT_BLOCK_BYTES + (extent->end % BITROT_BLOCK_BYTES != 0);
+}
+
+static bool covers(const struct backing *backing, const struct extent *extent, uint64_t block)
+{
+    const uint64_t start = block * BITROT_BLOCK_BYTES;
+
+    return extent->start <= start &&
+           extent->end >= MIN(start + BITROT_BLOCK_BYTES, (uint64_t)backing->st.st_size);
+}
+
+/* Under the shared lock. 1: a block needs slots_unsign. */
+static int slots_prepare(const struct sums *sums, struct change *change)
+{
+    const uint64_t end = block_end(&change->extent);
+    uint64_t slots[CHUNK_BLOCKS];
+    int count = 1;
+
+    for (uint64_t first = change->extent.start / BITROT_BLOCK_BYTES; count > 0 && first < end;
+         first += CHUNK_BLOCKS) {
+        bool touches = false;
+        count = sums_get(sums, first, (unsigned)MIN(end - first, CHUNK_BLOCKS), slots);
+        for (int i = 0; i < count; i++) {
+            if (slots[i] > SLOT_BAD || slots[i] == SLOT_SIGNED)
+                return 1;
+            change->has_bad |= slots[i] == SLOT_BAD;
+            touches |= slots[i] == SLOT_SETTLING;
+            slots[i] = slots[i] == SLOT_BAD ? SLOT_BAD : SLOT_UNSIGNED;
+        }
+        int ret = touches ? sums_touch(sums, first, (unsigned)count, slots) : 0;
+        if (ret < 0)
+            return ret;
+    }
+    return MIN(count, 0);
+}
+
+/* Replaces each stored slot of the extent. Returns 1 if one that was or is bad has changed. */
+static int slots_edit(struct backing *backing, const struct extent *extent,
+                      uint64_t (*edit)(uint64_t slot, bool is_covered))
+{
+    const uint64_t end = block_end(extent);
+    uint64_t slots[CHUNK_BLOCKS];
+    bool concerns_bad = false;
+    int count = 1;
+
+    for (uint64_t first = extent->start / BITROT_BLOCK_BYTES; count > 0 && first < end;
+         first += CHUNK_BLOCKS) {
+        bool changes = false;
+        count = sums_get(backing->sums, first, (unsigned)MIN(end - first, CHUNK_BLOCKS), slots);
+        for (int i = 0; i < count; i++) {
+            const uint64_t edited = edit(slots[i], covers(backing, extent, first + (uint64_t)i));
+            changes |= edited != slots[i];
+            concerns_bad |= edited != slots[i] && slot_state(slots[i]) == SLOT_BAD;
+            slots[i] = edited;
+        }
+        int ret = changes ? sums_put(backing, first, (unsigned)count, slots) : 0;
+        if (ret < 0)
+            return ret;
+    }
+    return count < 0 ? count : concerns_bad;
+}
+
+static uint64_t slot_unsigned(uint64_t slot, bool is_covered)
+{
+    (void)is_covered;
+    return slot_state(slot) == SLOT_BAD ? SLOT_BAD : SLOT_UNSIGNED;
+}
+
+static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *arg)
+{
+    const struct extent *extent = arg;
+    const uint64_t edges[] = { extent->start / BITROT_BLOCK_BYTES, block_end(extent) - 1 };
+    const struct sums before = *backing->sums;
+    bool is_damaged = false;
+
+    if (backing->has_foreign)
+        return foreign_remove(bitrot, backing, false);
+    for (unsigned i = 0; i < 1 + (unsigned)(edges[1] != edges[0]); i++)
+        if (!covers(backing, extent, edges[i]))
+            is_damaged |= block_judge(bitrot, backing, edges[i]) < 0;
+    int ret = slots_edit(backing, extent, slot_unsigned);
+    if (ret == -ENOSPC && !is_damaged && !bitrot->may_have_bad)
+        return sums_drop(backing);
+    if (ret > 0 || (ret == 0 && before.kind == SUMS_INLINE))
+        ret = sums_sync(backing);
+    return ret;
+}
+
+static uint64_t slot_replaced(uint64_t slot, bool is_covered)
+{
+    return slot == SLOT_BAD && is_covered ? SLOT_UNSIGNED : slot;
+}
+
+static int slots_acquit(struct bitrot *bitrot, struct backing *backing, void *extent)
+{
+    int ret = env_fsync(backing->fd, true) ?: slots_edit(backing, extent, slot_replaced);
+
+    (void)bitrot;
+    return ret > 0 ? sums_sync(backing) : ret;
+}
+
+/* An append starts no earlier: a truncate beside it has unsigned what it cut. */
+static int append_place(struct bitrot *bitrot, struct inode *inode, struct extent *extent)
+{
+    AUTO(fd) fd = fd_anonymous(inode);
+    struct fstat_reply out = { 0 };
+    int ret = fd ? fop_fstat(first_child(bitrot->xl), &(struct call){ 0 },
+                             &(struct fstat_args){ .fd = fd }, &out)
+                 : -ENOMEM;
+
+    *extent = (struct extent){ out.stat.size, UINT64_MAX };
+    fstat_reply_fini(&out);
+    return MIN(ret, 0);
+}
+
+/* Returns with the shared lock, unless it fails. */
+static int change_begin(struct bitrot *bitrot, const struct written *written, struct change *change,
+                        struct watched **ret_watched)
+{
+    for (;;) {
+        int ret = watched_enter(bitrot, written->inode, ret_watched);
+        if (ret != 0)
+            return ret;
+        const struct watched *watched = *ret_watched;
+        *change = (struct change){ .extent = written->extent };
+        if (watched->sums.kind != SUMS_NONE && written->appends)
+            ret = append_place(bitrot, written->inode, &change->extent);
+        ret = watched->has_foreign ? 1 : ret ?: slots_prepare(&watched->sums, change);
+        if (ret == 0)
+            return 0;
+        frwlock_unlock(&(*ret_watched)->lock);
+        ret = ret < 0 ? ret : watched_run(bitrot, written->inode, slots_unsign, &change->extent);
+        if (ret < 0)
+            return ret;
+    }
+}
+
+static bool keeps_data(enum fop op, const union fop_args *in)
+{
+    return op == FOP_FALLOCATE && !(in->fallocate.flags & ~(uint32_t)FALLOC_FL_KEEP_SIZE);
+}
+
+int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
+                  void *reply, struct written *written)
+{
+    struct xlator *child = first_child(bitrot->xl);
+    struct watched *watched = NULL;
+    struct change change;
+
+    if (written->extent.start >= written->extent.end || keeps_data(op, args))
+        return fop_call(child, call, op, args, reply);
+    int ret = change_begin(bitrot, written, &change, &watched);
+    if (ret != 0)
+        return ret == -ENOENT ? fop_call(child, call, op, args, reply) : ret;
+    ret = fop_call(child, call, op, args, reply);
+    const uint64_t now_ns = env_now_ns();
+    if (!watched->noted_ns || now_ns - watched->noted_ns > NOTE_EVERY_MS * NS_PER_MS) {
+        watched->noted_ns = now_ns;
+        signer_note(bitrot, &written->inode->gfid);
+    }
+    watched_leave(bitrot, watched);
+    if (ret < 0 || !change.has_bad || written->appends || op == FOP_PUT)
+        return ret;
+    if (op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE)
+        change.extent.end = change.extent.start + (uint64_t)ret;
+    (void)!watched_run(bitrot, written->inode, slots_acquit, &change.extent); /* it stays bad */
+    return ret;
+}

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A file's lock, and its sums in memory. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "xlators/features/bitrot/bitrot.h"
+
+enum {
+    DESCRIPTOR_SHARE = 16
+};
+
+void watched_free(struct bitrot *bitrot, struct watched *watched)
+{
+    sums_forget(&bitrot->home, &watched->sums);
+    frwlock_fini(&watched->lock);
+    free(watched);
+}
+
+static struct watched *watched_of(struct bitrot *bitrot, struct inode *inode)
+{
+    struct watched *stored = slot_get(&inode->slots, bitrot->xl);
+    struct watched *made = stored ? NULL : calloc(1, sizeof(*made));
+
+    if (!made)
+        return stored;
+    frwlock_init(&made->lock);
+    stored = slot_add(&inode->slots, bitrot->xl, made);
+    if (stored != made)
+        watched_free(bitrot, made);
+    return stored;
+}
+
+static bool has_too_many_open(const struct bitrot *bitrot)
+{
+    return bitrot->home.open > 0 && bitrot->home.open > env_files_max() / DESCRIPTOR_SHARE;
+}
+
+struct job {
+    struct bitrot *bitrot;
+    struct backing backing;
+    backing_fn *fn;
+    void *arg;
+    int ret;
+};
+
+static void job_hop(void *arg)
+{
+    struct job *job = arg;
+
+    job->ret = backing_open(&job->backing);
+    if (job->ret == 0 && job->backing.has_foreign)
+        job->ret = foreign_adopt(job->bitrot, &job->backing);
+    if (job->ret == 0 && job->fn)
+        job->ret = job->fn(job->bitrot, &job->backing, job->arg);
+    backing_close(&job->backing);
+}
+
+int watched_run(struct bitrot *bitrot, struct inode *inode, backing_fn *fn, void *arg)
+{
+    struct watched *watched = watched_of(bitrot, inode);
+
+    if (!watched)
+        return -ENOMEM;
+    struct job job = {
+        .bitrot = bitrot,
+        .backing = { .home = &bitrot->home, .sums = &watched->sums, .gfid = inode->gfid },
+        .fn = fn,
+        .arg = arg,
+    };
+    frwlock_write(&watched->lock);
+    hop(pool_default(), job_hop, &job);
+    watched->has_foreign = job.backing.has_foreign;
+    frwlock_unlock(&watched->lock);
+    if (job.backing.was_reset)
+        signer_note(bitrot, &inode->gfid);
+    return job.ret;
+}
+
+int watched_enter(struct bitrot *bitrot, struct inode *inode, struct watched **ret_watched)
+{
+    struct watched *watched = watched_of(bitrot, inode);
+    int ret = watched ? 0 : -ENOMEM;
+
+    while (ret == 0) {
+        frwlock_read(&watched->lock);
+        *ret_watched = watched;
+        if (watched->sums.kind != SUMS_UNKNOWN)
+            return 0;
+        frwlock_unlock(&watched->lock);
+        ret = watched_run(bitrot, inode, NULL, NULL);
+    }
+    return ret;
+}
+
+void watched_leave(struct bitrot *bitrot, struct watched *watched)
+{
+    const bool closes = watched->sums.kind == SUMS_TABLE && has_too_many_open(bitrot);
+
+    frwlock_unlock(&watched->lock);
+    if (!closes)
+        return;
+    frwlock_write(&watched->lock);
+    sums_forget(&bitrot->home, &watched->sums);
+    frwlock_unlock(&watched->lock);
+}
+
+int watched_slots(struct bitrot *bitrot, struct inode *inode, uint64_t first, unsigned count,
+                  uint64_t *slots)
+{
+    struct watched *watched = NULL;
+    int ret = watched_enter(bitrot, inode, &watched);
+
+    if (ret != 0) {
+        memset(slots, 0, count * sizeof(*slots));
+        return ret == -ENOENT ? 0 : ret;
+    }
+    ret = sums_get(&watched->sums, first, count, slots);
+    watched_leave(bitrot, watched);
+    return ret;
+}

@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""What the tests of features/bitrot-stub share."""
+import os
+import random
+import re
+import sys
+
+sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
+                 for folder in ("lib", "health")]
+import clinic as clinics
+
+BLOCK = 128 << 10
+UNCACHED = ["--direct-io-mode=enable", "--attribute-timeout=0"]
+
+
+def flip(path, offset):
+    """As a disk does it: the file's times stay."""
+    times = os.stat(path)
+    with open(path, "r+b", buffering=0) as file:
+        os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, offset)[0] ^ 1]), offset)
+    os.utime(path, ns=(times.st_atime_ns, times.st_mtime_ns))
+
+
+def read(path, offset=0, size=1 << 24):
+    with open(path, "rb", buffering=0) as file:
+        return os.pread(file.fileno(), size, offset)
+
+
+def write(path, data, offset=0):
+    fd = os.open(path, os.O_WRONLY | os.O_CREAT)
+    try:
+        os.pwrite(fd, data, offset)
+        os.fsync(fd)
+    finally:
+        os.close(fd)
+
+
+class Volume:
+    def __init__(self, clinic, name, volume_type, options=None, bricks=None):
+        self.test, self.clinic, self.name = clinic.test, clinic, name
+        self.random = random.Random(self.test.seed)
+        self.bricks = clinic.create(name, volume_type, {
+            "performance.io-cache": "off", "performance.quick-read": "off", **(options or {})},
+                                    bricks).bricks
+        self.mount = clinic.pool.mount(name, args=UNCACHED)
+        self.root = self.mount.dir
+
+    def gluster(self, verb, *words):
+        return self.clinic.here.gluster("volume", verb, self.name, *words)
+
+    def enable(self):
+        for words in ["enable"], ["signing-time", "1"], ["scrub-throttle", "aggressive"]:
+            self.gluster("bitrot", *words)
+        return self
+
+    def status(self):
+        return self.gluster("bitrot", "scrub", "status")
+
+    def count(self, label):
+        return sum(map(int, re.findall(label + r": (\d+)", self.status())))
+
+    def await_true(self, is_true, what):
+        self.test.require(clinics.await_true(is_true), what)
+
+    def await_signed(self):
+        self.await_true(lambda: not re.search("Signing:|Note:", self.status()), "all is signed")
+
+    def put(self, **sizes):
+        """Writes files, and returns their contents when they are signed."""
+        files = {name: self.random.randbytes(size) for name, size in sizes.items()}
+        for name, data in files.items():
+            write(f"{self.root}/{name}", data)
+        self.await_signed()
+        return files
+
+    def scrub(self):
+        self.await_true(lambda: "(Idle)" in self.status(), "no scrub runs")
+        self.gluster("bitrot", "scrub", "ondemand")
+        self.await_true(lambda: "(Idle)" in self.status(), "the scrub ends")
+
+    def await_repaired(self):
+        self.await_true(lambda: self.count("Error count") == 0, "all is repaired")
+
+    def delete(self):
+        self.clinic.delete(self.name, self.mount)

@@ -1,0 +1,60 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""GlusterFS's signatures are checked once, and do not outlive a change."""
+import errno
+import os
+
+import rot
+
+import clinic as clinics
+import cluster
+import harness
+
+SIGNATURE = "trusted.bit-rot.signature"
+
+
+def main(test):
+    pool = cluster.Cluster(test, 1, kind="genuine")
+    server, names = pool[0], ("good", "rotten")
+
+    def bitrot(*words):
+        return server.gluster("volume", "bitrot", "v", *words)
+
+    def replace_with(kind):
+        server.kill()
+        test.run(["rm", "-rf", server.run_dir + "/gluster/vols"])  # as a reboot does
+        server.start(kind)
+        server.gluster("volume", "start", "v", "force")
+        return pool.mount("v", args=rot.UNCACHED)
+
+    def is_signed(name):
+        path = f"{brick.dir}/{name}"
+        return SIGNATURE in os.listxattr(path) and os.getxattr(path, SIGNATURE)[0] == 1
+
+    with test.step("GlusterFS signs", limit=200):
+        brick, = pool.create("v").bricks
+        bitrot("enable")
+        server.gluster("volume", "set", "v", "features.expiry-time", "1")
+        mount = pool.mount("v", kind="genuine")
+        for name in names:
+            rot.write(f"{mount.dir}/{name}", b"x" * 300000)
+        mount.umount()
+        test.require(clinics.await_true(lambda: all(map(is_signed, names))), "signatures")
+        rot.flip(brick.dir + "/rotten", 7)
+    with test.step("Mortar takes over", limit=200):
+        mount = replace_with("ours")
+        test.require(clinics.await_true(lambda: "Signing" not in bitrot("scrub", "status")), "signed")
+        test.equal(bitrot("scrub", "status").count("path: "), 1, "one file is damaged")
+        test.equal(harness.errno_of(rot.read, mount.dir + "/rotten"), errno.EIO, "the rotten one")
+        test.check(not is_signed("good"), "the old signature is gone")
+        mount.umount()
+    with test.step("GlusterFS changes a file that Mortar has signed", limit=200):
+        mount = replace_with("genuine")
+        rot.write(mount.dir + "/good", b"changed")
+        mount.umount()
+        mount = replace_with("ours")
+        test.equal(rot.read(mount.dir + "/good", 0, 8), b"changedx", "it is not called bad")
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__)

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "bitrot.h"
+
+#include <glob.h>
+#include <sys/xattr.h>
+
+#include "compare.h"
+#include "disks.h"
+#include "mgmt/data/bitrot.h"
+#include "rpc/json_fields.h"
+#include "servers.h"
+
+enum {
+    PATIENCE_S = 120,
+    PATTERN_BYTES = 600,
+};
+
+static json_t *bitrot_run(const char *verb, const char *value)
+{
+    json_t *reply = pool_command(
+        json_pack("{s:s, s:s, s:s}", "command", "volume-bitrot", "verb", verb, "value", value));
+
+    tell("ADMIN: bitrot %s %s: %s", verb, value, command_text(reply, "message", "success"));
+    return reply;
+}
+
+void bitrot_operate(struct app *app)
+{
+    (void)app;
+    if (!volume_has(pool_volume(), BITROT_OPTION))
+        json_decref(bitrot_run("enable", ""));
+    json_decref(bitrot_run("scrub", "ondemand"));
+}
+
+static long long sum_of(const char *key)
+{
+    json_auto_t *reply = bitrot_run("scrub", "status");
+    long long sum = 0;
+
+    for_each_in(node, reply, "nodes")
+        sum += field_number(node, key) + command_truth(node, key);
+    return sum;
+}
+
+static void await_none(const char *key)
+{
+    const uint64_t until_ns = env_now_ns() + PATIENCE_S * NS_PER_S;
+
+    while (sum_of(key) > 0) {
+        if (env_now_ns() > until_ns)
+            wrong("unavailable: bitrot's status keeps saying %s", key);
+        sleep_ms(2000);
+    }
+}
+
+static void scrub(void)
+{
+    await_none("scrubbing");
+    json_decref(bitrot_run("scrub", "ondemand"));
+    await_none("scrubbing");
+}
+
+/* Flips the first byte of data of each signed file. Returns their number. */
+static long long brick_rot(unsigned index)
+{
+    char pattern[PATTERN_BYTES], byte;
+    long long count = 0;
+    glob_t found;
+
+    snprintf(pattern, sizeof(pattern), "%s/.glusterfs/?\?/?\?/*",
+             disk_path(server_of_brick(&pool_volume()->bricks[index])));
+    must(-glob(pattern, 0, NULL, &found), "list the handles");
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        AUTO_FD fd = open(found.gl_pathv[i], O_RDWR | O_NOFOLLOW);
+        const off_t offset = fd < 0 ? -1 : lseek(fd, 0, SEEK_DATA);
+        struct stat st;
+        if (offset < 0 || fstat(fd, &st) < 0 || st.st_nlink < 2 ||
+            fgetxattr(fd, "trusted.glusterfs.dht.linkto", NULL, 0) > 0 ||
+            pread(fd, &byte, 1, offset) != 1)
+            continue;
+        byte ^= 1;
+        count += pwrite(fd, &byte, 1, offset) == 1;
+    }
+    globfree(&found);
+    return count;
+}
+
+void bitrot_check(struct app *app)
+{
+    const struct volume *volume = pool_volume();
+
+    if (!volume_has(volume, BITROT_OPTION))
+        bitrot_operate(app);
+    await_none("signing");
+    scrub();
+    if (sum_of("damaged") > 0 || sum_of("repaired") > 0)
+        wrong("bitrot is reported without a cause");
+    if (pool_volume()->replica - pool_volume()->arbiter < 2)
+        return;
+    const long long rotten = brick_rot(chance(2));
+    scrub();
+    await_none("damaged");
+    if (sum_of("repaired") != rotten)
+        wrong("%lld blocks were rotten, but %lld are repaired", rotten, sum_of("repaired"));
+    replicas_compare();
+}
