@@ -187,6 +187,27 @@ static int finish_rename(struct dht *dht, struct subvol *subvol, const struct dh
     return ret;
 }
 
+void dht_dir_vacate(struct dht *dht, const struct dht_entry *entry)
+{
+    const struct lookup_args args = { .parent = entry->parent, .name = entry->name };
+    struct call admin = dht_admin();
+    AUTO(fanout) fan = dht_broadcast(dht, &admin, FOP_LOOKUP, &args);
+
+    assert(entry->hashed && !entry->cached);
+    for (uint32_t i = 0; fan && i < dht->count; i++) {
+        const struct iatt *stat = &fan->leg[i].reply.lookup.stat;
+        if (fan->leg[i].ret < 0 || !S_ISDIR(stat->mode))
+            continue;
+        AUTO(inode) dir = inode_get(entry->parent->table, &stat->gfid);
+        AUTO(inode) parent = NULL;
+        AUTO_FREE char *path = NULL;
+        if (dir && place_read(entry->hashed, dir, &parent, &path) == 0)
+            dht_run(dht->xl, &admin, FOP_LOOKUP,
+                    &(struct lookup_args){ .parent = parent, .name = strrchr(path, '/') + 1 });
+        return;
+    }
+}
+
 /* The layout comes last, from dht_layout_repair, which also copies the attributes. */
 static int create_missing(struct dht *dht, struct call *call, struct subvol *subvol,
                           const struct dht_entry *entry, const struct dir_view *view)

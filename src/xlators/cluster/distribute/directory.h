@@ -50,6 +50,9 @@ must_check int dht_dir_repair(struct dht *dht, struct call *call, const struct l
 /* Creates the directory where the view lacks it. Its name is locked. */
 void dht_dir_create_missing(struct dht *dht, struct call *call, const struct dht_entry *entry,
                             const struct dir_view *view);
+/* For an unlocked name that its hashed subvolume lacks: completes an interrupted rename of a
+ * directory that others still have under it. */
+void dht_dir_vacate(struct dht *dht, const struct dht_entry *entry);
 /* In a snapshot, whether this is the name to hide of a directory that was being renamed. */
 bool dht_dir_is_displaced(struct dht *dht, struct inode *parent, const char *name,
                           const gfid_t *gfid);

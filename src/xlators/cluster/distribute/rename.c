@@ -299,6 +299,8 @@ static int prepare_dir_rename(const struct renaming *renaming)
     struct dht *dht = renaming->dht;
 
     int ret = dht_run(dht->xl, renaming->call, FOP_LOOKUP, &source); /* creates missing parts */
+    if (ret == 0 && !renaming->to->cached)
+        dht_dir_vacate(dht, renaming->to);
     if (ret < 0 || !renaming->to->cached ||
         gfid_equal(&renaming->from->found.stat.gfid, &renaming->to->found.stat.gfid))
         return ret;
