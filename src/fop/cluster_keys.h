@@ -2,7 +2,8 @@
 /* xdata keys that cluster translators send to bricks. GlusterFS bricks ignore "mortar." keys. */
 #pragma once
 
-/* XATTROP: the new values and their index entries are on disk before the reply. */
+/* XATTROP: the new values and their index entries are on disk before the reply. FSYNC: it is meant
+ * for the metadata. If either fails, so does the file's next FSYNC without this key. */
 #define DURABLE_KEY "mortar.durable"
 /* XATTROP: four big-endian 64-bit times in ns, two for the mtime and two for the ctime. If a stored
  * time is the first, it becomes the second. */

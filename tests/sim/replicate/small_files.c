@@ -13,12 +13,14 @@
 enum {
     FILES = 100,
     MANY_FILES = 700, /* more than a client keeps bursts for */
+    CALLS_MAX = 30,   /* on files, for one XATTROP */
     FEW = 10          /* requests for the directory */
 };
 
 static struct mount mine, other;
 static struct { /* what the second brick does */
-    unsigned xattrops, single_syncs, shared_syncs;
+    unsigned xattrops, single_syncs, shared_syncs, failed_fsyncs;
+    unsigned failing_call; /* of the next durable XATTROP's calls on files; 0: none */
     int shared_error;
     uint64_t shared_delay_ns;
 } second;
@@ -32,8 +34,18 @@ static int observe(struct call *call, enum fop op, const void *args, void *reply
     second.xattrops += op == FOP_XATTROP;
     second.single_syncs += op == FOP_FSYNC ||
                            (op == FOP_XATTROP && dict_get(in->xattrop.xdata, DURABLE_KEY));
-    if (op != FOP_IPC || in->ipc.op != SYNC_ALL)
-        return brick_call(call, op, args, reply);
+    if (op == FOP_XATTROP && dict_get(in->xattrop.xdata, DURABLE_KEY) && second.failing_call) {
+        sim_fail_at(sim_self(), SIM_FAIL_FILES, second.failing_call, false);
+        second.failing_call = 0;
+        int ret = brick_call(call, op, args, reply);
+        sim_fail_at(sim_self(), SIM_FAIL_FILES, 0, false);
+        return ret;
+    }
+    if (op != FOP_IPC || in->ipc.op != SYNC_ALL) {
+        int ret = brick_call(call, op, args, reply);
+        second.failed_fsyncs += op == FOP_FSYNC && ret < 0;
+        return ret;
+    }
     second.shared_syncs++;
     env_sleep(second.shared_delay_ns);
     return second.shared_error ?: brick_call(call, op, args, reply);
@@ -134,7 +146,8 @@ static void change_mode_as_other(void *name)
 {
     AUTO(fd) fd = NULL;
 
-    replicas_mount(&other);
+    if (!other.graph)
+        replicas_mount(&other);
     replicas_await_bricks(&other);
     must(mount_open(&other, name, O_RDWR, &fd), "open");
     set_mode(&other, fd, 0640);
@@ -159,6 +172,21 @@ static void a_slow_shared_sync_delays_nobody(void)
     env_sleep(SLOW_NS);
 }
 
+/* The kernel reports a failed write to one sync only, and the metadata's post-op comes first. */
+static void a_failed_sync_of_the_metadata_counts_against_the_data(void)
+{
+    for (unsigned number = 0; number < CALLS_MAX && !second.failed_fsyncs; number++) {
+        char name[16];
+        snprintf(name, sizeof(name), "%u", number);
+        fd_unref(copy_file(number));
+        second.failing_call = number + 1;
+        run_on(FIRST_CLIENT + 1, change_mode_as_other, name);
+        env_sleep(SETTLE_NS);
+    }
+    expect(second.failed_fsyncs == 1);
+    replicas_heal();
+}
+
 static void one_fsync_covers_data_and_mode(void)
 {
     AUTO(fd) fd = copy_file(0);
@@ -179,6 +207,7 @@ static void (*const scenarios[])(void) = {
     a_brick_that_has_lost_power_is_not_taken_for_synced,
     a_slow_shared_sync_delays_nobody,
     one_fsync_covers_data_and_mode,
+    a_failed_sync_of_the_metadata_counts_against_the_data,
 };
 
 static void client_main(void *arg)

@@ -76,10 +76,14 @@ static int sync_metadata(struct sync *sync, struct call *call, enum fop op, stru
 {
     struct fsync_reply file = { 0 };
     struct fsyncdir_reply dir = { 0 };
+    AUTO(dict) xdata = dict_new();
+    const struct fsync_args in = { .fd = fd, .xdata = xdata };
     int ret;
 
+    if (!xdata || dict_set_int(xdata, DURABLE_KEY, 1) < 0)
+        return -ENOMEM;
     if (op == FOP_FSYNC)
-        ret = sync_burst(sync, call, MARK_METADATA, op, &(struct fsync_args){ .fd = fd }, &file);
+        ret = sync_burst(sync, call, MARK_METADATA, op, &in, &file);
     else
         ret = sync_burst(sync, call, MARK_METADATA, op, &(struct fsyncdir_args){ .fd = fd }, &dir);
     fsync_reply_fini(&file);

@@ -475,6 +475,19 @@ static void store_times(struct posix *posix, struct node *node)
         hop(pool_default(), times_hop, &frame);
 }
 
+static int sync_file(const struct io *io, const struct fsync_args *in)
+{
+    const int ret = env_fsync(io->fd, in->datasync != 0);
+
+    if (!dict_get(in->xdata, DURABLE_KEY)) {
+        const int earlier = atomic_exchange(&io->node->sync_error, 0);
+        return ret < 0 ? ret : earlier;
+    }
+    if (ret < 0)
+        io->node->sync_error = ret;
+    return ret;
+}
+
 int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *in,
                 struct fsync_reply *out)
 {
@@ -489,7 +502,7 @@ int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *i
     if (!in->datasync)
         store_times(posix, io.node);
     if (ret == 0)
-        ret = env_fsync(io.fd, in->datasync != 0);
+        ret = sync_file(&io, in);
     return ret < 0 ? ret : stat_after(posix, &io, &out->poststat);
 }
 

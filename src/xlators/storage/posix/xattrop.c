@@ -196,8 +196,11 @@ static int operate_and_reply(struct operation *operation, struct dict **ret_dict
         mdata_align(operation->posix, operation->node, operation->xdata);
     if (ret == 0)
         ret = stat_iatt(operation->posix, operation->node, operation->object, ret_stat);
-    if (ret == 0 && dict_get(operation->xdata, DURABLE_KEY))
+    if (ret == 0 && dict_get(operation->xdata, DURABLE_KEY)) {
         ret = sync_values(operation->object, ret_stat->mode);
+        if (ret < 0 && S_ISREG(ret_stat->mode))
+            operation->node->sync_error = ret;
+    }
     if (ret == 0)
         ret = xattr_answer(operation->posix, operation->call, operation->node, operation->object,
                            operation->xdata, ret_xdata);
