@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* One sync of each brick's file system in place of one for each burst. It counts for a burst as an
  * application's fsync does: for the changes that were complete before it was sent, and only if it
- * succeeded on the connection to each of the burst's bricks. */
+ * succeeded on the burst's connection to each brick that it has not blamed. */
 #include "fop/sync_all.h"
 #include "xlators/cluster/replicate/burst.h"
 
@@ -28,7 +28,8 @@ static void note_changes(struct cluster *cluster)
 bool changelog_is_covered(const struct replica_burst *burst, const struct cluster_view *view,
                           brick_set done)
 {
-    for_each_brick(i, burst->active)
+    /* Not just the active bricks: one leaves those before its blame is on disk. */
+    for_each_brick(i, burst->rep->cluster.all & ~burst->blamed)
         if (!(done & BRICK_BIT(i)) || burst->view.link[i].connection != view->link[i].connection)
             return false;
     return true;
