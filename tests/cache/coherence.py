@@ -110,6 +110,22 @@ def names_in_the_kernel_are_recalled(test, volume):
     test.equal(stale, [], "stale names")
 
 
+def changes_show_in_the_middle_of_a_listing(test, volume):
+    writer, reader = volume.mount(), volume.mount()
+    (writer.path / "d").mkdir()
+    for number in range(600):       # several calls of getdents
+        (writer.path / "d" / f"{number:0100}").touch()
+    for size in 1, 2, 3:
+        later = os.listdir(reader.path / "d")[300::30]
+        with os.scandir(reader.path / "d") as listing:
+            os.lstat(next(listing).path)
+            for name in later:
+                (writer.path / "new").write_bytes(bytes(size))
+                (writer.path / "new").rename(writer.path / "d" / name)
+            sizes = {entry.name: os.lstat(entry.path).st_size for entry in listing}
+        test.equal({sizes.get(name, size) for name in later}, {size}, "the sizes of later entries")
+
+
 def append_by_name_follows_a_log_rotation(test, volume):
     rotator, logger = volume.mount().path, volume.mount().path
     missed = 0
@@ -242,6 +258,7 @@ support.main([
     changes_show_at_once_in_every_frontend,
     changes_of_a_glusterfs_client_show_at_once,
     names_in_the_kernel_are_recalled,
+    changes_show_in_the_middle_of_a_listing,
     append_by_name_follows_a_log_rotation,
     open_files_and_xattrs_follow_changes,
     concurrent_renames_do_not_deadlock,

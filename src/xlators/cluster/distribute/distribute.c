@@ -153,6 +153,8 @@ static void distribute_event(struct xlator *xl, struct xlator *child, enum xlato
 {
     const struct upcall *upcall = data;
 
+    if (event == EVENT_CACHE_RECALL)
+        dht_note_change(xl->state, &((const struct cache_notice *)data)->change->gfid);
     if (event == EVENT_UPCALL && (upcall->flags & UPCALL_MIGRATED)) {
         dht_follow(xl->state, &upcall->gfid, NULL);
     } else if (event == EVENT_UPCALL && (upcall->flags & UPCALL_COPY_LOCKS)) {

@@ -6,6 +6,7 @@
  * owner. NFS has one for each client host, whose own listings cannot be told apart. */
 #pragma once
 
+#include "fop/cache_lease.h"
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/seen.h"
 
@@ -18,6 +19,7 @@ struct batch {
     struct subvol *subvol; /* NULL: unused */
     uint64_t offset;       /* what they follow */
     uint64_t clock, read_ns;
+    struct cache_cover cover; /* until when a change of these entries would be recalled */
     int error;
     bool eof;
     struct dirent_entry *first;

@@ -128,13 +128,17 @@ static int read_ahead(struct reading *reading)
                                         .size = listing->has_history ? BATCH_BYTES
                                                                      : reading->in->size };
     uint64_t clock = ++dht->listing_clock;
+    struct cache_cover covers[LISTING_WINDOW];
 
     if (!fan || !xdata)
         return -ENOMEM;
     open_window(dht, listing, &open, reading->index, fan);
-    for (uint32_t n = 0; n < count; n++)
+    for (uint32_t n = 0; n < count; n++) {
+        covers[n] = (struct cache_cover){ CACHE_UNLEASED, CACHE_UNLEASED };
+        fan->leg[n].call.cover = &covers[n];
         if (fan->leg[n].ret >= 0)
             fop_readdirp_start(fan, n, dht->subvol[reading->index + n]->xl, &args);
+    }
     fanout_wait(fan);
     for (uint32_t n = 0; n < count; n++) {
         struct batch *batch = &listing->batch[(reading->index + n) % LISTING_WINDOW];
@@ -144,7 +148,8 @@ static int read_ahead(struct reading *reading)
             continue;
         *batch = (struct batch){ .subvol = dht->subvol[reading->index + n],
                                  .offset = args.offset,
-                                 .clock = clock };
+                                 .clock = clock,
+                                 .cover = covers[n] };
         batch_receive(listing, batch, fan, n);
     }
     return 0;
@@ -278,6 +283,10 @@ static int add_entry(struct reading *reading, const struct batch *batch,
                       !dht_replace_is_marked(entry->dict, reading->in->fd->inode, entry->name);
     if (is_current)
         dht_cache_subvol(reading->dht, entry->stat, batch->subvol);
+    if (is_current && reading->call->cover) {
+        cache_cover_lower(&reading->call->cover->name_until_ns, batch->cover.name_until_ns);
+        cache_cover_lower(&reading->call->cover->attr_until_ns, batch->cover.attr_until_ns);
+    }
     int ret = dirents_add(&reading->out->entries, entry->name, entry->ino, cookie, entry->type,
                           is_current || dht_is_dot(entry->name) ? entry->stat : &unknown, &added);
     if (ret == 0 && is_current && entry->dict)
