@@ -2,6 +2,7 @@
 #include "core/env_fs.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
@@ -40,6 +41,12 @@ bool env_syncfs_is_reliable(int fd)
            fstatfs(fd, &fs) == 0 &&
            (fs.f_type == XFS_SUPER_MAGIC || fs.f_type == EXT4_SUPER_MAGIC ||
             (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC);
+}
+
+void env_drop_pages(int fd, uint64_t offset, uint64_t bytes)
+{
+    if (env_kind() != ENV_SIM) /* it fails only for what has no pages */
+        (void)posix_fadvise(fd, (off_t)offset, (off_t)bytes, POSIX_FADV_DONTNEED);
 }
 
 int env_rename_noreplace(int from_dir, const char *from, int to_dir, const char *to)

@@ -23,6 +23,9 @@ enum env_fs_kind env_fs_kind(int fd);
 /* Whether syncfs is known to write everything and to report every error. True in the simulator. */
 bool env_syncfs_is_reliable(int fd);
 
+/* Drops the clean pages of a range; 0 bytes: up to the end. It blocks. The simulator has none. */
+void env_drop_pages(int fd, uint64_t offset, uint64_t bytes);
+
 /* RENAME_NOREPLACE. Where the file system lacks it (ZFS before 2.2, NFS), the check and the rename
  * are two steps, so the caller must be the only one that creates `to`. */
 must_check int env_rename_noreplace(int from_dir, const char *from, int to_dir, const char *to);

@@ -334,7 +334,8 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
     for_each_brick(sink, copy.sinks) {
         uint64_t size = heal_stat(heal, sink)->size;
         copy.sinks_were_empty &= size == 0;
-        if (size > copy.size || (size < copy.size && (copy.is_sparse || !is_small)))
+        /* After a failed write, XFS has a larger size in memory than on its disk. */
+        if (!is_small || size > copy.size || (size < copy.size && copy.is_sparse))
             resized |= BRICK_BIT(sink);
     }
     int ret = heal_send(heal, resized, FOP_FTRUNCATE, ftruncate, .fd = heal->fd,

@@ -18,6 +18,7 @@
 #include "xlators/storage/posix/migration.h"
 #include "xlators/storage/posix/quarantine.h"
 #include "xlators/storage/posix/unlinked.h"
+#include "xlators/storage/posix/writeback.h"
 #include "xlators/storage/posix/xattr.h"
 
 #define IS_APPEND_KEY "glusterfs.write-is-append"
@@ -239,8 +240,10 @@ static ssize_t write_bytes(struct posix *posix, const struct io *io, const struc
         (quarantine_make_room(posix, in->payload.bytes) || unlinked_make_room(posix)))
         bytes = write_once(posix, io, in);
     bool is_sync = in->flags & (O_SYNC | O_DSYNC) & ~io->flags;
+    if (bytes < 0 && bytes != -EINVAL && (io->flags & O_DSYNC))
+        writeback_note_failure(io->node, io->fd);
     if (bytes > 0 && is_sync) {
-        int ret = env_fsync(io->fd, !(in->flags & (O_SYNC & ~O_DSYNC)));
+        int ret = writeback_sync_data(io->node, io->fd, !(in->flags & (O_SYNC & ~O_DSYNC)));
         if (ret < 0)
             return ret;
     }
@@ -283,7 +286,7 @@ static int answer_again(struct posix *posix, struct call *call, const struct io 
     if (answer < 0)
         return answer;
     /* the process that wrote it may have ended before it was on disk */
-    int ret = (in->flags | io->flags) & O_DSYNC ? env_fsync(io->fd, false) : 0;
+    int ret = (in->flags | io->flags) & O_DSYNC ? writeback_sync_data(io->node, io->fd, false) : 0;
     if (ret < 0)
         return ret;
     mdata_touch(posix, io->node, call, in->xdata, TIMES_CTIME | TIMES_MTIME);
@@ -475,19 +478,6 @@ static void store_times(struct posix *posix, struct node *node)
         hop(pool_default(), times_hop, &frame);
 }
 
-static int sync_file(const struct io *io, const struct fsync_args *in)
-{
-    const int ret = env_fsync(io->fd, in->datasync != 0);
-
-    if (!dict_get(in->xdata, DURABLE_KEY)) {
-        const int earlier = atomic_exchange(&io->node->sync_error, 0);
-        return ret < 0 ? ret : earlier;
-    }
-    if (ret < 0)
-        io->node->sync_error = ret;
-    return ret;
-}
-
 int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *in,
                 struct fsync_reply *out)
 {
@@ -502,7 +492,9 @@ int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *i
     if (!in->datasync)
         store_times(posix, io.node);
     if (ret == 0)
-        ret = sync_file(&io, in);
+        ret = dict_get(in->xdata, DURABLE_KEY)
+                  ? writeback_sync_metadata(io.node, io.fd)
+                  : writeback_sync_data(io.node, io.fd, in->datasync != 0);
     return ret < 0 ? ret : stat_after(posix, &io, &out->poststat);
 }
 
@@ -805,6 +797,7 @@ static int rchecksum_work(struct posix *posix, struct call *call, const struct r
         return -ENOMEM;
     AUTO_FREE void *owned = bytes;
     struct iovec iov = { bytes, in->size };
+    writeback_drop_doubted(io.node, io.fd, in->offset, in->size);
     ssize_t count = env_preadv(io.fd, &iov, 1, in->offset);
     if (count < 0)
         return (int)count;

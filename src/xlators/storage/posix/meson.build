@@ -38,6 +38,7 @@ xlator_sources += files(
     'sync_all.c',
     'unlinked.c',
     'virtual.c',
+    'writeback.c',
     'xattr.c',
     'xattr_room.c',
     'xattrop.c',

@@ -41,8 +41,8 @@ struct node {
     _Atomic bool is_copy;           /* a directory, made by hand: claim.c has told of it */
     _Atomic bool is_recent;         /* used since it was last passed over for eviction */
     _Atomic bool is_awaited;        /* likewise, and others may still open it again (unlinked.c) */
-    _Atomic int sync_error;         /* of a sync that was meant for its xattrs, for the next FSYNC:
-                                     * the kernel reports a failed write only once */
+    _Atomic int sync_error;         /* writeback.h: for the next sync of its data */
+    _Atomic bool has_lost_pages;    /* writeback.h: a sync of it has failed */
     struct frwlock content;         /* see CHANGES */
 
     pthread_mutex_t mutex;          /* over what follows; never held across a wait */

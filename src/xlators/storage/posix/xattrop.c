@@ -9,6 +9,7 @@
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/writeback.h"
 #include "xlators/storage/posix/xattr.h"
 #include "xlators/storage/posix/xattr_room.h"
 
@@ -175,15 +176,17 @@ static int operate_all(struct operation *operation, struct dict **ret_dict)
 }
 
 /* Symlinks and devices cannot be opened for an fsync: the journal commits them with their index. */
-static int sync_values(const struct object *object, mode_t mode)
+static int sync_values(struct node *node, const struct object *object, mode_t mode)
 {
     if (!S_ISREG(mode) && !S_ISDIR(mode))
         return 0;
     if (S_ISREG(mode) && object->form == OBJECT_FD)
-        return env_fsync(object->at, false);
+        return writeback_sync_metadata(node, object->at);
     AUTO_FD fd = env_openat(object->at, object->form == OBJECT_AT ? object->path : ".",
                             O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
-    return fd < 0 ? fd : env_fsync(fd, false);
+    if (fd < 0)
+        return fd;
+    return S_ISREG(mode) ? writeback_sync_metadata(node, fd) : env_fsync(fd, false);
 }
 
 static int operate_and_reply(struct operation *operation, struct dict **ret_dict,
@@ -196,11 +199,8 @@ static int operate_and_reply(struct operation *operation, struct dict **ret_dict
         mdata_align(operation->posix, operation->node, operation->xdata);
     if (ret == 0)
         ret = stat_iatt(operation->posix, operation->node, operation->object, ret_stat);
-    if (ret == 0 && dict_get(operation->xdata, DURABLE_KEY)) {
-        ret = sync_values(operation->object, ret_stat->mode);
-        if (ret < 0 && S_ISREG(ret_stat->mode))
-            operation->node->sync_error = ret;
-    }
+    if (ret == 0 && dict_get(operation->xdata, DURABLE_KEY))
+        ret = sync_values(operation->node, operation->object, ret_stat->mode);
     if (ret == 0)
         ret = xattr_answer(operation->posix, operation->call, operation->node, operation->object,
                            operation->xdata, ret_xdata);
