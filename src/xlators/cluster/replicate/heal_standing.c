@@ -169,17 +169,20 @@ static void rollbacks_record(struct standings *standings)
     }
 }
 
-/* The bricks are all blank, or were all moved together, so none has a better claim. */
+/* The bricks are all blank, or were all moved together, so none has a better claim. One that has
+ * stayed in place has a better claim than a copy, which may be a backup. */
 static bool are_all_alike(const struct standings *standings)
 {
     const brick_set all = standings->view.cluster->all;
-    brick_set blank = 0;
+    brick_set blank = 0, intact = 0;
 
-    for_each_brick(i, standings->stored)
+    for_each_brick(i, standings->stored) {
         blank |= standings->of[i].stamp == 0 ? BRICK_BIT(i) : 0;
+        intact |= standings->of[i].is_intact ? BRICK_BIT(i) : 0;
+    }
     if (standings->stored != all || standings_filled(standings) || standings->rolled_back)
         return false;
-    return blank == all || (!blank && standings->suspect == all);
+    return blank == all || (!blank && standings->suspect == all && (!intact || intact == all));
 }
 
 /* Every brick is blank, and at least one is a new disk. The old disks may only be unmounted. */

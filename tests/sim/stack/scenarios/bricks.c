@@ -60,6 +60,31 @@ static void a_client_that_missed_a_rebalance_loses_nothing(void)
     run_verify();
 }
 
+/* The backup is too recent for the stamps to show it, and is dirty where the other is clean. */
+static void a_brick_that_stayed_in_place_beats_a_backup(void)
+{
+    begin_without_heal((struct shape){ 1, 2, 0 });
+    server_boot(HEALER);
+    struct file *file = open_file(&first, make_file(ROOT, NAME_A, 3));
+    sleep_ms(3000);
+    fault_crash(HEALER, false);
+    must(file_write(file, 1), "write");
+    disk_back_up(admin_server(1));
+    must(file_write(file, 0), "write");
+    must(file_sync(file), "sync");
+    must(file_close(file), "close");
+    sleep_ms(3000);
+    demand(admin_reset_brick(1, "start"), "reset-brick start");
+    admin_await_stop(admin_server(1));
+    disk_restore(admin_server(1));
+    admin_commit_reset(1);
+    demand(admin_reset_brick(0, "start"), "reset-brick start");
+    admin_commit_reset(0);
+    server_boot(HEALER);
+    run_settle();
+    run_verify();
+}
+
 static void a_restored_brick_is_no_source(void)
 {
     begin(replica_3);
@@ -271,6 +296,7 @@ const struct scenario brick_scenarios[] = {
     { "fsync-after-failover", fsync_covers_what_a_dead_client_wrote },
     { "cut-client-rebalance", a_client_that_missed_a_rebalance_loses_nothing },
     { "restored-brick", a_restored_brick_is_no_source },
+    { "backup-beside-reset", a_brick_that_stayed_in_place_beats_a_backup },
     { "loss-before-add-brick", fsync_reports_a_loss_from_before_more_replicas },
     { "leaving-bricks", leaving_bricks_acknowledge_nothing_alone },
     { "parked-names", one_replica_does_not_show_what_heal_has_parked },
