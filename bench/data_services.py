@@ -4,6 +4,7 @@
 
 Three servers have one XFS loop disk each, which lies in memory."""
 import argparse
+import functools
 import json
 import os
 import pathlib
@@ -14,7 +15,7 @@ import time
 from collections.abc import Callable
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "tests", "snapshot"))
-import support
+import support  # type: ignore[import]
 import cluster
 import harness
 
@@ -103,7 +104,7 @@ def image(test: harness.Test, site: support.Site) -> None:
                     done += os.copy_file_range(source.fileno(), target.fileno(), EXTENT_BYTES,
                                                done, offset * EXTENT_BYTES + done)
             os.fsync(target.fileno())
-        seconds = timed(lambda root=root: test.run(["cp", root + "/image", root + "/copy"]))
+        seconds = timed(functools.partial(test.run, ["cp", root + "/image", root + "/copy"]))
         test.equal(os.path.getsize(root + "/copy"), 10 * GIB, "the copy's size")
         print(f"cp of a 10 GiB image without holes, {name}: {seconds:.2f} s")
 

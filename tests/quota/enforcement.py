@@ -150,6 +150,22 @@ def old_clients_stay_within_the_limit(test, volume, is_partial):
     mount.umount()
 
 
+def blocks_past_the_end_are_no_gift(test, volume):
+    directory = volume.limited("/gift", "1MB")
+    for name, extend in (("cut", lambda fd: os.ftruncate(fd, 3 * MIB)),
+                         ("gap", lambda fd: os.pwrite(fd, b"q", 3 * MIB))):
+        write(f"{directory}/{name}", KIB)
+        for path in (f"{brick.dir}/gift/{name}" for brick in volume.bricks):
+            if os.path.exists(path) and os.path.getsize(path):      # as XFS does by itself
+                test.run(["fallocate", "--keep-size", "-l", "3M", path])
+        fd = os.open(f"{directory}/{name}", os.O_WRONLY | os.O_SYNC)
+        extend(fd)
+        os.close(fd)
+        test.check(volume.usage("/gift")[0] < 100 * KIB, f"{name}: {volume.usage('/gift')}")
+    test.check(refuses(write, directory + "/cut", 3 * MIB, 0), "filling them needs space")
+    volume.check_usage("/gift")
+
+
 def limits_nest(test, volume):
     outer = volume.limited("/outer", "3MB")
     inner = volume.limited("/outer/deep/inner", "2MB", objects=5)
@@ -229,6 +245,7 @@ def users_cannot_get_around(test, volume):
 
 CASES = (every_frontend_stops_at_the_limit, a_full_directory_stays_usable,
          what_needs_no_space_fits, a_killed_client_has_paid, limits_nest,
+         blocks_past_the_end_are_no_gift,
          names_carry_the_charge, users_cannot_get_around)
 VOLUMES = (("2 x replica 3 arbiter 1", quotas.SHARDED), ("distribute 2", {}), ("replica 3", {}),
            ("distribute 1", quotas.SHARDED), ("distribute 1", {}))

@@ -6,6 +6,7 @@ import errno
 import os
 import re
 import sys
+import uuid
 
 import support
 import harness
@@ -129,6 +130,31 @@ def a_half_renamed_directory_has_one_name(test, site):
                {("a", "b", "below", "c", "d")}, "with all its entries")
 
 
+def a_half_migrated_file_is_readable(test, site):
+    """Both copies are sealed, as when the rebalance process dies between two steps."""
+    bricks = site.volume("sealed", "distribute 2", disks=site.disks[:1]).bricks
+    live = site.mount("sealed")
+    support.write_synced(live.dir + "/file", b"data")
+    live.umount()
+    site.here.gluster("volume", "stop", "sealed")
+    source = 0 if os.path.exists(bricks[0].dir + "/file") else 1
+    names = [f"sealed-client-{index}" for index in (source, 1 - source)]
+    paths = [bricks[index].dir + "/file" for index in (source, 1 - source)]
+    gfid = uuid.UUID(bytes=os.getxattr(paths[0], "trusted.gfid"))
+    handle = f"{bricks[1 - source].dir}/.glusterfs/{gfid.hex[:2]}/{gfid.hex[2:4]}/{gfid}"
+    test.run(["cp", "-a", *paths])
+    os.makedirs(os.path.dirname(handle), exist_ok=True)
+    os.link(paths[1], handle)
+    for path, other in zip(paths, reversed(names)):
+        os.setxattr(path, "trusted.mortar.migration", f"{gfid} 0644 {' '.join(names)}\0".encode())
+        os.setxattr(path, "trusted.glusterfs.dht.linkto", other.encode() + b"\0")
+        os.chmod(path, 0o1000)
+    site.here.gluster("volume", "start", "sealed")
+    site.take("midway", "sealed")
+    root = site.open("midway", "sealed").dir
+    test.equal((os.listdir(root), healing.read(root + "/file")), (["file"], b"data"), "the file")
+
+
 def through_nfs(test, site):
     def handle(*names):
         found = nfs.mount("s1", "/v")
@@ -200,7 +226,8 @@ def main(test):
     with test.step("changes reach a mount", limit=300):
         changes_reach_a_mount(test, site, mount.dir)
         a_real_directory_comes_first(test, site, mount.dir)
-    with test.step("a directory that is being renamed", limit=300):
+    with test.step("renames and migrations that were under way", limit=300):
+        a_half_migrated_file_is_readable(test, site)
         a_half_renamed_directory_has_one_name(test, site)
 
 

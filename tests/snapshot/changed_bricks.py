@@ -68,6 +68,36 @@ def a_replica_without_a_copy_was_removed(test, site):
     site.here.gluster("volume", "stop", "shrunk")
 
 
+def a_disk_is_not_mounted(test, site):
+    moved = filled(test, site, "bare", "replica 3")[0].bricks[0].dir
+    site.take("whole", "bare")
+    site.here.gluster("volume", "stop", "bare")
+    test.run(["mount", "--bind", moved, moved])
+    site.refuses("snapshot restore whole", "is a mount point now")
+    test.run(["umount", moved])
+    disk = site.disks[2]
+    test.run(["umount", disk.dir])
+    site.refuses("snapshot restore whole", "its disk is not mounted")
+    test.equal(os.listdir(disk.dir), [], "nothing is put on the mount point")
+    site.snapshot("delete", "whole")
+    disk.mount()
+    site.await_true(lambda: not site.copies(), "the copy is freed when the disk returns")
+    site.here.gluster("volume", "delete", "bare")
+
+
+def a_brick_must_not_contain_snapshots(test, site):
+    os.mkdir(site.disks[0].dir + "/outer")
+    bricks = [site.disks[0].brick(name) for name in ("outer/inner", "stays")]
+    site.pool.create("nest", "replica 2", bricks=bricks)
+    site.take("nested", "nest")
+    site.here.gluster("volume", "remove-brick", "nest", "replica", "1", bricks[0].name, "force")
+    site.refuses(f"volume create wrong s1:{site.disks[0].dir}/outer force", "contain snapshots")
+    site.here.gluster("volume", "stop", "nest")
+    site.snapshot("delete", "nested")
+    site.here.gluster("volume", "delete", "nest")
+    test.equal(site.copies(), [], "no copy is left")
+
+
 def a_server_is_lost(test, site):
     volume, expected = filled(test, site, "v", "replica 3")
     site.take("old", "v")
@@ -101,12 +131,21 @@ def the_oldest_makes_room(test, site):
     site.snapshot("config", "auto-delete", "enable")
     site.take("second", "v")
     test.equal(site.json("list")["snapshots"], ["second"], "auto-delete at the hard limit")
+    site.snapshot("config", "auto-delete", "disable")
+    site.snapshot("config", "v", "snap-max-hard-limit", "3")
+    site.snapshot("schedule", "v", "often", "every", "1s", "keep", "2")
+    site.await_true(lambda: len(site.json("list")["snapshots"]) == 3, "the schedule is full")
+    site.here.gluster("volume", "reset-brick", "v", bricks_of(site, "v")[0], "start")
+    site.await_true(lambda: b"has failed, and will" in healing.read(site.here.glusterd.log) +
+                    healing.read(site.pool[1].glusterd.log), "it fails")
+    test.check(len(site.json("list")["snapshots"]) >= 3, "and deletes nothing")
 
 
 def main(test):
     site = support.Site(test, mib=512)
-    for case in (a_brick_was_added, a_replica_without_a_copy_was_removed, a_server_is_lost,
-                 the_oldest_makes_room):
+    rare = [a_disk_is_not_mounted, a_brick_must_not_contain_snapshots][:test.number(0, 2)]
+    for case in (a_brick_was_added, a_replica_without_a_copy_was_removed, *rare,
+                 a_server_is_lost, the_oldest_makes_room):
         with test.step(case.__name__.replace("_", " "), limit=600):
             case(test, site)
 

@@ -3,6 +3,7 @@
 """Snapshots of a volume that keeps changing, lacks a server, loses power or fills its disks."""
 import contextlib
 import errno
+import itertools
 import os
 import random
 import re
@@ -176,6 +177,51 @@ def pending_heals_are_kept(test, site, volume):
     test.run(["rm", "-rf", *site.copies()])
 
 
+def a_snapshot_is_whole_before_it_is_healed(test, site):
+    """One brick has no copy, and another has missed the tree."""
+    bricks = site.volume("behind", "replica 3", {"cluster.self-heal-daemon": "off"}).bricks
+    site.here.gluster("volume", "reset-brick", "behind", bricks[2].name, "start")
+    live = site.mount("behind")
+    for number in range(test.number(15, 40)):
+        os.makedirs(f"{live.dir}/{number}/a/b")
+        support.write_synced(f"{live.dir}/{number}/a/b/file", b"data")
+    expected = support.describe(live.dir)
+    live.umount()
+    site.here.gluster("volume", "start", "behind", "force")
+    site.here.gluster("volume", "reset-brick", "behind", bricks[0].name, "start")
+    site.take("behind", "behind")
+    mount = site.open("behind", "behind")
+    site.check_tree(mount.dir, expected, "the snapshot")
+    mount.umount()
+    site.snapshot("delete", "behind")
+    site.here.gluster("volume", "stop", "behind")
+
+
+def replicas_have_the_same_renames(test, site):
+    def rename():
+        for number in itertools.takewhile(lambda _: not must_stop.is_set(), itertools.count()):
+            os.rename(f"{live.dir}/{number % 2}/{number}",
+                      f"{live.dir}/{1 - number % 2}/{number + 1}")
+
+    site.volume("moving", "replica 3")
+    live, must_stop = site.mount("moving"), threading.Event()
+    for name in "01":
+        os.mkdir(f"{live.dir}/{name}")
+    support.write_synced(live.dir + "/0/0", b"data")
+    renamer = threading.Thread(target=rename, daemon=True)
+    renamer.start()
+    for _ in range(20):
+        site.take("moving", "moving")
+        names = [tuple(tuple(os.listdir(f"{copy}/brick/{name}")) for name in "01")
+                 for copy in site.copies()]
+        test.equal(len(set(names)), 1, f"the copies agree: {names}")
+        site.snapshot("delete", "moving")
+    must_stop.set()
+    renamer.join()
+    live.umount()
+    site.here.gluster("volume", "stop", "moving")
+
+
 def interrupt(test, site, words, has_begun):
     """Cuts the power of some servers at a random moment of the command."""
     command = subprocess.Popen(
@@ -262,6 +308,11 @@ def main(test):
     site = support.Site(test, mib=512)
     with test.step("a snapshot is one instant", limit=900):
         a_snapshot_is_one_instant(test, site)
+    with test.step("a snapshot that is not healed yet", limit=600):
+        a_snapshot_is_whole_before_it_is_healed(test, site)
+    if test.number(0, 1):
+        with test.step("renames under way", limit=600):
+            replicas_have_the_same_renames(test, site)
     volume = site.volume("v", "replica 3")
     live = site.mount("v")
     trees.fill(live.dir, test.random, 60)

@@ -23,6 +23,7 @@ enum {
     HOLD_LIMIT_S = 15,
     SYNC_LIMIT_S = 300,
     CLEANUP_LIMIT_S = 30,
+    ATTEMPTS_MAX = 8, /* of a snapshot whose replicas differ by a rename */
     DESCRIPTION_BYTES_MAX = 1024,
     STAMP_BYTES = sizeof("_GMT-2000.01.01-00.00.00") - 1,
 };
@@ -34,6 +35,7 @@ struct creation {
     int64_t epoch;
     struct volume_task task;
     int64_t pause_us;
+    bool may_repeat, must_repeat;
 };
 
 #define creation_in(change_) container_of(operation_in(change_), struct creation, operation)
@@ -90,6 +92,17 @@ static int entry_fill(struct change *change, json_t *record, const json_t *repli
     return 0;
 }
 
+/* The replies are not of one instant, so a late one can have a floor above an early one's stamp. */
+static json_t *bricks_probe(struct glusterd *glusterd, const json_t *record)
+{
+    json_auto_t *replies = steps_run(glusterd, record, "probe", NULL, PROBE_LIMIT_S);
+
+    for (size_t i = 0; i < json_array_size(replies); i++)
+        if (step_succeeded(json_array_get(replies, i)) && !quorum_has_vote(record, replies, i))
+            return steps_run(glusterd, record, "probe", NULL, PROBE_LIMIT_S);
+    return TAKE(replies);
+}
+
 static int record_begin(struct creation *creation, const struct volume *source, const char *volume,
                         json_t *fields)
 {
@@ -103,9 +116,7 @@ static int record_begin(struct creation *creation, const struct volume *source, 
         json_object_set_new(record, "owner", uuid_to_json(&change->next->node)) < 0)
         return -ENOMEM;
     int ret = steps_check_support(change);
-    json_auto_t *replies = ret < 0
-                               ? NULL
-                               : steps_run(change->glusterd, record, "probe", NULL, PROBE_LIMIT_S);
+    json_auto_t *replies = ret < 0 ? NULL : bricks_probe(change->glusterd, record);
     for (size_t i = 0; i < snapshot_width(record) && ret == 0; i++)
         ret = replies ? entry_fill(change, record, replies, i) : -ENOMEM;
     ret = ret ?: quorum_check(change, record) ?: quorum_narrow(change, record);
@@ -146,7 +157,9 @@ static int volume_check(struct change *change, const struct volume *volume, cons
         return refuse_as(change, ERROR_REBALANCING,
                          refuse(change, "rebalance process is running for the volume %s", name));
     const int64_t limit = limit_hard(change->next, volume);
-    if ((int64_t)snapshot_count(volume) >= limit && !limit_is_enabled(change->next, AUTO_DELETE))
+    const bool replaces = limit_is_enabled(change->next, AUTO_DELETE) ||
+                          command_truth(operation_in(change)->request, "replaces");
+    if ((int64_t)snapshot_count(volume) >= limit && !replaces) /* the oldest goes afterwards */
         return refuse_as(change, ERROR_HARD_LIMIT,
                          refuse(change,
                                 "The number of existing snaps has reached the effective maximum "
@@ -216,6 +229,34 @@ static int writers_recall(struct operation *operation)
     return ret;
 }
 
+/* A brick of an earlier release reports none. */
+static bool has_renames_of(const json_t *reply, const json_t *other)
+{
+    const json_t *own = json_object_get(reply, "renames"), *its = json_object_get(other, "renames");
+
+    for (size_t i = 0; own && i < (size_t)command_number(other, "recent", 0); i++) {
+        size_t at = 0;
+        while (at < json_array_size(own) &&
+               !json_equal(json_array_get(own, at), json_array_get(its, i)))
+            at++;
+        if (at == json_array_size(own))
+            return false;
+    }
+    return true;
+}
+
+/* Heal treats each directory alone, and would leave the file with both names. */
+static bool splits_rename(const json_t *record, const json_t *held)
+{
+    const size_t set = (size_t)command_number(record, "set", 1);
+
+    for (size_t i = 0; i < snapshot_width(record); i++)
+        for (size_t j = i - i % set; j < i - i % set + set; j++)
+            if (!has_renames_of(json_array_get(held, i), json_array_get(held, j)))
+                return true;
+    return false;
+}
+
 /* All bricks are held before the first is released, so the copies are of one instant. */
 static int capture(struct creation *creation)
 {
@@ -234,7 +275,9 @@ static int capture(struct creation *creation)
         creation->pause_us = MAX(creation->pause_us,
                                  command_number(json_array_get(released, i), "pause-us", 0));
     }
-    return ret ?: steps_check(&operation->change, record, released);
+    ret = ret ?: steps_check(&operation->change, record, released);
+    creation->must_repeat = ret == 0 && creation->may_repeat && splits_rename(record, held);
+    return creation->must_repeat ? -EAGAIN : ret;
 }
 
 static int copies_finish(struct operation *operation)
@@ -367,8 +410,11 @@ json_t *snapshot_create(const json_t *request, void *arg)
     if (ret == 0 && strlen(field(request, "description")) > DESCRIPTION_BYTES_MAX)
         ret = refuse(&creation.operation.change, "The description cannot exceed %d bytes",
                      DESCRIPTION_BYTES_MAX);
-    if (ret == 0)
+    for (unsigned attempt = 1; attempt == 1 ? ret == 0 : creation.must_repeat; attempt++) {
+        creation.may_repeat = attempt < ATTEMPTS_MAX;
+        creation.must_repeat = false;
         ret = creation_run(&creation, create_prepare, ready_prepare);
+    }
     json_t *reply = operation_answer(&creation.operation, ret);
     if (ret == 0) {
         log_info("snapshot", 0, "created %s of volume %s; changes were held for %lld ms",

@@ -253,6 +253,23 @@ int snapshots_detach(struct change *change, const gfid_t *node, const char *host
     return ret;
 }
 
+static bool has_copy_below(const struct config *config, const char *top)
+{
+    json_auto_t *records = snapshots_all(config, NULL);
+    const size_t bytes = strlen(top);
+
+    for (size_t i = 0; i < json_array_size(records); i++)
+        for (size_t j = 0; j < snapshot_width(json_array_get(records, i)); j++) {
+            const json_t *entry = snapshot_entry(json_array_get(records, i), j);
+            const gfid_t node = uuid_field(entry, "node");
+            if (entry_has_copy(entry) && gfid_equal(&node, &config->node) &&
+                strncmp(field(entry, "copy"), top, bytes) == 0 &&
+                field(entry, "copy")[bytes] == '/')
+                return true;
+        }
+    return false;
+}
+
 /* A clone's brick lies among the copies, and may be reset. */
 int snapshots_check_brick(struct change *change, const struct brick *brick, const char *real)
 {
@@ -268,6 +285,9 @@ int snapshots_check_brick(struct change *change, const struct brick *brick, cons
     if (*after == '/' || *after == '\0')
         return refuse(change, "Brick %s:%s is in " SNAPSHOT_STORE ", which is for snapshots only",
                       brick->host, brick->path);
+    if (has_copy_below(config, real) || has_copy_below(config, brick->path))
+        return refuse(change, "Brick %s:%s would contain snapshots of another brick", brick->host,
+                      brick->path);
     AUTO_FD root = brick_dir_open(brick->path);
     if (root < 0 || brick_dir_label(root, &label) < 0 || !gfid_equal(&label, &change->id))
         return 0;

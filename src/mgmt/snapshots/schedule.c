@@ -125,7 +125,7 @@ json_t *snapshot_schedule(const json_t *request, void *arg)
 
 static json_t *attempts; /* by snapshot name: when it failed last. Only the upkeep fiber uses it. */
 
-static void schedule_run(struct glusterd *glusterd, const json_t *schedule, bool is_full)
+static void schedule_run(struct glusterd *glusterd, const json_t *schedule)
 {
     const int64_t every_s = command_number(schedule, "every-s", 1);
     const int64_t now_s = env_wallclock().tv_sec;
@@ -138,8 +138,8 @@ static void schedule_run(struct glusterd *glusterd, const json_t *schedule, bool
         (now_s >= failed_s && now_s - failed_s < MIN(every_s, RETRY_S)))
         return;
     const size_t keep = (size_t)command_number(schedule, "keep", 1);
-    if (is_full && keep > 1) /* other snapshots have taken the room for one more */
-        snapshots_trim(glusterd, volume, name, keep - 1);
+    if (command_number(schedule, "count", 0) >= (int64_t)keep)
+        json_object_set_new(request, "replaces", json_true());
     json_auto_t *reply = snapshot_create(request, glusterd);
     if (step_succeeded(reply)) {
         json_object_del(attempts, field(request, "name"));
@@ -163,8 +163,7 @@ bool schedules_run(struct glusterd *glusterd)
         exist |= json_array_size(schedules) > 0;
         for (size_t j = 0; j < json_array_size(schedules) && !snapshots_are_ending(); j++)
             if (volume->status == VOLUME_STARTED)
-                schedule_run(glusterd, json_array_get(schedules, j),
-                             (int64_t)snapshot_count(volume) >= limit_hard(config, volume));
+                schedule_run(glusterd, json_array_get(schedules, j));
     }
     return exist;
 }

@@ -256,8 +256,12 @@ int slot_check_copy(struct slot *slot)
 {
     const gfid_t id = snapshot_volume_id(slot->record);
     AUTO_FD root = folder_open(field(slot->entry, "copy"));
+    gfid_t top = gfid_root;
 
-    return root < 0 ? root : has_label(root, &id) ? 0 : -ENOENT;
+    if (root < 0 || !has_label(root, &id))
+        return root < 0 ? root : -ENOENT;
+    (void)!env_fgetxattr(root, "trusted.gfid", &top, sizeof(top)); /* a start adds a missing one */
+    return gfid_is_root(&top) ? 0 : -EUCLEAN;
 }
 
 /* Only the volume's own brick is ever replaced, or a directory with nothing in it. */
@@ -274,12 +278,27 @@ static int brick_check(const struct slot *slot, int brick)
     return ret > 0 ? -EEXIST : ret;
 }
 
+/* A mount point cannot be exchanged with its copy. */
+static int mount_check(int brick)
+{
+    struct statx own, above;
+    int ret = env_statx(brick, "", AT_EMPTY_PATH, STATX_MNT_ID, &own)
+                  ?: env_statx(brick, "..", 0, STATX_MNT_ID, &above);
+
+    return ret ?: own.stx_mnt_id == above.stx_mnt_id ? 0 : -EXDEV;
+}
+
 int slot_check_brick(struct slot *slot)
 {
     AUTO_FD brick = folder_open(field(slot->entry, "path"));
     struct standing standing = { 0 };
     int ret = brick_check(slot, brick);
 
+    if (ret == 0 && field_is(slot->entry, "method", METHOD_BLANK) &&
+        !has_label(brick, &slot->origin))
+        return -ENODEV;
+    if (ret == 0 && brick >= 0 && env_kind() != ENV_SIM)
+        ret = mount_check(brick);
     if (ret == 0 && brick >= 0 && standing_load(brick, &standing) == 0)
         slot->stamp = standing.stamp;
     return ret;
@@ -339,6 +358,8 @@ int slot_restore(struct slot *slot)
     assert(command_truth(slot->entry, "restore"));
     if (*field(slot->entry, "device"))
         return device_restore(slot);
+    if (is_blank && env_getxattr(field(slot->entry, "path"), BRICK_LABEL, NULL, 0, true) == -ENOENT)
+        return -ENODEV; /* a slot on the bare mount point would hide those on the disk */
     AUTO_FD place = slot_open(slot, is_blank);
     int ret = folder_lock(place);
     AUTO_FD brick = folder_open(field(slot->entry, "path"));

@@ -40,7 +40,8 @@ slot_fn slot_measure;
 /* 0: the copy can be read, and is this snapshot's. */
 slot_fn slot_check_copy;
 /* Whether the brick may be replaced; sets `stamp`. -EAGAIN: it is running. -EEXIST: the directory
- * holds something else. */
+ * holds something else. -ENODEV: one that is to be emptied is not there.
+ * -EXDEV: it is a mount point. */
 slot_fn slot_check_brick;
 /* Exchanges the copy and the brick, once. A copy on a device becomes a brick where it is. */
 slot_fn slot_restore;

@@ -18,8 +18,8 @@ void snapshot_bricks_prepare(struct glusterd *glusterd, const char *volume);
 must_check int snapshots_check_volume_delete(struct change *change) nowait;
 /* With `force`, snapshots give up their copies on that server if they can. Otherwise it refuses. */
 must_check int snapshots_detach(struct change *change, const gfid_t *node, const char *host) nowait;
-/* Refuses a new brick of this server that lies among the copies, or has files that a restore has
- * undone. `real` is its resolved path. Reads the disk. */
+/* Refuses a new brick of this server that lies among copies or above them, or has files that a
+ * restore has undone. `real` is its resolved path. Reads the disk. */
 must_check int snapshots_check_brick(struct change *change, const struct brick *brick,
                                      const char *real);
 

@@ -255,13 +255,39 @@ static int step_status(struct step *step)
 
 /* --- restore and delete ----------------------------------------------------------------------- */
 
+static bool is_below(const char *path, const char *top, size_t bytes)
+{
+    return strncmp(path, top, bytes) == 0 && (path[bytes] == '/' || path[bytes] == '\0');
+}
+
+static bool meets_other_volume(const struct step *step)
+{
+    const char *path = field(step->slot.entry, "path");
+
+    for (unsigned i = 0; i < step->config->volume_count; i++) {
+        const struct volume *volume = step->config->volumes[i];
+        for (unsigned j = 0; j < volume->brick_count; j++) {
+            const char *other = volume->bricks[j].path;
+            if (!gfid_equal(&volume->id, &step->slot.origin) &&
+                gfid_equal(&volume->bricks[j].node, &step->config->node) &&
+                (is_below(path, other, strlen(other)) || is_below(other, path, strlen(path))))
+                return true;
+        }
+    }
+    return false;
+}
+
 static int step_check_brick(struct step *step)
 {
-    int ret = slot_run(slot_check_brick, &step->slot);
+    int ret = meets_other_volume(step) ? -EEXIST : slot_run(slot_check_brick, &step->slot);
 
     json_object_set_new(step->reply, "stamp", json_integer((json_int_t)step->slot.stamp));
     if (ret == -EAGAIN)
         return fail(step, ret, "its process is still running");
+    if (ret == -EXDEV)
+        return fail(step, ret, "it is a mount point now, so it cannot be exchanged with a copy");
+    if (ret == -ENODEV)
+        return fail(step, ret, "its disk is not mounted. Mount it, or replace or remove the brick");
     return ret == -EEXIST ? fail(step, ret, "its directory is in use for something else") : ret;
 }
 
@@ -271,12 +297,9 @@ static int step_check_copy(struct step *step)
 
     if (ret == -ENOENT)
         return fail(step, ret, "its copy is missing: is the disk mounted?");
+    if (ret == -EUCLEAN)
+        return fail(step, ret, "its copy has been changed, and cannot serve as a brick");
     return ret < 0 || has_device(step) ? ret : step_check_brick(step);
-}
-
-static bool is_below(const char *path, const char *top, size_t bytes)
-{
-    return strncmp(path, top, bytes) == 0 && (path[bytes] == '/' || path[bytes] == '\0');
 }
 
 /* Whether a brick or another snapshot lies in what is about to be removed. */

@@ -74,14 +74,16 @@ int replicate_restat(struct replicate *rep, struct iatt *stat)
     return ret;
 }
 
-static int reconcile(struct cluster_view *view, const struct lookup_args *in,
+/* behind: bricks that are known to have missed the directory's creation. */
+static int reconcile(struct cluster_view *view, const struct lookup_args *in, brick_set behind,
                      brick_set *ret_agreeing)
 {
     struct replicate *rep = replicate_of(view->cluster);
     struct marks marks;
     int ret = marks_add(view, view->members, in->parent, &(struct mark_delta){ 0 }, &marks);
 
-    if (cluster_confirm_quorum(&rep->cluster, marks.known) < 0)
+    if (cluster_confirm_quorum(&rep->cluster, marks.known) < 0 &&
+        !(behind && marks.known && cluster_is_quorum(&rep->cluster, marks.known | behind)))
         return error_is_absent(ret) ? -ESTALE : ret < 0 ? ret : -ENOTCONN;
     view->members = marks.known;
     const struct locked_dir dir = {
@@ -97,7 +99,7 @@ static int reconcile(struct cluster_view *view, const struct lookup_args *in,
 
 /* Under the name's lock, which also waits out an operation that has reached only some bricks. */
 static int lookup_disputed(struct replicate *rep, struct call *call, const struct lookup_args *in,
-                           struct lookup_reply *out)
+                           brick_set behind, struct lookup_reply *out)
 {
     struct cluster_view view = view_internal(&rep->cluster, PID_SELF_HEAL);
     struct cluster_lock lock = replica_lock_of(rep, in->parent, MARK_ENTRY);
@@ -107,7 +109,7 @@ static int lookup_disputed(struct replicate *rep, struct call *call, const struc
     burst_yield(&rep->cluster, in->parent, MARK_ENTRY);
     int ret = view_lock(&view, &lock);
     if (ret == 0)
-        ret = reconcile(&view, in, &agreeing);
+        ret = reconcile(&view, in, behind, &agreeing);
     struct sources_stamp stamp = sources_stamp(rep);
     struct cluster_view caller = view_connected(&rep->cluster, call);
     AUTO(fanout) fan = ret < 0 ? NULL : view_fanout(&caller, agreeing, FOP_LOOKUP, in);
@@ -127,7 +129,7 @@ static int lookup_disputed(struct replicate *rep, struct call *call, const struc
 }
 
 int replicate_lookup_name(struct replicate *rep, struct call *call, const struct lookup_args *args,
-                          struct lookup_reply *out)
+                          bool has_path, struct lookup_reply *out)
 {
     AUTO(dict) xdata = marks_request(rep, args->xdata);
     struct sources_stamp stamp = sources_stamp(rep);
@@ -142,8 +144,9 @@ int replicate_lookup_name(struct replicate *rep, struct call *call, const struct
     dict_remove(xdata, "gfid-req");
     in.xdata = xdata;
     AUTO(fanout) fan = view_fanout(&view, view.members, FOP_LOOKUP, &in);
+    const brick_set behind = has_path ? legs_failed_with(fan, -ESTALE) : 0;
     if (legs_failed_with(fan, -ENODATA))
-        return lookup_disputed(rep, call, &in, out);
+        return lookup_disputed(rep, call, &in, behind, out);
     int ret = check_quorum(rep, fan);
     if (ret < 0)
         return ret;
@@ -154,7 +157,7 @@ int replicate_lookup_name(struct replicate *rep, struct call *call, const struct
     brick_set same = names_same_file(fan, bricks_first(holders));
     bool is_dot = strcmp(in.name, ".") == 0 || strcmp(in.name, "..") == 0;
     if (!is_dot && (same != holders || legs_absent(fan)))
-        return lookup_disputed(rep, call, &in, out);
+        return lookup_disputed(rep, call, &in, behind, out);
     return sources_take_reply(rep, fan, same, stamp, out);
 }
 
@@ -167,8 +170,8 @@ int replicate_lookup(struct replicate *rep, struct call *call, enum fop op, cons
         return replicate_stat(rep, call, op, args, reply);
     if (names_is_private(call, in->parent, in->name))
         return -EPERM;
-    int ret = replicate_lookup_name(rep, call, in, reply);
+    int ret = replicate_lookup_name(rep, call, in, false, reply);
     if (ret == -ESTALE && names_restore(rep, in->parent))
-        ret = replicate_lookup_name(rep, call, in, reply);
+        ret = replicate_lookup_name(rep, call, in, true, reply);
     return ret;
 }

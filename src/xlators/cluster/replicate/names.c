@@ -123,7 +123,7 @@ bool names_restore(struct replicate *rep, struct inode *inode)
         AUTO(inode) parent = inode_get(inode->table, &gfid);
         const struct lookup_args in = { .parent = parent, .name = name };
         struct lookup_reply out = { 0 };
-        int ret = parent ? replicate_lookup_name(rep, &call, &in, &out) : -ENOMEM;
+        int ret = parent ? replicate_lookup_name(rep, &call, &in, true, &out) : -ENOMEM;
         gfid = out.stat.gfid;
         lookup_reply_fini(&out);
         if (ret < 0)

@@ -74,9 +74,11 @@ typedef int replicate_fn(struct replicate *rep, struct call *call, enum fop op, 
 
 /* lookup.c */
 replicate_fn replicate_lookup, replicate_stat;
-/* A LOOKUP by name that does not call names_restore. */
+/* A LOOKUP by name that does not call names_restore. has_path: the parent has just been reached
+ * from the root, so a brick that lacks it is merely behind, as one of a snapshot may stay. */
 must_check int replicate_lookup_name(struct replicate *rep, struct call *call,
-                                     const struct lookup_args *args, struct lookup_reply *out);
+                                     const struct lookup_args *args, bool has_path,
+                                     struct lookup_reply *out);
 /* Replaces attributes that came from a single brick with current ones. */
 must_check int replicate_restat(struct replicate *rep, struct iatt *stat);
 /* read.c */

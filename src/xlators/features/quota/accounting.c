@@ -45,6 +45,8 @@ static int serve_growth(const struct request *request, const struct quota_extent
 
     if (admit_growth(&admission, item, extent) < 0)
         return -EDQUOT;
+    if (!extent->appends && !extent->keeps_size)
+        item_extend(ledger, item, extent->offset, quota_add(extent->offset, extent->bytes));
     const uint64_t reads = item ? item->reads : 0;
     int ret = forward(request);
     bool only_adds = ret >= 0 && request->op == FOP_WRITEV;
@@ -56,8 +58,12 @@ static int serve_growth(const struct request *request, const struct quota_extent
 static int serve_change(const struct request *request, const gfid_t *gfid)
 {
     AUTO(item) item = item_get(request->ledger, gfid, false);
-    int ret = forward(request);
 
+    if (request->op == FOP_TRUNCATE)
+        item_extend(request->ledger, item, request->args->truncate.offset, 0);
+    if (request->op == FOP_FTRUNCATE)
+        item_extend(request->ledger, item, request->args->ftruncate.offset, 0);
+    int ret = forward(request);
     item_refresh(request->ledger, item, NULL, NULL);
     return ret;
 }

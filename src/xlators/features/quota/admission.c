@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "core/env.h"
-#include "fop/shard_names.h"
 #include "xlators/features/quota/ledger.h"
 
 #define WAIT_NS (2 * NS_PER_S) /* longer waits would hold up the brick's graph edits */
@@ -126,11 +125,9 @@ void admission_fini(struct admission *admission)
 /* The brick cannot tell which limits are above the file that a shard belongs to. */
 static bool is_limited_shard_locked(const struct ledger *ledger, const struct item *file)
 {
-    gfid_t shards;
     bool limits_bytes = false;
 
-    if (file->record.name_count == 0 || gfid_parse(SHARD_DIR_GFID, &shards) < 0 ||
-        !gfid_equal(&file->record.names[0].parent, &shards))
+    if (!item_is_shard_locked(file))
         return false;
     for (size_t i = 0; i < ledger->count && !limits_bytes; i++)
         limits_bytes = ledger->counters[i]->limit.hard[QUOTA_BYTES];

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "fop/shard_names.h"
 #include "xlators/features/quota/ledger.h"
 
 #define SETTLE_NS (600 * NS_PER_S) /* XFS trims its preallocations every five minutes */
@@ -373,6 +374,7 @@ static bool item_commit(struct ledger *ledger, struct item *item, struct census_
     const struct census_record record = item->record;
     const struct gfids old_limits = item->limits;
     item->record = *next;
+    item->frontier = 0;
     item->limits = *limits;
     *next = record;
     *limits = old_limits;
@@ -496,6 +498,42 @@ void item_unlinked(struct ledger *ledger, struct item *item, const struct census
     item_replace(ledger, item, &(struct census_record){ .gfid = record->gfid });
 }
 
+bool item_is_shard_locked(const struct item *item)
+{
+    gfid_t shards;
+
+    return item->record.name_count > 0 && gfid_parse(SHARD_DIR_GFID, &shards) == 0 &&
+           gfid_equal(&item->record.names[0].parent, &shards);
+}
+
+/* Only a file that looks fully allocated can have blocks that are not counted. */
+static bool may_uncover(struct ledger *ledger, struct item *item, uint64_t offset, uint64_t end)
+{
+    const struct census_record *record = &item->record;
+
+    HOLD(&ledger->mutex);
+    const uint64_t frontier = item->frontier;
+    item->frontier = MAX(frontier, end);
+    return S_ISREG(record->type) && offset > frontier &&
+           (record->is_sharded || (offset > record->size && record->bytes >= record->size));
+}
+
+/* XFS allocates ahead of a writer, and so does fallocate. A gap would turn those blocks into usage
+ * that nobody has reserved. */
+void item_extend(struct ledger *ledger, struct item *item, uint64_t offset, uint64_t end)
+{
+    __attribute__((cleanup(gfids_fini))) struct gfids limits = { 0 };
+
+    if (!item || !may_uncover(ledger, item, offset, end) || item_limits(ledger, item, &limits) < 0)
+        return;
+    {
+        HOLD(&ledger->mutex);
+        if (limits.count == 0 && !item_is_shard_locked(item))
+            return;
+    }
+    (void)!census_trim(ledger->census, item->inode, offset); /* else they are counted */
+}
+
 /* Concurrent writes end in any order, and the largest figures are the latest. */
 static bool item_grow(struct ledger *ledger, struct item *item, const struct iatt *stat)
 {
@@ -516,10 +554,12 @@ void item_written(struct ledger *ledger, struct item *item, uint64_t reads, cons
     if (!item)
         return;
     FLOCK(&item->mutex);
-    if (item->record.is_sharded)
-        return; /* it is charged when its size xattr changes */
     {
         HOLD(&ledger->mutex);
+        if (!stat)
+            item->frontier = 0;
+        if (item->record.is_sharded)
+            return; /* it is charged when its size xattr changes */
         item->changed_ns = env_now_ns() + 1;
     }
     /* A read since the write began may have seen a later truncation. */

@@ -58,8 +58,8 @@ enum item_list {
     ITEM_LISTS,
 };
 
-/* Changed under both mutexes, and read under either, except that `recount` and the lists belong to
- * ledger->mutex. Each list holds a reference to the inode. */
+/* Changed under both mutexes, and read under either, except that `recount`, `frontier` and the
+ * lists belong to ledger->mutex. Each list holds a reference to the inode. */
 struct item {
     struct inode *inode;
     struct fmutex mutex;
@@ -70,6 +70,7 @@ struct item {
     _Atomic uint64_t reads; /* from the disk */
     uint64_t recount;       /* the latest one that includes it */
     uint64_t changed_ns;
+    uint64_t frontier; /* the end of the writes that have begun since the last read */
     bool is_on[ITEM_LISTS];
     TAILQ_ENTRY(item) links[ITEM_LISTS];
 };
@@ -138,6 +139,10 @@ void item_unlinked(struct ledger *ledger, struct item *item, const struct census
 /* reads: item->reads before the write. */
 void item_written(struct ledger *ledger, struct item *item, uint64_t reads,
                   const struct iatt *stat);
+/* Before a change that adds nothing up to `offset`, and data from there to `end`. */
+void item_extend(struct ledger *ledger, struct item *item, uint64_t offset, uint64_t end);
+/* Whether it is a block of a sharded file. */
+bool item_is_shard_locked(const struct item *item) nowait;
 /* A copy of its limits. */
 must_check int item_limits(struct ledger *ledger, struct item *item, struct gfids *ret_limits);
 /* Adds an inode from census_scan to the running recount. */

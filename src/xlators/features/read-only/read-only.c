@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "fop/lock_keys.h"
+#include "fop/migration.h"
 #include "fop/standing.h"
 #include "graph/bypass.h"
 #include "graph/footprint.h"
@@ -96,13 +97,19 @@ static bool only_reads_marks(const struct xattrop_args *in)
     return in->op == ADD_32;
 }
 
+/* A file whose migration was interrupted cannot be read before one of its copies is chosen. */
+static bool ends_migration(const struct ipc_args *in)
+{
+    return in->op == MIGRATION_UNSEAL || in->op == MIGRATION_CANCEL;
+}
+
 static bool is_frozen_out(const struct call *call, enum fop op, const void *args)
 {
     struct footprint unused;
 
     if (!call->client || (call->client->trusted && call->pid == PID_SELF_HEAL))
         return false;
-    if (op == FOP_XATTROP && only_reads_marks(args))
+    if ((op == FOP_XATTROP && only_reads_marks(args)) || (op == FOP_IPC && ends_migration(args)))
         return false;
     if (op == FOP_IPC && ((const struct ipc_args *)args)->op == STANDING_SET)
         return true;

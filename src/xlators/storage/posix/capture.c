@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <jansson.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "xlators/storage/posix/capture_copy.h"
 #include "xlators/storage/posix/mdata.h"
@@ -93,7 +94,23 @@ static struct copy *await_release(struct posix *posix)
     return capture->phase == CAPTURE_COPYING ? copy_ref(capture->copy) : NULL;
 }
 
-int capture_enter(struct posix *posix, struct call *call, enum fop op, const void *args)
+static uint64_t name_digest(const struct inode *parent, const char *name, uint64_t seed)
+{
+    return parent && name ? XXH64(name, strlen(name), seed ^ gfid_ino(&parent->gfid)) : seed;
+}
+
+static void rename_note(struct capture *capture, const struct rename_args *in)
+{
+    const uint64_t hash = name_digest(in->newparent, in->newname,
+                                      name_digest(in->oldparent, in->oldname, 0));
+
+    HOLD(&capture->mutex);
+    const size_t at = capture->rename_count++ % CAPTURE_RENAMES;
+    capture->renames[at].hash = hash;
+    capture->renames[at].at_ns = env_now_ns();
+}
+
+static int change_admit(struct posix *posix, struct call *call, enum fop op, const void *args)
 {
     posix->capture.changing++;
     if (posix->capture.phase < CAPTURE_HELD)
@@ -106,6 +123,15 @@ int capture_enter(struct posix *posix, struct call *call, enum fop op, const voi
     if (copy)
         copy_preserve(copy, op, args);
     return 0;
+}
+
+int capture_enter(struct posix *posix, struct call *call, enum fop op, const void *args)
+{
+    int ret = change_admit(posix, call, op, args);
+
+    if (ret == 0 && op == FOP_RENAME)
+        rename_note(&posix->capture, args);
+    return ret;
 }
 
 void capture_leave(struct posix *posix)
@@ -148,6 +174,25 @@ static int standing_add(struct posix *posix, json_t *answer)
     for (size_t i = 0; i < sizeof(bytes); i++)
         json_array_append_new(list, json_integer(bytes[i]));
     return json_object_set_new(answer, "standing", list) < 0 ? -ENOMEM : 0;
+}
+
+/* Newest first. "recent" of them may still be on their way to another replica. */
+static int renames_add(struct capture *capture, json_t *answer)
+{
+    json_t *list = json_array();
+    int recent = 0;
+
+    HOLD(&capture->mutex);
+    for (uint64_t age = 1; age <= MIN(capture->rename_count, (uint64_t)CAPTURE_RENAMES); age++) {
+        const size_t at = (capture->rename_count - age) % CAPTURE_RENAMES;
+        json_array_append_new(list, json_integer((json_int_t)(capture->renames[at].hash >> 1)));
+        recent += age <= CAPTURE_RENAMES / 4 &&
+                  env_now_ns() - capture->renames[at].at_ns < NS_PER_S;
+    }
+    return json_object_update_new(answer,
+                                  json_pack("{s:o, s:i}", "renames", list, "recent", recent)) < 0
+               ? -ENOMEM
+               : 0;
 }
 
 /* With a target, the brick makes the copy. Otherwise glusterd does while changes are held. */
@@ -255,7 +300,7 @@ static int verb_run(struct posix *posix, const char *verb, const gfid_t *id, con
     if (!gfid_equal(id, &posix->capture.id))
         return -ESTALE;
     if (strcmp(verb, "hold") == 0)
-        return hold(posix);
+        return hold(posix) ?: renames_add(&posix->capture, answer);
     if (strcmp(verb, "release") == 0)
         return release(posix, answer);
     if (strcmp(verb, "progress") == 0)

@@ -12,11 +12,13 @@
 #include "fop/quota.h"
 #include "fop/shard_names.h"
 #include "graph/fop_call.h"
+#include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/xattr.h"
 
 enum {
     BATCH_RECORDS = 512,
     SECTOR_BYTES = 512,
+    OVERHEAD_BYTES = 16 << 10, /* a file's last block, xattrs and extent tree */
 };
 
 extern const struct xlator_type xlator_storage_posix;
@@ -323,6 +325,32 @@ static int read_work(struct job *job)
 int census_read(struct census *census, const gfid_t *gfid, struct census_record *ret_record)
 {
     return job_run(census, &(struct job){ .work = read_work, .gfid = gfid, .out = ret_record });
+}
+
+/* A truncation to the present size frees them. */
+static int trim_work(struct job *job)
+{
+    struct node *node;
+    struct stat st;
+    AUTO_FD fd = open_inode(job->posix, job->out, O_WRONLY | O_CLOEXEC | O_NONBLOCK, &node);
+    int ret = fd < 0 ? fd : env_fstat(fd, &st);
+
+    if (ret < 0 || (uint64_t)st.st_size >= *(const uint64_t *)job->in ||
+        st.st_blocks * SECTOR_BYTES <= st.st_size + OVERHEAD_BYTES)
+        return ret;
+    ret = env_ftruncate(fd, (uint64_t)st.st_size);
+    node_changed(node);
+    return ret;
+}
+
+int census_trim(struct census *census, struct inode *inode, uint64_t offset)
+{
+    struct node *node = node_get(census_posix(census), inode);
+
+    if (!node)
+        return -ENOMEM;
+    CHANGES_ALONE(node);
+    return job_run(census, &(struct job){ .work = trim_work, .in = &offset, .out = inode });
 }
 
 static int batch_add(const char *name, void *arg)

@@ -34,9 +34,13 @@ struct node;
 struct appends;
 TAILQ_HEAD(nodes, node);
 
+enum { CAPTURE_RENAMES = 64 };
+
 enum capture_phase { CAPTURE_IDLE, CAPTURE_PREPARED, CAPTURE_HELD, CAPTURE_COPYING };
 
 struct capture { /* capture.c */
+    struct { uint64_t hash, at_ns; } renames[CAPTURE_RENAMES]; /* a ring of the latest */
+    uint64_t rename_count;
     _Atomic unsigned changing;        /* operations that run and may change something */
     _Atomic enum capture_phase phase; /* written under the mutex, like the rest */
     _Atomic uint64_t until_ns;        /* of a phase that ends by itself */

@@ -84,13 +84,18 @@ static int unseal(const struct copy *copy, uint32_t mode)
     return ret;
 }
 
-/* -EALREADY: it has been unsealed. */
-static int cancel(struct copy *copy)
+/* -EALREADY: it has been unsealed. The source, which points to the target, is never cancelled. */
+static int cancel(struct copy *copy, const struct migration_record *record)
 {
+    char linkto[MIGRATION_NAME_SIZE + 1] = "";
+
     if (!object_is_linkto(&copy->object, &copy->st))
         return -EALREADY;
     if (strcmp(copy->stored + 1, copy->record + 1) != 0)
         return -ESTALE;
+    if (object_getxattr(&copy->object, LINKTO_XATTR, linkto, MIGRATION_NAME_SIZE) > 0 &&
+        strcmp(linkto, record->target) == 0)
+        return -EINVAL;
     copy->stored[0] = CANCELLED;
     return set_text(copy, MIGRATION_XATTR, copy->stored);
 }
@@ -113,7 +118,7 @@ static int change(struct posix *posix, const gfid_t *gfid, int fd, const struct 
                                     sizeof(copy.stored) - 1);
     if (bytes < 0 && bytes != -ENODATA)
         return (int)bytes;
-    return in->op == MIGRATION_UNSEAL ? unseal(&copy, record.mode) : cancel(&copy);
+    return in->op == MIGRATION_UNSEAL ? unseal(&copy, record.mode) : cancel(&copy, &record);
 }
 
 int seal_command(struct posix *posix, const struct ipc_args *in)
