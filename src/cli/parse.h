@@ -21,7 +21,7 @@ parse_fn volume_start_parse, volume_stop_parse, volume_delete_parse, volume_info
     volume_status_parse, volume_profile_parse, volume_top_parse, volume_statedump_parse,
     volume_clear_locks_parse, volume_barrier_parse, volume_sync_parse;
 /* parse_later.c: features that answer with what they need */
-parse_fn volume_rebalance_parse, geo_replication_parse, nfs_ganesha_parse;
+parse_fn volume_rebalance_parse, nfs_ganesha_parse;
 /* parse_other.c */
 parse_fn pool_survive_parse;
 parse_fn nothing_parse, peer_probe_parse, peer_detach_parse, pool_adopt_parse, getspec_parse,

@@ -28,15 +28,7 @@ enum order_next volume_rebalance_parse(struct order *order)
     return ORDER_SEND;
 }
 
-/* --- geo-replication, ganesha ----------------------------------------------------------------- */
-
-enum order_next geo_replication_parse(struct order *order)
-{
-    if (order->count == 0)
-        return ORDER_USAGE;
-    words_take(order);
-    return ORDER_SEND;
-}
+/* --- ganesha ---------------------------------------------------------------------------------- */
 
 enum order_next nfs_ganesha_parse(struct order *order)
 {

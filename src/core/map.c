@@ -123,3 +123,8 @@ void *map_next(const struct map *map, const void *value)
 
     return item ? item->value : NULL;
 }
+
+void *map_last(const struct map *map)
+{
+    return map->last ? map->last->value : NULL;
+}

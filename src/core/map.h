@@ -33,6 +33,7 @@ void map_remove(struct map *map, void *value) nowait;
 void map_clear(struct map *map, void (*fini)(void *value));
 /* The value after this one, or the first after NULL. NULL: the end. */
 void *map_next(const struct map *map, const void *value) nowait;
+void *map_last(const struct map *map) nowait;
 /* The copy of a value's key, followed by a NUL. */
 const void *map_key(const struct map *map, const void *value) nowait;
 

@@ -488,6 +488,10 @@ static void spawn_job(void *arg)
         ret = program->output < 0
                   ? posix_spawn_file_actions_addopen(&files, fd, "/dev/null", O_WRONLY, 0)
                   : posix_spawn_file_actions_adddup2(&files, program->output, fd);
+    if (ret == 0 && program->input > 0)
+        ret = posix_spawn_file_actions_adddup2(&files, program->input, STDIN_FILENO);
+    if (ret == 0 && program->errors > 0)
+        ret = posix_spawn_file_actions_adddup2(&files, program->errors, STDERR_FILENO);
     if (ret == 0)
         ret = posix_spawn(&spawning->pid, program->words[0], &files, &attr, program->words,
                           program->environment ? program->environment : environ);

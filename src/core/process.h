@@ -59,6 +59,7 @@ struct process_program {
     char *const *words;       /* [0]: its path; NULL ends them */
     char *const *environment; /* NULL: ours */
     int output;               /* what it says, errors too, goes there; -1: nowhere */
+    int input, errors;        /* 0: nothing, and with the output */
     bool leads_session;       /* what ends us by the terminal or the group does not end it */
 };
 /* Starts it, with every signal as a new program expects it. On a fiber. -errno. */

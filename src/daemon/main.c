@@ -4,11 +4,14 @@
  *     command line -> log -> background -> pid file -> env -> lanes: the service -> status */
 #include <malloc.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "core/env.h"
 #include "core/process.h"
 #include "daemon/args.h"
 #include "daemon/service.h"
+#include "georep/gsyncd.h"
+#include "rpc/georep.h"
 
 /* glibc gives every thread a heap of its own. What is small and lives long keeps a page in each: a
  * brick whose graph is edited again and again grows. The data path allocates nothing for which
@@ -33,6 +36,8 @@ int main(int argc, char **argv)
     static struct args args;
 
     mallopt(M_ARENA_MAX, HEAPS_MAX);
+    if (argc > 1 && strcmp(argv[1], GSYNCD_VERB) == 0)
+        return gsyncd_main(argc - 1, argv + 1);
     args_parse(&args, argc, argv);
     log_begin(&args);
     process_prepare(args.name);

@@ -11,7 +11,7 @@ daemon_sources = files(
 )
 glusterfsd = executable('glusterfsd', daemon_sources, commit,
     include_directories: src,
-    dependencies: [nfs, volume, xlators, graph, fop, rpc, graph_page, core],
+    dependencies: [georep, nfs, volume, xlators, graph, fop, rpc, graph_page, core],
     install: true, install_dir: get_option('sbindir'))
 glusterfs = custom_target('glusterfs', input: glusterfsd, output: 'glusterfs',
     command: ['ln', '-sf', 'glusterfsd', '@OUTPUT@'], build_by_default: true)

@@ -3,6 +3,8 @@
 #pragma once
 
 #include "core/uuid.h"
+#include "rpc/json_name.h"
+#include "rpc/xdr.h"
 
 enum {
     BITROT_BLOCK_BYTES = 128 << 10
@@ -22,3 +24,26 @@ struct bitrot_block {
     gfid_t gfid;
     uint64_t number; /* big-endian */
 };
+
+/* The length that a checksum covers, so that a hole and zeros are alike. */
+static inline size_t without_trailing_zeros(const void *data, size_t bytes)
+{
+    static const char zeros[256];
+    const char *start = data;
+
+    while (bytes >= sizeof(zeros) &&
+           memcmp(start + bytes - sizeof(zeros), zeros, sizeof(zeros)) == 0)
+        bytes -= sizeof(zeros);
+    while (bytes > 0 && start[bytes - 1] == 0)
+        bytes--;
+    return bytes;
+}
+
+/* A damaged file in a brick's status. path may be NULL. */
+static inline json_t *bitrot_file_json(const gfid_t *gfid, const char *path)
+{
+    char text[UUID_TEXT_SIZE];
+
+    return json_pack("{s:s, s:o*}", "gfid", gfid_format(gfid, text), "path",
+                     path ? name_to_json(path) : NULL);
+}

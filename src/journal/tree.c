@@ -248,35 +248,60 @@ static int entry_report(struct graph *graph, const gfid_t *dir, const struct dir
     return ret == -ENOENT ? 0 : ret ?: fn(arg, entry->name, &stat);
 }
 
-int tree_list(struct graph *graph, const gfid_t *dir, tree_entry_fn *fn, void *arg)
+int tree_listing_open(struct graph *graph, const gfid_t *dir, struct tree_listing *ret_listing)
 {
-    const uint64_t stamp = reach_stamp(graph);
     AUTO(inode) inode = inode_get(graph->inodes, dir);
-    AUTO(fd) fd = inode ? fd_new(inode, O_RDONLY | O_DIRECTORY, PID_GSYNCD) : NULL;
-    struct readdirp_args in = { .fd = fd, .size = LISTING_BYTES };
+    struct fd *fd = inode ? fd_new(inode, O_RDONLY | O_DIRECTORY, PID_GSYNCD) : NULL;
     struct iatt stat;
 
+    *ret_listing = (struct tree_listing){ graph, fd, .stamp = reach_stamp(graph) };
     if (!fd)
         return -ENOMEM;
     fd->is_dir = true;
-    int ret = stamp ? tree_stat(graph, dir, &stat) : -ENOTCONN;
+    int ret = ret_listing->stamp ? tree_stat(graph, dir, &stat) : -ENOTCONN;
     if (ret == 0)
         ret = tree_call(graph, FOP_OPENDIR, &(struct opendir_args){ .inode = inode, .fd = fd },
                         NULL);
-    for (bool has_more = true; ret >= 0 && has_more;) {
-        struct readdirp_reply out = { 0 };
-        ret = tree_call(graph, FOP_READDIRP, &in, &out);
-        has_more = out.entries.first;
-        for (const struct dirent_entry *entry = out.entries.first; ret >= 0 && entry;
-             entry = entry->next) {
-            in.offset = entry->off;
-            ret = entry_report(graph, dir, entry, fn, arg);
-        }
-        readdirp_reply_fini(&out);
+    return ret == -ESTALE || ret == -ENOENT ? tree_stat(graph, dir, &stat) ?: -EAGAIN : MIN(ret, 0);
+}
+
+int tree_listing_next(struct tree_listing *listing, tree_entry_fn *fn, void *arg)
+{
+    const struct readdirp_args in = { .fd = listing->fd,
+                                      .size = LISTING_BYTES,
+                                      .offset = listing->offset };
+    const gfid_t *dir = &listing->fd->inode->gfid;
+    struct readdirp_reply out = { 0 };
+    struct iatt stat;
+    int ret = tree_call(listing->graph, FOP_READDIRP, &in, &out);
+    const bool has_more = out.entries.first;
+
+    for (const struct dirent_entry *entry = out.entries.first; ret >= 0 && entry;
+         entry = entry->next) {
+        listing->offset = entry->off;
+        ret = entry_report(listing->graph, dir, entry, fn, arg);
     }
+    readdirp_reply_fini(&out);
     if (ret == -ESTALE || ret == -ENOENT)
-        return tree_stat(graph, dir, &stat) ?: -EAGAIN;
-    return ret < 0 ? ret : reach_stamp(graph) == stamp ? 0 : -ENOTCONN;
+        return tree_stat(listing->graph, dir, &stat) ?: -EAGAIN;
+    return ret < 0 ? ret : reach_stamp(listing->graph) == listing->stamp ? has_more : -ENOTCONN;
+}
+
+void tree_listing_close(struct tree_listing *listing)
+{
+    if (listing->fd)
+        fd_unref(TAKE(listing->fd));
+}
+
+int tree_list(struct graph *graph, const gfid_t *dir, tree_entry_fn *fn, void *arg)
+{
+    struct tree_listing listing;
+    int ret = tree_listing_open(graph, dir, &listing) ?: 1;
+
+    while (ret > 0)
+        ret = tree_listing_next(&listing, fn, arg);
+    tree_listing_close(&listing);
+    return ret;
 }
 
 struct pending {

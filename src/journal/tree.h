@@ -52,7 +52,18 @@ char *tree_path(struct graph *graph, const gfid_t *gfid);
 /* Calls fn on each entry until it fails. -ENOTCONN: some may have been missed. */
 typedef int tree_entry_fn(void *arg, const char *name, const struct iatt *stat);
 must_check int tree_list(struct graph *graph, const gfid_t *dir, tree_entry_fn *fn, void *arg);
-/* The same for everything below dir, parents first. The names are paths that begin with `path`. */
+/* The same in steps. Close it also after a failure. */
+struct tree_listing {
+    struct graph *graph;
+    struct fd *fd;
+    uint64_t stamp, offset;
+};
+must_check int tree_listing_open(struct graph *graph, const gfid_t *dir,
+                                 struct tree_listing *ret_listing);
+/* 1: there may be more. */
+must_check int tree_listing_next(struct tree_listing *listing, tree_entry_fn *fn, void *arg);
+void tree_listing_close(struct tree_listing *listing);
+/* tree_list for everything below dir, parents first. The names are paths that begin with `path`. */
 must_check int tree_walk(struct graph *graph, const gfid_t *dir, const char *path,
                          tree_entry_fn *fn, void *arg);
 /* "a/b", or "b" below "". The caller's. */

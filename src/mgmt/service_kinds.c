@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The table of daemons that glusterd supervises. */
+#include "mgmt/data/georep.h"
 #include "mgmt/heal_service.h"
 #include "mgmt/nfs_service.h"
 #include "mgmt/services.h"
 #include "mgmt/task.h"
+#include "rpc/georep.h"
 
 const struct service_kind service_kinds[] = {
     {
@@ -38,6 +40,16 @@ const struct service_kind service_kinds[] = {
                        "--process-name", "rebalance" },
         .is_wanted = task_service_is_wanted,
         .is_finished = task_service_is_finished,
+    },
+    {
+        .name = GEO_SERVICE,
+        .is_per_volume = true,
+        .verb = GSYNCD_VERB,
+        .volfile_id = "gsyncd/%v",
+        .pid_file = "gsyncd/%v.pid",
+        .log_file = "%v-gsyncd.log",
+        .arguments = { "--volume", "%v", "--glusterd-sock", "%s" },
+        .is_wanted = geo_service_is_wanted,
     },
     { 0 },
 };

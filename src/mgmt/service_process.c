@@ -34,13 +34,15 @@ static const char *variable_value(const struct command_line *line, char name)
 {
     if (name == 'v')
         return line->volume;
+    if (name == 's')
+        return line->paths->socket;
     return name == 'n' ? line->paths->node : line->paths->work_dir;
 }
 
 static void pattern_expand(const struct command_line *line, const char *pattern, FILE *out)
 {
     for (const char *at = pattern; *at; at++) {
-        if (at[0] == '%' && at[1] && strchr("vnw", at[1]))
+        if (at[0] == '%' && at[1] && strchr("vnsw", at[1]))
             fputs(variable_value(line, *++at), out);
         else
             fputc(*at, out);
@@ -78,6 +80,8 @@ int service_process_init(struct service_process *process, const struct paths *pa
 
     *process = (struct service_process){ .pidfd = -1 };
     word_add(&line, paths->sbin_dir, "glusterfs");
+    if (kind->verb)
+        word_add(&line, NULL, kind->verb);
     flag_add(&line, "-s", NULL, paths->bind ?: paths->is_inet6 ? "::1" : "localhost");
     process->id = flag_add(&line, "--volfile-id", NULL, kind->volfile_id);
     snprintf(text, sizeof(text), "%u", paths->listen_port);

@@ -17,11 +17,12 @@ enum {
     SERVICE_ARGUMENTS_MAX = 8
 };
 
-/* In the strings, "%v" stands for the volume's name, "%n" for this server's UUID and "%w" for the
- * working directory. */
+/* In the strings, "%v" stands for the volume's name, "%n" for this server's UUID, "%s" for
+ * its socket and "%w" for the working directory. */
 struct service_kind {
     const char *name;   /* as in `volume status VOLUME shd`; NULL ends the table */
     bool is_per_volume; /* otherwise one process serves all volumes that want it */
+    const char *verb;   /* the first argument, or NULL */
     const char *volfile_id;
     const char *pid_file; /* below the run directory */
     const char *log_file; /* below the log directory */

@@ -54,7 +54,7 @@ class Machines:
         for pid in set(map(int, filter(str.isdigit, os.listdir("/proc")))) - watched:
             with contextlib.suppress(OSError):
                 name, facts = healing.read(f"/proc/{pid}/stat").decode().split("(")[1].split(") ")
-                if name.startswith("glusterfs") and facts.startswith("Z"):
+                if name.startswith(("glusterfs", "gsyncd")) and facts.startswith("Z"):
                     status = os.waitstatus_to_exitcode(os.waitpid(pid, os.WNOHANG)[1])
                     if status < 0 and -status not in (signal.SIGKILL, signal.SIGTERM):
                         yield f"{name} (pid {pid}) was {harness.said(status)}"

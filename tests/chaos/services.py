@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Rounds of the kind "services". A backup follows glusterfind: at the end it equals the volume,
-unless glusterfind says that records are lost. No fault makes bitrot detection report a block."""
+unless glusterfind says that records are lost. No fault makes bitrot detection report a block. A
+secondary at another site becomes equal."""
 import re
 
 import backup
+import cluster
+import sites
+import trees
 
 
 def begin(round_):
@@ -12,6 +16,29 @@ def begin(round_):
             round_.pool[0].gluster("volume", "bitrot", round_.volume, *words)
         round_.backup = backup.Backup(round_.pool[0], "chaos", round_.volume,
                                       round_.clients[0].mount.dir)
+        if sites.is_possible():
+            begin_georep(round_)
+
+
+def begin_georep(round_):
+    pool = round_.pool
+    pool.site = getattr(pool, "site", None) or sites.Site(pool, cluster.HOSTS_MAX - 1)
+    pool.site.create(round_.volume)
+    round_.session = pool.site.session(round_.volume, round_.volume).start()
+
+
+def check_georep(round_):
+    """The rounds empty bricks, so held deletions are released."""
+    round_.session.start("force").checkpoint()
+    round_.session.command("config", "allow-deletes", "now")
+    round_.session.checkpoint()
+    mount = round_.pool.site.mount(round_.volume)
+    round_.test.equal(trees.differences(*(
+        trees.snapshot(one.dir, with_gfid=False, without=backup.IGNORED)
+        for one in (mount, round_.clients[-1].mount))), [], "the secondary")
+    mount.umount()
+    round_.session.command("stop")
+    round_.pool.site.server.gluster("volume", "stop", round_.volume)
 
 
 def check_bitrot(round_):
@@ -27,6 +54,8 @@ def check(round_):
     if round_.kind != "services":
         return
     check_bitrot(round_)
+    if sites.is_possible():
+        check_georep(round_)
     copy = round_.backup
     copy.root = round_.clients[-1].mount.dir.encode()
     result = copy.pre(ok=None)

@@ -23,6 +23,7 @@ fuzz_targets = {
     'peer': [mgmt, rpc, core],
     'nfs': [nfs],
     'quarantine': [fop, rpc, core],
+    'georep': [georep],
     'journal': [fop, rpc, core],
     'quota': [fop, rpc, core],
     'rdma_frame': [rpc, core],

@@ -41,7 +41,8 @@ KNOWS = {
     "restore": ("api",),
     "journal": ("core", "rpc", "fop", "graph", "volume"),
     "find": ("core", "rpc", "fop", "graph", "journal"),
-    "daemon": ("core", "rpc", "fop", "graph", "xlators", "volume"),
+    "georep": ("core", "rpc", "fop", "graph", "journal"),
+    "daemon": ("core", "rpc", "fop", "graph", "xlators", "volume", "georep"),
     "mgmt": ("core", "rpc", "fop", "graph"),
     "cli": ("core", "rpc"),
 }

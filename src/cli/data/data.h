@@ -22,5 +22,5 @@ static inline const char *time_text(time_t time_s, const char *never, char text[
                : never;
 }
 
-parse_fn volume_bitrot_parse;
-show_fn bitrot_show;
+parse_fn volume_bitrot_parse, geo_replication_parse, execute_parse;
+show_fn bitrot_show, geo_replication_show, geo_replication_xml;

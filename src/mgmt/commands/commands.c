@@ -3,6 +3,7 @@
 
 #include "mgmt/commands/history.h"
 #include "mgmt/console/console.h"
+#include "mgmt/data/georep.h"
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"
@@ -78,6 +79,7 @@ const struct command glusterd_commands[] = {
     { "volume-bitrot", volume_bitrot_noted, 0 },
     { "snapshot", snapshot_noted, 0 },
     { "geo-replication", geo_replication_noted, 0 },
+    { "geo-settings", geo_settings, 0 },
     { "peer-status", peer_status, COMMAND_READS },
     { "pool-list", peer_status, COMMAND_READS },
     { "peer-probe", peer_probe_noted, 0 },

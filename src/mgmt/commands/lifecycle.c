@@ -15,6 +15,7 @@
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/data/georep.h"
 #include "mgmt/snapshots/snapshots.h"
 
 enum {
@@ -137,6 +138,9 @@ static int stop_prepare(struct change *change)
     if (!command_truth(change->request, "force") &&
         task_status(change->glusterd, change->volume) == REBALANCE_RUNNING)
         return refuse(change, "rebalance session is in progress for the volume '%s'", change->name);
+    int ret = geo_stop_check(change);
+    if (ret < 0)
+        return ret;
     change->volume->status = VOLUME_STOPPED;
     return command_truth(change->request, "force") ? 0 : leases_recall(change, RECALL_WRITERS);
 }

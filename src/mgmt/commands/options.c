@@ -3,6 +3,7 @@
  * means and which values it takes, the table of volume_option.h says. All pairs of a `volume set`
  * are set, or none. */
 #include "mgmt/commands/recall.h"
+#include "mgmt/data/georep.h"
 #include "mgmt/data/journal.h"
 #include "mgmt/services.h"
 #include "mgmt/snapshots/browse.h"
@@ -220,7 +221,7 @@ static int set_prepare(struct change *change)
     if (ret == 0 && asks_for_tls && change->volume && change->volume->status == VOLUME_STARTED)
         ret = brick_tls_check(change);
     if (ret == 0)
-        ret = journal_options_check(change);
+        ret = journal_options_check(change) ?: geo_options_check(change);
     return ret < 0 ? ret : leases_recall_for_options(change);
 }
 
@@ -368,7 +369,7 @@ static int reset_prepare(struct change *change)
             ; /* what went may have been all that needed another */
     if (ret == 0 && change->volume)
         ret = volume_set_always(change->volume);
-    return ret ?: files_check(change) ?: journal_options_check(change);
+    return ret ?: files_check(change) ?: journal_options_check(change) ?: geo_options_check(change);
 }
 
 json_t *volume_reset(const json_t *request, void *arg)

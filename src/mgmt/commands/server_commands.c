@@ -11,7 +11,7 @@
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/topology_change.h"
 #include "mgmt/console/traffic.h"
-#include "mgmt/data/support.h"
+#include "mgmt/data/georep.h"
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"
@@ -27,6 +27,9 @@ const struct command server_commands[] = {
     { "bricks-wait", bricks_wait_here, 0 },
     { "change-settle", change_settle_here, 0 },
     { "data-supported", data_supported_here, COMMAND_READS },
+    { "geo-forget", geo_forget_here, 0 },
+    { "geo-key", geo_key_here, 0 },
+    { "geo-status", geo_status_here, COMMAND_READS },
     { "health-survey", health_survey_here, COMMAND_READS },
     { "events-wake", events_wake_here, COMMAND_READS },
     { "hooks-run", hooks_run_here, 0 },

@@ -26,7 +26,50 @@ static void bitrot_damage(struct finding *f)
     finding_fix(f, NULL, "gluster volume bitrot %s scrub status", f->name);
 }
 
+static void georep_faulty(struct finding *f)
+{
+    for_each_in(session, f->volume, "geo-replication")
+        if (field_is(session, "state", "Faulty") ||
+            (field_is(session, "state", "Active") && *field_text(session, "problem"))) {
+            finding_text(f, "Changes of volume %s do not reach %s: %s.", f->name,
+                         field_text(session, "secondary"), field_text(session, "problem"));
+            finding_fix(f, NULL, "gluster volume geo-replication %s status", f->name);
+            return;
+        }
+}
+
+static void georep_failures(struct finding *f)
+{
+    long long count = 0;
+
+    for_each_in(session, f->volume, "geo-replication")
+        count += field_number(session, "failures");
+    if (count <= 0)
+        return;
+    finding_text(f, "Geo-replication could not copy %s of volume %s.",
+                 human_count(count, "file", "files").text, f->name);
+    finding_fix(f, NULL, "gluster volume geo-replication %s status detail", f->name);
+}
+
+static void georep_deletes_held(struct finding *f)
+{
+    for_each_in(session, f->volume, "geo-replication")
+        if (command_truth(session, "holds-deletes")) {
+            finding_text(f, "Volume %s has lost files with a brick, so %s keeps its copies.",
+                         f->name, field_text(session, "secondary"));
+            finding_fix(f, NULL, "gluster volume geo-replication %s %s config allow-deletes now",
+                        f->name, field_text(session, "secondary"));
+            return;
+        }
+}
+
 const struct finding_kind data_findings[] = {
+    { "GEOREP_FAULTY", SEVERITY_WARNING, SCOPE_VOLUME, georep_faulty,
+      "The session goes on by itself when the cause is gone." },
+    { "GEOREP_FAILURES", SEVERITY_WARNING, SCOPE_VOLUME, georep_failures,
+      "They are tried again every minute. Check that the secondary has space." },
+    { "GEOREP_DELETES_HELD", SEVERITY_WARNING, SCOPE_VOLUME, georep_deletes_held,
+      "First copy back what you need: the command deletes those files on the secondary." },
     { "BITROT_DAMAGE", SEVERITY_CRITICAL, SCOPE_VOLUME, bitrot_damage,
       "A good replica repairs them within seconds. Restore those that stay, and check the disk." },
     { "JOURNAL_FAILING", SEVERITY_WARNING, SCOPE_VOLUME, journal_failing,

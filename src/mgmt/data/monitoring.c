@@ -5,13 +5,14 @@
 
 #include "core/metrics.h"
 #include "mgmt/data/bitrot.h"
+#include "mgmt/data/georep.h"
 #include "mgmt/data/journal.h"
 #include "rpc/json_fields.h"
 
 struct question {
     const struct data_inquiry *inquiry;
     const struct volume *volume;
-    json_t *bricks;
+    json_t *bricks, *sessions;
 };
 
 struct data_inquiry {
@@ -28,6 +29,14 @@ static void question_run(void *arg)
 
     question->bricks = data_bricks_ask(question->inquiry->glusterd, question->volume, "data-state",
                                        question->inquiry->until_ns);
+}
+
+static void sessions_ask(void *arg)
+{
+    struct question *question = arg;
+
+    question->sessions = geo_status(question->inquiry->glusterd, question->volume,
+                                    question->inquiry->until_ns);
 }
 
 struct data_inquiry *data_inquiry_start(struct glusterd *glusterd, const struct config *config,
@@ -50,6 +59,9 @@ struct data_inquiry *data_inquiry_start(struct glusterd *glusterd, const struct 
         *question = (struct question){ .inquiry = inquiry, .volume = volume };
         if (fgroup_start(&inquiry->legs, "data-state", question_run, question) < 0)
             question_run(question);
+        if (geo_has_sessions(volume) &&
+            fgroup_start(&inquiry->legs, "geo-status", sessions_ask, question) < 0)
+            sessions_ask(question);
     }
     return inquiry;
 }
@@ -57,8 +69,10 @@ struct data_inquiry *data_inquiry_start(struct glusterd *glusterd, const struct 
 static void inquiry_free(struct data_inquiry *inquiry)
 {
     fgroup_fini(&inquiry->legs);
-    for (size_t i = 0; i < inquiry->count; i++)
+    for (size_t i = 0; i < inquiry->count; i++) {
         json_decref(inquiry->questions[i].bricks);
+        json_decref(inquiry->questions[i].sessions);
+    }
     free(inquiry);
 }
 
@@ -101,8 +115,31 @@ static json_t *bitrot_summary(const struct question *question)
     return summary;
 }
 
+static json_t *sessions_summary(const struct question *question)
+{
+    json_t *summary = json_array();
+
+    for (size_t i = 0; i < json_array_size(question->sessions); i++) {
+        const json_t *session = json_array_get(question->sessions, i);
+        const json_t *worker = json_object_get(session, "worker");
+        const json_int_t synced_s = field_number(worker, "synced");
+        json_array_append_new(summary,
+                              json_pack("{s:o, s:s, s:s, s:o, s:I, s:b}", "secondary",
+                                        json_sprintf("%s::%s", field_text(session, "host"),
+                                                     field_text(session, "secondary")),
+                                        "state", field_text(worker, "status"), "problem",
+                                        field_text(worker, "error"), "synced-at",
+                                        synced_s ? json_integer(synced_s) : json_null(), "failures",
+                                        field_number(worker, "failures"), "holds-deletes",
+                                        command_truth(worker, "holds-deletes")));
+    }
+    return summary;
+}
+
 static void summaries_put(const struct question *question, json_t *row)
 {
+    if (question->sessions)
+        field_put(row, "geo-replication", sessions_summary(question));
     if (volume_has(question->volume, BITROT_OPTION))
         field_put(row, "bitrot", bitrot_summary(question));
     if (volume_has(question->volume, JOURNAL_OPTION))
@@ -138,6 +175,12 @@ static const struct metric {
       "Unix time at which the last scrub ended, or 0." },
 };
 
+static const struct metric session_metrics[] = {
+    { "worker", "synced", "georep_synced_seconds", "gauge",
+      "Unix time up to which changes have reached the secondary, or 0." },
+    { "worker", "failures", "georep_failures", "gauge", "Files that could not be copied." },
+};
+
 /* Each server reports its own bricks. */
 static void brick_metric_print(FILE *out, const struct data_inquiry *inquiry, const gfid_t *node,
                                const struct metric *metric)
@@ -161,6 +204,27 @@ static void brick_metric_print(FILE *out, const struct data_inquiry *inquiry, co
         }
 }
 
+static void session_metric_print(FILE *out, const struct data_inquiry *inquiry,
+                                 const struct metric *metric)
+{
+    bool has_family = false;
+
+    for (const struct question *question = inquiry->questions;
+         question < inquiry->questions + inquiry->count; question++)
+        for (size_t i = 0; i < json_array_size(question->sessions); i++) {
+            const json_t *session = json_array_get(question->sessions, i);
+            const json_t *worker = json_object_get(session, metric->part);
+            if (!field_is(session, "state", "Started"))
+                continue;
+            if (!has_family)
+                metrics_family(out, metric->name, metric->type, metric->help);
+            has_family = true;
+            fprintf(out, "mortar_%s{volume=\"%s\",secondary=\"%s::%s\"} %lld\n", metric->name,
+                    question->volume->name, field_text(session, "host"),
+                    field_text(session, "secondary"), field_number(worker, metric->key));
+        }
+}
+
 void data_metrics_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns)
 {
     const uint64_t left_ms = (until_ns - MIN(until_ns, env_now_ns())) / NS_PER_MS;
@@ -173,5 +237,7 @@ void data_metrics_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns)
     fgroup_wait(&inquiry->legs, NULL, NULL);
     for (size_t i = 0; i < ARRAY_SIZE(brick_metrics); i++)
         brick_metric_print(out, inquiry, &config->node, &brick_metrics[i]);
+    for (size_t i = 0; i < ARRAY_SIZE(session_metrics); i++)
+        session_metric_print(out, inquiry, &session_metrics[i]);
     inquiry_free(inquiry);
 }

@@ -16,6 +16,7 @@ executable('sim-stack',
     'files.c',
     'history.c',
     'hosts.c',
+    'georep.c',
     'journal.c',
     'main.c',
     'names.c',
@@ -37,4 +38,4 @@ executable('sim-stack',
     'workload.c',
     '../world.c',
     link_args: stack_wraps,
-    dependencies: [mgmt, journal, volume])
+    dependencies: [mgmt, georep, journal, volume])

@@ -3,6 +3,7 @@
 
 #include "bitrot.h"
 #include "files.h"
+#include "georep.h"
 #include "journal.h"
 #include "quota.h"
 #include "snapshots.h"
@@ -32,6 +33,13 @@ static const struct plugin plugins[] = {
         .verify = journal_check,
     },
     {
+        .name = "georep",
+        .one_in = 10,
+        .options = { "changelog.changelog", "on" },
+        .operate = georep_operate,
+        .verify = georep_check,
+    },
+    {
         .name = "bitrot",
         .one_in = 8,
         .options = { "features.expiry-time", "1" },
@@ -56,6 +64,7 @@ void plugins_choose(void)
 {
     for (size_t i = 0; i < ARRAY_SIZE(plugins); i++)
         is_enabled[i] = chance(plugins[i].one_in) == 0;
+    plugins_enable(getenv("MORTAR_SIM_PLUGIN") ?: "");
 }
 
 void plugins_enable(const char *name)

@@ -64,7 +64,7 @@ static int file_digest(struct graph *graph, struct surveyed *row)
     return MIN(ret, 0);
 }
 
-int survey_take(struct graph *graph, struct map *ret_entries)
+static int survey_try(struct graph *graph, struct map *ret_entries)
 {
     struct listing listing = { ret_entries, gfid_root };
     struct surveyed *row;
@@ -78,4 +78,16 @@ int survey_take(struct graph *graph, struct map *ret_entries)
                                           : file_digest(graph, row);
     }
     return ret;
+}
+
+/* An idle client learns only from a request that a connection is dead. */
+int survey_take(struct graph *graph, struct map *ret_entries)
+{
+    int ret = survey_try(graph, ret_entries);
+
+    if (ret != -ENOTCONN)
+        return ret;
+    map_clear(ret_entries, NULL);
+    sleep_ms(5000);
+    return survey_try(graph, ret_entries);
 }

@@ -204,6 +204,7 @@ function volumePage(view, volume) {
     quotaCard(view, volume),
     snapshotsCard(volume),
     bitrotCard(volume),
+    geoReplicationCard(volume),
     isStarted && card('Clients', clientTable([volume])),
     card('Options',
          table(['Option', 'Value'], options ?? [],
@@ -224,6 +225,19 @@ function bitrotCard({bitrot}) {
     format.count(bitrot.repaired)
   ];
   return card('Bitrot', table(['Last scrub', 'Damaged files', 'Repaired blocks'], [row], ''));
+}
+
+/** @param {Volume} volume */
+function geoReplicationCard({geoReplication}) {
+  if (!geoReplication) {
+    return null;
+  }
+  const rows = geoReplication.map(({secondary, state, syncedAt, failures}) => {
+    const date = syncedAt === null ? null : new Date(1000 * syncedAt);
+    const synced = date ? `${format.day(date)}, ${format.clock(date)}` : 'Unknown';
+    return [h('code', secondary), state, synced, format.count(failures)];
+  });
+  return card('Geo-replication', table(['Secondary', 'State', 'Synced', 'Failures'], rows, ''));
 }
 
 /** @param {Volume} volume */

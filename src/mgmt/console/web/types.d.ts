@@ -51,6 +51,7 @@ interface Volume {
   layout: string;
   quota?: {directories: number};
   bitrot?: {damaged: number, repaired: number, scrubbing: boolean, scrubbedAt: number|null};
+  geoReplication?: {secondary: string, state: string, syncedAt: number|null, failures: number}[];
   snapshots?:
       {count: number, limit: number, recent: {name: string, time: number, active: boolean}[]};
   redundancy: number|null;

@@ -13,8 +13,6 @@
 #include "fop/fop_codec.h"
 #include "graph/bypass.h"
 #include "graph/own_files.h"
-#include "rpc/json_name.h"
-#include "rpc/xdr.h"
 
 #define DIR_PREFIX "bitrot."
 #define PATH_XATTR "glusterfs.gfid2path"
@@ -88,12 +86,10 @@ static json_t *damaged_file(struct bitrot *bitrot, const gfid_t *gfid)
     AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, gfid);
     const struct getxattr_args in = { .inode = inode, .name = PATH_XATTR };
     struct getxattr_reply out = { 0 };
-    char text[UUID_TEXT_SIZE];
     int ret = inode ? fop_getxattr(first_child(bitrot->xl), &(struct call){ 0 }, &in, &out)
                     : -ENOMEM;
     const char *path = ret < 0 ? NULL : dict_get_str(out.dict, PATH_XATTR);
-    json_t *file = json_pack("{s:s, s:o*}", "gfid", gfid_format(gfid, text), "path",
-                             path ? name_to_json(path) : NULL);
+    json_t *file = bitrot_file_json(gfid, path);
 
     getxattr_reply_fini(&out);
     return file;

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 
 #include "graph/own_files.h"
-#include "rpc/xdr.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 #define CAPABILITY_XATTR "security.capability"

@@ -29,14 +29,7 @@ static_assert(sizeof(struct anchor) == 24 && sizeof(struct header) == 16, "as on
 
 uint64_t slot_of_data(const void *data, size_t bytes)
 {
-    static const char zeros[256];
-    const char *start = data;
-
-    while (bytes >= sizeof(zeros) &&
-           memcmp(start + bytes - sizeof(zeros), zeros, sizeof(zeros)) == 0)
-        bytes -= sizeof(zeros);
-    while (bytes > 0 && start[bytes - 1] == 0)
-        bytes--;
+    bytes = without_trailing_zeros(data, bytes);
     return (XXH3_64bits(data, bytes) & ~(uint64_t)SLOT_STATE_MASK) | SLOT_SIGNED;
 }
 
@@ -306,7 +299,8 @@ int backing_open(struct backing *backing)
 {
     sums_forget(backing->home, backing->sums);
     backing->fd = handle_open(backing->home, &backing->gfid, O_RDONLY);
-    int ret = backing->fd < 0 ? backing->fd : env_fstat(backing->fd, &backing->st) ?: sums_load(backing);
+    int ret = backing->fd < 0 ? backing->fd : env_fstat(backing->fd, &backing->st);
+    ret = ret ?: sums_load(backing);
     if (ret < 0)
         sums_forget(backing->home, backing->sums);
     return ret;

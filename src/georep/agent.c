@@ -1,0 +1,297 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "georep/agent.h"
+
+#include "core/env.h"
+#include "fop/write_flags.h"
+#include "georep/files.h"
+#include "graph/gate.h"
+
+#define MARK_XATTR "trusted.glusterfs.geo-mark"
+
+enum {
+    MARK_BYTES = 88,
+    RENEW_MS = 500,
+    TAKEOVER_MS = AGENT_LEASE_MS + 1000,
+    LEASE_POLL_MS = 100,
+    LEASE_PATIENCE_S = 60,
+    BYTES_MAX = 16 << 20,
+};
+
+/* --- the mark and the lease ------------------------------------------------------------------- */
+
+int agent_mark_load(struct graph *graph, struct agent_mark *ret_mark)
+{
+    AUTO(dict) xattrs = NULL;
+    uint8_t bytes[MARK_BYTES] = { 0 };
+    struct reader r = reader_of(bytes, sizeof(bytes));
+    int ret = geo_file_xattrs(graph, &gfid_root, MARK_XATTR, &xattrs);
+    const struct dict_value *value = dict_get(xattrs, MARK_XATTR);
+
+    if (value && value->data && value->bytes == sizeof(bytes))
+        memcpy(bytes, value->data, sizeof(bytes));
+    if (reader_gfid(&r, &ret_mark->primary) < 0 || reader_gfid(&r, &ret_mark->owner) < 0 ||
+        reader_gfid(&r, &ret_mark->lineage) < 0 || reader_u64(&r, &ret_mark->grant) < 0 ||
+        reader_u64(&r, &ret_mark->sequence) < 0 || reader_u64(&r, &ret_mark->clean_s) < 0 ||
+        reader_u64(&r, &ret_mark->flags) < 0 || reader_u64(&r, &ret_mark->released_s) < 0)
+        return -EBADMSG;
+    return ret;
+}
+
+static int mark_store(struct agent *agent, const struct agent_mark *mark)
+{
+    uint8_t bytes[MARK_BYTES];
+    struct writer w = writer_into(bytes, sizeof(bytes));
+
+    writer_gfid(&w, &mark->primary);
+    writer_gfid(&w, &mark->owner);
+    writer_gfid(&w, &mark->lineage);
+    writer_u64(&w, mark->grant);
+    writer_u64(&w, mark->sequence);
+    writer_u64(&w, mark->clean_s);
+    writer_u64(&w, mark->flags);
+    writer_u64(&w, mark->released_s);
+    return geo_file_set_xattr(agent->graph, &gfid_root, MARK_XATTR, bytes, sizeof(bytes));
+}
+
+/* Whoever takes the volume away waits for longer than a lease, counted from before this look. */
+static int lease_renew(struct agent *agent)
+{
+    const uint64_t asked_ns = env_now_ns();
+    const int64_t grant = agent->grant(agent->grant_arg);
+    struct agent_mark mark;
+    int ret = grant < 0 ? (int)grant : agent_mark_load(agent->graph, &mark);
+
+    if (ret < 0)
+        return ret;
+    agent->is_fenced |= (uint64_t)grant != agent->mark.grant ||
+                        !gfid_equal(&mark.owner, &agent->mark.owner);
+    if (!agent->is_fenced)
+        agent->lease_until_ns = MAX(agent->lease_until_ns, asked_ns + AGENT_LEASE_MS * NS_PER_MS);
+    return agent->is_fenced ? -ESHUTDOWN : 0;
+}
+
+static void lease_keep(void *arg)
+{
+    struct agent *agent = arg;
+
+    while (!agent->is_over && !agent->is_fenced) {
+        for (unsigned i = 0; i < RENEW_MS / LEASE_POLL_MS && !agent->is_over; i++)
+            env_sleep(LEASE_POLL_MS * NS_PER_MS);
+        if (agent->lease_until_ns && !agent->is_over)
+            (void)!lease_renew(agent); /* changes wait until it succeeds */
+    }
+}
+
+static int lease_await(struct agent *agent)
+{
+    const uint64_t until_ns = env_now_ns() + LEASE_PATIENCE_S * NS_PER_S;
+
+    while (!agent->is_fenced && !agent->is_over && env_now_ns() >= agent->lease_until_ns &&
+           env_now_ns() < until_ns)
+        env_sleep(LEASE_POLL_MS * NS_PER_MS);
+    return !agent->is_fenced && env_now_ns() < agent->lease_until_ns ? 0 : -ESHUTDOWN;
+}
+
+int agent_change(struct agent *agent, enum fop op, const void *args)
+{
+    return lease_await(agent) ?: tree_call(agent->graph, op, args, NULL);
+}
+
+int agent_set_xattr(struct agent *agent, const gfid_t *gfid, const char *name, const void *value,
+                    uint32_t bytes)
+{
+    return lease_await(agent) ?: geo_file_set_xattr(agent->graph, gfid, name, value, bytes);
+}
+
+/* --- the session ------------------------------------------------------------------------------ */
+
+static int entry_refuse(void *arg, const char *name, const struct iatt *stat)
+{
+    (void)arg, (void)stat;
+    return strcmp(name, ".trashcan") == 0 ? 0 : -ENOTEMPTY; /* GlusterFS makes that one itself */
+}
+
+int agent_volume_is_empty(struct graph *graph)
+{
+    int ret = tree_list(graph, &gfid_root, entry_refuse, NULL);
+
+    return ret == -ENOTEMPTY ? 0 : ret ?: 1;
+}
+
+/* It changes when a brick's host has rebooted, and may have lost what was not synced. */
+static uint64_t boots_of(struct graph *graph)
+{
+    uint64_t sum = 0;
+
+    graph_enter(graph);
+    for (uint32_t i = 0; i < graph->count; i++)
+        sum += graph->xlators[i]->child_count == 0 ? xlator_link(graph->xlators[i]).boot : 0;
+    graph_leave(graph);
+    return sum;
+}
+
+static int mark_take(struct agent *agent, const struct agent_mark *mark)
+{
+    const bool is_contested = !gfid_is_null(&mark->owner);
+
+    agent->mark = *mark;
+    gfid_generate(&agent->mark.owner);
+    int ret = mark_store(agent, &agent->mark);
+    if (ret == 0 && is_contested)
+        env_sleep(TAKEOVER_MS * NS_PER_MS);
+    agent->boots = boots_of(agent->graph);
+    return ret ?: lease_renew(agent);
+}
+
+static int serve_hello(struct agent *agent, const struct geo_message *in, struct geo_message *out)
+{
+    FLOCK(&agent->marking);
+    const int64_t grant = agent->grant(agent->grant_arg);
+    struct agent_mark mark;
+
+    if (in->count != GEO_VERSION || agent->lease_until_ns)
+        return -EPROTONOSUPPORT;
+    if (!gfid_equal(&in->stat.gfid, &agent->primary))
+        return -EACCES;
+    int ret = grant <= 0 ? (int)grant ?: -ESHUTDOWN : agent_mark_load(agent->graph, &mark);
+    if (ret != 0)
+        return ret;
+    if (mark.grant == (uint64_t)grant && !gfid_equal(&mark.primary, &agent->primary))
+        return -EBUSY;
+    if (mark.grant != (uint64_t)grant) {
+        ret = in->flags & GEO_MAY_ADOPT ? 1 : agent_volume_is_empty(agent->graph);
+        if (ret <= 0)
+            return ret ?: -ENOTEMPTY;
+        mark = (struct agent_mark){ agent->primary, mark.owner, .grant = (uint64_t)grant };
+        gfid_generate(&mark.lineage);
+    }
+    *out = (struct geo_message){ .flags = (uint32_t)mark.flags,
+                                 .parent = mark.lineage,
+                                 .stat.size = mark.released_s,
+                                 .offset = mark.sequence,
+                                 .count = mark.clean_s };
+    return mark_take(agent, &mark);
+}
+
+static int bricks_sync(struct agent *agent)
+{
+    AUTO(inode) root = inode_get(agent->graph->inodes, &gfid_root);
+    AUTO(dict) xdata = dict_new();
+    struct setattr_args in = { .inode = root, .valid = VALID_MODE, .xdata = xdata };
+
+    if (!root || !xdata || dict_set_int(xdata, SETATTR_SYNC_KEY, 1) < 0)
+        return -ENOMEM;
+    return tree_stat(agent->graph, &gfid_root, &in.stat)
+               ?: MIN(agent_change(agent, FOP_SETATTR, &in), 0);
+}
+
+/* The mark itself is not synced: losing it only makes the worker compare all files. */
+static int serve_commit(struct agent *agent, const struct geo_message *in, struct geo_message *out)
+{
+    FLOCK(&agent->marking);
+    const uint64_t boots = agent->boots;
+    int ret = bricks_sync(agent) ?: lease_renew(agent);
+
+    (void)out;
+    agent->boots = boots_of(agent->graph);
+    if (ret < 0 || agent->boots != boots)
+        return ret ?: -ERESTART;
+    agent->mark.sequence = in->offset;
+    agent->mark.clean_s = in->count;
+    agent->mark.released_s = in->stat.size;
+    agent->mark.flags = in->flags & GEO_HOLDS_DELETES;
+    return mark_store(agent, &agent->mark);
+}
+
+static int serve_ping(struct agent *agent, const struct geo_message *in, struct geo_message *out)
+{
+    (void)agent, (void)in, (void)out;
+    return 0;
+}
+
+/* --- requests --------------------------------------------------------------------------------- */
+
+struct request {
+    struct agent *agent;
+    uint32_t id, op;
+    struct geo_message in;
+};
+
+static bool is_private(const struct geo_message *in)
+{
+    return (in->name && tree_is_private(&in->parent, in->name)) ||
+           (!gfid_is_root(&in->stat.gfid) && tree_is_private(&in->stat.gfid, ""));
+}
+
+static void request_serve(void *arg)
+{
+    static agent_fn *const table[GEO_OPS_END] = {
+        [GEO_HELLO] = serve_hello,   [GEO_PING] = serve_ping,     [GEO_COMMIT] = serve_commit,
+        [GEO_STAT] = agent_stat,     [GEO_LIST] = agent_list,     [GEO_PLACE] = agent_place,
+        [GEO_REMOVE] = agent_remove, [GEO_SUMS] = agent_sums,     [GEO_WRITE] = agent_write,
+        [GEO_BEGIN] = agent_begin,   [GEO_FINISH] = agent_finish,
+    };
+    AUTO_FREE struct request *request = arg;
+    struct agent *agent = request->agent;
+    GEO_MESSAGE out = { 0 };
+    int ret = -EOPNOTSUPP;
+
+    if (agent->is_fenced || (!agent->lease_until_ns && request->op > GEO_PING))
+        ret = -ESHUTDOWN;
+    else if (is_private(&request->in))
+        ret = -EPERM;
+    else if (request->op < GEO_OPS_END && table[request->op])
+        ret = table[request->op](agent, &request->in, &out);
+    /* The end of the stream stops the reader. */
+    (void)!link_send(agent->link, request->id, (uint32_t)-MIN(ret, 0), &out);
+    budget_give(&agent->bytes, request->in.bytes);
+    geo_message_fini(&request->in);
+}
+
+static void agent_init(struct agent *agent)
+{
+    fmutex_init(&agent->marking);
+    fmutex_init(&agent->staging);
+    frwlock_init(&agent->moving);
+    for (unsigned i = 0; i < AGENT_STRIPES; i++) {
+        fmutex_init(&agent->names[i]);
+        fmutex_init(&agent->inodes[i]);
+    }
+    budget_init(&agent->bytes, BYTES_MAX);
+    budget_init(&agent->reading, BYTES_MAX);
+    agent->listings = map_of(sizeof(struct tree_listing));
+}
+
+void agent_run(struct agent *agent)
+{
+    struct fgroup requests, keeper;
+
+    agent_init(agent);
+    fgroup_init(&requests, GEO_REQUESTS_MAX);
+    fgroup_init(&keeper, 0);
+    int ret = fgroup_start(&keeper, "lease", lease_keep, agent);
+    while (ret == 0) {
+        struct request *request = calloc(1, sizeof(*request));
+        ret = request ? link_receive(agent->link, &request->id, &request->op, &request->in)
+                      : -ENOMEM;
+        if (ret == 0) {
+            request->agent = agent;
+            budget_take(&agent->bytes, request->in.bytes);
+            ret = fgroup_start(&requests, "request", request_serve, request);
+        }
+        if (ret < 0 && request)
+            geo_message_fini(&request->in);
+        if (ret < 0)
+            free(request);
+    }
+    agent->is_over = true;
+    fgroup_wait(&requests, NULL, NULL);
+    fgroup_wait(&keeper, NULL, NULL);
+    agent_listings_free(agent);
+    if (agent->lease_until_ns && lease_renew(agent) == 0) {
+        agent->mark.owner = gfid_null;
+        (void)!mark_store(agent, &agent->mark); /* the next agent then waits a little */
+    }
+    fgroup_fini(&requests);
+    fgroup_fini(&keeper);
+}

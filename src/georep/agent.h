@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The secondary's side: it applies one worker's requests to one volume.
+ * Promises: it changes nothing unless the volume has lately been seen to accept its primary, and
+ *           no other agent has taken over. An inode loses its last name only by a REMOVE with
+ *           GEO_MAY_DESTROY. No request reaches a translator's own names or xattrs. */
+#pragma once
+
+#include "georep/link.h"
+#include "journal/tree.h"
+
+enum {
+    AGENT_STRIPES = 512,
+    AGENT_LEASE_MS = 3000, /* a promotion or another agent waits for longer */
+};
+
+/* In an xattr of the secondary's root. */
+struct agent_mark {
+    gfid_t primary, owner; /* the volume; the agent at work, or null */
+    gfid_t lineage;        /* a worker's position holds only for this one */
+    uint64_t grant, sequence, clean_s, flags, released_s;
+};
+
+struct agent {
+    /* Given: */
+    struct graph *graph;
+    struct link *link;
+    gfid_t primary; /* the only volume that it serves */
+    /* Returns a number that changes when others may have written to the volume; 0 if it does not
+     * accept geo-replication; or -errno. May wait. */
+    int64_t (*grant)(void *arg);
+    void *grant_arg;
+
+    struct agent_mark mark;
+    struct fmutex marking;
+    uint64_t lease_until_ns; /* 0: before HELLO */
+    uint64_t boots;          /* of the bricks, at the last commit */
+    bool is_fenced, is_over;
+    struct frwlock moving; /* exclusive while a directory moves */
+    struct fmutex names[AGENT_STRIPES], inodes[AGENT_STRIPES], staging;
+    struct map listings;
+    uint64_t last_listing;
+    struct budget bytes, reading;
+};
+
+/* Until the stream ends. */
+void agent_run(struct agent *agent);
+/* 1 if the volume has no files, 0 or -errno. */
+must_check int agent_volume_is_empty(struct graph *graph);
+/* All zero if it has none. */
+must_check int agent_mark_load(struct graph *graph, struct agent_mark *ret_mark);
+
+/* --- between its files ------------------------------------------------------------------------ */
+
+/* out->data may point into out->body. */
+typedef int agent_fn(struct agent *agent, const struct geo_message *in, struct geo_message *out);
+agent_fn agent_stat, agent_list, agent_place, agent_remove;  /* agent_names.c */
+agent_fn agent_sums, agent_write, agent_begin, agent_finish; /* agent_data.c */
+
+#define PARTIAL_XATTR "trusted.glusterfs.geo-partial"
+/* tree_call, unless the lease has run out. */
+must_check int agent_change(struct agent *agent, enum fop op, const void *args);
+must_check int agent_set_xattr(struct agent *agent, const gfid_t *gfid, const char *name,
+                               const void *value, uint32_t bytes);
+void agent_listings_free(struct agent *agent);

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "georep/files.h"
+
+struct fd *geo_file_of(struct graph *graph, const gfid_t *gfid)
+{
+    AUTO(inode) inode = inode_get(graph->inodes, gfid);
+
+    return inode ? fd_anonymous(inode) : NULL;
+}
+
+int geo_file_read(struct fd *fd, struct graph *graph, uint64_t offset, void *data, uint32_t bytes)
+{
+    uint32_t done = 0;
+    int ret = 1;
+
+    while (ret > 0 && done < bytes) {
+        const struct readv_args in = { .fd = fd, .offset = offset + done, .size = bytes - done };
+        struct readv_reply out = { 0 };
+        ret = tree_call(graph, FOP_READV, &in, &out);
+        if (ret > 0 && out.payload.bytes > in.size)
+            ret = -EIO;
+        if (ret > 0) {
+            payload_copy_out(&out.payload, (char *)data + done);
+            done += out.payload.bytes;
+            ret = out.payload.bytes > 0;
+        }
+        readv_reply_fini(&out);
+    }
+    return ret < 0 ? ret : (int)done;
+}
+
+int geo_file_xattrs(struct graph *graph, const gfid_t *gfid, const char *name,
+                    struct dict **ret_xattrs)
+{
+    AUTO(inode) inode = inode_get(graph->inodes, gfid);
+    struct getxattr_reply out = { 0 };
+    int ret = inode ? tree_call(graph, FOP_GETXATTR,
+                                &(struct getxattr_args){ .inode = inode, .name = name }, &out)
+                    : -ENOMEM;
+
+    *ret_xattrs = TAKE(out.dict);
+    getxattr_reply_fini(&out);
+    return ret == -ENODATA ? 0 : MIN(ret, 0);
+}
+
+int geo_file_set_xattr(struct graph *graph, const gfid_t *gfid, const char *name, const void *value,
+                       uint32_t bytes)
+{
+    AUTO(inode) inode = inode_get(graph->inodes, gfid);
+    AUTO(dict) dict = dict_new();
+    int ret = inode && dict ? 0 : -ENOMEM;
+
+    if (ret == 0 && value)
+        ret = dict_set_bytes(dict, name, value, bytes)
+                  ?: tree_call(graph, FOP_SETXATTR,
+                               &(struct setxattr_args){ .inode = inode, .dict = dict }, NULL);
+    else if (ret == 0)
+        ret = tree_call(graph, FOP_REMOVEXATTR,
+                        &(struct removexattr_args){ .inode = inode, .name = name }, NULL);
+    return ret == -ENODATA && !value ? 0 : MIN(ret, 0);
+}

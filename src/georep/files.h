@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Data and xattrs of a volume's files, for both sides. */
+#pragma once
+
+#include "journal/tree.h"
+
+/* An anonymous descriptor. NULL: no memory. */
+struct fd *geo_file_of(struct graph *graph, const gfid_t *gfid);
+/* Returns the number of bytes, which is smaller only at the end of the file. */
+must_check int geo_file_read(struct fd *fd, struct graph *graph, uint64_t offset, void *data,
+                             uint32_t bytes);
+/* name NULL: all of them. *ret_xattrs may be NULL if there are none. */
+must_check int geo_file_xattrs(struct graph *graph, const gfid_t *gfid, const char *name,
+                               struct dict **ret_xattrs);
+/* A NULL value removes it, if it is there. */
+must_check int geo_file_set_xattr(struct graph *graph, const gfid_t *gfid, const char *name,
+                                  const void *value, uint32_t bytes);

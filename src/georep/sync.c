@@ -1,0 +1,451 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "georep/sync.h"
+
+#include "core/env.h"
+#include "core/log.h"
+
+enum {
+    JOBS_MAX = 256,
+    BYTES_MAX = 12 << 20,
+    BATCH_MAX = 20000, /* names and inodes of a round, roughly */
+    BATCH_EXTENTS_MAX = 500000,
+    FAILURES_MAX = 10000,
+    RETRY_MAX_S = 60,
+    TRIES_BEFORE_COMPARISON = 3,
+    COMPARISON_PAUSE_S = 600,
+    IDLE_COMMIT_S = 60,
+};
+
+/* --- what is to do ---------------------------------------------------------------------------- */
+
+void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int ret)
+{
+    const struct tree_entry entry = tree_entry_of(parent, name);
+    struct failure *failure = map_get(&sync->failures, &entry, tree_entry_bytes(&entry));
+    char text[UUID_TEXT_SIZE];
+
+    if (ret == -ECONNRESET || ret == -ESHUTDOWN)
+        sync->error = sync->error ?: ret;
+    if (sync->error || (ret >= 0 && (!failure || !failure->is_retried)))
+        return;
+    sync->has_worked = true;
+    if (ret >= 0) {
+        map_remove(&sync->failures, failure);
+        return;
+    }
+    if (!failure && sync->failures.count < FAILURES_MAX)
+        failure = map_put(&sync->failures, &entry, tree_entry_bytes(&entry));
+    if (!failure) {
+        sync->error = ret;
+        return;
+    }
+    if (failure->tries == 1)
+        log_warn("gsyncd", ret, "cannot copy gfid %s%s%s: it is tried again later",
+                 gfid_format(parent, text), *name ? "/" : "", name);
+    failure->error = ret;
+    failure->is_retried = false;
+    failure->due_ns = env_now_ns() +
+                      MIN((1ull << MIN(failure->tries, 8u)) - 1, RETRY_MAX_S) * NS_PER_S;
+    failure->tries++;
+    /* Only a walk finds the names of a file that has no record of them. */
+    sync->needs_comparison |= ret == -ENODATA && failure->tries >= TRIES_BEFORE_COMPARISON &&
+                              (!sync->compared_ns ||
+                               env_now_ns() - sync->compared_ns > COMPARISON_PAUSE_S * NS_PER_S);
+}
+
+struct work *sync_touch(struct sync *sync, const gfid_t *gfid)
+{
+    struct work *work = gfid_equal(gfid, &geo_staging) ? NULL
+                                                       : map_put(&sync->work, gfid, sizeof(*gfid));
+
+    if (work)
+        work->is_due = true;
+    else if (!gfid_equal(gfid, &geo_staging))
+        sync->error = -ENOMEM;
+    return work;
+}
+
+struct work work_take(struct sync *sync, const gfid_t *gfid)
+{
+    struct work *entry = map_get(&sync->work, gfid, sizeof(*gfid));
+    const struct work work = entry ? *entry : (struct work){ 0 };
+
+    if (entry)
+        map_remove(&sync->work, entry);
+    return work;
+}
+
+static void name_add(struct sync *sync, const struct tree_entry *entry, unsigned flags)
+{
+    unsigned *stored = map_put(&sync->names, entry, tree_entry_bytes(entry));
+
+    if (stored)
+        *stored |= flags;
+    else
+        sync->error = -ENOMEM;
+}
+
+/* Only a retry clears a failure, because it does all that the failed job may have left undone. */
+static void failures_retry(struct sync *sync, bool takes_all)
+{
+    struct failure *failure;
+
+    map_each(&sync->failures, failure) {
+        const struct tree_entry *entry = map_key(&sync->failures, failure);
+        failure->is_retried = takes_all || env_now_ns() >= failure->due_ns;
+        if (!failure->is_retried)
+            continue;
+        struct work *work = *entry->name ? NULL : sync_touch(sync, &entry->parent);
+        if (work)
+            work->is_doubtful = true;
+        else if (strcmp(entry->name, WALK_NAME) == 0)
+            walk_push(sync, &entry->parent);
+        else if (*entry->name)
+            name_add(sync, entry, NAME_IS_COMPARED | NAME_IS_UNRECORDED);
+    }
+}
+
+/* --- records ---------------------------------------------------------------------------------- */
+
+struct reading {
+    struct sync *sync;
+    unsigned brick;
+    size_t records, extents; /* of that brick */
+    size_t share;
+    bool is_striped; /* a brick's offsets are not the file's */
+};
+
+/* extents: within the block; NULL for all of it. */
+static int block_note(struct sync *sync, const gfid_t *file, uint64_t number,
+                      const struct extents *extents)
+{
+    static const struct extent all = { 0, UINT64_MAX };
+    const bool is_all = !extents || extents->is_all;
+    uint64_t size;
+    int ret = tree_block_size(sync->graph, file, &size);
+    struct work *work = ret == -ENOENT ? NULL : sync_touch(sync, file);
+
+    if (!work)
+        return sync->error;
+    work->is_doubtful |= ret < 0 || size == 0 || number >= INT64_MAX / size;
+    for (uint32_t i = 0; !work->is_doubtful && i < (is_all ? 1 : extents->count); i++) {
+        const struct extent *extent = is_all ? &all : &extents->list[i];
+        extents_add(&work->extents, number * size + MIN(extent->start, size),
+                    number * size + MIN(extent->end, size));
+    }
+    return 0;
+}
+
+static int name_note(struct sync *sync, const struct journal_record *record)
+{
+    const struct tree_entry entry = tree_entry_of(&record->parent, record->name);
+    const bool is_moved = record->kind == JOURNAL_ADDED && !(record->flags & JOURNAL_IS_NEW);
+    const bool is_unknown = (record->flags & JOURNAL_IS_UNSURE) && gfid_is_null(&record->gfid);
+    uint64_t number;
+    gfid_t file;
+
+    if (tree_entry_is_block(&record->parent, record->name, &file, &number))
+        return record->kind == JOURNAL_REMOVED ? block_note(sync, &file, number, NULL) : 0;
+    if (tree_is_private(&record->parent, record->name))
+        return 0;
+    name_add(sync, &entry,
+             (is_moved && sync->is_catching_up ? NAME_IS_COMPARED : 0) |
+                 (is_unknown || (record->flags & (JOURNAL_IS_UNSURE | JOURNAL_IS_NEW)) ==
+                                    (JOURNAL_IS_UNSURE | JOURNAL_IS_NEW)
+                      ? NAME_IS_DOUBTFUL
+                      : 0));
+    sync_touch(sync, &record->parent);
+    return sync->error;
+}
+
+static int record_note(void *arg, unsigned brick, const struct journal_record *record)
+{
+    struct reading *reading = arg;
+    struct sync *sync = reading->sync;
+    struct work *work = record->name ? NULL : sync_touch(sync, &record->gfid);
+
+    if (brick != reading->brick)
+        reading->records = reading->extents = 0;
+    reading->brick = brick;
+    reading->records++;
+    reading->extents += record->extents.count;
+    if (work) {
+        extents_merge(&work->extents, &record->extents);
+        work->is_doubtful |= reading->is_striped && record->kind == JOURNAL_DATA;
+    }
+    int ret = record->name ? name_note(sync, record) : sync->error;
+    return ret
+               ?: reading->records > BATCH_MAX / reading->share ||
+                      reading->extents > BATCH_EXTENTS_MAX / reading->share;
+}
+
+/* A block that is gone has a record of its removal. One whose name cannot be read is left as it is:
+ * its job fails, and its retry comes here again. */
+static void blocks_resolve(struct sync *sync)
+{
+    for (struct work *work = map_next(&sync->work, NULL), *next; work && !sync->error;
+         work = next) {
+        const gfid_t gfid = *(const gfid_t *)map_key(&sync->work, work);
+        uint64_t number;
+        gfid_t file;
+        int ret = gfid_is_root(&gfid) ? 0 : tree_is_block(sync->graph, &gfid, &file, &number);
+        if (ret > 0)
+            (void)!block_note(sync, &file, number, work->is_doubtful ? NULL : &work->extents);
+        next = map_next(&sync->work, work);
+        if (ret == 0 && (gfid_is_root(&gfid) || !tree_is_private(&gfid, "")))
+            continue;
+        sync_note(sync, &gfid, "", ret == -ENOENT ? 0 : MIN(ret, 0));
+        extents_clear(&work->extents);
+        map_remove(&sync->work, work);
+    }
+}
+
+/* --- a round ---------------------------------------------------------------------------------- */
+
+static void work_fini(void *work)
+{
+    extents_clear(&((struct work *)work)->extents);
+}
+
+static void round_clear(struct sync *sync)
+{
+    map_clear(&sync->names, NULL);
+    map_clear(&sync->work, work_fini);
+    map_clear(&sync->walk, NULL);
+    map_clear(&sync->doomed, NULL);
+}
+
+static void names_run(struct sync *sync)
+{
+    struct jobs jobs;
+
+    jobs_init(&jobs, sync);
+    for (unsigned *flags; !sync->error && (flags = map_next(&sync->names, NULL)) != NULL;) {
+        const struct tree_entry *entry = map_key(&sync->names, flags);
+        jobs_add(&jobs, &entry->parent, entry->name, *flags);
+        map_remove(&sync->names, flags);
+    }
+    jobs_finish(&jobs);
+}
+
+static void inodes_run(struct sync *sync)
+{
+    AUTO_FREE gfid_t *gfids = calloc(sync->work.count + 1, sizeof(*gfids));
+    size_t count = 0;
+    struct work *work;
+    struct jobs jobs;
+
+    if (!gfids) {
+        sync->error = -ENOMEM;
+        return;
+    }
+    map_each(&sync->work, work)
+        gfids[count++] = *(const gfid_t *)map_key(&sync->work, work);
+    jobs_init(&jobs, sync);
+    for (size_t i = 0; i < count; i++)
+        jobs_add(&jobs, &gfids[i], "", 0);
+    jobs_finish(&jobs);
+}
+
+/* Names first, because they change the times of directories. Any step can make work for another. */
+static void round_run(struct sync *sync)
+{
+    if (tree_has(sync->graph, "features/shard"))
+        blocks_resolve(sync);
+    names_run(sync);
+    walk_run(sync);
+    for (unsigned turn = 0; !sync->error && (sync->has_staged || sync->work.count > 0); turn++) {
+        if (sync->has_staged)
+            sync->error = staging_clear(sync) ?: sync->error;
+        inodes_run(sync);
+        if (turn == TREE_DEPTH_MAX)
+            sync->error = -ELOOP;
+    }
+}
+
+/* No brick of a set has its files any more, so the secondary may have the only copies. */
+static bool has_emptied_set(const struct sync *sync, const struct feed *feed)
+{
+    bool is_emptied = false, has_kept = false, was_any = false;
+
+    for (unsigned i = 0; i < feed->count; i++) {
+        const struct feed_brick *brick = &feed->bricks[i];
+        const bool is_bare = brick->is_lost && !brick->error &&
+                             (brick->was_emptied ||
+                              (brick->is_whole && sync->sequence &&
+                               brick->since_ns / NS_PER_S >= (uint64_t)sync->clean_s));
+        is_emptied |= is_bare;
+        has_kept |= !is_bare && !brick->error;
+        if (i + 1 < feed->count && feed->bricks[i + 1].set == brick->set)
+            continue;
+        was_any |= is_emptied && !has_kept;
+        is_emptied = has_kept = false;
+    }
+    return was_any;
+}
+
+static bool has_lost_cursor(const struct feed *feed)
+{
+    for (unsigned i = 0; i < feed->count; i++)
+        if (feed->bricks[i].is_lost && !feed->bricks[i].error)
+            return true;
+    return feed->has_lost_bricks;
+}
+
+static int commit_send(struct sync *sync, int64_t clean_s)
+{
+    const struct geo_message request = { .flags = sync->holds_deletes ? GEO_HOLDS_DELETES : 0,
+                                         .stat.size = (uint64_t)sync->settings.allows_deletes_s,
+                                         .offset = sync->sequence + 1,
+                                         .count = (uint64_t)clean_s };
+    int ret = link_call(sync->link, GEO_COMMIT, &request, NULL);
+
+    if (ret == 0) {
+        sync->sequence++;
+        sync->released_s = sync->settings.allows_deletes_s;
+        sync->committed_s = env_wallclock().tv_sec;
+    }
+    return ret;
+}
+
+static int comparison_begin(struct sync *sync, struct feed *feed)
+{
+    const bool releases = sync->settings.allows_deletes_s != sync->released_s;
+    const bool holds = (sync->holds_deletes && !releases) || has_emptied_set(sync, feed);
+
+    feed_skip(feed);
+    if (feed_judge(feed, sync->why) != FEED_COMPLETE)
+        return -EHOSTDOWN;
+    log_info("gsyncd", 0, "comparing all files");
+    sync->phase = SYNC_COMPARING;
+    sync->needs_comparison = sync->has_worked = true;
+    walk_push(sync, &gfid_root);
+    const bool begins_to_hold = holds && !sync->holds_deletes;
+    sync->holds_deletes = holds;
+    if (!begins_to_hold) /* a release counts only when its round has ended */
+        return 0;
+    log_error("gsyncd", 0, "a brick has lost its files, so the secondary keeps what it has");
+    return commit_send(sync, sync->clean_s);
+}
+
+static int round_prepare(struct sync *sync, struct feed *feed)
+{
+    struct reading reading = { .sync = sync,
+                               .share = MAX(feed->count, 1u),
+                               .is_striped = tree_has(sync->graph, "cluster/disperse") };
+    int ret = sync->position ? feed_read(feed, record_note, &reading) : 0;
+
+    if (ret < 0)
+        return ret;
+    const bool compares = !sync->position || sync->needs_comparison || has_lost_cursor(feed) ||
+                          (sync->holds_deletes &&
+                           sync->settings.allows_deletes_s != sync->released_s);
+    failures_retry(sync, compares);
+    if (compares)
+        return comparison_begin(sync, feed);
+    sync->phase = feed_has_more(feed) ? SYNC_BACKLOG : SYNC_CURRENT;
+    return 0;
+}
+
+static int round_commit(struct sync *sync, const struct feed *feed, int64_t began_s)
+{
+    const bool is_complete = feed_judge(feed, sync->why) == FEED_COMPLETE && !feed_has_more(feed);
+    const bool is_catching_up = sync->has_walked || (sync->is_catching_up && !is_complete);
+    const bool is_synced = is_complete && !is_catching_up;
+    const int64_t clean_s = is_synced && sync->failures.count == 0 ? began_s : sync->clean_s;
+    json_auto_t *position = feed_position(feed);
+    const bool saves = sync->has_worked || sync->released_s != sync->settings.allows_deletes_s ||
+                       is_catching_up != sync->is_catching_up ||
+                       !json_equal(position, sync->position) ||
+                       began_s - sync->committed_s >= IDLE_COMMIT_S;
+    int ret = !position ? -ENOMEM : saves ? commit_send(sync, clean_s) : 0;
+
+    if (ret < 0)
+        return ret;
+    json_decref(sync->position);
+    sync->position = TAKE(position);
+    sync->is_catching_up = is_catching_up;
+    sync->clean_s = clean_s;
+    sync->synced_s = is_synced ? began_s : sync->synced_s;
+    return saves;
+}
+
+/* After a failure the records come again, but the failures that a retry has cleared do not. */
+static void round_abandon(struct sync *sync, const json_t *saved_failures)
+{
+    sync_failures_load(sync, saved_failures);
+    sync->has_staged = true;
+    sync->is_catching_up |= sync->has_walked;
+}
+
+int sync_round(struct sync *sync)
+{
+    const int64_t began_s = env_wallclock().tv_sec;
+    json_auto_t *failures = sync_failures_save(sync);
+    AUTO(feed) feed = NULL;
+
+    sync->error = 0;
+    sync->has_worked = sync->has_walked = false;
+    int ret = failures ? feed_open(sync->graph, sync->position, &feed) : -ENOMEM;
+    ret = ret ?: round_prepare(sync, feed);
+    const bool compares = sync->phase == SYNC_COMPARING;
+    if (ret == 0)
+        round_run(sync);
+    ret = ret ?: sync->error ?: round_commit(sync, feed, began_s);
+    round_clear(sync);
+    if (ret < 0) {
+        round_abandon(sync, failures);
+        return ret;
+    }
+    if (compares) {
+        sync->needs_comparison = false;
+        sync->compared_ns = env_now_ns();
+        sync->phase = SYNC_BACKLOG;
+    }
+    return ret;
+}
+
+/* A position counts only for the secondary that has seen it, and has not gone back since. */
+int sync_connect(struct sync *sync)
+{
+    const struct geo_message request = { .flags = sync->settings.may_adopt ? GEO_MAY_ADOPT : 0,
+                                         .stat.gfid = sync->volume,
+                                         .count = GEO_VERSION };
+    GEO_MESSAGE reply = { 0 };
+    int ret = link_call(sync->link, GEO_HELLO, &request, &reply);
+
+    if (ret < 0)
+        return ret;
+    if (!gfid_equal(&reply.parent, &sync->lineage) || reply.offset < sync->sequence) {
+        json_decref(TAKE(sync->position));
+        sync->synced_s = 0;
+    }
+    sync->released_s = (int64_t)reply.stat.size;
+    sync->lineage = reply.parent;
+    sync->sequence = reply.offset;
+    sync->clean_s = (int64_t)MIN(reply.count, (uint64_t)INT64_MAX);
+    sync->holds_deletes = reply.flags & GEO_HOLDS_DELETES;
+    sync->has_staged = true;
+    return 0;
+}
+
+void sync_init(struct sync *sync, const json_t *saved)
+{
+    sync->failures = map_of(sizeof(struct failure));
+    sync->names = map_of(sizeof(unsigned));
+    sync->work = map_of(sizeof(struct work));
+    sync->busy = sync->walk = sync->doomed = map_of(0);
+    pthread_mutex_init(&sync->busy_mutex, NULL);
+    fcond_init(&sync->idle);
+    budget_init(&sync->jobs, JOBS_MAX);
+    budget_init(&sync->bytes, BYTES_MAX);
+    sync_load(sync, saved);
+}
+
+void sync_fini(struct sync *sync)
+{
+    json_decref(TAKE(sync->position));
+    map_clear(&sync->failures, NULL);
+    map_clear(&sync->busy, NULL);
+    pthread_mutex_destroy(&sync->busy_mutex);
+}

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The primary's side: makes the secondary equal, one round at a time.
+ *
+ * A round reads the journals, and then makes each recorded name and inode on the secondary what it
+ * is on the primary now. Whatever changes meanwhile is recorded for a later round. Without a usable
+ * position it compares all names instead. The position moves only after the secondary has synced.
+ * Promises: an inode is destroyed only after the primary has said that it does not exist. */
+#pragma once
+
+#include <jansson.h>
+
+#include "georep/link.h"
+#include "journal/feed.h"
+#include "journal/tree.h"
+
+struct sync_settings {
+    uint32_t keeps; /* GEO_KEEPS_ACLS, GEO_KEEPS_XATTRS */
+    bool ignores_deletes, may_adopt;
+    int64_t promoted_s;       /* when the primary stopped being a secondary; or 0 */
+    int64_t allows_deletes_s; /* when the administrator last released held deletions; or 0 */
+};
+
+enum sync_phase {
+    SYNC_CURRENT,
+    SYNC_BACKLOG,
+    SYNC_COMPARING,
+};
+
+/* Its key is a struct tree_entry. With an empty name it is of the inode `parent`, and with this one
+ * of that directory's comparison. */
+#define WALK_NAME "."
+struct failure {
+    int error;
+    unsigned tries;
+    uint64_t due_ns;
+    bool is_retried; /* in this round */
+};
+
+struct sync {
+    /* Given: */
+    struct graph *graph;
+    struct link *link;
+    gfid_t volume;
+    struct sync_settings settings;
+
+    /* What sync_save keeps. */
+    json_t *position;
+    gfid_t lineage;
+    uint64_t sequence;
+    bool is_catching_up; /* a walk may have missed what was being moved */
+    int64_t synced_s;    /* every earlier change is there, or in `failures` */
+    struct map failures;
+
+    /* What the secondary keeps. */
+    int64_t clean_s;    /* every earlier change is there */
+    int64_t released_s; /* the allows_deletes_s that has been acted on */
+    bool holds_deletes;
+
+    enum sync_phase phase;
+    char why[FEED_WHY_SIZE]; /* some changes cannot be read; or "" */
+    int64_t committed_s;
+    uint64_t compared_ns; /* when the last comparison ended */
+
+    /* Of a round. */
+    struct map names;  /* struct tree_entry: enum name_flags */
+    struct map work;   /* gfid: struct work */
+    struct map busy;   /* gfids that a job is copying */
+    struct map walk;   /* directories to be compared */
+    struct map doomed; /* names of directories that go when they are empty */
+    pthread_mutex_t busy_mutex;
+    struct fcond idle;
+    struct budget jobs, bytes;
+    bool has_staged, has_walked, has_worked, needs_comparison;
+    int error; /* that ends the round */
+};
+
+/* saved: from sync_save, or NULL. */
+void sync_init(struct sync *sync, const json_t *saved);
+void sync_fini(struct sync *sync);
+/* NULL: no memory. */
+json_t *sync_save(const struct sync *sync);
+/* Greets the agent on a new link. */
+must_check int sync_connect(struct sync *sync);
+/* Returns 1 if there is something to save. -ECONNRESET, -ESHUTDOWN: the link is of no more use. */
+must_check int sync_round(struct sync *sync);
+
+/* --- between its files ------------------------------------------------------------------------ */
+
+/* What is known to be due for an inode. */
+struct work {
+    struct extents extents;
+    bool is_due;      /* false: there was no entry */
+    bool is_doubtful; /* compare all its data */
+};
+
+enum name_flags {
+    NAME_IS_COMPARED = 1,   /* nothing is known about its inode and what is below it */
+    NAME_IS_UNRECORDED = 2, /* it was found by a comparison, so its removal may be held */
+    NAME_IS_DOUBTFUL = 4,   /* compare all its data */
+    NAME_ONLY_REMOVES = 8,
+    NAME_WAS_EMPTIED = 16,
+};
+
+/* sync.c */
+/* Puts it on the list if ret is an error, and otherwise takes it off. name: "" for an inode. */
+void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int ret) nowait;
+/* The inode's attributes are to be copied before the round ends. */
+struct work *sync_touch(struct sync *sync, const gfid_t *gfid) nowait;
+
+/* sync_state.c. Loading failures adds them. */
+void sync_load(struct sync *sync, const json_t *saved);
+json_t *sync_failures_save(const struct sync *sync);
+void sync_failures_load(struct sync *sync, const json_t *saved);
+
+/* sync_names.c */
+must_check int name_sync(struct sync *sync, const struct tree_entry *entry, unsigned flags);
+/* Gives an inode that the primary has its names on the secondary. -ENOENT: it is gone. */
+must_check int names_place(struct sync *sync, const struct iatt *stat);
+must_check int staging_clear(struct sync *sync);
+/* Calls fn for each name in a directory of the secondary. */
+typedef void secondary_name_fn(void *arg, const char *name);
+must_check int secondary_list(struct sync *sync, const gfid_t *dir, secondary_name_fn *fn,
+                              void *arg);
+
+/* sync_data.c. remote: the secondary's reply about the inode, or NULL. */
+must_check int inode_sync(struct sync *sync, const gfid_t *gfid, const struct work *work,
+                          const struct geo_message *remote);
+
+/* sync_walk.c */
+void walk_push(struct sync *sync, const gfid_t *dir) nowait;
+/* The directory with that name is to be emptied and removed. */
+void walk_doom(struct sync *sync, const struct tree_entry *entry, const gfid_t *dir) nowait;
+void walk_run(struct sync *sync);
+
+/* Jobs that run side by side, within the round's limit. */
+struct jobs {
+    struct sync *sync;
+    struct fgroup group;
+};
+void jobs_init(struct jobs *jobs, struct sync *sync) nowait;
+/* name: "" for the inode, with its entry of sync->work. */
+void jobs_add(struct jobs *jobs, const gfid_t *parent, const char *name, unsigned flags);
+void jobs_finish(struct jobs *jobs);
+/* Takes the inode's entry out of sync->work. */
+struct work work_take(struct sync *sync, const gfid_t *gfid) nowait;

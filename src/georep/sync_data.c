@@ -1,0 +1,286 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Makes one inode's data and attributes on the secondary equal to the primary's. */
+#include "core/env.h"
+#include "fop/bitrot.h"
+#include "georep/files.h"
+#include "georep/sync.h"
+
+enum {
+    CHUNKS_AT_ONCE = 8,
+    SENT_BLIND_MAX = 256 << 10, /* a longer range is compared first */
+    SECTOR_BYTES = 512,
+    SEEK_FOR_DATA = 0,
+    SEEK_FOR_HOLE = 1,
+};
+
+struct copy {
+    struct sync *sync;
+    struct fd *fd;
+    struct iatt stat;
+    uint64_t remote_size; /* beyond it the secondary has nothing, not even partly written */
+    struct fgroup chunks;
+    bool has_written;
+    int error;
+};
+
+struct chunk {
+    struct copy *copy;
+    uint64_t offset;
+    uint32_t bytes;
+    bool compares;
+};
+
+/* data NULL: a hole. */
+static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, uint64_t bytes)
+{
+    if (!data)
+        bytes = MIN(bytes, copy->remote_size - MIN(offset, copy->remote_size));
+    if (bytes == 0)
+        return 0;
+    const struct geo_message request = { .stat.gfid = copy->stat.gfid,
+                                         .offset = offset,
+                                         .count = data ? 0 : bytes,
+                                         .data = data,
+                                         .bytes = data ? (uint32_t)bytes : 0 };
+    copy->has_written = true;
+    return link_call(copy->sync->link, GEO_WRITE, &request, NULL);
+}
+
+enum block_kind {
+    BLOCK_SAME,
+    BLOCK_DATA,
+    BLOCK_ZEROS,
+};
+
+static enum block_kind kind_of(const uint8_t *data, size_t bytes, struct reader *sums,
+                               uint64_t seed)
+{
+    uint64_t sum;
+
+    if (reader_u64(sums, &sum) == 0 && sum == geo_block_sum(data, bytes, seed))
+        return BLOCK_SAME;
+    return without_trailing_zeros(data, bytes) > 0 ? BLOCK_DATA : BLOCK_ZEROS;
+}
+
+/* A block that is the same may be from an attempt that never synced it. */
+static int chunk_copy(const struct chunk *chunk)
+{
+    struct copy *copy = chunk->copy;
+    struct geo_message request = { .stat.gfid = copy->stat.gfid,
+                                   .offset = chunk->offset,
+                                   .count = chunk->bytes };
+    GEO_MESSAGE reply = { 0 };
+    AUTO_FREE uint8_t *data = calloc(1, chunk->bytes);
+
+    env_random(&request.stat.rdev, sizeof(request.stat.rdev));
+    copy->has_written = true;
+    int ret = !data             ? -ENOMEM
+              : chunk->compares ? link_call(copy->sync->link, GEO_SUMS, &request, &reply)
+                                : 0;
+    if (ret == -EIO) /* the secondary's copy is damaged, and is overwritten */
+        ret = 0;
+    ret = ret
+              ?: MIN(geo_file_read(copy->fd, copy->sync->graph, chunk->offset, data, chunk->bytes),
+                     0);
+    struct reader sums = reader_of((void *)(uintptr_t)reply.data, reply.bytes);
+    enum block_kind run = BLOCK_SAME;
+    for (size_t at = 0, start = 0; ret == 0 && start < chunk->bytes;
+         at = MIN(at + GEO_BLOCK_BYTES, chunk->bytes)) {
+        const enum block_kind kind = at == chunk->bytes
+                                         ? BLOCK_SAME
+                                         : kind_of(data + at,
+                                                   MIN(chunk->bytes - at, GEO_BLOCK_BYTES), &sums,
+                                                   request.stat.rdev);
+        if (kind == run && at < chunk->bytes)
+            continue;
+        if (run != BLOCK_SAME)
+            ret = range_send(copy, chunk->offset + start, run == BLOCK_DATA ? data + start : NULL,
+                             at - start);
+        run = kind;
+        start = at;
+    }
+    return ret;
+}
+
+static void chunk_run(void *arg)
+{
+    AUTO_FREE struct chunk *chunk = arg;
+    int ret = chunk_copy(chunk);
+
+    chunk->copy->error = chunk->copy->error ?: ret;
+    budget_give(&chunk->copy->sync->bytes, chunk->bytes);
+}
+
+static void data_copy(struct copy *copy, uint64_t offset, uint64_t end, bool compares)
+{
+    while (copy->error == 0 && offset < end) {
+        const uint32_t bytes = (uint32_t)MIN(end - offset,
+                                             GEO_CHUNK_BYTES - offset % GEO_CHUNK_BYTES);
+        struct chunk *chunk = malloc(sizeof(*chunk));
+        if (!chunk) {
+            copy->error = -ENOMEM;
+            return;
+        }
+        *chunk = (struct chunk){ copy, offset, bytes, compares && offset < copy->remote_size };
+        budget_take(&copy->sync->bytes, bytes);
+        if (copy->stat.size <= GEO_CHUNK_BYTES ||
+            fgroup_start(&copy->chunks, "chunk", chunk_run, chunk) < 0)
+            chunk_run(chunk);
+        offset += bytes;
+    }
+}
+
+/* Returns `fallback` if the volume cannot tell. */
+static uint64_t seek_to(struct copy *copy, uint64_t offset, int what, uint64_t fallback)
+{
+    struct seek_reply out = { 0 };
+    int ret = tree_call(copy->sync->graph, FOP_SEEK,
+                        &(struct seek_args){ .fd = copy->fd, .offset = offset, .what = what },
+                        &out);
+    const uint64_t found = out.offset;
+
+    seek_reply_fini(&out);
+    return ret == -ENXIO ? UINT64_MAX : ret < 0 || found < offset ? fallback : found;
+}
+
+static void extent_copy(struct copy *copy, struct extent extent)
+{
+    const uint64_t end = MIN(extent.end, copy->stat.size);
+    const bool is_long = end > extent.start && end - extent.start > SENT_BLIND_MAX;
+    const bool seeks = copy->stat.blocks * SECTOR_BYTES < copy->stat.size &&
+                       (is_long || extent.end > end);
+
+    for (uint64_t offset = extent.start; copy->error == 0 && offset < end;) {
+        const uint64_t data = seeks ? MIN(seek_to(copy, offset, SEEK_FOR_DATA, offset), end)
+                                    : offset;
+        const uint64_t hole = seeks && data < end
+                                  ? MIN(seek_to(copy, data, SEEK_FOR_HOLE, end), end)
+                                  : end;
+        int ret = range_send(copy, offset, NULL, data - offset);
+        copy->error = copy->error ?: ret;
+        offset = hole > data ? hole : end;
+        data_copy(copy, data, offset, is_long || extent.end > end);
+    }
+}
+
+/* Chunks arrive in any order, so a file that grows by several is marked until it is complete. */
+static int file_copy(struct copy *copy, const struct work *work, const struct geo_message *remote)
+{
+    struct extents extents = { 0 };
+
+    copy->remote_size = remote->stat.size;
+    if (work->is_doubtful || (remote->flags & GEO_IS_PARTIAL))
+        extents_add(&extents, 0, UINT64_MAX);
+    extents_merge(&extents, &work->extents);
+    if (copy->stat.size > copy->remote_size)
+        extents_add(&extents, copy->remote_size, UINT64_MAX);
+    extents_sort(&extents);
+    if (copy->stat.size > copy->remote_size + GEO_CHUNK_BYTES && !(remote->flags & GEO_IS_PARTIAL))
+        copy->error = link_call(copy->sync->link, GEO_BEGIN,
+                                &(struct geo_message){ .stat.gfid = copy->stat.gfid }, NULL);
+    fgroup_init(&copy->chunks, CHUNKS_AT_ONCE);
+    if (extents.is_all)
+        extent_copy(copy, (struct extent){ 0, UINT64_MAX });
+    for (uint32_t i = 0; i < extents.count; i++)
+        extent_copy(copy, extents.list[i]);
+    fgroup_wait(&copy->chunks, NULL, NULL);
+    fgroup_fini(&copy->chunks);
+    extents_clear(&extents);
+    return copy->error;
+}
+
+static int attributes_copy(const struct copy *copy)
+{
+    struct sync *sync = copy->sync;
+    AUTO(dict) xattrs = NULL;
+    struct writer w = { 0 };
+    int ret = geo_file_xattrs(sync->graph, &copy->stat.gfid, NULL, &xattrs);
+
+    geo_xattrs_encode(&w, xattrs, sync->settings.keeps);
+    const struct geo_message request = {
+        .flags = sync->settings.keeps | (copy->has_written ? GEO_HAS_WRITTEN : 0),
+        .stat = copy->stat,
+        .data = w.data,
+        .bytes = (uint32_t)w.used,
+    };
+    ret = ret ?: writer_ok(&w) ? link_call(sync->link, GEO_FINISH, &request, NULL) : -ENOMEM;
+    writer_fini(&w);
+    return ret;
+}
+
+/* --- one job for an inode at a time ----------------------------------------------------------- */
+
+/* Returns whether another job has had it meanwhile. */
+static bool inode_claim(struct sync *sync, const gfid_t *gfid)
+{
+    HOLD(&sync->busy_mutex);
+    bool has_waited = false;
+
+    for (; map_get(&sync->busy, gfid, sizeof(*gfid)); has_waited = true)
+        fcond_wait(&sync->idle, &sync->busy_mutex, "another job on the inode");
+    if (!map_put(&sync->busy, gfid, sizeof(*gfid)))
+        sync->error = -ENOMEM;
+    return has_waited;
+}
+
+static void inode_release(struct sync *sync, const gfid_t *gfid)
+{
+    HOLD(&sync->busy_mutex);
+    void *claim = map_get(&sync->busy, gfid, sizeof(*gfid));
+
+    if (claim)
+        map_remove(&sync->busy, claim);
+    fcond_wake_all(&sync->idle);
+}
+
+static int remote_stat(struct sync *sync, const struct iatt *stat, struct geo_message *remote)
+{
+    const struct geo_message request = { .stat.gfid = stat->gfid };
+    int ret = link_call(sync->link, GEO_STAT, &request, remote);
+
+    if (ret != -ENOENT)
+        return ret;
+    return names_place(sync, stat) ?: link_call(sync->link, GEO_STAT, &request, remote);
+}
+
+static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work *work,
+                        const struct geo_message *remote)
+{
+    struct sync *sync = copy->sync;
+    GEO_MESSAGE asked = { 0 };
+    int ret = sync->error ?: tree_stat(sync->graph, gfid, &copy->stat);
+
+    if (ret == 0 && !remote)
+        ret = remote_stat(sync, &copy->stat, &asked);
+    if (ret == 0 && S_ISREG(copy->stat.mode))
+        ret = file_copy(copy, work, remote ?: &asked);
+    return ret ?: attributes_copy(copy);
+}
+
+/* Or it is a translator's own directory. */
+static bool is_gone(struct sync *sync, const gfid_t *gfid)
+{
+    struct tree_entry entry;
+    struct iatt stat;
+    int ret = tree_stat(sync->graph, gfid, &stat);
+
+    if (ret == 0 && S_ISDIR(stat.mode) && !gfid_is_root(gfid))
+        ret = tree_place(sync->graph, gfid, &entry);
+    return ret == -ENOENT;
+}
+
+/* The secondary's size must be known exactly, so a reply is not used after another job's writes. */
+int inode_sync(struct sync *sync, const gfid_t *gfid, const struct work *work,
+               const struct geo_message *remote)
+{
+    AUTO(fd) fd = geo_file_of(sync->graph, gfid);
+    struct copy copy = { .sync = sync, .fd = fd };
+
+    if (!fd)
+        return -ENOMEM;
+    sync->has_worked = true;
+    const bool has_waited = inode_claim(sync, gfid);
+    int ret = claimed_sync(&copy, gfid, work, has_waited ? NULL : remote);
+    inode_release(sync, gfid);
+    return ret != -ENOENT && ret != -ESTALE ? ret : is_gone(sync, gfid) ? 0 : -EAGAIN;
+}

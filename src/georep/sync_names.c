@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Makes one name on the secondary what it is on the primary. */
+#include "georep/sync.h"
+
+enum {
+    CLOCK_MARGIN_S = 600, /* times come from the clients' clocks */
+};
+
+/* --- placing ---------------------------------------------------------------------------------- */
+
+static int target_read(struct sync *sync, const gfid_t *gfid, struct readlink_reply *out)
+{
+    AUTO(inode) inode = inode_get(sync->graph->inodes, gfid);
+    int ret = inode ? tree_call(sync->graph, FOP_READLINK,
+                                &(struct readlink_args){ .inode = inode, .size = PATH_MAX }, out)
+                    : -ENOMEM;
+
+    return ret >= 0 && !out->path ? -EIO : MIN(ret, 0);
+}
+
+static int place_send(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
+                      bool may_replace, struct geo_message *reply)
+{
+    struct readlink_reply link = { 0 };
+    int ret = S_ISLNK(stat->mode) ? target_read(sync, &stat->gfid, &link) : 0;
+    const struct geo_message request = { .flags = may_replace ? GEO_MAY_REPLACE : 0,
+                                         .parent = entry->parent,
+                                         .name = entry->name,
+                                         .stat = *stat,
+                                         .data = (const uint8_t *)link.path,
+                                         .bytes = link.path ? (uint32_t)strlen(link.path) : 0 };
+
+    ret = ret ?: link_call(sync->link, GEO_PLACE, &request, reply);
+    readlink_reply_fini(&link);
+    sync->has_worked |= (reply->flags & GEO_HAS_CHANGED) != 0;
+    sync->has_staged |= (reply->flags & GEO_HAS_PARKED) || gfid_equal(&entry->parent, &geo_staging);
+    if (reply->flags & GEO_HAS_CHANGED)
+        sync_touch(sync, &entry->parent);
+    return ret;
+}
+
+/* From the root down, so that no directory is moved below itself. */
+static int ancestors_place(struct sync *sync, const gfid_t *dir)
+{
+    struct step {
+        struct tree_entry entry;
+        gfid_t gfid;
+    };
+    AUTO_FREE struct step *steps = NULL;
+    size_t count = 0;
+    int ret = 0;
+
+    for (gfid_t at = *dir; ret == 0 && !gfid_is_root(&at); at = steps[count++].entry.parent) {
+        struct step *more = count < TREE_DEPTH_MAX ? reallocarray(steps, count + 1, sizeof(*steps))
+                                                   : NULL;
+        if (!more)
+            return count < TREE_DEPTH_MAX ? -ENOMEM : -ELOOP;
+        steps = more;
+        steps[count] = (struct step){ .gfid = at };
+        ret = tree_place(sync->graph, &at, &steps[count].entry);
+    }
+    while (ret == 0 && count-- > 0) {
+        GEO_MESSAGE reply = { 0 };
+        const struct iatt stat = { .gfid = steps[count].gfid, .mode = S_IFDIR };
+        ret = place_send(sync, &steps[count].entry, &stat, true, &reply);
+        if (reply.flags & GEO_HAS_CHANGED)
+            sync_touch(sync, &stat.gfid);
+    }
+    return ret;
+}
+
+static int entry_place(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
+                       bool may_replace, struct geo_message *reply)
+{
+    int ret = place_send(sync, entry, stat, may_replace, reply);
+
+    if (ret != -ENOENT && ret != -ELOOP)
+        return ret;
+    return ancestors_place(sync, &entry->parent)
+               ?: place_send(sync, entry, stat, may_replace, reply);
+}
+
+int names_place(struct sync *sync, const struct iatt *stat)
+{
+    TREE_NAMES names = { 0 };
+    int ret = S_ISDIR(stat->mode) ? ancestors_place(sync, &stat->gfid)
+                                  : tree_names(sync->graph, stat, &names);
+    bool is_placed = S_ISDIR(stat->mode);
+
+    for (uint32_t i = 0; ret == 0 && i < names.count; i++) {
+        GEO_MESSAGE reply = { 0 };
+        ret = entry_place(sync, &names.list[i], stat, true, &reply);
+        is_placed = true;
+    }
+    return ret ?: is_placed ? 0 : -ENODATA;
+}
+
+static bool is_same_time(struct iatt_time a, struct iatt_time b)
+{
+    return a.sec == b.sec && a.nsec == b.nsec;
+}
+
+/* Whether a file that no record names needs a job, and how thorough. */
+static bool work_judge(const struct sync *sync, const struct iatt *stat,
+                       const struct geo_message *remote, struct work *work)
+{
+    const int64_t since_s = sync->clean_s ?: sync->settings.promoted_s;
+    const bool is_recent = stat->ctime.sec >= since_s - CLOCK_MARGIN_S;
+    const struct iatt *copy = &remote->stat;
+
+    work->is_doubtful |= (since_s && is_recent) || stat->size != copy->size ||
+                         !is_same_time(stat->mtime, copy->mtime);
+    return work->is_doubtful || is_recent || (remote->flags & GEO_IS_PARTIAL) ||
+           stat->mode != copy->mode || stat->uid != copy->uid || stat->gid != copy->gid;
+}
+
+/* The file that has the name stays until the new one is complete. */
+static int file_replace(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
+                        struct geo_message *reply)
+{
+    char text[UUID_TEXT_SIZE];
+    const struct tree_entry staged = tree_entry_of(&geo_staging, gfid_format(&stat->gfid, text));
+
+    return place_send(sync, &staged, stat, true, reply)
+               ?: inode_sync(sync, &stat->gfid, &(struct work){ .is_doubtful = true }, NULL)
+               ?: entry_place(sync, entry, stat, true, reply);
+}
+
+static int name_copy(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
+                     unsigned flags)
+{
+    GEO_MESSAGE reply = { 0 };
+    int ret = entry_place(sync, entry, stat, !S_ISREG(stat->mode), &reply);
+
+    if (ret == -EEXIST && S_ISREG(stat->mode))
+        ret = file_replace(sync, entry, stat, &reply);
+    if (ret < 0)
+        return ret;
+    if (S_ISDIR(stat->mode) && (flags & NAME_IS_COMPARED))
+        walk_push(sync, &stat->gfid);
+    else if (S_ISDIR(stat->mode))
+        sync_touch(sync, &stat->gfid);
+    if (S_ISDIR(stat->mode))
+        return 0;
+    struct work work = work_take(sync, &stat->gfid);
+    work.is_doubtful |= (flags & NAME_IS_DOUBTFUL) != 0;
+    if (!(flags & NAME_IS_COMPARED) || work_judge(sync, stat, &reply, &work) || work.is_due)
+        sync_note(sync, &stat->gfid, "",
+                  inode_sync(sync, &stat->gfid, &work, stat->nlink > 1 ? NULL : &reply));
+    extents_clear(&work.extents);
+    return 0;
+}
+
+/* --- removing --------------------------------------------------------------------------------- */
+
+int secondary_list(struct sync *sync, const gfid_t *dir, secondary_name_fn *fn, void *arg)
+{
+    struct geo_message request = { .stat.gfid = *dir };
+    const char *name;
+
+    do {
+        GEO_MESSAGE reply = { 0 };
+        int ret = link_call(sync->link, GEO_LIST, &request, &reply);
+        struct reader r = reader_of((void *)(uintptr_t)reply.data, reply.bytes);
+        while (ret == 0 && reader_left(&r) > 0 && (ret = reader_name(&r, &name)) == 0)
+            fn(arg, name);
+        if (ret < 0)
+            return ret;
+        request.count = reply.count;
+    } while (request.count);
+    return 0;
+}
+
+static int remove_send(struct sync *sync, const struct tree_entry *entry, const gfid_t *gfid,
+                       bool may_destroy)
+{
+    const struct geo_message request = { .flags = may_destroy ? GEO_MAY_DESTROY : 0,
+                                         .parent = entry->parent,
+                                         .name = entry->name,
+                                         .stat.gfid = *gfid };
+
+    sync->has_worked = true;
+    sync_touch(sync, &entry->parent);
+    return link_call(sync->link, GEO_REMOVE, &request, NULL);
+}
+
+/* The primary has the inode under other names, which the secondary gets first. */
+static int name_withdraw(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat)
+{
+    int ret = S_ISDIR(stat->mode) ? -EBUSY : remove_send(sync, entry, &stat->gfid, false);
+
+    if (ret != -EBUSY)
+        return ret;
+    return names_place(sync, stat) ?: remove_send(sync, entry, &stat->gfid, false);
+}
+
+/* The primary lacks the name. A directory that is not empty is walked, and comes up again. */
+static int name_remove(struct sync *sync, const struct tree_entry *entry, unsigned flags)
+{
+    const bool is_staged = gfid_equal(&entry->parent, &geo_staging);
+    GEO_MESSAGE remote = { 0 };
+    struct iatt stat;
+    int ret = link_call(sync->link, GEO_STAT,
+                        &(struct geo_message){ .parent = entry->parent, .name = entry->name },
+                        &remote);
+
+    if (ret < 0)
+        return ret == -ENOENT ? 0 : ret;
+    ret = tree_stat(sync->graph, &remote.stat.gfid, &stat);
+    if (ret != -ENOENT)
+        return ret ?: name_withdraw(sync, entry, &stat);
+    if (!is_staged &&
+        (sync->settings.ignores_deletes || (sync->holds_deletes && (flags & NAME_IS_UNRECORDED))))
+        return 0;
+    ret = remove_send(sync, entry, &remote.stat.gfid, true);
+    if (ret != -ENOTEMPTY && ret != -EEXIST)
+        return ret;
+    if (flags & NAME_WAS_EMPTIED)
+        return sync->holds_deletes || sync->settings.ignores_deletes ? 0 : -ENOTEMPTY;
+    walk_doom(sync, entry, &remote.stat.gfid);
+    return 0;
+}
+
+static void staged_add(void *jobs, const char *name)
+{
+    jobs_add(jobs, &geo_staging, name, 0);
+}
+
+int staging_clear(struct sync *sync)
+{
+    struct jobs jobs;
+
+    sync->has_staged = false;
+    jobs_init(&jobs, sync);
+    int ret = secondary_list(sync, &geo_staging, staged_add, &jobs);
+    jobs_finish(&jobs);
+    if (ret < 0)
+        return ret == -ENOENT ? 0 : ret;
+    walk_run(sync);
+    const struct tree_entry entry = tree_entry_of(&gfid_root, GEO_STAGING_NAME);
+    ret = remove_send(sync, &entry, &geo_staging, true);
+    return ret == -ENOTEMPTY || ret == -EEXIST ? 0
+                                               : ret; /* what stays is on the list of failures */
+}
+
+int name_sync(struct sync *sync, const struct tree_entry *entry, unsigned flags)
+{
+    struct iatt stat;
+
+    if (gfid_is_root(&entry->parent) && strcmp(entry->name, GEO_STAGING_NAME) == 0)
+        return 0;
+    int ret = gfid_equal(&entry->parent, &geo_staging)
+                  ? -ENOENT
+                  : tree_lookup(sync->graph, &entry->parent, entry->name, &stat);
+    if (ret == -ENOENT)
+        return name_remove(sync, entry, flags);
+    return ret < 0 || (flags & NAME_ONLY_REMOVES) ? ret : name_copy(sync, entry, &stat, flags);
+}

@@ -1,0 +1,241 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Geo-replication between two pools, over a real sshd."""
+import errno
+import glob
+import os
+import random
+import shutil
+import sys
+
+sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
+                 for folder in ("lib", "health", "journal")]
+import backups
+import clinic as clinics
+import cluster
+import harness
+import sites
+import trees
+
+MOUNTING = [*backups.UNCACHED, "--acl"]
+UNCACHED = {f"performance.{name}": "off" for name in ("stat-prefetch", "quick-read", "io-cache")}
+
+
+class Pair:
+    def __init__(self, clinic, name, types=("distribute 1", "distribute 1"), options=None):
+        self.test, self.clinic, self.site, self.name = clinic.test, clinic, clinic.site, name
+        self.random = random.Random(self.test.seed)
+        options = {**UNCACHED, **(options or {})}
+        self.bricks = clinic.create(name, types[0], options).bricks
+        self.far_bricks = self.site.create(name + "2", types[1], options)
+        self.mounts = clinic.pool.mount(name, args=MOUNTING), self.site.mount(name + "2", MOUNTING)
+        self.near, self.far = (mount.dir for mount in self.mounts)
+        self.session = self.site.session(name, name + "2")
+        trees.fill_named(self.near, "tree", self.random, 20, with_acls=True)
+
+    def change(self):
+        trees.change(self.near + "/tree", self.random, 4)
+        backups.shuffle(self.near, self.random, 6)
+
+    def differences(self):
+        return trees.differences(*(trees.snapshot(root) for root in (self.far, self.near)))
+
+    def check(self, what):
+        self.session.checkpoint()
+        self.test.equal(self.differences(), [], what)
+
+    def refused(self, words, text, status=1):
+        result = self.session.attempt(*words.split())
+        self.test.check(result.status == status and text in result.text, f"{words}: {result.text}")
+
+    def end(self):
+        self.session.command("stop")
+        self.session.command("delete")
+        self.clinic.delete(self.name, *self.mounts)
+        self.site.server.gluster("volume", "stop", self.name + "2")
+
+
+def commands_say_what_is_wrong(test, clinic):
+    pair = Pair(clinic, "c")
+    session, here = pair.session, clinic.here
+    test.equal(here.gluster("volume", "geo-replication", "status"),
+               "No active geo-replication sessions\n", "without sessions")
+    here.gluster("system::", "execute", "gsec_create")
+    for secondary, text in [("s4::none", "does not exist"), ("-x::c2", "Invalid secondary"),
+                            ("s4::c2;x", "Invalid secondary"), ("joe@s4::c2", "Only root")]:
+        result = sites.Session(here, "c", secondary).attempt("create", "push-pem")
+        test.check(result.status == 1 and text in result.text, result.text)
+    pair.refused("start", "does not exist")
+    harness.write_text(pair.far + "/theirs", "x")
+    pair.refused("create push-pem", "Volume c2 is not empty")
+    os.unlink(pair.far + "/theirs")
+    test.equal(session.command("create", "push-pem"),
+               "Creating geo-replication session between c & s4::c2 has been successful\n",
+               "create")
+    pair.refused("create push-pem", "is already created")
+    pair.refused("resume", "is not Paused", 254)
+    pair.refused("config nonsense 1", "Invalid option")
+    pair.refused("config ssh-port 0", "config-set failed", 3)
+    session.await_status("Created", "before the start")
+    session.command("start")
+    pair.refused("start", "already started")
+    pair.refused("delete", "is still active")
+    for words, text in [("stop c", "sessions are active"),
+                        ("set c changelog.changelog off", "cannot be disabled")]:
+        test.check(text in here.try_gluster("volume", *words.split()).text, words)
+    pair.check("the first sync")
+    test.equal(harness.errno_of(os.mkdir, pair.far + "/d"), errno.EROFS, "the secondary")
+    test.check("<status>Active</status>" in session.command("status", "--xml"), "XML")
+    session.command("pause")
+    pair.refused("pause", "already Paused", 254)
+    session.command("config", "ignore-deletes", "true")
+    test.equal(session.command("config", "ignore_deletes"), "true\n", "a setting")
+    shutil.rmtree(pair.near + "/tree")
+    session.command("resume")
+    session.checkpoint()
+    test.check(len(trees.walk(pair.far)) > 10, "deleted files are kept")
+    pair.end()
+    test.equal(glob.glob(here.work + "/geo-replication/c_s4_c2/key-*"), [], "the keys are removed")
+
+
+def a_key_reaches_only_its_volume(test, clinic):
+    pair = Pair(clinic, "k")
+    pair.session.start()
+    key = min(glob.glob(clinic.here.work + "/geo-replication/k_*/key-*"))
+    ssh = ["ssh", "-oBatchMode=yes", "-oIdentitiesOnly=yes", "-i", key, "s4"]
+    clinic.here.run(["sh", "-c", '"$@" </dev/null', "sh", *ssh, f"touch {pair.site.dir}/ran"],
+                    ok=None)
+    test.check(not os.path.exists(pair.site.dir + "/ran"), "it runs no other command")
+    pair.check("the session goes on")
+    clinic.create("other", "distribute 1")
+    other = pair.site.session("other", "k2")
+    test.check("secondary of another volume" in other.attempt("create", "push-pem").text, "taken")
+    other.command("create", "force")
+    other.command("start")
+    other.await_status("Permission denied", "a session without authorization")
+    other.command("stop")
+    pair.check("nothing was deleted")
+    pair.end()
+
+
+def the_secondary_follows(test, clinic):
+    pair = Pair(clinic, "f", ("2 x replica 3 arbiter 1", "distribute 2"), backups.SHARDED)
+    pair.session.start()
+    for turn in range(test.number(2, 60)):
+        pair.change()
+        with open(pair.near + "/image", "r+b" if turn else "wb") as image:
+            image.truncate(pair.random.randrange(10 << 20))
+            image.seek(pair.random.randrange(10 << 20))
+            image.write(pair.random.randbytes(pair.random.randrange(3 << 20)))
+        pair.check(f"turn {turn}")
+    pair.end()
+
+
+def outages_delete_nothing(test, clinic):
+    pair = Pair(clinic, "o", ("distribute 2", "distribute 1"))
+    pair.session.start()
+    pair.check("at first")
+    before = trees.walk(pair.far)
+    clinics.unplug_disk(pair.bricks[1])
+    finding = clinic.see("GEOREP_FAULTY", "critical")
+    pair.session.command("stop")
+    pair.session.command("delete", "reset-sync-time")
+    pair.session.start()
+    pair.session.await_status("Faulty", "a comparison without a brick")
+    test.equal(trees.walk(pair.far), before, "the secondary keeps the missing brick's files")
+    clinics.plug_disk(pair.bricks[1])
+    clinic.here.gluster("volume", "start", "o", "force")
+    clinic.await_gone(finding)
+    pair.change()
+    for server in clinic.pool.servers:
+        cluster.kill(server.pids("gsyncd/o"))
+    pair.far_bricks[0].kill()
+    pair.change()
+    pair.check("after the workers and the secondary's brick were killed")
+
+    before = trees.walk(pair.far)
+    clinic.here.gluster("volume", "reset-brick", "o", pair.bricks[1].name, "start")
+    shutil.rmtree(pair.bricks[1].dir)
+    os.mkdir(pair.bricks[1].dir)
+    clinic.here.gluster("volume", "reset-brick", "o", *[pair.bricks[1].name] * 2, "commit", "force")
+    finding = clinic.see("GEOREP_DELETES_HELD", "degraded")
+    pair.session.checkpoint()
+    test.equal(trees.walk(pair.far), before, "the secondary keeps a lost brick's files")
+    clinic.cure(finding)
+    pair.session.checkpoint()
+    test.equal(len(trees.walk(pair.far)), len(trees.walk(pair.near)), "until they are released")
+    pair.end()
+
+
+def failures_are_retried(test, clinic):
+    pair = Pair(clinic, "r")
+    pair.session.start()
+    pair.check("at first")
+    pair.site.server.gluster("volume", "set", "r2", "storage.max-hardlinks", "5")
+    harness.write_text(pair.near + "/linked", "x")
+    for number in range(8):
+        os.link(pair.near + "/linked", f"{pair.near}/link{number}")
+    finding = clinic.see("GEOREP_FAILURES", "degraded")
+    pair.session.await_status("Not copied: .*link", "they are listed")
+    pair.site.server.gluster("volume", "set", "r2", "storage.max-hardlinks", "100")
+    clinic.await_gone(finding)
+    pair.check("afterwards")
+    pair.end()
+
+
+def failover_and_failback(test, clinic):
+    pair = Pair(clinic, "d")
+    there = pair.site.server
+    pair.site.listen(clinic.here)
+    back = sites.Session(there, "d2", "s1::d")
+    pair.session.start()
+    pair.check("at first")
+    test.check("Promote it first" in back.attempt("create", "push-pem", "force").text, "no loop")
+    there.gluster("volume", "geo-replication", "d2", "promote")
+    harness.write_text(pair.near + "/unsent", "x")
+    trees.change(pair.far + "/tree", pair.random, 6)
+    promoted = trees.snapshot(pair.far)
+    there.gluster("volume", "set", "d2", "features.read-only", "on")
+    pair.session.await_status("is not a secondary of this volume", "the old session")
+    test.equal(trees.differences(trees.snapshot(pair.far), promoted), [], "it changes nothing")
+    there.gluster("volume", "set", "d2", "features.read-only", "off")
+    pair.refused("create push-pem force", "is not empty")
+    pair.session.command("stop")
+    test.check("is not empty" in back.attempt("create", "push-pem").text, "failback needs force")
+    back.start("force").checkpoint()
+    test.equal(trees.differences(trees.snapshot(pair.near), promoted), [], "after the failback")
+    back.command("stop")
+    clinic.here.gluster("volume", "geo-replication", "d", "promote")
+    pair.change()
+    pair.session.start("force")
+    pair.check("in the first direction again")
+    pair.end()
+
+
+def another_server_takes_over(test, clinic):
+    pair = Pair(clinic, "t", ("replica 3", "distribute 1"))
+    pair.session.start()
+    pair.check("at first")
+    rows = [row.split() for row in pair.session.command("status").splitlines()[3:]]
+    test.equal(sorted(row[6] for row in rows), ["Active", "Passive", "Passive"], "one works")
+    active = next(server for server in clinic.pool.servers for row in rows
+                  if row[0] == server.name and row[6] == "Active")
+    pair.session.server = next(server for server in clinic.pool.servers if server is not active)
+    pair.change()
+    active.kill()
+    pair.change()
+    pair.check("without that server")
+
+
+def story(test):
+    if not sites.is_possible():
+        test.skip("needs openssh-server")
+    clinic = clinics.Clinic(test)
+    clinic.site = sites.Site(clinic.pool)
+    clinic.run_cases([commands_say_what_is_wrong, a_key_reaches_only_its_volume,
+                      failover_and_failback, failures_are_retried, the_secondary_follows,
+                      outages_delete_nothing, another_server_takes_over])
+
+
+if __name__ == "__main__":
+    harness.main(story, __doc__, clinics.add_arguments)

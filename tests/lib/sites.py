@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A second site for geo-replication: a pool of one server, with its own sshd. Every server gets a
+home directory that belongs to the test.
+
+    site = sites.Site(pool)
+    session = site.session("v", "copy")
+    session.command("create", "push-pem")
+"""
+import os
+import pwd
+import re
+import shutil
+import subprocess
+import time
+
+import cluster
+import harness
+
+SSHD = "/usr/sbin/sshd"
+LIMIT_S = 90
+
+
+def is_possible():
+    return os.path.exists(SSHD)
+
+
+class Site:
+    def __init__(self, pool, number=None):
+        self.pool, self.test, self.sshds = pool, pool.test, {}
+        self.server = cluster.Server(pool, number or len(pool.servers) + 1, "ours").start()
+        self.dir = self.test.fresh_dir("ssh")
+        for name in "host", "admin":
+            self.test.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f",
+                           f"{self.dir}/{name}"])
+        for server in [*pool.servers, self.server]:
+            os.makedirs(self.home(server) + "/.ssh", 0o700)
+            shutil.copy(self.dir + "/admin.pub", self.home(server) + "/.ssh/authorized_keys")
+            shutil.copy(self.dir + "/admin", self.home(server) + "/.ssh/id_ed25519")
+            server.run(["mount", "--bind", self.home(server), pwd.getpwuid(0).pw_dir])
+        self.listen(self.server)
+
+    def home(self, server):
+        return f"{self.dir}/{server.name}"
+
+    def listen(self, server):
+        os.makedirs(server.run_dir + "/sshd", exist_ok=True)
+        programs = os.path.dirname(cluster.program("ours", "glusterfs"))
+        options = [f"ListenAddress={server.address}", "StrictModes=no", "UsePAM=no", "PidFile=none",
+                   f"SetEnv=PATH={programs}:/usr/bin:/bin"]
+        self.sshds[server] = subprocess.Popen(
+            [*server.prefix, SSHD, "-D", "-f", "/dev/null", "-h", self.dir + "/host", "-E",
+             f"{self.dir}/{server.name}.log", *("-o" + option for option in options)])
+        self.test.require(harness.wait_for(
+            lambda: ":0016 " in server.run(["cat", "/proc/net/tcp"]).text, LIMIT_S)[0], "sshd")
+
+    def create(self, name, volume_type="distribute 1", options=None):
+        words, count = cluster.layout(volume_type)
+        bricks = self.pool.new_bricks(count, [self.server])
+        self.server.gluster("volume", "create", name, *words, *(b.name for b in bricks), "force")
+        for key, value in {"storage.reserve": "0", **(options or {})}.items():
+            self.server.gluster("volume", "set", name, key, value)
+        self.server.gluster("volume", "start", name)
+        return bricks
+
+    def mount(self, name, args=()):
+        servers, self.pool.servers = self.pool.servers, [self.server]
+        try:
+            return self.pool.mount(name, args=args)
+        finally:
+            self.pool.servers = servers
+
+    def session(self, primary, secondary):
+        return Session(self.pool[0], primary, f"{self.server.name}::{secondary}")
+
+
+class Session:
+    def __init__(self, server, primary, secondary):
+        self.server, self.words = server, ("volume", "geo-replication", primary, secondary)
+
+    def command(self, *words):
+        return self.server.gluster(*self.words, *words)
+
+    def attempt(self, *words):
+        return self.server.try_gluster(*self.words, *words)
+
+    def start(self, *flags):
+        self.command("create", "push-pem", *flags)
+        self.command("start", *flags)
+        return self
+
+    def await_status(self, pattern, what):
+        is_there = harness.wait_for(
+            lambda: re.search(pattern, self.command("status", "detail")) or time.sleep(0.3),
+            LIMIT_S)
+        self.server.test.require(is_there[0], f"{what}: {self.command('status', 'detail')}")
+
+    def checkpoint(self):
+        self.command("config", "checkpoint", "0")
+        self.command("config", "checkpoint", "now")
+        self.await_status(" Yes ", "the checkpoint completes")
