@@ -159,3 +159,6 @@ must_check int heal_remove_name(struct heal *object, unsigned brick, struct inod
 brick_set heal_named_on(struct heal *object);
 /* Disposes of what is parked on a brick. Returns the number of objects removed. */
 must_check int heal_clean_parking(struct heal *heal, unsigned brick);
+
+/* For bricks that GlusterFS may serve again with a translator that would show the directory. */
+void heal_remove_parking(struct heal *root, unsigned brick);

@@ -23,13 +23,23 @@ static gfid_t parking_gfid(const struct heal *heal)
     return gfid;
 }
 
+#define PARKING_NAME_SIZE (sizeof(PARKING_PREFIX) + UUID_TEXT_SIZE)
+
+static void parking_name(const struct heal *heal, char name[PARKING_NAME_SIZE])
+{
+    char volume[UUID_TEXT_SIZE];
+
+    snprintf(name, PARKING_NAME_SIZE, PARKING_PREFIX "-%s",
+             gfid_format(&heal->settings.volume, volume));
+}
+
 static int parking_create(struct heal *heal, unsigned brick, const gfid_t *gfid)
 {
-    char name[sizeof(PARKING_PREFIX) + UUID_TEXT_SIZE], volume[UUID_TEXT_SIZE];
+    char name[PARKING_NAME_SIZE];
     AUTO(dict) xdata = dict_new();
     int ret = xdata ? dict_set_gfid(xdata, "gfid-req", gfid) : -ENOMEM;
 
-    snprintf(name, sizeof(name), PARKING_PREFIX "-%s", gfid_format(&heal->settings.volume, volume));
+    parking_name(heal, name);
     if (ret == 0)
         ret = heal_send(heal, BRICK_BIT(brick), FOP_MKDIR, mkdir, .parent = heal->healer->root,
                         .name = name, .mode = 0700, .xdata = xdata);
@@ -163,4 +173,15 @@ int heal_clean_parking(struct heal *heal, unsigned brick)
         ret = heal_send(parking, BRICK_BIT(brick), FOP_LOOKUP, lookup, .inode = parking->inode,
                         .name = "");
     return ret < 0 ? ret : children_visit(parking, brick, parked_dispose);
+}
+
+void heal_remove_parking(struct heal *root, unsigned brick)
+{
+    char name[PARKING_NAME_SIZE];
+    gfid_t gfid;
+
+    parking_name(root, name);
+    if (heal_find(root, brick, &gfid_root, name, &gfid) == 0) /* it stays unless it is empty */
+        (void)!heal_send(root, BRICK_BIT(brick), FOP_RMDIR, rmdir, .parent = root->inode,
+                         .name = name);
 }

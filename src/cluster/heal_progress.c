@@ -17,6 +17,8 @@ const char *heal_reason(int error)
     case ENOENT:
     case ESTALE:
         return "missing on a brick until its parent directory is healed";
+    case ENOTRECOVERABLE:
+        return "too few bricks have fragments of one version: restore the file from a backup";
     case EAGAIN:
         return "another heal is in progress";
     case ENOSPC:

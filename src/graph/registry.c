@@ -12,6 +12,7 @@
 REAL(xlator_storage_posix);
 REAL(xlator_cluster_distribute);
 REAL(xlator_protocol_client);
+REAL(xlator_cluster_disperse);
 REAL(xlator_cluster_replicate);
 REAL(xlator_protocol_server);
 REAL(xlator_features_access_control);
@@ -27,6 +28,7 @@ REAL(xlator_features_read_only);
 REAL(xlator_features_shard);
 REAL(xlator_features_snapshots);
 REAL(xlator_features_thin_arbiter);
+REAL(xlator_features_undo);
 REAL(xlator_features_upcall);
 REAL(xlator_features_utime);
 REAL(xlator_features_worm);
@@ -49,6 +51,7 @@ static const struct {
       &xlator_cluster_distribute },
     { "protocol/client", { 0 }, &xlator_protocol_client },
     { "protocol/server", { 0 }, &xlator_protocol_server },
+    { "cluster/disperse", { "cluster/ec" }, &xlator_cluster_disperse },
     { "cluster/replicate", { "cluster/afr" }, &xlator_cluster_replicate },
     { "features/access-control", { "system/posix-acl" }, &xlator_features_access_control },
     { "features/arbiter", { 0 }, &xlator_features_arbiter },
@@ -63,6 +66,7 @@ static const struct {
     { "features/shard", { 0 }, &xlator_features_shard },
     { "features/snapshots", { 0 }, &xlator_features_snapshots },
     { "features/thin-arbiter", { 0 }, &xlator_features_thin_arbiter },
+    { "features/undo", { 0 }, &xlator_features_undo },
     { "features/upcall", { 0 }, &xlator_features_upcall },
     { "features/utime", { 0 }, &xlator_features_utime },
     { "features/worm", { 0 }, &xlator_features_worm },
@@ -88,8 +92,6 @@ static const struct {
 static const struct {
     const char *name, *reason;
 } refused[] = {
-    { "cluster/disperse", LATER },
-    { "cluster/ec", LATER },
     { "features/bit-rot", "bricks sign and scrub their files themselves, in features/bitrot-stub" },
     { "features/cdc", LATER ": the peer's compressed data could not be read" },
     { "features/cloudsync", LATER ": files in external storage would appear empty" },

@@ -5,16 +5,29 @@
 #include <string.h>
 
 #include "core/metrics.h"
+#include "fop/fragments.h"
+
+bool heal_service_supports(const struct volume *volume)
+{
+    return volume->type == VOLUME_REPLICATE ||
+           (volume->type == VOLUME_DISPERSE && fragments_are_enabled());
+}
 
 bool heal_service_is_wanted(const struct config *config, const struct volume *volume)
 {
     (void)config;
-    return volume->status == VOLUME_STARTED && volume->type == VOLUME_REPLICATE;
+    return volume->status == VOLUME_STARTED && heal_service_supports(volume);
+}
+
+const char *heal_service_switch(const struct volume *volume)
+{
+    return volume->type == VOLUME_DISPERSE ? "cluster.disperse-self-heal-daemon"
+                                           : "cluster.self-heal-daemon";
 }
 
 bool heal_service_is_enabled(const struct config *config, const struct volume *volume)
 {
-    const char *text = volume_option(volume, "cluster.self-heal-daemon");
+    const char *text = volume_option(volume, heal_service_switch(volume));
     bool is_on;
 
     return heal_service_is_wanted(config, volume) &&

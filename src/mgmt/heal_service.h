@@ -16,3 +16,8 @@ json_t *heal_service_ask(struct glusterd *glusterd, const struct volume *volume,
 json_t *heal_brick_id(const struct volume *volume, unsigned index) nowait;
 /* Prometheus figures for this server's bricks. */
 void heal_service_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns);
+
+/* The option that turns healing on and off. */
+const char *heal_service_switch(const struct volume *volume) nowait;
+/* Whether volumes of its type are healed at all. */
+bool heal_service_supports(const struct volume *volume) nowait;

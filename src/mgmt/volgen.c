@@ -186,7 +186,7 @@ static int by_id(const struct config *config, const char *id, bool trusted,
     int brick = find_brick(volume, rest);
     if (brick < 0)
         return brick;
-    return trusted ? volgen_brick(config, volume, (unsigned)brick, ret_text) : -EPERM;
+    return trusted ? volgen_brick_served(config, volume, (unsigned)brick, ret_text) : -EPERM;
 }
 
 int volgen_by_id(const struct config *config, const char *id, bool trusted, char **ret_text)

@@ -8,6 +8,10 @@
 #include "mgmt/config.h"
 
 /* All texts are the caller's, to free. -ENOMEM. */
+
+/* What a brick of this release is given. The stored volfile is GlusterFS's, for the way back. */
+must_check int volgen_brick_served(const struct config *config, const struct volume *volume,
+                                   unsigned index, char **ret_text);
 must_check int volgen_brick(const struct config *config, const struct volume *volume,
                             unsigned index, char **ret_text);
 /* trusted: with the credentials of the pool's own clients. */

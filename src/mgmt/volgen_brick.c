@@ -3,6 +3,7 @@
  * those of GlusterFS 10.3: a pool of both has to agree on the text. */
 #include <string.h>
 
+#include "fop/fragments.h"
 #include "mgmt/data/bitrot.h"
 #include "mgmt/data/journal.h"
 #include "mgmt/quota/limits.h"
@@ -90,7 +91,7 @@ static void add_rules(struct volgen *gen)
     add_plain(gen, "features/selinux", "selinux");
 }
 
-static void add_accounts(struct volgen *gen, const struct brick *brick)
+static void add_accounts(struct volgen *gen, const struct brick *brick, bool is_served)
 {
     const char *name = gen->volume->name;
     const char *version = option_set_get(&gen->volume->others, "quota-version");
@@ -111,6 +112,10 @@ static void add_accounts(struct volgen *gen, const struct brick *brick)
                    volume_origin_name(gen->volume));
     }
     volgen_debug(gen, "index");
+    if (gen->volume->type == VOLUME_DISPERSE && is_served && fragments_are_enabled()) {
+        volgen_layer(gen, "features/undo", "undo");
+        volgen_put(gen, "directory", "%s/.glusterfs/undo", brick->path);
+    }
     quota_volgen_brick(gen, is_arbiter(gen->volume, (unsigned)(brick - gen->volume->bricks)));
     volgen_debug(gen, "quota");
 }
@@ -160,8 +165,8 @@ static void add_server(struct volgen *gen, const struct brick *brick)
     volgen_put_epoch(gen);
 }
 
-int volgen_brick(const struct config *config, const struct volume *volume, unsigned index,
-                 char **ret_text)
+static int brick_text(const struct config *config, const struct volume *volume, unsigned index,
+                      bool is_served, char **ret_text)
 {
     const struct brick *brick = &volume->bricks[index];
     struct volgen gen;
@@ -171,7 +176,7 @@ int volgen_brick(const struct config *config, const struct volume *volume, unsig
     add_storage(&gen, brick, index);
     add_recorders(&gen, brick);
     add_rules(&gen);
-    add_accounts(&gen, brick);
+    add_accounts(&gen, brick, is_served);
     add_extras(&gen);
     volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", brick->path);
     volgen_put(&gen, "unique-id", "%s", brick->path);
@@ -185,4 +190,16 @@ int volgen_brick(const struct config *config, const struct volume *volume, unsig
         volume_option(volume, "storage.gfid2path")) /* they need a file's names */
         volgen_put_each(&gen, "storage/posix", "gfid2path", "on");
     return volgen_text(&gen, ret_text);
+}
+
+int volgen_brick(const struct config *config, const struct volume *volume, unsigned index,
+                 char **ret_text)
+{
+    return brick_text(config, volume, index, false, ret_text);
+}
+
+int volgen_brick_served(const struct config *config, const struct volume *volume, unsigned index,
+                        char **ret_text)
+{
+    return brick_text(config, volume, index, true, ret_text);
 }

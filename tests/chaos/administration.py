@@ -93,6 +93,8 @@ def replace_brick(admin, layout):
 
 def change_replica_count(admin, layout):
     count = len(layout.sets[0])
+    if admin.round.kind == "dispersed":
+        return
     if count == 3 or count == 2 and admin.random.random() < 0.5:
         index = 2 if layout.has_arbiter else admin.random.randrange(count)
         admin.command("remove-brick", "replica", count - 1,

@@ -70,7 +70,7 @@ def play(round_, seconds, due):
 
 
 def main(test):
-    kinds = test.args.volume or list(rounds.VOLUMES)
+    kinds = test.args.volume or [kind for kind in rounds.VOLUMES if kind != "dispersed"]
     count = len(kinds) * math.ceil(test.args.seconds / len(kinds) / ROUND_MAX_S)
     seconds = test.args.seconds / count
     start = time.monotonic()

@@ -34,6 +34,7 @@ VOLUMES = {
     "distributed": ("2 x replica 3", {}),
     "sharded": ("2 x replica 3", {"features.shard": "on", "features.shard-block-size": "4MB"}),
     "quota": ("2 x replica 3", {}),
+    "dispersed": ("2 x disperse 3 redundancy 1", {}),
     "services": ("2 x replica 3", {}),
 }
 Layout = collections.namedtuple("Layout", "sets has_arbiter")
@@ -152,7 +153,7 @@ class Round:
         servers = {server.name: server for server in self.pool.servers}
         names = [brick.findtext("name").split(":") for brick in info.iter("brick")]
         bricks = [cluster.Brick(servers[host], path) for host, path in names]
-        count = int(info.findtext(".//replicaCount"))
+        count = max(int(info.findtext(f".//{kind}Count")) for kind in ("replica", "disperse"))
         return Layout([bricks[at:at + count] for at in range(0, len(bricks), count)],
                       info.findtext(".//arbiterCount") != "0")
 
@@ -289,6 +290,12 @@ class Round:
             shutil.rmtree(self.dir)
 
 
+def data_of(path):
+    """Fragments differ, but have one version and size."""
+    return (healing.xattrs_of(path, ("trusted.ec.version", "trusted.ec.size"))
+            or hash(healing.read(path)))
+
+
 def contents(brick):
     """By path. Distribute's link files are hints, which may differ."""
     found = {}
@@ -297,5 +304,5 @@ def contents(brick):
             name = path[len(brick.dir):]
             if not name.startswith("/.shard/.remove_me") and os.lstat(path).st_mode != 0o101000:
                 found[name] = (healing.xattrs_of(path, ("user.", "trusted.glusterfs.shard.block")),
-                               os.path.isfile(path) and hash(healing.read(path)))
+                               os.path.isfile(path) and data_of(path))
     return found

@@ -3,6 +3,7 @@
 """A QEMU guest that verifies its disk runs through add-brick, rebalance and remove-brick.
 With --mount its disk is a file of a mount, which QEMU keeps locked."""
 import os
+import re
 
 import tasks
 import cluster
@@ -10,6 +11,17 @@ import harness
 import machine
 import migration
 import volumes
+
+
+def survive_a_server(test, pool, guest):
+    def is_healed():
+        counts = re.findall(r"entries: (\S+)", pool[0].gluster("volume", "heal", "v", "info"))
+        return set(counts) == {"0"}
+
+    pool[-1].kill()
+    migration.goes_on(test, guest)
+    pool[-1].start()
+    test.require(harness.wait_for(is_healed, tasks.LIMIT_S)[0], "the disk is healed while in use")
 
 
 def story(test):
@@ -26,6 +38,8 @@ def story(test):
     with test.step("the guest runs", 4 * tasks.LIMIT_S), machine.Guest(
             test, arguments, test.scratch + "/console", migration.MEMORY, pool[0].prefix) as guest:
         migration.goes_on(test, guest)
+        if test.args.server_dies:
+            survive_a_server(test, pool, guest)
         tasks.add_bricks(pool, volume, len(old))
         tasks.Task(pool, volume).start().wait()
         migration.goes_on(test, guest)
@@ -45,6 +59,7 @@ def story(test):
 def add_arguments(parser):
     cluster.add_arguments(parser, "distribute 1")
     parser.add_argument("--mount", action="store_true", help="use FUSE instead of libgfapi")
+    parser.add_argument("--server-dies", action="store_true", help="kill a server first")
 
 
 harness.main(story, __doc__, add_arguments, leases=True)

@@ -19,6 +19,7 @@ unit_tests = {
              [core]],
     'debug': [['delay-gen', 'error-gen', 'io-stats', 'sink', 'trace'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
+    'disperse': [['code'], [xlators]],
     'distribute': [['layout'], [xlators]],
     'features': [['access-control', 'barrier', 'index', 'io-threads', 'leases', 'locks', 'read-only',
                   'upcall', 'utime', 'worm'],

@@ -54,10 +54,11 @@ int brick_list_check_spread(struct change *change, const struct volume *volume, 
         for (unsigned j = i - i % volume_set_size(volume); j < i; j++)
             if (gfid_equal(&volume->bricks[i].node, &volume->bricks[j].node))
                 return refuse(change,
-                              "Multiple bricks of a replicate volume are present on the same "
+                              "Multiple bricks of a %s volume are present on the same "
                               "server. This setup is not optimal. Bricks should be on different "
                               "nodes to have best fault tolerant configuration. Use 'force' at the "
-                              "end of the command if you want to override this behavior. ");
+                              "end of the command if you want to override this behavior. ",
+                              volume->type == VOLUME_DISPERSE ? "disperse" : "replicate");
     return 0;
 }
 

@@ -9,12 +9,18 @@
 
 #include "core/env.h"
 #include "core/env_rdma.h"
+#include "fop/fragments.h"
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/view.h"
+#include "mgmt/data/support.h"
 #include "rpc/rdma.h"
+
+enum {
+    DISPERSE_DATA_MAX = 16
+};
 
 /* --- what is asked for ------------------------------------------------------------------------ */
 
@@ -63,19 +69,24 @@ static int transport_check(struct change *change)
     return refuse(change, "cannot use transport %s: %s", name, why);
 }
 
-/* What this version cannot serve is said before anything is touched. */
-static int type_check(struct change *change)
+static int fragments_take(struct change *change, struct volume *volume, size_t count)
 {
-    const json_t *request = change->request;
-    static const char not_here[] = ", which this version does not have";
-    int ret = transport_check(change);
+    int64_t disperse = command_number(change->request, "disperse", 0);
+    int64_t redundancy = command_number(change->request, "redundancy", 0);
 
-    if (ret < 0)
-        return ret;
-    if (command_number(request, "disperse", 0) != 0 ||
-        command_number(request, "redundancy", 0) != 0)
-        return refuse(change, "A dispersed volume needs cluster/disperse%s", not_here);
-    return 0;
+    if (!fragments_are_enabled())
+        return refuse(
+            change, "A dispersed volume needs cluster/disperse, which this version does not have");
+    if (redundancy < 1 || redundancy > DISPERSE_DATA_MAX || disperse <= 2 * redundancy)
+        return refuse(change, "redundancy must be at least 1 and below half of the disperse count");
+    if (disperse - redundancy > DISPERSE_DATA_MAX)
+        return refuse(change, "disperse-data cannot be greater than %d", DISPERSE_DATA_MAX);
+    if (count % (size_t)disperse != 0)
+        return refuse(change, "number of bricks is not a multiple of disperse count");
+    volume->type = VOLUME_DISPERSE;
+    volume->disperse = (unsigned)disperse;
+    volume->redundancy = (unsigned)redundancy;
+    return data_support_check(change, "dispersed volumes");
 }
 
 /* Sets the volume's type. count: the bricks named, including a thin arbiter. */
@@ -85,6 +96,11 @@ static int layout_take(struct change *change, struct volume *volume, size_t coun
     int64_t arbiter = command_number(change->request, "arbiter", 0);
     int64_t thin = command_number(change->request, "thin-arbiter", 0);
 
+    if (command_number(change->request, "disperse", 0) != 0 ||
+        command_number(change->request, "redundancy", 0) != 0)
+        return replica != 1 || arbiter != 0 || thin != 0
+                   ? refuse(change, "replicated-dispersed volume is not supported")
+                   : fragments_take(change, volume, count);
     if (replica < 1 || replica > REPLICA_COUNT_MAX)
         return refuse(change, "The replica count must be between 1 and %d", REPLICA_COUNT_MAX);
     if (arbiter != 0 && (arbiter != 1 || replica != 3))
@@ -168,7 +184,7 @@ static int create_prepare(struct change *change)
 
     int ret = name_check(change);
     if (ret == 0)
-        ret = type_check(change);
+        ret = transport_check(change);
     if (ret < 0)
         return ret;
     if (!name)

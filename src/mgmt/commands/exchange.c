@@ -8,6 +8,7 @@
 
 #include "core/env.h"
 #include "core/log.h"
+#include "fop/fragments.h"
 #include "mgmt/commands/brick_dir.h"
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/brick_name.h"
@@ -20,7 +21,9 @@
 #include "mgmt/commands/servers.h"
 #include "mgmt/heal_service.h"
 
-enum { EXCHANGE_LIMIT_S = 60 };
+enum {
+    EXCHANGE_LIMIT_S = 60
+};
 
 /* The brick that the request names, in a volume that runs. */
 static int brick_asked(struct change *change, struct brick **ret_brick)
@@ -60,7 +63,7 @@ static int brick_swap(struct change *change, unsigned index)
         ret = brick_list_prepare(change, volume, last);
     if (ret == 0)
         ret = member_check_empty(change, &volume->bricks[last]);
-    if (ret == 0)
+    if (ret == 0 && volume->type == VOLUME_REPLICATE)
         ret = standing_enlist_brick(change, &volume->bricks[last]);
     if (ret < 0)
         return ret;
@@ -71,7 +74,9 @@ static int brick_swap(struct change *change, unsigned index)
     volume->bricks[last] = volume->bricks[index];
     volume->bricks[index] = fresh;
     volume_drop_brick(volume, last);
-    return fresh.id ? member_accuse(change, index, 1) : -ENOMEM;
+    if (!fresh.id)
+        return -ENOMEM;
+    return volume->type == VOLUME_REPLICATE ? member_accuse(change, index, 1) : 0;
 }
 
 static int replace_prepare(struct change *change)
@@ -85,7 +90,7 @@ static int replace_prepare(struct change *change)
         return refuse(change, "replace-brick is not permitted on distribute only volumes. Please "
                               "use add-brick and remove-brick operations instead.");
     change->error = ERROR_MANAGEMENT;
-    if (change->volume->type == VOLUME_DISPERSE)
+    if (change->volume->type == VOLUME_DISPERSE && !fragments_are_enabled())
         return refuse(change, "Filling a new brick from the others needs cluster/disperse, which "
                               "this version does not have");
     return brick_swap(change, (unsigned)(brick - change->volume->bricks));
@@ -108,7 +113,7 @@ json_t *volume_replace_brick(const json_t *request, void *arg)
 
 struct resetting {
     struct change change;
-    char *host, *path;  /* of the brick, as it was */
+    char *host, *path; /* of the brick, as it was */
     gfid_t node;
     unsigned index;
 };
@@ -120,7 +125,7 @@ static int out_prepare(struct change *change)
     int ret = brick_asked(change, &brick);
     if (ret == 0 && change->volume->type == VOLUME_DISTRIBUTE)
         ret = leases_recall(change, RECALL_WRITERS);
-    if (ret == 0 && change->volume->type == VOLUME_REPLICATE && !brick->is_out)
+    if (ret == 0 && heal_service_supports(change->volume) && !brick->is_out)
         ret = member_check_resettable(change, (unsigned)(brick - change->volume->bricks));
     if (ret < 0)
         return ret;
@@ -162,7 +167,7 @@ static int new_name_take(struct change *change, struct brick *brick)
         return refuse(change, "When destination brick is new, please use gluster volume "
                               "replace-brick <volname> <src-brick> <dst-brick> commit force");
     if (!command_truth(change->request, "force") &&
-        (change->volume->type != VOLUME_REPLICATE || member_check_empty(change, brick) < 0))
+        (!heal_service_supports(change->volume) || member_check_empty(change, brick) < 0))
         return refuse(change, "Brick not available.It may be containing or be contained by an "
                               "existing brick.Use 'force' option to override this.");
     ret = brick_name_check(change, host, path);
@@ -233,8 +238,8 @@ static void in_undo(struct resetting *resetting)
     int ret = change_run(&undo.change, undo_prepare);
     if (ret < 0)
         log_warn("management", ret,
-                 "cannot take brick %s of volume %s offline after its failed start",
-                 undo.path, undo.change.name);
+                 "cannot take brick %s of volume %s offline after its failed start", undo.path,
+                 undo.change.name);
     change_fini(&undo.change);
     free(undo.host);
     free(undo.path);

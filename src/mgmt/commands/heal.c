@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "fop/fragments.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/change.h"
@@ -230,8 +231,8 @@ static json_t *figures_run(const struct heal_command *command)
         int brick = brick_name_find(command->glusterd, volume, word_at(command->request, 4));
         if (brick < 0)
             return no_such_brick(word_at(command->request, 4));
-        first = (unsigned)brick - (unsigned)brick % volume->replica;
-        end = first + volume->replica;
+        first = (unsigned)brick - (unsigned)brick % volume_set_size(volume);
+        end = first + volume_set_size(volume);
     }
     json_auto_t *replies = daemons_ask(command, "heal-progress");
     json_auto_t *by_id = json_object();
@@ -257,13 +258,14 @@ static int switch_prepare(struct change *change)
 
     if (!change->volume)
         return refuse_unknown_volume(change);
-    if (change->volume->type != VOLUME_REPLICATE)
+    const bool is_dispersed = change->volume->type == VOLUME_DISPERSE;
+    if (change->volume->type != VOLUME_REPLICATE && (is_granular || !is_dispersed))
         return refuse(change, "Volume %s is not of type replicate", change->name);
     if (strcmp(value, "enable") != 0 && strcmp(value, "disable") != 0)
         return refuse(change, "Expected enable or disable");
     return volume_set_option(change->volume,
                              is_granular ? "cluster.granular-entry-heal"
-                                         : "cluster.self-heal-daemon",
+                                         : heal_service_switch(change->volume),
                              value);
 }
 
@@ -308,8 +310,9 @@ static json_t *quarantine_command_run(const struct heal_command *command)
 
 enum heal_need {
     NEEDS_VOLUME,
+    NEEDS_DAEMON,
     NEEDS_BRICKS,
-    NEEDS_DAEMON
+    NEEDS_REPLICAS
 };
 
 static json_t *refusal_of(const struct config *config, const char *name, enum heal_need need)
@@ -317,17 +320,21 @@ static json_t *refusal_of(const struct config *config, const char *name, enum he
     const struct volume *volume = config_volume(config, name);
 
     if (!volume)
-        return command_error(-1, need == NEEDS_BRICKS ? ENOENT : ERROR_MANAGEMENT,
+        return command_error(-1, need >= NEEDS_BRICKS ? ENOENT : ERROR_MANAGEMENT,
                              "Volume %s does not exist", name);
-    if (volume->type == VOLUME_DISPERSE)
+    if (volume->type == VOLUME_DISPERSE && !fragments_are_enabled())
         return command_error(-1, EOPNOTSUPP,
                              "Healing needs cluster/disperse, which this version does not have");
-    if (need == NEEDS_BRICKS && volume->type != VOLUME_REPLICATE)
+    if (need == NEEDS_REPLICAS && volume->type == VOLUME_DISPERSE)
+        return command_error(-1, EINVAL, "Volume %s is dispersed: its bricks never need a decision",
+                             name);
+    need = need == NEEDS_REPLICAS ? NEEDS_BRICKS : need;
+    if (need == NEEDS_BRICKS && volume->type == VOLUME_DISTRIBUTE)
         return command_error(-1, EINVAL,
                              "This command is supported for only volumes of replicate/disperse "
                              "type. Volume %s is not of type replicate/disperse",
                              name);
-    if (need != NEEDS_VOLUME && volume->type == VOLUME_REPLICATE &&
+    if (need != NEEDS_VOLUME && volume->type != VOLUME_DISTRIBUTE &&
         volume->status != VOLUME_STARTED)
         return command_error(-1, need == NEEDS_BRICKS ? EIO : ERROR_MANAGEMENT,
                              "Volume %s is not started.", name);
@@ -350,9 +357,9 @@ json_t *volume_heal(const json_t *request, void *arg)
         { "statistics", NEEDS_DAEMON, figures_run },
         { "progress", NEEDS_DAEMON, figures_run },
         { "info", NEEDS_BRICKS, info_run },
-        { "split-brain", NEEDS_BRICKS, split_brain_run },
+        { "split-brain", NEEDS_REPLICAS, split_brain_run },
         { "quarantine", NEEDS_VOLUME, quarantine_command_run },
-        { "accept-brick", NEEDS_BRICKS, accept_run },
+        { "accept-brick", NEEDS_REPLICAS, accept_run },
         { "enable", NEEDS_VOLUME, switch_run },
         { "disable", NEEDS_VOLUME, switch_run },
         { "granular-entry-heal", NEEDS_VOLUME, granular_run },

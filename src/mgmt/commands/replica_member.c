@@ -146,6 +146,9 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
                       "The brick may have changes that the others lack. Choose the one to keep "
                       "with 'gluster volume heal %s accept-brick BRICK'.",
                       change->name);
+    if (strcmp(obstacle, "too-few") == 0)
+        return refuse(change, "Too few other bricks of the set are running to read its files. "
+                              "Start them first.");
     if (strcmp(obstacle, "absent") == 0)
         return refuse(change, "A brick that would remain is not running. Start it first.");
     return refuse(change,
@@ -255,6 +258,8 @@ int member_check_resettable(struct change *change, unsigned index)
     json_auto_t *reply = ids ? copies_ask(change, ids, 0, DEPARTURE_RESET) : NULL;
     const char *obstacle = command_text(reply, "obstacle", "");
 
+    if (command_truth(reply, "is-connected") && change->volume->type == VOLUME_DISPERSE)
+        return copies_check(change, ids, DEPARTURE_REPLACE);
     if (command_truth(reply, "is-connected") && strcmp(obstacle, "incomplete") == 0)
         return obstacle_refuse(change, obstacle);
     return 0;

@@ -12,11 +12,12 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
-#include "mgmt/data/support.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/view.h"
+#include "mgmt/data/support.h"
+#include "mgmt/heal_service.h"
 
 enum {
     VIEWED_AT_ONCE_MAX = 32
@@ -25,7 +26,7 @@ enum {
 struct asked { /* what is to be shown */
     struct glusterd *glusterd;
     const char *view;
-    int only; /* index of the brick, or ALL_BRICKS */
+    int only;           /* index of the brick, or ALL_BRICKS */
     const char *daemon; /* show only this kind of service; NULL: everything */
     bool keeps_unknown; /* list the bricks of disconnected servers too */
 };
@@ -72,9 +73,7 @@ static bool is_any_online(const json_t *nodes)
     size_t i;
     json_t *node;
 
-    json_array_foreach(nodes, i, node)
-        if (command_truth(node, "online"))
-            return true;
+    json_array_foreach(nodes, i, node) if (command_truth(node, "online")) return true;
     return false;
 }
 
@@ -101,9 +100,9 @@ static void nodes_fill(const struct asked *asked, const struct volume *volume, c
         if (value)
             json_object_set(node, field, value);
         else if (is_of_fs)
-            json_object_set_new(
-                node, field,
-                server_brick_detail(asked->glusterd, &volume->bricks[index], until_ns));
+            json_object_set_new(node, field,
+                                server_brick_detail(asked->glusterd, &volume->bricks[index],
+                                                    until_ns));
     }
     json_decref(replies);
 }
@@ -147,11 +146,13 @@ static void services_add(const struct asked *asked, const struct volume *volume,
     size_t i, j;
     json_t *reply, *node;
 
-    json_array_foreach(replies, i, reply) {
+    json_array_foreach(replies, i, reply)
+    {
         if (command_truth(reply, "unreachable"))
             json_array_append_new(unreachable, json_pack("{s:s, s:O}", "kind", "daemons", "host",
                                                          json_object_get(reply, "host")));
-        json_array_foreach(json_object_get(reply, "nodes"), j, node) {
+        json_array_foreach(json_object_get(reply, "nodes"), j, node)
+        {
             json_object_set(node, "host", json_object_get(reply, "host"));
             json_array_append(nodes, node);
         }
@@ -241,7 +242,7 @@ static json_t *daemon_refusal(const struct volume *volume, const char *daemon)
                    "is enabled" },
     };
 
-    if (strcmp(daemon, "shd") == 0 && volume->type == VOLUME_REPLICATE)
+    if (strcmp(daemon, "shd") == 0 && heal_service_supports(volume))
         return command_error(-1, ERROR_MANAGEMENT, "Self-heal Daemon is disabled for volume %s",
                              volume->name);
     if ((strcmp(daemon, "bitd") == 0 || strcmp(daemon, "scrub") == 0) &&
@@ -299,10 +300,9 @@ json_t *volume_status(const json_t *request, void *arg)
 
 json_t *get_state(const json_t *request, void *arg)
 {
-    struct asked asked = { .glusterd = arg,
-                           .view = "detail",
-                           .keeps_unknown = true,
-                           .only = ALL_BRICKS };
+    struct asked asked = {
+        .glusterd = arg, .view = "detail", .keeps_unknown = true, .only = ALL_BRICKS
+    };
     AUTO(config) config = pool_get(asked.glusterd->pool);
     char node[UUID_TEXT_SIZE];
     json_t *volumes = json_array(), *views = status_views(&asked, config, NULL);

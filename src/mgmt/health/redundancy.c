@@ -89,7 +89,8 @@ int set_redundancy(const struct volume *volume, const json_t *set, enum assumpti
     struct votes votes = votes_count(set, assumption, stopped);
     /* With entries to heal, one of the copies does not count. */
     const bool is_healing = assumption != ASSUME_HEALTHY && set_pending(set) > 0;
-    const int most = is_healing ? MAX((int)votes.copies - 2, 0) : (int)votes.copies;
+    const int needed = volume->disperse ? (int)(volume->disperse - volume->redundancy) : 1;
+    const int most = is_healing ? MAX((int)votes.copies - needed - 1, 0) : (int)votes.copies;
     int redundancy = -1;
 
     for (; is_quorum(volume, &votes); redundancy++) { /* the worst case: the first bricks fail */

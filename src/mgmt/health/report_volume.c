@@ -136,7 +136,7 @@ static void gaps_note(const struct join *join, const json_t *survey, const json_
         gap = "did not reply in time";
     else if (field_is_known(survey, "version") && !field_is_known(row, "size"))
         gap = "did not report its free space in time";
-    else if (join->volume->type == VOLUME_REPLICATE && command_truth(row, "filled") &&
+    else if (join->volume->type != VOLUME_DISTRIBUTE && command_truth(row, "filled") &&
              !brick_has_heal_figures(row))
         gap = "has incomplete heal figures";
     if (gap)
@@ -229,6 +229,7 @@ static unsigned brick_sharers(const struct volume *volume, const struct brick *b
 static void capacity_add(const struct volume *volume, json_t *row)
 {
     const struct brick *configured = volume->bricks;
+    const unsigned shares = volume->disperse ? volume->disperse - volume->redundancy : 1;
     long long size = 0, used = 0;
 
     for_each_in(set, row, "sets") {
@@ -244,8 +245,8 @@ static void capacity_add(const struct volume *volume, json_t *row)
         }
         if (set_size == 0)
             return;
-        size += set_size;
-        used += set_size - set_free;
+        size += shares * set_size;
+        used += shares * (set_size - set_free);
     }
     field_put(row, "size", json_integer(size));
     field_put(row, "used", json_integer(used));
@@ -385,7 +386,7 @@ void report_add_volume(json_t *report, const struct config *config, const struct
         field_append(row, "sets", set_row(&join, first, size));
     field_put(row, "redundancy", least_redundancy(row));
     capacity_add(volume, row);
-    if (volume->type == VOLUME_REPLICATE)
+    if (volume->type != VOLUME_DISTRIBUTE)
         field_put(row, "heal", heal_sum(row));
     field_put(row, "snapshots", snapshots_summary(config, volume));
     field_append(report, "volumes", row);

@@ -182,7 +182,7 @@ static void ask_brick(const struct question *question)
             connection_add(json_object_get(question->result, "clients"), connection);
     }
     json_auto_t *index = NULL;
-    if (question->volume->type == VOLUME_REPLICATE)
+    if (question->volume->type != VOLUME_DISTRIBUTE)
         index = brick_reply(question,
                             json_pack("{s:s, s:s}", "command", "ask", "what", "pending-count"));
     if (index)

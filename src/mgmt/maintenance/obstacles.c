@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "mgmt/heal_service.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/maintenance/maintenance.h"
 #include "rpc/human.h"
@@ -112,7 +113,7 @@ static void set_judge(struct judge *judge, const json_t *set)
     else if (is_outage)
         object(judge, "outages", "Volume %s has too few replicas on other servers for a quorum.",
                volume->name);
-    if (volume->type == VOLUME_REPLICATE)
+    if (heal_service_supports(volume))
         replicas_judge(judge, set, lacks_quorum);
     if (lacks_quorum && field_count(judge->verdict, "obstacles") == 0)
         object(judge, "obstacles", "Volume %s would lose quorum.", volume->name);

@@ -31,7 +31,7 @@ void admin_wait_to_retry(uint64_t since_ns, const char *what)
 
 unsigned admin_set_count(void)
 {
-    return pool_volume()->brick_count / pool_volume()->replica;
+    return pool_volume()->brick_count / volume_set_size(pool_volume());
 }
 
 unsigned admin_server(unsigned brick)
@@ -60,8 +60,9 @@ void admin_create(struct shape shape, const char *const *options)
 
     for (; *options; options += 2)
         json_array_append_new(pairs, json_pack("[s, s]", options[0], options[1]));
-    if (!run(json_pack("{s:s, s:i, s:i, s:o, s:b}", "command", "volume-create", "replica",
-                       shape.replica, "arbiter", shape.arbiter, "bricks",
+    if (!run(json_pack("{s:s, s:i, s:i, s:i, s:o, s:b}", "command", "volume-create",
+                       shape.redundancy ? "disperse" : "replica", shape.replica, "arbiter",
+                       shape.arbiter, "redundancy", shape.redundancy, "bricks",
                        new_bricks(shape.sets * shape.replica), "force", true)) ||
         !run(json_pack("{s:s, s:o}", "command", "volume-set", "pairs", pairs)) ||
         !run(json_pack("{s:s}", "command", "volume-start")))
@@ -82,7 +83,7 @@ static bool add_bricks(unsigned count, unsigned replica, unsigned arbiter)
 
 bool admin_add_set(void)
 {
-    return add_bricks(pool_volume()->replica, 0, 0);
+    return add_bricks(volume_set_size(pool_volume()), 0, 0);
 }
 
 bool admin_raise_replica(unsigned replica, unsigned arbiter)
@@ -140,7 +141,7 @@ bool admin_start_force(void)
 
 bool admin_remove_set(unsigned set, const char *verb)
 {
-    unsigned replica = pool_volume()->replica;
+    unsigned replica = volume_set_size(pool_volume());
     json_t *names = json_array();
 
     for (unsigned i = 0; i < replica; i++)
@@ -214,7 +215,7 @@ static void decide_if_asked(const json_t *row, unsigned brick)
 
 bool admin_sees_healed(void)
 {
-    if (pool_volume()->replica == 1)
+    if (volume_set_size(pool_volume()) == 1)
         return true;
     json_auto_t *reply = pool_command(heal_request("info"));
     const json_t *bricks = json_object_get(reply, "bricks");

@@ -7,6 +7,7 @@
 
 struct shape {
     unsigned sets, replica, arbiter;
+    unsigned redundancy; /* not 0: the sets are dispersed, and `replica` is their size */
 };
 
 /* Creates and starts the volume, on the first servers. options: key, value, ..., NULL. */

@@ -122,7 +122,7 @@ int app_call(struct app *app, enum fop op, const void *args, union fop_reply *re
     const struct program *program = &app->client->program;
     struct operation operation = { program_graph(program), app->call, op, args, reply, 0 };
     const uint64_t connections = operation.graph ? connections_of(operation.graph) : 0;
-    const bool is_replicated = pool_volume()->replica > 1;
+    const bool is_replicated = volume_set_size(pool_volume()) > 1;
 
     memset(reply, 0, sizeof(*reply));
     if (operation.graph && host_call(program->host, operate, &operation)) {

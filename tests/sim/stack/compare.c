@@ -9,6 +9,7 @@
 #include "disks.h"
 #include "fop/migration.h"
 #include "servers.h"
+#include "xlators/cluster/disperse/disperse.h"
 
 enum {
     PATH_BYTES = 512
@@ -17,24 +18,26 @@ enum {
 struct set {
     const struct brick *bricks;
     unsigned count, data_count;
+    unsigned fragments; /* that make a file; 0: the bricks have copies */
 };
 
 struct copy {
     struct stat stat;
     gfid_t gfid;
     uint64_t hash;
-    bool is_sealed; /* by an interrupted migration, which the next use of the file completes */
+    uint64_t marks[3]; /* of a fragment: the versions and the size */
+    bool is_sealed;    /* by an interrupted migration, which the next use of the file completes */
 };
 
 static void check_unmarked(unsigned host, const char *path, int fd, const char *mark)
 {
-    uint32_t counts[3] = { 0 };
+    uint32_t counts[4] = { 0 };
     char key[128];
 
-    snprintf(key, sizeof(key), "trusted.afr.%s", mark);
+    snprintf(key, sizeof(key), "%s%s", marks_is_key(mark) ? "" : "trusted.afr.", mark);
     /* A client may be deleting shards in the background. */
-    for (unsigned tries = 0;
-         fgetxattr(fd, key, counts, sizeof(counts)) > 0 && (counts[0] | counts[1] | counts[2]);
+    for (unsigned tries = 0; fgetxattr(fd, key, counts, sizeof(counts)) > 0 &&
+                             (counts[0] | counts[1] | counts[2] | counts[3]);
          tries++, sleep_ms(1300))
         if (tries > 2)
             wrong("marks remain: %s/ on host %u has %s %u/%u/%u", path, host, key,
@@ -69,12 +72,55 @@ static struct copy copy_read(const struct set *set, unsigned index, const char *
     if (fgetxattr(fd, "trusted.gfid", &copy.gfid, sizeof(copy.gfid)) < 0)
         wrong("replicas differ: %s has no gfid on host %u", path, host);
     copy.is_sealed = fgetxattr(fd, MIGRATION_XATTR, NULL, 0) > 0;
-    check_unmarked(host, path, fd, "dirty");
+    check_unmarked(host, path, fd, set->fragments ? FRAGMENT_DIRTY_XATTR : "dirty");
+    fgetxattr(fd, FRAGMENT_VERSION_XATTR, copy.marks, 2 * sizeof(copy.marks[0]));
+    fgetxattr(fd, FRAGMENT_SIZE_XATTR, &copy.marks[2], sizeof(copy.marks[2]));
     for (unsigned i = 0; i < set->count; i++)
         check_unmarked(host, path, fd, set->bricks[i].id);
     if (S_ISREG(copy.stat.st_mode))
         copy.hash = hash_data(fd);
     return copy;
+}
+
+/* Every fragment must be what the first k of them imply. */
+static void compare_fragments(const struct set *set, const char *path, off_t length)
+{
+    enum {
+        STRIPES = 64
+    };
+    static uint8_t stored[SERVERS][STRIPES * CHUNK_BYTES], implied[SERVERS][STRIPES * CHUNK_BYTES];
+    static uint8_t data[STRIPES * STRIPE_BYTES_MAX];
+    const uint8_t *from[SERVERS];
+    struct code_inverse inverse;
+    char whole[2 * PATH_BYTES];
+    uint8_t *to[SERVERS];
+    int fd[SERVERS];
+
+    code_invert(set->fragments, BRICK_BIT(set->fragments) - 1, &inverse);
+    for (unsigned i = 0; i < set->count; i++) {
+        snprintf(whole, sizeof(whole), "%s%s", disk_path(server_of_brick(&set->bricks[i])), path);
+        fd[i] = must(open(whole, O_RDONLY | O_CLOEXEC), "open a fragment");
+        from[i] = stored[i];
+        to[i] = implied[i];
+    }
+    for (off_t at = 0; at < length; at += sizeof(stored[0])) {
+        const size_t bytes = MIN((size_t)(length - at), sizeof(stored[0]));
+        bool has_data = false;
+        for (unsigned i = 0; i < set->count; i++)
+            has_data |= (size_t)lseek(fd[i], at, SEEK_DATA) < (size_t)at + bytes;
+        for (unsigned i = 0; has_data && i < set->count; i++)
+            assert(pread(fd[i], stored[i], bytes, at) == (ssize_t)bytes);
+        if (!has_data)
+            continue;
+        code_decode(code_kernel_at(0), &inverse, from, bytes / CHUNK_BYTES, data);
+        code_encode(code_kernel_at(0), set->fragments, BRICK_BIT(set->count) - 1, data,
+                    bytes / CHUNK_BYTES, to);
+        for (unsigned i = 0; i < set->count; i++)
+            if (memcmp(stored[i], implied[i], bytes) != 0)
+                wrong("fragments differ: %s on host %u", path, server_of_brick(&set->bricks[i]));
+    }
+    for (unsigned i = 0; i < set->count; i++)
+        close(fd[i]);
 }
 
 /* Returns whether it is a directory. */
@@ -91,13 +137,18 @@ static bool compare_copies(const struct set *set, const char *path)
                   !other.is_sealed) ||
                  first.stat.st_uid != other.stat.st_uid)
             what = "mode or owner";
+        else if (memcmp(first.marks, other.marks, sizeof(first.marks)) != 0)
+            what = "version";
         else if (i < set->data_count && S_ISREG(first.stat.st_mode) &&
-                 (first.stat.st_size != other.stat.st_size || first.hash != other.hash))
+                 (first.stat.st_size != other.stat.st_size ||
+                  (first.hash != other.hash && !set->fragments)))
             what = first.stat.st_size != other.stat.st_size ? "size" : "data";
         if (what)
             wrong("replicas differ: the %s of %s/ on hosts %u and %u", what, path,
                   server_of_brick(&set->bricks[0]), server_of_brick(&set->bricks[i]));
     }
+    if (set->fragments && S_ISREG(first.stat.st_mode) && first.marks[2])
+        compare_fragments(set, path, first.stat.st_size);
     return S_ISDIR(first.stat.st_mode);
 }
 
@@ -127,9 +178,11 @@ void replicas_compare(void)
 {
     const struct volume *volume = pool_volume();
 
-    for (unsigned i = 0; volume->replica > 1 && i < volume->brick_count; i += volume->replica) {
-        const struct set set = { &volume->bricks[i], volume->replica,
-                                 volume->replica - volume->arbiter };
+    const unsigned size = volume_set_size(volume);
+
+    for (unsigned i = 0; size > 1 && i < volume->brick_count; i += size) {
+        const struct set set = { &volume->bricks[i], size, size - volume->arbiter,
+                                 volume->disperse - volume->redundancy };
         compare_copies(&set, "");
         compare_tree(&set, "");
     }

@@ -206,6 +206,7 @@ void disk_restore(unsigned host)
     is_restored[host] = true;
     linked_count = 0;
     copy_tree(join(backup, disk_work_path(host), "backup"), disk_path(host));
+    remove(join(backup, disk_path(host), ".glusterfs/undo/home")); /* the copy was atomic */
 }
 
 bool disk_is_restored(unsigned host)

@@ -82,7 +82,7 @@ static void all_servers_lose_power(void)
 /* As a rolling restart that does not wait for heal. */
 static void servers_restart_in_turn(void)
 {
-    unsigned replica = pool_volume()->replica, set = chance(admin_set_count());
+    unsigned replica = volume_set_size(pool_volume()), set = chance(admin_set_count());
 
     for (unsigned i = 0, first = chance(replica); i < replica; i++) {
         unsigned brick = set * replica + (first + i) % replica;

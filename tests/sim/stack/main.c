@@ -3,6 +3,7 @@
  * write-behind, heal, rebalance and glusterd's commands. docs/testing.md describes the checks.
  *
  *     sim-stack FIRST COUNT             runs random seeds
+ *     sim-stack dispersed FIRST COUNT   the same on dispersed volumes
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or "scenarios" for all of them
  *     sim-stack SCENARIO SEED           runs it once and prints every step */
@@ -11,6 +12,7 @@
 
 #include "disks.h"
 #include "faults.h"
+#include "files.h"
 #include "plugins.h"
 #include "scenarios/scenarios.h"
 #include "upkeep.h"
@@ -50,19 +52,15 @@ static void await_quiet(void)
     }
 }
 
-static void random_run(void)
+static void run_one_of(const struct shape *shapes, unsigned count)
 {
-    static const struct shape shapes[] = {
-        { 1, 3, 0 }, { 1, 3, 0 }, { 1, 3, 0 }, { 1, 3, 0 }, { 1, 3, 1 },
-        { 2, 3, 0 }, { 1, 2, 0 }, { 1, 1, 0 }, { 1, 1, 0 }, { 2, 1, 0 },
-    };
     bool is_long = chance(10) == 0; /* most seeds are short, to be cheap */
 
     client_count = is_long ? 3 : 2;
     focus = chance(4) ? chance(FOCUSES) : FOCUS_NONE;
     faults_choose();
-    plugins_choose();
-    run_begin(shapes[chance(ARRAY_SIZE(shapes))], chance(8) == 0);
+    plugins_choose(shapes[0].redundancy > 0);
+    run_begin(shapes[chance(count)], chance(8) == 0);
     workload_prepare();
     faults_left = 1 + chance(is_long ? 8 : 4);
     fault_odds = is_long ? 6 : 3;
@@ -81,6 +79,30 @@ static void random_run(void)
     run_verify();
 }
 
+static void random_run(void)
+{
+    static const struct shape shapes[] = {
+        { 1, 3, 0, 0 }, { 1, 3, 0, 0 }, { 1, 3, 0, 0 }, { 1, 3, 0, 0 }, { 1, 3, 1, 0 },
+        { 2, 3, 0, 0 }, { 1, 2, 0, 0 }, { 1, 1, 0, 0 }, { 1, 1, 0, 0 }, { 2, 1, 0, 0 },
+    };
+
+    run_one_of(shapes, ARRAY_SIZE(shapes));
+}
+
+/* With cells 520 bytes apart, a write that tears a stripe damages its neighbours. */
+static void dispersed_run(void)
+{
+    static const struct shape shapes[] = {
+        { 1, 3, 0, 1 }, { 1, 3, 0, 1 }, { 2, 3, 0, 1 },
+        { 1, 6, 0, 2 }, { 1, 6, 0, 2 }, { 1, 4, 0, 1 },
+    };
+
+    if (chance(2))
+        cell_distance = 520;
+    run_one_of(shapes, ARRAY_SIZE(shapes));
+}
+
+static const struct scenario dispersed = { "dispersed", dispersed_run };
 static unsigned runs, failures;
 
 static void run_seeds(const struct scenario *scenario, uint64_t first, uint64_t count)
@@ -107,6 +129,8 @@ int main(int argc, char **argv)
     world_is_loud = argc == at + 1;
     if (!name)
         run_seeds(&(struct scenario){ .run = random_run }, first, count);
+    if (name && strcmp(name, dispersed.name) == 0)
+        run_seeds(&dispersed, first, count);
     for (size_t i = 0; name && i < ARRAY_SIZE(tables); i++)
         for (const struct scenario *scenario = tables[i]; scenario->name; scenario++)
             if (strcmp(name, "scenarios") == 0 || strcmp(name, scenario->name) == 0)

@@ -24,7 +24,11 @@ static const struct plugin plugins[] = {
         .options = { "features.shard", "on", "features.shard-block-size", "4MB" },
         .begin = shard_begin,
     },
-    { .name = "quota", .one_in = 6, .operate = quota_operate, .verify = quota_check },
+    { .name = "quota",
+      .needs_copies = true,
+      .one_in = 6,
+      .operate = quota_operate,
+      .verify = quota_check },
     {
         .name = "journal",
         .one_in = 6,
@@ -34,6 +38,7 @@ static const struct plugin plugins[] = {
     },
     {
         .name = "georep",
+        .needs_copies = true,
         .one_in = 10,
         .options = { "changelog.changelog", "on" },
         .operate = georep_operate,
@@ -41,6 +46,7 @@ static const struct plugin plugins[] = {
     },
     {
         .name = "bitrot",
+        .needs_copies = true,
         .one_in = 8,
         .options = { "features.expiry-time", "1" },
         .operate = bitrot_operate,
@@ -52,6 +58,7 @@ static const struct plugin plugins[] = {
     {
         /* Last, because its verification replaces the bricks' processes. */
         .name = "snapshots",
+        .needs_copies = true,
         .one_in = 6,
         .begin = snapshots_plugin_begin,
         .verify = snapshots_plugin_verify,
@@ -60,10 +67,11 @@ static const struct plugin plugins[] = {
 
 static bool is_enabled[ARRAY_SIZE(plugins)];
 
-void plugins_choose(void)
+void plugins_choose(bool is_dispersed)
 {
     for (size_t i = 0; i < ARRAY_SIZE(plugins); i++)
-        is_enabled[i] = chance(plugins[i].one_in) == 0;
+        is_enabled[i] = chance(plugins[i].one_in) == 0 &&
+                        !(is_dispersed && plugins[i].needs_copies);
     plugins_enable(getenv("MORTAR_SIM_PLUGIN") ?: "");
 }
 

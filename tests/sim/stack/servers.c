@@ -432,6 +432,7 @@ static void server_init(unsigned host)
     program_override(&server->brick, "*-server", "listen-port", BRICK_PORT);
     service_init(&server->healer, host, "glustershd", "shd/" VOLUME, &server->config);
     program_override(&server->healer, "*-replicate-*", "node-uuid", paths->node);
+    program_override(&server->healer, "*-disperse-*", "node-uuid", paths->node);
 }
 
 void servers_begin(bool per_server_healers)

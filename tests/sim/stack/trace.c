@@ -5,6 +5,7 @@
 
 #include "fop/fop_codec.h"
 #include "hosts.h"
+#include "xlators/cluster/disperse/disperse.h"
 
 __typeof__(fop_call) __wrap_fop_call, __real_fop_call;
 
@@ -19,6 +20,11 @@ static void print_marks(FILE *out, const struct dict *dict)
         if (strcmp(key, "trusted.glusterfs.shard.file-size") == 0 && value->bytes >= sizeof(size))
             fprintf(out, " size=%#llx",
                     (unsigned long long)be64toh(*(uint64_t *)memcpy(&size, value->data, 8)));
+        uint64_t words[2];
+        if (marks_is_key(key) && words_get(dict, key, words, sizeof(words)) == 0 &&
+            (words[0] | words[1]))
+            fprintf(out, " %s=%llx/%llx", key + strlen(FRAGMENT_PREFIX),
+                    (unsigned long long)words[0], (unsigned long long)words[1]);
         if (strncmp(key, "trusted.afr.", 12) != 0 || value->bytes != sizeof(counts))
             continue;
         memcpy(counts, value->data, sizeof(counts));
@@ -32,7 +38,11 @@ static void print_details(FILE *out, enum fop op, const void *args, const union 
 {
     const struct inodelk_args *lock = args;
     char gfid[UUID_TEXT_SIZE];
+    struct undo_request undo;
 
+    if (undo_request_get(*fop_args_xdata(op, args), &undo) == 0 && undo.step >= UNDO_CHANGE)
+        fprintf(out, " undo %d: %llx+%d to %llx", (int)undo.step, (unsigned long long)undo.version,
+                (int)undo.number, (unsigned long long)undo.next_version);
     if (op == FOP_LOOKUP) {
         fprintf(out, " = %.4s %o", gfid_format(&reply->lookup.stat.gfid, gfid),
                 reply->lookup.stat.mode);

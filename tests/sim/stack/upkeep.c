@@ -64,7 +64,7 @@ static bool raise_replica(void)
 {
     unsigned replica = pool_volume()->replica == 1 && chance(4) == 0 ? 2 : 3;
 
-    if (pool_volume()->replica == 3)
+    if (pool_volume()->replica == 3 || pool_volume()->disperse)
         return false;
     admin_raise_replica(replica, replica == 3 && chance(4) == 0);
     return true;
@@ -83,7 +83,7 @@ static bool lower_replica(void)
 
 static bool replace_brick(void)
 {
-    if (pool_volume()->replica == 1)
+    if (volume_set_size(pool_volume()) == 1)
         return false;
     admin_replace_brick(any_brick());
     return true;
@@ -93,7 +93,7 @@ static bool replace_brick(void)
  * suspends the faults and waits for heal. The caller resumes them once the brick has stopped. */
 static bool may_destroy_disk(void)
 {
-    if (pool_volume()->replica - pool_volume()->arbiter < 2)
+    if (volume_set_size(pool_volume()) - pool_volume()->arbiter < 2)
         return false;
     faults_are_suspended = true;
     while (!faults_are_over())
@@ -176,7 +176,7 @@ bool upkeep_is_over(void)
 
 void upkeep_lose_directory(void)
 {
-    if (pool_volume()->replica == 1)
+    if (volume_set_size(pool_volume()) == 1)
         return;
     disk_remove(admin_server(any_brick()), chance(2) ? "p" : "p/p");
     if (!admin_heal_full())

@@ -22,6 +22,7 @@ xlator_sources += files(
     'migrate.c',
     'migrate_attr.c',
     'migrate_data.c',
+    'migrate_fragments.c',
     'migrate_locks.c',
     'migrate_names.c',
     'migrate_node.c',

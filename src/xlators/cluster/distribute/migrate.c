@@ -163,7 +163,9 @@ static int finish_frozen(struct migration *migration)
     if (ret < 0)
         return ret;
     int64_t copied = migration_copy_changes(migration, changes);
-    ret = copied < 0 ? (int)copied : migration_copy_attributes(migration, &source);
+    ret = copied < 0 ? (int)copied : migration_finish_fragments(migration);
+    if (ret == 0)
+        ret = migration_copy_attributes(migration, &source);
     if (ret == 0 && mentions_users(changes))
         ret = migration_copy_locks(migration);
     return ret < 0 ? ret : commit(migration);
@@ -208,7 +210,7 @@ static void discard_copy(struct migration *migration, struct subvol *subvol)
 {
     AUTO(fd) fd = fd_anonymous(migration->inode);
 
-    if (fd)
+    if (fd && migration_clear_size(migration, subvol) == 0)
         subvol_bricks_run(subvol, &migration->call, FOP_FTRUNCATE,
                           &(struct ftruncate_args){ .fd = fd });
 }
@@ -222,7 +224,9 @@ static int migrate_file(struct migration *migration)
         ret = open_target(migration);
     if (ret < 0)
         return ret;
-    ret = migration_copy(migration);
+    ret = migration_note_versions(migration);
+    if (ret == 0)
+        ret = migration_copy(migration);
     if (ret == 0)
         ret = lock_current_names(migration, &locks);
     if (ret == 0)
@@ -245,7 +249,9 @@ int dht_migrate(struct migration *migration)
     int ret = inode ? 0 : -ENOMEM;
 
     assert(migration->source != migration->target && migration->names.count > 0);
+    const struct xlator *set = subvol_replicas(migration->source);
     migration->call = dht_admin();
+    migration->has_fragments = set && set->type->children_hold == CHILDREN_HOLD_FRAGMENTS;
     if (!migration->source->has_extensions || !migration->target->has_extensions)
         return -EOPNOTSUPP;
     if (ret == 0 && is_regular) /* this recalls descriptor leases, whose writes are not tracked */

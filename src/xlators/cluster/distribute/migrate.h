@@ -33,6 +33,9 @@ struct migration {
     struct dht_entry *entries; /* the names, while they are locked */
     uint64_t target_size;
     uint64_t target_connections; /* changes if a brick of the target may have lost unsynced data */
+    bool has_fragments; /* each brick of the source is copied to the same one of the target */
+    uint32_t position;  /* of the brick that is being read */
+    uint64_t source_version, target_version; /* of fragments, when the copy began */
     bool is_tracked;
     bool is_decisive; /* the target's copy may be needed, or in use */
     bool has_users;
@@ -69,7 +72,7 @@ must_check int64_t migration_copy_changes(struct migration *migration,
                                           const struct fanout *replies);
 
 /* --- migrate_attr.c --- */
-/* Whether a brick's xattrs have marks of cluster/replicate. replicas may be NULL. */
+/* Whether a brick's xattrs have marks that ask for a heal. replicas may be NULL. */
 bool migration_needs_heal(const struct xlator *replicas, const struct dict *xattrs) nowait;
 /* Reads the source's xattrs and updates migration->stat. Fails unless the file can move now. */
 must_check int migration_read_attributes(struct migration *migration,
@@ -77,6 +80,14 @@ must_check int migration_read_attributes(struct migration *migration,
 /* Copies owner, times and xattrs. A regular file keeps the mode of a linkto file. */
 must_check int migration_copy_attributes(struct migration *migration,
                                          const struct lookup_reply *source);
+
+/* --- migrate_fragments.c: these do nothing for copies --- */
+/* Before the copy. -EBUSY: the file needs healing. */
+must_check int migration_note_versions(struct migration *migration);
+/* For the frozen file: checks that the copy is valid, and gives the target the file's size. */
+must_check int migration_finish_fragments(struct migration *migration);
+/* Marks a linkto file's fragments as those of an empty file. */
+must_check int migration_clear_size(struct migration *migration, const struct subvol *subvol);
 
 /* --- migrate_locks.c --- */
 /* Has the clients take the frozen file's locks on the target. -EBUSY: not all did so in time. */

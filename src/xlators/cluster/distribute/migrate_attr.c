@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fop/cluster_keys.h"
+#include "fop/fragments.h"
 #include "xlators/cluster/distribute/migrate.h"
 
 #define ACL_XATTR "system.posix_acl_access"
@@ -56,6 +57,8 @@ static bool is_mark_of(const struct xlator *replicas, const char *xattr)
 {
     static const char prefix[] = "trusted.afr.";
 
+    if (replicas && replicas->type->children_hold == CHILDREN_HOLD_FRAGMENTS)
+        return strcmp(xattr, FRAGMENT_DIRTY_XATTR) == 0;
     if (!replicas || strncmp(xattr, prefix, strlen(prefix)) != 0)
         return false;
     const char *name = xattr + strlen(prefix);

@@ -3,6 +3,7 @@
 #include <endian.h>
 #include <stdlib.h>
 
+#include "fop/fragments.h"
 #include "xlators/cluster/distribute/migrate.h"
 
 enum {
@@ -30,10 +31,46 @@ static int on_target(struct migration *migration, enum fop op, const void *args)
     return subvol_bricks_run(migration->target, &migration->call, op, args);
 }
 
+/* Copies are read from the first brick and written to all. Fragments go to their like. */
+static uint32_t position_count(const struct migration *migration)
+{
+    return migration->has_fragments ? subvol_replicas(migration->source)->child_count : 1;
+}
+
+static struct xlator *source_brick(const struct migration *migration)
+{
+    return migration->has_fragments
+               ? subvol_replicas(migration->source)->children[migration->position]
+               : subvol_first_brick(migration->source);
+}
+
+static struct fanout *copy_call(struct migration *migration, enum fop op, const void *args)
+{
+    if (!migration->has_fragments)
+        return subvol_bricks_call(migration->target, &migration->call, op, args);
+    struct fanout *fan = fanout_new(&migration->call, 1);
+    if (!fan)
+        return NULL;
+    fan->leg[0].call.fail_fast = true;
+    fanout_start(fan, 0, subvol_replicas(migration->target)->children[migration->position], op,
+                 args);
+    fanout_wait(fan);
+    return fan;
+}
+
+static int discard(struct migration *migration, const struct discard_args *hole)
+{
+    AUTO(fanout) fan = copy_call(migration, FOP_DISCARD, hole);
+
+    return dht_first_error(fan);
+}
+
 static int resize_target(struct migration *migration, uint64_t size)
 {
     const struct ftruncate_args args = { .fd = migration->target_fd, .offset = size };
-    int ret = size == migration->target_size ? 0 : on_target(migration, FOP_FTRUNCATE, &args);
+    int ret = size == migration->target_size && !migration->has_fragments
+                  ? 0
+                  : on_target(migration, FOP_FTRUNCATE, &args);
 
     migration->target_size = size;
     return ret;
@@ -42,16 +79,22 @@ static int resize_target(struct migration *migration, uint64_t size)
 /* Returns the number of bytes; 0 if the file has been truncated meanwhile. */
 static int copy_chunk(struct migration *migration, uint64_t offset, uint32_t size)
 {
-    const struct readv_args read = { .fd = migration->source_fd, .offset = offset, .size = size };
+    const struct undo_request request = { .step = UNDO_READ, .data_bricks = 1 };
+    AUTO(dict) xdata = NULL;
     DHT_REPLY(readv) data = { 0 };
 
-    int bytes = fop_readv(subvol_first_brick(migration->source), &migration->call, &read, &data);
+    if (migration->has_fragments && words_put(&xdata, UNDO_KEY, &request, sizeof(request)) < 0)
+        return -ENOMEM;
+    const struct readv_args read = {
+        .fd = migration->source_fd, .offset = offset, .size = size, .xdata = xdata
+    };
+    int bytes = fop_readv(source_brick(migration), &migration->call, &read, &data);
     if (bytes <= 0)
         return bytes;
     const struct writev_args write = { .fd = migration->target_fd,
                                        .offset = offset,
                                        .payload = data.payload };
-    AUTO(fanout) fan = subvol_bricks_call(migration->target, &migration->call, FOP_WRITEV, &write);
+    AUTO(fanout) fan = copy_call(migration, FOP_WRITEV, &write);
     if (!fan)
         return -ENOMEM;
     migration->target_size = MAX(migration->target_size, offset + (uint64_t)bytes);
@@ -78,9 +121,8 @@ static int seek(struct migration *migration, int32_t what, uint64_t *offset, uin
     const struct seek_args args = { .fd = migration->source_fd, .offset = *offset, .what = what };
     DHT_REPLY(seek) reply = { 0 };
 
-    int ret = *offset < end
-                  ? fop_seek(subvol_first_brick(migration->source), &migration->call, &args, &reply)
-                  : -ENXIO;
+    int ret = *offset < end ? fop_seek(source_brick(migration), &migration->call, &args, &reply)
+                            : -ENXIO;
     *offset = ret < 0 ? end : MIN(reply.offset, end);
     return ret == -ENXIO ? 0 : MIN(ret, 0);
 }
@@ -98,8 +140,7 @@ static int copy_range(struct migration *migration, uint64_t start, uint64_t end,
         const struct discard_args hole = { .fd = migration->target_fd,
                                            .offset = start,
                                            .size = data - start };
-        if (ret == 0 && data > start && start < stale_end &&
-            on_target(migration, FOP_DISCARD, &hole) < 0)
+        if (ret == 0 && data > start && start < stale_end && discard(migration, &hole) < 0)
             ret = copy_bytes(migration, start, data);
         start = data;
         if (ret == 0)
@@ -110,12 +151,13 @@ static int copy_range(struct migration *migration, uint64_t start, uint64_t end,
     return ret;
 }
 
-/* Data is read from the first brick only, so its ranges are the ones that count. */
-int64_t migration_copy_changes(struct migration *migration, const struct fanout *replies)
+/* The ranges that count are those of the brick that is read. */
+static int64_t copy_changed_ranges(struct migration *migration, const struct fanout *replies,
+                                   uint64_t old_size)
 {
-    const struct dict_value *value = dict_get(replies->leg[0].reply.ipc.xdata,
+    const struct dict_value *value = dict_get(replies->leg[migration->position].reply.ipc.xdata,
                                               MIGRATION_RANGES_KEY);
-    uint64_t size = migration->stat.size, old_size = MIN(size, migration->target_size);
+    uint64_t size = migration->stat.size;
     uint64_t bytes = size - old_size;
     struct migration_range range;
     int ret = 0;
@@ -132,9 +174,22 @@ int64_t migration_copy_changes(struct migration *migration, const struct fanout 
     }
     if (ret == 0)
         ret = copy_range(migration, old_size, size, 0);
-    if (ret == 0)
-        ret = resize_target(migration, size);
     return ret < 0 ? ret : (int64_t)bytes;
+}
+
+int64_t migration_copy_changes(struct migration *migration, const struct fanout *replies)
+{
+    const uint64_t old_size = MIN(migration->stat.size, migration->target_size);
+    int64_t bytes = 0;
+
+    for (uint32_t i = 0; i < position_count(migration); i++) {
+        migration->position = i;
+        int64_t copied = copy_changed_ranges(migration, replies, old_size);
+        if (copied < 0)
+            return copied;
+        bytes += copied;
+    }
+    return resize_target(migration, migration->stat.size) ?: bytes;
 }
 
 static int64_t copy_round(struct migration *migration, uint64_t dirty_limit)
@@ -170,9 +225,11 @@ int migration_copy(struct migration *migration)
         ret = on_target(migration, FOP_FALLOCATE, &space);
         ret = ret == -EOPNOTSUPP ? 0 : ret;
     }
-    if (ret == 0)
+    for (uint32_t i = 0; i < position_count(migration) && ret == 0; i++) {
+        migration->position = i;
         ret = is_dense && size <= CHUNK_BYTES ? copy_bytes(migration, 0, size)
                                               : copy_range(migration, 0, size, 0);
+    }
     if (ret == 0)
         ret = resize_target(migration, size);
     int64_t left = ret < 0 ? ret : (int64_t)size;

@@ -23,6 +23,7 @@ bool dht_xattr_is_local(const char *name)
 {
     static const char *const local[] = {
         "trusted.afr.",
+        "trusted.ec.",
         "trusted.gfid2path.",
         "trusted.pgfid.",
         "trusted.mortar.",

@@ -191,12 +191,21 @@ static int change_confine(struct shard_op *op, struct change *change, uint64_t s
     return change->fop == FOP_DISCARD ? 0 : -EOPNOTSUPP;
 }
 
+/* Dispersed sets take no cache leases, so nothing tells of another client's truncate. */
+static bool lacks_recalls(const struct xlator *xl)
+{
+    while (xl->child_count > 0 && xl->type->children_hold == CHILDREN_HOLD_OTHER)
+        xl = first_child(xl);
+    return xl->type->children_hold == CHILDREN_HOLD_FRAGMENTS;
+}
+
 static int change_prepare(struct shard_op *op, struct change *change, struct iatt *pre)
 {
     int ret = 0;
 
     change->done = 0;
-    if (change->appends || change->keeps_size || env_now_ns() >= op->file->check_due_ns)
+    if (change->appends || change->keeps_size || env_now_ns() >= op->file->check_due_ns ||
+        lacks_recalls(op->xl))
         ret = base_check(op, pre);
     if (ret < 0)
         return ret;

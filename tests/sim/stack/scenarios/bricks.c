@@ -63,7 +63,7 @@ static void a_client_that_missed_a_rebalance_loses_nothing(void)
 /* The backup is too recent for the stamps to show it, and is dirty where the other is clean. */
 static void a_brick_that_stayed_in_place_beats_a_backup(void)
 {
-    begin_without_heal((struct shape){ 1, 2, 0 });
+    begin_without_heal((struct shape){ 1, 2, 0, 0 });
     server_boot(HEALER);
     struct file *file = open_file(&first, make_file(ROOT, NAME_A, 3));
     sleep_ms(3000);
@@ -112,7 +112,7 @@ static void a_restored_brick_is_no_source(void)
 
 static void fsync_reports_a_loss_from_before_more_replicas(void)
 {
-    begin(world_seed % 4 < 2 ? one_brick : (struct shape){ 1, 2, 0 });
+    begin(world_seed % 4 < 2 ? one_brick : (struct shape){ 1, 2, 0, 0 });
     struct file *file = open_file(&first, make_file(ROOT, NAME_A, 0));
     const unsigned count = world_seed % 4 < 2 ? 1 : 2;
     sleep_ms(3000);
@@ -203,7 +203,7 @@ static void a_replaced_brick_is_not_used_when_it_returns(void)
 /* The writer's burst outlives the replaced brick, and learns late that it is cut from the other. */
 static void a_failed_change_leaves_an_arbiter_volume_its_source(void)
 {
-    begin((struct shape){ 1, 3, 1 });
+    begin((struct shape){ 1, 3, 1, 0 });
     struct file *file = open_file(&first, make_file(ROOT, NAME_A, 0));
     must(file_write(file, 1), "write");
     network_cut(FIRST_CLIENT, admin_server(1));

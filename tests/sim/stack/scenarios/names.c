@@ -74,7 +74,7 @@ static void raise_replica_unheard(unsigned page)
 /* The second set is out of reach at first, so it is not read ahead. Later it refuses the client. */
 static void a_refused_listing_goes_on_under_the_new_graph(void)
 {
-    begin((struct shape){ 2, 2, 0 });
+    begin((struct shape){ 2, 2, 0, 0 });
     unsigned dir = make_directory(ROOT);
     for (unsigned name = 0; name < FILE_NAMES; name++)
         make_file(dir, name, 0);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "steps.h"
 
-const struct shape one_brick = { 1, 1, 0 }, two_bricks = { 2, 1, 0 }, replica_3 = { 1, 3, 0 };
+const struct shape one_brick = { 1, 1, 0, 0 }, two_bricks = { 2, 1, 0, 0 },
+                   replica_3 = { 1, 3, 0, 0 };
 struct app first, second;
 
 static void begin_with(struct shape shape, bool per_server_healers)

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What cluster/disperse does in a burst (cluster/burst.h). An inode has one lock for its contents
+ * and metadata. Readers share it. A writer has it alone, marks the inode dirty and first finishes
+ * whatever an earlier burst has left.
+ *
+ *     struct claim claim = { .inode = inode, .start = start, .end = end };
+ *     ret = claim_join(disperse, &claim, ACCESS_WRITE);
+ *     ... claim_burst(&claim)->current ...
+ *     burst_leave(&claim); */
+#pragma once
+
+#include "cluster/burst.h"
+#include "xlators/cluster/disperse/disperse.h"
+
+/* Acknowledged changes that were still unsynced when their burst lost quorum. */
+struct unsynced_changes {
+    brick_set holders;
+    uint32_t boot[CLUSTER_BRICKS_MAX];
+    uint64_t version[PARTS];
+};
+
+struct disperse_inode {
+    struct cluster_inode base;
+    _Atomic unsigned writers; /* that are joining: the next burst must be exclusive */
+    _Atomic int sync_error;   /* for the next fsync to report */
+    uint64_t shared_until_ns; /* another client had its lock lately */
+    struct unsynced_changes *_Atomic unsynced; /* between two bursts; may be NULL */
+};
+
+struct disperse_burst {
+    struct burst base;
+    struct disperse *disperse;
+    struct disperse_inode *state;
+
+    /* Fixed once the burst is open. */
+    struct cluster_view view; /* its members have the inode */
+    struct cluster_lock lock;
+    uint32_t type;
+    brick_set marked;                          /* carry our dirty mark */
+    uint64_t dirty[CLUSTER_BRICKS_MAX][PARTS]; /* including it */
+    brick_set logging;
+    bool is_sound; /* the opening has succeeded */
+
+    /* These change only while no change is in flight. */
+    _Atomic brick_set current; /* have every acknowledged change */
+    _Atomic brick_set healing; /* take the changes to a file too, and count for nothing */
+    uint64_t version[PARTS];
+    bool is_fenced[PARTS];   /* no other brick can pass for a current one */
+    bool is_unsynced[PARTS]; /* has changes of names or metadata that need a sync */
+    bool is_changed[PARTS];  /* has had such changes: the version rises at the end */
+    bool is_verified;        /* self-heal has compared the current bricks */
+    _Atomic bool is_broken;  /* quorum was lost in a change: the marks and logs stay */
+    struct fmutex syncing;
+
+    /* Changes to a file's data (changes.c), under cluster.mutex. */
+    _Atomic uint64_t size;  /* after the acknowledged ones */
+    uint64_t base_size;     /* at `version` */
+    uint64_t next_size;     /* after those in flight */
+    uint64_t sent, settled; /* the numbers that were given out, and acknowledged */
+    uint64_t generation;    /* of the numbering: counts checkpoints */
+    uint64_t logged_bytes;
+    unsigned in_flight;
+    bool is_settling;
+    struct fcond turn;
+    _Atomic uint64_t polled_ns; /* when a write last asked whether others want the lock */
+    uint8_t *stripe;            /* the last one that was written in part, or NULL */
+    uint64_t stripe_offset;
+};
+
+static inline struct disperse_burst *claim_burst(const struct claim *claim)
+{
+    return (struct disperse_burst *)claim->burst;
+}
+
+static inline brick_set burst_active(const struct disperse_burst *burst)
+{
+    return burst->current | burst->healing;
+}
+
+enum access {
+    ACCESS_READ,
+    ACCESS_WRITE
+};
+
+/* --- open.c ----------------------------------------------------------------------------------- */
+
+/* Waits for quorum and joins a burst whose bricks are still connected. -EIO: too few bricks have
+ * the inode's current state. */
+must_check int claim_join(struct disperse *disperse, struct claim *claim, enum access access);
+/* Leaves the claim, ends its burst and waits for that. */
+void claim_finish(struct claim *claim);
+/* The caller's identity on the burst's connections. Its members are the active bricks. */
+struct cluster_view burst_view(const struct disperse_burst *burst, const struct call *call) nowait;
+/* Reads the marks and the undo logs of the members. */
+must_check int burst_survey(const struct disperse_burst *burst, struct survey *ret_survey);
+/* A reserved burst of a file that the view is about to create: what the CREATE must carry, and the
+ * opening by its replies (NULL: none). The second leaves the claim. */
+must_check int burst_prepare_create(struct claim *claim, const struct cluster_view *view,
+                                    struct dict *xdata) nowait;
+void burst_adopt_created(struct claim *claim, const struct fanout *fan);
+must_check int burst_open(struct claim *claim);
+
+/* --- checkpoint.c. Each needs an exclusive burst in which no change is in flight -------------- */
+
+/* Whether these bricks may acknowledge a change. */
+bool burst_is_viable(const struct disperse_burst *burst, brick_set bricks) nowait;
+/* Continues with these bricks only. burst_fence must follow before anything is acknowledged. */
+void burst_keep(struct disperse_burst *burst, brick_set survivors) nowait;
+/* Durably puts the active bricks ahead of all others, unless they are. -ENOTCONN. */
+must_check int burst_fence(struct disperse_burst *burst, enum part part);
+/* Makes the settled changes to a file durable as its next version, and undoes later ones. */
+must_check int burst_checkpoint(struct disperse_burst *burst, bool fences);
+/* Commits the version that these bricks have prepared. Returns where it succeeded. */
+brick_set burst_commit(struct disperse_burst *burst, brick_set targets, bool is_durable);
+/* Makes every change of the burst durable. */
+must_check int burst_sync(struct disperse_burst *burst);
+/* Gives stale bricks the burst's version of their names or metadata, durably. */
+must_check int burst_promote(struct disperse_burst *burst, const struct survey *survey,
+                             brick_set bricks, enum part part);
+/* Adds deltas[i] to the dirty mark of each marked brick, and unlocks. */
+void burst_release(struct disperse_burst *burst, uint64_t deltas[][PARTS]);
+void burst_close(struct burst *base);
+/* Judges what an earlier burst has left unsynced, by the survey that opens the next one. */
+void burst_adopt_unsynced(struct disperse_burst *burst, const struct survey *survey) nowait;
+
+/* --- changes.c -------------------------------------------------------------------------------- */
+
+/* One change to a file's fragments. The caller has claimed its stripes. */
+struct data_change {
+    const struct call *call;
+    enum fop op;
+    const void *args[CLUSTER_BRICKS_MAX]; /* by brick; their xdata is the next member */
+    struct dict *xdata;
+    uint64_t offset, bytes; /* in each fragment */
+    uint64_t size;          /* the file gets at least this size */
+    bool is_exact;          /* or exactly this one; the caller has claimed all of it */
+};
+
+/* Returns when the change and all before it are on every active brick. A refused one is undone. */
+must_check int burst_change(struct disperse_burst *burst, const struct data_change *change,
+                            void *reply);
+
+/* --- repair.c, names.c ------------------------------------------------------------------------ */
+
+/* Gives the active bricks the newest metadata. Returns 1 if that changed something. */
+must_check int repair_metadata(struct disperse_burst *burst);
+/* Makes the current bricks of a directory agree on its names, gives those to the sinks, and makes
+ * the sinks current. Returns 1 if that changed something. */
+must_check int repair_directory(struct disperse_burst *burst, brick_set sinks);
+
+struct heal;
+struct name_list {
+    char **names;
+    size_t count;
+};
+
+/* The names on which these bricks differ. Needs no lock. Call name_list_fini in any case. */
+must_check int names_compare(struct heal *dir, brick_set bricks, struct name_list *ret_list);
+/* Repairs them on the current bricks and the sinks. The caller syncs the directory. */
+must_check int names_repair(struct disperse_burst *burst, brick_set sinks, char *const names[],
+                            size_t count);
+void name_list_fini(struct name_list *list) nowait;

@@ -1,0 +1,380 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Changes to directories. Each has the bursts of its directories to itself, and goes to the bricks
+ * that are current for all of them. */
+#include <fcntl.h>
+
+#include "fop/fop_codec.h"
+#include "fop/migration.h"
+#include "xlators/cluster/disperse/operations.h"
+
+enum {
+    CLAIMS_MAX = 3,    /* a rename's two parents and the directory that it replaces */
+    RACE_ATTEMPTS = 8, /* against other clients that keep removing the file behind a name */
+};
+
+struct entry_txn {
+    struct disperse *disperse;
+    struct call *call;
+    enum fop op;
+    struct inode *parent[2];        /* the second of a RENAME; the last is that of `name` */
+    const char *name;               /* that is created or removed */
+    struct inode *victim;           /* owned: a directory that the operation removes */
+    struct claim claim[CLAIMS_MAX]; /* in gfid order, which is the order of locking */
+    unsigned count;
+    struct cluster_view view;
+};
+
+static struct inode *target_parent(const struct entry_txn *txn)
+{
+    return txn->parent[txn->parent[1] != NULL];
+}
+
+static bool creates_inode(enum fop op)
+{
+    return op == FOP_CREATE || op == FOP_MKDIR || op == FOP_MKNOD || op == FOP_SYMLINK;
+}
+
+/* --- beginning -------------------------------------------------------------------------------- */
+
+static void add_claim(struct entry_txn *txn, struct inode *inode)
+{
+    struct claim *claim = txn->claim, *last = txn->claim + txn->count;
+
+    while (inode && claim < last && memcmp(&claim->inode->gfid, &inode->gfid, sizeof(gfid_t)) < 0)
+        claim++;
+    if (!inode || (claim < last && claim->inode == inode))
+        return;
+    memmove(claim + 1, claim, (size_t)(last - claim) * sizeof(*claim));
+    *claim = (struct claim){ .inode = inode, .end = UINT64_MAX };
+    txn->count++;
+}
+
+static void leave_claims(struct entry_txn *txn)
+{
+    while (txn->count > 0)
+        burst_leave(&txn->claim[--txn->count]);
+}
+
+static int find(const struct entry_txn *txn, struct inode *parent, const char *name,
+                struct iatt *ret_stat)
+{
+    const struct lookup_args in = { .parent = parent, .name = name };
+    struct lookup_reply out = { 0 };
+    const int ret = fop_lookup(txn->disperse->cluster.xl, txn->call, &in, &out);
+
+    *ret_stat = ret < 0 ? (struct iatt){ 0 } : out.stat;
+    lookup_reply_fini(&out);
+    return ret == -ENOENT ? 0 : MIN(ret, 0);
+}
+
+/* If a power loss took the new file from some bricks and the old one from the others, neither could
+ * be read. So a file that replaces another is synced first, as ext4 does. */
+static int sync_replacement(const struct entry_txn *txn, const struct rename_args *in)
+{
+    struct iatt stat;
+
+    int ret = find(txn, in->oldparent, in->oldname, &stat);
+    AUTO(inode) inode = S_ISREG(stat.mode) ? inode_find(in->oldparent->table, &stat.gfid) : NULL;
+    struct claim claim = { .inode = inode, .end = UINT64_MAX, .is_shared = true };
+    if (ret < 0 || !inode || !burst_is_open(&txn->disperse->cluster, inode, 0))
+        return ret;
+    ret = claim_join(txn->disperse, &claim, ACCESS_READ);
+    claim_finish(&claim);
+    return ret == -EIO || error_is_absent(ret) ? 0 : ret;
+}
+
+/* Only the victim's own current bricks can tell that it is empty. */
+static int find_victim(struct entry_txn *txn, const void *args)
+{
+    struct iatt stat;
+
+    inode_unref(TAKE(txn->victim));
+    int ret = find(txn, target_parent(txn), txn->name, &stat);
+    if (ret == 0 && txn->op == FOP_RENAME && S_ISREG(stat.mode))
+        return sync_replacement(txn, args);
+    if (ret < 0 || !S_ISDIR(stat.mode))
+        return ret;
+    txn->victim = inode_get(txn->parent[0]->table, &stat.gfid);
+    return txn->victim ? 0 : -ENOMEM;
+}
+
+static brick_set common_bricks(const struct entry_txn *txn)
+{
+    brick_set bricks = txn->disperse->cluster.all;
+
+    for (unsigned i = 0; i < txn->count; i++) {
+        const struct disperse_burst *burst = claim_burst(&txn->claim[i]);
+        bricks &= burst->current & view_alive(&burst->view);
+    }
+    return bricks;
+}
+
+/* Leaves all other bricks behind. A directory that has been removed has no version to raise. */
+static int settle(struct entry_txn *txn, brick_set bricks, bool has_run)
+{
+    for (;;) {
+        for (unsigned i = 0; i < txn->count; i++) {
+            struct disperse_burst *burst = claim_burst(&txn->claim[i]);
+            if (has_run && txn->claim[i].inode == txn->victim)
+                continue;
+            if (!burst_is_viable(burst, bricks))
+                return -ENOTCONN;
+            burst_keep(burst, bricks);
+            const int ret = burst_fence(burst, PART_CONTENTS);
+            if (ret < 0)
+                return ret;
+        }
+        const brick_set left = bricks & common_bricks(txn);
+        if (has_run || left == bricks)
+            return 0;
+        bricks = left;
+    }
+}
+
+/* Different bricks may be stale for each directory. */
+static int repair_all(struct entry_txn *txn)
+{
+    for (unsigned i = 0; i < txn->count; i++) {
+        struct disperse_burst *burst = claim_burst(&txn->claim[i]);
+        const brick_set sinks = view_alive(&burst->view) & ~burst->current;
+        if (sinks && repair_directory(burst, sinks) < 0)
+            return -ENOTCONN;
+    }
+    return 0;
+}
+
+static int begin_once(struct entry_txn *txn)
+{
+    int ret = 0;
+
+    add_claim(txn, txn->parent[0]);
+    add_claim(txn, txn->parent[1]);
+    add_claim(txn, txn->victim);
+    for (unsigned i = 0; i < txn->count && ret == 0; i++) {
+        ret = claim_join(txn->disperse, &txn->claim[i], ACCESS_WRITE);
+        if (ret == 0 && claim_burst(&txn->claim[i])->type != S_IFDIR)
+            ret = -ENOTDIR;
+    }
+    if (ret < 0)
+        return ret;
+    if (!is_decodable(txn->disperse, common_bricks(txn)))
+        ret = repair_all(txn);
+    if (ret == 0)
+        ret = settle(txn, common_bricks(txn), false);
+    for (unsigned i = 0; ret < 0 && i < txn->count; i++)
+        burst_retire(txn->claim[i].burst);
+    txn->view = burst_view(claim_burst(&txn->claim[0]), txn->call);
+    return ret;
+}
+
+static int begin(struct entry_txn *txn, const void *args)
+{
+    uint64_t until_ns = 0;
+
+    for (unsigned attempt = 1;; attempt++) {
+        int ret = txn->op == FOP_RMDIR || txn->op == FOP_RENAME ? find_victim(txn, args) : 0;
+        if (ret == 0)
+            ret = begin_once(txn);
+        if (ret == 0)
+            return 0;
+        leave_claims(txn);
+        if (!(txn->victim && error_is_absent(ret) && attempt < RACE_ATTEMPTS) &&
+            !(ret == -ENOTCONN && cluster_may_retry(&txn->disperse->cluster, &until_ns)))
+            return ret;
+    }
+}
+
+/* --- running ---------------------------------------------------------------------------------- */
+
+/* Removes a name that too few bricks accepted. Returns whether none has it any more. */
+static bool undo_creation(const struct entry_txn *txn, brick_set done)
+{
+    struct cluster_view view = txn->view;
+    const struct rmdir_args dir = { .parent = txn->parent[0], .name = txn->name };
+    const struct unlink_args file = { .parent = txn->parent[0], .name = txn->name };
+
+    view.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
+    AUTO(fanout)
+    fan = txn->op == FOP_MKDIR ? view_fanout(&view, done, FOP_RMDIR, &dir)
+                               : view_fanout(&view, done, FOP_UNLINK, &file);
+    return legs_succeeded(fan) == done;
+}
+
+/* The dirty marks stay, and the next burst decides what the names are. */
+static int leave_open(struct entry_txn *txn, int error)
+{
+    for (unsigned i = 0; i < txn->count; i++) {
+        claim_burst(&txn->claim[i])->is_broken = true;
+        burst_retire(txn->claim[i].burst);
+    }
+    return error;
+}
+
+static int judge(struct entry_txn *txn, struct fanout *fan, void *reply)
+{
+    const brick_set done = legs_succeeded(fan), lost = legs_failed_with(fan, -ENOTCONN);
+    const int error = legs_error(fan, txn->view.members);
+
+    if (!fan)
+        return -ENOMEM;
+    if (!burst_is_viable(claim_burst(&txn->claim[0]), done)) {
+        if (lost || (done && error == -FOP_OUTDATED))
+            return leave_open(txn, -ENOTCONN);
+        if (done && !((creates_inode(txn->op) || txn->op == FOP_LINK) && undo_creation(txn, done)))
+            return leave_open(txn, -EIO);
+        for (unsigned i = 0; done && i < txn->count; i++)
+            claim_burst(&txn->claim[i])->is_unsynced[PART_CONTENTS] = true;
+        return fanout_take(fan, bricks_first(legs_failed_with(fan, error)), reply);
+    }
+    for (unsigned i = 0; i < txn->count; i++) {
+        struct disperse_burst *burst = claim_burst(&txn->claim[i]);
+        if (txn->claim[i].inode == txn->victim)
+            burst_retire(&burst->base);
+        else
+            burst->is_changed[PART_CONTENTS] = burst->is_unsynced[PART_CONTENTS] = true;
+    }
+    if (settle(txn, done, true) < 0)
+        return leave_open(txn, -ENOTCONN);
+    return fanout_take(fan, bricks_first(done), reply);
+}
+
+/* A file that is created for writing is locked and marked by the same request. */
+static bool reserve_created(struct entry_txn *txn, const struct create_args *in,
+                            struct claim *claim)
+{
+    gfid_t gfid;
+
+    for_each_brick(i, txn->view.members)
+        if (!(claim_burst(&txn->claim[0])->logging & BRICK_BIT(i)))
+            return false;
+    if ((in->flags & O_ACCMODE) == O_RDONLY || txn->call->pid < 0 ||
+        dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
+        return false;
+    claim->inode = inode_get(in->parent->table, &gfid);
+    return claim->inode && burst_reserve(&txn->disperse->cluster, claim);
+}
+
+/* A linkto file has the gfid of another file, so a brick that is left out may hold an earlier inode
+ * with that gfid. The time puts the new metadata ahead of it, and the mark has it healed. */
+static void outrank_earlier(struct entry_txn *txn, const struct mknod_args *in, brick_set done)
+{
+    const struct timespec now = env_wallclock();
+    const uint64_t steps[PARTS] = { 0, (uint64_t)now.tv_sec * (NS_PER_S / NS_PER_MS) };
+    const struct cluster_view *view = &claim_burst(&txn->claim[0])->view;
+    gfid_t gfid;
+
+    if (in->mode != LINKTO_MODE || done == txn->disperse->cluster.all ||
+        !is_decodable(txn->disperse, done) || dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
+        return;
+    AUTO(inode) inode = inode_get(in->parent->table, &gfid);
+    if (inode && marks_request_heal(view, done, inode, S_IFREG) == 0) {
+        AUTO(fanout) fan = marks_add_pair(view, done, inode, FRAGMENT_VERSION_XATTR, steps, true);
+    }
+}
+
+static int run(struct entry_txn *txn, const void *args, void *reply)
+{
+    const enum fop op = txn->op;
+    AUTO(dict) xdata = dict_copy(*fop_args_xdata(op, args));
+    struct claim created = { 0 };
+    union fop_args in;
+
+    memcpy(&in, args, fop_info[op].args_size);
+    *fop_args_xdata(op, &in) = xdata;
+    const uint32_t type = op == FOP_CREATE  ? S_IFREG
+                          : op == FOP_MKDIR ? S_IFDIR
+                          : op == FOP_MKNOD ? (in.mknod.mode & S_IFMT) ?: S_IFREG
+                                            : 0;
+    int ret = xdata ? marks_of_new(txn->disperse, type, false, xdata) : -ENOMEM;
+    if (ret == 0 && op == FOP_CREATE && reserve_created(txn, args, &created))
+        ret = burst_prepare_create(&created, &txn->view, xdata);
+    AUTO(fanout) fan = ret < 0 ? NULL : view_fanout(&txn->view, txn->view.members, op, &in);
+    if (created.burst)
+        burst_adopt_created(&created, fan);
+    inode_unref(created.inode);
+    if (op == FOP_MKNOD)
+        outrank_earlier(txn, &in.mknod, legs_succeeded(fan));
+    return judge(txn, fan, reply);
+}
+
+int disperse_entry(struct disperse *disperse, struct call *call, enum fop op, const void *args,
+                   void *reply)
+{
+    const struct rename_args *move = args;
+    const struct link_args *link = args;
+    struct entry_txn txn = { .disperse = disperse, .call = call, .op = op };
+
+    txn.parent[0] = op == FOP_RENAME ? move->oldparent
+                    : op == FOP_LINK ? link->newparent
+                                     : fop_subject(op, args);
+    txn.parent[1] = op == FOP_RENAME ? move->newparent : NULL;
+    txn.name = op == FOP_RENAME ? move->newname
+               : op == FOP_LINK ? link->newname
+                                : fop_subject_name(op, args);
+    if (names_is_private(call, target_parent(&txn), txn.name) ||
+        (op == FOP_RENAME && names_is_private(call, move->oldparent, move->oldname)))
+        return -EPERM;
+    if (creates_inode(op) && !dict_get(*fop_args_xdata(op, args), "gfid-req"))
+        return -EPERM; /* the bricks would not agree on a gfid */
+    int ret = begin(&txn, args);
+    if (ret == 0)
+        ret = run(&txn, args, reply);
+    leave_claims(&txn);
+    inode_unref(txn.victim);
+    struct iatt *stat = fop_reply_stat(op, reply);
+    if (ret >= 0 && (op == FOP_RENAME || op == FOP_LINK) && S_ISREG(stat->mode) &&
+        disperse_restat(disperse, stat) < 0)
+        marks_scale(disperse, stat, stat->size * disperse->data_count); /* the change is done */
+    return ret;
+}
+
+/* --- CREATE ----------------------------------------------------------------------------------- */
+
+/* -ENOENT: the name has gone again. */
+static int open_existing(struct disperse *disperse, struct call *call, const struct create_args *in,
+                         struct create_reply *out)
+{
+    struct xlator *xl = disperse->cluster.xl;
+    struct lookup_reply found = { 0 };
+    struct open_reply opened = { 0 };
+
+    int ret = fop_lookup(xl, call, &(struct lookup_args){ .parent = in->parent, .name = in->name },
+                         &found);
+    out->stat = found.stat;
+    out->preparent = out->postparent = found.postparent;
+    lookup_reply_fini(&found);
+    if (ret < 0 || !S_ISREG(out->stat.mode))
+        return ret < 0 ? ret : S_ISDIR(out->stat.mode) ? -EISDIR : -EEXIST;
+    AUTO(inode) inode = inode_get(in->parent->table, &out->stat.gfid);
+    if (!inode)
+        return -ENOMEM;
+    fd_bind(in->fd, inode);
+    ret = fop_open(xl, call,
+                   &(struct open_args){
+                       .inode = inode, .fd = in->fd, .flags = in->flags & ~(uint32_t)O_CREAT },
+                   &opened);
+    open_reply_fini(&opened);
+    if (ret >= 0 && (in->flags & O_TRUNC))
+        ret = disperse_restat(disperse, &out->stat);
+    return ret == -ENOENT ? -ESTALE : ret;
+}
+
+/* Bricks always get O_EXCL, or they would give an existing file the marks of a new one. */
+int disperse_create(struct disperse *disperse, struct call *call, enum fop op, const void *args,
+                    void *reply)
+{
+    const struct create_args *in = args;
+    struct create_args exclusive = *in;
+
+    exclusive.flags = disperse_open_flags(in->flags ? in->flags : O_RDWR) | O_CREAT | O_EXCL;
+    for (unsigned attempt = 0; attempt < RACE_ATTEMPTS; attempt++) {
+        int ret = disperse_entry(disperse, call, op, &exclusive, reply);
+        if (ret != -EEXIST || (in->flags & O_EXCL))
+            return ret;
+        create_reply_fini(reply);
+        ret = in->fd->inode ? -ESTALE : open_existing(disperse, call, in, reply);
+        if (ret != -ENOENT)
+            return ret;
+    }
+    return -ESTALE;
+}

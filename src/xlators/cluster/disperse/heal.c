@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Self-heal of one inode. It works in bursts like any client, so opening one has already decided
+ * what was interrupted. What remains is to bring the stale bricks up to date. */
+#include "xlators/cluster/disperse/heal_data.h"
+#include "xlators/cluster/disperse/operations.h"
+
+enum {
+    BATCH_NAMES = 64,
+    DOMAIN_SIZE = 384,
+};
+
+struct disperse_heal {
+    struct heal base;
+    struct survey survey; /* of the latest inspection */
+};
+
+static const struct survey *survey_of(const struct heal *heal)
+{
+    return &((const struct disperse_heal *)heal)->survey;
+}
+
+/* --- what an inspection shows ----------------------------------------------------------------- */
+
+static struct dict *request_marks(const struct heal *heal, const struct dict *xdata)
+{
+    (void)heal;
+    return survey_request(xdata);
+}
+
+static void read_marks(struct heal *heal)
+{
+    survey_read(heal->lookups, heal->present, &((struct disperse_heal *)heal)->survey);
+}
+
+static bool is_mark(const struct heal *heal, const char *key)
+{
+    (void)heal;
+    return marks_is_key(key);
+}
+
+static brick_set current_of(const struct heal *heal)
+{
+    return heal->present ? survey_current(disperse_of(heal->cluster), survey_of(heal)) : 0;
+}
+
+static bool has_stale_brick(const struct heal *heal)
+{
+    for_each_brick(i, heal->present)
+        if (!heal_metadata_matches(heal, bricks_first(heal->present), i))
+            return true;
+    return survey_differs(survey_of(heal)) || current_of(heal) != heal->up;
+}
+
+static bool is_needed(const struct heal *heal)
+{
+    return heal->present && (survey_dirty(survey_of(heal), 1) || has_stale_brick(heal));
+}
+
+static bool is_dirty(const struct heal *heal, unsigned brick)
+{
+    return survey_dirty(survey_of(heal), 1) & BRICK_BIT(brick);
+}
+
+/* A new brick has a root without marks, and is in nobody's index. */
+static bool accuses(const struct heal *heal, unsigned brick)
+{
+    return (current_of(heal) & BRICK_BIT(brick)) && survey_differs(survey_of(heal)) &&
+           !survey_dirty(survey_of(heal), DIRTY_RUNNING);
+}
+
+static bool may_be_running(const struct heal *heal)
+{
+    for_each_brick(i, heal->present)
+        for (unsigned part = 0; part < PARTS; part++) {
+            const uint64_t dirty = survey_of(heal)->of[i].dirty[part];
+            if (dirty > 1 && dirty != DIRTY_RUNNING)
+                return false;
+        }
+    return heal->present == heal->up && !survey_differs(survey_of(heal));
+}
+
+static bool lacks_source(const struct heal *heal)
+{
+    return heal->present && heal->up != heal->settings.all && !current_of(heal) &&
+           !survey_dirty(survey_of(heal), DIRTY_RUNNING);
+}
+
+/* Versions always decide. A file with too few fragments stays pending, with its reason. */
+static bool is_split(struct heal *heal, unsigned brick)
+{
+    (void)heal, (void)brick;
+    return false;
+}
+
+static int refresh_index(struct heal *heal, brick_set set)
+{
+    static const uint64_t zeros[PARTS];
+    AUTO(dict) dict = NULL;
+
+    if (words_put(&dict, FRAGMENT_DIRTY_XATTR, zeros, sizeof(zeros)) < 0)
+        return -ENOMEM;
+    return heal_send(heal, set, FOP_XATTROP, xattrop, .inode = heal->inode, .op = XATTROP_ADD_64,
+                     .dict = dict);
+}
+
+/* --- healing ---------------------------------------------------------------------------------- */
+
+static brick_set sinks_of(const struct heal *heal, const struct disperse_burst *burst)
+{
+    brick_set sinks = 0;
+
+    for_each_brick(i, burst->view.members & ~burst->current)
+        sinks |= burst->view.link[i].connection == heal->connection[i] ? BRICK_BIT(i) : 0;
+    return sinks;
+}
+
+/* Most names are repaired in batches, so that the last pass keeps clients waiting only for a
+ * listing. */
+static int heal_directory(struct heal *heal, struct claim *claim)
+{
+    __attribute__((cleanup(name_list_fini))) struct name_list list = { 0 };
+    struct disperse *disperse = disperse_of(heal->cluster);
+    const brick_set bricks = claim_burst(claim)->current | sinks_of(heal, claim_burst(claim));
+
+    burst_leave(claim);
+    int ret = names_compare(heal, bricks & heal->up, &list);
+    for (size_t at = 0; ret == 0 && list.count - at > BATCH_NAMES; at += BATCH_NAMES) {
+        ret = heal_must_yield(heal) ? -ECANCELED : claim_join(disperse, claim, ACCESS_WRITE);
+        if (ret == 0) /* the last pass finds the names that fail */
+            (void)!names_repair(claim_burst(claim), sinks_of(heal, claim_burst(claim)),
+                                list.names + at, BATCH_NAMES);
+        burst_leave(claim);
+    }
+    if (ret == 0)
+        ret = claim_join(disperse, claim, ACCESS_WRITE);
+    return ret < 0 ? ret : repair_directory(claim_burst(claim), sinks_of(heal, claim_burst(claim)));
+}
+
+static int heal_claimed(struct heal *heal, struct claim *claim)
+{
+    struct disperse_burst *burst = claim_burst(claim);
+    const brick_set sinks = sinks_of(heal, burst);
+    int ret = 0;
+
+    if (burst->type == S_IFDIR)
+        ret = heal_directory(heal, claim);
+    else if (burst->type == S_IFREG && sinks)
+        ret = heal_fragments(heal, claim, sinks) ?: 1;
+    if (ret < 0)
+        return ret;
+    burst = claim_burst(claim);
+    burst->is_verified = true;
+    if (burst->current == heal->settings.all)
+        return ret || is_needed(heal);
+    return ret ? ret : heal->up == heal->settings.all ? -ENOENT : -ENOTCONN;
+}
+
+/* A power loss can leave a new file on too few bricks. If every brick shows it as it was created or
+ * blank, then it is empty: a later version would have needed k other bricks. */
+static int complete_creation(struct heal *heal, const struct cluster_view *view)
+{
+    const uint64_t steps[PARTS] = { VERSION_FIRST - VERSION_HEALING };
+    const struct survey *survey = survey_of(heal);
+    brick_set born = 0, blank = 0;
+
+    for_each_brick(i, survey->type == S_IFREG ? survey->known : 0) {
+        const struct brick_marks *marks = &survey->of[i];
+        if (marks->size == 0 && marks->version[PART_CONTENTS] == VERSION_FIRST)
+            born |= BRICK_BIT(i);
+        if (marks->length == 0 && marks->version[PART_CONTENTS] == VERSION_HEALING)
+            blank |= BRICK_BIT(i);
+    }
+    if (!born || current_of(heal) || (born | blank) != heal->settings.all)
+        return 0;
+    AUTO(fanout)
+    fan = marks_add_pair(view, blank, heal->inode, FRAGMENT_VERSION_XATTR, steps, true);
+    return legs_succeeded(fan) == blank ? 0 : legs_error(fan, blank);
+}
+
+/* The mark makes the burst compare the metadata, and outlasts an interruption. */
+static int heal_locked(struct heal *heal, const struct cluster_view *view)
+{
+    struct claim claim = { .inode = heal->inode, .end = UINT64_MAX };
+    int ret = 0;
+
+    if (!survey_dirty(survey_of(heal), 1) && has_stale_brick(heal))
+        ret = marks_request_heal(view, heal->present & view->members, heal->inode,
+                                 survey_of(heal)->type);
+    if (ret == 0)
+        ret = complete_creation(heal, view);
+    if (ret == 0)
+        ret = claim_join(disperse_of(heal->cluster), &claim, ACCESS_WRITE);
+    if (ret == 0)
+        ret = heal_claimed(heal, &claim);
+    claim_finish(&claim);
+    return ret == -EIO ? -ENOTRECOVERABLE : ret;
+}
+
+static int add_deep(struct heal *heal, unsigned brick, uint64_t count)
+{
+    const uint64_t deep[PARTS] = { count * DIRTY_DEEP };
+    AUTO(dict) dict = NULL;
+
+    if (words_put(&dict, FRAGMENT_DIRTY_XATTR, deep, sizeof(deep)) < 0)
+        return -ENOMEM;
+    return heal_send(heal, BRICK_BIT(brick), FOP_XATTROP, xattrop, .inode = heal->inode,
+                     .op = XATTROP_ADD_64, .dict = dict);
+}
+
+static int mark_child(struct heal *dir, const struct cluster_view *view, unsigned brick,
+                      const char *name)
+{
+    AUTO(heal) child = NULL;
+    gfid_t gfid;
+
+    int ret = heal_find(dir, brick, &dir->inode->gfid, name, &gfid);
+    if (ret == 0)
+        ret = heal_fork(dir, &gfid, &child);
+    if (ret == 0)
+        ret = heal_inspect(child, NULL);
+    if (ret < 0 || !(child->present & BRICK_BIT(brick)))
+        return error_is_absent(ret) ? 0 : ret;
+    if (survey_of(child)->type == S_IFDIR)
+        return add_deep(child, brick, 1);
+    if (!has_stale_brick(child))
+        return 0;
+    return marks_request_heal(view, BRICK_BIT(brick), child->inode, survey_of(child)->type);
+}
+
+/* A brick that was restored from a copy has stale files that no index lists. Its DIRTY_DEEP moves
+ * down its own tree, so the search survives a restart and shows in `heal info`. */
+static int pass_deep_mark(struct heal *dir, const struct cluster_view *view, unsigned brick)
+{
+    const uint64_t count = survey_of(dir)->of[brick].dirty[PART_CONTENTS] % DIRTY_RUNNING /
+                           DIRTY_DEEP;
+    DIRENTS page = { 0 };
+    uint64_t offset = 0;
+    int ret = count > 0;
+
+    while (ret > 0 && (ret = heal_list(dir, brick, &offset, &page)) > 0)
+        for (const struct dirent_entry *entry = page.first; entry && ret > 0; entry = entry->next)
+            ret = mark_child(dir, view, brick, entry->name) ?: 1;
+    return ret < 0 || count == 0 ? ret : add_deep(dir, brick, 0 - count);
+}
+
+static int run(struct heal *heal)
+{
+    const struct survey *survey = survey_of(heal);
+    const bool compares_names = survey->type == S_IFDIR && heal->is_full && !heal->is_sample;
+    struct cluster_view view = view_internal(heal->cluster, PID_SELF_HEAL);
+    char domain[DOMAIN_SIZE];
+    struct cluster_lock lock = { .inode = heal->inode, .domain = domain };
+
+    if (!is_needed(heal) && !compares_names)
+        return 0;
+    if (!is_decodable(disperse_of(heal->cluster), heal->present))
+        return heal->up == heal->settings.all ? -ENOENT : -ENOTCONN;
+    if (!survey_dirty(survey, DIRTY_RUNNING) && heal->present != heal->up)
+        return -ENOENT;
+    if (!survey_dirty(survey, DIRTY_RUNNING) && heal->up != heal->settings.all &&
+        !has_stale_brick(heal))
+        return -ENOTCONN;
+    /* One healer for an inode, on the connections on which it writes. */
+    snprintf(domain, sizeof(domain), "%s:self-heal", heal->xl->name);
+    int ret = view_trylock(&view, &lock);
+    for_each_brick(i, heal->up)
+        if (!(lock.held & BRICK_BIT(i)) || view.link[i].connection != heal->connection[i])
+            heal->connection[i] = 0, heal->up &= ~BRICK_BIT(i);
+    if (ret == 0 && (survey->type == S_IFDIR || !current_of(heal)) &&
+        heal->up == heal->settings.all)
+        ret = heal_inspect(heal, NULL); /* another healer may have changed the marks */
+    for_each_brick(i, survey->type == S_IFDIR && heal->up == heal->settings.all ? heal->present : 0)
+        ret = ret < 0 ? ret : pass_deep_mark(heal, &view, i);
+    if (ret == 0)
+        ret = heal_locked(heal, &view);
+    view_unlock(&view, &lock);
+    return ret;
+}
+
+static int run_name(struct heal *dir, const char *name)
+{
+    struct claim claim = { .inode = dir->inode, .end = UINT64_MAX };
+    char *const names[] = { (char *)(uintptr_t)name };
+
+    if (heal_name_is_private(dir, name))
+        return -ENOENT;
+    int ret = claim_join(disperse_of(dir->cluster), &claim, ACCESS_WRITE);
+    if (ret == 0)
+        ret = names_repair(claim_burst(&claim), sinks_of(dir, claim_burst(&claim)), names, 1);
+    claim_finish(&claim);
+    return ret;
+}
+
+/* --- bricks that leave ------------------------------------------------------------------------ */
+
+/* Lists an entry if the bricks that stay have too few of its fragments. Of a file that is being
+ * written only the versions count, since its burst fences a brick before it goes on without it. */
+static void entry_check_fragments(struct crawl *crawl, struct heal *heal, int inspected)
+{
+    struct heal_listing *listing = container_of(crawl, struct heal_listing, crawl);
+    const struct disperse *disperse = disperse_of(heal->cluster);
+    const brick_set current = current_of(heal);
+
+    if (is_decodable(disperse, heal->up & ~heal->present) && inspected == 0)
+        return; /* it has been deleted */
+    if (!current && heal->up == heal->settings.all && !survey_dirty(survey_of(heal), DIRTY_RUNNING))
+        return; /* it is lost already */
+    if (!is_decodable(disperse, current & ~listing->leaving))
+        heal_listing_add(listing, heal, "last-copy");
+}
+
+static int serve_last_copies(struct heal *root, const json_t *request, json_t *answer)
+{
+    const brick_set leaving = heal_leaving(root, request);
+
+    if (!heal_brick_by_id(root, heal_request_text(request, "brick")))
+        return 0;
+    json_object_set_new(answer, "is-connected", json_boolean(root->up & leaving));
+    if (!is_decodable(disperse_of(root->cluster), root->up & ~leaving))
+        return json_object_set_new(answer, "obstacle", json_string("too-few")) < 0 ? -ENOMEM : 0;
+    if (json_is_false(json_object_get(request, "search")))
+        return 0;
+    json_auto_t *each = json_deep_copy(request);
+    int ret = each ? 0 : -ENOMEM;
+    for_each_brick(i, root->up) {
+        if (ret < 0 || json_object_get(answer, "last-copy") ||
+            json_integer_value(json_object_get(answer, "error")) != 0)
+            break;
+        json_object_set_new(each, "brick", json_string(root->xl->children[i]->name));
+        ret = heal_listing_run(root, each, answer, entry_check_fragments);
+    }
+    return ret;
+}
+
+static const struct heal_request requests[] = {
+    { "heal-last-copies", serve_last_copies },
+    { 0 },
+};
+
+const struct heal_ops disperse_heal_ops = {
+    .job_bytes = sizeof(struct disperse_heal),
+    .request_marks = request_marks,
+    .read_marks = read_marks,
+    .is_mark = is_mark,
+    .is_needed = is_needed,
+    .accuses = accuses,
+    .is_dirty = is_dirty,
+    .may_be_running = may_be_running,
+    .lacks_source = lacks_source,
+    .is_split = is_split,
+    .run = run,
+    .run_name = run_name,
+    .refresh_index = refresh_index,
+    .requests = requests,
+    .before_crawl = heal_remove_parking,
+};

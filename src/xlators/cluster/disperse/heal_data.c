@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A sink gets the current version with VERSION_HEALING. Clients then send it every change, or leave
+ * it behind like any other brick. So if it still has the current version when the copy has reached
+ * the end of the file, it is complete. */
+#include "xlators/cluster/disperse/heal_data.h"
+
+#include "fop/cluster_keys.h"
+#include "xlators/cluster/disperse/stripes.h"
+
+#define LARGE_FILE_BYTES (UINT64_C(16) << 20)
+
+/* The query makes the brick notice that its undo log is about another version. */
+static int reset_marks(struct heal *heal, const struct disperse_burst *burst,
+                       const struct brick_marks *old, unsigned sink)
+{
+    const struct disperse *disperse = burst->disperse;
+    const struct undo_request query = { .step = UNDO_QUERY, .data_bricks = disperse->data_count };
+    const uint64_t steps[PARTS] = { (burst->version[PART_CONTENTS] | VERSION_HEALING) -
+                                    old->version[PART_CONTENTS] };
+    const uint64_t config = disperse->config - old->config;
+    AUTO(dict) deltas = NULL;
+    AUTO(dict) size = NULL;
+    AUTO(dict) xdata = NULL;
+
+    /* A blank fragment may become partly filled without a sync: it is no source either way. */
+    if (words_put(&deltas, FRAGMENT_VERSION_XATTR, steps, sizeof(steps)) < 0 ||
+        words_put(&deltas, FRAGMENT_CONFIG_XATTR, &config, sizeof(config)) < 0 ||
+        words_put(&size, FRAGMENT_SIZE_XATTR, &burst->base_size, sizeof(uint64_t)) < 0 ||
+        words_put(&xdata, UNDO_KEY, &query, sizeof(query)) < 0 ||
+        (!(old->version[PART_CONTENTS] & VERSION_HEALING) &&
+         dict_set_int(xdata, DURABLE_KEY, 1) < 0))
+        return -ENOMEM;
+    const int ret = heal_send(heal, BRICK_BIT(sink), FOP_XATTROP, xattrop, .inode = heal->inode,
+                              .op = XATTROP_ADD_64, .dict = deltas, .xdata = xdata);
+    return ret < 0 ? ret
+                   : heal_send(heal, BRICK_BIT(sink), FOP_XATTROP, xattrop, .inode = heal->inode,
+                               .op = XATTROP_GET_AND_SET, .dict = size);
+}
+
+static int reset(struct heal *heal, struct disperse_burst *burst, brick_set sinks)
+{
+    const uint64_t length = fragment_length(burst->size, burst->disperse->data_count);
+    struct survey survey;
+    brick_set filled = 0;
+
+    assert(!(sinks & burst->current) && burst->sent == 0);
+    int ret = burst_survey(burst, &survey);
+    if (ret == 0 && (sinks & ~survey.known))
+        ret = -ENOTCONN;
+    for_each_brick(i, sinks) {
+        ret = ret < 0 ? ret : reset_marks(heal, burst, &survey.of[i], i);
+        filled |= survey.of[i].length ? BRICK_BIT(i) : 0;
+    }
+    if (ret == 0)
+        ret = heal_send(heal, filled, FOP_FTRUNCATE, ftruncate, .fd = heal->fd);
+    if (ret == 0 && length > 0)
+        ret = heal_send(heal, sinks, FOP_FTRUNCATE, ftruncate, .fd = heal->fd, .offset = length);
+    if (ret == 0)
+        burst->healing |= sinks;
+    return ret;
+}
+
+static bool is_zeros(const uint8_t *bytes, size_t count)
+{
+    return bytes[0] == 0 && memcmp(bytes, bytes + 1, count - 1) == 0;
+}
+
+static int write_run(struct heal *heal, const struct disperse *disperse, brick_set sinks,
+                     uint64_t offset, const uint8_t *data, size_t bytes)
+{
+    AUTO_FREE struct writev_args *in = calloc(disperse->cluster.count, sizeof(*in));
+    FRAGMENTS fragments = { 0 };
+
+    if (!in)
+        return -ENOMEM;
+    fragments_alloc(&fragments, sinks, (uint32_t)(bytes / disperse->data_count));
+    fragments_encode(disperse, &fragments, sinks, 0, data, bytes / disperse->stripe_bytes);
+    for_each_brick(i, sinks) {
+        in[i] = (struct writev_args){ .fd = heal->fd, .offset = offset / disperse->data_count };
+        fragments_lend(&fragments, i, &in[i].payload);
+        heal_start(heal, heal->fan, i, FOP_WRITEV, &in[i]);
+    }
+    int ret = heal_wait(heal, sinks);
+    for_each_brick(i, sinks)
+        if (ret == 0 && heal->fan->leg[i].ret != (int)fragments.bytes)
+            ret = -ENOSPC;
+    heal->healer->progress[heal->origin].bytes += (uint64_t)fragments.bytes * bricks_count(sinks);
+    return ret;
+}
+
+/* Advances *offset. Where the data is zeros, a sink has a hole or the zeros that a client wrote. */
+static int copy_piece(struct heal *heal, struct disperse_burst *burst, brick_set sinks,
+                      uint64_t *offset)
+{
+    const struct disperse *disperse = burst->disperse;
+    const size_t page = (size_t)BUF_BYTES_MIN * disperse->data_count;
+    const uint64_t end = fragment_length(burst->size, disperse->data_count) * disperse->data_count;
+    const size_t bytes = MIN(end - *offset, BUF_BYTES_MAX / page * page);
+    AUTO(buf) buf = buf_get(bytes);
+    const uint8_t *data = buf->data;
+    bool has_data = false;
+
+    int ret = stripes_fetch(burst, NULL, *offset, buf->data, (uint32_t)bytes);
+    for (size_t start = 0, stop = 0; ret == 0 && start < bytes; start = stop + page) {
+        for (stop = start; stop < bytes && !is_zeros(data + stop, MIN(page, bytes - stop));)
+            stop = MIN(stop + page, bytes);
+        if (stop > start)
+            ret = write_run(heal, disperse, sinks, *offset + start, data + start, stop - start);
+        has_data |= stop > start;
+    }
+    *offset += bytes;
+    if (ret == 0 && !has_data && *offset < end)
+        ret = stripes_seek(burst, false, *offset, offset);
+    return ret;
+}
+
+static int finish(struct heal *heal, struct disperse_burst *burst, brick_set sinks)
+{
+    const uint64_t steps[PARTS] = { 0 - VERSION_HEALING };
+    const unsigned source = bricks_first(burst->current);
+
+    int ret = repair_metadata(burst);
+    if (ret >= 0)
+        ret = heal_inspect(heal, NULL);
+    if (ret == 0)
+        ret = heal->present & BRICK_BIT(source) ? heal_times(heal, source, sinks) : -ENOENT;
+    if (ret == 0)
+        ret = heal_send(heal, sinks, FOP_FSYNC, fsync, .fd = heal->fd);
+    if (ret < 0)
+        return ret;
+    AUTO(fanout)
+    fan = marks_add_pair(&burst->view, sinks, heal->inode, FRAGMENT_VERSION_XATTR, steps, true);
+    burst->healing &= ~sinks;
+    burst->current |= legs_succeeded(fan);
+    if (legs_succeeded(fan) == sinks)
+        return 0;
+    burst->is_fenced[PART_CONTENTS] = burst->is_fenced[PART_METADATA] = false;
+    return legs_error(fan, sinks);
+}
+
+/* The sinks that have missed no change, and have not restarted with unsynced pieces. */
+static brick_set still_following(const struct heal *heal, const struct disperse_burst *burst,
+                                 brick_set sinks)
+{
+    for_each_brick(i, sinks)
+        if (burst->view.link[i].connection != heal->connection[i])
+            sinks &= ~BRICK_BIT(i);
+    return sinks & burst->healing;
+}
+
+static int copy(struct heal *heal, struct claim *claim, brick_set sinks,
+                struct heal_transfer *transfer)
+{
+    struct disperse *disperse = disperse_of(heal->cluster);
+
+    for (uint64_t offset = 0;;) {
+        struct disperse_burst *burst = claim_burst(claim);
+        sinks = still_following(heal, burst, sinks);
+        if (!sinks || heal_must_yield(heal))
+            return sinks ? -ECANCELED : -EAGAIN;
+        int ret = offset < burst->size ? copy_piece(heal, burst, sinks, &offset) : 0;
+        if (ret < 0 || offset >= burst->size)
+            return ret < 0 ? ret : finish(heal, burst, sinks);
+        transfer->done = MIN(offset, transfer->size);
+        burst_leave(claim);
+        ret = claim_join(disperse, claim, ACCESS_WRITE);
+        if (ret < 0)
+            return ret;
+    }
+}
+
+int heal_fragments(struct heal *heal, struct claim *claim, brick_set sinks)
+{
+    struct heal_transfer transfer = { .heal = heal, .size = claim_burst(claim)->size };
+    const bool is_large = transfer.size >= LARGE_FILE_BYTES;
+
+    int ret = reset(heal, claim_burst(claim), sinks);
+    if (ret < 0 || !is_large)
+        return ret < 0 ? ret : copy(heal, claim, sinks, &transfer);
+    burst_leave(claim); /* clients go on while it waits for its turn */
+    heal_transfer_begin(&transfer);
+    ret = claim_join(disperse_of(heal->cluster), claim, ACCESS_WRITE);
+    if (ret == 0)
+        ret = copy(heal, claim, sinks, &transfer);
+    heal_transfer_end(&transfer);
+    return ret;
+}

@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+xlator_sources += files(
+    'changes.c',
+    'checkpoint.c',
+    'code.c',
+    'disperse.c',
+    'entry.c',
+    'heal.c',
+    'heal_data.c',
+    'lookup.c',
+    'marks.c',
+    'metadata.c',
+    'names.c',
+    'open.c',
+    'options.c',
+    'read.c',
+    'repair.c',
+    'stripes.c',
+    'write.c',
+)

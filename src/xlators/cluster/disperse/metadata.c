@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Changes to attributes and xattrs, which every brick stores whole, and syncs. */
+#include "cluster/held_locks.h"
+#include "fop/cluster_keys.h"
+#include "fop/fop_codec.h"
+#include "xlators/cluster/disperse/operations.h"
+
+int claim_for_change(struct disperse *disperse, struct claim *claim, struct fd *fd)
+{
+    for (uint64_t until_ns = 0;;) {
+        int ret = claim_join(disperse, claim, ACCESS_WRITE);
+        if (ret < 0)
+            return ret;
+        const struct cluster_view view = view_connected(&disperse->cluster, &(struct call){ 0 });
+        if (fd && !fence_is_clear(&view, fd))
+            ret = fence_check(&disperse->cluster, fd);
+        if (ret == 0)
+            return 0;
+        burst_leave(claim);
+        if (ret != -ENOTCONN || !cluster_may_retry(&disperse->cluster, &until_ns))
+            return ret;
+    }
+}
+
+static bool touches_marks(enum fop op, const void *args)
+{
+    const struct dict *dict = op == FOP_SETXATTR    ? ((const struct setxattr_args *)args)->dict
+                              : op == FOP_FSETXATTR ? ((const struct fsetxattr_args *)args)->dict
+                              : op == FOP_XATTROP   ? ((const struct xattrop_args *)args)->dict
+                              : op == FOP_FXATTROP  ? ((const struct fxattrop_args *)args)->dict
+                                                    : *fop_args_xdata(op, args);
+    const struct dict_value *value;
+    const char *key;
+
+    for (uint32_t i = 0; (key = dict_at(dict, i, &value)); i++)
+        if (marks_is_key(key))
+            return true;
+    return marks_is_key(fop_subject_name(op, args));
+}
+
+static int change_claimed(struct disperse_burst *burst, struct call *call, enum fop op,
+                          const void *args, void *reply)
+{
+    burst_keep(burst, view_alive(&burst->view));
+    if (!burst_is_viable(burst, burst->current))
+        return -ENOTCONN;
+    int ret = burst_fence(burst, PART_METADATA);
+    if (ret < 0)
+        return ret;
+    const struct cluster_view view = burst_view(burst, call);
+    AUTO(fanout) fan = view_fanout(&view, view.members, op, args);
+    const brick_set done = legs_succeeded(fan), lost = legs_failed_with(fan, -ENOTCONN);
+    if (!done && !lost)
+        return legs_error(fan, view.members);
+    if (!burst_is_viable(burst, done)) { /* the next burst decides what the attributes are */
+        burst->is_broken = true;
+        burst_retire(&burst->base);
+        return lost || legs_failed_with(fan, -FOP_OUTDATED) ? -ENOTCONN : -EIO;
+    }
+    burst->is_changed[PART_METADATA] = burst->is_unsynced[PART_METADATA] = true;
+    burst_keep(burst, done);
+    if (burst_fence(burst, PART_METADATA) < 0)
+        return -ENOTCONN;
+    ret = fanout_take(fan, bricks_first(done & burst->current), reply);
+    if (fop_reply_poststat(op, reply)) {
+        marks_scale(burst->disperse, fop_reply_prestat(op, reply), burst->size);
+        marks_scale(burst->disperse, fop_reply_poststat(op, reply), burst->size);
+    }
+    return ret;
+}
+
+static bool is_repeatable(enum fop op, const void *args)
+{
+    return op == FOP_SETATTR || op == FOP_FSETATTR ||
+           (op == FOP_SETXATTR && ((const struct setxattr_args *)args)->flags == 0) ||
+           (op == FOP_FSETXATTR && ((const struct fsetxattr_args *)args)->flags == 0);
+}
+
+int disperse_change(struct disperse *disperse, struct call *call, enum fop op, const void *args,
+                    void *reply)
+{
+    struct claim claim = { .inode = fop_subject(op, args), .end = UINT64_MAX };
+
+    if (touches_marks(op, args))
+        return -EPERM;
+    for (uint64_t until_ns = 0;;) {
+        int ret = claim_for_change(disperse, &claim, fop_subject_fd(op, args));
+        if (ret < 0)
+            return ret;
+        ret = change_claimed(claim_burst(&claim), call, op, args, reply);
+        burst_leave(&claim);
+        if (ret != -ENOTCONN || !is_repeatable(op, args) ||
+            !cluster_may_retry(&disperse->cluster, &until_ns))
+            return ret;
+    }
+}
+
+/* --- syncs ------------------------------------------------------------------------------------ */
+
+/* Whoever had the lock before has synced, or the opening of this burst has. The bricks still get
+ * the request, for a new inode, for GlusterFS's writes, and to show that the lock is held. */
+static int sync_claimed(struct disperse_burst *burst, struct call *call, enum fop op,
+                        const void *args, void *reply)
+{
+    FLOCK(&burst->syncing);
+    int ret = burst->is_broken ? -ENOTCONN : burst->lock.is_shared ? 0 : burst_sync(burst);
+
+    if (ret < 0)
+        return ret;
+    const struct cluster_view view = burst_view(burst, call);
+    AUTO(fanout) fan = view_fanout(&view, burst->view.members, op, args);
+    const brick_set done = legs_succeeded(fan) | legs_failed_with(fan, -EBADFD);
+    if (!is_decodable(burst->disperse, done) || !(legs_succeeded(fan) & burst->current))
+        return legs_error(fan, burst->view.members);
+    ret = fanout_take(fan, bricks_first(legs_succeeded(fan) & burst->current), reply);
+    if (op == FOP_FSYNC) {
+        marks_scale(burst->disperse, fop_reply_prestat(op, reply), burst->size);
+        marks_scale(burst->disperse, fop_reply_poststat(op, reply), burst->size);
+    }
+    return ret;
+}
+
+static bool has_unsynced(struct disperse *disperse, struct disperse_inode *state)
+{
+    HOLD(&disperse->cluster.mutex);
+    while (state->base.burst[0] && state->base.burst[0]->is_closing)
+        fcond_wait(&state->base.changed, &disperse->cluster.mutex, "the end of a burst");
+    const struct disperse_burst *burst = (const struct disperse_burst *)state->base.burst[0];
+    return state->unsynced ||
+           (burst && (burst->is_unsynced[PART_CONTENTS] || burst->is_unsynced[PART_METADATA]));
+}
+
+int disperse_sync(struct disperse *disperse, struct call *call, enum fop op, const void *args,
+                  void *reply)
+{
+    struct fd *fd = fop_subject_fd(op, args);
+    const struct dict *xdata = *fop_args_xdata(op, args);
+    struct disperse_inode *state = (void *)cluster_inode_of(&disperse->cluster, fd->inode);
+    struct claim claim = { .inode = fd->inode, .end = UINT64_MAX, .is_shared = true };
+
+    if (!state)
+        return -ENOMEM;
+    if (dict_get(xdata, IF_UNSYNCED_KEY))
+        return has_unsynced(disperse, state) ? -ENOTCONN : atomic_exchange(&state->sync_error, 0);
+    int ret = claim_join(disperse, &claim, ACCESS_READ);
+    if (ret == 0)
+        ret = fence_check(&disperse->cluster, fd);
+    if (ret == 0)
+        ret = sync_claimed(claim_burst(&claim), call, op, args, reply);
+    burst_leave(&claim);
+    if (ret < 0 || dict_get(xdata, ORDERING_KEY))
+        return ret;
+    ret = atomic_exchange(&state->sync_error, 0);
+    if (atomic_exchange(&fd->inode->has_lost_changes, false) && ret == 0)
+        ret = -EIO;
+    return fd_report_loss(fd, ret);
+}

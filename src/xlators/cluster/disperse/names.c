@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Finds the names on which the bricks of a directory differ, and repairs them. */
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "cluster/heal_daemon.h"
+#include "xlators/cluster/disperse/burst.h"
+
+enum {
+    PAGE_BYTES = 128 * 1024,
+    SLOTS_MIN = 64,
+    PARALLEL_NAMES = 16,
+};
+
+/* --- comparing -------------------------------------------------------------------------------- */
+
+struct seen_name {
+    gfid_t gfid;
+    brick_set bricks; /* have the name with that gfid */
+    char name[];
+};
+
+/* Open addressing, at most half full. */
+struct name_table {
+    struct seen_name **slots;
+    size_t size, count;
+    uint64_t seed;
+};
+
+static struct seen_name **slot_of(const struct name_table *table, const char *name)
+{
+    size_t at = XXH3_64bits_withSeed(name, strlen(name), table->seed);
+
+    while (table->slots[at % table->size] &&
+           strcmp(table->slots[at % table->size]->name, name) != 0)
+        at++;
+    return &table->slots[at % table->size];
+}
+
+static int table_grow(struct name_table *table)
+{
+    struct name_table larger = *table;
+
+    larger.size = MAX(2 * table->size, (size_t)SLOTS_MIN);
+    larger.slots = calloc(larger.size, sizeof(*larger.slots));
+    if (!larger.slots)
+        return -ENOMEM;
+    for (size_t i = 0; i < table->size; i++)
+        if (table->slots[i])
+            *slot_of(&larger, table->slots[i]->name) = table->slots[i];
+    free(table->slots);
+    *table = larger;
+    return 0;
+}
+
+static int table_add(struct name_table *table, const struct dirent_entry *entry, unsigned brick)
+{
+    const size_t bytes = strlen(entry->name) + 1;
+
+    if (2 * table->count >= table->size && table_grow(table) < 0)
+        return -ENOMEM;
+    struct seen_name **slot = slot_of(table, entry->name);
+    if (!*slot) {
+        *slot = calloc(1, sizeof(**slot) + bytes);
+        if (!*slot)
+            return -ENOMEM;
+        (*slot)->gfid = entry->stat->gfid;
+        memcpy((*slot)->name, entry->name, bytes);
+        table->count++;
+    }
+    if (gfid_equal(&(*slot)->gfid, &entry->stat->gfid) && !gfid_is_null(&entry->stat->gfid))
+        (*slot)->bricks |= BRICK_BIT(brick);
+    return 0;
+}
+
+static int table_read(struct name_table *table, struct heal *dir, unsigned brick)
+{
+    for (uint64_t offset = 0;;) {
+        int ret = heal_send(dir, BRICK_BIT(brick), FOP_READDIRP, readdirp, .fd = dir->fd,
+                            .offset = offset, .size = PAGE_BYTES);
+        const struct readdirp_reply *page = &heal_reply(dir, brick)->readdirp;
+        if (ret < 0 || page->entries.count == 0)
+            return ret;
+        for (const struct dirent_entry *entry = page->entries.first; entry; entry = entry->next) {
+            offset = entry->off;
+            if (strcmp(entry->name, ".") != 0 && strcmp(entry->name, "..") != 0 &&
+                !heal_name_is_private(dir, entry->name) && table_add(table, entry, brick) < 0)
+                return -ENOMEM;
+        }
+    }
+}
+
+int names_compare(struct heal *dir, brick_set bricks, struct name_list *ret_list)
+{
+    struct name_table table = { 0 };
+    int ret = 0;
+
+    env_random(&table.seed, sizeof(table.seed));
+    for_each_brick(i, bricks)
+        ret = ret < 0 ? ret : table_read(&table, dir, i);
+    *ret_list = (struct name_list){ .names = calloc(table.count + 1, sizeof(char *)) };
+    if (!ret_list->names)
+        ret = -ENOMEM;
+    for (size_t i = 0; i < table.size; i++) {
+        AUTO_FREE struct seen_name *seen = table.slots[i];
+        if (ret == 0 && seen && seen->bricks != bricks &&
+            !(ret_list->names[ret_list->count++] = strdup(seen->name)))
+            ret = -ENOMEM;
+    }
+    free(table.slots);
+    return ret;
+}
+
+void name_list_fini(struct name_list *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        free(list->names[i]);
+    free(list->names);
+}
+
+/* --- deciding --------------------------------------------------------------------------------- */
+
+/* `entry` is a job on the directory whose latest inspection was that of the name. */
+static int bricks_with_inode(const struct heal *entry, unsigned brick, brick_set *ret_present)
+{
+    AUTO(heal) object = NULL;
+    int ret = heal_fork(entry, &heal_stat(entry, brick)->gfid, &object);
+
+    if (ret == 0)
+        ret = heal_inspect(object, NULL);
+    *ret_present = ret == 0 ? object->present : 0;
+    return ret;
+}
+
+/* The brick that has the right inode under the name, or -ENOENT. Current bricks differ only in
+ * changes that were never synced, so either side is right. Without k that agree, the name stays if
+ * its inode can be read: it may be all that a rename has left. -ENOTCONN: bricks that are away may
+ * make the file readable, and a client that has it open could then sync it without a name. */
+static int winner_of(const struct disperse *disperse, const struct heal *entry, brick_set current)
+{
+    const brick_set named = entry->present & current, away = disperse->cluster.all & ~entry->up;
+    unsigned most = 0;
+    int winner = -ENOENT;
+
+    if (!named || is_decodable(disperse, current & ~named))
+        return -ENOENT;
+    for_each_brick(i, named) {
+        const brick_set holders = heal_holders(entry, &heal_stat(entry, i)->gfid) & current;
+        if (holders == current || is_decodable(disperse, holders))
+            return (int)i;
+    }
+    for_each_brick(i, named) {
+        brick_set present;
+        const int ret = bricks_with_inode(entry, i, &present);
+        if (ret < 0)
+            return ret;
+        if (bricks_count(present) > most &&
+            (named == current || !(current & ~present) || is_decodable(disperse, present))) {
+            most = bricks_count(present);
+            winner = (int)i;
+        }
+        if (winner < 0 && S_ISREG(heal_stat(entry, i)->mode) &&
+            is_decodable(disperse, present | away))
+            winner = -ENOTCONN;
+    }
+    return winner;
+}
+
+/* --- repairing -------------------------------------------------------------------------------- */
+
+struct repair {
+    struct disperse_burst *burst;
+    struct heal *dir;
+    brick_set targets;
+    char *const *names;
+    size_t count;
+    _Atomic size_t next;
+    _Atomic int error;
+};
+
+/* The new inode is blank. It is marked for its own heal before it exists, and after. */
+static int create_on(const struct repair *repair, struct heal *object, const struct heal *entry,
+                     const char *name, unsigned winner, brick_set sinks)
+{
+    const struct cluster_view *view = &repair->burst->view;
+    const uint32_t mode = heal_stat(entry, winner)->mode;
+    AUTO(dict) xdata = dict_new();
+
+    int ret = xdata ? marks_of_new(repair->burst->disperse, mode, true, xdata) : -ENOMEM;
+    if (ret == 0)
+        ret = marks_request_heal(view, object->present, object->inode, mode);
+    if (ret == 0)
+        ret = heal_make(object, entry, name, winner, sinks, xdata);
+    return ret < 0 ? ret : marks_request_heal(view, sinks, object->inode, mode);
+}
+
+static int place(const struct repair *repair, struct heal *entry, const char *name, unsigned winner)
+{
+    AUTO(heal) object = NULL;
+
+    int ret = heal_fork(entry, &heal_stat(entry, winner)->gfid, &object);
+    if (ret < 0)
+        return ret;
+    HEAL_LOCK lock = { .heal = object, .domain = DOMAIN_PLACEMENT };
+    ret = heal_lock_placement(entry, name, &lock);
+    if (ret < 0 || !(object->present & BRICK_BIT(winner)))
+        return ret < 0 ? ret : -EAGAIN;
+    const brick_set lacking = repair->targets & ~heal_holders(entry, &object->inode->gfid);
+    const brick_set missing = lacking & ~object->present;
+    for_each_brick(i, lacking & ~missing)
+        ret = ret < 0 ? ret : heal_add_name(object, entry, name, i);
+    return ret < 0 || !missing ? ret : create_on(repair, object, entry, name, winner, missing);
+}
+
+static int repair_name(const struct repair *repair, const char *name)
+{
+    AUTO(heal) entry = NULL;
+
+    int ret = heal_fork(repair->dir, &repair->dir->inode->gfid, &entry);
+    if (ret == 0)
+        ret = heal_inspect(entry, name);
+    if (ret < 0)
+        return ret;
+    const int winner = winner_of(repair->burst->disperse, entry, repair->burst->current);
+    if (winner < 0 && winner != -ENOENT)
+        return winner;
+    const gfid_t gfid = winner < 0 ? gfid_null : heal_stat(entry, (unsigned)winner)->gfid;
+    const brick_set holders = heal_holders(entry, &gfid);
+    for_each_brick(i, repair->targets & ~holders)
+        if (ret == 0 && (entry->present & BRICK_BIT(i)))
+            ret = heal_drop_name(entry, name, i);
+    if (ret < 0 || winner < 0 || !(repair->targets & ~holders))
+        return ret;
+    if (heal_holders(entry, &gfid) != holders)
+        return -EAGAIN;
+    return place(repair, entry, name, (unsigned)winner);
+}
+
+/* A name that fails does not hold up the others. */
+static void repair_some(void *arg)
+{
+    struct repair *repair = arg;
+
+    for (size_t at; (at = repair->next++) < repair->count && repair->error != -ENOTCONN;) {
+        const int ret = repair_name(repair, repair->names[at]);
+        if (ret < 0)
+            repair->error = error_is_absent(ret) || ret == -EEXIST ? -EAGAIN : ret;
+    }
+}
+
+int names_repair(struct disperse_burst *burst, brick_set sinks, char *const names[], size_t count)
+{
+    AUTO(heal) dir = NULL;
+    struct fgroup group;
+
+    const int ret = count ? heal_new_in_view(&burst->view, &burst->base.inode->gfid, &dir) : 0;
+    if (ret < 0 || !count)
+        return ret;
+    struct repair repair = { .burst = burst,
+                             .dir = dir,
+                             .targets = burst->current | sinks,
+                             .names = names,
+                             .count = count };
+    assert(!burst->lock.is_shared && !(repair.targets & ~burst->view.members));
+    fgroup_init(&group, 0);
+    for (size_t i = 1; i < MIN(count, (size_t)PARALLEL_NAMES); i++)
+        if (fgroup_start(&group, "heal a name", repair_some, &repair) < 0)
+            break;
+    repair_some(&repair);
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    return repair.error;
+}

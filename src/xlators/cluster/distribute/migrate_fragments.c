@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What the migration of a dispersed file adds to that of copies. Bricks track the changes that
+ * clients send, but not their own, when they roll a fragment back or cut it. Those make the file's
+ * version jump, which voids the copy. The target keeps its own version and gets only the size. */
+#include "fop/fragments.h"
+#include "xlators/cluster/distribute/migrate.h"
+
+struct fragment_marks {
+    uint64_t version[2], size;
+    struct iatt stat;
+};
+
+/* -EBUSY unless all bricks agree and none asks for a heal. */
+static int marks_read(struct migration *migration, const struct subvol *subvol,
+                      struct fragment_marks *ret_marks)
+{
+    AUTO(dict) xdata = dict_new();
+    const struct lookup_args args = { .inode = migration->inode, .name = "", .xdata = xdata };
+
+    if (!xdata || dict_set_int(xdata, "list-xattr", 1) < 0)
+        return -ENOMEM;
+    AUTO(fanout) fan = subvol_bricks_call(subvol, &migration->call, FOP_LOOKUP, &args);
+    const int ret = dht_first_error(fan);
+    for (uint32_t i = 0; ret == 0 && i < fan->count; i++) {
+        const struct lookup_reply *reply = &fan->leg[i].reply.lookup;
+        struct fragment_marks own = { .stat = reply->stat };
+        words_get(reply->xdata, FRAGMENT_VERSION_XATTR, own.version, sizeof(own.version));
+        words_get(reply->xdata, FRAGMENT_SIZE_XATTR, &own.size, sizeof(own.size));
+        if (i == 0)
+            *ret_marks = own;
+        if (migration_needs_heal(subvol_replicas(subvol), reply->xdata) ||
+            !dict_get(reply->xdata, FRAGMENT_CONFIG_XATTR) || (own.version[0] & VERSION_HEALING) ||
+            memcmp(own.version, ret_marks->version, sizeof(own.version)) != 0 ||
+            (subvol == migration->source &&
+             (own.size != ret_marks->size || own.stat.size != ret_marks->stat.size)))
+            return -EBUSY;
+    }
+    return ret;
+}
+
+static int size_store(struct migration *migration, const struct subvol *subvol, uint64_t size)
+{
+    AUTO(fd) fd = fd_anonymous(migration->inode);
+    AUTO(dict) dict = NULL;
+
+    if (!fd || words_put(&dict, FRAGMENT_SIZE_XATTR, &size, sizeof(size)) < 0)
+        return -ENOMEM;
+    return subvol_bricks_run(subvol, &migration->call, FOP_FXATTROP,
+                             &(struct fxattrop_args){
+                                 .fd = fd, .op = XATTROP_GET_AND_SET, .dict = dict });
+}
+
+int migration_clear_size(struct migration *migration, const struct subvol *subvol)
+{
+    return migration->has_fragments ? size_store(migration, subvol, 0) : 0;
+}
+
+/* The lock ends the writer's burst, and with it whatever the bricks may still take back. */
+int migration_note_versions(struct migration *migration)
+{
+    LOCKSET locks = lockset_init(migration->dht);
+    struct fragment_marks source = { 0 }, target = { 0 };
+
+    if (!migration->has_fragments)
+        return 0;
+    lockset_add_replicas(&locks, migration->source, migration->inode);
+    int ret = lockset_take(&locks);
+    if (ret == 0)
+        ret = marks_read(migration, migration->source, &source);
+    if (ret == 0)
+        ret = marks_read(migration, migration->target, &target);
+    if (ret < 0)
+        return ret;
+    migration->stat = source.stat;
+    migration->source_version = source.version[0];
+    migration->target_version = target.version[0];
+    return migration_clear_size(migration, migration->target);
+}
+
+int migration_finish_fragments(struct migration *migration)
+{
+    struct fragment_marks source = { 0 }, target = { 0 };
+
+    if (!migration->has_fragments)
+        return 0;
+    int ret = marks_read(migration, migration->source, &source);
+    if (ret == 0)
+        ret = marks_read(migration, migration->target, &target);
+    if (ret < 0)
+        return ret;
+    if (source.version[0] - migration->source_version >= VERSION_JUMP_MIN ||
+        target.version[0] != migration->target_version)
+        return -EBUSY;
+    return size_store(migration, migration->target, source.size);
+}

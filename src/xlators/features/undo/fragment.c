@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A fragment's log file and stored marks. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "core/env.h"
+#include "xlators/features/undo/undo.h"
+
+void undo_forget(struct xlator *xl, struct inode *inode, void *state)
+{
+    struct fragment *fragment = state;
+
+    (void)xl, (void)inode;
+    frwlock_fini(&fragment->lock);
+    pthread_mutex_destroy(&fragment->appending);
+    free(fragment);
+}
+
+struct fragment *fragment_of(struct xlator *xl, struct inode *inode)
+{
+    struct fragment *fragment = slot_get(&inode->slots, xl);
+    struct fragment *fresh = fragment ? NULL : calloc(1, sizeof(*fresh));
+
+    inode_retain(inode);
+    if (!fresh)
+        return fragment;
+    fresh->xl = xl;
+    fresh->inode = inode;
+    frwlock_init(&fresh->lock);
+    pthread_mutex_init(&fresh->appending, NULL);
+    fragment = slot_add(&inode->slots, xl, fresh);
+    if (fragment != fresh)
+        undo_forget(xl, inode, fresh);
+    return fragment;
+}
+
+int fragment_call(const struct fragment *fragment, enum fop op, const void *args, void *reply)
+{
+    return fop_call(first_child(fragment->xl), &(struct call){ .pid = PID_SELF_HEAL }, op, args,
+                    reply);
+}
+
+int fragment_run(const struct fragment *fragment, enum fop op, const void *args)
+{
+    union fop_reply reply;
+
+    memset(&reply, 0, fop_info[op].reply_size);
+    const int ret = fragment_call(fragment, op, args, &reply);
+    fop_reply_fini(op, &reply);
+    return ret;
+}
+
+int fragment_read_marks(const struct fragment *fragment, uint64_t *ret_version, uint64_t *ret_size)
+{
+    AUTO(dict) xdata = dict_new();
+    const struct stat_args in = { .inode = fragment->inode, .xdata = xdata };
+    struct stat_reply out = { 0 };
+    uint64_t versions[2];
+
+    if (!xdata || dict_set_uint(xdata, FRAGMENT_VERSION_XATTR, sizeof(versions)) < 0 ||
+        dict_set_uint(xdata, FRAGMENT_SIZE_XATTR, sizeof(*ret_size)) < 0)
+        return -ENOMEM;
+    const int ret = fragment_call(fragment, FOP_STAT, &in, &out);
+    words_get(out.xdata, FRAGMENT_VERSION_XATTR, versions, sizeof(versions));
+    words_get(out.xdata, FRAGMENT_SIZE_XATTR, ret_size, sizeof(*ret_size));
+    *ret_version = versions[0];
+    stat_reply_fini(&out);
+    return MIN(ret, 0);
+}
+
+int fragment_open_log(const struct fragment *fragment, int flags)
+{
+    const struct undo *undo = fragment->xl->state;
+    char name[UUID_TEXT_SIZE];
+
+    return env_openat(undo->dir, gfid_format(&fragment->inode->gfid, name),
+                      flags | O_NOFOLLOW | O_CLOEXEC, 0600);
+}
+
+/* What one visit to a worker does. */
+struct job {
+    struct fragment *fragment;
+    const struct undo_request *request;
+    struct undo_record record;
+    const struct payload *kept;
+    struct undo_log *log;
+    bool is_durable;
+    int ret;
+};
+
+/* --- loading and dropping --------------------------------------------------------------------- */
+
+static void drop_work(void *arg)
+{
+    struct job *job = arg;
+    const struct undo *undo = job->fragment->xl->state;
+    char name[UUID_TEXT_SIZE];
+
+    job->ret = env_unlinkat(undo->dir, gfid_format(&job->fragment->inode->gfid, name), 0);
+    if (job->ret == -ENOENT)
+        job->ret = 0;
+}
+
+static void take_log(struct fragment *fragment, const struct undo_log *log)
+{
+    fragment->begin = log->begin;
+    fragment->prepared = log->prepared;
+    fragment->end = log->end;
+    fragment->extent = 0;
+    fragment->is_named = false;
+    fragment->is_sealed = log->end > 0;
+    fragment->begun = fragment->done = 0;
+    fragment->last = (struct undo_record){ 0 };
+    fragment->is_loaded = true;
+}
+
+int fragment_drop_log(struct fragment *fragment)
+{
+    struct job job = { .fragment = fragment };
+
+    hop(pool_default(), drop_work, &job);
+    take_log(fragment, &(struct undo_log){ 0 });
+    fragment->is_loaded = job.ret == 0;
+    return job.ret;
+}
+
+/* A damaged end is cut off, or records that follow it could reappear behind new ones. */
+static void load_work(void *arg)
+{
+    struct job *job = arg;
+    AUTO_FD fd = fragment_open_log(job->fragment, O_RDWR);
+    struct stat stat;
+
+    job->ret = fd < 0 ? fd : undo_log_read(fd, job->log);
+    if (job->ret == 0)
+        job->ret = env_fstat(fd, &stat);
+    if (job->ret == 0 && (uint64_t)stat.st_size > job->log->end)
+        job->ret = env_ftruncate(fd, job->log->end);
+}
+
+int fragment_load(struct fragment *fragment, struct undo_log *ret_log)
+{
+    struct job job = { .fragment = fragment, .log = ret_log };
+    uint64_t version = 0, size;
+
+    *ret_log = (struct undo_log){ 0 };
+    fragment->is_loaded = false;
+    hop(pool_default(), load_work, &job);
+    int ret = job.ret == 0 ? fragment_read_marks(fragment, &version, &size) : job.ret;
+    if (ret < 0 && job.ret != -ENOENT)
+        return ret;
+    if (ret < 0 || (ret_log->end && ret_log->begin.version == (version & ~VERSION_HEALING))) {
+        take_log(fragment, ret_log);
+        return 0;
+    }
+    /* A commit has stored the next version, or self-heal has reset the fragment. */
+    undo_log_fini(ret_log);
+    *ret_log = (struct undo_log){ 0 };
+    return fragment_drop_log(fragment);
+}
+
+/* --- appending -------------------------------------------------------------------------------- */
+
+static int begin_locked(struct fragment *fragment, const struct undo_request *request, int fd,
+                        uint64_t *end)
+{
+    fragment->begin = (struct undo_record){
+        .kind = RECORD_BEGIN,
+        .size = request->base_size,
+        .version = request->version,
+        .length = fragment_length(request->base_size, request->data_bricks),
+        .boot = ((const struct undo *)fragment->xl->state)->boot,
+    };
+    return undo_log_append(fd, end, fragment->begin, NULL);
+}
+
+static int append_locked(const struct job *job, int fd)
+{
+    struct fragment *fragment = job->fragment;
+    const struct undo_record *record = &job->record;
+    uint64_t end = fragment->end;
+
+    int ret = end ? 0 : begin_locked(fragment, job->request, fd, &end);
+    if (ret == 0 && (fragment->begin.version != job->request->version ||
+                     (fragment->is_sealed && record->kind == RECORD_CHANGE)))
+        ret = -EUCLEAN;
+    if (ret == 0)
+        ret = undo_log_append(fd, &end, *record, job->kept);
+    fragment->end = end;
+    if (ret < 0)
+        return ret;
+    fragment->done += record->kind == RECORD_DONE;
+    fragment->is_sealed |= record->kind == RECORD_LIMIT || record->kind == RECORD_PREPARED;
+    if (record->kind != RECORD_CHANGE)
+        return 0;
+    fragment->begun++;
+    fragment->extent = MAX(fragment->extent, record->offset + record->bytes);
+    if (record->number > fragment->last.number)
+        fragment->last = *record;
+    return 0;
+}
+
+/* The sync is outside the mutex, so that the file system can serve several changes with one. */
+static void append_work(void *arg)
+{
+    struct job *job = arg;
+    struct fragment *fragment = job->fragment;
+    AUTO_FD fd = fragment_open_log(fragment, O_WRONLY | (fragment->end ? 0 : O_CREAT));
+
+    pthread_mutex_lock(&fragment->appending);
+    job->ret = fd < 0 ? fd : append_locked(job, fd);
+    pthread_mutex_unlock(&fragment->appending);
+    if (job->ret == -ENOENT)
+        job->ret = -EUCLEAN; /* it is the log that is missing, not the file */
+    if (job->ret < 0 || !job->is_durable)
+        return;
+    job->ret = env_fsync(fd, true);
+    if (job->ret == 0 && !fragment->is_named) {
+        job->ret = env_fsync(((const struct undo *)fragment->xl->state)->dir, false);
+        fragment->is_named = job->ret == 0;
+    }
+}
+
+int fragment_append(struct fragment *fragment, const struct undo_request *request,
+                    struct undo_record record, const struct payload *kept, bool is_durable)
+{
+    struct job job = { fragment, request, record, kept, .is_durable = is_durable };
+
+    assert(fragment->is_loaded);
+    hop(is_durable ? pool_data() : pool_small(), append_work, &job);
+    return job.ret;
+}

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+xlator_sources += files(
+    'checkpoint.c',
+    'fragment.c',
+    'log.c',
+    'start.c',
+    'undo.c',
+)

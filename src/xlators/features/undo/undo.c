@@ -1,0 +1,254 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* features/undo: lets a brick of a dispersed volume take back changes to a fragment that too few
+ * other bricks have (docs/spec/mortar-disperse.md).
+ * Promises: until a commit, a fragment can return to its last committed state, also after a power
+ *           loss. While the host stays up, it can return to the state after any complete change.
+ *           A client that does not know about logs cannot use a fragment that has one.
+ * Keeps:    one log for each fragment with uncommitted changes, named by its gfid.
+ * Locks:    fragment.lock, then fragment.appending on a worker. */
+#include "xlators/features/undo/undo.h"
+
+#include <errno.h>
+#include <jansson.h>
+
+#include "core/env.h"
+#include "fop/cluster_keys.h"
+#include "fop/fop_codec.h"
+
+enum {
+    LEAVING_S_MAX = 3600
+};
+
+/* On success the caller has the shared lock. */
+static int fragment_enter(struct fragment *fragment)
+{
+    struct undo_report report;
+
+    for (frwlock_read(&fragment->lock); !fragment->is_loaded; frwlock_read(&fragment->lock)) {
+        frwlock_unlock(&fragment->lock);
+        frwlock_write(&fragment->lock);
+        const int ret = fragment->is_loaded ? 0 : checkpoint_query(fragment, &report);
+        frwlock_unlock(&fragment->lock);
+        if (ret < 0)
+            return ret;
+    }
+    return 0;
+}
+
+/* --- changes ---------------------------------------------------------------------------------- */
+
+static bool is_zeros(const struct payload *payload)
+{
+    const char *bytes = payload->iov[0].iov_base;
+
+    return payload->bytes == 0 ||
+           (bytes[0] == 0 && memcmp(bytes, bytes + 1, payload->bytes - 1) == 0);
+}
+
+/* Only a record about committed bytes must be on disk first: after a power loss the rest is cut. */
+static int log_change(struct fragment *fragment, const struct undo_request *request,
+                      struct undo_record record)
+{
+    const uint64_t committed = fragment_length(request->base_size, request->data_bricks);
+    const bool has_old = record.bytes > 0 && record.offset < MAX(committed, fragment->extent);
+    AUTO(fd) fd = has_old ? fd_anonymous(fragment->inode) : NULL;
+    const struct readv_args in = { .fd = fd, .offset = record.offset, .size = record.bytes };
+    struct readv_reply old = { 0 };
+
+    int ret = !has_old ? 0 : fd ? fragment_call(fragment, FOP_READV, &in, &old) : -ENOMEM;
+    if (ret >= 0)
+        ret = fragment_append(fragment, request, record,
+                              is_zeros(&old.payload) ? NULL : &old.payload,
+                              record.bytes > 0 && record.offset < committed);
+    readv_reply_fini(&old);
+    return ret;
+}
+
+static int change(struct fragment *fragment, struct call *call, const struct undo_request *request,
+                  enum fop op, const void *args, void *reply)
+{
+    struct undo_record record = { RECORD_CHANGE, request->number, .size = request->size };
+    union fop_args in;
+
+    memcpy(&in, args, fop_info[op].args_size);
+    if (op == FOP_WRITEV) {
+        record.offset = in.writev.offset;
+        record.bytes = in.writev.payload.bytes;
+    } else if (op == FOP_DISCARD) {
+        record.offset = in.discard.offset;
+        record.bytes = in.discard.size;
+    } else if (op == FOP_TRUNCATE || op == FOP_FTRUNCATE) { /* only the commit makes it shorter */
+        uint64_t *length = op == FOP_TRUNCATE ? &in.truncate.offset : &in.ftruncate.offset;
+        record.offset = MAX(fragment_length(request->base_size, request->data_bricks), *length);
+        record.offset = *length = MAX(record.offset, fragment->extent);
+    } else {
+        return -EINVAL;
+    }
+    if (request->number == 0 || record.offset > INT64_MAX || record.bytes > UNDO_RANGE_BYTES_MAX)
+        return -EINVAL;
+    int ret = log_change(fragment, request, record);
+    if (ret == 0)
+        ret = fop_call(first_child(fragment->xl), call, op, &in, reply);
+    if (ret < 0 || (op == FOP_WRITEV && (uint64_t)ret != record.bytes))
+        return ret < 0 ? ret : -ENOSPC;
+    const struct undo_record done = { .kind = RECORD_DONE, .number = request->number };
+    return fragment_append(fragment, request, done, NULL, false) ?: ret;
+}
+
+static int use_data(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                    void *reply)
+{
+    struct undo_request request;
+    struct inode *inode = fop_subject(op, args);
+
+    int ret = undo_request_get(*fop_args_xdata(op, args), &request);
+    if (ret == -EINVAL)
+        return ret;
+    if (!inode || (op == FOP_READV && request.step == UNDO_READ))
+        return fop_call(first_child(xl), call, op, args, reply);
+    struct fragment *fragment = fragment_of(xl, inode);
+    ret = fragment ? fragment_enter(fragment) : -ENOMEM;
+    if (ret < 0)
+        return ret;
+    if (request.step == UNDO_CHANGE)
+        ret = change(fragment, call, &request, op, args, reply);
+    else
+        ret = fragment->end ? -EIO : fop_call(first_child(xl), call, op, args, reply);
+    frwlock_unlock(&fragment->lock);
+    return ret;
+}
+
+#define USES_DATA(name, op)                                                                        \
+    static int undo_##name(struct xlator *xl, struct call *call, const struct name##_args *in,     \
+                           struct name##_reply *out)                                               \
+    {                                                                                              \
+        return use_data(xl, call, op, in, out);                                                    \
+    }
+
+USES_DATA(readv, FOP_READV)
+USES_DATA(writev, FOP_WRITEV)
+USES_DATA(truncate, FOP_TRUNCATE)
+USES_DATA(ftruncate, FOP_FTRUNCATE)
+USES_DATA(discard, FOP_DISCARD)
+USES_DATA(zerofill, FOP_ZEROFILL)
+
+/* --- checkpoints ------------------------------------------------------------------------------ */
+
+/* glusterd is checking that the other bricks have enough of every file, so that this one can be
+ * replaced. Clients must not count on it for anything new. */
+static bool is_leaving(const struct xlator *xl)
+{
+    const struct undo *undo = xl->state;
+
+    return undo->leaving_until_ns && env_now_ns() < undo->leaving_until_ns;
+}
+
+static int undo_ask(struct xlator *xl, const char *what, const json_t *request, json_t *answer)
+{
+    struct undo *undo = xl->state;
+    const json_int_t seconds = json_integer_value(json_object_get(request, "seconds"));
+
+    (void)answer; /* features/index replies */
+    if (strcmp(what, "leaving") == 0 && seconds >= 0 && seconds <= LEAVING_S_MAX)
+        undo->leaving_until_ns = seconds ? env_now_ns() + (uint64_t)seconds * NS_PER_S : 0;
+    return -EOPNOTSUPP;
+}
+
+static int report_log(struct xlator *xl, struct inode *inode, const struct undo_request *request,
+                      const struct iatt *stat, struct dict **xdata)
+{
+    struct undo_report report = { 0 };
+    const int ret = S_ISREG(stat->mode) ? checkpoint_step(xl, inode, request, false, &report) : 0;
+
+    return ret < 0 ? ret : words_put(xdata, UNDO_KEY, &report, sizeof(report));
+}
+
+static int undo_stat(struct xlator *xl, struct call *call, const struct stat_args *in,
+                     struct stat_reply *out)
+{
+    struct undo_request request;
+    const int ret = fop_stat(first_child(xl), call, in, out);
+
+    if (ret < 0 || undo_request_get(in->xdata, &request) < 0 || request.step != UNDO_QUERY)
+        return ret;
+    return report_log(xl, in->inode, &request, &out->stat, &out->xdata);
+}
+
+static int undo_xattrop(struct xlator *xl, struct call *call, const struct xattrop_args *in,
+                        struct xattrop_reply *out)
+{
+    struct undo_request request;
+
+    int ret = undo_request_get(in->xdata, &request);
+    if (is_leaving(xl) && request.step != UNDO_COMMIT && dict_get(in->dict, FRAGMENT_VERSION_XATTR))
+        return -EIO;
+    if (ret == -ENODATA)
+        return fop_xattrop(first_child(xl), call, in, out);
+    if (ret == 0 && request.step == UNDO_COMMIT)
+        ret = checkpoint_step(xl, in->inode, &request, dict_get(in->xdata, DURABLE_KEY) != NULL,
+                              NULL);
+    if (ret == 0)
+        ret = fop_xattrop(first_child(xl), call, in, out);
+    if (ret < 0 || request.step != UNDO_QUERY)
+        return ret;
+    return report_log(xl, in->inode, &request, &out->poststat, &out->xdata);
+}
+
+static int undo_fsync(struct xlator *xl, struct call *call, const struct fsync_args *in,
+                      struct fsync_reply *out)
+{
+    struct undo_request request;
+    const int ret = undo_request_get(in->xdata, &request);
+
+    if (ret == -ENODATA)
+        return fop_fsync(first_child(xl), call, in, out);
+    if (ret < 0 || request.step != UNDO_PREPARE || !in->fd->inode)
+        return -EINVAL;
+    return is_leaving(xl) ? -EIO : checkpoint_step(xl, in->fd->inode, &request, false, out);
+}
+
+/* --- life cycle ------------------------------------------------------------------------------- */
+
+static int undo_init(struct xlator *xl)
+{
+    ((struct undo *)xl->state)->dir = -1;
+    return 0;
+}
+
+static void undo_fini(struct xlator *xl)
+{
+    const struct undo *undo = xl->state;
+
+    if (undo->dir >= 0)
+        env_close(undo->dir);
+}
+
+static const struct option undo_options[] = {
+    OPTION_PATH(struct undo, path, "directory", .flags = OPTION_REQUIRED,
+                .help = "Where the logs are: <brick>/.glusterfs/undo."),
+    OPTION_END,
+};
+
+const struct xlator_type xlator_features_undo = {
+    .name = "features/undo",
+    .state_size = sizeof(struct undo),
+    .options = undo_options,
+    .children_min = 1,
+    .children_max = 1,
+    .init = undo_init,
+    .start = undo_start,
+    .fini = undo_fini,
+    .ask = undo_ask,
+    .forget = undo_forget,
+    .fops = {
+        .readv = undo_readv,
+        .writev = undo_writev,
+        .truncate = undo_truncate,
+        .ftruncate = undo_ftruncate,
+        .discard = undo_discard,
+        .zerofill = undo_zerofill,
+        .stat = undo_stat,
+        .xattrop = undo_xattrop,
+        .fsync = undo_fsync,
+    },
+};

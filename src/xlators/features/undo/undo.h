@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The parts of features/undo. */
+#pragma once
+
+#include "core/sync.h"
+#include "fop/fragments.h"
+#include "graph/fop_call.h"
+#include "xlators/features/undo/log.h"
+
+struct undo {
+    char *path;
+    int dir;
+    uint64_t boot; /* differs after a reboot and after the disk was mounted again */
+    _Atomic uint64_t leaving_until_ns;
+};
+
+/* In an inode's slot. It only caches what the log says. */
+struct fragment {
+    struct xlator *xl;
+    struct inode *inode;
+    struct frwlock lock; /* changes share it; everything else has it alone */
+    bool is_loaded;
+    struct undo_record prepared; /* kind 0: none */
+
+    pthread_mutex_t appending; /* on workers; with the shared lock, it protects the rest */
+    struct undo_record begin;
+    _Atomic uint64_t end;    /* of the log; 0: there is none */
+    _Atomic uint64_t extent; /* no change has written beyond it */
+    _Atomic bool is_named;   /* the log's name is on disk */
+    bool is_sealed;          /* it takes no more changes */
+    uint64_t begun, done;    /* changes */
+    struct undo_record last; /* the one with the highest number */
+};
+
+/* --- fragment.c ------------------------------------------------------------------------------- */
+
+/* Creates it on first use. NULL: no memory. */
+struct fragment *fragment_of(struct xlator *xl, struct inode *inode) nowait;
+void undo_forget(struct xlator *xl, struct inode *inode, void *state) nowait;
+/* The request of this translator's own to its child. The caller finishes the reply. */
+must_check int fragment_call(const struct fragment *fragment, enum fop op, const void *args,
+                             void *reply);
+/* The same without a reply. */
+must_check int fragment_run(const struct fragment *fragment, enum fop op, const void *args);
+/* Reads the version and the size that are stored. */
+must_check int fragment_read_marks(const struct fragment *fragment, uint64_t *ret_version,
+                                   uint64_t *ret_size);
+/* Opens the log; on a worker. */
+must_check int fragment_open_log(const struct fragment *fragment, int flags);
+/* Reads the log, or removes it if it is about another version. Needs the lock alone. */
+must_check int fragment_load(struct fragment *fragment, struct undo_log *ret_log);
+/* Appends a record, after a BEGIN from the request if there is no log yet. kept may be NULL. */
+must_check int fragment_append(struct fragment *fragment, const struct undo_request *request,
+                               struct undo_record record, const struct payload *kept,
+                               bool is_durable);
+must_check int fragment_drop_log(struct fragment *fragment);
+
+/* --- checkpoint.c ----------------------------------------------------------------------------- */
+
+/* Needs the lock alone. */
+must_check int checkpoint_query(struct fragment *fragment, struct undo_report *ret_report);
+/* Locks and runs a QUERY (result: a struct undo_report), a PREPARE (a struct fsync_reply) or a
+ * COMMIT. */
+must_check int checkpoint_step(struct xlator *xl, struct inode *inode,
+                               const struct undo_request *request, bool is_durable, void *result);
+
+/* --- start.c ---------------------------------------------------------------------------------- */
+
+must_check int undo_start(struct xlator *xl);

@@ -1,0 +1,176 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A dispersed volume through FUSE, libgfapi and NFS: any change at any alignment, outages, heal,
+replaced and restored bricks, and the commands that it refuses."""
+import errno
+import os
+import shutil
+
+import support
+from support import LIMIT_S, MIB
+
+import cluster  # isort: skip
+import harness
+import healing
+import nfs
+import volumes
+
+PUNCH = "fallocate --punch-hole --offset {} --length {} {}"
+
+
+def edit_at_random(test, path, model, count):
+    """Writes, appends, truncations and holes, around the ends of stripes."""
+    pick = test.random
+    fd = os.open(path, os.O_RDWR | os.O_CREAT)
+    for _ in range(count):
+        offset = max(pick.randrange(40) * 512 + pick.choice([0, 0, -1, 1, 77]), 0)
+        length = pick.choice([1, 100, 511, 512, 2048, 2049, 9000, 70_000])
+        action, data = pick.randrange(12), pick.randbytes(length)
+        if action == 0:
+            os.ftruncate(fd, offset)
+            model[:] = model[:offset].ljust(offset, b"\0")
+        elif action == 1:
+            test.run(PUNCH.format(offset, length, path).split())
+            model[offset:offset + length] = bytes(len(model[offset:offset + length]))
+        elif action == 2:
+            with open(path, "ab") as file:
+                file.write(data)
+            model += data
+        elif action == 3:
+            os.posix_fallocate(fd, offset, length)
+            model[:] = model.ljust(offset + length, b"\0")
+        else:
+            os.pwrite(fd, data, offset)
+            model[:] = model.ljust(offset, b"\0")
+            model[offset:offset + length] = data
+    os.close(fd)
+
+
+def mounts_agree(volume, other, model):
+    for root in (volume.dir, other) * 2:
+        edit_at_random(volume.test, root + "/edited", model, volume.test.number(30, 300))
+        for reader in (volume.dir, other):
+            volume.test.check(healing.read(reader + "/edited") == model, "a mount reads the edits")
+
+
+def other_clients_agree(volume):
+    test, data = volume.test, volume.test.random.randbytes(3 * MIB)
+    healing.write(test.scratch + "/image", data)
+    test.run(["qemu-img", "convert", "-O", "raw", test.scratch + "/image",
+              "gluster://s1/v/image"], env=volumes.environment())
+    test.check(healing.read(volume.dir + "/image") == data, "the mount reads what libgfapi wrote")
+    volume.command("set", "nfs.disable", "off")
+    volume.await_true(lambda: not harness.errno_of(nfs.status, nfs.mount, "s1", "/v")
+                      and not nfs.status(nfs.mount, "s1", "/v"), "NFS exports the volume")
+    client = nfs.Client("s1")
+    file = client.lookup(nfs.mount("s1", "/v"), "image")
+    client.write(file, b"through NFS", 2040, 2)
+    test.check(healing.read(volume.dir + "/image") == data[:2040] + b"through NFS" + data[2051:],
+               "the mount reads what NFS wrote")
+    test.run(["qemu-img", "compare", "-fraw", "-Fraw", volume.dir + "/image",
+              "gluster://s1/v/image"], env=volumes.environment())
+    volume.command("set", "nfs.disable", "on")
+
+
+def outage_heals(volume, other, model):
+    test, away = volume.test, list(range(volume.redundancy))
+    healing.populate(volume.dir, test.random)
+    with volume.without(away):
+        healing.change(volume.dir, test.random)
+        edit_at_random(test, other + "/edited", model, 30)
+        with open(volume.dir + "/sparse", "wb") as file:
+            file.seek(64 * MIB)
+            file.write(b"end")
+        test.check(healing.read(volume.dir + "/edited") == model, "reads without those bricks")
+        test.check("/edited" in volume.command("heal", "info"), "heal info lists a changed file")
+        volume.refuses(f"reset-brick {volume.bricks[-1].name} start", "Too few other bricks")
+        expected = support.tree(other)
+    volume.check_rebuilt(volume.dir, expected, away)
+    test.check(os.stat(volume.bricks[0].dir + "/sparse").st_blocks < 200, "heal keeps holes")
+    return expected
+
+
+def too_few_fragments_fail(volume):
+    """The bricks that are left have enough votes, but not enough current fragments."""
+    test, path, last = volume.test, volume.dir + "/split", volume.bricks[-1]
+    healing.write(path, b"old" * 5000)
+    volume.command("heal", "disable")
+    with volume.without(range(volume.redundancy)):
+        with open(path, "r+b") as file:
+            file.write(b"new" * 5000)
+            file.flush()
+            os.fsync(file.fileno())
+    volume.await_daemon()
+    volume.refuses(f"replace-brick {last.name} {volume.pool.new_bricks(1)[0].name} commit force",
+                   "lack changes")
+    last.server.kill()
+    test.check(harness.errno_of(healing.read, path) in (errno.ENOTCONN, errno.EIO),
+               "a read with too few current fragments fails")
+    last.server.start()
+    volume.await_clients()
+    volume.command("heal", "enable")
+    test.check(healing.read(path) == b"new" * 5000, "and succeeds when the brick is back")
+    os.unlink(path)
+    volume.await_healed()
+
+
+def bricks_are_rebuilt(volume):
+    test, brick = volume.test, volume.bricks[1]
+    new, = volume.pool.new_bricks(1)
+    volume.command("replace-brick", volume.bricks[0].name, new.name, "commit", "force")
+    volume.bricks[0] = new
+    volume.await_clients()
+    volume.await_true(lambda: os.path.exists(new.dir + "/kept"), "the new brick is being filled")
+    volume.await_healed()
+    with volume.without([1]):
+        test.run(["cp", "-a", brick.dir, brick.dir + ".backup"])
+    healing.write(volume.dir + "/kept/file", b"after the backup", 7)
+    expected = support.tree(volume.dir)
+    volume.await_healed()
+    volume.command("reset-brick", brick.name, "start")
+    shutil.rmtree(brick.dir)
+    os.rename(brick.dir + ".backup", brick.dir)
+    volume.refuses(f"reset-brick {brick.name} {brick.name} commit force", "is a copy")
+    os.unlink(brick.dir + "/.glusterfs/undo/home")
+    volume.command("reset-brick", brick.name, brick.name, "commit", "force")
+    volume.await_clients()
+    volume.check_rebuilt(volume.dir, expected, [0, 1][-volume.redundancy:])
+
+
+def commands_refuse(volume):
+    volume.refuses("quota enable", "dispersed")
+    volume.refuses("heal split-brain latest-mtime /edited", "dispersed")
+    volume.refuses(f"add-brick {volume.pool.new_bricks(1)[0].name} force", "Incorrect number")
+    result = volume.pool[0].try_gluster("snapshot", "create", "s", "v")
+    volume.test.check(result.status != 0 and "dispersed" in result.text, "snapshots are refused")
+
+
+def run(test):
+    model = bytearray()
+    with test.step("set up", LIMIT_S):
+        pool = cluster.Cluster(test)
+        volume = support.Dispersed(pool, "v", test.args.data, test.args.redundancy)
+        other = volume.mount("ours")
+    with test.step("two mounts", LIMIT_S):
+        mounts_agree(volume, other, model)
+    with test.step("libgfapi and NFS", LIMIT_S):
+        other_clients_agree(volume)
+    with test.step("an outage", LIMIT_S):
+        outage_heals(volume, other, model)
+    with test.step("too few fragments", LIMIT_S):
+        too_few_fragments_fail(volume)
+    with test.step("replaced and restored bricks", LIMIT_S):
+        bricks_are_rebuilt(volume)
+    with test.step("refusals", LIMIT_S):
+        commands_refuse(volume)
+    test.equal([support.undo_logs(brick) for brick in volume.bricks], [[]] * len(volume.bricks),
+               "no undo log is left")
+
+
+def add_arguments(parser):
+    parser.add_argument("--data", type=int, default=4)
+    parser.add_argument("--redundancy", type=int, default=2)
+
+
+if __name__ == "__main__":
+    harness.main(run, __doc__, add_arguments)
