@@ -350,8 +350,8 @@ json_t *runner_state(struct runner *runner)
     return json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:o, s:b, s:I}", "status", runner->status,
                      "error", is_active && !*runner->error ? sync->why : runner->error, "crawl",
                      crawls[sync->phase], "synced", (json_int_t)sync->synced_s, "entries",
-                     (json_int_t)(sync->names.count + sync->walk.count), "data",
-                     (json_int_t)(sync->work.count + sync->busy.count), "failures",
+                     (json_int_t)sync->names.count + (json_int_t)sync->walk.count, "data",
+                     (json_int_t)sync->work.count + (json_int_t)sync->busy.count, "failures",
                      (json_int_t)sync->failures.count, "failed", failures_show(sync),
                      "holds-deletes", sync->holds_deletes, "checkpoint-done",
                      (json_int_t)(runner->checkpoint_s ? runner->checkpoint_done_s : 0));

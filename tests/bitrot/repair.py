@@ -51,7 +51,8 @@ def each_replica_gets_its_blocks_back(test, clinic):
     flip(volume.bricks[0].dir + "/large", 5)
     write(volume.root + "/large", b"written beside rot", 99)
     volume.await_repaired()
-    check_copies(volume, "large", files["large"][:99] + b"written beside rot" + files["large"][117:],
+    check_copies(volume,
+                 "large", files["large"][:99] + b"written beside rot" + files["large"][117:],
                  3)
     volume.delete()
 

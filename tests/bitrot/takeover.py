@@ -43,7 +43,8 @@ def main(test):
         rot.flip(brick.dir + "/rotten", 7)
     with test.step("Mortar takes over", limit=200):
         mount = replace_with("ours")
-        test.require(clinics.await_true(lambda: "Signing" not in bitrot("scrub", "status")), "signed")
+        test.require(clinics.await_true(lambda: "Signing" not in bitrot("scrub", "status")),
+                     "signed")
         test.equal(bitrot("scrub", "status").count("path: "), 1, "one file is damaged")
         test.equal(harness.errno_of(rot.read, mount.dir + "/rotten"), errno.EIO, "the rotten one")
         test.check(not is_signed("good"), "the old signature is gone")
