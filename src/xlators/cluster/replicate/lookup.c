@@ -58,6 +58,15 @@ int replicate_stat(struct replicate *rep, struct call *call, enum fop op, const 
     if (cluster_is_quorum(&rep->cluster, lacking) && op != FOP_FSTAT && inode &&
         !names_restore(rep, inode))
         return -ESTALE;
+    /* With a brick away, neither side may be a quorum. An open file needs no name. */
+    const struct fd *fd = fop_subject_fd(op, args);
+    if (!cluster_is_quorum(&rep->cluster, holders) && !cluster_is_quorum(&rep->cluster, lacking) &&
+        inode && (!fd || fd->anonymous)) {
+        if (dict_get(xdata, UNLINKED_KEY))
+            stamp.epoch = 0;
+        else if ((ret = names_check_partial(rep, inode)) < 0)
+            return ret;
+    }
     return sources_take_reply(rep, fan, holders, stamp, reply);
 }
 

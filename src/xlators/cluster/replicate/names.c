@@ -8,6 +8,7 @@
 #include "xlators/cluster/replicate/operations.h"
 
 #define PATH_KEY "glusterfs.gfid2path"
+#define PATH_ATTEMPTS 2 /* the file may be renamed while its path is followed */
 
 brick_set names_same_file(const struct fanout *fan, unsigned child)
 {
@@ -93,33 +94,33 @@ int names_reconcile(const struct locked_dir *dir, const char *name, brick_set *r
     return 0;
 }
 
-/* The caller frees it. NULL unless some bricks have the inode and others lack it. */
-static char *path_of_partial(struct replicate *rep, struct inode *inode)
+/* The caller frees it. NULL unless some bricks have the inode under a name and others lack it. */
+static char *path_of_partial(struct replicate *rep, struct inode *inode, bool *ret_is_parked)
 {
     struct cluster_view view = view_internal(&rep->cluster, PID_SELF_HEAL);
     const struct getxattr_args in = { .inode = inode, .name = PATH_KEY };
     AUTO(fanout) fan = view_fanout(&view, view.members, FOP_GETXATTR, &in);
 
+    *ret_is_parked = false;
     for_each_brick(i, legs_absent(fan) ? legs_succeeded(fan) : 0) {
         const char *path = dict_get_str(fan->leg[i].reply.getxattr.dict, PATH_KEY);
+        if (!path || path[0] != '/')
+            continue;
         /* A parked copy is what a stale brick has left of a deleted file. */
-        if (path && path[0] == '/' &&
-            strncmp(path + 1, PARKING_PREFIX, strlen(PARKING_PREFIX)) != 0)
+        *ret_is_parked = strncmp(path + 1, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0;
+        if (!*ret_is_parked)
             return strdup(path);
     }
     return NULL;
 }
 
-bool names_restore(struct replicate *rep, struct inode *inode)
+/* -ESTALE if the path does not lead to the inode. */
+static int path_follow(struct replicate *rep, char *path, struct inode *inode)
 {
-    AUTO_FREE char *path = path_of_partial(rep, inode);
     struct call call = { .pid = PID_SELF_HEAL };
     gfid_t gfid = gfid_root;
-    char *rest = path;
 
-    if (!path)
-        return false;
-    for (const char *name; (name = strtok_r(rest, "/", &rest));) {
+    for (const char *name; (name = strtok_r(path, "/", &path));) {
         AUTO(inode) parent = inode_get(inode->table, &gfid);
         const struct lookup_args in = { .parent = parent, .name = name };
         struct lookup_reply out = { 0 };
@@ -127,7 +128,29 @@ bool names_restore(struct replicate *rep, struct inode *inode)
         gfid = out.stat.gfid;
         lookup_reply_fini(&out);
         if (ret < 0)
-            return false;
+            return error_is_absent(ret) ? -ESTALE : ret;
     }
-    return gfid_equal(&gfid, &inode->gfid);
+    return gfid_equal(&gfid, &inode->gfid) ? 0 : -ESTALE;
+}
+
+bool names_restore(struct replicate *rep, struct inode *inode)
+{
+    bool is_parked;
+    AUTO_FREE char *path = path_of_partial(rep, inode, &is_parked);
+
+    return path && path_follow(rep, path, inode) == 0;
+}
+
+int names_check_partial(struct replicate *rep, struct inode *inode)
+{
+    for (unsigned attempt = 0; attempt < PATH_ATTEMPTS; attempt++) {
+        bool is_parked;
+        AUTO_FREE char *path = path_of_partial(rep, inode, &is_parked);
+        if (!path)
+            return is_parked ? -ESTALE : 0;
+        int ret = path_follow(rep, path, inode);
+        if (ret != -ESTALE)
+            return ret;
+    }
+    return -ESTALE;
 }

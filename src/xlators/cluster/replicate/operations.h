@@ -64,6 +64,8 @@ must_check int names_reconcile(const struct locked_dir *dir, const char *name,
 /* Looks up the path of an inode that some bricks lack, which creates it there. Returns whether
  * the path still leads to it. The caller holds no lock. */
 bool names_restore(struct replicate *rep, struct inode *inode);
+/* The same, but fails with -ESTALE only if the copies are what is left of a deleted file. */
+must_check int names_check_partial(struct replicate *rep, struct inode *inode);
 /* Of these replies to LOOKUP, the one with the latest ctime. */
 unsigned names_newest(const struct fanout *fan, brick_set holders) nowait;
 

@@ -83,6 +83,28 @@ static void a_parked_shard_is_not_read(void)
     run_verify();
 }
 
+/* One brick has the deleted shard, one lacks it, and the third is away. */
+static void a_deleted_shard_is_not_read_while_a_brick_is_away(void)
+{
+    plugins_enable("shard");
+    begin_without_heal(replica_3);
+    unsigned object = make_file(ROOT, NAME_A, 2);
+    sleep_ms(3000);
+    struct file *reader = open_file(&second, object), *writer = open_file(&first, object);
+    must(file_read(reader, 2), "read");
+    crash_brick(world_seed % 3);
+    must(file_truncate(writer, 1), "truncate");
+    boot_brick(world_seed % 3);
+    must(file_write(writer, 3), "write");
+    must(file_sync(writer), "sync");
+    sleep_ms(2000);
+    crash_brick((world_seed + 1) % 3);
+    file_read(reader, 2);
+    boot_brick((world_seed + 1) % 3);
+    server_boot(HEALER);
+    run_verify();
+}
+
 static void write_last_cell(void *file)
 {
     file_write(file, CELLS - 1);
@@ -120,6 +142,7 @@ const struct scenario shard_scenarios[] = {
     { "half-unlinked-shards", a_sharded_file_that_outlives_its_unlink_keeps_its_blocks },
     { "shard-loss-for-all", every_descriptor_hears_of_a_lost_write_to_a_shard },
     { "parked-shard", a_parked_shard_is_not_read },
+    { "deleted-shard-in-outage", a_deleted_shard_is_not_read_while_a_brick_is_away },
     { "write-beside-truncate", a_write_does_not_make_a_truncate_keep_old_data },
     { 0 },
 };
