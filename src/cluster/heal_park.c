@@ -23,6 +23,13 @@ static gfid_t parking_gfid(const struct heal *heal)
     return gfid;
 }
 
+bool heal_is_parking(const struct heal *heal)
+{
+    const gfid_t parking = parking_gfid(heal);
+
+    return gfid_equal(&heal->inode->gfid, &parking);
+}
+
 #define PARKING_NAME_SIZE (sizeof(PARKING_PREFIX) + UUID_TEXT_SIZE)
 
 static void parking_name(const struct heal *heal, char name[PARKING_NAME_SIZE])

@@ -188,10 +188,29 @@ static int contents_heal(struct heal *heal)
     return decided < 0 ? decided : ret;
 }
 
+/* A client marks the parking directory when it moves a directory out of it. Each brick has its own,
+ * so there is nothing to copy. */
+static int parking_unmark(struct heal *heal)
+{
+    HEAL_LOCK whole = { .heal = heal, .is_entry = true };
+    const struct heal_marks *marks = replica_job(heal)->marks;
+    int ret = heal_lock(&whole);
+
+    if (ret == 0)
+        ret = heal_inspect(heal, NULL);
+    if (ret < 0 || (heal_is_clean(&marks[MARK_DATA]) && heal_is_clean(&marks[MARK_ENTRY])))
+        return ret;
+    ret = heal_unmark(heal,
+                      (const struct heal_marks *[]){ &marks[MARK_DATA], NULL, &marks[MARK_ENTRY] });
+    return ret < 0 ? ret : 1;
+}
+
 int heal_run(struct heal *heal)
 {
     if (heal->up != heal->settings.all || !cluster_is_quorum(heal->cluster, heal->up))
         return -ENOTCONN;
+    if (heal->present && heal->present != heal->up && heal_is_parking(heal))
+        return parking_unmark(heal);
     if (heal->present != heal->up)
         return -ENOENT;
     uint32_t type = heal_stat(heal, 0)->mode & S_IFMT;
