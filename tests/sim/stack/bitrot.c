@@ -60,11 +60,11 @@ static void scrub(void)
     await_none("scrubbing");
 }
 
-/* Flips the first byte of data of each signed file. Returns their number. */
-static long long brick_rot(unsigned index)
+/* Flips the first byte of data of each signed file. Returns their paths. */
+static json_t *brick_rot(unsigned index)
 {
     char pattern[PATTERN_BYTES], byte;
-    long long count = 0;
+    json_t *paths = json_array();
     glob_t found;
 
     snprintf(pattern, sizeof(pattern), "%s/.glusterfs/?\?/?\?/*",
@@ -79,9 +79,20 @@ static long long brick_rot(unsigned index)
             pread(fd, &byte, 1, offset) != 1)
             continue;
         byte ^= 1;
-        count += pwrite(fd, &byte, 1, offset) == 1;
+        if (pwrite(fd, &byte, 1, offset) == 1)
+            json_array_append_new(paths, json_string(found.gl_pathv[i]));
     }
     globfree(&found);
+    return paths;
+}
+
+/* The shards of a removed file may be deleted before they are repaired. */
+static long long count_existing(const json_t *paths)
+{
+    long long count = 0;
+
+    for (size_t i = 0; i < json_array_size(paths); i++)
+        count += access(json_string_value(json_array_get(paths, i)), F_OK) == 0;
     return count;
 }
 
@@ -97,10 +108,12 @@ void bitrot_check(struct app *app)
         wrong("bitrot is reported without a cause");
     if (pool_volume()->replica - pool_volume()->arbiter < 2)
         return;
-    const long long rotten = brick_rot(chance(2));
+    json_auto_t *paths = brick_rot(chance(2));
+    const long long rotten = (long long)json_array_size(paths);
     scrub();
     await_none("damaged");
-    if (sum_of("repaired") != rotten)
-        wrong("%lld blocks were rotten, but %lld are repaired", rotten, sum_of("repaired"));
+    const long long repaired = sum_of("repaired");
+    if (repaired > rotten || repaired < count_existing(paths))
+        wrong("%lld blocks were rotten, but %lld are repaired", rotten, repaired);
     replicas_compare();
 }
