@@ -197,6 +197,21 @@ def a_snapshot_is_whole_before_it_is_healed(test, site):
     site.here.gluster("volume", "stop", "behind")
 
 
+def the_only_current_copy_is_needed(site):
+    """Two bricks have each missed a change of one directory, and the third is down."""
+    bricks = site.volume("torn", "replica 3", {"cluster.self-heal-daemon": "off"}).bricks
+    for number, brick in enumerate(bricks[:2]):
+        site.here.gluster("volume", "reset-brick", "torn", brick.name, "start")
+        live = site.mount("torn")
+        support.write_synced(f"{live.dir}/file{number}", b"data")
+        live.umount()
+        site.here.gluster("volume", "start", "torn", "force")
+    site.here.gluster("volume", "reset-brick", "torn", bricks[2].name, "start")
+    site.refuses("snapshot create torn torn", "each of its replicas waits for self-heal")
+    site.await_true(lambda: not site.copies(), "the refused snapshot leaves no copy")
+    site.here.gluster("volume", "stop", "torn")
+
+
 def replicas_have_the_same_renames(test, site):
     def rename():
         for number in itertools.takewhile(lambda _: not must_stop.is_set(), itertools.count()):
@@ -310,6 +325,8 @@ def main(test):
         a_snapshot_is_one_instant(test, site)
     with test.step("a snapshot that is not healed yet", limit=600):
         a_snapshot_is_whole_before_it_is_healed(test, site)
+    with test.step("a brick that is needed is down", limit=600):
+        the_only_current_copy_is_needed(site)
     if test.number(0, 1):
         with test.step("renames under way", limit=600):
             replicas_have_the_same_renames(test, site)

@@ -43,6 +43,8 @@ command_fn snapshot_schedule;                             /* schedule.c */
 
 /* quorum.c: refuses unless the entries with a copy hold every acknowledged change. */
 must_check int quorum_check(struct change *change, const json_t *record) nowait;
+/* After the copies are finished. */
+must_check int quorum_check_sources(struct change *change, const json_t *record);
 /* If entries are "dropped", drops as many from each set, and lowers the record's replica count. */
 must_check int quorum_narrow(struct change *change, json_t *record) nowait;
 /* The index of the volume's brick that has the entry's ID, or -ENOENT. */

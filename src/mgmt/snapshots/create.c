@@ -278,8 +278,14 @@ static int capture(struct creation *creation)
                                  command_number(json_array_get(released, i), "pause-us", 0));
     }
     ret = ret ?: steps_check(&operation->change, record, released);
-    creation->must_repeat = ret == 0 && creation->may_repeat && splits_rename(record, held);
-    return creation->must_repeat ? -EAGAIN : ret;
+    if (ret < 0 || !splits_rename(record, held))
+        return ret;
+    creation->must_repeat = creation->may_repeat;
+    return creation->must_repeat ? -EAGAIN
+                                 : refuse(&operation->change,
+                                          "At each of %d attempts, a rename had reached only some "
+                                          "replicas. Try again",
+                                          ATTEMPTS_MAX);
 }
 
 static int copies_finish(struct operation *operation)
@@ -295,13 +301,16 @@ static int copies_finish(struct operation *operation)
         is_done = true;
         for (size_t i = 0; i < snapshot_width(operation->record); i++) {
             json_t *entry = snapshot_entry(operation->record, i);
-            if (command_truth(json_array_get(replies, i), "done") &&
-                json_object_set_new(entry, "finished", json_true()) < 0)
+            const json_t *reply = json_array_get(replies, i);
+            if (command_truth(reply, "done") &&
+                json_object_update_new(entry, json_pack("{s:b, s:I}", "finished", true, "stale",
+                                                        (json_int_t)command_number(reply, "stale",
+                                                                                   0))) < 0)
                 ret = -ENOMEM;
             is_done &= !is_unfinished(entry);
         }
     }
-    return ret;
+    return ret ?: quorum_check_sources(&operation->change, operation->record);
 }
 
 /* The leader gives a snapshot up when it loses touch with the server that takes it. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "mgmt/snapshots/marks.h"
 
+#include <assert.h>
+#include <endian.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -8,6 +10,7 @@
 
 #include "core/env.h"
 #include "core/uuid.h"
+#include "fop/standing.h"
 #include "graph/brick_contents.h"
 #include "mgmt/store_dir.h"
 
@@ -101,4 +104,65 @@ int marks_rename(int root, const char *volume)
         return index == -ENOENT ? 0 : index;
     return names ? dir_each(index, entry_rename, &(struct renaming){ root, volume, names })
                  : -ENOMEM;
+}
+
+struct search {
+    int root;
+    const char *const *ids;
+    size_t count, own;
+    uint32_t stale;
+};
+
+/* 1 if a counter of the mark has one of the bits. */
+static int mark_has(const char *path, const char *id, uint32_t bits)
+{
+    char name[XATTR_NAME_MAX + 1];
+    uint32_t counters[3] = { 0 };
+
+    snprintf(name, sizeof(name), PREFIX "%s", id);
+    const ssize_t bytes = env_getxattr(path, name, counters, sizeof(counters), true);
+    if (bytes < 0)
+        return bytes == -ENODATA ? 0 : (int)bytes;
+    return (be32toh(counters[0] | counters[1] | counters[2]) & bits) != 0;
+}
+
+static int entry_search(int index, const char *name, bool is_directory, void *arg)
+{
+    struct search *search = arg;
+    char path[32];
+    gfid_t gfid;
+
+    (void)index, (void)is_directory;
+    if (gfid_parse(name, &gfid) < 0)
+        return 0;
+    AUTO_FD fd = handle_open(search->root, name, 0);
+    if (fd < 0)
+        return fd == -ENOENT || fd == -ENOTDIR ? 0 : fd;
+    snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    for (size_t i = 0; i < search->count; i++) {
+        const int ret = i == search->own ? mark_has(path, "dirty", ~((uint32_t)DIRTY_DEMOTED - 1))
+                                         : mark_has(path, search->ids[i], UINT32_MAX);
+        if (ret < 0)
+            return ret;
+        search->stale |= (uint32_t)ret << i;
+    }
+    return 0;
+}
+
+int marks_find_stale(int root, const char *const *ids, size_t count, size_t own,
+                     uint32_t *ret_stale)
+{
+    static const char *const indexes[] = { ".glusterfs/indices/xattrop",
+                                           ".glusterfs/indices/dirty" };
+    struct search search = { .root = root, .ids = ids, .count = count, .own = own };
+    int ret = 0;
+
+    assert(own < count && count <= MARKS_SET_MAX);
+    for (size_t i = 0; i < ARRAY_SIZE(indexes) && ret == 0; i++) {
+        AUTO_FD index = brick_folder_open(root, indexes[i]);
+        if (index != -ENOENT)
+            ret = index < 0 ? index : dir_each(index, entry_search, &search);
+    }
+    *ret_stale = search.stale;
+    return ret;
 }

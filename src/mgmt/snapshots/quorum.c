@@ -83,6 +83,33 @@ int quorum_check(struct change *change, const json_t *record)
     return 0;
 }
 
+/* A brick without a copy may have the only current version of a file, unless another has all. */
+int quorum_check_sources(struct change *change, const json_t *record)
+{
+    const size_t set = (size_t)command_number(record, "set", 1);
+
+    for (size_t first = 0; first < snapshot_width(record); first += set) {
+        const json_t *absent = NULL;
+        uint64_t stale = 0;
+        bool has_source = false;
+        for (size_t i = 0; i < set; i++)
+            stale |= (uint64_t)command_number(snapshot_entry(record, first + i), "stale", 0);
+        for (size_t i = 0; i < set; i++, stale >>= 1)
+            if (entry_has_copy(snapshot_entry(record, first + i)))
+                has_source |= !(stale & 1);
+            else
+                absent = snapshot_entry(record, first + i);
+        if (absent && !has_source)
+            return refuse_as(change, ERROR_BRICK_DOWN,
+                             refuse(change,
+                                    "brick %s:%s is needed, because each of its replicas waits "
+                                    "for self-heal, but %s",
+                                    field(absent, "host"), field(absent, "path"),
+                                    command_text(absent, "absence", "it has no copy")));
+    }
+    return 0;
+}
+
 int brick_with_id(const struct volume *volume, const json_t *entry)
 {
     for (unsigned i = 0; i < volume->brick_count; i++)

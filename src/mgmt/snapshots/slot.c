@@ -3,6 +3,7 @@
  *        exchanged with it, which a running brick process holds too. */
 #include "mgmt/snapshots/slot.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@
 #include "graph/standing_file.h"
 #include "mgmt/commands/undo.h"
 #include "mgmt/snapshots/marks.h"
+#include "mgmt/snapshots/steps.h"
 #include "mgmt/snapshots/tree.h"
 
 #define COPY_NAME "brick"
@@ -228,6 +230,30 @@ static int folders_make(int root)
         ret = env_mkdirat(store, i <= UINT8_MAX ? digits : names[i - UINT8_MAX - 1], 0700);
     }
     return ret == -EEXIST || ret == -ENOENT ? 0 : ret;
+}
+
+int slot_find_stale(struct slot *slot)
+{
+    const size_t set = (size_t)command_number(slot->record, "set", 1);
+    const char *ids[MARKS_SET_MAX];
+    bool is_complete = true;
+    size_t own = 0;
+
+    while (own < snapshot_width(slot->record) && snapshot_entry(slot->record, own) != slot->entry)
+        own++;
+    assert(own < snapshot_width(slot->record));
+    for (size_t i = 0; i < set; i++) {
+        const json_t *entry = snapshot_entry(slot->record, own - own % set + i);
+        is_complete &= entry_has_copy(entry);
+        if (i < MARKS_SET_MAX)
+            ids[i] = field(entry, "id");
+    }
+    if (is_complete || *field(slot->record, "source"))
+        return 0;
+    if (set > MARKS_SET_MAX)
+        return -E2BIG;
+    AUTO_FD root = folder_open(field(slot->entry, "copy"));
+    return root < 0 ? root : marks_find_stale(root, ids, set, own % set, &slot->stale);
 }
 
 int slot_seal(struct slot *slot)

@@ -23,6 +23,7 @@ struct slot {
     /* results */
     const char *method;
     uint64_t stamp;
+    uint32_t stale; /* replicas that the copy knows to lack something, by position in the set */
     struct statvfs space;
 };
 
@@ -34,6 +35,8 @@ slot_fn slot_probe;
 /* Syncs the brick's file system, and makes what the entry's method needs before the hold. */
 slot_fn slot_prepare;
 slot_fn slot_snapshot_subvolume;
+/* Sets `stale`, if a replica of the entry's set has no copy. */
+slot_fn slot_find_stale;
 /* Turns the finished copy into a brick of the snapshot's volume, durably. */
 slot_fn slot_seal;
 slot_fn slot_measure;

@@ -205,8 +205,10 @@ static int step_finish(struct step *step)
             return ret;
     }
     json_object_set_new(step->reply, "done", json_true());
-    return device_mount(step, true) ?: slot_run(slot_seal, &step->slot)
-                                           ?: device_mount(step, false);
+    int ret = device_mount(step, true) ?: slot_run(slot_find_stale, &step->slot);
+    if (ret == 0 && json_object_set_new(step->reply, "stale", json_integer(step->slot.stale)) < 0)
+        ret = -ENOMEM;
+    return ret ?: slot_run(slot_seal, &step->slot) ?: device_mount(step, false);
 }
 
 /* --- use -------------------------------------------------------------------------------------- */
