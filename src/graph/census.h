@@ -70,8 +70,8 @@ must_check int census_get_xattr(struct census *census, const gfid_t *dir, const 
 must_check int census_set_xattr(struct census *census, const gfid_t *dir, const char *name,
                                 const void *value, size_t bytes);
 
-/* Frees the blocks past the end of a file that is shorter than `offset`. No figure shows those until
- * the file grows over them. */
+/* Frees the blocks past the end of a file that is shorter than `offset`. No figure shows those
+ * until the file grows over them. */
 must_check int census_trim(struct census *census, struct inode *inode, uint64_t offset);
 
 /* Whether the brick has a vote in its replica set, or is in none. */

@@ -219,8 +219,9 @@ def every_finding_is_documented_and_tested(test, clinic):
     test.check(kinds, "the tables are found")
     test.equal(found(r"(?m)^\| `([A-Z0-9_]+)` \| (\w+) \|", "docs/guide/health.md") ^ kinds, set(),
                "findings that differ between the guide and the tables")
-    test.equal({code for code, _ in kinds} - found(r'\.see\("(\w+)"', "tests/*/*.py"), set(),
-               "findings without a test")
+    tested = (found(r'\.see\("(\w+)"', "tests/*/*.py") |
+              found(r'check\("(\w+)" in .*"health", "--json"', "tests/*/*.py"))
+    test.equal({code for code, _ in kinds} - tested, set(), "findings without a test")
 
 
 def main(test):
