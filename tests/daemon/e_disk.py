@@ -356,7 +356,8 @@ def unwritable_blocks(test):
     with open(top + "/kept", "ab", buffering=0) as out:
         out.write(more)
         test.equal(error_of(os.fsync, out.fileno()), local, "fsync says what the disk says")
-    test.equal(read(top + "/kept")[:MIB], kept, "what was synced before is there")
+    with open(top + "/kept", "rb", buffering=0) as source:  # the disk cannot read the rest
+        test.equal(source.read(MIB), kept, "what was synced before is there")
     write_synced(top + "/empty", b"")
     os.unlink(top + "/empty")
     os.truncate(top + "/kept", MIB)
