@@ -13,7 +13,7 @@ const char *heal_reason(int error)
     case EIO:
         return "split-brain: choose a source with 'volume heal VOLUME split-brain'";
     case ENOTCONN:
-        return "a brick of the set is not connected";
+        return "a brick of the replica set is not connected";
     case ENOENT:
     case ESTALE:
         return "missing on a brick until its parent directory is healed";
