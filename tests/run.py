@@ -110,7 +110,7 @@ def build_job(args, build, parts, after):
     cores = len(os.sched_getaffinity(0))
     ninja = shlex.join(["ninja", "-C", folder, "--quiet", "-j", str(cores)])
     # A target that ends with a slash stands for all programs below that directory.
-    command = " ".join([ninja] + [
+    command = " ".join([ninja, "build.ninja", "&&", ninja] + [
         f"$({ninja} -t targets rule c_LINKER | grep ^{shlex.quote(target)})" if target.endswith("/")
         else shlex.quote(target) for target in targets])
     if not os.path.exists(os.path.join(folder, "build.ninja")):
