@@ -91,6 +91,21 @@ def a_lock_hands_the_data_over(scene):
             fcntl.lockf(other, fcntl.LOCK_UN)
 
 
+def a_lock_hands_the_size_over(scene):
+    """The reader's mount is still reacting to the first write when it gets the lock."""
+    short = 0
+    for turn in range(scene.test.number(check=300, soak=5000)):
+        with open(scene.path(f"grown{turn}"), "w+b", buffering=0) as one, \
+                open(scene.path(f"grown{turn}", 1), "r+b", buffering=0) as other:
+            fcntl.lockf(one, fcntl.LOCK_EX)
+            for offset in range(0, 40, 8):
+                os.pwrite(one.fileno(), b"12345678", offset)
+            fcntl.lockf(one, fcntl.LOCK_UN)
+            fcntl.lockf(other, fcntl.LOCK_EX)
+            short += len(os.pread(other.fileno(), 40, 0)) != 40
+    scene.test.equal(short, 0, "reads under the lock that ended early")
+
+
 def a_time_that_is_set_after_writes_stays(scene):
     with open(scene.path("copy"), "wb", buffering=0) as file:
         for _ in range(10):
@@ -211,7 +226,8 @@ def story(test):
     for case in (a_small_file_costs_one_create_and_one_write,
                  a_large_transfer_arrives_whole_and_ends_with_the_file,
                  small_writes_are_merged_and_complete_after_close, a_lock_hands_the_data_over,
-                 a_time_that_is_set_after_writes_stays, a_failed_write_fails_close,
+                 a_lock_hands_the_size_over, a_time_that_is_set_after_writes_stays,
+                 a_failed_write_fails_close,
                  a_mapping_sees_what_a_write_only_descriptor_writes,
                  no_append_is_lost_or_torn_while_the_option_changes,
                  the_library_sees_its_own_writes,

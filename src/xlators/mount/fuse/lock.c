@@ -14,6 +14,7 @@
 #include "fop/lock_keys.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/watch.h"
 
 /* --- owners ----------------------------------------------------------------------------------- */
 static int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock)
@@ -229,8 +230,10 @@ static int lock_set(struct request *req, uint32_t cmd)
                       &unused);
     if (ret < 0)
         return ret;
-    if (lock.type != F_UNLCK) /* who held it before us may have written */
+    if (lock.type != F_UNLCK) { /* who held it before us may have written */
         kernel_forget_file(req->fuse, handle->fd->inode, 0);
+        watch_raise_at_lock(req->fuse, &req->call, handle);
+    }
     ret = request_reply(req, NULL, 0);
     if (ret < 0 && lock.type != F_UNLCK)
         lock_left(req, handle);

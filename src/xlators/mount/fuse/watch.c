@@ -97,6 +97,25 @@ void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle 
         size_store(&check, size, byte);
 }
 
+void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle)
+{
+    if (!handle->is_watched || handle->is_direct ||
+        !coherence_is_contended(fuse, &handle->fd->inode->gfid))
+        return;
+    const struct check check = { fuse, handle->fd->inode, &handle->inode_state->watch };
+    struct call call = { .owner = caller->owner };
+    struct fstat_reply out = { 0 };
+    int ret = fop_fstat(fuse_child(fuse), &call, &(struct fstat_args){ .fd = handle->fd }, &out);
+    const uint64_t size = ret < 0 ? 0 : out.stat.size;
+    char byte;
+
+    fstat_reply_fini(&out);
+    if (may_raise_size(&check, size) &&
+        file_byte_read(fuse, &call, check.inode, size - 1, &byte) >= 0 &&
+        may_raise_size(&check, size))
+        size_store(&check, size, byte);
+}
+
 static int size_raise(const struct check *check, uint64_t size)
 {
     struct fuse *fuse = check->fuse;

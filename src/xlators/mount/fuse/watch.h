@@ -28,6 +28,8 @@ void watch_note_size(const struct fuse *fuse, const struct iatt *stat) nowait;
  * that an invalidation has overtaken, and would then end reads at the size that it had before. */
 void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle *handle,
                       uint64_t size);
+/* The same before the reply that grants a lock. */
+void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle);
 void watch_release(struct handle *handle) nowait;
 /* Starts a check if the file is watched. */
 void watch_recall(struct fuse *fuse, struct inode *inode) nowait;
