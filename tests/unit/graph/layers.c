@@ -24,6 +24,7 @@ static const struct {
 };
 
 enum { PAYLOAD_BYTES = -9999 }; /* as a result: the size of the write */
+enum { COPY_BYTES = 4096 };
 
 /* What does not simply pass: answered by the translator, or asks the child something first. The
  * caller is root and the child answers 0 with nothing. */
@@ -51,7 +52,7 @@ static const struct {
     { "features/arbiter", FOP_READV, -ENOSYS, 0 },
     { "features/arbiter", FOP_SEEK, -ENOSYS, 0 },
     { "features/arbiter", FOP_PUT, -ENOSYS, 0 },
-    { "features/arbiter", FOP_COPY_FILE_RANGE, -ENOSYS, 0 },
+    { "features/arbiter", FOP_COPY_FILE_RANGE, COPY_BYTES, 0 },
     { "features/shard", FOP_PUT, -EOPNOTSUPP, 0 },
     { "features/shard", FOP_COPY_FILE_RANGE, -EINVAL, 0 },
     { "features/thin-arbiter", FOP_TRUNCATE, -EINVAL, 0 },
@@ -69,6 +70,8 @@ static const struct {
 static const char *const leaves_and_doors[] = {
     "storage/posix", "protocol/client", "protocol/server", "debug/sink",
     "cluster/replicate", /* needs connected bricks: see tests/sim/replicate */
+    "cluster/disperse", /* the same: see tests/sim/stack */
+    "features/undo",     /* needs a brick's disk: see tests/sim/stack */
     NULL,
 };
 
@@ -126,6 +129,8 @@ static void tame(enum fop op, union fop_args *args)
 
     if (op == FOP_ACCESS)
         args->access.mask = 0;
+    if (op == FOP_COPY_FILE_RANGE)
+        args->copy_file_range.size = COPY_BYTES;
     if (op == FOP_LK)
         args->lk.cmd = NO_COMMAND;
     if (op == FOP_INODELK)

@@ -48,6 +48,9 @@ WRAP(env_fsetxattr, (int fd, const char *name, const void *value, size_t size, i
 WRAP(env_setxattr,
      (const char *path, const char *name, const void *value, size_t size, int flags, bool follow),
      path, name, value, size, flags, follow)
+WRAP(env_setxattr_at,
+     (int dir, const char *path, const char *name, const void *value, size_t size, int flags), dir,
+     path, name, value, size, flags)
 WRAP(env_fremovexattr, (int fd, const char *name), fd, name)
 WRAP(env_removexattr, (const char *path, const char *name, bool follow), path, name, follow)
 

@@ -105,6 +105,18 @@ int __wrap_env_setxattr(const char *path, const char *name, const void *value, s
     return __real_env_setxattr(path, name, value, size, flags, follow);
 }
 
+int __real_env_setxattr_at(int dir, const char *path, const char *name, const void *value,
+                           size_t size, int flags);
+int __wrap_env_setxattr_at(int dir, const char *path, const char *name, const void *value,
+                           size_t size, int flags);
+int __wrap_env_setxattr_at(int dir, const char *path, const char *name, const void *value,
+                           size_t size, int flags)
+{
+    if (meanwhile && strcmp(name, "trusted.glusterfs.mdata") == 0)
+        TAKE(meanwhile)();
+    return __real_env_setxattr_at(dir, path, name, value, size, flags);
+}
+
 static struct brick *dated_brick;
 static struct inode *dated_inode;
 
