@@ -75,6 +75,7 @@ def other_clients_agree(volume):
 def outage_heals(volume, other, model):
     test, away = volume.test, list(range(volume.redundancy))
     healing.populate(volume.dir, test.random)
+    volume.await_healed()
     with volume.without(away):
         healing.change(volume.dir, test.random)
         edit_at_random(test, other + "/edited", model, 30)
@@ -94,6 +95,7 @@ def too_few_fragments_fail(volume):
     """The bricks that are left have enough votes, but not enough current fragments."""
     test, path, last = volume.test, volume.dir + "/split", volume.bricks[-1]
     healing.write(path, b"old" * 5000)
+    volume.await_healed()
     volume.command("heal", "disable")
     with volume.without(range(volume.redundancy)):
         with open(path, "r+b") as file:
