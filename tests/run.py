@@ -110,9 +110,11 @@ def build_job(args, build, parts, after):
     cores = len(os.sched_getaffinity(0))
     ninja = shlex.join(["ninja", "-C", folder, "--quiet", "-j", str(cores)])
     # A target that ends with a slash stands for all programs below that directory.
-    command = " ".join([ninja, "build.ninja", "&&", ninja] + [
+    command = " ".join([ninja] + [
         f"$({ninja} -t targets rule c_LINKER | grep ^{shlex.quote(target)})" if target.endswith("/")
         else shlex.quote(target) for target in targets])
+    if any(target.endswith("/") for target in targets):  # or that list could be outdated
+        command = f"{ninja} build.ninja && {command}"
     if not os.path.exists(os.path.join(folder, "build.ninja")):
         command = shlex.join(["meson", "setup", folder, "--prefix=/usr", *options]) + " && " + command
     return schedule.Job(("build " + build).strip(), ["sh", "-c", command],
