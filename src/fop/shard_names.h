@@ -2,6 +2,8 @@
 /* The two directories of features/shard (spec/disk.md 4), which bricks know too. */
 #pragma once
 
+#include "core/uuid.h"
+
 #define SHARD_DIR_NAME ".shard"
 #define SHARD_DIR_GFID "be318638-e8a0-4c6d-977d-7a937aa84806"
 #define SHARD_MARKERS_NAME ".remove_me"
@@ -11,3 +13,10 @@ enum {
     SHARD_DIR_MODE = 0711, /* GlusterFS clients look blocks up as the user */
     SHARD_BLOCK_MODE = 0600,
 };
+
+static inline bool gfid_is(const gfid_t *gfid, const char *text)
+{
+    gfid_t wanted;
+
+    return gfid_parse(text, &wanted) == 0 && gfid_equal(gfid, &wanted);
+}

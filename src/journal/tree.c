@@ -25,13 +25,6 @@ struct tree_entry tree_entry_of(const gfid_t *parent, const char *name)
     return entry;
 }
 
-static bool gfid_is(const gfid_t *gfid, const char *text)
-{
-    gfid_t wanted;
-
-    return gfid_parse(text, &wanted) == 0 && gfid_equal(gfid, &wanted);
-}
-
 bool tree_is_private(const gfid_t *parent, const char *name)
 {
     if (!gfid_is_root(parent))

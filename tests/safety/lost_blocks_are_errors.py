@@ -142,6 +142,24 @@ def a_mount_from_before_the_loss_reads_no_zeros(test, clinic):
     clinic.delete("late", mount)
 
 
+def a_brick_that_is_emptied_while_it_runs_serves_no_zeros(test, clinic):
+    brick = sharded(clinic, "live", "distribute 2").bricks[1]
+    used = clinic.pool.mount("live")
+    kept = [name for name in os.listdir(used.dir) if not os.path.exists(f"{brick.dir}/{name}")]
+    with open(f"{used.dir}/{kept[0]}", "rb", buffering=0) as file:
+        test.equal({block_of(file.fileno(), block) for block in range(BLOCKS)}, {b"data"}, "before")
+    fds = [os.open(f"{mount.dir}/{name}", os.O_RDONLY)
+           for mount in (used, clinic.pool.mount("live")) for name in kept]
+    for name in os.listdir(brick.dir):
+        path = f"{brick.dir}/{name}"
+        (shutil.rmtree if os.path.isdir(path) else os.unlink)(path)
+    seen = {block_of(fd, block) for fd in fds for block in range(BLOCKS)}
+    test.check(b"data" in seen and bytes(4) not in seen, f"data or errors: {seen}")
+    for fd in fds:
+        os.close(fd)
+    clinic.delete("live", used)
+
+
 def bricks_that_never_ran_need_no_decision(test, clinic):
     """An earlier release has created the volume, and has stored no standings."""
     bricks = clinic.pool.new_bricks(3)
@@ -160,6 +178,7 @@ def main(test):
     clinics.Clinic(test).run_cases([
         an_empty_set_waits_for_its_disks_or_a_decision, an_empty_brick_does_not_start,
         a_brick_with_blocks_is_not_dropped, a_mount_from_before_the_loss_reads_no_zeros,
+        a_brick_that_is_emptied_while_it_runs_serves_no_zeros,
         bricks_that_never_ran_need_no_decision])
 
 

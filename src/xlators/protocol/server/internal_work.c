@@ -17,13 +17,6 @@ void internal_work_identify(struct call *call)
         call->pid = PID_NO_ROOT_SQUASH;
 }
 
-static bool gfid_is(const gfid_t *gfid, const char *text)
-{
-    gfid_t wanted;
-
-    return gfid_parse(text, &wanted) == 0 && gfid_equal(gfid, &wanted);
-}
-
 static bool is_shard_dir(const struct inode *inode)
 {
     return inode &&

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
+#include "fop/shard_names.h"
 #include "xlators/storage/posix/claim.h"
 #include "xlators/storage/posix/entry.h"
 #include "xlators/storage/posix/handle.h"
@@ -264,11 +265,9 @@ static void lookup_hop(void *arg)
     frame->ret = lookup_work(frame->posix, frame->call, frame->in, frame->out);
 }
 
-int brick_lookup(struct xlator *xl, struct call *call, const struct lookup_args *in,
-                 struct lookup_reply *out)
+static int lookup_anywhere(struct posix *posix, struct call *call, const struct lookup_args *in,
+                           struct lookup_reply *out)
 {
-    struct posix *posix = xl->state;
-
     /* On ZFS an xattr may be a file of its own, which a cached name does not keep in memory. */
     if (in->name && in->name[0] && dict_count(in->xdata) <= LANE_KEYS_MAX &&
         posix->fs_kind != ENV_FS_ZFS) {
@@ -280,4 +279,26 @@ int brick_lookup(struct xlator *xl, struct call *call, const struct lookup_args 
     struct lookup_frame frame = { .posix = posix, .call = call, .in = in, .out = out };
     hop(pool_default(), lookup_hop, &frame);
     return frame.ret;
+}
+
+static bool concerns_blocks(const struct lookup_args *in)
+{
+    if (!in->parent || !in->name || !in->name[0])
+        return in->inode && gfid_is(&in->inode->gfid, SHARD_DIR_GFID);
+    return strcmp(in->name, SHARD_DIR_NAME) == 0 || gfid_is(&in->parent->gfid, SHARD_DIR_GFID);
+}
+
+/* A missing block of a sharded file reads as zeros. A brick that was emptied while it runs must
+ * therefore deny none, until the health check stops it. */
+int brick_lookup(struct xlator *xl, struct call *call, const struct lookup_args *in,
+                 struct lookup_reply *out)
+{
+    struct posix *posix = xl->state;
+    struct stat store;
+    int ret = lookup_anywhere(posix, call, in, out);
+
+    if ((ret == -ENOENT || ret == -ESTALE) && concerns_blocks(in) &&
+        env_fstatat(posix->handle_fd, "", &store, AT_EMPTY_PATH) == 0 && store.st_nlink == 0)
+        return -EIO;
+    return ret;
 }
