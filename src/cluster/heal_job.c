@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "cluster/heal_daemon.h"
+#include "fop/lock_keys.h"
 #include "fop/migration.h"
 #include "graph/gate.h"
 
@@ -308,6 +309,9 @@ static struct dict *lookup_request(const struct heal *heal, bool is_named)
 
     for (unsigned i = 0; i < ARRAY_SIZE(keys) && ret == 0 && !is_named; i++)
         ret = dict_set_uint(xdata, keys[i], 1);
+    /* Other translators' locks may be held for ever, and explain no mark. */
+    if (ret == 0 && !is_named)
+        ret = dict_set_str(xdata, COUNTED_DOMAINS_KEY, heal->xl->name);
     if (ret == 0 && is_named)
         ret = dict_set_uint(xdata, LINKTO_XATTR, MIGRATION_NAME_SIZE);
     return ret < 0 ? NULL : heal->healer->ops->request_marks(heal, xdata);

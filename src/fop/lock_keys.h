@@ -22,6 +22,8 @@
 /* To protocol/client, in a request that depends on an internal lock: fail with -ETIME if a
  * connection to the brick, and so perhaps the lock, has ended since this time of env_now_ns. */
 #define LOCKED_SINCE_KEY "mortar.locked-since"
+/* Beside a request for the count of inode or entry locks: only those whose domain begins so. */
+#define COUNTED_DOMAINS_KEY "mortar.counted-domains"
 /* 1: mandatory, on a brick with `mandatory-locking optimal` (seen on the wire). */
 #define MANDATORY_KEY "glusterfs.lk.lkmode"
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "fop/fop_codec.h"
+#include "fop/lock_keys.h"
 #include "xlators/features/locks/locks.h"
 
 #define INODELK_COUNT_KEY "glusterfs.inodelk-count"
@@ -12,18 +13,35 @@
 #define DOMAIN_PREFIX "glusterfs.inodelk-dom-prefix:" /* followed by a domain */
 #define PARENT_ENTRYLK_KEY "glusterfs.parent-entrylk"
 
-static int64_t count_list(const struct held_list *list, enum held_kind kind, const char *domain)
+/* Selects the domains whose names begin with `length` bytes of `name`. */
+struct domains {
+    const char *name;
+    size_t length;
+};
+
+static struct domains domains_from(const char *prefix)
+{
+    return (struct domains){ prefix ?: "", prefix ? strlen(prefix) : 0 };
+}
+
+static struct domains domain_named(const char *name)
+{
+    return (struct domains){ name, strlen(name) + 1 };
+}
+
+static int64_t count_list(const struct held_list *list, enum held_kind kind, struct domains domains)
 {
     const struct held *held;
     int64_t count = 0;
 
     TAILQ_FOREACH(held, list, in_inode)
-    count += held->kind == kind && (!domain || strcmp(held->domain->name, domain) == 0);
+    count += held->kind == kind &&
+             (!domains.length || strncmp(held->domain->name, domains.name, domains.length) == 0);
     return count;
 }
 
 static int64_t count_locks(struct xlator *xl, struct inode *inode, enum held_kind kind,
-                           const char *domain)
+                           struct domains domains)
 {
     struct locks *locks = xl->state;
     struct locks_inode *li = inode ? slot_get(&inode->slots, xl) : NULL;
@@ -31,7 +49,7 @@ static int64_t count_locks(struct xlator *xl, struct inode *inode, enum held_kin
     if (!li)
         return 0;
     HOLD(&locks->mutex);
-    return count_list(&li->granted, kind, domain) + count_list(&li->waiting, kind, domain);
+    return count_list(&li->granted, kind, domains) + count_list(&li->waiting, kind, domains);
 }
 
 static bool name_is_locked(struct xlator *xl, struct inode *parent, const char *name)
@@ -62,18 +80,21 @@ static void reply_counts(struct xlator *xl, struct inode *inode, const struct di
                          struct dict **xdata)
 {
     const char *domain = dict_get_str(request, DOMAIN_COUNT_KEY), *key;
+    const struct domains wanted = domains_from(dict_get_str(request, COUNTED_DOMAINS_KEY));
     const struct dict_value *value;
 
     for (uint32_t i = 0; (key = dict_at(request, i, &value)) != NULL; i++) {
         if (strcmp(key, INODELK_COUNT_KEY) == 0 || strcmp(key, DOMAIN_COUNT_KEY) == 0)
-            reply_put(xdata, INODELK_COUNT_KEY, count_locks(xl, inode, HELD_INODELK, domain));
+            reply_put(xdata, INODELK_COUNT_KEY,
+                      count_locks(xl, inode, HELD_INODELK, domain ? domain_named(domain) : wanted));
         else if (strcmp(key, "glusterfs.entrylk-count") == 0)
-            reply_put(xdata, key, count_locks(xl, inode, HELD_ENTRYLK, NULL));
+            reply_put(xdata, key, count_locks(xl, inode, HELD_ENTRYLK, wanted));
         else if (strcmp(key, "glusterfs.posixlk-count") == 0)
-            reply_put(xdata, key, count_locks(xl, inode, HELD_POSIX, NULL));
+            reply_put(xdata, key, count_locks(xl, inode, HELD_POSIX, domains_from(NULL)));
         else if (strncmp(key, DOMAIN_PREFIX, strlen(DOMAIN_PREFIX)) == 0)
             reply_put(xdata, key,
-                      count_locks(xl, inode, HELD_INODELK, key + strlen(DOMAIN_PREFIX)));
+                      count_locks(xl, inode, HELD_INODELK,
+                                  domain_named(key + strlen(DOMAIN_PREFIX))));
     }
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios with bricks that join, leave, fail or fall behind. */
+#include "cluster/cluster.h"
 #include "steps.h"
 
 static void empty_bricks_do_not_outvote_the_full_one(void)
@@ -291,6 +292,22 @@ static void a_change_after_a_restart_of_all_bricks_waits_for_old_leases(void)
     run_verify();
 }
 
+static void a_lock_of_another_translator_does_not_keep_heal_away(void)
+{
+    begin_without_heal(replica_3);
+    unsigned dir = make_directory(ROOT);
+    const struct entrylk_args lock = { .inode = app_inode(&second, dir),
+                                       .cmd = ENTRY_CMD_WAIT,
+                                       .type = RANGE_WRITE,
+                                       .name = "elected",
+                                       .domain = "other" };
+    must(app_run(&second, FOP_ENTRYLK, &lock), "lock a name");
+    must(name_create(&first, dir, NAME_P, NULL), "make a directory");
+    fault_crash(FIRST_CLIENT, false); /* its mark stays */
+    server_boot(HEALER);
+    run_verify();
+}
+
 const struct scenario brick_scenarios[] = {
     { "one-to-three-outage", empty_bricks_do_not_outvote_the_full_one },
     { "fsync-after-failover", fsync_covers_what_a_dead_client_wrote },
@@ -306,5 +323,6 @@ const struct scenario brick_scenarios[] = {
     { "leases-from-before", a_change_after_a_restart_of_all_bricks_waits_for_old_leases },
     { "refused-blame", blame_that_a_leaving_brick_refuses_is_taken_back },
     { "late-reply", a_late_reply_does_not_replace_newer_attributes },
+    { "foreign-lock", a_lock_of_another_translator_does_not_keep_heal_away },
     { 0 },
 };
