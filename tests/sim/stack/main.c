@@ -119,7 +119,8 @@ static void run_seeds(const struct scenario *scenario, uint64_t first, uint64_t 
 int main(int argc, char **argv)
 {
     static const struct scenario *const tables[] = { brick_scenarios, lock_scenarios,
-                                                     name_scenarios, shard_scenarios };
+                                                     name_scenarios, shard_scenarios,
+                                                     snapshot_scenarios };
     const char *name = argc > 1 && !isdigit((unsigned char)argv[1][0]) ? argv[1] : NULL;
     int at = name ? 2 : 1;
     uint64_t first = argc > at ? strtoull(argv[at], NULL, 10) : 1;

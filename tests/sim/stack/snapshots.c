@@ -78,6 +78,22 @@ static void taker_main(void *unused)
     is_taking = false;
 }
 
+static void taker_stop(void)
+{
+    must_stop = true;
+    while (is_taking)
+        sleep_ms(100);
+}
+
+bool snapshots_plugin_take(void)
+{
+    taker_stop();
+    const unsigned before = taken_count;
+    if (before < ATTEMPTS)
+        take(&taken[before]);
+    return taken_count > before;
+}
+
 void snapshots_plugin_begin(void)
 {
     AUTO_FREE char *path = strdup(disk_path(FIRST_SERVER));
@@ -218,9 +234,7 @@ void snapshots_plugin_verify(struct app *app)
     static unsigned again[VALUES_MAX][VARIABLES];
 
     (void)app;
-    must_stop = true;
-    while (is_taking)
-        sleep_ms(100);
+    taker_stop();
     for (unsigned i = 0; i < taken_count; i++) {
         json_auto_t *record = snapshot_named(pool_config, taken[i].name);
         configs[i] = config_copy(pool_config);

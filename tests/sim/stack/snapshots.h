@@ -5,4 +5,6 @@
 #include "clients.h"
 
 void snapshots_plugin_begin(void);
+/* For scenarios: takes one now, and no more at random times. Returns whether it was taken. */
+bool snapshots_plugin_take(void);
 void snapshots_plugin_verify(struct app *app);

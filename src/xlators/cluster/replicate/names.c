@@ -36,13 +36,29 @@ unsigned names_newest(const struct fanout *fan, brick_set holders)
     return best;
 }
 
+/* As self-heal decides: an interrupted create has reached only the arbiter. Returns the filled
+ * sources that show it, which a snapshot's clients can follow without a repair. */
+static brick_set hollow_witnesses(const struct locked_dir *dir, const struct fanout *fan)
+{
+    const struct cluster *cluster = dir->view->cluster;
+    const brick_set holders = legs_succeeded(fan);
+
+    if (!holders || !dir->is_dirty || (legs_absent(fan) & cluster->all) != cluster->data_bricks ||
+        !S_ISREG(fan->leg[bricks_first(holders)].reply.lookup.stat.mode))
+        return 0;
+    return dir->sources & cluster->data_bricks & ~cluster->unfilled;
+}
+
 /* The source whose reply counts, or -errno. */
 static int find_authority(const struct locked_dir *dir, const struct fanout *fan)
 {
     const struct replicate *rep = replicate_of(dir->view->cluster);
     brick_set holders = legs_succeeded(fan) & dir->sources;
     brick_set lacking = legs_absent(fan) & dir->sources;
+    const brick_set witnesses = hollow_witnesses(dir, fan);
 
+    if (witnesses)
+        return (int)bricks_first(witnesses);
     if (!holders)
         return lacking ? (int)bricks_first(lacking) : legs_error(fan, dir->sources);
     for_each_brick(i, holders)
