@@ -74,7 +74,7 @@ chaos: deps-check
 	MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_ROUNDS=soak \
 	    python3 tests/chaos/chaos.py --seconds $(CHAOS_SECONDS)
 
-bench: deps-check
+bench: deps-soak
 	$(MAKE) build
 	set -e; for name in bench.py everyday_table.py "everyday_table.py --cluster" latency.py \
 	    qemu_table.py gfapi.py streams.py replicate.py heal.py distribute.py shard.py \
