@@ -13,6 +13,7 @@ import glob
 import os
 import re
 import shlex
+import shutil
 import signal
 import sys
 import time
@@ -40,12 +41,14 @@ DATA_TARGETS = ["dict", "dict_legacy", "fop_args", "fop_reply", "rpc_record", "v
 FUZZ_DATA_S, FUZZ_OTHER_S = 250, 10
 
 INSTRUMENTED = ["-Dwerror=false", "-Db_lundef=false", "-Ddebug=false", "-Dc_args=-g1"]
+# gold links these large programs in a third of the time.
+QUICK_LINKER = {"CC_LD": "gold"} if shutil.which("ld.gold") else {}
 # name: (meson's options, the environment of the build and of its tests)
 BUILDS = {
     "": ([], {}),
     "asan": ([*INSTRUMENTED, "-Db_sanitize=address,undefined", "-Doptimization=0"],
              {"ASAN_OPTIONS": "detect_leaks=1:abort_on_error=1:detect_stack_use_after_return=0",
-              "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1"}),
+              "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1", **QUICK_LINKER}),
     "tsan": ([*INSTRUMENTED, "-Db_sanitize=thread", "-Doptimization=g"],
              {"TSAN_OPTIONS": "halt_on_error=1:abort_on_error=1:history_size=4"}),
     "fuzz": ([*INSTRUMENTED, "-Db_sanitize=address,undefined", "-Dfuzz=true"], {"CC": "clang"}),

@@ -150,8 +150,8 @@ class Work:
 
     def compile_project(self):
         """This one, not optimized: that asks nothing of a file system. A soak builds a daemon that runs,
-        on the volume files as they are. A check builds only on the stack that has more translators."""
-        if self.stack == "s4" and not self.test.number(check=0, soak=1):
+        on the volume files as they are. A check makes do with the small program of `compile`."""
+        if not self.test.number(check=0, soak=1):
             return
         self.both(["rsync", "-a", "--exclude=/build*", "--exclude=/.git", ROOT + "/", "DIR/project/"],
                   "project")
