@@ -191,6 +191,19 @@ def a_snapshot_does_not_catch_up_while_its_witness_is_away(test, pool):
     await_refill(test, volume)
 
 
+def a_stopped_volume_starts_without_a_dead_disk(test, pool):
+    volume = volume_with(pool, "lame", NEW)
+    volume.stop()
+    volume.mounts.clear()
+    dead = volume.bricks[2]
+    os.rename(dead.dir, dead.dir + ".gone")
+    volume.refuses("start", "Failed to find brick directory")
+    volume.refuses("start force", "has been started with the bricks that work")
+    volume.bricks[2], = pool.new_bricks(1, [dead.server])
+    volume.command("replace-brick", dead.name, volume.bricks[2].name, "commit", "force")
+    await_refill(test, volume)
+
+
 def bricks_that_are_moved_together_keep_their_votes(test, pool):
     volume = volume_with(pool, "moved", NEW)
     volume.stop()
@@ -528,6 +541,7 @@ CASES = (two_new_disks_do_not_outvote_the_old_one, a_backup_is_noticed_without_a
          a_reset_does_not_discard_the_only_current_copy, a_set_shrinks_only_to_current_bricks,
          a_copy_of_the_only_current_brick_waits_for_a_decision,
          a_brick_that_holds_the_quorum_is_not_replaced,
+         a_stopped_volume_starts_without_a_dead_disk,
          a_dead_disk_does_not_fail_commands_on_other_bricks,
          glusterfs_clients_do_not_count_an_unfilled_brick)
 

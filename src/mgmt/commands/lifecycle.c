@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* volume-start, volume-stop, volume-delete (spec/cli.md 5.3, 5.4). A start is a success only when
- * every brick answers; else the volume is again what it was. */
+ * every brick answers; else the volume is again what it was, unless it has redundancy and the start
+ * was forced. */
 #include <errno.h>
 #include <string.h>
 
@@ -109,6 +110,10 @@ static int start_settle(struct starting *starting)
                                   env_now_ns() + START_LIMIT_S * NS_PER_S, error);
     if (ret == 0)
         return 0;
+    if (before->status != VOLUME_STARTED && before->type != VOLUME_DISTRIBUTE &&
+        command_truth(change->request, "force"))
+        return refuse(change, "%s. The volume has been started with the bricks that work",
+                      error[0] ? error : strerror(-ret));
     if (before->status != VOLUME_STARTED || has_brick_out(before))
         start_undo(starting);
     return refuse(change, "%s", error[0] ? error : strerror(-ret));
