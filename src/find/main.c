@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* glusterfind: lists the files of a volume that have changed, from the bricks' journals.
  * Promises: exit status 0 means that the list is complete. A session moves on only with `post`. */
-#include <stdarg.h>
-
 #include "core/env.h"
 #include "core/paths.h"
 #include "find/output.h"
 #include "find/session.h"
 #include "journal/client.h"
 #include "rpc/command.h"
-
-#define GLUSTERD_SOCKET "/var/run/glusterd.socket"
 
 enum {
     ENABLE_WAIT_S = 10,
@@ -24,17 +20,6 @@ struct run {
     int status;
 };
 
-static printf_like(1, 2) int fail(const char *format, ...)
-{
-    va_list list;
-
-    va_start(list, format);
-    vfprintf(stderr, format, list);
-    va_end(list);
-    fputc('\n', stderr);
-    return 1;
-}
-
 static int session_enter(struct run *run)
 {
     const struct arguments *arguments = &run->arguments;
@@ -42,11 +27,11 @@ static int session_enter(struct run *run)
 
     run->dir = session_open(arguments->session, arguments->volume, creates);
     if (run->dir == -ENOENT || (run->dir >= 0 && !creates && !session_has(run->dir, "status")))
-        return fail("Invalid session %s", arguments->session);
+        return fail_with("Invalid session %s", arguments->session);
     if (run->dir == -EAGAIN)
-        return fail("Session %s is in use by another command", arguments->session);
+        return fail_with("Session %s is in use by another command", arguments->session);
     return run->dir < 0
-               ? fail("Cannot open session %s: %s", arguments->session, strerror(-run->dir))
+               ? fail_with("Cannot open session %s: %s", arguments->session, strerror(-run->dir))
                : 0;
 }
 
@@ -58,13 +43,13 @@ static int volume_enter(struct run *run)
                                                                  "volume-info", "volume", name));
 
     if (command_number(reply, "ret", -1) < 0)
-        return fail("Unable to get volume details: %s", command_text(reply, "message", ""));
+        return fail_with("Unable to get volume details: %s", command_text(reply, "message", ""));
     if (command_number(json_array_get(json_object_get(reply, "volumes"), 0), "status", 0) != 1)
-        return fail("Volume %s is not online", name);
+        return fail_with("Volume %s is not online", name);
     run->client = (struct volume_client){ .volume = name,
                                           .kind = "glusterfind",
                                           .socket = GLUSTERD_SOCKET };
-    return volume_client_open(&run->client, error) < 0 ? fail("%s", error) : 0;
+    return volume_client_open(&run->client, error) < 0 ? fail_with("%s", error) : 0;
 }
 
 /* Of all bricks now. One that was just told to start its journal needs a moment. */
@@ -78,14 +63,15 @@ static int position_take(struct run *run, const json_t *before, unsigned wait_s,
         AUTO(feed) feed = NULL;
         bool is_starting = false;
         if (feed_open(run->client.graph, before, &feed) < 0)
-            return fail("Out of memory");
+            return fail_with("Out of memory");
         feed_skip(feed);
         for (unsigned i = 0; i < feed->count; i++)
             is_starting |= feed->bricks[i].error == -EOPNOTSUPP;
         if (is_starting && env_now_ns() < until_ns)
             continue;
         if (feed_judge(feed, why) != FEED_COMPLETE)
-            return fail("Cannot take the position of volume %s: %s", run->arguments.volume, why);
+            return fail_with("Cannot take the position of volume %s: %s", run->arguments.volume,
+                             why);
         *ret_position = feed_position(feed);
         return 0;
     }
@@ -96,8 +82,9 @@ static int session_write(struct run *run, const char *suffix, int64_t time_s,
 {
     int ret = session_store(run->dir, suffix, time_s, position);
 
-    return ret < 0 ? fail("Cannot store session %s: %s", run->arguments.session, strerror(-ret))
-                   : 0;
+    return ret < 0
+               ? fail_with("Cannot store session %s: %s", run->arguments.session, strerror(-ret))
+               : 0;
 }
 
 static int journal_enable(const char *volume)
@@ -108,8 +95,8 @@ static int journal_enable(const char *volume)
                                                 "on"));
 
     return command_number(reply, "ret", -1) < 0
-               ? fail("Failed to set volume option changelog on: %s",
-                      command_text(reply, "message", ""))
+               ? fail_with("Failed to set volume option changelog on: %s",
+                           command_text(reply, "message", ""))
                : 0;
 }
 
@@ -123,7 +110,7 @@ static int run_create(struct run *run)
         return status;
     const bool exists = session_has(run->dir, "status");
     if (exists && !arguments->is_forced)
-        return fail("Session %s already created", arguments->session);
+        return fail_with("Session %s already created", arguments->session);
     status = journal_enable(arguments->volume);
     if (status == 0 && (!exists || arguments->resets_time))
         status = position_take(run, NULL, ENABLE_WAIT_S, &position)
@@ -138,8 +125,8 @@ static int list_write(struct run *run, struct feed *feed)
     char why[FEED_WHY_SIZE];
     int ret = output_write(&run->arguments, run->client.graph, feed, why);
 
-    return ret < 0 ? fail("The list is incomplete and was not written: %s%s", why,
-                          ret == -ESTALE ? ". Use --full" : "")
+    return ret < 0 ? fail_with("The list is incomplete and was not written: %s%s", why,
+                               ret == -ESTALE ? ". Use --full" : "")
                    : 0;
 }
 
@@ -156,21 +143,22 @@ static int run_pre(struct run *run)
     int status = session_enter(run);
 
     if (status == 0 && session_has(run->dir, "status.pre") && !run->arguments.regenerates)
-        return fail("Post command is not run after last pre, use --regenerate-outfile");
+        return fail_with("Post command is not run after last pre, use --regenerate-outfile");
     status = status ?: volume_enter(run);
     if (status)
         return status;
     json_auto_t *before = session_position(run->dir);
     json_auto_t *after = NULL;
     if (!before && session_has(run->dir, "position") && !run->arguments.is_full)
-        return fail("The position of session %s is damaged. Use --full", run->arguments.session);
+        return fail_with("The position of session %s is damaged. Use --full",
+                         run->arguments.session);
     if (!before && !run->arguments.is_full)
-        fail("Session %s was made by GlusterFS, so this list has all files",
-             run->arguments.session);
+        fail_with("Session %s was made by GlusterFS, so this list has all files",
+                  run->arguments.session);
     if (run->arguments.is_full || !before) {
         status = position_take(run, before, 0, &after) ?: list_write(run, NULL);
     } else {
-        status = feed_open(run->client.graph, before, &feed) < 0 ? fail("Out of memory")
+        status = feed_open(run->client.graph, before, &feed) < 0 ? fail_with("Out of memory")
                                                                  : list_write(run, feed);
         after = status ? NULL : feed_position(feed);
     }
@@ -185,16 +173,17 @@ static int run_query(struct run *run)
 
     if (arguments->is_full == (arguments->since_s >= 0) ||
         (arguments->is_full && arguments->end_s >= 0))
-        return fail("Please specify either {--since-time and optionally --end-time} or --full");
+        return fail_with(
+            "Please specify either {--since-time and optionally --end-time} or --full");
     if (arguments->end_s >= 0 && arguments->end_s < arguments->since_s)
-        return fail("--end-time is before --since-time");
+        return fail_with("--end-time is before --since-time");
     int status = volume_enter(run);
     if (status == 0 && !arguments->is_full &&
         feed_open_span(run->client.graph, (uint64_t)arguments->since_s * NS_PER_S,
                        arguments->end_s < 0 ? UINT64_MAX
                                             : (uint64_t)(arguments->end_s + 2) * NS_PER_S,
                        &feed) < 0)
-        return fail("Out of memory");
+        return fail_with("Out of memory");
     return status ?: list_write(run, feed) ?: list_announce(run);
 }
 
@@ -208,9 +197,9 @@ static int run_end(struct run *run)
     int ret = deletes ? session_remove(run->dir, arguments->session, arguments->volume)
                       : session_advance(run->dir);
     if (ret == -ENOENT && !deletes)
-        return fail("Pre script is not run");
+        return fail_with("Pre script is not run");
     if (ret < 0)
-        return fail("Cannot change session %s: %s", arguments->session, strerror(-ret));
+        return fail_with("Cannot change session %s: %s", arguments->session, strerror(-ret));
     printf("Session %s with volume %s %s\n", arguments->session, arguments->volume,
            deletes ? "deleted" : "updated");
     return 0;
@@ -221,8 +210,8 @@ static int run_list(struct run *run)
     int ret = sessions_print(run->arguments.session, run->arguments.volume);
 
     if (ret == -ENOENT)
-        return fail("Invalid Session");
-    return ret < 0 ? fail("Cannot list the sessions: %s", strerror(-ret)) : 0;
+        return fail_with("Invalid Session");
+    return ret < 0 ? fail_with("Cannot list the sessions: %s", strerror(-ret)) : 0;
 }
 
 static void run_fiber(void *arg)
@@ -249,6 +238,6 @@ int main(int argc, char **argv)
                                     .level = run.arguments.is_debugged ? LOG_DEBUG : LOG_WARNING };
     log_fix_level(log_open(&log) < 0 ? LOG_NONE : log.level);
     if (env_init(NULL, 0) < 0 || lanes_run(run_fiber, &run) < 0)
-        return fail("glusterfind cannot start its event loop");
+        return fail_with("glusterfind cannot start its event loop");
     return fflush(stdout) != 0 ? 1 : run.status;
 }

@@ -1,24 +1,19 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The two programs that ssh starts on the secondary. */
+/* The programs that ssh starts on the secondary. */
 #include "georep/gsyncd.h"
 
 #include <fcntl.h>
-#include <pwd.h>
 #include <sys/stat.h>
 
 #include "core/env.h"
 #include "core/paths.h"
 #include "core/process.h"
 #include "georep/agent.h"
+#include "georep/keys.h"
 #include "journal/client.h"
 #include "rpc/georep.h"
-#include "rpc/json_fields.h"
-
-#define KEY_TYPE "ssh-ed25519 "
-#define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
 enum {
-    KEY_LENGTH = 68, /* in base64 */
     SILENCE_S = 120,
     ENDING_S = 90,
 };
@@ -26,29 +21,28 @@ enum {
 struct secondary {
     struct volume_client client;
     const char *primary, *source;
-    bool forces;
+    const char *adopted; /* the id that the volume had in GlusterFS's session */
+    bool forces, only_adds_keys;
     json_t *keys;
     struct link link;
     struct agent agent;
 };
 
-static printf_like(1, 2) int fail(const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    vfprintf(stderr, format, args);
-    va_end(args);
-    fputc('\n', stderr);
-    return 1;
-}
-
 static json_t *verb_ask(const struct secondary *secondary, const char *command, const char *verb)
 {
-    return glusterd_ask(GLUSTERD_SOCKET,
+    return glusterd_ask(secondary->client.socket,
                         json_pack("{s:s, s:s, s:s, s:s, s:s*}", "command", command, "verb", verb,
                                   "volume", secondary->client.volume, "primary", secondary->primary,
                                   "source", secondary->source));
+}
+
+static int refusal_report(const json_t *reply)
+{
+    const bool lacks_broker = geteuid() != 0 && field_number(reply, "errno") == ENOENT;
+
+    return fail_with("%s%s", field_text(reply, "message"),
+                     lacks_broker ? ". Is mountbroker-geo-replication.USER in glusterd.vol there?"
+                                  : "");
 }
 
 static int64_t grant_ask(void *secondary)
@@ -73,22 +67,22 @@ static void silence_watch(void *arg)
 static int agent_serve(struct secondary *secondary)
 {
     char error[CLIENT_ERROR_SIZE];
-    const int64_t grant = grant_ask(secondary);
+    json_auto_t *reply = verb_ask(secondary, "geo-settings", "");
     static struct fgroup watcher;
 
-    if (grant <= 0)
-        return fail(grant < 0 ? "The secondary's glusterd does not respond for volume %s"
-                              : "Volume %s is not a secondary of this volume",
-                    secondary->client.volume);
+    if (command_number(reply, "ret", -1) < 0)
+        return refusal_report(reply);
+    if (field_number(reply, "grant") == 0)
+        return fail_with("Volume %s is not a secondary of this volume", secondary->client.volume);
     if (volume_client_open(&secondary->client, error) < 0)
-        return fail("%s", error);
+        return fail_with("%s", error);
     if (fcntl(STDIN_FILENO, F_SETFL, O_NONBLOCK) < 0 ||
         fcntl(STDOUT_FILENO, F_SETFL, O_NONBLOCK) < 0)
-        return fail("Cannot use the standard streams: %s", strerror(errno));
+        return fail_with("Cannot use the standard streams: %s", strerror(errno));
     link_init(&secondary->link, STDIN_FILENO, STDOUT_FILENO);
     fgroup_init(&watcher, 0);
     if (fgroup_start(&watcher, "silence", silence_watch, &secondary->link) < 0)
-        return fail("Out of memory");
+        return fail_with("Out of memory");
     secondary->agent.graph = secondary->client.graph;
     secondary->agent.link = &secondary->link;
     secondary->agent.grant = grant_ask;
@@ -104,61 +98,15 @@ static void agent_fiber(void *arg)
 
 /* --- authorizing ------------------------------------------------------------------------------ */
 
-/* Only the key itself is taken from a line, so that no line can bring options. NULL: bad input. */
-static json_t *keys_read(FILE *in)
+/* keys NULL: removes them all. */
+static int keys_write(const struct secondary *secondary, const json_t *keys)
 {
-    json_auto_t *keys = json_array();
-    const size_t type_length = strlen(KEY_TYPE);
-    char line[512];
+    char path[PATH_MAX];
+    int ret = keys_change(secondary->client.volume, secondary->primary, keys, path);
 
-    while (fgets(line, sizeof(line), in))
-        if (strncmp(line, KEY_TYPE, type_length) != 0 ||
-            strspn(line + type_length, LETTERS "+/") != KEY_LENGTH ||
-            json_array_append_new(keys, json_stringn(line, type_length + KEY_LENGTH)) < 0)
-            return NULL;
-    return json_array_size(keys) > 0 ? TAKE(keys) : NULL;
-}
-
-static int key_append(FILE *file, const char *wanted)
-{
-    AUTO_FREE char *line = NULL;
-    bool has_ended = true;
-    size_t size = 0;
-
-    rewind(file);
-    for (ssize_t length; (length = getline(&line, &size, file)) > 0;) {
-        if (strcmp(line, wanted) == 0)
-            return 0;
-        has_ended = line[length - 1] == '\n';
-    }
-    return ferror(file) || fprintf(file, "%s%s", has_ended ? "" : "\n", wanted) < 0 ||
-                   fflush(file) != 0 || fsync(fileno(file)) < 0
-               ? -errno
-               : 0;
-}
-
-static int keys_install(const struct secondary *secondary)
-{
-    const struct passwd *user = getpwuid(geteuid());
-    AUTO_FREE char *program = realpath("/proc/self/exe", NULL);
-    char path[PATH_MAX], line[2 * PATH_MAX];
-    int ret = 0;
-
-    if (!user || !program || program[strspn(program, LETTERS "/._+-")])
-        return fail("Cannot find the home directory, or a plain path of this program");
-    snprintf(path, sizeof(path), "%s/.ssh", user->pw_dir);
-    (void)mkdir(path, 0700); /* opening the file reports a failure */
-    snprintf(path, sizeof(path), "%s/.ssh/authorized_keys", user->pw_dir);
-    FILE *file = fopen(path, "a+e");
-    for (size_t i = 0; file && ret == 0 && i < json_array_size(secondary->keys); i++) {
-        snprintf(line, sizeof(line), "restrict,command=\"%s " GSYNCD_VERB " agent %s %s\" %s\n",
-                 program, secondary->client.volume, secondary->primary,
-                 json_string_value(json_array_get(secondary->keys, i)));
-        ret = key_append(file, line);
-    }
-    if (!file || fclose(file) != 0)
-        ret = -errno;
-    return ret < 0 ? fail("Cannot write %s: %s", path, strerror(-ret)) : 0;
+    if (ret == -EILSEQ)
+        return fail_with("The path of this program has characters that a shell would interpret");
+    return ret < 0 ? fail_with("Cannot write %s: %s", path, strerror(-ret)) : 0;
 }
 
 static int emptiness_check(struct secondary *secondary)
@@ -167,14 +115,30 @@ static int emptiness_check(struct secondary *secondary)
     const char *name = secondary->client.volume;
 
     if (volume_client_open(&secondary->client, error) < 0)
-        return fail("%s", error);
+        return fail_with("%s", error);
     int ret = agent_volume_is_empty(secondary->client.graph);
     if (ret < 0)
-        return fail("Cannot list volume %s: %s", name, strerror(-ret));
+        return fail_with("Cannot list volume %s: %s", name, strerror(-ret));
     return ret ? 0
-               : fail("Volume %s is not empty. With force, for a session that is not "
-                      "running, whatever differs from the primary is overwritten or deleted",
-                      name);
+               : fail_with("Volume %s is not empty. With force, for a session that is not "
+                           "running, whatever differs from the primary is overwritten or deleted",
+                           name);
+}
+
+/* Whether a volume that is not yet this primary's secondary may become it. */
+static int takeover_check(struct secondary *secondary, const json_t *checked)
+{
+    const char *name = secondary->client.volume;
+
+    if (secondary->only_adds_keys)
+        return fail_with("Volume %s of this host's pool is not the session's secondary", name);
+    if (command_truth(checked, "is-secondary"))
+        return fail_with("Volume %s is the secondary of another volume. Use force to take it over",
+                         name);
+    if (secondary->adopted && field_is(checked, "id", secondary->adopted) &&
+        command_truth(checked, "is-read-only"))
+        return 0;
+    return emptiness_check(secondary);
 }
 
 static int authorize(struct secondary *secondary)
@@ -182,19 +146,14 @@ static int authorize(struct secondary *secondary)
     json_auto_t *checked = verb_ask(secondary, "geo-replication", "check");
 
     if (command_number(checked, "ret", -1) < 0)
-        return fail("%s", field_text(checked, "message"));
-    if (!secondary->forces && grant_ask(secondary) <= 0) {
-        if (command_truth(checked, "is-secondary"))
-            return fail("Volume %s is the secondary of another volume. Use force to take it over",
-                        secondary->client.volume);
-        if (emptiness_check(secondary) != 0)
-            return 1;
-    }
-    if (keys_install(secondary) != 0)
+        return refusal_report(checked);
+    if (!secondary->forces && grant_ask(secondary) <= 0 && takeover_check(secondary, checked) != 0)
+        return 1;
+    if (keys_write(secondary, secondary->keys) != 0)
         return 1;
     json_auto_t *allowed = verb_ask(secondary, "geo-replication", "allow");
     if (command_number(allowed, "ret", -1) < 0)
-        return fail("%s", field_text(allowed, "message"));
+        return fail_with("%s", field_text(allowed, "message"));
     printf(GEO_AUTHORIZED "%s\n", field_text(checked, "id"));
     return fflush(stdout) != 0;
 }
@@ -216,11 +175,17 @@ static bool secondary_parse(struct secondary *secondary, int argc, char **argv)
         return false;
     secondary->client = (struct volume_client){ .volume = argv[2],
                                                 .kind = "gsyncd",
-                                                .socket = GLUSTERD_SOCKET };
+                                                .socket = geteuid() == 0
+                                                              ? GLUSTERD_SOCKET
+                                                              : GLUSTERD_SOCKET GEO_BROKER_SUFFIX };
     secondary->primary = argv[3];
     for (int i = 4; i < argc; i++)
         if (strcmp(argv[i], "force") == 0)
             secondary->forces = true;
+        else if (strcmp(argv[i], "again") == 0)
+            secondary->only_adds_keys = true;
+        else if (strcmp(argv[i], "adopt") == 0 && i + 1 < argc)
+            secondary->adopted = argv[++i];
         else if (gfid_parse(argv[i], &source) == 0)
             secondary->source = argv[i];
         else
@@ -231,15 +196,22 @@ static bool secondary_parse(struct secondary *secondary, int argc, char **argv)
 int gsyncd_main(int argc, char **argv)
 {
     static struct secondary secondary;
-    const bool authorizes = argc > 1 && strcmp(argv[1], "authorize") == 0;
-    const struct log_config log = { .path = LOG_DIR "/gsyncd-agent.log", .level = LOG_WARNING };
+    const char *verb = argc > 1 ? argv[1] : "", *wish = env_variable("SSH_ORIGINAL_COMMAND") ?: "";
+    const bool authorizes = strcmp(verb, "authorize") == 0, serves = strcmp(verb, "agent") == 0;
+    const bool revokes = strcmp(verb, "revoke") == 0 || (serves && strcmp(wish, GEO_REVOKE) == 0);
+    const struct log_config log = { .path = LOG_DIR "/gsyncd-agent.log",
+                                    .level = LOG_WARNING,
+                                    .to_syslog = geteuid() != 0 };
 
-    if (argc > 1 && argv[1][0] == '-')
+    if (*verb == '-')
         return worker_main(argc, argv);
-    if (!secondary_parse(&secondary, argc, argv) || (!authorizes && strcmp(argv[1], "agent") != 0))
-        return fail("Usage: glusterfs gsyncd authorize VOLUME PRIMARY-ID [force] <KEYS");
+    if (!secondary_parse(&secondary, argc, argv) || (!authorizes && !serves && !revokes))
+        return fail_with("Usage: glusterfs gsyncd authorize VOLUME PRIMARY-ID [force] <KEYS\n"
+                         "       glusterfs gsyncd revoke VOLUME PRIMARY-ID");
+    if (revokes)
+        return keys_write(&secondary, NULL) ?: puts(GEO_REVOKED) < 0;
     if (authorizes && !(secondary.keys = keys_read(stdin)))
-        return fail("The input must be ssh-ed25519 public keys, one on each line");
+        return fail_with("The input must be ssh-ed25519 public keys, one on each line");
     if (authorizes)
         process_end_within(ENDING_S);
     process_prepare("gsyncd");
@@ -247,6 +219,6 @@ int gsyncd_main(int argc, char **argv)
     log_fix_level(log_open(&log) < 0 ? LOG_NONE : log.level);
     if (env_init(NULL, 0) < 0 ||
         lanes_run(authorizes ? authorize_fiber : agent_fiber, &secondary) < 0)
-        return fail("gsyncd cannot start its event loop");
+        return fail_with("gsyncd cannot start its event loop");
     return 1;
 }

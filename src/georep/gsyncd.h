@@ -2,10 +2,6 @@
 /* `glusterfs gsyncd`: geo-replication's worker and agent, and the authorization of keys. */
 #pragma once
 
-#include <jansson.h>
-
-#define GLUSTERD_SOCKET "/var/run/glusterd.socket"
-
 /* argv[0] is "gsyncd". Each returns the exit status. */
 int gsyncd_main(int argc, char **argv);
 int worker_main(int argc, char **argv);

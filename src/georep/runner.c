@@ -9,7 +9,6 @@
 #include "core/env.h"
 #include "core/process.h"
 #include "rpc/georep.h"
-#include "rpc/json_fields.h"
 
 enum {
     ROUND_MS = 1000,
@@ -17,7 +16,6 @@ enum {
     RETRY_MS = 3000,
     PING_MS = 10000,
     SILENCE_S = 180,
-    WORDS_MAX = 600,
     PIPE_BYTES = 1 << 20,
     FAILURES_SHOWN = 20,
     LOCK_CMD_TRY = 1, /* on the wire */
@@ -75,37 +73,24 @@ static void state_store(struct runner *runner)
 
 /* --- ssh -------------------------------------------------------------------------------------- */
 
-static void words_split(char **words, unsigned *count, char *text)
+static const char *host_of(const struct runner *runner)
 {
-    for (char *rest, *word = strtok_r(text, " ", &rest); word && *count < WORDS_MAX / 2;
-         word = strtok_r(NULL, " ", &rest))
-        words[(*count)++] = word;
+    return json_string_value(json_array_get(runner->hosts, 0)) ?: "";
 }
 
-/* A shared connection would have been made with another key, and would not run the agent. */
+static void host_skip(struct runner *runner)
+{
+    if (json_array_append(runner->hosts, json_array_get(runner->hosts, 0)) == 0)
+        json_array_remove(runner->hosts, 0);
+}
+
 static int ssh_spawn(struct runner *runner, struct process_program program)
 {
-    AUTO_FREE char *text = NULL;
-    AUTO_FREE char **words = calloc(WORDS_MAX, sizeof(*words));
-    unsigned count = 0;
+    json_auto_t *words = geo_ssh_words(runner->session, host_of(runner), GSYNCD_VERB);
+    AUTO_FREE char **argv = geo_argv(words);
 
-    if (!words || asprintf(&text,
-                           "/usr/bin/env %s -T -oBatchMode=yes -oControlPath=none "
-                           "-oIdentitiesOnly=yes %s -oStrictHostKeyChecking=accept-new "
-                           "-oConnectTimeout=20 -oServerAliveInterval=10 -oServerAliveCountMax=6",
-                           setting(runner, "ssh_command"), setting(runner, "ssh_options")) < 0) {
-        text = NULL;
-        return -ENOMEM;
-    }
-    words_split(words, &count, text);
-    const char *const rest[] = { "-i",       field_text(runner->session, "key-file"),
-                                 "-p",       setting(runner, "ssh_port"),
-                                 "-l",       "root",
-                                 "--",       field_text(runner->session, "host"),
-                                 GSYNCD_VERB };
-    memcpy(words + count, rest, sizeof(rest));
-    program.words = words;
-    return process_spawn(&program, &runner->ssh);
+    program.words = argv;
+    return argv ? process_spawn(&program, &runner->ssh) : -ENOMEM;
 }
 
 static int ssh_open(struct runner *runner, int errors)
@@ -240,6 +225,8 @@ static void work(struct runner *runner)
     fgroup_wait(&watcher, NULL, NULL);
     fgroup_fini(&watcher);
     ssh_close(runner);
+    if (ret != -EHOSTDOWN) /* that is the primary's trouble */
+        host_skip(runner);
 }
 
 static int election_lock(struct runner *runner, uint32_t type)
@@ -282,6 +269,7 @@ int runner_start(struct runner *runner)
     struct sync *sync = &runner->sync;
 
     runner->status = "Initializing...";
+    runner->hosts = geo_hosts(runner->session);
     sync->graph = runner->graph;
     sync->link = &runner->link;
     sync->settings = (struct sync_settings){
@@ -319,6 +307,7 @@ void runner_fini(struct runner *runner)
     fgroup_fini(&runner->fibers);
     sync_fini(&runner->sync);
     json_decref(runner->session);
+    json_decref(runner->hosts);
 }
 
 static json_t *failures_show(const struct sync *sync)
@@ -347,8 +336,9 @@ json_t *runner_state(struct runner *runner)
     const struct sync *sync = &runner->sync;
     const bool is_active = strcmp(runner->status, "Active") == 0;
 
-    return json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:o, s:b, s:I}", "status", runner->status,
-                     "error", is_active && !*runner->error ? sync->why : runner->error, "crawl",
+    return json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:o, s:b, s:I}", "status",
+                     runner->status, "reaches", host_of(runner), "error",
+                     is_active && !*runner->error ? sync->why : runner->error, "crawl",
                      crawls[sync->phase], "synced", (json_int_t)sync->synced_s, "entries",
                      (json_int_t)sync->names.count + (json_int_t)sync->walk.count, "data",
                      (json_int_t)sync->work.count + (json_int_t)sync->busy.count, "failures",

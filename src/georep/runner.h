@@ -22,7 +22,8 @@ struct runner {
     int64_t checkpoint_seen_s, checkpoint_done_s;
     struct sync sync;
     struct link link;
-    pid_t ssh; /* 0: there is none */
+    pid_t ssh;     /* 0: there is none */
+    json_t *hosts; /* of the secondary; the first is in use */
 };
 
 must_check int runner_start(struct runner *runner);

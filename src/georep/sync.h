@@ -16,7 +16,7 @@
 struct sync_settings {
     uint32_t keeps; /* GEO_KEEPS_ACLS, GEO_KEEPS_XATTRS */
     bool ignores_deletes, may_adopt;
-    int64_t promoted_s;       /* when the primary stopped being a secondary; or 0 */
+    int64_t promoted_s;       /* when the two volumes last were alike, before this session; or 0 */
     int64_t allows_deletes_s; /* when the administrator last released held deletions; or 0 */
 };
 

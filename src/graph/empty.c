@@ -22,7 +22,6 @@ static const struct {
     const char *refusal;
 } switches[] = {
     { "features/trash", "trash", false, "the trash directory is not supported in this version" },
-    { "features/marker", "xtime", false, "change indexing is not supported in this version" },
     { "features/simple-quota", "pass-through", true, "use `gluster volume quota` instead" },
 };
 

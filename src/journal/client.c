@@ -2,6 +2,7 @@
 #include "journal/client.h"
 
 #include <errno.h>
+#include <stdarg.h>
 
 #include "core/env.h"
 #include "graph/gate.h"
@@ -132,4 +133,15 @@ json_t *glusterd_ask(const char *socket, json_t *request)
               ?: command_call(client, taken, until_ns, &reply);
     return ret < 0 ? command_error(-1, -ret, "glusterd does not answer: %s", strerror(-ret))
                    : reply;
+}
+
+int fail_with(const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vfprintf(stderr, format, args);
+    va_end(args);
+    fputc('\n', stderr);
+    return 1;
 }

@@ -7,6 +7,8 @@
 #include "graph/graph.h"
 #include "volume/follow.h"
 
+#define GLUSTERD_SOCKET "/var/run/glusterd.socket"
+
 enum {
     CLIENT_ERROR_SIZE = VOLFILE_ERROR_SIZE
 };
@@ -26,3 +28,5 @@ void volume_client_close(struct volume_client *client);
 
 /* Sends a request (taken) to the glusterd at that socket. Returns its reply, or an error reply. */
 json_t *glusterd_ask(const char *socket, json_t *request);
+/* Prints a line on stderr, and returns 1 as the program's exit status. */
+int fail_with(const char *format, ...) printf_like(1, 2);

@@ -17,6 +17,7 @@
 #include "mgmt/commands/undo.h"
 #include "mgmt/console/console.h"
 #include "mgmt/daemon.h"
+#include "mgmt/data/georep_broker.h"
 #include "mgmt/events/events.h"
 #include "mgmt/handshake.h"
 #include "mgmt/peers.h"
@@ -376,6 +377,8 @@ static int daemon_start(struct daemon *daemon)
     if (ret == 0)
         ret = local_listen(daemon);
     if (ret == 0)
+        ret = geo_broker_start(glusterd, &daemon->settings->accounts);
+    if (ret == 0)
         ret = console_open(glusterd);
     if (ret == 0)
         ret = quota_watch_start(glusterd, &daemon->quota_watch);
@@ -438,6 +441,7 @@ static void daemon_stop(struct daemon *daemon)
             rpc_server_stop(servers[i]);
         rpc_server_free(servers[i]);
     }
+    geo_broker_stop();
     quota_watch_stop(daemon->quota_watch);
     snapshots_stop();
     console_close(glusterd);

@@ -12,6 +12,7 @@
 #include <xxhash.h>
 
 #include "core/log.h"
+#include "mgmt/data/georep_broker.h"
 #include "mgmt/handshake_request.h"
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
@@ -229,7 +230,8 @@ static bool is_able(const struct config *config, const struct getspec_request *i
 }
 
 /* The pool's own clients get its password. They are root's, as we are: another user of this server
- * is a stranger. Where the kernel does not tell who it is, a low port does. */
+ * is a stranger, unless it is the volume's account for geo-replication. Where the kernel does not
+ * tell who it is, a low port does. */
 static bool is_own_client(const struct glusterd *glusterd, struct rpc_conn *conn, const char *key)
 {
     const bool asks_locally = rpc_conn_address(conn)->sockaddr.ss_family == AF_UNIX &&
@@ -238,6 +240,8 @@ static bool is_own_client(const struct glusterd *glusterd, struct rpc_conn *conn
 
     if (!asks_locally && !address_is_local(&glusterd->paths, rpc_conn_address(conn)))
         return false;
+    if (asks_locally && geo_broker_allows(conn, key + strlen(OWN_CLIENT_PREFIX)))
+        return true;
     int ret = rpc_conn_owner(conn, &owner);
     if (ret == -EOPNOTSUPP)
         return rpc_conn_port(conn) < LOW_PORTS_END;

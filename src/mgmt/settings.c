@@ -11,6 +11,7 @@
 
 #include "core/paths.h"
 #include "graph/volfile.h"
+#include "mgmt/data/georep_broker.h"
 
 #define MANAGEMENT_TYPE "mgmt/glusterd"
 #define DEFAULT_RUN_DIR "/var/run/gluster"
@@ -68,8 +69,10 @@ static const struct option rows[] = {
     OPTION_NONE(OPT_ANY, "server-quorum-type", .help = NOT_HERE),
     OPTION_NONE(OPT_ANY, "server-quorum-ratio", .help = NOT_HERE),
     OPTION_NONE(OPT_ANY, "snap-brick-path", .help = NOT_HERE),
-    OPTION_NONE(OPT_ANY, "geo-replication-log-group", .help = NOT_HERE),
-    OPTION_GLOB(OPT_ANY, "mountbroker*", .help = NOT_HERE),
+    OPTION_NONE(OPT_ANY, "geo-replication-log-group", .help = NO_NEED),
+    OPTION_GLOB(OPT_ANY, BROKER_OPTION_PREFIX "*",
+                .help = "The volumes that this account may use as secondaries."),
+    OPTION_GLOB(OPT_ANY, "mountbroker*", .help = NO_NEED),
     OPTION_NONE(OPT_BOOL, "transport.socket.keepalive", .help = NO_NEED),
     OPTION_NONE(OPT_BOOL, "transport.socket.nodelay", .help = NO_NEED),
     OPTION_NONE(OPT_BOOL, "transport.socket.lowlat", .help = NO_NEED),
@@ -201,6 +204,9 @@ int settings_apply(struct settings *settings, const char *text, size_t bytes,
         ret = options_validate(rows, "management", &set, error);
     if (ret == 0)
         ret = options_apply(rows, &set, &settings->options, false);
+    for (unsigned i = 0; i < set.count && ret == 0; i++)
+        if (strncmp(set.pairs[i].key, BROKER_OPTION_PREFIX, strlen(BROKER_OPTION_PREFIX)) == 0)
+            ret = option_set_put(&settings->accounts, set.pairs[i].key, set.pairs[i].value);
     option_set_fini(&set);
     return ret < 0 ? ret : paths_make(settings, error);
 }
@@ -249,6 +255,7 @@ int settings_load(struct settings *settings, char error[SETTINGS_ERROR_SIZE])
 void settings_fini(struct settings *settings)
 {
     options_fini(rows, &settings->options); /* paths shows the same texts */
+    option_set_fini(&settings->accounts);
     free(settings->paths.sbin_dir);
     free(settings->pid_file);
     free(settings->log_path);

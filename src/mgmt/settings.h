@@ -7,6 +7,7 @@
 #pragma once
 
 #include "core/log.h"
+#include "core/option.h"
 #include "mgmt/glusterd.h"
 
 enum { SETTINGS_OVERRIDES_MAX = 64, SETTINGS_ERROR_SIZE = 1024 };
@@ -35,6 +36,7 @@ struct settings {
     bool no_daemon, debug;
 
     struct settings_options options;
+    struct option_set accounts;        /* the options of data/georep_broker.h */
     struct paths paths;                /* without node */
 };
 

@@ -2,6 +2,8 @@
 /* What glusterd and gsyncd both know of geo-replication (docs/spec/mortar-geo-replication.md). */
 #pragma once
 
+#include "rpc/json_fields.h"
+
 #define GSYNCD_VERB "gsyncd" /* the first argument of glusterfs */
 #define GEO_DIR "geo-replication"
 /* In a session's directory, each followed by the primary volume's id. */
@@ -9,3 +11,27 @@
 #define GEO_STATE_PREFIX "state-"
 /* What `gsyncd authorize` prints before the secondary volume's id. */
 #define GEO_AUTHORIZED "Authorized for volume id "
+/* The one thing besides the agent that a session's key may ask for, and its answer. */
+#define GEO_REVOKE GSYNCD_VERB " revoke"
+#define GEO_REVOKED "The session's keys are removed"
+/* Follows the path of glusterd's socket to give the one for unprivileged accounts. */
+#define GEO_BROKER_SUFFIX ".broker"
+
+/* For printf: "[USER@]HOST::VOLUME" of a session or a request. */
+#define GEO_URL "%s%s%s::%s"
+#define GEO_URL_PARTS(session)                                                                     \
+    geo_is_root(session) ? "" : geo_user(session), geo_is_root(session) ? "" : "@",                \
+        field_text(session, "host"), field_text(session, "secondary")
+
+/* These return new arrays of strings, or NULL without memory. */
+json_t *geo_words(const char *text);
+/* The secondary's hosts, the named one first. */
+json_t *geo_hosts(const json_t *session);
+/* The ssh command that uses the session's key. settings: as from glusterd's geo-settings. */
+json_t *geo_ssh_words(const json_t *settings, const char *host, const char *command);
+
+/* The caller frees it; the strings stay those of `words`. NULL for NULL. */
+char **geo_argv(const json_t *words);
+/* The account on the secondary. */
+const char *geo_user(const json_t *session);
+bool geo_is_root(const json_t *session);

@@ -24,6 +24,7 @@ fuzz_targets = {
     'nfs': [nfs],
     'quarantine': [fop, rpc, core],
     'georep': [georep],
+    'georep_import': [mgmt, graph, fop, rpc, core],
     'journal': [fop, rpc, core],
     'quota': [fop, rpc, core],
     'rdma_frame': [rpc, core],

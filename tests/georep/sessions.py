@@ -4,9 +4,13 @@
 import errno
 import glob
 import os
+import pathlib
 import random
 import shutil
+import socket
+import struct
 import sys
+import time
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
                  for folder in ("lib", "health", "journal")]
@@ -55,6 +59,26 @@ class Pair:
         self.site.server.gluster("volume", "stop", self.name + "2")
 
 
+def volfile_for(server, uid, volume):
+    """What the broker's socket gives that user for a GETSPEC."""
+    key = b"mortar:" + volume.encode()
+    call = struct.pack(">11I", 1, 0, 2, 14398633, 2, 2, 0, 0, 0, 0, 0)
+    call += struct.pack(">I", len(key)) + key + bytes(-len(key) % 4) + bytes(4)
+    with socket.socket(socket.AF_UNIX) as link:
+        run_dir = os.open(server.run_dir, os.O_PATH)
+        os.seteuid(uid)
+        try:
+            link.connect(f"/proc/self/fd/{run_dir}/glusterd.socket.broker")
+        finally:
+            os.seteuid(0)
+            os.close(run_dir)
+        link.sendall(struct.pack(">I", 1 << 31 | len(call)) + call)
+        size = struct.unpack(">I", link.recv(4, socket.MSG_WAITALL))[0] & ~(1 << 31)
+        text = link.recv(size, socket.MSG_WAITALL).decode("latin-1")
+    server.test.require("protocol/client" in text, "a volfile")
+    return text
+
+
 def commands_say_what_is_wrong(test, clinic):
     pair = Pair(clinic, "c")
     session, here = pair.session, clinic.here
@@ -62,7 +86,7 @@ def commands_say_what_is_wrong(test, clinic):
                "No active geo-replication sessions\n", "without sessions")
     here.gluster("system::", "execute", "gsec_create")
     for secondary, text in [("s4::none", "does not exist"), ("-x::c2", "Invalid secondary"),
-                            ("s4::c2;x", "Invalid secondary"), ("joe@s4::c2", "Only root")]:
+                            ("s4::c2;x", "Invalid secondary"), ("-o@s4::c2", "Invalid secondary")]:
         result = sites.Session(here, "c", secondary).attempt("create", "push-pem")
         test.check(result.status == 1 and text in result.text, result.text)
     pair.refused("start", "does not exist")
@@ -115,7 +139,50 @@ def a_key_reaches_only_its_volume(test, clinic):
     other.await_status("Permission denied", "a session without authorization")
     other.command("stop")
     pair.check("nothing was deleted")
+    result = other.attempt("delete")
+    test.check(result.status == 0 and "gsyncd revoke k2" in result.text, result.text)
+    authorized = pathlib.Path(pair.site.home(pair.site.server), ".ssh/authorized_keys")
+    test.equal(authorized.read_text("ascii").count("agent k2 "), 1, "another's key stays")
+    shutil.copy(key, pair.site.dir + "/stolen")
+    before = [line for line in authorized.read_text("ascii").splitlines() if " k2 " not in line]
     pair.end()
+    test.equal(authorized.read_text("ascii").splitlines(), before, "delete removes only its own")
+    result = clinic.here.run([*ssh[:-2], pair.site.dir + "/stolen", "s4"], ok=None, input=b"")
+    test.check("Permission denied" in result.text, result.text)
+
+
+def an_account_reaches_only_its_volumes(test, clinic):
+    site, there = clinic.site, clinic.site.server
+    authorized = pathlib.Path(site.add_account("geo", 4321))
+    site.add_account("guest", 4322)
+    pair = Pair(clinic, "u", ("distribute 1", "replica 3"))
+    site.create("closed")
+    pair.session = site.session("u", "u2", "geo")
+    pair.refused("create push-pem", "mountbroker-geo-replication.USER")
+    there.glusterd.stop()
+    there.start(args=["--xlator-option=management.mountbroker-geo-replication.geo=closed2,u2"])
+    for session in site.session("u", "closed", "geo"), site.session("u", "u2", "guest"):
+        result = session.attempt("create", "push-pem", "force")
+        test.check(result.status == 1 and "lets this account use" in result.text, result.text)
+    as_geo = ["setpriv", "--reuid=4321", "--regid=4321", "--clear-groups", "/run/gluster-cli",
+              "--glusterd-sock=/run/glusterd.socket.broker", "--mode=script"]
+    shutil.copy(cluster.program("ours", "gluster"), there.run_dir + "/gluster-cli")
+    for words, text in [("volume stop u2", "unknown command"),
+                        ("volume geo-replication u2 promote", "lets this account use")]:
+        result = there.run(as_geo + words.split(), ok=None)
+        test.check(result.status != 0 and text in result.text, result.text)
+    for volume, has_login in ("u2", True), ("closed", False):
+        test.equal("option password" in volfile_for(there, 4321, volume), has_login, volume)
+    test.check("option password" not in volfile_for(there, 4322, "u2"), "another account")
+    test.check("u & geo@s4::u2" in pair.session.command("create", "push-pem"), "create")
+    pair.session.command("start")
+    pair.change()
+    pair.check("owners, devices and trusted xattrs arrive")
+    pair.session.await_status(" geo +geo@s4::u2 ", "the status names the account")
+    test.equal({os.stat(f"/proc/{pid}").st_uid for pid in there.pids("agent")}, {4321}, "agent")
+    test.check("Delete it" in site.session("u", "u2").attempt("create", "force").text, "as root")
+    pair.end()
+    test.check("agent" not in authorized.read_text("ascii"), "its keys are removed")
 
 
 def the_secondary_follows(test, clinic):
@@ -212,6 +279,52 @@ def failover_and_failback(test, clinic):
     pair.end()
 
 
+def another_host_of_the_secondary_serves(test, clinic):
+    pair = Pair(clinic, "h")
+    site, session = pair.site, pair.session
+    spare = site.add_server(5)
+    session.start()
+    for value in "-x", "a,,b", "a,", "a,-b", "a b", "a,b,c,d":
+        test.equal(session.attempt("config", "other-hosts", value).status, 3, value)
+    site.listen(clinic.pool[1])
+    clinic.create("h2", "distribute 1")
+    session.command("config", "other-hosts", "s2")
+    pair.refused("create push-pem force", "is not the session's secondary")
+    site.stop_listening(clinic.pool[1])
+    session.command("config", "other-hosts", spare.name)
+    session.command("create", "push-pem", "force")
+    pair.check("at first")
+    site.stop_listening(site.server)
+    pair.change()
+    cluster.kill(site.server.pids("agent"))
+    pair.change()
+    pair.check("through the other host")
+    session.await_status(f" {spare.name} +Active", "the status names it")
+    site.listen(site.server)
+    pair.end()
+    keys = pathlib.Path(site.home(spare), ".ssh/authorized_keys").read_text("ascii")
+    test.check("agent" not in keys, "its keys are removed too")
+
+
+def the_bandwidth_is_limited(test, clinic):
+    pair = Pair(clinic, "b")
+    pair.session.start()
+    pair.check("at first")
+    pair.session.command("config", "bandwidth-limit", "512")
+    began = time.monotonic()
+    pathlib.Path(pair.near, "large").write_bytes(pair.random.randbytes(8 << 20))
+    pair.session.checkpoint()
+    test.check(time.monotonic() - began > 15.5, "8 MiB take 16 s")
+    test.timed(time.monotonic() - began < 30, "and not much longer")
+    before = pair.site.received()
+    with open(pair.near + "/large", "r+b") as large:
+        os.pwrite(large.fileno(), b"changed", 5 << 20)
+    pair.session.checkpoint()
+    test.check(pair.site.received() - before < 256 << 10, "only the changed range is sent")
+    pair.check("afterwards")
+    pair.end()
+
+
 def another_server_takes_over(test, clinic):
     pair = Pair(clinic, "t", ("replica 3", "distribute 1"))
     pair.session.start()
@@ -233,8 +346,10 @@ def story(test):
     clinic = clinics.Clinic(test)
     clinic.site = sites.Site(clinic.pool)
     clinic.run_cases([commands_say_what_is_wrong, a_key_reaches_only_its_volume,
+                      an_account_reaches_only_its_volumes, the_bandwidth_is_limited,
                       failover_and_failback, failures_are_retried, the_secondary_follows,
-                      outages_delete_nothing, another_server_takes_over])
+                      outages_delete_nothing, another_host_of_the_secondary_serves,
+                      another_server_takes_over])
 
 
 if __name__ == "__main__":

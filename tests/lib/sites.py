@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A second site for geo-replication: a pool of one server, with its own sshd. Every server gets a
-home directory that belongs to the test.
+"""A second site for geo-replication: a pool of its own, with an sshd. Every server gets a home
+directory that belongs to the test.
 
     site = sites.Site(pool)
     session = site.session("v", "copy")
@@ -27,31 +27,61 @@ def is_possible():
 class Site:
     def __init__(self, pool, number=None):
         self.pool, self.test, self.sshds = pool, pool.test, {}
-        self.server = cluster.Server(pool, number or len(pool.servers) + 1, "ours").start()
+        self.server = cluster.Server(pool, number or len(pool.servers) + 1, pool.kind).start()
         self.dir = self.test.fresh_dir("ssh")
         for name in "host", "admin":
             self.test.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f",
                            f"{self.dir}/{name}"])
         for server in [*pool.servers, self.server]:
-            os.makedirs(self.home(server) + "/.ssh", 0o700)
-            shutil.copy(self.dir + "/admin.pub", self.home(server) + "/.ssh/authorized_keys")
-            shutil.copy(self.dir + "/admin", self.home(server) + "/.ssh/id_ed25519")
-            server.run(["mount", "--bind", self.home(server), pwd.getpwuid(0).pw_dir])
+            self.furnish(server)
         self.listen(self.server)
+
+    def furnish(self, server):
+        os.makedirs(self.home(server) + "/.ssh", 0o700)
+        shutil.copy(self.dir + "/admin.pub", self.home(server) + "/.ssh/authorized_keys")
+        shutil.copy(self.dir + "/admin", self.home(server) + "/.ssh/id_ed25519")
+        server.run(["mount", "--bind", self.home(server), pwd.getpwuid(0).pw_dir])
+
+    def add_server(self, number):
+        server = cluster.Server(self.pool, number, "ours").start()
+        self.furnish(server)
+        self.listen(server)
+        self.server.gluster("peer", "probe", server.name)
+        return server
+
+    def add_account(self, name, uid):
+        """Returns its authorized_keys. It may be unable to reach the build, so it gets a copy."""
+        run_dir, passwd = self.server.run_dir, f"{self.dir}/passwd-{name}"
+        os.makedirs(f"{run_dir}/{name}/.ssh", 0o700)
+        keys = shutil.copy(self.dir + "/admin.pub", f"{run_dir}/{name}/.ssh/authorized_keys")
+        self.test.run(["chown", "-R", f"{uid}:{uid}", f"{run_dir}/{name}"])
+        shutil.copy(cluster.program("ours", "glusterfs"), run_dir + "/glusterfs")
+        for path in run_dir, run_dir + "/glusterfs":
+            os.chmod(path, 0o755)
+        harness.write_text(passwd, self.server.run(["cat", "/etc/passwd"]).text +
+                           f"{name}:*:{uid}:{uid}::/run/{name}:/bin/sh\n")
+        os.chmod(passwd, 0o644)
+        self.server.run(["mount", "--bind", passwd, "/etc/passwd"])
+        return keys
 
     def home(self, server):
         return f"{self.dir}/{server.name}"
 
     def listen(self, server):
         os.makedirs(server.run_dir + "/sshd", exist_ok=True)
-        programs = os.path.dirname(cluster.program("ours", "glusterfs"))
+        programs = os.path.dirname(cluster.program(server.kind, "glusterfs"))
         options = [f"ListenAddress={server.address}", "StrictModes=no", "UsePAM=no", "PidFile=none",
-                   f"SetEnv=PATH={programs}:/usr/bin:/bin"]
+                   f"SetEnv=PATH=/run:{programs}:/usr/bin:/bin"]
         self.sshds[server] = subprocess.Popen(
             [*server.prefix, SSHD, "-D", "-f", "/dev/null", "-h", self.dir + "/host", "-E",
              f"{self.dir}/{server.name}.log", *("-o" + option for option in options)])
         self.test.require(harness.wait_for(
             lambda: ":0016 " in server.run(["cat", "/proc/net/tcp"]).text, LIMIT_S)[0], "sshd")
+
+    def stop_listening(self, server):
+        """The connections that there are stay."""
+        self.sshds[server].terminate()
+        self.sshds.pop(server).wait()
 
     def create(self, name, volume_type="distribute 1", options=None):
         words, count = cluster.layout(volume_type)
@@ -62,15 +92,36 @@ class Site:
         self.server.gluster("volume", "start", name)
         return bricks
 
-    def mount(self, name, args=()):
+    def mount(self, name, args=(), kind="ours"):
         servers, self.pool.servers = self.pool.servers, [self.server]
         try:
-            return self.pool.mount(name, args=args)
+            return self.pool.mount(name, kind, args=args)
         finally:
             self.pool.servers = servers
 
-    def session(self, primary, secondary):
-        return Session(self.pool[0], primary, f"{self.server.name}::{secondary}")
+    def session(self, primary, secondary, user=None):
+        host = f"{user}@{self.server.name}" if user else self.server.name
+        return Session(self.pool[0], primary, f"{host}::{secondary}")
+
+    def glusterfs_session(self, primary, secondary):
+        """Creates it in a pool of GlusterFS. That needs MORTAR_ROUNDS=soak, for the real gsyncd.
+        The servers lack the hook script that push-pem runs."""
+        here, session = self.pool[0], self.session(primary, secondary)
+        for server in here, self.server:
+            server.run(["mount", "-t", "tmpfs", "gsyncd", "/var/lib/misc"])
+        here.run(["ssh", "-oStrictHostKeyChecking=accept-new", self.server.name, "true"])
+        here.gluster("system::", "execute", "gsec_create")
+        with open(self.home(self.server) + "/.ssh/authorized_keys", "ab") as keys, open(
+                here.work + "/geo-replication/common_secret.pem.pub", "rb") as theirs:
+            keys.write(theirs.read())
+        session.command("create", "force")
+        session.command("config", "sync-method", "tarssh")  # with rsync 3.5, its files stay empty
+        return session
+
+    def received(self):
+        """The bytes that the server has got from the network, also from its mounts."""
+        line = re.search(r"eth0: *(\d+)", self.server.run(["cat", "/proc/net/dev"]).text)
+        return int(line[1])
 
 
 class Session:

@@ -4,7 +4,7 @@
 
 #include "cli/data/data.h"
 #include "cli/names.h"
-#include "rpc/json_fields.h"
+#include "rpc/georep.h"
 
 enum {
     BRIEF_COLUMNS = 9,
@@ -136,11 +136,10 @@ static json_t *cells_of(const json_t *session, const json_t *pair)
     char synced[TIME_TEXT_SIZE], checkpoint[TIME_TEXT_SIZE], done[TIME_TEXT_SIZE];
 
     return json_pack("[ssssosssso oo osss]", field_text(pair, "host"),
-                     field_text(session, "volume"), field_text(pair, "brick"), "root",
-                     json_sprintf("%s::%s", field_text(session, "host"),
-                                  field_text(session, "secondary")),
-                     is_active ? field_text(session, "host") : "N/A", field_text(pair, "status"),
-                     is_active ? field_text(pair, "crawl") : "N/A",
+                     field_text(session, "volume"), field_text(pair, "brick"), geo_user(session),
+                     json_sprintf(GEO_URL, GEO_URL_PARTS(session)),
+                     is_active ? command_text(pair, "reaches", field_text(session, "host")) : "N/A",
+                     field_text(pair, "status"), is_active ? field_text(pair, "crawl") : "N/A",
                      time_text(is_active ? field_number(pair, "synced") : 0, "N/A", synced),
                      count_cell(pair, "entries"), count_cell(pair, "data"),
                      count_cell(pair, "meta"), count_cell(pair, "failures"),
@@ -207,8 +206,8 @@ static int status_show(const struct order *order)
     if (json_array_size(rows) > 1)
         table_print(rows, is_detailed ? COLUMNS : BRIEF_COLUMNS);
     else if (*host)
-        say("No active geo-replication sessions between %s and %s::%s", volume, host,
-            order_text(order, "secondary"));
+        say("No active geo-replication sessions between %s and " GEO_URL, volume,
+            GEO_URL_PARTS(order->request));
     else
         say("No active geo-replication sessions%s%s", *volume ? " for " : "", volume);
     for_each_in(session, order->reply, "sessions")
@@ -241,10 +240,9 @@ static void session_xml(struct xml *xml, const json_t *session)
     };
 
     xml_open(xml, "session");
-    xml_text(xml, "session_secondary", "%s:ssh://%s::%s:%s",
+    xml_text(xml, "session_secondary", "%s:ssh://" GEO_URL ":%s",
              field_text(json_array_get(json_object_get(session, "pairs"), 0), "node"),
-             field_text(session, "host"), field_text(session, "secondary"),
-             field_text(session, "id"));
+             GEO_URL_PARTS(session), field_text(session, "id"));
     for_each_in(pair, session, "pairs") {
         json_auto_t *cells = cells_of(session, pair);
         xml_open(xml, "pair");
@@ -287,8 +285,8 @@ int geo_replication_show(const struct order *order)
     if (json_object_get(order->reply, "sessions"))
         return status_show(order);
     if (verb->doing)
-        say("%s geo-replication session between %s & %s::%s has been successful", verb->doing,
-            volume, order_text(order, "host"), order_text(order, "secondary"));
+        say("%s geo-replication session between %s & " GEO_URL " has been successful", verb->doing,
+            volume, GEO_URL_PARTS(order->request));
     else if (strcmp(verb->name, "promote") == 0)
         say("Volume %s is writable, and no longer accepts geo-replication", volume);
     else if (!config)
@@ -321,8 +319,7 @@ int geo_replication_xml(const struct order *order)
                      field_text(config, json_object_iter_key(at)));
     if (verb_find(order_text(order, "verb"))->doing) {
         xml_text(xml, "primary", "%s", order_text(order, "volume"));
-        xml_text(xml, "secondary", "%s::%s", order_text(order, "host"),
-                 order_text(order, "secondary"));
+        xml_text(xml, "secondary", GEO_URL, GEO_URL_PARTS(order->request));
     }
     return xml_print(xml);
 }

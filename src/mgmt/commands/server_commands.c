@@ -29,6 +29,7 @@ const struct command server_commands[] = {
     { "data-supported", data_supported_here, COMMAND_READS },
     { "geo-forget", geo_forget_here, 0 },
     { "geo-key", geo_key_here, 0 },
+    { "geo-revoke", geo_revoke_here, 0 },
     { "geo-status", geo_status_here, COMMAND_READS },
     { "health-survey", health_survey_here, COMMAND_READS },
     { "events-wake", events_wake_here, COMMAND_READS },

@@ -29,8 +29,7 @@ static void bitrot_damage(struct finding *f)
 static void georep_faulty(struct finding *f)
 {
     for_each_in(session, f->volume, "geo-replication")
-        if (field_is(session, "state", "Faulty") ||
-            (field_is(session, "state", "Active") && *field_text(session, "problem"))) {
+        if (field_is(session, "state", "Faulty") || *field_text(session, "problem")) {
             finding_text(f, "Changes of volume %s do not reach %s: %s.", f->name,
                          field_text(session, "secondary"), field_text(session, "problem"));
             finding_fix(f, NULL, "gluster volume geo-replication %s status", f->name);
@@ -65,13 +64,13 @@ static void georep_deletes_held(struct finding *f)
 
 const struct finding_kind data_findings[] = {
     { "GEOREP_FAULTY", SEVERITY_WARNING, SCOPE_VOLUME, georep_faulty,
-      "The session goes on by itself when the cause is gone." },
+      "A started session goes on by itself when the cause is gone." },
     { "GEOREP_FAILURES", SEVERITY_WARNING, SCOPE_VOLUME, georep_failures,
       "They are tried again every minute. Check that the secondary has space." },
     { "GEOREP_DELETES_HELD", SEVERITY_WARNING, SCOPE_VOLUME, georep_deletes_held,
       "First copy back what you need: the command deletes those files on the secondary." },
     { "BITROT_DAMAGE", SEVERITY_CRITICAL, SCOPE_VOLUME, bitrot_damage,
-      "A good replica repairs them within seconds. Restore those that stay, and check the disk." },
+      "The other bricks repair them within seconds. Restore those that stay, and check the disk." },
     { "JOURNAL_FAILING", SEVERITY_WARNING, SCOPE_VOLUME, journal_failing,
       "The brick's log says why; usually its disk is full. The journal starts again by itself." },
     { 0 },

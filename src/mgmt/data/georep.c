@@ -8,12 +8,10 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/data/journal.h"
+#include "rpc/georep.h"
 #include "rpc/json_fields.h"
 
-#define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
-#define BETWEEN(change)                                                                            \
-    (change)->name, field_text((change)->request, "host"),                                         \
-        field_text((change)->request, "secondary")
+#define BETWEEN(change) (change)->name, GEO_URL_PARTS((change)->request)
 
 enum {
     SESSION_NAME_MAX = 250,
@@ -37,6 +35,11 @@ static bool is_meant(const json_t *request, const json_t *session)
            field_is(session, "secondary", field_text(request, "secondary"));
 }
 
+static bool is_imported(const json_t *session)
+{
+    return json_object_get(session, "imported");
+}
+
 static json_t *session_find(const struct volume *volume, const json_t *request)
 {
     json_auto_t *sessions = geo_sessions(volume);
@@ -49,17 +52,11 @@ static json_t *session_find(const struct volume *volume, const json_t *request)
 
 static int refuse_unknown_session(struct change *change)
 {
-    return refuse(change, "Geo-replication session between %s and %s::%s does not exist.",
+    return refuse(change, "Geo-replication session between %s and " GEO_URL " does not exist.",
                   BETWEEN(change));
 }
 
 /* --- create ----------------------------------------------------------------------------------- */
-
-/* The names become arguments of ssh, words of a remote command, and a directory. */
-static bool is_plain(const char *text, const char *allowed)
-{
-    return *text && *text != '-' && !text[strspn(text, allowed)];
-}
 
 static int slot_find(struct change *change, const struct volume *volume, json_t *session)
 {
@@ -74,7 +71,8 @@ static int slot_find(struct change *change, const struct volume *volume, json_t 
             (*field_text(other, "id") && field_is(other, "id", field_text(session, "id"))))
             return refuse(change, "Volume %s already has a session to that volume, as %s::%s",
                           change->name, field_text(other, "host"), field_text(other, "secondary"));
-        used |= 1u << field_number(other, "slot");
+        if (json_object_get(other, "slot"))
+            used |= 1u << field_number(other, "slot");
     }
     while (used & 1u << slot)
         slot++;
@@ -93,24 +91,26 @@ static int session_make(struct errand *errand, const struct volume *volume)
     const char *port = command_text(request, "port", NULL);
     char id[UUID_TEXT_SIZE];
 
-    if (!is_plain(host, LETTERS "._:-") || !is_plain(secondary, LETTERS "_-") ||
+    if (!geo_session_is_plain(request) ||
         strlen(volume->name) + strlen(host) + strlen(secondary) > SESSION_NAME_MAX)
-        return refuse(change, "Invalid secondary %s::%s", host, secondary);
-    if (strcmp(command_text(request, "user", "root"), "root") != 0)
-        return refuse(change, "Only root is supported as the secondary's user. The session's keys "
-                              "can run nothing but the agent for that volume");
+        return refuse(change, "Invalid secondary " GEO_URL, GEO_URL_PARTS(request));
     if (volume->type == VOLUME_DISPERSE)
         return refuse(change, "Geo-replication is not supported on dispersed volumes");
     errand->session = session_find(volume, request);
-    if (errand->session && !command_truth(request, "force"))
-        return refuse(change, "Session between %s and %s::%s is already created.", BETWEEN(change));
+    if (errand->session && strcmp(geo_user(errand->session), geo_user(request)) != 0)
+        return refuse(change, "The session is " GEO_URL ". Delete it to change its user",
+                      GEO_URL_PARTS(errand->session));
+    if (errand->session && !is_imported(errand->session) && !command_truth(request, "force"))
+        return refuse(change, "Session between %s and " GEO_URL " is already created.",
+                      BETWEEN(change));
     errand->session = errand->session
-                          ?: json_pack("{s:s, s:s, s:s, s:s, s:{}}", "primary",
-                                       gfid_format(&volume->id, id), "host", host, "secondary",
-                                       secondary, "state", "Created", "config");
+                          ?: json_pack("{s:s, s:s, s:s, s:s, s:s, s:{}}", "user", geo_user(request),
+                                       "primary", gfid_format(&volume->id, id), "host", host,
+                                       "secondary", secondary, "state", "Created", "config");
     if (!errand->session)
         return -ENOMEM;
-    field_put(errand->session, "force", json_boolean(command_truth(request, "force")));
+    field_put(errand->session, "force",
+              json_boolean(command_truth(request, "force") || is_imported(errand->session)));
     field_put(errand->session, "name", geo_session_name(volume, errand->session));
     if (port && geo_config_set(errand->session, "ssh_port", port) < 0)
         return refuse(change, "Invalid ssh port %s", port);
@@ -153,11 +153,12 @@ static int state_check(struct change *change, const json_t *session)
 
     if (is_verb(change, "delete") && (is_started || is_paused))
         return refuse(change,
-                      "geo-replication session between %s & %s::%s is still active. Please stop "
+                      "geo-replication session between %s & " GEO_URL
+                      " is still active. Please stop "
                       "the session and retry.",
                       BETWEEN(change));
     if (is_verb(change, "start") && (is_started || is_paused) && !forces)
-        return refuse(change, "geo-replication session between %s & %s::%s already started",
+        return refuse(change, "geo-replication session between %s & " GEO_URL " already started",
                       BETWEEN(change));
     if (is_verb(change, "start") && change->volume->status != VOLUME_STARTED)
         return refuse(change, "Volume %s needs to be started before geo-replication start",
@@ -165,7 +166,7 @@ static int state_check(struct change *change, const json_t *session)
     if (!(is_verb(change, "pause") && is_paused && !forces) &&
         !(is_verb(change, "resume") && !is_paused && !(forces && is_started)))
         return 0;
-    int ret = refuse(change, "Geo-replication session between %s and %s::%s %s Paused.",
+    int ret = refuse(change, "Geo-replication session between %s and " GEO_URL " %s Paused.",
                      BETWEEN(change), is_paused ? "already" : "is not");
     change->status = STATUS_BAD_STATE;
     return ret;
@@ -180,12 +181,15 @@ static int config_change(struct errand *errand)
     if (ret == -ENOENT)
         return refuse(change, "Invalid option");
     if (ret < 0) {
-        ret = refuse(change, "geo-replication config-set failed for %s %s::%s", BETWEEN(change));
+        ret = refuse(change, "geo-replication config-set failed for %s " GEO_URL, BETWEEN(change));
         change->status = STATUS_BAD_VALUE;
         return ret;
     }
     if (ret > 0 && !errand->note)
         errand->note = json_sprintf("Note: %s has no effect in Mortar", key);
+    if (strcmp(key, "other_hosts") == 0 && json_object_get(change->request, "value") &&
+        !errand->note)
+        errand->note = json_string("Note: `create push-pem force` gives them the session's keys");
     return 0;
 }
 
@@ -197,6 +201,8 @@ static int session_prepare(struct change *change)
     json_t *session = errand->session = session_find(change->volume, change->request);
     if (!session)
         return change->volume ? refuse_unknown_session(change) : refuse_unknown_volume(change);
+    if (is_imported(session) && !is_verb(change, "delete"))
+        return is_verb(change, "stop") ? 0 : refuse(change, GEO_ADOPT_ADVICE);
     int ret = is_verb(change, "config") ? config_change(errand) : state_check(change, session);
     if (ret < 0)
         return ret;
@@ -240,6 +246,8 @@ static json_t *config_show(struct change *change)
 
     if (!session)
         return change_answer(change, refuse_unknown_session(change));
+    if (is_imported(session))
+        return change_answer(change, refuse(change, GEO_ADOPT_ADVICE));
     if (key && !json_object_get(values, key))
         return change_answer(change, refuse(change, "Invalid option"));
     return json_pack("{s:i, s:O}", "ret", 0, "config", values);
@@ -278,6 +286,8 @@ static json_t *errand_run(struct errand *errand)
     if (is_verb(change, "check") || is_verb(change, "allow") || is_verb(change, "promote"))
         return geo_secondary_command(change);
     int ret = is_verb(change, "create") ? create(errand) : change_run(change, session_prepare);
+    if (ret == 0 && is_verb(change, "delete") && !is_imported(errand->session))
+        geo_keys_revoke(change, errand->session, &errand->note);
     if (ret == 0)
         workers_tell(errand);
     json_t *answer = change_answer(change, ret);

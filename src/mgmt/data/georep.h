@@ -6,18 +6,26 @@
 #include "mgmt/data/support.h"
 
 #define GEO_SERVICE "gsyncd"
+#define GEO_ADOPT_ADVICE                                                                           \
+    "GlusterFS made this session: adopt it with `create push-pem`, then start it"
 
 enum {
-    GEO_SESSIONS_MAX = 8
+    GEO_SESSIONS_MAX = 8,
+    GEO_HOSTS_MAX = 4, /* of a secondary */
 };
 
 /* --- georep_session.c ------------------------------------------------------------------------- */
 
-/* A new array. Each has also its "slot", its "name", and the "state" that is in force. */
+/* A new array. Each has also its "slot", its "name", and the "state" that is in force. One that
+ * GlusterFS has made has the key of its line as "imported", and no slot. */
 json_t *geo_sessions(const struct volume *volume) nowait;
 bool geo_has_sessions(const struct volume *volume) nowait;
 must_check int geo_session_store(struct volume *volume, const json_t *session) nowait;
 void geo_session_drop(struct volume *volume, const json_t *session) nowait;
+/* Whether its names are fit to be arguments of ssh, words of a remote command, and a directory. */
+bool geo_session_is_plain(const json_t *session) nowait;
+/* Takes the line, and adds it to a command's notes. */
+void geo_note_add(json_t **note, json_t *line) nowait;
 /* "P_H_S": the session's directory. */
 json_t *geo_session_name(const struct volume *volume, const json_t *session) nowait;
 /* The path of a file of the session on this server; the caller's. */
@@ -27,6 +35,9 @@ char *geo_session_file(const struct paths *paths, const struct volume *volume,
 json_t *geo_config(const json_t *session) nowait;
 /* value NULL: the default. -ENOENT: no such key; -EINVAL. Returns 1 if the key has no effect. */
 must_check int geo_config_set(json_t *session, const char *key, const char *value) nowait;
+/* What a worker needs of a session. */
+json_t *geo_worker_settings(const struct paths *paths, const struct volume *volume,
+                            const json_t *session) nowait;
 bool geo_service_is_wanted(const struct config *config, const struct volume *volume) nowait;
 command_fn geo_settings;
 /* In prepare functions. */
@@ -46,11 +57,28 @@ json_t *geo_secondary_command(struct change *change);
 
 /* --- georep_keys.c ---------------------------------------------------------------------------- */
 
-command_fn geo_key_here, geo_forget_here;
+command_fn geo_key_here, geo_revoke_here, geo_forget_here;
 /* Makes each server's key. With "push-pem" it authorizes them, and puts "id" into the session;
- * otherwise it returns what the administrator has to do, as *ret_note. */
+ * otherwise it returns what the administrator has to do, in *note. */
 must_check int geo_keys_set_up(struct change *change, const struct volume *volume, json_t *session,
-                               json_t **ret_note);
+                               json_t **note);
+/* Removes a deleted session's keys from the secondary's hosts, or says how to. */
+void geo_keys_revoke(const struct change *change, const json_t *session, json_t **note);
+
+/* --- georep_import.c -------------------------------------------------------------------------- */
+
+/* The session in a line of a volume's info; NULL if it has none. */
+json_t *geo_import_line(const char *key, const char *value) nowait;
+/* The settings in the text of a gsyncd.conf; NULL if it is not UTF-8. */
+json_t *geo_import_conf(const char *text) nowait;
+/* A missing file has none. */
+must_check int geo_import_read(const char *path, json_t **ret_values);
+/* The Unix time up to which GlusterFS had sent the changes of this server's bricks; 1: unknown. */
+int64_t geo_import_synced_s(const struct config *config, const struct volume *volume,
+                            const char *secondary_id);
+/* Sets those that the session has not set. */
+must_check int geo_import_apply(struct change *change, json_t *session, json_t *values,
+                                json_t **note) nowait;
 
 /* --- georep_status.c -------------------------------------------------------------------------- */
 

@@ -145,6 +145,7 @@ json_t *geo_secondary_command(struct change *change)
     int ret = fitness_check(change, volume);
     if (ret != 0)
         return change_answer(change, ret);
-    return json_pack("{s:i, s:s, s:b}", "ret", 0, "id", gfid_format(&volume->id, id),
-                     "is-secondary", geo_primary_of(volume) != NULL);
+    return json_pack("{s:i, s:s, s:b, s:b}", "ret", 0, "id", gfid_format(&volume->id, id),
+                     "is-secondary", geo_primary_of(volume) != NULL, "is-read-only",
+                     volume_has(volume, READ_ONLY_OPTION));
 }

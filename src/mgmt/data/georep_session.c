@@ -2,12 +2,16 @@
 #include "mgmt/data/georep.h"
 
 #include <errno.h>
+#include <limits.h>
 
 #include "mgmt/commands/servers.h"
 #include "mgmt/data/journal.h"
 #include "mgmt/topology.h"
 #include "rpc/georep.h"
 #include "rpc/json_fields.h"
+
+#define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+#define HOST_LETTERS LETTERS "._:-"
 
 enum {
     LINE_SIZE = 24,
@@ -20,10 +24,46 @@ static const char *line_of(long long slot, char line[LINE_SIZE])
     return line;
 }
 
+static bool is_plain(const char *text, const char *allowed)
+{
+    return *text && *text != '-' && !text[strspn(text, allowed)];
+}
+
+bool geo_session_is_plain(const json_t *session)
+{
+    return is_plain(field_text(session, "host"), HOST_LETTERS) &&
+           is_plain(field_text(session, "secondary"), LETTERS "_-") &&
+           is_plain(geo_user(session), LETTERS "._-") && strlen(geo_user(session)) < LOGIN_NAME_MAX;
+}
+
+void geo_note_add(json_t **note, json_t *line)
+{
+    json_auto_t *earlier = *note, *taken = line;
+
+    *note = earlier && line
+                ? json_sprintf("%s\n%s", json_string_value(earlier), json_string_value(line))
+                : json_incref(earlier ?: line);
+}
+
 json_t *geo_session_name(const struct volume *volume, const json_t *session)
 {
     return json_sprintf("%s_%s_%s", volume->name, field_text(session, "host"),
                         field_text(session, "secondary"));
+}
+
+static void imported_add(json_t *sessions, const struct volume *volume)
+{
+    char id[UUID_TEXT_SIZE];
+
+    for (unsigned i = 0; i < volume->others.count; i++) {
+        json_t *session = geo_import_line(volume->others.pairs[i].key,
+                                          volume->others.pairs[i].value);
+        if (!session)
+            continue;
+        field_put(session, "primary", json_string(gfid_format(&volume->id, id)));
+        field_put(session, "name", geo_session_name(volume, session));
+        json_array_append_new(sessions, session);
+    }
 }
 
 /* A clone has its origin's lines. A restored snapshot must not reach the secondary unasked. */
@@ -44,6 +84,8 @@ json_t *geo_sessions(const struct volume *volume)
         field_put(session, "name", geo_session_name(volume, session));
         json_array_append(sessions, session);
     }
+    if (volume)
+        imported_add(sessions, volume);
     return sessions;
 }
 
@@ -69,6 +111,8 @@ int geo_session_store(struct volume *volume, const json_t *session)
     json_auto_t *stored = json_deep_copy(session);
     char line[LINE_SIZE];
 
+    option_set_drop(&volume->others, field_text(session, "imported"));
+    json_object_del(stored, "imported");
     json_object_del(stored, "slot");
     json_object_del(stored, "name");
     field_put(stored, "epoch", json_integer(volume_restored_epoch(volume)));
@@ -82,7 +126,8 @@ void geo_session_drop(struct volume *volume, const json_t *session)
 {
     char line[LINE_SIZE];
 
-    option_set_drop(&volume->others, line_of(field_number(session, "slot"), line));
+    option_set_drop(&volume->others, command_text(session, "imported",
+                                                  line_of(field_number(session, "slot"), line)));
 }
 
 char *geo_session_file(const struct paths *paths, const struct volume *volume,
@@ -103,6 +148,7 @@ enum key_type {
     KEY_BOOL,
     KEY_NUMBER,
     KEY_TIME,
+    KEY_HOSTS,
     KEY_IGNORED,
 };
 
@@ -117,6 +163,7 @@ static const struct key {
     { "gfid_conflict_resolution", "true", KEY_IGNORED, 0, 0 },
     { "ignore_deletes", "false", KEY_BOOL, 0, 0 },
     { "log_level", "INFO", KEY_IGNORED, 0, 0 },
+    { "other_hosts", "", KEY_HOSTS, 0, 0 },
     { "remote_gsyncd", "", KEY_IGNORED, 0, 0 },
     { "rsync_options", "", KEY_IGNORED, 0, 0 },
     { "special_sync_mode", "", KEY_IGNORED, 0, 0 },
@@ -141,12 +188,24 @@ json_t *geo_config(const json_t *session)
     return config;
 }
 
+static bool is_host_list(const char *text)
+{
+    unsigned count = 2;
+
+    for (const char *at = text; (at = strchr(at, ',')) != NULL; at++, count++)
+        if (!is_plain(at + 1, HOST_LETTERS ",") || at == text || at[1] == ',')
+            return false;
+    return is_plain(text, HOST_LETTERS ",") && count <= GEO_HOSTS_MAX;
+}
+
 /* NULL: it is not valid. */
 static json_t *value_of(const struct key *key, const char *text)
 {
     int64_t number = env_wallclock().tv_sec;
     bool is_on;
 
+    if (key->type == KEY_HOSTS && !is_host_list(text))
+        return NULL;
     if (key->type == KEY_BOOL)
         return option_parse_bool(text, &is_on) < 0 ? NULL : json_string(is_on ? "true" : "false");
     if (key->type == KEY_NUMBER || key->type == KEY_TIME) {
@@ -186,22 +245,31 @@ bool geo_service_is_wanted(const struct config *config, const struct volume *vol
            has_started_session(volume);
 }
 
-/* A change of "settings" makes the worker connect again. */
-static json_t *worker_session(const struct paths *paths, const struct volume *volume,
-                              const json_t *session)
+/* A change of these makes the worker connect again. */
+json_t *geo_worker_settings(const struct paths *paths, const struct volume *volume,
+                            const json_t *session)
 {
     AUTO_FREE char *key = geo_session_file(paths, volume, session, GEO_KEY_PREFIX, "");
     AUTO_FREE char *state = geo_session_file(paths, volume, session, GEO_STATE_PREFIX, "");
     json_t *settings = json_deep_copy(session), *config = geo_config(session);
-    const json_int_t checkpoint_s = strtoll(field_text(config, "checkpoint"), NULL, 10);
 
     json_object_del(config, "checkpoint");
     field_put(settings, "config", config);
     field_put(settings, "key-file", json_string(key));
     field_put(settings, "state-file", json_string(state));
     field_put(settings, "lock", json_sprintf("gsyncd-%lld", field_number(session, "slot")));
-    field_put(settings, "promoted", json_integer(geo_promoted_s(volume)));
-    return json_pack("{s:o, s:I}", "settings", settings, "checkpoint", checkpoint_s);
+    field_put(settings, "promoted",
+              json_integer(geo_promoted_s(volume) ?: field_number(session, "adopted")));
+    return settings;
+}
+
+static json_t *worker_session(const struct paths *paths, const struct volume *volume,
+                              const json_t *session)
+{
+    const char *checkpoint = field_text(json_object_get(session, "config"), "checkpoint");
+
+    return json_pack("{s:o, s:I}", "settings", geo_worker_settings(paths, volume, session),
+                     "checkpoint", (json_int_t)strtoll(checkpoint, NULL, 10));
 }
 
 json_t *geo_settings(const json_t *request, void *arg)

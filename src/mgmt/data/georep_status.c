@@ -62,6 +62,8 @@ static void session_describe(json_t *session, const struct volume *volume, const
         json_t *pair = field_is(session, "state", "Started")
                            ? worker_state(replies, node, session)
                            : json_pack("{s:s}", "status", field_text(session, "state"));
+        if (json_object_get(session, "imported"))
+            field_put(pair, "error", json_string(GEO_ADOPT_ADVICE));
         field_put(pair, "node", json_string(node));
         field_put(pair, "host", json_string(brick->host));
         field_put(pair, "brick", json_string(brick->path));
