@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Geo-replication between two pools, over a real sshd."""
+import contextlib
 import errno
 import glob
+import http.client
 import os
 import pathlib
 import random
+import re
 import shutil
 import socket
 import struct
@@ -77,6 +80,12 @@ def volfile_for(server, uid, volume):
         text = link.recv(size, socket.MSG_WAITALL).decode("latin-1")
     server.test.require("protocol/client" in text, "a volfile")
     return text
+
+
+def metrics(server):
+    with contextlib.closing(http.client.HTTPConnection(server.address, 9713)) as connection:
+        connection.request("GET", "/metrics")
+        return connection.getresponse().read().decode()
 
 
 def commands_say_what_is_wrong(test, clinic):
@@ -244,6 +253,14 @@ def failures_are_retried(test, clinic):
         os.link(pair.near + "/linked", f"{pair.near}/link{number}")
     finding = clinic.see("GEOREP_FAILURES", "degraded")
     pair.session.await_status("Not copied: .*link", "they are listed")
+    harness.write_text(pair.near + "/later", "x")
+    test.check(clinics.await_true(lambda: os.path.exists(pair.far + "/later")), "others go on")
+    clinic.here.glusterd.stop()
+    clinic.here.start(args=["--metrics-port=0.0.0.0:9713"])
+    labels = '{volume="r",secondary="s4::r2"}'
+    for pattern in [f"georep_failures{labels} [1-9]", f"georep_synced_seconds{labels} [1-9]",
+                    'journal_bytes{volume="r",.*} [1-9]']:
+        test.check(clinics.await_true(lambda: re.search(pattern, metrics(clinic.here))), pattern)
     pair.site.server.gluster("volume", "set", "r2", "storage.max-hardlinks", "100")
     clinic.await_gone(finding)
     pair.check("afterwards")
