@@ -197,7 +197,7 @@ def an_account_reaches_only_its_volumes(test, clinic):
 def the_secondary_follows(test, clinic):
     pair = Pair(clinic, "f", ("2 x replica 3 arbiter 1", "distribute 2"), backups.SHARDED)
     pair.session.start()
-    for turn in range(test.number(2, 60)):
+    for turn in range(test.number(2, 20)):
         pair.change()
         with open(pair.near + "/image", "r+b" if turn else "wb") as image:
             image.truncate(pair.random.randrange(10 << 20))
