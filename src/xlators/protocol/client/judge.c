@@ -206,7 +206,9 @@ static int is_renamed(struct judge *judge, const struct rename_args *in)
 {
     gfid_t was, is, at_new;
     int ret = gfid_behind(judge, in->oldparent, in->oldname, &is);
-    if (ret < 0)
+    if (ret == -ESTALE) /* the directory that it left has been removed since */
+        is = gfid_null;
+    else if (ret < 0)
         return ret;
     bool is_known = names_find(judge->remote->names, &in->oldparent->gfid, in->oldname, &was);
     if (!is_known && (rename_flags(in) & RENAME_EXCHANGE))

@@ -219,6 +219,30 @@ static void a_rename_that_is_turned_back_restores_its_target(void)
     run_verify();
 }
 
+static void move_first_file_out(void *dir)
+{
+    name_rename(&first, *(const unsigned *)dir, NAME_A, ROOT, NAME_B);
+}
+
+/* The reply is lost with the brick, and by then the old directory has been removed. */
+static void a_repeated_rename_is_recognized_without_its_old_directory(void)
+{
+    static unsigned dir;
+
+    begin(one_brick);
+    make_file(dir = make_directory(ROOT), NAME_A, 0);
+    network_cut(admin_server(0), FIRST_CLIENT);
+    run_later(0, move_first_file_out, &dir);
+    sleep_ms(100);
+    must(name_remove(&second, ROOT, NAME_P), "remove the directory");
+    must(directory_sync(&second, ROOT), "sync a directory");
+    fault_crash(admin_server(0), true);
+    network_mend(admin_server(0), FIRST_CLIENT);
+    boot_brick(0);
+    sleep_ms(10000);
+    run_verify();
+}
+
 const struct scenario name_scenarios[] = {
     { "failed-rmdir", a_failed_rmdir_removes_nothing },
     { "rename-power-cut", renamed_files_survive_a_power_cut },
@@ -232,5 +256,6 @@ const struct scenario name_scenarios[] = {
     { "half-renamed-directory", a_half_renamed_directory_is_listed_as_it_is_found },
     { "rename-over-removed", a_rename_does_not_mind_that_its_target_is_removed },
     { "rename-turned-back", a_rename_that_is_turned_back_restores_its_target },
+    { "rename-from-removed", a_repeated_rename_is_recognized_without_its_old_directory },
     { 0 },
 };
