@@ -232,6 +232,9 @@ static int spread_dir_rename(const struct renaming *renaming)
     ret = rename_dir_others(renaming, first, fan);
     if (ret < 0 && ret != -ENOTCONN && dht_all_connections(dht) != connections)
         return -EAGAIN; /* others may have completed it and used the names again */
+    /* The replaced directory might not be put back, so lookups complete it as after a crash. */
+    if (ret == -ENOTCONN && renaming->to->cached)
+        return ret;
     if (ret < 0) {
         undo_dir_rename(renaming, fan, first);
         restore_target(renaming);
