@@ -188,20 +188,20 @@ static int contents_heal(struct heal *heal)
     return decided < 0 ? decided : ret;
 }
 
-/* A client marks the parking directory when it moves a directory out of it. Each brick has its own,
- * so there is nothing to copy. */
+/* A client marks the parking directory when it moves a directory out of it, or when distribute
+ * repairs its attributes. Each brick has its own, so there is nothing to copy. */
 static int parking_unmark(struct heal *heal)
 {
     HEAL_LOCK whole = { .heal = heal, .is_entry = true };
+    HEAL_LOCK attributes = heal_lock_of(heal, MARK_METADATA);
     const struct heal_marks *marks = replica_job(heal)->marks;
-    int ret = heal_lock(&whole);
+    int ret = heal_lock(&whole) ?: heal_lock(&attributes) ?: heal_inspect(heal, NULL);
 
-    if (ret == 0)
-        ret = heal_inspect(heal, NULL);
-    if (ret < 0 || (heal_is_clean(&marks[MARK_DATA]) && heal_is_clean(&marks[MARK_ENTRY])))
+    if (ret < 0 || (heal_is_clean(&marks[MARK_DATA]) && heal_is_clean(&marks[MARK_METADATA]) &&
+                    heal_is_clean(&marks[MARK_ENTRY])))
         return ret;
-    ret = heal_unmark(heal,
-                      (const struct heal_marks *[]){ &marks[MARK_DATA], NULL, &marks[MARK_ENTRY] });
+    ret = heal_unmark(heal, (const struct heal_marks *[]){ &marks[MARK_DATA], &marks[MARK_METADATA],
+                                                           &marks[MARK_ENTRY] });
     return ret < 0 ? ret : 1;
 }
 
