@@ -12,13 +12,15 @@
 
 /* In this file, `entry` is a job on the directory whose latest inspection was that of the name. */
 
-/* An interrupted change has left a file on the arbiter alone. Restored, it would be empty. */
+/* An interrupted change has left a file on the arbiter, and on no filled data brick. Restored, it
+ * would have no source for its contents. */
 static bool is_hollow(const struct heal *dir, const struct heal *entry, brick_set sources)
 {
     const brick_set data_bricks = dir->cluster->data_bricks;
+    const brick_set filled = data_bricks & ~dir->cluster->unfilled;
 
-    return entry->up == entry->settings.all && !(entry->present & data_bricks) &&
-           (sources & data_bricks & ~dir->cluster->unfilled) &&
+    return entry->up == entry->settings.all && (entry->present & ~data_bricks) &&
+           !(entry->present & filled) && (sources & filled) &&
            heal_dirty(&replica_job(dir)->marks[MARK_ENTRY]) &&
            S_ISREG(heal_stat(entry, bricks_first(entry->present))->mode);
 }

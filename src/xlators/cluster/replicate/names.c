@@ -42,11 +42,13 @@ static brick_set hollow_witnesses(const struct locked_dir *dir, const struct fan
 {
     const struct cluster *cluster = dir->view->cluster;
     const brick_set holders = legs_succeeded(fan);
+    const brick_set filled = cluster->data_bricks & ~cluster->unfilled;
 
-    if (!holders || !dir->is_dirty || (legs_absent(fan) & cluster->all) != cluster->data_bricks ||
+    if (!(holders & ~cluster->data_bricks) || (holders & filled) || !dir->is_dirty ||
+        ((holders | legs_absent(fan)) & cluster->all) != cluster->all ||
         !S_ISREG(fan->leg[bricks_first(holders)].reply.lookup.stat.mode))
         return 0;
-    return dir->sources & cluster->data_bricks & ~cluster->unfilled;
+    return dir->sources & filled;
 }
 
 /* The source whose reply counts, or -errno. */
