@@ -26,6 +26,7 @@ struct copy {
     gfid_t gfid;
     uint64_t hash;
     uint64_t marks[3]; /* of a fragment: the versions and the size */
+    bool is_link;      /* nobody reads what an interrupted migration has copied into it */
     bool is_sealed;    /* by an interrupted migration, which the next use of the file completes */
 };
 
@@ -71,6 +72,8 @@ static struct copy copy_read(const struct set *set, unsigned index, const char *
         wrong("replicas differ: %s is missing on host %u", path, host);
     if (fgetxattr(fd, "trusted.gfid", &copy.gfid, sizeof(copy.gfid)) < 0)
         wrong("replicas differ: %s has no gfid on host %u", path, host);
+    copy.is_link = copy.stat.st_mode == (S_IFREG | S_ISVTX) &&
+                   fgetxattr(fd, LINKTO_XATTR, NULL, 0) > 0;
     copy.is_sealed = fgetxattr(fd, MIGRATION_XATTR, NULL, 0) > 0;
     check_unmarked(host, path, fd, set->fragments ? FRAGMENT_DIRTY_XATTR : "dirty");
     fgetxattr(fd, FRAGMENT_VERSION_XATTR, copy.marks, 2 * sizeof(copy.marks[0]));
@@ -139,7 +142,7 @@ static bool compare_copies(const struct set *set, const char *path)
             what = "mode or owner";
         else if (memcmp(first.marks, other.marks, sizeof(first.marks)) != 0)
             what = "version";
-        else if (i < set->data_count && S_ISREG(first.stat.st_mode) &&
+        else if (i < set->data_count && S_ISREG(first.stat.st_mode) && !first.is_link &&
                  (first.stat.st_size != other.stat.st_size ||
                   (first.hash != other.hash && !set->fragments)))
             what = first.stat.st_size != other.stat.st_size ? "size" : "data";
