@@ -150,6 +150,7 @@ static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be
     const bool is_new = may_be_new && (!row || command_truth(row, "new"));
 
     brick->is_behind = command_truth(row, "behind");
+    brick->has_joined = is_new;
     brick->is_new = is_new && brick->error;
     if (is_new && brick->is_whole)
         brick->cursor = brick->first;
@@ -200,9 +201,14 @@ int feed_open_span(struct graph *graph, uint64_t from_ns, uint64_t to_ns, struct
     struct feed *feed = *ret_feed;
     feed->from_ns = from_ns;
     feed->to_ns = to_ns;
+    /* A brick that was empty later may have taken the place of one that had changes. */
+    bool may_have_changed = feed->epoch > 0;
+    for (unsigned i = 0; i < feed->count; i++)
+        may_have_changed |= !feed->bricks[i].error && feed->bricks[i].since_ns <= from_ns;
     for (struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++) {
         brick->cursor = brick->first;
-        brick->is_lost = !brick->error && !brick->is_whole && brick->since_ns > from_ns;
+        brick->is_lost = !brick->error && brick->since_ns > from_ns &&
+                         (!brick->is_whole || may_have_changed);
     }
     return 0;
 }
@@ -235,7 +241,7 @@ void feed_skip(struct feed *feed)
 {
     feed->has_lost_bricks = false;
     for (struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++) {
-        brick->is_lost = false;
+        brick->is_lost = brick->has_joined = false;
         if (!brick->error)
             brick->cursor = brick->end;
     }
@@ -324,21 +330,29 @@ bool feed_has_more(const struct feed *feed)
     return false;
 }
 
-static enum feed_verdict set_judge(const struct feed *feed, unsigned set, char why[FEED_WHY_SIZE])
+/* `is_before`: judges the set as it was before bricks joined it. */
+static enum feed_verdict set_judge(const struct feed *feed, unsigned set, bool is_before,
+                                   char why[FEED_WHY_SIZE])
 {
     const struct feed_brick *lost = NULL, *down = NULL;
-    unsigned read = 0, unread = 0;
+    unsigned members = 0, joined = 0, read = 0, unread = 0;
 
     for (const struct feed_brick *brick = &feed->bricks[set];
          brick < feed->bricks + feed->count && brick->set == set; brick++) {
+        joined += brick->has_joined;
+        if (is_before && brick->has_joined)
+            continue;
+        members++;
         lost = brick->is_lost ? brick : lost;
         down = !brick->is_lost && brick->error ? brick : down;
         read += !brick->is_lost && !brick->error;
         unread += !brick->is_lost && brick->error;
     }
-    if (read >= feed->bricks[set].needed)
+    const unsigned needed = is_before && joined ? MIN(members, feed->bricks[set].needed)
+                                                : feed->bricks[set].needed;
+    if (read >= needed)
         return FEED_COMPLETE;
-    if (down && read + unread >= feed->bricks[set].needed) {
+    if (down && read + unread >= needed) {
         snprintf(why, FEED_WHY_SIZE, "cannot read the journal of brick %s: %s", down->label,
                  down->error == -EOPNOTSUPP ? "changelog.changelog is off"
                                             : strerror(-down->error));
@@ -356,6 +370,6 @@ enum feed_verdict feed_judge(const struct feed *feed, char why[FEED_WHY_SIZE])
     snprintf(why, FEED_WHY_SIZE, "%s", verdict ? "bricks have left the volume" : "");
     for (unsigned i = 0; i < feed->count && verdict != FEED_LOST; i++)
         if (feed->bricks[i].set == i)
-            verdict = set_judge(feed, i, why) ?: verdict;
+            verdict = set_judge(feed, i, false, why) ?: set_judge(feed, i, true, why) ?: verdict;
     return verdict;
 }

@@ -33,6 +33,7 @@ struct feed_brick {
     bool was_emptied;   /* and it has started again without files */
     bool is_behind;     /* the previous pass did not read it to the end */
     bool is_new;        /* to the volume, and not reached yet */
+    bool has_joined;    /* since the position, so it has not seen all changes of its set */
     bool is_whole;      /* it was empty at `first` */
     uint64_t since_ns;
     struct journal_cursor first, cursor, end;

@@ -116,11 +116,33 @@ def a_session_of_glusterfs_lists_everything_once(test, site):
     site.says("delete old v", 1, "Invalid session old")
 
 
+def new_replicas_do_not_vouch_for_the_time_before_them(test, site):
+    server = site.pool[0]
+    old, = site.pool.create("grown").bricks
+    root = pathlib.Path(site.pool.mount("grown").dir)
+    (root / "gone").touch()
+    site.says("create s grown", 0, "Session s created with volume grown")
+    since = int(time.time()) + 1
+    harness.wait_for(lambda: time.time() > since, 5)
+    (root / "gone").unlink()
+    new = site.pool.new_bricks(2)
+    server.gluster("volume", "add-brick", "grown", "replica", "3", *(b.name for b in new), "force")
+    test.require(harness.wait_for(lambda: server.try_gluster(
+        "volume", "reset-brick", "grown", old.name, "start").status == 0, 100)[0],
+        "the old brick is taken out once the others are filled")
+    for words in f"pre s grown {site.out}", f"query grown {site.out} --since-time {since}":
+        result = backup.glusterfind(server, *words.split(), ok=None)
+        test.check(result.status == 1 and "incomplete" in result.text, words + ": " + result.text)
+    server.gluster("volume", "start", "grown", "force")
+    test.check("DELETE gone" in site.lines(f"pre s grown {site.out}"), "with the old brick")
+
+
 def main(test):
     site = Site(test)
     for case in (sessions_are_managed, each_change_has_its_line, query_needs_no_session,
                  a_file_without_recorded_names_is_found,
-                 a_session_of_glusterfs_lists_everything_once):
+                 a_session_of_glusterfs_lists_everything_once,
+                 new_replicas_do_not_vouch_for_the_time_before_them):
         with test.step(case.__name__.replace("_", " "), limit=120):
             case(test, site)
 
