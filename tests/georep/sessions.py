@@ -343,7 +343,7 @@ def the_bandwidth_is_limited(test, clinic):
 
 
 def another_server_takes_over(test, clinic):
-    pair = Pair(clinic, "t", ("replica 3", "distribute 1"))
+    pair = Pair(clinic, "t", ("replica 3", "replica 3"))
     pair.session.start()
     pair.check("at first")
     rows = [row.split() for row in pair.session.command("status").splitlines()[3:]]

@@ -74,12 +74,14 @@ static bool op_changes(enum fop op, const void *args)
     }
 }
 
-/* An NFS server records its clients' locks as an internal caller, but cluster/replicate marks the
- * file for that change in nobody's name. */
-static bool is_nfs_servers_mark(const struct call *call, enum fop op)
+/* An NFS server records its clients' locks as an internal caller, and geo-replication writes to its
+ * secondary as one. But cluster/replicate marks files and aligns their times in nobody's name. */
+static bool is_for_internal_change(const struct call *call, enum fop op)
 {
-    return (op == FOP_XATTROP || op == FOP_FXATTROP) && call->pid == 0 && call->client &&
-           call->client->trusted && strcmp(call->client->kind, "nfs") == 0;
+    if (call->pid != 0 || !call->client || !call->client->trusted)
+        return false;
+    return strcmp(call->client->kind, "gsyncd") == 0 ||
+           ((op == FOP_XATTROP || op == FOP_FXATTROP) && strcmp(call->client->kind, "nfs") == 0);
 }
 
 /* cluster/replicate adds zeros to read the marks of a directory whose replicas differ in a name. */
@@ -120,7 +122,7 @@ static int read_only_any(struct xlator *xl, struct call *call, enum fop op, cons
                          void *reply)
 {
     struct read_only *state = xl->state;
-    if (state->on && call->pid >= 0 && op_changes(op, args) && !is_nfs_servers_mark(call, op))
+    if (state->on && call->pid >= 0 && op_changes(op, args) && !is_for_internal_change(call, op))
         return -EROFS;
     if (state->frozen && is_frozen_out(call, op, args))
         return -EROFS;
