@@ -210,7 +210,9 @@ static void discard_copy(struct migration *migration, struct subvol *subvol)
 {
     AUTO(fd) fd = fd_anonymous(migration->inode);
 
-    if (fd && migration_clear_size(migration, subvol) == 0)
+    if (fd && migration->has_fragments)
+        migration_discard_fragments(migration, subvol, fd);
+    else if (fd)
         subvol_bricks_run(subvol, &migration->call, FOP_FTRUNCATE,
                           &(struct ftruncate_args){ .fd = fd });
 }

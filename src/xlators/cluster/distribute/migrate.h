@@ -86,8 +86,9 @@ must_check int migration_copy_attributes(struct migration *migration,
 must_check int migration_note_versions(struct migration *migration);
 /* For the frozen file: checks that the copy is valid, and gives the target the file's size. */
 must_check int migration_finish_fragments(struct migration *migration);
-/* Marks a linkto file's fragments as those of an empty file. */
-must_check int migration_clear_size(struct migration *migration, const struct subvol *subvol);
+/* Makes a linkto file's fragments those of an empty file, or has self-heal do it. */
+void migration_discard_fragments(struct migration *migration, const struct subvol *subvol,
+                                 struct fd *fd);
 
 /* --- migrate_locks.c --- */
 /* Has the clients take the frozen file's locks on the target. -EBUSY: not all did so in time. */

@@ -50,9 +50,24 @@ static int size_store(struct migration *migration, const struct subvol *subvol, 
                                  .fd = fd, .op = XATTROP_GET_AND_SET, .dict = dict });
 }
 
-int migration_clear_size(struct migration *migration, const struct subvol *subvol)
+/* No version covers what a migration does to the bricks. So it is either on the disk of each, or
+ * those that can be reached ask for a heal, which cuts the fragments to the stored size. */
+void migration_discard_fragments(struct migration *migration, const struct subvol *subvol,
+                                 struct fd *fd)
 {
-    return migration->has_fragments ? size_store(migration, subvol, 0) : 0;
+    const uint64_t pending[2] = { DIRTY_PENDING, DIRTY_PENDING };
+    const struct ftruncate_args cut = { .fd = fd };
+    const struct fsync_args sync = { .fd = fd };
+    AUTO(dict) dict = NULL;
+
+    int ret = size_store(migration, subvol, 0);
+    if (ret == 0)
+        ret = subvol_bricks_run(subvol, &migration->call, FOP_FTRUNCATE, &cut);
+    if (ret == 0)
+        ret = subvol_bricks_run(subvol, &migration->call, FOP_FSYNC, &sync);
+    if (ret < 0 && words_put(&dict, FRAGMENT_DIRTY_XATTR, pending, sizeof(pending)) == 0)
+        subvol_bricks_run(subvol, &migration->call, FOP_FXATTROP,
+                          &(struct fxattrop_args){ .fd = fd, .op = XATTROP_ADD_64, .dict = dict });
 }
 
 /* The lock ends the writer's burst, and with it whatever the bricks may still take back. */
@@ -74,7 +89,7 @@ int migration_note_versions(struct migration *migration)
     migration->stat = source.stat;
     migration->source_version = source.version[0];
     migration->target_version = target.version[0];
-    return migration_clear_size(migration, migration->target);
+    return size_store(migration, migration->target, 0);
 }
 
 int migration_finish_fragments(struct migration *migration)
