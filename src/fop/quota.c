@@ -166,6 +166,29 @@ static size_t replies_merge(const struct quota_replies *replies, uint64_t withou
     return count;
 }
 
+static int figure_compare(const void *one, const void *other)
+{
+    const uint64_t a = *(const uint64_t *)one, b = *(const uint64_t *)other;
+
+    return (a > b) - (a < b);
+}
+
+/* Fragments blame nobody, but k bricks have each change, and fewer than k can be stale. So if k are
+ * current, the k-th smallest figure is theirs. With fewer replies it is the largest. */
+static uint64_t current_figure(const struct quota_replies *replies, size_t offset)
+{
+    uint64_t figures[QUOTA_REPLICAS_MAX];
+    size_t count = 0;
+
+    for (size_t i = 0; i < replies->count; i++)
+        if (!(replies->reports[i].flags & (QUOTA_UNCOUNTED | QUOTA_UNFILLED)))
+            memcpy(&figures[count++], (const char *)&replies->reports[i] + offset,
+                   sizeof(figures[0]));
+    assert(count > 0);
+    qsort(figures, count, sizeof(figures[0]), figure_compare);
+    return figures[MIN(count, replies->data_bricks) - 1];
+}
+
 /* A majority includes a brick of every quorum, so it knows who has missed what. */
 bool quota_replies_usage(const struct quota_replies *replies, struct quota_report *ret_usage)
 {
@@ -182,6 +205,11 @@ bool quota_replies_usage(const struct quota_replies *replies, struct quota_repor
     const bool has_witnesses = !uncounted || 2 * (replies->count - uncounted) > replies->set_size;
     if (has_witnesses && replies_merge(replies, unfit, blamed, ret_usage) > 0) {
         memset(ret_usage->reserved, 0, sizeof(ret_usage->reserved));
+        if (replies->data_bricks > 1) {
+            ret_usage->bytes = current_figure(replies, offsetof(struct quota_report, bytes));
+            ret_usage->files = current_figure(replies, offsetof(struct quota_report, files));
+            ret_usage->dirs = current_figure(replies, offsetof(struct quota_report, dirs));
+        }
         return true;
     }
     if (!uncounted)

@@ -78,6 +78,7 @@ uint16_t quota_mark_bit(const char *xattr) nowait;
 /* The replies from one replica set. */
 struct quota_replies {
     size_t set_size, count;
+    size_t data_bricks; /* of a dispersed set; otherwise at most 1 */
     struct quota_report reports[QUOTA_REPLICAS_MAX];
     uint16_t bits[QUOTA_REPLICAS_MAX];
 };

@@ -28,8 +28,6 @@ static const char *obstacle_of(const struct volume *volume, const json_t *reques
 {
     if (volume->status != VOLUME_STARTED)
         return "Volume is stopped, start volume before executing quota command.";
-    if (strcmp(verb_of(request), "enable") == 0 && volume->type == VOLUME_DISPERSE)
-        return "Quota is not supported on dispersed volumes";
     if (strcmp(verb_of(request), "enable") == 0)
         return quota_is_on(volume) ? "Quota is already enabled" : NULL;
     if (!quota_is_on(volume))

@@ -163,6 +163,12 @@ static void limits_put(struct volgen *gen)
     }
 }
 
+static void data_bricks_put(struct volgen *gen)
+{
+    if (gen->volume->type == VOLUME_DISPERSE)
+        volgen_put(gen, "data-bricks", "%u", gen->volume->disperse - gen->volume->redundancy);
+}
+
 /* Under a new name it is a new translator, so it sees every operation from its first on. */
 void quota_volgen_brick(struct volgen *gen, bool is_arbiter)
 {
@@ -181,8 +187,9 @@ void quota_volgen_brick(struct volgen *gen, bool is_arbiter)
     if (is_arbiter)
         volgen_put(gen, "arbiter", "on");
     if (gen->volume->brick_count > MAX(volume_set_size(gen->volume), 1u) ||
-        volgen_is_on(gen, "features.shard"))
+        volgen_is_on(gen, "features.shard") || gen->volume->type == VOLUME_DISPERSE)
         volgen_put(gen, "partial", "on");
+    data_bricks_put(gen);
     limits_put(gen);
 }
 
@@ -196,4 +203,5 @@ void quota_volgen_client(struct volgen *gen)
     volgen_put(gen, "sets", "%s-dht", gen->volume->name);
     if (volgen_is_on(gen, "features.shard"))
         volgen_put(gen, "sharded", "on");
+    data_bricks_put(gen);
 }

@@ -79,7 +79,8 @@ static void usage_sum(struct quota_usage *usage, const struct volume *volume, co
 
     usage->is_complete = usage->is_exact = usage->is_missing = usage->is_gone = true;
     for (unsigned first = 0; first < volume->brick_count; first += size) {
-        struct quota_replies figures = { .set_size = size };
+        struct quota_replies figures = { .set_size = size,
+                                         .data_bricks = volume->disperse - volume->redundancy };
         struct quota_report set;
         for (unsigned i = 0; i < size; i++) {
             const json_t *rows = json_object_get(json_array_get(replies, first + i), "usage");

@@ -53,6 +53,7 @@ struct tally {
 
 static void file_tally(const char *path, const struct stat *st, struct tally *tally)
 {
+    const int64_t sectors = MIN(st->st_blocks, (st->st_size + 511) / 512);
     uint64_t words[4];
 
     if (st->st_mode == LINKTO_MODE && lgetxattr(path, LINKTO_XATTR, NULL, 0) > 0)
@@ -64,8 +65,11 @@ static void file_tally(const char *path, const struct stat *st, struct tally *ta
     tally->seen[tally->files++] = st->st_ino;
     if (lgetxattr(path, "trusted.glusterfs.shard.file-size", words, sizeof(words)) > 0)
         tally->bytes += 512 * MAX((int64_t)be64toh(words[2]), 0);
+    else if (lgetxattr(path, "trusted.ec.size", words, sizeof(words)) > 0)
+        tally->bytes += 512 * MIN(sectors * (pool_volume()->disperse - pool_volume()->redundancy),
+                                  ((int64_t)be64toh(words[0]) + 511) / 512);
     else
-        tally->bytes += 512 * MIN(st->st_blocks, (st->st_size + 511) / 512);
+        tally->bytes += 512 * sectors;
 }
 
 static void tree_tally(const char *path, struct tally *tally)
@@ -92,19 +96,20 @@ static void tree_tally(const char *path, struct tally *tally)
 static bool row_is_right(const json_t *row, bool must_be)
 {
     const struct volume *volume = pool_volume();
+    const unsigned size = volume_set_size(volume);
     int64_t least = 0, bytes = 0, files = 0, dirs = 0; /* holes may differ between replicas */
     char path[PATH_BYTES];
 
-    for (unsigned first = 0; first < volume->brick_count; first += volume->replica) {
+    for (unsigned first = 0; first < volume->brick_count; first += size) {
         int64_t set_least = INT64_MAX, set_bytes = 0, set_files = 0;
-        for (unsigned i = first; i < first + volume->replica; i++) {
+        for (unsigned i = first; i < first + size; i++) {
             static struct tally tally;
             tally = (struct tally){ 0 };
             snprintf(path, sizeof(path), "%s%s", disk_path(server_of_brick(&volume->bricks[i])),
                      command_text(row, "path", ""));
             tree_tally(path, &tally);
             set_bytes = MAX(set_bytes, tally.bytes);
-            if (!volume->arbiter || i + 1 < first + volume->replica)
+            if (!volume->arbiter || i + 1 < first + size)
                 set_least = MIN(set_least, tally.bytes);
             set_files = MAX(set_files, tally.files);
             dirs = MAX(dirs, tally.dirs);

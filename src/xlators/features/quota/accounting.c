@@ -5,6 +5,7 @@
 
 #include "core/env.h"
 #include "fop/fop_codec.h"
+#include "fop/fragments.h"
 #include "fop/migration.h"
 #include "fop/rename_flags.h"
 #include "xlators/features/quota/ledger.h"
@@ -57,12 +58,14 @@ static int serve_growth(const struct request *request, const struct quota_extent
 
 static int serve_change(const struct request *request, const gfid_t *gfid)
 {
+    const struct quota *quota = request->ledger->xl->state;
     AUTO(item) item = item_get(request->ledger, gfid, false);
 
     if (request->op == FOP_TRUNCATE)
-        item_extend(request->ledger, item, request->args->truncate.offset, 0);
+        item_extend(request->ledger, item, quota_in_file(quota, request->args->truncate.offset), 0);
     if (request->op == FOP_FTRUNCATE)
-        item_extend(request->ledger, item, request->args->ftruncate.offset, 0);
+        item_extend(request->ledger, item, quota_in_file(quota, request->args->ftruncate.offset),
+                    0);
     int ret = forward(request);
     item_refresh(request->ledger, item, NULL, NULL);
     return ret;
@@ -94,6 +97,20 @@ static bool has_charged_xattr(const struct dict *dict)
     return false;
 }
 
+/* Writes to a fragment end with a commit, with the version that self-heal gives it, or with the
+ * size that a migration stores. Adding 0 only reads a mark. */
+static bool changes_file_size(const struct request *request, uint32_t type, const struct dict *dict)
+{
+    struct undo_request undo;
+    uint64_t size, version[2];
+
+    words_get(dict, FRAGMENT_VERSION_XATTR, version, sizeof(version));
+    return version[0] != 0 ||
+           (undo_request_get(xdata_of(request), &undo) == 0 && undo.step == UNDO_COMMIT) ||
+           (words_get(dict, FRAGMENT_SIZE_XATTR, &size, sizeof(size)) == 0 &&
+            (size != 0 || type != XATTROP_ADD_64));
+}
+
 /* Whether an operation on an inode, other than one that allocates, can change its charge. A mode
  * can make it a linkto file, or an ordinary one. */
 static bool changes_charge(const struct request *request)
@@ -113,9 +130,11 @@ static bool changes_charge(const struct request *request)
     case FOP_FSETATTR:
         return in->fsetattr.valid & VALID_MODE;
     case FOP_XATTROP:
-        return has_charged_xattr(in->xattrop.dict);
+        return has_charged_xattr(in->xattrop.dict) ||
+               changes_file_size(request, in->xattrop.op, in->xattrop.dict);
     case FOP_FXATTROP:
-        return has_charged_xattr(in->fxattrop.dict);
+        return has_charged_xattr(in->fxattrop.dict) ||
+               changes_file_size(request, in->fxattrop.op, in->fxattrop.dict);
     case FOP_SETXATTR:
         return has_charged_xattr(in->setxattr.dict);
     case FOP_FSETXATTR:
@@ -307,7 +326,7 @@ int ledger_serve(struct ledger *ledger, struct call *call, enum fop op, const vo
         return ledger_getxattr(ledger, call, op, args, reply);
     if (fop_info[op].class_ == CLASS_ENTRY)
         return serve_entry(&request);
-    if (quota_extent_of(op, args, &extent))
+    if (quota_extent_of(ledger->xl->state, op, args, &extent))
         return serve_growth(&request, &extent);
     if (changes_charge(&request) && fop_subject(op, args))
         return serve_change(&request, &fop_subject(op, args)->gfid);

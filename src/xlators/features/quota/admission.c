@@ -137,8 +137,11 @@ static bool is_limited_shard_locked(const struct ledger *ledger, const struct it
 int admit_growth(struct admission *admission, struct item *file, const struct quota_extent *extent)
 {
     struct ledger *ledger = admission->ledger;
+    const struct quota *quota = ledger->xl->state;
     uint64_t need;
 
+    if (quota->data_bricks > 1 && admission->call->client && !is_old(admission))
+        return 0; /* whole stripes would make an overwrite look like growth */
     if (!file || is_exempt(admission) || item_limits(ledger, file, &admission->limits) < 0)
         return 0;
     {

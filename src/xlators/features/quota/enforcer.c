@@ -374,7 +374,7 @@ int enforcer_serve(struct enforcer *enforcer, struct call *call, enum fop op, co
     const union fop_args *in = args;
     struct quota_extent extent;
 
-    if (quota_extent_of(op, args, &extent))
+    if (quota_extent_of(enforcer->xl->state, op, args, &extent))
         return op == FOP_COPY_FILE_RANGE ? serve_copy(&request, extent)
                                          : serve_growth(&request, &extent);
     if (quota_op_creates(op))

@@ -531,18 +531,20 @@ void item_extend(struct ledger *ledger, struct item *item, uint64_t offset, uint
         if (limits.count == 0 && !item_is_shard_locked(item))
             return;
     }
+    offset /= quota_in_file(ledger->xl->state, 1);
     (void)!census_trim(ledger->census, item->inode, offset); /* else they are counted */
 }
 
-/* Concurrent writes end in any order, and the largest figures are the latest. */
+/* Concurrent writes end in any order, and the largest figures are the latest. A fragment is charged
+ * whole stripes until its commit. */
 static bool item_grow(struct ledger *ledger, struct item *item, const struct iatt *stat)
 {
     HOLD(&ledger->mutex);
     if (item->generation != ledger->generation)
         return false;
     struct census_record next = item->record;
-    next.size = MAX(next.size, stat->size);
-    next.bytes = MAX(next.bytes, stat->blocks * SECTOR_BYTES);
+    next.size = MAX(next.size, quota_in_file(ledger->xl->state, stat->size));
+    next.bytes = MAX(next.bytes, quota_in_file(ledger->xl->state, stat->blocks * SECTOR_BYTES));
     counters_move_locked(ledger, item, &next, &item->limits);
     item->record = next;
     lists_update_locked(ledger, item);

@@ -21,7 +21,7 @@ enum {
     SECTOR_BYTES = 512,
 };
 
-bool quota_extent_of(enum fop op, const void *args, struct quota_extent *ret_extent)
+static bool extent_of(enum fop op, const void *args, struct quota_extent *ret_extent)
 {
     const union fop_args *in = args;
 
@@ -61,6 +61,24 @@ bool quota_extent_of(enum fop op, const void *args, struct quota_extent *ret_ext
     }
 }
 
+uint64_t quota_in_file(const struct quota *quota, uint64_t bytes)
+{
+    const uint64_t factor = quota->is_server ? (uint64_t)quota->data_bricks : 1;
+
+    return MIN(bytes, UINT64_MAX / factor) * factor;
+}
+
+bool quota_extent_of(const struct quota *quota, enum fop op, const void *args,
+                     struct quota_extent *ret_extent)
+{
+    if (!extent_of(op, args, ret_extent))
+        return false;
+    ret_extent->offset = quota_in_file(quota, ret_extent->offset);
+    ret_extent->bytes = quota_in_file(quota, ret_extent->bytes);
+    ret_extent->block_bytes = BLOCK_BYTES * (uint64_t)quota->data_bricks;
+    return true;
+}
+
 static uint64_t round_up(uint64_t bytes, uint64_t unit)
 {
     return quota_add(bytes, unit - 1) / unit * unit;
@@ -68,9 +86,10 @@ static uint64_t round_up(uint64_t bytes, uint64_t unit)
 
 uint64_t quota_extent_span(const struct quota_extent *extent)
 {
-    uint64_t lead = extent->appends ? BLOCK_BYTES - 1 : extent->offset % BLOCK_BYTES;
+    const uint64_t block = extent->block_bytes;
+    const uint64_t lead = extent->appends ? block - 1 : extent->offset % block;
 
-    return extent->bytes ? round_up(quota_add(lead, extent->bytes), BLOCK_BYTES) : 0;
+    return extent->bytes ? round_up(quota_add(lead, extent->bytes), block) : 0;
 }
 
 /* Bricks report no more blocks than the size needs. */
@@ -224,6 +243,9 @@ static const struct option quota_options[] = {
     OPTION_GLOB(OPT_STR, "limits-*", .help = "GFID=BYTES:PERCENT:OBJECTS:PERCENT,..."),
     OPTION_BOOL(struct quota, is_arbiter, "arbiter", .fallback = "off", .fixed_because = FIXED,
                 .help = "This brick stores no data."),
+    OPTION_INT(struct quota, data_bricks, "data-bricks", .fallback = "1", .min = 1,
+               .max = QUOTA_REPLICAS_MAX, .fixed_because = FIXED,
+               .help = "Of a dispersed volume: the number of fragments that make a file."),
     OPTION_BOOL(struct quota, is_partial, "partial", .fallback = "off", .flags = OPTION_LIVE,
                 .help = "Other replica sets or shards hold some of the usage."),
     OPTION_STR(struct quota, sets, "sets", .fixed_because = FIXED,

@@ -12,6 +12,7 @@ struct quota {
     bool is_server, is_enabled, is_arbiter;
     _Atomic bool deems_statfs, has_shards, is_partial;
     _Atomic int64_t volume_version;
+    int64_t data_bricks; /* a byte of a fragment stands for so many of its file */
     char *sets, *version;
     struct ledger *ledger;     /* on a brick */
     struct enforcer *enforcer; /* on a client */
@@ -20,12 +21,16 @@ struct quota {
 /* A change of a file's contents that may allocate space. */
 struct quota_extent {
     struct fd *fd;
-    uint64_t offset, bytes;
+    uint64_t offset, bytes; /* in the file, also on a brick that has a fragment */
+    uint64_t block_bytes;   /* the unit in which the file's usage grows */
     bool appends, keeps_size;
 };
 
+/* A brick's offset or length as that of the whole file. */
+uint64_t quota_in_file(const struct quota *quota, uint64_t bytes) nowait;
 /* false: the operation allocates nothing in an existing file. */
-bool quota_extent_of(enum fop op, const void *args, struct quota_extent *ret_extent) nowait;
+bool quota_extent_of(const struct quota *quota, enum fop op, const void *args,
+                     struct quota_extent *ret_extent) nowait;
 /* The most that it can add to the usage of any file. */
 uint64_t quota_extent_span(const struct quota_extent *extent) nowait;
 /* The same for a file of this size and usage. */

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "fop/cluster_keys.h"
+#include "fop/fragments.h"
 #include "fop/migration.h"
 #include "fop/quota.h"
 #include "fop/shard_names.h"
@@ -173,6 +174,27 @@ static void shard_size_read(const struct object *object, const char *xattr,
     record->bytes = (uint64_t)MIN(MAX(sectors, 0), (int64_t)1 << 48) * SECTOR_BYTES;
 }
 
+/* The stored size lags while changes are uncommitted. The fragment's length then bounds it. */
+static void fragment_scale(const struct object *object, struct census_record *record)
+{
+    uint64_t config = 0, size = 0;
+
+    if (object_getxattr(object, FRAGMENT_CONFIG_XATTR, &config, sizeof(config)) != sizeof(config))
+        return;
+    const uint8_t bricks = (uint8_t)(be64toh(config) >> 32);
+    const uint8_t redundancy = (uint8_t)(be64toh(config) >> 24);
+    if (bricks <= redundancy)
+        return;
+    const uint64_t factor = (uint64_t)(bricks - redundancy);
+    best_effort(object_getxattr(object, FRAGMENT_SIZE_XATTR, &size, sizeof(size)));
+    size = be64toh(size);
+    if (size > INT64_MAX || fragment_length(size, factor) != record->size)
+        size = MIN(record->size, INT64_MAX / factor) * factor;
+    record->size = size;
+    record->bytes = MIN(record->bytes * factor,
+                        (size + SECTOR_BYTES - 1) / SECTOR_BYTES * SECTOR_BYTES);
+}
+
 static void blames_read(const struct object *object, const char *list, size_t bytes,
                         struct census_record *record)
 {
@@ -201,6 +223,7 @@ static int file_read(struct posix *posix, const struct object *object, const str
 {
     AUTO_FREE char *list = NULL;
     size_t bytes = 0, recorded = 0, links = st->st_nlink - 1;
+    bool is_fragment = false;
     struct iatt stat;
     int ret = object_listxattr_all(object, &list, &bytes);
 
@@ -213,10 +236,13 @@ static int file_read(struct posix *posix, const struct object *object, const str
     for (size_t at = 0; at < bytes; at += strlen(list + at) + 1) {
         recorded += is_name_xattr(list + at);
         record->is_linkto |= st->st_mode == LINKTO_MODE && strcmp(list + at, LINKTO_XATTR) == 0;
+        is_fragment |= strcmp(list + at, FRAGMENT_CONFIG_XATTR) == 0;
         record->is_sealed |= strcmp(list + at, MIGRATION_XATTR) == 0;
         if (strcmp(list + at, "trusted.glusterfs.shard.file-size") == 0)
             shard_size_read(object, list + at, record);
     }
+    if (is_fragment && !record->is_sharded)
+        fragment_scale(object, record);
     blames_read(object, list, bytes, record);
     record->is_sealed &= record->is_linkto;
     bool is_doubtful = recorded != links && !record->is_unlinked;
