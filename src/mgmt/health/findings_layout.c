@@ -19,22 +19,26 @@ static void replica_2(struct finding *f)
                 volume->brick_count > 2 ? "NEW-BRICK-FOR-EACH-SET" : "NEW-BRICK");
 }
 
-/* Finds the first two bricks of the set that share a server, and a file system if wanted. */
+/* Finds two bricks of the set that share a server, and a file system if wanted. A dispersed set may
+ * have as many there as it can lose. */
 static bool sharing_find(const struct finding *f, bool shares_disk, const char *names[2])
 {
     const size_t size = field_count(f->set, "bricks");
     const struct brick *bricks = f->configured->bricks + f->set_index * size;
 
-    for_each_in(second, f->set, "bricks")
+    for_each_in(second, f->set, "bricks") {
+        unsigned earlier = 0;
         for_each_in(first, f->set, "bricks") {
             const struct brick *a = &bricks[first_index], *b = &bricks[second_index];
             if (a >= b || !gfid_equal(&a->node, &b->node) ||
-                (shares_disk && (!a->fsid || a->fsid != b->fsid)))
+                (shares_disk && (!a->fsid || a->fsid != b->fsid)) ||
+                ++earlier < f->configured->redundancy)
                 continue;
             names[0] = field_text(first, "name");
             names[1] = field_text(second, "name");
             return true;
         }
+    }
     return false;
 }
 
@@ -42,8 +46,13 @@ static void sharing_report(struct finding *f, const char *names[2], const char *
 {
     AUTO_FREE char *brick = shell_word(names[1]);
 
-    finding_text(f, "Replicas %s and %s of volume %s are on one %s.", names[0], names[1], f->name,
-                 what);
+    if (f->configured->type == VOLUME_DISPERSE)
+        finding_text(f,
+                     "Set %u of volume %s has more bricks on the %s of %s than the %u it can lose.",
+                     f->set_index + 1, f->name, what, names[1], f->configured->redundancy);
+    else
+        finding_text(f, "Replicas %s and %s of volume %s are on one %s.", names[0], names[1],
+                     f->name, what);
     finding_fix(f, NULL, "gluster volume replace-brick %s %s <NEW-BRICK> commit force", f->name,
                 brick);
 }

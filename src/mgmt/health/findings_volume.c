@@ -57,7 +57,12 @@ static void set_unavailable(struct finding *f)
                      f->set_index + 1, f->name, verb, up, size,
                      up == size ? ", but too few are filled" : "");
     start_advise(f);
-    if (has_no_source(f->set))
+    if (f->configured->type == VOLUME_DISPERSE)
+        finding_advice(f,
+                       "A change needs %u of them, and a read %u. Mount the disks and start them.",
+                       set_bricks_needed(f->configured),
+                       f->configured->disperse - f->configured->redundancy);
+    else if (has_no_source(f->set))
         finding_advice(f,
                        "None of its bricks has the data. Mount the old disks. If they are lost for "
                        "good, 'gluster volume heal %s accept-brick BRICK' continues without it.",
@@ -77,8 +82,11 @@ static void only_copy_down(struct finding *f)
     for_each_in(brick, f->set, "bricks") {
         if (field_is(brick, "state", "up") || !field_is(brick, "role", "data"))
             continue;
-        finding_text(f, "Files of volume %s are unavailable: their only current copy is on %s.",
-                     f->name, field_text(brick, "name"));
+        finding_text(f, "Files of volume %s are unavailable: %s %s.", f->name,
+                     f->configured->type == VOLUME_DISPERSE
+                         ? "too few fragments are current without"
+                         : "their only current copy is on",
+                     field_text(brick, "name"));
         start_advise(f);
         return;
     }

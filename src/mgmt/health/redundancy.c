@@ -37,6 +37,14 @@ static struct votes votes_count(const json_t *set, enum assumption assumption,
     return votes;
 }
 
+unsigned set_bricks_needed(const struct volume *volume)
+{
+    const unsigned long count = strtoul(volume_option(volume, "disperse.quorum-count") ?: "0", NULL,
+                                        0);
+
+    return MAX(volume->disperse - volume->redundancy, (unsigned)MIN(count, volume->disperse));
+}
+
 static bool is_quorum(const struct volume *volume, const struct votes *votes)
 {
     const unsigned size = volume_set_size(volume);
@@ -45,10 +53,10 @@ static bool is_quorum(const struct volume *volume, const struct votes *votes)
 
     if (votes->copies == 0)
         return false;
+    if (volume->type == VOLUME_DISPERSE)
+        return votes->voters >= set_bricks_needed(volume);
     if (votes->voters + votes->filling == size)
         return true;
-    if (volume->type == VOLUME_DISPERSE)
-        return votes->voters + volume->redundancy >= size;
     if (volume->thin_arbiter)
         return votes->has_thin_arbiter;
     if (type && strcasecmp(type, "fixed") == 0)
@@ -87,10 +95,11 @@ int set_redundancy(const struct volume *volume, const json_t *set, enum assumpti
                    const json_t *stopped)
 {
     struct votes votes = votes_count(set, assumption, stopped);
-    /* With entries to heal, one of the copies does not count. */
+    /* With entries to heal, one of the copies does not count. A file may have no spare fragment. */
     const bool is_healing = assumption != ASSUME_HEALTHY && set_pending(set) > 0;
-    const int needed = volume->disperse ? (int)(volume->disperse - volume->redundancy) : 1;
-    const int most = is_healing ? MAX((int)votes.copies - needed - 1, 0) : (int)votes.copies;
+    const int most = !is_healing        ? (int)votes.copies
+                     : volume->disperse ? 0
+                                        : MAX((int)votes.copies - 2, 0);
     int redundancy = -1;
 
     for (; is_quorum(volume, &votes); redundancy++) { /* the worst case: the first bricks fail */

@@ -21,3 +21,5 @@ long long set_pending(const json_t *set) nowait;
 bool set_lacks_source(const json_t *set) nowait;
 /* Whether both the brick and its heal daemon have reported. Only then is "filled" certain. */
 bool brick_has_heal_figures(const json_t *brick) nowait;
+/* Of a dispersed volume: the bricks that a set needs to take changes. */
+unsigned set_bricks_needed(const struct volume *volume) nowait;

@@ -359,7 +359,8 @@ static json_t *layout_text(const struct volume *volume, unsigned sets)
     if (sets > 1)
         snprintf(prefix, sizeof(prefix), "%u x ", sets);
     if (volume->type == VOLUME_DISPERSE)
-        return json_sprintf("%sdisperse %u", prefix, volume->disperse);
+        return json_sprintf("%sdisperse %u redundancy %u", prefix, volume->disperse,
+                            volume->redundancy);
     return json_sprintf("%sreplica %u%s", prefix, volume->replica,
                         volume->arbiter        ? " arbiter 1"
                         : volume->thin_arbiter ? " thin-arbiter 1"

@@ -111,8 +111,8 @@ static void set_judge(struct judge *judge, const json_t *set)
     if (is_outage && volume->type == VOLUME_DISTRIBUTE)
         object(judge, "outages", "Volume %s has no replicas.", volume->name);
     else if (is_outage)
-        object(judge, "outages", "Volume %s has too few replicas on other servers for a quorum.",
-               volume->name);
+        object(judge, "outages", "Volume %s has too few %s on other servers for a quorum.",
+               volume->name, volume->type == VOLUME_DISPERSE ? "bricks" : "replicas");
     if (heal_service_supports(volume))
         replicas_judge(judge, set, lacks_quorum);
     if (lacks_quorum && field_count(judge->verdict, "obstacles") == 0)

@@ -178,6 +178,15 @@ function filesCard({files, hasToken}, volume) {
                 ' lists all'));
 }
 
+/** @param {Volume} volume */
+function healNote({type, heal}) {
+  if (type === 'disperse') {
+    return 'Rebuilt from the other fragments';
+  }
+  return heal ? `${format.count(heal['split-brain'] ?? 0)} in split-brain` :
+                'The volume has no replicas';
+}
+
 /** @param {View} view @param {Volume} volume */
 function volumePage(view, volume) {
   const isStarted = volume.state === 'started';
@@ -192,9 +201,7 @@ function volumePage(view, volume) {
         element(
             'div.tiles', {'data-key': 'tiles'},
             upTile('Bricks', bricksOf(volume), redundancyText(volume.redundancy)),
-            tile('To heal', format.count(volume.heal?.pending ?? null),
-                 volume.heal ? `${format.count(volume.heal['split-brain'] ?? 0)} in split-brain` :
-                               'The volume has no replicas'),
+            tile('To heal', format.count(volume.heal?.pending ?? null), healNote(volume)),
             tile('Clients', format.count(volume.clients.length), 'Mounts and programs'),
             spaceTile([volume])),
     h('div.pair', findingsCard(findings), progressCard([volume], true)),

@@ -48,6 +48,7 @@ interface Volume {
   name: string;
   state: string;
   status: string;
+  type: string;
   layout: string;
   quota?: {directories: number};
   bitrot?: {damaged: number, repaired: number, scrubbing: boolean, scrubbedAt: number|null};
