@@ -5,6 +5,7 @@ cluster_sources = files(
     'burst.c',
     'cluster.c',
     'forward_locks.c',
+    'heal_blocks.c',
     'heal_control.c',
     'heal_crawl.c',
     'heal_daemon.c',

@@ -28,6 +28,7 @@ graph_sources = files(
     'brick_contents.c',
     'statedump.c',
     'topology.c',
+    'undo_dir.c',
     'volfile.c',
     'written.c',
     'xattr.c',

@@ -73,7 +73,11 @@ static int replica_check(struct check *check, int fd)
 static int single_check(struct check *check, int fd)
 {
     if (lost_blocks_would_hide(check->volume) && brick_has_lost_blocks(fd) > 0)
-        return FAIL(check, -ENOMEDIUM, "it is empty, and " LOST_BLOCKS_ADVICE, check->volume->name);
+        return FAIL(check, -ENOMEDIUM, "it is empty%s " LOST_BLOCKS_ADVICE,
+                    check->volume->type == VOLUME_DISPERSE
+                        ? ": use replace-brick. Without the rest of its set,"
+                        : ", and",
+                    check->volume->name);
     const int ret = standing_discard(fd);
     return ret == -EROFS ? 0 : ret;
 }

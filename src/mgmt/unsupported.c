@@ -20,16 +20,6 @@ int unsupported_check(const struct volume *volume, char *error, size_t size)
 #include "mgmt/unsupported_table.h"
     };
 
-    const char *command = option_is_on(volume, "features.quota")    ? "quota"
-                          : option_is_on(volume, "features.bitrot") ? "bitrot"
-                                                                    : NULL;
-    if (volume->type == VOLUME_DISPERSE && command) {
-        snprintf(error, size,
-                 "this version has no %s on dispersed volumes. The brick is unchanged. Go back to "
-                 "GlusterFS and run 'gluster volume %s %s disable'",
-                 command, command, volume->name);
-        return -EOPNOTSUPP;
-    }
     for (unsigned i = 0; i < ARRAY_SIZE(rows); i++) {
         if (!option_is_on(volume, rows[i].key))
             continue;

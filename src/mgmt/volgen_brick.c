@@ -115,6 +115,8 @@ static void add_accounts(struct volgen *gen, const struct brick *brick, bool is_
     if (gen->volume->type == VOLUME_DISPERSE && is_served && fragments_are_enabled()) {
         volgen_layer(gen, "features/undo", "undo");
         volgen_put(gen, "directory", "%s/.glusterfs/undo", brick->path);
+        if (volume_is_snapshot(gen->volume))
+            volgen_put(gen, "frozen", "on");
     }
     quota_volgen_brick(gen, is_arbiter(gen->volume, (unsigned)(brick - gen->volume->bricks)));
     volgen_debug(gen, "quota");

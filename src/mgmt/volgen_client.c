@@ -124,6 +124,8 @@ static void add_set(struct volgen *gen, unsigned set)
         volgen_layer_over(gen, first, width, "cluster/disperse", "%s-disperse-%u",
                           volume_origin_name(volume), set);
         volgen_put(gen, "redundancy", "%u", volume->redundancy);
+        if (volgen_is_on(gen, "network.remote-dio"))
+            volgen_put(gen, "remote-dio", "on"); /* GlusterFS ignores it */
     } else {
         volgen_layer_over(gen, first, width, "cluster/replicate", "%s-replicate-%u",
                           volume_origin_name(volume), set);
@@ -316,8 +318,10 @@ int volgen_healer(const struct config *config, const struct volume *volume, char
     volgen_apply_table(&gen);
     volgen_put_each(&gen, "cluster/replicate", "iam-self-heal-daemon", "yes");
     volgen_put_each(&gen, "cluster/disperse", "iam-self-heal-daemon", "yes");
-    if (volgen_is_on(&gen, "features.bitrot"))
+    if (volgen_is_on(&gen, "features.bitrot")) {
         volgen_put_each(&gen, "cluster/replicate", "repair-bitrot", "on");
+        volgen_put_each(&gen, "cluster/disperse", "repair-bitrot", "on");
+    }
     volgen_layer_over(&gen, first, sets, "debug/io-stats", "%s", volume->name);
     volgen_put_logging(&gen, "client");
     return volgen_text(&gen, ret_text);

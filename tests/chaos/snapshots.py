@@ -60,8 +60,7 @@ def check(round_):
         first, second = read(round_, name), read(round_, name)
         test.equal([op.value for op in second], [op.value for op in first], f"{name} is unchanged")
         test.equal(list(violations(ops, first, start, end))[:3], [], f"wrong answers in {name}")
-    if round_.kind != "dispersed":
-        server.gluster("snapshot", "delete", "volume", round_.volume)
+    server.gluster("snapshot", "delete", "volume", round_.volume)
 
     def copies():
         return [path for disk in round_.machines.disks.values() for path in glob.glob(

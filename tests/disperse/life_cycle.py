@@ -133,18 +133,30 @@ def bricks_are_rebuilt(volume):
     shutil.rmtree(brick.dir)
     os.rename(brick.dir + ".backup", brick.dir)
     volume.refuses(f"reset-brick {brick.name} {brick.name} commit force", "is a copy")
-    os.unlink(brick.dir + "/.glusterfs/undo/home")
+    volume.command("heal", "accept-brick", brick.name)
     volume.command("reset-brick", brick.name, brick.name, "commit", "force")
     volume.await_clients()
     volume.check_rebuilt(volume.dir, expected, [0, 1][-volume.redundancy:])
 
 
+def empty_bricks_hide_no_blocks(pool):
+    """A sharded file would read zeros for the blocks that empty bricks deny."""
+    volume = support.Dispersed(pool, "sharded", 2, 1, {"features.shard": "on"})
+    volume.bricks += pool.new_bricks(3)
+    volume.command("add-brick", *(brick.name for brick in volume.bricks[3:]), "force")
+    volume.await_daemon()
+    brick, new = volume.bricks[0], pool.new_bricks(1)[0]
+    volume.command("reset-brick", brick.name, "start")
+    shutil.rmtree(brick.dir)
+    os.mkdir(brick.dir)
+    volume.refuses(f"reset-brick {brick.name} {brick.name} commit force", "use replace-brick")
+    volume.command("replace-brick", brick.name, new.name, "commit", "force")
+
+
 def commands_refuse(volume):
-    volume.refuses("quota enable", "dispersed")
+    volume.refuses(f"heal accept-brick {volume.bricks[1].name}", "only a copied brick")
     volume.refuses("heal split-brain latest-mtime /edited", "dispersed")
     volume.refuses(f"add-brick {volume.pool.new_bricks(1)[0].name} force", "Incorrect number")
-    result = volume.pool[0].try_gluster("snapshot", "create", "s", "v")
-    volume.test.check(result.status != 0 and "dispersed" in result.text, "snapshots are refused")
 
 
 def run(test):
@@ -167,6 +179,9 @@ def run(test):
         commands_refuse(volume)
     test.equal([support.undo_logs(brick) for brick in volume.bricks], [[]] * len(volume.bricks),
                "no undo log is left")
+    if test.number(0, 1):
+        with test.step("an empty brick of a sharded volume", LIMIT_S):
+            empty_bricks_hide_no_blocks(pool)
 
 
 def add_arguments(parser):

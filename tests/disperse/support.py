@@ -10,6 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import healing  # noqa: E402
 
 LIMIT_S, MIB = 240, 1 << 20
+UNCACHED = ["--acl", "--attribute-timeout=0", "--entry-timeout=0"]
 os.environ["MORTAR_EXPERIMENTAL_DISPERSE"] = "1"
 
 

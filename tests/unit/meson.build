@@ -8,9 +8,8 @@ sample = declare_dependency(link_with: static_library('sample', 'fop' / 'sample.
     include_directories: include_directories('fop'), dependencies: [fop, rpc, core]))
 fixture = declare_dependency(link_with: static_library('fixture', 'features' / 'fixture.c',
     dependencies: [cmocka, graph, fop, rpc, core]))
-# The real store is linked too, by way of the volfile generator. The fake comes first and wins.
 fake_store = declare_dependency(link_with: static_library('fake-store', 'mgmt' / 'fake_store.c',
-    dependencies: [mgmt]), link_args: '-Wl,--allow-multiple-definition')
+    dependencies: [mgmt]))
 
 # Unit tests, by folder: the program's name, and what it links against.
 unit_tests = {

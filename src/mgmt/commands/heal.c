@@ -9,6 +9,7 @@
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/copied_brick.h"
 #include "mgmt/commands/quarantine.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/heal_service.h"
@@ -167,6 +168,9 @@ static json_t *accept_run(const struct heal_command *command)
 
     if (brick < 0)
         return no_such_brick(name);
+    if (command->volume->type == VOLUME_DISPERSE)
+        return copied_brick_accept(command->glusterd, command->volume,
+                                   &command->volume->bricks[brick]);
     json_t *fields = json_pack("{s:o, s:b}", "brick",
                                heal_brick_id(command->volume, (unsigned)brick), "needs-data",
                                lost_blocks_would_hide(command->volume));
@@ -312,7 +316,8 @@ enum heal_need {
     NEEDS_VOLUME,
     NEEDS_DAEMON,
     NEEDS_BRICKS,
-    NEEDS_REPLICAS
+    NEEDS_REPLICAS,
+    NEEDS_REPLICAS_OR_COPY /* the brick of a dispersed volume is not running then */
 };
 
 static json_t *refusal_of(const struct config *config, const char *name, enum heal_need need)
@@ -325,10 +330,11 @@ static json_t *refusal_of(const struct config *config, const char *name, enum he
     if (volume->type == VOLUME_DISPERSE && !fragments_are_enabled())
         return command_error(-1, EOPNOTSUPP,
                              "Healing needs cluster/disperse, which this version does not have");
+    if (need == NEEDS_REPLICAS_OR_COPY && volume->type == VOLUME_DISPERSE)
+        return NULL;
     if (need == NEEDS_REPLICAS && volume->type == VOLUME_DISPERSE)
-        return command_error(-1, EINVAL, "Volume %s is dispersed: its bricks never need a decision",
-                             name);
-    need = need == NEEDS_REPLICAS ? NEEDS_BRICKS : need;
+        return command_error(-1, EINVAL, "Volume %s is dispersed, so it has no split-brain", name);
+    need = MIN(need, NEEDS_BRICKS);
     if (need == NEEDS_BRICKS && volume->type == VOLUME_DISTRIBUTE)
         return command_error(-1, EINVAL,
                              "This command is supported for only volumes of replicate/disperse "
@@ -359,7 +365,7 @@ json_t *volume_heal(const json_t *request, void *arg)
         { "info", NEEDS_BRICKS, info_run },
         { "split-brain", NEEDS_REPLICAS, split_brain_run },
         { "quarantine", NEEDS_VOLUME, quarantine_command_run },
-        { "accept-brick", NEEDS_REPLICAS, accept_run },
+        { "accept-brick", NEEDS_REPLICAS_OR_COPY, accept_run },
         { "enable", NEEDS_VOLUME, switch_run },
         { "disable", NEEDS_VOLUME, switch_run },
         { "granular-entry-heal", NEEDS_VOLUME, granular_run },

@@ -3,6 +3,7 @@
 #include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/copied_brick.h"
 #include "mgmt/commands/hooks.h"
 #include "mgmt/commands/quarantine.h"
 #include "mgmt/commands/rebalance.h"
@@ -52,6 +53,7 @@ const struct command server_commands[] = {
     { "heal-ask", heal_ask_here, COMMAND_READS },
     { "quarantine-restore", quarantine_restore_here, 0 },
     { "brick-is-empty", brick_is_empty_here, COMMAND_READS },
+    { "brick-accept-copy", copied_brick_accept_here, 0 },
     { "brick-accuse", brick_accuse_here, 0 },
     { "brick-standing", brick_standing_here, 0 },
     { "brick-leftover", brick_leftover_here, COMMAND_READS },

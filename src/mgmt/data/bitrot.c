@@ -6,77 +6,7 @@
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/recall.h"
-#include "mgmt/topology.h"
 #include "rpc/json_fields.h"
-
-#define GENERATION_LINE "mortar-bitrot"
-#define SCRUB_OPTION "features.scrub"
-#define THROTTLE_OPTION "features.scrub-throttle"
-#define FREQUENCY_OPTION "features.scrub-freq"
-
-enum {
-    HOUR_S = 3600,
-    DAY_S = 24 * HOUR_S,
-};
-
-/* The first of each is the default. */
-static const struct choice {
-    const char *word;
-    unsigned number;
-} throttles[] = { { "lazy", 25 }, { "normal", 50 }, { "aggressive", 100 }, { 0 } },
-  frequencies[] = { { "biweekly", 14 * DAY_S },
-                    { "minute", 60 },
-                    { "hourly", HOUR_S },
-                    { "daily", DAY_S },
-                    { "weekly", 7 * DAY_S },
-                    { "monthly", 30 * DAY_S },
-                    { 0 } };
-
-static const struct choice *choice_find(const struct choice *choices, const char *word)
-{
-    for (; word && choices->word; choices++)
-        if (strcmp(choices->word, word) == 0)
-            return choices;
-    return NULL;
-}
-
-static const struct choice *choice_of(const struct volume *volume, const char *option,
-                                      const struct choice *choices)
-{
-    return choice_find(choices, volume_option(volume, option)) ?: choices;
-}
-
-static bool is_paused(const struct volume *volume)
-{
-    return strcmp(volume_option(volume, SCRUB_OPTION) ?: "", "pause") == 0;
-}
-
-/* A snapshot may have been healed without its checksums being kept. */
-static uint64_t generation_of(const struct volume *volume)
-{
-    return generation_get(volume, GENERATION_LINE) + (uint64_t)volume_restored_epoch(volume);
-}
-
-void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbiter)
-{
-    const struct volume *volume = gen->volume;
-    const bool is_on = volume_has(volume, BITROT_OPTION);
-    const unsigned long long generation = generation_of(volume);
-    char suffix[40] = "bitrot-stub";
-
-    if (is_on && !is_arbiter)
-        snprintf(suffix, sizeof(suffix), "bitrot-stub-%llu", generation);
-    volgen_layer(gen, "features/bitrot-stub", suffix);
-    volgen_put(gen, "export", "%s", brick->path);
-    volgen_put(gen, "bitrot", "%s", is_on && is_arbiter ? "off" : volgen_value(gen, BITROT_OPTION));
-    if (!is_on || is_arbiter)
-        return;
-    volgen_put(gen, "generation", "%llu", generation);
-    volgen_put(gen, "signing-time", "%s", volgen_value(gen, "features.expiry-time"));
-    volgen_put(gen, "scrub-period", "%u", choice_of(volume, FREQUENCY_OPTION, frequencies)->number);
-    volgen_put(gen, "scrub-load", "%u", choice_of(volume, THROTTLE_OPTION, throttles)->number);
-    volgen_put(gen, "scrub-paused", "%s", is_paused(volume) ? "on" : "off");
-}
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
@@ -89,11 +19,9 @@ static int enable(struct change *change)
 {
     if (volume_has(change->volume, BITROT_OPTION))
         return refuse(change, "Bitrot is already enabled");
-    if (change->volume->type == VOLUME_DISPERSE)
-        return refuse(change, "Bitrot detection is not supported on dispersed volumes");
     return data_support_check(change, "bitrot detection")
                ?: leases_recall(change, RECALL_ALL)
-               ?: generation_renew(change->volume, GENERATION_LINE)
+               ?: generation_renew(change->volume, BITROT_LINE)
                ?: volume_set_option(change->volume, BITROT_OPTION, "on")
                ?: volume_set_option(change->volume, SCRUB_OPTION, "Active");
 }
@@ -117,13 +45,14 @@ static int setting_change(struct change *change)
         return volume_set_option(volume, BITROT_OPTION, "off")
                    ?: volume_set_option(volume, SCRUB_OPTION, "Inactive");
     if (is(request, "scrub", "pause") || is(request, "scrub", "resume")) {
-        if (is_paused(volume) == is(request, "scrub", "pause"))
+        if (scrub_is_paused(volume) == is(request, "scrub", "pause"))
             return refuse(change, "Scrub is already %sd for volume %s", value, change->name);
-        return volume_set_option(volume, SCRUB_OPTION, is_paused(volume) ? "Active" : "pause");
+        return volume_set_option(volume, SCRUB_OPTION,
+                                 scrub_is_paused(volume) ? "Active" : "pause");
     }
-    if (is(request, "scrub-throttle", NULL) && choice_find(throttles, value))
+    if (is(request, "scrub-throttle", NULL) && scrub_choice_find(scrub_throttles, value))
         return volume_set_option(volume, THROTTLE_OPTION, value);
-    if (is(request, "scrub-frequency", NULL) && choice_find(frequencies, value))
+    if (is(request, "scrub-frequency", NULL) && scrub_choice_find(scrub_frequencies, value))
         return volume_set_option(volume, FREQUENCY_OPTION, value);
     if (is(request, "signing-time", NULL))
         return number_set(change, "features.expiry-time", value);
@@ -226,12 +155,13 @@ static void status_put(json_t *answer, const struct glusterd *glusterd, const st
     }
     field_put(answer, "nodes", nodes);
     field_put(answer, "state",
-              json_string(is_paused(volume) ? "Paused"
-                          : is_scrubbing    ? "Active (In Progress)"
-                                            : "Active (Idle)"));
-    field_put(answer, "impact", json_string(choice_of(volume, THROTTLE_OPTION, throttles)->word));
+              json_string(scrub_is_paused(volume) ? "Paused"
+                          : is_scrubbing          ? "Active (In Progress)"
+                                                  : "Active (Idle)"));
+    field_put(answer, "impact",
+              json_string(scrub_choice(volume, THROTTLE_OPTION, scrub_throttles)->word));
     field_put(answer, "frequency",
-              json_string(choice_of(volume, FREQUENCY_OPTION, frequencies)->word));
+              json_string(scrub_choice(volume, FREQUENCY_OPTION, scrub_frequencies)->word));
     field_put(answer, "logs", json_sprintf("%s/bricks", glusterd->paths.log_dir));
 }
 
@@ -242,7 +172,7 @@ static json_t *scrubber_ask(struct change *change)
     const bool starts = is(change->request, "scrub", "ondemand");
     int ret = volume_check(change, volume);
 
-    if (ret == 0 && starts && is_paused(volume))
+    if (ret == 0 && starts && scrub_is_paused(volume))
         ret = refuse(change, "Scrubber is paused for volume %s. Resume it first", change->name);
     if (ret != 0)
         return change_answer(change, ret);

@@ -6,6 +6,24 @@
 #include "mgmt/volgen_graph.h"
 
 #define BITROT_OPTION "features.bitrot"
+#define BITROT_LINE "mortar-bitrot" /* its generation */
+#define SCRUB_OPTION "features.scrub"
+#define THROTTLE_OPTION "features.scrub-throttle"
+#define FREQUENCY_OPTION "features.scrub-freq"
+
+struct scrub_choice {
+    const char *word;
+    unsigned number;
+};
+
+/* The first of each is the default, and a null word ends it. */
+extern const struct scrub_choice scrub_throttles[], scrub_frequencies[];
+/* NULL: there is no such word. */
+const struct scrub_choice *scrub_choice_find(const struct scrub_choice *choices, const char *word)
+    nowait;
+const struct scrub_choice *scrub_choice(const struct volume *volume, const char *option,
+                                        const struct scrub_choice *choices) nowait;
+bool scrub_is_paused(const struct volume *volume) nowait;
 
 /* Adds the translator. Its name changes with the option, so that the graph is drained. */
 void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbiter) nowait;

@@ -6,6 +6,7 @@
 #include "mgmt/volgen_graph.h"
 
 #define JOURNAL_OPTION "changelog.changelog"
+#define JOURNAL_LINE "mortar-journal" /* its generation */
 
 /* 0: it is off, or GlusterFS turned it on. */
 uint64_t journal_generation(const struct volume *volume) nowait;

@@ -6,14 +6,6 @@
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/servers.h"
 
-bool volume_has(const struct volume *volume, const char *option)
-{
-    const char *text = volume ? volume_option(volume, option) : NULL;
-    bool is_on = false;
-
-    return text && option_parse_bool(text, &is_on) == 0 && is_on;
-}
-
 json_t *data_supported_here(const json_t *request, void *arg)
 {
     (void)request, (void)arg;
@@ -65,15 +57,6 @@ int data_support_check(struct change *change, const char *feature)
                           "enabling %s",
                           volume->bricks[i].host, volume->bricks[i].path, feature);
     return replies ? 0 : -ENOMEM;
-}
-
-uint64_t generation_get(const struct volume *volume, const char *line)
-{
-    const char *text = option_set_get(&volume->others, line);
-    int64_t generation = 0;
-
-    return text && option_parse_int(text, &generation) == 0 && generation > 0 ? (uint64_t)generation
-                                                                              : 0;
 }
 
 /* At random, because a clone's bricks have the files of another volume's generations. */

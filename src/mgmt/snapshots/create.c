@@ -146,8 +146,6 @@ static int volume_check(struct change *change, const struct volume *volume, cons
     if (!volume)
         return refuse_as(change, ERROR_NO_VOLUME,
                          refuse(change, "Volume (%s) does not exist ", name));
-    if (volume->type == VOLUME_DISPERSE)
-        return refuse(change, "Snapshots of dispersed volumes are not supported");
     if (volume->status != VOLUME_STARTED)
         return refuse_as(change, ERROR_NOT_STARTED,
                          refuse(change, "volume %s is not started", name));
@@ -461,8 +459,6 @@ static int clone_prepare(struct change *change)
     int ret = clone_name_check(change, creation->name);
     if (ret == 0 && !command_truth(source, "active"))
         ret = refuse(change, "Snapshot %s is not activated", name);
-    if (ret == 0 && command_number(source, "type", 0) == VOLUME_DISPERSE)
-        ret = refuse(change, "Snapshots of dispersed volumes are not supported");
     if (ret == 0)
         ret = check_idle(change->next, field(source, "volume"), field(source, "id"),
                          creation->name);

@@ -128,6 +128,7 @@ static int settings_take(struct volume *volume, const struct volume *origin)
     volume_drop_option(volume, "features.uss");
     volume_drop_option(volume, "features.worm");
     volume_drop_option(volume, "cluster.self-heal-daemon");
+    volume_drop_option(volume, "cluster.disperse-self-heal-daemon");
     return volume_set_option(volume, "nfs.disable", "on")
                ?: volume_set_option(volume, "features.read-only", "on");
 }

@@ -13,6 +13,7 @@
 #include "core/env_clone.h"
 #include "graph/brick_contents.h"
 #include "graph/standing_file.h"
+#include "graph/undo_dir.h"
 #include "mgmt/commands/undo.h"
 #include "mgmt/snapshots/marks.h"
 #include "mgmt/snapshots/steps.h"
@@ -266,6 +267,8 @@ int slot_seal(struct slot *slot)
         ret = marks_rename(root, field(slot->record, "name"));
     if (ret == 0 && is_replica(slot))
         ret = MIN(standing_found(root), 0);
+    if (ret == 0 && command_number(slot->record, "type", 0) == VOLUME_DISPERSE)
+        ret = undo_dir_seal(root);
     return ret ?: marker_set(root, slot) ?: label_set(root, &id) ?: env_syncfs(root);
 }
 

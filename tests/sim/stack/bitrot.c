@@ -106,7 +106,7 @@ void bitrot_check(struct app *app)
     scrub();
     if (sum_of("damaged") > 0 || sum_of("repaired") > 0)
         wrong("bitrot is reported without a cause");
-    if (pool_volume()->replica - pool_volume()->arbiter < 2)
+    if (volume_set_size(pool_volume()) - pool_volume()->arbiter < 2)
         return;
     json_auto_t *paths = brick_rot(chance(2));
     const long long rotten = (long long)json_array_size(paths);

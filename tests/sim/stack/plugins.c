@@ -24,11 +24,7 @@ static const struct plugin plugins[] = {
         .options = { "features.shard", "on", "features.shard-block-size", "4MB" },
         .begin = shard_begin,
     },
-    { .name = "quota",
-      .needs_copies = true,
-      .one_in = 6,
-      .operate = quota_operate,
-      .verify = quota_check },
+    { .name = "quota", .one_in = 6, .operate = quota_operate, .verify = quota_check },
     {
         .name = "journal",
         .one_in = 6,
@@ -46,7 +42,6 @@ static const struct plugin plugins[] = {
     },
     {
         .name = "bitrot",
-        .needs_copies = true,
         .one_in = 8,
         .options = { "features.expiry-time", "1" },
         .operate = bitrot_operate,
@@ -58,7 +53,6 @@ static const struct plugin plugins[] = {
     {
         /* Last, because its verification replaces the bricks' processes. */
         .name = "snapshots",
-        .needs_copies = true,
         .one_in = 6,
         .begin = snapshots_plugin_begin,
         .verify = snapshots_plugin_verify,

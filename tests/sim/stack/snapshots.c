@@ -190,6 +190,19 @@ static void bricks_start(struct config *const *config, const struct volume *volu
     }
 }
 
+/* Mounts may not decide what was under way in a dispersed snapshot, and wait for this daemon. */
+static void healer_start(struct config *const *config, const struct volume *volume)
+{
+    static struct program program;
+
+    program = (struct program){ .host = HEALER, .kind = "glustershd", .config = config };
+    snprintf(program.volfile_id, sizeof(program.volfile_id), "shd/%.32s", volume->name);
+    program_override(&program, "*-client-*", "remote-port", PORT);
+    host_crash(HEALER, false);
+    host_boot(HEALER);
+    program_start(&program);
+}
+
 /* When the latest write began that it shows. */
 static uint64_t instant_of(const struct taken *one)
 {
@@ -242,6 +255,8 @@ void snapshots_plugin_verify(struct app *app)
         must(snapshot_put(configs[i], record), "activate a snapshot");
         AUTO(volume) volume = snapshot_volume(configs[i], record);
         bricks_start(&configs[i], volume);
+        if (volume->type == VOLUME_DISPERSE)
+            healer_start(&configs[i], volume);
         memset(again, 0, sizeof(again));
         read_all(&configs[i], &taken[i], taken[i].found);
         read_all(&configs[i], &taken[i], again);

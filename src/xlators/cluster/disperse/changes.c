@@ -69,6 +69,8 @@ static int ticket_take(struct disperse_burst *burst, const struct data_change *c
         .size_before = burst->next_size,
         .targets = burst_active(burst),
     };
+    if (burst->sent == 1)
+        burst->first_sent_ns = env_now_ns();
     if (change->offset < fragment_length(burst->next_size, disperse->data_count))
         burst->logged_bytes += change->bytes;
     burst->next_size = ret_ticket->request.size;

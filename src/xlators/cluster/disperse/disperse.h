@@ -10,6 +10,7 @@ struct disperse {
     struct cluster cluster;
     int64_t redundancy;
     bool is_daemon;
+    _Atomic bool ignores_direct;
     _Atomic int64_t quorum_count;
 
     unsigned data_count; /* k: so many fragments make a file */

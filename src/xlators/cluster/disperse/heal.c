@@ -337,6 +337,12 @@ static const struct heal_request requests[] = {
     { 0 },
 };
 
+static void crawl_prepare(struct heal *root, unsigned brick)
+{
+    heal_remove_parking(root, brick);
+    heal_bad_blocks(root, brick, heal_fragment_block);
+}
+
 const struct heal_ops disperse_heal_ops = {
     .job_bytes = sizeof(struct disperse_heal),
     .request_marks = request_marks,
@@ -352,5 +358,5 @@ const struct heal_ops disperse_heal_ops = {
     .run_name = run_name,
     .refresh_index = refresh_index,
     .requests = requests,
-    .before_crawl = heal_remove_parking,
+    .before_crawl = crawl_prepare,
 };

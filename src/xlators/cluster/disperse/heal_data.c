@@ -4,6 +4,9 @@
  * the end of the file, it is complete. */
 #include "xlators/cluster/disperse/heal_data.h"
 
+#include <endian.h>
+#include <stdlib.h>
+
 #include "fop/cluster_keys.h"
 #include "xlators/cluster/disperse/stripes.h"
 
@@ -183,5 +186,45 @@ int heal_fragments(struct heal *heal, struct claim *claim, brick_set sinks)
     if (ret == 0)
         ret = copy(heal, claim, sinks, &transfer);
     heal_transfer_end(&transfer);
+    return ret;
+}
+
+/* --- bitrot ----------------------------------------------------------------------------------- */
+
+/* The sink refuses to read the block, so the data comes from other bricks, which verify theirs. */
+static int rebuild_block(struct heal *heal, struct disperse_burst *burst,
+                         const struct bitrot_block *block, unsigned sink)
+{
+    const struct disperse *disperse = burst->disperse;
+    const uint64_t length = fragment_length(burst->size, disperse->data_count);
+    const uint64_t offset = be64toh(block->number) * BITROT_BLOCK_BYTES;
+    const uint32_t bytes = (uint32_t)MIN(length - MIN(length, offset), BITROT_BLOCK_BYTES);
+    AUTO_FREE uint8_t *data = malloc((size_t)BITROT_BLOCK_BYTES * disperse->data_count);
+    FRAGMENTS fragments = { 0 };
+
+    if (!data || bytes == 0)
+        return data ? heal_send_block(heal, sink, block, NULL, 0, true) : -ENOMEM;
+    const int ret = stripes_fetch(burst, NULL, offset * disperse->data_count, data,
+                                  bytes * disperse->data_count);
+    if (ret < 0)
+        return ret;
+    fragments_alloc(&fragments, BRICK_BIT(sink), bytes);
+    fragments_encode(disperse, &fragments, BRICK_BIT(sink), 0, data, bytes / CHUNK_BYTES);
+    return heal_send_block(heal, sink, block, fragments.of[sink], bytes, true);
+}
+
+/* A stale fragment is left to the heal that replaces all of it. */
+int heal_fragment_block(struct heal *heal, const struct bitrot_block *block, unsigned sink)
+{
+    struct claim claim = { .inode = heal->inode, .end = UINT64_MAX };
+
+    int ret = claim_join(disperse_of(heal->cluster), &claim, ACCESS_READ);
+    if (ret < 0)
+        return ret;
+    struct disperse_burst *burst = claim_burst(&claim);
+    const bool is_current = burst->type == S_IFREG && (burst->current & BRICK_BIT(sink)) &&
+                            burst->view.link[sink].connection == heal->connection[sink];
+    ret = is_current ? rebuild_block(heal, burst, block, sink) : -EAGAIN;
+    claim_finish(&claim);
     return ret;
 }

@@ -2,9 +2,12 @@
 /* Rebuilds a file's fragments while clients go on using it. */
 #pragma once
 
+#include "cluster/heal_blocks.h"
 #include "cluster/heal_daemon.h"
 #include "xlators/cluster/disperse/burst.h"
 
 /* Starts and, on success, ends with the claim joined for writing, and the sinks current. In between
  * it leaves the claim after each piece. The caller has the job's healer lock on the sinks. */
 must_check int heal_fragments(struct heal *heal, struct claim *claim, brick_set sinks);
+/* Encodes a block that has rotted again, from the other fragments. */
+block_repair_fn heal_fragment_block;

@@ -8,6 +8,9 @@
 #include "xlators/cluster/disperse/burst.h"
 
 #define SHARED_NS (5 * NS_PER_S)
+#define UNSYNCED_NS (5 * NS_PER_S)
+#define HEALER_WAIT_NS (30 * NS_PER_S)
+#define HEALER_POLL_NS (100 * NS_PER_MS)
 
 static const uint64_t running[PARTS] = { DIRTY_RUNNING, DIRTY_RUNNING };
 
@@ -288,17 +291,26 @@ static int open_shared(struct disperse_burst *burst)
     return 0;
 }
 
+static int reopen_exclusive(struct disperse_burst *burst)
+{
+    view_unlock(&burst->view, &burst->lock);
+    burst->lock.is_shared = false;
+    burst->view.members = view_alive(&burst->view);
+    return open_exclusive(burst);
+}
+
 int burst_open(struct claim *claim)
 {
     struct disperse_burst *burst = claim_burst(claim);
 
     burst_init(burst);
     int ret = burst->state->writers || burst->state->unsynced ? -EAGAIN : open_shared(burst);
-    if (ret == -EAGAIN) {
-        view_unlock(&burst->view, &burst->lock);
-        burst->lock.is_shared = false;
-        burst->view.members = view_alive(&burst->view);
-        ret = open_exclusive(burst);
+    if (ret == -EAGAIN)
+        ret = reopen_exclusive(burst);
+    if (ret == -EROFS && !burst->state->writers && !burst->is_broken) {
+        burst->view.call.pid = PID_SELF_HEAL; /* a read-only volume admits only self-heal */
+        ret = reopen_exclusive(burst);
+        burst_retire(&burst->base);
     }
     burst->is_sound = ret == 0;
     return ret;
@@ -343,6 +355,17 @@ void burst_adopt_created(struct claim *claim, const struct fanout *fan)
 
 /* --- joining ---------------------------------------------------------------------------------- */
 
+/* A reboot undoes every change since the last checkpoint, however long ago the disk has stored it.
+ * So even a file that is in constant use gets one now and then. */
+static bool is_overdue(struct disperse_burst *burst)
+{
+    struct cluster *cluster = burst->base.cluster;
+    const uint64_t limit_ns = MAX(UNSYNCED_NS, (uint64_t)cluster->post_op_delay_s * NS_PER_S);
+
+    HOLD(&cluster->mutex);
+    return burst->sent > 0 && env_now_ns() - burst->first_sent_ns > limit_ns;
+}
+
 /* -EAGAIN: the burst is of no use to the caller, and has been told to end. */
 static int join_once(struct disperse *disperse, struct claim *claim, enum access access)
 {
@@ -357,11 +380,24 @@ static int join_once(struct disperse *disperse, struct claim *claim, enum access
     const bool is_usable = burst->type == S_IFDIR && burst->lock.is_shared
                                ? is_decodable(disperse, alive) && (alive & burst->current)
                                : is_decodable(disperse, alive & burst->current);
+    if (is_overdue(burst))
+        burst_retire(&burst->base);
     if (is_usable && !burst->is_broken && !(access == ACCESS_WRITE && burst->lock.is_shared))
         return 0;
     burst_retire(&burst->base);
     burst_leave(claim);
     return is_usable ? -EAGAIN : -ENOTCONN;
+}
+
+/* In a snapshot, only the pool's own clients may decide what was under way when it was taken. */
+static bool healer_await(const struct cluster *cluster, uint64_t *until_ns)
+{
+    const struct graph *graph = cluster->xl->graph;
+
+    if (*until_ns == 0)
+        *until_ns = env_now_ns() + HEALER_WAIT_NS;
+    env_sleep(HEALER_POLL_NS);
+    return env_now_ns() < *until_ns && !graph->is_stopping && !graph->is_ending;
 }
 
 int claim_join(struct disperse *disperse, struct claim *claim, enum access access)
@@ -375,8 +411,10 @@ int claim_join(struct disperse *disperse, struct claim *claim, enum access acces
     state->writers += access == ACCESS_WRITE;
     do
         ret = join_once(disperse, claim, access);
-    while (ret == -EAGAIN ||
-           (ret == -ENOTCONN && cluster_may_retry(&disperse->cluster, &until_ns)));
+    while (
+        ret == -EAGAIN ||
+        (ret == -EROFS && access == ACCESS_READ && healer_await(&disperse->cluster, &until_ns)) ||
+        (ret == -ENOTCONN && cluster_may_retry(&disperse->cluster, &until_ns)));
     state->writers -= access == ACCESS_WRITE;
     return ret;
 }

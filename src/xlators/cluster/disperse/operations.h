@@ -22,6 +22,9 @@ disperse_fn disperse_read, disperse_seek, disperse_inquire, disperse_on_all, dis
     disperse_statfs;
 /* The flags with which bricks open a file. */
 uint32_t disperse_open_flags(uint32_t flags) nowait;
+/* Whether a READ or WRITE with these flags breaks the rules of O_DIRECT. */
+bool disperse_is_misaligned(const struct disperse *disperse, const struct fd *fd, uint32_t flags,
+                            uint64_t offset, uint64_t bytes) nowait;
 
 /* write.c */
 disperse_fn disperse_write, disperse_reshape, disperse_copy;

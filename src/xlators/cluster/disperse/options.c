@@ -28,6 +28,8 @@ const struct option disperse_options[] = {
     OPTION_INT(struct disperse, cluster.post_op_delay_s, "eager-lock-timeout", .fallback = "1",
                .min = 1, .max = 60, .flags = OPTION_LIVE,
                .help = "How many seconds an idle lock is kept."),
+    OPTION_BOOL(struct disperse, ignores_direct, "remote-dio", .fallback = "off",
+                .flags = OPTION_LIVE, .help = "Requests with O_DIRECT need no alignment."),
 
     OPTION_BOOL(struct disperse, is_daemon, "iam-self-heal-daemon", .fallback = "off",
                 .help = "This process is the heal daemon."),
@@ -36,6 +38,8 @@ const struct option disperse_options[] = {
     HEAL_OPTION(OPT_STR, "node-uuid", .help = "The server of the heal daemon."),
     HEAL_OPTION(OPT_INT, "heal-timeout", .fallback = "600", .min = 5, .max = INT32_MAX,
                 .help = "The longest time between two crawls of the index, in seconds."),
+    HEAL_OPTION(OPT_BOOL, "repair-bitrot", .fallback = "off",
+                .help = "The heal daemon rebuilds the blocks that bricks have found bad."),
     HEAL_OPTION(OPT_INT, "shd-max-threads", .min = 1, .max = 64,
                 .help = "Large files that are healed in parallel; at least 2."),
 

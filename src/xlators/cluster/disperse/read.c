@@ -6,6 +6,18 @@
 #include "xlators/cluster/disperse/operations.h"
 #include "xlators/cluster/disperse/stripes.h"
 
+enum {
+    SECTOR_BYTES = 512
+};
+
+/* Bricks never see O_DIRECT, so its check is made here. Flags of 0 mean "as opened". */
+bool disperse_is_misaligned(const struct disperse *disperse, const struct fd *fd, uint32_t flags,
+                            uint64_t offset, uint64_t bytes)
+{
+    return ((flags ? flags : fd->flags) & O_DIRECT) && !disperse->ignores_direct && bytes > 0 &&
+           (offset | bytes) % SECTOR_BYTES != 0;
+}
+
 /* The burst's size is valid only while its lock is, which only a reply can show. */
 static int confirm_size(struct disperse_burst *burst, struct call *call, struct fd *fd,
                         struct iatt *ret_stat)
@@ -51,7 +63,8 @@ int disperse_read(struct disperse *disperse, struct call *call, enum fop op, con
     };
 
     (void)op;
-    if (in->offset > INT64_MAX)
+    if (in->offset > INT64_MAX ||
+        disperse_is_misaligned(disperse, in->fd, in->flags, in->offset, in->size))
         return -EINVAL;
     int ret = claim_join(disperse, &claim, ACCESS_READ);
     if (ret < 0)

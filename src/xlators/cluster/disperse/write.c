@@ -345,6 +345,9 @@ static int write_claimed(struct update *update, const struct writev_args *in)
 
     if (offset + in->payload.bytes > INT64_MAX - STRIPE_BYTES_MAX)
         return -EFBIG;
+    if (disperse_is_misaligned(update->burst->disperse, in->fd, in->flags, offset,
+                               in->payload.bytes))
+        return -EINVAL;
     return (int)write_range(update, &in->payload, offset, offset + in->payload.bytes);
 }
 
@@ -437,7 +440,8 @@ int disperse_copy(struct disperse *disperse, struct call *call, enum fop op, con
     struct copy_file_range_reply *out = reply;
     const struct readv_args from = { .fd = in->in,
                                      .offset = in->in_offset,
-                                     .size = MIN(in->size, (uint32_t)BUF_BYTES_MAX) };
+                                     .size = MIN(in->size, (uint32_t)BUF_BYTES_MAX),
+                                     .flags = FLAGS_GIVEN };
     struct call reader = call_clone(call);
     struct readv_reply read = { 0 };
     struct writev_reply written = { 0 };
@@ -451,9 +455,11 @@ int disperse_copy(struct disperse *disperse, struct call *call, enum fop op, con
         return -EINVAL;
     reader.times = 0;
     int ret = fop_readv(disperse->cluster.xl, &reader, &from, &read);
-    const struct writev_args to = {
-        .fd = in->out, .offset = in->out_offset, .xdata = in->xdata, .payload = read.payload
-    };
+    const struct writev_args to = { .fd = in->out,
+                                    .offset = in->out_offset,
+                                    .flags = FLAGS_GIVEN,
+                                    .xdata = in->xdata,
+                                    .payload = read.payload };
     if (ret >= 0)
         ret = disperse_write(disperse, call, FOP_WRITEV, &to, &written);
     out->stat = read.stat;

@@ -12,7 +12,7 @@
 /* After a reboot any change may be incomplete, unless a PREPARE has synced it. */
 static struct undo_report report_of(const struct fragment *fragment, const struct undo_log *log)
 {
-    const bool is_live = log->begin.boot == ((const struct undo *)fragment->xl->state)->boot;
+    const bool is_live = boot_is_exact(fragment->xl->state, log->begin.boot);
 
     return (struct undo_report){
         .has_log = log->end > 0,

@@ -169,7 +169,7 @@ static int begin_locked(struct fragment *fragment, const struct undo_request *re
         .size = request->base_size,
         .version = request->version,
         .length = fragment_length(request->base_size, request->data_bricks),
-        .boot = ((const struct undo *)fragment->xl->state)->boot,
+        .boot = ((const struct undo *)fragment->xl->state)->boots[0],
     };
     return undo_log_append(fd, end, fragment->begin, NULL);
 }

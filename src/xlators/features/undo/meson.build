@@ -3,6 +3,7 @@ xlator_sources += files(
     'checkpoint.c',
     'fragment.c',
     'log.c',
+    'snapshot.c',
     'start.c',
     'undo.c',
 )

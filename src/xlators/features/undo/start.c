@@ -1,28 +1,21 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What a brick of a dispersed volume checks before it serves.
  *
- * The file "home" holds its own inode number and time of birth, so it shows that the brick has been
- * copied. A copy of a running brick can have a fragment with one version's data and another's
- * number, which would decode to wrong bytes. So a copy starts only after an administrator has
- * removed that file, and self-heal then compares the versions of all its files. */
+ * A copy of a running brick can have a fragment with one version's data and another's number, which
+ * would decode to wrong bytes. So a copy starts only after an administrator has accepted it, and
+ * self-heal then compares the versions of all its files. */
 #include <dirent.h>
-#include <endian.h>
 #include <errno.h>
 #include <xxhash.h>
 
 #include "core/env.h"
 #include "fop/cluster_keys.h"
 #include "graph/standing_file.h"
+#include "graph/undo_dir.h"
 #include "xlators/features/undo/undo.h"
-
-#define HOME_NAME "home"
 
 enum {
     DENTS_BYTES = 4096
-};
-
-struct home {
-    uint64_t ino, birth_ns;
 };
 
 struct opening {
@@ -31,20 +24,6 @@ struct opening {
     _Alignas(struct dirent64) char dents[DENTS_BYTES];
     ssize_t ret;
 };
-
-static int home_of(int fd, struct home *ret_home)
-{
-    struct statx found;
-    const int ret = env_statx(fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &found);
-
-    if (ret < 0)
-        return ret;
-    ret_home->ino = htobe64(found.stx_ino);
-    ret_home->birth_ns = found.stx_mask & STATX_BTIME
-                             ? htobe64(found.stx_btime.tv_sec * NS_PER_S + found.stx_btime.tv_nsec)
-                             : 0;
-    return 0;
-}
 
 static void open_work(void *arg)
 {
@@ -59,44 +38,29 @@ static void open_work(void *arg)
     opening->ret = ret == 0 || ret == -EEXIST ? undo->dir : ret;
 }
 
-/* -ENODATA: there is no such file. -EXDEV: it is a copy. */
+/* Fails like undo_home_check. */
 static void check_home_work(void *arg)
 {
     struct opening *opening = arg;
     struct undo *undo = opening->undo;
-    AUTO_FD fd = env_openat(undo->dir, HOME_NAME, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
     struct {
         gfid_t boot;
-        struct home home;
+        struct undo_home home;
     } now = { 0 };
-    struct home stored = { 0 };
 
-    ssize_t ret = fd < 0 ? fd : env_preadv(fd, &(struct iovec){ &stored, sizeof(stored) }, 1, 0);
-    if (ret == -ENOENT || (ret >= 0 && stored.ino == 0))
-        ret = -ENODATA;
-    if (ret >= 0)
-        ret = home_of(fd, &now.home);
-    if (ret >= 0 && memcmp(&stored, &now.home, sizeof(stored)) != 0)
-        ret = -EXDEV;
+    opening->ret = undo_home_check(undo->dir, &now.home);
     if (boot_id_get(&now.boot) < 0)
         gfid_generate(&now.boot); /* every start then counts as a reboot */
-    undo->boot = XXH3_64bits_withSeed(&now, sizeof(now), standing_mount_id(undo->dir));
-    opening->ret = ret;
+    undo->boots[0] = XXH3_64bits_withSeed(&now, sizeof(now), standing_mount_id(undo->dir));
+    if (opening->ret == 0)
+        opening->ret = snapshot_read_boots(undo);
 }
 
 static void store_home_work(void *arg)
 {
     struct opening *opening = arg;
-    const int dir = opening->undo->dir;
-    AUTO_FD fd = env_openat(dir, HOME_NAME, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    struct home home;
 
-    ssize_t ret = fd < 0 ? fd : home_of(fd, &home);
-    if (ret >= 0)
-        ret = env_pwritev(fd, &(struct iovec){ &home, sizeof(home) }, 1, 0, 0);
-    if (ret >= 0)
-        ret = env_fsync(fd, false);
-    opening->ret = ret < 0 ? ret : env_fsync(dir, false);
+    opening->ret = undo_home_store(opening->undo->dir);
     if (opening->ret == 0)
         check_home_work(opening);
 }
@@ -120,9 +84,9 @@ static int check_home(struct xlator *xl, struct opening *opening)
     hop(pool_default(), check_home_work, opening);
     if (opening->ret == -EXDEV)
         log_error(xl, 0,
-                  "this brick is a copy: if the original was stopped while it was copied, remove "
-                  "%s/" HOME_NAME "; otherwise empty the brick, and self-heal rebuilds it",
-                  opening->undo->path);
+                  "this brick is a copy: if the original was stopped while it was copied, run "
+                  "'gluster volume heal VOLUME accept-brick BRICK'; otherwise empty the brick, and "
+                  "self-heal rebuilds it");
     if (opening->ret != -ENODATA)
         return (int)opening->ret;
     const int ret = opening->is_new ? 0 : request_deep_heal(xl);

@@ -10,10 +10,13 @@
 
 #include <errno.h>
 #include <jansson.h>
+#include <stdlib.h>
 
 #include "core/env.h"
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
+#include "fop/lock_keys.h"
+#include "graph/client.h"
 
 enum {
     LEAVING_S_MAX = 3600
@@ -33,6 +36,13 @@ static int fragment_enter(struct fragment *fragment)
             return ret;
     }
     return 0;
+}
+
+/* features/read-only is below, and takes this translator's own requests for the brick's. */
+static bool is_frozen_out(const struct xlator *xl, const struct call *call)
+{
+    return ((const struct undo *)xl->state)->is_frozen && call->client &&
+           !(call->client->trusted && call->pid == PID_SELF_HEAL);
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -106,6 +116,8 @@ static int use_data(struct xlator *xl, struct call *call, enum fop op, const voi
         return ret;
     if (!inode || (op == FOP_READV && request.step == UNDO_READ))
         return fop_call(first_child(xl), call, op, args, reply);
+    if (request.step == UNDO_CHANGE && is_frozen_out(xl, call))
+        return -EROFS;
     struct fragment *fragment = fragment_of(xl, inode);
     ret = fragment ? fragment_enter(fragment) : -ENOMEM;
     if (ret < 0)
@@ -115,6 +127,8 @@ static int use_data(struct xlator *xl, struct call *call, enum fop op, const voi
     else
         ret = fragment->end ? -EIO : fop_call(first_child(xl), call, op, args, reply);
     frwlock_unlock(&fragment->lock);
+    if (request.step == UNDO_CHANGE)
+        snapshot_await(xl, call);
     return ret;
 }
 
@@ -148,7 +162,9 @@ static int undo_ask(struct xlator *xl, const char *what, const json_t *request, 
     struct undo *undo = xl->state;
     const json_int_t seconds = json_integer_value(json_object_get(request, "seconds"));
 
-    (void)answer; /* features/index replies */
+    (void)answer; /* features/index and storage/posix reply */
+    if (strcmp(what, "snapshot") == 0)
+        return snapshot_ask(undo, request) ?: -EOPNOTSUPP;
     if (strcmp(what, "leaving") == 0 && seconds >= 0 && seconds <= LEAVING_S_MAX)
         undo->leaving_until_ns = seconds ? env_now_ns() + (uint64_t)seconds * NS_PER_S : 0;
     return -EOPNOTSUPP;
@@ -184,6 +200,8 @@ static int undo_xattrop(struct xlator *xl, struct call *call, const struct xattr
         return -EIO;
     if (ret == -ENODATA)
         return fop_xattrop(first_child(xl), call, in, out);
+    if (request.step == UNDO_COMMIT && is_frozen_out(xl, call))
+        return -EROFS;
     if (ret == 0 && request.step == UNDO_COMMIT)
         ret = checkpoint_step(xl, in->inode, &request, dict_get(in->xdata, DURABLE_KEY) != NULL,
                               NULL);
@@ -198,13 +216,17 @@ static int undo_fsync(struct xlator *xl, struct call *call, const struct fsync_a
                       struct fsync_reply *out)
 {
     struct undo_request request;
-    const int ret = undo_request_get(in->xdata, &request);
+    int ret = undo_request_get(in->xdata, &request);
 
     if (ret == -ENODATA)
         return fop_fsync(first_child(xl), call, in, out);
     if (ret < 0 || request.step != UNDO_PREPARE || !in->fd->inode)
         return -EINVAL;
-    return is_leaving(xl) ? -EIO : checkpoint_step(xl, in->fd->inode, &request, false, out);
+    if (is_frozen_out(xl, call))
+        return -EROFS;
+    ret = is_leaving(xl) ? -EIO : checkpoint_step(xl, in->fd->inode, &request, false, out);
+    snapshot_await(xl, call);
+    return ret;
 }
 
 /* --- life cycle ------------------------------------------------------------------------------- */
@@ -219,6 +241,7 @@ static void undo_fini(struct xlator *xl)
 {
     const struct undo *undo = xl->state;
 
+    free(undo->target);
     if (undo->dir >= 0)
         env_close(undo->dir);
 }
@@ -226,6 +249,9 @@ static void undo_fini(struct xlator *xl)
 static const struct option undo_options[] = {
     OPTION_PATH(struct undo, path, "directory", .flags = OPTION_REQUIRED,
                 .help = "Where the logs are: <brick>/.glusterfs/undo."),
+    OPTION_BOOL(struct undo, is_frozen, "frozen", .fallback = "off",
+                .fixed_because = "A brick does not become a snapshot while it runs.",
+                .help = "Only trusted self-heal may change a fragment."),
     OPTION_END,
 };
 

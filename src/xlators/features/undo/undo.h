@@ -7,11 +7,23 @@
 #include "graph/fop_call.h"
 #include "xlators/features/undo/log.h"
 
+enum {
+    BOOTS_MAX = 8
+};
+
 struct undo {
     char *path;
+    bool is_frozen;
     int dir;
-    uint64_t boot; /* differs after a reboot and after the disk was mounted again */
+    /* The first differs after a reboot and after the disk was mounted again. The others, or 0, are
+     * those of the bricks of which this one is a snapshot. */
+    uint64_t boots[BOOTS_MAX];
     _Atomic uint64_t leaving_until_ns;
+
+    /* Of the snapshot that is being taken. Its requests come one at a time. */
+    char *target; /* NULL: the file system copies the brick */
+    int copy_error;
+    _Atomic uint64_t held_until_ns;
 };
 
 /* In an inode's slot. It only caches what the log says. */
@@ -63,6 +75,17 @@ must_check int checkpoint_query(struct fragment *fragment, struct undo_report *r
  * COMMIT. */
 must_check int checkpoint_step(struct xlator *xl, struct inode *inode,
                                const struct undo_request *request, bool is_durable, void *result);
+
+/* --- snapshot.c ------------------------------------------------------------------------------- */
+
+/* Sees each of glusterd's requests before storage/posix does. */
+must_check int snapshot_ask(struct undo *undo, const struct json_t *request);
+/* Delays the reply to a request that has written to a log, while changes are held. */
+void snapshot_await(const struct xlator *xl, const struct call *call);
+/* Fills in the boots after the first; on a worker. */
+must_check int snapshot_read_boots(struct undo *undo);
+/* Whether a log that began in that boot shows exactly which changes the fragment has. */
+bool boot_is_exact(const struct undo *undo, uint64_t boot) nowait;
 
 /* --- start.c ---------------------------------------------------------------------------------- */
 

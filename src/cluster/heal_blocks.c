@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "cluster/heal_blocks.h"
+
+#include <errno.h>
+
+enum {
+    ROUNDS_MAX = 32 /* of one sweep, so that other heals get their turn */
+};
+
+int heal_send_block(struct heal *heal, unsigned sink, const struct bitrot_block *block,
+                    const void *data, uint32_t bytes, bool is_current)
+{
+    AUTO(dict) xdata = dict_new();
+
+    int ret = xdata ? dict_set_bytes(xdata, BITROT_BLOCKS_KEY, block, sizeof(*block)) : -ENOMEM;
+    if (ret == 0 && bytes > 0)
+        ret = dict_set_bytes(xdata, BITROT_DATA_KEY, data, bytes);
+    if (ret == 0 && is_current)
+        ret = dict_set_int(xdata, BITROT_IS_CURRENT_KEY, 1);
+    return ret
+               ?: heal_send(heal, BRICK_BIT(sink), FOP_IPC, ipc, .op = BITROT_REPAIR,
+                            .xdata = xdata);
+}
+
+/* Returns whether it has repaired one. */
+static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *repair)
+{
+    int ret = heal_send(root, BRICK_BIT(brick), FOP_IPC, ipc, .op = BITROT_LIST);
+    const struct dict_value *list = dict_get(heal_reply(root, brick)->ipc.xdata, BITROT_BLOCKS_KEY);
+    struct bitrot_block block;
+    bool has_repaired = false;
+
+    for (size_t at = 0; ret == 0 && list && list->data && at + sizeof(block) <= list->bytes &&
+                        !heal_must_yield(root);
+         at += sizeof(block)) {
+        AUTO(heal) heal = NULL;
+        memcpy(&block, (const char *)list->data + at, sizeof(block));
+        ret = heal_fork(root, &block.gfid, &heal);
+        has_repaired |= ret == 0 && repair(heal, &block, brick) == 0;
+    }
+    return has_repaired;
+}
+
+static bool is_asked_for(const struct heal *root)
+{
+    HOLD(&root->xl->graph->shown);
+    bool is_on = false;
+
+    return option_parse_bool(option_set_get(&root->xl->options, "repair-bitrot") ?: "off",
+                             &is_on) == 0 &&
+           is_on;
+}
+
+void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair)
+{
+    for (unsigned round = 0; round < ROUNDS_MAX && is_asked_for(root); round++)
+        if (!blocks_repair(root, brick, repair))
+            break;
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Fetches the blocks that features/bitrot-stub has found bad, and sends it good data for them. */
+#pragma once
+
+#include "cluster/heal_job.h"
+#include "fop/bitrot.h"
+
+/* heal is a job on the block's file. */
+typedef int block_repair_fn(struct heal *heal, const struct bitrot_block *block, unsigned sink);
+
+/* Does nothing unless the translator's option repair-bitrot is on. */
+void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair);
+/* is_current: the caller has locked the file, so the data need not match the block's checksum. */
+must_check int heal_send_block(struct heal *heal, unsigned sink, const struct bitrot_block *block,
+                               const void *data, uint32_t bytes, bool is_current);
