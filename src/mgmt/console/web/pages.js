@@ -198,12 +198,11 @@ function volumePage(view, volume) {
   return [
     heading(volume.name, [link('#/volumes', 'Volumes'), ' / ', volume.layout], volumeBadge(volume)),
     isStarted &&
-        element(
-            'div.tiles', {'data-key': 'tiles'},
-            upTile('Bricks', bricksOf(volume), redundancyText(volume.redundancy)),
-            tile('To heal', format.count(volume.heal?.pending ?? null), healNote(volume)),
-            tile('Clients', format.count(volume.clients.length), 'Mounts and programs'),
-            spaceTile([volume])),
+        element('div.tiles', {'data-key': 'tiles'},
+                upTile('Bricks', bricksOf(volume), redundancyText(volume.redundancy)),
+                tile('To heal', format.count(volume.heal?.pending ?? null), healNote(volume)),
+                tile('Clients', format.count(volume.clients.length), 'Mounts and programs'),
+                spaceTile([volume])),
     h('div.pair', findingsCard(findings), progressCard([volume], true)),
     card('Bricks', brickMap(volume)),
     isStarted && chartsCard(view),
