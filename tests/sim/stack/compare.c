@@ -72,7 +72,7 @@ static struct copy copy_read(const struct set *set, unsigned index, const char *
         wrong("replicas differ: %s is missing on host %u", path, host);
     if (fgetxattr(fd, "trusted.gfid", &copy.gfid, sizeof(copy.gfid)) < 0)
         wrong("replicas differ: %s has no gfid on host %u", path, host);
-    copy.is_link = copy.stat.st_mode == (S_IFREG | S_ISVTX) &&
+    copy.is_link = !set->fragments && copy.stat.st_mode == (S_IFREG | S_ISVTX) &&
                    fgetxattr(fd, LINKTO_XATTR, NULL, 0) > 0;
     copy.is_sealed = fgetxattr(fd, MIGRATION_XATTR, NULL, 0) > 0;
     check_unmarked(host, path, fd, set->fragments ? FRAGMENT_DIRTY_XATTR : "dirty");
