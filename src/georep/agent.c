@@ -9,7 +9,8 @@
 #define MARK_XATTR "trusted.glusterfs.geo-mark"
 
 enum {
-    MARK_BYTES = 88,
+    MARK_BYTES = 104,
+    SHORT_MARK_BYTES = 88, /* without the epochs */
     RENEW_MS = 500,
     TAKEOVER_MS = AGENT_LEASE_MS + 1000,
     LEASE_POLL_MS = 100,
@@ -27,12 +28,13 @@ int agent_mark_load(struct graph *graph, struct agent_mark *ret_mark)
     int ret = geo_file_xattrs(graph, &gfid_root, MARK_XATTR, &xattrs);
     const struct dict_value *value = dict_get(xattrs, MARK_XATTR);
 
-    if (value && value->data && value->bytes == sizeof(bytes))
-        memcpy(bytes, value->data, sizeof(bytes));
+    if (value && value->data && (value->bytes == MARK_BYTES || value->bytes == SHORT_MARK_BYTES))
+        memcpy(bytes, value->data, value->bytes);
     if (reader_gfid(&r, &ret_mark->primary) < 0 || reader_gfid(&r, &ret_mark->owner) < 0 ||
         reader_gfid(&r, &ret_mark->lineage) < 0 || reader_u64(&r, &ret_mark->grant) < 0 ||
         reader_u64(&r, &ret_mark->sequence) < 0 || reader_u64(&r, &ret_mark->clean_s) < 0 ||
-        reader_u64(&r, &ret_mark->flags) < 0 || reader_u64(&r, &ret_mark->released_s) < 0)
+        reader_u64(&r, &ret_mark->flags) < 0 || reader_u64(&r, &ret_mark->released_s) < 0 ||
+        reader_u64(&r, &ret_mark->epoch) < 0 || reader_u64(&r, &ret_mark->primary_epoch) < 0)
         return -EBADMSG;
     return ret;
 }
@@ -50,13 +52,16 @@ static int mark_store(struct agent *agent, const struct agent_mark *mark)
     writer_u64(&w, mark->clean_s);
     writer_u64(&w, mark->flags);
     writer_u64(&w, mark->released_s);
+    writer_u64(&w, mark->epoch);
+    writer_u64(&w, mark->primary_epoch);
     return geo_file_set_xattr(agent->graph, &gfid_root, MARK_XATTR, bytes, sizeof(bytes));
 }
 
-/* Whoever takes the volume away waits for longer than a lease, counted from before this look. */
+/* Whoever takes the volume away waits for longer than a lease, counted from before this look.
+ * A volume that may have lost changes ends the lease too, so that the next HELLO reports it. */
 static int lease_renew(struct agent *agent)
 {
-    const uint64_t asked_ns = env_now_ns();
+    const uint64_t asked_ns = env_now_ns(), sequence = agent->mark.sequence;
     const int64_t grant = agent->grant(agent->grant_arg);
     struct agent_mark mark;
     int ret = grant < 0 ? (int)grant : agent_mark_load(agent->graph, &mark);
@@ -64,7 +69,8 @@ static int lease_renew(struct agent *agent)
     if (ret < 0)
         return ret;
     agent->is_fenced |= (uint64_t)grant != agent->mark.grant ||
-                        !gfid_equal(&mark.owner, &agent->mark.owner);
+                        !gfid_equal(&mark.owner, &agent->mark.owner) || mark.sequence < sequence ||
+                        geo_volume_epoch(agent->graph) != agent->mark.epoch;
     if (!agent->is_fenced)
         agent->lease_until_ns = MAX(agent->lease_until_ns, asked_ns + AGENT_LEASE_MS * NS_PER_MS);
     return agent->is_fenced ? -ESHUTDOWN : 0;
@@ -158,16 +164,22 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
         return ret;
     if (mark.grant == (uint64_t)grant && !gfid_equal(&mark.primary, &agent->primary))
         return -EBUSY;
+    const uint64_t epoch = geo_volume_epoch(agent->graph);
     if (mark.grant != (uint64_t)grant) {
         ret = in->flags & GEO_MAY_ADOPT ? 1 : agent_volume_is_empty(agent->graph);
         if (ret <= 0)
             return ret ?: -ENOTEMPTY;
         mark = (struct agent_mark){ agent->primary, mark.owner, .grant = (uint64_t)grant };
         gfid_generate(&mark.lineage);
+    } else if (mark.epoch != epoch) {
+        mark.flags |= GEO_DOUBTS_DATA;
+        gfid_generate(&mark.lineage);
     }
+    mark.epoch = epoch;
     *out = (struct geo_message){ .flags = (uint32_t)mark.flags,
                                  .parent = mark.lineage,
                                  .stat.size = mark.released_s,
+                                 .stat.rdev = mark.primary_epoch,
                                  .offset = mark.sequence,
                                  .count = mark.clean_s };
     return mark_take(agent, &mark);
@@ -196,11 +208,16 @@ static int serve_commit(struct agent *agent, const struct geo_message *in, struc
     agent->boots = boots_of(agent->graph);
     if (ret < 0 || agent->boots != boots)
         return ret ?: -ERESTART;
-    agent->mark.sequence = in->offset;
-    agent->mark.clean_s = in->count;
-    agent->mark.released_s = in->stat.size;
-    agent->mark.flags = in->flags & GEO_HOLDS_DELETES;
-    return mark_store(agent, &agent->mark);
+    struct agent_mark mark = agent->mark;
+    mark.sequence = in->offset;
+    mark.clean_s = in->count;
+    mark.released_s = in->stat.size;
+    mark.primary_epoch = in->stat.rdev;
+    mark.flags = in->flags & (GEO_HOLDS_DELETES | GEO_DOUBTS_DATA);
+    ret = mark_store(agent, &mark);
+    if (ret == 0)
+        agent->mark = mark;
+    return ret;
 }
 
 static int serve_ping(struct agent *agent, const struct geo_message *in, struct geo_message *out)

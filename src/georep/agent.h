@@ -18,6 +18,8 @@ struct agent_mark {
     gfid_t primary, owner; /* the volume; the agent at work, or null */
     gfid_t lineage;        /* a worker's position holds only for this one */
     uint64_t grant, sequence, clean_s, flags, released_s;
+    uint64_t epoch;         /* of this volume; the lineage holds only for that one */
+    uint64_t primary_epoch; /* as in struct sync */
 };
 
 struct agent {

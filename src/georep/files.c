@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "georep/files.h"
 
+#include "core/sync.h"
+#include "fop/topology_wire.h"
+#include "graph/gate.h"
+#include "graph/graph.h"
+
 struct fd *geo_file_of(struct graph *graph, const gfid_t *gfid)
 {
     AUTO(inode) inode = inode_get(graph->inodes, gfid);
@@ -58,4 +63,24 @@ int geo_file_set_xattr(struct graph *graph, const gfid_t *gfid, const char *name
         ret = tree_call(graph, FOP_REMOVEXATTR,
                         &(struct removexattr_args){ .inode = inode, .name = name }, NULL);
     return ret == -ENODATA && !value ? 0 : MIN(ret, 0);
+}
+
+static uint64_t epoch_find(struct graph *graph)
+{
+    HOLD(&graph->shown);
+
+    for (uint32_t i = 0; i < graph->count; i++) {
+        const char *text = option_set_get(&graph->xlators[i]->options, TOPOLOGY_OPTION);
+        if (text)
+            return strtoull(text, NULL, 10);
+    }
+    return 0;
+}
+
+uint64_t geo_volume_epoch(struct graph *graph)
+{
+    graph_enter(graph);
+    const uint64_t epoch = epoch_find(graph);
+    graph_leave(graph);
+    return epoch;
 }

@@ -15,3 +15,5 @@ must_check int geo_file_xattrs(struct graph *graph, const gfid_t *gfid, const ch
 /* A NULL value removes it, if it is there. */
 must_check int geo_file_set_xattr(struct graph *graph, const gfid_t *gfid, const char *name,
                                   const void *value, uint32_t bytes);
+/* It rises when the volume's bricks change, and when a snapshot is restored. */
+uint64_t geo_volume_epoch(struct graph *graph);

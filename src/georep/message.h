@@ -44,6 +44,7 @@ enum geo_flags {
     GEO_HAS_CHANGED = 256,    /* reply of PLACE and REMOVE */
     GEO_HAS_PARKED = 512,     /* reply of PLACE: another inode went to the staging directory */
     GEO_HOLDS_DELETES = 1024, /* COMMIT, reply of HELLO */
+    GEO_DOUBTS_DATA = 2048,   /* likewise: sizes and times do not show what the secondary lacks */
 };
 
 struct geo_message {

@@ -188,6 +188,7 @@ static int rounds_run(struct runner *runner)
         const uint64_t began_ns = env_now_ns();
         const int64_t clean_s = sync->clean_s;
         runner->status = "Active";
+        sync->must_commit = runner->checkpoint_s && !runner->checkpoint_done_s;
         int ret = runner->link.is_broken ? -ECONNRESET : sync_round(sync);
         if (ret < 0)
             return ret;
@@ -279,6 +280,7 @@ int runner_start(struct runner *runner)
         .may_adopt = command_truth(runner->session, "force"),
         .promoted_s = field_number(runner->session, "promoted"),
         .allows_deletes_s = strtoll(setting(runner, "allow_deletes"), NULL, 10),
+        .restored_epoch = field_number(runner->session, "epoch"),
     };
     sync_init(sync, NULL);
     fgroup_init(&runner->fibers, 0);

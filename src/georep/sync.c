@@ -3,6 +3,7 @@
 
 #include "core/env.h"
 #include "core/log.h"
+#include "rpc/json_fields.h"
 
 enum {
     JOBS_MAX = 256,
@@ -101,7 +102,7 @@ static void failures_retry(struct sync *sync, bool takes_all)
         else if (strcmp(entry->name, WALK_NAME) == 0)
             walk_push(sync, &entry->parent);
         else if (*entry->name)
-            name_add(sync, entry, NAME_IS_COMPARED | NAME_IS_UNRECORDED);
+            name_add(sync, entry, NAME_IS_COMPARED);
     }
 }
 
@@ -263,7 +264,16 @@ static void round_run(struct sync *sync)
     }
 }
 
-/* No brick of a set has its files any more, so the secondary may have the only copies. */
+static bool bricks_have_changed(const struct sync *sync)
+{
+    const int64_t known = sync->primary_epoch ? (int64_t)sync->primary_epoch - 1
+                                              : field_number(sync->position, "epoch");
+
+    return sync->sequence && (int64_t)sync->epoch > MAX(known, sync->settings.restored_epoch);
+}
+
+/* No brick of a set is known to have its files still, so the secondary may have the only copies.
+ * A journal that has lost its beginning does not tell whether its brick is a new one. */
 static bool has_emptied_set(const struct sync *sync, const struct feed *feed)
 {
     bool is_emptied = false, has_kept = false, was_any = false;
@@ -271,7 +281,7 @@ static bool has_emptied_set(const struct sync *sync, const struct feed *feed)
     for (unsigned i = 0; i < feed->count; i++) {
         const struct feed_brick *brick = &feed->bricks[i];
         const bool is_bare = brick->is_lost && !brick->error &&
-                             (brick->was_emptied ||
+                             (brick->was_emptied || bricks_have_changed(sync) ||
                               (brick->is_whole && sync->sequence &&
                                brick->since_ns / NS_PER_S >= (uint64_t)sync->clean_s));
         is_emptied |= is_bare;
@@ -284,6 +294,18 @@ static bool has_emptied_set(const struct sync *sync, const struct feed *feed)
     return was_any;
 }
 
+/* Too few bricks of a set answer to know that they have its latest changes. */
+static bool may_read_stale(const struct feed *feed)
+{
+    for (unsigned i = 0, read = 0; i < feed->count; i++) {
+        const struct feed_brick *brick = &feed->bricks[i];
+        read = (brick->set == i ? 0 : read) + !brick->error;
+        if ((i + 1 == feed->count || brick[1].set != brick->set) && read && read < brick->needed)
+            return true;
+    }
+    return false;
+}
+
 static bool has_lost_cursor(const struct feed *feed)
 {
     for (unsigned i = 0; i < feed->count; i++)
@@ -292,9 +314,12 @@ static bool has_lost_cursor(const struct feed *feed)
     return feed->has_lost_bricks;
 }
 
-static int commit_send(struct sync *sync, int64_t clean_s)
+static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoch)
 {
-    const struct geo_message request = { .flags = sync->holds_deletes ? GEO_HOLDS_DELETES : 0,
+    const bool doubts_data = sync->doubts_data && clean_s == sync->clean_s;
+    const struct geo_message request = { .flags = (sync->holds_deletes ? GEO_HOLDS_DELETES : 0) |
+                                                  (doubts_data ? GEO_DOUBTS_DATA : 0),
+                                         .stat.rdev = primary_epoch,
                                          .stat.size = (uint64_t)sync->settings.allows_deletes_s,
                                          .offset = sync->sequence + 1,
                                          .count = (uint64_t)clean_s };
@@ -302,6 +327,8 @@ static int commit_send(struct sync *sync, int64_t clean_s)
 
     if (ret == 0) {
         sync->sequence++;
+        sync->doubts_data = doubts_data;
+        sync->primary_epoch = primary_epoch;
         sync->released_s = sync->settings.allows_deletes_s;
         sync->committed_s = env_wallclock().tv_sec;
     }
@@ -318,14 +345,14 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
         return -EHOSTDOWN;
     log_info("gsyncd", 0, "comparing all files");
     sync->phase = SYNC_COMPARING;
-    sync->needs_comparison = sync->has_worked = true;
+    sync->needs_comparison = sync->has_worked = sync->has_staged = true;
     walk_push(sync, &gfid_root);
     const bool begins_to_hold = holds && !sync->holds_deletes;
     sync->holds_deletes = holds;
     if (!begins_to_hold) /* a release counts only when its round has ended */
         return 0;
     log_error("gsyncd", 0, "a brick has lost its files, so the secondary keeps what it has");
-    return commit_send(sync, sync->clean_s);
+    return commit_send(sync, sync->clean_s, sync->primary_epoch);
 }
 
 static int round_prepare(struct sync *sync, struct feed *feed)
@@ -337,12 +364,15 @@ static int round_prepare(struct sync *sync, struct feed *feed)
 
     if (ret < 0)
         return ret;
+    sync->epoch = (uint64_t)feed->epoch;
     const bool compares = !sync->position || sync->needs_comparison || has_lost_cursor(feed) ||
                           (sync->holds_deletes &&
                            sync->settings.allows_deletes_s != sync->released_s);
     failures_retry(sync, compares);
     if (compares)
         return comparison_begin(sync, feed);
+    if (may_read_stale(feed) && feed_judge(feed, sync->why) != FEED_COMPLETE)
+        return -EHOSTDOWN;
     sync->phase = feed_has_more(feed) ? SYNC_BACKLOG : SYNC_CURRENT;
     return 0;
 }
@@ -357,8 +387,12 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
     const bool saves = sync->has_worked || sync->released_s != sync->settings.allows_deletes_s ||
                        is_catching_up != sync->is_catching_up ||
                        !json_equal(position, sync->position) ||
-                       began_s - sync->committed_s >= IDLE_COMMIT_S;
-    int ret = !position ? -ENOMEM : saves ? commit_send(sync, clean_s) : 0;
+                       began_s - sync->committed_s >= IDLE_COMMIT_S ||
+                       (sync->must_commit && clean_s != sync->clean_s);
+    const uint64_t primary_epoch = is_complete ? sync->epoch + 1 : sync->primary_epoch;
+    int ret = !position ? -ENOMEM
+              : saves   ? commit_send(sync, clean_s, primary_epoch)
+                        : link_call(sync->link, GEO_PING, &(struct geo_message){ 0 }, NULL);
 
     if (ret < 0)
         return ret;
@@ -425,6 +459,8 @@ int sync_connect(struct sync *sync)
     sync->sequence = reply.offset;
     sync->clean_s = (int64_t)MIN(reply.count, (uint64_t)INT64_MAX);
     sync->holds_deletes = reply.flags & GEO_HOLDS_DELETES;
+    sync->doubts_data = reply.flags & GEO_DOUBTS_DATA;
+    sync->primary_epoch = MIN(reply.stat.rdev, (uint64_t)INT64_MAX);
     sync->has_staged = true;
     return 0;
 }

@@ -18,6 +18,7 @@ struct sync_settings {
     bool ignores_deletes, may_adopt;
     int64_t promoted_s;       /* when the two volumes last were alike, before this session; or 0 */
     int64_t allows_deletes_s; /* when the administrator last released held deletions; or 0 */
+    int64_t restored_epoch;   /* of the primary, when a snapshot was last restored; or 0 */
 };
 
 enum sync_phase {
@@ -52,13 +53,15 @@ struct sync {
     struct map failures;
 
     /* What the secondary keeps. */
-    int64_t clean_s;    /* every earlier change is there */
-    int64_t released_s; /* the allows_deletes_s that has been acted on */
-    bool holds_deletes;
+    int64_t clean_s;        /* every earlier change is there */
+    int64_t released_s;     /* the allows_deletes_s that has been acted on */
+    uint64_t primary_epoch; /* 1 + its epoch when all sets were last read; 0: unknown */
+    bool holds_deletes, doubts_data;
 
     enum sync_phase phase;
     char why[FEED_WHY_SIZE]; /* some changes cannot be read; or "" */
     int64_t committed_s;
+    bool must_commit;     /* also an idle round has the secondary confirm what it has */
     uint64_t compared_ns; /* when the last comparison ended */
 
     /* Of a round. */
@@ -71,7 +74,8 @@ struct sync {
     struct fcond idle;
     struct budget jobs, bytes;
     bool has_staged, has_walked, has_worked, needs_comparison;
-    int error; /* that ends the round */
+    uint64_t epoch; /* of the primary, when it began */
+    int error;      /* that ends the round */
 };
 
 /* saved: from sync_save, or NULL. */
@@ -94,11 +98,10 @@ struct work {
 };
 
 enum name_flags {
-    NAME_IS_COMPARED = 1,   /* nothing is known about its inode and what is below it */
-    NAME_IS_UNRECORDED = 2, /* it was found by a comparison, so its removal may be held */
-    NAME_IS_DOUBTFUL = 4,   /* compare all its data */
-    NAME_ONLY_REMOVES = 8,
-    NAME_WAS_EMPTIED = 16,
+    NAME_IS_COMPARED = 1, /* nothing is known about its inode and what is below it */
+    NAME_IS_DOUBTFUL = 2, /* compare all its data */
+    NAME_ONLY_REMOVES = 4,
+    NAME_WAS_EMPTIED = 8,
 };
 
 /* sync.c */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Makes one name on the secondary what it is on the primary. */
+#include "georep/files.h"
 #include "georep/sync.h"
 
 enum {
@@ -18,6 +19,32 @@ static int target_read(struct sync *sync, const gfid_t *gfid, struct readlink_re
     return ret >= 0 && !out->path ? -EIO : MIN(ret, 0);
 }
 
+/* If the secondary has another inode under that name, and the primary lacks it, it may be the only
+ * copy. It gets the name NAME.held-GFID, which the comparison after the release removes. */
+static int occupant_keep(struct sync *sync, const struct tree_entry *entry, const gfid_t *newcomer)
+{
+    char name[NAME_MAX + 1], text[UUID_TEXT_SIZE];
+    struct geo_message request = { .parent = entry->parent, .name = entry->name };
+    GEO_MESSAGE occupant = { 0 };
+    struct iatt stat;
+    int ret = link_call(sync->link, GEO_STAT, &request, &occupant);
+
+    if (ret < 0 || gfid_equal(&occupant.stat.gfid, newcomer))
+        return ret == -ENOENT ? 0 : ret;
+    ret = tree_stat(sync->graph, &occupant.stat.gfid, &stat);
+    if (ret != -ENOENT)
+        return ret;
+    gfid_format(&occupant.stat.gfid, text);
+    if (snprintf(name, sizeof(name), "%s.held-%s", entry->name, text) > NAME_MAX)
+        snprintf(name, sizeof(name), "held-%s", text);
+    request.name = name;
+    request.stat = occupant.stat;
+    request.data = (const uint8_t *)name; /* a symlink needs a target, but keeps its own */
+    request.bytes = 1;
+    sync->has_worked = true;
+    return link_call(sync->link, GEO_PLACE, &request, NULL);
+}
+
 static int place_send(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
                       bool may_replace, struct geo_message *reply)
 {
@@ -30,6 +57,8 @@ static int place_send(struct sync *sync, const struct tree_entry *entry, const s
                                          .data = (const uint8_t *)link.path,
                                          .bytes = link.path ? (uint32_t)strlen(link.path) : 0 };
 
+    if (ret == 0 && sync->holds_deletes && !gfid_equal(&entry->parent, &geo_staging))
+        ret = occupant_keep(sync, entry, &stat->gfid);
     ret = ret ?: link_call(sync->link, GEO_PLACE, &request, reply);
     readlink_reply_fini(&link);
     sync->has_worked |= (reply->flags & GEO_HAS_CHANGED) != 0;
@@ -108,7 +137,7 @@ static bool work_judge(const struct sync *sync, const struct iatt *stat,
     const bool is_recent = stat->ctime.sec >= since_s - CLOCK_MARGIN_S;
     const struct iatt *copy = &remote->stat;
 
-    work->is_doubtful |= (since_s && is_recent) || stat->size != copy->size ||
+    work->is_doubtful |= sync->doubts_data || is_recent || stat->size != copy->size ||
                          !is_same_time(stat->mtime, copy->mtime);
     return work->is_doubtful || is_recent || (remote->flags & GEO_IS_PARTIAL) ||
            stat->mode != copy->mode || stat->uid != copy->uid || stat->gid != copy->gid;
@@ -209,14 +238,17 @@ static int name_remove(struct sync *sync, const struct tree_entry *entry, unsign
     ret = tree_stat(sync->graph, &remote.stat.gfid, &stat);
     if (ret != -ENOENT)
         return ret ?: name_withdraw(sync, entry, &stat);
-    if (!is_staged &&
-        (sync->settings.ignores_deletes || (sync->holds_deletes && (flags & NAME_IS_UNRECORDED))))
+    if (!is_staged && (sync->settings.ignores_deletes || sync->holds_deletes))
         return 0;
-    ret = remove_send(sync, entry, &remote.stat.gfid, true);
+    if (geo_volume_epoch(sync->graph) != sync->epoch) /* the next round sees what has been lost */
+        return -EAGAIN;
+    ret = remove_send(sync, entry, &remote.stat.gfid, !sync->holds_deletes);
+    if (ret == -EBUSY && sync->holds_deletes)
+        return 0;
     if (ret != -ENOTEMPTY && ret != -EEXIST)
         return ret;
     if (flags & NAME_WAS_EMPTIED)
-        return sync->holds_deletes || sync->settings.ignores_deletes ? 0 : -ENOTEMPTY;
+        return sync->settings.ignores_deletes ? 0 : -ENOTEMPTY;
     walk_doom(sync, entry, &remote.stat.gfid);
     return 0;
 }

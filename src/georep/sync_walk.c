@@ -82,7 +82,7 @@ static int primary_name_add(void *arg, const char *name, const struct iatt *stat
     struct comparison *comparison = arg;
 
     (void)stat;
-    jobs_add(&comparison->jobs, &comparison->dir, name, NAME_IS_COMPARED | NAME_IS_UNRECORDED);
+    jobs_add(&comparison->jobs, &comparison->dir, name, NAME_IS_COMPARED);
     return comparison->jobs.sync->error;
 }
 
@@ -90,7 +90,7 @@ static void secondary_name_add(void *arg, const char *name)
 {
     struct comparison *comparison = arg;
 
-    jobs_add(&comparison->jobs, &comparison->dir, name, NAME_IS_UNRECORDED | NAME_ONLY_REMOVES);
+    jobs_add(&comparison->jobs, &comparison->dir, name, NAME_ONLY_REMOVES);
 }
 
 /* One that the primary lacks is only emptied. */

@@ -40,6 +40,12 @@ class Pair:
         self.session = self.site.session(name, name + "2")
         trees.fill_named(self.near, "tree", self.random, 20, with_acls=True)
 
+    def remount(self):
+        """Adds mounts that have seen only the present bricks."""
+        self.mounts += (self.clinic.pool.mount(self.name, args=MOUNTING),
+                        self.site.mount(self.name + "2", MOUNTING))
+        self.near, self.far = (mount.dir for mount in self.mounts[-2:])
+
     def change(self):
         trees.change(self.near + "/tree", self.random, 4)
         backups.shuffle(self.near, self.random, 6)
@@ -230,16 +236,141 @@ def outages_delete_nothing(test, clinic):
     pair.check("after the workers and the secondary's brick were killed")
 
     before = trees.walk(pair.far)
-    clinic.here.gluster("volume", "reset-brick", "o", pair.bricks[1].name, "start")
-    shutil.rmtree(pair.bricks[1].dir)
-    os.mkdir(pair.bricks[1].dir)
-    clinic.here.gluster("volume", "reset-brick", "o", *[pair.bricks[1].name] * 2, "commit", "force")
+    replace_disk(clinic.here, "o", pair.bricks[1])
     finding = clinic.see("GEOREP_DELETES_HELD", "degraded")
     pair.session.checkpoint()
     test.equal(trees.walk(pair.far), before, "the secondary keeps a lost brick's files")
     clinic.cure(finding)
     pair.session.checkpoint()
     test.equal(len(trees.walk(pair.far)), len(trees.walk(pair.near)), "until they are released")
+    pair.end()
+
+
+def replace_disk(server, volume, brick):
+    server.gluster("volume", "reset-brick", volume, brick.name, "start")
+    shutil.rmtree(brick.dir)
+    os.mkdir(brick.dir)
+    server.gluster("volume", "reset-brick", volume, brick.name, brick.name, "commit", "force")
+
+
+def a_secondary_may_have_replicas(test, clinic):
+    pair = Pair(clinic, "p", ("distribute 1", "replica 3"), backups.SHARDED)
+    pathlib.Path(pair.near, "image").write_bytes(pair.random.randbytes(9 << 20))
+    pair.session.start()
+    pair.check("at first")
+    os.unlink(pair.near + "/image")
+    blocks = pair.far_bricks[1].dir + "/.shard/*.[0-9]"
+    test.check(clinics.await_true(lambda: not glob.glob(blocks)), "a deleted file's blocks go")
+    pair.far_bricks[0].kill()
+    pair.change()
+    pair.check("without a replica")
+    pair.end()
+
+
+def a_stale_replica_alone_changes_nothing(test, clinic):
+    pair = Pair(clinic, "q", ("replica 2", "distribute 1"))
+    clinic.here.gluster("volume", "set", "q", "cluster.quorum-type", "none")
+    clinic.here.gluster("volume", "set", "q", "cluster.self-heal-daemon", "off")
+    pair.session.start()
+    pair.check("at first")
+    pair.session.command("stop")
+    harness.write_text(pair.near + "/file", "old")
+    clinics.unplug_disk(pair.bricks[0])
+    harness.write_text(pair.near + "/file", "newer")
+    clinics.unplug_disk(pair.bricks[1])
+    clinics.plug_disk(pair.bricks[0])
+    clinic.here.try_gluster("volume", "start", "q", "force")
+    pair.session.command("start")
+    pair.session.await_status("(?s)Faulty.*cannot read the journal", "with the stale replica")
+    test.check(not os.path.exists(pair.far + "/file"), "nothing is copied from it")
+    clinics.plug_disk(pair.bricks[1])
+    clinic.here.gluster("volume", "start", "q", "force")
+    pair.session.checkpoint()
+    test.equal(pathlib.Path(pair.far, "file").read_text("ascii"), "newer", "with both")
+    pair.end()
+
+
+def a_restored_secondary_catches_up(_test, clinic):
+    pair = Pair(clinic, "s")
+    there = pair.site.server
+    pair.session.start()
+    pair.check("at first")
+    there.gluster("snapshot", "create", "earlier", "s2", "no-timestamp", "force")
+    harness.write_text(pair.near + "/later", "x")
+    pair.check("after the snapshot")
+    for words in "volume stop s2", "snapshot restore earlier", "volume start s2":
+        there.gluster(*words.split())
+    pair.remount()
+    pair.check("after the restore")
+    pair.end()
+
+
+def a_secondary_gets_lost_files_again(_test, clinic):
+    pair = Pair(clinic, "l", ("distribute 1", "distribute 3"), backups.SHARDED)
+    there = pair.site.server
+    pathlib.Path(pair.near, "image").write_bytes(pair.random.randbytes(24 << 20))
+    pair.session.start()
+    pair.check("at first")
+    there.gluster("volume", "set", "l2", "features.shard-lost-blocks", "on")
+    replace_disk(there, "l2", pair.far_bricks[0])
+    there.gluster("volume", "reset", "l2", "features.shard-lost-blocks", "force")
+    pair.remount()
+    pair.check("after reset-brick")
+    pair.end()
+
+    pair = Pair(clinic, "m", ("distribute 1", "distribute 3"))
+    pair.session.start()
+    pair.check("at first")
+    replace_disk(there, "m2", pair.far_bricks[0])
+    pair.remount()
+    pair.check("after reset-brick, without shards")
+    clinics.unplug_disk(pair.far_bricks[1])
+    os.makedirs(pair.far_bricks[1].dir, exist_ok=True)
+    there.gluster("volume", "start", "m2", "force")
+    pair.remount()
+    pair.check("after a forced start with an empty disk")
+    there.gluster("volume", "remove-brick", "m2", pair.far_bricks[2].name, "force")
+    pair.remount()
+    pair.check("without a brick")
+    pair.end()
+
+
+def lost_files_stay_until_released(test, clinic):
+    pair = Pair(clinic, "w", ("distribute 2", "distribute 1"), {"changelog.max-size": "1MB"})
+    for number in range(40):
+        harness.write_text(f"{pair.near}/f{number}", f"whole {number}")
+    pair.session.start()
+    pair.check("at first")
+    before = sorted(os.listdir(pair.far))
+    lost = [os.path.basename(path) for path in glob.glob(pair.bricks[1].dir + "/f*")]
+    pair.session.command("stop")
+    replace_disk(clinic.here, "w", pair.bricks[1])
+    pair.remount()
+    for turn in range(40):
+        harness.write_text(f"{pair.near}/{turn:0240}", "")
+    names = [f"{pair.near}/{name}" for name in os.listdir(pair.bricks[1].dir) if len(name) == 240]
+    for turn in range(3000):  # the new brick's journal loses its beginning
+        os.rename(names[turn % 2], names[1 - turn % 2])
+    for path in glob.glob(pair.near + "/000*"):
+        os.unlink(path)
+    harness.write_text(f"{pair.near}/{lost[0]}", "removed again")
+    os.unlink(f"{pair.near}/{lost[0]}")
+    pair.session.command("start")
+    pair.session.checkpoint()
+    test.equal(sorted(os.listdir(pair.far)), before, "the secondary keeps the lost files")
+    finding = clinic.see("GEOREP_DELETES_HELD", "degraded")
+    harness.write_text(f"{pair.near}/{lost[1]}", "who")
+    os.mkdir(f"{pair.near}/{lost[2]}")
+    harness.write_text(f"{pair.near}/{lost[3]}", "who")
+    os.unlink(f"{pair.near}/{lost[3]}")
+    pair.session.checkpoint()
+    test.equal(pathlib.Path(pair.far, lost[1]).read_text("ascii"), "who", "a new file arrives")
+    for name in lost[:4]:
+        kept = [*pathlib.Path(pair.far).glob(name + ".held-*"), pathlib.Path(pair.far, name)][0]
+        test.equal(kept.read_text("ascii"), "whole " + name[1:], "a name was used again")
+    clinic.cure(finding)
+    pair.session.checkpoint()
+    test.equal(len(trees.walk(pair.far)), len(trees.walk(pair.near)), "after the release")
     pair.end()
 
 
@@ -365,7 +496,10 @@ def story(test):
     clinic.run_cases([commands_say_what_is_wrong, a_key_reaches_only_its_volume,
                       an_account_reaches_only_its_volumes, the_bandwidth_is_limited,
                       failover_and_failback, failures_are_retried, the_secondary_follows,
-                      outages_delete_nothing, another_host_of_the_secondary_serves,
+                      outages_delete_nothing, a_secondary_may_have_replicas,
+                      a_stale_replica_alone_changes_nothing, a_restored_secondary_catches_up,
+                      a_secondary_gets_lost_files_again, lost_files_stay_until_released,
+                      another_host_of_the_secondary_serves,
                       another_server_takes_over])
 
 

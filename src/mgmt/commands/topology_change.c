@@ -6,6 +6,7 @@
 #include "fop/topology_wire.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/data/georep.h"
 #include "mgmt/lost_blocks.h"
 #include "mgmt/topology.h"
 
@@ -55,10 +56,28 @@ static int check_bricks(struct change *change, const struct volume *volume)
     return replies ? 0 : -ENOMEM;
 }
 
+/* It may come back empty, and geo-replication learns of that from the epoch. */
+static bool ends_reset(const struct volume *before, const struct volume *after)
+{
+    for (unsigned i = 0; i < MIN(before->brick_count, after->brick_count); i++)
+        if (before->bricks[i].is_out && !after->bricks[i].is_out)
+            return true;
+    return false;
+}
+
+/* A forced start accepts an empty directory, and no replica would fill it. */
+static bool may_empty_secondary(const struct change *change)
+{
+    return geo_is_secondary(change->volume) && change->volume->type == VOLUME_DISTRIBUTE &&
+           strcmp(command_text(change->request, "command", ""), "volume-start") == 0 &&
+           command_truth(change->request, "force");
+}
+
 /* A client that has not heard of lost blocks would read them as zeros from the new brick. */
 static bool outdates_clients(const struct volume *before, const struct volume *after)
 {
     return !volume_topology_equal(before, after) ||
+           (ends_reset(before, after) && (geo_has_sessions(after) || geo_is_secondary(after))) ||
            (lost_blocks_are_declared(after) && !lost_blocks_are_declared(before));
 }
 
@@ -70,7 +89,7 @@ int topology_change_prepare(struct change *change)
 
     /* A volume that was never started has no clients. */
     if (!before || !after || after != change->volume || before->status == VOLUME_CREATED ||
-        !outdates_clients(before, after))
+        (!outdates_clients(before, after) && !may_empty_secondary(change)))
         return 0;
     int ret = check_servers(change);
     if (ret == 0)

@@ -149,3 +149,8 @@ json_t *geo_secondary_command(struct change *change)
                      "is-secondary", geo_primary_of(volume) != NULL, "is-read-only",
                      volume_has(volume, READ_ONLY_OPTION));
 }
+
+bool geo_is_secondary(const struct volume *volume)
+{
+    return option_set_get(&volume->others, GRANT_LINE) != NULL;
+}
