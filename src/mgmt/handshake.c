@@ -261,7 +261,7 @@ static void serve_getspec(struct rpc_request *req)
     }
     char key[GETSPEC_KEY_MAX + sizeof(BROWSING_SUFFIX)];
     snprintf(key, sizeof(key), "%s%s", in.key, in.browses_snapshots ? BROWSING_SUFFIX : "");
-    bool is_trusted = is_own_client(glusterd, req->conn, key);
+    bool is_trusted = is_own_client(glusterd, req->conn, in.key);
     FLOCK(&watchers->mutex);
     AUTO(config) config = pool_get(glusterd->pool);
     int ret = is_able(config, &in) ? volgen_by_id(config, key, is_trusted, &text) : -ENOTSUP;
