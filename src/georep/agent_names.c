@@ -253,7 +253,7 @@ static int place_locked(struct placing *placing, bool is_exclusive, struct geo_m
         return -EDEADLK;
     if (ret == 0 && S_ISDIR(placing->own.mode))
         ret = ancestry_check(agent, &in->stat.gfid, &in->parent);
-    if (ret == 0 && placing->occupant.mode && !placing->own.mode && !(in->flags & GEO_MAY_REPLACE))
+    if (ret == 0 && placing->occupant.mode && !(in->flags & GEO_MAY_REPLACE))
         return -EEXIST;
     if (ret < 0)
         return ret;
@@ -280,8 +280,8 @@ static bool is_placeable(const struct geo_message *in)
             S_ISSOCK(mode) || (S_ISLNK(mode) && in->bytes > 0 && in->bytes < PATH_MAX));
 }
 
-/* -ENOENT: the parent is missing. -ELOOP: it is below the directory. -EEXIST: a new file would
- * replace another. */
+/* -ENOENT: the parent is missing. -ELOOP: it is below the directory. -EEXIST: another inode has
+ * the name. */
 int agent_place(struct agent *agent, const struct geo_message *in, struct geo_message *out)
 {
     AUTO_FREE struct placing *placing = calloc(1, sizeof(*placing));

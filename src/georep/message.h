@@ -35,7 +35,7 @@ enum geo_op {
 
 enum geo_flags {
     GEO_MAY_ADOPT = 1,        /* HELLO: it may overwrite a volume that has other files */
-    GEO_MAY_REPLACE = 4,      /* PLACE: also with a file that is still empty */
+    GEO_MAY_REPLACE = 4,      /* PLACE: also if another inode has the name */
     GEO_MAY_DESTROY = 8,      /* REMOVE: also the inode's last name */
     GEO_HAS_WRITTEN = 16,     /* FINISH: sync the data first */
     GEO_KEEPS_ACLS = 32,      /* FINISH: leave them as they are */

@@ -264,12 +264,16 @@ static void round_run(struct sync *sync)
     }
 }
 
+static int64_t epoch_known(const struct sync *sync)
+{
+    return sync->primary_epoch ? (int64_t)sync->primary_epoch - 1
+                               : field_number(sync->position, "epoch");
+}
+
 static bool bricks_have_changed(const struct sync *sync)
 {
-    const int64_t known = sync->primary_epoch ? (int64_t)sync->primary_epoch - 1
-                                              : field_number(sync->position, "epoch");
-
-    return sync->sequence && (int64_t)sync->epoch > MAX(known, sync->settings.restored_epoch);
+    return sync->sequence &&
+           (int64_t)sync->epoch > MAX(epoch_known(sync), sync->settings.restored_epoch);
 }
 
 /* No brick of a set is known to have its files still, so the secondary may have the only copies.
@@ -346,6 +350,7 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
     log_info("gsyncd", 0, "comparing all files");
     sync->phase = SYNC_COMPARING;
     sync->needs_comparison = sync->has_worked = sync->has_staged = true;
+    sync->doubts_data |= sync->settings.restored_epoch > epoch_known(sync); /* ctimes went back */
     walk_push(sync, &gfid_root);
     const bool begins_to_hold = holds && !sync->holds_deletes;
     sync->holds_deletes = holds;

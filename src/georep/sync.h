@@ -16,7 +16,7 @@
 struct sync_settings {
     uint32_t keeps; /* GEO_KEEPS_ACLS, GEO_KEEPS_XATTRS */
     bool ignores_deletes, may_adopt;
-    int64_t promoted_s;       /* when the two volumes last were alike, before this session; or 0 */
+    int64_t adopted_s;        /* GlusterFS's last sync, for an adopted session; or 0 */
     int64_t allows_deletes_s; /* when the administrator last released held deletions; or 0 */
     int64_t restored_epoch;   /* of the primary, when a snapshot was last restored; or 0 */
 };
@@ -117,8 +117,9 @@ void sync_failures_load(struct sync *sync, const json_t *saved);
 
 /* sync_names.c */
 must_check int name_sync(struct sync *sync, const struct tree_entry *entry, unsigned flags);
-/* Gives an inode that the primary has its names on the secondary. -ENOENT: it is gone. */
-must_check int names_place(struct sync *sync, const struct iatt *stat);
+/* Gives an inode that the primary has its names on the secondary. -ENOENT: it is gone.
+ * is_claimed: the caller is copying it, so a file whose name is taken waits in staging. */
+must_check int names_place(struct sync *sync, const struct iatt *stat, bool is_claimed);
 must_check int staging_clear(struct sync *sync);
 /* Calls fn for each name in a directory of the secondary. */
 typedef void secondary_name_fn(void *arg, const char *name);
@@ -128,6 +129,8 @@ must_check int secondary_list(struct sync *sync, const gfid_t *dir, secondary_na
 /* sync_data.c. remote: the secondary's reply about the inode, or NULL. */
 must_check int inode_sync(struct sync *sync, const gfid_t *gfid, const struct work *work,
                           const struct geo_message *remote);
+/* From the primary, or into a translator's own directory. Not a reason to delete it. */
+bool inode_is_gone(struct sync *sync, const gfid_t *gfid);
 
 /* sync_walk.c */
 void walk_push(struct sync *sync, const gfid_t *dir) nowait;

@@ -240,7 +240,7 @@ static int remote_stat(struct sync *sync, const struct iatt *stat, struct geo_me
 
     if (ret != -ENOENT)
         return ret;
-    return names_place(sync, stat) ?: link_call(sync->link, GEO_STAT, &request, remote);
+    return names_place(sync, stat, true) ?: link_call(sync->link, GEO_STAT, &request, remote);
 }
 
 static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work *work,
@@ -257,16 +257,25 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
     return ret ?: attributes_copy(copy);
 }
 
-/* Or it is a translator's own directory. */
-static bool is_gone(struct sync *sync, const gfid_t *gfid)
+static bool directory_is_gone(struct sync *sync, const gfid_t *gfid)
 {
     struct tree_entry entry;
+
+    return !gfid_is_root(gfid) && tree_place(sync->graph, gfid, &entry) == -ENOENT;
+}
+
+bool inode_is_gone(struct sync *sync, const gfid_t *gfid)
+{
+    TREE_NAMES names = { 0 };
     struct iatt stat;
     int ret = tree_stat(sync->graph, gfid, &stat);
 
-    if (ret == 0 && S_ISDIR(stat.mode) && !gfid_is_root(gfid))
-        ret = tree_place(sync->graph, gfid, &entry);
-    return ret == -ENOENT;
+    if (ret < 0 || S_ISDIR(stat.mode))
+        return ret < 0 ? ret == -ENOENT : directory_is_gone(sync, gfid);
+    bool is_gone = tree_names(sync->graph, &stat, &names) == 0 && names.is_complete;
+    for (uint32_t i = 0; is_gone && i < names.count; i++)
+        is_gone = directory_is_gone(sync, &names.list[i].parent);
+    return is_gone;
 }
 
 /* The secondary's size must be known exactly, so a reply is not used after another job's writes. */
@@ -282,5 +291,5 @@ int inode_sync(struct sync *sync, const gfid_t *gfid, const struct work *work,
     const bool has_waited = inode_claim(sync, gfid);
     int ret = claimed_sync(&copy, gfid, work, has_waited ? NULL : remote);
     inode_release(sync, gfid);
-    return ret != -ENOENT && ret != -ESTALE ? ret : is_gone(sync, gfid) ? 0 : -EAGAIN;
+    return ret != -ENOENT && ret != -ESTALE ? ret : inode_is_gone(sync, gfid) ? 0 : -EAGAIN;
 }

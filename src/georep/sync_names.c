@@ -109,7 +109,27 @@ static int entry_place(struct sync *sync, const struct tree_entry *entry, const 
                ?: place_send(sync, entry, stat, may_replace, reply);
 }
 
-int names_place(struct sync *sync, const struct iatt *stat)
+static int file_stage(struct sync *sync, const struct iatt *stat)
+{
+    char text[UUID_TEXT_SIZE];
+    const struct tree_entry staged = tree_entry_of(&geo_staging, gfid_format(&stat->gfid, text));
+    GEO_MESSAGE remote = { 0 }, reply = { 0 };
+    int ret = link_call(sync->link, GEO_STAT, &(struct geo_message){ .stat.gfid = stat->gfid },
+                        &remote);
+
+    return ret == -ENOENT ? place_send(sync, &staged, stat, true, &reply) : ret;
+}
+
+/* The file that has the name stays until the new one is complete. */
+static int file_replace(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
+                        struct geo_message *reply)
+{
+    return file_stage(sync, stat)
+               ?: inode_sync(sync, &stat->gfid, &(struct work){ .is_doubtful = true }, NULL)
+               ?: entry_place(sync, entry, stat, true, reply);
+}
+
+int names_place(struct sync *sync, const struct iatt *stat, bool is_claimed)
 {
     TREE_NAMES names = { 0 };
     int ret = S_ISDIR(stat->mode) ? ancestors_place(sync, &stat->gfid)
@@ -118,10 +138,15 @@ int names_place(struct sync *sync, const struct iatt *stat)
 
     for (uint32_t i = 0; ret == 0 && i < names.count; i++) {
         GEO_MESSAGE reply = { 0 };
-        ret = entry_place(sync, &names.list[i], stat, true, &reply);
+        if (inode_is_gone(sync, &names.list[i].parent))
+            continue;
+        ret = entry_place(sync, &names.list[i], stat, !S_ISREG(stat->mode), &reply);
+        if (ret == -EEXIST && S_ISREG(stat->mode))
+            ret = is_claimed ? file_stage(sync, stat)
+                             : file_replace(sync, &names.list[i], stat, &reply);
         is_placed = true;
     }
-    return ret ?: is_placed ? 0 : -ENODATA;
+    return ret ?: is_placed ? 0 : names.count ? -ENOENT : -ENODATA;
 }
 
 static bool is_same_time(struct iatt_time a, struct iatt_time b)
@@ -133,7 +158,7 @@ static bool is_same_time(struct iatt_time a, struct iatt_time b)
 static bool work_judge(const struct sync *sync, const struct iatt *stat,
                        const struct geo_message *remote, struct work *work)
 {
-    const int64_t since_s = sync->clean_s ?: sync->settings.promoted_s;
+    const int64_t since_s = sync->clean_s ?: sync->settings.adopted_s;
     const bool is_recent = stat->ctime.sec >= since_s - CLOCK_MARGIN_S;
     const struct iatt *copy = &remote->stat;
 
@@ -141,18 +166,6 @@ static bool work_judge(const struct sync *sync, const struct iatt *stat,
                          !is_same_time(stat->mtime, copy->mtime);
     return work->is_doubtful || is_recent || (remote->flags & GEO_IS_PARTIAL) ||
            stat->mode != copy->mode || stat->uid != copy->uid || stat->gid != copy->gid;
-}
-
-/* The file that has the name stays until the new one is complete. */
-static int file_replace(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
-                        struct geo_message *reply)
-{
-    char text[UUID_TEXT_SIZE];
-    const struct tree_entry staged = tree_entry_of(&geo_staging, gfid_format(&stat->gfid, text));
-
-    return place_send(sync, &staged, stat, true, reply)
-               ?: inode_sync(sync, &stat->gfid, &(struct work){ .is_doubtful = true }, NULL)
-               ?: entry_place(sync, entry, stat, true, reply);
 }
 
 static int name_copy(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
@@ -164,7 +177,7 @@ static int name_copy(struct sync *sync, const struct tree_entry *entry, const st
     if (ret == -EEXIST && S_ISREG(stat->mode))
         ret = file_replace(sync, entry, stat, &reply);
     if (ret < 0)
-        return ret;
+        return ret == -ENOENT && inode_is_gone(sync, &entry->parent) ? 0 : ret;
     if (S_ISDIR(stat->mode) && (flags & NAME_IS_COMPARED))
         walk_push(sync, &stat->gfid);
     else if (S_ISDIR(stat->mode))
@@ -220,7 +233,7 @@ static int name_withdraw(struct sync *sync, const struct tree_entry *entry, cons
 
     if (ret != -EBUSY)
         return ret;
-    return names_place(sync, stat) ?: remove_send(sync, entry, &stat->gfid, false);
+    return names_place(sync, stat, false) ?: remove_send(sync, entry, &stat->gfid, false);
 }
 
 /* The primary lacks the name. A directory that is not empty is walked, and comes up again. */

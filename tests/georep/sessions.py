@@ -290,6 +290,72 @@ def a_stale_replica_alone_changes_nothing(test, clinic):
     pair.end()
 
 
+def a_restored_primary_is_followed(_test, clinic):
+    pair = Pair(clinic, "g")
+    path = pathlib.Path(pair.near, "file")
+    path.write_text("before", "ascii")
+    pair.session.start()
+    pair.check("at first")
+    times = bytearray(os.getxattr(pair.bricks[0].dir + "/file", "trusted.glusterfs.mdata"))
+    struct.pack_into(">Q", times, 9, int(time.time()) - 3600)  # its ctime in the snapshot
+    os.setxattr(pair.bricks[0].dir + "/file", "trusted.glusterfs.mdata", times)
+    clinic.here.gluster("snapshot", "create", "older", "g", "no-timestamp", "force")
+    stat = path.stat()
+    path.write_text("after!", "ascii")
+    os.setxattr(path, "user.later", b"x")
+    os.utime(path, ns=(stat.st_atime_ns, stat.st_mtime_ns))
+    pair.check("after the snapshot")
+    pair.session.command("stop")
+    for words in "volume stop g", "snapshot restore older", "volume start g":
+        clinic.here.gluster(*words.split())
+    pair.session.command("start")
+    pair.remount()
+    pair.check("after the restore")
+    pair.end()
+
+
+def a_full_secondary_keeps_whole_files(test, clinic):
+    pair = Pair(clinic, "e")
+    there, brick = pair.site.server, pair.far_bricks[0]
+    there.gluster("volume", "reset-brick", "e2", brick.name, "start")
+    there.run(["mount", "-t", "tmpfs", "-o", "size=16M", "none", brick.dir])
+    there.gluster("volume", "reset-brick", "e2", brick.name, brick.name, "commit", "force")
+    pair.remount()
+    harness.write_text(pair.near + "/file", "whole")
+    pair.session.start()
+    pair.check("at first")
+    pathlib.Path(pair.near, "new").write_bytes(pair.random.randbytes(20 << 20))
+    pair.session.await_status("No space left", "the new file does not fit")
+    os.rename(pair.near + "/new", pair.near + "/file")
+    pair.session.await_status("/file: No space left", "nor under its final name")
+    test.equal(pathlib.Path(pair.far, "file").read_bytes(), b"whole", "the old one stays")
+    there.run(["mount", "-o", "remount,size=64M", brick.dir])
+    pair.check("with room")
+    pair.end()
+
+
+def what_heal_has_parked_is_not_copied(test, clinic):
+    pair = Pair(clinic, "a")
+    pair.session.start()
+    pair.check("at first")
+    pair.session.command("stop")
+    os.mkdir(pair.near + "/parking")
+    harness.write_text(pair.near + "/parking/file", "x")
+    clinic.here.gluster("volume", "stop", "a")
+    brick = pathlib.Path(pair.bricks[0].dir)
+    handle, = (link for link in brick.glob(".glusterfs/??/??/*")
+               if link.is_symlink() and link.readlink().name == "parking")
+    target = handle.readlink().with_name(f".glusterfs-anonymous-inode-{handle.name}")
+    (brick / "parking").rename(brick / target.name)
+    handle.unlink()
+    handle.symlink_to(target)
+    clinic.here.gluster("volume", "start", "a")
+    pair.session.command("start")
+    pair.session.checkpoint()
+    test.equal(os.listdir(pair.far), ["tree"], "the secondary's names")
+    pair.end()
+
+
 def a_restored_secondary_catches_up(_test, clinic):
     pair = Pair(clinic, "s")
     there = pair.site.server
@@ -498,6 +564,8 @@ def story(test):
                       failover_and_failback, failures_are_retried, the_secondary_follows,
                       outages_delete_nothing, a_secondary_may_have_replicas,
                       a_stale_replica_alone_changes_nothing, a_restored_secondary_catches_up,
+                      a_restored_primary_is_followed, a_full_secondary_keeps_whole_files,
+                      what_heal_has_parked_is_not_copied,
                       a_secondary_gets_lost_files_again, lost_files_stay_until_released,
                       another_host_of_the_secondary_serves,
                       another_server_takes_over])
