@@ -67,7 +67,7 @@ class Library:
 
 
 class Nfs:
-    BAD_COOKIE, has_restarted = 10003, False
+    OLD_COOKIE, has_restarted = 5, False  # NFS3ERR_IO
 
     def __init__(self, volume, folder):
         self.client = nfs.Client("s1")
@@ -102,7 +102,7 @@ class Nfs:
         try:
             return [entry.name for entry in self.client.list(self.dir)]
         except nfs.Error as error:
-            if error.args[0] != self.BAD_COOKIE or self.has_restarted:
+            if error.args[0] != self.OLD_COOKIE or self.has_restarted:
                 raise
             self.has_restarted = True
             return self.names()
