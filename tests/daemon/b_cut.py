@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """B: cables are cut and mended, a brick stands still, waiters are interrupted; nobody else notices.
 
-    tests/daemon/b_cut.py [--cuts N] [--only cuts|stopped|interrupts]
+    tests/daemon/b_cut.py [--cuts N] [--only cuts|grant|stopped|interrupts]
 
 Two client hosts in network namespaces of their own, each on its cable. A cut takes one direction,
 both, or a link, of one client or of both, for 0.5 to 15 s. The crew is that of a_kill.py.
@@ -12,6 +12,7 @@ import fcntl
 import os
 import signal
 import sys
+import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -41,6 +42,9 @@ def story(test):
         cuts = test.args.cuts or test.number(check=4, soak=60)
         with test.step("%d cuts under load" % cuts, limit=300 + 40 * cuts):
             cut_and_mend(test, hosts, brick, mounts, cuts)
+    if test.args.only == "grant" or (not test.args.only and test.rounds == "soak"):
+        with test.step("a lock that is granted during a cut", limit=120):
+            granted_during_cut(test, hosts[0], mounts)
     if test.args.only in (None, "stopped"):
         seconds = test.number(check=5, soak=60)
         with test.step("a brick that stands still for %d s" % seconds, limit=300 + 3 * seconds):
@@ -110,6 +114,36 @@ def cut(test, crew, hosts, port, number, seconds):
     crew.mark(what)
     test.check(not hosts[0].carries(port, 0.3), what + ": nothing gets through")
     crew.watch(max(0, due - time.monotonic()))
+
+
+def granted_during_cut(test, host, mounts):
+    """The waiter hears of its lock at once. After the cut, somebody else may hold it."""
+    cut_off, other = (os.path.join(mount.dir, "granted") for mount in mounts)
+    asking, granted, seen = threading.Event(), threading.Event(), []
+
+    def wait_and_read(fd):
+        asking.set()
+        fcntl.lockf(fd, fcntl.LOCK_EX)
+        granted.set()
+        seen.append(os.pread(fd, 10, 0))
+
+    with open(other, "w+b", buffering=0) as holder, open(cut_off, "r+b", buffering=0) as waiter:
+        fcntl.lockf(holder, fcntl.LOCK_EX)
+        os.fstat(waiter.fileno())
+        thread = threading.Thread(target=wait_and_read, args=[waiter.fileno()])
+        thread.start()
+        asking.wait()
+        holder.write(b"data")
+        os.fsync(holder.fileno())
+        time.sleep(0.5)     # for the request to reach the brick
+        host.cut("to server")
+        try:
+            fcntl.lockf(holder, fcntl.LOCK_UN)
+            test.check(granted.wait(LEAVE_S), "the call returns while the cable is cut")
+        finally:
+            host.mend()
+        thread.join()
+        test.equal(seen, [b"data"], "what it reads under the lock")
 
 
 # ---------------------------------------------------------------- a brick that stands still
@@ -267,7 +301,7 @@ def is_in_d(pid):
 
 def add_arguments(parser):
     parser.add_argument("--cuts", type=int, help="instead of the usual number")
-    parser.add_argument("--only", choices=["cuts", "stopped", "interrupts"])
+    parser.add_argument("--only", choices=["cuts", "grant", "stopped", "interrupts"])
 
 
 if __name__ == "__main__":

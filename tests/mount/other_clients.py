@@ -50,6 +50,28 @@ def they_do_so_without_leases(test, volume):
     follow_open_file(test, volume)
 
 
+def sendfile_finds_the_end_after_a_truncation(test, volume):
+    """The kernel reads ahead with several requests, and believes the first that ends early."""
+    mine, theirs = volume.mount().path / "f", volume.mount().path / "f"
+    theirs.touch()
+    with open(mine, "rb") as file, open(theirs, "r+b", buffering=0) as writer, \
+            open(os.devnull, "wb") as sink:
+        def has_size(size):
+            return os.sendfile(sink.fileno(), file.fileno(), 0, 2 ** 23) == size
+
+        wrong = []
+        for turn in range(test.number(check=5, soak=200)):
+            os.pwrite(writer.fileno(), b"D" * 2 ** 22, 0)
+            os.fsync(writer.fileno())
+            harness.wait_for(lambda: has_size(2 ** 22), 20)
+            size = test.random.randrange(1, 2 ** 22)
+            writer.truncate(size)
+            if not harness.wait_for(lambda size=size: has_size(size), 20)[0]:
+                wrong.append((turn, size))
+                break
+        test.equal(wrong, [], "truncations after which sendfile went beyond the end")
+
+
 def a_moved_directory_can_be_renamed(test, volume):
     mine, theirs = volume.mount(args=["--entry-timeout=0"]).path, volume.mount().path
     for name in "pqr":
@@ -89,6 +111,7 @@ def overlays_stack_twice_without_passthrough(test, volume):
 support.main([
     sendfile_and_mappings_follow_changes,
     they_do_so_without_leases,
+    sendfile_finds_the_end_after_a_truncation,
     a_moved_directory_can_be_renamed,
     overlays_stack_twice_without_passthrough,
 ], __doc__)

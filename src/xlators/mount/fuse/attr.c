@@ -174,6 +174,8 @@ int getattr_run(struct request *req)
      * loss. A direct read notices it anyway, and io_submit would wait for each GETATTR. */
     int ret = stat_get(req, fd && (fd->flags & O_DIRECT) ? NULL : fd, &stat);
 
+    if (ret >= 0 && fd)
+        watch_raise_if_owed(req->fuse, handle_of(in->fh), stat.size);
     return ret < 0 ? ret : attr_reply(req, &stat);
 }
 

@@ -264,6 +264,8 @@ int read_run(struct request *req)
     if (ret >= 0) {
         payload_truncate(&out.payload, MIN(out.payload.bytes, args.size));
         count_add(&req->fuse->bytes_read, out.payload.bytes);
+        if (out.payload.bytes == 0) /* the check waits for the pages of this READ */
+            watch_note_empty_read(req->fuse, handle_of(in->fh));
         ret = request_reply_iov(req, out.payload.iov, (int)out.payload.segs);
     }
     readv_reply_fini(&out);

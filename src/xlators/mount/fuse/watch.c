@@ -13,6 +13,7 @@
 #define LEASED_POLL_NS (30 * NS_PER_S) /* a lease can end without a recall */
 #define PAUSE_NS (20 * NS_PER_MS)      /* between the checks of a file that keeps changing */
 #define STAT_LIMIT_NS (2 * NS_PER_S)
+#define GRANT_LIMIT_NS NS_PER_S /* far less than a silent client keeps a lock */
 
 enum {
     POLLED_MAX = 128 /* files in each POLL_NS */
@@ -97,40 +98,46 @@ void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle 
         size_store(&check, size, byte);
 }
 
+static int size_raise(const struct check *check, struct call *call, uint64_t size)
+{
+    char byte;
+
+    if (!may_raise_size(check, size))
+        return 0;
+    int ret = file_byte_read(check->fuse, call, check->inode, size - 1, &byte);
+    if (ret < 0 || !may_raise_size(check, size))
+        return ret;
+    size_store(check, size, byte);
+    return 0;
+}
+
+/* The wait is limited, because a lock can be lost while the bricks are out of reach, and the
+ * program would then be told that it has a lock which somebody else holds. */
 void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle)
 {
     if (!handle->is_watched || handle->is_direct ||
         !coherence_is_contended(fuse, &handle->fd->inode->gfid))
         return;
     const struct check check = { fuse, handle->fd->inode, &handle->inode_state->watch };
-    struct call call = { .owner = caller->owner };
+    struct call call = { .owner = caller->owner, .deadline_ns = env_now_ns() + GRANT_LIMIT_NS };
     struct fstat_reply out = { 0 };
     int ret = fop_fstat(fuse_child(fuse), &call, &(struct fstat_args){ .fd = handle->fd }, &out);
-    const uint64_t size = ret < 0 ? 0 : out.stat.size;
-    char byte;
+    const uint64_t size = out.stat.size;
 
     fstat_reply_fini(&out);
-    if (may_raise_size(&check, size) &&
-        file_byte_read(fuse, &call, check.inode, size - 1, &byte) >= 0 &&
-        may_raise_size(&check, size))
-        size_store(&check, size, byte);
+    if (ret < 0 || size_raise(&check, &call, size) < 0)
+        check.watch->owes_size = true;
 }
 
-static int size_raise(const struct check *check, uint64_t size)
+void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_t size)
 {
-    struct fuse *fuse = check->fuse;
-    struct call call = { .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
-    char byte;
+    if (!handle->is_watched || !atomic_exchange(&handle->inode_state->watch.owes_size, false))
+        return;
+    const struct check check = { fuse, handle->fd->inode, &handle->inode_state->watch };
+    struct call call = { 0 };
 
-    if (!may_raise_size(check, size))
-        return 0;
-    graph_enter(fuse->xl->graph);
-    int ret = file_byte_read(fuse, &call, check->inode, size - 1, &byte);
-    graph_leave(fuse->xl->graph);
-    if (ret < 0 || !may_raise_size(check, size))
-        return ret;
-    size_store(check, size, byte);
-    return 0;
+    if (size_raise(&check, &call, size) < 0)
+        check.watch->owes_size = true;
 }
 
 static int stat_watched(const struct check *check, struct call *call, struct stat_reply *out)
@@ -149,7 +156,7 @@ static int stat_watched(const struct check *check, struct call *call, struct sta
 }
 
 /* The pages go before the size grows, or the old last page would supply zeros. A smaller size needs
- * no message: the kernel learns it from a short READ. */
+ * no message: the kernel learns it from a short READ (see watch_note_empty_read). */
 static void check_once(const struct check *check)
 {
     struct fuse *fuse = check->fuse;
@@ -157,6 +164,8 @@ static void check_once(const struct check *check)
     struct call call = { .cover = &cover, .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     struct stat_reply out = { 0 };
 
+    if (atomic_exchange(&check->watch->has_false_end, false))
+        check->watch->version = 0;
     graph_enter(fuse->xl->graph);
     int ret = stat_watched(check, &call, &out);
     graph_leave(fuse->xl->graph);
@@ -167,7 +176,11 @@ static void check_once(const struct check *check)
     if (ret < 0 || (version && version == check->watch->version) || fuse->stopping)
         return;
     kernel_forget_file(fuse, check->inode, 0);
-    if (size_raise(check, size) < 0) {
+    call = (struct call){ .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
+    graph_enter(fuse->xl->graph);
+    ret = size_raise(check, &call, size);
+    graph_leave(fuse->xl->graph);
+    if (ret < 0) {
         check->watch->due_ns = env_now_ns() + POLL_NS;
         return;
     }
@@ -213,6 +226,14 @@ void watch_recall(struct fuse *fuse, struct inode *inode)
 
     if (state && state->watch.readers > 0)
         check_start(fuse, inode, &state->watch);
+}
+
+void watch_note_empty_read(struct fuse *fuse, const struct handle *handle)
+{
+    if (!handle->is_watched || handle->is_direct)
+        return;
+    handle->inode_state->watch.has_false_end = true;
+    check_start(fuse, handle->fd->inode, &handle->inode_state->watch);
 }
 
 /* A file that this mount is writing waits, because its own changes would cost it its pages. */

@@ -8,13 +8,15 @@
 
 #include "xlators/mount/fuse/state.h"
 
-struct watch {                /* in an inode_state */
-    _Atomic uint64_t version; /* of the pages (page_cache.h); 0: unknown */
-    _Atomic uint64_t size;    /* that the kernel was last given */
-    _Atomic uint64_t due_ns;  /* of the next periodic check */
-    _Atomic unsigned readers; /* handles that may use the pages */
-    _Atomic unsigned wanted;  /* checks; while nonzero, a fiber is making them */
-    _Atomic bool was_written; /* by this mount, since the latest periodic check */
+struct watch {                  /* in an inode_state */
+    _Atomic uint64_t version;   /* of the pages (page_cache.h); 0: unknown */
+    _Atomic uint64_t size;      /* that the kernel was last given */
+    _Atomic uint64_t due_ns;    /* of the next periodic check */
+    _Atomic unsigned readers;   /* handles that may use the pages */
+    _Atomic unsigned wanted;    /* checks; while nonzero, a fiber is making them */
+    _Atomic bool was_written;   /* by this mount, since the latest periodic check */
+    _Atomic bool owes_size;     /* a lock was granted, and the size could not be raised */
+    _Atomic bool has_false_end; /* the kernel may have taken the size from an empty READ */
 };
 
 /* For a handle that is not served by passthrough. */
@@ -30,6 +32,11 @@ void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle 
                       uint64_t size);
 /* The same before the reply that grants a lock. */
 void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle);
+/* And before the reply to the next GETATTR, if that has failed. */
+void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_t size);
+/* The kernel takes a smaller size from the first of several READs to end early. If that one lies
+ * beyond the end, the size is too large and the last page supplies zeros, until it is dropped. */
+void watch_note_empty_read(struct fuse *fuse, const struct handle *handle) nowait;
 void watch_release(struct handle *handle) nowait;
 /* Starts a check if the file is watched. */
 void watch_recall(struct fuse *fuse, struct inode *inode) nowait;
