@@ -12,6 +12,8 @@
 /* FSYNCDIR, within a client: it only orders two steps. Changes that were lost earlier are not its
  * concern, and remain to be reported to the application. */
 #define ORDERING_KEY "mortar.ordering"
+/* FSYNCDIR: the caller needs only its own changes, so other subvolumes may be down. */
+#define OWN_CHANGES_KEY "mortar.own-changes"
 /* A directory's sync, to a subvolume that is down: nothing is sent, and it fails with -ENOTCONN
  * only if this client has unsynced changes to the directory there. */
 #define IF_UNSYNCED_KEY "mortar.if-unsynced"

@@ -184,6 +184,10 @@ def stopped_brick_affects_only_its_files(test, pool, volume, mounts):
             os.mkdir(f"{top}/dir-{name}", 0o751)
             made = "/dir-" + name
     test.equal(harness.errno_of(os.rmdir, top + made), errno.ENOTCONN, "rmdir")
+    for path, error in ((top + "/down", errno.ENOTCONN), (listed[0].path, 0)):
+        handle = os.open(path, os.O_RDONLY)
+        test.equal(harness.errno_of(os.fsync, handle), error, f"fsync of {path}")
+        os.close(handle)
     os.setxattr(top, "user.missed", b"1")
     brick.server.start()
     test.check(harness.wait_for(lambda: os.stat(top + made) and os.path.exists(brick.dir + made)

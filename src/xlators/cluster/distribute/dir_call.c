@@ -128,8 +128,9 @@ static int absent_check_synced(struct subvol *subvol, struct call *call, enum fo
     return dht_run(subvol->xl, call, op, &in);
 }
 
-/* A subvolume that is down or lacks the directory is left out, or no file elsewhere could be made
- * durable, unless this client has unsynced changes on it. */
+/* A subvolume that is down may hold names that any client has left unsynced, so the others are
+ * synced and the call fails. One that lacks the directory, or is of no concern to the caller, is
+ * left out unless this client has unsynced changes on it. */
 static int dir_sync(struct dht *dht, struct call *call, enum fop op, const void *args)
 {
     AUTO(fanout) fan = dht_broadcast(dht, call, op, args);
@@ -137,8 +138,11 @@ static int dir_sync(struct dht *dht, struct call *call, enum fop op, const void 
 
     if (!fan)
         return -ENOMEM;
-    for (uint32_t i = 0; i < dht->count; i++)
+    for (uint32_t i = 0; i < dht->count; i++) {
+        if (!fan->leg[i].child && !dict_get(*fop_args_xdata(op, args), OWN_CHANGES_KEY))
+            return -ENOTCONN;
         exists |= fan->leg[i].child && fan->leg[i].ret >= 0;
+    }
     for (uint32_t i = 0; i < dht->count; i++) {
         const bool is_lacking = dht_is_absent(fan->leg[i].ret) || fan->leg[i].ret == -EBADFD;
         int ret = !fan->leg[i].child || (is_lacking && exists)

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "fop/cluster_keys.h"
 #include "fop/lock_keys.h"
 #include "xlators/features/shard/shard.h"
 
@@ -185,9 +186,14 @@ static int dir_open(struct shard_op *op, struct inode *dir, struct fd **ret_fd)
 int shard_dir_sync(struct shard_op *op, struct inode *dir)
 {
     AUTO(fd) fd = NULL;
-    int ret = dir_open(op, dir, &fd);
+    AUTO(dict) xdata = dict_new();
+    int ret = xdata ? dict_set_int(xdata, OWN_CHANGES_KEY, 1) : -ENOMEM;
 
-    return ret < 0 ? ret : shard_call(op, FOP_FSYNCDIR, &(struct fsyncdir_args){ .fd = fd }, NULL);
+    if (ret == 0)
+        ret = dir_open(op, dir, &fd);
+    if (ret < 0)
+        return ret;
+    return shard_call(op, FOP_FSYNCDIR, &(struct fsyncdir_args){ .fd = fd, .xdata = xdata }, NULL);
 }
 
 int shard_dir_each(struct shard_op *op, struct inode *dir, shard_visit_fn *fn, void *arg)
