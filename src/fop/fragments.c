@@ -10,8 +10,17 @@
 enum {
     CHUNK_BYTES = 512,
     DATA_BRICKS_MAX = 255,
-    WORDS_MAX = 8
+    WORDS_MAX = 8,
+    JUMP_MASK = (1 << 30) - 1,
 };
+
+uint64_t version_jump(void)
+{
+    uint32_t random;
+
+    env_random(&random, sizeof(random));
+    return VERSION_JUMP_MIN + (random & JUMP_MASK);
+}
 
 uint64_t fragment_length(uint64_t size, uint64_t data_bricks)
 {

@@ -59,6 +59,8 @@ struct undo_report {
     uint64_t next_version, next_size; /* prepared; version 0: none */
 };
 
+/* A step of a data version that no other history of the file is likely to have taken. */
+uint64_t version_jump(void) nowait;
 /* The length of each fragment of a file. */
 uint64_t fragment_length(uint64_t size, uint64_t data_bricks) nowait;
 

@@ -5,7 +5,8 @@
  *     sim-stack FIRST COUNT             runs random seeds
  *     sim-stack dispersed FIRST COUNT   the same on dispersed volumes
  *     sim-stack SEED                    runs one and prints every step
- *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or "scenarios" for all of them
+ *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios"
+ *                                       or "dispersed-scenarios"
  *     sim-stack SCENARIO SEED           runs it once and prints every step */
 #include <ctype.h>
 #include <stdlib.h>
@@ -116,6 +117,14 @@ static void run_seeds(const struct scenario *scenario, uint64_t first, uint64_t 
     }
 }
 
+static void run_named(const struct scenario *table, const char *group, const char *name,
+                      uint64_t first, uint64_t count)
+{
+    for (const struct scenario *scenario = table; scenario->name; scenario++)
+        if (strcmp(name, group) == 0 || strcmp(name, scenario->name) == 0)
+            run_seeds(scenario, first, count);
+}
+
 int main(int argc, char **argv)
 {
     static const struct scenario *const tables[] = { brick_scenarios, lock_scenarios,
@@ -133,9 +142,9 @@ int main(int argc, char **argv)
     if (name && strcmp(name, dispersed.name) == 0)
         run_seeds(&dispersed, first, count);
     for (size_t i = 0; name && i < ARRAY_SIZE(tables); i++)
-        for (const struct scenario *scenario = tables[i]; scenario->name; scenario++)
-            if (strcmp(name, "scenarios") == 0 || strcmp(name, scenario->name) == 0)
-                run_seeds(scenario, first, count);
+        run_named(tables[i], "scenarios", name, first, count);
+    if (name)
+        run_named(dispersed_scenarios, "dispersed-scenarios", name, first, count);
     world_close();
     printf("%u passed, %u failed\n", runs - failures, failures);
     return failures || !runs ? 1 : 0;

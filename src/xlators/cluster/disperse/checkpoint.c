@@ -9,8 +9,6 @@
 #include "fop/compound.h"
 #include "xlators/cluster/disperse/burst.h"
 
-#define JUMP_MASK ((UINT32_C(1) << 30) - 1)
-
 bool burst_is_viable(const struct disperse_burst *burst, brick_set bricks)
 {
     bricks &= burst->current;
@@ -47,13 +45,7 @@ static int keep_succeeded(struct disperse_burst *burst, const struct fanout *fan
  * others from ever using the same number for other contents. */
 static uint64_t version_after(uint64_t version, bool jumps)
 {
-    uint32_t random = 0;
-
-    if (jumps)
-        env_random(&random, sizeof(random));
-    return (version + (jumps ? VERSION_JUMP_MIN + (random & JUMP_MASK) : 0)) %
-               (VERSION_HEALING - 1) +
-           1;
+    return (version + (jumps ? version_jump() : 0)) % (VERSION_HEALING - 1) + 1;
 }
 
 static struct fanout *commit(struct disperse_burst *burst, brick_set targets, bool is_durable)

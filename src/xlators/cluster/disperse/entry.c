@@ -254,22 +254,38 @@ static bool reserve_created(struct entry_txn *txn, const struct create_args *in,
     return claim->inode && burst_reserve(&txn->disperse->cluster, claim);
 }
 
-/* A linkto file has the gfid of another file, so a brick that is left out may hold an earlier inode
- * with that gfid. The time puts the new metadata ahead of it, and the mark has it healed. */
-static void outrank_earlier(struct entry_txn *txn, const struct mknod_args *in, brick_set done)
+static bool has_equal_marks(const struct cluster_view *view, struct inode *inode)
+{
+    AUTO(dict) xdata = survey_request(NULL);
+    const struct stat_args in = { .inode = inode, .xdata = xdata };
+    AUTO(fanout) fan = xdata ? view_fanout(view, view->members, FOP_STAT, &in) : NULL;
+    struct survey survey;
+
+    survey_read(fan, legs_succeeded(fan), &survey);
+    return survey.known == view->cluster->all && !survey_differs(&survey);
+}
+
+/* A linkto file has the gfid of another file, so a brick may hold an earlier inode with that gfid.
+ * One that takes part gives the name to that inode, even if it is only open. The time puts the new
+ * metadata ahead of it, and the mark has it healed. */
+static void outrank_earlier(struct entry_txn *txn, const struct fanout *fan)
 {
     const struct timespec now = env_wallclock();
     const uint64_t steps[PARTS] = { 0, (uint64_t)now.tv_sec * (NS_PER_S / NS_PER_MS) };
-    const struct cluster_view *view = &claim_burst(&txn->claim[0])->view;
-    gfid_t gfid;
+    struct cluster_view view = claim_burst(&txn->claim[0])->view;
+    brick_set links = 0;
 
-    if (in->mode != LINKTO_MODE || done == txn->disperse->cluster.all ||
-        !is_decodable(txn->disperse, done) || dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
+    for_each_brick(i, legs_succeeded(fan))
+        links |= fan->leg[i].reply.mknod.stat.mode == LINKTO_MODE ? BRICK_BIT(i) : 0;
+    if (!is_decodable(txn->disperse, links))
         return;
-    AUTO(inode) inode = inode_get(in->parent->table, &gfid);
-    if (inode && marks_request_heal(view, done, inode, S_IFREG) == 0) {
-        AUTO(fanout) fan = marks_add_pair(view, done, inode, FRAGMENT_VERSION_XATTR, steps, true);
-    }
+    AUTO(inode)
+    inode = inode_get(txn->parent[0]->table, &fan->leg[bricks_first(links)].reply.mknod.stat.gfid);
+    view.call.pid = PID_SELF_HEAL; /* bricks refuse others a linkto file */
+    if (!inode || (links == txn->disperse->cluster.all && has_equal_marks(&view, inode)))
+        return;
+    if (marks_request_heal(&view, links, inode, S_IFREG) == 0)
+        fanout_free(marks_add_pair(&view, links, inode, FRAGMENT_VERSION_XATTR, steps, true));
 }
 
 static int run(struct entry_txn *txn, const void *args, void *reply)
@@ -293,7 +309,7 @@ static int run(struct entry_txn *txn, const void *args, void *reply)
         burst_adopt_created(&created, fan);
     inode_unref(created.inode);
     if (op == FOP_MKNOD)
-        outrank_earlier(txn, &in.mknod, legs_succeeded(fan));
+        outrank_earlier(txn, fan);
     return judge(txn, fan, reply);
 }
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Self-heal of one inode. It works in bursts like any client, so opening one has already decided
  * what was interrupted. What remains is to bring the stale bricks up to date. */
+#include "fop/cluster_keys.h"
+#include "fop/migration.h"
 #include "xlators/cluster/disperse/heal_data.h"
 #include "xlators/cluster/disperse/operations.h"
 
@@ -177,6 +179,43 @@ static int complete_creation(struct heal *heal, const struct cluster_view *view)
     return legs_succeeded(fan) == blank ? 0 : legs_error(fan, blank);
 }
 
+/* A linkto file has no contents, unless a migration has sealed it. */
+static bool needs_common_version(const struct heal *heal)
+{
+    for_each_brick(i, heal->present)
+        if (heal_stat(heal, i)->mode != LINKTO_MODE ||
+            !dict_get(heal_xattrs(heal, i), LINKTO_XATTR) ||
+            (dict_get(heal_xattrs(heal, i), MIGRATION_XATTR) && survey_of(heal)->of[i].size))
+            return false;
+    return heal->present == heal->settings.all && !current_of(heal);
+}
+
+/* Bricks can have linkto files of different origins, and no version on k of them. */
+static int unite_linkto_files(struct heal *heal)
+{
+    const uint64_t version = version_jump(), size = 0;
+    HEAL_LOCK lock = { .heal = heal };
+    AUTO(dict) xdata = dict_new();
+
+    int ret = xdata ? dict_set_int(xdata, DURABLE_KEY, 1) : -ENOMEM;
+    if (ret == 0)
+        ret = heal_lock(&lock);
+    if (ret == 0)
+        ret = heal_inspect(heal, NULL);
+    for_each_brick(i, ret == 0 && needs_common_version(heal) ? heal->present : 0) {
+        const uint64_t pair[PARTS] = { version, survey_of(heal)->of[i].version[PART_METADATA] };
+        AUTO(dict) dict = NULL;
+        if (words_put(&dict, FRAGMENT_SIZE_XATTR, &size, sizeof(size)) < 0 ||
+            words_put(&dict, FRAGMENT_VERSION_XATTR, pair, sizeof(pair)) < 0)
+            return -ENOMEM;
+        ret = heal_send(heal, BRICK_BIT(i), FOP_XATTROP, xattrop, .inode = heal->inode,
+                        .op = XATTROP_GET_AND_SET, .dict = dict, .xdata = xdata);
+        if (ret < 0)
+            break;
+    }
+    return ret;
+}
+
 /* The mark makes the burst compare the metadata, and outlasts an interruption. */
 static int heal_locked(struct heal *heal, const struct cluster_view *view)
 {
@@ -187,7 +226,7 @@ static int heal_locked(struct heal *heal, const struct cluster_view *view)
         ret = marks_request_heal(view, heal->present & view->members, heal->inode,
                                  survey_of(heal)->type);
     if (ret == 0)
-        ret = complete_creation(heal, view);
+        ret = needs_common_version(heal) ? unite_linkto_files(heal) : complete_creation(heal, view);
     if (ret == 0)
         ret = claim_join(disperse_of(heal->cluster), &claim, ACCESS_WRITE);
     if (ret == 0)

@@ -148,7 +148,7 @@ static void note_difference(const struct inquiry *inquiry, const struct survey *
 
     if (!survey_differs(survey) || survey_dirty(survey, 1))
         return;
-    const struct cluster_view view = view_internal(cluster, 0);
+    const struct cluster_view view = view_internal(cluster, PID_SELF_HEAL);
     (void)!marks_request_heal(&view, survey->known & view.members, inode, survey->type); /* later */
 }
 
@@ -193,9 +193,10 @@ static int answer(struct inquiry *inquiry, brick_set holders, void *reply)
     }
     const brick_set current = survey_current(disperse, &survey);
     const brick_set sources = attribute_sources(disperse, inquiry->fan, &survey, current);
+    if (is_decodable(disperse, holders))
+        note_difference(inquiry, &survey, inode);
     if (!current || !sources)
         return answer_damaged(inquiry, &survey, reply);
-    note_difference(inquiry, &survey, inode);
     take(disperse, inquiry->fan, sources, survey.of[bricks_first(current)].size, reply);
     return 0;
 }

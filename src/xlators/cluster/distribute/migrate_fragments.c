@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What the migration of a dispersed file adds to that of copies. Bricks track the changes that
  * clients send, but not their own, when they roll a fragment back or cut it. Those make the file's
- * version jump, which voids the copy. The target keeps its own version and gets only the size. */
+ * version jump, which voids the copy. The target gets the size, and a version of its own. */
+#include "fop/cluster_keys.h"
 #include "fop/fragments.h"
+#include "xlators/cluster/distribute/durable.h"
 #include "xlators/cluster/distribute/migrate.h"
 
 struct fragment_marks {
@@ -70,6 +72,29 @@ void migration_discard_fragments(struct migration *migration, const struct subvo
                           &(struct fxattrop_args){ .fd = fd, .op = XATTROP_ADD_64, .dict = dict });
 }
 
+/* A restored brick may have what an earlier migration copied, so the version must be new. The mark
+ * covers the time in which only some bricks have it. */
+static int version_renew(struct migration *migration, uint64_t step)
+{
+    const uint64_t steps[2] = { step }, mark[2] = { DIRTY_PENDING }, unmark[2] = { -DIRTY_PENDING };
+    AUTO(dict) first = NULL;
+    AUTO(dict) second = NULL;
+    AUTO(dict) xdata = dict_new();
+
+    if (!xdata || dict_set_int(xdata, DURABLE_KEY, 1) < 0 ||
+        words_put(&first, FRAGMENT_DIRTY_XATTR, mark, sizeof(mark)) < 0 ||
+        words_put(&first, FRAGMENT_VERSION_XATTR, steps, sizeof(steps)) < 0 ||
+        words_put(&second, FRAGMENT_DIRTY_XATTR, unmark, sizeof(unmark)) < 0)
+        return -ENOMEM;
+    const struct xattrop_args raise = { migration->inode, XATTROP_ADD_64, first, xdata };
+    const struct xattrop_args clear = { migration->inode, XATTROP_ADD_64, second, NULL };
+    const int ret = subvol_bricks_run(migration->target, &migration->call, FOP_XATTROP, &raise);
+    /* Without the lock, self-heal may have cleared the mark. */
+    if (ret < 0 || dht_connections(migration->target) != migration->target_connections)
+        return ret < 0 ? ret : -ENOTCONN;
+    return subvol_bricks_run(migration->target, &migration->call, FOP_XATTROP, &clear);
+}
+
 /* The lock ends the writer's burst, and with it whatever the bricks may still take back. */
 int migration_note_versions(struct migration *migration)
 {
@@ -79,6 +104,7 @@ int migration_note_versions(struct migration *migration)
     if (!migration->has_fragments)
         return 0;
     lockset_add_replicas(&locks, migration->source, migration->inode);
+    lockset_add_replicas(&locks, migration->target, migration->inode);
     int ret = lockset_take(&locks);
     if (ret == 0)
         ret = marks_read(migration, migration->source, &source);
@@ -88,8 +114,9 @@ int migration_note_versions(struct migration *migration)
         return ret;
     migration->stat = source.stat;
     migration->source_version = source.version[0];
-    migration->target_version = target.version[0];
-    return size_store(migration, migration->target, 0);
+    migration->target_version = target.version[0] + version_jump();
+    return size_store(migration, migration->target, 0)
+               ?: version_renew(migration, migration->target_version - target.version[0]);
 }
 
 int migration_finish_fragments(struct migration *migration)

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Scenarios on dispersed volumes. With 3+1, two bricks against two leave no version on k. */
+#include "../compare.h"
+#include "steps.h"
+
+static void drain_set(unsigned set)
+{
+    demand(admin_remove_set(set, "start") && admin_await_task(60), "remove-brick start");
+    demand(admin_remove_set(set, "stop"), "remove-brick stop");
+    run_settle();
+}
+
+/* A brick revives the source of a migration if it is still open there, and the others make a new
+ * linkto file. */
+static void a_revived_linkto_file_is_healed(void)
+{
+    begin((struct shape){ 1, 3 + world_seed % 2, 0, 1 });
+    for (unsigned name = NAME_A; name <= NAME_C; name++)
+        must(file_read(open_file(&second, make_file(ROOT, name, 0)), 0), "read");
+    demand(admin_add_set(), "add-brick");
+    drain_set(0);
+    demand(admin_rebalance("fix-layout") && admin_await_task(60), "fix-layout");
+    for (unsigned brick = 0; brick < 2; brick++) {
+        crash_brick(brick);
+        boot_brick(brick);
+    }
+    sleep_ms(35000); /* a restarted brick keeps deleted files for a while */
+    for (unsigned step = 0, vacant = NAME_D; step < 2 * FILE_NAMES; step++) {
+        const unsigned name = (vacant + FILE_NAMES - 1) % FILE_NAMES;
+        must(name_rename(&first, ROOT, name, ROOT, vacant), "rename");
+        vacant = name;
+        run_settle();
+        replicas_compare();
+    }
+    run_verify();
+}
+
+/* The backup has the files as an earlier migration left them, with the same sizes. */
+static void a_backup_is_stale_after_a_file_has_moved_away_and_back(void)
+{
+    unsigned files[FILE_NAMES];
+
+    begin((struct shape){ 2, 3, 0, 1 });
+    for (unsigned name = 0; name < FILE_NAMES; name++)
+        files[name] = make_file(ROOT, name, 0);
+    drain_set(1);
+    const unsigned brick = world_seed % 3, host = admin_server(brick);
+    disk_back_up(host);
+    drain_set(0);
+    for (unsigned name = 0; name < FILE_NAMES; name++) {
+        struct file *file = open_file(&first, files[name]);
+        write_and_sync(file);
+        must(file_close(file), "close");
+    }
+    drain_set(1);
+    demand(admin_reset_brick(brick, "start"), "reset-brick start");
+    admin_await_stop(host);
+    disk_restore(host);
+    admin_commit_reset(brick);
+    run_verify();
+}
+
+const struct scenario dispersed_scenarios[] = {
+    { "revived-linkto", a_revived_linkto_file_is_healed },
+    { "backup-before-migration", a_backup_is_stale_after_a_file_has_moved_away_and_back },
+    { 0 },
+};
