@@ -5,13 +5,15 @@ refused. Each function in COMMANDS gets the layout as the server that runs the c
 Two things are the administrator's own responsibility and never happen here: dropping a whole
 replica set by force, and discarding a disk while the volume is not healthy.
 """
+import itertools
 import os
 import random
 import threading
 
+import rounds
 import snapshots
 
-SETS_MAX = 3
+SETS_MAX, BRICKS_MAX = 3, 12
 OPTIONS = ["performance.write-behind", "performance.open-behind", "cluster.choose-local"]
 
 
@@ -36,10 +38,10 @@ class Administrator(threading.Thread):
         return result.status == 0
 
     def spare_brick(self, bricks):
-        """On a server that has none of these."""
+        """On a server that has fewest of these."""
         used = [brick.server for brick in bricks]
-        return self.round.new_brick(self.random.choice(
-            [server for server in self.round.pool.servers if server not in used]))
+        servers = self.random.sample(self.round.pool.servers, len(self.round.pool.servers))
+        return self.round.new_brick(min(servers, key=used.count))
 
     def run(self):
         try:
@@ -62,8 +64,10 @@ class Administrator(threading.Thread):
 
 
 def add_set(admin, layout):
-    if len(layout.sets) < SETS_MAX:
-        servers = admin.random.sample(admin.round.pool.servers, len(layout.sets[0]))
+    size = len(layout.sets[0])
+    if len(layout.sets) < SETS_MAX and size * (len(layout.sets) + 1) <= BRICKS_MAX:
+        shuffled = admin.random.sample(admin.round.pool.servers, len(admin.round.pool.servers))
+        servers = itertools.islice(itertools.cycle(shuffled), size)
         if admin.command("add-brick", *map(admin.round.new_brick, servers), "force"):
             rebalance(admin, layout)
 
@@ -93,7 +97,7 @@ def replace_brick(admin, layout):
 
 def change_replica_count(admin, layout):
     count = len(layout.sets[0])
-    if admin.round.kind == "dispersed":
+    if rounds.is_dispersed(admin.round.kind):
         return
     if count == 3 or count == 2 and admin.random.random() < 0.5:
         index = 2 if layout.has_arbiter else admin.random.randrange(count)

@@ -70,7 +70,8 @@ def play(round_, seconds, due):
 
 
 def main(test):
-    kinds = test.args.volume or [kind for kind in rounds.VOLUMES if kind != "dispersed"]
+    kinds = test.args.volume or [kind for kind in rounds.VOLUMES
+                                 if test.rounds == "soak" or not rounds.is_dispersed(kind)]
     count = len(kinds) * math.ceil(test.args.seconds / len(kinds) / ROUND_MAX_S)
     seconds = test.args.seconds / count
     start = time.monotonic()
@@ -87,7 +88,8 @@ def main(test):
 def add_arguments(parser):
     parser.add_argument("--seconds", type=float, default=160,
                         help="from the start to the last round's checks")
-    parser.add_argument("--volume", action="append", choices=rounds.VOLUMES, help="default: all")
+    parser.add_argument("--volume", action="append", choices=rounds.VOLUMES,
+                        help="default: all; a check leaves out the dispersed ones")
     parser.add_argument("--pause", type=float, default=0.7,
                         help="mean seconds between the steps of a workload on a client")
     parser.add_argument("--faults", type=int, default=2, choices=range(4), help="at a time")

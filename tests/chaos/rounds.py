@@ -28,14 +28,17 @@ SHOWN_MAX = 3           # violations of each workload
 # The quorum keeps a volume safe while it has two replicas.
 OPTIONS = {"nfs.disable": "off", "nfs.register-with-portmap": "off", "nfs.nlm": "off",
            "cluster.quorum-type": "auto"}
+SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
 VOLUMES = {
     "replica": ("replica 3", {}),
     "arbiter": ("replica 3 arbiter 1", {}),
     "distributed": ("2 x replica 3", {}),
-    "sharded": ("2 x replica 3", {"features.shard": "on", "features.shard-block-size": "4MB"}),
+    "sharded": ("2 x replica 3", SHARDED),
     "quota": ("2 x replica 3", {}),
-    "dispersed": ("2 x disperse 3 redundancy 1", {}),
     "services": ("2 x replica 3", {}),
+    "dispersed": ("2 x disperse 3 redundancy 1", {}),
+    "dispersed-wide": ("disperse 6 redundancy 2", {}),
+    "dispersed-sharded": ("2 x disperse 3 redundancy 1", SHARDED),
 }
 Layout = collections.namedtuple("Layout", "sets has_arbiter")
 
@@ -288,6 +291,10 @@ class Round:
         self.command("delete")
         if not keeps_evidence:
             shutil.rmtree(self.dir)
+
+
+def is_dispersed(kind):
+    return "disperse" in VOLUMES[kind][0]
 
 
 def data_of(path):
