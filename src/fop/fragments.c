@@ -78,8 +78,3 @@ int undo_request_get(const struct dict *xdata, struct undo_request *ret_request)
         return -EINVAL;
     return 0;
 }
-
-bool fragments_are_enabled(void)
-{
-    return env_kind() == ENV_SIM || env_variable("MORTAR_EXPERIMENTAL_DISPERSE");
-}

@@ -71,6 +71,3 @@ must_check int words_put(struct dict **dict, const char *key, const void *words,
 int words_get(const struct dict *dict, const char *key, void *ret_words, size_t bytes) nowait;
 /* -ENODATA: there is none. -EINVAL: it is malformed. */
 must_check int undo_request_get(const struct dict *xdata, struct undo_request *ret_request) nowait;
-
-/* Dispersed volumes are experimental: they need a simulation or MORTAR_EXPERIMENTAL_DISPERSE. */
-bool fragments_are_enabled(void) nowait;

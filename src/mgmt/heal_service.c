@@ -5,12 +5,10 @@
 #include <string.h>
 
 #include "core/metrics.h"
-#include "fop/fragments.h"
 
 bool heal_service_supports(const struct volume *volume)
 {
-    return volume->type == VOLUME_REPLICATE ||
-           (volume->type == VOLUME_DISPERSE && fragments_are_enabled());
+    return volume->type != VOLUME_DISTRIBUTE;
 }
 
 bool heal_service_is_wanted(const struct config *config, const struct volume *volume)

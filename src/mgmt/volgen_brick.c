@@ -3,7 +3,6 @@
  * those of GlusterFS 10.3: a pool of both has to agree on the text. */
 #include <string.h>
 
-#include "fop/fragments.h"
 #include "mgmt/data/bitrot.h"
 #include "mgmt/data/journal.h"
 #include "mgmt/quota/limits.h"
@@ -112,7 +111,7 @@ static void add_accounts(struct volgen *gen, const struct brick *brick, bool is_
                    volume_origin_name(gen->volume));
     }
     volgen_debug(gen, "index");
-    if (gen->volume->type == VOLUME_DISPERSE && is_served && fragments_are_enabled()) {
+    if (gen->volume->type == VOLUME_DISPERSE && is_served) {
         volgen_layer(gen, "features/undo", "undo");
         volgen_put(gen, "directory", "%s/.glusterfs/undo", brick->path);
         if (volume_is_snapshot(gen->volume))

@@ -11,7 +11,6 @@ import healing  # noqa: E402
 
 LIMIT_S, MIB = 240, 1 << 20
 UNCACHED = ["--acl", "--attribute-timeout=0", "--entry-timeout=0"]
-os.environ["MORTAR_EXPERIMENTAL_DISPERSE"] = "1"
 
 
 def tree(root):

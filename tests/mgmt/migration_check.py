@@ -44,13 +44,14 @@ def story(test):
         copy = shutil.copytree(server.work, test.scratch + "/with-snapshot")
         os.makedirs(copy + "/snaps/monday")     # making one needs thin LVM
         test.check("Note: snapshot monday" in test.run([CHECK, copy]).text, "the note")
-    with test.step("unsupported ones are listed", limit=300):
+    with test.step("a dispersed volume is no obstacle", limit=300):
         create(pool, "coded", "disperse 3")
+        test.check("Note: volume coded: move all servers" in server.run([CHECK]).text, "the note")
+    with test.step("unsupported ones are listed", limit=300):
         brick, = create(pool, "cloud", "distribute 1", "features.cloudsync", "enable")
         text = server.run([CHECK], ok=(1,)).text
         test.equal([line for line in text.splitlines() if line.startswith(" ")], [
             "  volume cloud: files kept in another store (features.cloudsync=enable)",
-            "  volume coded: mounting and healing of dispersed volumes (disperse_count=3)",
         ], "each finding names its volume")
         test.check("install glusterfs-server" in text and "libgfapi0" in text,
                    "the way back is given")

@@ -128,11 +128,11 @@ def make_genuine_pool(system):
 
 
 def refusal_keeps_glusterfs(test, system):
-    volume = system.path("var/lib/glusterd/vols/coded")
+    volume = system.path("var/lib/glusterd/vols/cloud")
     os.makedirs(volume)
-    harness.write_text(volume + "/info", "disperse_count=3\n")
+    harness.write_text(volume + "/info", "features.cloudsync=on\n")
     text = system.run("sh", "-c", "dpkg -i --auto-deconfigure /tmp/mortar-server_*.deb", ok=(1,))
-    test.check("volume coded" in text, "installation lists what cannot be served\n" + text)
+    test.check("volume cloud" in text, "installation lists what cannot be served\n" + text)
     test.check(system.has("glusterfs-server"), "and leaves GlusterFS in place")
     os.unlink(volume + "/info")
     os.rmdir(volume)

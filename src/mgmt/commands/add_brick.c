@@ -2,7 +2,6 @@
 /* `volume add-brick` of whole subvolumes. */
 #include <string.h>
 
-#include "fop/fragments.h"
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
@@ -22,9 +21,6 @@ static int check_request(struct change *change, size_t count)
         return refuse(change, "Unable to get volinfo for volume name %s", change->name);
     }
     unsigned set_size = volume_set_size(volume);
-    if (volume->type == VOLUME_DISPERSE && !fragments_are_enabled())
-        return refuse(
-            change, "A dispersed volume needs cluster/disperse, which this version does not have");
     if (count == 0 || count % set_size != 0)
         return refuse(change, "Incorrect number of bricks supplied %zu with count %u", count,
                       set_size);

@@ -9,7 +9,6 @@
 
 #include "core/env.h"
 #include "core/env_rdma.h"
-#include "fop/fragments.h"
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
@@ -74,9 +73,6 @@ static int fragments_take(struct change *change, struct volume *volume, size_t c
     int64_t disperse = command_number(change->request, "disperse", 0);
     int64_t redundancy = command_number(change->request, "redundancy", 0);
 
-    if (!fragments_are_enabled())
-        return refuse(
-            change, "A dispersed volume needs cluster/disperse, which this version does not have");
     if (redundancy < 1 || redundancy > DISPERSE_DATA_MAX || disperse <= 2 * redundancy)
         return refuse(change, "redundancy must be at least 1 and below half of the disperse count");
     if (disperse - redundancy > DISPERSE_DATA_MAX)

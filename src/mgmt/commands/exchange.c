@@ -8,7 +8,6 @@
 
 #include "core/env.h"
 #include "core/log.h"
-#include "fop/fragments.h"
 #include "mgmt/commands/brick_dir.h"
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/brick_name.h"
@@ -90,9 +89,6 @@ static int replace_prepare(struct change *change)
         return refuse(change, "replace-brick is not permitted on distribute only volumes. Please "
                               "use add-brick and remove-brick operations instead.");
     change->error = ERROR_MANAGEMENT;
-    if (change->volume->type == VOLUME_DISPERSE && !fragments_are_enabled())
-        return refuse(change, "Filling a new brick from the others needs cluster/disperse, which "
-                              "this version does not have");
     return brick_swap(change, (unsigned)(brick - change->volume->bricks));
 }
 

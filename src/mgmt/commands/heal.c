@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fop/fragments.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/change.h"
@@ -327,9 +326,6 @@ static json_t *refusal_of(const struct config *config, const char *name, enum he
     if (!volume)
         return command_error(-1, need >= NEEDS_BRICKS ? ENOENT : ERROR_MANAGEMENT,
                              "Volume %s does not exist", name);
-    if (volume->type == VOLUME_DISPERSE && !fragments_are_enabled())
-        return command_error(-1, EOPNOTSUPP,
-                             "Healing needs cluster/disperse, which this version does not have");
     if (need == NEEDS_REPLICAS_OR_COPY && volume->type == VOLUME_DISPERSE)
         return NULL;
     if (need == NEEDS_REPLICAS && volume->type == VOLUME_DISPERSE)

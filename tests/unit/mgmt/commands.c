@@ -151,7 +151,7 @@ static void create_refuses_names_and_types(void)
         { "{\"volume\": \"v\", \"replica\": 3, \"bricks\": [\"h1:/x\"]}",
           "number of bricks is not a multiple of replica count" },
         { "{\"volume\": \"v\", \"disperse\": 3, \"bricks\": [\"h1:/x\"]}",
-          "A dispersed volume needs cluster/disperse, which this version does not have" },
+          "redundancy must be at least 1 and below half of the disperse count" },
         { "{\"volume\": \"v\", \"replica\": 99, \"bricks\": [\"h1:/x\"]}",
           "The replica count must be between 1 and 8" },
     };

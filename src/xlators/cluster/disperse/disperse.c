@@ -209,10 +209,6 @@ static int read_layout(struct xlator *xl)
 
 static int disperse_init(struct xlator *xl)
 {
-    if (!fragments_are_enabled()) {
-        log_error(xl, 0, "dispersed volumes are not supported in this version");
-        return -EOPNOTSUPP;
-    }
     int ret = cluster_init(xl->state, xl, &cluster_ops);
     if (ret == 0)
         ret = read_layout(xl);
