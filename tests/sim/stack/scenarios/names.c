@@ -58,6 +58,24 @@ static void fsync_of_a_directory_reports_names_on_an_absent_brick(void)
     run_verify();
 }
 
+static void fsync_of_a_directory_reports_the_names_of_others_on_an_absent_brick(void)
+{
+    const unsigned absent = world_seed % 2;
+
+    begin(two_bricks);
+    unsigned dir = make_directory(ROOT);
+    must(name_lookup(&second, ROOT, NAME_P), "look up");
+    network_cut(FIRST_CLIENT + 1, admin_server(absent));
+    sleep_ms(70000);
+    for (unsigned name = 0; name < FILE_NAMES; name++)
+        must(file_close(file_create(&first, dir, name)), "close");
+    directory_sync(&second, dir);
+    fault_crash(admin_server(absent), true);
+    network_mend(FIRST_CLIENT + 1, admin_server(absent));
+    boot_brick(absent);
+    run_verify();
+}
+
 static void raise_replica_unheard(unsigned page)
 {
     if (page > 0)
@@ -219,6 +237,25 @@ static void a_rename_that_is_turned_back_restores_its_target(void)
     run_verify();
 }
 
+/* In some seeds the second brick alone loses the create in the power cut. The first is then reset,
+ * which demotes its copy. */
+static void a_file_that_no_filled_data_brick_has_is_dropped(void)
+{
+    begin_without_heal((struct shape){ 1, 3, 1, 0 });
+    make_file(ROOT, NAME_B, 0); /* a brick with a handle and no name would count as emptied */
+    sleep_ms(3000);
+    must(file_write(file_create(&first, ROOT, NAME_A), 0), "write");
+    fault_crash(FIRST_CLIENT, true);
+    for (unsigned brick = 0; brick < 3; brick++)
+        fault_crash(admin_server(brick), true);
+    for (unsigned brick = 0; brick < 3; brick++)
+        boot_brick(brick);
+    demand(admin_reset_brick(0, "start"), "reset-brick");
+    admin_commit_reset(0);
+    server_boot(HEALER);
+    run_verify();
+}
+
 static void move_first_file_out(void *dir)
 {
     name_rename(&first, *(const unsigned *)dir, NAME_A, ROOT, NAME_B);
@@ -248,6 +285,8 @@ const struct scenario name_scenarios[] = {
     { "rename-power-cut", renamed_files_survive_a_power_cut },
     { "lost-directory", heal_full_restores_a_lost_directory },
     { "names-on-absent-brick", fsync_of_a_directory_reports_names_on_an_absent_brick },
+    { "others-names-on-absent-brick",
+      fsync_of_a_directory_reports_the_names_of_others_on_an_absent_brick },
     { "refused-listing", a_refused_listing_goes_on_under_the_new_graph },
     { "stale-victim", removing_a_directory_brings_no_deleted_name_back },
     { "orphan-handle", a_handle_without_a_name_is_no_copy },
@@ -256,6 +295,7 @@ const struct scenario name_scenarios[] = {
     { "half-renamed-directory", a_half_renamed_directory_is_listed_as_it_is_found },
     { "rename-over-removed", a_rename_does_not_mind_that_its_target_is_removed },
     { "rename-turned-back", a_rename_that_is_turned_back_restores_its_target },
+    { "hollow-file", a_file_that_no_filled_data_brick_has_is_dropped },
     { "rename-from-removed", a_repeated_rename_is_recognized_without_its_old_directory },
     { 0 },
 };
