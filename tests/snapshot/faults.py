@@ -237,6 +237,31 @@ def replicas_have_the_same_renames(test, site):
     site.here.gluster("volume", "stop", "moving")
 
 
+def renames_of_self_heal_stop_nothing(test, site):
+    bricks = site.volume("healing", "replica 3", {"cluster.self-heal-daemon": "off"}).bricks
+    live, count = site.mount("healing"), 600
+    for name in ("old", "new", *(f"old/{number}" for number in range(count))):
+        os.mkdir(f"{live.dir}/{name}")
+    site.here.gluster("volume", "reset-brick", "healing", bricks[0].name, "start")
+    for number in range(count):
+        os.rename(f"{live.dir}/old/{number}", f"{live.dir}/new/{number}")
+    expected = support.describe(live.dir)
+    live.umount()
+    site.here.gluster("volume", "start", "healing", "force")
+    site.here.gluster("volume", "set", "healing", "cluster.self-heal-daemon", "on")
+    site.await_true(lambda: len(os.listdir(bricks[0].dir + "/old")) < count, "self-heal begins")
+    site.take("healing", "healing")
+    site.snapshot("activate", "healing")
+    site.snapshot("clone", "healed", "healing")
+    site.here.gluster("volume", "start", "healed")
+    site.check_mounted("healed", expected, "a clone of a snapshot that is being healed")
+    site.snapshot("delete", "healing")
+    for name in ("healing", "healed"):
+        site.here.gluster("volume", "stop", name)
+    site.here.gluster("volume", "delete", "healed")
+    test.run(["rm", "-rf", *site.copies()])
+
+
 def interrupt(test, site, words, has_begun):
     """Cuts the power of some servers at a random moment of the command."""
     command = subprocess.Popen(
@@ -330,6 +355,8 @@ def main(test):
     if test.number(0, 1):
         with test.step("renames under way", limit=600):
             replicas_have_the_same_renames(test, site)
+        with test.step("renames of self-heal", limit=600):
+            renames_of_self_heal_stop_nothing(test, site)
     volume = site.volume("v", "replica 3")
     live = site.mount("v")
     trees.fill(live.dir, test.random, 60)

@@ -24,6 +24,7 @@ enum {
     SYNC_LIMIT_S = 300,
     CLEANUP_LIMIT_S = 30,
     ATTEMPTS_MAX = 8, /* of a snapshot whose replicas differ by a rename */
+    PAUSE_STEP_MS = 40,
     DESCRIPTION_BYTES_MAX = 1024,
     STAMP_BYTES = sizeof("_GMT-2000.01.01-00.00.00") - 1,
 };
@@ -345,7 +346,7 @@ static int ready_prepare(struct change *change)
     return snapshot_put(change->next, record);
 }
 
-static int creation_run(struct creation *creation, change_fn *begin, change_fn *end)
+static int attempt_run(struct creation *creation, change_fn *begin, change_fn *end)
 {
     struct operation *operation = &creation->operation;
     struct glusterd *glusterd = operation->change.glusterd;
@@ -369,6 +370,19 @@ static int creation_run(struct creation *creation, change_fn *begin, change_fn *
                                &problem);
     }
     return ret;
+}
+
+/* The pauses add up to more than the second for which a brick calls a rename recent. */
+static int creation_run(struct creation *creation, change_fn *begin, change_fn *end)
+{
+    for (unsigned attempt = 1;; attempt++) {
+        creation->may_repeat = attempt < ATTEMPTS_MAX;
+        creation->must_repeat = false;
+        const int ret = attempt_run(creation, begin, end);
+        if (!creation->must_repeat)
+            return ret;
+        env_sleep(attempt * PAUSE_STEP_MS * NS_PER_MS);
+    }
 }
 
 /* --- create ----------------------------------------------------------------------------------- */
@@ -419,11 +433,7 @@ json_t *snapshot_create(const json_t *request, void *arg)
     if (ret == 0 && strlen(field(request, "description")) > DESCRIPTION_BYTES_MAX)
         ret = refuse(&creation.operation.change, "The description cannot exceed %d bytes",
                      DESCRIPTION_BYTES_MAX);
-    for (unsigned attempt = 1; attempt == 1 ? ret == 0 : creation.must_repeat; attempt++) {
-        creation.may_repeat = attempt < ATTEMPTS_MAX;
-        creation.must_repeat = false;
-        ret = creation_run(&creation, create_prepare, ready_prepare);
-    }
+    ret = ret ?: creation_run(&creation, create_prepare, ready_prepare);
     json_t *reply = operation_answer(&creation.operation, ret);
     if (ret == 0) {
         log_info("snapshot", 0, "created %s of volume %s; changes were held for %lld ms",

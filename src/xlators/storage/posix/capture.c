@@ -129,7 +129,8 @@ int capture_enter(struct posix *posix, struct call *call, enum fop op, const voi
 {
     int ret = change_admit(posix, call, op, args);
 
-    if (ret == 0 && op == FOP_RENAME)
+    /* Self-heal renames only on a brick that is blamed until the heal ends. */
+    if (ret == 0 && op == FOP_RENAME && call->pid != PID_SELF_HEAL)
         rename_note(&posix->capture, args);
     return ret;
 }
