@@ -17,15 +17,10 @@ struct job {
 static void accept_job(void *arg)
 {
     struct job *job = arg;
-    const gfid_t volume = uuid_field(job->request, "id");
-    AUTO_FD root = brick_dir_open(command_text(job->request, "path", ""));
-    gfid_t label;
+    AUTO_FD root = brick_dir_open_labelled(command_text(job->request, "path", ""),
+                                           uuid_field(job->request, "id"));
 
-    job->ret = root < 0 ? root : brick_dir_label(root, &label);
-    if (job->ret == -ENODATA || (job->ret == 0 && !gfid_equal(&label, &volume)))
-        job->ret = -ESTALE;
-    if (job->ret == 0)
-        job->ret = undo_dir_accept(root);
+    job->ret = root == -ENODATA ? -ESTALE : root < 0 ? root : undo_dir_accept(root);
 }
 
 json_t *copied_brick_accept_here(const json_t *request, void *arg)

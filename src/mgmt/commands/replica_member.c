@@ -69,23 +69,21 @@ int member_check_empty(struct change *change, const struct brick *brick)
                   brick->path, command_text(reply, "message", ""));
 }
 
-static int root_accuse(const char *path, const char *volume_id, const char *brick_id)
+static int root_accuse(const char *path, gfid_t volume_id, const char *brick_id)
 {
-    AUTO_FD fd = brick_dir_open(path);
+    AUTO_FD fd = brick_dir_open_labelled(path, volume_id);
     uint32_t counts[CHANGELOG_WORDS] = { 0 };
-    char key[XATTR_NAME_MAX + 2], text[UUID_TEXT_SIZE];
-    gfid_t label;
-    int ret = fd < 0 ? fd : brick_dir_label(fd, &label);
+    char key[XATTR_NAME_MAX + 2];
 
-    if (ret < 0 || strcmp(gfid_format(&label, text), volume_id) != 0)
-        return ret < 0 ? ret : -ESTALE;
+    if (fd < 0)
+        return fd;
     snprintf(key, sizeof(key), "trusted.afr.%s", brick_id);
     ssize_t bytes = env_fgetxattr(fd, key, counts, sizeof(counts));
     if (bytes < 0 && bytes != -ENODATA)
         return (int)bytes;
     for (unsigned i = 0; i < CHANGELOG_WORDS; i++)
         counts[i] = htobe32(be32toh(counts[i]) + 1);
-    ret = env_fsetxattr(fd, key, counts, sizeof(counts), 0);
+    const int ret = env_fsetxattr(fd, key, counts, sizeof(counts), 0);
     return ret < 0 ? ret : env_fsync(fd, false);
 }
 
@@ -94,7 +92,7 @@ static void accuse_job(void *arg)
     struct disk_step *step = arg;
 
     step->ret = root_accuse(command_text(step->request, "path", ""),
-                            command_text(step->request, "volume-id", ""),
+                            uuid_field(step->request, "volume-id"),
                             command_text(step->request, "accused", ""));
 }
 

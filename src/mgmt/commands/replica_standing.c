@@ -24,13 +24,10 @@ struct step {
 static void step_job(void *arg)
 {
     struct step *step = arg;
-    const gfid_t volume = uuid_field(step->request, "id");
-    AUTO_FD fd = brick_dir_open(command_text(step->request, "path", ""));
-    gfid_t label;
+    AUTO_FD fd = brick_dir_open_labelled(command_text(step->request, "path", ""),
+                                         uuid_field(step->request, "id"));
 
-    step->ret = fd < 0 ? fd : brick_dir_label(fd, &label);
-    if (step->ret == 0 && !gfid_equal(&label, &volume))
-        step->ret = -ESTALE;
+    step->ret = MIN(fd, 0);
     if (step->ret == 0 && !command_truth(step->request, "enlist"))
         step->ret = standing_check_blame(fd, command_text(step->request, "volume", ""));
     if (step->ret == 0)

@@ -123,6 +123,17 @@ int brick_dir_label(int fd, gfid_t *ret_label)
     return 0;
 }
 
+int brick_dir_open_labelled(const char *path, gfid_t volume_id)
+{
+    AUTO_FD fd = brick_dir_open(path);
+    gfid_t label;
+    const int ret = fd < 0 ? fd : brick_dir_label(fd, &label);
+
+    if (ret < 0)
+        return ret;
+    return gfid_equal(&label, &volume_id) ? TAKE_FD(fd) : -ESTALE;
+}
+
 /* What bears another label than ours was not touched, but for being made. */
 static void dir_undo(const struct brick_dir *dir, const gfid_t *ours)
 {

@@ -47,3 +47,5 @@ void brick_dirs_resolve(const char *journal, const struct config *now);
 must_check int brick_dir_open(const char *path);
 /* The volume to which it belongs. -ENODATA. */
 must_check int brick_dir_label(int fd, gfid_t *ret_label);
+/* Opens a brick of this volume. -ENODATA if it has no label, -ESTALE if it has another. */
+must_check int brick_dir_open_labelled(const char *path, gfid_t volume_id);
