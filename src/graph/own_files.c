@@ -23,6 +23,13 @@ int own_dir_open(int root, const char *name)
     return own < 0 ? own : dir_make(own, name);
 }
 
+int own_dir_find(int root, const char *name)
+{
+    AUTO_FD own = env_openat(root, OWN_DIR, DIR_FLAGS, 0);
+
+    return own < 0 ? own : env_openat(own, name, DIR_FLAGS, 0);
+}
+
 int dir_names_each(int dir, int (*fn)(const char *name, void *arg), void *arg)
 {
     _Alignas(struct dirent64) char buffer[4096];

@@ -7,6 +7,8 @@
 
 /* Opens that directory of .glusterfs/mortar, and creates it if necessary. root: the brick's. */
 must_check int own_dir_open(int root, const char *name);
+/* The same without creating it. */
+must_check int own_dir_find(int root, const char *name);
 /* Removes, as far as it can, the directories there whose names have the prefix, except one. */
 void own_dirs_remove(int root, const char *prefix, const char *except);
 

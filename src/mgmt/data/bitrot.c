@@ -6,6 +6,7 @@
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/recall.h"
+#include "mgmt/snapshots/snapshots.h"
 #include "rpc/json_fields.h"
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -19,11 +20,21 @@ static int enable(struct change *change)
 {
     if (volume_has(change->volume, BITROT_OPTION))
         return refuse(change, "Bitrot is already enabled");
+    option_set_drop(&change->volume->others, BITROT_KEPT_LINE);
     return data_support_check(change, "bitrot detection")
                ?: leases_recall(change, RECALL_ALL)
                ?: generation_renew(change->volume, BITROT_LINE)
                ?: volume_set_option(change->volume, BITROT_OPTION, "on")
                ?: volume_set_option(change->volume, SCRUB_OPTION, "Active");
+}
+
+/* The snapshot would have checksums that later writes have not removed. */
+static int disable(struct change *change)
+{
+    struct volume *volume = change->volume;
+
+    return snapshots_check_none_taken(change) ?: volume_set_option(volume, BITROT_OPTION, "off")
+               ?: volume_set_option(volume, SCRUB_OPTION, "Inactive");
 }
 
 static int number_set(struct change *change, const char *option, const char *value)
@@ -42,8 +53,7 @@ static int setting_change(struct change *change)
     struct volume *volume = change->volume;
 
     if (is(request, "disable", NULL))
-        return volume_set_option(volume, BITROT_OPTION, "off")
-                   ?: volume_set_option(volume, SCRUB_OPTION, "Inactive");
+        return disable(change);
     if (is(request, "scrub", "pause") || is(request, "scrub", "resume")) {
         if (scrub_is_paused(volume) == is(request, "scrub", "pause"))
             return refuse(change, "Scrub is already %sd for volume %s", value, change->name);

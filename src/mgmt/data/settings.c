@@ -82,10 +82,31 @@ bool scrub_is_paused(const struct volume *volume)
     return strcmp(volume_option(volume, SCRUB_OPTION) ?: "", "pause") == 0;
 }
 
-/* A snapshot may have been healed without its checksums being kept. */
+/* A snapshot without a generation may have been healed without its checksums being kept. */
 static uint64_t generation_of(const struct volume *volume)
 {
+    if (option_set_get(&volume->others, BITROT_KEPT_LINE))
+        return generation_get(volume, BITROT_KEPT_LINE);
     return generation_get(volume, BITROT_LINE) + (uint64_t)volume_restored_epoch(volume);
+}
+
+json_t *bitrot_record(const struct volume *volume)
+{
+    return volume_has(volume, BITROT_OPTION)
+               ? json_sprintf("%llu", (unsigned long long)generation_of(volume))
+               : NULL;
+}
+
+int bitrot_inherit(struct volume *volume, const json_t *recorded, const char *scrub)
+{
+    option_set_drop(&volume->others, BITROT_KEPT_LINE);
+    if (!json_is_string(recorded))
+        return 0;
+    int ret = option_set_put(&volume->others, BITROT_KEPT_LINE, json_string_value(recorded));
+    if (ret < 0 || !scrub)
+        return ret;
+    return volume_set_option(volume, BITROT_OPTION, "on")
+               ?: volume_set_option(volume, SCRUB_OPTION, scrub);
 }
 
 void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbiter)

@@ -11,6 +11,7 @@
 #include "core/log.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
+#include "mgmt/data/bitrot.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/marks.h"
 #include "mgmt/snapshots/served.h"
@@ -500,7 +501,8 @@ static int clone_fill(struct volume *clone, const struct volume *origin, json_t 
         option_set_add(&clone->options, &origin->options) < 0)
         return -ENOMEM;
     volume_drop_origin_options(clone);
-    int ret = volume_take_layout(clone, record);
+    int ret = volume_take_layout(clone, record)
+                  ?: bitrot_inherit(clone, json_object_get(record, "bitrot"), "Active");
     for (size_t i = 0; i < snapshot_width(record) && ret == 0; i++) {
         json_t *entry = snapshot_entry(record, i);
         const char *suffix = marks_suffix(field(entry, "id"));

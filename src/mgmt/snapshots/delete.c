@@ -201,6 +201,15 @@ void snapshots_trim(struct glusterd *glusterd, const char *name, const char *sch
 
 /* --- what other commands must not do ---------------------------------------------------------- */
 
+int snapshots_check_none_taken(struct change *change)
+{
+    json_auto_t *creating = snapshots_of(change->volume, SNAPSHOT_CREATING);
+
+    return json_array_size(creating) > 0
+               ? refuse(change, "A snapshot of volume %s is being taken. Try again", change->name)
+               : 0;
+}
+
 int snapshots_check_volume_delete(struct change *change)
 {
     json_auto_t *creating = snapshots_of(change->volume, SNAPSHOT_CREATING);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "mgmt/data/bitrot.h"
 #include "mgmt/heal_service.h"
 
 #define LINE_PREFIX "mortar-snapshot-"
@@ -116,12 +117,13 @@ json_t *snapshot_new(const struct volume *source, const char *volume, const char
             json_object_set_new(entry, "id", heal_brick_id(source, i)) < 0)
             return NULL;
     }
-    return json_pack("{s:s, s:o, s:s, s:s, s:s, s:I, s:i, s:i, s:i, s:i, s:s*, s:O}", "id", text,
-                     "uuid", uuid_to_json(&uuid), "name", name, "volume", volume, "state",
+    return json_pack("{s:s, s:o, s:s, s:s, s:s, s:I, s:i, s:i, s:i, s:i, s:s*, s:o*, s:O}", "id",
+                     text, "uuid", uuid_to_json(&uuid), "name", name, "volume", volume, "state",
                      SNAPSHOT_CREATING, "time", (json_int_t)env_wallclock().tv_sec, "type",
                      source->type, "set", volume_set_size(source), "arbiter", source->arbiter,
                      "redundancy", source->redundancy, "shard",
-                     volume_option(source, "features.shard"), "bricks", bricks);
+                     volume_option(source, "features.shard"), "bitrot", bitrot_record(source),
+                     "bricks", bricks);
 }
 
 /* --- finding them ----------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "mgmt/data/bitrot.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/script.h"
 #include "mgmt/snapshots/served.h"
@@ -187,7 +188,8 @@ static int volume_restore(struct config *next, const struct plan *plan)
     while (volume->brick_count > 0)
         volume_drop_brick(volume, volume->brick_count - 1);
     task_clear(volume);
-    int ret = volume_take_layout(volume, plan->targets) ?: volume_topology_restore(volume);
+    int ret = volume_take_layout(volume, plan->targets) ?: volume_topology_restore(volume)
+ ?: bitrot_inherit(volume, json_object_get(plan->record, "bitrot"), NULL);
     for (size_t i = 0; i < snapshot_width(plan->targets) && ret == 0; i++) {
         const json_t *entry = snapshot_entry(plan->targets, i);
         if (is_dropped(entry))

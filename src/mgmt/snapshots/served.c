@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "mgmt/data/bitrot.h"
 #include "mgmt/store_text.h"
 
 #define ORIGIN_LINE "snapshot-origin"
@@ -143,7 +144,8 @@ struct volume *snapshot_volume(const struct config *config, const json_t *record
     const struct volume *origin = config_volume(config, field(record, "volume"));
     AUTO(volume) volume = origin ? volume_new(field(record, "id")) : NULL;
 
-    if (!volume || settings_take(volume, origin) < 0 || volume_take_layout(volume, record) < 0)
+    if (!volume || settings_take(volume, origin) < 0 || volume_take_layout(volume, record) < 0 ||
+        bitrot_inherit(volume, json_object_get(record, "bitrot"), "pause") < 0)
         return NULL;
     volume->id = snapshot_volume_id(record);
     volume->status = is_active(record) ? VOLUME_STARTED : VOLUME_STOPPED;

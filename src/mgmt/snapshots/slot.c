@@ -13,11 +13,13 @@
 #include "core/env_clone.h"
 #include "graph/brick_contents.h"
 #include "graph/standing_file.h"
+#include "graph/sums_format.h"
 #include "graph/undo_dir.h"
 #include "mgmt/commands/undo.h"
 #include "mgmt/snapshots/marks.h"
 #include "mgmt/snapshots/steps.h"
 #include "mgmt/snapshots/tree.h"
+#include "mgmt/store_dir.h"
 
 #define COPY_NAME "brick"
 #define MARKER BRICK_STORE "/snapshot" /* a symlink to the ID of the snapshot that this is or was */
@@ -205,8 +207,16 @@ int slot_snapshot_subvolume(struct slot *slot)
     return brick < 0 ? brick : env_subvolume_snapshot(brick, place, COPY_NAME);
 }
 
-/* What the running brick kept for itself does not belong to the copy. Without the note of its
- * boot, the copy's first start treats changes that were under way as interrupted. */
+static int own_entry_drop(int dir, const char *name, bool is_directory, void *arg)
+{
+    (void)arg;
+    if (strncmp(name, SUMS_DIR_PREFIX, strlen(SUMS_DIR_PREFIX)) == 0)
+        return 0;
+    return is_directory ? tree_remove(dir, name, UINT64_MAX) : env_unlinkat(dir, name, 0);
+}
+
+/* Of what the running brick kept for itself, only the checksums belong to the copy. Without the
+ * note of its boot, the copy's first start treats changes that were under way as interrupted. */
 static int bookkeeping_drop(int root)
 {
     AUTO_FD store = brick_folder_open(root, BRICK_STORE);
@@ -215,7 +225,10 @@ static int bookkeeping_drop(int root)
 
     if (ret < 0 && ret != -ENODATA && ret != -ENOENT)
         return ret;
-    return store < 0 ? store : tree_remove(store, "mortar", UINT64_MAX);
+    if (store < 0)
+        return store;
+    AUTO_FD own = brick_folder_open(store, "mortar");
+    return own == -ENOENT ? 0 : own < 0 ? own : dir_each(own, own_entry_drop, NULL);
 }
 
 /* What a brick needs for its first start, which must work on a full disk too. */

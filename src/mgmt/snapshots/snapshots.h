@@ -16,6 +16,7 @@ must_check int snapshot_brick_prepare(const struct paths *paths, const struct vo
 void snapshot_bricks_prepare(struct glusterd *glusterd, const char *volume);
 /* Refuses the change if it would leave snapshots without their volume. */
 must_check int snapshots_check_volume_delete(struct change *change) nowait;
+must_check int snapshots_check_none_taken(struct change *change);
 /* With `force`, snapshots give up their copies on that server if they can. Otherwise it refuses. */
 must_check int snapshots_detach(struct change *change, const gfid_t *node, const char *host) nowait;
 /* Refuses a new brick of this server that lies among copies or above them, or has files that a

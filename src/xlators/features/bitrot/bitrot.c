@@ -14,7 +14,6 @@
 #include "graph/bypass.h"
 #include "graph/own_files.h"
 
-#define DIR_PREFIX "bitrot."
 #define PATH_XATTR "glusterfs.gfid2path"
 
 enum {
@@ -189,15 +188,15 @@ static void open_hop(void *arg)
     struct sums_home *home = &bitrot->home;
     char name[32];
 
-    snprintf(name, sizeof(name), DIR_PREFIX "%" PRIu32, home->generation);
+    snprintf(name, sizeof(name), SUMS_DIR_PREFIX "%" PRIu32, home->generation);
     home->root = env_openat(AT_FDCWD, bitrot->brick, flags, 0);
     home->dir = home->root < 0 ? home->root : own_dir_open(home->root, name);
     bitrot->bad_dir = home->dir;
     if (home->dir < 0)
         return;
-    own_dirs_remove(home->root, DIR_PREFIX, name);
-    (void)!env_mkdirat(home->dir, "bad", 0700); /* the open tells */
-    bitrot->bad_dir = env_openat(home->dir, "bad", flags, 0);
+    own_dirs_remove(home->root, SUMS_DIR_PREFIX, name);
+    (void)!env_mkdirat(home->dir, SUMS_BAD_DIR, 0700); /* the open tells */
+    bitrot->bad_dir = env_openat(home->dir, SUMS_BAD_DIR, flags, 0);
     int ret = progress_open(bitrot);
     if (ret < 0) { /* no later process may trust what this one leaves unsynced */
         env_random(&home->run, sizeof(home->run));
@@ -249,7 +248,7 @@ static void close_hop(void *arg)
     struct bitrot *bitrot = arg;
 
     if (bitrot->is_leaving)
-        own_dirs_remove(bitrot->home.root, DIR_PREFIX, "");
+        own_dirs_remove(bitrot->home.root, SUMS_DIR_PREFIX, "");
     else
         progress_close(bitrot);
 }

@@ -8,8 +8,6 @@
 #include "graph/own_files.h"
 #include "xlators/features/bitrot/bitrot.h"
 
-#define PROGRESS_FILE "progress"
-
 enum {
     PROGRESS_WORDS = offsetof(struct progress, last) / sizeof(uint64_t),
     SAVE_EVERY_S = 10,
@@ -37,7 +35,8 @@ static void progress_swap(struct progress *progress)
 
 static int progress_write(struct bitrot *bitrot)
 {
-    AUTO_FD fd = env_openat(bitrot->home.dir, PROGRESS_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    AUTO_FD fd = env_openat(bitrot->home.dir, SUMS_PROGRESS_FILE, O_WRONLY | O_CREAT | O_CLOEXEC,
+                            0600);
     struct progress stored;
 
     {
@@ -52,7 +51,7 @@ int progress_open(struct bitrot *bitrot)
 {
     struct sums_home *home = &bitrot->home;
     struct progress *progress = &bitrot->progress;
-    AUTO_FD fd = env_openat(home->dir, PROGRESS_FILE, O_RDONLY | O_CLOEXEC, 0);
+    AUTO_FD fd = env_openat(home->dir, SUMS_PROGRESS_FILE, O_RDONLY | O_CLOEXEC, 0);
 
     if (fd >= 0 && file_read_at(fd, progress, sizeof(*progress), 0) == sizeof(*progress))
         progress_swap(progress);

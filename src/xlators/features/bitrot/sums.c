@@ -8,24 +8,7 @@
 
 #include "graph/own_files.h"
 
-#define ANCHOR_XATTR "trusted.bit-rot.mortar"
 #define FOREIGN_XATTR "trusted.bit-rot.version"
-
-enum {
-    PATH_SIZE = 64
-};
-
-/* Both are big-endian on disk. */
-struct anchor {
-    uint32_t generation, kind;
-    uint64_t inode; /* a copy of the file has no checksums */
-    uint64_t value;
-};
-struct header {
-    uint64_t token;
-    uint64_t dirty_in; /* the run in which slots changed without a sync; or 0 */
-};
-static_assert(sizeof(struct anchor) == 24 && sizeof(struct header) == 16, "as on disk");
 
 uint64_t slot_of_data(const void *data, size_t bytes)
 {
@@ -38,7 +21,7 @@ uint64_t slot_of_data(const void *data, size_t bytes)
 /* Its last name may just be going, which moves it to unlink/; or it may be coming back. */
 int handle_open(const struct sums_home *home, const gfid_t *gfid, int flags)
 {
-    char text[UUID_TEXT_SIZE], path[PATH_SIZE];
+    char text[UUID_TEXT_SIZE], path[SUMS_PATH_SIZE];
     struct stat st;
     int ret = -ENOENT;
 
@@ -57,15 +40,6 @@ int handle_open(const struct sums_home *home, const gfid_t *gfid, int flags)
     return ret;
 }
 
-static const char *table_path(const gfid_t *gfid, char path[PATH_SIZE])
-{
-    char text[UUID_TEXT_SIZE];
-
-    gfid_format(gfid, text);
-    snprintf(path, PATH_SIZE, "%.2s/%s", text, text);
-    return path;
-}
-
 struct pruning {
     const struct sums_home *home;
     int dir;
@@ -82,7 +56,7 @@ static int table_prune(const char *name, void *arg)
 
 void tables_prune(const struct sums_home *home, unsigned first_byte)
 {
-    char name[PATH_SIZE];
+    char name[SUMS_PATH_SIZE];
 
     snprintf(name, sizeof(name), "%02x", first_byte);
     AUTO_FD dir = env_openat(home->dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
@@ -94,7 +68,7 @@ void tables_prune(const struct sums_home *home, unsigned first_byte)
 
 static uint64_t offset_of(uint64_t block)
 {
-    return sizeof(struct header) + block * sizeof(uint64_t);
+    return sizeof(struct sums_header) + block * sizeof(uint64_t);
 }
 
 int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *slots)
@@ -131,17 +105,17 @@ int sums_touch(const struct sums *sums, uint64_t first, unsigned count, const ui
 
 static int header_write(const struct sums *sums, uint64_t dirty_in)
 {
-    const struct header header = { htobe64(sums->value), htobe64(dirty_in) };
+    const struct sums_header header = { htobe64(sums->value), htobe64(dirty_in) };
 
     return file_write_at(sums->fd, &header, sizeof(header), 0);
 }
 
 static int anchor_write(const struct backing *backing, enum sums_kind kind, uint64_t value)
 {
-    const struct anchor anchor = { htobe32(backing->home->generation), htobe32(kind),
-                                   htobe64(backing->st.st_ino), htobe64(value) };
+    const struct sums_anchor anchor = { htobe32(backing->home->generation), htobe32(kind),
+                                        htobe64(backing->st.st_ino), htobe64(value) };
 
-    return env_fsetxattr(backing->fd, ANCHOR_XATTR, &anchor, sizeof(anchor), 0);
+    return env_fsetxattr(backing->fd, SUMS_XATTR, &anchor, sizeof(anchor), 0);
 }
 
 void sums_forget(struct sums_home *home, struct sums *sums)
@@ -166,12 +140,12 @@ static int table_create(struct backing *backing)
     const struct sums before = *backing->sums;
     struct sums table = { .kind = SUMS_TABLE, .is_dirty = true };
     const uint64_t slot = before.kind == SUMS_INLINE ? before.value : 0;
-    char path[PATH_SIZE], dir[3];
+    char path[SUMS_PATH_SIZE], dir[3];
 
     snprintf(dir, sizeof(dir), "%02x", backing->gfid.bytes[0]);
     (void)!env_mkdirat(backing->home->dir, dir, 0700); /* the open tells */
     env_random(&table.value, sizeof(table.value));
-    AUTO_FD fd = table.fd = env_openat(backing->home->dir, table_path(&backing->gfid, path),
+    AUTO_FD fd = table.fd = env_openat(backing->home->dir, sums_table_path(&backing->gfid, path),
                                        O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     int ret = fd < 0 ? fd
                      : header_write(&table, backing->home->run)
@@ -224,7 +198,7 @@ int sums_settle(struct backing *backing)
 
 int sums_drop(struct backing *backing)
 {
-    int ret = env_fremovexattr(backing->fd, ANCHOR_XATTR);
+    int ret = env_fremovexattr(backing->fd, SUMS_XATTR);
 
     sums_forget(backing->home, backing->sums);
     backing->sums->kind = SUMS_NONE;
@@ -258,9 +232,9 @@ static int table_reset(struct backing *backing)
 
 static int table_load(struct backing *backing, uint64_t token)
 {
-    char path[PATH_SIZE];
-    struct header header = { 0 };
-    AUTO_FD fd = env_openat(backing->home->dir, table_path(&backing->gfid, path),
+    char path[SUMS_PATH_SIZE];
+    struct sums_header header = { 0 };
+    AUTO_FD fd = env_openat(backing->home->dir, sums_table_path(&backing->gfid, path),
                             O_RDWR | O_CLOEXEC, 0);
     const ssize_t bytes = fd < 0 ? fd : file_read_at(fd, &header, sizeof(header), 0);
 
@@ -275,8 +249,8 @@ static int table_load(struct backing *backing, uint64_t token)
 
 static int sums_load(struct backing *backing)
 {
-    struct anchor anchor;
-    const ssize_t bytes = env_fgetxattr(backing->fd, ANCHOR_XATTR, &anchor, sizeof(anchor));
+    struct sums_anchor anchor;
+    const ssize_t bytes = env_fgetxattr(backing->fd, SUMS_XATTR, &anchor, sizeof(anchor));
 
     backing->sums->kind = SUMS_NONE;
     backing->has_foreign = backing->home->generation == 0 &&

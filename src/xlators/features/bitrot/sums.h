@@ -7,6 +7,7 @@
 
 #include "core/env.h"
 #include "fop/bitrot.h"
+#include "graph/sums_format.h"
 
 enum slot_state {
     SLOT_UNSIGNED,
@@ -38,13 +39,6 @@ struct sums_home {
     uint32_t generation;
     uint64_t run;          /* changes when unsynced writes may have been lost */
     _Atomic unsigned open; /* descriptors of tables */
-};
-
-enum sums_kind {
-    SUMS_UNKNOWN,
-    SUMS_NONE,
-    SUMS_INLINE, /* one slot, in the xattr */
-    SUMS_TABLE,  /* a file of its own */
 };
 
 struct sums {

@@ -589,7 +589,7 @@ int copy_new(struct posix *posix, const char *target, bool is_full, struct copy 
         return -ENOMEM;
     copy->refs = 1;
     copy->posix = posix;
-    copy->to = (struct new_brick){ -1, -1, is_full, &copy->error };
+    copy->to = (struct new_brick){ -1, -1, is_full, &copy->error, posix->root_fd };
     frwlock_init(&copy->running);
     pthread_mutex_init(&copy->mutex, NULL);
     for (unsigned i = 0; i < STRIPES; i++)

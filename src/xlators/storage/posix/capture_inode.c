@@ -245,7 +245,9 @@ static int regular_copy(const struct new_brick *brick, const gfid_t *gfid, const
 
     if (ret == 0 && st->st_size > 0)
         ret = brick->is_full ? data_copy(brick, from, to, st) : env_clone_file(from, to);
-    return ret < 0 ? ret : attributes_copy(brick, gfid, &source, st, &target);
+    if (ret < 0)
+        return ret;
+    return attributes_copy(brick, gfid, &source, st, &target) ?: new_sums_copy(brick, gfid, st, to);
 }
 
 static int special_make(const struct new_brick *brick, const char *path, const struct object *from,

@@ -15,6 +15,7 @@ struct new_brick {
     int root, store;          /* its directory, and .glusterfs in it */
     bool is_full;             /* data is copied, not shared */
     const _Atomic int *error; /* ends a long copy */
+    int source;               /* the directory of the brick that is copied */
 };
 
 must_check int new_brick_open(struct new_brick *brick, const char *path);
@@ -29,5 +30,8 @@ must_check int new_handle_symlink(const struct new_brick *brick, const gfid_t *g
 /* Does nothing if a file has been copied before. -ENOSPC: less than 1% of the disk is free. */
 must_check int new_inode_copy(const struct new_brick *brick, const gfid_t *gfid,
                               const struct object *from);
+/* capture_sums.c. st: of the original. to: the copy, with its xattrs. */
+must_check int new_sums_copy(const struct new_brick *brick, const gfid_t *gfid,
+                             const struct stat *st, int to);
 /* Removes the copy of a file that has no name. */
 must_check int new_inode_prune(const struct new_brick *brick, const gfid_t *gfid);

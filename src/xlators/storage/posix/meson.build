@@ -7,6 +7,7 @@ xlator_sources += files(
     'capture.c',
     'capture_copy.c',
     'capture_inode.c',
+    'capture_sums.c',
     'census.c',
     'census_walk.c',
     'claim.c',

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Where a brick has its block checksums (docs/spec/mortar-bitrot.md). features/bitrot-stub keeps
+ * them, and storage/posix copies them into snapshots. */
+#pragma once
+
+#include <assert.h>
+#include <stdio.h>
+
+#include "core/uuid.h"
+
+#define SUMS_XATTR "trusted.bit-rot.mortar"
+#define SUMS_DIR_PREFIX "bitrot." /* and the generation, in .glusterfs/mortar */
+#define SUMS_BAD_DIR "bad"
+#define SUMS_PROGRESS_FILE "progress" /* begins with the run */
+
+enum {
+    SUMS_PATH_SIZE = 64
+};
+
+enum sums_kind {
+    SUMS_UNKNOWN,
+    SUMS_NONE,
+    SUMS_INLINE, /* one slot, in the xattr */
+    SUMS_TABLE,  /* a file of its own */
+};
+
+/* Both are big-endian on disk. */
+struct sums_anchor {
+    uint32_t generation, kind;
+    uint64_t inode; /* a copy of the file has no checksums */
+    uint64_t value;
+};
+struct sums_header {
+    uint64_t token;
+    uint64_t dirty_in; /* the run in which slots changed without a sync; or 0 */
+};
+static_assert(sizeof(struct sums_anchor) == 24 && sizeof(struct sums_header) == 16, "as on disk");
+
+static inline const char *sums_table_path(const gfid_t *gfid, char path[SUMS_PATH_SIZE])
+{
+    char text[UUID_TEXT_SIZE];
+
+    gfid_format(gfid, text);
+    snprintf(path, SUMS_PATH_SIZE, "%.2s/%s", text, text);
+    return path;
+}

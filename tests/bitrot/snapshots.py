@@ -1,0 +1,87 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A snapshot keeps the checksums, so neither it, its clone nor a restore serves a bad block."""
+import errno
+import glob
+import os
+
+import rot
+from rot import BLOCK, flip, read, write
+
+import clinic as clinics
+import harness
+
+
+def take_snapshot(volume, name):
+    """Returns the directories of its bricks."""
+    here = volume.clinic.here
+    here.gluster("snapshot", "create", name, volume.name, "no-timestamp", "force")
+    here.gluster("snapshot", "activate", name)
+    pattern = "/.mortar-snapshots/*/brick"
+    return sorted({path for brick in volume.bricks
+                   for path in glob.glob(os.path.dirname(brick.dir) + pattern)
+                   if os.path.exists(f"{path}/{name}")})
+
+
+def restore(volume, name):
+    volume.mount.umount()
+    volume.gluster("stop")
+    volume.clinic.here.gluster("snapshot", "restore", name)
+    volume.gluster("start")
+    volume.mount = volume.clinic.pool.mount(volume.name, args=rot.UNCACHED)
+    volume.root = volume.mount.dir
+
+
+def damage_stays_visible(test, clinic):
+    volume = rot.Volume(clinic, "d", "distribute 1").enable()
+    files = volume.put(one=1, known=2 * BLOCK, small=9, unseen=2 * BLOCK, later=2 * BLOCK,
+                       changed=2 * BLOCK)
+    for name in "known", "small", "unseen":
+        flip(f"{volume.bricks[0].dir}/{name}", 5)
+    for name in "known", "small":
+        test.equal(harness.errno_of(read, f"{volume.root}/{name}"), errno.EIO, "at first")
+    volume.gluster("bitrot", "signing-time", "3600")
+    for name in "changed", "unseen":
+        write(f"{volume.root}/{name}", b"new", BLOCK)
+        files[name] = files[name][:BLOCK] + b"new" + files[name][BLOCK + 3:]
+    copy, = take_snapshot(volume, "one")
+    flip(copy + "/later", 5)
+    write(volume.root + "/changed", b"after the snapshot")
+
+    def check(root, what):
+        for name in "known", "small", "unseen", "later":
+            test.equal(harness.errno_of(read, f"{root}/{name}", 0, 9), errno.EIO, f"{what}: {name}")
+            test.equal(read(f"{root}/{name}", BLOCK), files[name][BLOCK:], "its other block")
+        test.equal(read(root + "/changed"), files["changed"], f"{what}: a good file")
+
+    clinic.here.gluster("snapshot", "clone", "twin", "one")
+    clinic.here.gluster("volume", "start", "twin")
+    for name in "twin", "snaps/one/d":
+        mount = clinic.pool.mount(name, args=rot.UNCACHED)
+        check(mount.dir, name)
+        mount.umount()
+    restore(volume, "one")
+    test.equal(volume.count("Error count"), 4, "the damage is listed at once")
+    check(volume.root, "the restored volume")
+    for verb in "disable", "enable":
+        volume.gluster("bitrot", verb)
+    test.equal(len(read(volume.root + "/known")), 2 * BLOCK, "disable discards the checksums")
+
+
+def replicas_repair_it_after_a_restore(test, clinic):
+    volume = rot.Volume(clinic, "r", "replica 3").enable()
+    files = volume.put(two=2 * BLOCK)
+    copies = take_snapshot(volume, "two")
+    clinic.here.gluster("snapshot", "deactivate", "two")
+    for copy in copies[:2]:
+        flip(copy + "/two", BLOCK)
+    restore(volume, "two")
+    test.equal(read(volume.root + "/two"), files["two"], "a read")
+    volume.scrub()
+    volume.await_repaired()
+    test.equal({read(brick.dir + "/two") for brick in volume.bricks}, {files["two"]}, "the bricks")
+
+
+if __name__ == "__main__":
+    harness.main(lambda test: clinics.Clinic(test).run_cases([
+        damage_stays_visible, replicas_repair_it_after_a_restore]), __doc__, clinics.add_arguments)
