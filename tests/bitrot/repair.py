@@ -23,15 +23,16 @@ def await_healed(volume):
 
 def each_replica_gets_its_blocks_back(test, clinic):
     volume = rot.Volume(clinic, "r", "replica 3").enable()
-    files = volume.put(large=3 * BLOCK, small=77, grown=500, everywhere=BLOCK)
+    files = volume.put(large=3 * BLOCK, small=77, grown=500, longer=BLOCK + 9, everywhere=BLOCK)
     before = os.stat(volume.root + "/large")
     for index, brick in enumerate(volume.bricks):
         flip(brick.dir + "/large", index * BLOCK)
         flip(brick.dir + "/everywhere", index)
     flip(volume.bricks[0].dir + "/small", 0)
     flip(volume.bricks[1].dir + "/small", 0)
-    with open(volume.bricks[2].dir + "/grown", "ab") as file:
-        file.write(b"garbage")
+    for name, size in ("grown", 7), ("longer", 2 * BLOCK):
+        with open(f"{volume.bricks[2].dir}/{name}", "ab") as file:
+            file.write(b"x" * size)
     for name in "large", "small":
         test.equal(b"".join(read(f"{volume.root}/{name}", number * BLOCK, BLOCK)
                             for number in range(3)), files[name], "reads before the repair")
@@ -39,10 +40,8 @@ def each_replica_gets_its_blocks_back(test, clinic):
     volume.scrub()
     volume.await_true(lambda: volume.count("Error count") == 3, "the others are repaired")
     await_healed(volume)
-    for name in "large", "small":
+    for name in "large", "small", "grown", "longer":
         check_copies(volume, name, files[name], 3)
-    test.equal({read(brick.dir + "/grown").rstrip(b"\0") for brick in volume.bricks},
-               {files["grown"]}, "the garbage is gone")
     after = os.stat(volume.root + "/large")
     test.equal((after.st_mtime_ns, after.st_ctime_ns), (before.st_mtime_ns, before.st_ctime_ns),
                "a repair is no change")

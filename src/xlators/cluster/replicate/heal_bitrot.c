@@ -48,8 +48,21 @@ static int copy_from_current(struct heal *heal, const struct bitrot_block *block
     return copy_from_any(heal, block, preferred, sink, true);
 }
 
+static bool is_longest(struct heal *heal, unsigned sink)
+{
+    if (heal_inspect_all(heal) < 0)
+        return false;
+    for_each_brick(i, heal->present & heal->cluster->data_bricks & ~BRICK_BIT(sink))
+        if (heal_stat(heal, i)->size >= heal_stat(heal, sink)->size)
+            return false;
+    return true;
+}
+
+/* Only a current replica can take away what the disk has appended. */
 static int block_repair(struct heal *heal, const struct bitrot_block *block, unsigned sink)
 {
+    if (is_longest(heal, sink) && copy_from_current(heal, block, sink) == 0)
+        return 0;
     return copy_from_any(heal, block, heal->up, sink, false) == 0
                ? 0
                : copy_from_current(heal, block, sink);

@@ -193,14 +193,36 @@ struct repair {
     bool is_current;
 };
 
-/* Only a current replica knows where the file ends. Otherwise the size stays, unless the data needs
- * more. */
-static int block_write(int fd, const struct stat *st, const struct repair *repair)
+/* Only a current replica knows where the file ends. It may have been cut itself, so further blocks
+ * go only if the checksum agrees. */
+static bool ends_file(const struct stat *st, const struct repair *repair, bool matches)
+{
+    const uint64_t offset = repair->block * BITROT_BLOCK_BYTES, size = (uint64_t)st->st_size;
+
+    if (!repair->is_current || repair->bytes == BITROT_BLOCK_BYTES ||
+        size <= offset + repair->bytes)
+        return false;
+    return size <= offset + BITROT_BLOCK_BYTES ? repair->bytes > 0 || offset == 0
+                                               : repair->bytes > 0 && matches;
+}
+
+static int slots_clear_from(struct backing *backing, uint64_t first)
+{
+    static const uint64_t none[CHUNK_BLOCKS];
+    uint64_t slots[CHUNK_BLOCKS];
+    int ret = 0, count = 0;
+
+    for (; ret == 0 && (count = sums_get(backing->sums, first, CHUNK_BLOCKS, slots)) > 0;
+         first += CHUNK_BLOCKS)
+        ret = sums_put(backing, first, (unsigned)count, none);
+    return ret ?: count;
+}
+
+/* Without a cut the size stays, unless the data needs more. */
+static int block_write(int fd, const struct stat *st, const struct repair *repair, bool cuts)
 {
     const uint64_t offset = repair->block * BITROT_BLOCK_BYTES, size = (uint64_t)st->st_size;
     const uint64_t end = offset + repair->bytes;
-    const bool cuts = repair->is_current && repair->bytes < BITROT_BLOCK_BYTES && size > end &&
-                      size <= offset + BITROT_BLOCK_BYTES && (repair->bytes > 0 || offset == 0);
     const size_t own = MIN(size - MIN(size, offset), BITROT_BLOCK_BYTES);
     AUTO_FREE char *padded = calloc(1, BITROT_BLOCK_BYTES);
     size_t bytes = repair->bytes;
@@ -226,12 +248,15 @@ static int block_repair(struct bitrot *bitrot, struct backing *backing, void *ar
 
     if (ret < 0 || slot_state(slot) != SLOT_BAD)
         return ret < 0 ? ret : -EALREADY;
-    if (!repair->is_current && (slot == SLOT_BAD || !slot_matches(slot, repaired)))
+    const bool matches = slot != SLOT_BAD && slot_matches(slot, repaired);
+    const bool cuts = ends_file(&backing->st, repair, matches);
+    if (!repair->is_current && !matches)
         return -EBADMSG;
     const ssize_t kept = env_fgetxattr(backing->fd, CAPABILITY_XATTR, capability,
                                        sizeof(capability));
     AUTO_FD fd = handle_open(&bitrot->home, &backing->gfid, O_WRONLY);
-    ret = fd < 0 ? fd : block_write(fd, &backing->st, repair);
+    ret = fd < 0 ? fd : cuts ? slots_clear_from(backing, repair->block + 1) : 0;
+    ret = ret ?: block_write(fd, &backing->st, repair, cuts);
     if (kept > 0)
         ret = env_fsetxattr(backing->fd, CAPABILITY_XATTR, capability, (size_t)kept, 0) ?: ret;
     ret = ret ?: env_utimensat(fd, "", times, AT_EMPTY_PATH)
