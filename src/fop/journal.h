@@ -41,10 +41,11 @@ enum journal_kind {
 };
 
 enum journal_flags {
-    JOURNAL_IS_NEW = 1,    /* ADDED: the inode was created with it */
-    JOURNAL_IS_UNSURE = 2, /* it may not have happened, and gfid may be null */
-    JOURNAL_IS_REPLAY = 4, /* other bricks may have recorded it long before */
-    JOURNAL_IS_DIR = 8,    /* REMOVED: it was a directory */
+    JOURNAL_IS_NEW = 1,         /* ADDED: the inode was created with it */
+    JOURNAL_IS_UNSURE = 2,      /* it may not have happened, and gfid may be null */
+    JOURNAL_IS_REPLAY = 4,      /* other bricks may have recorded it long before */
+    JOURNAL_IS_DIR = 8,         /* REMOVED: it was a directory */
+    JOURNAL_IS_INCIDENTAL = 16, /* REMOVED: by its rename, or by heal or rebalance */
 };
 
 struct journal_record {

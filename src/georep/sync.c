@@ -10,11 +10,13 @@ enum {
     BYTES_MAX = 12 << 20,
     BATCH_MAX = 20000, /* names and inodes of a round, roughly */
     BATCH_EXTENTS_MAX = 500000,
+    BACKLOG_REMOVALS_MAX = 1000000, /* that are kept for the next round */
     FAILURES_MAX = 10000,
     RETRY_MAX_S = 60,
     TRIES_BEFORE_COMPARISON = 3,
     COMPARISON_PAUSE_S = 600,
     IDLE_COMMIT_S = 60,
+    FRAGMENT_CHUNK_BYTES = 512, /* docs/spec/mortar-disperse.md */
 };
 
 /* --- what is to do ---------------------------------------------------------------------------- */
@@ -112,9 +114,24 @@ struct reading {
     struct sync *sync;
     unsigned brick;
     size_t records, extents; /* of that brick */
-    size_t share;
-    bool is_striped; /* a brick's offsets are not the file's */
+    const struct feed *feed;
 };
+
+/* A chunk of a fragment stands for a stripe of the file. */
+static void extents_note(struct extents *extents, const struct extents *recorded, unsigned chunks)
+{
+    const uint64_t stripe = (uint64_t)FRAGMENT_CHUNK_BYTES * chunks, last = INT64_MAX / stripe;
+
+    if (chunks == 1 || recorded->is_all) {
+        extents_merge(extents, recorded);
+        return;
+    }
+    for (uint32_t i = 0; i < recorded->count; i++) {
+        const uint64_t first = recorded->list[i].start / FRAGMENT_CHUNK_BYTES;
+        const uint64_t end = (recorded->list[i].end - 1) / FRAGMENT_CHUNK_BYTES + 1;
+        extents_add(extents, MIN(first, last) * stripe, end > last ? UINT64_MAX : end * stripe);
+    }
+}
 
 /* extents: within the block; NULL for all of it. */
 static int block_note(struct sync *sync, const gfid_t *file, uint64_t number,
@@ -147,10 +164,13 @@ static int name_note(struct sync *sync, const struct journal_record *record)
 
     if (tree_entry_is_block(&record->parent, record->name, &file, &number))
         return record->kind == JOURNAL_REMOVED ? block_note(sync, &file, number, NULL) : 0;
-    if (tree_is_private(&record->parent, record->name))
+    if (tree_is_hidden(&record->parent, record->name, &record->gfid))
         return 0;
+    removals_note(&sync->removals, record);
+    sync->has_staged |= sync->keeps_parked && record->kind == JOURNAL_REMOVED;
     name_add(sync, &entry,
              (is_moved && sync->is_catching_up ? NAME_IS_COMPARED : 0) |
+                 (is_moved && (record->flags & JOURNAL_IS_REPLAY) ? NAME_IS_HEALED : 0) |
                  (is_unknown || (record->flags & (JOURNAL_IS_UNSURE | JOURNAL_IS_NEW)) ==
                                     (JOURNAL_IS_UNSURE | JOURNAL_IS_NEW)
                       ? NAME_IS_DOUBTFUL
@@ -170,14 +190,12 @@ static int record_note(void *arg, unsigned brick, const struct journal_record *r
     reading->brick = brick;
     reading->records++;
     reading->extents += record->extents.count;
-    if (work) {
-        extents_merge(&work->extents, &record->extents);
-        work->is_doubtful |= reading->is_striped && record->kind == JOURNAL_DATA;
-    }
+    if (work)
+        extents_note(&work->extents, &record->extents, reading->feed->bricks[brick].data_bricks);
     int ret = record->name ? name_note(sync, record) : sync->error;
     return ret
-               ?: reading->records > BATCH_MAX / reading->share ||
-                      reading->extents > BATCH_EXTENTS_MAX / reading->share;
+               ?: reading->records > BATCH_MAX / reading->feed->count ||
+                      reading->extents > BATCH_EXTENTS_MAX / reading->feed->count;
 }
 
 /* A block that is gone has a record of its removal. One whose name cannot be read is left as it is:
@@ -214,6 +232,8 @@ static void round_clear(struct sync *sync)
     map_clear(&sync->work, work_fini);
     map_clear(&sync->walk, NULL);
     map_clear(&sync->doomed, NULL);
+    if (sync->phase != SYNC_BACKLOG || sync->removals.count > BACKLOG_REMOVALS_MAX)
+        removals_clear(&sync->removals);
 }
 
 static void names_run(struct sync *sync)
@@ -339,10 +359,24 @@ static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoc
     return ret;
 }
 
+int sync_hold(struct sync *sync)
+{
+    log_error("gsyncd", 0, "the primary may have lost files, so the secondary keeps what it has");
+    sync->holds_deletes = true;
+    return commit_send(sync, sync->clean_s, sync->primary_epoch);
+}
+
+/* A session that was created again has no such setting, which is no consent. */
+static bool is_released(const struct sync *sync)
+{
+    return sync->holds_deletes && sync->settings.allows_deletes_s &&
+           sync->settings.allows_deletes_s != sync->released_s;
+}
+
 static int comparison_begin(struct sync *sync, struct feed *feed)
 {
-    const bool releases = sync->settings.allows_deletes_s != sync->released_s;
-    const bool holds = (sync->holds_deletes && !releases) || has_emptied_set(sync, feed);
+    const bool is_emptied = has_emptied_set(sync, feed);
+    const bool is_forced = sync->settings.may_adopt && !sync->settings.adopted_s && !sync->sequence;
 
     feed_skip(feed);
     if (feed_judge(feed, sync->why) != FEED_COMPLETE)
@@ -352,27 +386,23 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
     sync->needs_comparison = sync->has_worked = sync->has_staged = true;
     sync->doubts_data |= sync->settings.restored_epoch > epoch_known(sync); /* ctimes went back */
     walk_push(sync, &gfid_root);
-    const bool begins_to_hold = holds && !sync->holds_deletes;
-    sync->holds_deletes = holds;
-    if (!begins_to_hold) /* a release counts only when its round has ended */
-        return 0;
-    log_error("gsyncd", 0, "a brick has lost its files, so the secondary keeps what it has");
-    return commit_send(sync, sync->clean_s, sync->primary_epoch);
+    if (is_emptied)
+        return sync_hold(sync);
+    sync->may_delete_unrecorded = is_forced || is_released(sync);
+    sync->holds_deletes &= !is_released(sync); /* the secondary learns it when the round ends */
+    return 0;
 }
 
 static int round_prepare(struct sync *sync, struct feed *feed)
 {
-    struct reading reading = { .sync = sync,
-                               .share = MAX(feed->count, 1u),
-                               .is_striped = tree_has(sync->graph, "cluster/disperse") };
+    struct reading reading = { .sync = sync, .feed = feed };
     int ret = sync->position ? feed_read(feed, record_note, &reading) : 0;
 
     if (ret < 0)
         return ret;
     sync->epoch = (uint64_t)feed->epoch;
     const bool compares = !sync->position || sync->needs_comparison || has_lost_cursor(feed) ||
-                          (sync->holds_deletes &&
-                           sync->settings.allows_deletes_s != sync->released_s);
+                          is_released(sync);
     failures_retry(sync, compares);
     if (compares)
         return comparison_begin(sync, feed);
@@ -424,10 +454,12 @@ int sync_round(struct sync *sync)
     AUTO(feed) feed = NULL;
 
     sync->error = 0;
-    sync->has_worked = sync->has_walked = false;
+    sync->has_worked = sync->has_walked = sync->may_delete_unrecorded = false;
     int ret = failures ? feed_open(sync->graph, sync->position, &feed) : -ENOMEM;
     ret = ret ?: round_prepare(sync, feed);
     const bool compares = sync->phase == SYNC_COMPARING;
+    if (ret == 0 && !sync->removals.position)
+        sync->removals.position = feed_position(feed);
     if (ret == 0)
         round_run(sync);
     ret = ret ?: sync->error ?: round_commit(sync, feed, began_s);
@@ -478,6 +510,7 @@ void sync_init(struct sync *sync, const json_t *saved)
     sync->busy = sync->walk = sync->doomed = map_of(0);
     pthread_mutex_init(&sync->busy_mutex, NULL);
     fcond_init(&sync->idle);
+    fmutex_init(&sync->removals.reading);
     budget_init(&sync->jobs, JOBS_MAX);
     budget_init(&sync->bytes, BYTES_MAX);
     sync_load(sync, saved);
@@ -488,5 +521,7 @@ void sync_fini(struct sync *sync)
     json_decref(TAKE(sync->position));
     map_clear(&sync->failures, NULL);
     map_clear(&sync->busy, NULL);
+    removals_clear(&sync->removals);
+    fmutex_fini(&sync->removals.reading);
     pthread_mutex_destroy(&sync->busy_mutex);
 }

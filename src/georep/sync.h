@@ -4,7 +4,8 @@
  * A round reads the journals, and then makes each recorded name and inode on the secondary what it
  * is on the primary now. Whatever changes meanwhile is recorded for a later round. Without a usable
  * position it compares all names instead. The position moves only after the secondary has synced.
- * Promises: an inode is destroyed only after the primary has said that it does not exist. */
+ * Promises: an inode is destroyed only after the primary has said that it does not exist, and a
+ *           journal has recorded its removal or the administrator has agreed. */
 #pragma once
 
 #include <jansson.h>
@@ -12,6 +13,10 @@
 #include "georep/link.h"
 #include "journal/feed.h"
 #include "journal/tree.h"
+
+enum {
+    CLOCK_MARGIN_S = 600, /* times come from other hosts' clocks */
+};
 
 struct sync_settings {
     uint32_t keeps; /* GEO_KEEPS_ACLS, GEO_KEEPS_XATTRS */
@@ -35,6 +40,15 @@ struct failure {
     unsigned tries;
     uint64_t due_ns;
     bool is_retried; /* in this round */
+};
+
+/* The inodes that have lost a name, as far as the journals have been read. */
+struct removals {
+    uint64_t *slots; /* a hash of each gfid, or 0 */
+    size_t slot_count, count;
+    json_t *position; /* of the end of that reading */
+    bool has_earlier; /* also the records from before the round */
+    struct fmutex reading;
 };
 
 struct sync {
@@ -63,17 +77,19 @@ struct sync {
     int64_t committed_s;
     bool must_commit;     /* also an idle round has the secondary confirm what it has */
     uint64_t compared_ns; /* when the last comparison ended */
+    bool keeps_parked;    /* the staging directory has what self-heal has set aside */
+    struct removals removals;
 
     /* Of a round. */
     struct map names;  /* struct tree_entry: enum name_flags */
     struct map work;   /* gfid: struct work */
     struct map busy;   /* gfids that a job is copying */
     struct map walk;   /* directories to be compared */
-    struct map doomed; /* names of directories that go when they are empty */
+    struct map doomed; /* names that go after all others have been placed */
     pthread_mutex_t busy_mutex;
     struct fcond idle;
     struct budget jobs, bytes;
-    bool has_staged, has_walked, has_worked, needs_comparison;
+    bool has_staged, has_walked, has_worked, needs_comparison, may_delete_unrecorded;
     uint64_t epoch; /* of the primary, when it began */
     int error;      /* that ends the round */
 };
@@ -101,7 +117,8 @@ enum name_flags {
     NAME_IS_COMPARED = 1, /* nothing is known about its inode and what is below it */
     NAME_IS_DOUBTFUL = 2, /* compare all its data */
     NAME_ONLY_REMOVES = 4,
-    NAME_WAS_EMPTIED = 8,
+    NAME_IS_DOOMED = 8,  /* no other job runs, and what was below it has been dealt with */
+    NAME_IS_HEALED = 16, /* its inode may have been parked while changes below it were read */
 };
 
 /* sync.c */
@@ -109,6 +126,14 @@ enum name_flags {
 void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int ret) nowait;
 /* The inode's attributes are to be copied before the round ends. */
 struct work *sync_touch(struct sync *sync, const gfid_t *gfid) nowait;
+/* From now on the secondary deletes nothing, until the administrator allows it. */
+must_check int sync_hold(struct sync *sync);
+
+/* sync_deletes.c */
+void removals_note(struct removals *removals, const struct journal_record *record) nowait;
+void removals_clear(struct removals *removals) nowait;
+/* For an inode that the primary lacks. Afterwards it may be destroyed unless deletes are held. */
+must_check int deletion_check(struct sync *sync, const gfid_t *gfid);
 
 /* sync_state.c. Loading failures adds them. */
 void sync_load(struct sync *sync, const json_t *saved);
@@ -134,7 +159,7 @@ bool inode_is_gone(struct sync *sync, const gfid_t *gfid);
 
 /* sync_walk.c */
 void walk_push(struct sync *sync, const gfid_t *dir) nowait;
-/* The directory with that name is to be emptied and removed. */
+/* The name comes up again at the end of the walk. dir: is emptied before that; or NULL. */
 void walk_doom(struct sync *sync, const struct tree_entry *entry, const gfid_t *dir) nowait;
 void walk_run(struct sync *sync);
 

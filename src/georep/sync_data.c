@@ -259,9 +259,14 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
 
 static bool directory_is_gone(struct sync *sync, const gfid_t *gfid)
 {
-    struct tree_entry entry;
+    struct tree_entry entry = { .parent = *gfid };
+    int ret = 0;
 
-    return !gfid_is_root(gfid) && tree_place(sync->graph, gfid, &entry) == -ENOENT;
+    for (unsigned i = 0; ret == 0 && !gfid_is_root(&entry.parent) && i < TREE_DEPTH_MAX; i++) {
+        const gfid_t at = entry.parent;
+        ret = tree_place(sync->graph, &at, &entry);
+    }
+    return ret == -ENOENT;
 }
 
 bool inode_is_gone(struct sync *sync, const gfid_t *gfid)
@@ -272,7 +277,10 @@ bool inode_is_gone(struct sync *sync, const gfid_t *gfid)
 
     if (ret < 0 || S_ISDIR(stat.mode))
         return ret < 0 ? ret == -ENOENT : directory_is_gone(sync, gfid);
-    bool is_gone = tree_names(sync->graph, &stat, &names) == 0 && names.is_complete;
+    ret = tree_names(sync->graph, &stat, &names);
+    if (ret < 0)
+        return ret == -ENOENT;
+    bool is_gone = names.is_complete;
     for (uint32_t i = 0; is_gone && i < names.count; i++)
         is_gone = directory_is_gone(sync, &names.list[i].parent);
     return is_gone;

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Makes one name on the secondary what it is on the primary. */
+#include "fop/shard_names.h"
 #include "georep/files.h"
 #include "georep/sync.h"
-
-enum {
-    CLOCK_MARGIN_S = 600, /* times come from the clients' clocks */
-};
 
 /* --- placing ---------------------------------------------------------------------------------- */
 
@@ -19,7 +16,7 @@ static int target_read(struct sync *sync, const gfid_t *gfid, struct readlink_re
     return ret >= 0 && !out->path ? -EIO : MIN(ret, 0);
 }
 
-/* If the secondary has another inode under that name, and the primary lacks it, it may be the only
+/* If the secondary has another inode under that name, and the primary has lost it, it is the only
  * copy. It gets the name NAME.held-GFID, which the comparison after the release removes. */
 static int occupant_keep(struct sync *sync, const struct tree_entry *entry, const gfid_t *newcomer)
 {
@@ -33,6 +30,9 @@ static int occupant_keep(struct sync *sync, const struct tree_entry *entry, cons
         return ret == -ENOENT ? 0 : ret;
     ret = tree_stat(sync->graph, &occupant.stat.gfid, &stat);
     if (ret != -ENOENT)
+        return ret;
+    ret = deletion_check(sync, &occupant.stat.gfid);
+    if (ret < 0 || !sync->holds_deletes)
         return ret;
     gfid_format(&occupant.stat.gfid, text);
     if (snprintf(name, sizeof(name), "%s.held-%s", entry->name, text) > NAME_MAX)
@@ -50,16 +50,17 @@ static int place_send(struct sync *sync, const struct tree_entry *entry, const s
 {
     struct readlink_reply link = { 0 };
     int ret = S_ISLNK(stat->mode) ? target_read(sync, &stat->gfid, &link) : 0;
-    const struct geo_message request = { .flags = may_replace ? GEO_MAY_REPLACE : 0,
-                                         .parent = entry->parent,
-                                         .name = entry->name,
-                                         .stat = *stat,
-                                         .data = (const uint8_t *)link.path,
-                                         .bytes = link.path ? (uint32_t)strlen(link.path) : 0 };
+    struct geo_message request = { .parent = entry->parent,
+                                   .name = entry->name,
+                                   .stat = *stat,
+                                   .data = (const uint8_t *)link.path,
+                                   .bytes = link.path ? (uint32_t)strlen(link.path) : 0 };
 
-    if (ret == 0 && sync->holds_deletes && !gfid_equal(&entry->parent, &geo_staging))
-        ret = occupant_keep(sync, entry, &stat->gfid);
     ret = ret ?: link_call(sync->link, GEO_PLACE, &request, reply);
+    request.flags = GEO_MAY_REPLACE;
+    if (ret == -EEXIST && may_replace)
+        ret = occupant_keep(sync, entry, &stat->gfid)
+                  ?: link_call(sync->link, GEO_PLACE, &request, reply);
     readlink_reply_fini(&link);
     sync->has_worked |= (reply->flags & GEO_HAS_CHANGED) != 0;
     sync->has_staged |= (reply->flags & GEO_HAS_PARKED) || gfid_equal(&entry->parent, &geo_staging);
@@ -109,15 +110,22 @@ static int entry_place(struct sync *sync, const struct tree_entry *entry, const 
                ?: place_send(sync, entry, stat, may_replace, reply);
 }
 
-static int file_stage(struct sync *sync, const struct iatt *stat)
+static int inode_stage(struct sync *sync, const struct iatt *stat)
 {
     char text[UUID_TEXT_SIZE];
     const struct tree_entry staged = tree_entry_of(&geo_staging, gfid_format(&stat->gfid, text));
-    GEO_MESSAGE remote = { 0 }, reply = { 0 };
+    GEO_MESSAGE reply = { 0 };
+
+    return place_send(sync, &staged, stat, true, &reply);
+}
+
+static int file_stage(struct sync *sync, const struct iatt *stat)
+{
+    GEO_MESSAGE remote = { 0 };
     int ret = link_call(sync->link, GEO_STAT, &(struct geo_message){ .stat.gfid = stat->gfid },
                         &remote);
 
-    return ret == -ENOENT ? place_send(sync, &staged, stat, true, &reply) : ret;
+    return ret == -ENOENT ? inode_stage(sync, stat) : ret;
 }
 
 /* The file that has the name stays until the new one is complete. */
@@ -178,6 +186,8 @@ static int name_copy(struct sync *sync, const struct tree_entry *entry, const st
         ret = file_replace(sync, entry, stat, &reply);
     if (ret < 0)
         return ret == -ENOENT && inode_is_gone(sync, &entry->parent) ? 0 : ret;
+    if ((flags & NAME_IS_HEALED) && (reply.flags & GEO_HAS_CHANGED))
+        flags |= NAME_IS_COMPARED;
     if (S_ISDIR(stat->mode) && (flags & NAME_IS_COMPARED))
         walk_push(sync, &stat->gfid);
     else if (S_ISDIR(stat->mode))
@@ -226,14 +236,35 @@ static int remove_send(struct sync *sync, const struct tree_entry *entry, const 
     return link_call(sync->link, GEO_REMOVE, &request, NULL);
 }
 
-/* The primary has the inode under other names, which the secondary gets first. */
-static int name_withdraw(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat)
+/* Self-heal has set the inode aside, perhaps for good. It waits in the staging directory, unless
+ * another job of this round finds its name. */
+static int name_park(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
+                     unsigned flags)
 {
+    if (gfid_equal(&entry->parent, &geo_staging)) {
+        sync->keeps_parked = true;
+        return 0;
+    }
+    if (flags & NAME_IS_DOOMED)
+        return inode_stage(sync, stat) ?: remove_send(sync, entry, &stat->gfid, false);
+    walk_doom(sync, entry, NULL);
+    return 0;
+}
+
+/* The primary has the inode under other names, which the secondary gets first. */
+static int name_withdraw(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
+                         unsigned flags)
+{
+    struct iatt again;
     int ret = S_ISDIR(stat->mode) ? -EBUSY : remove_send(sync, entry, &stat->gfid, false);
 
     if (ret != -EBUSY)
         return ret;
-    return names_place(sync, stat, false) ?: remove_send(sync, entry, &stat->gfid, false);
+    ret = names_place(sync, stat, false);
+    if (ret == -ENOENT && inode_is_gone(sync, &stat->gfid) &&
+        tree_stat(sync->graph, &stat->gfid, &again) == 0)
+        return name_park(sync, entry, stat, flags);
+    return ret ?: remove_send(sync, entry, &stat->gfid, false);
 }
 
 /* The primary lacks the name. A directory that is not empty is walked, and comes up again. */
@@ -250,9 +281,10 @@ static int name_remove(struct sync *sync, const struct tree_entry *entry, unsign
         return ret == -ENOENT ? 0 : ret;
     ret = tree_stat(sync->graph, &remote.stat.gfid, &stat);
     if (ret != -ENOENT)
-        return ret ?: name_withdraw(sync, entry, &stat);
-    if (!is_staged && (sync->settings.ignores_deletes || sync->holds_deletes))
-        return 0;
+        return ret ?: name_withdraw(sync, entry, &stat, flags);
+    ret = deletion_check(sync, &remote.stat.gfid);
+    if (ret < 0 || (!is_staged && (sync->settings.ignores_deletes || sync->holds_deletes)))
+        return ret;
     if (geo_volume_epoch(sync->graph) != sync->epoch) /* the next round sees what has been lost */
         return -EAGAIN;
     ret = remove_send(sync, entry, &remote.stat.gfid, !sync->holds_deletes);
@@ -260,7 +292,7 @@ static int name_remove(struct sync *sync, const struct tree_entry *entry, unsign
         return 0;
     if (ret != -ENOTEMPTY && ret != -EEXIST)
         return ret;
-    if (flags & NAME_WAS_EMPTIED)
+    if (flags & NAME_IS_DOOMED)
         return sync->settings.ignores_deletes ? 0 : -ENOTEMPTY;
     walk_doom(sync, entry, &remote.stat.gfid);
     return 0;
@@ -275,7 +307,7 @@ int staging_clear(struct sync *sync)
 {
     struct jobs jobs;
 
-    sync->has_staged = false;
+    sync->has_staged = sync->keeps_parked = false;
     jobs_init(&jobs, sync);
     int ret = secondary_list(sync, &geo_staging, staged_add, &jobs);
     jobs_finish(&jobs);
@@ -284,16 +316,26 @@ int staging_clear(struct sync *sync)
     walk_run(sync);
     const struct tree_entry entry = tree_entry_of(&gfid_root, GEO_STAGING_NAME);
     ret = remove_send(sync, &entry, &geo_staging, true);
-    return ret == -ENOTEMPTY || ret == -EEXIST ? 0
-                                               : ret; /* what stays is on the list of failures */
+    return ret == -ENOTEMPTY || ret == -EEXIST ? 0 : ret;
+}
+
+/* No secondary takes these two, so they stay on the list of failures while the primary has them.
+ * A promoted volume may still have a staging directory of its own. */
+static int reserved_check(struct sync *sync, const struct tree_entry *entry)
+{
+    struct iatt stat;
+    int ret = tree_lookup(sync->graph, &entry->parent, entry->name, &stat);
+
+    return ret == -ENOENT || (ret == 0 && gfid_equal(&stat.gfid, &geo_staging)) ? 0 : ret ?: -EPERM;
 }
 
 int name_sync(struct sync *sync, const struct tree_entry *entry, unsigned flags)
 {
     struct iatt stat;
 
-    if (gfid_is_root(&entry->parent) && strcmp(entry->name, GEO_STAGING_NAME) == 0)
-        return 0;
+    if (gfid_is_root(&entry->parent) &&
+        (strcmp(entry->name, GEO_STAGING_NAME) == 0 || strcmp(entry->name, SHARD_DIR_NAME) == 0))
+        return flags & NAME_ONLY_REMOVES ? 0 : reserved_check(sync, entry);
     int ret = gfid_equal(&entry->parent, &geo_staging)
                   ? -ENOENT
                   : tree_lookup(sync->graph, &entry->parent, entry->name, &stat);

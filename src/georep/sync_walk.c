@@ -66,10 +66,10 @@ void walk_push(struct sync *sync, const gfid_t *dir)
 
 void walk_doom(struct sync *sync, const struct tree_entry *entry, const gfid_t *dir)
 {
-    if (map_put(&sync->doomed, entry, tree_entry_bytes(entry)))
-        walk_push(sync, dir);
-    else
+    if (!map_put(&sync->doomed, entry, tree_entry_bytes(entry)))
         sync->error = -ENOMEM;
+    else if (dir)
+        walk_push(sync, dir);
 }
 
 struct comparison {
@@ -158,7 +158,7 @@ static void doomed_remove(struct sync *sync)
         const struct tree_entry *key = map_key(&sync->doomed, latest);
         const struct tree_entry entry = tree_entry_of(&key->parent, key->name);
         map_remove(&sync->doomed, latest);
-        sync_note(sync, &entry.parent, entry.name, name_sync(sync, &entry, NAME_WAS_EMPTIED));
+        sync_note(sync, &entry.parent, entry.name, name_sync(sync, &entry, NAME_IS_DOOMED));
     }
 }
 

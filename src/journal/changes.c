@@ -67,7 +67,7 @@ static int record_note(void *arg, unsigned brick, const struct journal_record *r
     if (!node)
         return -ENOMEM;
     node->is_modified |= !record->name || is_block;
-    if (!record->name || tree_is_private(&record->parent, record->name))
+    if (!record->name || tree_is_hidden(&record->parent, record->name, &record->gfid))
         return 0;
     const struct tree_entry entry = tree_entry_of(&record->parent, record->name);
     struct name *name = map_put(&changes->names, &entry, tree_entry_bytes(&entry));

@@ -51,6 +51,14 @@ static unsigned needed_of(const struct xlator *set)
     return *quorum && strcmp(quorum, "auto") != 0 ? set->child_count : set->child_count / 2 + 1;
 }
 
+static unsigned data_bricks_of(const struct xlator *set)
+{
+    const unsigned long redundancy = set ? strtoul(option_of(set, "redundancy"), NULL, 10) : 0;
+
+    return redundancy && redundancy < set->child_count ? set->child_count - (unsigned)redundancy
+                                                       : 1;
+}
+
 static int bricks_find(struct graph *graph, struct feed *feed)
 {
     const struct xlator *previous = NULL;
@@ -65,6 +73,7 @@ static int bricks_find(struct graph *graph, struct feed *feed)
         struct feed_brick *brick = &feed->bricks[feed->count];
         brick->set = set && set == previous ? brick[-1].set : feed->count;
         brick->needed = needed_of(set);
+        brick->data_bricks = data_bricks_of(set);
         brick->graph = graph;
         brick->name = strdup(xl->name);
         feed->count++;

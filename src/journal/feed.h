@@ -25,16 +25,17 @@ enum feed_verdict {
 };
 
 struct feed_brick {
-    char *name, *label; /* of its translator, and HOST:/path */
-    unsigned set;       /* the index of its set's first brick */
-    unsigned needed;    /* so many bricks of the set have seen every change between them */
-    int error;          /* it cannot be read */
-    bool is_lost;       /* its cursor is unknown or invalid, and is now `end` */
-    bool was_emptied;   /* and it has started again without files */
-    bool is_behind;     /* the previous pass did not read it to the end */
-    bool is_new;        /* to the volume, and not reached yet */
-    bool has_joined;    /* since the position, so it has not seen all changes of its set */
-    bool is_whole;      /* it was empty at `first` */
+    char *name, *label;   /* of its translator, and HOST:/path */
+    unsigned set;         /* the index of its set's first brick */
+    unsigned needed;      /* so many bricks of the set have seen every change between them */
+    unsigned data_bricks; /* its files are fragments, each so many times shorter; or 1 */
+    int error;            /* it cannot be read */
+    bool is_lost;         /* its cursor is unknown or invalid, and is now `end` */
+    bool was_emptied;     /* and it has started again without files */
+    bool is_behind;       /* the previous pass did not read it to the end */
+    bool is_new;          /* to the volume, and not reached yet */
+    bool has_joined;      /* since the position, so it has not seen all changes of its set */
+    bool is_whole;        /* it was empty at `first` */
     uint64_t since_ns;
     struct journal_cursor first, cursor, end;
     struct graph *graph;

@@ -33,6 +33,13 @@ bool tree_is_private(const gfid_t *parent, const char *name)
            strncmp(name, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0;
 }
 
+bool tree_is_hidden(const gfid_t *parent, const char *name, const gfid_t *gfid)
+{
+    if (gfid_is_root(parent) && strcmp(name, SHARD_DIR_NAME) == 0)
+        return gfid_is_null(gfid) || gfid_is(gfid, SHARD_DIR_GFID);
+    return tree_is_private(parent, name);
+}
+
 int tree_call(struct graph *graph, enum fop op, const void *args, void *reply)
 {
     union fop_reply own = { 0 };
@@ -53,6 +60,93 @@ bool tree_has(struct graph *graph, const char *xlator_type)
         has |= strcmp(graph->xlators[i]->type->name, xlator_type) == 0;
     graph_leave(graph);
     return has;
+}
+
+/* --- recorded names --------------------------------------------------------------------------- */
+
+void tree_names_fini(struct tree_names *names)
+{
+    free(names->list);
+    *names = (struct tree_names){ 0 };
+}
+
+static bool names_have(const struct tree_names *names, const gfid_t *parent, const char *name)
+{
+    for (uint32_t i = 0; i < names->count; i++)
+        if (gfid_equal(&names->list[i].parent, parent) && strcmp(names->list[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+static int names_decode(const struct dict_value *value, struct tree_names *names)
+{
+    AUTO_FREE void *copy = value && value->data ? malloc(value->bytes + 1) : NULL;
+    struct reader r = reader_of(copy, copy ? value->bytes : 0);
+    const char *name;
+    gfid_t parent;
+
+    if (copy)
+        memcpy(copy, value->data, value->bytes);
+    while (reader_gfid(&r, &parent) == 0 && reader_name(&r, &name) == 0) {
+        if (names_have(names, &parent, name))
+            continue;
+        struct tree_entry *list = reallocarray(names->list, names->count + 1, sizeof(*list));
+        if (!list)
+            return -ENOMEM;
+        list[names->count++] = tree_entry_of(&parent, name);
+        names->list = list;
+    }
+    return 0;
+}
+
+static int names_fetch(struct graph *graph, const gfid_t *gfid, struct tree_names *names)
+{
+    AUTO(inode) inode = inode_get(graph->inodes, gfid);
+    const struct getxattr_args in = { .inode = inode, .name = NAMES_XATTR };
+    struct getxattr_reply out = { 0 };
+    int ret = inode ? tree_call(graph, FOP_GETXATTR, &in, &out) : -ENOMEM;
+
+    tree_names_fini(names);
+    if (ret >= 0)
+        ret = names_decode(dict_get(out.dict, NAMES_XATTR), names);
+    getxattr_reply_fini(&out);
+    return ret == -ESTALE ? -ENOENT : ret;
+}
+
+/* Adds what each brick that responds has recorded. */
+static int names_gather(struct graph *graph, const gfid_t *gfid, struct tree_names *names)
+{
+    AUTO(inode) inode = inode_get(graph->inodes, gfid);
+    const struct getxattr_args in = { .inode = inode, .name = NAMES_XATTR };
+    int ret = inode ? 0 : -ENOMEM;
+
+    graph_enter(graph);
+    for (uint32_t i = 0; ret == 0 && i < graph->count; i++) {
+        struct call call = { .pid = PID_GSYNCD, .fail_fast = true };
+        struct getxattr_reply out = { 0 };
+        if (graph->xlators[i]->child_count == 0 &&
+            fop_getxattr(graph->xlators[i], &call, &in, &out) >= 0)
+            ret = names_decode(dict_get(out.dict, NAMES_XATTR), names);
+        getxattr_reply_fini(&out);
+    }
+    graph_leave(graph);
+    return ret;
+}
+
+/* Whether self-heal has set something aside there, under its gfid: 1, 0 or -errno. */
+static int is_parked(struct graph *graph, const gfid_t *parent, const char *name)
+{
+    TREE_NAMES names = { 0 };
+    gfid_t gfid;
+
+    if (gfid_is_root(parent) || gfid_parse(name, &gfid) < 0)
+        return 0;
+    int ret = names_fetch(graph, parent, &names);
+    if (ret == -ENOENT) /* only some replicas may have that directory */
+        ret = names_gather(graph, parent, &names);
+    return ret
+               ?: names.count > 0 && gfid_is_root(&names.list[0].parent) &&
+                      strncmp(names.list[0].name, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0;
 }
 
 /* --- lookups ---------------------------------------------------------------------------------- */
@@ -77,13 +171,17 @@ int tree_stat(struct graph *graph, const gfid_t *gfid, struct iatt *ret_stat)
     return ret == -ENOENT && gfid_is_root(gfid) ? -EIO : ret;
 }
 
+/* A lookup would make replicate copy a parked name to the other bricks, where it would stay. */
 int tree_lookup(struct graph *graph, const gfid_t *parent, const char *name, struct iatt *ret_stat)
 {
     AUTO(inode) dir = inode_get(graph->inodes, parent);
     AUTO(dict) xdata = gfid_request();
     const struct lookup_args in = { .parent = dir, .name = name, .xdata = xdata };
-    int ret = lookup_run(graph, &in, ret_stat);
+    int ret = is_parked(graph, parent, name);
 
+    if (ret != 0)
+        return ret < 0 ? ret : -ENOENT;
+    ret = lookup_run(graph, &in, ret_stat);
     if (ret != -ESTALE)
         return ret;
     ret = tree_stat(graph, parent, ret_stat) ?: lookup_run(graph, &in, ret_stat);
@@ -106,60 +204,36 @@ int tree_resolve(struct graph *graph, const char *path, struct iatt *ret_stat)
 
 /* --- names ------------------------------------------------------------------------------------ */
 
-void tree_names_fini(struct tree_names *names)
+/* The brick that has parked it may be a stale one. Returns 1 if it has asked the others too. */
+static int names_collect(struct graph *graph, const gfid_t *gfid, struct tree_names *names)
 {
-    free(names->list);
-    *names = (struct tree_names){ 0 };
-}
+    int ret = names_fetch(graph, gfid, names);
 
-static int names_decode(const struct dict_value *value, struct tree_names *names)
-{
-    AUTO_FREE void *copy = value && value->data ? malloc(value->bytes + 1) : NULL;
-    struct reader r = reader_of(copy, copy ? value->bytes : 0);
-    const char *name;
-    gfid_t parent;
-
-    if (copy)
-        memcpy(copy, value->data, value->bytes);
-    while (reader_gfid(&r, &parent) == 0 && reader_name(&r, &name) == 0) {
-        struct tree_entry *list = reallocarray(names->list, names->count + 1, sizeof(*list));
-        if (!list)
-            return -ENOMEM;
-        list[names->count++] = tree_entry_of(&parent, name);
-        names->list = list;
-    }
-    return 0;
-}
-
-static int names_fetch(struct graph *graph, const gfid_t *gfid, struct tree_names *names)
-{
-    AUTO(inode) inode = inode_get(graph->inodes, gfid);
-    const struct getxattr_args in = { .inode = inode, .name = NAMES_XATTR };
-    struct getxattr_reply out = { 0 };
-    int ret = inode ? tree_call(graph, FOP_GETXATTR, &in, &out) : -ENOMEM;
-
-    tree_names_fini(names);
-    if (ret >= 0)
-        ret = names_decode(dict_get(out.dict, NAMES_XATTR), names);
-    getxattr_reply_fini(&out);
-    return ret == -ESTALE ? -ENOENT : ret;
+    for (uint32_t i = 0; ret == 0 && i < names->count; i++)
+        ret = is_parked(graph, &names->list[i].parent, names->list[i].name);
+    return ret > 0 ? names_gather(graph, gfid, names) ?: 1 : ret;
 }
 
 int tree_names(struct graph *graph, const struct iatt *stat, struct tree_names *ret_names)
 {
-    uint32_t confirmed = 0;
+    uint32_t confirmed = 0, parked = 0;
     struct iatt found;
-    int ret = names_fetch(graph, &stat->gfid, ret_names);
+    int ret = names_collect(graph, &stat->gfid, ret_names);
+    const bool may_be_parked = ret > 0;
 
+    ret = MIN(ret, 0);
     for (uint32_t i = 0; ret == 0 && i < ret_names->count; i++) {
         const struct tree_entry entry = ret_names->list[i];
-        if (tree_is_private(&entry.parent, entry.name))
+        if (tree_is_hidden(&entry.parent, entry.name, &stat->gfid))
             return -ENOENT;
         ret = tree_lookup(graph, &entry.parent, entry.name, &found);
         if (ret == 0 && gfid_equal(&found.gfid, &stat->gfid))
             ret_names->list[confirmed++] = entry;
+        parked += may_be_parked && is_parked(graph, &entry.parent, entry.name) > 0;
         ret = ret == -ENOENT ? 0 : ret;
     }
+    if (ret == 0 && parked > 0 && parked == ret_names->count)
+        return -ENOENT;
     ret_names->count = confirmed;
     ret_names->is_complete = gfid_is_root(&stat->gfid) ||
                              confirmed >= (S_ISDIR(stat->mode) ? 1 : stat->nlink);
@@ -234,7 +308,7 @@ static int entry_report(struct graph *graph, const gfid_t *dir, const struct dir
     struct iatt stat = *entry->stat;
 
     if (strcmp(entry->name, ".") == 0 || strcmp(entry->name, "..") == 0 ||
-        tree_is_private(dir, entry->name))
+        tree_is_hidden(dir, entry->name, &stat.gfid))
         return 0;
     int ret = gfid_is_null(&stat.gfid) || !stat.mode ? tree_lookup(graph, dir, entry->name, &stat)
                                                      : 0;

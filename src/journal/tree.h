@@ -31,6 +31,8 @@ static inline size_t tree_entry_bytes(const struct tree_entry *entry)
 }
 /* Whether the name belongs to a translator. */
 bool tree_is_private(const gfid_t *parent, const char *name) nowait;
+/* The same where its inode is known: without shards, /.shard may be a user's. */
+bool tree_is_hidden(const gfid_t *parent, const char *name, const gfid_t *gfid) nowait;
 
 /* Runs an operation as geo-replication. reply is NULL, or needs fop_reply_fini. */
 int tree_call(struct graph *graph, enum fop op, const void *args, void *reply);
@@ -39,7 +41,8 @@ must_check int tree_lookup(struct graph *graph, const gfid_t *parent, const char
                            struct iatt *ret_stat);
 /* path has no leading slash. */
 must_check int tree_resolve(struct graph *graph, const char *path, struct iatt *ret_stat);
-/* The inode's names, each confirmed by a lookup. The root has none. */
+/* The inode's names, each confirmed by a lookup. The root has none. -ENOENT: it is gone, or only
+ * a translator has it. */
 must_check int tree_names(struct graph *graph, const struct iatt *stat,
                           struct tree_names *ret_names);
 void tree_names_fini(struct tree_names *names) nowait;

@@ -37,10 +37,7 @@ def kill_the_workers(pair):
 
 def lose_the_positions(pair):
     pair.session.command("pause")
-    for server in pair.clinic.pool.servers:
-        for path in glob.glob(f"{server.work}/geo-replication/{pair.name}_*/state-*"):
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(path)
+    sessions.lose_positions(pair)
     change(pair)
     pair.session.command("resume")
 

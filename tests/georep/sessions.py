@@ -17,6 +17,7 @@ import time
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
                  for folder in ("lib", "health", "journal")]
+import backup
 import backups
 import clinic as clinics
 import cluster
@@ -114,7 +115,9 @@ def commands_say_what_is_wrong(test, clinic):
     pair.refused("create push-pem", "is already created")
     pair.refused("resume", "is not Paused", 254)
     pair.refused("config nonsense 1", "Invalid option")
-    pair.refused("config ssh-port 0", "config-set failed", 3)
+    for words, text in [("ssh-port 0", "config-set failed"), ("ssh-port 99999", "from 1 to 65535"),
+                        ("ignore-deletes maybe", "true or false"), ("checkpoint soon", "`now`")]:
+        pair.refused("config " + words, text, 3)
     session.await_status("Created", "before the start")
     session.command("start")
     pair.refused("start", "already started")
@@ -336,11 +339,17 @@ def a_full_secondary_keeps_whole_files(test, clinic):
 
 def what_heal_has_parked_is_not_copied(test, clinic):
     pair = Pair(clinic, "a")
+    os.mkdir(pair.near + "/dir")
+    for name in "dir/below", "moved":
+        harness.write_text(f"{pair.near}/{name}", name)
     pair.session.start()
     pair.check("at first")
     pair.session.command("stop")
     os.mkdir(pair.near + "/parking")
     harness.write_text(pair.near + "/parking/file", "x")
+    for name in "dir", "moved":
+        gfid = os.getxattr(f"{pair.near}/{name}", "glusterfs.gfid.string").rstrip(b"\0").decode()
+        os.rename(f"{pair.near}/{name}", f"{pair.near}/parking/{gfid}")
     clinic.here.gluster("volume", "stop", "a")
     brick = pathlib.Path(pair.bricks[0].dir)
     handle, = (link for link in brick.glob(".glusterfs/??/??/*")
@@ -352,7 +361,68 @@ def what_heal_has_parked_is_not_copied(test, clinic):
     clinic.here.gluster("volume", "start", "a")
     pair.session.command("start")
     pair.session.checkpoint()
-    test.equal(os.listdir(pair.far), ["tree"], "the secondary's names")
+    test.equal(sorted(os.listdir(pair.far)), [".gsyncd-staging", "tree"], "the secondary's names")
+    kept = pathlib.Path(pair.far, ".gsyncd-staging").rglob("*")
+    test.equal(sorted(path.read_text("ascii") for path in kept if path.is_file()),
+               ["dir/below", "moved"], "what it had is set aside too")
+    pair.end()
+
+
+def reserved_names_are_listed(test, clinic):
+    pair = Pair(clinic, "n")
+    os.mkdir(pair.near + "/.shard")
+    harness.write_text(pair.near + "/.shard/file", "x")
+    pair.session.start()
+    pair.session.await_status(r"Not copied: .*/\.shard: ", "in a comparison")
+    os.mkdir(pair.near + "/.gsyncd-staging")
+    pair.session.await_status(r"Not copied: .*/\.gsyncd-staging: ", "from the journal")
+    backup.glusterfind(clinic.here, "query", "n", pair.site.dir + "/list", "--full")
+    listed = pathlib.Path(pair.site.dir, "list").read_text("ascii")
+    test.check(re.search(r"\.shard(/|%2F)file", listed), "glusterfind lists it")
+    for name in "shard", "gsyncd-staging":
+        os.rename(f"{pair.near}/.{name}", f"{pair.near}/{name}")
+    pair.check("under other names")
+    pair.end()
+
+
+def a_short_mark_is_read(test, clinic):
+    pair = Pair(clinic, "i")
+    pair.session.start()
+    pair.check("at first")
+    pair.session.command("stop")
+    test.require(clinics.await_true(lambda: not pair.site.server.pids("agent")), "the agent ends")
+    mark = pair.far_bricks[0].dir, "trusted.glusterfs.geo-mark"
+    before = os.getxattr(*mark)
+    os.setxattr(*mark, before[:88])
+    pair.change()
+    pair.session.command("start")
+    pair.check("afterwards")
+    after = os.getxattr(*mark)
+    test.equal((len(after), after[32:56]), (104, before[32:56]), "the same lineage and grant")
+    test.check(after[56:64] > before[56:64], "the sequence goes on")
+    pair.end()
+
+
+def either_side_may_be_dispersed(test, clinic):
+    pair = Pair(clinic, "x", ("disperse 3 redundancy 1", "disperse 6 redundancy 2"))
+    image = pathlib.Path(pair.near, "image")
+    image.write_bytes(pair.random.randbytes(9 << 20))
+    pair.session.start()
+    pair.check("at first")
+    before = pair.site.received()
+    with image.open("r+b") as file:
+        for offset in 0, 1023, 5 << 20, (9 << 20) - 3:
+            os.pwrite(file.fileno(), b"changed", offset)
+    pair.session.checkpoint()
+    test.check(pair.site.received() - before < 128 << 10, "only the changed ranges are sent")
+    for size in (3 << 20) + 1, 4 << 20:
+        os.truncate(image, size)
+    pair.change()
+    pair.check("after changes")
+    for brick in pair.bricks[0], pair.far_bricks[1]:
+        clinics.unplug_disk(brick)
+    pair.change()
+    pair.check("without a brick on either side")
     pair.end()
 
 
@@ -401,6 +471,79 @@ def a_secondary_gets_lost_files_again(_test, clinic):
     pair.end()
 
 
+def wrap_journal(pair, brick):
+    """The brick's journal loses its beginning."""
+    for turn in range(40):
+        harness.write_text(f"{pair.near}/{turn:0240}", "")
+    names = [f"{pair.near}/{name}" for name in os.listdir(brick.dir) if len(name) == 240]
+    for turn in range(3000):
+        os.rename(names[turn % 2], names[1 - turn % 2])
+    for path in glob.glob(pair.near + "/000*"):
+        os.unlink(path)
+
+
+def lose_positions(pair):
+    for server in pair.clinic.pool.servers:
+        for path in glob.glob(f"{server.work}/geo-replication/{pair.name}_*/state-*"):
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(path)
+
+
+def start_empty_by_force(pair, brick):
+    clinics.unplug_disk(brick)
+    os.makedirs(brick.dir, exist_ok=True)
+    pair.clinic.here.gluster("volume", "start", pair.name, "force")
+    pair.remount()
+    wrap_journal(pair, brick)
+
+
+def reset_without_a_session(pair, brick):
+    pair.session.command("delete")
+    replace_disk(pair.clinic.here, pair.name, brick)
+    pair.remount()
+    wrap_journal(pair, brick)
+    pair.session.command("create", "push-pem", "force")
+
+
+def remove_on_the_brick(pair, brick):
+    for path in glob.glob(brick.dir + "/f*"):
+        os.unlink(path)
+    lose_positions(pair)
+
+
+def only_recorded_deletions_follow(test, clinic):
+    pair = Pair(clinic, "v", ("distribute 2", "distribute 1"), {"changelog.max-size": "1MB"})
+    pair.session.start()
+    pair.check("at first")
+    pair.session.command("stop")
+    shutil.rmtree(pair.near + "/tree")
+    lose_positions(pair)
+    pair.session.command("start")
+    pair.check("a comparison deletes what the journals have recorded")
+    names = [f"f{number}" for number in range(30)]
+    for lose in start_empty_by_force, reset_without_a_session, remove_on_the_brick:
+        for name in names:
+            harness.write_text(pair.near + "/new", name)
+            os.rename(pair.near + "/new", f"{pair.near}/{name}")
+        pair.check("before " + lose.__name__)
+        pair.session.command("stop")
+        lose(pair, pair.bricks[1])
+        lost = sorted(set(names) - set(os.listdir(pair.near)))
+        harness.write_text(f"{pair.near}/{lost[0]}", "another")
+        pair.session.command("start")
+        pair.session.checkpoint()
+        finding = clinic.see("GEOREP_DELETES_HELD", "degraded")
+        for words in ["stop"], ["delete"], ["create", "push-pem", "force"], ["start"]:
+            pair.session.command(*words)
+        pair.session.checkpoint()
+        test.equal(sorted(path.read_text("ascii") for path in pathlib.Path(pair.far).iterdir()),
+                   sorted([*names, "another"]), "the secondary after " + lose.__name__)
+        clinic.cure(finding)
+        pair.session.checkpoint()
+        test.equal(sorted(os.listdir(pair.far)), sorted(os.listdir(pair.near)), "after the release")
+    pair.end()
+
+
 def lost_files_stay_until_released(test, clinic):
     pair = Pair(clinic, "w", ("distribute 2", "distribute 1"), {"changelog.max-size": "1MB"})
     for number in range(40):
@@ -412,13 +555,7 @@ def lost_files_stay_until_released(test, clinic):
     pair.session.command("stop")
     replace_disk(clinic.here, "w", pair.bricks[1])
     pair.remount()
-    for turn in range(40):
-        harness.write_text(f"{pair.near}/{turn:0240}", "")
-    names = [f"{pair.near}/{name}" for name in os.listdir(pair.bricks[1].dir) if len(name) == 240]
-    for turn in range(3000):  # the new brick's journal loses its beginning
-        os.rename(names[turn % 2], names[1 - turn % 2])
-    for path in glob.glob(pair.near + "/000*"):
-        os.unlink(path)
+    wrap_journal(pair, pair.bricks[1])
     harness.write_text(f"{pair.near}/{lost[0]}", "removed again")
     os.unlink(f"{pair.near}/{lost[0]}")
     pair.session.command("start")
@@ -565,9 +702,10 @@ def story(test):
                       outages_delete_nothing, a_secondary_may_have_replicas,
                       a_stale_replica_alone_changes_nothing, a_restored_secondary_catches_up,
                       a_restored_primary_is_followed, a_full_secondary_keeps_whole_files,
-                      what_heal_has_parked_is_not_copied,
+                      what_heal_has_parked_is_not_copied, reserved_names_are_listed,
+                      a_short_mark_is_read, only_recorded_deletions_follow,
                       a_secondary_gets_lost_files_again, lost_files_stay_until_released,
-                      another_host_of_the_secondary_serves,
+                      another_host_of_the_secondary_serves, either_side_may_be_dispersed,
                       another_server_takes_over])
 
 

@@ -54,8 +54,8 @@ static void georep_deletes_held(struct finding *f)
 {
     for_each_in(session, f->volume, "geo-replication")
         if (command_truth(session, "holds-deletes")) {
-            finding_text(f, "Volume %s has lost files with a brick, so %s keeps its copies.",
-                         f->name, field_text(session, "secondary"));
+            finding_text(f, "Volume %s may have lost files, so %s keeps its copies.", f->name,
+                         field_text(session, "secondary"));
             finding_fix(f, NULL, "gluster volume geo-replication %s %s config allow-deletes now",
                         f->name, field_text(session, "secondary"));
             return;

@@ -94,8 +94,6 @@ static int session_make(struct errand *errand, const struct volume *volume)
     if (!geo_session_is_plain(request) ||
         strlen(volume->name) + strlen(host) + strlen(secondary) > SESSION_NAME_MAX)
         return refuse(change, "Invalid secondary " GEO_URL, GEO_URL_PARTS(request));
-    if (volume->type == VOLUME_DISPERSE)
-        return refuse(change, "Geo-replication is not supported on dispersed volumes");
     errand->session = session_find(volume, request);
     if (errand->session && strcmp(geo_user(errand->session), geo_user(request)) != 0)
         return refuse(change, "The session is " GEO_URL ". Delete it to change its user",
@@ -181,7 +179,9 @@ static int config_change(struct errand *errand)
     if (ret == -ENOENT)
         return refuse(change, "Invalid option");
     if (ret < 0) {
-        ret = refuse(change, "geo-replication config-set failed for %s " GEO_URL, BETWEEN(change));
+        json_auto_t *expected = geo_config_expected(key);
+        ret = refuse(change, "geo-replication config-set failed for %s " GEO_URL "\n%s must be %s",
+                     BETWEEN(change), key, json_string_value(expected) ?: "valid");
         change->status = STATUS_BAD_VALUE;
         return ret;
     }

@@ -36,6 +36,8 @@ char *geo_session_file(const struct paths *paths, const struct volume *volume,
 json_t *geo_config(const json_t *session) nowait;
 /* value NULL: the default. -ENOENT: no such key; -EINVAL. Returns 1 if the key has no effect. */
 must_check int geo_config_set(json_t *session, const char *key, const char *value) nowait;
+/* What the key's values look like, for a message. */
+json_t *geo_config_expected(const char *key) nowait;
 /* What a worker needs of a session. */
 json_t *geo_worker_settings(const struct paths *paths, const struct volume *volume,
                             const json_t *session) nowait;

@@ -64,8 +64,6 @@ static int fitness_check(struct change *change, const struct volume *volume)
         return refuse_unknown_volume(change);
     if (volume->status != VOLUME_STARTED)
         return refuse(change, "Volume %s is not started", change->name);
-    if (volume->type == VOLUME_DISPERSE)
-        return refuse(change, "Geo-replication is not supported on dispersed volumes");
     if (gfid_parse(field_text(change->request, "primary"), &primary) < 0 ||
         gfid_equal(&primary, &volume->id))
         return refuse(change, "The primary must be another volume");

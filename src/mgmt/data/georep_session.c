@@ -177,6 +177,14 @@ static const struct key {
     { "use_meta_volume", "false", KEY_IGNORED, 0, 0 },
 };
 
+static const struct key *key_find(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        if (strcmp(keys[i].name, name) == 0)
+            return &keys[i];
+    return NULL;
+}
+
 json_t *geo_config(const json_t *session)
 {
     json_t *config = json_object();
@@ -221,20 +229,37 @@ static json_t *value_of(const struct key *key, const char *text)
     return (int64_t)strlen(text) < key->min ? NULL : json_string(text);
 }
 
+json_t *geo_config_expected(const char *name)
+{
+    const struct key *key = key_find(name);
+
+    switch (key ? key->type : KEY_TEXT) {
+    case KEY_BOOL:
+        return json_string("true or false");
+    case KEY_NUMBER:
+        return json_sprintf("a number from %lld to %lld", (long long)key->min, (long long)key->max);
+    case KEY_TIME:
+        return json_string("`now`, or seconds since 1970");
+    case KEY_HOSTS:
+        return json_sprintf("up to %d host names, separated by commas", GEO_HOSTS_MAX - 1);
+    default:
+        return json_sprintf("%d to %d printable ASCII characters", key ? (int)key->min : 0,
+                            VALUE_LENGTH_MAX);
+    }
+}
+
 int geo_config_set(json_t *session, const char *name, const char *text)
 {
     json_t *config = json_object_get(session, "config");
+    const struct key *key = key_find(name);
 
-    for (const struct key *key = keys; key < keys + ARRAY_SIZE(keys); key++) {
-        if (strcmp(key->name, name) != 0)
-            continue;
-        if (!text)
-            json_object_del(config, name);
-        else if (json_object_set_new(config, name, value_of(key, text)) < 0)
-            return -EINVAL;
-        return text && key->type == KEY_IGNORED;
-    }
-    return -ENOENT;
+    if (!key)
+        return -ENOENT;
+    if (!text)
+        json_object_del(config, name);
+    else if (json_object_set_new(config, name, value_of(key, text)) < 0)
+        return -EINVAL;
+    return text && key->type == KEY_IGNORED;
 }
 
 /* --- for gsyncd ------------------------------------------------------------------------------- */

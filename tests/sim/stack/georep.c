@@ -20,6 +20,7 @@ static struct sync session;
 static struct link worker_link;
 static json_t *saved;
 static struct map had, lost; /* gfids on the secondary */
+static int64_t allows_deletes_s;
 static bool is_connected, is_settled, is_over, has_ended;
 
 static int64_t grant_give(void *arg)
@@ -83,6 +84,7 @@ static void rounds_run(void)
     int ret = sync_connect(&session);
 
     while (ret >= 0 && !is_over) {
+        session.settings.allows_deletes_s = allows_deletes_s;
         ret = sync_round(&session);
         tell("GEOREP: round: %d, phase %d, %zu failures %s", ret, session.phase,
              session.failures.count, session.why);
@@ -166,8 +168,19 @@ static void volumes_compare(void *arg)
     }
     map_each(&there, row) {
         const struct tree_entry *entry = map_key(&there, row);
-        if (!session.holds_deletes && !map_get(&here, entry, tree_entry_bytes(entry)))
+        if (!map_get(&here, entry, tree_entry_bytes(entry)))
             wrong("the secondary still has %s", entry->name);
+    }
+}
+
+static void checkpoint_await(void)
+{
+    const int64_t checkpoint_s = env_wallclock().tv_sec;
+
+    for (unsigned i = 0; session.clean_s <= checkpoint_s; i++) {
+        if (i == CATCH_UP_S)
+            wrong("geo-replication does not catch up: %zu failures", session.failures.count);
+        sleep_ms(1000);
     }
 }
 
@@ -178,11 +191,11 @@ void georep_check(struct app *app)
         return;
     is_settled = true;
     survey_graph(true);
-    const int64_t checkpoint_s = env_wallclock().tv_sec;
-    for (unsigned i = 0; session.clean_s <= checkpoint_s; i++) {
-        if (i == CATCH_UP_S)
-            wrong("geo-replication does not catch up: %zu failures", session.failures.count);
-        sleep_ms(1000);
+    checkpoint_await();
+    if (session.holds_deletes) {
+        tell("GEOREP: releasing the held deletes");
+        allows_deletes_s = env_wallclock().tv_sec;
+        checkpoint_await();
     }
     is_over = true;
     while (!has_ended)

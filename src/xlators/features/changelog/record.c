@@ -132,6 +132,7 @@ static void name_add(struct request *request, enum journal_kind kind, const stru
     request->records[request->count++] = (struct journal_record){
         .kind = kind,
         .flags = JOURNAL_IS_UNSURE | (is_replay ? JOURNAL_IS_REPLAY : 0) |
+                 (is_replay && kind == JOURNAL_REMOVED ? JOURNAL_IS_INCIDENTAL : 0) |
                  (S_ISDIR(stat->mode) ? JOURNAL_IS_DIR : 0),
         .gfid = stat->gfid,
         .parent = parent->gfid,
@@ -177,6 +178,8 @@ static void rename_plan(struct request *request, const struct rename_args *in)
         name_add(request, JOURNAL_ADDED, in->newparent, in->newname, &moved);
     if (replaces && (rename_flags(in) & RENAME_EXCHANGE))
         name_add(request, JOURNAL_ADDED, in->oldparent, in->oldname, &replaced);
+    if (moves)
+        request->records[0].flags |= JOURNAL_IS_INCIDENTAL;
 }
 
 /* The intents for the new inode spare its first writes their own. */
