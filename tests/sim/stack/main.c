@@ -60,7 +60,7 @@ static void run_one_of(const struct shape *shapes, unsigned count)
     client_count = is_long ? 3 : 2;
     focus = chance(4) ? chance(FOCUSES) : FOCUS_NONE;
     faults_choose();
-    plugins_choose(shapes[0].redundancy > 0);
+    plugins_choose();
     run_begin(shapes[chance(count)], chance(8) == 0);
     workload_prepare();
     faults_left = 1 + chance(is_long ? 8 : 4);

@@ -34,7 +34,6 @@ static const struct plugin plugins[] = {
     },
     {
         .name = "georep",
-        .needs_copies = true,
         .one_in = 10,
         .options = { "changelog.changelog", "on" },
         .operate = georep_operate,
@@ -61,11 +60,10 @@ static const struct plugin plugins[] = {
 
 static bool is_enabled[ARRAY_SIZE(plugins)];
 
-void plugins_choose(bool is_dispersed)
+void plugins_choose(void)
 {
     for (size_t i = 0; i < ARRAY_SIZE(plugins); i++)
-        is_enabled[i] = chance(plugins[i].one_in) == 0 &&
-                        !(is_dispersed && plugins[i].needs_copies);
+        is_enabled[i] = chance(plugins[i].one_in) == 0;
     plugins_enable(getenv("MORTAR_SIM_PLUGIN") ?: "");
 }
 

@@ -6,7 +6,6 @@
 
 struct plugin {
     const char *name;
-    bool needs_copies;      /* dispersed volumes refuse it */
     unsigned one_in;        /* of so many seeds has it */
     const char *options[9]; /* for `volume set`: key, value, ... */
     /* Any of these may be NULL. */
@@ -16,7 +15,7 @@ struct plugin {
     void (*verify)(struct app *app);  /* on the healed volume */
 };
 
-void plugins_choose(bool is_dispersed);
+void plugins_choose(void);
 void plugins_enable(const char *name);
 /* Runs the begin hooks. Returns all volume options: key, value, ..., NULL. */
 const char *const *plugins_begin(void);
