@@ -33,6 +33,7 @@ void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int re
         return;
     sync->has_worked = true;
     if (ret >= 0) {
+        sync->has_walked |= *name != '\0'; /* it may have succeeded because the inode has moved */
         map_remove(&sync->failures, failure);
         return;
     }
@@ -108,6 +109,17 @@ static void failures_retry(struct sync *sync, bool takes_all)
     }
 }
 
+/* What is at or below such a name has not been looked at, and may be moved elsewhere. */
+static bool has_failed_names(const struct sync *sync)
+{
+    const struct failure *failure;
+
+    map_each(&sync->failures, failure)
+        if (*((const struct tree_entry *)map_key(&sync->failures, failure))->name)
+            return true;
+    return false;
+}
+
 /* --- records ---------------------------------------------------------------------------------- */
 
 struct reading {
@@ -115,6 +127,7 @@ struct reading {
     unsigned brick;
     size_t records, extents; /* of that brick */
     const struct feed *feed;
+    bool doubts_moves; /* the secondary may never have got what is moved */
 };
 
 /* A chunk of a fragment stands for a stripe of the file. */
@@ -154,7 +167,7 @@ static int block_note(struct sync *sync, const gfid_t *file, uint64_t number,
     return 0;
 }
 
-static int name_note(struct sync *sync, const struct journal_record *record)
+static int name_note(struct sync *sync, const struct journal_record *record, bool doubts_moves)
 {
     const struct tree_entry entry = tree_entry_of(&record->parent, record->name);
     const bool is_moved = record->kind == JOURNAL_ADDED && !(record->flags & JOURNAL_IS_NEW);
@@ -169,7 +182,7 @@ static int name_note(struct sync *sync, const struct journal_record *record)
     removals_note(&sync->removals, record);
     sync->has_staged |= sync->keeps_parked && record->kind == JOURNAL_REMOVED;
     name_add(sync, &entry,
-             (is_moved && sync->is_catching_up ? NAME_IS_COMPARED : 0) |
+             (is_moved && doubts_moves ? NAME_IS_COMPARED : 0) |
                  (is_moved && (record->flags & JOURNAL_IS_REPLAY) ? NAME_IS_HEALED : 0) |
                  (is_unknown || (record->flags & (JOURNAL_IS_UNSURE | JOURNAL_IS_NEW)) ==
                                     (JOURNAL_IS_UNSURE | JOURNAL_IS_NEW)
@@ -192,7 +205,7 @@ static int record_note(void *arg, unsigned brick, const struct journal_record *r
     reading->extents += record->extents.count;
     if (work)
         extents_note(&work->extents, &record->extents, reading->feed->bricks[brick].data_bricks);
-    int ret = record->name ? name_note(sync, record) : sync->error;
+    int ret = record->name ? name_note(sync, record, reading->doubts_moves) : sync->error;
     return ret
                ?: reading->records > BATCH_MAX / reading->feed->count ||
                       reading->extents > BATCH_EXTENTS_MAX / reading->feed->count;
@@ -395,7 +408,9 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
 
 static int round_prepare(struct sync *sync, struct feed *feed)
 {
-    struct reading reading = { .sync = sync, .feed = feed };
+    struct reading reading = { .sync = sync,
+                               .feed = feed,
+                               .doubts_moves = sync->is_catching_up || has_failed_names(sync) };
     int ret = sync->position ? feed_read(feed, record_note, &reading) : 0;
 
     if (ret < 0)

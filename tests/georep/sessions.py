@@ -370,15 +370,18 @@ def what_heal_has_parked_is_not_copied(test, clinic):
 
 def reserved_names_are_listed(test, clinic):
     pair = Pair(clinic, "n")
-    os.mkdir(pair.near + "/.shard")
-    harness.write_text(pair.near + "/.shard/file", "x")
+    os.makedirs(pair.near + "/.shard/dir")
+    for name in "file", "dir/below":
+        harness.write_text(f"{pair.near}/.shard/{name}", "x")
     pair.session.start()
     pair.session.await_status(r"Not copied: .*/\.shard: ", "in a comparison")
     os.mkdir(pair.near + "/.gsyncd-staging")
     pair.session.await_status(r"Not copied: .*/\.gsyncd-staging: ", "from the journal")
     backup.glusterfind(clinic.here, "query", "n", pair.site.dir + "/list", "--full")
-    listed = pathlib.Path(pair.site.dir, "list").read_text("ascii")
+    listed = pathlib.Path(pair.site.dir, "list").read_text("latin-1")
     test.check(re.search(r"\.shard(/|%2F)file", listed), "glusterfind lists it")
+    os.rename(pair.near + "/.shard/dir", pair.near + "/dir")
+    test.check(clinics.await_true(lambda: os.path.exists(pair.far + "/dir/below")), "moved out")
     for name in "shard", "gsyncd-staging":
         os.rename(f"{pair.near}/.{name}", f"{pair.near}/{name}")
     pair.check("under other names")
@@ -523,8 +526,8 @@ def only_recorded_deletions_follow(test, clinic):
     names = [f"f{number}" for number in range(30)]
     for lose in start_empty_by_force, reset_without_a_session, remove_on_the_brick:
         for name in names:
-            harness.write_text(pair.near + "/new", name)
-            os.rename(pair.near + "/new", f"{pair.near}/{name}")
+            harness.write_text(f"{pair.near}/new-{name}", name)
+            os.rename(f"{pair.near}/new-{name}", f"{pair.near}/{name}")
         pair.check("before " + lose.__name__)
         pair.session.command("stop")
         lose(pair, pair.bricks[1])
