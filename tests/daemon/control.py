@@ -163,8 +163,9 @@ def locks_are_cleared(test, world):
         fcntl.lockf(holder, fcntl.LOCK_EX)
         program = "import fcntl; fcntl.lockf(open('%s', 'r+'), fcntl.LOCK_EX)" % path
         waiter = subprocess.Popen([sys.executable, "-c", program])
-        test.check(harness.wait_for(lambda: world.ask("status", view="callpool")["callpool"]
-                                    ["pending"] == 1, 30)[0], "somebody waits for the lock")
+        test.check(harness.wait_for(lambda: [call_["op"] for call_ in world.ask(
+            "status", view="callpool")["callpool"]["calls"]] == ["LK"], 30)[0],
+                   "somebody waits for the lock")
         answer = world.ask("clear-locks", path="/often", kind="granted", type="posix")
         test.equal((answer["granted"], answer["blocked"]), (1, 0), "what was cleared")
         test.equal(waiter.wait(60), 0, "who waited has it")
