@@ -27,14 +27,8 @@ def health(volume):
 
 
 def create(pool, count, redundancy):
-    """Each brick has a file system of its own."""
-    bricks = []
-    for index in range(count):
-        server = pool[index % len(pool.servers)]
-        disk = f"{server.dir}/disk-{count}-{index}"
-        os.mkdir(disk)
-        pool.test.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES}", "disk", disk])
-        bricks.append(cluster.Brick(server, disk + "/brick"))
+    bricks = [support.small_brick(pool[index % len(pool.servers)], f"{count}-{index}", DISK_BYTES)
+              for index in range(count)]
     return support.Dispersed(pool, f"v{count}", count - redundancy, redundancy, bricks=bricks)
 
 

@@ -7,6 +7,7 @@ import stat
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster  # noqa: E402
 import healing  # noqa: E402
 
 LIMIT_S, MIB = 240, 1 << 20
@@ -36,6 +37,14 @@ def marks(brick):
 def undo_logs(brick):
     folder = brick.dir + "/.glusterfs/undo"
     return [name for name in os.listdir(folder) if len(name) == 36]
+
+
+def small_brick(server, name, size):
+    """On a file system of its own."""
+    disk = f"{server.dir}/disk-{name}"
+    os.mkdir(disk)
+    server.test.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "disk", disk])
+    return cluster.Brick(server, disk + "/brick")
 
 
 class Dispersed(healing.Replicas):

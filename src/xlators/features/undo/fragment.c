@@ -93,12 +93,14 @@ struct job {
 static void drop_work(void *arg)
 {
     struct job *job = arg;
-    const struct undo *undo = job->fragment->xl->state;
+    struct undo *undo = job->fragment->xl->state;
     char name[UUID_TEXT_SIZE];
 
     job->ret = env_unlinkat(undo->dir, gfid_format(&job->fragment->inode->gfid, name), 0);
     if (job->ret == -ENOENT)
         job->ret = 0;
+    if (!undo->is_frozen)
+        (void)!spare_take(undo); /* or before the next write */
 }
 
 static void take_log(struct fragment *fragment, const struct undo_log *log)
@@ -200,16 +202,47 @@ static int append_locked(const struct job *job, int fd)
     return 0;
 }
 
+/* Whether the record begins a change that does not make the file shorter. */
+static bool adds_data_locked(const struct job *job)
+{
+    const struct undo_record *record = &job->record, *last = &job->fragment->last;
+
+    return record->kind == RECORD_CHANGE && record->bytes > 0 &&
+           (record->number < last->number ||
+            record->size >= (last->kind ? last->size : job->request->base_size));
+}
+
+static int open_and_append_locked(const struct job *job, int *fd)
+{
+    if (*fd < 0)
+        *fd = fragment_open_log(job->fragment, O_WRONLY | (job->fragment->end ? 0 : O_CREAT));
+    return *fd < 0 ? *fd : append_locked(job, *fd);
+}
+
+/* New data waits until the spare space is back, or it would use that up. */
+static int append_or_use_spare(const struct job *job, int *fd)
+{
+    struct undo *undo = job->fragment->xl->state;
+
+    HOLD(&job->fragment->appending);
+    if (adds_data_locked(job))
+        return spare_take(undo) ?: open_and_append_locked(job, fd);
+    const int ret = open_and_append_locked(job, fd);
+    if (!error_is_no_space(ret))
+        return ret;
+    HOLD(&undo->sparing);
+    spare_release_locked(undo);
+    return open_and_append_locked(job, fd);
+}
+
 /* The sync is outside the mutex, so that the file system can serve several changes with one. */
 static void append_work(void *arg)
 {
     struct job *job = arg;
     struct fragment *fragment = job->fragment;
-    AUTO_FD fd = fragment_open_log(fragment, O_WRONLY | (fragment->end ? 0 : O_CREAT));
+    AUTO_FD fd = -1;
 
-    pthread_mutex_lock(&fragment->appending);
-    job->ret = fd < 0 ? fd : append_locked(job, fd);
-    pthread_mutex_unlock(&fragment->appending);
+    job->ret = append_or_use_spare(job, &fd);
     if (job->ret == -ENOENT)
         job->ret = -EUCLEAN; /* it is the log that is missing, not the file */
     if (job->ret < 0 || !job->is_durable)

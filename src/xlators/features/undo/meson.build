@@ -4,6 +4,7 @@ xlator_sources += files(
     'fragment.c',
     'log.c',
     'snapshot.c',
+    'spare.c',
     'start.c',
     'undo.c',
 )

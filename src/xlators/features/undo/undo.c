@@ -5,7 +5,7 @@
  *           loss. While the host stays up, it can return to the state after any complete change.
  *           A client that does not know about logs cannot use a fragment that has one.
  * Keeps:    one log for each fragment with uncommitted changes, named by its gfid.
- * Locks:    fragment.lock, then fragment.appending on a worker. */
+ * Locks:    fragment.lock, then on a worker fragment.appending and undo.sparing. */
 #include "xlators/features/undo/undo.h"
 
 #include <errno.h>
@@ -233,14 +233,18 @@ static int undo_fsync(struct xlator *xl, struct call *call, const struct fsync_a
 
 static int undo_init(struct xlator *xl)
 {
-    ((struct undo *)xl->state)->dir = -1;
+    struct undo *undo = xl->state;
+
+    undo->dir = -1;
+    pthread_mutex_init(&undo->sparing, NULL);
     return 0;
 }
 
 static void undo_fini(struct xlator *xl)
 {
-    const struct undo *undo = xl->state;
+    struct undo *undo = xl->state;
 
+    pthread_mutex_destroy(&undo->sparing);
     free(undo->target);
     if (undo->dir >= 0)
         env_close(undo->dir);

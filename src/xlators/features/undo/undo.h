@@ -19,6 +19,8 @@ struct undo {
      * those of the bricks of which this one is a snapshot. */
     uint64_t boots[BOOTS_MAX];
     _Atomic uint64_t leaving_until_ns;
+    pthread_mutex_t sparing; /* on workers, while the spare space is taken or used */
+    _Atomic bool has_spare;
 
     /* Of the snapshot that is being taken. Its requests come one at a time. */
     char *target; /* NULL: the file system copies the brick */
@@ -86,6 +88,13 @@ void snapshot_await(const struct xlator *xl, const struct call *call);
 must_check int snapshot_read_boots(struct undo *undo);
 /* Whether a log that began in that boot shows exactly which changes the fragment has. */
 bool boot_is_exact(const struct undo *undo, uint64_t boot) nowait;
+
+/* --- spare.c: on a worker --------------------------------------------------------------------- */
+
+bool error_is_no_space(int ret) nowait;
+/* Sets the space aside, unless it is. Fails only for lack of space. */
+must_check int spare_take(struct undo *undo);
+void spare_release_locked(struct undo *undo);
 
 /* --- start.c ---------------------------------------------------------------------------------- */
 

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Space that is set aside for logs. Without it a full brick could neither recover a file, which
+ * every read of it waits for, nor truncate one. */
+#include <errno.h>
+
+#include "core/env.h"
+#include "xlators/features/undo/undo.h"
+
+#define SPARE_NAME "spare"
+#define SPARE_BYTES (UINT64_C(1) << 20)
+
+bool error_is_no_space(int ret)
+{
+    return ret == -ENOSPC || ret == -EDQUOT;
+}
+
+/* A file system that cannot allocate ahead goes without. */
+int spare_take(struct undo *undo)
+{
+    if (undo->has_spare)
+        return 0;
+    HOLD(&undo->sparing);
+    AUTO_FD fd = env_openat(undo->dir, SPARE_NAME, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
+                            0600);
+    const int ret = fd < 0 ? fd : env_fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, SPARE_BYTES);
+
+    undo->has_spare = !error_is_no_space(ret);
+    return undo->has_spare ? 0 : ret;
+}
+
+/* Some file systems free an unlinked file's blocks only later. */
+void spare_release_locked(struct undo *undo)
+{
+    AUTO_FD fd = env_openat(undo->dir, SPARE_NAME, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0);
+
+    undo->has_spare = false;
+    if (fd >= 0)
+        (void)!env_unlinkat(undo->dir, SPARE_NAME, 0); /* for its inode; the caller tries anyway */
+}
