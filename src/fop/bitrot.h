@@ -19,6 +19,8 @@ enum bitrot_command {
 #define BITROT_DATA_KEY "data"
 /* The sender holds the file's lock and has read a current replica, so the data need not match. */
 #define BITROT_IS_CURRENT_KEY "current"
+/* In the xdata of a brick's own READ: return bad blocks too. Of a change: they stay bad. */
+#define BITROT_AS_STORED_KEY "mortar.bitrot-as-stored"
 
 struct bitrot_block {
     gfid_t gfid;

@@ -2,32 +2,17 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Bricks without a free block, not even for their undo logs: changes fail with ENOSPC, files stay
 readable, and truncating or deleting one frees its space."""
-import contextlib
 import errno
 import os
 
 import support
-from support import LIMIT_S, MIB
+from support import LIMIT_S, MIB, filled
 
 import cluster  # isort: skip
 import harness
 import healing
 
 BLOCK = 128 * 1024
-
-
-@contextlib.contextmanager
-def filled(bricks):
-    """By another user of the file systems, who takes every block."""
-    paths = [os.path.dirname(brick.dir) + "/filler" for brick in bricks]
-    for path in paths:
-        with open(path, "wb", buffering=0) as file:
-            for size in MIB, 4096:
-                while not harness.errno_of(file.write, bytes(size)):
-                    pass
-    yield
-    for path in paths:
-        os.unlink(path)
 
 
 def write_synced(path, data, offset):

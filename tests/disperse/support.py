@@ -8,6 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cluster  # noqa: E402
+import harness  # noqa: E402
 import healing  # noqa: E402
 
 LIMIT_S, MIB = 240, 1 << 20
@@ -45,6 +46,20 @@ def small_brick(server, name, size):
     os.mkdir(disk)
     server.test.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "disk", disk])
     return cluster.Brick(server, disk + "/brick")
+
+
+@contextlib.contextmanager
+def filled(bricks):
+    """By another user of the file systems, who takes every block."""
+    paths = [os.path.dirname(brick.dir) + "/filler" for brick in bricks]
+    for path in paths:
+        with open(path, "wb", buffering=0) as file:
+            for size in MIB, 4096:
+                while not harness.errno_of(file.write, bytes(size)):
+                    pass
+    yield
+    for path in paths:
+        os.unlink(path)
 
 
 class Dispersed(healing.Replicas):

@@ -138,7 +138,11 @@ static int encode(const struct update *update, const struct piece *piece, brick_
             continue;
         }
         bytes = MIN(base + stripe_bytes, piece->end) - at;
-        const int ret = bytes < stripe_bytes ? load_stripe(update, base, stripe) : 0;
+        /* A write from the start of a stripe to the end of the file keeps none of it. */
+        const bool keeps = bytes < stripe_bytes && (at > base || at + bytes < update->burst->size);
+        if (!keeps)
+            memset(stripe + bytes, 0, stripe_bytes - bytes);
+        const int ret = keeps ? load_stripe(update, base, stripe) : 0;
         if (ret < 0)
             return ret;
         if (piece->payload)

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <linux/falloc.h>
 
+#include "fop/fop_codec.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
@@ -178,7 +179,8 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
         signer_note(bitrot, &written->inode->gfid);
     }
     watched_leave(bitrot, watched);
-    if (ret < 0 || !change.has_bad || written->appends || op == FOP_PUT)
+    if (ret < 0 || !change.has_bad || written->appends || op == FOP_PUT ||
+        dict_get(*fop_args_xdata(op, args), BITROT_AS_STORED_KEY))
         return ret;
     if (op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE)
         change.extent.end = change.extent.start + (uint64_t)ret;

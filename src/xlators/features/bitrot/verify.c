@@ -160,7 +160,8 @@ int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *
     struct inode *inode = in->fd->inode;
     uint64_t slots[CHUNK_BLOCKS];
 
-    if (in->size == 0 || in->offset > INT64_MAX / 2)
+    if (in->size == 0 || in->offset > INT64_MAX / 2 ||
+        (!call->client && dict_get(in->xdata, BITROT_AS_STORED_KEY)))
         return fop_readv(first_child(xl), call, in, out);
     for (unsigned tries = 0; count <= CHUNK_BLOCKS && tries < READ_TRIES_MAX; tries++) {
         bool is_signed = false;

@@ -50,10 +50,10 @@ static void read_work(void *arg)
     reading->ret = fd < 0 ? fd : undo_log_read_kept(fd, reading->change, reading->buffer);
 }
 
-static int write_bytes(const struct fragment *fragment, struct fd *fd, uint64_t offset, void *data,
-                       uint64_t bytes)
+static int write_bytes(const struct fragment *fragment, struct fd *fd, struct dict *xdata,
+                       uint64_t offset, void *data, uint64_t bytes)
 {
-    struct writev_args in = { .fd = fd, .offset = offset };
+    struct writev_args in = { .fd = fd, .offset = offset, .xdata = xdata };
 
     payload_add_borrowed(&in.payload, data, (uint32_t)bytes);
     const int ret = fragment_run(fragment, FOP_WRITEV, &in);
@@ -64,21 +64,26 @@ static int write_bytes(const struct fragment *fragment, struct fd *fd, uint64_t 
 static int restore(const struct fragment *fragment, struct fd *fd, const struct undo_change *change)
 {
     const struct undo_record *record = &change->record;
+    AUTO(dict) xdata = rot_request(NULL);
     const struct discard_args rest = { .fd = fd,
+                                       .xdata = xdata,
                                        .offset = record->offset + record->kept,
                                        .size = record->bytes - record->kept };
     AUTO(buf) buf = buf_get(MAX(record->bytes, 1));
     struct reading reading = { fragment, change, buf->data, 0 };
 
+    if (!xdata)
+        return -ENOMEM;
     if (record->kept > 0)
         hop(pool_data(), read_work, &reading);
     int ret = reading.ret;
     if (ret == 0 && record->kept > 0)
-        ret = write_bytes(fragment, fd, record->offset, buf->data, record->kept);
+        ret = write_bytes(fragment, fd, xdata, record->offset, buf->data, record->kept);
     if (ret == 0 && rest.size > 0)
         ret = fragment_run(fragment, FOP_DISCARD, &rest);
     if (ret == -EOPNOTSUPP)
-        ret = write_bytes(fragment, fd, rest.offset, memset(buf->data, 0, rest.size), rest.size);
+        ret = write_bytes(fragment, fd, xdata, rest.offset, memset(buf->data, 0, rest.size),
+                          rest.size);
     return MIN(ret, 0);
 }
 
@@ -218,11 +223,12 @@ static int checkpoint_commit(struct fragment *fragment, const struct undo_reques
     if (!fragment->prepared.kind || fragment->prepared.version != request->next_version)
         return -EUCLEAN;
     const uint64_t length = fragment_length(fragment->prepared.size, request->data_bricks);
-    const int64_t stored = store_marks(fragment, is_durable);
+    const int64_t stored = store_marks(fragment, is_durable || fragment->rot.count > 0);
     if (stored < 0) {
         fragment->is_loaded = false;
         return (int)stored;
     }
+    rot_clear(fragment, length);
     ret = fragment_drop_log(fragment);
     return ret == 0 && (uint64_t)stored > length ? trim(fragment, length) : ret;
 }

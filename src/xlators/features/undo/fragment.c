@@ -50,6 +50,17 @@ int fragment_run(const struct fragment *fragment, enum fop op, const void *args)
     return ret;
 }
 
+int fragment_read(const struct fragment *fragment, uint64_t offset, uint64_t bytes,
+                  struct dict *xdata, struct readv_reply *out)
+{
+    AUTO(fd) fd = fd_anonymous(fragment->inode);
+    const struct readv_args in = {
+        .fd = fd, .offset = offset, .size = (uint32_t)bytes, .xdata = xdata
+    };
+
+    return fd ? fragment_call(fragment, FOP_READV, &in, out) : -ENOMEM;
+}
+
 int fragment_read_marks(const struct fragment *fragment, uint64_t *ret_version, uint64_t *ret_size)
 {
     AUTO(dict) xdata = dict_new();
@@ -113,6 +124,7 @@ static void take_log(struct fragment *fragment, const struct undo_log *log)
     fragment->is_sealed = log->end > 0;
     fragment->begun = fragment->done = 0;
     fragment->last = (struct undo_record){ 0 };
+    fragment->rot = (struct rot){ 0 };
     fragment->is_loaded = true;
 }
 

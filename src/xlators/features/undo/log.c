@@ -22,10 +22,16 @@ int undo_log_append(int fd, uint64_t *end, struct undo_record record, const stru
 {
     uint64_t words[FIELDS + 1];
     struct iovec iov[2] = { { words, sizeof(words) } };
+    AUTO_FREE void *joined = NULL;
 
+    if (kept && kept->segs > 1) {
+        joined = malloc(kept->bytes);
+        if (!joined)
+            return -ENOMEM;
+        payload_copy_out(kept, joined);
+    }
     if (kept && kept->bytes > 0) {
-        assert(kept->segs == 1);
-        iov[1] = kept->iov[0];
+        iov[1] = joined ? (struct iovec){ joined, kept->bytes } : kept->iov[0];
         record.kept = kept->bytes;
         record.kept_sum = XXH3_64bits(iov[1].iov_base, iov[1].iov_len);
     }

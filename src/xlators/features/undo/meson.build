@@ -3,6 +3,7 @@ xlator_sources += files(
     'checkpoint.c',
     'fragment.c',
     'log.c',
+    'rot.c',
     'snapshot.c',
     'spare.c',
     'start.c',

@@ -49,23 +49,27 @@ static bool is_frozen_out(const struct xlator *xl, const struct call *call)
 
 static bool is_zeros(const struct payload *payload)
 {
-    const char *bytes = payload->iov[0].iov_base;
-
-    return payload->bytes == 0 ||
-           (bytes[0] == 0 && memcmp(bytes, bytes + 1, payload->bytes - 1) == 0);
+    for (uint32_t i = 0; i < payload->segs; i++) {
+        const char *bytes = payload->iov[i].iov_base;
+        const size_t count = payload->iov[i].iov_len;
+        if (count > 0 && (bytes[0] != 0 || memcmp(bytes, bytes + 1, count - 1) != 0))
+            return false;
+    }
+    return true;
 }
 
 /* Only a record about committed bytes must be on disk first: after a power loss the rest is cut. */
 static int log_change(struct fragment *fragment, const struct undo_request *request,
-                      struct undo_record record)
+                      struct undo_record record, bool *ret_is_rotten)
 {
     const uint64_t committed = fragment_length(request->base_size, request->data_bricks);
     const bool has_old = record.bytes > 0 && record.offset < MAX(committed, fragment->extent);
-    AUTO(fd) fd = has_old ? fd_anonymous(fragment->inode) : NULL;
-    const struct readv_args in = { .fd = fd, .offset = record.offset, .size = record.bytes };
     struct readv_reply old = { 0 };
 
-    int ret = !has_old ? 0 : fd ? fragment_call(fragment, FOP_READV, &in, &old) : -ENOMEM;
+    int ret = has_old ? fragment_read(fragment, record.offset, record.bytes, NULL, &old) : 0;
+    *ret_is_rotten = ret == -EIO;
+    if (*ret_is_rotten)
+        ret = rot_read(fragment, record.offset, record.bytes, &old);
     if (ret >= 0)
         ret = fragment_append(fragment, request, record,
                               is_zeros(&old.payload) ? NULL : &old.payload,
@@ -79,6 +83,7 @@ static int change(struct fragment *fragment, struct call *call, const struct und
 {
     struct undo_record record = { RECORD_CHANGE, request->number, .size = request->size };
     union fop_args in;
+    bool is_rotten;
 
     memcpy(&in, args, fop_info[op].args_size);
     if (op == FOP_WRITEV) {
@@ -96,11 +101,18 @@ static int change(struct fragment *fragment, struct call *call, const struct und
     }
     if (request->number == 0 || record.offset > INT64_MAX || record.bytes > UNDO_RANGE_BYTES_MAX)
         return -EINVAL;
-    int ret = log_change(fragment, request, record);
+    int ret = log_change(fragment, request, record, &is_rotten);
+    AUTO(dict) xdata = ret == 0 && is_rotten ? rot_request(*fop_args_xdata(op, args)) : NULL;
+    if (ret == 0 && is_rotten) {
+        *fop_args_xdata(op, &in) = xdata;
+        ret = xdata ? 0 : -ENOMEM;
+    }
     if (ret == 0)
         ret = fop_call(first_child(fragment->xl), call, op, &in, reply);
     if (ret < 0 || (op == FOP_WRITEV && (uint64_t)ret != record.bytes))
         return ret < 0 ? ret : -ENOSPC;
+    if (is_rotten)
+        rot_note(fragment, record.offset, record.bytes);
     const struct undo_record done = { .kind = RECORD_DONE, .number = request->number };
     return fragment_append(fragment, request, done, NULL, false) ?: ret;
 }

@@ -8,7 +8,8 @@
 #include "xlators/features/undo/log.h"
 
 enum {
-    BOOTS_MAX = 8
+    BOOTS_MAX = 8,
+    ROT_RANGES_MAX = 8,
 };
 
 struct undo {
@@ -28,6 +29,14 @@ struct undo {
     _Atomic uint64_t held_until_ns;
 };
 
+/* What changes have written in and around bad blocks. Blocks that find no room here stay bad. */
+struct rot {
+    struct rot_range {
+        uint64_t start, end;
+    } ranges[ROT_RANGES_MAX];
+    unsigned count;
+};
+
 /* In an inode's slot. It only caches what the log says. */
 struct fragment {
     struct xlator *xl;
@@ -44,6 +53,7 @@ struct fragment {
     bool is_sealed;          /* it takes no more changes */
     uint64_t begun, done;    /* changes */
     struct undo_record last; /* the one with the highest number */
+    struct rot rot;          /* emptied when the log is read, as it is for a rollback */
 };
 
 /* --- fragment.c ------------------------------------------------------------------------------- */
@@ -56,6 +66,9 @@ must_check int fragment_call(const struct fragment *fragment, enum fop op, const
                              void *reply);
 /* The same without a reply. */
 must_check int fragment_run(const struct fragment *fragment, enum fop op, const void *args);
+/* xdata may be NULL. */
+must_check int fragment_read(const struct fragment *fragment, uint64_t offset, uint64_t bytes,
+                             struct dict *xdata, struct readv_reply *out);
 /* Reads the version and the size that are stored. */
 must_check int fragment_read_marks(const struct fragment *fragment, uint64_t *ret_version,
                                    uint64_t *ret_size);
@@ -77,6 +90,18 @@ must_check int checkpoint_query(struct fragment *fragment, struct undo_report *r
  * COMMIT. */
 must_check int checkpoint_step(struct xlator *xl, struct inode *inode,
                                const struct undo_request *request, bool is_durable, void *result);
+
+/* --- rot.c ------------------------------------------------------------------------------------ */
+
+/* A copy of xdata (may be NULL) for a change after which bad blocks are still bad. */
+struct dict *rot_request(const struct dict *xdata) nowait;
+/* Reads bad blocks too. Replaces the contents of the reply. */
+must_check int rot_read(const struct fragment *fragment, uint64_t offset, uint64_t bytes,
+                        struct readv_reply *out);
+/* Such a change is complete. */
+void rot_note(struct fragment *fragment, uint64_t offset, uint64_t bytes);
+/* After a durable commit: makes the blocks good that those changes have covered. */
+void rot_clear(const struct fragment *fragment, uint64_t length);
 
 /* --- snapshot.c ------------------------------------------------------------------------------- */
 

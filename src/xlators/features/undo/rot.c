@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Changes to blocks that features/bitrot-stub has found bad. If they failed, one bad block would
+ * make the whole fragment stale. So the log keeps the bytes as they are stored, and the blocks stay
+ * bad until the commit: a rollback cannot put rot into a block that counts as good. */
+#include <errno.h>
+
+#include "core/env.h"
+#include "fop/bitrot.h"
+#include "xlators/features/undo/undo.h"
+
+struct dict *rot_request(const struct dict *xdata)
+{
+    AUTO(dict) request = dict_copy(xdata);
+
+    return request && dict_set_int(request, BITROT_AS_STORED_KEY, 1) == 0 ? TAKE(request) : NULL;
+}
+
+int rot_read(const struct fragment *fragment, uint64_t offset, uint64_t bytes,
+             struct readv_reply *out)
+{
+    AUTO(dict) xdata = rot_request(NULL);
+
+    readv_reply_fini(out);
+    return xdata ? fragment_read(fragment, offset, bytes, xdata, out) : -ENOMEM;
+}
+
+struct noting {
+    struct fragment *fragment;
+    struct rot_range range;
+};
+
+static void note_work(void *arg)
+{
+    const struct noting *noting = arg;
+    struct rot *rot = &noting->fragment->rot;
+    struct rot_range joined = noting->range;
+
+    HOLD(&noting->fragment->appending);
+    for (unsigned i = rot->count; i-- > 0;) {
+        const struct rot_range other = rot->ranges[i];
+        if (other.start > joined.end || joined.start > other.end)
+            continue;
+        joined = (struct rot_range){ MIN(joined.start, other.start), MAX(joined.end, other.end) };
+        rot->ranges[i] = rot->ranges[--rot->count];
+    }
+    if (rot->count < ROT_RANGES_MAX)
+        rot->ranges[rot->count++] = joined;
+}
+
+void rot_note(struct fragment *fragment, uint64_t offset, uint64_t bytes)
+{
+    hop(pool_small(), note_work, &(struct noting){ fragment, { offset, offset + bytes } });
+}
+
+/* A block becomes good when one plain write covers it. */
+static int block_rewrite(const struct fragment *fragment, uint64_t offset)
+{
+    AUTO(fd) fd = fd_anonymous(fragment->inode);
+    struct readv_reply stored = { 0 };
+
+    int ret = fd ? fragment_read(fragment, offset, 1, NULL, &stored) : -ENOMEM;
+    ret = ret == -EIO ? rot_read(fragment, offset, BITROT_BLOCK_BYTES, &stored) : MIN(ret, 0);
+    if (ret > 0)
+        ret = fragment_run(fragment, FOP_WRITEV,
+                           &(struct writev_args){
+                               .fd = fd, .offset = offset, .payload = stored.payload });
+    readv_reply_fini(&stored);
+    return MIN(ret, 0);
+}
+
+void rot_clear(const struct fragment *fragment, uint64_t length)
+{
+    for (unsigned i = 0; i < fragment->rot.count; i++) {
+        const struct rot_range *range = &fragment->rot.ranges[i];
+        uint64_t at = (range->start + BITROT_BLOCK_BYTES - 1) / BITROT_BLOCK_BYTES *
+                      BITROT_BLOCK_BYTES;
+        for (; at < length && MIN(at + BITROT_BLOCK_BYTES, length) <= range->end;
+             at += BITROT_BLOCK_BYTES)
+            (void)!block_rewrite(fragment, at); /* it stays bad */
+    }
+}
