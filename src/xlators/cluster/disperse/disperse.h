@@ -53,6 +53,7 @@ struct brick_marks {
 struct survey {
     brick_set known;
     brick_set logging; /* have reported on their undo log */
+    brick_set linkto;  /* have the mode of a linkto file */
     uint32_t type;     /* S_IFMT */
     struct brick_marks of[CLUSTER_BRICKS_MAX];
 };

@@ -167,7 +167,10 @@ static int answer_damaged(struct inquiry *inquiry, const struct survey *survey, 
         if (survey->of[i].version[PART_CONTENTS] % VERSION_HEALING >
             survey->of[newest].version[PART_CONTENTS] % VERSION_HEALING)
             newest = i;
-    take(inquiry->disperse, inquiry->fan, BRICK_BIT(newest), survey->of[newest].size, reply);
+    /* Blank fragments have no size. With 0, the kernel would read the file as an empty one. */
+    const bool is_blank = survey->of[newest].version[PART_CONTENTS] == VERSION_HEALING;
+    take(inquiry->disperse, inquiry->fan, BRICK_BIT(newest),
+         MAX(survey->of[newest].size, (uint64_t)is_blank), reply);
     return 0;
 }
 
@@ -308,7 +311,28 @@ static int lookup_disputed(struct inquiry *inquiry, const struct lookup_args *in
     return ret == -ENOENT ? -ESTALE : ret;
 }
 
-/* Any k bricks include one that has the latest acknowledged change of the name. */
+/* Whether k bricks deny the name that have a vote in its directory. One with a new disk has none,
+ * and may have got it since the first reply. */
+static bool is_denied(const struct inquiry *inquiry, brick_set lacking)
+{
+    const struct disperse *disperse = inquiry->disperse;
+    struct cluster_view view = inquiry->view;
+    struct survey survey;
+
+    if (lacking == disperse->cluster.all)
+        return true;
+    AUTO(dict) xdata = survey_request(NULL);
+    const struct stat_args in = { .inode = inquiry->in.lookup.parent, .xdata = xdata };
+    view.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
+    AUTO(fanout) parents = xdata ? view_fanout(&view, lacking, FOP_STAT, &in) : NULL;
+    survey_read(parents, legs_succeeded(parents), &survey);
+    if (!survey_newest(disperse, &survey, PART_CONTENTS))
+        return false;
+    AUTO(fanout) again = view_fanout(&inquiry->view, survey.known, FOP_LOOKUP, &inquiry->in);
+    return legs_absent(again) == survey.known;
+}
+
+/* Any k bricks with a vote include one that has the latest acknowledged change of the name. */
 static int lookup_once(struct disperse *disperse, struct call *call, const struct lookup_args *in,
                        struct lookup_reply *out)
 {
@@ -322,10 +346,11 @@ static int lookup_once(struct disperse *disperse, struct call *call, const struc
     const brick_set holders = largest_group(fan, legs_succeeded(fan), is_same_file);
     if (!is_decodable(disperse, answered))
         return legs_error(fan, disperse->cluster.all & ~answered);
-    if (is_decodable(disperse, legs_failed_with(fan, -ENOENT)))
-        return fanout_take(fan, bricks_first(legs_failed_with(fan, -ENOENT)), out);
-    if (is_decodable(disperse, lacking))
-        return absence_error(fan, lacking);
+    if (is_decodable(disperse, lacking) && is_denied(&inquiry, lacking)) {
+        const brick_set unnamed = legs_failed_with(fan, -ENOENT);
+        return is_decodable(disperse, unnamed) ? fanout_take(fan, bricks_first(unnamed), out)
+                                               : absence_error(fan, lacking);
+    }
     if (is_decodable(disperse, holders)) {
         ret = answer(&inquiry, holders, out);
         if (holders == answered ? ret != -ESTALE : ret >= 0)

@@ -4,6 +4,7 @@
 
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
+#include "fop/migration.h"
 #include "xlators/cluster/disperse/disperse.h"
 
 /* The dirty mark is read first. It is cleared last, so a clean one vouches for the others. */
@@ -41,6 +42,7 @@ void survey_read(const struct fanout *fan, brick_set bricks, struct survey *ret_
             ret_survey->logging |= BRICK_BIT(i);
         if (marks->log.has_log) /* a commit may have been interrupted */
             marks->size = marks->log.base_size;
+        ret_survey->linkto |= stat->mode == LINKTO_MODE ? BRICK_BIT(i) : 0;
         marks->length = stat->size;
         ret_survey->type = stat->mode & S_IFMT;
     }

@@ -140,12 +140,17 @@ static bool try_compound(struct disperse_burst *burst, struct survey *ret_survey
     return false;
 }
 
-/* A brick that lacks the inode cannot lock it, so the error of the lock may mislead. */
+/* A brick that lacks the inode cannot lock it, so the error of the lock may mislead. Bricks also
+ * refuse a file that has been migrated, and cluster/distribute follows it on -ESTALE. */
 static int lock(struct disperse_burst *burst, struct survey *scratch)
 {
     const int ret = view_lock(&burst->view, &burst->lock);
 
-    return error_is_absent(ret) ? burst_survey(burst, scratch) ?: -ENOTCONN : ret;
+    if (!error_is_absent(ret))
+        return ret;
+    return burst_survey(burst, scratch)
+               ?: is_decodable(burst->disperse, scratch->linkto) ? -ESTALE
+                                                                 : -ENOTCONN;
 }
 
 static int lock_and_mark(struct disperse_burst *burst, struct survey *survey)
