@@ -94,7 +94,10 @@ int heal_listing_run(struct heal *root, const json_t *request, json_t *answer,
         return 0;
 
     struct heal_listing listing = {
-        .crawl = { .healer = root->healer, .brick = bricks_first(brick), .visit = visit },
+        .crawl = { .healer = root->healer,
+                   .brick = bricks_first(brick),
+                   .visit = visit,
+                   .visits_busy = json_is_true(json_object_get(request, "visits-busy")) },
         .request = request,
         .answer = answer,
         .bytes_left = json_integer_value(json_object_get(request, "bytes-max")),

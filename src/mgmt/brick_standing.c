@@ -9,6 +9,7 @@
 #include "core/log.h"
 #include "graph/brick_contents.h"
 #include "graph/standing_file.h"
+#include "mgmt/fragment_place.h"
 #include "mgmt/heal_service.h"
 #include "mgmt/lost_blocks.h"
 
@@ -82,6 +83,25 @@ static int single_check(struct check *check, int fd)
     return ret == -EROFS ? 0 : ret;
 }
 
+static int place_check(struct check *check, int fd)
+{
+    const unsigned index = (unsigned)(check->brick - check->volume->bricks);
+    char found[FRAGMENT_PLACE_SIZE], wanted[FRAGMENT_PLACE_SIZE];
+    const int ret = fragment_place_take(fd, check->volume, index, found);
+
+    if (ret == -ENODATA)
+        return FAIL(check, ret,
+                    "it is a copy without .glusterfs, so it may be of another brick or out of "
+                    "date: empty it, and self-heal rebuilds it");
+    if (ret != -EXDEV)
+        return ret;
+    fragment_place_format(check->volume, index, wanted);
+    return FAIL(check, ret,
+                "it holds another brick's fragments (%s%s, not %s): mount each disk at its own "
+                "path, or empty this one, and self-heal rebuilds it",
+                found, strcmp(found, wanted) == 0 ? " of another set" : "", wanted);
+}
+
 static void check_job(void *arg)
 {
     struct check *check = arg;
@@ -91,6 +111,8 @@ static void check_job(void *arg)
     if (check->ret == 0)
         check->ret = check->volume->type == VOLUME_REPLICATE ? replica_check(check, fd)
                                                              : single_check(check, fd);
+    if (check->ret == 0 && check->volume->type == VOLUME_DISPERSE)
+        check->ret = place_check(check, fd);
 }
 
 int brick_standing_check(const struct volume *volume, unsigned index, char error[BRICKS_ERROR_SIZE])

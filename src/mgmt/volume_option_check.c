@@ -248,6 +248,20 @@ static int check_dispersed(const struct check *check)
     return refuse_useless(check, "Cannot set %s for a non-disperse volume.", check->option->key);
 }
 
+static int check_fragment_quorum(const struct check *check)
+{
+    const struct volume *volume = check->volume;
+    const unsigned least = volume->disperse - volume->redundancy;
+    int64_t count = 0;
+
+    const int ret = check_dispersed(check);
+    if (ret < 0 || option_parse_int(check->value, &count) < 0 || count == 0 ||
+        (count >= least && count <= volume->disperse))
+        return ret;
+    return refuse(check, "%s must be 0, or between %u and %u on this volume", check->option->key,
+                  least, volume->disperse);
+}
+
 static int check_healed(const struct check *check)
 {
     if (check->volume->type != VOLUME_DISTRIBUTE)
@@ -505,7 +519,7 @@ static int check_rule(const struct check *check)
         { "cluster.entry-self-heal", check_replicated },
         { "cluster.shd-max-threads", check_replicated },
         { "disperse.shd-max-threads", check_dispersed },
-        { "disperse.quorum-count", check_dispersed },
+        { "disperse.quorum-count", check_fragment_quorum },
         { "cluster.quorum-count", check_quorum_count },
         { "cluster.subvols-per-directory", check_spread },
         { "cluster.rebal-throttle", check_throttle },

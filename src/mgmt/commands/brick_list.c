@@ -8,6 +8,7 @@
 
 #include "mgmt/commands/brick_dir.h"
 #include "mgmt/commands/brick_name.h"
+#include "mgmt/commands/dispersed_member.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/store.h"
 #include "mgmt/store_text.h"
@@ -76,6 +77,9 @@ int brick_list_prepare(struct change *change, struct volume *volume, unsigned fi
     for (unsigned i = first; i < count && ret == 0; i++) {
         volume->brick_count = i; /* a brick must not collide with itself */
         ret = brick_dir_make(change, &volume->bricks[i], is_forced);
+        /* A brick beyond the last whole set replaces another, and must be empty. */
+        if (ret == 0 && volume->type == VOLUME_DISPERSE && i < sets * volume->disperse)
+            ret = dispersed_check_joining(change, volume, i);
     }
     volume->brick_count = count;
     if (ret == 0 && store_check(change->next, volume, error) < 0)

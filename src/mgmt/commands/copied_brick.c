@@ -20,7 +20,7 @@ static void accept_job(void *arg)
     AUTO_FD root = brick_dir_open_labelled(command_text(job->request, "path", ""),
                                            uuid_field(job->request, "id"));
 
-    job->ret = root == -ENODATA ? -ESTALE : root < 0 ? root : undo_dir_accept(root);
+    job->ret = root < 0 ? root : undo_dir_accept(root);
 }
 
 json_t *copied_brick_accept_here(const json_t *request, void *arg)
@@ -34,8 +34,10 @@ json_t *copied_brick_accept_here(const json_t *request, void *arg)
     return command_error(-1, -job.ret, "%s",
                          job.ret == -EALREADY ? "only a copied brick of a dispersed volume needs a "
                                                 "decision, and this one is none"
-                         : job.ret == -ESTALE ? "the directory is not a brick of this volume"
-                                              : strerror(-job.ret));
+                         : job.ret == -ENODATA ? "a copy without extended attributes cannot be "
+                                                 "used: empty it, and self-heal rebuilds it"
+                         : job.ret == -ESTALE  ? "the directory is not a brick of this volume"
+                                               : strerror(-job.ret));
 }
 
 json_t *copied_brick_accept(struct glusterd *glusterd, const struct volume *volume,

@@ -14,6 +14,7 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/dispersed_member.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/replica_member.h"
 #include "mgmt/commands/replica_standing.h"
@@ -56,6 +57,8 @@ static int brick_swap(struct change *change, unsigned index)
         return ret;
     volume_drop_brick(volume, last);
     ret = member_check_dispensable(change, ids, DEPARTURE_REPLACE);
+    if (ret == 0 && volume->type == VOLUME_DISPERSE)
+        ret = dispersed_check_leaving(change, index);
     if (ret == 0)
         ret = brick_list_append(change, volume, name);
     if (ret == 0)
@@ -123,6 +126,8 @@ static int out_prepare(struct change *change)
         ret = leases_recall(change, RECALL_WRITERS);
     if (ret == 0 && heal_service_supports(change->volume) && !brick->is_out)
         ret = member_check_resettable(change, (unsigned)(brick - change->volume->bricks));
+    if (ret == 0 && change->volume->type == VOLUME_DISPERSE && !brick->is_out)
+        ret = dispersed_check_leaving(change, (unsigned)(brick - change->volume->bricks));
     if (ret < 0)
         return ret;
     brick->is_out = true;
@@ -263,6 +268,8 @@ json_t *volume_reset_brick(const json_t *request, void *arg)
     bool is_start = strcmp(command_text(request, "verb", ""), "start") == 0;
 
     int ret = change_run(change, is_start ? out_prepare : in_prepare);
+    if (ret < 0 && ret != -EINPROGRESS)
+        members_stay(change);
     if (ret == 0) {
         ret = brick_await(change, resetting.index, is_start);
         if (ret < 0 && !is_start)

@@ -26,6 +26,12 @@ static int check_whole_sets(struct change *change, const struct selection *named
 
     if (named->count == volume->brick_count)
         return refuse(change, "Deleting all the bricks of the volume is not allowed");
+    for (unsigned i = 0; i < volume->brick_count && volume->type == VOLUME_DISPERSE; i++)
+        if (named->has[i] != named->has[i - i % set_size])
+            return refuse(change,
+                          "A dispersed volume can only lose whole sets of %u bricks. To "
+                          "exchange one brick, use replace-brick.",
+                          set_size);
     if (set_size > 1 && volume->brick_count == set_size)
         return refuse(change, "Removing bricks from replicate configuration is not allowed without "
                               "reducing replica count explicitly.");

@@ -147,6 +147,12 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
     if (strcmp(obstacle, "too-few") == 0)
         return refuse(change, "Too few other bricks of the set are running to read its files. "
                               "Start them first.");
+    if (strcmp(obstacle, "rotten") == 0)
+        return refuse(change,
+                      "Other bricks of the set have bad blocks, and need this one to repair them. "
+                      "Wait until 'gluster volume bitrot %s scrub status' lists none, and delete "
+                      "the files that cannot be repaired.",
+                      change->name);
     if (strcmp(obstacle, "absent") == 0)
         return refuse(change, "A brick that would remain is not running. Start it first.");
     return refuse(change,
@@ -256,8 +262,10 @@ int member_check_resettable(struct change *change, unsigned index)
     json_auto_t *reply = ids ? copies_ask(change, ids, 0, DEPARTURE_RESET) : NULL;
     const char *obstacle = command_text(reply, "obstacle", "");
 
+    /* The first check spares writers the restriction of the second, if it is refused anyway. */
     if (command_truth(reply, "is-connected") && change->volume->type == VOLUME_DISPERSE)
-        return copies_check(change, ids, DEPARTURE_REPLACE);
+        return copies_check(change, ids, DEPARTURE_REPLACE)
+                   ?: member_check_dispensable(change, ids, DEPARTURE_REPLACE);
     if (command_truth(reply, "is-connected") && strcmp(obstacle, "incomplete") == 0)
         return obstacle_refuse(change, obstacle);
     return 0;

@@ -4,6 +4,7 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/copied_brick.h"
+#include "mgmt/commands/dispersed_member.h"
 #include "mgmt/commands/hooks.h"
 #include "mgmt/commands/quarantine.h"
 #include "mgmt/commands/rebalance.h"
@@ -54,6 +55,8 @@ const struct command server_commands[] = {
     { "quarantine-restore", quarantine_restore_here, 0 },
     { "brick-is-empty", brick_is_empty_here, COMMAND_READS },
     { "brick-accept-copy", copied_brick_accept_here, 0 },
+    { "brick-fits-place", brick_fits_place_here, COMMAND_READS },
+    { "brick-deleted-files", brick_deleted_files_here, COMMAND_READS },
     { "brick-accuse", brick_accuse_here, 0 },
     { "brick-standing", brick_standing_here, 0 },
     { "brick-leftover", brick_leftover_here, COMMAND_READS },

@@ -332,20 +332,47 @@ static int run_name(struct heal *dir, const char *name)
 
 /* --- bricks that leave ------------------------------------------------------------------------ */
 
-/* Lists an entry if the bricks that stay have too few of its fragments. Of a file that is being
- * written only the versions count, since its burst fences a brick before it goes on without it. */
+/* The versions of a file that is being written do not show a checkpoint that is under way. */
+static brick_set current_under_lock(struct heal *heal)
+{
+    struct claim claim = { .inode = heal->inode, .end = UINT64_MAX };
+    const int ret = claim_join(disperse_of(heal->cluster), &claim, ACCESS_READ);
+    const brick_set current = ret == 0 ? claim_burst(&claim)->current : 0;
+
+    claim_finish(&claim);
+    return error_is_absent(ret) ? heal->settings.all : current;
+}
+
+/* Lists an entry if the bricks that stay have too few of its fragments. */
 static void entry_check_fragments(struct crawl *crawl, struct heal *heal, int inspected)
 {
     struct heal_listing *listing = container_of(crawl, struct heal_listing, crawl);
     const struct disperse *disperse = disperse_of(heal->cluster);
-    const brick_set current = current_of(heal);
+    brick_set current = current_of(heal);
 
     if (is_decodable(disperse, heal->up & ~heal->present) && inspected == 0)
         return; /* it has been deleted */
     if (!current && heal->up == heal->settings.all && !survey_dirty(survey_of(heal), DIRTY_RUNNING))
         return; /* it is lost already */
+    if (is_decodable(disperse, current & ~listing->leaving) && survey_of(heal)->type == S_IFREG &&
+        survey_dirty(survey_of(heal), DIRTY_RUNNING))
+        current = current_under_lock(heal);
     if (!is_decodable(disperse, current & ~listing->leaving))
         heal_listing_add(listing, heal, "last-copy");
+}
+
+/* A brick without bitrot detection refuses the request. */
+static brick_set with_bad_blocks(struct heal *root, brick_set bricks)
+{
+    brick_set damaged = 0;
+
+    for_each_brick(i, bricks) {
+        if (heal_send(root, BRICK_BIT(i), FOP_IPC, ipc, .op = BITROT_LIST) < 0)
+            continue;
+        const struct dict_value *list = dict_get(heal_reply(root, i)->ipc.xdata, BITROT_BLOCKS_KEY);
+        damaged |= list && list->bytes > 0 ? BRICK_BIT(i) : 0;
+    }
+    return damaged;
 }
 
 static int serve_last_copies(struct heal *root, const json_t *request, json_t *answer)
@@ -359,8 +386,12 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
         return json_object_set_new(answer, "obstacle", json_string("too-few")) < 0 ? -ENOMEM : 0;
     if (json_is_false(json_object_get(request, "search")))
         return 0;
+    const brick_set staying = root->up & ~leaving;
+    if ((root->up & leaving) &&
+        !is_decodable(disperse_of(root->cluster), staying & ~with_bad_blocks(root, staying)))
+        return json_object_set_new(answer, "obstacle", json_string("rotten")) < 0 ? -ENOMEM : 0;
     json_auto_t *each = json_deep_copy(request);
-    int ret = each ? 0 : -ENOMEM;
+    int ret = json_object_set_new(each, "visits-busy", json_true()) < 0 ? -ENOMEM : 0;
     for_each_brick(i, root->up) {
         if (ret < 0 || json_object_get(answer, "last-copy") ||
             json_integer_value(json_object_get(answer, "error")) != 0)

@@ -60,8 +60,28 @@ static void a_backup_is_stale_after_a_file_has_moved_away_and_back(void)
     run_verify();
 }
 
+/* The writer has prepared a version on two bricks, and waits for the third, which has rebooted.
+ * All three still show the old version. */
+static void a_brick_with_a_prepared_version_is_not_given_up(void)
+{
+    begin((struct shape){ 1, 3, 0, 1 });
+    struct file *file = open_file(&first, make_file(ROOT, NAME_A, 0));
+    must(file_write(file, 1), "write");
+    fault_crash(admin_server(2), true);
+    sleep_ms(500);
+    server_boot(admin_server(2));
+    sleep_ms(1000 + 150 * (world_seed % 16));
+    if (admin_reset_brick(1, "start")) {
+        admin_await_stop(admin_server(1));
+        disk_replace(admin_server(1));
+        admin_commit_reset(1);
+    }
+    run_verify();
+}
+
 const struct scenario dispersed_scenarios[] = {
     { "revived-linkto", a_revived_linkto_file_is_healed },
     { "backup-before-migration", a_backup_is_stale_after_a_file_has_moved_away_and_back },
+    { "prepared-version", a_brick_with_a_prepared_version_is_not_given_up },
     { 0 },
 };
