@@ -165,6 +165,17 @@ def snapshots_and_quota(test, page, pool):
                    f"the cards fit a screen of {width} pixels")
 
 
+def bitrot_and_geo_replication(page, pool):
+    for words in "enable", "scrub ondemand":
+        pool[0].gluster("volume", "bitrot", "spread", *words.split())
+    page.await_text(section("Bitrot"), "Damaged files", "Repaired blocks")
+    page.await_true(lambda: re.search(r"\d:\d\d", page.texts(section("Bitrot") + "td")[0]),
+                    "the time of the scrub")
+    for words in "create force", "start":
+        pool[0].gluster("volume", "geo-replication", "spread", "s2::copy", *words.split())
+    page.await_text(section("Geo-replication") + "tr", "s2::copy", "Faulty", "Unknown")
+
+
 def signs_in(test, page, pool):
     cert, key = monitoring.certificate(test, "DNS:s1")
     said = pool[0].gluster("console", "start", "listen", "s1:24443", "cert", cert, "key", key)
@@ -206,6 +217,8 @@ def story(test):
         rebalance(page, pool)
     with test.step("snapshots and quota", LIMIT_S):
         snapshots_and_quota(test, page, pool)
+    with test.step("bitrot and geo-replication", LIMIT_S):
+        bitrot_and_geo_replication(page, pool)
     with test.step("TLS and the token", LIMIT_S):
         signs_in(test, page, pool)
     test.equal(page.errors, [], "exceptions and violations of the security policy")

@@ -224,7 +224,7 @@ function bitrotCard({bitrot}) {
   if (!bitrot) {
     return null;
   }
-  const date = bitrot.scrubbedAt === null ? null : new Date(1000 * bitrot.scrubbedAt);
+  const date = bitrot['scrubbed-at'] === null ? null : new Date(1000 * bitrot['scrubbed-at']);
   const ended = date ? `${format.day(date)}, ${format.clock(date)}` : 'Never';
   const row = [
     bitrot.scrubbing ? `${ended}; one is running` : ended, format.count(bitrot.damaged),
@@ -234,11 +234,11 @@ function bitrotCard({bitrot}) {
 }
 
 /** @param {Volume} volume */
-function geoReplicationCard({geoReplication}) {
-  if (!geoReplication) {
+function geoReplicationCard({'geo-replication': sessions}) {
+  if (!sessions) {
     return null;
   }
-  const rows = geoReplication.map(({secondary, state, syncedAt, failures}) => {
+  const rows = sessions.map(({secondary, state, 'synced-at': syncedAt, failures}) => {
     const date = syncedAt === null ? null : new Date(1000 * syncedAt);
     const synced = date ? `${format.day(date)}, ${format.clock(date)}` : 'Unknown';
     return [h('code', secondary), state, synced, format.count(failures)];

@@ -51,8 +51,9 @@ interface Volume {
   type: string;
   layout: string;
   quota?: {directories: number};
-  bitrot?: {damaged: number, repaired: number, scrubbing: boolean, scrubbedAt: number|null};
-  geoReplication?: {secondary: string, state: string, syncedAt: number|null, failures: number}[];
+  bitrot?: {damaged: number, repaired: number, scrubbing: boolean, 'scrubbed-at': number|null};
+  'geo-replication'?:
+      {secondary: string, state: string, 'synced-at': number|null, failures: number}[];
   snapshots?:
       {count: number, limit: number, recent: {name: string, time: number, active: boolean}[]};
   redundancy: number|null;
