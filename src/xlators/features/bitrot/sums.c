@@ -5,6 +5,9 @@
 #include <errno.h>
 #include <stdio.h>
 #include <xxhash.h>
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#include <xxh_x86dispatch.h> /* the same hash, with this CPU's widest vectors */
+#endif
 
 #include "graph/own_files.h"
 

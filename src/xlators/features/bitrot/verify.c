@@ -12,6 +12,8 @@
 enum {
     PAGE_BYTES = 4096,
     READ_TRIES_MAX = 3,
+    PIECES = 4,
+    PIECE_BLOCKS = CHUNK_BLOCKS / PIECES,
 };
 
 static bool has_checksum(uint64_t slot)
@@ -54,6 +56,30 @@ void chunk_hash(void *arg)
     }
 }
 
+static void piece_hash(void *piece)
+{
+    hop(pool_data(), chunk_hash, piece);
+}
+
+/* The disk reads the later pieces while the first ones are hashed. */
+static void pieces_hash(struct chunk *chunk)
+{
+    struct chunk pieces[PIECES];
+    struct fgroup group;
+
+    fgroup_init(&group, 0);
+    for (unsigned i = 0; i < PIECES; i++) {
+        pieces[i] = *chunk;
+        pieces[i].wanted &= ((1ull << PIECE_BLOCKS) - 1) << (i * PIECE_BLOCKS);
+        if (pieces[i].wanted && fgroup_start(&group, "hash", piece_hash, &pieces[i]) < 0)
+            piece_hash(&pieces[i]);
+    }
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    for (unsigned i = 0; i < CHUNK_BLOCKS; i++)
+        chunk->found[i] = pieces[i / PIECE_BLOCKS].found[i];
+}
+
 int chunk_verify(struct bitrot *bitrot, struct inode *inode, int fd, uint64_t first, unsigned count)
 {
     struct chunk chunk = { .fd = fd, .first = first };
@@ -62,8 +88,7 @@ int chunk_verify(struct bitrot *bitrot, struct inode *inode, int fd, uint64_t fi
 
     for (unsigned i = 0; ret == 0 && i < count; i++)
         chunk.wanted |= (uint64_t)has_checksum(slots[i]) << i;
-    if (chunk.wanted)
-        hop(pool_data(), chunk_hash, &chunk);
+    pieces_hash(&chunk);
     for (unsigned i = 0; i < count; i++)
         if ((chunk.wanted >> i & 1) && slots[i] != chunk.found[i])
             ret = block_recheck(bitrot, inode, first + i) ?: ret;
