@@ -9,14 +9,15 @@
 
 /* Operations of FOP_IPC, for trusted clients. */
 enum journal_command {
-    JOURNAL_TELL = 0x4d6f0701, /* closes the interval; replies FIRST, END, SINCE and IS_WHOLE */
+    JOURNAL_TELL = 0x4d6f0701, /* closes the interval; replies FIRST to IS_WHOLE */
     JOURNAL_READ,              /* takes CURSOR and END; replies BATCHES and the next CURSOR */
 };
 #define JOURNAL_CURSOR_KEY "cursor"
 #define JOURNAL_FIRST_KEY "first"
 #define JOURNAL_END_KEY "end"
-#define JOURNAL_SINCE_KEY "since"    /* the time of FIRST, in ns since 1970 */
-#define JOURNAL_IS_WHOLE_KEY "whole" /* the brick was empty at FIRST */
+#define JOURNAL_SINCE_KEY "since"     /* the time of FIRST, in ns since 1970 */
+#define JOURNAL_STARTED_KEY "started" /* likewise, when the brick began to record */
+#define JOURNAL_IS_WHOLE_KEY "whole"  /* the brick was empty at FIRST */
 #define JOURNAL_BATCHES_KEY "batches"
 
 /* GETXATTR on any brick: the inode's recorded names, each a parent's gfid and an XDR string. */

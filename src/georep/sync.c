@@ -389,7 +389,8 @@ static bool is_released(const struct sync *sync)
 static int comparison_begin(struct sync *sync, struct feed *feed)
 {
     const bool is_emptied = has_emptied_set(sync, feed);
-    const bool is_forced = sync->settings.may_adopt && !sync->settings.adopted_s && !sync->sequence;
+    const bool is_forced = sync->settings.may_adopt && !sync->settings.adopted_s &&
+                           !sync->settings.was_promoted && !sync->sequence;
 
     feed_skip(feed);
     if (feed_judge(feed, sync->why) != FEED_COMPLETE)
@@ -399,8 +400,9 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
     sync->needs_comparison = sync->has_worked = sync->has_staged = true;
     sync->doubts_data |= sync->settings.restored_epoch > epoch_known(sync); /* ctimes went back */
     walk_push(sync, &gfid_root);
-    if (is_emptied)
-        return sync_hold(sync);
+    int ret = hidden_writes_find(sync);
+    if (ret < 0 || is_emptied)
+        return ret ?: sync_hold(sync);
     sync->may_delete_unrecorded = is_forced || is_released(sync);
     sync->holds_deletes &= !is_released(sync); /* the secondary learns it when the round ends */
     return 0;

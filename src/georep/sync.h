@@ -21,7 +21,8 @@ enum {
 struct sync_settings {
     uint32_t keeps; /* GEO_KEEPS_ACLS, GEO_KEEPS_XATTRS */
     bool ignores_deletes, may_adopt;
-    int64_t adopted_s;        /* GlusterFS's last sync, for an adopted session; or 0 */
+    bool was_promoted; /* so the secondary may be its former primary, with files never sent */
+    int64_t adopted_s; /* GlusterFS's last sync, for an adopted session; or 0 */
     int64_t allows_deletes_s; /* when the administrator last released held deletions; or 0 */
     int64_t restored_epoch;   /* of the primary, when a snapshot was last restored; or 0 */
 };
@@ -134,6 +135,9 @@ void removals_note(struct removals *removals, const struct journal_record *recor
 void removals_clear(struct removals *removals) nowait;
 /* For an inode that the primary lacks. Afterwards it may be destroyed unless deletes are held. */
 must_check int deletion_check(struct sync *sync, const gfid_t *gfid);
+
+/* sync_times.c. Before a comparison: adds them to the work, or sets doubts_data. */
+must_check int hidden_writes_find(struct sync *sync);
 
 /* sync_state.c. Loading failures adds them. */
 void sync_load(struct sync *sync, const json_t *saved);

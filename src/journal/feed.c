@@ -110,7 +110,7 @@ static void brick_tell(void *arg)
 {
     struct feed_brick *brick = arg;
     AUTO(dict) reply = NULL;
-    int64_t since_ns = 0, is_whole = 0;
+    int64_t since_ns = 0, started_ns = 0, is_whole = 0;
 
     brick->error = brick_call(brick, JOURNAL_TELL, NULL, &reply);
     if (brick->error == 0 &&
@@ -120,6 +120,9 @@ static void brick_tell(void *arg)
          dict_get_int(reply, JOURNAL_IS_WHOLE_KEY, &is_whole) < 0))
         brick->error = -EOPNOTSUPP;
     brick->since_ns = (uint64_t)since_ns;
+    brick->started_ns = dict_get_int(reply, JOURNAL_STARTED_KEY, &started_ns) < 0
+                            ? UINT64_MAX
+                            : (uint64_t)started_ns;
     brick->is_whole = is_whole;
 }
 

@@ -36,7 +36,7 @@ struct feed_brick {
     bool is_new;          /* to the volume, and not reached yet */
     bool has_joined;      /* since the position, so it has not seen all changes of its set */
     bool is_whole;        /* it was empty at `first` */
-    uint64_t since_ns;
+    uint64_t since_ns, started_ns;
     struct journal_cursor first, cursor, end;
     struct graph *graph;
 };

@@ -39,6 +39,7 @@ class Pair:
         self.mounts = clinic.pool.mount(name, args=MOUNTING), self.site.mount(name + "2", MOUNTING)
         self.near, self.far = (mount.dir for mount in self.mounts)
         self.session = self.site.session(name, name + "2")
+        self.mark = self.far_bricks[0].dir, "trusted.glusterfs.geo-mark"
         trees.fill_named(self.near, "tree", self.random, 20, with_acls=True)
 
     def remount(self):
@@ -317,6 +318,37 @@ def a_restored_primary_is_followed(_test, clinic):
     pair.end()
 
 
+def hide_write(pair, name, lose):
+    """As a crash leaves it: the data has changed, and the times are those of an hour ago."""
+    path = pathlib.Path(pair.near, name)
+    path.write_bytes(pair.random.randbytes(5 << 20))
+    pair.session.start()
+    pair.check("at first")
+    pair.session.command("stop")
+    pair.test.require(clinics.await_true(lambda: not pair.site.server.pids("agent")), "it ends")
+    stored = f"{pair.bricks[0].dir}/{name}", "trusted.glusterfs.mdata"
+    times, mark = bytearray(os.getxattr(*stored)), bytearray(os.getxattr(*pair.mark))
+    struct.pack_into(">Q", times, 9, int(time.time()) - 3600)
+    struct.pack_into(">Q", mark, 64, int(time.time()) + 599)  # the session is older than the margin
+    os.setxattr(*pair.mark, mark)
+    with path.open("r+b") as file:
+        os.pwrite(file.fileno(), b"hidden", 9 << 19)
+    pair.clinic.here.gluster("volume", "stop", pair.name)
+    os.setxattr(*stored, times)
+    lose(pair)
+    pair.clinic.here.gluster("volume", "start", pair.name)
+    pair.session.command("start")
+    pair.remount()
+    pair.check("afterwards")
+    pair.end()
+
+
+def writes_that_times_hide_arrive(_test, clinic):
+    hide_write(Pair(clinic, "y"), "file",
+               lambda pair: shutil.rmtree(pair.bricks[0].dir + "/.glusterfs/mortar"))
+    hide_write(Pair(clinic, "z", options=backups.SHARDED), "image", lose_positions)
+
+
 def a_full_secondary_keeps_whole_files(test, clinic):
     pair = Pair(clinic, "e")
     there, brick = pair.site.server, pair.far_bricks[0]
@@ -394,13 +426,12 @@ def a_short_mark_is_read(test, clinic):
     pair.check("at first")
     pair.session.command("stop")
     test.require(clinics.await_true(lambda: not pair.site.server.pids("agent")), "the agent ends")
-    mark = pair.far_bricks[0].dir, "trusted.glusterfs.geo-mark"
-    before = os.getxattr(*mark)
-    os.setxattr(*mark, before[:88])
+    before = os.getxattr(*pair.mark)
+    os.setxattr(*pair.mark, before[:88])
     pair.change()
     pair.session.command("start")
     pair.check("afterwards")
-    after = os.getxattr(*mark)
+    after = os.getxattr(*pair.mark)
     test.equal((len(after), after[32:56]), (104, before[32:56]), "the same lineage and grant")
     test.check(after[56:64] > before[56:64], "the sequence goes on")
     pair.end()
@@ -609,12 +640,14 @@ def failover_and_failback(test, clinic):
     there = pair.site.server
     pair.site.listen(clinic.here)
     back = sites.Session(there, "d2", "s1::d")
+    harness.write_text(pair.near + "/deleted", "x")
     pair.session.start()
     pair.check("at first")
     test.check("Promote it first" in back.attempt("create", "push-pem", "force").text, "no loop")
     there.gluster("volume", "geo-replication", "d2", "promote")
     harness.write_text(pair.near + "/unsent", "x")
     trees.change(pair.far + "/tree", pair.random, 6)
+    os.unlink(pair.far + "/deleted")
     promoted = trees.snapshot(pair.far)
     there.gluster("volume", "set", "d2", "features.read-only", "on")
     pair.session.await_status("is not a secondary of this volume", "the old session")
@@ -624,10 +657,15 @@ def failover_and_failback(test, clinic):
     pair.session.command("stop")
     test.check("is not empty" in back.attempt("create", "push-pem").text, "failback needs force")
     back.start("force").checkpoint()
+    test.equal(pathlib.Path(pair.near, "unsent").read_text("ascii"), "x", "it is kept")
+    test.check("GEOREP_DELETES_HELD" in there.try_gluster("health").text, "and reported")
+    back.command("config", "allow-deletes", "now")
+    back.checkpoint()
     test.equal(trees.differences(trees.snapshot(pair.near), promoted), [], "after the failback")
     back.command("stop")
     clinic.here.gluster("volume", "geo-replication", "d", "promote")
     pair.change()
+    shutil.rmtree(pair.near + "/tree")
     pair.session.start("force")
     pair.check("in the first direction again")
     pair.end()
@@ -707,6 +745,7 @@ def story(test):
                       a_restored_primary_is_followed, a_full_secondary_keeps_whole_files,
                       what_heal_has_parked_is_not_copied, reserved_names_are_listed,
                       a_short_mark_is_read, only_recorded_deletions_follow,
+                      writes_that_times_hide_arrive,
                       a_secondary_gets_lost_files_again, lost_files_stay_until_released,
                       another_host_of_the_secondary_serves, either_side_may_be_dispersed,
                       another_server_takes_over])

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "mgmt/commands/recall.h"
+#include "mgmt/data/journal.h"
 #include "rpc/json_fields.h"
 
 #define GRANT_LINE "mortar-geo-grant"
@@ -89,7 +90,8 @@ static int allow_prepare(struct change *change)
                ?: volume_set_option(volume, READ_ONLY_OPTION, "on");
 }
 
-/* A server that misses the change would go on granting. */
+/* A server that misses the change would go on granting. The journal tells a failback which files
+ * have been deleted here, and which have never arrived. */
 static int fence_prepare(struct change *change)
 {
     if (!change->volume)
@@ -98,9 +100,11 @@ static int fence_prepare(struct change *change)
         (!geo_primary_of(change->volume) && !geo_promoted_s(change->volume)))
         return refuse(change, "Volume %s is not a secondary", change->name);
     geo_grant_drop(change->volume);
-    return command_truth(change->request, "force")
-               ? 0
-               : data_support_check(change, "promotion without force");
+    if (command_truth(change->request, "force"))
+        return 0;
+    return data_support_check(change, "promotion without force")
+               ?: volume_set_option(change->volume, JOURNAL_OPTION, "on")
+               ?: journal_options_check(change);
 }
 
 static int open_prepare(struct change *change)

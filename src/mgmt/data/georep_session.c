@@ -283,6 +283,7 @@ json_t *geo_worker_settings(const struct paths *paths, const struct volume *volu
     field_put(settings, "key-file", json_string(key));
     field_put(settings, "state-file", json_string(state));
     field_put(settings, "lock", json_sprintf("gsyncd-%lld", field_number(session, "slot")));
+    field_put(settings, "promoted", json_boolean(geo_promoted_s(volume)));
     field_put(settings, "alike",
               json_integer(geo_promoted_s(volume) ? 0 : field_number(session, "adopted")));
     return settings;

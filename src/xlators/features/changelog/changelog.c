@@ -50,6 +50,7 @@ static int serve_tell(struct changelog *log, struct dict *reply)
                ?: journal_cursor_put(reply, JOURNAL_FIRST_KEY, &job.start.cursor)
                ?: journal_cursor_put(reply, JOURNAL_END_KEY, &job.end)
                ?: dict_set_uint(reply, JOURNAL_SINCE_KEY, MAX(job.start.time_ns, log->inserted_ns))
+               ?: dict_set_uint(reply, JOURNAL_STARTED_KEY, log->started_ns)
                ?: dict_set_int(reply, JOURNAL_IS_WHOLE_KEY, job.start.was_empty);
 }
 
@@ -167,6 +168,7 @@ static int changelog_start(struct xlator *xl)
 
     if (!log->is_on)
         return 0;
+    log->started_ns = wallclock_ns();
     log->is_late = xl->is_apart;
     store_run(open_hop,
               &(struct job){ .log = log,

@@ -31,6 +31,7 @@ struct changelog {
     _Atomic uint64_t max_bytes;
 
     struct xlator *xl;
+    uint64_t started_ns;
     _Atomic uint64_t inserted_ns; /* when it entered a running graph; or 0 */
     bool is_late, is_leaving;
 
