@@ -38,6 +38,7 @@ VOLUMES = {
     "services": ("2 x replica 3", {}),
     "dispersed": ("2 x disperse 3 redundancy 1", {}),
     "dispersed-wide": ("disperse 6 redundancy 2", {}),
+    "dispersed-services": ("2 x disperse 3 redundancy 1", {}),
     "dispersed-sharded": ("2 x disperse 3 redundancy 1", SHARDED),
 }
 Layout = collections.namedtuple("Layout", "sets has_arbiter")

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Rounds of the kind "services". A backup follows glusterfind: at the end it equals the volume,
-unless glusterfind says that records are lost. No fault makes bitrot detection report a block. A
-secondary at another site becomes equal."""
+"""Rounds whose kind ends with "services". A backup follows glusterfind: at the end it equals the
+volume, unless glusterfind says that records are lost. No fault makes bitrot detection report a
+block. A secondary at another site becomes equal."""
 import re
 
 import backup
@@ -11,7 +11,7 @@ import trees
 
 
 def begin(round_):
-    if round_.kind == "services":
+    if round_.kind.endswith("services"):
         for words in ["enable"], ["signing-time", "1"], ["scrub-throttle", "aggressive"]:
             round_.pool[0].gluster("volume", "bitrot", round_.volume, *words)
         round_.backup = backup.Backup(round_.pool[0], "chaos", round_.volume,
@@ -51,7 +51,7 @@ def check_bitrot(round_):
 
 
 def check(round_):
-    if round_.kind != "services":
+    if not round_.kind.endswith("services"):
         return
     check_bitrot(round_)
     if sites.is_possible():

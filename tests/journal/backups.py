@@ -71,7 +71,8 @@ class Subject:
 
 
 def random_changes_are_followed(test, clinic):
-    for index, volume_type in enumerate(["distribute 3", "2 x replica 3 arbiter 1"]):
+    for index, volume_type in enumerate(["distribute 3", "2 x replica 3 arbiter 1",
+                                         "2 x disperse 3 redundancy 1"]):
         subject = Subject(clinic, f"r{index}", volume_type)
         for _ in range(test.number(8, 150)):
             subject.change()

@@ -6,6 +6,7 @@ release's clients run the chaos test's workloads. Nothing is lost, and new clien
 The release is built from git history, once, in the build directory.
 """
 import contextlib
+import fcntl
 import os
 import sys
 
@@ -28,12 +29,14 @@ def build_release(test):
     source = f"{harness.build_dir()}/release-{RELEASE}"
     if test.run([*GIT, "cat-file", "-e", RELEASE + "^{commit}"], ok=None).status != 0:
         return None
-    if not os.path.exists(source + "/build/build.ninja"):
-        os.makedirs(source, exist_ok=True)
-        test.run([*GIT, "archive", "-o", source + "/source.tar", RELEASE])
-        test.run(["tar", "-xf", "source.tar"], cwd=source)
-        test.run(["meson", "setup", "build", "--prefix=/usr"], cwd=source, limit=BUILD_LIMIT_S)
-    test.run(["ninja", "-C", source + "/build", "demo"], limit=BUILD_LIMIT_S)
+    with open(source + ".lock", "wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # other parts use it too
+        if not os.path.exists(source + "/build/build.ninja"):
+            os.makedirs(source, exist_ok=True)
+            test.run([*GIT, "archive", "-o", source + "/source.tar", RELEASE])
+            test.run(["tar", "-xf", "source.tar"], cwd=source)
+            test.run(["meson", "setup", "build", "--prefix=/usr"], cwd=source, limit=BUILD_LIMIT_S)
+        test.run(["ninja", "-C", source + "/build", "demo"], limit=BUILD_LIMIT_S)
     return source + "/build"
 
 
