@@ -15,6 +15,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import aio
+import cluster
 import harness
 import volfiles
 
@@ -168,6 +169,32 @@ def a_failed_write_takes_nothing_with_it(test):
     os.close(fd)
     for mount in mounts:
         mount.umount()
+
+
+def failed_writes_are_not_read_back(test):
+    """The brick's disk is full, and the file is a hole."""
+    disk, size = test.fresh_dir("small"), 1 << 20
+    test.run(["mount", "-t", "tmpfs", "-o", "size=8M", "small", disk])
+    pool = cluster.Cluster(test, 1)
+    brick = cluster.Brick(pool[0], disk + "/brick")
+    pool.create("small", "distribute 1", bricks=[brick])
+    mount = pool.mount("small")
+    for name in ("same", "reopened"):
+        test.run(["truncate", "-s", str(size), f"{mount.dir}/{name}"])
+    test.run(["dd", "if=/dev/zero", f"of={disk}/filler", "bs=4k"], ok=None)
+    for name in ("same", "reopened"):
+        time.sleep(0.1)  # pages are kept only if the latest change is older than a clock tick
+        fd = os.open(f"{mount.dir}/{name}", os.O_RDWR)
+        os.pread(fd, size, 0)
+        errors = [harness.errno_of(os.pwrite, fd, b"x" * 10000, 1000),
+                  harness.errno_of(os.fsync, fd)]
+        test.check(errno.ENOSPC in errors, f"the write fails: {errors}")
+        if name == "reopened":
+            harness.errno_of(os.close, fd)
+            fd = os.open(f"{mount.dir}/{name}", os.O_RDONLY)
+        test.equal(os.pread(fd, size, 0).count(b"x"), 0, f"its bytes in the {name} descriptor")
+        harness.errno_of(os.close, fd)
+    mount.umount()
 
 
 def count_directly(path):
@@ -337,6 +364,8 @@ def story(test):
         who_changes_no_owner_takes_no_rights(test)
     with test.step("a brick that is back is found", limit=120):
         a_brick_that_is_back_is_found(test)
+    with test.step("failed writes are not read back", limit=120):
+        failed_writes_are_not_read_back(test)
 
 
 harness.main(story, __doc__)

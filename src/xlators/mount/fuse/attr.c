@@ -13,6 +13,7 @@
 #include "graph/set_id.h"
 #include "xlators/mount/fuse/coherence.h"
 #include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/page_cache.h"
 #include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/watch.h"
@@ -174,6 +175,8 @@ int getattr_run(struct request *req)
      * loss. A direct read notices it anyway, and io_submit would wait for each GETATTR. */
     int ret = stat_get(req, fd && (fd->flags & O_DIRECT) ? NULL : fd, &stat);
 
+    if (ret >= 0)
+        page_cache_drop_unstored(req->fuse, request_inode(req));
     if (ret >= 0 && fd)
         watch_raise_if_owed(req->fuse, handle_of(in->fh), stat.size);
     return ret < 0 ? ret : attr_reply(req, &stat);

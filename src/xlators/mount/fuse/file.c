@@ -380,6 +380,8 @@ int write_run(struct request *req)
      * size it knows: others may have written beyond. */
     if (ret < (int)in->size && is_direct(req))
         kernel_tell_size(req, handle->fd);
+    if (ret < (int)in->size && !is_direct(req))
+        page_cache_note_failed_write(req->fuse, handle);
     if (ret > 0 && may_leave_old_pages(req))
         kernel_forget_range(req->fuse, handle->fd->inode, in->offset, (uint64_t)ret);
     struct fuse_write_out out = { .size = (uint32_t)ret };
@@ -407,6 +409,8 @@ int flush_run(struct request *req)
     flush_reply_fini(&out);
     if (ret >= 0)
         handle->flushed = changes;
+    else
+        page_cache_note_failed_write(req->fuse, handle);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 
@@ -419,6 +423,8 @@ int fsync_run(struct request *req)
     int ret = fop_fsync(fuse_child(req->fuse), &req->call, &args, &out);
 
     fsync_reply_fini(&out);
+    if (ret < 0)
+        page_cache_note_failed_write(req->fuse, handle_of(in->fh));
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 

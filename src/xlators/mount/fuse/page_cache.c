@@ -6,6 +6,7 @@
 #include "core/env.h"
 #include "fop/lease_message.h"
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/notify.h"
 
 /* Two changes within one tick of a file system's clock can have the same ctime. */
 #define CLOCK_TICK_S 0.02
@@ -27,6 +28,10 @@ uint32_t page_cache_open(const struct fuse *fuse, struct handle *handle, uint64_
     if (!fuse->options.keep_cache)
         return 0;
     handle->version = version;
+    if (handle->inode_state->has_unstored_pages) {
+        handle->inode_state->cached_version = 0;
+        return 0;
+    }
     if (version && version == handle->inode_state->cached_version)
         return FOPEN_KEEP_CACHE;
     handle->inode_state->cached_version = 0;
@@ -40,4 +45,21 @@ void page_cache_note_read(struct handle *handle)
 
     if (version)
         handle->inode_state->cached_version = version;
+}
+
+void page_cache_note_failed_write(struct fuse *fuse, const struct handle *handle)
+{
+    if (!handle->inode_state || handle->inode_state->backing_id)
+        return;
+    handle->inode_state->has_unstored_pages = true;
+    kernel_forget_attributes(fuse, handle->fd->inode);
+    watch_note_false_pages(fuse, handle);
+}
+
+void page_cache_drop_unstored(struct fuse *fuse, struct inode *inode)
+{
+    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+
+    if (state && atomic_exchange(&state->has_unstored_pages, false))
+        kernel_forget_file(fuse, inode, 0);
 }

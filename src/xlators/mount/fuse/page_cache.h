@@ -12,3 +12,8 @@ uint64_t page_cache_version(const struct stat_reply *reply) nowait;
 uint32_t page_cache_open(const struct fuse *fuse, struct handle *handle, uint64_t version) nowait;
 /* A READ proves that the kernel has completed the open, and with it dropped the older pages. */
 void page_cache_note_read(struct handle *handle) nowait;
+/* The kernel keeps the bytes of a write that has failed, at once or later. The writer may have a
+ * page locked, so they are dropped at the next open, GETATTR or check (watch.h). */
+void page_cache_note_failed_write(struct fuse *fuse, const struct handle *handle);
+/* Before the reply to a GETATTR. */
+void page_cache_drop_unstored(struct fuse *fuse, struct inode *inode);

@@ -164,7 +164,7 @@ static void check_once(const struct check *check)
     struct call call = { .cover = &cover, .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     struct stat_reply out = { 0 };
 
-    if (atomic_exchange(&check->watch->has_false_end, false))
+    if (atomic_exchange(&check->watch->has_false_pages, false))
         check->watch->version = 0;
     graph_enter(fuse->xl->graph);
     int ret = stat_watched(check, &call, &out);
@@ -228,12 +228,16 @@ void watch_recall(struct fuse *fuse, struct inode *inode)
         check_start(fuse, inode, &state->watch);
 }
 
+void watch_note_false_pages(struct fuse *fuse, const struct handle *handle)
+{
+    handle->inode_state->watch.has_false_pages = true;
+    watch_recall(fuse, handle->fd->inode);
+}
+
 void watch_note_empty_read(struct fuse *fuse, const struct handle *handle)
 {
-    if (!handle->is_watched || handle->is_direct)
-        return;
-    handle->inode_state->watch.has_false_end = true;
-    check_start(fuse, handle->fd->inode, &handle->inode_state->watch);
+    if (handle->is_watched && !handle->is_direct)
+        watch_note_false_pages(fuse, handle);
 }
 
 /* A file that this mount is writing waits, because its own changes would cost it its pages. */

@@ -8,15 +8,15 @@
 
 #include "xlators/mount/fuse/state.h"
 
-struct watch {                  /* in an inode_state */
-    _Atomic uint64_t version;   /* of the pages (page_cache.h); 0: unknown */
-    _Atomic uint64_t size;      /* that the kernel was last given */
-    _Atomic uint64_t due_ns;    /* of the next periodic check */
-    _Atomic unsigned readers;   /* handles that may use the pages */
-    _Atomic unsigned wanted;    /* checks; while nonzero, a fiber is making them */
-    _Atomic bool was_written;   /* by this mount, since the latest periodic check */
-    _Atomic bool owes_size;     /* a lock was granted, and the size could not be raised */
-    _Atomic bool has_false_end; /* the kernel may have taken the size from an empty READ */
+struct watch {                    /* in an inode_state */
+    _Atomic uint64_t version;     /* of the pages (page_cache.h); 0: unknown */
+    _Atomic uint64_t size;        /* that the kernel was last given */
+    _Atomic uint64_t due_ns;      /* of the next periodic check */
+    _Atomic unsigned readers;     /* handles that may use the pages */
+    _Atomic unsigned wanted;      /* checks; while nonzero, a fiber is making them */
+    _Atomic bool was_written;     /* by this mount, since the latest periodic check */
+    _Atomic bool owes_size;       /* a lock was granted, and the size could not be raised */
+    _Atomic bool has_false_pages; /* whatever the file's version is */
 };
 
 /* For a handle that is not served by passthrough. */
@@ -37,6 +37,8 @@ void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_
 /* The kernel takes a smaller size from the first of several READs to end early. If that one lies
  * beyond the end, the size is too large and the last page supplies zeros, until it is dropped. */
 void watch_note_empty_read(struct fuse *fuse, const struct handle *handle) nowait;
+/* The next check, which starts now, drops the pages. */
+void watch_note_false_pages(struct fuse *fuse, const struct handle *handle) nowait;
 void watch_release(struct handle *handle) nowait;
 /* Starts a check if the file is watched. */
 void watch_recall(struct fuse *fuse, struct inode *inode) nowait;
