@@ -130,6 +130,15 @@ def health_speaks_of_fragments(volume):
         volume.test.check("replica" not in text.lower(), "no word of replicas in: " + text)
 
 
+def fragments_are_not_restored_as_files(volume):
+    healing.write(volume.dir + "/deleted", b"x" * 5000)
+    with volume.without([0]):
+        os.unlink(volume.dir + "/deleted")
+    volume.await_healed()
+    volume.refuses("heal quarantine restore /deleted", "Each entry is one fragment")
+    volume.test.check(not os.path.exists(volume.dir + "/deleted"), "no file has appeared")
+
+
 def snapshots_have_unsynced_writes(volume):
     """The file has an undo log when the snapshot is taken."""
     test, here, path = volume.test, volume.pool[0], volume.dir + "/open"
@@ -168,7 +177,7 @@ def run(test):
                                                             for index in range(6)])
     for case in (caches_follow_another_mount, direct_io_needs_alignment, quota_counts_whole_files,
                  rot_is_rebuilt_from_fragments, health_speaks_of_fragments,
-                 snapshots_have_unsynced_writes):
+                 fragments_are_not_restored_as_files, snapshots_have_unsynced_writes):
         with test.step(case.__name__.replace("_", " "), LIMIT_S):
             case(volume)
 

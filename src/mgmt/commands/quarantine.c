@@ -302,7 +302,13 @@ json_t *quarantine_run(struct glusterd *glusterd, const struct volume *volume,
                              "as that list shows it.");
     if (command.destination && !is_path(command.destination))
         return command_error(-1, EINVAL, "The destination must be a path from the volume's root.");
-    if (action && strcmp(action, "restore") == 0)
+    const bool restores = action && strcmp(action, "restore") == 0;
+    if (restores && volume->redundancy > 0)
+        return command_error(-1, EOPNOTSUPP,
+                             "Volume %s is dispersed. Each entry is one fragment, from which no "
+                             "file can be restored.",
+                             volume->name);
+    if (restores)
         return restore_run(&command);
     if (!lists && !(action && strcmp(action, "purge") == 0))
         return command_error(-1, EINVAL, "Expected list, restore or purge");
