@@ -5,6 +5,7 @@ import contextlib
 import errno
 import glob
 import http.client
+import json
 import os
 import pathlib
 import random
@@ -99,8 +100,9 @@ def metrics(server):
 def commands_say_what_is_wrong(test, clinic):
     pair = Pair(clinic, "c")
     session, here = pair.session, clinic.here
-    test.equal(here.gluster("volume", "geo-replication", "status"),
-               "No active geo-replication sessions\n", "without sessions")
+    result = here.try_gluster("volume", "geo-replication", "status")
+    test.equal((result.status, result.text), (1, "No active geo-replication sessions\n"
+                                              "geo-replication command failed\n"), "no sessions")
     here.gluster("system::", "execute", "gsec_create")
     for secondary, text in [("s4::none", "does not exist"), ("-x::c2", "Invalid secondary"),
                             ("s4::c2;x", "Invalid secondary"), ("-o@s4::c2", "Invalid secondary")]:
@@ -717,6 +719,25 @@ def the_bandwidth_is_limited(test, clinic):
     pair.end()
 
 
+def a_long_lag_is_reported(_test, clinic):
+    pair = Pair(clinic, "l")
+    pair.session.start()
+    pair.check("at first")
+    pair.session.command("stop")
+    pair.test.require(clinics.await_true(lambda: not clinic.here.pids("gsyncd/l")), "it ends")
+    path, = pathlib.Path(clinic.here.work).glob("geo-replication/l_*/state-*")
+    state = {**json.loads(path.read_bytes()), "synced": int(time.time()) - 3600}
+    harness.write_text(path, json.dumps(state))
+    pathlib.Path(pair.near, "large").write_bytes(pair.random.randbytes(4 << 20))
+    pair.session.command("config", "bandwidth-limit", "16")
+    pair.session.command("start")
+    finding = clinic.see("GEOREP_BEHIND", "degraded", text="min behind volume l")
+    pair.session.command("config", "!bandwidth-limit")
+    clinic.await_gone(finding)
+    pair.check("afterwards")
+    pair.end()
+
+
 def another_server_takes_over(test, clinic):
     pair = Pair(clinic, "t", ("replica 3", "replica 3"))
     pair.session.start()
@@ -745,7 +766,7 @@ def story(test):
                       a_restored_primary_is_followed, a_full_secondary_keeps_whole_files,
                       what_heal_has_parked_is_not_copied, reserved_names_are_listed,
                       a_short_mark_is_read, only_recorded_deletions_follow,
-                      writes_that_times_hide_arrive,
+                      writes_that_times_hide_arrive, a_long_lag_is_reported,
                       a_secondary_gets_lost_files_again, lost_files_stay_until_released,
                       another_host_of_the_secondary_serves, either_side_may_be_dispersed,
                       another_server_takes_over])

@@ -212,7 +212,10 @@ static int status_show(const struct order *order)
         say("No active geo-replication sessions%s%s", *volume ? " for " : "", volume);
     for_each_in(session, order->reply, "sessions")
         notes_print(session, is_detailed);
-    return 0;
+    if (json_array_size(rows) > 1)
+        return 0;
+    say("geo-replication command failed");
+    return 1;
 }
 
 static void session_xml(struct xml *xml, const json_t *session)

@@ -2,9 +2,14 @@
 /* Findings about the change journal, bitrot detection and geo-replication. */
 #include "mgmt/health/findings.h"
 
+#include "core/env.h"
 #include "rpc/command.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
+
+enum {
+    LAG_MAX_S = 15 * 60
+};
 
 static void journal_failing(struct finding *f)
 {
@@ -37,6 +42,20 @@ static void georep_faulty(struct finding *f)
         }
 }
 
+static void georep_behind(struct finding *f)
+{
+    for_each_in(session, f->volume, "geo-replication") {
+        const long long synced_s = field_number(session, "synced-at");
+        const long long lag_s = env_wallclock().tv_sec - synced_s;
+        if (field_is(session, "state", "Active") && synced_s && lag_s > LAG_MAX_S) {
+            finding_text(f, "%s is %s behind volume %s.", field_text(session, "secondary"),
+                         human_seconds(lag_s).text, f->name);
+            finding_fix(f, NULL, "gluster volume geo-replication %s status detail", f->name);
+            return;
+        }
+    }
+}
+
 static void georep_failures(struct finding *f)
 {
     long long count = 0;
@@ -65,6 +84,8 @@ static void georep_deletes_held(struct finding *f)
 const struct finding_kind data_findings[] = {
     { "GEOREP_FAULTY", SEVERITY_WARNING, SCOPE_VOLUME, georep_faulty,
       "A started session goes on by itself when the cause is gone." },
+    { "GEOREP_BEHIND", SEVERITY_WARNING, SCOPE_VOLUME, georep_behind,
+      "It is working through a backlog or a comparison. Check the link and bandwidth-limit." },
     { "GEOREP_FAILURES", SEVERITY_WARNING, SCOPE_VOLUME, georep_failures,
       "They are tried again every minute. Check that the secondary has space." },
     { "GEOREP_DELETES_HELD", SEVERITY_WARNING, SCOPE_VOLUME, georep_deletes_held,
