@@ -82,6 +82,22 @@ def replicas_repair_it_after_a_restore(test, clinic):
     test.equal({read(brick.dir + "/two") for brick in volume.bricks}, {files["two"]}, "the bricks")
 
 
+def known_damage_of_a_fragment_stays_known(test, clinic):
+    volume = rot.Volume(clinic, "x", "disperse 3 redundancy 1").enable()
+    files = volume.put(three=4 * BLOCK, a=9, b=9, c=4 * BLOCK)
+    volume.gluster("heal", "disable")
+    for brick, name in zip(volume.bricks, "abc"):
+        flip(f"{brick.dir}/{name}", 1)
+    volume.scrub()
+    clinic.here.gluster("snapshot", "create", "three", "x", "no-timestamp", "force")
+    restore(volume, "three")
+    test.equal({name: read(f"{volume.root}/{name}") for name in files}, files, "the reads")
+    test.equal(volume.count("Error count"), 3, "the damage is listed")
+    volume.gluster("heal", "enable")
+    volume.await_repaired()
+
+
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
-        damage_stays_visible, replicas_repair_it_after_a_restore]), __doc__, clinics.add_arguments)
+        damage_stays_visible, replicas_repair_it_after_a_restore,
+        known_damage_of_a_fragment_stays_known]), __doc__, clinics.add_arguments)

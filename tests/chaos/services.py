@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Rounds whose kind ends with "services". A backup follows glusterfind: at the end it equals the
 volume, unless glusterfind says that records are lost. No fault makes bitrot detection report a
-block. A secondary at another site becomes equal."""
+block, and real rot is repaired. A secondary at another site becomes equal."""
+import glob
+import os
 import re
+import stat
 
 import backup
 import cluster
@@ -41,13 +44,38 @@ def check_georep(round_):
     round_.pool.site.server.gluster("volume", "stop", round_.volume)
 
 
+def rot(brick):
+    """Flips the first byte of each file's data. Returns how many there are."""
+    count = 0
+    for path in glob.glob(brick.dir + "/.glusterfs/??/??/*"):
+        found = os.lstat(path)
+        if stat.S_ISREG(found.st_mode) and found.st_nlink > 1 and not found.st_mode & stat.S_ISVTX:
+            with open(path, "r+b", buffering=0) as file:
+                if first := file.read(1).strip(b"\0"):
+                    count += os.pwrite(file.fileno(), bytes([first[0] ^ 1]), 0)
+    return count
+
+
 def check_bitrot(round_):
     def status():
         return round_.command("bitrot", "scrub", "status")
 
-    round_.command("bitrot", "scrub", "ondemand")
-    round_.await_true(lambda: "(Idle)" in status(), lambda: "the scrub does not end")
+    def scrub():
+        round_.await_true(lambda: "(Idle)" in status(), lambda: "the scrub does not end")
+        round_.command("bitrot", "scrub", "ondemand")
+        round_.await_true(lambda: "(Idle)" in status(), lambda: "the scrub does not end")
+
+    scrub()
     round_.test.check(not re.search("Error count: [^0]|Repaired", status()), status())
+    round_.await_true(lambda: "Signing" not in status(), lambda: "the signing does not end")
+    sets = [bricks for bricks in round_.layout().sets if len(bricks) > 1]
+    rotten = sum(rot(bricks[round_.seed % 2]) for bricks in sets)
+    scrub()
+    round_.await_true(lambda: not re.search("Error count: [^0]", status()), status)
+    round_.test.equal(sum(map(int, re.findall(r"Repaired[^:]*: (\d+)", status()))), rotten,
+                      "repaired blocks")
+    round_.survey()
+    round_.check_replicas()
 
 
 def check(round_):

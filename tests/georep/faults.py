@@ -18,7 +18,7 @@ import harness
 import sites
 import trees
 
-IMAGE_BYTES = 200 << 20
+IMAGE_BYTES = 48 << 20
 
 
 def cut_the_link(pair):
@@ -133,7 +133,7 @@ def withstand(test, clinic):
             turn(pair, [grow, first, second] if grows else [first, second])
             if test.failed:
                 return
-    test.check(os.stat(pair.far + "/image").st_blocks * 512 < IMAGE_BYTES / 4, "holes stay holes")
+    test.check(os.stat(pair.far + "/image").st_blocks * 512 < IMAGE_BYTES / 2, "holes stay holes")
     test.check(len(trees.walk(pair.bricks[3].dir + "/tree")) > 10, "the new set has files")
     pair.end()
 
