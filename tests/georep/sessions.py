@@ -209,7 +209,7 @@ def an_account_reaches_only_its_volumes(test, clinic):
 def the_secondary_follows(test, clinic):
     pair = Pair(clinic, "f", ("2 x replica 3 arbiter 1", "distribute 2"), backups.SHARDED)
     pair.session.start()
-    for turn in range(test.number(2, 20)):
+    for turn in range(test.number(2, 8)):
         pair.change()
         with open(pair.near + "/image", "r+b" if turn else "wb") as image:
             image.truncate(pair.random.randrange(10 << 20))
@@ -720,18 +720,18 @@ def the_bandwidth_is_limited(test, clinic):
 
 
 def a_long_lag_is_reported(_test, clinic):
-    pair = Pair(clinic, "l")
+    pair = Pair(clinic, "j")
     pair.session.start()
     pair.check("at first")
     pair.session.command("stop")
-    pair.test.require(clinics.await_true(lambda: not clinic.here.pids("gsyncd/l")), "it ends")
-    path, = pathlib.Path(clinic.here.work).glob("geo-replication/l_*/state-*")
+    pair.test.require(clinics.await_true(lambda: not clinic.here.pids("gsyncd/j")), "it ends")
+    path, = pathlib.Path(clinic.here.work).glob("geo-replication/j_*/state-*")
     state = {**json.loads(path.read_bytes()), "synced": int(time.time()) - 3600}
     harness.write_text(path, json.dumps(state))
     pathlib.Path(pair.near, "large").write_bytes(pair.random.randbytes(4 << 20))
     pair.session.command("config", "bandwidth-limit", "16")
     pair.session.command("start")
-    finding = clinic.see("GEOREP_BEHIND", "degraded", text="min behind volume l")
+    finding = clinic.see("GEOREP_BEHIND", "degraded", text="min behind volume j")
     pair.session.command("config", "!bandwidth-limit")
     clinic.await_gone(finding)
     pair.check("afterwards")

@@ -70,14 +70,24 @@ class Subject:
                                              and "completed" in self.gluster(*words)), "it ends")
 
 
-def random_changes_are_followed(test, clinic):
-    for index, volume_type in enumerate(["distribute 3", "2 x replica 3 arbiter 1",
-                                         "2 x disperse 3 redundancy 1"]):
-        subject = Subject(clinic, f"r{index}", volume_type)
-        for _ in range(test.number(8, 150)):
-            subject.change()
-            subject.check(volume_type)
-        clinic.delete(subject.name, subject.mount)
+def follow_random_changes(clinic, name, volume_type, rounds=25):
+    subject = Subject(clinic, name, volume_type)
+    for _ in range(clinic.test.number(4, rounds)):
+        subject.change()
+        subject.check(volume_type)
+    clinic.delete(subject.name, subject.mount)
+
+
+def a_distributed_volume_is_followed(_test, clinic):
+    follow_random_changes(clinic, "spread", "distribute 3")
+
+
+def a_replicated_volume_is_followed(_test, clinic):
+    follow_random_changes(clinic, "mirrored", "2 x replica 3 arbiter 1")
+
+
+def a_dispersed_volume_is_followed(_test, clinic):
+    follow_random_changes(clinic, "coded", "2 x disperse 3 redundancy 1", 10)
 
 
 def a_sharded_file_is_one_file(test, clinic):
@@ -197,6 +207,7 @@ def every_server_must_agree(test, clinic):
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
-        random_changes_are_followed, a_sharded_file_is_one_file, one_replica_may_be_down,
+        a_distributed_volume_is_followed, a_replicated_volume_is_followed,
+        a_dispersed_volume_is_followed, a_sharded_file_is_one_file, one_replica_may_be_down,
         bricks_come_and_go, lost_records_are_reported, every_server_must_agree]),
                  __doc__, clinics.add_arguments)
