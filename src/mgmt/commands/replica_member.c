@@ -163,11 +163,10 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
 }
 
 static json_t *copies_ask(struct change *change, const json_t *leaving, size_t index,
-                          enum departure departure)
+                          enum departure departure, bool searches)
 {
     json_t *fields = json_pack("{s:O, s:O, s:i, s:b, s:b}", "brick", json_array_get(leaving, index),
-                               "leaving", leaving, "bytes-max", 1, "search",
-                               departure != DEPARTURE_RESET, "shrinks",
+                               "leaving", leaving, "bytes-max", 1, "search", searches, "shrinks",
                                departure == DEPARTURE_REMOVE);
 
     return heal_service_ask(change->glusterd, change->volume, "heal-last-copies", fields,
@@ -209,10 +208,12 @@ void members_stay(struct change *change)
         leavers_tell(change->glusterd, volume, NULL, 0);
 }
 
-static int copies_check(struct change *change, const json_t *leaving, enum departure departure)
+/* Without a search, only the state of the bricks is checked. */
+static int copies_check(struct change *change, const json_t *leaving, enum departure departure,
+                        bool searches)
 {
     for (size_t i = 0; i < json_array_size(leaving); i++) {
-        json_auto_t *reply = copies_ask(change, leaving, i, departure);
+        json_auto_t *reply = copies_ask(change, leaving, i, departure, searches);
         const char *obstacle = command_text(reply, "obstacle", NULL);
         long long count = command_number(reply, "last-copy", 0);
         if (obstacle)
@@ -242,6 +243,10 @@ int member_check_dispensable(struct change *change, const json_t *leaving, enum 
     if (change->volume->status != VOLUME_STARTED)
         return refuse(change, "Start volume %s first, so that pending heals can be checked",
                       change->name);
+    /* Writes that need a leaving brick fail, so a plain refusal comes before it is told. */
+    int ret = copies_check(change, leaving, departure, false);
+    if (ret < 0)
+        return ret;
     /* For the check and the commit. A brick that misses members_stay waits so long. */
     const size_t seconds = MIN((json_array_size(leaving) + 1) * MEMBER_LIMIT_S,
                                (size_t)LEAVING_S_MAX);
@@ -249,7 +254,7 @@ int member_check_dispensable(struct change *change, const json_t *leaving, enum 
     leavers_tell(change->glusterd, change->volume, leaving, (unsigned)seconds);
     for (unsigned tries = 0; tries < CHECKS_MAX; tries++) {
         /* A brick that has started during the check may have taken changes behind it. */
-        int ret = copies_check(change, leaving, departure);
+        ret = copies_check(change, leaving, departure, true);
         if (ret < 0 || !leavers_tell(change->glusterd, change->volume, leaving, (unsigned)seconds))
             return ret;
     }
@@ -259,12 +264,12 @@ int member_check_dispensable(struct change *change, const json_t *leaving, enum 
 int member_check_resettable(struct change *change, unsigned index)
 {
     json_auto_t *ids = json_pack("[o]", heal_brick_id(change->volume, index));
-    json_auto_t *reply = ids ? copies_ask(change, ids, 0, DEPARTURE_RESET) : NULL;
+    json_auto_t *reply = ids ? copies_ask(change, ids, 0, DEPARTURE_REPLACE, false) : NULL;
     const char *obstacle = command_text(reply, "obstacle", "");
 
     /* The first check spares writers the restriction of the second, if it is refused anyway. */
     if (command_truth(reply, "is-connected") && change->volume->type == VOLUME_DISPERSE)
-        return copies_check(change, ids, DEPARTURE_REPLACE)
+        return copies_check(change, ids, DEPARTURE_REPLACE, true)
                    ?: member_check_dispensable(change, ids, DEPARTURE_REPLACE);
     if (command_truth(reply, "is-connected") && strcmp(obstacle, "incomplete") == 0)
         return obstacle_refuse(change, obstacle);

@@ -6,7 +6,6 @@
 #include "mgmt/commands/change.h"
 
 enum departure {
-    DEPARTURE_RESET,
     DEPARTURE_REPLACE,
     DEPARTURE_REMOVE
 };
