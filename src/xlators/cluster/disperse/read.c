@@ -144,6 +144,19 @@ int disperse_inquire(struct disperse *disperse, struct call *call, enum fop op, 
     return ret;
 }
 
+/* An OPEN that races with the removal of the name holds the file on only some bricks. */
+static bool has_lost_name(const struct cluster_view *view, brick_set opened, struct fd *fd)
+{
+    AUTO(dict) xdata = survey_request(NULL); /* no cache answers it */
+    const struct fstat_args in = { .fd = fd, .xdata = xdata };
+    AUTO(fanout) fan = xdata ? view_fanout(view, opened, FOP_FSTAT, &in) : NULL;
+    brick_set named = opened;
+
+    for_each_brick(i, legs_succeeded(fan))
+        named &= fan->leg[i].reply.fstat.stat.nlink > 0 ? ~(brick_set)0 : ~BRICK_BIT(i);
+    return named != opened && !is_decodable(disperse_of(view->cluster), named);
+}
+
 int disperse_on_all(struct disperse *disperse, struct call *call, enum fop op, const void *args,
                     void *reply)
 {
@@ -152,6 +165,9 @@ int disperse_on_all(struct disperse *disperse, struct call *call, enum fop op, c
     const brick_set done = legs_succeeded(fan), absent = legs_absent(fan);
     const brick_set all = disperse->cluster.all;
 
+    if (op == FOP_OPEN && done && absent && call->pid > 0 &&
+        has_lost_name(&view, done, fop_subject_fd(op, args)))
+        return -ESTALE;
     if (is_decodable(disperse, done))
         return fanout_take(fan, bricks_first(done), reply);
     if (is_decodable(disperse, absent))
