@@ -154,7 +154,12 @@ static int parked_dispose(struct heal_lock *lock, unsigned brick, struct inode *
     struct heal *object = lock->heal;
     bool is_directory = S_ISDIR(heal_stat(object, brick)->mode);
     brick_set named = heal_named_on(object);
+    char gfid[UUID_TEXT_SIZE];
 
+    /* GlusterFS's heal of a dispersed volume makes a parked directory anew under its new name. The
+     * brick then gives the parked one another gfid. */
+    if (is_directory && strcmp(name, gfid_format(&object->inode->gfid, gfid)) != 0)
+        named &= ~BRICK_BIT(brick);
     if (named & BRICK_BIT(brick))
         return !is_directory && name_delete(object, brick, parking, name) == 0;
     if (named) {

@@ -30,8 +30,10 @@ def tree(root):
 
 
 def marks(brick):
+    """A missing mark means zeros, and GlusterFS's heal leaves such marks out."""
     keys = "trusted.ec.version", "trusted.ec.size"
-    return {path[len(brick.dir):]: healing.xattrs_of(path, keys)
+    return {path[len(brick.dir):]:
+            {key: value for key, value in healing.xattrs_of(path, keys).items() if any(value)}
             for path in healing.paths_in(brick.dir) if not os.path.islink(path)}
 
 
