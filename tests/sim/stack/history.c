@@ -25,6 +25,11 @@ void history_note_power_loss(void)
     power_loss_ns = env_now_ns();
 }
 
+bool history_has_power_loss(void)
+{
+    return power_losses > 0;
+}
+
 void history_expect_power_loss(bool is_expected)
 {
     losses_expected += is_expected ? 1 : -1;

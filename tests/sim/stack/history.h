@@ -54,6 +54,7 @@ struct update {
 /* Strictly increasing. */
 uint64_t history_now(void);
 void history_note_power_loss(void);
+bool history_has_power_loss(void);
 /* Brackets a time in which a server may lose power at any moment. */
 void history_expect_power_loss(bool is_expected);
 
