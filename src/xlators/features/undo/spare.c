@@ -37,3 +37,16 @@ void spare_release_locked(struct undo *undo)
     if (fd >= 0)
         (void)!env_unlinkat(undo->dir, SPARE_NAME, 0); /* for its inode; the caller tries anyway */
 }
+
+static void release_work(void *arg)
+{
+    struct undo *undo = arg;
+
+    HOLD(&undo->sparing);
+    spare_release_locked(undo);
+}
+
+void spare_release(struct undo *undo)
+{
+    hop(pool_default(), release_work, undo);
+}

@@ -219,6 +219,12 @@ static int undo_xattrop(struct xlator *xl, struct call *call, const struct xattr
                               NULL);
     if (ret == 0)
         ret = fop_xattrop(first_child(xl), call, in, out);
+    /* Even a recovery or a deletion begins with this mark. Adding it twice would do no harm. */
+    if (error_is_no_space(ret) && request.step == UNDO_QUERY) {
+        spare_release(xl->state);
+        xattrop_reply_fini(out);
+        ret = fop_xattrop(first_child(xl), call, in, out);
+    }
     if (ret < 0 || request.step != UNDO_QUERY)
         return ret;
     return report_log(xl, in->inode, &request, &out->poststat, &out->xdata);

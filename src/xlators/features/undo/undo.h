@@ -120,6 +120,8 @@ bool error_is_no_space(int ret) nowait;
 /* Sets the space aside, unless it is. Fails only for lack of space. */
 must_check int spare_take(struct undo *undo);
 void spare_release_locked(struct undo *undo);
+/* The same from a fiber. */
+void spare_release(struct undo *undo);
 
 /* --- start.c ---------------------------------------------------------------------------------- */
 
