@@ -11,6 +11,7 @@ from support import LIMIT_S, MIB, filled
 import cluster  # isort: skip
 import harness
 import healing
+import power
 
 BLOCK = 128 * 1024
 
@@ -83,6 +84,25 @@ def a_full_brick_is_left_behind(volume):
     volume.check_rebuilt(volume.dir, support.tree(volume.dir), [0, 1])
 
 
+def full_disks_lose_power(pool):
+    """XFS needs free blocks even to set a mark."""
+    test, disks = pool.test, [power.Disk(server, 300) for server in pool.servers]
+    volume = support.Dispersed(pool, "xfs", 2, 1, {"performance.write-behind": "off"},
+                               bricks=[disk.brick("b") for disk in disks])
+    data = test.random.randbytes(3 * BLOCK)
+    for name in "read", "truncated", "deleted":
+        write_synced(f"{volume.dir}/{name}", data, 0)
+    volume.await_healed()
+    volume.mounts.pop().umount()
+    power.cut(disks)
+    power.restore(disks)
+    root = volume.mount("ours")
+    with filled(volume.bricks):
+        check_reads(volume, "read", data, "a file is read")
+        test.equal(harness.errno_of(os.truncate, root + "/truncated", 0), 0, "one is truncated")
+        test.equal(harness.errno_of(os.unlink, root + "/deleted"), 0, "one is deleted")
+
+
 def run(test):
     pool = cluster.Cluster(test)
     bricks = [support.small_brick(pool[index % 3], index, 16 * MIB) for index in range(6)]
@@ -99,6 +119,9 @@ def run(test):
         an_interrupted_write_is_recovered(volume)
     with test.step("two bricks are full", LIMIT_S):
         a_full_brick_is_left_behind(volume)
+    volume.stop()
+    with test.step("full XFS disks lose power", LIMIT_S):
+        full_disks_lose_power(pool)
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@
 heals what the other has written."""
 import contextlib
 import errno
+import itertools
 import os
 import shutil
 
@@ -48,9 +49,13 @@ def replace_software(volume, server, kind):
 
 
 def await_healed(volume):
-    """GlusterFS's daemon heals one level of directories in each crawl."""
+    """GlusterFS's daemon heals one level of directories in each crawl. It can also leave
+    a directory that it has created at version 0 and in no index, which only a full heal finds."""
+    crawls = itertools.count(1)
+
     def is_healed():
-        volume.pool[0].try_gluster("volume", "heal", "v")
+        full = [] if next(crawls) % 20 else ["full"]
+        volume.pool[0].try_gluster("volume", "heal", "v", *full)
         with contextlib.suppress(FileNotFoundError):
             first = support.marks(volume.bricks[0])
             return all(support.marks(brick) == first for brick in volume.bricks[1:])

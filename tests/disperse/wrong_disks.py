@@ -132,6 +132,30 @@ def a_new_disk_denies_no_block(pool):
     holder.server.start()
 
 
+def lost_files_are_not_empty(pool):
+    volume = filled_volume(pool, "lost")
+    for brick in volume.bricks[:2]:
+        brick.server.kill()
+    for brick in volume.bricks[:2]:
+        shutil.rmtree(brick.dir)
+        os.mkdir(brick.dir)
+        brick.server.start()
+    volume.await_true(lambda: pool[0].try_gluster("volume", "start", "lost", "force").status == 0
+                      and all(os.path.exists(f"{brick.dir}/{number}") for number in range(12)
+                              for brick in volume.bricks), "the new disks get the names")
+    last, (new,) = volume.bricks[2], pool.new_bricks(1)
+    volume.await_true(lambda: pool[0].try_gluster("volume", "replace-brick", "lost", last.name,
+                                                  new.name, "commit", "force").status == 0,
+                      "the last brick is replaced")
+    volume.bricks[2] = new
+    volume.await_clients()
+    volume.await_true(lambda: os.path.exists(new.dir + "/0"), "it gets the names too")
+    pool.test.equal(harness.errno_of(healing.read, volume.dir + "/0"), errno.EIO,
+                    "a file that has only blank fragments")
+    os.unlink(volume.dir + "/0")
+    stop(volume)
+
+
 def an_open_deleted_file_keeps_its_bricks(pool):
     volume = filled_volume(pool, "deleted")
     first, second = pool.new_bricks(2)
@@ -160,7 +184,7 @@ def run(test):
     pool = cluster.Cluster(test)
     for case in (disks_keep_their_places, old_bricks_make_a_volume_only_in_order,
                  a_backup_without_handles_is_noticed, an_open_deleted_file_keeps_its_bricks,
-                 a_new_disk_denies_no_block):
+                 lost_files_are_not_empty, a_new_disk_denies_no_block):
         with test.step(case.__name__.replace("_", " "), LIMIT_S):
             case(pool)
 
