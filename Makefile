@@ -78,7 +78,8 @@ bench: deps-soak
 	$(MAKE) build
 	set -e; for name in bench.py everyday_table.py "everyday_table.py --cluster" latency.py \
 	    qemu_table.py gfapi.py streams.py replicate.py heal.py distribute.py shard.py \
-	    nfs_servers.py commands.py server_cpu.py console_cost.py; do \
+	    disperse.py journal_services.py nfs_servers.py commands.py server_cpu.py \
+	    console_cost.py; do \
 	    MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/$$name; done
 
 # The build may have been set up with another prefix.
