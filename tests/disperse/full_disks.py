@@ -94,10 +94,10 @@ def full_disks_lose_power(pool):
         write_synced(f"{volume.dir}/{name}", data, 0)
     volume.await_healed()
     volume.mounts.pop().umount()
-    power.cut(disks)
-    power.restore(disks)
-    root = volume.mount("ours")
     with filled(volume.bricks):
+        power.cut(disks, disks)
+        power.restore(disks)
+        root = volume.mount("ours")
         check_reads(volume, "read", data, "a file is read")
         test.equal(harness.errno_of(os.truncate, root + "/truncated", 0), 0, "one is truncated")
         test.equal(harness.errno_of(os.unlink, root + "/deleted"), 0, "one is deleted")

@@ -56,9 +56,10 @@ def filled(bricks):
     paths = [os.path.dirname(brick.dir) + "/filler" for brick in bricks]
     for path in paths:
         with open(path, "wb", buffering=0) as file:
-            for size in MIB, 4096:
+            for size in MIB, 4096, 4096, 4096:      # a sync can free blocks
                 while not harness.errno_of(file.write, bytes(size)):
                     pass
+                os.fsync(file.fileno())
     yield
     for path in paths:
         os.unlink(path)
