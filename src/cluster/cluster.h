@@ -13,6 +13,7 @@
 #include <errno.h>
 
 #include "core/env.h"
+#include "fop/lock_commands.h"
 #include "graph/fanout.h"
 
 enum {
@@ -221,17 +222,6 @@ int legs_error(const struct fanout *fan, brick_set among) nowait;
 bool error_is_read_failure(int ret) nowait;
 
 /* --- lock.c: internal locks (docs/spec/disk.md 9) --------------------------------------------- */
-
-enum {
-    LOCK_CMD_GET,
-    LOCK_CMD_TRY,
-    LOCK_CMD_WAIT
-}; /* of LK and INODELK on the wire */
-enum {
-    ENTRY_CMD_WAIT,
-    ENTRY_CMD_UNLOCK,
-    ENTRY_CMD_TRY
-};
 
 struct cluster_lock {
     struct inode *inode;

@@ -8,6 +8,7 @@
 
 #include "core/env.h"
 #include "core/process.h"
+#include "fop/lock_commands.h"
 #include "rpc/georep.h"
 
 enum {
@@ -18,7 +19,6 @@ enum {
     SILENCE_S = 180,
     PIPE_BYTES = 1 << 20,
     FAILURES_SHOWN = 20,
-    LOCK_CMD_TRY = 1, /* on the wire */
 };
 
 static void pause_for(const struct runner *runner, unsigned ms)

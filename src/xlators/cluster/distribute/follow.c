@@ -7,14 +7,13 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "fop/lock_commands.h"
 #include "fop/lock_keys.h"
 #include "graph/gate.h"
 #include "xlators/cluster/distribute/distribute.h"
 
 enum {
     DESCRIPTORS_AT_ONCE = 64,
-    LK_TEST = 0, /* commands of LK */
-    LK_TRY = 1,
 };
 
 struct follower {
@@ -36,7 +35,7 @@ static int set_lock(struct subvol *subvol, struct fd *fd, const struct lock *loc
 {
     AUTO(dict) xdata = dict_new();
     const struct lk_args args = {
-        .fd = fd, .cmd = LK_TRY, .type = lock->type, .lock = *lock, .xdata = xdata
+        .fd = fd, .cmd = LOCK_CMD_TRY, .type = lock->type, .lock = *lock, .xdata = xdata
     };
     struct call admin = dht_admin(); /* others cannot use a linkto file */
 
@@ -218,7 +217,7 @@ int dht_lock_call(struct dht *dht, struct call *call, struct subvol *subvol, enu
     if (copies) /* a slow copy must not overwrite a newer lock */
         await_copy(copies);
     int ret = fop_call(subvol->xl, call, op, args, reply);
-    if (op == FOP_LK && in->cmd == LK_TEST)
+    if (op == FOP_LK && in->cmd == LOCK_CMD_GET)
         return ret;
     if (op == FOP_LK && in->lock.type != RANGE_UNLOCK)
         return ret >= 0 && was_overtaken(dht, inode, subvol) ? -ESTALE : ret;

@@ -4,13 +4,12 @@
 #include <fcntl.h>
 
 #include "fop/cluster_keys.h"
+#include "fop/lock_commands.h"
 #include "fop/lock_keys.h"
 #include "xlators/features/shard/shard.h"
 
 enum {
-    LISTING_BYTES = 128 << 10,
-    INODELK_SET = 1,
-    INODELK_SET_WAIT = 2
+    LISTING_BYTES = 128 << 10
 };
 
 static const struct {
@@ -242,8 +241,8 @@ static int inode_lock(struct shard_op *op, uint32_t cmd, uint32_t type)
 int shard_lock(struct shard_op *op)
 {
     shard_set_owner(op);
-    int ret = inode_lock(op, INODELK_SET_WAIT, RANGE_WRITE);
-    return ret == -ENOTCONN ? inode_lock(op, INODELK_SET_WAIT, RANGE_WRITE) : ret;
+    int ret = inode_lock(op, LOCK_CMD_WAIT, RANGE_WRITE);
+    return ret == -ENOTCONN ? inode_lock(op, LOCK_CMD_WAIT, RANGE_WRITE) : ret;
 }
 
 int shard_lock_fenced(struct shard_op *op)
@@ -259,5 +258,5 @@ int shard_lock_fenced(struct shard_op *op)
 void shard_unlock(struct shard_op *op)
 {
     op->locked_ns = 0;
-    (void)inode_lock(op, INODELK_SET, RANGE_UNLOCK); /* else it ended with the connection */
+    (void)inode_lock(op, LOCK_CMD_TRY, RANGE_UNLOCK); /* else it ended with the connection */
 }

@@ -5,6 +5,7 @@
 
 #include "core/env.h"
 #include "fop/compound.h"
+#include "fop/lock_commands.h"
 #include "xlators/protocol/client/cache.h"
 #include "xlators/protocol/client/known_locks.h"
 
@@ -72,10 +73,6 @@ void idle_wake(struct xlator *xl, bool wait)
 /* 1: it takes an internal lock or a lease, which ends with the connection; -1: it releases one. */
 static int holds_of(enum fop op, const union fop_args *in, const union fop_reply *out)
 {
-    enum {
-        ENTRYLK_UNLOCK = 1
-    };
-
     switch (op) {
     case FOP_CREATE:
         return dict_get(out->create.xdata, COMPOUND_DONE_KEY) != NULL;
@@ -88,9 +85,9 @@ static int holds_of(enum fop op, const union fop_args *in, const union fop_reply
     case FOP_FINODELK:
         return in->finodelk.lock.type == RANGE_UNLOCK ? -1 : 1;
     case FOP_ENTRYLK:
-        return in->entrylk.cmd == ENTRYLK_UNLOCK ? -1 : 1;
+        return in->entrylk.cmd == ENTRY_CMD_UNLOCK ? -1 : 1;
     case FOP_FENTRYLK:
-        return in->fentrylk.cmd == ENTRYLK_UNLOCK ? -1 : 1;
+        return in->fentrylk.cmd == ENTRY_CMD_UNLOCK ? -1 : 1;
     default:
         return op == FOP_LEASE && in->lease.lease.cmd == LEASE_SET;
     }

@@ -7,13 +7,8 @@
 #include "fop/cluster_keys.h"
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
+#include "fop/lock_commands.h"
 #include "xlators/protocol/server/session.h"
-
-enum {
-    INODELK_TRY = 1,
-    ENTRYLK_UNLOCK = 1,
-    ENTRYLK_TRY = 2,
-};
 
 struct compound {
     compound_step_fn *step;
@@ -35,14 +30,14 @@ static int set_one_lock(struct compound *compound, const char *start_key, uint32
     if (op == FOP_ENTRYLK)
         args.entrylk = (struct entrylk_args){
             .inode = compound->inode,
-            .cmd = type == RANGE_UNLOCK ? ENTRYLK_UNLOCK : ENTRYLK_TRY,
+            .cmd = type == RANGE_UNLOCK ? ENTRY_CMD_UNLOCK : ENTRY_CMD_TRY,
             .type = RANGE_WRITE,
             .domain = compound->domain,
         };
     else if (dict_get_int(compound->xdata, start_key, &start) == 0 && start >= 0)
         args.inodelk = (struct inodelk_args){
             .inode = compound->inode,
-            .cmd = INODELK_TRY,
+            .cmd = LOCK_CMD_TRY,
             .type = type,
             .lock = { .type = type, .start = (uint64_t)start },
             .domain = compound->domain,

@@ -8,6 +8,7 @@
 #include <endian.h>
 #include <fcntl.h>
 
+#include "fop/lock_commands.h"
 #include "fop/sync_all.h"
 #include "xlators/protocol/server/session.h"
 
@@ -17,10 +18,6 @@
 #define UNCONFIRMED_NS (30 * NS_PER_S) /* see forget_unconfirmed_locked */
 #define NOTICE_NS (200 * NS_PER_MS)    /* for a notice to take effect */
 #define POLL_NS (10 * NS_PER_MS)
-
-enum {
-    ENTRY_UNLOCK = 1
-};
 
 static struct server *server_of(const struct session *session)
 {
@@ -300,9 +297,9 @@ static enum request_kind kind_of(const struct session *session, enum fop op,
     case FOP_FINODELK:
         return args->finodelk.lock.type == RANGE_UNLOCK ? UPKEEP : CHANGES;
     case FOP_ENTRYLK:
-        return args->entrylk.cmd == ENTRY_UNLOCK ? UPKEEP : CHANGES;
+        return args->entrylk.cmd == ENTRY_CMD_UNLOCK ? UPKEEP : CHANGES;
     case FOP_FENTRYLK:
-        return args->fentrylk.cmd == ENTRY_UNLOCK ? UPKEEP : CHANGES;
+        return args->fentrylk.cmd == ENTRY_CMD_UNLOCK ? UPKEEP : CHANGES;
     case FOP_LEASE:
         return args->lease.lease.cmd == LEASE_SET ? CHANGES : UPKEEP;
     case FOP_IPC:
