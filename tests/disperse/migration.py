@@ -44,11 +44,31 @@ def rebalance(volume):
     return sum(map(int, re.findall(r"^\s*\S+\s+(\d+)\s.*completed", status(), re.MULTILINE)))
 
 
+def a_marked_target_is_healed(test, volume):
+    """The linkto file asks for a heal, and no index lists it."""
+    def linkto_files():
+        paths = (f"{brick.dir}/{name}" for brick in volume.bricks)
+        return [path for path in paths if os.path.exists(path) and os.stat(path).st_mode & 0o1000]
+
+    name = "marked0"
+    healing.write(f"{volume.dir}/{name}", b"data")
+    while not linkto_files():
+        old, name = name, f"marked{int(name[6:]) + 1}"
+        os.rename(f"{volume.dir}/{old}", f"{volume.dir}/{name}")
+    volume.await_healed()
+    for path in linkto_files():
+        os.setxattr(path, "trusted.ec.dirty", (6 << 20).to_bytes(8, "big") * 2)
+    volume.await_true(lambda: rebalance(volume) >= 0 and not linkto_files(), "the file moves")
+    test.equal(healing.read(f"{volume.dir}/{name}"), b"data", "its contents")
+
+
 def run(test):
     with test.step("set up", LIMIT_S):
         pool = cluster.Cluster(test)
         volume = support.Dispersed(pool, "v", 2, 1, bricks=pool.new_bricks(6))
         roots, done = [volume.dir, volume.mount("ours")], threading.Event()
+    with test.step("a marked target is healed", LIMIT_S):
+        a_marked_target_is_healed(test, volume)
     with test.step("writers and rebalances", LIMIT_S), \
             concurrent.futures.ThreadPoolExecutor(WRITERS) as threads:
         writers = [threads.submit(write_until, done, roots, test.seed * WRITERS + number)

@@ -68,6 +68,8 @@ static int check_target(struct migration *migration)
             ret = -EBUSY;
         migration->target_size = MAX(migration->target_size, reply->stat.size);
     }
+    if (ret == -EBUSY)
+        migration_index_target(migration);
     return ret;
 }
 

@@ -72,6 +72,19 @@ void migration_discard_fragments(struct migration *migration, const struct subvo
                           &(struct fxattrop_args){ .fd = fd, .op = XATTROP_ADD_64, .dict = dict });
 }
 
+/* Self-heal drops a file that has lost its last name from the index. If that file comes back as a
+ * linkto file, it still has its marks. */
+void migration_index_target(struct migration *migration)
+{
+    static const uint64_t zeros[2];
+    AUTO(dict) dict = NULL;
+
+    if (migration->has_fragments &&
+        words_put(&dict, FRAGMENT_DIRTY_XATTR, zeros, sizeof(zeros)) == 0)
+        subvol_bricks_run(migration->target, &migration->call, FOP_XATTROP,
+                          &(struct xattrop_args){ migration->inode, XATTROP_ADD_64, dict, NULL });
+}
+
 /* A restored brick may have what an earlier migration copied, so the version must be new. The mark
  * covers the time in which only some bricks have it. */
 static int version_renew(struct migration *migration, uint64_t step)
