@@ -48,13 +48,23 @@ def replace_software(volume, server, kind):
                                   if brick.server is server), "the bricks start")
 
 
-def await_healed(volume):
+def restart_heal_daemons(pool):
+    for server in pool.servers:
+        cluster.kill(server.pids("glustershd"))
+    pool[0].try_gluster("volume", "start", "v", "force")
+
+
+def await_healed(volume, may_restart=False):
     """GlusterFS's daemon heals one level of directories in each crawl. It can also leave
-    a directory that it has created at version 0 and in no index, which only a full heal finds."""
+    a directory that it has created at version 0 and in no index, which only a full heal finds.
+    And it can stop working on a directory that it heals at once after a restart."""
     crawls = itertools.count(1)
 
     def is_healed():
-        full = [] if next(crawls) % 20 else ["full"]
+        crawl = next(crawls)
+        if may_restart and crawl % 50 == 0:
+            restart_heal_daemons(volume.pool)
+        full = [] if crawl % 20 else ["full"]
         volume.pool[0].try_gluster("volume", "heal", "v", *full)
         with contextlib.suppress(FileNotFoundError):
             first = support.marks(volume.bricks[0])
@@ -107,7 +117,7 @@ def run(test):
         expected = miss_changes(volume, last, "ours", "by-mortar")
         for server in pool.servers:
             replace_software(volume, server, "genuine")
-        await_healed(volume)
+        await_healed(volume, may_restart=True)
         check_without(volume, pool[1], "genuine", expected)
 
 
