@@ -439,14 +439,17 @@ static void fires(void *arg)
 static void timers_fire_in_order(void)
 {
     struct env_timer *timers[100];
+    uint64_t slack_ns[100]; /* a timer reads the clock again, up to so much later */
     fired_count = 0;
     uint64_t unit_ns = UNDER_SANITIZER ? NS_PER_MS : 200 * NS_PER_US;
     uint64_t first_ns = env_now_ns() + 300 * NS_PER_MS;
     for (unsigned i = 0; i < 100; i++) {
         unsigned after = i * 37 % 100;
-        check_equal(env_timer_start(first_ns + after * unit_ns - env_now_ns(), fires,
+        uint64_t now_ns = env_now_ns();
+        check_equal(env_timer_start(first_ns + after * unit_ns - now_ns, fires,
                                     (void *)(uintptr_t)after, &timers[i]),
                     0);
+        slack_ns[after] = env_now_ns() - now_ns;
     }
     for (unsigned i = 0; i < 100; i++)
         if (i * 37 % 100 % 3 == 0)
@@ -454,7 +457,8 @@ static void timers_fire_in_order(void)
     env_sleep(300 * NS_PER_MS + 150 * unit_ns);
     check_equal(fired_count, 66);
     for (unsigned i = 1; i < fired_count; i++) {
-        check(fired[i - 1] < fired[i]);
+        check(fired[i - 1] * unit_ns < fired[i] * unit_ns + slack_ns[fired[i]] + 1);
+        check(fired[i - 1] != fired[i]);
         check(fired[i] % 3 != 0);
     }
     for (unsigned i = 0; i < 100; i++)
