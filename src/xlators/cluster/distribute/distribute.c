@@ -236,6 +236,7 @@ const struct xlator_type xlator_cluster_distribute = {
     .options = dht_options,
     .children_min = 1,
     .children_max = SUBVOLS_MAX,
+    .spreads_files = true,
     .init = distribute_init,
     .start = distribute_start,
     .stop = distribute_stop,

@@ -15,7 +15,7 @@ static bool is_below_distribute(const struct xlator *xl)
     const char *kind = xl->graph->client_kind;
 
     for (; xl->parent_count > 0; xl = xl->parents[0])
-        if (strcmp(xl->parents[0]->type->name, "cluster/distribute") == 0)
+        if (xl->parents[0]->type->spreads_files)
             return xl->parents[0]->child_count > 1 && !(kind && strcmp(kind, "rebalance") == 0);
     return false;
 }
