@@ -21,5 +21,6 @@ cluster_sources = files(
     'quorum.c',
     'readdir.c',
     'relock.c',
+    'standings.c',
     'view.c',
 )

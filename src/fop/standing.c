@@ -9,6 +9,7 @@ enum {
     STATE_MASK = 0xff,
     FLAG_INTACT = 0x100,
     FLAG_NEEDED = 0x200,
+    FLAG_RESTORED = 0x400,
 };
 
 void standing_write(struct writer *w, const struct standing *standing)
@@ -17,7 +18,8 @@ void standing_write(struct writer *w, const struct standing *standing)
     assert(standing->peer_count <= STANDING_PEERS_MAX);
     writer_u32(w, STANDING_FORMAT);
     writer_u32(w, standing->state | (standing->is_intact ? FLAG_INTACT : 0) |
-                      (standing->is_needed ? FLAG_NEEDED : 0));
+                      (standing->is_needed ? FLAG_NEEDED : 0) |
+                      (standing->is_restored ? FLAG_RESTORED : 0));
     writer_u64(w, standing->serial);
     writer_u64(w, standing->stamp);
     writer_u32(w, standing->peer_count);
@@ -49,13 +51,14 @@ int standing_read(struct reader *r, struct standing *ret_standing)
     uint32_t format, state;
 
     if (reader_u32(r, &format) < 0 || format != STANDING_FORMAT || reader_u32(r, &state) < 0 ||
-        (state & ~(uint32_t)(FLAG_INTACT | FLAG_NEEDED)) > STANDING_SUSPECT ||
+        (state & ~(uint32_t)(FLAG_INTACT | FLAG_NEEDED | FLAG_RESTORED)) > STANDING_SUSPECT ||
         reader_u64(r, &standing.serial) < 0 || reader_u64(r, &standing.stamp) < 0 ||
         reader_u32(r, &standing.peer_count) < 0 || standing.peer_count > STANDING_PEERS_MAX)
         return -EBADMSG;
     standing.state = (enum standing_state)(state & STATE_MASK);
     standing.is_intact = state & FLAG_INTACT;
     standing.is_needed = state & FLAG_NEEDED;
+    standing.is_restored = state & FLAG_RESTORED;
     for (uint32_t i = 0; i < standing.peer_count; i++)
         if (peer_read(r, &standing.peer[i]) < 0)
             return -EBADMSG;

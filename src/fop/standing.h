@@ -54,10 +54,11 @@ struct standing_peer {
 /* All zero: the standing of a brick that has never stored one. */
 struct standing {
     enum standing_state state;
-    bool is_intact;  /* it has lost nothing: suspect by a command only, or never used */
-    bool is_needed;  /* suspect, but it has changes that the filled bricks lack */
-    uint64_t serial; /* counts updates */
-    uint64_t stamp;  /* rises while the brick is in use, so that a rollback shows */
+    bool is_intact;   /* it has lost nothing: suspect by a command only, or never used */
+    bool is_needed;   /* suspect, but it has changes that the filled bricks lack */
+    bool is_restored; /* of a dispersed set: self-heal has yet to compare its files */
+    uint64_t serial;  /* counts updates */
+    uint64_t stamp;   /* rises while the brick is in use, so that a rollback shows */
     uint32_t peer_count;
     struct standing_peer peer[STANDING_PEERS_MAX];
     struct standing_gap gap[STANDING_GAPS]; /* the latest first */

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "core/env.h"
+#include "cluster/standings.h"
 #include "xlators/cluster/replicate/heal_fill.h"
 
 /* More than the stamp of a brick that is away can rise in a lifetime. */
@@ -12,33 +12,8 @@
 
 static int store(struct standings *standings, unsigned brick, struct standing next)
 {
-    AUTO(dict) xdata = NULL;
-    struct ipc_reply reply = { 0 };
-
     assert(standings->stored & BRICK_BIT(brick));
-    assert(next.stamp >= standings->of[brick].stamp);
-    next.serial = standings->of[brick].serial + 1;
-    int ret = standing_to_dict(&next, &xdata);
-    if (ret == 0)
-        ret = view_send(&standings->view, brick, FOP_IPC,
-                        &(struct ipc_args){ .op = STANDING_SET, .xdata = xdata }, &reply);
-    ipc_reply_fini(&reply);
-    if (ret < 0)
-        return ret;
-    standings->of[brick] = next;
-    return 0;
-}
-
-/* A brick that was rolled back may serve while the only witness is away. It must not count through
- * the stamps that it has lost, so after each start it skips a random number of them. */
-static void stamp_skip(struct standing *standing)
-{
-    uint32_t count;
-
-    env_random(&count, sizeof(count));
-    memmove(&standing->gap[1], &standing->gap[0], (STANDING_GAPS - 1) * sizeof(standing->gap[0]));
-    standing->gap[0] = (struct standing_gap){ standing->stamp, standing->stamp + count + 1 };
-    standing->stamp += count;
+    return standing_update(&standings->view, brick, &standings->of[brick], next);
 }
 
 int standings_advance(struct standings *standings, unsigned brick, enum standing_state state)
@@ -49,7 +24,7 @@ int standings_advance(struct standings *standings, unsigned brick, enum standing
     if (next.state == STANDING_SUSPECT)
         memset(next.gap, 0, sizeof(next.gap));
     else if (next.stamp > 0 && (standings->restarted & BRICK_BIT(brick)))
-        stamp_skip(&next);
+        standing_skip_stamps(&next);
     next.state = state;
     next.is_intact = next.is_needed = false;
     next.stamp = MAX(next.stamp, standings_floor(standings, brick)) + 1;

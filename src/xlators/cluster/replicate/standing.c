@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/cluster/replicate/standing.h"
 
-#include <string.h>
-#include <xxhash.h>
-
+#include "cluster/standings.h"
 #include "graph/gate.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/heal.h"
@@ -16,12 +14,7 @@
 struct standing_peer standing_peer_of(const struct replicate *rep, const struct standing *standing,
                                       unsigned brick)
 {
-    const uint64_t id = XXH64(rep->pending_key[brick], strlen(rep->pending_key[brick]), 0);
-
-    for (uint32_t i = 0; i < standing->peer_count; i++)
-        if (standing->peer[i].id == id)
-            return standing->peer[i];
-    return (struct standing_peer){ .id = id };
+    return standing_peer_named(standing, rep->pending_key[brick]);
 }
 
 uint64_t standings_floor(const struct standings *standings, unsigned brick)
@@ -60,13 +53,10 @@ static void take_reply(struct standings *standings, unsigned brick, const struct
 
 static void read_once(struct replicate *rep, struct standings *standings)
 {
-    const struct ipc_args args = { .op = STANDING_GET };
-    brick_set asked = 0;
+    brick_set asked;
 
     *standings = (struct standings){ .view = view_reachable(&rep->cluster) };
-    for_each_brick(i, standings->view.members)
-        asked |= standings->view.link[i].is_mortar ? BRICK_BIT(i) : 0;
-    AUTO(fanout) fan = asked ? view_fanout(&standings->view, asked, FOP_IPC, &args) : NULL;
+    AUTO(fanout) fan = standings_ask(&standings->view, &asked);
     for_each_brick(i, asked)
         take_reply(standings, i, fan);
 }

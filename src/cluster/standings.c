@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "cluster/standings.h"
+
+#include <string.h>
+#include <xxhash.h>
+
+struct fanout *standings_ask(const struct cluster_view *view, brick_set *ret_asked)
+{
+    const struct ipc_args args = { .op = STANDING_GET };
+
+    *ret_asked = 0;
+    for_each_brick(i, view->members)
+        *ret_asked |= view->link[i].is_mortar ? BRICK_BIT(i) : 0;
+    return *ret_asked ? view_fanout(view, *ret_asked, FOP_IPC, &args) : NULL;
+}
+
+int standing_update(const struct cluster_view *view, unsigned brick, struct standing *own,
+                    struct standing next)
+{
+    AUTO(dict) xdata = NULL;
+    struct ipc_reply reply = { 0 };
+
+    assert(next.stamp >= own->stamp);
+    next.serial = own->serial + 1;
+    int ret = standing_to_dict(&next, &xdata);
+    if (ret == 0)
+        ret = view_send(view, brick, FOP_IPC,
+                        &(struct ipc_args){ .op = STANDING_SET, .xdata = xdata }, &reply);
+    ipc_reply_fini(&reply);
+    if (ret < 0)
+        return ret;
+    *own = next;
+    return 0;
+}
+
+/* A brick that was rolled back may serve while the only witness is away. It must not count through
+ * the stamps that it has lost, so after each start it skips a random number of them. */
+void standing_skip_stamps(struct standing *standing)
+{
+    uint32_t count;
+
+    env_random(&count, sizeof(count));
+    memmove(&standing->gap[1], &standing->gap[0], (STANDING_GAPS - 1) * sizeof(standing->gap[0]));
+    standing->gap[0] = (struct standing_gap){ standing->stamp, standing->stamp + count + 1 };
+    standing->stamp += count;
+}
+
+struct standing_peer standing_peer_named(const struct standing *standing, const char *name)
+{
+    const uint64_t id = XXH64(name, strlen(name), 0);
+
+    for (uint32_t i = 0; i < standing->peer_count; i++)
+        if (standing->peer[i].id == id)
+            return standing->peer[i];
+    return (struct standing_peer){ .id = id };
+}
