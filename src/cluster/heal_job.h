@@ -156,6 +156,8 @@ bool heal_is_parking(const struct heal *heal) nowait;
 /* Removes a name of `object` from one brick. The caller holds the object's placement lock. */
 must_check int heal_remove_name(struct heal *object, unsigned brick, struct inode *parent,
                                 const char *name);
+/* For a file that has got a name again. Its parked link would outlive a deletion. */
+void heal_unpark(struct heal *object, unsigned brick);
 /* The bricks on which the inspected inode has a name outside the parking directory. */
 brick_set heal_named_on(struct heal *object);
 /* Disposes of what is parked on a brick. Returns the number of objects removed. */

@@ -92,6 +92,17 @@ int heal_remove_name(struct heal *object, unsigned brick, struct inode *parent, 
                      .newname = gfid_format(&stat->gfid, text));
 }
 
+void heal_unpark(struct heal *object, unsigned brick)
+{
+    const gfid_t gfid = parking_gfid(object);
+    AUTO(inode) parking = inode_get(object->xl->graph->inodes, &gfid);
+    char name[UUID_TEXT_SIZE];
+
+    assert(!S_ISDIR(heal_stat(object, brick)->mode));
+    if (parking && is_parked(object, brick)) /* otherwise a sweep with all bricks does it */
+        (void)!name_delete(object, brick, parking, gfid_format(&object->inode->gfid, name));
+}
+
 brick_set heal_named_on(struct heal *object)
 {
     brick_set set = 0;

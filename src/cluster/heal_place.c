@@ -112,8 +112,11 @@ int heal_add_name(struct heal *object, struct heal *entry, const char *name, uns
 {
     if (S_ISDIR(heal_stat(object, brick)->mode))
         return directory_move(object, brick, entry, name);
-    return heal_send(object, BRICK_BIT(brick), FOP_LINK, link, .inode = object->inode,
-                     .newparent = entry->inode, .newname = name);
+    const int ret = heal_send(object, BRICK_BIT(brick), FOP_LINK, link, .inode = object->inode,
+                              .newparent = entry->inode, .newname = name);
+    if (ret == 0)
+        heal_unpark(object, brick);
+    return ret;
 }
 
 int heal_ancestry(struct heal *heal, unsigned brick)
