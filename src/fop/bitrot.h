@@ -22,6 +22,9 @@ enum bitrot_command {
 /* In the xdata of a brick's own READ: return bad blocks too. Of a change: they stay bad. */
 #define BITROT_AS_STORED_KEY "mortar.bitrot-as-stored"
 
+/* In the reply to a LOOKUP: the disk has cut the file short, and its size is only an estimate. */
+#define BITROT_IS_CUT_KEY "mortar.bitrot-cut"
+
 struct bitrot_block {
     gfid_t gfid;
     uint64_t number; /* big-endian */

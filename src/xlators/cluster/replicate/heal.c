@@ -6,6 +6,7 @@
  * Keeps:    nothing between heals. heal_daemon.c has the state of the crawls.
  * Locks:    see heal_job.h. */
 #include "xlators/cluster/replicate/heal.h"
+#include "fop/bitrot.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -118,6 +119,9 @@ static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
 
 static int data_step(struct heal *heal, struct heal_verdict *data, struct heal_lock *whole)
 {
+    for_each_brick(i, heal->present) /* its size is wrong until its blocks are repaired */
+        if (dict_get(heal_xattrs(heal, i), BITROT_IS_CUT_KEY))
+            return -EREMOTEIO;
     int ret = heal_decide(heal, MARK_DATA, data);
 
     if (ret == 0)

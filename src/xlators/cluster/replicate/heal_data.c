@@ -77,6 +77,8 @@ static int window_narrow(struct copy *copy, unsigned block_bytes, struct dict *x
         int ret = heal_send(heal, copy->sinks | BRICK_BIT(copy->source), FOP_RCHECKSUM, rchecksum,
                             .fd = heal->fd, .offset = copy->window + (uint64_t)first * PAGE,
                             .size = count * PAGE, .xdata = xdata);
+        if (ret == -EIO || ret == -EREMOTEIO) /* a bad block: reading the source tells whose */
+            continue;
         if (ret < 0)
             return ret;
         for (unsigned page = 0; page < count; page += block_pages) {
@@ -236,6 +238,8 @@ static int range_outvote(const struct copy *copy, uint64_t offset, uint64_t end)
     int ret = heal_send(heal, copy->verdict->equals | BRICK_BIT(copy->source), FOP_RCHECKSUM,
                         rchecksum, .fd = heal->fd, .offset = offset, .size = pages * PAGE,
                         .xdata = xdata);
+    if (ret == -EIO || ret == -EREMOTEIO) /* a copy with a bad block leaves no majority */
+        return 0;
     for (unsigned page = 0; page < pages && ret == 0; page++)
         winner[page] = (signed char)page_majority(copy, page);
     for (unsigned page = 0; page < pages && ret == 0; page++, offset += PAGE) {

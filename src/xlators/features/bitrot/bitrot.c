@@ -61,6 +61,12 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
         return in->ipc.op == BITROT_LIST ? serve_list(bitrot, reply)
                                          : damage_repair(bitrot, in->ipc.xdata);
     }
+    if (op == FOP_STAT || op == FOP_FSTAT)
+        return bitrot_stat(bitrot, call, op, args, reply);
+    if (op == FOP_RCHECKSUM) /* or heal would take a lost block for equal to a hole */
+        return range_verify(bitrot, in->rchecksum.fd->inode, in->rchecksum.offset,
+                            in->rchecksum.size)
+                   ?: fop_call(first_child(xl), call, op, args, reply);
     AUTO(inode) overwritten = overwritten_by(bitrot, op, in);
     struct written written = { .inode = overwritten, .extent.end = UINT64_MAX };
     if (!overwritten && !written_by(op, args, &written))
@@ -325,6 +331,9 @@ const struct xlator_type xlator_features_bitrot_stub = {
     .forget = bitrot_forget,
     .ask = bitrot_ask,
     .bypass = bitrot_bypass,
-    .fops = { .readv = bitrot_readv, .lookup = bitrot_lookup },
+    .fops = { .readv = bitrot_readv,
+              .lookup = bitrot_lookup,
+              .seek = bitrot_seek,
+              .readdirp = bitrot_readdirp },
     .any = bitrot_any,
 };

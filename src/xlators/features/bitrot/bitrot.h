@@ -78,6 +78,8 @@ void watched_free(struct bitrot *bitrot, struct watched *watched) nowait;
 must_check int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block);
 /* The same on a fiber, for a block that has failed a check without the lock. */
 must_check int block_recheck(struct bitrot *bitrot, struct inode *inode, uint64_t block);
+/* Lists the file as damaged. Blocks. */
+must_check int damage_note(struct bitrot *bitrot, const gfid_t *gfid);
 /* Marks all blocks bad. */
 must_check int file_condemn(struct bitrot *bitrot, struct backing *backing);
 /* Appends struct bitrot_block for the first bad blocks of the first files. Returns the number of
@@ -103,6 +105,17 @@ must_check int range_verify(struct bitrot *bitrot, struct inode *inode, uint64_t
                             uint64_t bytes);
 fop_readv_fn bitrot_readv;
 fop_lookup_fn bitrot_lookup;
+
+/* --- missing.c -------------------------------------------------------------------------------- */
+
+/* If the disk has cut the file short, raises its size to the end of the last lost block, and
+ * returns true. */
+bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat);
+/* STAT and FSTAT. */
+must_check int bitrot_stat(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
+                           void *reply);
+fop_seek_fn bitrot_seek;
+fop_readdirp_fn bitrot_readdirp;
 
 /* --- unsign.c --------------------------------------------------------------------------------- */
 

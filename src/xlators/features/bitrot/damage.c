@@ -18,7 +18,7 @@ static uint64_t with_state(uint64_t slot, enum slot_state state)
     return (slot & ~(uint64_t)SLOT_STATE_MASK) | state;
 }
 
-static int index_add(struct bitrot *bitrot, const gfid_t *gfid)
+int damage_note(struct bitrot *bitrot, const gfid_t *gfid)
 {
     char name[UUID_TEXT_SIZE];
     AUTO_FD fd = env_openat(bitrot->bad_dir, gfid_format(gfid, name),
@@ -56,7 +56,7 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
                   gfid_format(&backing->gfid, gfid));
         count_add(&bitrot->detected, 1);
     }
-    ret = is_good ? 0 : index_add(bitrot, &backing->gfid);
+    ret = is_good ? 0 : damage_note(bitrot, &backing->gfid);
     if (ret == 0 && judged != slot) {
         const bool was_dirty = backing->sums->is_dirty;
         ret = sums_put(backing, block, 1, &judged)
@@ -86,7 +86,7 @@ int file_condemn(struct bitrot *bitrot, struct backing *backing)
                            BITROT_BLOCK_BYTES;
     uint64_t slots[CHUNK_BLOCKS];
     char gfid[UUID_TEXT_SIZE];
-    int ret = index_add(bitrot, &backing->gfid);
+    int ret = damage_note(bitrot, &backing->gfid);
 
     log_error(bitrot->xl, 0, "gfid %s does not match the signature that GlusterFS gave it",
               gfid_format(&backing->gfid, gfid));

@@ -3,6 +3,7 @@ xlator_sources += files(
     'bitrot.c',
     'damage.c',
     'foreign.c',
+    'missing.c',
     'scrubber.c',
     'signer.c',
     'sums.c',

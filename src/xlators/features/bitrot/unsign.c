@@ -70,7 +70,8 @@ static int slots_edit(struct backing *backing, const struct extent *extent,
         for (int i = 0; i < count; i++) {
             const uint64_t edited = edit(slots[i], covers(backing, extent, first + (uint64_t)i));
             changes |= edited != slots[i];
-            concerns_bad |= edited != slots[i] && slot_state(slots[i]) == SLOT_BAD;
+            concerns_bad |= edited != slots[i] &&
+                            (slot_state(slots[i]) == SLOT_BAD || edited == SLOT_BAD);
             slots[i] = edited;
         }
         int ret = changes ? sums_put(backing, first, (unsigned)count, slots) : 0;
@@ -86,6 +87,23 @@ static uint64_t slot_unsigned(uint64_t slot, bool is_covered)
     return slot_state(slot) == SLOT_BAD ? SLOT_BAD : SLOT_UNSIGNED;
 }
 
+static uint64_t slot_cut_off(uint64_t slot, bool is_covered)
+{
+    (void)is_covered;
+    return slot_state(slot) == SLOT_SIGNED && slot != slot_of_data("", 0) ? SLOT_BAD : slot;
+}
+
+/* A signed block beyond the end of the file is lost, and an append must not hide that. */
+static int slots_condemn_cut(struct bitrot *bitrot, struct backing *backing,
+                             const struct extent *extent)
+{
+    const uint64_t end = block_end(&(struct extent){ 0, (uint64_t)backing->st.st_size });
+    const struct extent beyond = { MAX(extent->start, end * BITROT_BLOCK_BYTES), extent->end };
+    const int ret = beyond.start < beyond.end ? slots_edit(backing, &beyond, slot_cut_off) : 0;
+
+    return ret > 0 ? damage_note(bitrot, &backing->gfid) ?: sums_sync(backing) : ret;
+}
+
 static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     const struct extent *extent = arg;
@@ -98,7 +116,8 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
     for (unsigned i = 0; i < 1 + (unsigned)(edges[1] != edges[0]); i++)
         if (!covers(backing, extent, edges[i]))
             is_damaged |= block_judge(bitrot, backing, edges[i]) < 0;
-    int ret = slots_edit(backing, extent, slot_unsigned);
+    int ret = slots_condemn_cut(bitrot, backing, extent)
+                  ?: slots_edit(backing, extent, slot_unsigned);
     if (ret == -ENOSPC && !is_damaged && !bitrot->may_have_bad)
         return sums_drop(backing);
     if (ret > 0 || (ret == 0 && before.kind == SUMS_INLINE))

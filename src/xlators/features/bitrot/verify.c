@@ -213,6 +213,11 @@ int bitrot_lookup(struct xlator *xl, struct call *call, const struct lookup_args
     int ret = fop_lookup(first_child(xl), call, in, out);
     uint64_t slots[CHUNK_BLOCKS];
 
+    if (ret >= 0 && size_cover_missing(xl->state, &out->stat)) {
+        out->xdata = out->xdata ?: dict_new();
+        if (!out->xdata || dict_set_int(out->xdata, BITROT_IS_CUT_KEY, 1) < 0)
+            return -ENOMEM;
+    }
     if (ret < 0 || !dict_get(out->xdata, CONTENT_KEY))
         return ret;
     AUTO(inode) inode = inode_get(xl->graph->inodes, &out->stat.gfid);

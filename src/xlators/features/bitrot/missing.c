@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Damage that no read would touch: a signed block that the disk has turned into a hole, or that
+ * lies beyond the end of a file that the disk has cut short. Whoever copies the file must get an
+ * error, and not skip the block. */
+#include <errno.h>
+
+#include "fop/fop_codec.h"
+#include "xlators/features/bitrot/bitrot.h"
+
+enum {
+    SEEK_FOR_DATA = 0
+};
+
+static uint64_t blocks_up_to(uint64_t offset)
+{
+    return offset / BITROT_BLOCK_BYTES + (offset % BITROT_BLOCK_BYTES != 0);
+}
+
+/* Looks at blocks from first to before end, in which the file system has no data. Returns 1 + the
+ * number of the last one if that has lost data, 0, or -errno. */
+static int64_t last_missing(struct bitrot *bitrot, struct inode *inode, uint64_t first,
+                            uint64_t end)
+{
+    const uint64_t of_zeros = slot_of_data("", 0);
+    uint64_t slots[CHUNK_BLOCKS], last = 0;
+    int count = CHUNK_BLOCKS;
+
+    for (; count == CHUNK_BLOCKS && first < end; first += CHUNK_BLOCKS) {
+        count = watched_slots(bitrot, inode, first, (unsigned)MIN(end - first, CHUNK_BLOCKS),
+                              slots);
+        for (int i = 0; i < count; i++)
+            if (slot_state(slots[i]) >= SLOT_SIGNED && slots[i] != of_zeros)
+                last = first + (uint64_t)i + 1;
+    }
+    if (count < 0 || last == 0)
+        return MIN(count, 0);
+    const int ret = block_recheck(bitrot, inode, last - 1); /* it may have been written since */
+    return ret == -EIO ? (int64_t)last : ret;
+}
+
+int bitrot_seek(struct xlator *xl, struct call *call, const struct seek_args *in,
+                struct seek_reply *out)
+{
+    const int ret = fop_seek(first_child(xl), call, in, out);
+
+    if (in->what != SEEK_FOR_DATA || (ret < 0 && ret != -ENXIO) || in->offset > INT64_MAX)
+        return ret;
+    const int64_t missing = last_missing(xl->state, in->fd->inode, blocks_up_to(in->offset),
+                                         ret < 0 ? UINT64_MAX : out->offset / BITROT_BLOCK_BYTES);
+    return missing > 0 ? -EIO : missing < 0 ? (int)missing : ret;
+}
+
+bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat)
+{
+    AUTO(inode)
+    inode = S_ISREG(stat->mode) && !gfid_is_null(&stat->gfid)
+                ? inode_get(bitrot->xl->graph->inodes, &stat->gfid)
+                : NULL;
+    const int64_t missing = inode
+                                ? last_missing(bitrot, inode, blocks_up_to(stat->size), UINT64_MAX)
+                                : 0;
+
+    if (missing > 0)
+        stat->size = (uint64_t)missing * BITROT_BLOCK_BYTES;
+    return missing > 0;
+}
+
+int bitrot_stat(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
+                void *reply)
+{
+    const int ret = fop_call(first_child(bitrot->xl), call, op, args, reply);
+
+    if (ret >= 0)
+        size_cover_missing(bitrot, fop_reply_stat(op, reply));
+    return ret;
+}
+
+/* If a file ends within a block, reading that block shows the damage. */
+int bitrot_readdirp(struct xlator *xl, struct call *call, const struct readdirp_args *in,
+                    struct readdirp_reply *out)
+{
+    struct bitrot *bitrot = xl->state;
+    const int ret = fop_readdirp(first_child(xl), call, in, out);
+
+    for (struct dirent_entry *entry = ret < 0 ? NULL : out->entries.first; entry;
+         entry = entry->next)
+        if (entry->stat && (bitrot->may_have_bad || entry->stat->size % BITROT_BLOCK_BYTES == 0))
+            size_cover_missing(bitrot, entry->stat);
+    return ret;
+}

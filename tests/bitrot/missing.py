@@ -1,0 +1,90 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Signed blocks that the disk has turned into holes, or cut off, are never copied as zeros."""
+import errno
+import os
+import shutil
+
+import rot
+from rot import BLOCK, read
+
+import clinic as clinics
+import harness
+
+SIZES = {"hole": 8 * BLOCK, "cut": 8 * BLOCK - 5, "emptied": 3 * BLOCK, "small": 50}
+
+
+def damage(test, folder):
+    test.run(["fallocate", "--punch-hole", f"--offset={2 * BLOCK}", f"--length={2 * BLOCK}",
+              folder + "/hole"])
+    for name, size in ("cut", 4 * BLOCK), ("emptied", 0), ("small", 0):
+        os.truncate(f"{folder}/{name}", size)
+
+
+def without_a_good_copy_they_fail(test, clinic):
+    volume = rot.Volume(clinic, "single", "distribute 1").enable()
+    files = volume.put(**SIZES)
+    rot.write(volume.root + "/sparse", b"x", 5 * BLOCK)
+    os.truncate(volume.root + "/sparse", 9 * BLOCK)
+    volume.await_signed()
+    damage(test, volume.bricks[0].dir)
+    second = clinic.pool.mount("single")
+    target = test.fresh_dir("copies")
+    for name in os.listdir(second.dir):
+        test.equal(test.run(["cp", f"{second.dir}/{name}", target], ok=None).status != 0,
+                   name != "sparse", f"whether cp of {name} fails")
+    second.umount()
+    volume.gluster("add-brick", clinic.pool.new_bricks(1)[0].name, "force")
+    volume.gluster("remove-brick", volume.bricks[0].name, "start")
+    volume.await_true(lambda: "in progress" not in volume.gluster(
+        "remove-brick", volume.bricks[0].name, "status"), "the migration ends")
+    for name in SIZES:
+        test.equal(harness.errno_of(read, f"{volume.root}/{name}"), errno.EIO, name + " afterwards")
+    volume.gluster("remove-brick", volume.bricks[0].name, "stop")
+    for name, data in files.items():
+        with open(f"{volume.root}/{name}", "wb") as file:
+            file.write(data[:9])
+        test.equal((os.stat(file.name).st_size, read(file.name)), (9, data[:9]), name + " replaced")
+    volume.await_repaired()
+    volume.delete()
+
+
+def an_append_hides_no_cut(test, clinic):
+    volume = rot.Volume(clinic, "log", "distribute 1").enable()
+    volume.put(log=4 * BLOCK)
+    with open(volume.root + "/log", "ab", buffering=0) as file:
+        os.truncate(volume.bricks[0].dir + "/log", 2 * BLOCK)
+        file.write(b"one more line")
+    volume.await_signed()
+    volume.scrub()
+    test.equal(volume.count("Error count"), 1, "the file is listed")
+    test.equal(harness.errno_of(read, volume.root + "/log", 3 * BLOCK), errno.EIO, "a lost block")
+    os.unlink(volume.root + "/log")
+    volume.delete()
+
+
+def a_new_replica_gets_the_right_data(test, clinic):
+    volume = rot.Volume(clinic, "triple", "replica 3").enable()
+    files = volume.put(**SIZES)
+    for damaged, renewed in (0, 2), (1, 0):
+        damage(test, volume.bricks[damaged].dir)
+        brick = volume.bricks[renewed]
+        volume.gluster("reset-brick", brick.name, "start")
+        shutil.rmtree(brick.dir)
+        os.mkdir(brick.dir)
+        volume.gluster("reset-brick", brick.name, brick.name, "commit", "force")
+        volume.await_true(lambda: volume.gluster("heal", "info").count("entries: 0") == 3,
+                          "it heals")
+        volume.await_signed()
+        volume.scrub()
+        volume.await_true(lambda: all(read(f"{brick.dir}/{name}") == data for name, data
+                                      in files.items() for brick in volume.bricks),
+                          "every replica has the data")
+        volume.await_signed()
+    volume.delete()
+
+
+if __name__ == "__main__":
+    harness.main(lambda test: clinics.Clinic(test).run_cases([
+        without_a_good_copy_they_fail, an_append_hides_no_cut,
+        a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)
