@@ -22,6 +22,14 @@ uint64_t version_jump(void)
     return VERSION_JUMP_MIN + (random & JUMP_MASK);
 }
 
+/* In this unit, the largest jump is worth a few seconds. */
+uint64_t version_on_arrival(uint64_t version)
+{
+    const uint64_t now = MIN((uint64_t)env_wallclock().tv_sec, UINT64_C(1) << 33) << 28;
+
+    return MAX(version, now) + version_jump();
+}
+
 uint64_t fragment_length(uint64_t size, uint64_t data_bricks)
 {
     const uint64_t stripe = CHUNK_BYTES * data_bricks;

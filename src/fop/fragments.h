@@ -15,12 +15,13 @@
 #define VERSION_HEALING (UINT64_C(1) << 62)
 
 /* A data version rises by at least this much when bricks change a fragment by themselves, to roll
- * it back or to cut it, and when a brick is left behind. Otherwise it rises by 1. */
+ * it back or to cut it, and when a brick is left behind. Otherwise it rises by less. */
 #define VERSION_JUMP_MIN (UINT64_C(1) << 24)
 
 /* Units of the dirty mark. GlusterFS counts in ones, and takes any other value for "needs heal". */
 #define DIRTY_PENDING (UINT64_C(1) << 20) /* some brick is stale */
 #define DIRTY_DEEP (UINT64_C(1) << 32)    /* of a directory: anything below it may be stale */
+#define DIRTY_OUTDATED DIRTY_DEEP /* of a file: its brick was restored, and another is ahead */
 #define DIRTY_RUNNING (UINT64_C(1) << 40) /* a burst is open, or was interrupted */
 
 /* In a request's xdata, a struct undo_request; in the reply, a struct undo_report. */
@@ -61,6 +62,9 @@ struct undo_report {
 
 /* A step of a data version that no other history of the file is likely to have taken. */
 uint64_t version_jump(void) nowait;
+/* The version at which a migration's target starts. It is above those of the file's earlier stays
+ * in the set, which a brick that was away may still have. */
+uint64_t version_on_arrival(uint64_t version) nowait;
 /* The length of each fragment of a file. */
 uint64_t fragment_length(uint64_t size, uint64_t data_bricks) nowait;
 

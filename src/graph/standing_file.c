@@ -16,6 +16,7 @@
 #define FILE_PATH FOLDER "/standing"
 #define DRAFT_PATH FOLDER "/standing.new"
 #define PLACE_PATH FOLDER "/place"
+#define HISTORY_PATH FOLDER "/history"
 #define DIRTY_XATTR "trusted.afr.dirty"
 
 enum {
@@ -344,6 +345,35 @@ int standing_note_loss(int root)
     standing.is_needed = true;
     ret = folders_make(root);
     return ret < 0 ? ret : standing_store(root, &standing);
+}
+
+int standing_keep_stamps(int root)
+{
+    struct standing standing;
+    int ret = standing_load(root, &standing);
+
+    if (ret == 0 && standing.state != STANDING_FILLED)
+        ret = standing_discard(root);
+    if (ret == 0)
+        ret = folders_make(root);
+    return ret == -ENOSPC || ret == -EDQUOT ? 0 : ret; /* a full disk must still start */
+}
+
+int standing_check_history(int root, const char *volume_id, int64_t restored_epoch)
+{
+    char found[NAME_MAX + 1] = "", wanted[NAME_MAX + 1];
+    const ssize_t bytes = env_readlinkat(root, HISTORY_PATH, found, sizeof(found) - 1);
+
+    snprintf(wanted, sizeof(wanted), "%s.%lld", volume_id, (long long)restored_epoch);
+    if (bytes >= 0 && strcmp(found, wanted) == 0)
+        return 0;
+    if (bytes >= 0 && strncmp(found, volume_id, strlen(volume_id)) == 0 &&
+        brick_has_contents(root) != 0)
+        return -ESTALE;
+    (void)!env_unlinkat(root, HISTORY_PATH, 0); /* a full or read-only disk must still start */
+    if (env_symlinkat(wanted, root, HISTORY_PATH) == 0)
+        (void)!folder_sync(root, FOLDER);
+    return 0;
 }
 
 int standing_discard(int root)

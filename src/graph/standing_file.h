@@ -29,5 +29,9 @@ must_check int standing_check(int root);
 must_check int standing_note_loss(int root);
 /* After that: records which brick of the volume this is. -EXDEV: it was another one before. */
 must_check int standing_check_place(int root, const char *brick_id);
+/* Before a brick of a dispersed set starts, which uses only the stamps. */
+must_check int standing_keep_stamps(int root);
+/* After that: records the epoch of the latest restore. -ESTALE: it has older files. */
+must_check int standing_check_history(int root, const char *volume_id, int64_t restored_epoch);
 /* The brick is no replica any more. */
 must_check int standing_discard(int root);

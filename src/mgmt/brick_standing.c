@@ -12,6 +12,7 @@
 #include "mgmt/fragment_place.h"
 #include "mgmt/heal_service.h"
 #include "mgmt/lost_blocks.h"
+#include "mgmt/topology.h"
 
 struct check {
     const struct volume *volume;
@@ -79,7 +80,8 @@ static int single_check(struct check *check, int fd)
                         ? ": use replace-brick. Without the rest of its set,"
                         : ", and",
                     check->volume->name);
-    const int ret = standing_discard(fd);
+    const int ret = check->volume->type == VOLUME_DISPERSE ? standing_keep_stamps(fd)
+                                                           : standing_discard(fd);
     return ret == -EROFS ? 0 : ret;
 }
 
@@ -102,6 +104,19 @@ static int place_check(struct check *check, int fd)
                 found, strcmp(found, wanted) == 0 ? " of another set" : "", wanted);
 }
 
+/* Its versions would outrank those of the restored bricks. A snapshot's copy has no such record. */
+static int history_check(struct check *check, int fd)
+{
+    char id[UUID_TEXT_SIZE];
+
+    gfid_format(&check->volume->id, id);
+    if (standing_check_history(fd, id, volume_restored_epoch(check->volume)) == 0)
+        return 0;
+    return FAIL(check, -ESTALE,
+                "it is from before a snapshot of the volume was restored: empty it, and "
+                "self-heal rebuilds it");
+}
+
 static void check_job(void *arg)
 {
     struct check *check = arg;
@@ -112,7 +127,7 @@ static void check_job(void *arg)
         check->ret = check->volume->type == VOLUME_REPLICATE ? replica_check(check, fd)
                                                              : single_check(check, fd);
     if (check->ret == 0 && check->volume->type == VOLUME_DISPERSE)
-        check->ret = place_check(check, fd);
+        check->ret = place_check(check, fd) ?: history_check(check, fd);
 }
 
 int brick_standing_check(const struct volume *volume, unsigned index, char error[BRICKS_ERROR_SIZE])

@@ -54,6 +54,45 @@ def a_bad_block_leaves_its_fragment_current(volume):
         os.unlink(path)
 
 
+def a_stale_fragment_supplies_a_block_that_has_not_changed(volume):
+    path, data = signed_file(volume, "salvaged", 8 * BLOCK)
+    with volume.without([0]):
+        overwrite(volume, path, data, 0, BLOCK)
+        rot.flip(volume.bricks[1].dir + "/salvaged", 5 * rot.BLOCK)
+    volume.await_healed()
+    with volume.without([2]):
+        volume.test.check(rot.read(path) == data, "the stale brick and the rotten one are whole")
+    os.unlink(path)
+
+
+def a_stale_fragment_supplies_no_block_that_has_changed(volume):
+    path, data = signed_file(volume, "changed", 2 * BLOCK)
+    stale = rot.read(volume.bricks[0].dir + "/changed")
+    with volume.without([0]):
+        overwrite(volume, path, data, 0, BLOCK)
+        volume.await_true(lambda: "Signing:" not in volume.command("bitrot", "scrub", "status"),
+                          "the new block is signed")
+        rot.flip(volume.bricks[1].dir + "/changed", 0)
+    for _ in range(2):
+        volume.command("heal")
+        volume.await_true(lambda: "I/O error" in volume.command("heal", "progress"), "it is stuck")
+    volume.test.equal(harness.errno_of(rot.read, path, 0, BLOCK), errno.EIO, "the lost block")
+    volume.test.check(rot.read(volume.bricks[0].dir + "/changed") == stale,
+                      "self-heal has not emptied the stale fragment")
+    os.unlink(path)
+
+
+def a_fragment_that_the_disk_has_cut_is_repaired(volume):
+    path, data = signed_file(volume, "cut", 4 * BLOCK + 5000)
+    fragment = volume.bricks[0].dir + "/cut"
+    whole = rot.read(fragment)
+    os.truncate(fragment, rot.BLOCK)
+    volume.command("bitrot", "scrub", "ondemand")
+    volume.await_true(lambda: rot.read(fragment) == whole, "the fragment is whole again")
+    volume.test.check(rot.read(path) == data, "the file")
+    os.unlink(path)
+
+
 def lost_blocks_are_overwritten(volume):
     path, data = signed_file(volume, "lost", 3 * BLOCK + 777, (0, 1), (1, 1), (1, 3), (2, 3))
     overwrite(volume, path, data, BLOCK, BLOCK // 2)
@@ -92,6 +131,9 @@ def run(test):
         for words in ["enable"], ["signing-time", "1"]:
             volume.command("bitrot", *words)
     for case in (a_hole_is_punched_across_blocks, a_bad_block_leaves_its_fragment_current,
+                 a_stale_fragment_supplies_a_block_that_has_not_changed,
+                 a_stale_fragment_supplies_no_block_that_has_changed,
+                 a_fragment_that_the_disk_has_cut_is_repaired,
                  lost_blocks_are_overwritten, a_rollback_restores_no_rot):
         with test.step(case.__name__.replace("_", " "), LIMIT_S):
             case(volume)

@@ -11,6 +11,7 @@
 #include "mgmt/commands/copied_brick.h"
 #include "mgmt/commands/quarantine.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/data/support.h"
 #include "mgmt/heal_service.h"
 #include "mgmt/lost_blocks.h"
 #include "mgmt/peers.h"
@@ -124,6 +125,8 @@ static json_t *resolution_reply(const char *file, const char *policy, int error)
     else if (error == EISDIR)
         reason =
             "Give the path of the entry in conflict, which 'volume heal VOLUME progress' shows";
+    else if (error == ENODATA)
+        reason = "Too few bricks have that brick's state. Name a brick that was restored";
     else if (error == EIO && strcmp(policy, "brick") == 0)
         reason = "That brick has no copy of the data";
     else if (error == EIO)
@@ -146,6 +149,15 @@ static json_t *split_brain_run(const struct heal_command *command)
 
     if (brick < 0)
         return no_such_brick(word_at(request, 3));
+    if (!names_brick && command->volume->type == VOLUME_DISPERSE)
+        return command_error(-1, EINVAL,
+                             "Volume %s is dispersed, so only source-brick can choose a state",
+                             command->volume->name);
+    if (command->volume->type == VOLUME_DISPERSE && volume_has(command->volume, "features.shard"))
+        return command_error(
+            -1, EINVAL,
+            "The shards of a file would have different states. Put the original disks "
+            "back, or empty the bricks that were not restored and restore the others again");
     if (names_brick && json_array_size(json_object_get(request, "words")) == 4)
         return bricks_list(command, "heal-resolve-all", brick);
     if (!policy || (file[0] != '/' && strncmp(file, "gfid:", strlen("gfid:")) != 0))
@@ -167,6 +179,12 @@ static json_t *accept_run(const struct heal_command *command)
 
     if (brick < 0)
         return no_such_brick(name);
+    if (command->volume->type == VOLUME_DISPERSE && volume_has(command->volume, "features.bitrot"))
+        return command_error(
+            -1, EINVAL,
+            "%s: a copy has no valid checksums, so its damage would go unnoticed. Empty it, "
+            "and self-heal rebuilds it. If the set needs it, disable bitrot first",
+            name);
     if (command->volume->type == VOLUME_DISPERSE)
         return copied_brick_accept(command->glusterd, command->volume,
                                    &command->volume->bricks[brick]);
@@ -315,7 +333,6 @@ enum heal_need {
     NEEDS_VOLUME,
     NEEDS_DAEMON,
     NEEDS_BRICKS,
-    NEEDS_REPLICAS,
     NEEDS_REPLICAS_OR_COPY /* the brick of a dispersed volume is not running then */
 };
 
@@ -328,8 +345,6 @@ static json_t *refusal_of(const struct config *config, const char *name, enum he
                              "Volume %s does not exist", name);
     if (need == NEEDS_REPLICAS_OR_COPY && volume->type == VOLUME_DISPERSE)
         return NULL;
-    if (need == NEEDS_REPLICAS && volume->type == VOLUME_DISPERSE)
-        return command_error(-1, EINVAL, "Volume %s is dispersed, so it has no split-brain", name);
     need = MIN(need, NEEDS_BRICKS);
     if (need == NEEDS_BRICKS && volume->type == VOLUME_DISTRIBUTE)
         return command_error(-1, EINVAL,
@@ -359,7 +374,7 @@ json_t *volume_heal(const json_t *request, void *arg)
         { "statistics", NEEDS_DAEMON, figures_run },
         { "progress", NEEDS_DAEMON, figures_run },
         { "info", NEEDS_BRICKS, info_run },
-        { "split-brain", NEEDS_REPLICAS, split_brain_run },
+        { "split-brain", NEEDS_BRICKS, split_brain_run },
         { "quarantine", NEEDS_VOLUME, quarantine_command_run },
         { "accept-brick", NEEDS_REPLICAS_OR_COPY, accept_run },
         { "enable", NEEDS_VOLUME, switch_run },

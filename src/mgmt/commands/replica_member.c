@@ -153,6 +153,11 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
                       "Wait until 'gluster volume bitrot %s scrub status' lists none, and delete "
                       "the files that cannot be repaired.",
                       change->name);
+    if (strcmp(obstacle, "restored") == 0)
+        return refuse(change,
+                      "Another brick of the set has been restored, and self-heal is checking its "
+                      "files. Wait until 'gluster volume heal %s info' lists nothing.",
+                      change->name);
     if (strcmp(obstacle, "absent") == 0)
         return refuse(change, "A brick that would remain is not running. Start it first.");
     return refuse(change,

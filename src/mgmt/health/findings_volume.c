@@ -254,6 +254,14 @@ static void split_brain(struct finding *f)
         return;
     finding_text(f, "Volume %s has %s in split-brain.", f->name,
                  human_count(count, "entry", "entries").text);
+    if (f->configured->type == VOLUME_DISPERSE) {
+        finding_advice(f,
+                       "Restored bricks have an old state of them, and too few have the new one. "
+                       "Put the original disks back, or return to the old state with 'gluster "
+                       "volume heal %s split-brain source-brick RESTORED-BRICK'.",
+                       f->name);
+        return;
+    }
     finding_fix(f, NULL, "gluster volume heal %s split-brain latest-mtime <FILE>", f->name);
     finding_advice(f,
                    "'gluster volume heal %s info split-brain' lists them. The copy that loses "

@@ -55,8 +55,9 @@ static void take(struct taken *one)
                                                 "verb", "create", "name", one->name, "no-timestamp",
                                                 true, "force", true));
     tell("SNAPSHOT %s: %s", one->name, command_text(reply, "message", "taken"));
-    /* A power loss can leave a new name without its gfid, until it is looked up or healed. */
-    if (strstr(field(reply, "message"), "not made through the volume") && !history_has_power_loss())
+    /* A power loss can leave a new fragment without its gfid, until it is looked up or healed. */
+    if (strstr(field(reply, "message"), "not made through the volume") &&
+        !(pool_volume()->type == VOLUME_DISPERSE && history_has_power_loss()))
         wrong("unavailable: %s", field(reply, "message"));
     if (command_number(reply, "ret", -1) < 0)
         return;

@@ -23,6 +23,7 @@ struct disperse_inode {
     struct cluster_inode base;
     _Atomic unsigned writers; /* that are joining: the next burst must be exclusive */
     _Atomic int sync_error;   /* for the next fsync to report */
+    uint64_t stepped_epoch;   /* of the cluster, at this client's last checkpoint */
     uint64_t shared_until_ns; /* another client had its lock lately */
     struct unsynced_changes *_Atomic unsynced; /* between two bursts; may be NULL */
 };
@@ -44,6 +45,7 @@ struct disperse_burst {
     /* These change only while no change is in flight. */
     _Atomic brick_set current; /* have every acknowledged change */
     _Atomic brick_set healing; /* take the changes to a file too, and count for nothing */
+    brick_set last_quorum;     /* `current`, before it fell below k */
     uint64_t version[PARTS];
     bool is_fenced[PARTS];   /* no other brick can pass for a current one */
     bool is_unsynced[PARTS]; /* has changes of names or metadata that need a sync */

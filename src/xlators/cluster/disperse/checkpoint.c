@@ -9,6 +9,9 @@
 #include "fop/compound.h"
 #include "xlators/cluster/disperse/burst.h"
 
+/* A migration takes a few of these for ordinary changes. */
+#define FORK_STEP_MAX (VERSION_JUMP_MIN / 4)
+
 bool burst_is_viable(const struct disperse_burst *burst, brick_set bricks)
 {
     bricks &= burst->current;
@@ -20,6 +23,8 @@ void burst_keep(struct disperse_burst *burst, brick_set survivors)
 {
     if (!(burst_active(burst) & ~survivors))
         return;
+    if (is_decodable(burst->disperse, burst->current))
+        burst->last_quorum = burst->current;
     burst->current &= survivors;
     burst->healing &= survivors;
     burst->is_fenced[PART_CONTENTS] = burst->is_fenced[PART_METADATA] = false;
@@ -42,10 +47,17 @@ static int keep_succeeded(struct disperse_burst *burst, const struct fanout *fan
 /* --- data ------------------------------------------------------------------------------------- */
 
 /* An interrupted checkpoint can leave its version on a brick that is away. A random step keeps the
- * others from ever using the same number for other contents. */
-static uint64_t version_after(uint64_t version, bool jumps)
+ * others from ever using the same number for other contents. So does a smaller one after bricks
+ * have connected, which may have been restored: an old disk has the versions that followed then. */
+static uint64_t version_after(const struct disperse_burst *burst, bool jumps)
 {
-    return (version + (jumps ? version_jump() : 0)) % (VERSION_HEALING - 1) + 1;
+    uint32_t step = 0;
+
+    if (burst->state->stepped_epoch != burst->base.cluster->epoch)
+        env_random(&step, sizeof(step));
+    const uint64_t version = burst->version[PART_CONTENTS] +
+                             (jumps ? version_jump() : step % FORK_STEP_MAX);
+    return version % (VERSION_HEALING - 1) + 1;
 }
 
 static struct fanout *commit(struct disperse_burst *burst, brick_set targets, bool is_durable)
@@ -103,15 +115,15 @@ static void start_version(struct disperse_burst *burst, uint64_t version, uint64
 static int checkpoint_once(struct disperse_burst *burst)
 {
     const brick_set asked = burst_active(burst);
+    const uint64_t epoch = burst->base.cluster->epoch;
     const struct undo_request request = {
         .step = UNDO_PREPARE,
         .data_bricks = burst->disperse->data_count,
         .version = burst->version[PART_CONTENTS],
         .base_size = burst->base_size,
         .number = burst->settled,
-        .next_version = version_after(burst->version[PART_CONTENTS],
-                                      !burst->is_fenced[PART_CONTENTS] ||
-                                          burst->sent != burst->settled),
+        .next_version = version_after(burst, !burst->is_fenced[PART_CONTENTS] ||
+                                                 burst->sent != burst->settled),
     };
     AUTO(fd) fd = fd_anonymous(burst->base.inode);
     AUTO(dict) xdata = NULL;
@@ -131,6 +143,7 @@ static int checkpoint_once(struct disperse_burst *burst)
     ret = keep_succeeded(burst, committed);
     if (ret < 0)
         return ret;
+    burst->state->stepped_epoch = epoch;
     burst->settled = 0;
     burst->is_fenced[PART_CONTENTS] = burst_active(burst) == asked;
     if (burst->is_fenced[PART_METADATA])
@@ -238,7 +251,8 @@ static void keep_unsynced(const struct disperse_burst *burst)
         report_loss(burst, -EIO);
         return;
     }
-    unsynced->holders = burst->current;
+    const bool has_quorum = is_decodable(burst->disperse, burst->current) || !burst->last_quorum;
+    unsynced->holders = has_quorum ? burst->current : burst->last_quorum;
     memcpy(unsynced->version, burst->version, sizeof(burst->version));
     for_each_brick(i, unsynced->holders)
         unsynced->boot[i] = burst->view.link[i].boot;

@@ -17,6 +17,7 @@
 #include "graph/dump.h"
 #include "graph/upcall.h"
 #include "xlators/cluster/disperse/operations.h"
+#include "xlators/cluster/disperse/restored.h"
 
 enum {
     WORD_BITS = 8 /* of the field */
@@ -118,8 +119,9 @@ static int disperse_any(struct xlator *xl, struct call *call, enum fop op, const
         return -EOPNOTSUPP;
     for (uint64_t until_ns = 0;;) {
         xlator_wake_children(xl);
-        const int ret = handlers[op](disperse, call, op, args, reply);
-        if (ret != -ENOTCONN || fop_info[op].modifies != MODIFIES_NOTHING ||
+        const bool is_refused = handlers[op] != disperse_lock && restored_hide_changes(disperse);
+        const int ret = is_refused ? -ENOTCONN : handlers[op](disperse, call, op, args, reply);
+        if (ret != -ENOTCONN || (fop_info[op].modifies != MODIFIES_NOTHING && !is_refused) ||
             !cluster_may_retry(&disperse->cluster, &until_ns))
             return ret;
         fop_reply_fini(op, reply);
@@ -167,7 +169,8 @@ static bool convert_entry(const struct cluster *cluster, struct dirent_entry *en
     words_get(entry->dict, FRAGMENT_DIRTY_XATTR, dirty, sizeof(dirty));
     marks_hide(entry->dict);
     marks_scale(disperse_of(cluster), entry->stat, size);
-    return !S_ISREG(entry->stat->mode) || (ret == 0 && !dirty[PART_CONTENTS]);
+    return !S_ISREG(entry->stat->mode) ||
+           (ret == 0 && !dirty[PART_CONTENTS] && !disperse_of(cluster)->restored);
 }
 
 static const struct cluster_ops cluster_ops = {
@@ -214,6 +217,8 @@ static int disperse_init(struct xlator *xl)
         ret = read_layout(xl);
     if (ret < 0)
         cluster_fini(xl->state);
+    else
+        fmutex_init(&((struct disperse *)xl->state)->reading_stamps);
     return ret;
 }
 
@@ -229,6 +234,7 @@ static void disperse_stop(struct xlator *xl)
 
 static void disperse_fini(struct xlator *xl)
 {
+    fmutex_fini(&((struct disperse *)xl->state)->reading_stamps);
     cluster_fini(xl->state);
 }
 

@@ -18,6 +18,11 @@ struct disperse {
     uint64_t config; /* the value of FRAGMENT_CONFIG_XATTR */
     const struct code_kernel *kernel;
     _Atomic uint64_t recoveries, exclusions;
+
+    /* restored.c */
+    struct fmutex reading_stamps;
+    _Atomic brick_set restored;
+    _Atomic uint64_t restored_read_ns;
 };
 
 static inline struct disperse *disperse_of(const struct cluster *cluster)
@@ -81,9 +86,16 @@ bool survey_judge(const struct disperse *disperse, const struct survey *survey,
                   struct verdict *ret_verdict) nowait;
 /* The bricks with current contents, whatever the type. Empty: it cannot be told. */
 brick_set survey_current(const struct disperse *disperse, const struct survey *survey) nowait;
+/* The bricks with a higher version of a file's data than the one that k bricks agree on. */
+brick_set survey_ahead(const struct disperse *disperse, const struct survey *survey) nowait;
+/* The fragments with DIRTY_OUTDATED, and whether too few others are left. */
+brick_set survey_outdated(const struct survey *survey) nowait;
+bool survey_is_split(const struct disperse *disperse, const struct survey *survey) nowait;
 /* Whether the known bricks differ in a version or in the size. */
 bool survey_differs(const struct survey *survey) nowait;
 
+/* The part of a fragment's dirty mark that is in units of DIRTY_OUTDATED. */
+uint64_t marks_outdated(const struct brick_marks *marks) nowait;
 bool marks_is_key(const char *key) nowait;
 /* Removes them from a dictionary, which may be NULL. */
 void marks_hide(struct dict *dict) nowait;

@@ -3,8 +3,10 @@
  * what was interrupted. What remains is to bring the stale bricks up to date. */
 #include "fop/cluster_keys.h"
 #include "fop/migration.h"
+#include "graph/gate.h"
 #include "xlators/cluster/disperse/heal_data.h"
 #include "xlators/cluster/disperse/operations.h"
+#include "xlators/cluster/disperse/restored.h"
 
 enum {
     BATCH_NAMES = 64,
@@ -87,11 +89,18 @@ static bool lacks_source(const struct heal *heal)
            !survey_dirty(survey_of(heal), DIRTY_RUNNING);
 }
 
-/* Versions always decide. A file with too few fragments stays pending, with its reason. */
+/* Otherwise versions decide. A file with too few fragments stays pending, with its reason. */
 static bool is_split(struct heal *heal, unsigned brick)
 {
-    (void)heal, (void)brick;
-    return false;
+    (void)brick;
+    return heal->up == heal->settings.all &&
+           survey_is_split(disperse_of(heal->cluster), survey_of(heal));
+}
+
+/* A mark on the other bricks would explain why one is ahead (outdated.c). */
+static brick_set to_be_marked(const struct heal *heal, brick_set bricks)
+{
+    return survey_ahead(disperse_of(heal->cluster), survey_of(heal)) ?: bricks;
 }
 
 static int refresh_index(struct heal *heal, brick_set set)
@@ -223,8 +232,8 @@ static int heal_locked(struct heal *heal, const struct cluster_view *view)
     int ret = 0;
 
     if (!survey_dirty(survey_of(heal), 1) && has_stale_brick(heal))
-        ret = marks_request_heal(view, heal->present & view->members, heal->inode,
-                                 survey_of(heal)->type);
+        ret = marks_request_heal(view, to_be_marked(heal, heal->present) & view->members,
+                                 heal->inode, survey_of(heal)->type);
     if (ret == 0)
         ret = needs_common_version(heal) ? unite_linkto_files(heal) : complete_creation(heal, view);
     if (ret == 0)
@@ -232,7 +241,9 @@ static int heal_locked(struct heal *heal, const struct cluster_view *view)
     if (ret == 0)
         ret = heal_claimed(heal, &claim);
     claim_finish(&claim);
-    return ret == -EIO ? -ENOTRECOVERABLE : ret;
+    if (ret != -EIO)
+        return ret;
+    return heal_inspect(heal, NULL) == 0 && is_split(heal, 0) ? -EIO : -ENOTRECOVERABLE;
 }
 
 static int add_deep(struct heal *heal, unsigned brick, uint64_t count)
@@ -263,7 +274,8 @@ static int mark_child(struct heal *dir, const struct cluster_view *view, unsigne
         return add_deep(child, brick, 1);
     if (!has_stale_brick(child))
         return 0;
-    return marks_request_heal(view, BRICK_BIT(brick), child->inode, survey_of(child)->type);
+    return marks_request_heal(view, to_be_marked(child, BRICK_BIT(brick)), child->inode,
+                              survey_of(child)->type);
 }
 
 /* A brick that was restored from a copy has stale files that no index lists. Its DIRTY_DEEP moves
@@ -280,6 +292,19 @@ static int pass_deep_mark(struct heal *dir, const struct cluster_view *view, uns
         for (const struct dirent_entry *entry = page.first; entry && ret > 0; entry = entry->next)
             ret = mark_child(dir, view, brick, entry->name) ?: 1;
     return ret < 0 || count == 0 ? ret : add_deep(dir, brick, 0 - count);
+}
+
+/* Ends the crawl at an inode that the comparison of a restored brick has yet to deal with. */
+static void find_uncompared(struct crawl *crawl, struct heal *heal, int inspected)
+{
+    const struct survey *survey = survey_of(heal);
+
+    if (inspected < 0 || survey_ahead(disperse_of(heal->cluster), survey))
+        crawl->error = -EAGAIN;
+    for_each_brick(i, survey->type == S_IFDIR ? survey->known : 0)
+        if (survey->of[i].dirty[PART_CONTENTS] % DIRTY_RUNNING >= DIRTY_DEEP ||
+            survey_differs(survey))
+            crawl->error = -EAGAIN;
 }
 
 static int run(struct heal *heal)
@@ -352,7 +377,8 @@ static void entry_check_fragments(struct crawl *crawl, struct heal *heal, int in
 
     if (is_decodable(disperse, heal->up & ~heal->present) && inspected == 0)
         return; /* it has been deleted */
-    if (!current && heal->up == heal->settings.all && !survey_dirty(survey_of(heal), DIRTY_RUNNING))
+    if (!current && heal->up == heal->settings.all &&
+        !survey_dirty(survey_of(heal), DIRTY_RUNNING) && !is_split(heal, 0))
         return; /* it is lost already */
     if (is_decodable(disperse, current & ~listing->leaving) && survey_of(heal)->type == S_IFREG &&
         survey_dirty(survey_of(heal), DIRTY_RUNNING))
@@ -384,9 +410,13 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
     json_object_set_new(answer, "is-connected", json_boolean(root->up & leaving));
     if (!is_decodable(disperse_of(root->cluster), root->up & ~leaving))
         return json_object_set_new(answer, "obstacle", json_string("too-few")) < 0 ? -ENOMEM : 0;
+    const brick_set staying = root->up & ~leaving;
+    restored_tend(disperse_of(root->cluster));
+    if ((root->up & leaving) &&
+        !is_decodable(disperse_of(root->cluster), staying & ~disperse_of(root->cluster)->restored))
+        return json_object_set_new(answer, "obstacle", json_string("restored")) < 0 ? -ENOMEM : 0;
     if (json_is_false(json_object_get(request, "search")))
         return 0;
-    const brick_set staying = root->up & ~leaving;
     if ((root->up & leaving) &&
         !is_decodable(disperse_of(root->cluster), staying & ~with_bad_blocks(root, staying)))
         return json_object_set_new(answer, "obstacle", json_string("rotten")) < 0 ? -ENOMEM : 0;
@@ -404,13 +434,29 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
 
 static const struct heal_request requests[] = {
     { "heal-last-copies", serve_last_copies },
+    { "heal-resolve", outdated_serve_resolve },
+    { "heal-resolve-all", outdated_serve_resolve_all },
     { 0 },
 };
 
 static void crawl_prepare(struct heal *root, unsigned brick)
 {
+    restored_tend(disperse_of(root->cluster)); /* a healed root would not show a new disk */
     heal_remove_parking(root, brick);
     heal_bad_blocks(root, brick, heal_fragment_block);
+}
+
+static bool after_sweep(struct healer *healer)
+{
+    return restored_settle(healer, find_uncompared);
+}
+
+static unsigned tend(struct healer *healer)
+{
+    graph_enter(healer->xl->graph);
+    restored_tend(disperse_of(healer->cluster));
+    graph_leave(healer->xl->graph);
+    return 0;
 }
 
 const struct heal_ops disperse_heal_ops = {
@@ -429,4 +475,6 @@ const struct heal_ops disperse_heal_ops = {
     .refresh_index = refresh_index,
     .requests = requests,
     .before_crawl = crawl_prepare,
+    .after_sweep = after_sweep,
+    .fill = tend,
 };

@@ -7,13 +7,14 @@
 #include <endian.h>
 #include <stdlib.h>
 
+#include "cluster/heal_daemon.h"
 #include "fop/cluster_keys.h"
 #include "xlators/cluster/disperse/stripes.h"
 
 #define LARGE_FILE_BYTES (UINT64_C(16) << 20)
 
 /* The query makes the brick notice that its undo log is about another version. */
-static int reset_marks(struct heal *heal, const struct disperse_burst *burst,
+static int reset_marks(struct heal *heal, struct disperse_burst *burst,
                        const struct brick_marks *old, unsigned sink)
 {
     const struct disperse *disperse = burst->disperse;
@@ -21,6 +22,7 @@ static int reset_marks(struct heal *heal, const struct disperse_burst *burst,
     const uint64_t steps[PARTS] = { (burst->version[PART_CONTENTS] | VERSION_HEALING) -
                                     old->version[PART_CONTENTS] };
     const uint64_t config = disperse->config - old->config;
+    const uint64_t dirty[PARTS] = { 0 - marks_outdated(old) };
     AUTO(dict) deltas = NULL;
     AUTO(dict) size = NULL;
     AUTO(dict) xdata = NULL;
@@ -28,6 +30,7 @@ static int reset_marks(struct heal *heal, const struct disperse_burst *burst,
     /* A blank fragment may become partly filled without a sync: it is no source either way. */
     if (words_put(&deltas, FRAGMENT_VERSION_XATTR, steps, sizeof(steps)) < 0 ||
         words_put(&deltas, FRAGMENT_CONFIG_XATTR, &config, sizeof(config)) < 0 ||
+        (dirty[0] && words_put(&deltas, FRAGMENT_DIRTY_XATTR, dirty, sizeof(dirty)) < 0) ||
         words_put(&size, FRAGMENT_SIZE_XATTR, &burst->base_size, sizeof(uint64_t)) < 0 ||
         words_put(&xdata, UNDO_KEY, &query, sizeof(query)) < 0 ||
         (!(old->version[PART_CONTENTS] & VERSION_HEALING) &&
@@ -35,9 +38,11 @@ static int reset_marks(struct heal *heal, const struct disperse_burst *burst,
         return -ENOMEM;
     const int ret = heal_send(heal, BRICK_BIT(sink), FOP_XATTROP, xattrop, .inode = heal->inode,
                               .op = XATTROP_ADD_64, .dict = deltas, .xdata = xdata);
-    return ret < 0 ? ret
-                   : heal_send(heal, BRICK_BIT(sink), FOP_XATTROP, xattrop, .inode = heal->inode,
-                               .op = XATTROP_GET_AND_SET, .dict = size);
+    if (ret < 0)
+        return ret;
+    burst->dirty[sink][PART_CONTENTS] += dirty[PART_CONTENTS];
+    return heal_send(heal, BRICK_BIT(sink), FOP_XATTROP, xattrop, .inode = heal->inode,
+                     .op = XATTROP_GET_AND_SET, .dict = size);
 }
 
 static int reset(struct heal *heal, struct disperse_burst *burst, brick_set sinks)
@@ -91,7 +96,8 @@ static int write_run(struct heal *heal, const struct disperse *disperse, brick_s
     return ret;
 }
 
-/* Advances *offset. Where the data is zeros, a sink has a hole or the zeros that a client wrote. */
+/* Advances *offset. Where the data is zeros, a sink has a hole or the zeros that a client wrote.
+ * Without sinks it only reads. */
 static int copy_piece(struct heal *heal, struct disperse_burst *burst, brick_set sinks,
                       uint64_t *offset)
 {
@@ -107,7 +113,7 @@ static int copy_piece(struct heal *heal, struct disperse_burst *burst, brick_set
     for (size_t start = 0, stop = 0; ret == 0 && start < bytes; start = stop + page) {
         for (stop = start; stop < bytes && !is_zeros(data + stop, MIN(page, bytes - stop));)
             stop = MIN(stop + page, bytes);
-        if (stop > start)
+        if (stop > start && sinks)
             ret = write_run(heal, disperse, sinks, *offset + start, data + start, stop - start);
         has_data |= stop > start;
     }
@@ -172,48 +178,114 @@ static int copy(struct heal *heal, struct claim *claim, brick_set sinks,
     }
 }
 
+/* The stale fragments that still have their data. */
+static int with_old_data(const struct disperse_burst *burst, brick_set *ret_bricks)
+{
+    struct survey survey;
+    const int ret = burst_survey(burst, &survey);
+
+    *ret_bricks = 0;
+    for_each_brick(i, ret < 0 ? 0 : survey.known & ~burst->current)
+        if (survey.of[i].length > 0 && !(survey.of[i].version[PART_CONTENTS] & VERSION_HEALING))
+            *ret_bricks |= BRICK_BIT(i);
+    return ret;
+}
+
+/* Without a spare source, a stale fragment may have the last good copy of a block. So the whole
+ * file is read before one is emptied. That also makes the bricks list their bad blocks. */
+static int check_sources(struct heal *heal, struct claim *claim, brick_set sinks)
+{
+    struct disperse *disperse = disperse_of(heal->cluster);
+    brick_set old = 0;
+    int ret = 0;
+
+    if (bricks_count(claim_burst(claim)->current) == disperse->data_count)
+        ret = with_old_data(claim_burst(claim), &old);
+    for (uint64_t offset = 0; ret == 0 && (old & sinks) && offset < claim_burst(claim)->size;) {
+        ret = heal_must_yield(heal) ? -ECANCELED : copy_piece(heal, claim_burst(claim), 0, &offset);
+        if (ret < 0 || offset >= claim_burst(claim)->size)
+            return ret == -EIO ? -EREMOTEIO : ret;
+        burst_leave(claim);
+        ret = claim_join(disperse, claim, ACCESS_WRITE);
+    }
+    return ret;
+}
+
+static int rebuild(struct heal *heal, struct claim *claim, brick_set sinks,
+                   struct heal_transfer *transfer)
+{
+    int ret = check_sources(heal, claim, sinks);
+    if (ret < 0)
+        return ret;
+    struct disperse_burst *burst = claim_burst(claim);
+    for_each_brick(i, sinks)
+        if (!(burst->view.members & ~burst->current & BRICK_BIT(i)) ||
+            burst->view.link[i].connection != heal->connection[i])
+            return -EAGAIN;
+    ret = reset(heal, burst, sinks);
+    return ret < 0 ? ret : copy(heal, claim, sinks, transfer);
+}
+
 int heal_fragments(struct heal *heal, struct claim *claim, brick_set sinks)
 {
     struct heal_transfer transfer = { .heal = heal, .size = claim_burst(claim)->size };
-    const bool is_large = transfer.size >= LARGE_FILE_BYTES;
 
-    int ret = reset(heal, claim_burst(claim), sinks);
-    if (ret < 0 || !is_large)
-        return ret < 0 ? ret : copy(heal, claim, sinks, &transfer);
+    if (transfer.size < LARGE_FILE_BYTES)
+        return rebuild(heal, claim, sinks, &transfer);
     burst_leave(claim); /* clients go on while it waits for its turn */
     heal_transfer_begin(&transfer);
-    ret = claim_join(disperse_of(heal->cluster), claim, ACCESS_WRITE);
+    int ret = claim_join(disperse_of(heal->cluster), claim, ACCESS_WRITE);
     if (ret == 0)
-        ret = copy(heal, claim, sinks, &transfer);
+        ret = rebuild(heal, claim, sinks, &transfer);
     heal_transfer_end(&transfer);
     return ret;
 }
 
 /* --- bitrot ----------------------------------------------------------------------------------- */
 
-/* The sink refuses to read the block, so the data comes from other bricks, which verify theirs. */
+/* The sink refuses to read the block, so the data comes from other bricks, which verify theirs.
+ * With a stale brick among them, the sink accepts it only if it has the block's checksum. */
 static int rebuild_block(struct heal *heal, struct disperse_burst *burst,
-                         const struct bitrot_block *block, unsigned sink)
+                         const struct bitrot_block *block, unsigned sink, brick_set stale)
 {
     const struct disperse *disperse = burst->disperse;
     const uint64_t length = fragment_length(burst->size, disperse->data_count);
     const uint64_t offset = be64toh(block->number) * BITROT_BLOCK_BYTES;
     const uint32_t bytes = (uint32_t)MIN(length - MIN(length, offset), BITROT_BLOCK_BYTES);
     AUTO_FREE uint8_t *data = malloc((size_t)BITROT_BLOCK_BYTES * disperse->data_count);
+    struct payload payload = { 0 };
+    struct stripe_read read = { .offset = offset * disperse->data_count,
+                                .to = &payload,
+                                .stale = stale };
     FRAGMENTS fragments = { 0 };
 
     if (!data || bytes == 0)
         return data ? heal_send_block(heal, sink, block, NULL, 0, true) : -ENOMEM;
-    const int ret = stripes_fetch(burst, NULL, offset * disperse->data_count, data,
-                                  bytes * disperse->data_count);
+    payload_add_borrowed(&payload, data, bytes * disperse->data_count);
+    const int ret = stripes_read(burst, &read);
     if (ret < 0)
         return ret;
     fragments_alloc(&fragments, BRICK_BIT(sink), bytes);
     fragments_encode(disperse, &fragments, BRICK_BIT(sink), 0, data, bytes / CHUNK_BYTES);
-    return heal_send_block(heal, sink, block, fragments.of[sink], bytes, true);
+    return heal_send_block(heal, sink, block, fragments.of[sink], bytes, !stale);
 }
 
-/* A stale fragment is left to the heal that replaces all of it. */
+/* Tries the current bricks, then each stale one with them, and then all. */
+static int rebuild_block_somehow(struct heal *heal, struct disperse_burst *burst,
+                                 const struct bitrot_block *block, unsigned sink)
+{
+    brick_set old = 0;
+    int ret = rebuild_block(heal, burst, block, sink, 0);
+
+    if (ret != -EIO || with_old_data(burst, &old) < 0)
+        return ret;
+    for_each_brick(i, old)
+        ret = ret < 0 ? rebuild_block(heal, burst, block, sink, BRICK_BIT(i)) : 0;
+    return ret < 0 && bricks_count(old) > 1 ? rebuild_block(heal, burst, block, sink, old) : ret;
+}
+
+/* A stale fragment is left to the heal that replaces all of it. One that the disk has cut short is
+ * stale, and in no index. */
 int heal_fragment_block(struct heal *heal, const struct bitrot_block *block, unsigned sink)
 {
     struct claim claim = { .inode = heal->inode, .end = UINT64_MAX };
@@ -224,7 +296,10 @@ int heal_fragment_block(struct heal *heal, const struct bitrot_block *block, uns
     struct disperse_burst *burst = claim_burst(&claim);
     const bool is_current = burst->type == S_IFREG && (burst->current & BRICK_BIT(sink)) &&
                             burst->view.link[sink].connection == heal->connection[sink];
-    ret = is_current ? rebuild_block(heal, burst, block, sink) : -EAGAIN;
+    ret = is_current ? rebuild_block_somehow(heal, burst, block, sink) : -EAGAIN;
+    if (!is_current && heal_inspect(heal, NULL) == 0 && (heal->present & BRICK_BIT(sink)) &&
+        !heal->healer->ops->is_dirty(heal, sink))
+        (void)!marks_request_heal(&burst->view, BRICK_BIT(sink), heal->inode, S_IFREG); /* later */
     claim_finish(&claim);
     return ret;
 }

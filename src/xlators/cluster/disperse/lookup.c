@@ -187,7 +187,8 @@ static int answer(struct inquiry *inquiry, brick_set holders, void *reply)
     if (!inode)
         return -ENOMEM;
     survey_read(inquiry->fan, holders, &survey);
-    if (survey.type == S_IFREG && is_in_use(&survey) && is_decodable(disperse, holders)) {
+    if (survey.type == S_IFREG && (is_in_use(&survey) || survey_ahead(disperse, &survey)) &&
+        is_decodable(disperse, holders)) {
         int ret = claim_join(disperse, &claim, ACCESS_READ);
         if (ret == 0)
             ret = answer_locked(inquiry, &claim, reply);
@@ -312,7 +313,7 @@ static int lookup_disputed(struct inquiry *inquiry, const struct lookup_args *in
 }
 
 /* Whether k bricks deny the name that have a vote in its directory. One with a new disk has none,
- * and may have got it since the first reply. */
+ * and may have got it since the first reply. Nor has a restored one. */
 static bool is_denied(const struct inquiry *inquiry, brick_set lacking)
 {
     const struct disperse *disperse = inquiry->disperse;
@@ -321,6 +322,8 @@ static bool is_denied(const struct inquiry *inquiry, brick_set lacking)
 
     if (lacking == disperse->cluster.all)
         return true;
+    if (lacking & disperse->restored)
+        return false;
     AUTO(dict) xdata = survey_request(NULL);
     const struct stat_args in = { .inode = inquiry->in.lookup.parent, .xdata = xdata };
     view.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };

@@ -71,6 +71,20 @@ bool survey_differs(const struct survey *survey)
     return false;
 }
 
+/* The k or more bricks that have one version, or none. */
+static brick_set agreeing(const struct disperse *disperse, const struct survey *survey,
+                          enum part part)
+{
+    for_each_brick(i, survey->known) {
+        brick_set same = 0;
+        for_each_brick(j, survey->of[i].version[part] ? survey->known : 0)
+            same |= survey->of[j].version[part] == survey->of[i].version[part] ? BRICK_BIT(j) : 0;
+        if (is_decodable(disperse, same))
+            return same;
+    }
+    return 0;
+}
+
 /* A copy that self-heal has only created has version 0, and says nothing about the past. */
 brick_set survey_newest(const struct disperse *disperse, const struct survey *survey,
                         enum part part)
@@ -87,6 +101,9 @@ brick_set survey_newest(const struct disperse *disperse, const struct survey *su
             (part == PART_METADATA && (version[PART_CONTENTS] & ~VERSION_HEALING)))
             voters |= BRICK_BIT(i);
     }
+    /* A restored brick may be from a history that the others have abandoned. */
+    if (newest && !(newest & ~disperse->restored) && survey->known == disperse->cluster.all)
+        newest = agreeing(disperse, survey, part) ?: newest;
     return is_decodable(disperse, voters) || survey->known == disperse->cluster.all ? newest : 0;
 }
 
@@ -95,6 +112,20 @@ brick_set survey_newest(const struct disperse *disperse, const struct survey *su
 static uint64_t version_of(const struct brick_marks *marks)
 {
     return marks->version[PART_CONTENTS] & ~VERSION_HEALING;
+}
+
+uint64_t marks_outdated(const struct brick_marks *marks)
+{
+    return marks->dirty[PART_CONTENTS] % DIRTY_RUNNING / DIRTY_OUTDATED * DIRTY_OUTDATED;
+}
+
+brick_set survey_outdated(const struct survey *survey)
+{
+    brick_set outdated = 0;
+
+    for_each_brick(i, survey->type == S_IFREG ? survey->known : 0)
+        outdated |= marks_outdated(&survey->of[i]) ? BRICK_BIT(i) : 0;
+    return outdated;
 }
 
 /* The bricks that are in a committed state, or have prepared it. */
@@ -108,7 +139,7 @@ static struct verdict reach_of(const struct disperse *disperse, const struct sur
         const bool is_next = version && marks->log.next_version == version &&
                              marks->log.next_size == size;
         if (!(is_next || (version_of(marks) == version && marks->size == size)) ||
-            marks->config != disperse->config ||
+            marks->config != disperse->config || marks_outdated(marks) ||
             marks->length < fragment_length(size, disperse->data_count))
             continue;
         verdict.uncommitted |= is_next ? BRICK_BIT(i) : 0;
@@ -201,6 +232,27 @@ brick_set survey_current(const struct disperse *disperse, const struct survey *s
     if (survey->type == S_IFREG)
         return survey_judge(disperse, survey, &verdict) ? verdict.current : 0;
     return survey_newest(disperse, survey, survey->type == S_IFDIR ? PART_CONTENTS : PART_METADATA);
+}
+
+/* A linkto file has no data that could be old. */
+brick_set survey_ahead(const struct disperse *disperse, const struct survey *survey)
+{
+    struct verdict verdict;
+    brick_set ahead = 0;
+
+    if (survey->type != S_IFREG || !survey_differs(survey) ||
+        !survey_judge(disperse, survey, &verdict) || (verdict.current & survey->linkto))
+        return 0;
+    for_each_brick(i, survey->known & ~verdict.current) {
+        const uint64_t version = survey->of[i].version[PART_CONTENTS];
+        ahead |= version > verdict.version && !(version & VERSION_HEALING) ? BRICK_BIT(i) : 0;
+    }
+    return ahead;
+}
+
+bool survey_is_split(const struct disperse *disperse, const struct survey *survey)
+{
+    return survey_outdated(survey) && !survey_current(disperse, survey);
 }
 
 /* --- changing them ---------------------------------------------------------------------------- */

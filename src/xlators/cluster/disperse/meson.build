@@ -13,8 +13,10 @@ xlator_sources += files(
     'names.c',
     'open.c',
     'options.c',
+    'outdated.c',
     'read.c',
     'repair.c',
+    'restored.c',
     'stripes.c',
     'write.c',
 )

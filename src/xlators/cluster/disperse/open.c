@@ -6,6 +6,7 @@
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
 #include "xlators/cluster/disperse/burst.h"
+#include "xlators/cluster/disperse/restored.h"
 
 #define SHARED_NS (5 * NS_PER_S)
 #define UNSYNCED_NS (5 * NS_PER_S)
@@ -264,6 +265,10 @@ static int open_exclusive(struct disperse_burst *burst)
     int ret = lock_and_mark(burst, &survey);
     if (ret == 0)
         ret = take_state(burst, &survey, &verdict);
+    if (ret == 0 && outdated_is_verdict(burst->disperse, &survey, &verdict)) {
+        outdated_mark(&burst->view, verdict.current, burst->base.inode);
+        ret = -EIO;
+    }
     if (ret < 0) {
         withdraw(burst);
         return ret;
@@ -291,7 +296,8 @@ static int open_shared(struct disperse_burst *burst)
         return ret;
     const brick_set newest = survey_newest(burst->disperse, &survey, PART_METADATA);
     if (verdict.needs_recovery || (survey_dirty(&survey, DIRTY_RUNNING) & burst->current) ||
-        (burst->type != S_IFDIR && (burst->current & ~newest)))
+        (burst->type != S_IFDIR && (burst->current & ~newest)) ||
+        outdated_is_verdict(burst->disperse, &survey, &verdict))
         return -EAGAIN;
     return 0;
 }

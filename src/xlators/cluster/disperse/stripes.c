@@ -84,10 +84,10 @@ static brick_set pick(const struct disperse_burst *burst, brick_set candidates, 
 
 /* Returns k bricks that have sent all of the range. */
 static int gather(struct disperse_burst *burst, const struct cluster_view *view, struct fanout *fan,
-                  const struct readv_args *in, brick_set *ret_bricks)
+                  const struct readv_args *in, brick_set stale, brick_set *ret_bricks)
 {
     const unsigned count = burst->disperse->data_count;
-    brick_set candidates = burst->current & view_alive(view), good = 0;
+    brick_set candidates = (burst->current | stale) & view_alive(view), good = 0;
     int error = -ENOTCONN;
 
     while (bricks_count(good) < count) {
@@ -143,12 +143,13 @@ int stripes_read(struct disperse_burst *burst, struct stripe_read *read)
 {
     const struct disperse *disperse = burst->disperse;
     const struct undo_request request = { .step = UNDO_READ, .data_bricks = disperse->data_count };
-    const struct cluster_view view = burst_view(burst, read->call);
+    struct cluster_view view = burst_view(burst, read->call);
     AUTO(fd) anonymous = read->fd ? NULL : fd_anonymous(burst->base.inode);
     AUTO(dict) xdata = NULL;
 
     if ((!read->fd && !anonymous) || words_put(&xdata, UNDO_KEY, &request, sizeof(request)) < 0)
         return -ENOMEM;
+    view.members |= read->stale;
     for (size_t done = 0, bytes; done < read->to->bytes; done += bytes) {
         const uint64_t offset = read->offset + done, skipped = offset % disperse->stripe_bytes;
         bytes = MIN(read->to->bytes - done,
@@ -161,7 +162,7 @@ int stripes_read(struct disperse_burst *burst, struct stripe_read *read)
         };
         AUTO(fanout) fan = fanout_new(&view.call, disperse->cluster.count);
         brick_set bricks = 0;
-        const int ret = fan ? gather(burst, &view, fan, &in, &bricks) : -ENOMEM;
+        const int ret = fan ? gather(burst, &view, fan, &in, read->stale, &bricks) : -ENOMEM;
         if (ret < 0)
             return ret;
         decode(disperse, fan, bricks, skipped, read->to, done, done + bytes);

@@ -34,6 +34,7 @@ struct stripe_read {
     struct fd *fd;     /* NULL: an anonymous one */
     uint64_t offset;   /* need not be aligned */
     const struct payload *to;
+    brick_set stale;  /* may be read too; the caller must verify the result */
     struct iatt stat; /* result: of a fragment */
 };
 

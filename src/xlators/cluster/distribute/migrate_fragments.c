@@ -127,7 +127,7 @@ int migration_note_versions(struct migration *migration)
         return ret;
     migration->stat = source.stat;
     migration->source_version = source.version[0];
-    migration->target_version = target.version[0] + version_jump();
+    migration->target_version = version_on_arrival(target.version[0]);
     return size_store(migration, migration->target, 0)
                ?: version_renew(migration, migration->target_version - target.version[0]);
 }

@@ -79,9 +79,26 @@ static void a_brick_with_a_prepared_version_is_not_given_up(void)
     run_verify();
 }
 
+/* The second write waits for connections that are dead, so its burst ends without any brick. */
+static void a_write_that_all_bricks_lose_fails_the_next_fsync(void)
+{
+    begin((struct shape){ 1, 3, 0, 1 });
+    struct file *file = open_file(&first, make_file(ROOT, NAME_A, 0));
+    must(file_write(file, 1), "write");
+    for (unsigned brick = 0; brick < 3; brick++)
+        fault_crash(admin_server(brick), true);
+    sleep_ms(100);
+    for (unsigned brick = 0; brick < 3; brick++)
+        server_boot(admin_server(brick));
+    (void)!file_write(file, 2);
+    write_and_sync(file);
+    run_verify();
+}
+
 const struct scenario dispersed_scenarios[] = {
     { "revived-linkto", a_revived_linkto_file_is_healed },
     { "backup-before-migration", a_backup_is_stale_after_a_file_has_moved_away_and_back },
     { "prepared-version", a_brick_with_a_prepared_version_is_not_given_up },
+    { "lost-write", a_write_that_all_bricks_lose_fails_the_next_fsync },
     { 0 },
 };
