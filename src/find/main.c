@@ -35,21 +35,32 @@ static int session_enter(struct run *run)
                : 0;
 }
 
-static int volume_enter(struct run *run)
+static int client_open(struct run *run, char error[CLIENT_ERROR_SIZE])
 {
     const char *name = run->arguments.volume;
-    char error[CLIENT_ERROR_SIZE];
     json_auto_t *reply = glusterd_ask(GLUSTERD_SOCKET, json_pack("{s:s, s:s}", "command",
                                                                  "volume-info", "volume", name));
 
-    if (command_number(reply, "ret", -1) < 0)
-        return fail_with("Unable to get volume details: %s", command_text(reply, "message", ""));
-    if (command_number(json_array_get(json_object_get(reply, "volumes"), 0), "status", 0) != 1)
-        return fail_with("Volume %s is not online", name);
+    if (command_number(reply, "ret", -1) < 0) {
+        snprintf(error, CLIENT_ERROR_SIZE, "Unable to get volume details: %s",
+                 command_text(reply, "message", ""));
+        return -ENOENT;
+    }
+    if (command_number(json_array_get(json_object_get(reply, "volumes"), 0), "status", 0) != 1) {
+        snprintf(error, CLIENT_ERROR_SIZE, "Volume %s is not online", name);
+        return -ENOTCONN;
+    }
     run->client = (struct volume_client){ .volume = name,
                                           .kind = "glusterfind",
                                           .socket = GLUSTERD_SOCKET };
-    return volume_client_open(&run->client, error) < 0 ? fail_with("%s", error) : 0;
+    return volume_client_open(&run->client, error);
+}
+
+static int volume_enter(struct run *run)
+{
+    char error[CLIENT_ERROR_SIZE];
+
+    return client_open(run, error) < 0 ? fail_with("%s", error) : 0;
 }
 
 /* Of all bricks now. One that was just told to start its journal needs a moment. */
@@ -147,8 +158,10 @@ static int run_pre(struct run *run)
     status = status ?: volume_enter(run);
     if (status)
         return status;
-    json_auto_t *before = session_position(run->dir);
+    json_auto_t *before = session_position(run->dir, "");
     json_auto_t *after = NULL;
+    if (before && session_has(run->dir, "status.pre") && position_note_copy(before, NULL) < 0)
+        return fail_with("Out of memory"); /* the last list may have been applied */
     if (!before && session_has(run->dir, "position") && !run->arguments.is_full)
         return fail_with("The position of session %s is damaged. Use --full",
                          run->arguments.session);
@@ -163,6 +176,19 @@ static int run_pre(struct run *run)
         after = status ? NULL : feed_position(feed);
     }
     return status ?: session_write(run, ".pre", time_s, after) ?: list_announce(run);
+}
+
+/* A stale replica alone would give a list that lacks files. */
+static int presence_check(struct run *run)
+{
+    AUTO(feed) feed = NULL;
+    char why[FEED_WHY_SIZE];
+
+    if (feed_open(run->client.graph, NULL, &feed) < 0)
+        return fail_with("Out of memory");
+    return feed_judge_presence(feed, why) == FEED_COMPLETE
+               ? 0
+               : fail_with("The list is incomplete and was not written: %s", why);
 }
 
 /* A batch has the time at which its interval of one second ended. */
@@ -184,7 +210,24 @@ static int run_query(struct run *run)
                                             : (uint64_t)(arguments->end_s + 2) * NS_PER_S,
                        &feed) < 0)
         return fail_with("Out of memory");
+    if (status == 0 && arguments->is_full)
+        status = presence_check(run);
     return status ?: list_write(run, feed) ?: list_announce(run);
+}
+
+/* The backup has read the volume since `pre`, so it may show later changes in part. A RENAME among
+ * those could move the wrong contents. Without the volume, all up to the next `pre` count. */
+static int copy_note(struct run *run)
+{
+    json_auto_t *position = session_has(run->dir, "status.pre") ? session_position(run->dir, ".pre")
+                                                                : NULL;
+    char error[CLIENT_ERROR_SIZE];
+    AUTO(feed) feed = NULL;
+
+    if (!position)
+        return 0;
+    const int ret = client_open(run, error) < 0 ? 0 : feed_open(run->client.graph, NULL, &feed);
+    return ret ?: position_note_copy(position, feed) ?: session_amend(run->dir, position);
 }
 
 static int run_end(struct run *run)
@@ -195,7 +238,7 @@ static int run_end(struct run *run)
     if (session_enter(run))
         return 1;
     int ret = deletes ? session_remove(run->dir, arguments->session, arguments->volume)
-                      : session_advance(run->dir);
+                      : copy_note(run) ?: session_advance(run->dir);
     if (ret == -ENOENT && !deletes)
         return fail_with("Pre script is not run");
     if (ret < 0)

@@ -90,9 +90,19 @@ int session_store(int dir, const char *suffix, int64_t time_s, const json_t *pos
     return text_store(dir, "position", suffix, text) ?: text_store(dir, "status", suffix, number);
 }
 
-json_t *session_position(int dir)
+int session_amend(int dir, const json_t *position)
 {
-    AUTO_FREE char *text = text_load(dir, "position");
+    AUTO_FREE char *text = json_dumps(position, JSON_INDENT(1));
+
+    return text ? text_store(dir, "position", ".pre", text) : -ENOMEM;
+}
+
+json_t *session_position(int dir, const char *suffix)
+{
+    char name[FILE_NAME_SIZE];
+
+    snprintf(name, sizeof(name), "position%s", suffix);
+    AUTO_FREE char *text = text_load(dir, name);
     json_t *position = NULL;
 
     return text && command_parse(text, strlen(text), &position) == 0 ? position : NULL;

@@ -14,7 +14,9 @@ bool session_has(int dir, const char *file);
 /* suffix: "" or ".pre". */
 must_check int session_store(int dir, const char *suffix, int64_t time_s, const json_t *position);
 /* NULL: it has none that is usable. */
-json_t *session_position(int dir);
+json_t *session_position(int dir, const char *suffix);
+/* Replaces the position that `pre` has stored. */
+must_check int session_amend(int dir, const json_t *position);
 /* -ENOENT: there was no `pre`. */
 must_check int session_advance(int dir);
 /* Prints the table of sessions. The filters may be NULL. -ENOENT: there is no such session. */

@@ -46,7 +46,7 @@ enum journal_flags {
     JOURNAL_IS_UNSURE = 2,      /* it may not have happened, and gfid may be null */
     JOURNAL_IS_REPLAY = 4,      /* other bricks may have recorded it long before */
     JOURNAL_IS_DIR = 8,         /* REMOVED: it was a directory */
-    JOURNAL_IS_INCIDENTAL = 16, /* REMOVED: by its rename, or by heal or rebalance */
+    JOURNAL_IS_INCIDENTAL = 16, /* REMOVED: the inode lives on, or heal or rebalance did it */
 };
 
 struct journal_record {

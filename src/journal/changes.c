@@ -10,7 +10,8 @@ struct name {
     const struct tree_entry *entry;
     gfid_t before, first_added, now; /* null: none */
     bool existed, was_dir, is_dir;
-    bool is_doubtful; /* the records disagree, or may have been reported: never a RENAME */
+    bool is_doubtful;   /* the records disagree, or may have been reported: never a RENAME */
+    bool may_be_copied; /* the copy may have it as it was at any time since the position */
     bool was_moved_to, is_vacated, is_listed;
     unsigned decided_by; /* brick + 1 */
     unsigned depth, rank;
@@ -29,6 +30,7 @@ struct node {
 
 struct changes {
     struct graph *graph;
+    const struct feed *feed;
     struct map names, nodes;
     change_line_fn *fn;
     void *arg;
@@ -75,6 +77,7 @@ static int record_note(void *arg, unsigned brick, const struct journal_record *r
         return -ENOMEM;
     name->entry = map_key(&changes->names, name);
     name->is_doubtful |= !is_sure;
+    name->may_be_copied |= changes->feed->bricks[brick].is_copied;
     if (record->kind == JOURNAL_ADDED) {
         node->is_born |= is_sure && (record->flags & JOURNAL_IS_NEW);
         name->was_moved_to |= !(record->flags & JOURNAL_IS_NEW);
@@ -203,7 +206,8 @@ static int name_move(struct changes *changes, const struct name *name, const str
 static int name_place(struct changes *changes, struct name *name)
 {
     const bool is_occupied = name->existed && !name->is_vacated && !is_unchanged(name);
-    const bool deletes = is_occupied && (name->was_dir || name->is_dir);
+    const bool deletes = (is_occupied && (name->was_dir || name->is_dir)) ||
+                         (name->may_be_copied && name->is_dir && name->was_moved_to);
     struct node *node = node_of(changes, &name->now);
     AUTO_FREE char *path = NULL;
     unsigned depth;
@@ -260,10 +264,11 @@ static int names_report(struct changes *changes, enum view view)
 
     map_each(&changes->names, name) {
         AUTO_FREE char *path = NULL;
-        const bool is_due = view == IN_VOLUME
-                                ? !gfid_is_null(&name->now) &&
-                                      (!is_unchanged(name) || name->is_doubtful)
-                                : name->existed && !name->is_vacated && !is_unchanged(name);
+        const bool is_due = view == IN_VOLUME ? !gfid_is_null(&name->now) &&
+                                                    (!is_unchanged(name) || name->is_doubtful)
+                                              : (name->existed || (name->may_be_copied &&
+                                                                   gfid_is_null(&name->now))) &&
+                                                    !name->is_vacated && !is_unchanged(name);
         if (ret < 0 || !is_due)
             continue;
         ret = path_of(changes, name->entry, view, &path, &name->depth);
@@ -361,6 +366,7 @@ static void node_fini(void *node)
 int changes_list(struct graph *graph, struct feed *feed, change_line_fn *fn, void *arg)
 {
     struct changes changes = { .graph = graph,
+                               .feed = feed,
                                .names = map_of(sizeof(struct name)),
                                .nodes = map_of(sizeof(struct node)),
                                .fn = fn,

@@ -78,6 +78,8 @@ static int bricks_find(struct graph *graph, struct feed *feed)
         brick->name = strdup(xl->name);
         feed->count++;
         feed->epoch = strtoll(option_of(xl, TOPOLOGY_OPTION), NULL, 10);
+        feed->departed_s = strtoll(option_of(xl, "departed-time"), NULL, 10);
+        brick->renewed_epoch = strtoll(option_of(xl, "renewed-epoch"), NULL, 10);
         previous = set;
         if (asprintf(&brick->label, "%s:%s", option_of(xl, "remote-host"),
                      option_of(xl, "remote-subvolume")) < 0)
@@ -156,38 +158,36 @@ static void brick_lose(struct feed_brick *brick)
     brick->cursor = brick->end;
 }
 
-/* A new brick has all its changes in its journal, or has not been reached yet. */
-static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be_new)
+/* A new brick has all its changes in its journal, or has not been reached yet. After a renewal its
+ * disk may be the second one. */
+static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be_new,
+                        bool has_renewal)
 {
     const bool is_new = may_be_new && (!row || command_truth(row, "new"));
 
     brick->is_behind = command_truth(row, "behind");
+    brick->is_copied = json_is_true(json_object_get(row, "copied"));
+    if (journal_cursor_parse(command_text(row, "copied", NULL), &brick->copied) < 0)
+        brick->copied = (struct journal_cursor){ 0 };
     brick->has_joined = is_new;
-    brick->is_new = is_new && brick->error;
-    if (is_new && brick->is_whole)
+    brick->is_new = is_new && brick->error && !has_renewal;
+    if (is_new && brick->is_whole && !has_renewal)
         brick->cursor = brick->first;
     else if (!brick->is_new &&
              journal_cursor_parse(command_text(row, "cursor", NULL), &brick->cursor) < 0)
         brick_lose(brick);
 }
 
-/* Each change of the bricks raises the epoch, so one that came and went shows there. */
+/* A set that came and went shows only in the time of its departure. */
 static bool bricks_have_left(const struct feed *feed, const json_t *position)
 {
     const json_t *rows = json_object_get(position, "bricks");
     size_t kept = 0;
-    int64_t explained = 0;
 
-    for (unsigned i = 0, last_set = UINT32_MAX; i < feed->count; i++) {
-        const struct feed_brick *brick = &feed->bricks[i];
-        const json_t *row = json_object_get(rows, brick->name);
-        const bool has_moved = strcmp(command_text(row, "brick", ""), brick->label) != 0;
-        kept += row != NULL;
-        explained += has_moved && (row || brick->set != last_set);
-        last_set = has_moved ? brick->set : last_set;
-    }
+    for (unsigned i = 0; i < feed->count; i++)
+        kept += json_object_get(rows, feed->bricks[i].name) != NULL;
     return kept < json_object_size(rows) ||
-           feed->epoch - command_number(position, "epoch", 0) > MAX(explained, 1);
+           feed->departed_s > command_number(position, "departed", 0);
 }
 
 int feed_open(struct graph *graph, const json_t *position, struct feed **ret_feed)
@@ -198,8 +198,12 @@ int feed_open(struct graph *graph, const json_t *position, struct feed **ret_fee
     if (ret < 0)
         return ret;
     struct feed *feed = *ret_feed;
-    for (unsigned i = 0; i < feed->count; i++)
-        brick_place(&feed->bricks[i], json_object_get(rows, feed->bricks[i].name), rows);
+    for (unsigned i = 0; i < feed->count; i++) {
+        const json_t *row = json_object_get(rows, feed->bricks[i].name);
+        brick_place(&feed->bricks[i], row, rows,
+                    feed->bricks[i].renewed_epoch > command_number(position, "epoch", 0));
+        feed->bricks[i].is_copied |= !row && command_truth(position, "copied");
+    }
     feed->has_lost_bricks = rows && bricks_have_left(feed, position);
     return 0;
 }
@@ -213,6 +217,7 @@ int feed_open_span(struct graph *graph, uint64_t from_ns, uint64_t to_ns, struct
     struct feed *feed = *ret_feed;
     feed->from_ns = from_ns;
     feed->to_ns = to_ns;
+    feed->has_lost_bricks = feed->departed_s && (uint64_t)feed->departed_s >= from_ns / NS_PER_S;
     /* A brick that was empty later may have taken the place of one that had changes. */
     bool may_have_changed = feed->epoch > 0;
     for (unsigned i = 0; i < feed->count; i++)
@@ -246,7 +251,29 @@ json_t *feed_position(const struct feed *feed)
         if (json_object_set_new(rows, brick->name, row) < 0)
             return NULL;
     }
-    return json_pack("{s:I, s:O}", "epoch", (json_int_t)feed->epoch, "bricks", rows);
+    return json_pack("{s:I, s:o*, s:O}", "epoch", (json_int_t)feed->epoch, "departed",
+                     feed->departed_s ? json_integer(feed->departed_s) : NULL, "bricks", rows);
+}
+
+int position_note_copy(json_t *position, const struct feed *later)
+{
+    json_t *rows = json_object_get(position, "bricks"), *row;
+    char text[JOURNAL_CURSOR_TEXT_SIZE];
+    const char *name;
+    int ret = 0;
+
+    json_object_foreach(rows, name, row) ret |= json_object_set_new(row, "copied", json_true());
+    bool has_joined = !later;
+    for (unsigned i = 0; later && i < later->count; i++) {
+        const struct feed_brick *brick = &later->bricks[i];
+        row = json_object_get(rows, brick->name);
+        has_joined |= !row;
+        if (row && !brick->error)
+            ret |= json_object_set_new(row, "copied",
+                                       json_string(journal_cursor_format(&brick->end, text)));
+    }
+    ret |= json_object_set_new(position, "copied", json_boolean(has_joined));
+    return ret < 0 ? -ENOMEM : 0;
 }
 
 void feed_skip(struct feed *feed)
@@ -286,7 +313,8 @@ static int batches_deliver(struct reading *reading, const struct dict_value *val
                reader_left(&records) > 0 && reading->verdict >= 0) {
             if (journal_record_decode(&records, &record) < 0)
                 return -ESTALE;
-            if (reading->feed->bricks[reading->brick].is_behind)
+            if (reading->feed->bricks[reading->brick].is_behind ||
+                reading->feed->bricks[reading->brick].is_copied)
                 record.flags |= JOURNAL_IS_REPLAY;
             reading->verdict = reading->fn(reading->arg, reading->brick, &record)
                                    ?: reading->verdict;
@@ -296,14 +324,15 @@ static int batches_deliver(struct reading *reading, const struct dict_value *val
     return 0;
 }
 
-static int brick_read(struct feed_brick *brick, struct reading *reading)
+static int brick_read(struct feed_brick *brick, const struct journal_cursor *end,
+                      struct reading *reading)
 {
     AUTO(dict) request = dict_new();
     AUTO(dict) reply = NULL;
     struct journal_cursor next;
     int ret = request ? journal_cursor_put(request, JOURNAL_CURSOR_KEY, &brick->cursor) : -ENOMEM;
 
-    ret = ret ?: journal_cursor_put(request, JOURNAL_END_KEY, &brick->end)
+    ret = ret ?: journal_cursor_put(request, JOURNAL_END_KEY, end)
               ?: brick_call(brick, JOURNAL_READ, request, &reply)
               ?: journal_cursor_parse(dict_get_str(reply, JOURNAL_CURSOR_KEY), &next);
     if (ret == 0 && memcmp(&next, &brick->cursor, sizeof(next)) == 0)
@@ -316,13 +345,28 @@ static int brick_read(struct feed_brick *brick, struct reading *reading)
     return ret;
 }
 
+static bool precedes(const struct journal_cursor *a, const struct journal_cursor *b)
+{
+    return a->segment != b->segment ? a->segment < b->segment : a->offset < b->offset;
+}
+
+static bool is_between(const struct journal_cursor *start, const struct journal_cursor *cursor,
+                       const struct journal_cursor *end)
+{
+    return precedes(start, cursor) && !precedes(end, cursor);
+}
+
 int feed_read(struct feed *feed, feed_fn *fn, void *arg)
 {
     for (unsigned i = 0; i < feed->count; i++) {
         struct feed_brick *brick = &feed->bricks[i];
         struct reading reading = { .feed = feed, .brick = i, .fn = fn, .arg = arg };
         while (reading.verdict == 0 && brick_has_more(brick)) {
-            int ret = brick_read(brick, &reading);
+            const bool stops = !brick->is_copied &&
+                               is_between(&brick->cursor, &brick->copied, &brick->end);
+            brick->is_copied |= stops;
+            int ret = brick_read(brick, stops ? &brick->copied : &brick->end, &reading);
+            brick->is_copied &= !stops;
             if (ret == -ESTALE)
                 brick_lose(brick);
             else
@@ -384,4 +428,13 @@ enum feed_verdict feed_judge(const struct feed *feed, char why[FEED_WHY_SIZE])
         if (feed->bricks[i].set == i)
             verdict = set_judge(feed, i, false, why) ?: set_judge(feed, i, true, why) ?: verdict;
     return verdict;
+}
+
+enum feed_verdict feed_judge_presence(struct feed *feed, char why[FEED_WHY_SIZE])
+{
+    for (unsigned i = 0; i < feed->count; i++)
+        if (feed->bricks[i].error == -EOPNOTSUPP)
+            feed->bricks[i].error = 0;
+    feed_skip(feed);
+    return feed_judge(feed, why);
 }

@@ -25,27 +25,30 @@ enum feed_verdict {
 };
 
 struct feed_brick {
-    char *name, *label;   /* of its translator, and HOST:/path */
-    unsigned set;         /* the index of its set's first brick */
-    unsigned needed;      /* so many bricks of the set have seen every change between them */
-    unsigned data_bricks; /* its files are fragments, each so many times shorter; or 1 */
-    int error;            /* it cannot be read */
-    bool is_lost;         /* its cursor is unknown or invalid, and is now `end` */
-    bool was_emptied;     /* and it has started again without files */
-    bool is_behind;       /* the previous pass did not read it to the end */
-    bool is_new;          /* to the volume, and not reached yet */
-    bool has_joined;      /* since the position, so it has not seen all changes of its set */
-    bool is_whole;        /* it was empty at `first` */
+    char *name, *label;    /* of its translator, and HOST:/path */
+    unsigned set;          /* the index of its set's first brick */
+    unsigned needed;       /* so many bricks of the set have seen every change between them */
+    unsigned data_bricks;  /* its files are fragments, each so many times shorter; or 1 */
+    int error;             /* it cannot be read */
+    bool is_lost;          /* its cursor is unknown or invalid, and is now `end` */
+    bool was_emptied;      /* and it has started again without files */
+    bool is_behind;        /* the previous pass did not read it to the end */
+    bool is_new;           /* to the volume, and not reached yet */
+    bool has_joined;       /* since the position, so it has not seen all changes of its set */
+    bool is_whole;         /* it was empty at `first` */
+    int64_t renewed_epoch; /* mgmt/topology.h */
     uint64_t since_ns, started_ns;
     struct journal_cursor first, cursor, end;
+    struct journal_cursor copied; /* the reader's copy may show the records up to it; or null */
+    bool is_copied;               /* or all of them */
     struct graph *graph;
 };
 
 struct feed {
     struct feed_brick *bricks;
     unsigned count;
-    int64_t epoch;
-    bool has_lost_bricks; /* some have left the volume with their records */
+    int64_t epoch, departed_s; /* mgmt/topology.h */
+    bool has_lost_bricks;      /* some have left the volume with their records */
     uint64_t from_ns, to_ns;
 };
 
@@ -67,5 +70,10 @@ enum feed_verdict feed_judge(const struct feed *feed, char why[FEED_WHY_SIZE]) n
 /* Moves all cursors to the end, for a reader that is about to look at every file. Afterwards the
  * verdict tells whether the position can be used. */
 void feed_skip(struct feed *feed) nowait;
+/* The same for a reader that needs no journal: whether enough bricks of each set reply. */
+enum feed_verdict feed_judge_presence(struct feed *feed, char why[FEED_WHY_SIZE]) nowait;
+/* For a reader that has copied files after it took the position. Notes there that the copy may show
+ * the changes up to the end of a later feed; with NULL, up to the next reading. */
+must_check int position_note_copy(json_t *position, const struct feed *later) nowait;
 /* NULL: no memory. */
 json_t *feed_position(const struct feed *feed) nowait;

@@ -4,8 +4,16 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/env.h"
+
 #define EPOCH_LINE "mortar-topology" /* of the volume's info file */
 #define RESTORED_LINE "mortar-restored"
+#define DEPARTED_LINE "mortar-departed"
+#define RENEWED_LINE "mortar-renewed"
+
+enum {
+    LINE_SIZE = 384
+};
 
 static int64_t epoch_get(const struct volume *volume, const char *line)
 {
@@ -43,6 +51,41 @@ int volume_topology_restore(struct volume *volume)
 {
     return volume_topology_raise(volume)
                ?: epoch_put(volume, RESTORED_LINE, volume_topology_epoch(volume));
+}
+
+int64_t volume_departed_s(const struct volume *volume)
+{
+    const char *text = option_set_get(&volume->others, DEPARTED_LINE);
+    int64_t time_s = 0;
+
+    return text && option_parse_int(text, &time_s) == 0 && time_s > 0 && time_s < INT64_MAX ? time_s
+                                                                                            : 0;
+}
+
+int volume_note_departure(struct volume *volume)
+{
+    return epoch_put(volume, DEPARTED_LINE,
+                     MAX(volume_departed_s(volume) + 1, (int64_t)env_wallclock().tv_sec));
+}
+
+static const char *renewed_line(const struct volume *volume, unsigned index, char line[LINE_SIZE])
+{
+    snprintf(line, LINE_SIZE, RENEWED_LINE "-%s", volume->bricks[index].id ?: "");
+    return line;
+}
+
+int64_t brick_renewed_epoch(const struct volume *volume, unsigned index)
+{
+    char line[LINE_SIZE];
+
+    return epoch_get(volume, renewed_line(volume, index, line));
+}
+
+int brick_note_renewal(struct volume *volume, unsigned index)
+{
+    char line[LINE_SIZE];
+
+    return epoch_put(volume, renewed_line(volume, index, line), volume_topology_epoch(volume));
 }
 
 bool volume_topology_equal(const struct volume *a, const struct volume *b)

@@ -11,4 +11,10 @@ must_check int volume_topology_raise(struct volume *volume) nowait;
 int64_t volume_restored_epoch(const struct volume *volume) nowait;
 /* Raises the epoch, and notes that files which were opened before it belong to other data. */
 must_check int volume_topology_restore(struct volume *volume) nowait;
+/* The Unix time at which a set was last removed, with its journals; 0: never. It always rises. */
+int64_t volume_departed_s(const struct volume *volume) nowait;
+must_check int volume_note_departure(struct volume *volume) nowait;
+/* The epoch in which the brick was last replaced, or may have got a new disk; 0: never. */
+int64_t brick_renewed_epoch(const struct volume *volume, unsigned index) nowait;
+must_check int brick_note_renewal(struct volume *volume, unsigned index) nowait;
 bool volume_topology_equal(const struct volume *a, const struct volume *b) nowait;

@@ -47,6 +47,11 @@ static void add_client(struct volgen *gen, const struct brick *brick, unsigned i
     volgen_put_epoch(gen);
     if (volume_restored_epoch(gen->volume))
         volgen_put(gen, "restored-epoch", "%lld", (long long)volume_restored_epoch(gen->volume));
+    if (volume_departed_s(gen->volume))
+        volgen_put(gen, "departed-time", "%lld", (long long)volume_departed_s(gen->volume));
+    const long long renewed = brick_renewed_epoch(gen->volume, index);
+    if (renewed)
+        volgen_put(gen, "renewed-epoch", "%lld", renewed);
     if (gen->route == VOLGEN_DEFAULT && gen->volume->transport == TRANSPORT_RDMA)
         volgen_put(gen, "prefer-rdma", "on");
 }

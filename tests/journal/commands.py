@@ -4,6 +4,7 @@
 import os
 import pathlib
 import re
+import shutil
 import sys
 import time
 
@@ -75,7 +76,10 @@ def each_change_has_its_line(test, site):
                 "NEW replaced", "RENAME dir moved"]
     test.equal(site.lines(f"pre s v {site.out}"), expected, "changes")
     test.equal(site.changes("--regenerate-outfile -N --output-prefix /mnt --field-separator ,"),
-               ["DELETE,/mnt/gone", "NEW,/mnt/replaced", "RENAME,/mnt/dir,/mnt/moved"], "options")
+               ["DELETE,/mnt/brief", "DELETE,/mnt/dir", "DELETE,/mnt/draft", "DELETE,/mnt/gone",
+                "DELETE,/mnt/moved", "NEW,/mnt/moved", "NEW,/mnt/moved/inner",
+                "NEW,/mnt/moved/link", "NEW,/mnt/replaced"],
+               "options; and no RENAME, because the first list may have been applied")
     (root / "written").read_text()
     test.equal(site.changes(), [], "reading changes nothing")
 
@@ -101,6 +105,20 @@ def a_file_without_recorded_names_is_found(test, site):
             os.removexattr(site.brick.dir + "/chmod", name)
     (site.root / "chmod").write_text("3")
     test.equal(site.changes(), ["MODIFY chmod"], "by a walk")
+
+
+def a_rename_during_the_backup_is_copied_again(test, site):
+    log, older = site.root / "log", site.root / "log.1"
+    log.write_text("old")
+    site.changes()
+    log.write_text("old, and more")
+    test.equal(site.lines(f"pre s v {site.out}"), ["MODIFY log"], "before the rotation")
+    log.rename(older)
+    log.write_text("new")
+    site.says("post s v", 0, "Session s with volume v updated")
+    (site.root / "chmod").rename(site.root / "later")
+    test.equal(site.changes(), ["NEW log", "NEW log.1", "RENAME chmod later"],
+               "only a rename after the backup is one")
 
 
 def a_session_of_glusterfs_lists_everything_once(test, site):
@@ -137,12 +155,60 @@ def new_replicas_do_not_vouch_for_the_time_before_them(test, site):
     test.check("DELETE gone" in site.lines(f"pre s grown {site.out}"), "with the old brick")
 
 
+def check_incomplete(site, words, text):
+    result = backup.glusterfind(site.pool[0], *words.split(), ok=None)
+    site.test.check(result.status == 1 and text in result.text, words + ": " + result.text)
+
+
+def bricks_that_the_session_never_saw_are_missed(_test, site):
+    def gluster(verb, *words):
+        site.pool[0].gluster("volume", verb, "brief", *words)
+
+    def grow(count):
+        new = site.pool.new_bricks(count)
+        gluster("add-brick", *(brick.name for brick in new), "force")
+        return new[-1]
+
+    def advance(flags=""):
+        site.lines(f"pre s brief {site.out} {flags}")
+        site.says("post s brief", 0, "Session s with volume brief updated")
+
+    site.pool.create("brief")
+    site.says("create s brief", 0, "Session s created with volume brief")
+    gluster("quota", "enable")
+    grow(1)
+    advance()
+    since = int(time.time()) + 1
+    harness.wait_for(lambda: time.time() > since, 5)
+    gluster("remove-brick", grow(3).name, "force")
+    for words in f"pre s brief {site.out}", f"query brief {site.out} --since-time {since}":
+        check_incomplete(site, words, "bricks have left")
+    advance("--full")
+    brick = grow(1)
+    gluster("reset-brick", brick.name, "start")
+    shutil.rmtree(brick.dir)
+    os.mkdir(brick.dir)
+    gluster("reset-brick", brick.name, brick.name, "commit", "force")
+    check_incomplete(site, f"pre s brief {site.out}", "does not reach back")
+    advance("--full")
+    advance()
+
+
+def a_full_query_needs_enough_replicas(_test, site):
+    _, second = site.pool.create("pair", "replica 2").bricks
+    site.lines(f"query pair {site.out} --full")
+    site.pool[0].gluster("volume", "reset-brick", "pair", second.name, "start")
+    check_incomplete(site, f"query pair {site.out} --full", "incomplete")
+
+
 def main(test):
     site = Site(test)
     for case in (sessions_are_managed, each_change_has_its_line, query_needs_no_session,
                  a_file_without_recorded_names_is_found,
+                 a_rename_during_the_backup_is_copied_again,
                  a_session_of_glusterfs_lists_everything_once,
-                 new_replicas_do_not_vouch_for_the_time_before_them):
+                 new_replicas_do_not_vouch_for_the_time_before_them,
+                 bricks_that_the_session_never_saw_are_missed, a_full_query_needs_enough_replicas):
         with test.step(case.__name__.replace("_", " "), limit=120):
             case(test, site)
 

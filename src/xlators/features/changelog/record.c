@@ -22,6 +22,7 @@ struct request {
     void *reply;
     struct journal_record records[RECORDS_MAX];
     unsigned count;
+    struct journal_record *unlinked; /* removes a name of a file that had others; or NULL */
 };
 
 static int request_run(const struct request *request)
@@ -140,6 +141,32 @@ static void name_add(struct request *request, enum journal_kind kind, const stru
     };
 }
 
+/* Such a removal is no deletion, unless the other names have gone meanwhile. */
+static void removal_add(struct request *request, const struct inode *parent, const char *name,
+                        const struct iatt *stat)
+{
+    name_add(request, JOURNAL_REMOVED, parent, name, stat);
+    struct journal_record *record = &request->records[request->count - 1];
+    if (S_ISDIR(stat->mode) || stat->nlink < 2 || (record->flags & JOURNAL_IS_INCIDENTAL))
+        return;
+    record->flags |= JOURNAL_IS_INCIDENTAL;
+    request->unlinked = record;
+}
+
+static void removal_settle(const struct request *request)
+{
+    struct xlator *xl = request->log->xl;
+    AUTO(inode) inode = inode_get(xl->graph->inodes, &request->unlinked->gfid);
+    struct stat_reply out = { 0 };
+    const int ret = inode ? fop_stat(first_child(xl), &(struct call){ 0 },
+                                     &(struct stat_args){ .inode = inode }, &out)
+                          : -ENOMEM;
+
+    if (ret == -ENOENT || ret == -ESTALE || (ret >= 0 && out.stat.nlink == 0))
+        request->unlinked->flags &= ~(unsigned)JOURNAL_IS_INCIDENTAL;
+    stat_reply_fini(&out);
+}
+
 /* -ENOLINK: a linkto file, which only points to the brick that records the name. After any
  * other failure *ret_stat is zero. */
 static int name_find(const struct request *request, struct inode *parent, const char *name,
@@ -173,7 +200,7 @@ static void rename_plan(struct request *request, const struct rename_args *in)
     if (moves)
         name_add(request, JOURNAL_REMOVED, in->oldparent, in->oldname, &moved);
     if (replaces)
-        name_add(request, JOURNAL_REMOVED, in->newparent, in->newname, &replaced);
+        removal_add(request, in->newparent, in->newname, &replaced);
     if (moves)
         name_add(request, JOURNAL_ADDED, in->newparent, in->newname, &moved);
     if (replaces && (rename_flags(in) & RENAME_EXCHANGE))
@@ -220,7 +247,7 @@ static void names_plan(struct request *request, const struct footprint *footprin
     else if (!footprint->removes)
         creation_plan(request, parent, name);
     else if (name_find(request, parent, name, &stat) != -ENOLINK)
-        name_add(request, JOURNAL_REMOVED, parent, name, &stat);
+        removal_add(request, parent, name, &stat);
 }
 
 static bool is_refusal(int ret)
@@ -262,6 +289,8 @@ static int names_record(struct request *request, const struct footprint *footpri
             request->records[i].flags &= ~(unsigned)JOURNAL_IS_UNSURE;
     if (ret >= 0 && (request->records[0].flags & JOURNAL_IS_NEW))
         creation_settle(request);
+    if (ret >= 0 && request->unlinked)
+        removal_settle(request);
     interval_leave(request->log, interval, request->records, is_refusal(ret) ? 0 : request->count);
     return ret;
 }

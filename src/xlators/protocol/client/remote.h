@@ -101,7 +101,7 @@ struct remote {
     char *remote_host, *remote_subvolume, *transport_type, *address_family, *connect_path;
     char *username, *password, *subdir_mount;
     int64_t remote_port, keepalive_s, keepalive_interval_s, keepalive_count, user_timeout_s;
-    int64_t event_threads, first_epoch, restored_epoch;
+    int64_t event_threads, first_epoch, restored_epoch, departed_s, renewed_epoch;
     _Atomic int64_t idle_timeout_s;
     uint64_t frame_timeout_ns, ping_timeout_ns, transport_timeout_ns;
     _Atomic bool filter_o_direct, send_gids, strict_locks;
