@@ -20,13 +20,10 @@ enum {
 
 /* --- the mark and the lease ------------------------------------------------------------------- */
 
-int agent_mark_load(struct graph *graph, struct agent_mark *ret_mark)
+static int mark_decode(const struct dict_value *value, struct agent_mark *ret_mark)
 {
-    AUTO(dict) xattrs = NULL;
     uint8_t bytes[MARK_BYTES] = { 0 };
     struct reader r = reader_of(bytes, sizeof(bytes));
-    int ret = geo_file_xattrs(graph, &gfid_root, MARK_XATTR, &xattrs);
-    const struct dict_value *value = dict_get(xattrs, MARK_XATTR);
 
     if (value && value->data && (value->bytes == MARK_BYTES || value->bytes == SHORT_MARK_BYTES))
         memcpy(bytes, value->data, value->bytes);
@@ -36,7 +33,56 @@ int agent_mark_load(struct graph *graph, struct agent_mark *ret_mark)
         reader_u64(&r, &ret_mark->flags) < 0 || reader_u64(&r, &ret_mark->released_s) < 0 ||
         reader_u64(&r, &ret_mark->epoch) < 0 || reader_u64(&r, &ret_mark->primary_epoch) < 0)
         return -EBADMSG;
-    return ret;
+    return 0;
+}
+
+static void mark_prefer(void *arg, const struct dict_value *value)
+{
+    struct agent_mark *best = arg, own = { 0 };
+
+    if (mark_decode(value, &own) == 0 && own.grant &&
+        (!best->grant || own.sequence > best->sequence))
+        *best = own;
+}
+
+/* The set that answers for the root may be one that has lost it. */
+int agent_mark_load(struct graph *graph, struct agent_mark *ret_mark)
+{
+    AUTO(dict) xattrs = NULL;
+    const int ret = geo_file_xattrs(graph, &gfid_root, MARK_XATTR, &xattrs);
+
+    if (mark_decode(dict_get(xattrs, MARK_XATTR), ret_mark) < 0)
+        return -EBADMSG;
+    return ret < 0 || ret_mark->grant
+               ? ret
+               : geo_root_xattr_each(graph, MARK_XATTR, mark_prefer, ret_mark);
+}
+
+/* How far a set of the volume has fallen behind a mark. */
+struct lag {
+    const struct agent_mark *mark;
+    bool is_behind, is_blank;
+    uint64_t clean_s;
+};
+
+static void lag_note(void *arg, const struct dict_value *value)
+{
+    struct lag *lag = arg;
+    struct agent_mark own = { 0 };
+    const bool is_blank = mark_decode(value, &own) < 0 ||
+                          !gfid_equal(&own.lineage, &lag->mark->lineage);
+
+    lag->is_blank |= is_blank;
+    lag->is_behind |= is_blank || own.sequence < lag->mark->sequence;
+    if (!is_blank && own.clean_s > 0)
+        lag->clean_s = MIN(lag->clean_s, own.clean_s);
+}
+
+/* The mark is stored on every set, and read from one. Another may have been emptied or restored. */
+static int lag_find(struct graph *graph, const struct agent_mark *mark, struct lag *ret_lag)
+{
+    *ret_lag = (struct lag){ .mark = mark, .clean_s = mark->clean_s };
+    return geo_root_xattr_each(graph, MARK_XATTR, lag_note, ret_lag);
 }
 
 static int mark_store(struct agent *agent, const struct agent_mark *mark)
@@ -154,12 +200,15 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
     FLOCK(&agent->marking);
     const int64_t grant = agent->grant(agent->grant_arg);
     struct agent_mark mark;
+    struct lag lag;
 
     if (in->count != GEO_VERSION || agent->lease_until_ns)
         return -EPROTONOSUPPORT;
     if (!gfid_equal(&in->stat.gfid, &agent->primary))
         return -EACCES;
     int ret = grant <= 0 ? (int)grant ?: -ESHUTDOWN : agent_mark_load(agent->graph, &mark);
+    if (ret == 0)
+        ret = lag_find(agent->graph, &mark, &lag);
     if (ret != 0)
         return ret;
     if (mark.grant == (uint64_t)grant && !gfid_equal(&mark.primary, &agent->primary))
@@ -171,8 +220,10 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
             return ret ?: -ENOTEMPTY;
         mark = (struct agent_mark){ agent->primary, mark.owner, .grant = (uint64_t)grant };
         gfid_generate(&mark.lineage);
-    } else if (mark.epoch != epoch) {
-        mark.flags |= GEO_DOUBTS_DATA;
+    } else if (mark.epoch != epoch || lag.is_behind) {
+        mark.flags |= mark.epoch != epoch || lag.is_blank ? GEO_DOUBTS_DATA : 0;
+        mark.flags |= GEO_MAY_BE_RESTORED;
+        mark.clean_s = lag.clean_s;
         gfid_generate(&mark.lineage);
     }
     mark.epoch = epoch;
@@ -202,9 +253,14 @@ static int serve_commit(struct agent *agent, const struct geo_message *in, struc
 {
     FLOCK(&agent->marking);
     const uint64_t boots = agent->boots;
+    struct lag lag = { 0 };
     int ret = bricks_sync(agent) ?: lease_renew(agent);
 
     (void)out;
+    ret = ret ?: lag_find(agent->graph, &agent->mark, &lag);
+    agent->is_fenced |= lag.is_behind; /* the next HELLO reports it */
+    if (lag.is_behind)
+        return -ESHUTDOWN;
     agent->boots = boots_of(agent->graph);
     if (ret < 0 || agent->boots != boots)
         return ret ?: -ERESTART;

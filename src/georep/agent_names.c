@@ -40,7 +40,9 @@ int agent_stat(struct agent *agent, const struct geo_message *in, struct geo_mes
 {
     if (in->name)
         return tree_lookup(agent->graph, &in->parent, in->name, &out->stat);
-    return tree_stat(agent->graph, &in->stat.gfid, &out->stat) ?: partial_note(agent, out);
+    const int ret = tree_stat(agent->graph, &in->stat.gfid, &out->stat);
+    out->offset = (uint64_t)MAX(out->stat.ctime.sec, 0);
+    return ret ?: partial_note(agent, out);
 }
 
 static void listing_fini(void *listing)

@@ -84,3 +84,33 @@ uint64_t geo_volume_epoch(struct graph *graph)
     graph_leave(graph);
     return epoch;
 }
+
+static int set_ask(struct xlator *set, const char *name, geo_value_fn *fn, void *arg)
+{
+    AUTO(inode) root = inode_get(set->graph->inodes, &gfid_root);
+    struct call call = { .pid = PID_GSYNCD, .fail_fast = true };
+    struct getxattr_reply out = { 0 };
+    const int ret = root
+                        ? fop_getxattr(set, &call,
+                                       &(struct getxattr_args){ .inode = root, .name = name }, &out)
+                        : -ENOMEM;
+
+    if (ret >= 0 || ret == -ENODATA)
+        fn(arg, dict_get(out.dict, name));
+    getxattr_reply_fini(&out);
+    return ret == -ENODATA ? 0 : MIN(ret, 0);
+}
+
+int geo_root_xattr_each(struct graph *graph, const char *name, geo_value_fn *fn, void *arg)
+{
+    const struct xlator *xl;
+    int ret = 0;
+
+    graph_enter(graph);
+    for (xl = graph->top; xl->child_count > 0 && !xl->type->spreads_files;)
+        xl = xl->children[0];
+    for (uint32_t i = 0; ret == 0 && xl->child_count > 1 && i < xl->child_count; i++)
+        ret = set_ask(xl->children[i], name, fn, arg);
+    graph_leave(graph);
+    return ret;
+}

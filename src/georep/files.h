@@ -17,3 +17,8 @@ must_check int geo_file_set_xattr(struct graph *graph, const gfid_t *gfid, const
                                   const void *value, uint32_t bytes);
 /* It rises when the volume's bricks change, and when a snapshot is restored. */
 uint64_t geo_volume_epoch(struct graph *graph);
+/* Calls fn with an xattr of the root as each replica set or other subvolume has it; NULL if it has
+ * none. Does nothing on a volume of one set. Fails if a set cannot be asked. */
+typedef void geo_value_fn(void *arg, const struct dict_value *value);
+must_check int geo_root_xattr_each(struct graph *graph, const char *name, geo_value_fn *fn,
+                                   void *arg);

@@ -34,17 +34,18 @@ enum geo_op {
 };
 
 enum geo_flags {
-    GEO_MAY_ADOPT = 1,        /* HELLO: it may overwrite a volume that has other files */
-    GEO_MAY_REPLACE = 4,      /* PLACE: also if another inode has the name */
-    GEO_MAY_DESTROY = 8,      /* REMOVE: also the inode's last name */
-    GEO_HAS_WRITTEN = 16,     /* FINISH: sync the data first */
-    GEO_KEEPS_ACLS = 32,      /* FINISH: leave them as they are */
-    GEO_KEEPS_XATTRS = 64,    /* likewise */
-    GEO_IS_PARTIAL = 128,     /* reply: the file may have gaps. FINISH: no longer */
-    GEO_HAS_CHANGED = 256,    /* reply of PLACE and REMOVE */
-    GEO_HAS_PARKED = 512,     /* reply of PLACE: another inode went to the staging directory */
-    GEO_HOLDS_DELETES = 1024, /* COMMIT, reply of HELLO */
-    GEO_DOUBTS_DATA = 2048,   /* likewise: sizes and times do not show what the secondary lacks */
+    GEO_MAY_ADOPT = 1,          /* HELLO: it may overwrite a volume that has other files */
+    GEO_MAY_REPLACE = 4,        /* PLACE: also if another inode has the name */
+    GEO_MAY_DESTROY = 8,        /* REMOVE: also the inode's last name */
+    GEO_HAS_WRITTEN = 16,       /* FINISH: sync the data first */
+    GEO_KEEPS_ACLS = 32,        /* FINISH: leave them as they are */
+    GEO_KEEPS_XATTRS = 64,      /* likewise */
+    GEO_IS_PARTIAL = 128,       /* reply: the file may have gaps. FINISH: no longer */
+    GEO_HAS_CHANGED = 256,      /* reply of PLACE and REMOVE */
+    GEO_HAS_PARKED = 512,       /* reply of PLACE: another inode went to the staging directory */
+    GEO_HOLDS_DELETES = 1024,   /* COMMIT, reply of HELLO */
+    GEO_DOUBTS_DATA = 2048,     /* likewise: sizes and times do not show what the secondary lacks */
+    GEO_MAY_BE_RESTORED = 4096, /* reply of HELLO: since the last COMMIT */
 };
 
 struct geo_message {

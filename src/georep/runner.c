@@ -279,6 +279,7 @@ int runner_start(struct runner *runner)
         .ignores_deletes = is_set(runner, "ignore_deletes"),
         .may_adopt = command_truth(runner->session, "force"),
         .was_promoted = command_truth(runner->session, "promoted"),
+        .created_s = field_number(runner->session, "created"),
         .adopted_s = field_number(runner->session, "alike"),
         .allows_deletes_s = strtoll(setting(runner, "allow_deletes"), NULL, 10),
         .restored_epoch = field_number(runner->session, "epoch"),

@@ -386,6 +386,11 @@ static bool is_released(const struct sync *sync)
            sync->settings.allows_deletes_s != sync->released_s;
 }
 
+static bool keeps_more(const struct sync *sync)
+{
+    return sync->settings.keeps & ~sync->kept;
+}
+
 static int comparison_begin(struct sync *sync, struct feed *feed)
 {
     const bool is_emptied = has_emptied_set(sync, feed);
@@ -400,8 +405,12 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
     sync->needs_comparison = sync->has_worked = sync->has_staged = true;
     sync->doubts_data |= sync->settings.restored_epoch > epoch_known(sync); /* ctimes went back */
     walk_push(sync, &gfid_root);
+    sync->doubts_data |= keeps_more(sync);
+    if (bricks_have_changed(sync)) /* the consent may be from before a further loss */
+        sync->released_s = sync->settings.allows_deletes_s;
     int ret = hidden_writes_find(sync);
-    if (ret < 0 || is_emptied)
+    /* Without a position, the loss that has been released looks like a new one. */
+    if (ret < 0 || (is_emptied && (sync->position || !is_released(sync))))
         return ret ?: sync_hold(sync);
     sync->may_delete_unrecorded = is_forced || is_released(sync);
     sync->holds_deletes &= !is_released(sync); /* the secondary learns it when the round ends */
@@ -419,7 +428,7 @@ static int round_prepare(struct sync *sync, struct feed *feed)
         return ret;
     sync->epoch = (uint64_t)feed->epoch;
     const bool compares = !sync->position || sync->needs_comparison || has_lost_cursor(feed) ||
-                          is_released(sync);
+                          is_released(sync) || keeps_more(sync);
     failures_retry(sync, compares);
     if (compares)
         return comparison_begin(sync, feed);
@@ -436,7 +445,8 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
     const bool is_synced = is_complete && !is_catching_up;
     const int64_t clean_s = is_synced && sync->failures.count == 0 ? began_s : sync->clean_s;
     json_auto_t *position = feed_position(feed);
-    const bool saves = sync->has_worked || sync->released_s != sync->settings.allows_deletes_s ||
+    const bool saves = sync->has_worked || sync->kept != sync->settings.keeps ||
+                       sync->released_s != sync->settings.allows_deletes_s ||
                        is_catching_up != sync->is_catching_up ||
                        !json_equal(position, sync->position) ||
                        began_s - sync->committed_s >= IDLE_COMMIT_S ||
@@ -485,6 +495,7 @@ int sync_round(struct sync *sync)
         round_abandon(sync, failures);
         return ret;
     }
+    sync->kept = sync->settings.keeps;
     if (compares) {
         sync->needs_comparison = false;
         sync->compared_ns = env_now_ns();
@@ -502,13 +513,16 @@ int sync_connect(struct sync *sync)
     GEO_MESSAGE reply = { 0 };
     int ret = link_call(sync->link, GEO_HELLO, &request, &reply);
 
+    ret = ret ?: failback_begin(sync);
     if (ret < 0)
         return ret;
     if (!gfid_equal(&reply.parent, &sync->lineage) || reply.offset < sync->sequence) {
         json_decref(TAKE(sync->position));
         sync->synced_s = 0;
     }
-    sync->released_s = (int64_t)reply.stat.size;
+    /* A secondary that has gone back has forgotten that the consent was used. */
+    sync->released_s = reply.flags & GEO_MAY_BE_RESTORED ? sync->settings.allows_deletes_s
+                                                         : (int64_t)reply.stat.size;
     sync->lineage = reply.parent;
     sync->sequence = reply.offset;
     sync->clean_s = (int64_t)MIN(reply.count, (uint64_t)INT64_MAX);

@@ -22,6 +22,7 @@ struct sync_settings {
     uint32_t keeps; /* GEO_KEEPS_ACLS, GEO_KEEPS_XATTRS */
     bool ignores_deletes, may_adopt;
     bool was_promoted; /* so the secondary may be its former primary, with files never sent */
+    int64_t created_s; /* when the secondary last became one; or 0 */
     int64_t adopted_s; /* GlusterFS's last sync, for an adopted session; or 0 */
     int64_t allows_deletes_s; /* when the administrator last released held deletions; or 0 */
     int64_t restored_epoch;   /* of the primary, when a snapshot was last restored; or 0 */
@@ -66,6 +67,7 @@ struct sync {
     bool is_catching_up; /* a walk may have missed what was being moved */
     int64_t synced_s;    /* every earlier change is there, or in `failures` */
     struct map failures;
+    uint32_t kept; /* settings.keeps of the files that are there */
 
     /* What the secondary keeps. */
     int64_t clean_s;        /* every earlier change is there */
@@ -80,6 +82,7 @@ struct sync {
     uint64_t compared_ns; /* when the last comparison ended */
     bool keeps_parked;    /* the staging directory has what self-heal has set aside */
     struct removals removals;
+    int64_t received_s; /* of a promoted primary: clean_s from its time as a secondary */
 
     /* Of a round. */
     struct map names;  /* struct tree_entry: enum name_flags */
@@ -135,6 +138,13 @@ void removals_note(struct removals *removals, const struct journal_record *recor
 void removals_clear(struct removals *removals) nowait;
 /* For an inode that the primary lacks. Afterwards it may be destroyed unless deletes are held. */
 must_check int deletion_check(struct sync *sync, const gfid_t *gfid);
+
+/* sync_failback.c */
+must_check int failback_begin(struct sync *sync);
+/* 1: the secondary's file has changes that it never sent, and deletes are held now. */
+must_check int failback_check(struct sync *sync, const gfid_t *gfid);
+/* tree_stat, but -ENOENT for what a promoted primary has only in its staging directory. */
+must_check int failback_stat(struct sync *sync, const gfid_t *gfid, struct iatt *ret_stat);
 
 /* sync_times.c. Before a comparison: adds them to the work, or sets doubts_data. */
 must_check int hidden_writes_find(struct sync *sync);

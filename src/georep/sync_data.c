@@ -18,8 +18,10 @@ struct copy {
     struct fd *fd;
     struct iatt stat;
     uint64_t remote_size; /* beyond it the secondary has nothing, not even partly written */
+    uint64_t end;         /* of the file, as reads have found it */
     struct fgroup chunks;
     bool has_written;
+    bool keeps_data; /* its holes may be lost blocks, of which the secondary has the only copies */
     int error;
 };
 
@@ -79,9 +81,11 @@ static int chunk_copy(const struct chunk *chunk)
                                 : 0;
     if (ret == -EIO) /* the secondary's copy is damaged, and is overwritten */
         ret = 0;
-    ret = ret
-              ?: MIN(geo_file_read(copy->fd, copy->sync->graph, chunk->offset, data, chunk->bytes),
-                     0);
+    ret = ret ?: geo_file_read(copy->fd, copy->sync->graph, chunk->offset, data, chunk->bytes);
+    if (ret >= 0 &&
+        (uint32_t)ret < chunk->bytes) /* it has shrunk, or a damaged replica was asked */
+        copy->end = MIN(copy->end, chunk->offset + (uint64_t)ret);
+    ret = MIN(ret, 0);
     struct reader sums = reader_of((void *)(uintptr_t)reply.data, reply.bytes);
     enum block_kind run = BLOCK_SAME;
     for (size_t at = 0, start = 0; ret == 0 && start < chunk->bytes;
@@ -93,7 +97,9 @@ static int chunk_copy(const struct chunk *chunk)
                                                    request.stat.rdev);
         if (kind == run && at < chunk->bytes)
             continue;
-        if (run != BLOCK_SAME)
+        if (run == BLOCK_ZEROS && copy->keeps_data && chunk->offset + start < copy->remote_size)
+            ret = -EPERM;
+        else if (run != BLOCK_SAME)
             ret = range_send(copy, chunk->offset + start, run == BLOCK_DATA ? data + start : NULL,
                              at - start);
         run = kind;
@@ -147,7 +153,7 @@ static void extent_copy(struct copy *copy, struct extent extent)
 {
     const uint64_t end = MIN(extent.end, copy->stat.size);
     const bool is_long = end > extent.start && end - extent.start > SENT_BLIND_MAX;
-    const bool seeks = copy->stat.blocks * SECTOR_BYTES < copy->stat.size &&
+    const bool seeks = !copy->keeps_data && copy->stat.blocks * SECTOR_BYTES < copy->stat.size &&
                        (is_long || extent.end > end);
 
     for (uint64_t offset = extent.start; copy->error == 0 && offset < end;) {
@@ -169,8 +175,12 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
     struct extents extents = { 0 };
 
     copy->remote_size = remote->stat.size;
+    copy->end = copy->stat.size;
     if (work->is_doubtful || (remote->flags & GEO_IS_PARTIAL))
         extents_add(&extents, 0, UINT64_MAX);
+    copy->keeps_data = work->is_doubtful && copy->sync->holds_deletes && copy->remote_size > 0 &&
+                       !(remote->flags & GEO_IS_PARTIAL) &&
+                       tree_has(copy->sync->graph, "features/shard");
     extents_merge(&extents, &work->extents);
     if (copy->stat.size > copy->remote_size)
         extents_add(&extents, copy->remote_size, UINT64_MAX);
@@ -186,6 +196,7 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
     fgroup_wait(&copy->chunks, NULL, NULL);
     fgroup_fini(&copy->chunks);
     extents_clear(&extents);
+    copy->stat.size = copy->end;
     return copy->error;
 }
 
@@ -252,8 +263,15 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
 
     if (ret == 0 && !remote)
         ret = remote_stat(sync, &copy->stat, &asked);
+    remote = remote ?: &asked;
+    if (ret == 0 && S_ISREG(copy->stat.mode) && remote->stat.size > 0 &&
+        (remote->stat.size != copy->stat.size || remote->stat.mtime.sec != copy->stat.mtime.sec ||
+         remote->stat.mtime.nsec != copy->stat.mtime.nsec))
+        ret = failback_check(sync, gfid);
+    if (ret > 0)
+        return -EPERM;
     if (ret == 0 && S_ISREG(copy->stat.mode))
-        ret = file_copy(copy, work, remote ?: &asked);
+        ret = file_copy(copy, work, remote);
     return ret ?: attributes_copy(copy);
 }
 

@@ -49,7 +49,8 @@ static void removals_grow(struct removals *removals)
 /* One that does not fit counts as not recorded. */
 void removals_note(struct removals *removals, const struct journal_record *record)
 {
-    if (record->kind != JOURNAL_REMOVED || (record->flags & JOURNAL_IS_INCIDENTAL))
+    if (record->kind != JOURNAL_REMOVED || (record->flags & JOURNAL_IS_INCIDENTAL) ||
+        gfid_equal(&record->parent, &geo_staging))
         return;
     if (is_full(removals))
         removals_grow(removals);
@@ -111,8 +112,9 @@ int deletion_check(struct sync *sync, const gfid_t *gfid)
 {
     char text[UUID_TEXT_SIZE];
 
-    if (is_decided(sync, gfid))
-        return 0;
+    const int is_unsent = sync->holds_deletes ? 0 : failback_check(sync, gfid);
+    if (is_unsent < 0 || is_decided(sync, gfid))
+        return MIN(is_unsent, 0);
     FLOCK(&sync->removals.reading);
     int ret = is_decided(sync, gfid) ? 0 : removals_read(sync, false);
     if (ret == 0 && !is_decided(sync, gfid) && !sync->removals.has_earlier)

@@ -28,7 +28,7 @@ static int occupant_keep(struct sync *sync, const struct tree_entry *entry, cons
 
     if (ret < 0 || gfid_equal(&occupant.stat.gfid, newcomer))
         return ret == -ENOENT ? 0 : ret;
-    ret = tree_stat(sync->graph, &occupant.stat.gfid, &stat);
+    ret = failback_stat(sync, &occupant.stat.gfid, &stat);
     if (ret != -ENOENT)
         return ret;
     ret = deletion_check(sync, &occupant.stat.gfid);
@@ -279,7 +279,7 @@ static int name_remove(struct sync *sync, const struct tree_entry *entry, unsign
 
     if (ret < 0)
         return ret == -ENOENT ? 0 : ret;
-    ret = tree_stat(sync->graph, &remote.stat.gfid, &stat);
+    ret = failback_stat(sync, &remote.stat.gfid, &stat);
     if (ret != -ENOENT)
         return ret ?: name_withdraw(sync, entry, &stat, flags);
     ret = deletion_check(sync, &remote.stat.gfid);

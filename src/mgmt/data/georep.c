@@ -107,6 +107,8 @@ static int session_make(struct errand *errand, const struct volume *volume)
                                        "secondary", secondary, "state", "Created", "config");
     if (!errand->session)
         return -ENOMEM;
+    if (!field_is(errand->session, "state", "Started"))
+        field_put(errand->session, "created", json_integer(env_wallclock().tv_sec));
     field_put(errand->session, "force",
               json_boolean(command_truth(request, "force") || is_imported(errand->session)));
     field_put(errand->session, "name", geo_session_name(volume, errand->session));

@@ -29,6 +29,7 @@ bool dht_xattr_is_local(const char *name)
         "trusted.mortar.",
         "trusted.bit-rot.",
         "trusted.SGI_",
+        "trusted.glusterfs.geo-mark", /* a subvolume that lacks it has lost its files */
         "trusted.glusterfs.quota.",
         "trusted.glusterfs.volume-id",
     };

@@ -1,0 +1,169 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""What one site loses, the other keeps or sends again."""
+import glob
+import itertools
+import os
+import pathlib
+import re
+import shutil
+import uuid
+
+import sessions
+from sessions import Pair, backups, clinics, harness, sites
+
+
+def a_set_of_the_secondary_that_goes_back_is_filled_again(test, clinic):
+    pair = Pair(clinic, "b", ("distribute 1", "distribute 2"))
+    there, brick = pair.site.server, pair.far_bricks[1]
+    pair.session.start()
+    pair.check("at first")
+    test.run(["cp", "-a", brick.dir, brick.dir + ".old"])
+    for number in range(12):
+        harness.write_text(f"{pair.near}/f{number}", "later")
+    pair.check("before the restore")
+    there.gluster("volume", "stop", "b2")
+    shutil.rmtree(brick.dir)
+    os.rename(brick.dir + ".old", brick.dir)
+    there.gluster("volume", "start", "b2")
+    pair.remount()
+    pair.check("after a brick was restored from a copy")
+    pair.end()
+
+    pair = Pair(clinic, "c", ("distribute 1", "2 x disperse 3 redundancy 1"))
+    pair.session.start()
+    pair.check("at first")
+    there.gluster("volume", "stop", "c2")
+    for brick in pair.far_bricks[3:]:
+        shutil.rmtree(brick.dir)
+        os.mkdir(brick.dir)
+    there.gluster("volume", "start", "c2", "force")
+    pair.remount()
+    pair.check("after a dispersed set was emptied")
+    pair.end()
+
+
+def lost_files_stay_whatever_their_history(test, clinic):
+    pair = Pair(clinic, "h")
+    here, there = clinic.here, pair.site.server
+    shutil.rmtree(pair.near + "/tree")
+    pair.session.start()
+    for number in range(12):
+        harness.write_text(pair.near + "/draft", "delivered by a link")
+        os.link(pair.near + "/draft", f"{pair.near}/f{number}")
+        os.unlink(pair.near + "/draft")
+    os.link(pair.near + "/f0", pair.near + "/second")
+    pair.check("at first")
+    for name in "f0", "second":
+        os.unlink(f"{pair.near}/{name}")
+    pair.check("a file goes with its last name")
+    new, = clinic.pool.new_bricks(1)
+    here.gluster("volume", "add-brick", "h", new.name, "force")
+    here.gluster("volume", "rebalance", "h", "start", "force")
+    test.require(clinics.await_true(
+        lambda: "in progress" not in here.gluster("volume", "rebalance", "h", "status")
+        and glob.glob(new.dir + "/f*")), "files have moved")
+    pair.session.checkpoint()
+    before = sorted(os.listdir(pair.far))
+    here.gluster("volume", "remove-brick", "h", new.name, "force")
+    finding = clinic.see("GEOREP_DELETES_HELD", "degraded")
+    pair.session.checkpoint()
+    test.equal(sorted(os.listdir(pair.far)), before, "the secondary keeps the lost files")
+
+    there.gluster("snapshot", "create", "held", "h2", "no-timestamp", "force")
+    clinic.cure(finding)
+    pair.remount()
+    pair.check("after the release")
+    for words in "volume stop h2", "snapshot restore held", "volume start h2":
+        there.gluster(*words.split())
+    pair.remount()
+    pair.session.checkpoint()
+    test.equal(sorted(os.listdir(pair.far)), before, "a restore does not repeat the release")
+    clinic.cure(clinic.see("GEOREP_DELETES_HELD", "degraded"))
+    pair.check("after another release")
+    pair.end()
+
+
+def lost_blocks_of_a_sharded_file_stay(test, clinic):
+    pair = Pair(clinic, "k", ("distribute 2", "distribute 1"), backups.SHARDED)
+    data = pair.random.randbytes(24 << 20)
+    for name in (f"image{number}" for number in itertools.count()):
+        pathlib.Path(pair.near, name).write_bytes(data)
+        if os.path.exists(f"{pair.bricks[0].dir}/{name}") and glob.glob(
+                pair.bricks[1].dir + "/.shard/" + str(uuid.UUID(bytes=os.getxattr(
+                    f"{pair.bricks[0].dir}/{name}", "trusted.gfid"))) + ".*"):
+            break
+        os.unlink(f"{pair.near}/{name}")
+    pair.session.start()
+    pair.check("at first")
+    clinic.here.gluster("volume", "set", "k", "features.shard-lost-blocks", "on")
+    sessions.replace_disk(clinic.here, "k", pair.bricks[1])
+    clinic.see("GEOREP_DELETES_HELD", "critical")
+    clinic.here.gluster("volume", "reset", "k", "features.shard-lost-blocks", "force")
+    test.require(clinics.await_true(
+        lambda: "not permitted" in pair.session.command("status", "detail")), "the image is listed")
+    test.check(pathlib.Path(pair.far, name).read_bytes() == data, "the secondary keeps its blocks")
+    test.require(clinics.await_true(
+        lambda: re.search(r"Changelog Crawl +\d", pair.session.command("status"))), "a round ends")
+    pair.session.command("config", "allow-deletes", "now")
+    pair.session.checkpoint()
+    pair.remount()
+    near, far = (pathlib.Path(root, name).read_bytes() for root in (pair.near, pair.far))
+    test.check(near == far, "until they are released")
+    pair.end()
+
+
+def a_failback_keeps_what_was_never_sent(test, clinic):
+    pair = Pair(clinic, "u")
+    near, far, there = pathlib.Path(pair.near), pathlib.Path(pair.far), pair.site.server
+    pair.site.listen(clinic.here)
+    back = sites.Session(there, "u2", "s1::u")
+    names = "both", "deleted", "in flight"
+    for name in *names, "only there":
+        (near / name).write_text("sent")
+    pair.session.start()
+    pair.check("at first")
+    pair.session.command("stop")
+    for name in names:
+        (near / name).write_text("never sent")
+    there.gluster("volume", "geo-replication", "u2", "promote")
+    for name in "both", "only there":
+        (far / name).write_text("second site")
+    (far / "deleted").unlink()
+    back.start("force")
+    test.require(clinics.await_true(
+        lambda: back.command("status", "detail").count("not permitted") == 2
+        and (near / "only there").read_text() == "second site"), "the conflicts are listed")
+    test.equal([(near / name).read_text() for name in names], ["never sent"] * 3, "and kept")
+    back.command("config", "allow-deletes", "now")
+    back.checkpoint()
+    pair.remount()
+    test.equal(pair.differences(), [], "after the release")
+    back.command("stop")
+
+
+def xattrs_follow_once_they_are_wanted(test, clinic):
+    pair = Pair(clinic, "x")
+    pair.session.start()
+    pair.session.command("config", "sync-xattrs", "false")
+    harness.write_text(pair.near + "/file", "x")
+    os.setxattr(pair.near + "/file", "user.late", b"2")
+    pair.session.checkpoint()
+    test.equal(os.listxattr(pair.far_bricks[0].dir + "/file").count("user.late"), 0, "at first")
+    pair.session.command("config", "sync-xattrs", "true")
+    pair.check("afterwards")
+    pair.end()
+
+
+def story(test):
+    if not sites.is_possible():
+        test.skip("needs openssh-server")
+    clinic = clinics.Clinic(test)
+    clinic.site = sites.Site(clinic.pool)
+    clinic.run_cases([a_set_of_the_secondary_that_goes_back_is_filled_again,
+                      lost_files_stay_whatever_their_history, lost_blocks_of_a_sharded_file_stay,
+                      xattrs_follow_once_they_are_wanted, a_failback_keeps_what_was_never_sent])
+
+
+if __name__ == "__main__":
+    harness.main(story, __doc__, clinics.add_arguments)
