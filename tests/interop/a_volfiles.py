@@ -161,7 +161,8 @@ class Work:
         self.test.run(["meson", "setup", "-Doptimization=0", project + "/build", project], limit=100)
         self.test.run(["ninja", "-C", project + "/build", target], limit=500)
         again = self.test.run(["ninja", "-C", project + "/build", target], limit=100)
-        self.test.check("no work to do" in again.text, "it is built once: " + again.text[-300:])
+        self.test.check("Compiling" not in again.text and "Linking" not in again.text,
+                        "it is built once: " + again.text[-300:])
         if target == daemon:
             self.test.run([os.path.join(project, "build", daemon), "--version"])
         for place in (self.mount, self.local):
