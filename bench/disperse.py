@@ -33,13 +33,7 @@ class Side:
 
     def __init__(self, test: Any, pool: Any, kind: str) -> None:
         self.test, self.pool, self.kind = test, pool, kind
-        pool.kind = kind
-        for server in pool.servers:
-            server.kill()
-            test.run(["find", server.work, "-mindepth", "1", "-delete"])
-            server.start(kind)
-        for server in pool.servers[1:]:
-            pool.probe(server)
+        pool.restart_as(kind)
         self.bricks = pool.create(kind, f"disperse {BRICKS} redundancy 2").bricks
         self.client_mib = 0.0
 

@@ -76,13 +76,7 @@ def measure(test: Any, volume: Any, title: str, workload: Callable[[Any, str], i
 
 
 def run_side(test: Any, pool: Any, kind: str) -> None:
-    pool.kind = kind
-    for server in pool.servers:
-        server.kill()
-        test.run(["find", server.work, "-mindepth", "1", "-delete"])
-        server.start(kind)
-    for server in pool.servers[1:]:
-        pool.probe(server)
+    pool.restart_as(kind)
     volume = healing.Replicas(pool, kind, "replica 3", {"cluster.heal-timeout": "5"}, kind)
     with open(volume.dir + "/image", "wb") as image:
         for _ in range(test.args.image_mib):

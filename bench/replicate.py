@@ -24,12 +24,7 @@ OPTIONS = {"performance.write-behind": "off", "network.remote-dio": "on"}
 
 
 def start_side(test: Any, pool: Any, kind: str) -> Any:
-    for server in pool.servers:
-        server.kill()
-        test.run(["find", server.work, "-mindepth", "1", "-delete"])
-        server.start(kind)
-    for server in pool.servers[1:]:
-        pool.probe(server)
+    pool.restart_as(kind)
     options = OPTIONS | dict(pair.split("=", 1) for pair in test.args.set)
     return pool.create(kind, test.args.volume, options)
 

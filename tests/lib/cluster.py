@@ -213,6 +213,16 @@ class Cluster:
         self[0].gluster("peer", "probe", server.name)
         self.test.require(harness.wait_for(is_member, LIMIT_S)[0], f"{server.name} joins the pool")
 
+    def restart_as(self, kind):
+        """Makes a new, empty pool of the same servers, for a comparison of two systems."""
+        self.kind = kind
+        for server in self.servers:
+            server.kill()
+            self.test.run(["find", server.work, "-mindepth", "1", "-delete"])
+            server.start(kind)
+        for server in self.servers[1:]:
+            self.probe(server)
+
     def new_bricks(self, count, servers=None):
         """Unused brick paths, on each server in turn."""
         servers, bricks = servers or self.servers, []
