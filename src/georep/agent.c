@@ -269,7 +269,8 @@ static int serve_commit(struct agent *agent, const struct geo_message *in, struc
     mark.clean_s = in->count;
     mark.released_s = in->stat.size;
     mark.primary_epoch = in->stat.rdev;
-    mark.flags = in->flags & (GEO_HOLDS_DELETES | GEO_DOUBTS_DATA);
+    mark.flags = in->flags &
+                 (GEO_HOLDS_DELETES | GEO_DOUBTS_DATA | GEO_KEEPS_ACLS | GEO_KEEPS_XATTRS);
     ret = mark_store(agent, &mark);
     if (ret == 0)
         agent->mark = mark;

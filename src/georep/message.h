@@ -38,7 +38,7 @@ enum geo_flags {
     GEO_MAY_REPLACE = 4,        /* PLACE: also if another inode has the name */
     GEO_MAY_DESTROY = 8,        /* REMOVE: also the inode's last name */
     GEO_HAS_WRITTEN = 16,       /* FINISH: sync the data first */
-    GEO_KEEPS_ACLS = 32,        /* FINISH: leave them as they are */
+    GEO_KEEPS_ACLS = 32,        /* FINISH: leave them. COMMIT, reply of HELLO: some were left */
     GEO_KEEPS_XATTRS = 64,      /* likewise */
     GEO_IS_PARTIAL = 128,       /* reply: the file may have gaps. FINISH: no longer */
     GEO_HAS_CHANGED = 256,      /* reply of PLACE and REMOVE */

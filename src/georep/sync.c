@@ -355,7 +355,8 @@ static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoc
 {
     const bool doubts_data = sync->doubts_data && clean_s == sync->clean_s;
     const struct geo_message request = { .flags = (sync->holds_deletes ? GEO_HOLDS_DELETES : 0) |
-                                                  (doubts_data ? GEO_DOUBTS_DATA : 0),
+                                                  (doubts_data ? GEO_DOUBTS_DATA : 0) |
+                                                  sync->omitted,
                                          .stat.rdev = primary_epoch,
                                          .stat.size = (uint64_t)sync->settings.allows_deletes_s,
                                          .offset = sync->sequence + 1,
@@ -386,9 +387,9 @@ static bool is_released(const struct sync *sync)
            sync->settings.allows_deletes_s != sync->released_s;
 }
 
-static bool keeps_more(const struct sync *sync)
+static bool wants_omitted(const struct sync *sync)
 {
-    return sync->settings.keeps & ~sync->kept;
+    return sync->omitted & ~sync->settings.keeps;
 }
 
 static int comparison_begin(struct sync *sync, struct feed *feed)
@@ -405,7 +406,7 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
     sync->needs_comparison = sync->has_worked = sync->has_staged = true;
     sync->doubts_data |= sync->settings.restored_epoch > epoch_known(sync); /* ctimes went back */
     walk_push(sync, &gfid_root);
-    sync->doubts_data |= keeps_more(sync);
+    sync->doubts_data |= wants_omitted(sync);
     if (bricks_have_changed(sync)) /* the consent may be from before a further loss */
         sync->released_s = sync->settings.allows_deletes_s;
     int ret = hidden_writes_find(sync);
@@ -428,7 +429,7 @@ static int round_prepare(struct sync *sync, struct feed *feed)
         return ret;
     sync->epoch = (uint64_t)feed->epoch;
     const bool compares = !sync->position || sync->needs_comparison || has_lost_cursor(feed) ||
-                          is_released(sync) || keeps_more(sync);
+                          is_released(sync) || wants_omitted(sync);
     failures_retry(sync, compares);
     if (compares)
         return comparison_begin(sync, feed);
@@ -445,13 +446,13 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
     const bool is_synced = is_complete && !is_catching_up;
     const int64_t clean_s = is_synced && sync->failures.count == 0 ? began_s : sync->clean_s;
     json_auto_t *position = feed_position(feed);
-    const bool saves = sync->has_worked || sync->kept != sync->settings.keeps ||
-                       sync->released_s != sync->settings.allows_deletes_s ||
+    const bool saves = sync->has_worked || sync->released_s != sync->settings.allows_deletes_s ||
                        is_catching_up != sync->is_catching_up ||
                        !json_equal(position, sync->position) ||
                        began_s - sync->committed_s >= IDLE_COMMIT_S ||
                        (sync->must_commit && clean_s != sync->clean_s);
     const uint64_t primary_epoch = is_complete ? sync->epoch + 1 : sync->primary_epoch;
+    sync->omitted = sync->settings.keeps | (sync->phase == SYNC_COMPARING ? 0 : sync->omitted);
     int ret = !position ? -ENOMEM
               : saves   ? commit_send(sync, clean_s, primary_epoch)
                         : link_call(sync->link, GEO_PING, &(struct geo_message){ 0 }, NULL);
@@ -495,7 +496,6 @@ int sync_round(struct sync *sync)
         round_abandon(sync, failures);
         return ret;
     }
-    sync->kept = sync->settings.keeps;
     if (compares) {
         sync->needs_comparison = false;
         sync->compared_ns = env_now_ns();
@@ -527,6 +527,7 @@ int sync_connect(struct sync *sync)
     sync->sequence = reply.offset;
     sync->clean_s = (int64_t)MIN(reply.count, (uint64_t)INT64_MAX);
     sync->holds_deletes = reply.flags & GEO_HOLDS_DELETES;
+    sync->omitted = reply.flags & (GEO_KEEPS_ACLS | GEO_KEEPS_XATTRS);
     sync->doubts_data = reply.flags & GEO_DOUBTS_DATA;
     sync->primary_epoch = MIN(reply.stat.rdev, (uint64_t)INT64_MAX);
     sync->has_staged = true;

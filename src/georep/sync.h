@@ -67,12 +67,12 @@ struct sync {
     bool is_catching_up; /* a walk may have missed what was being moved */
     int64_t synced_s;    /* every earlier change is there, or in `failures` */
     struct map failures;
-    uint32_t kept; /* settings.keeps of the files that are there */
 
     /* What the secondary keeps. */
     int64_t clean_s;        /* every earlier change is there */
     int64_t released_s;     /* the allows_deletes_s that has been acted on */
     uint64_t primary_epoch; /* 1 + its epoch when all sets were last read; 0: unknown */
+    uint32_t omitted;       /* the flags of settings.keeps under which its files were copied */
     bool holds_deletes, doubts_data;
 
     enum sync_phase phase;

@@ -66,10 +66,10 @@ json_t *sync_save(const struct sync *sync)
 {
     char lineage[UUID_TEXT_SIZE];
 
-    return json_pack("{s:O*, s:s, s:I, s:b, s:I, s:i, s:o}", "position", sync->position, "lineage",
+    return json_pack("{s:O*, s:s, s:I, s:b, s:I, s:o}", "position", sync->position, "lineage",
                      gfid_format(&sync->lineage, lineage), "sequence", (json_int_t)sync->sequence,
                      "catching-up", sync->is_catching_up, "synced", (json_int_t)sync->synced_s,
-                     "kept", (int)sync->kept, "failures", sync_failures_save(sync));
+                     "failures", sync_failures_save(sync));
 }
 
 void sync_load(struct sync *sync, const json_t *saved)
@@ -81,6 +81,5 @@ void sync_load(struct sync *sync, const json_t *saved)
     sync->sequence = (uint64_t)field_number(saved, "sequence");
     sync->is_catching_up = command_truth(saved, "catching-up");
     sync->synced_s = field_number(saved, "synced");
-    sync->kept = (uint32_t)command_number(saved, "kept", sync->settings.keeps);
     sync_failures_load(sync, json_object_get(saved, "failures"));
 }

@@ -262,7 +262,10 @@ int position_note_copy(json_t *position, const struct feed *later)
     const char *name;
     int ret = 0;
 
-    json_object_foreach(rows, name, row) ret |= json_object_set_new(row, "copied", json_true());
+    json_object_foreach(rows, name, row)
+    {
+        ret |= json_object_set_new(row, "copied", json_true());
+    }
     bool has_joined = !later;
     for (unsigned i = 0; later && i < later->count; i++) {
         const struct feed_brick *brick = &later->bricks[i];
