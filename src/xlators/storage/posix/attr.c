@@ -50,7 +50,7 @@ static int stat_work(struct posix *posix, struct call *call, const struct stat_a
     node_keep(posix, located.node);
     if (!in->xdata)
         return 0;
-    return xattr_answer_located(posix, call, &located, in->xdata, &out->xdata);
+    return xattr_answer(posix, call, located.node, &located.object, in->xdata, &out->xdata);
 }
 
 struct stat_frame {
@@ -262,9 +262,7 @@ static int access_work(struct posix *posix, struct call *call, const struct acce
     if (S_ISLNK(located.st.st_mode) || posix->skip_permissions)
         return 0;
     /* by a descriptor: the caller may not search .glusterfs */
-    AUTO_FD fd = located.desc ? -1
-                              : env_openat(located.object.at, located.object.path,
-                                           O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
+    AUTO_FD fd = located.desc ? -1 : object_open(&located.object, O_PATH);
     if (!located.desc && fd < 0)
         return fd;
     ret = env_identity_set(call->uid, call->gid, call->groups, call->group_count);

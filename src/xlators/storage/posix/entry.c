@@ -509,6 +509,7 @@ static int add_name(struct posix *posix, struct located *located, const struct p
 {
     int64_t links_max = posix->max_hardlinks;
 
+    located->object.moved = NULL; /* a file that has lost its last name gets no new one */
     int ret = object_stat(&located->object, &located->st);
     if (ret < 0)
         return ret == -ENOENT ? -ESTALE : ret;

@@ -147,10 +147,9 @@ static int open_located(struct located *located, int flags)
         return -ELOOP;
     if (type != S_IFREG)
         return -ENXIO; /* a device of this host is no client's business */
-    flags |= O_NOFOLLOW;
-    int fd = env_openat2(located->object.at, located->path, (uint64_t)flags, 0, 0);
+    int fd = object_open(&located->object, flags);
     if (fd == -EAGAIN) /* it met env_file_has_writers */
-        fd = env_openat2(located->object.at, located->path, (uint64_t)(flags & ~O_NONBLOCK), 0, 0);
+        fd = object_open(&located->object, flags & ~O_NONBLOCK);
     return fd;
 }
 

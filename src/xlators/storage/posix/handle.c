@@ -694,6 +694,10 @@ int locate_now(struct posix *posix, struct inode *inode, struct located *ret_loc
     *ret_located = located;
     if (by_path)
         ret_located->object.path = ret_located->path;
+    if (by_path && !located.is_unlinked) {
+        ret_located->moved = object_at(posix->unlink_fd, strchr(ret_located->path, '/') + 1);
+        ret_located->object.moved = &ret_located->moved;
+    }
     mdata_load(posix, located.node, &ret_located->object, &ret_located->st);
     return 0;
 }

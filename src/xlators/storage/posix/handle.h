@@ -78,6 +78,7 @@ must_check int dir_path(struct posix *posix, const gfid_t *gfid, char **ret_path
 /* An inode's object with what it needs to stay reachable. */
 struct located {
     struct object object;
+    struct object moved;               /* the place of a file in unlink/ */
     struct stat st;
     struct node *node;
     bool is_unlinked;

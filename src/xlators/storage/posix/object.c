@@ -29,14 +29,36 @@ static int at_flags(const struct object *object)
     return object->form == OBJECT_AT ? AT_SYMLINK_NOFOLLOW : AT_EMPTY_PATH;
 }
 
-int object_stat(const struct object *object, struct stat *ret_st)
+#define FOLLOW(call, object, ...)                                                                  \
+    ({                                                                                             \
+        const __auto_type ret = call(object, __VA_ARGS__);                                         \
+        ret == -ENOENT && (object)->moved ? call((object)->moved, __VA_ARGS__) : ret;              \
+    })
+
+static int open_here(const struct object *object, int flags)
+{
+    return env_openat2(object->at, object->form == OBJECT_AT ? object->path : ".",
+                       (uint64_t)flags | O_NOFOLLOW | O_CLOEXEC, 0, 0);
+}
+
+int object_open(const struct object *object, int flags)
+{
+    return FOLLOW(open_here, object, flags);
+}
+
+static int stat_here(const struct object *object, struct stat *ret_st)
 {
     if (object->form == OBJECT_AT)
         return env_fstatat(object->at, object->path, ret_st, AT_SYMLINK_NOFOLLOW);
     return env_fstat(object->at, ret_st);
 }
 
-int object_chmod(const struct object *object, mode_t mode)
+int object_stat(const struct object *object, struct stat *ret_st)
+{
+    return FOLLOW(stat_here, object, ret_st);
+}
+
+static int chmod_here(const struct object *object, mode_t mode)
 {
     char text[OBJECT_PROC_BYTES];
 
@@ -47,14 +69,29 @@ int object_chmod(const struct object *object, mode_t mode)
     return env_fchmodat(object->at, object->path, mode, 0); /* the caller knows: no symlink */
 }
 
-int object_chown(const struct object *object, uid_t uid, gid_t gid)
+int object_chmod(const struct object *object, mode_t mode)
+{
+    return FOLLOW(chmod_here, object, mode);
+}
+
+static int chown_here(const struct object *object, uid_t uid, gid_t gid)
 {
     return env_fchownat(object->at, object->path, uid, gid, at_flags(object));
 }
 
-int object_utimes(const struct object *object, const struct timespec times[2])
+int object_chown(const struct object *object, uid_t uid, gid_t gid)
+{
+    return FOLLOW(chown_here, object, uid, gid);
+}
+
+static int utimes_here(const struct object *object, const struct timespec times[2])
 {
     return env_utimensat(object->at, object->path, times, at_flags(object));
+}
+
+int object_utimes(const struct object *object, const struct timespec times[2])
+{
+    return FOLLOW(utimes_here, object, times);
 }
 
 int object_link(const struct object *object, int dir, const char *name)
@@ -70,7 +107,8 @@ int object_link(const struct object *object, int dir, const char *name)
     return env_linkat(AT_FDCWD, proc_path(object, text), dir, name, AT_SYMLINK_FOLLOW);
 }
 
-ssize_t object_getxattr(const struct object *object, const char *name, void *value, size_t size)
+static ssize_t getxattr_here(const struct object *object, const char *name, void *value,
+                             size_t size)
 {
     char text[OBJECT_PROC_BYTES];
 
@@ -81,8 +119,13 @@ ssize_t object_getxattr(const struct object *object, const char *name, void *val
     return env_getxattr(proc_path(object, text), name, value, size, proc_follow(object));
 }
 
-int object_setxattr(const struct object *object, const char *name, const void *value, size_t size,
-                    int flags)
+ssize_t object_getxattr(const struct object *object, const char *name, void *value, size_t size)
+{
+    return FOLLOW(getxattr_here, object, name, value, size);
+}
+
+static int setxattr_here(const struct object *object, const char *name, const void *value,
+                         size_t size, int flags)
 {
     char text[OBJECT_PROC_BYTES];
 
@@ -93,7 +136,13 @@ int object_setxattr(const struct object *object, const char *name, const void *v
     return env_setxattr(proc_path(object, text), name, value, size, flags, proc_follow(object));
 }
 
-int object_removexattr(const struct object *object, const char *name)
+int object_setxattr(const struct object *object, const char *name, const void *value, size_t size,
+                    int flags)
+{
+    return FOLLOW(setxattr_here, object, name, value, size, flags);
+}
+
+static int removexattr_here(const struct object *object, const char *name)
 {
     char text[OBJECT_PROC_BYTES];
 
@@ -102,7 +151,12 @@ int object_removexattr(const struct object *object, const char *name)
     return env_removexattr(proc_path(object, text), name, proc_follow(object));
 }
 
-ssize_t object_listxattr(const struct object *object, char *names, size_t size)
+int object_removexattr(const struct object *object, const char *name)
+{
+    return FOLLOW(removexattr_here, object, name);
+}
+
+static ssize_t listxattr_here(const struct object *object, char *names, size_t size)
 {
     char text[OBJECT_PROC_BYTES];
 
@@ -111,6 +165,11 @@ ssize_t object_listxattr(const struct object *object, char *names, size_t size)
     if (object->form == OBJECT_AT && env_has_xattr_at())
         return env_listxattr_at(object->at, object->path, names, size);
     return env_listxattr(proc_path(object, text), names, size, proc_follow(object));
+}
+
+ssize_t object_listxattr(const struct object *object, char *names, size_t size)
+{
+    return FOLLOW(listxattr_here, object, names, size);
 }
 
 enum { LIST_BYTES_FIRST = 1024, VALUE_BYTES_FIRST = 256 };

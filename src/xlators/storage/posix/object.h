@@ -15,6 +15,8 @@ struct object {
     enum object_form form;
     int at;
     const char *path; /* "" for the descriptors */
+    /* Where it is if that name has gone, or NULL. An open file can lose its handle at any time. */
+    const struct object *moved;
 };
 
 enum { OBJECT_PROC_BYTES = 32 + NAME_BYTES_MAX + 1 };
@@ -36,7 +38,9 @@ must_check int object_stat(const struct object *object, struct stat *ret_st);
 must_check int object_chmod(const struct object *object, mode_t mode);
 must_check int object_chown(const struct object *object, uid_t uid, gid_t gid);
 must_check int object_utimes(const struct object *object, const struct timespec times[2]);
-/* One more name. */
+/* Returns a new descriptor. Only for a name, or for the descriptor of a directory. */
+must_check int object_open(const struct object *object, int flags);
+/* One more name. Not for one that has moved. */
 must_check int object_link(const struct object *object, int dir, const char *name);
 ssize_t object_getxattr(const struct object *object, const char *name, void *value, size_t size);
 must_check int object_setxattr(const struct object *object, const char *name, const void *value,

@@ -286,18 +286,6 @@ int xattr_answer(struct posix *posix, struct call *call, struct node *node,
     return ret;
 }
 
-int xattr_answer_located(struct posix *posix, struct call *call, const struct located *located,
-                         const struct dict *asked, struct dict **ret_dict)
-{
-    LOCATED moved = {};
-
-    int ret = xattr_answer(posix, call, located->node, &located->object, asked, ret_dict);
-    if (ret != -ESTALE)
-        return ret;
-    ret = locate(posix, located->node->inode, &moved);
-    return ret < 0 ? ret : xattr_answer(posix, call, moved.node, &moved.object, asked, ret_dict);
-}
-
 /* --- gfid2path, pgfid ------------------------------------------------------------------------- */
 void gfid2path_format(const gfid_t *parent, const char *name, char xattr[GFID2PATH_NAME_SIZE],
                       char value[GFID2PATH_VALUE_SIZE])

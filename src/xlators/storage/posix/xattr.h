@@ -20,11 +20,6 @@ must_check int xattr_store_dict(const struct call *call, const struct object *ob
 must_check int xattr_answer(struct posix *posix, struct call *call, struct node *node,
                             const struct object *object, const struct dict *asked,
                             struct dict **ret_dict);
-/* The same, also if the file loses its last name meanwhile and is still open. */
-struct located;
-must_check int xattr_answer_located(struct posix *posix, struct call *call,
-                                    const struct located *located, const struct dict *asked,
-                                    struct dict **ret_dict);
 
 /* name, name of the xattr: "trusted.gfid2path.<hash>"; value "<G of parent>/<name>". */
 enum {

@@ -182,8 +182,7 @@ static int sync_values(struct node *node, const struct object *object, mode_t mo
         return 0;
     if (S_ISREG(mode) && object->form == OBJECT_FD)
         return writeback_sync_metadata(node, object->at);
-    AUTO_FD fd = env_openat(object->at, object->form == OBJECT_AT ? object->path : ".",
-                            O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+    AUTO_FD fd = object_open(object, O_RDONLY);
     if (fd < 0)
         return fd;
     return S_ISREG(mode) ? writeback_sync_metadata(node, fd) : env_fsync(fd, false);
