@@ -51,6 +51,8 @@ def linters(tree, paths, build):
 
 
 def main():
+    if len(sys.argv) < 2 or not os.path.exists(sys.argv[1] + "/compile_commands.json"):
+        return __doc__
     tree = style.Tree(ROOT, [], [])
     exempt = set(tree.lines("tests/style/unlinted.txt"))
     paths = [path for path in sys.argv[2:] or tree.paths if path not in exempt]
