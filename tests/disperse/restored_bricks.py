@@ -69,9 +69,7 @@ class Site:
         self.volume.stop()
         self.volume.mounts.clear()
         for disk in (self.disks[index] for index in indexes):
-            self.volume.await_true(
-                lambda disk=disk: self.test.run(["umount", disk.dir], ok=None).status == 0,
-                "the disk is unmounted")
+            cluster.unmount_disk(self.test, disk.dir)
             shutil.copy(disk.image, disk.image + ".next")
             shutil.copy(f"{disk.image}.{label}", disk.image)
             os.rename(disk.image + ".next", disk.image + ".latest")

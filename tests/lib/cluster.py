@@ -56,6 +56,12 @@ def kill(pids):
                 raise harness.Failed("a process survived SIGKILL")
 
 
+def unmount_disk(test, path):
+    """A running glusterd checks its bricks' disks, and so keeps one busy for a moment."""
+    if not harness.wait_for(lambda: test.run(["umount", path], ok=None).status == 0, LIMIT_S)[0]:
+        raise harness.Failed(f"cannot unmount {path}")
+
+
 class Host:
     """`prefix` is the start of a command line that runs on this host."""
 

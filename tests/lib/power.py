@@ -42,9 +42,7 @@ class Disk:
         os.close(fd)
 
     def remount(self):
-        if not harness.wait_for(lambda: self.test.run(["umount", self.dir], ok=None).status == 0,
-                                cluster.LIMIT_S)[0]:
-            raise harness.Failed(f"cannot unmount {self.dir}")
+        cluster.unmount_disk(self.test, self.dir)
         self.mount()
 
 

@@ -15,6 +15,7 @@ import time
 import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster
 import harness
 import idler
 import management
@@ -247,7 +248,7 @@ def a_disk_is_not_mounted(test, shell):
         shell.run("volume create disk %s:%s force" % (harness.ADDRESS, brick))
         shell.run("volume start disk")
         shell.run("volume stop disk")
-        test.run(["umount", mounted])
+        cluster.unmount_disk(test, mounted)
         os.makedirs(brick, exist_ok=True)
         shell.fails("volume start disk force",
                     "volume start: disk: failed: Brick directory %s has no volume id, and the brick's "

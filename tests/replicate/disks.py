@@ -7,7 +7,6 @@ import struct
 import tempfile
 
 import cluster
-import harness
 
 MIB = 1 << 20
 IOCTL_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
@@ -31,9 +30,7 @@ class Disk:
         fd = os.open(self.dir, os.O_RDONLY)
         fcntl.ioctl(fd, IOCTL_SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
         os.close(fd)
-        is_unmounted, _ = harness.wait_for(
-            lambda: self.test.run(["umount", self.dir], ok=None).status == 0, cluster.LIMIT_S)
-        self.test.require(is_unmounted, "the disk is unmounted")
+        cluster.unmount_disk(self.test, self.dir)
         self.mount()
 
     def fill(self):

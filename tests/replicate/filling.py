@@ -148,7 +148,7 @@ def roll_back_first_brick(test, volume, disk):
     volume.await_true(lambda: stamp_of(volume.bricks[1], 52) > stamp, "a later stamp is known")
     take_out(volume, 0)
     disk.lose_power()
-    test.run(["umount", disk.dir])
+    cluster.unmount_disk(test, disk.dir)
     shutil.copy(disk.dir + ".snapshot", disk.image)
     disk.mount()
     test.equal((standing_of(disk.brick), files_in(disk.brick.dir)), ("filled", OLD), "the old disk")

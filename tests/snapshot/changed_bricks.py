@@ -5,6 +5,7 @@ import os
 import re
 
 import support
+import cluster
 import harness
 import healing
 import trees
@@ -74,9 +75,9 @@ def a_disk_is_not_mounted(test, site):
     site.here.gluster("volume", "stop", "bare")
     test.run(["mount", "--bind", moved, moved])
     site.refuses("snapshot restore whole", "is a mount point now")
-    test.run(["umount", moved])
+    cluster.unmount_disk(test, moved)
     disk = site.disks[2]
-    test.run(["umount", disk.dir])
+    cluster.unmount_disk(test, disk.dir)
     site.refuses("snapshot restore whole", "its disk is not mounted")
     test.equal(os.listdir(disk.dir), [], "nothing is put on the mount point")
     site.snapshot("delete", "whole")
