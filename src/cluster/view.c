@@ -9,6 +9,7 @@ enum {
     SLOW_FACTOR = 4
 };
 #define SLOW_CHECK_NS (250 * NS_PER_MS)
+#define GRACE_POLL_NS (50 * NS_PER_MS)
 
 static struct cluster_view view_with(struct cluster *cluster, const struct call *call,
                                      bool is_checked)
@@ -68,6 +69,23 @@ brick_set view_alive(const struct cluster_view *view)
         if (xlator_link(view->cluster->xl->children[i]).connection == view->link[i].connection)
             alive |= BRICK_BIT(i);
     return alive;
+}
+
+/* Another client may still be reading from its caches of bricks that have restarted or are away.
+ * If those are a quorum, no recall has reached it, and its leases must run out. */
+void view_await_old_leases(const struct cluster_view *view, brick_set applied)
+{
+    const struct cluster *cluster = view->cluster;
+    brick_set silent = 0;
+
+    for_each_brick(i, applied)
+        silent |= view->link[i].is_in_grace ? BRICK_BIT(i) : 0;
+    while (silent && cluster_is_enough(cluster, silent | (cluster->all & ~applied))) {
+        env_sleep(GRACE_POLL_NS);
+        for_each_brick(i, silent)
+            if (!xlator_link(cluster->xl->children[i]).is_in_grace)
+                silent &= ~BRICK_BIT(i);
+    }
 }
 
 /* GlusterFS's bricks find a deleted file that is still open only by a descriptor. Returns the

@@ -9,7 +9,6 @@
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/times.h"
 
-#define GRACE_POLL_NS (50 * NS_PER_MS)
 
 void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64_t start,
                uint64_t end)
@@ -326,33 +325,6 @@ static void compare_replies(struct txn *txn, const struct fanout *fan, enum fop 
     }
 }
 
-static brick_set in_grace(const struct replicate *rep, brick_set set)
-{
-    brick_set found = 0;
-
-    for_each_brick(i, set)
-        found |= xlator_link(rep->cluster.xl->children[i]).is_in_grace ? BRICK_BIT(i) : 0;
-    return found;
-}
-
-/* Another client may still be reading from its caches of bricks that have restarted or are away.
- * If those are a quorum, no recall has reached it, and its leases must run out. */
-static void await_old_leases(const struct txn *txn)
-{
-    const struct replicate *rep = txn->rep;
-    brick_set silent = 0;
-
-    for_each_brick(i, txn->applied)
-        silent |= txn->view.link[i].is_in_grace ? BRICK_BIT(i) : 0;
-    if (rep->quorum_type == QUORUM_NONE || rep->thin_arbiter_brick)
-        return;
-    while (silent &&
-           cluster_is_enough(&rep->cluster, silent | (rep->cluster.all & ~txn->applied))) {
-        env_sleep(GRACE_POLL_NS);
-        silent = in_grace(rep, silent);
-    }
-}
-
 int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
 {
     AUTO(fanout) fan = TAKE(txn->early.replies);
@@ -387,7 +359,8 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
     for (unsigned i = 0; i < txn->count && !txn->is_stable; i++)
         claim_burst(&txn->claim[i])->changes++;
     times_note(txn, fan, survivors);
-    await_old_leases(txn);
+    if (txn->rep->quorum_type != QUORUM_NONE && !txn->rep->thin_arbiter_brick)
+        view_await_old_leases(&txn->view, txn->applied);
 
     if (survivors & txn->view.essential)
         survivors &= txn->view.essential;
