@@ -39,6 +39,22 @@ def caches_follow_another_mount(volume):
     volume.mounts.pop().umount()
 
 
+def the_kernel_keeps_paths(volume):
+    def count_of_requests():
+        volume.command("profile", "info", "clear")
+        for _ in range(100):
+            os.stat(mount.dir + "/deep/er")
+        text = volume.pool[0].gluster("volume", "profile", volume.name, "info", "cumulative")
+        return sum(map(int, re.findall(r"(\d+) +(?:LOOKUP|STAT)$", text, re.MULTILINE)))
+
+    mount = volume.pool.mount(volume.name)
+    os.makedirs(volume.dir + "/deep/er")
+    volume.command("profile", "start")
+    volume.await_true(lambda: 0 < count_of_requests() < 100, "most lookups stay in the kernel")
+    volume.command("profile", "stop")
+    mount.umount()
+
+
 def direct_io_needs_alignment(volume):
     fd = os.open(volume.dir + "/direct", os.O_RDWR | os.O_CREAT | os.O_DIRECT)
     with mmap.mmap(-1, 512) as sector:
@@ -175,8 +191,8 @@ def run(test):
         disks = [power.Disk(server, 1024) for server in pool.servers]
         volume = support.Dispersed(pool, "v", 4, 2, bricks=[disks[index % 3].brick(f"v{index}")
                                                             for index in range(6)])
-    for case in (caches_follow_another_mount, direct_io_needs_alignment, quota_counts_whole_files,
-                 rot_is_rebuilt_from_fragments, health_speaks_of_fragments,
+    for case in (caches_follow_another_mount, the_kernel_keeps_paths, direct_io_needs_alignment,
+                 quota_counts_whole_files, rot_is_rebuilt_from_fragments, health_speaks_of_fragments,
                  fragments_are_not_restored_as_files, snapshots_have_unsynced_writes):
         with test.step(case.__name__.replace("_", " "), LIMIT_S):
             case(volume)

@@ -167,6 +167,45 @@ static int forward_uncovered(const struct cache_request *req, const struct query
     return ret;
 }
 
+static bool holds_fragments(const struct cache *cache)
+{
+    const struct xlator *xl = cache->remote->xl;
+
+    return xl->parent_count == 1 && xl->parents[0]->type->children_hold == CHILDREN_HOLD_FRAGMENTS;
+}
+
+/* The marks of fragments always come from the bricks. Leases still let the kernel keep names and
+ * the attributes of directories. A file's size can change without a recall, by a rollback. */
+static int fetch_for_kernel(const struct cache_request *req, const struct query *query, void *reply)
+{
+    AUTO(dict) request = cache_keys_request(req->cache, query->xdata, 0);
+    struct cache_node *dir = NULL, *node = NULL;
+    union fop_args in;
+
+    if (!request)
+        return -ENOMEM;
+    memcpy(&in, query->args, fop_info[query->op].args_size);
+    *fop_args_xdata(query->op, &in) = request;
+    const int ret = cache_forward(req, query->op, &in, reply);
+    if (ret == -ENOTCONN)
+        return ret;
+    struct dict *xdata = *fop_reply_xdata(query->op, reply);
+    const struct iatt *stat = fop_reply_stat(query->op, reply);
+
+    HOLD(&req->cache->mutex);
+    if (query->name && (ret >= 0 || ret == -ENOENT) && cache_is_granted(xdata, 0))
+        dir = cache_store_dir_locked(req, &query->inode->gfid, query->name);
+    if (ret >= 0 && S_ISDIR(stat->mode) && cache_is_granted(xdata, 1))
+        node = cache_store_stat_locked(req, stat, NULL, 0);
+    if (query->name)
+        cache_cover_name_locked(req, dir);
+    cache_cover_attr_locked(req, node);
+    cache_store_trim(&req->cache->store, req->cache->policy.bytes_max);
+    if (xdata)
+        dict_remove(xdata, CACHE_GRANT_KEY);
+    return ret;
+}
+
 /* --- answering -------------------------------------------------------------------------------- */
 
 static int answer_stat_locked(const struct cache_request *req, const struct query *query,
@@ -280,6 +319,8 @@ int cache_stat(struct cache_request *req, enum fop op, const void *args, void *r
         cache_must_ask_about(req, fop_subject_fd(op, args)))
         return forward_uncovered(req, &query, reply);
     int ret = answer(req, &query, reply);
+    if (!query.is_cacheable && req->call->cover && holds_fragments(req->cache))
+        return fetch_for_kernel(req, &query, reply);
     if (!query.is_cacheable)
         return forward_uncovered(req, &query, reply);
     if (ret == CACHE_MISS && query.lacks_dir) {
