@@ -75,6 +75,17 @@ static bool is_left_alone(const struct crawl *crawl, const struct heal *heal)
     return crawl->healer->ops->may_be_running(heal) && !crawl->visits_busy && heal_is_locked(heal);
 }
 
+/* Asks only the crawled brick. Whatever else the others know is in their own indexes. */
+static bool is_busy_here(const struct crawl *crawl, struct heal *heal)
+{
+    const brick_set up = heal->up;
+
+    heal->up = BRICK_BIT(crawl->brick);
+    const bool is_busy = heal_inspect(heal, NULL) == 0 && is_left_alone(crawl, heal);
+    heal->up = up;
+    return is_busy;
+}
+
 static int index_entry_prune(const struct walk *walk, struct heal *heal, const char *name)
 {
     brick_set brick = BRICK_BIT(walk->crawl->brick);
@@ -97,6 +108,8 @@ static int index_entry_visit(struct walk *walk, const char *name)
     int ret = job_new(crawl, &gfid, &heal);
     if (ret < 0 || !(heal->up & BRICK_BIT(crawl->brick)))
         return ret < 0 ? ret : -ENOTCONN;
+    if (crawl->expects_busy && is_busy_here(crawl, heal))
+        return 0;
     ret = heal_inspect(heal, NULL);
     if (ret == 0 &&
         (!(heal->present & BRICK_BIT(crawl->brick)) || !heal->healer->ops->is_needed(heal))) {

@@ -20,7 +20,7 @@ enum {
 };
 
 struct sweep {
-    bool is_background, is_routine, is_full, heals_ancestry;
+    bool is_background, is_routine, is_full, heals_ancestry, expects_busy;
     struct crawl_record sum;
 };
 
@@ -106,6 +106,7 @@ static int brick_sweep(struct healer *healer, unsigned brick, struct sweep *swee
         .prunes = true,
         .compares_root = sweep->is_background && !sweep->is_routine,
         .heals_ancestry = sweep->heals_ancestry,
+        .expects_busy = sweep->expects_busy,
     };
 
     heal_progress_begin(healer, brick, is_full);
@@ -237,6 +238,7 @@ static void healer_run(void *arg)
         sweep.is_full = survey.is_complete && full_request_take(healer);
         /* Healing by path is slow, so it is for what the heal of directories has left over. */
         sweep.heals_ancestry = !previous.healed && !previous.busy && previous.missing;
+        sweep.expects_busy = sweep.is_routine && !previous.healed;
         uint64_t start_ns = env_now_ns();
         (void)sweep_run(healer, &survey, &sweep); /* the next sweep tries again */
         pause_ns = pause_after(&sweep, env_now_ns() - start_ns, survey.settings.timeout_s);

@@ -147,6 +147,7 @@ struct crawl {
     bool compares_root;  /* visit the root with is_full set, to notice an emptied brick */
     bool visits_busy;    /* also visit what only a running transaction has marked */
     bool heals_ancestry; /* create missing inodes by their path */
+    bool expects_busy;   /* most index entries are likely to be of running transactions */
 };
 /* Both are called from outside the gate. */
 must_check int crawl_index(struct crawl *crawl);
