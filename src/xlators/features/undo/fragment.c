@@ -6,6 +6,12 @@
 #include "core/env.h"
 #include "xlators/features/undo/undo.h"
 
+enum {
+    PADDING_BYTES = 128 << 10,
+    PADDED_CHANGE_BYTES_MAX = 16 << 10,
+    PADDED_CHANGES_MIN = 4,
+};
+
 void undo_forget(struct xlator *xl, struct inode *inode, void *state)
 {
     struct fragment *fragment = state;
@@ -119,7 +125,7 @@ static void take_log(struct fragment *fragment, const struct undo_log *log)
     fragment->begin = log->begin;
     fragment->prepared = log->prepared;
     fragment->end = log->end;
-    fragment->extent = 0;
+    fragment->padded = fragment->extent = 0;
     fragment->is_named = false;
     fragment->is_sealed = log->end > 0;
     fragment->begun = fragment->done = 0;
@@ -231,16 +237,31 @@ static int open_and_append_locked(const struct job *job, int *fd)
     return *fd < 0 ? *fd : append_locked(job, *fd);
 }
 
+/* A sync that does not make the file longer needs no commit of the file system's metadata. */
+static void pad_locked(const struct job *job, int fd)
+{
+    static const uint8_t zeros[PADDING_BYTES];
+    struct fragment *fragment = job->fragment;
+    const struct iovec iov = { (void *)(uintptr_t)zeros, sizeof(zeros) };
+
+    if (!job->is_durable || job->record.bytes > PADDED_CHANGE_BYTES_MAX ||
+        fragment->begun < PADDED_CHANGES_MIN || fragment->end < fragment->padded)
+        return;
+    (void)!env_pwritev(fd, &iov, 1, fragment->end, 0); /* without them, syncs are only slower */
+    fragment->padded = fragment->end + sizeof(zeros);
+}
+
 /* New data waits until the spare space is back, or it would use that up. */
 static int append_or_use_spare(const struct job *job, int *fd)
 {
     struct undo *undo = job->fragment->xl->state;
 
     HOLD(&job->fragment->appending);
-    if (adds_data_locked(job))
-        return spare_take(undo) ?: open_and_append_locked(job, fd);
-    const int ret = open_and_append_locked(job, fd);
-    if (!error_is_no_space(ret))
+    const bool adds_data = adds_data_locked(job);
+    const int ret = (adds_data ? spare_take(undo) : 0) ?: open_and_append_locked(job, fd);
+    if (ret == 0 && adds_data)
+        pad_locked(job, *fd);
+    if (adds_data || !error_is_no_space(ret))
         return ret;
     HOLD(&undo->sparing);
     spare_release_locked(undo);

@@ -48,6 +48,7 @@ struct fragment {
     pthread_mutex_t appending; /* on workers; with the shared lock, it protects the rest */
     struct undo_record begin;
     _Atomic uint64_t end;    /* of the log; 0: there is none */
+    uint64_t padded;         /* up to here the log's file has been written, perhaps with zeros */
     _Atomic uint64_t extent; /* no change has written beyond it */
     _Atomic bool is_named;   /* the log's name is on disk */
     bool is_sealed;          /* it takes no more changes */
