@@ -82,6 +82,10 @@ def outage_heals(volume, other, model):
         with open(volume.dir + "/sparse", "wb") as file:
             file.seek(64 * MIB)
             file.write(b"end")
+        with open(volume.dir + "/islands", "wb") as file:  # large files heal in parallel pieces
+            for start, length in (0, 5 * MIB + 1), (6 * MIB, 9), (8 * MIB - 3, 6), (19 * MIB, MIB):
+                file.seek(start + 7)
+                file.write(test.random.randbytes(length))
         test.check(healing.read(volume.dir + "/edited") == model, "reads without those bricks")
         test.check("/edited" in volume.command("heal", "info"), "heal info lists a changed file")
         volume.refuses(f"reset-brick {volume.bricks[-1].name} start", "Too few other bricks")

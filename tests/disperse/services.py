@@ -192,8 +192,9 @@ def run(test):
         volume = support.Dispersed(pool, "v", 4, 2, bricks=[disks[index % 3].brick(f"v{index}")
                                                             for index in range(6)])
     for case in (caches_follow_another_mount, the_kernel_keeps_paths, direct_io_needs_alignment,
-                 quota_counts_whole_files, rot_is_rebuilt_from_fragments, health_speaks_of_fragments,
-                 fragments_are_not_restored_as_files, snapshots_have_unsynced_writes):
+                 quota_counts_whole_files, rot_is_rebuilt_from_fragments,
+                 health_speaks_of_fragments, fragments_are_not_restored_as_files,
+                 snapshots_have_unsynced_writes):
         with test.step(case.__name__.replace("_", " "), LIMIT_S):
             case(volume)
 

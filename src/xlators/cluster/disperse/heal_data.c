@@ -13,6 +13,10 @@
 
 #define LARGE_FILE_BYTES (UINT64_C(16) << 20)
 
+enum {
+    PARALLEL_PIECES = 4 /* of a large file; small files are healed in parallel */
+};
+
 /* The query makes the brick notice that its undo log is about another version. */
 static int reset_marks(struct heal *heal, struct disperse_burst *burst,
                        const struct brick_marks *old, unsigned sink)
@@ -77,50 +81,88 @@ static int write_run(struct heal *heal, const struct disperse *disperse, brick_s
                      uint64_t offset, const uint8_t *data, size_t bytes)
 {
     AUTO_FREE struct writev_args *in = calloc(disperse->cluster.count, sizeof(*in));
+    AUTO(fanout) fan = fanout_new(&heal->call, disperse->cluster.count);
     FRAGMENTS fragments = { 0 };
 
-    if (!in)
+    if (!in || !fan)
         return -ENOMEM;
     fragments_alloc(&fragments, sinks, (uint32_t)(bytes / disperse->data_count));
     fragments_encode(disperse, &fragments, sinks, 0, data, bytes / disperse->stripe_bytes);
     for_each_brick(i, sinks) {
         in[i] = (struct writev_args){ .fd = heal->fd, .offset = offset / disperse->data_count };
         fragments_lend(&fragments, i, &in[i].payload);
-        heal_start(heal, heal->fan, i, FOP_WRITEV, &in[i]);
+        heal_start(heal, fan, i, FOP_WRITEV, &in[i]);
     }
-    int ret = heal_wait(heal, sinks);
-    for_each_brick(i, sinks)
-        if (ret == 0 && heal->fan->leg[i].ret != (int)fragments.bytes)
-            ret = -ENOSPC;
+    fanout_wait(fan);
     heal->healer->progress[heal->origin].bytes += (uint64_t)fragments.bytes * bricks_count(sinks);
-    return ret;
+    for_each_brick(i, sinks) {
+        const int ret = fan->leg[i].ret;
+        if (ret != (int)fragments.bytes)
+            return ret >= 0 ? -ENOSPC : ret == -EIO ? -EREMOTEIO : ret;
+    }
+    return 0;
 }
 
-/* Advances *offset. Where the data is zeros, a sink has a hole or the zeros that a client wrote.
- * Without sinks it only reads. */
-static int copy_piece(struct heal *heal, struct disperse_burst *burst, brick_set sinks,
-                      uint64_t *offset)
+struct piece {
+    struct heal *heal;
+    struct disperse_burst *burst;
+    brick_set sinks;
+    uint64_t offset;
+    size_t bytes;
+    bool has_data;
+    int ret;
+};
+
+/* Where the data is zeros, a sink has a hole or the zeros that a client wrote. */
+static void copy_piece(void *arg)
+{
+    struct piece *piece = arg;
+    const struct disperse *disperse = piece->burst->disperse;
+    const size_t page = (size_t)BUF_BYTES_MIN * disperse->data_count, bytes = piece->bytes;
+    AUTO(buf) buf = buf_get(bytes);
+    const uint8_t *data = buf->data;
+
+    piece->ret = stripes_fetch(piece->burst, NULL, piece->offset, buf->data, (uint32_t)bytes);
+    for (size_t start = 0, stop = 0; piece->ret == 0 && start < bytes; start = stop + page) {
+        for (stop = start; stop < bytes && !is_zeros(data + stop, MIN(page, bytes - stop));)
+            stop = MIN(stop + page, bytes);
+        if (stop > start && piece->sinks)
+            piece->ret = write_run(piece->heal, disperse, piece->sinks, piece->offset + start,
+                                   data + start, stop - start);
+        piece->has_data |= stop > start;
+    }
+}
+
+/* Advances *offset. Without sinks it only reads. */
+static int copy_pieces(struct heal *heal, struct disperse_burst *burst, brick_set sinks,
+                       uint64_t *offset)
 {
     const struct disperse *disperse = burst->disperse;
     const size_t page = (size_t)BUF_BYTES_MIN * disperse->data_count;
     const uint64_t end = fragment_length(burst->size, disperse->data_count) * disperse->data_count;
-    const size_t bytes = MIN(end - *offset, BUF_BYTES_MAX / page * page);
-    AUTO(buf) buf = buf_get(bytes);
-    const uint8_t *data = buf->data;
-    bool has_data = false;
+    const unsigned most = burst->size < LARGE_FILE_BYTES ? 1 : PARALLEL_PIECES;
+    struct piece pieces[PARALLEL_PIECES];
+    struct fgroup group;
+    unsigned count = 0;
 
-    int ret = stripes_fetch(burst, NULL, *offset, buf->data, (uint32_t)bytes);
-    for (size_t start = 0, stop = 0; ret == 0 && start < bytes; start = stop + page) {
-        for (stop = start; stop < bytes && !is_zeros(data + stop, MIN(page, bytes - stop));)
-            stop = MIN(stop + page, bytes);
-        if (stop > start && sinks)
-            ret = write_run(heal, disperse, sinks, *offset + start, data + start, stop - start);
-        has_data |= stop > start;
-    }
-    *offset += bytes;
-    if (ret == 0 && !has_data && *offset < end)
-        ret = stripes_seek(burst, false, *offset, offset);
-    return ret;
+    assert(*offset < end && !(sinks & burst->current));
+    fgroup_init(&group, 0);
+    do {
+        struct piece *piece = &pieces[count++];
+        *piece = (struct piece){ heal, burst, sinks, *offset,
+                                 .bytes = MIN(end - *offset, BUF_BYTES_MAX / page * page) };
+        *offset += piece->bytes;
+        if (count == most || fgroup_start(&group, "heal piece", copy_piece, piece) < 0)
+            copy_piece(piece);
+    } while (count < most && *offset < end);
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    for (unsigned i = 0; i < count; i++)
+        if (pieces[i].ret < 0)
+            return pieces[i].ret;
+    if (pieces[count - 1].has_data || *offset == end)
+        return 0;
+    return stripes_seek(burst, false, *offset, offset);
 }
 
 static int finish(struct heal *heal, struct disperse_burst *burst, brick_set sinks)
@@ -167,7 +209,7 @@ static int copy(struct heal *heal, struct claim *claim, brick_set sinks,
         sinks = still_following(heal, burst, sinks);
         if (!sinks || heal_must_yield(heal))
             return sinks ? -ECANCELED : -EAGAIN;
-        int ret = offset < burst->size ? copy_piece(heal, burst, sinks, &offset) : 0;
+        int ret = offset < burst->size ? copy_pieces(heal, burst, sinks, &offset) : 0;
         if (ret < 0 || offset >= burst->size)
             return ret < 0 ? ret : finish(heal, burst, sinks);
         transfer->done = MIN(offset, transfer->size);
@@ -202,7 +244,8 @@ static int check_sources(struct heal *heal, struct claim *claim, brick_set sinks
     if (bricks_count(claim_burst(claim)->current) == disperse->data_count)
         ret = with_old_data(claim_burst(claim), &old);
     for (uint64_t offset = 0; ret == 0 && (old & sinks) && offset < claim_burst(claim)->size;) {
-        ret = heal_must_yield(heal) ? -ECANCELED : copy_piece(heal, claim_burst(claim), 0, &offset);
+        ret = heal_must_yield(heal) ? -ECANCELED
+                                    : copy_pieces(heal, claim_burst(claim), 0, &offset);
         if (ret < 0 || offset >= claim_burst(claim)->size)
             return ret == -EIO ? -EREMOTEIO : ret;
         burst_leave(claim);

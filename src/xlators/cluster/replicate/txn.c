@@ -9,7 +9,6 @@
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/times.h"
 
-
 void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64_t start,
                uint64_t end)
 {
