@@ -125,7 +125,8 @@ static void take_log(struct fragment *fragment, const struct undo_log *log)
     fragment->begin = log->begin;
     fragment->prepared = log->prepared;
     fragment->end = log->end;
-    fragment->padded = fragment->extent = 0;
+    fragment->padded = 0;
+    fragment->extent = 0;
     fragment->is_named = false;
     fragment->is_sealed = log->end > 0;
     fragment->begun = fragment->done = 0;
