@@ -94,8 +94,8 @@ bool survey_is_split(const struct disperse *disperse, const struct survey *surve
 /* Whether the known bricks differ in a version or in the size. */
 bool survey_differs(const struct survey *survey) nowait;
 
-/* The part of a fragment's dirty mark that is in units of DIRTY_OUTDATED. */
-uint64_t marks_outdated(const struct brick_marks *marks) nowait;
+/* The part of a dirty mark that is in units of DIRTY_DEEP; of a file, that is DIRTY_OUTDATED. */
+uint64_t marks_deep(const struct brick_marks *marks) nowait;
 bool marks_is_key(const char *key) nowait;
 /* Removes them from a dictionary, which may be NULL. */
 void marks_hide(struct dict *dict) nowait;

@@ -282,8 +282,7 @@ static int mark_child(struct heal *dir, const struct cluster_view *view, unsigne
  * down its own tree, so the search survives a restart and shows in `heal info`. */
 static int pass_deep_mark(struct heal *dir, const struct cluster_view *view, unsigned brick)
 {
-    const uint64_t count = survey_of(dir)->of[brick].dirty[PART_CONTENTS] % DIRTY_RUNNING /
-                           DIRTY_DEEP;
+    const uint64_t count = marks_deep(&survey_of(dir)->of[brick]) / DIRTY_DEEP;
     DIRENTS page = { 0 };
     uint64_t offset = 0;
     int ret = count > 0;
@@ -302,8 +301,7 @@ static void find_uncompared(struct crawl *crawl, struct heal *heal, int inspecte
     if (inspected < 0 || survey_ahead(disperse_of(heal->cluster), survey))
         crawl->error = -EAGAIN;
     for_each_brick(i, survey->type == S_IFDIR ? survey->known : 0)
-        if (survey->of[i].dirty[PART_CONTENTS] % DIRTY_RUNNING >= DIRTY_DEEP ||
-            survey_differs(survey))
+        if (marks_deep(&survey->of[i]) || survey_differs(survey))
             crawl->error = -EAGAIN;
 }
 

@@ -26,7 +26,7 @@ static int reset_marks(struct heal *heal, struct disperse_burst *burst,
     const uint64_t steps[PARTS] = { (burst->version[PART_CONTENTS] | VERSION_HEALING) -
                                     old->version[PART_CONTENTS] };
     const uint64_t config = disperse->config - old->config;
-    const uint64_t dirty[PARTS] = { 0 - marks_outdated(old) };
+    const uint64_t dirty[PARTS] = { 0 - marks_deep(old) };
     AUTO(dict) deltas = NULL;
     AUTO(dict) size = NULL;
     AUTO(dict) xdata = NULL;

@@ -114,9 +114,9 @@ static uint64_t version_of(const struct brick_marks *marks)
     return marks->version[PART_CONTENTS] & ~VERSION_HEALING;
 }
 
-uint64_t marks_outdated(const struct brick_marks *marks)
+uint64_t marks_deep(const struct brick_marks *marks)
 {
-    return marks->dirty[PART_CONTENTS] % DIRTY_RUNNING / DIRTY_OUTDATED * DIRTY_OUTDATED;
+    return marks->dirty[PART_CONTENTS] % DIRTY_RUNNING / DIRTY_DEEP * DIRTY_DEEP;
 }
 
 brick_set survey_outdated(const struct survey *survey)
@@ -124,7 +124,7 @@ brick_set survey_outdated(const struct survey *survey)
     brick_set outdated = 0;
 
     for_each_brick(i, survey->type == S_IFREG ? survey->known : 0)
-        outdated |= marks_outdated(&survey->of[i]) ? BRICK_BIT(i) : 0;
+        outdated |= marks_deep(&survey->of[i]) ? BRICK_BIT(i) : 0;
     return outdated;
 }
 
@@ -139,7 +139,7 @@ static struct verdict reach_of(const struct disperse *disperse, const struct sur
         const bool is_next = version && marks->log.next_version == version &&
                              marks->log.next_size == size;
         if (!(is_next || (version_of(marks) == version && marks->size == size)) ||
-            marks->config != disperse->config || marks_outdated(marks) ||
+            marks->config != disperse->config || marks_deep(marks) ||
             marks->length < fragment_length(size, disperse->data_count))
             continue;
         verdict.uncommitted |= is_next ? BRICK_BIT(i) : 0;

@@ -64,7 +64,7 @@ static int resolve(struct heal *heal, unsigned source)
         return -EALREADY;
     struct survey unmarked = survey;
     for_each_brick(i, survey.known)
-        unmarked.of[i].dirty[PART_CONTENTS] -= marks_outdated(&survey.of[i]);
+        unmarked.of[i].dirty[PART_CONTENTS] -= marks_deep(&survey.of[i]);
     const brick_set old = survey_current(disperse, &unmarked);
     if (!(old & BRICK_BIT(source)))
         return -ENODATA;
@@ -76,7 +76,7 @@ static int resolve(struct heal *heal, unsigned source)
     for_each_brick(i, survey_outdated(&survey))
         ret = ret
                   ?: add_durably(heal, i, FRAGMENT_DIRTY_XATTR,
-                                 DIRTY_PENDING - marks_outdated(&survey.of[i]));
+                                 DIRTY_PENDING - marks_deep(&survey.of[i]));
     healer_wake(heal->healer);
     return ret;
 }
