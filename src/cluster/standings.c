@@ -45,6 +45,16 @@ void standing_skip_stamps(struct standing *standing)
     standing->stamp += count;
 }
 
+/* The disk that it had before may return. That one must not have the stamps of the new history. */
+void standing_begin_history(struct standing *standing, uint64_t floor)
+{
+    uint32_t count;
+
+    env_random(&count, sizeof(count));
+    memset(standing->gap, 0, sizeof(standing->gap));
+    standing->stamp = MAX(standing->stamp, floor) + count;
+}
+
 struct standing_peer standing_peer_named(const struct standing *standing, const char *name)
 {
     const uint64_t id = XXH64(name, strlen(name), 0);

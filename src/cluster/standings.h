@@ -12,5 +12,7 @@ must_check int standing_update(const struct cluster_view *view, unsigned brick,
                                struct standing *own, struct standing next);
 /* Call it before the first raise of a stamp after the brick has started. */
 void standing_skip_stamps(struct standing *standing) nowait;
+/* Call it for a brick that was rolled back, before its stamp is raised above that floor. */
+void standing_begin_history(struct standing *standing, uint64_t floor) nowait;
 /* What the standing says of the peer with that name; zeros if nothing. */
 struct standing_peer standing_peer_named(const struct standing *standing, const char *name) nowait;

@@ -21,7 +21,7 @@ NAMES = "empty", "a/b/file", "large"
 class Site:
     """2+1 on disks that can be rolled back to a time before all files but `still` changed."""
 
-    def __init__(self, pool, name):
+    def __init__(self, pool, name, is_staggered=False):
         self.test = pool.test
         self.disks = [disks.Disk(server, 48) for server in pool.servers]
         self.volume = support.Dispersed(pool, name, 2, 1, {"storage.reserve": "0"},
@@ -32,6 +32,11 @@ class Site:
         self.old = self.store(0, 5000, 300_000)
         for index in range(3):
             self.save(index, "old")
+            if is_staggered and index == 0:
+                healing.write(self.volume.dir + "/still", b"still")
+                self.volume.await_healed()
+                self.volume.await_true(lambda: self.stamps(2)[1] > self.disks[0].stamp,
+                                       "the first copy is older than the others")
         for number in range(3):     # each raises the version of the directory
             healing.write(f"{self.volume.dir}/a/b/brief{number}", b"")
             os.unlink(f"{self.volume.dir}/a/b/brief{number}")
@@ -164,8 +169,8 @@ def the_original_disk_brings_the_files_back(pool):
     site.volume.stop()
 
 
-def a_disk_of_an_abandoned_history_is_stale(pool):
-    site = Site(pool, "fork")
+def a_disk_of_an_abandoned_history_is_stale(pool, is_staggered=False):
+    site = Site(pool, "fork" + "ed" * is_staggered, is_staggered)
     site.swap_disks([0, 1, 2], "old")
     site.check(site.old, "after all bricks were restored")
     healing.write(site.volume.dir + "/a/b/later", b"later")
@@ -179,6 +184,10 @@ def a_disk_of_an_abandoned_history_is_stale(pool):
     site.volume.command("set", "features.shard", "on")
     site.volume.refuses(f"heal split-brain source-brick {site.bricks[1].name}", "shards")
     site.volume.stop()
+
+
+def so_it_is_if_its_copy_was_older_than_the_others(pool):
+    a_disk_of_an_abandoned_history_is_stale(pool, is_staggered=True)
 
 
 def restored_bricks_do_not_serve_without_their_witness(pool):
@@ -231,6 +240,7 @@ def run(test):
     for case in (one_restored_brick_is_checked_before_it_counts,
                  two_restored_bricks_fail_until_the_old_state_is_chosen,
                  the_original_disk_brings_the_files_back, a_disk_of_an_abandoned_history_is_stale,
+                 so_it_is_if_its_copy_was_older_than_the_others,
                  restored_bricks_do_not_serve_without_their_witness, restored_bricks_deny_no_name,
                  a_brick_from_before_a_snapshot_restore_is_refused):
         with test.step(case.__name__.replace("_", " "), LIMIT_S):

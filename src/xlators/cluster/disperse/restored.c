@@ -170,13 +170,14 @@ static int comparison_start(struct stamps *stamps, unsigned brick)
 static int stamp_raise(struct stamps *stamps, unsigned brick)
 {
     struct standing next = stamps->of[brick];
+    uint64_t floor = 0;
 
+    for_each_brick(i, stamps->stored)
+        floor = MAX(floor, peer_of(stamps, i, brick).floor);
     if (stamps->behind & BRICK_BIT(brick))
-        memset(next.gap, 0, sizeof(next.gap));
+        standing_begin_history(&next, floor);
     else if (next.stamp > 0 && (stamps->restarted & BRICK_BIT(brick)))
         standing_skip_stamps(&next);
-    for_each_brick(i, stamps->behind & BRICK_BIT(brick) ? stamps->stored : 0)
-        next.stamp = MAX(next.stamp, peer_of(stamps, i, brick).floor);
     next.stamp++;
     return standing_update(&stamps->view, brick, &stamps->of[brick], next);
 }

@@ -22,7 +22,7 @@ int standings_advance(struct standings *standings, unsigned brick, enum standing
 
     assert(state != STANDING_SUSPECT);
     if (next.state == STANDING_SUSPECT)
-        memset(next.gap, 0, sizeof(next.gap));
+        standing_begin_history(&next, standings_floor(standings, brick));
     else if (next.stamp > 0 && (standings->restarted & BRICK_BIT(brick)))
         standing_skip_stamps(&next);
     next.state = state;
