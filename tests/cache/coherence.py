@@ -159,6 +159,25 @@ def open_files_and_xattrs_follow_changes(test, volume):
         test.equal(file.read(), data, "an open file survives its removal")
 
 
+def an_open_file_shows_synced_changes_at_once(test, volume):
+    """The writer's burst ends while the reader's GETATTR is under way."""
+    mine, theirs = volume.mount().path, volume.mount().path
+    stale = []
+    for number in range(test.number(4, 40)):
+        data = test.random.randbytes(100)
+        (theirs / str(number)).write_bytes(data)
+        with open(theirs / str(number), "rb", 0) as file:
+            for step in range(6):
+                os.pread(file.fileno(), 9999, 0)
+                data = data * (number % 2) + test.random.randbytes(100)
+                with open(mine / str(number), "r+b", 0) as writer:
+                    writer.write(data)
+                    os.fsync(writer.fileno())
+                stale += [(number, step)] * (os.pread(file.fileno(), 9999, 0) != data)
+                time.sleep(0.03)
+    test.equal(stale, [], "stale reads")
+
+
 def concurrent_renames_do_not_deadlock(test, volume):
     mounts = [volume.mount().path for _ in range(3)]
     rounds, barrier = test.number(3, 30), threading.Barrier(len(mounts))
@@ -261,6 +280,7 @@ support.main([
     changes_show_in_the_middle_of_a_listing,
     append_by_name_follows_a_log_rotation,
     open_files_and_xattrs_follow_changes,
+    an_open_file_shows_synced_changes_at_once,
     concurrent_renames_do_not_deadlock,
     stopped_holder_delays_briefly_and_serves_nothing_stale,
     cut_off_holder_delays_briefly_and_serves_nothing_stale,

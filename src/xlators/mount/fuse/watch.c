@@ -4,6 +4,7 @@
 #include <fcntl.h>
 
 #include "graph/gate.h"
+#include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/file.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/notify.h"
@@ -140,6 +141,30 @@ void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_
         check.watch->owes_size = true;
 }
 
+unsigned watch_notices(const struct handle *handle)
+{
+    return handle->is_watched ? handle->inode_state->watch.notices : 0;
+}
+
+/* A check that is under way may still overtake the reply. But only a reply can tell the kernel of
+ * a smaller size, so that one is not given up in advance. */
+void watch_catch_up(struct fuse *fuse, const struct handle *handle, unsigned notices_before,
+                    const struct iatt *stat)
+{
+    if (!handle->is_watched || handle->is_direct)
+        return;
+    struct watch *watch = &handle->inode_state->watch;
+    const struct check check = { fuse, handle->fd->inode, watch };
+    struct call call = { 0 };
+
+    if (attr_digest(stat) == watch->version ||
+        (watch->notices == notices_before && (watch->wanted == 0 || stat->size < watch->size)))
+        return;
+    kernel_forget_file(fuse, check.inode, 0);
+    if (size_raise(&check, &call, stat->size) < 0)
+        watch->owes_size = true;
+}
+
 static int stat_watched(const struct check *check, struct call *call, struct stat_reply *out)
 {
     struct xlator *child = fuse_child(check->fuse);
@@ -175,6 +200,7 @@ static void check_once(const struct check *check)
     check->watch->due_ns = env_now_ns() + (is_leased ? LEASED_POLL_NS : POLL_NS);
     if (ret < 0 || (version && version == check->watch->version) || fuse->stopping)
         return;
+    check->watch->notices++;
     kernel_forget_file(fuse, check->inode, 0);
     call = (struct call){ .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     graph_enter(fuse->xl->graph);
@@ -224,8 +250,10 @@ void watch_recall(struct fuse *fuse, struct inode *inode)
 {
     struct inode_state *state = slot_get(&inode->slots, fuse->xl);
 
-    if (state && state->watch.readers > 0)
-        check_start(fuse, inode, &state->watch);
+    if (!state || state->watch.readers == 0)
+        return;
+    state->watch.notices++;
+    check_start(fuse, inode, &state->watch);
 }
 
 void watch_note_false_pages(struct fuse *fuse, const struct handle *handle)

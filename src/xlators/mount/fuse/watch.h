@@ -14,6 +14,7 @@ struct watch {                    /* in an inode_state */
     _Atomic uint64_t due_ns;      /* of the next periodic check */
     _Atomic unsigned readers;     /* handles that may use the pages */
     _Atomic unsigned wanted;      /* checks; while nonzero, a fiber is making them */
+    _Atomic unsigned notices;     /* counts the invalidations that recalls and checks send */
     _Atomic bool was_written;     /* by this mount, since the latest periodic check */
     _Atomic bool owes_size;       /* a lock was granted, and the size could not be raised */
     _Atomic bool has_false_pages; /* whatever the file's version is */
@@ -34,6 +35,11 @@ void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle 
 void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle);
 /* And before the reply to the next GETATTR, if that has failed. */
 void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_t size);
+/* Around the request behind a GETATTR of a handle. If the kernel will ignore the reply, the second
+ * drops old pages and raises the size, so that the read that waits for it sees the change. */
+unsigned watch_notices(const struct handle *handle) nowait;
+void watch_catch_up(struct fuse *fuse, const struct handle *handle, unsigned notices_before,
+                    const struct iatt *stat);
 /* The kernel takes a smaller size from the first of several READs to end early. If that one lies
  * beyond the end, the size is too large and the last page supplies zeros, until it is dropped. */
 void watch_note_empty_read(struct fuse *fuse, const struct handle *handle) nowait;

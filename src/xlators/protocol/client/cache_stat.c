@@ -319,7 +319,8 @@ int cache_stat(struct cache_request *req, enum fop op, const void *args, void *r
         cache_must_ask_about(req, fop_subject_fd(op, args)))
         return forward_uncovered(req, &query, reply);
     int ret = answer(req, &query, reply);
-    if (!query.is_cacheable && req->call->cover && holds_fragments(req->cache))
+    if (!query.is_cacheable && req->call->cover && holds_fragments(req->cache) &&
+        !S_ISREG(query.inode->type))
         return fetch_for_kernel(req, &query, reply);
     if (!query.is_cacheable)
         return forward_uncovered(req, &query, reply);
