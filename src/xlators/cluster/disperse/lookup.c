@@ -222,8 +222,8 @@ static int stat_once(struct disperse *disperse, struct call *call, enum fop op, 
         return ret;
     const brick_set holders = legs_succeeded(inquiry.fan), lacking = legs_absent(inquiry.fan);
     /* features/shard deletes a file's blocks if it is missing, so every brick must agree. */
-    if (dict_get(xdata, UNLINKED_KEY) && !dict_get(xdata, QUORUM_SUFFICES_KEY) && lacking != all &&
-        !is_decodable(disperse, holders))
+    const bool is_strict = dict_get(xdata, UNLINKED_KEY) && !dict_get(xdata, QUORUM_SUFFICES_KEY);
+    if (is_strict && lacking != all && !is_decodable(disperse, holders))
         return -EAGAIN;
     if (is_decodable(disperse, lacking))
         return absence_error(inquiry.fan, all);
@@ -234,7 +234,8 @@ static int stat_once(struct disperse *disperse, struct call *call, enum fop op, 
     if (ret == 0)
         ret = answer(&inquiry, largest_group(inquiry.fan, holders, is_same_file), reply);
     *ret_has_raced = ret == -ESTALE;
-    return ret;
+    /* Bricks let only those who have a deleted file open take its lock. */
+    return is_strict && error_is_absent(ret) ? -EAGAIN : ret;
 }
 
 /* Also serves a LOOKUP by gfid. */

@@ -169,13 +169,13 @@ int dht_inode_call(struct dht *dht, struct call *call, enum fop op, const void *
         if (ret < 0)
             return ret == -ESTALE && result < 0 ? result : ret;
         if (!now || (now == subvol && (result >= 0 || ++stayed > 2)))
-            return result;
+            return is_strict && result < 0 ? -EAGAIN : result;
         if (subvol_replicas(now))
             dht_recover(dht, now, &inode->gfid); /* only some replicas may be sealed */
         count_add(&dht->relocations, now != subvol);
         fop_reply_fini(op, reply);
     }
-    return -ESTALE;
+    return is_strict ? -EAGAIN : -ESTALE; /* it has been found, so it must not pass for deleted */
 }
 
 /* --- COPY_FILE_RANGE --- */
