@@ -218,14 +218,10 @@ int feed_open_span(struct graph *graph, uint64_t from_ns, uint64_t to_ns, struct
     feed->from_ns = from_ns;
     feed->to_ns = to_ns;
     feed->has_lost_bricks = feed->departed_s && (uint64_t)feed->departed_s >= from_ns / NS_PER_S;
-    /* A brick that was empty later may have taken the place of one that had changes. */
-    bool may_have_changed = feed->epoch > 0;
-    for (unsigned i = 0; i < feed->count; i++)
-        may_have_changed |= !feed->bricks[i].error && feed->bricks[i].since_ns <= from_ns;
+    /* A brick that was empty later may have been emptied, or have taken the place of another. */
     for (struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++) {
         brick->cursor = brick->first;
-        brick->is_lost = !brick->error && brick->since_ns > from_ns &&
-                         (!brick->is_whole || may_have_changed);
+        brick->is_lost = !brick->error && brick->since_ns > from_ns;
     }
     return 0;
 }
