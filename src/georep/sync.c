@@ -99,6 +99,7 @@ static void failures_retry(struct sync *sync, bool takes_all)
         failure->is_retried = takes_all || env_now_ns() >= failure->due_ns;
         if (!failure->is_retried)
             continue;
+        sync->has_staged |= gfid_equal(&entry->parent, &geo_staging); /* it may become empty */
         struct work *work = *entry->name ? NULL : sync_touch(sync, &entry->parent);
         if (work)
             work->is_doubtful = true;

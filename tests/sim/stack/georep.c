@@ -6,12 +6,14 @@
 #include "disks.h"
 #include "georep/agent.h"
 #include "georep/sync.h"
+#include "graph/own_files.h"
 #include "survey.h"
 
 enum {
     PORT = 2222,
     ROUND_MS = 700,
     CATCH_UP_S = 400,
+    POLL_NS = 100000,
 };
 
 static const gfid_t primary_id = { { 1 } };
@@ -173,7 +175,7 @@ static void volumes_compare(void *arg)
     }
 }
 
-static void checkpoint_await(void)
+void georep_await_checkpoint(void)
 {
     const int64_t checkpoint_s = env_wallclock().tv_sec;
 
@@ -184,6 +186,29 @@ static void checkpoint_await(void)
     }
 }
 
+static int name_count(const char *name, void *count)
+{
+    (void)name;
+    ++*(unsigned *)count;
+    return 0;
+}
+
+void georep_await_staged(unsigned count)
+{
+    const uint64_t until_ns = env_now_ns() + NS_PER_MS * 2 * ROUND_MS;
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof(path), "%s/mortar/secondary/" GEO_STAGING_NAME, disk_work_path(MANAGER));
+    for (unsigned found = 0; found < count; env_sleep(POLL_NS)) {
+        AUTO_FD dir = env_openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+        found = 0;
+        if (dir >= 0)
+            must(dir_names_each(dir, name_count, &found), "list the staging directory");
+        if (env_now_ns() > until_ns)
+            wrong("the secondary stages nothing");
+    }
+}
+
 void georep_check(struct app *app)
 {
     (void)app;
@@ -191,11 +216,11 @@ void georep_check(struct app *app)
         return;
     is_settled = true;
     survey_graph(true);
-    checkpoint_await();
+    georep_await_checkpoint();
     if (session.holds_deletes) {
         tell("GEOREP: releasing the held deletes");
         allows_deletes_s = env_wallclock().tv_sec;
-        checkpoint_await();
+        georep_await_checkpoint();
     }
     is_over = true;
     while (!has_ended)

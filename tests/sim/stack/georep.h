@@ -6,5 +6,9 @@
 
 /* Starts the session, or cuts its link. */
 void georep_operate(struct app *app);
+/* Waits until the secondary has every earlier change. */
+void georep_await_checkpoint(void);
+/* Waits until the secondary's staging directory has so many names. */
+void georep_await_staged(unsigned count);
 /* The secondary becomes equal, and has never lost a file that the volume has. */
 void georep_check(struct app *app);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios with changes of names that are interrupted or race. */
+#include "../georep.h"
 #include "steps.h"
 
 static void a_failed_rmdir_removes_nothing(void)
@@ -280,6 +281,23 @@ static void a_repeated_rename_is_recognized_without_its_old_directory(void)
     run_verify();
 }
 
+/* The primary fails when the new and the replaced file are both in the staging directory. */
+static void the_staging_directory_goes_after_a_retry(void)
+{
+    plugins_enable("georep");
+    begin(one_brick);
+    make_file(ROOT, NAME_A, 0);
+    georep_operate(&first);
+    georep_await_checkpoint();
+    make_file(ROOT, NAME_B, 1);
+    must(name_rename(&first, ROOT, NAME_B, ROOT, NAME_A), "rename");
+    georep_await_staged(2);
+    crash_brick(0);
+    sleep_ms(60000);
+    boot_brick(0);
+    run_verify();
+}
+
 const struct scenario name_scenarios[] = {
     { "failed-rmdir", a_failed_rmdir_removes_nothing },
     { "rename-power-cut", renamed_files_survive_a_power_cut },
@@ -297,5 +315,6 @@ const struct scenario name_scenarios[] = {
     { "rename-turned-back", a_rename_that_is_turned_back_restores_its_target },
     { "hollow-file", a_file_that_no_filled_data_brick_has_is_dropped },
     { "rename-from-removed", a_repeated_rename_is_recognized_without_its_old_directory },
+    { "staging-retry", the_staging_directory_goes_after_a_retry },
     { 0 },
 };
