@@ -112,7 +112,7 @@ static void brick_tell(void *arg)
 {
     struct feed_brick *brick = arg;
     AUTO(dict) reply = NULL;
-    int64_t since_ns = 0, started_ns = 0, is_whole = 0;
+    int64_t since_ns = 0, started_ns = 0, is_whole = 0, is_original = 0;
 
     brick->error = brick_call(brick, JOURNAL_TELL, NULL, &reply);
     if (brick->error == 0 &&
@@ -126,6 +126,8 @@ static void brick_tell(void *arg)
                             ? UINT64_MAX
                             : (uint64_t)started_ns;
     brick->is_whole = is_whole;
+    brick->is_original = dict_get_int(reply, JOURNAL_IS_ORIGINAL_KEY, &is_original) == 0 &&
+                         is_original;
 }
 
 static int feed_new(struct graph *graph, struct feed **ret_feed)
@@ -158,8 +160,8 @@ static void brick_lose(struct feed_brick *brick)
     brick->cursor = brick->end;
 }
 
-/* A new brick has all its changes in its journal, or has not been reached yet. After a renewal its
- * disk may be the second one. */
+/* A new brick has all its changes in its first journal, or has not been reached yet. After a
+ * renewal its disk may be the second one. */
 static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be_new,
                         bool has_renewal)
 {
@@ -171,7 +173,7 @@ static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be
         brick->copied = (struct journal_cursor){ 0 };
     brick->has_joined = is_new;
     brick->is_new = is_new && brick->error && !has_renewal;
-    if (is_new && brick->is_whole && !has_renewal)
+    if (is_new && brick->is_original && !has_renewal)
         brick->cursor = brick->first;
     else if (!brick->is_new &&
              journal_cursor_parse(command_text(row, "cursor", NULL), &brick->cursor) < 0)

@@ -36,6 +36,7 @@ struct feed_brick {
     bool is_new;           /* to the volume, and not reached yet */
     bool has_joined;       /* since the position, so it has not seen all changes of its set */
     bool is_whole;         /* it was empty at `first` */
+    bool is_original;      /* and had never run before */
     int64_t renewed_epoch; /* mgmt/topology.h */
     uint64_t since_ns, started_ns;
     struct journal_cursor first, cursor, end;

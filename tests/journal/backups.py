@@ -34,6 +34,14 @@ def shuffle(root, choice, steps):
         steps -= not harness.errno_of(choice.choice(actions), path(), path())
 
 
+def empty_by_hand(server, volume, bricks, keeps_xattrs=False):
+    server.gluster("volume", "stop", volume)
+    for brick in bricks:
+        server.run(["find", brick.dir, "-mindepth", "1" if keeps_xattrs else "0", "-delete"])
+        os.makedirs(brick.dir, exist_ok=True)
+    server.gluster("volume", "start", volume, *([] if keeps_xattrs else ["force"]))
+
+
 class Subject:
     def __init__(self, clinic, name, volume_type, options=None, bricks=None):
         self.test, self.clinic, self.name = clinic.test, clinic, name

@@ -8,8 +8,10 @@
 #include <sys/xattr.h>
 
 #include "core/env.h"
+#include "fop/journal.h"
 #include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/change.h"
+#include "mgmt/data/journal.h"
 #include "mgmt/snapshots/snapshots.h"
 
 enum {
@@ -215,6 +217,18 @@ static int step_label(struct making *making)
     return ret < 0 && ret != -EEXIST ? ret : env_fsync(making->fd, false);
 }
 
+/* Not synced: without the file, readers of the journal only compare more than they need to. */
+static int step_unused(struct making *making)
+{
+    const struct volume *volume = config_volume(making->change->next, making->change->name);
+
+    if (!volume || !journal_generation(volume))
+        return 0;
+    AUTO_FD fd = env_openat(making->fd, JOURNAL_UNUSED_FILE,
+                            O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, STORE_MODE);
+    return MIN(fd, 0);
+}
+
 /* What the brick's file says of its file system: its number, and the path below its mount point. */
 static int step_describe(struct making *making)
 {
@@ -243,7 +257,7 @@ static void make_job(void *arg)
 {
     static int (*const steps[])(struct making *) = {
         step_place,  step_directory, step_work_dir, step_device,
-        step_xattrs, step_labels,    step_label,    step_describe,
+        step_xattrs, step_labels,    step_label,    step_unused, step_describe,
     };
     struct making *making = arg;
 

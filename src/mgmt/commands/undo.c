@@ -8,6 +8,7 @@
 
 #include "core/env.h"
 #include "core/log.h"
+#include "fop/journal.h"
 #include "graph/standing_file.h"
 #include "rpc/command.h"
 
@@ -142,6 +143,7 @@ static void dir_undo(const struct brick_dir *dir, const gfid_t *ours)
     int ret = fd < 0 ? 0 : brick_dir_label(fd, &label);
 
     if (fd >= 0 && ret == 0 && gfid_equal(&label, ours)) {
+        (void)!env_unlinkat(fd, JOURNAL_UNUSED_FILE, 0); /* only a volume with a journal has it */
         if (dir->has_new_store && standing_discard(fd) == 0)
             (void)!env_unlinkat(fd, BRICK_STORE, AT_REMOVEDIR); /* not made yet; or in use */
         ret = gfid_is_null(&dir->label_before)

@@ -51,7 +51,8 @@ static int serve_tell(struct changelog *log, struct dict *reply)
                ?: journal_cursor_put(reply, JOURNAL_END_KEY, &job.end)
                ?: dict_set_uint(reply, JOURNAL_SINCE_KEY, MAX(job.start.time_ns, log->inserted_ns))
                ?: dict_set_uint(reply, JOURNAL_STARTED_KEY, log->started_ns)
-               ?: dict_set_int(reply, JOURNAL_IS_WHOLE_KEY, job.start.was_empty);
+               ?: dict_set_int(reply, JOURNAL_IS_WHOLE_KEY, job.start.was_empty)
+               ?: dict_set_int(reply, JOURNAL_IS_ORIGINAL_KEY, job.start.was_unused);
 }
 
 static void read_hop(void *arg)

@@ -21,6 +21,12 @@ enum {
     NAME_SIZE = 32,
 };
 
+/* Of a segment's header: the brick at its start. */
+enum segment_flags {
+    SEGMENT_WAS_EMPTY = 1,
+    SEGMENT_WAS_UNUSED = 2, /* and it had never run */
+};
+
 void journal_store_init(struct journal_store *store, struct xlator *xl, const char *brick,
                         uint64_t generation)
 {
@@ -51,24 +57,25 @@ static int segment_open(const struct journal_store *store, uint64_t number, int 
     char name[NAME_SIZE];
     uint8_t header[HEADER_BYTES];
     struct reader r = reader_of(header, sizeof(header));
-    uint32_t magic = 0, was_empty = 0;
+    uint32_t magic = 0, brick_flags = 0;
     AUTO_FD fd = env_openat(store->dir, segment_name(number, name), flags | O_CLOEXEC, 0);
 
     if (fd < 0)
         return fd == -ENOENT ? -ESTALE : fd;
     if (file_read_at(fd, header, sizeof(header), 0) != sizeof(header) ||
-        reader_u32(&r, &magic) < 0 || reader_u32(&r, &was_empty) < 0 ||
+        reader_u32(&r, &magic) < 0 || reader_u32(&r, &brick_flags) < 0 ||
         reader_gfid(&r, &ret_start->cursor.id) < 0 || reader_u64(&r, &ret_start->time_ns) < 0 ||
         magic != SEGMENT_MAGIC)
         return -ESTALE;
     ret_start->cursor.segment = number;
     ret_start->cursor.offset = HEADER_BYTES;
-    ret_start->was_empty = was_empty;
+    ret_start->was_empty = brick_flags & SEGMENT_WAS_EMPTY;
+    ret_start->was_unused = brick_flags & SEGMENT_WAS_UNUSED;
     return TAKE_FD(fd);
 }
 
 /* Its ID is new, so no cursor of a journal with another past fits it. */
-static int segment_add(struct journal_store *store, bool was_empty)
+static int segment_add(struct journal_store *store, uint32_t flags)
 {
     struct journal_cursor end = { .segment = store->end.segment + 1, .offset = HEADER_BYTES };
     uint8_t header[HEADER_BYTES];
@@ -77,7 +84,7 @@ static int segment_add(struct journal_store *store, bool was_empty)
 
     gfid_generate(&end.id);
     writer_u32(&w, SEGMENT_MAGIC);
-    writer_u32(&w, was_empty);
+    writer_u32(&w, flags);
     writer_gfid(&w, &end.id);
     writer_u64(&w, wallclock_ns());
     AUTO_FD fd = env_openat(store->dir, segment_name(end.segment, name),
@@ -115,7 +122,7 @@ static int segments_rotate(struct journal_store *store)
     int ret = 0;
 
     if (store->end.offset >= MIN(limit / SEGMENTS_MIN, (uint64_t)SEGMENT_BYTES_MAX))
-        ret = segment_add(store, false);
+        ret = segment_add(store, 0);
     while (ret == 0 && store->bytes > limit && store->first < store->end.segment) {
         const uint64_t cost = segment_cost(store, segment_name(store->first++, name));
         store->bytes -= MIN(cost, store->bytes);
@@ -234,7 +241,7 @@ static int store_resume(struct journal_store *store)
     return continuity_begin(store->root, store->dir)
                ?: dir_names_each(store->dir, segment_note, store)
                ?: tail_cut(store, continuity == CONTINUITY_STOPPED)
-               ?: segment_add(store, false)
+               ?: segment_add(store, 0)
                ?: intents_recover(store, store->intents[0])
                ?: intents_recover(store, store->intents[1]);
 }
@@ -261,9 +268,9 @@ static int records_drop(struct journal_store *store)
     return ret < 0 && ret != -ENOENT ? ret : dir_names_each(store->dir, segment_remove, store);
 }
 
-static int store_restart(struct journal_store *store, bool is_empty)
+static int store_restart(struct journal_store *store, uint32_t flags)
 {
-    int ret = files_open(store) ?: records_drop(store) ?: segment_add(store, is_empty);
+    int ret = files_open(store) ?: records_drop(store) ?: segment_add(store, flags);
 
     if (ret == 0)
         ret = continuity_begin(store->root, store->dir);
@@ -283,10 +290,20 @@ void journal_store_break(struct journal_store *store, int error)
         log_error(store->xl, ret, "cannot remove the incomplete change journal");
 }
 
+/* True for one start at most, also after a crash. */
+static bool unused_take(const struct journal_store *store)
+{
+    if (store->root < 0 || env_unlinkat(store->root, JOURNAL_UNUSED_FILE, 0) < 0)
+        return false;
+    AUTO_FD dir = env_openat(store->root, ".glusterfs", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    return dir >= 0 && env_fsync(dir, false) == 0;
+}
+
 void journal_store_open(struct journal_store *store, bool is_late, bool is_empty)
 {
     char name[NAME_SIZE];
     int ret = files_open(store);
+    const uint32_t flags = SEGMENT_WAS_EMPTY | (unused_take(store) ? SEGMENT_WAS_UNUSED : 0);
 
     if (ret == 0) {
         own_dirs_remove(store->root, DIR_PREFIX, dir_name(store, name));
@@ -299,7 +316,7 @@ void journal_store_open(struct journal_store *store, bool is_late, bool is_empty
                  "the change journal may lack changes (the host crashed, the brick was copied, or "
                  "GlusterFS served it) and starts again");
     if (!store->is_sound)
-        ret = store_restart(store, is_empty && !is_late);
+        ret = store_restart(store, is_empty && !is_late ? flags : 0);
     if (ret == 0)
         ret = env_ftruncate(store->intents[0], 0) ?: env_ftruncate(store->intents[1], 0);
     if (ret < 0 && store->is_sound)
@@ -338,7 +355,7 @@ void journal_store_append(struct journal_store *store, const struct writer *batc
     ret = store->intents[slot] < 0 ? 0 : env_ftruncate(store->intents[slot], 0);
     if (ret < 0)
         journal_store_break(store, ret);
-    if (!store->is_sound && store_restart(store, false) == 0)
+    if (!store->is_sound && store_restart(store, 0) == 0)
         log_info(store->xl, 0, "the change journal has started again");
 }
 

@@ -23,7 +23,8 @@ struct journal_store {
 struct store_start {
     struct journal_cursor cursor;
     uint64_t time_ns;
-    bool was_empty; /* the brick */
+    bool was_empty;  /* the brick */
+    bool was_unused; /* and it had never run */
 };
 
 void journal_store_init(struct journal_store *store, struct xlator *xl, const char *brick,
