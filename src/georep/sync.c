@@ -304,10 +304,10 @@ static int64_t epoch_known(const struct sync *sync)
                                : field_number(sync->position, "epoch");
 }
 
-static bool bricks_have_changed(const struct sync *sync)
+static bool bricks_have_changed(const struct sync *sync, const struct feed *feed)
 {
     return sync->sequence &&
-           (int64_t)sync->epoch > MAX(epoch_known(sync), sync->settings.restored_epoch);
+           feed->bricks_epoch > MAX(epoch_known(sync), sync->settings.restored_epoch);
 }
 
 /* No brick of a set is known to have its files still, so the secondary may have the only copies.
@@ -319,7 +319,7 @@ static bool has_emptied_set(const struct sync *sync, const struct feed *feed)
     for (unsigned i = 0; i < feed->count; i++) {
         const struct feed_brick *brick = &feed->bricks[i];
         const bool is_bare = brick->is_lost && !brick->error &&
-                             (brick->was_emptied || bricks_have_changed(sync) ||
+                             (brick->was_emptied || bricks_have_changed(sync, feed) ||
                               (brick->is_whole && sync->sequence &&
                                brick->since_ns / NS_PER_S >= (uint64_t)sync->clean_s));
         is_emptied |= is_bare;
@@ -408,7 +408,7 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
     sync->doubts_data |= sync->settings.restored_epoch > epoch_known(sync); /* ctimes went back */
     walk_push(sync, &gfid_root);
     sync->doubts_data |= wants_omitted(sync);
-    if (bricks_have_changed(sync)) /* the consent may be from before a further loss */
+    if (bricks_have_changed(sync, feed)) /* the consent may be from before a further loss */
         sync->released_s = sync->settings.allows_deletes_s;
     int ret = hidden_writes_find(sync);
     /* Without a position, the loss that has been released looks like a new one. */

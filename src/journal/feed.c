@@ -30,6 +30,11 @@ static const char *option_of(const struct xlator *xl, const char *key)
     return option_set_get(&xl->options, key) ?: "";
 }
 
+static int64_t number_of(const struct xlator *xl, const char *key)
+{
+    return strtoll(option_of(xl, key), NULL, 10);
+}
+
 /* The translator that gives it the same files as other bricks, or NULL. */
 static const struct xlator *set_of(const struct xlator *xl)
 {
@@ -77,9 +82,11 @@ static int bricks_find(struct graph *graph, struct feed *feed)
         brick->graph = graph;
         brick->name = strdup(xl->name);
         feed->count++;
-        feed->epoch = strtoll(option_of(xl, TOPOLOGY_OPTION), NULL, 10);
-        feed->departed_s = strtoll(option_of(xl, "departed-time"), NULL, 10);
-        brick->renewed_epoch = strtoll(option_of(xl, "renewed-epoch"), NULL, 10);
+        feed->epoch = feed->bricks_epoch = number_of(xl, TOPOLOGY_OPTION);
+        if (feed->epoch > 0 && feed->epoch == number_of(xl, "same-bricks-epoch"))
+            feed->bricks_epoch--;
+        feed->departed_s = number_of(xl, "departed-time");
+        brick->renewed_epoch = number_of(xl, "renewed-epoch");
         previous = set;
         if (asprintf(&brick->label, "%s:%s", option_of(xl, "remote-host"),
                      option_of(xl, "remote-subvolume")) < 0)

@@ -49,6 +49,7 @@ struct feed {
     struct feed_brick *bricks;
     unsigned count;
     int64_t epoch, departed_s; /* mgmt/topology.h */
+    int64_t bricks_epoch;      /* the latest that may have begun with a change of bricks */
     bool has_lost_bricks;      /* some have left the volume with their records */
     uint64_t from_ns, to_ns;
 };

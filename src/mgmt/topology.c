@@ -7,6 +7,7 @@
 #include "core/env.h"
 
 #define EPOCH_LINE "mortar-topology" /* of the volume's info file */
+#define SAME_BRICKS_LINE "mortar-same-bricks"
 #define RESTORED_LINE "mortar-restored"
 #define DEPARTED_LINE "mortar-departed"
 #define RENEWED_LINE "mortar-renewed"
@@ -39,7 +40,19 @@ int64_t volume_topology_epoch(const struct volume *volume)
 
 int volume_topology_raise(struct volume *volume)
 {
+    option_set_drop(&volume->others, SAME_BRICKS_LINE);
     return epoch_put(volume, EPOCH_LINE, volume_topology_epoch(volume) + 1);
+}
+
+int volume_topology_raise_same_bricks(struct volume *volume)
+{
+    return volume_topology_raise(volume)
+               ?: epoch_put(volume, SAME_BRICKS_LINE, volume_topology_epoch(volume));
+}
+
+int64_t volume_same_bricks_epoch(const struct volume *volume)
+{
+    return epoch_get(volume, SAME_BRICKS_LINE);
 }
 
 int64_t volume_restored_epoch(const struct volume *volume)

@@ -7,6 +7,10 @@
 
 int64_t volume_topology_epoch(const struct volume *volume) nowait;
 must_check int volume_topology_raise(struct volume *volume) nowait;
+/* For a change that ends older graphs, but cannot cost a brick its files. */
+must_check int volume_topology_raise_same_bricks(struct volume *volume) nowait;
+/* An epoch that began in that way, or 0. */
+int64_t volume_same_bricks_epoch(const struct volume *volume) nowait;
 /* The epoch that began with the latest restore of a snapshot; 0 if there was none. */
 int64_t volume_restored_epoch(const struct volume *volume) nowait;
 /* Raises the epoch, and notes that files which were opened before it belong to other data. */

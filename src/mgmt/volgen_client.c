@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/data/journal.h"
 #include "mgmt/quota/limits.h"
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
@@ -49,6 +50,9 @@ static void add_client(struct volgen *gen, const struct brick *brick, unsigned i
         volgen_put(gen, "restored-epoch", "%lld", (long long)volume_restored_epoch(gen->volume));
     if (volume_departed_s(gen->volume))
         volgen_put(gen, "departed-time", "%lld", (long long)volume_departed_s(gen->volume));
+    const long long same_bricks = volume_same_bricks_epoch(gen->volume);
+    if (same_bricks && journal_generation(gen->volume))
+        volgen_put(gen, "same-bricks-epoch", "%lld", same_bricks);
     const long long renewed = brick_renewed_epoch(gen->volume, index);
     if (renewed)
         volgen_put(gen, "renewed-epoch", "%lld", renewed);

@@ -100,7 +100,7 @@ static int enable(struct change *change)
     if (ret == 0)
         ret = quota_limits_begin(change->volume);
     if (ret == 0) /* a client that misses the new volfile would reserve nothing */
-        ret = volume_topology_raise(change->volume);
+        ret = volume_topology_raise_same_bricks(change->volume);
     if (ret == 0)
         ret = volume_set_option(change->volume, "features.quota", "on");
     if (ret == 0)

@@ -102,6 +102,7 @@ struct remote {
     char *username, *password, *subdir_mount;
     int64_t remote_port, keepalive_s, keepalive_interval_s, keepalive_count, user_timeout_s;
     int64_t event_threads, first_epoch, restored_epoch, departed_s, renewed_epoch;
+    int64_t same_bricks_epoch;
     _Atomic int64_t idle_timeout_s;
     uint64_t frame_timeout_ns, ping_timeout_ns, transport_timeout_ns;
     _Atomic bool filter_o_direct, send_gids, strict_locks;
