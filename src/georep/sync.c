@@ -352,6 +352,23 @@ static bool has_lost_cursor(const struct feed *feed)
     return feed->has_lost_bricks;
 }
 
+/* An allow-deletes releases one hold, and only for the losses that the administrator could see.
+ * It is pending until release_spend, which follows
+ *  - any COMMIT, so it covers no later hold;
+ *  - a change of the primary's bricks, which may be a further loss;
+ *  - a restore of the secondary, which has forgotten that the release was used.
+ * A session that was created again has no such setting, which is no consent. */
+static bool release_is_pending(const struct sync *sync)
+{
+    return sync->holds_deletes && sync->settings.allows_deletes_s &&
+           sync->settings.allows_deletes_s != sync->released_s;
+}
+
+static void release_spend(struct sync *sync)
+{
+    sync->released_s = sync->settings.allows_deletes_s;
+}
+
 static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoch)
 {
     const bool doubts_data = sync->doubts_data && clean_s == sync->clean_s;
@@ -368,7 +385,7 @@ static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoc
         sync->sequence++;
         sync->doubts_data = doubts_data;
         sync->primary_epoch = primary_epoch;
-        sync->released_s = sync->settings.allows_deletes_s;
+        release_spend(sync);
         sync->committed_s = env_wallclock().tv_sec;
     }
     return ret;
@@ -381,23 +398,31 @@ int sync_hold(struct sync *sync)
     return commit_send(sync, sync->clean_s, sync->primary_epoch);
 }
 
-/* A session that was created again has no such setting, which is no consent. */
-static bool is_released(const struct sync *sync)
-{
-    return sync->holds_deletes && sync->settings.allows_deletes_s &&
-           sync->settings.allows_deletes_s != sync->released_s;
-}
-
 static bool wants_omitted(const struct sync *sync)
 {
     return sync->omitted & ~sync->settings.keeps;
 }
 
+/* Decides what a comparison may delete. */
+static int deletes_decide(struct sync *sync, bool is_emptied)
+{
+    const bool is_released = release_is_pending(sync);
+    const bool is_forced = sync->settings.may_adopt && !sync->settings.adopted_s &&
+                           !sync->settings.was_promoted && !sync->sequence;
+    /* Without a position, the loss that has been released looks like a new one. */
+    const bool is_known_loss = is_released && !sync->position;
+
+    if (is_emptied && !is_known_loss)
+        return sync_hold(sync);
+    sync->may_delete_unrecorded = is_forced || is_released;
+    if (is_released)
+        sync->holds_deletes = false; /* the secondary learns it when the round ends */
+    return 0;
+}
+
 static int comparison_begin(struct sync *sync, struct feed *feed)
 {
     const bool is_emptied = has_emptied_set(sync, feed);
-    const bool is_forced = sync->settings.may_adopt && !sync->settings.adopted_s &&
-                           !sync->settings.was_promoted && !sync->sequence;
 
     feed_skip(feed);
     if (feed_judge(feed, sync->why) != FEED_COMPLETE)
@@ -408,15 +433,9 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
     sync->doubts_data |= sync->settings.restored_epoch > epoch_known(sync); /* ctimes went back */
     walk_push(sync, &gfid_root);
     sync->doubts_data |= wants_omitted(sync);
-    if (bricks_have_changed(sync, feed)) /* the consent may be from before a further loss */
-        sync->released_s = sync->settings.allows_deletes_s;
-    int ret = hidden_writes_find(sync);
-    /* Without a position, the loss that has been released looks like a new one. */
-    if (ret < 0 || (is_emptied && (sync->position || !is_released(sync))))
-        return ret ?: sync_hold(sync);
-    sync->may_delete_unrecorded = is_forced || is_released(sync);
-    sync->holds_deletes &= !is_released(sync); /* the secondary learns it when the round ends */
-    return 0;
+    if (bricks_have_changed(sync, feed))
+        release_spend(sync);
+    return hidden_writes_find(sync) ?: deletes_decide(sync, is_emptied);
 }
 
 static int round_prepare(struct sync *sync, struct feed *feed)
@@ -430,7 +449,7 @@ static int round_prepare(struct sync *sync, struct feed *feed)
         return ret;
     sync->epoch = (uint64_t)feed->epoch;
     const bool compares = !sync->position || sync->needs_comparison || has_lost_cursor(feed) ||
-                          is_released(sync) || wants_omitted(sync);
+                          release_is_pending(sync) || wants_omitted(sync);
     failures_retry(sync, compares);
     if (compares)
         return comparison_begin(sync, feed);
@@ -521,9 +540,9 @@ int sync_connect(struct sync *sync)
         json_decref(TAKE(sync->position));
         sync->synced_s = 0;
     }
-    /* A secondary that has gone back has forgotten that the consent was used. */
-    sync->released_s = reply.flags & GEO_MAY_BE_RESTORED ? sync->settings.allows_deletes_s
-                                                         : (int64_t)reply.stat.size;
+    sync->released_s = (int64_t)reply.stat.size;
+    if (reply.flags & GEO_MAY_BE_RESTORED)
+        release_spend(sync);
     sync->lineage = reply.parent;
     sync->sequence = reply.offset;
     sync->clean_s = (int64_t)MIN(reply.count, (uint64_t)INT64_MAX);

@@ -144,6 +144,21 @@ static bool is_unchanged(const struct name *name)
     return name->existed && gfid_equal(&name->before, &name->now) && !gfid_is_null(&name->now);
 }
 
+static bool needs_placing(const struct name *name)
+{
+    return !gfid_is_null(&name->now) && (!is_unchanged(name) || name->is_doubtful);
+}
+
+/* After the placing: the copy may still have something there that the volume does not. */
+static bool needs_deleting(const struct name *name)
+{
+    if (name->is_vacated)
+        return false;
+    if (name->existed)
+        return !is_unchanged(name);
+    return name->may_be_copied && gfid_is_null(&name->now); /* it came and went */
+}
+
 static int name_resolve(struct changes *changes, struct name *name)
 {
     struct iatt stat;
@@ -264,11 +279,7 @@ static int names_report(struct changes *changes, enum view view)
 
     map_each(&changes->names, name) {
         AUTO_FREE char *path = NULL;
-        const bool is_due = view == IN_VOLUME ? !gfid_is_null(&name->now) &&
-                                                    (!is_unchanged(name) || name->is_doubtful)
-                                              : (name->existed || (name->may_be_copied &&
-                                                                   gfid_is_null(&name->now))) &&
-                                                    !name->is_vacated && !is_unchanged(name);
+        const bool is_due = view == IN_VOLUME ? needs_placing(name) : needs_deleting(name);
         if (ret < 0 || !is_due)
             continue;
         ret = path_of(changes, name->entry, view, &path, &name->depth);
