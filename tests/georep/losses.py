@@ -10,7 +10,7 @@ import shutil
 import uuid
 
 import sessions
-from sessions import Pair, backups, clinics, harness, sites
+from sessions import Pair, backups, clinics, harness, sites, trees
 
 
 def a_set_of_the_secondary_that_goes_back_is_filled_again(test, clinic):
@@ -84,6 +84,71 @@ def lost_files_stay_whatever_their_history(test, clinic):
     pair.end()
 
 
+def rebalance(clinic, volume):
+    clinic.here.gluster("volume", "rebalance", volume, "start", "force")
+    clinic.test.require(clinics.await_true(lambda: "in progress" not in clinic.here.gluster(
+        "volume", "rebalance", volume, "status")), "the rebalance ends")
+
+
+def write_files(pair):
+    for number in range(30):
+        harness.write_text(f"{pair.near}/f{number}", "the only copy")
+
+
+def a_new_set_that_is_emptied_unseen_holds_deletes(test, clinic):
+    pair = Pair(clinic, "n", ("replica 3", "distribute 1"))
+    write_files(pair)
+    pair.session.start()
+    pair.check("at first")
+    before = trees.walk(pair.far)
+    pair.session.command("stop")
+    new = clinic.pool.new_bricks(3)
+    clinic.here.gluster("volume", "add-brick", "n", *(brick.name for brick in new), "force")
+    rebalance(clinic, "n")
+    test.require(glob.glob(new[0].dir + "/f*"), "files have moved")
+    backups.empty_by_hand(clinic.here, "n", new)
+    pair.session.command("start")
+    clinic.await_report(lambda report: "GEOREP_DELETES_HELD" in clinics.codes_of(report), "a hold")
+    test.equal(trees.walk(pair.far), before, "the secondary keeps the lost files")
+    pair.end()
+
+
+def a_pending_release_does_not_cover_a_later_loss(test, clinic):
+    pair = Pair(clinic, "l", ("distribute 3", "distribute 1"))
+    write_files(pair)
+    pair.session.start()
+    pair.check("at first")
+    before = trees.walk(pair.far)
+    clinic.here.gluster("volume", "remove-brick", "l", pair.bricks[2].name, "force")
+    clinic.see("GEOREP_DELETES_HELD", "degraded")
+    pair.session.checkpoint()
+    pair.session.command("stop")
+    pair.session.command("config", "allow-deletes", "now")
+    clinic.here.gluster("volume", "remove-brick", "l", pair.bricks[1].name, "force")
+    pair.session.command("start")
+    pair.session.checkpoint()
+    test.require(trees.walk(pair.far) == before, "the secondary keeps the files of both bricks")
+    clinic.cure(clinic.see("GEOREP_DELETES_HELD", "degraded"))
+    pair.remount()
+    pair.check("after another release")
+    pair.end()
+
+
+def enabling_quota_holds_no_deletes(test, clinic):
+    pair = Pair(clinic, "q")
+    write_files(pair)
+    pair.session.start()
+    pair.check("at first")
+    pair.session.command("stop")
+    pair.session.command("delete", "reset-sync-time")
+    clinic.here.gluster("volume", "quota", "q", "enable")
+    os.unlink(pair.near + "/f0")
+    pair.session.start("force")
+    pair.check("a session without a position")
+    test.require("GEOREP_DELETES_HELD" not in clinics.codes_of(clinic.report()), "nothing is held")
+    pair.end()
+
+
 def lost_blocks_of_a_sharded_file_stay(test, clinic):
     pair = Pair(clinic, "k", ("distribute 2", "distribute 1"), backups.SHARDED)
     data = pair.random.randbytes(24 << 20)
@@ -142,6 +207,41 @@ def a_failback_keeps_what_was_never_sent(test, clinic):
     back.command("stop")
 
 
+def a_failback_keeps_a_file_that_was_staged(test, clinic):
+    pair = Pair(clinic, "t")
+    near, far, there = pathlib.Path(pair.near), pathlib.Path(pair.far), pair.site.server
+    if clinic.here not in pair.site.sshds:
+        pair.site.listen(clinic.here)
+    back = sites.Session(there, "t2", "s1::t")
+    (near / "file").write_text("sent")
+    pair.session.start()
+    pair.check("at first")
+    pair.session.command("stop")
+    data = pair.random.randbytes(4 << 20)
+    (near / "draft").write_bytes(data)
+    (near / "draft").rename(near / "file")
+    pair.session.command("config", "bandwidth-limit", "16")
+    pair.session.command("start")
+    staged = pair.far_bricks[0].dir + "/.gsyncd-staging/*"
+    test.require(clinics.await_true(lambda: glob.glob(staged)), "the new file is on its way")
+    pair.session.command("stop")
+    there.gluster("volume", "geo-replication", "t2", "promote")
+    test.require(glob.glob(staged) and (far / "file").read_text() == "sent", "and never arrives")
+    back.start("force")
+    test.require(clinics.await_true(
+        lambda: re.search(r"Changelog Crawl +\d", back.command("status"))), "a round ends")
+    pair.remount()
+    near = pathlib.Path(pair.near)
+    test.equal([path.read_bytes() == data for path in near.glob("file.held-*")], [True],
+               "the first site keeps its only whole copy")
+    test.equal((near / "file").read_bytes()[:10], b"sent", "beside the second site's file")
+    back.command("config", "allow-deletes", "now")
+    back.checkpoint()
+    test.equal(sorted(os.listdir(pair.bricks[0].dir)), [".glusterfs", "file", "tree"],
+               "after the release")
+    back.command("stop")
+
+
 def xattrs_follow_once_they_are_wanted(test, clinic):
     pair = Pair(clinic, "x")
     pair.session.start()
@@ -162,7 +262,11 @@ def story(test):
     clinic.site = sites.Site(clinic.pool)
     clinic.run_cases([a_set_of_the_secondary_that_goes_back_is_filled_again,
                       lost_files_stay_whatever_their_history, lost_blocks_of_a_sharded_file_stay,
-                      xattrs_follow_once_they_are_wanted, a_failback_keeps_what_was_never_sent])
+                      a_new_set_that_is_emptied_unseen_holds_deletes,
+                      a_pending_release_does_not_cover_a_later_loss,
+                      enabling_quota_holds_no_deletes, xattrs_follow_once_they_are_wanted,
+                      a_failback_keeps_what_was_never_sent,
+                      a_failback_keeps_a_file_that_was_staged])
 
 
 if __name__ == "__main__":
