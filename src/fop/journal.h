@@ -15,14 +15,14 @@ enum journal_command {
 #define JOURNAL_CURSOR_KEY "cursor"
 #define JOURNAL_FIRST_KEY "first"
 #define JOURNAL_END_KEY "end"
-#define JOURNAL_SINCE_KEY "since"     /* the time of FIRST, in ns since 1970 */
-#define JOURNAL_STARTED_KEY "started" /* likewise, when the brick began to record */
-#define JOURNAL_IS_WHOLE_KEY "whole"  /* the brick was empty at FIRST */
+#define JOURNAL_SINCE_KEY "since"          /* the time of FIRST, in ns since 1970 */
+#define JOURNAL_STARTED_KEY "started"      /* likewise, when the brick began to record */
+#define JOURNAL_IS_WHOLE_KEY "whole"       /* the brick was empty at FIRST */
 #define JOURNAL_IS_ORIGINAL_KEY "original" /* and had never run before */
 #define JOURNAL_BATCHES_KEY "batches"
 
-/* glusterd leaves this file in a brick that it adds, and the brick's first start removes it. A brick
- * that is empty without it may have been emptied. */
+/* glusterd leaves this file in a brick that it adds, and the brick's first start removes it.
+ * A brick that is empty without it may have been emptied. */
 #define JOURNAL_UNUSED_FILE ".glusterfs/unused"
 
 /* GETXATTR on any brick: the inode's recorded names, each a parent's gfid and an XDR string. */
