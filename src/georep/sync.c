@@ -355,7 +355,7 @@ static bool has_lost_cursor(const struct feed *feed)
 /* An allow-deletes releases one hold, and only for the losses that the administrator could see.
  * It is pending until release_spend, which follows
  *  - any COMMIT, so it covers no later hold;
- *  - a change of the primary's bricks, which may be a further loss;
+ *  - a change of the primary's bricks or a later start of a journal, which may be a further loss;
  *  - a restore of the secondary, which has forgotten that the release was used.
  * A session that was created again has no such setting, which is no consent. */
 static bool release_is_pending(const struct sync *sync)
@@ -367,6 +367,16 @@ static bool release_is_pending(const struct sync *sync)
 static void release_spend(struct sync *sync)
 {
     sync->released_s = sync->settings.allows_deletes_s;
+}
+
+/* A brick that is emptied or restored by hand starts a new journal, but raises no epoch. */
+static bool has_journal_since_release(const struct sync *sync, const struct feed *feed)
+{
+    for (const struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++)
+        if (!brick->error &&
+            (int64_t)(brick->since_ns / NS_PER_S) > sync->settings.allows_deletes_s)
+            return true;
+    return false;
 }
 
 static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoch)
@@ -433,7 +443,7 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
     sync->doubts_data |= sync->settings.restored_epoch > epoch_known(sync); /* ctimes went back */
     walk_push(sync, &gfid_root);
     sync->doubts_data |= wants_omitted(sync);
-    if (bricks_have_changed(sync, feed))
+    if (bricks_have_changed(sync, feed) || has_journal_since_release(sync, feed))
         release_spend(sync);
     return hidden_writes_find(sync) ?: deletes_decide(sync, is_emptied);
 }

@@ -134,6 +134,34 @@ def a_pending_release_does_not_cover_a_later_loss(test, clinic):
     pair.end()
 
 
+def a_pending_release_does_not_cover_a_brick_that_goes_back(test, clinic):
+    pair = Pair(clinic, "r", ("distribute 2", "distribute 1"))
+    here, brick = clinic.here, pair.bricks[0]
+    pair.session.start()
+    pair.check("at first")
+    test.run(["cp", "-a", brick.dir, brick.dir + ".old"])
+    write_files(pair)
+    pair.check("after the copy")
+    before = trees.walk(pair.far)
+    here.gluster("volume", "remove-brick", "r", pair.bricks[1].name, "force")
+    clinic.see("GEOREP_DELETES_HELD", "degraded")
+    pair.session.checkpoint()
+    pair.session.command("stop")
+    pair.session.command("config", "allow-deletes", "now")
+    backups.next_second()
+    here.gluster("volume", "stop", "r")
+    shutil.rmtree(brick.dir)
+    os.rename(brick.dir + ".old", brick.dir)
+    here.gluster("volume", "start", "r")
+    pair.session.command("start")
+    pair.session.checkpoint()
+    test.require(trees.walk(pair.far) == before, "the secondary keeps the files of both losses")
+    clinic.cure(clinic.see("GEOREP_DELETES_HELD", "degraded"))
+    pair.remount()
+    pair.check("after another release")
+    pair.end()
+
+
 def enabling_quota_holds_no_deletes(test, clinic):
     pair = Pair(clinic, "q")
     write_files(pair)
@@ -264,6 +292,7 @@ def story(test):
                       lost_files_stay_whatever_their_history, lost_blocks_of_a_sharded_file_stay,
                       a_new_set_that_is_emptied_unseen_holds_deletes,
                       a_pending_release_does_not_cover_a_later_loss,
+                      a_pending_release_does_not_cover_a_brick_that_goes_back,
                       enabling_quota_holds_no_deletes, xattrs_follow_once_they_are_wanted,
                       a_failback_keeps_what_was_never_sent,
                       a_failback_keeps_a_file_that_was_staged])

@@ -6,6 +6,7 @@ import os
 import random
 import shutil
 import sys
+import time
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
                  for folder in ("lib", "health")]
@@ -40,6 +41,12 @@ def empty_by_hand(server, volume, bricks, keeps_xattrs=False):
         server.run(["find", brick.dir, "-mindepth", "1" if keeps_xattrs else "0", "-delete"])
         os.makedirs(brick.dir, exist_ok=True)
     server.gluster("volume", "start", volume, *([] if keeps_xattrs else ["force"]))
+
+
+def next_second():
+    second = int(time.time()) + 1
+    harness.wait_for(lambda: time.time() > second, 5)
+    return second
 
 
 class Subject:

@@ -3,17 +3,10 @@
 """glusterfind does not take a brick that was emptied by hand for one that never had files."""
 import os
 import pathlib
-import time
 
 import commands
-from backups import empty_by_hand
+from backups import empty_by_hand, next_second
 from commands import check_incomplete, cluster, harness
-
-
-def next_second():
-    second = int(time.time()) + 1
-    harness.wait_for(lambda: time.time() > second, 5)
-    return second
 
 
 def begin(site, volume, volume_type="distribute 1"):
