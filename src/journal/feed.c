@@ -30,6 +30,11 @@ static const char *option_of(const struct xlator *xl, const char *key)
     return option_set_get(&xl->options, key) ?: "";
 }
 
+static int64_t number_of(const struct xlator *xl, const char *key)
+{
+    return strtoll(option_of(xl, key), NULL, 10);
+}
+
 /* The translator that gives it the same files as other bricks, or NULL. */
 static const struct xlator *set_of(const struct xlator *xl)
 {
@@ -77,9 +82,11 @@ static int bricks_find(struct graph *graph, struct feed *feed)
         brick->graph = graph;
         brick->name = strdup(xl->name);
         feed->count++;
-        feed->epoch = strtoll(option_of(xl, TOPOLOGY_OPTION), NULL, 10);
-        feed->departed_s = strtoll(option_of(xl, "departed-time"), NULL, 10);
-        brick->renewed_epoch = strtoll(option_of(xl, "renewed-epoch"), NULL, 10);
+        feed->epoch = feed->bricks_epoch = number_of(xl, TOPOLOGY_OPTION);
+        if (feed->epoch > 0 && feed->epoch == number_of(xl, "same-bricks-epoch"))
+            feed->bricks_epoch--;
+        feed->departed_s = number_of(xl, "departed-time");
+        brick->renewed_epoch = number_of(xl, "renewed-epoch");
         previous = set;
         if (asprintf(&brick->label, "%s:%s", option_of(xl, "remote-host"),
                      option_of(xl, "remote-subvolume")) < 0)
@@ -112,7 +119,7 @@ static void brick_tell(void *arg)
 {
     struct feed_brick *brick = arg;
     AUTO(dict) reply = NULL;
-    int64_t since_ns = 0, started_ns = 0, is_whole = 0;
+    int64_t since_ns = 0, started_ns = 0, is_whole = 0, is_original = 0;
 
     brick->error = brick_call(brick, JOURNAL_TELL, NULL, &reply);
     if (brick->error == 0 &&
@@ -126,6 +133,8 @@ static void brick_tell(void *arg)
                             ? UINT64_MAX
                             : (uint64_t)started_ns;
     brick->is_whole = is_whole;
+    brick->is_original = dict_get_int(reply, JOURNAL_IS_ORIGINAL_KEY, &is_original) == 0 &&
+                         is_original;
 }
 
 static int feed_new(struct graph *graph, struct feed **ret_feed)
@@ -158,8 +167,8 @@ static void brick_lose(struct feed_brick *brick)
     brick->cursor = brick->end;
 }
 
-/* A new brick has all its changes in its journal, or has not been reached yet. After a renewal its
- * disk may be the second one. */
+/* A new brick has all its changes in its first journal, or has not been reached yet. After a
+ * renewal its disk may be the second one. */
 static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be_new,
                         bool has_renewal)
 {
@@ -171,7 +180,7 @@ static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be
         brick->copied = (struct journal_cursor){ 0 };
     brick->has_joined = is_new;
     brick->is_new = is_new && brick->error && !has_renewal;
-    if (is_new && brick->is_whole && !has_renewal)
+    if (is_new && brick->is_original && !has_renewal)
         brick->cursor = brick->first;
     else if (!brick->is_new &&
              journal_cursor_parse(command_text(row, "cursor", NULL), &brick->cursor) < 0)
@@ -218,14 +227,10 @@ int feed_open_span(struct graph *graph, uint64_t from_ns, uint64_t to_ns, struct
     feed->from_ns = from_ns;
     feed->to_ns = to_ns;
     feed->has_lost_bricks = feed->departed_s && (uint64_t)feed->departed_s >= from_ns / NS_PER_S;
-    /* A brick that was empty later may have taken the place of one that had changes. */
-    bool may_have_changed = feed->epoch > 0;
-    for (unsigned i = 0; i < feed->count; i++)
-        may_have_changed |= !feed->bricks[i].error && feed->bricks[i].since_ns <= from_ns;
+    /* A brick that was empty later may have been emptied, or have taken the place of another. */
     for (struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++) {
         brick->cursor = brick->first;
-        brick->is_lost = !brick->error && brick->since_ns > from_ns &&
-                         (!brick->is_whole || may_have_changed);
+        brick->is_lost = !brick->error && brick->since_ns > from_ns;
     }
     return 0;
 }

@@ -36,6 +36,7 @@ struct feed_brick {
     bool is_new;           /* to the volume, and not reached yet */
     bool has_joined;       /* since the position, so it has not seen all changes of its set */
     bool is_whole;         /* it was empty at `first` */
+    bool is_original;      /* and had never run before */
     int64_t renewed_epoch; /* mgmt/topology.h */
     uint64_t since_ns, started_ns;
     struct journal_cursor first, cursor, end;
@@ -48,6 +49,7 @@ struct feed {
     struct feed_brick *bricks;
     unsigned count;
     int64_t epoch, departed_s; /* mgmt/topology.h */
+    int64_t bricks_epoch;      /* the latest that may have begun with a change of bricks */
     bool has_lost_bricks;      /* some have left the volume with their records */
     uint64_t from_ns, to_ns;
 };
