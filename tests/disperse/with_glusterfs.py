@@ -118,6 +118,9 @@ def run(test):
         for server in pool.servers:
             replace_software(volume, server, "genuine")
         await_healed(volume, may_restart=True)
+        volume.await_true(lambda: not any(os.listdir(brick.dir + "/.glusterfs/landfill")
+                                          for brick in volume.bricks),
+                          "GlusterFS deletes the directories that its heal has set aside")
         check_without(volume, pool[1], "genuine", expected)
 
 
