@@ -40,7 +40,8 @@ struct disperse_burst {
     brick_set marked;                          /* carry our dirty mark */
     uint64_t dirty[CLUSTER_BRICKS_MAX][PARTS]; /* including it */
     brick_set logging;
-    bool is_sound; /* the opening has succeeded */
+    bool has_leaving; /* a brick has refused the mark, because it may be replaced */
+    bool is_sound;    /* the opening has succeeded */
 
     /* These change only while no change is in flight. */
     _Atomic brick_set current; /* have every acknowledged change */

@@ -41,7 +41,7 @@ static int keep_succeeded(struct disperse_burst *burst, const struct fanout *fan
     }
     burst->is_broken = true;
     burst_retire(&burst->base);
-    return legs_error(fan, asked & ~done);
+    return legs_failed_with(fan, -EBUSY) ? -ENOTCONN : legs_error(fan, asked & ~done);
 }
 
 /* --- data ------------------------------------------------------------------------------------- */

@@ -84,6 +84,7 @@ static struct fanout *mark(struct disperse_burst *burst, bool with_lock)
     const struct xattrop_args in = { burst->base.inode, XATTROP_ADD_64, dict, xdata };
     struct fanout *fan = view_fanout(&burst->view, burst->view.members, FOP_XATTROP, &in);
     burst->marked = legs_succeeded(fan);
+    burst->has_leaving = legs_failed_with(fan, -EBUSY);
     return fan;
 }
 
@@ -184,7 +185,7 @@ static int too_few(const struct disperse_burst *burst)
     const struct cluster *cluster = burst->base.cluster;
     char gfid[UUID_TEXT_SIZE];
 
-    if (cluster_connected(cluster) != cluster->all ||
+    if (cluster_connected(cluster) != cluster->all || burst->has_leaving ||
         view_alive(&burst->view) != burst->view.members)
         return -ENOTCONN;
     log_error(cluster->xl, -EIO, "fewer than %u bricks have the current state of gfid %s",
@@ -271,13 +272,15 @@ static int open_exclusive(struct disperse_burst *burst)
     }
     if (ret < 0) {
         withdraw(burst);
-        return ret;
+        return ret == -EBUSY ? -ENOTCONN : ret;
     }
     burst_adopt_unsynced(burst, &survey);
     ret = recover(burst, &survey, &verdict);
     if (ret < 0 && !burst->is_broken)
         withdraw(burst);
-    return ret == -EAGAIN || ret == -ECANCELED ? -ENOTCONN : ret == -EREMOTEIO ? -EIO : ret;
+    if (ret == -EAGAIN || ret == -ECANCELED || ret == -EBUSY)
+        return -ENOTCONN;
+    return ret == -EREMOTEIO ? -EIO : ret;
 }
 
 /* -EAGAIN: something needs a repair first. */

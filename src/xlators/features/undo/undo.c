@@ -161,7 +161,7 @@ USES_DATA(zerofill, FOP_ZEROFILL)
 /* --- checkpoints ------------------------------------------------------------------------------ */
 
 /* glusterd is checking that the other bricks have enough of every file, so that this one can be
- * replaced. Clients must not count on it for anything new. */
+ * replaced. Clients must not count on it for anything new, and wait if they need it. */
 static bool is_leaving(const struct xlator *xl)
 {
     const struct undo *undo = xl->state;
@@ -209,7 +209,7 @@ static int undo_xattrop(struct xlator *xl, struct call *call, const struct xattr
 
     int ret = undo_request_get(in->xdata, &request);
     if (is_leaving(xl) && request.step != UNDO_COMMIT && dict_get(in->dict, FRAGMENT_VERSION_XATTR))
-        return -EIO;
+        return -EBUSY;
     if (ret == -ENODATA)
         return fop_xattrop(first_child(xl), call, in, out);
     if (request.step == UNDO_COMMIT && is_frozen_out(xl, call))
@@ -242,7 +242,7 @@ static int undo_fsync(struct xlator *xl, struct call *call, const struct fsync_a
         return -EINVAL;
     if (is_frozen_out(xl, call))
         return -EROFS;
-    ret = is_leaving(xl) ? -EIO : checkpoint_step(xl, in->fd->inode, &request, false, out);
+    ret = is_leaving(xl) ? -EBUSY : checkpoint_step(xl, in->fd->inode, &request, false, out);
     snapshot_await(xl, call);
     return ret;
 }
