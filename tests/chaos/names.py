@@ -130,11 +130,18 @@ class Changes:
         self.makers = {place_of(op.makes): op for op in ops if op.makes}
         self.removers = collections.defaultdict(list)
         self.by_object = collections.defaultdict(list)
+        self.refusals = collections.defaultdict(list)
         for op in ops:
-            if not op.is_refused:
-                self.by_object[object_of(op.makes or op.removes)].append(op)
-                if op.removes:
-                    self.removers[place_of(op.removes)].append(op)
+            if op.is_refused:
+                self.refusals[object_of(op.makes or op.removes)].append(op)
+                continue
+            self.by_object[object_of(op.makes or op.removes)].append(op)
+            if op.removes:
+                self.removers[place_of(op.removes)].append(op)
+
+    def last_refusal(self, name):
+        """For the report of a loss: a refused operation may have taken effect."""
+        return "".join(f"; last refused: {op}" for op in self.refusals[object_of(name)][-1:])
 
     def must_exist(self, place, during):
         maker = self.makers.get(place)
@@ -160,7 +167,7 @@ class Changes:
         for place, maker in self.makers.items():
             if place[0] == directory and place[1] not in listing.value and \
                     self.must_exist(place, listing):
-                yield f"a synced name is not listed: {maker} {listing}"
+                yield f"a synced name is not listed: {maker} {listing}{self.last_refusal(place[1])}"
 
     def check_read(self, read):
         place = place_of(read.path)
@@ -182,4 +189,5 @@ class Changes:
             made = sum(op.synced for op in ops if op.kind in ("create", "mkdir", "link"))
             removed = sum(op.kind in ("unlink", "rmdir") for op in ops)
             if made > removed and name not in found:
-                yield f"a synced file or directory is lost: {' '.join(map(str, ops))}"
+                yield (f"a synced file or directory is lost: {' '.join(map(str, ops))}"
+                       + self.last_refusal(name))

@@ -229,9 +229,13 @@ class Round:
         self.clients.append(Client(self, "fuse", self.machines.hosts[0]).launch())
         tell(self.clients, "survey")
 
+    def operations(self):
+        """As the checkers get them."""
+        return history.load(self.dir)
+
     def violations(self):
         """By workload."""
-        ops = history.load(self.dir)
+        ops = self.operations()
         return {workload.name: list(workload.check([op for op in ops
                                                     if op.workload == workload.name]))
                 for workload in application.WORKLOADS}

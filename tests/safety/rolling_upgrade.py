@@ -16,12 +16,36 @@ import cluster
 import harness
 import healing
 import history
+import names
 import rounds
 
 RELEASE = "7d3f4ce"
 GIT = ["git", "-c", "safe.directory=*", "-C", os.path.join(HERE, "..", "..")]
 BUILD_LIMIT_S = 3000
 PAUSE_S, SYNCED_PER_PHASE = 0.3, 60
+
+
+class Round(rounds.Round):
+    """The release's client fails an rmdir with ENOENT or ESTALE if a quorum has applied it and the
+    third brick has not: it tries to record the blame on the removed directory. So the outcome of
+    such an rmdir is open, unless a later listing has the directory."""
+    old_clients = ()
+
+    def begin(self, kinds):
+        super().begin(kinds)
+        self.old_clients = [client.name for client in self.clients]
+
+    def operations(self):
+        ops = super().operations()
+        listed = {names.object_of(name): op.start for op in ops
+                  if op.workload == names.Names.name and op.kind == "list" and op.done
+                  for name in op.value}
+        for op in ops:
+            if op.kind == "rmdir" and op.client in self.old_clients and \
+                    op.error in ("ENOENT", "ESTALE") and \
+                    listed.get(names.object_of(op.removes), 0) < op.end:
+                op.error += " (no refusal)"
+        return ops
 
 
 def build_release(test):
@@ -102,7 +126,7 @@ def main(test):
         return
     with test.step("the earlier release", limit=600), programs_from(release):
         machines = rounds.Machines(test)
-        volumes = [rounds.Round(machines, kind, test.seed, PAUSE_S)
+        volumes = [Round(machines, kind, test.seed, PAUSE_S)
                    for kind in ("replica", "arbiter", "sharded")]
         for volume in volumes:
             volume.begin(["fuse", "gfapi"])
