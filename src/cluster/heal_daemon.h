@@ -91,6 +91,9 @@ struct heal_ops {
     json_t *(*report_fill)(struct heal *root, unsigned brick); /* NULL for a brick with a vote */
     /* Adds a better "reason" to the report of an inode that is stuck. */
     void (*explain)(struct heal *heal, unsigned brick, json_t *file);
+    /* For a parked inode that has a name on no brick. 0: it was deleted, and the placement lock is
+     * still held. 1: it has a name again. After an error it must stay. */
+    int (*rescue)(struct heal_lock *placement);
 };
 
 struct healer {

@@ -177,6 +177,9 @@ static int parked_dispose(struct heal_lock *lock, unsigned brick, struct inode *
         heal_unlock(lock);
         return heal_ancestry(object, bricks_first(named));
     }
+    const int ret = object->healer->ops->rescue ? object->healer->ops->rescue(lock) : 0;
+    if (ret != 0)
+        return ret;
     if (object->present == object->settings.all)
         return 0;       /* no brick has seen it deleted */
     if (is_directory) { /* its subdirectories are parked in turn, so nothing recurses */

@@ -23,3 +23,5 @@ test('sim/replicate-small-files',
     executable('sim-replicate-small-files', 'small_files.c', link_with: sim_replicas,
         dependencies: [xlators]),
     suite: 'sim', timeout: 300)
+executable('sim-replicate-names', 'names.c', link_with: sim_replicas,
+    dependencies: [xlators])

@@ -118,11 +118,12 @@ static int align_victim(struct txn *txn)
     const struct replica_burst *burst = burst_of(txn, txn->victim);
     const struct cluster_view view = internal_view(txn);
     const brick_set sources = view.members & burst->sources;
+    const struct locked_dir dir = { &view, txn->victim, sources, burst->was_dirty };
     brick_set failed = 0;
 
     assert(sources);
     for_each_brick(i, view.members & ~sources) {
-        int ret = heal_empty_directory(&view, txn->victim, bricks_first(sources), i);
+        int ret = heal_empty_directory(&dir, bricks_first(sources), i);
         if (ret == -ENOTEMPTY)
             return 0; /* the source will refuse the operation */
         failed |= ret < 0 ? BRICK_BIT(i) : 0;

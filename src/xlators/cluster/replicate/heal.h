@@ -13,6 +13,8 @@
 #define HEAL_STATUS_KEY SPLIT_BRAIN_PREFIX "status"
 #define HEAL_FINALIZE_KEY SPLIT_BRAIN_PREFIX "heal-finalize"
 
+struct locked_dir;
+
 extern const struct heal_ops replicate_heal_ops; /* heal_policy.c */
 
 /* The callers of the following must be inside the graph's gate and hold no lock on the bricks. */
@@ -28,10 +30,10 @@ must_check int heal_finalize(struct healer *healer, const struct call *call, str
                              const char *child);
 
 /* Makes one name on the sinks what it is on the source. Here the caller holds the name's lock. */
-must_check int heal_name(const struct cluster_view *view, const struct inode *parent,
-                         const char *name, unsigned source, brick_set sinks);
+must_check int heal_name(const struct locked_dir *parent, const char *name, unsigned source,
+                         brick_set sinks);
 
 /* If the directory is empty on the source, empties it on the sink. -ENOTEMPTY: it is not. The
  * caller holds the directory's lock. */
-must_check int heal_empty_directory(const struct cluster_view *view, const struct inode *inode,
-                                    unsigned source, unsigned sink);
+must_check int heal_empty_directory(const struct locked_dir *locked, unsigned source,
+                                    unsigned sink);

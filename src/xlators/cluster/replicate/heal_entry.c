@@ -204,15 +204,13 @@ static int entries_commit(struct heal *dir, const struct heal_marks *const seen[
     return ret < 0 ? ret : heal_unmark(dir, seen);
 }
 
-/* A sample has found a difference. The mark makes the next sweep compare all names. */
-static int merge_schedule(struct heal *dir)
+int heal_schedule_merge(struct heal *dir)
 {
     struct heal_marks dirty = { 0 };
 
     for_each_brick(i, dir->up)
         dirty.dirty[i] = 1;
-    int ret = heal_mark(dir, (const struct heal_marks *[]){ NULL, NULL, &dirty });
-    return ret < 0 ? ret : 1;
+    return heal_mark(dir, (const struct heal_marks *[]){ NULL, NULL, &dirty });
 }
 
 int heal_entries(struct heal *dir)
@@ -236,7 +234,7 @@ int heal_entries(struct heal *dir)
     merge.is_sample = dir->is_sample && !was_marked;
     ret = names_heal(&merge);
     if (merge.is_sample && merge.has_changed)
-        return merge_schedule(dir);
+        return heal_schedule_merge(dir) ?: 1;
     if (ret < 0 || (!was_marked && !merge.has_changed))
         return ret;
     ret = entries_commit(dir, (const struct heal_marks *[]){ &data, NULL, &entry });

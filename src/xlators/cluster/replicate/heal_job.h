@@ -41,6 +41,7 @@ struct replica_heal {
 
     bool skips_names;
     brick_set fills; /* of a name's heal: bricks on which it is part of their filling */
+    bool is_dirty;   /* of heal_name, which reads no marks: the directory is dirty */
 
     /* The results of heal_inspect. */
     struct marks changelog;
@@ -111,6 +112,18 @@ must_check int heal_locked_name(const struct heal *dir, const char *name, brick_
 /* -EIO if a name means different files and no brick can be preferred. Copies that name. */
 must_check int heal_check_names(struct heal *dir, unsigned brick, char *name, size_t size);
 must_check int heal_check_name(const struct heal *dir, const char *name, brick_set sources);
+/* Marks the directory dirty, so that the next sweep compares all names. */
+must_check int heal_schedule_merge(struct heal *dir);
+
+/* --- heal_orphan.c ---------------------------------------------------------------------------- */
+
+/* For an inspected inode: before a brick drops a name that it may need again, and after it has
+ * got one. */
+must_check int heal_note_name(struct heal *object, unsigned brick, const struct inode *parent,
+                              const char *name);
+void heal_forget_name(struct heal *object, unsigned brick);
+/* heal_ops.rescue */
+must_check int heal_rescue(struct heal_lock *placement);
 
 /* --- heal_resolve.c --------------------------------------------------------------------------- */
 

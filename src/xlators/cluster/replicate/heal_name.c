@@ -48,6 +48,24 @@ static int winner_of(const struct heal *dir, const struct heal *entry, brick_set
                                       : -EIO;
 }
 
+/* In a dirty directory, an inode that the sources have elsewhere may be half renamed. */
+static int name_drop(const struct heal *dir, struct heal *entry, const char *name, unsigned brick,
+                     brick_set sources)
+{
+    if (!replica_job(dir)->is_dirty && !heal_dirty(&replica_job(dir)->marks[MARK_ENTRY]))
+        return heal_drop_name(entry, name, brick);
+    AUTO(heal) object = NULL;
+    int ret = heal_fork(entry, &heal_stat(entry, brick)->gfid, &object);
+    if (ret < 0)
+        return ret;
+
+    HEAL_LOCK lock = { .heal = object, .domain = DOMAIN_PLACEMENT };
+    ret = heal_lock_placement(entry, name, &lock);
+    if (ret == 0 && !((sources | BRICK_BIT(brick)) & ~object->present))
+        ret = heal_note_name(object, brick, entry->inode, name);
+    return ret < 0 ? ret : heal_remove_name(object, brick, entry->inode, name);
+}
+
 /* --- creating --------------------------------------------------------------------------------- */
 
 /* Usually the client that created the inode has done this already. */
@@ -124,6 +142,7 @@ static int name_place(struct heal *object, struct heal *entry, const char *name,
         ret = heal_add_name(object, entry, name, i);
         if (ret < 0)
             return ret;
+        heal_forget_name(object, i);
     }
     ret = sinks_accuse(object, object, object->present, missing, mode);
     return ret < 0 ? ret : object_create(object, entry, name, winner, object->present, missing);
@@ -181,7 +200,7 @@ int heal_locked_name(const struct heal *dir, const char *name, brick_set sources
         return 0;
 
     for_each_brick(i, entry->present & ~holders) {
-        ret = entry->present & BRICK_BIT(i) ? heal_drop_name(entry, name, i) : 0;
+        ret = entry->present & BRICK_BIT(i) ? name_drop(dir, entry, name, i, sources) : 0;
         if (ret < 0)
             return ret;
     }
@@ -211,11 +230,10 @@ int heal_one_name(struct heal *dir, const char *name)
     return ret < 0 ? ret : healed;
 }
 
-int heal_name(const struct cluster_view *view, const struct inode *parent, const char *name,
-              unsigned source, brick_set sinks)
+int heal_name(const struct locked_dir *parent, const char *name, unsigned source, brick_set sinks)
 {
     AUTO(heal) dir = NULL;
-    int ret = heal_new_in_view(view, &parent->gfid, &dir);
+    int ret = heal_new_in_view(parent->view, &parent->inode->gfid, &dir);
     if (ret < 0)
         return ret;
 
@@ -223,18 +241,18 @@ int heal_name(const struct cluster_view *view, const struct inode *parent, const
     (void)!heal_inspect(dir, name);
     dir->up = BRICK_BIT(source) | sinks | heal_holders(dir, &heal_stat(dir, source)->gfid);
     replica_job(dir)->fills = sinks; /* the directory's own marks are not known here */
+    replica_job(dir)->is_dirty = parent->is_dirty;
     ret = heal_locked_name(dir, name, BRICK_BIT(source));
     return MIN(ret, 0);
 }
 
-int heal_empty_directory(const struct cluster_view *view, const struct inode *inode,
-                         unsigned source, unsigned sink)
+int heal_empty_directory(const struct locked_dir *locked, unsigned source, unsigned sink)
 {
     AUTO(heal) dir = NULL;
     DIRENTS page = { 0 };
     uint64_t offset = 0;
     bool has_changed = false;
-    int ret = heal_new_in_view(view, &inode->gfid, &dir);
+    int ret = heal_new_in_view(locked->view, &locked->inode->gfid, &dir);
     if (ret < 0)
         return ret;
 
@@ -244,7 +262,7 @@ int heal_empty_directory(const struct cluster_view *view, const struct inode *in
     offset = 0;
     while (ret >= 0 && (ret = heal_list(dir, sink, &offset, &page)) > 0) {
         for (const struct dirent_entry *entry = page.first; entry && ret >= 0; entry = entry->next)
-            ret = heal_name(view, inode, entry->name, source, BRICK_BIT(sink));
+            ret = heal_name(locked, entry->name, source, BRICK_BIT(sink));
         has_changed |= page.first != NULL;
     }
     return ret < 0 || !has_changed

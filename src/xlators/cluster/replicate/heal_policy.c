@@ -113,4 +113,5 @@ const struct heal_ops replicate_heal_ops = {
     .fill = heal_fill_step,
     .report_fill = heal_fill_report,
     .explain = conflict_add,
+    .rescue = heal_rescue,
 };

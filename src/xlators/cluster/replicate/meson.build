@@ -12,6 +12,7 @@ xlator_sources += files(
     'heal_fill.c',
     'heal_marks.c',
     'heal_name.c',
+    'heal_orphan.c',
     'heal_policy.c',
     'heal_prepare.c',
     'heal_requests.c',

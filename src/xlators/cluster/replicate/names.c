@@ -107,7 +107,7 @@ int names_reconcile(const struct locked_dir *dir, const char *name, brick_set *r
     unsigned source = (unsigned)ret;
     *ret_agreeing = fan->leg[source].ret < 0 ? legs_absent(fan) : names_same_file(fan, source);
     for_each_brick(i, dir->view->members & ~*ret_agreeing)
-        if (heal_name(dir->view, dir->inode, name, source, BRICK_BIT(i)) == 0)
+        if (heal_name(dir, name, source, BRICK_BIT(i)) == 0)
             *ret_agreeing |= BRICK_BIT(i);
     return 0;
 }

@@ -20,9 +20,9 @@ struct txn {
     struct replicate *rep;
     struct claim claim[TXN_CLAIMS_MAX]; /* in gfid order, which is the order of locking */
     unsigned count;
-    const struct inode *victim; /* a claimed directory that the operation removes, or NULL */
-    bool is_stable;             /* the operation leaves nothing to sync */
-    struct cluster_view view;   /* the caller's identity on the bursts' connections */
+    struct inode *victim;     /* a claimed directory that the operation removes, or NULL */
+    bool is_stable;           /* the operation leaves nothing to sync */
+    struct cluster_view view; /* the caller's identity on the bursts' connections */
     /* Of a CREATE that opens its file's bursts. txn_run leaves them. */
     struct claim created, created_metadata;
     struct early_write early; /* for claim[0]; txn_run uses its replies if there are any */
