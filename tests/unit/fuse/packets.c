@@ -8,6 +8,7 @@
 #include <sys/mount.h>
 #include <sys/wait.h>
 
+#include "fop/fop_codec.h"
 #include "xlators/mount/fuse/mount.h"
 
 static gfid_t file_gfid = { .bytes = { 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16 } };
@@ -456,6 +457,47 @@ static void direct_opens_bypass_the_page_cache(void)
         }
         kernel_free(kernel);
     }
+}
+
+static bool is_unlinked;
+
+/* As on a GlusterFS brick, only a descriptor reaches an unlinked file. */
+static int comes_and_goes(struct kernel *kernel, struct call *call, enum fop op, const void *args,
+                          void *reply)
+{
+    (void)kernel, (void)call, (void)args;
+    if (is_unlinked && (op == FOP_LOOKUP || op == FOP_STAT || op == FOP_OPEN))
+        return -ENOENT;
+    if (op == FOP_LOOKUP || op == FOP_STAT || op == FOP_FSTAT)
+        stat_of_file(fop_reply_stat(op, reply), S_IFREG | 0644);
+    return 0;
+}
+
+static void the_second_try_of_an_open_outlasts_an_unlink(void)
+{
+    struct kernel *kernel = kernel_new(NULL);
+    const struct fuse_open_in in = { .flags = O_RDWR };
+    const struct fuse_getattr_in getattr = { 0 };
+    struct fuse_entry_out entry;
+    struct fuse_attr_out attr;
+    struct fuse_open_out out;
+
+    kernel_init(kernel);
+    const uint64_t nodeid = file_lookup(kernel);
+    kernel->answer = comes_and_goes;
+    is_unlinked = true;
+    check_equal(kernel_ask(kernel, FUSE_OPEN, nodeid, &in, sizeof(in), &out, sizeof(out)), -ESTALE);
+    check_equal(kernel_ask(kernel, FUSE_LOOKUP, 1, "f", 2, &entry, sizeof(entry)), -ENOENT);
+    is_unlinked = false;
+    check_equal(kernel_ask(kernel, FUSE_LOOKUP, 1, "f", 2, &entry, sizeof(entry)), sizeof(entry));
+    is_unlinked = true;
+    check_equal(kernel_ask(kernel, FUSE_GETATTR, nodeid, &getattr, sizeof(getattr), &attr,
+                           sizeof(attr)),
+                sizeof(attr));
+    check_equal(kernel_ask(kernel, FUSE_OPEN, nodeid, &in, sizeof(in), &out, sizeof(out)),
+                sizeof(out));
+    file_close(kernel, (struct opened){ .nodeid = nodeid, .fh = out.fh });
+    kernel_free(kernel);
 }
 
 static int flush_ask(struct kernel *kernel, struct opened file, uint64_t owner)
@@ -1082,6 +1124,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(written_bytes_arrive_on_a_page, REAL),
     FIBER_CASE(read_bytes_are_the_childs, REAL),
     FIBER_CASE(direct_opens_bypass_the_page_cache, REAL),
+    FIBER_CASE(the_second_try_of_an_open_outlasts_an_unlink, REAL),
     FIBER_CASE(flush_reaches_the_child_after_writes_and_locks_only, REAL),
     FIBER_CASE(a_write_takes_set_user_id_away, REAL),
     FIBER_CASE(fallocate_modes_become_operations, REAL),

@@ -159,7 +159,7 @@ static int stat_get(struct request *req, struct fd *fd, struct iatt *ret_stat)
     int ret = stat_by_inode(req, ret_stat);
     if (!is_gone(ret))
         return ret;
-    AUTO(fd) open = handle_fd_of(req->fuse, request_inode(req));
+    AUTO(fd) open = handle_fd_of(req->fuse, request_inode(req)) ?: replaced_peek(req);
     if (open)
         return stat_by_fd(req, open, ret_stat);
     replaced_note(req, O_RDONLY); /* an open(2) asks, too, before its OPEN, and has one try left */

@@ -19,6 +19,11 @@ void replaced_note(struct request *req, uint32_t flags);
  * until the file that *stat shows is open. Otherwise nothing happens. */
 must_check int replaced_lookup(struct request *req, const struct lookup_args *args,
                                struct iatt *stat);
+/* After a look-up that found nothing. That may end the open(2); but if Linux had cached the name,
+ * it asks once more, and another file may have the name by then. */
+void replaced_miss(struct request *req, const struct lookup_args *args);
+/* The request's file if a look-up has opened it for the thread, owned; else NULL. */
+struct fd *replaced_peek(struct request *req);
 /* The file that is open for this OPEN, owned; NULL: none. What was opened for another one is
  * closed: it may have been replaced again since. */
 struct fd *replaced_take(struct request *req, const struct inode *inode, uint32_t flags);
