@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Many volumes on one server, and many changes of one: what it takes, in time and in memory."""
 import os
+import re
 import signal
 import sys
 import time
@@ -14,7 +15,10 @@ import management
 STATUS_S_MAX = 2
 BRICK_KB_MAX = 8 * 1024         # of a brick that nobody uses
 GROWTH_KB_MAX = 1024            # of any daemon, over all changes of options but the first
-WARM_UP = 60                    # of them: each kind was made, and the heap has its caches
+WARM_UP = 300                   # of them: each kind was made, and the log was compacted twice
+# glusterd has about eight fibers for each volume. They reuse each other's stacks, so each stack
+# in time has as many pages as the deepest of them needs.
+STACKS_KB_MAX = 32              # more for each volume, outside the heap
 OPTIONS = [["performance.write-behind", ("on", "off")], ["features.read-only", ("off", "on")],
            ["diagnostics.client-log-level", ("INFO", "WARNING")], ["server.root-squash",
                                                                     ("off", "on")],
@@ -24,6 +28,12 @@ OPTIONS = [["performance.write-behind", ("on", "off")], ["features.read-only", (
 def resident_kb(pid, key="VmRSS:"):
     with open("/proc/%d/status" % pid, encoding="ascii") as lines:
         return next(int(line.split()[1]) for line in lines if line.startswith(key))
+
+
+def heap_kb(pid):
+    """glusterd has one heap, with everything below 64 KiB."""
+    with open("/proc/%d/smaps" % pid, encoding="utf-8") as smaps:
+        return sum(map(int, re.findall(r"(?ms)\[heap\]$.*?^Rss: +(\d+)", smaps.read())))
 
 
 class Scene:
@@ -117,7 +127,8 @@ def set_often(scene):
     test, count = scene.test, scene.test.number(300, 10000)
     mount, pid = mount_first(scene)
     pids = {"glusterd": scene.glusterd.pid, "brick": scene.pids()[scene.names[0]], "mount": pid}
-    sizes = lambda: {who: resident_kb(pid) for who, pid in pids.items()}
+    sizes = lambda: {"glusterd's heap": heap_kb(pids["glusterd"]),
+                     **{who: resident_kb(pid) for who, pid in pids.items()}}
     fresh, began = sizes(), time.monotonic()
     for number in range(WARM_UP):
         change(scene, number)
@@ -126,9 +137,10 @@ def set_often(scene):
         change(scene, number)
     print("  %.1f ms a change" % (1000 * (time.monotonic() - began) / (count + WARM_UP)))
     for who, size in sizes().items():
+        allowed = GROWTH_KB_MAX + (STACKS_KB_MAX * len(scene.names) if who == "glusterd" else 0)
         print("  %s: %d KB, %d after %d changes, %d at the end; %d more are allowed" %
-              (who, fresh[who], before[who], WARM_UP, size, GROWTH_KB_MAX), flush=True)
-        test.check(size - before[who] <= GROWTH_KB_MAX, "%s stays small: from %d to %d KB" %
+              (who, fresh[who], before[who], WARM_UP, size, allowed), flush=True)
+        test.check(size - before[who] <= allowed, "%s stays small: from %d to %d KB" %
                    (who, before[who], size))
     test.run(["umount", mount])
 
