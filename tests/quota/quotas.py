@@ -13,6 +13,7 @@ import harness
 
 KIB, MIB = 1 << 10, 1 << 20
 LIMIT_S = 60
+EXTENT_MAP_BYTES = 4 * KIB      # of a small file with more extents than its inode holds
 PATHINFO = "trusted.glusterfs.pathinfo"
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
 ANY_DISK = {"cluster.min-free-disk": "1MB", "cluster.min-free-inodes": "0"}
@@ -80,11 +81,31 @@ class Volume:
         row = self.json("list", path)["limits"][0]
         return None if row["provisional"] else (row["used"], row["files"] + row["directories"])
 
+    def spread(self, path):
+        """By how many bytes the replicas of the sparse files below a directory differ. A file
+        system counts the blocks that map a file's extents, and lays out each replica by itself."""
+        total = 0
+        for folder, _, names in os.walk(self.root + path):
+            for name in names:
+                size = os.lstat(f"{folder}/{name}").st_size
+                copies = [f"{brick.dir}{folder[len(self.root):]}/{name}" for brick in self.bricks]
+                found = [min(status.st_blocks * 512, size)
+                         for status in map(os.lstat, filter(os.path.lexists, copies))
+                         if status.st_size == size]
+                total += min(max(found, default=0) - min(found, default=0), EXTENT_MAP_BYTES)
+        return total
+
     def check_usage(self, *paths):
-        """Sharded files report their blocks a moment late, and the kernel caches attributes."""
+        """Sharded files report their blocks a moment late, and the mount caches attributes. A
+        sparse file can gain a block when the brick writes it back, so the first match counts."""
+        def matches(path):
+            usage, seen = self.usage(path), du(self.root + path)
+            return usage == seen or (usage and usage[1] == seen[1] and
+                                     abs(usage[0] - seen[0]) <= self.spread(path))
+
         for path in paths:
-            await_true(lambda path=path: self.usage(path) == du(self.root + path))
-            self.test.equal(self.usage(path), du(self.root + path), f"usage of {path} is du's")
+            self.test.check(await_true(lambda path=path: matches(path)),
+                            f"usage of {path} is du's: {self.usage(path)}, {du(self.root + path)}")
 
     def check_no_drift(self):
         """No brick's running total differs from its recount."""
