@@ -166,13 +166,15 @@ def an_open_file_shows_synced_changes_at_once(test, volume):
     for number in range(test.number(4, 40)):
         data = test.random.randbytes(100)
         (theirs / str(number)).write_bytes(data)
-        with open(theirs / str(number), "rb", 0) as file:
+        with open(theirs / str(number), "r+b", 0) as file:
             for step in range(6):
                 os.pread(file.fileno(), 9999, 0)
                 data = data * (number % 2) + test.random.randbytes(100)
                 with open(mine / str(number), "r+b", 0) as writer:
                     writer.write(data)
                     os.fsync(writer.fileno())
+                if number & 2:
+                    os.fstat(file.fileno())
                 stale += [(number, step)] * (os.pread(file.fileno(), 9999, 0) != data)
                 time.sleep(0.03)
     test.equal(stale, [], "stale reads")

@@ -170,7 +170,7 @@ int getattr_run(struct request *req)
 {
     const struct fuse_getattr_in *in = request_in(req);
     struct fd *fd = in->getattr_flags & FUSE_GETATTR_FH ? handle_of(in->fh)->fd : NULL;
-    const unsigned notices = fd ? watch_notices(handle_of(in->fh)) : 0;
+    const unsigned notices = watch_notices(req->fuse, request_inode(req));
     struct iatt stat;
     /* Attributes from a descriptor with locks are not cached, so that a cached read notices their
      * loss. A direct read notices it anyway, and io_submit would wait for each GETATTR. */
@@ -180,8 +180,8 @@ int getattr_run(struct request *req)
         page_cache_drop_unstored(req->fuse, request_inode(req));
     if (ret >= 0 && fd)
         watch_raise_if_owed(req->fuse, handle_of(in->fh), stat.size);
-    if (ret >= 0 && fd)
-        watch_catch_up(req->fuse, handle_of(in->fh), notices, &stat);
+    if (ret >= 0)
+        watch_catch_up(req->fuse, request_inode(req), notices, &stat);
     return ret < 0 ? ret : attr_reply(req, &stat);
 }
 

@@ -141,26 +141,33 @@ void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_
         check.watch->owes_size = true;
 }
 
-unsigned watch_notices(const struct handle *handle)
+static struct watch *watch_with_readers(const struct fuse *fuse, struct inode *inode)
 {
-    return handle->is_watched ? handle->inode_state->watch.notices : 0;
+    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+
+    return state && state->watch.readers > 0 ? &state->watch : NULL;
+}
+
+unsigned watch_notices(const struct fuse *fuse, struct inode *inode)
+{
+    const struct watch *watch = watch_with_readers(fuse, inode);
+
+    return watch ? watch->notices : 0;
 }
 
 /* A check that is under way may still overtake the reply. But only a reply can tell the kernel of
  * a smaller size, so that one is not given up in advance. */
-void watch_catch_up(struct fuse *fuse, const struct handle *handle, unsigned notices_before,
+void watch_catch_up(struct fuse *fuse, struct inode *inode, unsigned notices_before,
                     const struct iatt *stat)
 {
-    if (!handle->is_watched || handle->is_direct)
-        return;
-    struct watch *watch = &handle->inode_state->watch;
-    const struct check check = { fuse, handle->fd->inode, watch };
+    struct watch *watch = watch_with_readers(fuse, inode);
+    const struct check check = { fuse, inode, watch };
     struct call call = { 0 };
 
-    if (attr_digest(stat) == watch->version ||
+    if (!watch || attr_digest(stat) == watch->version ||
         (watch->notices == notices_before && (watch->wanted == 0 || stat->size < watch->size)))
         return;
-    kernel_forget_file(fuse, check.inode, 0);
+    kernel_forget_file(fuse, inode, 0);
     if (size_raise(&check, &call, stat->size) < 0)
         watch->owes_size = true;
 }
@@ -248,12 +255,12 @@ static void check_start(struct fuse *fuse, struct inode *inode, struct watch *wa
 
 void watch_recall(struct fuse *fuse, struct inode *inode)
 {
-    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+    struct watch *watch = watch_with_readers(fuse, inode);
 
-    if (!state || state->watch.readers == 0)
+    if (!watch)
         return;
-    state->watch.notices++;
-    check_start(fuse, inode, &state->watch);
+    watch->notices++;
+    check_start(fuse, inode, watch);
 }
 
 void watch_note_false_pages(struct fuse *fuse, const struct handle *handle)

@@ -35,10 +35,10 @@ void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle 
 void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle);
 /* And before the reply to the next GETATTR, if that has failed. */
 void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_t size);
-/* Around the request behind a GETATTR of a handle. If the kernel will ignore the reply, the second
- * drops old pages and raises the size, so that the read that waits for it sees the change. */
-unsigned watch_notices(const struct handle *handle) nowait;
-void watch_catch_up(struct fuse *fuse, const struct handle *handle, unsigned notices_before,
+/* Around the request behind a GETATTR. If the kernel may ignore the reply, the second drops old
+ * pages and raises the size, so that the next read sees the change. */
+unsigned watch_notices(const struct fuse *fuse, struct inode *inode) nowait;
+void watch_catch_up(struct fuse *fuse, struct inode *inode, unsigned notices_before,
                     const struct iatt *stat);
 /* The kernel takes a smaller size from the first of several READs to end early. If that one lies
  * beyond the end, the size is too large and the last page supplies zeros, until it is dropped. */
