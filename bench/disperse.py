@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A 4+2 volume beside GlusterFS: streams, creates, overwrites, heal, memory and the erasure code.
 
-Each side has three servers in network namespaces and its own FUSE client, over TCP. Streams and
-creates have the default options. A write ends with fsync, and a read comes from the bricks' page
-cache. For overwrites, write-behind is off and remote-dio on, so that both sides wait for the
-bricks. A heal is timed from the first new name on the stale brick until the indexes are empty."""
+Each side has three servers in network namespaces and its own FUSE client, over TCP. The options are
+the defaults, but for strict overwrites write-behind is off and remote-dio on, so that both sides
+wait for the bricks. A write ends with fsync, and a read comes from the bricks' page cache.
+A heal is timed from the first new name on the stale brick until the indexes are empty."""
 import argparse
 import contextlib
 import os
@@ -102,14 +102,20 @@ def creates(side: Side) -> Figures:
         return {"create of a 4 KiB file, per s": rate(count, create_files, root + "/new", count)}
 
 
-def overwrites(side: Side) -> Figures:
-    side.command("set", "performance.write-behind", "off", "network.remote-dio", "on")
+def overwrite_rates(side: Side, label: str) -> Figures:
     with side.mounted() as root:
         path = fio.prepare(root, 64)
-        figures = {f"4 KiB overwrite, depth {max(depth, 1)}, per s":
+        figures = {f"{label}, depth {max(depth, 1)}, per s":
                    fio.measure(path, fio.Row("randwrite", "4k", 1, depth=depth),
                                side.test.args.time)[0] for depth in (0, 16)}
         os.unlink(path)
+    return figures
+
+
+def overwrites(side: Side) -> Figures:
+    figures = overwrite_rates(side, "4 KiB overwrite")
+    side.command("set", "performance.write-behind", "off", "network.remote-dio", "on")
+    figures |= overwrite_rates(side, "strict overwrite")
     side.command("set", "performance.write-behind", "on", "network.remote-dio", "off")
     return figures
 
