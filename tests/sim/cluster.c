@@ -458,12 +458,12 @@ static void step_remove_open(struct actor *actor)
     char name[NAME_BYTES];
     struct fd *fd;
     name_of((int)name_count++, name);
+    actor->removed_before = power_losses;
     begin(actor, "create a file to be removed");
     if (!end(actor, mount_create(&actor->mount, name, O_RDWR | O_EXCL, &fd)))
         return;
     record_make(0, record);
     begin(actor, "write to a file to be removed");
-    actor->removed_before = power_losses;
     bool is_good = end_unless_lost(actor, mount_write(&actor->mount, fd, record, RECORD_BYTES, 0));
     begin(actor, "remove an open file");
     is_good = is_good && end_unless_lost(actor, mount_unlink(&actor->mount, name));
