@@ -22,7 +22,7 @@ struct sync_settings {
     uint32_t keeps; /* GEO_KEEPS_ACLS, GEO_KEEPS_XATTRS */
     bool ignores_deletes, may_adopt;
     bool was_promoted; /* so the secondary may be its former primary, with files never sent */
-    int64_t created_s; /* when the secondary last became one; or 0 */
+    int64_t created_s; /* of the first start after the last `create`; or 0 */
     int64_t adopted_s; /* GlusterFS's last sync, for an adopted session; or 0 */
     int64_t allows_deletes_s; /* when the administrator last released held deletions; or 0 */
     int64_t restored_epoch;   /* of the primary, when a snapshot was last restored; or 0 */
@@ -141,8 +141,11 @@ must_check int deletion_check(struct sync *sync, const gfid_t *gfid);
 
 /* sync_failback.c */
 must_check int failback_begin(struct sync *sync);
-/* 1: the secondary's file has changes that it never sent, and deletes are held now. */
-must_check int failback_check(struct sync *sync, const gfid_t *gfid);
+/* These hold deletes if the secondary's file has changes that it never sent. The last two then
+ * return -EPERM: its data, or its names, must stay as they are. stat: the primary's. */
+must_check int failback_check_delete(struct sync *sync, const gfid_t *gfid);
+must_check int failback_check_write(struct sync *sync, const struct iatt *stat);
+must_check int failback_check_names(struct sync *sync, const struct iatt *stat);
 /* tree_stat, but -ENOENT for what a promoted primary has only in its staging directory. */
 must_check int failback_stat(struct sync *sync, const gfid_t *gfid, struct iatt *ret_stat);
 
@@ -168,6 +171,8 @@ must_check int secondary_list(struct sync *sync, const gfid_t *dir, secondary_na
 /* sync_data.c. remote: the secondary's reply about the inode, or NULL. */
 must_check int inode_sync(struct sync *sync, const gfid_t *gfid, const struct work *work,
                           const struct geo_message *remote);
+/* 1: the secondary's file, which has the same size, has other data. Changes nothing. */
+must_check int file_differs(struct sync *sync, const struct iatt *stat);
 /* From the primary, or into a translator's own directory. Not a reason to delete it. */
 bool inode_is_gone(struct sync *sync, const gfid_t *gfid);
 

@@ -22,6 +22,7 @@ struct copy {
     struct fgroup chunks;
     bool has_written;
     bool keeps_data; /* its holes may be lost blocks, of which the secondary has the only copies */
+    bool only_compares, differs;
     int error;
 };
 
@@ -39,6 +40,10 @@ static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, u
         bytes = MIN(bytes, copy->remote_size - MIN(offset, copy->remote_size));
     if (bytes == 0)
         return 0;
+    if (copy->only_compares) {
+        copy->differs = true;
+        return -ECANCELED;
+    }
     const struct geo_message request = { .stat.gfid = copy->stat.gfid,
                                          .offset = offset,
                                          .count = data ? 0 : bytes,
@@ -200,6 +205,22 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
     return copy->error;
 }
 
+int file_differs(struct sync *sync, const struct iatt *stat)
+{
+    AUTO(fd) fd = geo_file_of(sync->graph, &stat->gfid);
+    struct copy copy = {
+        .sync = sync, .fd = fd, .stat = *stat, .remote_size = stat->size, .only_compares = true
+    };
+
+    if (!fd)
+        return -ENOMEM;
+    fgroup_init(&copy.chunks, CHUNKS_AT_ONCE);
+    data_copy(&copy, 0, stat->size, true);
+    fgroup_wait(&copy.chunks, NULL, NULL);
+    fgroup_fini(&copy.chunks);
+    return copy.differs ? 1 : copy.error;
+}
+
 static int attributes_copy(const struct copy *copy)
 {
     struct sync *sync = copy->sync;
@@ -264,12 +285,8 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
     if (ret == 0 && !remote)
         ret = remote_stat(sync, &copy->stat, &asked);
     remote = remote ?: &asked;
-    if (ret == 0 && S_ISREG(copy->stat.mode) && remote->stat.size > 0 &&
-        (remote->stat.size != copy->stat.size || remote->stat.mtime.sec != copy->stat.mtime.sec ||
-         remote->stat.mtime.nsec != copy->stat.mtime.nsec))
-        ret = failback_check(sync, gfid);
-    if (ret > 0)
-        return -EPERM;
+    if (ret == 0 && S_ISREG(copy->stat.mode) && remote->stat.size > 0)
+        ret = failback_check_write(sync, &copy->stat);
     if (ret == 0 && S_ISREG(copy->stat.mode))
         ret = file_copy(copy, work, remote);
     return ret ?: attributes_copy(copy);

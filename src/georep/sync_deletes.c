@@ -112,11 +112,11 @@ int deletion_check(struct sync *sync, const gfid_t *gfid)
 {
     char text[UUID_TEXT_SIZE];
 
-    const int is_unsent = sync->holds_deletes ? 0 : failback_check(sync, gfid);
-    if (is_unsent < 0 || is_decided(sync, gfid))
-        return MIN(is_unsent, 0);
+    int ret = sync->holds_deletes ? 0 : failback_check_delete(sync, gfid);
+    if (ret < 0 || is_decided(sync, gfid))
+        return ret;
     FLOCK(&sync->removals.reading);
-    int ret = is_decided(sync, gfid) ? 0 : removals_read(sync, false);
+    ret = is_decided(sync, gfid) ? 0 : removals_read(sync, false);
     if (ret == 0 && !is_decided(sync, gfid) && !sync->removals.has_earlier)
         ret = removals_read(sync, true);
     if (is_decided(sync, gfid))

@@ -30,7 +30,7 @@ static int occupant_keep(struct sync *sync, const struct tree_entry *entry, cons
         return ret == -ENOENT ? 0 : ret;
     ret = failback_stat(sync, &occupant.stat.gfid, &stat);
     if (ret != -ENOENT)
-        return ret;
+        return ret ?: failback_check_names(sync, &stat);
     ret = deletion_check(sync, &occupant.stat.gfid);
     if (ret < 0 || !sync->holds_deletes)
         return ret;
@@ -56,6 +56,7 @@ static int place_send(struct sync *sync, const struct tree_entry *entry, const s
                                    .data = (const uint8_t *)link.path,
                                    .bytes = link.path ? (uint32_t)strlen(link.path) : 0 };
 
+    ret = ret ?: failback_check_names(sync, stat);
     ret = ret ?: link_call(sync->link, GEO_PLACE, &request, reply);
     request.flags = GEO_MAY_REPLACE;
     if (ret == -EEXIST && may_replace)
@@ -256,8 +257,11 @@ static int name_withdraw(struct sync *sync, const struct tree_entry *entry, cons
                          unsigned flags)
 {
     struct iatt again;
-    int ret = S_ISDIR(stat->mode) ? -EBUSY : remove_send(sync, entry, &stat->gfid, false);
+    int ret = failback_check_names(sync, stat);
 
+    if (ret < 0)
+        return ret;
+    ret = S_ISDIR(stat->mode) ? -EBUSY : remove_send(sync, entry, &stat->gfid, false);
     if (ret != -EBUSY)
         return ret;
     ret = names_place(sync, stat, false);

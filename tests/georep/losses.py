@@ -7,6 +7,7 @@ import os
 import pathlib
 import re
 import shutil
+import time
 import uuid
 
 import sessions
@@ -270,6 +271,106 @@ def a_failback_keeps_a_file_that_was_staged(test, clinic):
     back.command("stop")
 
 
+def failback_pair(clinic, name, files):
+    pair = Pair(clinic, name)
+    if clinic.here not in pair.site.sshds:
+        pair.site.listen(clinic.here)
+    for file in files:
+        pathlib.Path(pair.near, file).write_text("sent")
+    pair.session.start()
+    pair.check("at first")
+    return pair, sites.Session(pair.site.server, name + "2", "s1::" + name)
+
+
+def fail_over(pair):
+    pair.session.command("stop")
+    pair.site.server.gluster("volume", "geo-replication", pair.name + "2", "promote")
+
+
+def await_round(back):
+    back.await_status(r"Changelog Crawl +\d", "a round ends")
+
+
+def a_release_ends_with_its_failback(test, clinic):
+    pair, back = failback_pair(clinic, "r", ["file"])
+    file = pathlib.Path(pair.near, "file")
+    for disaster, release in ("first", "now"), ("second", "4000000000"), ("third", None):
+        fail_over(pair)
+        file.write_text(disaster)
+        time.sleep(disaster != "first")  # that one is often in the second of the `create`
+        await_round(back.start("force"))
+        test.equal(file.read_text("ascii"), disaster, "the unsent change is kept")
+        if release:
+            back.command("config", "allow-deletes", release)
+            back.checkpoint()
+            test.equal(pair.differences(), [], "after the release")
+            back.command("stop")
+            clinic.here.gluster("volume", "geo-replication", "r", "promote")
+            pair.session.start("force").checkpoint()
+    back.command("stop")
+
+
+def a_failback_keeps_changes_with_an_old_mtime(test, clinic):
+    names = "in place", "renamed", "linked", "unlinked", "displaced"
+    pair, back = failback_pair(clinic, "m", [*names, "chmod", "older"])
+    near, far = pathlib.Path(pair.near), pathlib.Path(pair.far)
+    os.link(near / "unlinked", near / "unlinked too")
+    pair.check("with a link")
+    fail_over(pair)
+    for name in names:
+        before = (near / name).stat()
+        (near / name).write_text("kept")
+        os.utime(near / name, ns=(before.st_atime_ns, before.st_mtime_ns))
+    (near / "chmod").chmod(0o600)
+    (near / "older").write_text("an older file")
+    os.utime(near / "older", (1e9, 1e9))
+    (far / "dir").mkdir()
+    for name in "renamed", "displaced", "older":
+        (far / name).rename(far / "dir" / name)
+    (far / "displaced").mkdir()
+    os.link(far / "linked", far / "linked too")
+    (far / "unlinked too").unlink()
+    await_round(back.start("force"))
+    for name in names:
+        test.check((near / name).is_file() and (near / name).read_text() == "kept", name)
+    test.equal([path.read_text() for path in near.rglob("older")], ["an older file"], "older")
+    test.check("not permitted" in back.command("status", "detail"), "they are listed")
+    test.equal((near / "chmod").stat().st_mode, (far / "chmod").stat().st_mode, "attributes follow")
+    back.command("config", "allow-deletes", "now")
+    back.checkpoint()
+    pair.remount()
+    test.equal(pair.differences(), [], "after the release")
+    back.command("stop")
+
+
+def a_failback_keeps_writes_until_its_start(test, clinic):
+    pair, back = failback_pair(clinic, "w", ["file"])
+    fail_over(pair)
+    note = back.attempt("create", "force").text
+    time.sleep(1)  # times are compared in seconds
+    pathlib.Path(pair.near, "file").write_text("late", "ascii")
+    words, keys = re.search(r"glusterfs (gsyncd authorize .*?) <<EOF\n(.*)EOF", note, re.S).groups()
+    clinic.here.run([sessions.cluster.program("ours", "glusterfs"), *words.split()],
+                    input=keys.encode())
+    back.command("start")
+    await_round(back)
+    test.equal(pathlib.Path(pair.near, "file").read_text("ascii"), "late", "the change is kept")
+    back.command("stop")
+
+
+def a_clean_failback_holds_nothing_later(test, clinic):
+    pair, back = failback_pair(clinic, "n", ["file"])
+    fail_over(pair)
+    pathlib.Path(pair.far, "file").write_text("second site", "ascii")
+    time.sleep(1)  # times are compared in seconds
+    back.start("force").checkpoint()
+    back.checkpoint()
+    pathlib.Path(pair.far, "file").write_text("second site, again", "ascii")
+    back.checkpoint()
+    test.equal(pair.differences(), [], "the session's own copy is not an unsent change")
+    back.command("stop")
+
+
 def xattrs_follow_once_they_are_wanted(test, clinic):
     pair = Pair(clinic, "x")
     pair.session.start()
@@ -295,7 +396,10 @@ def story(test):
                       a_pending_release_does_not_cover_a_brick_that_goes_back,
                       enabling_quota_holds_no_deletes, xattrs_follow_once_they_are_wanted,
                       a_failback_keeps_what_was_never_sent,
-                      a_failback_keeps_a_file_that_was_staged])
+                      a_failback_keeps_a_file_that_was_staged, a_release_ends_with_its_failback,
+                      a_failback_keeps_changes_with_an_old_mtime,
+                      a_failback_keeps_writes_until_its_start,
+                      a_clean_failback_holds_nothing_later])
 
 
 if __name__ == "__main__":

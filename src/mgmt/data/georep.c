@@ -83,6 +83,14 @@ static int slot_find(struct change *change, const struct volume *volume, json_t 
     return 0;
 }
 
+/* The secondary may have been written to since the session last ran, which no release covers. */
+static void session_renew(json_t *session)
+{
+    field_put(session, "created", json_integer(env_wallclock().tv_sec));
+    field_put(session, "unstarted", json_true());
+    json_object_del(json_object_get(session, "config"), "allow_deletes");
+}
+
 static int session_make(struct errand *errand, const struct volume *volume)
 {
     struct change *change = &errand->change;
@@ -108,7 +116,7 @@ static int session_make(struct errand *errand, const struct volume *volume)
     if (!errand->session)
         return -ENOMEM;
     if (!field_is(errand->session, "state", "Started"))
-        field_put(errand->session, "created", json_integer(env_wallclock().tv_sec));
+        session_renew(errand->session);
     field_put(errand->session, "force",
               json_boolean(command_truth(request, "force") || is_imported(errand->session)));
     field_put(errand->session, "name", geo_session_name(volume, errand->session));
@@ -195,6 +203,15 @@ static int config_change(struct errand *errand)
     return 0;
 }
 
+/* Applications can write to the secondary until it is authorized, which is later than `create`. */
+static void session_start(json_t *session)
+{
+    if (command_truth(session, "unstarted"))
+        field_put(session, "created", json_integer(env_wallclock().tv_sec));
+    json_object_del(session, "unstarted");
+    field_put(session, "state", json_string("Started"));
+}
+
 static int session_prepare(struct change *change)
 {
     struct errand *errand = container_of(change, struct errand, change);
@@ -209,7 +226,7 @@ static int session_prepare(struct change *change)
     if (ret < 0)
         return ret;
     if (is_verb(change, "start") || is_verb(change, "resume"))
-        field_put(session, "state", json_string("Started"));
+        session_start(session);
     else if (is_verb(change, "stop"))
         field_put(session, "state", json_string("Stopped"));
     else if (is_verb(change, "pause") && field_is(session, "state", "Started"))
