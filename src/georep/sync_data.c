@@ -174,6 +174,23 @@ static void extent_copy(struct copy *copy, struct extent extent)
     }
 }
 
+/* A disk that cuts a file short or adds to it damages the block in which the file ends, or in which
+ * it should end. With bitrot detection a read there fails, before the secondary's size changes. */
+static int size_check(const struct copy *copy)
+{
+    const uint64_t size = copy->stat.size, former = copy->remote_size;
+    const bool has_left_block = former % BITROT_BLOCK_BYTES != 0 &&
+                                size > former - former % BITROT_BLOCK_BYTES + BITROT_BLOCK_BYTES;
+    uint8_t byte;
+
+    if (size == former || size == 0 || former == 0)
+        return 0;
+    int ret = geo_file_read(copy->fd, copy->sync->graph, size - 1, &byte, 1);
+    if (ret >= 0 && has_left_block)
+        ret = geo_file_read(copy->fd, copy->sync->graph, former - 1, &byte, 1);
+    return MIN(ret, 0);
+}
+
 /* Chunks arrive in any order, so a file that grows by several is marked until it is complete. */
 static int file_copy(struct copy *copy, const struct work *work, const struct geo_message *remote)
 {
@@ -181,6 +198,9 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
 
     copy->remote_size = remote->stat.size;
     copy->end = copy->stat.size;
+    copy->error = size_check(copy);
+    if (copy->error < 0)
+        return copy->error;
     if (work->is_doubtful || (remote->flags & GEO_IS_PARTIAL))
         extents_add(&extents, 0, UINT64_MAX);
     copy->keeps_data = work->is_doubtful && copy->sync->holds_deletes && copy->remote_size > 0 &&

@@ -271,6 +271,36 @@ def a_failback_keeps_a_file_that_was_staged(test, clinic):
     back.command("stop")
 
 
+def a_damaged_size_stays_on_the_primary(test, clinic):
+    pair, block = Pair(clinic, "z"), 128 << 10
+    data = pair.random.randbytes(2 * block + 100000)
+    sizes = {"emptied": 0, "cut": 2 * block, "shortened": 2 * block + 856, "overlong": 20 * block}
+    for name in sizes:
+        pathlib.Path(pair.near, name).write_bytes(data)
+    for words in ["enable"], ["signing-time", "1"]:
+        clinic.here.gluster("volume", "bitrot", "z", *words)
+    pair.session.start()
+    pair.check("at first")
+    test.require(clinics.await_true(lambda: not re.search("Signing:|Note:", clinic.here.gluster(
+        "volume", "bitrot", "z", "scrub", "status"))), "all is signed")
+    pair.session.checkpoint()
+    for name, size in sizes.items():
+        with open(f"{pair.bricks[0].dir}/{name}", "ab") as file:
+            file.write(b"x" * (size - len(data)))
+            file.truncate(size)
+        os.chmod(f"{pair.near}/{name}", 0o600)
+    clinics.await_true(lambda: pair.session.command("status", "detail").count(
+        "Input/output error") == len(sizes))
+    test.equal(pair.session.command("status", "detail").count("Input/output error"), len(sizes),
+               "failures")
+    test.equal([name for name in sizes
+                if pathlib.Path(pair.far_bricks[0].dir, name).read_bytes() != data], [],
+               "changed copies on the secondary")
+    for name in sizes:
+        os.unlink(f"{pair.near}/{name}")
+    pair.end()
+
+
 def failback_pair(clinic, name, files):
     pair = Pair(clinic, name)
     if clinic.here not in pair.site.sshds:
@@ -395,7 +425,7 @@ def story(test):
                       a_pending_release_does_not_cover_a_later_loss,
                       a_pending_release_does_not_cover_a_brick_that_goes_back,
                       enabling_quota_holds_no_deletes, xattrs_follow_once_they_are_wanted,
-                      a_failback_keeps_what_was_never_sent,
+                      a_damaged_size_stays_on_the_primary, a_failback_keeps_what_was_never_sent,
                       a_failback_keeps_a_file_that_was_staged, a_release_ends_with_its_failback,
                       a_failback_keeps_changes_with_an_old_mtime,
                       a_failback_keeps_writes_until_its_start,
