@@ -63,6 +63,43 @@ def an_append_hides_no_cut(test, clinic):
     volume.delete()
 
 
+def a_short_write_hides_no_cut(test, clinic):
+    cases = {"small": (100000, 0), "shortened": (100000, 4096), "emptied": (3 * BLOCK, 0),
+             "cut": (2 * BLOCK + 100000, 2 * BLOCK)}
+    for name, layout in ("one", "distribute 1"), ("several", "replica 3"):
+        volume = rot.Volume(clinic, name, layout).enable()
+        files = volume.put(**{file: size for file, (size, _) in cases.items()})
+        brick = volume.bricks[0].dir
+        for file, (_, size) in cases.items():
+            start = size - size % BLOCK
+            os.truncate(f"{brick}/{file}", size)
+            rot.write(f"{volume.root}/{file}", b"n" * 4096, start)
+            files[file] = files[file][:start] + b"n" * 4096 + files[file][start + 4096:]
+        volume.await_signed()
+        volume.scrub()
+        if name == "one":
+            for file, (_, size) in cases.items():
+                test.equal(harness.errno_of(read, f"{volume.root}/{file}", size - size % BLOCK, 1),
+                           errno.EIO, file)
+                os.unlink(f"{volume.root}/{file}")
+        else:
+            volume.await_repaired()
+            test.equal([file for file, data in files.items() if read(f"{brick}/{file}") != data],
+                       [], "wrong copies")
+        volume.delete()
+
+
+def a_seek_skips_no_part_of_a_lost_block(test, clinic):
+    volume = rot.Volume(clinic, "seek", "distribute 1").enable()
+    volume.put(file=3 * BLOCK)
+    test.run(["fallocate", "--punch-hole", f"--offset={BLOCK + 8192}", f"--length={BLOCK - 8192}",
+              volume.bricks[0].dir + "/file"])
+    with open(volume.root + "/file", "rb", buffering=0) as file:
+        test.equal(harness.errno_of(file.seek, BLOCK + 8192, os.SEEK_DATA), errno.EIO, "SEEK_DATA")
+    os.unlink(volume.root + "/file")
+    volume.delete()
+
+
 def a_new_replica_gets_the_right_data(test, clinic):
     volume = rot.Volume(clinic, "triple", "replica 3").enable()
     files = volume.put(**SIZES)
@@ -87,4 +124,5 @@ def a_new_replica_gets_the_right_data(test, clinic):
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         without_a_good_copy_they_fail, an_append_hides_no_cut,
+        a_short_write_hides_no_cut, a_seek_skips_no_part_of_a_lost_block,
         a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)

@@ -45,7 +45,7 @@ int bitrot_seek(struct xlator *xl, struct call *call, const struct seek_args *in
 
     if (in->what != SEEK_FOR_DATA || (ret < 0 && ret != -ENXIO) || in->offset > INT64_MAX)
         return ret;
-    const int64_t missing = last_missing(xl->state, in->fd->inode, blocks_up_to(in->offset),
+    const int64_t missing = last_missing(xl->state, in->fd->inode, in->offset / BITROT_BLOCK_BYTES,
                                          ret < 0 ? UINT64_MAX : out->offset / BITROT_BLOCK_BYTES);
     return missing > 0 ? -EIO : missing < 0 ? (int)missing : ret;
 }

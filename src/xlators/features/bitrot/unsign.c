@@ -21,12 +21,12 @@ static uint64_t block_end(const struct extent *extent)
     return extent->end / BITROT_BLOCK_BYTES + (extent->end % BITROT_BLOCK_BYTES != 0);
 }
 
-static bool covers(const struct backing *backing, const struct extent *extent, uint64_t block)
+/* Reaching the end of the file is not enough: the disk may have cut off the rest of the block. */
+static bool covers(const struct extent *extent, uint64_t block)
 {
     const uint64_t start = block * BITROT_BLOCK_BYTES;
 
-    return extent->start <= start &&
-           extent->end >= MIN(start + BITROT_BLOCK_BYTES, (uint64_t)backing->st.st_size);
+    return extent->start <= start && extent->end >= start + BITROT_BLOCK_BYTES;
 }
 
 /* Under the shared lock. 1: a block needs slots_unsign. */
@@ -68,7 +68,7 @@ static int slots_edit(struct backing *backing, const struct extent *extent,
         bool changes = false;
         count = sums_get(backing->sums, first, (unsigned)MIN(end - first, CHUNK_BLOCKS), slots);
         for (int i = 0; i < count; i++) {
-            const uint64_t edited = edit(slots[i], covers(backing, extent, first + (uint64_t)i));
+            const uint64_t edited = edit(slots[i], covers(extent, first + (uint64_t)i));
             changes |= edited != slots[i];
             concerns_bad |= edited != slots[i] &&
                             (slot_state(slots[i]) == SLOT_BAD || edited == SLOT_BAD);
@@ -114,7 +114,7 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
     if (backing->has_foreign)
         return foreign_remove(bitrot, backing, false);
     for (unsigned i = 0; i < 1 + (unsigned)(edges[1] != edges[0]); i++)
-        if (!covers(backing, extent, edges[i]))
+        if (!covers(extent, edges[i]))
             is_damaged |= block_judge(bitrot, backing, edges[i]) < 0;
     int ret = slots_condemn_cut(bitrot, backing, extent)
                   ?: slots_edit(backing, extent, slot_unsigned);
