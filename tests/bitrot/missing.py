@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Signed blocks that the disk has turned into holes, or cut off, are never copied as zeros."""
 import errno
+import itertools
 import os
 import shutil
 
@@ -100,6 +101,54 @@ def a_seek_skips_no_part_of_a_lost_block(test, clinic):
     volume.delete()
 
 
+def a_damaged_size_moves_no_append(test, clinic):
+    size, line = 2 * BLOCK + 100000, b"one more line"
+    damages = {"cut": 2 * BLOCK, "emptied": 0, "shortened": size - 9, "grown": size + 40,
+               "overlong": 5 * BLOCK + 7}
+    for name, layout, copies in ("three", "replica 3", 3), ("two", "replica 3 arbiter 1", 2):
+        volume = rot.Volume(clinic, name, layout).enable()
+        cases = list(itertools.product(("append", "seek"), damages, range(2)))
+        cases = {"-".join(map(str, case)): case for case in cases
+                 if case[:2] != ("seek", "overlong")}
+        files = volume.put(**dict.fromkeys(cases, size))
+        volume.gluster("heal", "disable")
+        for file, (_, kind, brick) in cases.items():
+            with open(f"{volume.bricks[brick].dir}/{file}", "ab") as copy:
+                copy.write(b"x" * (damages[kind] - size))
+                copy.truncate(damages[kind])
+        second = clinic.pool.mount(name, args=rot.UNCACHED)
+        for file, (way, _, _) in cases.items():
+            with open(f"{second.dir}/{file}", "ab" if way == "append" else "r+b", 0) as log:
+                log.seek(0, os.SEEK_END)
+                log.write(line)
+        test.equal([file for file, data in files.items()
+                    if read(f"{second.dir}/{file}") != data + line], [], name + ": wrong files")
+        second.umount()
+        if test.failed:
+            return
+        volume.gluster("heal", "enable")
+        volume.scrub()
+        stored = {f"{brick.dir}/{file}": data + line for file, data in files.items()
+                  for brick in volume.bricks[:copies]}
+        clinics.await_true(lambda stored=stored: all(read(p) == stored[p] for p in stored))
+        test.equal([path for path, data in stored.items() if read(path) != data], [], "unrepaired")
+        volume.delete()
+
+
+def an_append_needs_a_known_end(test, clinic):
+    volume = rot.Volume(clinic, "every", "replica 3").enable()
+    volume.put(log=2 * BLOCK + 100000)
+    for brick in volume.bricks:
+        os.truncate(brick.dir + "/log", 2 * BLOCK)
+    second = clinic.pool.mount("every")  # the first one may have cached the size
+    with open(second.dir + "/log", "ab", buffering=0) as log:
+        error = harness.errno_of(log.write, b"one more line") or harness.errno_of(os.fsync, log)
+    second.umount()
+    test.equal(error, errno.EIO, "the append")
+    os.unlink(volume.root + "/log")
+    volume.delete()
+
+
 def a_new_replica_gets_the_right_data(test, clinic):
     volume = rot.Volume(clinic, "triple", "replica 3").enable()
     files = volume.put(**SIZES)
@@ -125,4 +174,5 @@ if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         without_a_good_copy_they_fail, an_append_hides_no_cut,
         a_short_write_hides_no_cut, a_seek_skips_no_part_of_a_lost_block,
+        a_damaged_size_moves_no_append, an_append_needs_a_known_end,
         a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)

@@ -10,6 +10,7 @@
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/compound.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/sizes.h"
 #include "xlators/cluster/replicate/times.h"
 
 #define RECONNECT_GRACE_NS (2 * NS_PER_S)
@@ -337,6 +338,8 @@ static int narrow(const struct replica_burst *burst, const struct marks *marks, 
         *set = legs_succeeded(fan);
         for_each_brick(i, *set)
             size[i] = fan->leg[i].reply.fstat.stat.size;
+        if (sizes_differ(burst->rep, *set, size))
+            *set = sizes_intact(&burst->view, fd, *set, size) ?: *set;
     }
     *set = marks_narrow(marks, burst->kind, *set, size);
     return 0;

@@ -28,6 +28,7 @@ xlator_sources += files(
     'read.c',
     'replicate.c',
     'shared_sync.c',
+    'sizes.c',
     'sources.c',
     'standing.c',
     'sync.c',

@@ -6,6 +6,7 @@
 #include "fop/fop_codec.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/sizes.h"
 
 #define CACHE_NS NS_PER_S
 
@@ -60,8 +61,18 @@ static const struct iatt *stat_of(const struct fanout *fan, unsigned child)
     return fop_reply_stat(fan->leg[child].op, &fan->leg[child].reply);
 }
 
+static brick_set intact_of(struct replicate *rep, const gfid_t *gfid, brick_set set,
+                           const uint64_t size[REPLICAS_MAX])
+{
+    const struct cluster_view view = view_connected(&rep->cluster, &(struct call){ 0 });
+    AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, gfid);
+    AUTO(fd) fd = inode ? fd_anonymous(inode) : NULL;
+
+    return sizes_intact(&view, fd, set, size) ?: set;
+}
+
 /* The copies that a burst or self-heal would keep. */
-static brick_set readable_of(const struct replicate *rep, const struct fanout *fan,
+static brick_set readable_of(struct replicate *rep, const struct fanout *fan,
                              const struct marks *marks, enum mark_kind kind)
 {
     brick_set set = marks_preferred(rep, marks, kind, sources_of(rep, marks, kind));
@@ -69,6 +80,8 @@ static brick_set readable_of(const struct replicate *rep, const struct fanout *f
 
     for_each_brick(i, set)
         size[i] = stat_of(fan, i)->size;
+    if (kind == MARK_DATA && !marks_dirty(marks, kind) && sizes_differ(rep, set, size))
+        set = intact_of(rep, &stat_of(fan, bricks_first(set))->gfid, set, size);
     return marks_narrow(marks, kind, set, size);
 }
 
@@ -109,8 +122,8 @@ unsigned sources_dirty_kinds(const struct marks *marks)
 }
 
 /* Returns the kinds of which some holder is dirty. */
-static unsigned find_readable(const struct replicate *rep, const struct fanout *fan,
-                              brick_set holders, brick_set readable[MARK_KINDS])
+static unsigned find_readable(struct replicate *rep, const struct fanout *fan, brick_set holders,
+                              brick_set readable[MARK_KINDS])
 {
     uint32_t mode = stat_of(fan, bricks_first(holders))->mode;
     struct marks marks;

@@ -2,9 +2,11 @@
 /* Changes to the data and metadata of one inode. */
 #include <fcntl.h>
 
+#include "fop/bitrot.h"
 #include "fop/fop_codec.h"
 #include "fop/write_flags.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/sizes.h"
 #include "xlators/cluster/replicate/txn.h"
 
 #define POLL_NS (250 * NS_PER_MS)
@@ -47,16 +49,48 @@ static int run_write(struct txn *txn, enum fop op, const void *args, void *reply
     return ret;
 }
 
+static uint64_t largest_of(brick_set set, const uint64_t size[REPLICAS_MAX])
+{
+    uint64_t largest = 0;
+
+    for_each_brick(i, set)
+        largest = MAX(largest, size[i]);
+    return largest;
+}
+
+/* A brick that has been cut short reports the end of a block. Repairing blocks does not remove
+ * further ones that a disk has added, so that brick is left to self-heal. */
+static int end_confirm(struct txn *txn, struct fd *fd, brick_set set,
+                       const uint64_t size[REPLICAS_MAX], uint64_t *end)
+{
+    const bool may_be_estimate = *end > 0 && *end % BITROT_BLOCK_BYTES == 0;
+    brick_set overlong = 0;
+
+    set &= txn->rep->cluster.data_bricks;
+    if (!set || (bricks_count(set) > 1 && !sizes_differ(txn->rep, set, size) && !may_be_estimate))
+        return 0;
+    const brick_set intact = sizes_intact(&txn->view, fd, set, size);
+    if (!intact)
+        return -EIO;
+    *end = largest_of(intact, size);
+    for_each_brick(i, set & ~intact)
+        if (size[i] > *end && (size[i] - 1) / BITROT_BLOCK_BYTES > *end / BITROT_BLOCK_BYTES)
+            overlong |= BRICK_BIT(i);
+    return overlong ? txn_settle(txn, txn->view.members & ~overlong) : 0;
+}
+
 static int find_end(struct txn *txn, struct fd *fd, uint64_t *ret_offset)
 {
     brick_set sources = txn->view.members & txn->view.essential;
     AUTO(fanout)
     fan = view_fanout(&txn->view, sources, FOP_FSTAT, &(struct fstat_args){ .fd = fd });
+    const brick_set answered = legs_succeeded(fan);
+    uint64_t size[REPLICAS_MAX] = { 0 };
 
-    *ret_offset = 0;
-    for_each_brick(i, legs_succeeded(fan))
-        *ret_offset = MAX(*ret_offset, fan->leg[i].reply.fstat.stat.size);
-    return legs_succeeded(fan) ? 0 : legs_error(fan, sources);
+    for_each_brick(i, answered)
+        size[i] = fan->leg[i].reply.fstat.stat.size;
+    *ret_offset = largest_of(answered, size);
+    return answered ? end_confirm(txn, fd, answered, size, ret_offset) : legs_error(fan, sources);
 }
 
 /* The offset is chosen here, under the lock: a stale brick would append elsewhere. */

@@ -65,14 +65,30 @@ bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat)
     return missing > 0;
 }
 
+/* A cut or an addition changes the block in which the file ends, or in which it should end. */
+static int end_verify(struct bitrot *bitrot, struct inode *inode, uint64_t size, uint64_t other)
+{
+    const uint64_t ends[] = { size, other < size ? other : 0 };
+    int ret = 0;
+
+    for (size_t i = 0; ret == 0 && i < ARRAY_SIZE(ends); i++)
+        ret = ends[i] ? block_recheck(bitrot, inode, (ends[i] - 1) / BITROT_BLOCK_BYTES) : 0;
+    return ret;
+}
+
 int bitrot_stat(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
                 void *reply)
 {
     const int ret = fop_call(first_child(bitrot->xl), call, op, args, reply);
+    struct iatt *stat = fop_reply_stat(op, reply);
+    int64_t other;
 
-    if (ret >= 0)
-        size_cover_missing(bitrot, fop_reply_stat(op, reply));
-    return ret;
+    if (ret < 0)
+        return ret;
+    size_cover_missing(bitrot, stat);
+    if (dict_get_int(*fop_args_xdata(op, args), BITROT_CHECK_END_KEY, &other) < 0)
+        return ret;
+    return end_verify(bitrot, fop_subject(op, args), stat->size, (uint64_t)other) ?: ret;
 }
 
 /* If a file ends within a block, reading that block shows the damage. */
