@@ -20,7 +20,7 @@ struct name {
 
 struct node {
     struct name *sources; /* its former names that the copy still has */
-    bool is_modified, is_born, lacks_names;
+    bool is_modified, lacks_names;
     /* Of a directory: */
     bool is_placed, is_gone; /* `place` is known; it is not in the volume */
     bool is_deleted;         /* from the copy */
@@ -78,10 +78,8 @@ static int record_note(void *arg, unsigned brick, const struct journal_record *r
     name->entry = map_key(&changes->names, name);
     name->is_doubtful |= !is_sure;
     name->may_be_copied |= changes->feed->bricks[brick].is_copied;
-    if (record->kind == JOURNAL_ADDED) {
-        node->is_born |= is_sure && (record->flags & JOURNAL_IS_NEW);
+    if (record->kind == JOURNAL_ADDED)
         name->was_moved_to |= !(record->flags & JOURNAL_IS_NEW);
-    }
     if (name->decided_by != brick + 1 &&
         (record->kind == JOURNAL_REMOVED || !(record->flags & JOURNAL_IS_UNSURE))) {
         name->decided_by = brick + 1;
@@ -238,8 +236,8 @@ static int name_place(struct changes *changes, struct name *name)
         return MIN(ret, 0);
     name->is_listed = true;
     ret = line_put(changes, CHANGE_NEW, path);
-    if (ret < 0 || !name->is_dir || node->is_born ||
-        !(name->was_moved_to || deletes || node->sources))
+    /* A recorded creation does not prove a directory new: lookups create old ones on new bricks. */
+    if (ret < 0 || !name->is_dir || !(name->was_moved_to || deletes || node->sources))
         return ret;
     node->is_relisted = changes->has_relisted = true;
     return tree_walk(changes->graph, &name->now, path, entry_list, changes);

@@ -154,6 +154,16 @@ def bricks_come_and_go(test, clinic):
     clinic.delete(subject.name, subject.mount)
 
 
+def a_directory_moves_after_a_brick_was_added(test, clinic):
+    subject = Subject(clinic, "added", "distribute 1")
+    subject.gluster("add-brick", clinic.pool.new_bricks(1)[0].name, "force")
+    mount = clinic.pool.mount("added", args=UNCACHED)
+    test.run(["ls", "-lR", mount.dir])
+    os.rename(mount.dir + "/tree", mount.dir + "/moved")
+    subject.check("its contents stay")
+    clinic.delete(subject.name, subject.mount, mount)
+
+
 def lost_records_are_reported(test, clinic):
     disk = power.Disk(clinic.pool[2], 300)
     subject = Subject(clinic, "lossy", "distribute 1", {"storage.reserve": "0"}, [disk.brick("b")])
@@ -224,5 +234,6 @@ if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         a_distributed_volume_is_followed, a_replicated_volume_is_followed,
         a_dispersed_volume_is_followed, a_sharded_file_is_one_file, one_replica_may_be_down,
-        bricks_come_and_go, lost_records_are_reported, every_server_must_agree]),
+        bricks_come_and_go, a_directory_moves_after_a_brick_was_added, lost_records_are_reported,
+        every_server_must_agree]),
                  __doc__, clinics.add_arguments)
