@@ -80,7 +80,7 @@ static brick_set readable_of(struct replicate *rep, const struct fanout *fan,
 
     for_each_brick(i, set)
         size[i] = stat_of(fan, i)->size;
-    if (kind == MARK_DATA && !marks_dirty(marks, kind) && sizes_differ(rep, set, size))
+    if (kind == MARK_DATA && sizes_differ(rep, set, size))
         set = intact_of(rep, &stat_of(fan, bricks_first(set))->gfid, set, size);
     return marks_narrow(marks, kind, set, size);
 }
