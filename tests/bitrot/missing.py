@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Signed blocks that the disk has turned into holes, or cut off, are never copied as zeros."""
 import errno
+import itertools
 import os
 import shutil
 
@@ -63,6 +64,91 @@ def an_append_hides_no_cut(test, clinic):
     volume.delete()
 
 
+def a_short_write_hides_no_cut(test, clinic):
+    cases = {"small": (100000, 0), "shortened": (100000, 4096), "emptied": (3 * BLOCK, 0),
+             "cut": (2 * BLOCK + 100000, 2 * BLOCK)}
+    for name, layout in ("one", "distribute 1"), ("several", "replica 3"):
+        volume = rot.Volume(clinic, name, layout).enable()
+        files = volume.put(**{file: size for file, (size, _) in cases.items()})
+        brick = volume.bricks[0].dir
+        for file, (_, size) in cases.items():
+            start = size - size % BLOCK
+            os.truncate(f"{brick}/{file}", size)
+            rot.write(f"{volume.root}/{file}", b"n" * 4096, start)
+            files[file] = files[file][:start] + b"n" * 4096 + files[file][start + 4096:]
+        volume.await_signed()
+        volume.scrub()
+        if name == "one":
+            for file, (_, size) in cases.items():
+                test.equal(harness.errno_of(read, f"{volume.root}/{file}", size - size % BLOCK, 1),
+                           errno.EIO, file)
+                os.unlink(f"{volume.root}/{file}")
+        else:
+            volume.await_repaired()
+            test.equal([file for file, data in files.items() if read(f"{brick}/{file}") != data],
+                       [], "wrong copies")
+        volume.delete()
+
+
+def a_seek_skips_no_part_of_a_lost_block(test, clinic):
+    volume = rot.Volume(clinic, "seek", "distribute 1").enable()
+    volume.put(file=3 * BLOCK)
+    test.run(["fallocate", "--punch-hole", f"--offset={BLOCK + 8192}", f"--length={BLOCK - 8192}",
+              volume.bricks[0].dir + "/file"])
+    with open(volume.root + "/file", "rb", buffering=0) as file:
+        test.equal(harness.errno_of(file.seek, BLOCK + 8192, os.SEEK_DATA), errno.EIO, "SEEK_DATA")
+    os.unlink(volume.root + "/file")
+    volume.delete()
+
+
+def a_damaged_size_moves_no_append(test, clinic):
+    size, line = 2 * BLOCK + 100000, b"one more line"
+    damages = {"cut": 2 * BLOCK, "emptied": 0, "shortened": size - 9, "grown": size + 40,
+               "overlong": 5 * BLOCK + 7}
+    for name, layout, copies in ("three", "replica 3", 3), ("two", "replica 3 arbiter 1", 2):
+        volume = rot.Volume(clinic, name, layout).enable()
+        cases = list(itertools.product(("append", "seek"), damages, range(2)))
+        cases = {"-".join(map(str, case)): case for case in cases
+                 if case[:2] != ("seek", "overlong")}
+        files = volume.put(**dict.fromkeys(cases, size))
+        volume.gluster("heal", "disable")
+        for file, (_, kind, brick) in cases.items():
+            with open(f"{volume.bricks[brick].dir}/{file}", "ab") as copy:
+                copy.write(b"x" * (damages[kind] - size))
+                copy.truncate(damages[kind])
+        second = clinic.pool.mount(name, args=rot.UNCACHED)
+        for file, (way, _, _) in cases.items():
+            with open(f"{second.dir}/{file}", "ab" if way == "append" else "r+b", 0) as log:
+                log.seek(0, os.SEEK_END)
+                log.write(line)
+        test.equal([file for file, data in files.items()
+                    if read(f"{second.dir}/{file}") != data + line], [], name + ": wrong files")
+        second.umount()
+        if test.failed:
+            return
+        volume.gluster("heal", "enable")
+        volume.scrub()
+        stored = {f"{brick.dir}/{file}": data + line for file, data in files.items()
+                  for brick in volume.bricks[:copies]}
+        clinics.await_true(lambda stored=stored: all(read(p) == stored[p] for p in stored))
+        test.equal([path for path, data in stored.items() if read(path) != data], [], "unrepaired")
+        volume.delete()
+
+
+def an_append_needs_a_known_end(test, clinic):
+    volume = rot.Volume(clinic, "every", "replica 3").enable()
+    volume.put(log=2 * BLOCK + 100000)
+    for brick in volume.bricks:
+        os.truncate(brick.dir + "/log", 2 * BLOCK)
+    second = clinic.pool.mount("every")  # the first one may have cached the size
+    with open(second.dir + "/log", "ab", buffering=0) as log:
+        error = harness.errno_of(log.write, b"one more line") or harness.errno_of(os.fsync, log)
+    second.umount()
+    test.equal(error, errno.EIO, "the append")
+    os.unlink(volume.root + "/log")
+    volume.delete()
+
+
 def a_new_replica_gets_the_right_data(test, clinic):
     volume = rot.Volume(clinic, "triple", "replica 3").enable()
     files = volume.put(**SIZES)
@@ -87,4 +173,6 @@ def a_new_replica_gets_the_right_data(test, clinic):
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         without_a_good_copy_they_fail, an_append_hides_no_cut,
+        a_short_write_hides_no_cut, a_seek_skips_no_part_of_a_lost_block,
+        a_damaged_size_moves_no_append, an_append_needs_a_known_end,
         a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)

@@ -154,6 +154,16 @@ def bricks_come_and_go(test, clinic):
     clinic.delete(subject.name, subject.mount)
 
 
+def a_directory_moves_after_a_brick_was_added(test, clinic):
+    subject = Subject(clinic, "added", "distribute 1")
+    subject.gluster("add-brick", clinic.pool.new_bricks(1)[0].name, "force")
+    mount = clinic.pool.mount("added", args=UNCACHED)
+    test.run(["ls", "-lR", mount.dir])
+    os.rename(mount.dir + "/tree", mount.dir + "/moved")
+    subject.check("its contents stay")
+    clinic.delete(subject.name, subject.mount, mount)
+
+
 def lost_records_are_reported(test, clinic):
     disk = power.Disk(clinic.pool[2], 300)
     subject = Subject(clinic, "lossy", "distribute 1", {"storage.reserve": "0"}, [disk.brick("b")])
@@ -169,20 +179,26 @@ def lost_records_are_reported(test, clinic):
 
     def fill_disk():
         subject.gluster("set", "storage.health-check-interval", "0")
+        findings, names = [], [f"{subject.root}/{letter * 250}" for letter in "ab"]
+        harness.write_text(names[0], "")
         for size in "1M", "1k":
             test.run(["dd", "if=/dev/zero", f"of={disk.dir}/{size}", f"bs={size}"], ok=None)
 
         def is_failing():
-            harness.errno_of(os.chmod, subject.root + "/tree", 0o755)
+            """Records more than the journal's last blocks can take. Then fills what it frees."""
+            for _ in range(8):
+                harness.errno_of(os.rename, *names)
+                harness.errno_of(os.rename, *reversed(names))
             test.run(["dd", "if=/dev/zero", f"of={disk.dir}/1k", "bs=1k", "oflag=append",
                       "conv=notrunc"], ok=None)
-            return "JOURNAL_FAILING" in clinics.codes_of(clinic.report())
+            findings.extend(finding for finding in clinic.report()["findings"]
+                            if finding["code"] == "JOURNAL_FAILING")
+            return findings
 
-        clinics.await_true(is_failing)
-        finding = clinic.see("JOURNAL_FAILING", clinic.report()["status"])
+        test.require(clinics.await_true(is_failing), "JOURNAL_FAILING is reported")
         os.unlink(disk.dir + "/1M")
         os.chmod(subject.root + "/tree", 0o755)
-        clinic.await_gone(finding)
+        clinic.await_gone(findings[0])
 
     def switch_off_and_on():
         subject.gluster("set", "changelog.changelog", "off")
@@ -224,5 +240,6 @@ if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         a_distributed_volume_is_followed, a_replicated_volume_is_followed,
         a_dispersed_volume_is_followed, a_sharded_file_is_one_file, one_replica_may_be_down,
-        bricks_come_and_go, lost_records_are_reported, every_server_must_agree]),
+        bricks_come_and_go, a_directory_moves_after_a_brick_was_added, lost_records_are_reported,
+        every_server_must_agree]),
                  __doc__, clinics.add_arguments)
