@@ -137,13 +137,15 @@ class Clinic:
         return self.await_report(lambda r: r["status"] == "healthy" and not r["findings"],
                                  "a healthy pool without findings")
 
-    def see(self, code, status, subject=None, text=""):
+    def see(self, code, status, subject=None, text="", provoke=lambda: None):
+        """status None: any. `provoke` runs after each report without the finding."""
         def matches(report):
             return [one for one in report["findings"] if one["code"] == code
                     and subject in (None, one["subject"]) and text in one["text"]]
 
-        report = self.await_report(lambda r: r["status"] == status and matches(r),
-                                   f"{code} in a pool that is {status}")
+        report = self.await_report(
+            lambda r: status in (None, r["status"]) and matches(r) or provoke(),
+            f"{code} in a pool that is {status or 'in any state'}")
         if self.test.args.verbose:
             self.screen()
         return matches(report)[0]

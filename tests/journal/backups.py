@@ -179,26 +179,23 @@ def lost_records_are_reported(test, clinic):
 
     def fill_disk():
         subject.gluster("set", "storage.health-check-interval", "0")
-        findings, names = [], [f"{subject.root}/{letter * 250}" for letter in "ab"]
+        names = [f"{subject.root}/{letter * 250}" for letter in "ab"]
         harness.write_text(names[0], "")
         for size in "1M", "1k":
             test.run(["dd", "if=/dev/zero", f"of={disk.dir}/{size}", f"bs={size}"], ok=None)
 
-        def is_failing():
+        def record():
             """Records more than the journal's last blocks can take. Then fills what it frees."""
             for _ in range(8):
                 harness.errno_of(os.rename, *names)
                 harness.errno_of(os.rename, *reversed(names))
             test.run(["dd", "if=/dev/zero", f"of={disk.dir}/1k", "bs=1k", "oflag=append",
                       "conv=notrunc"], ok=None)
-            findings.extend(finding for finding in clinic.report()["findings"]
-                            if finding["code"] == "JOURNAL_FAILING")
-            return findings
 
-        test.require(clinics.await_true(is_failing), "JOURNAL_FAILING is reported")
+        finding = clinic.see("JOURNAL_FAILING", None, provoke=record)
         os.unlink(disk.dir + "/1M")
         os.chmod(subject.root + "/tree", 0o755)
-        clinic.await_gone(findings[0])
+        clinic.await_gone(finding)
 
     def switch_off_and_on():
         subject.gluster("set", "changelog.changelog", "off")
