@@ -21,6 +21,8 @@ import harness
 def story(test):
     brick = test.brick(test.args.brick)
     brick.signal(signal.SIGSEGV)
+    if not harness.wait_for(lambda: brick.process.poll() is not None, 30)[0]:
+        brick.signal(signal.SIGKILL)  # GlusterFS can hang in its crash handler
     brick.process.wait()
     test.check(False, "what follows from it")
 harness.main(story)
