@@ -83,7 +83,14 @@ def quota_counts_whole_files(volume):
         quotas.write(f"{root}/{size}", size)
     os.truncate(root + "/earlier", 69_000)
     check_usage("usage is that of du")
-    test.check(quotas.refuses(quotas.write, root + "/large", 9 * MIB), "a write beyond it fails")
+    gaps = 0
+    for _ in range(10):
+        test.check(quotas.refuses(quotas.write, root + "/large", 9 * MIB), "a write past it fails")
+        gaps += b"\0" in read_uncached(root + "/large")
+        test.check(7 * MIB < quotas.du(root)[0] <= 9 * MIB, f"near the limit: {quotas.du(root)}")
+        os.unlink(root + "/large")
+    test.check(gaps <= 3, f"delayed writes get the last space in order: {gaps} of 10 left a gap")
+    test.check(quotas.refuses(quotas.write, root + "/large", 9 * MIB, os.O_SYNC), "so does O_SYNC")
     test.check(7 * MIB < quotas.du(root)[0] <= 8 * MIB, f"at the limit: {quotas.du(root)}")
     healing.write(root + "/large", b"an overwrite needs no space", 2040)
     volume.await_healed()

@@ -97,19 +97,41 @@ static void scope_inspect(const struct claim *claim, bool *ret_limits_bytes, boo
     }
 }
 
-static bool extent_has_data(const struct request *request, const struct quota_extent *extent)
+/* Where the first hole at or after the extent's start begins, or -errno. */
+static int64_t hole_find(const struct request *request, const struct quota_extent *extent)
 {
     const struct seek_args in = { .fd = extent->fd,
                                   .offset = extent->offset,
                                   .what = SEEK_FOR_HOLE };
     struct call call = call_clone(request->call);
     struct seek_reply out = { 0 };
-    bool has_data = !extent->appends &&
-                    fop_seek(first_child(request->enforcer->xl), &call, &in, &out) >= 0 &&
-                    out.offset >= quota_add(extent->offset, extent->bytes);
+    const int ret = fop_seek(first_child(request->enforcer->xl), &call, &in, &out);
+    const uint64_t offset = MIN(out.offset, (uint64_t)INT64_MAX);
 
     seek_reply_fini(&out);
-    return has_data;
+    return ret < 0 ? ret : (int64_t)offset;
+}
+
+static bool extent_has_data(const struct request *request, const struct quota_extent *extent)
+{
+    const int64_t hole = extent->appends ? -ENXIO : hole_find(request, extent);
+
+    return hole >= 0 && (uint64_t)hole >= quota_add(extent->offset, extent->bytes);
+}
+
+/* Blocks that XFS has allocated past the end of a file are in its block count, where they hide as
+ * many bytes of holes. So a count that promises a cheap write is checked. */
+static uint64_t extent_need(const struct request *request, const struct quota_extent *extent,
+                            const struct iatt *stat)
+{
+    const uint64_t need = quota_extent_growth(extent, stat->size, stat->blocks * SECTOR_BYTES);
+    const uint64_t span = quota_extent_span(extent);
+
+    if (need == span || extent->appends || extent->offset >= stat->size)
+        return need;
+    const int64_t hole = hole_find(request, extent);
+    const uint64_t end = MIN(quota_add(extent->offset, extent->bytes), stat->size);
+    return hole >= 0 && (uint64_t)hole < end ? span : need;
 }
 
 /* The first attempt also shows the bricks that this client enforces, so they let an overwrite in a
@@ -139,7 +161,7 @@ static int extent_claim(const struct request *request, const struct quota_extent
             return ret;
         if (extent->keeps_size && quota_add(extent->offset, extent->bytes) > stat.size)
             return -EOPNOTSUPP; /* no brick reports blocks past the end of a file */
-        uint64_t need = quota_extent_growth(extent, stat.size, stat.blocks * SECTOR_BYTES);
+        uint64_t need = extent_need(request, extent, &stat);
         ret = need < refused ? growth_claim(request, extent, need, claim) : -EDQUOT;
         if (ret != -EDQUOT || need >= refused)
             return ret;
@@ -171,10 +193,12 @@ static int serve_growth(const struct request *request, const struct quota_extent
     struct enforcer *enforcer = request->enforcer;
     const struct quota *quota = enforcer->xl->state;
     CLAIM claim = claim_of(request);
+    struct subject *turn = subject_turn_take(enforcer, extent);
     int ret = scope_get(enforcer, request->call, extent->fd->inode, extent->fd, &claim.scope);
 
     if (ret == 0)
         ret = extent_claim(request, extent, &claim);
+    subject_turn_end(enforcer, turn);
     if (ret < 0)
         return ret;
     if (!claim.is_taken || !quota->has_shards)

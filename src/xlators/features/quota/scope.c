@@ -44,7 +44,9 @@ struct scope *scope_without(const struct scope *scope, const struct scope *excep
 
 void subject_free(struct subject *subject)
 {
+    assert(subject->turn_count == 0);
     scope_unref(subject->scope);
+    fmutex_fini(&subject->turn);
     free(subject);
 }
 
@@ -59,10 +61,38 @@ static struct subject *subject_of(struct enforcer *enforcer, struct inode *inode
     if (!fresh)
         return NULL;
     fresh->inode = inode;
+    fmutex_init(&fresh->turn);
     subject = slot_add(&inode->slots, enforcer->xl, fresh);
     if (subject != fresh)
-        free(fresh);
+        subject_free(fresh);
     return subject;
+}
+
+struct subject *subject_turn_take(struct enforcer *enforcer, const struct quota_extent *extent)
+{
+    struct subject *subject = subject_of(enforcer, extent->fd->inode);
+
+    if (!subject || extent->appends)
+        return NULL;
+    {
+        HOLD(&enforcer->mutex);
+        if (subject->turn_count > 0 && extent->offset < subject->turn_end)
+            return NULL;
+        subject->turn_count++;
+        subject->turn_end = quota_add(extent->offset, extent->bytes);
+    }
+    fmutex_lock(&subject->turn);
+    return subject;
+}
+
+void subject_turn_end(struct enforcer *enforcer, struct subject *subject)
+{
+    if (!subject)
+        return;
+    fmutex_unlock(&subject->turn);
+    HOLD(&enforcer->mutex);
+    assert(subject->turn_count > 0);
+    subject->turn_count--;
 }
 
 /* A grant ends when its limit changes. */
