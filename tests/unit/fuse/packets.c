@@ -131,6 +131,16 @@ static void a_kernel_that_forgets_too_much_is_named(void)
     check(strstr(text, "lru-limit") == NULL);
 }
 
+static void an_unmount_during_the_start_is_no_failure(void)
+{
+    struct kernel *kernel = kernel_new(NULL);
+
+    kernel->fuse->ended = NULL;
+    check_equal(shutdown(kernel->fd, SHUT_RDWR), 0);
+    check_equal(fuse_ready_wait(kernel->fuse, env_now_ns() + 60 * NS_PER_S), 0);
+    kernel_free(kernel);
+}
+
 static void a_newer_major_asks_again(void)
 {
     struct kernel *kernel = kernel_new(NULL);
@@ -1114,6 +1124,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(locks_are_the_kernels_where_the_volume_has_none, REAL),
     FIBER_CASE(a_kernel_too_old_is_refused, REAL),
     FIBER_CASE(a_kernel_that_forgets_too_much_is_named, REAL),
+    FIBER_CASE(an_unmount_during_the_start_is_no_failure, REAL),
     FIBER_CASE(a_newer_major_asks_again, REAL),
     FIBER_CASE(an_entry_tells_what_the_child_said, REAL),
     FIBER_CASE(an_inode_lives_until_all_lookups_are_forgotten, REAL),

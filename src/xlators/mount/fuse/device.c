@@ -76,6 +76,7 @@ static void device_end(struct device *device, ssize_t ret)
         if (!fuse->end_seen && !fuse->stopping)
             ended = fuse->ended;
         fuse->end_seen = true;
+        fuse->was_unmounted |= ret == 0 || ret == -ENODEV || ret == -ECONNABORTED;
         fcond_wake_all(&fuse->changed);
     }
     if (ended)

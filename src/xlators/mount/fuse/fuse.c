@@ -135,9 +135,9 @@ int fuse_ready_wait(struct fuse *fuse, uint64_t until_ns)
         ret = fcond_wait_until(&fuse->changed, &fuse->mutex, "fuse: INIT", until_ns);
     if (fuse->refused)
         return -EPROTO;
-    if (fuse->end_seen)
-        return -ENOTCONN;
-    return fuse->ready ? 0 : ret;
+    if (fuse->ready || fuse->was_unmounted)
+        return 0;
+    return fuse->end_seen ? -ENOTCONN : ret;
 }
 
 const char *fuse_transport(const struct fuse *fuse)

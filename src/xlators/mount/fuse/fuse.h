@@ -37,7 +37,8 @@ struct fuse_mount_config {
 must_check int fuse_mount(struct fuse_mount_config *config, struct graph *graph,
                           struct fuse **ret_fuse);
 /* Until kernel and we have agreed on the protocol (what else is needed is the child's to say), or
- * -ETIMEDOUT; -ENOTCONN: it was unmounted meanwhile; -EPROTO: this kernel is too old. */
+ * -ETIMEDOUT; -ENOTCONN: its requests cannot be read; -EPROTO: this kernel is too old. An unmount
+ * in the meantime is no failure: `ended` reports it. */
 must_check int fuse_ready_wait(struct fuse *fuse, uint64_t until_ns);
 /* Unmounts (lazily where it is in use), waits for what runs (bounded), closes what is open. */
 void fuse_unmount(struct fuse *fuse);

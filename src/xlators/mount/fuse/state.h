@@ -130,7 +130,7 @@ struct fuse {
     pthread_mutex_t mutex;
     struct fcond changed; /* one of these: */
     _Atomic bool up;      /* the child has served once */
-    bool child_up, mounted, ready, refused, end_seen, stopping;
+    bool child_up, mounted, ready, refused, end_seen, was_unmounted, stopping;
     uint32_t readers, running; /* fibers */
     struct fcond ending;       /* wakes those of chores, under mutex as well */
     uint32_t chores;
