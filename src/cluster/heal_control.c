@@ -97,6 +97,7 @@ int heal_listing_run(struct heal *root, const json_t *request, json_t *answer,
         .crawl = { .healer = root->healer,
                    .brick = bricks_first(brick),
                    .visit = visit,
+                   .is_listing = true,
                    .visits_busy = json_is_true(json_object_get(request, "visits-busy")) },
         .request = request,
         .answer = answer,
@@ -114,7 +115,7 @@ static bool is_being_healed(struct heal *heal, bool is_directory)
 {
     HEAL_LOCK lock = { .heal = heal, .domain = DOMAIN_HEALER, .is_entry = is_directory };
 
-    return heal_is_locked(heal) && heal_lock(&lock) == -EAGAIN;
+    return heal_locked_bricks(heal) && heal_lock(&lock) == -EAGAIN;
 }
 
 static void entry_classify(struct crawl *crawl, struct heal *heal, int inspected)

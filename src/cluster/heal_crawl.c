@@ -5,11 +5,14 @@
 #include <stdlib.h>
 
 #include "cluster/heal_daemon.h"
+#include "core/env.h"
 #include "graph/gate.h"
 
 enum {
     PARALLEL_INODES = 32,
-    PARALLEL_DIRECTORIES = 4
+    PARALLEL_DIRECTORIES = 4,
+    LOCK_LOOKS = 4,
+    LOCK_LOOK_PAUSE_MS = 30,
 };
 
 struct directory {
@@ -72,7 +75,25 @@ static void inode_visit(struct walk *walk, struct heal *heal, int inspected)
 /* Whether its marks are only those of a transaction that is still running. */
 static bool is_left_alone(const struct crawl *crawl, const struct heal *heal)
 {
-    return crawl->healer->ops->may_be_running(heal) && !crawl->visits_busy && heal_is_locked(heal);
+    return crawl->healer->ops->may_be_running(heal) && !crawl->visits_busy &&
+           heal_locked_bricks(heal);
+}
+
+/* A server that reboots loses a burst's lock and its unsynced changes, and no mark shows that until
+ * the client notices. An inspection is not atomic, so one missing lock proves nothing. */
+static bool has_lost_lock(const struct crawl *crawl, struct heal *heal)
+{
+    brick_set unlocked = heal->present & ~heal_locked_bricks(heal);
+
+    if (!crawl->is_listing || !crawl->healer->ops->lists_lost_locks)
+        return false;
+    for (unsigned look = 1; unlocked && look < LOCK_LOOKS; look++) {
+        env_sleep(LOCK_LOOK_PAUSE_MS * NS_PER_MS);
+        if (heal_inspect(heal, NULL) < 0)
+            return true;
+        unlocked &= crawl->healer->ops->is_needed(heal) ? ~heal_locked_bricks(heal) : 0;
+    }
+    return unlocked;
 }
 
 /* Asks only the crawled brick. Whatever else the others know is in their own indexes. */
@@ -119,7 +140,7 @@ static int index_entry_visit(struct walk *walk, const char *name)
     }
     bool was_visited = gfid_is_root(&gfid) || (strcmp(walk->index, INDEX_DIRTY) == 0 &&
                                                heal->healer->ops->accuses(heal, crawl->brick));
-    if (!was_visited && !is_left_alone(crawl, heal))
+    if (!was_visited && (!is_left_alone(crawl, heal) || has_lost_lock(crawl, heal)))
         inode_visit(walk, heal, ret);
     return 0;
 }
@@ -136,7 +157,7 @@ static int unindexed_visit(struct walk *walk, const gfid_t *gfid, bool is_full, 
     bool has_children = is_directory(heal);
     bool is_marked = heal->healer->ops->accuses(heal, walk->crawl->brick);
     is_marked |= heal->healer->ops->is_dirty(heal, walk->crawl->brick) &&
-                 !is_left_alone(walk->crawl, heal);
+                 (!is_left_alone(walk->crawl, heal) || has_lost_lock(walk->crawl, heal));
     heal->is_full = is_full && heal->up == heal->settings.all;
     heal->is_sample = !descends;
     if (is_marked || heal->is_full || ret < 0 || (descends && walk->crawl->only))

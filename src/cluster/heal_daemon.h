@@ -56,7 +56,8 @@ struct heal_request {
 
 /* What only the translator knows: its marks, and how to heal by them. */
 struct heal_ops {
-    size_t job_bytes; /* of its struct that begins with struct heal */
+    size_t job_bytes;      /* of its struct that begins with struct heal */
+    bool lists_lost_locks; /* a burst whose lock is missing on a brick counts as pending */
     /* Optional: fills in the rest of a new job. parent may be NULL. */
     void (*job_init)(struct heal *heal, const struct heal *parent);
     /* For heal_inspect: a copy of xdata that asks for the marks too, and their evaluation. */
@@ -150,6 +151,7 @@ struct crawl {
     bool compares_root;  /* visit the root with is_full set, to notice an emptied brick */
     bool visits_busy;    /* also visit what only a running transaction has marked */
     bool heals_ancestry; /* create missing inodes by their path */
+    bool is_listing;     /* it reports, and heals nothing */
     bool expects_busy;   /* most index entries are likely to be of running transactions */
 };
 /* Both are called from outside the gate. */

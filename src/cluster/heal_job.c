@@ -355,17 +355,18 @@ int heal_inspect_all(struct heal *heal)
     return ret == 0 && heal->present != heal->up ? -ENOENT : ret;
 }
 
-bool heal_is_locked(const struct heal *heal)
+brick_set heal_locked_bricks(const struct heal *heal)
 {
     static const char *const keys[] = { "glusterfs.inodelk-count", "glusterfs.entrylk-count" };
-    bool is_locked = false;
+    brick_set locked = 0;
     int64_t locks;
 
     for_each_brick(i, heal->present) {
         for (unsigned k = 0; k < ARRAY_SIZE(keys); k++)
-            is_locked |= dict_get_int(heal_xattrs(heal, i), keys[k], &locks) == 0 && locks > 0;
+            if (dict_get_int(heal_xattrs(heal, i), keys[k], &locks) == 0 && locks > 0)
+                locked |= BRICK_BIT(i);
     }
-    return is_locked;
+    return locked;
 }
 
 bool heal_must_yield(const struct heal *heal)

@@ -119,7 +119,7 @@ static inline const struct dict *heal_xattrs(const struct heal *heal, unsigned b
     return heal->lookups->leg[brick].reply.lookup.xdata;
 }
 /* Whether it found a lock that a client or a healer holds. */
-bool heal_is_locked(const struct heal *heal) nowait;
+brick_set heal_locked_bricks(const struct heal *heal) nowait;
 /* Long loops end with -ECANCELED when this holds. */
 bool heal_must_yield(const struct heal *heal) nowait;
 

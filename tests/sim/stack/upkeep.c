@@ -98,9 +98,7 @@ static bool may_destroy_disk(void)
     faults_are_suspended = true;
     while (!faults_are_over())
         sleep_ms(250);
-    /* For bursts that have lost a brick. One of fragments waits seconds for a host that has
-     * rebooted, and until then no mark shows that the brick is stale. */
-    sleep_ms(pool_volume()->type == VOLUME_DISPERSE ? 6000 : 1500);
+    sleep_ms(1500); /* for bursts that have lost a brick */
     faults_are_suspended = admin_await_heal(20);
     return faults_are_suspended;
 }

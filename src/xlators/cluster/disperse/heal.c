@@ -466,6 +466,7 @@ const struct heal_ops disperse_heal_ops = {
     .accuses = accuses,
     .is_dirty = is_dirty,
     .may_be_running = may_be_running,
+    .lists_lost_locks = true,
     .lacks_source = lacks_source,
     .is_split = is_split,
     .run = run,
