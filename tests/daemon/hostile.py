@@ -134,7 +134,7 @@ def compare(test, honest, before, after):
         print("  mount %d: median %.1f ms before, %.1f ms during, longest %.2f s; %d rounds of fio"
               % (number, before[number][0] * 1000, after[number][0] * 1000, after[number][1],
                  one.rounds), flush=True)
-        test.check(after[number][0] < SLOWER_MAX * max(before[number][0], 0.002),
+        test.timed(after[number][0] < SLOWER_MAX * max(before[number][0], 0.002),
                    "mount %d is not much slower: %r, %r" % (number, before[number], after[number]))
         test.timed(after[number][1] < PAUSE_S_MAX, "no long pause: %r" % (after[number],))
 
