@@ -9,8 +9,8 @@
 #define MARK_XATTR "trusted.glusterfs.geo-mark"
 
 enum {
-    MARK_BYTES = 104,
-    SHORT_MARK_BYTES = 88, /* without the epochs */
+    MARK_BYTES = 112,
+    SHORT_MARK_BYTES = 88, /* without the last three words */
     RENEW_MS = 500,
     TAKEOVER_MS = AGENT_LEASE_MS + 1000,
     LEASE_POLL_MS = 100,
@@ -25,13 +25,14 @@ static int mark_decode(const struct dict_value *value, struct agent_mark *ret_ma
     uint8_t bytes[MARK_BYTES] = { 0 };
     struct reader r = reader_of(bytes, sizeof(bytes));
 
-    if (value && value->data && (value->bytes == MARK_BYTES || value->bytes == SHORT_MARK_BYTES))
+    if (value && value->data && value->bytes <= MARK_BYTES && value->bytes >= SHORT_MARK_BYTES)
         memcpy(bytes, value->data, value->bytes);
     if (reader_gfid(&r, &ret_mark->primary) < 0 || reader_gfid(&r, &ret_mark->owner) < 0 ||
         reader_gfid(&r, &ret_mark->lineage) < 0 || reader_u64(&r, &ret_mark->grant) < 0 ||
         reader_u64(&r, &ret_mark->sequence) < 0 || reader_u64(&r, &ret_mark->clean_s) < 0 ||
         reader_u64(&r, &ret_mark->flags) < 0 || reader_u64(&r, &ret_mark->released_s) < 0 ||
-        reader_u64(&r, &ret_mark->epoch) < 0 || reader_u64(&r, &ret_mark->primary_epoch) < 0)
+        reader_u64(&r, &ret_mark->epoch) < 0 || reader_u64(&r, &ret_mark->primary_epoch) < 0 ||
+        reader_u64(&r, &ret_mark->taken_s) < 0)
         return -EBADMSG;
     return 0;
 }
@@ -100,6 +101,7 @@ static int mark_store(struct agent *agent, const struct agent_mark *mark)
     writer_u64(&w, mark->released_s);
     writer_u64(&w, mark->epoch);
     writer_u64(&w, mark->primary_epoch);
+    writer_u64(&w, mark->taken_s);
     return geo_file_set_xattr(agent->graph, &gfid_root, MARK_XATTR, bytes, sizeof(bytes));
 }
 
@@ -218,7 +220,8 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
         ret = in->flags & GEO_MAY_ADOPT ? 1 : agent_volume_is_empty(agent->graph);
         if (ret <= 0)
             return ret ?: -ENOTEMPTY;
-        mark = (struct agent_mark){ agent->primary, mark.owner, .grant = (uint64_t)grant };
+        mark = (struct agent_mark){ agent->primary, mark.owner, .grant = (uint64_t)grant,
+                                    .taken_s = (uint64_t)env_wallclock().tv_sec };
         gfid_generate(&mark.lineage);
     } else if (mark.epoch != epoch || lag.is_behind) {
         mark.flags |= mark.epoch != epoch || lag.is_blank ? GEO_DOUBTS_DATA : 0;
@@ -233,7 +236,10 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
                                  .stat.rdev = mark.primary_epoch,
                                  .offset = mark.sequence,
                                  .count = mark.clean_s };
-    return mark_take(agent, &mark);
+    ret = mark_take(agent, &mark);
+    out->stat.mtime.sec = (int64_t)MIN(mark.taken_s, (uint64_t)INT64_MAX);
+    out->stat.atime.sec = env_wallclock().tv_sec;
+    return ret;
 }
 
 static int bricks_sync(struct agent *agent)

@@ -20,6 +20,7 @@ struct agent_mark {
     uint64_t grant, sequence, clean_s, flags, released_s;
     uint64_t epoch;         /* of this volume; the lineage holds only for that one */
     uint64_t primary_epoch; /* as in struct sync */
+    uint64_t taken_s;       /* of the first HELLO under this grant, by this site's clock; or 0 */
 };
 
 struct agent {

@@ -543,7 +543,7 @@ int sync_connect(struct sync *sync)
     GEO_MESSAGE reply = { 0 };
     int ret = link_call(sync->link, GEO_HELLO, &request, &reply);
 
-    ret = ret ?: failback_begin(sync);
+    ret = ret ?: failback_begin(sync, &reply);
     if (ret < 0)
         return ret;
     if (!gfid_equal(&reply.parent, &sync->lineage) || reply.offset < sync->sequence) {

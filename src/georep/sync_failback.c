@@ -6,6 +6,10 @@
 #include "georep/agent.h"
 #include "georep/sync.h"
 
+enum {
+    SKEW_S = 2 /* for rounding, and between the servers of a site */
+};
+
 /* A release from before the session's start was for an earlier failback. After a clean round both
  * sites have the same data, except for what is held. */
 static bool is_protected(const struct sync *sync)
@@ -17,13 +21,17 @@ static bool is_protected(const struct sync *sync)
     return settings->was_promoted && !is_released && (!sync->clean_s || sync->holds_deletes);
 }
 
-/* Waits, so that the session's own changes are in a later second than any unsent one. */
-int failback_begin(struct sync *sync)
+/* Waits, so that the session's own changes are in a later second than any unsent one. An earlier
+ * release's agent tells no times, so this site's clock must do. */
+int failback_begin(struct sync *sync, const struct geo_message *hello)
 {
     struct agent_mark mark = { 0 };
-    const int ret = sync->settings.was_promoted ? agent_mark_load(sync->graph, &mark) : 0;
 
-    if (sync->settings.was_promoted && env_wallclock().tv_sec == sync->settings.created_s)
+    sync->taken_s = hello->stat.mtime.sec ?: sync->settings.created_s;
+    sync->greeted_s = hello->stat.atime.sec ?: env_wallclock().tv_sec;
+    sync->greeted_ns = env_now_ns();
+    const int ret = sync->settings.was_promoted ? agent_mark_load(sync->graph, &mark) : 0;
+    if (sync->settings.was_promoted && sync->greeted_s == sync->taken_s)
         env_sleep(NS_PER_S);
     sync->received_s = (int64_t)MIN(mark.clean_s, (uint64_t)INT64_MAX);
     return ret;
@@ -31,7 +39,16 @@ int failback_begin(struct sync *sync)
 
 static bool is_unsent(const struct sync *sync, int64_t time_s)
 {
-    return time_s >= sync->received_s && time_s <= sync->settings.created_s;
+    return time_s >= sync->received_s && time_s <= sync->taken_s;
+}
+
+/* Such a ctime is from a clock that was ahead, and not from this session. */
+static bool is_in_future(const struct sync *sync, int64_t time_s)
+{
+    const int64_t elapsed_s = (int64_t)((env_now_ns() - sync->greeted_ns) / NS_PER_S);
+
+    return time_s > sync->greeted_s &&
+           (uint64_t)time_s - (uint64_t)sync->greeted_s > (uint64_t)elapsed_s + SKEW_S;
 }
 
 /* 1: the times of the secondary's file show a change that it may never have sent. */
@@ -46,8 +63,9 @@ static int change_find(struct sync *sync, const gfid_t *gfid, struct iatt *ret_s
     if (ret < 0)
         return ret == -ENOENT ? 0 : ret;
     *ret_stat = remote.stat;
-    return S_ISREG(remote.stat.mode) &&
-           (is_unsent(sync, remote.stat.mtime.sec) || is_unsent(sync, (int64_t)remote.offset));
+    const int64_t ctime_s = (int64_t)MIN(remote.offset, (uint64_t)INT64_MAX);
+    return S_ISREG(remote.stat.mode) && (is_unsent(sync, remote.stat.mtime.sec) ||
+                                         is_unsent(sync, ctime_s) || is_in_future(sync, ctime_s));
 }
 
 static int change_keep(struct sync *sync, const gfid_t *gfid)

@@ -208,19 +208,12 @@ def lost_blocks_of_a_sharded_file_stay(test, clinic):
 
 
 def a_failback_keeps_what_was_never_sent(test, clinic):
-    pair = Pair(clinic, "u")
-    near, far, there = pathlib.Path(pair.near), pathlib.Path(pair.far), pair.site.server
-    pair.site.listen(clinic.here)
-    back = sites.Session(there, "u2", "s1::u")
     names = "both", "deleted", "in flight"
-    for name in *names, "only there":
-        (near / name).write_text("sent")
-    pair.session.start()
-    pair.check("at first")
-    pair.session.command("stop")
+    pair, back = failback_pair(clinic, "u", [*names, "only there"])
+    near, far = pathlib.Path(pair.near), pathlib.Path(pair.far)
+    fail_over(pair)
     for name in names:
         (near / name).write_text("never sent")
-    there.gluster("volume", "geo-replication", "u2", "promote")
     for name in "both", "only there":
         (far / name).write_text("second site")
     (far / "deleted").unlink()
@@ -237,14 +230,8 @@ def a_failback_keeps_what_was_never_sent(test, clinic):
 
 
 def a_failback_keeps_a_file_that_was_staged(test, clinic):
-    pair = Pair(clinic, "t")
-    near, far, there = pathlib.Path(pair.near), pathlib.Path(pair.far), pair.site.server
-    if clinic.here not in pair.site.sshds:
-        pair.site.listen(clinic.here)
-    back = sites.Session(there, "t2", "s1::t")
-    (near / "file").write_text("sent")
-    pair.session.start()
-    pair.check("at first")
+    pair, back = failback_pair(clinic, "t", ["file"])
+    near, far = pathlib.Path(pair.near), pathlib.Path(pair.far)
     pair.session.command("stop")
     data = pair.random.randbytes(4 << 20)
     (near / "draft").write_bytes(data)
@@ -253,8 +240,7 @@ def a_failback_keeps_a_file_that_was_staged(test, clinic):
     pair.session.command("start")
     staged = pair.far_bricks[0].dir + "/.gsyncd-staging/*"
     test.require(clinics.await_true(lambda: glob.glob(staged)), "the new file is on its way")
-    pair.session.command("stop")
-    there.gluster("volume", "geo-replication", "t2", "promote")
+    fail_over(pair)
     test.require(glob.glob(staged) and (far / "file").read_text() == "sent", "and never arrives")
     back.start("force")
     test.require(clinics.await_true(
@@ -322,7 +308,7 @@ def await_round(back):
 
 
 def a_release_ends_with_its_failback(test, clinic):
-    pair, back = failback_pair(clinic, "r", ["file"])
+    pair, back = failback_pair(clinic, "release", ["file"])
     file = pathlib.Path(pair.near, "file")
     for disaster, release in ("first", "now"), ("second", "4000000000"), ("third", None):
         fail_over(pair)
@@ -335,7 +321,7 @@ def a_release_ends_with_its_failback(test, clinic):
             back.checkpoint()
             test.equal(pair.differences(), [], "after the release")
             back.command("stop")
-            clinic.here.gluster("volume", "geo-replication", "r", "promote")
+            clinic.here.gluster("volume", "geo-replication", pair.name, "promote")
             pair.session.start("force").checkpoint()
     back.command("stop")
 
@@ -388,8 +374,35 @@ def a_failback_keeps_writes_until_its_start(test, clinic):
     back.command("stop")
 
 
+def with_clock(host, offset, start):
+    library, = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
+    prefix = host.prefix
+    host.prefix = [*prefix, "env", "LD_PRELOAD=" + library, "FAKETIME=" + offset,
+                   "DONT_FAKE_MONOTONIC=1", "NO_FAKE_STAT=1"]
+    try:
+        return start()
+    finally:
+        host.prefix = prefix
+
+
+def a_failback_trusts_no_other_clock(test, clinic):
+    pair, back = failback_pair(clinic, "clock", ["site ahead", "client ahead"])
+    fail_over(pair)
+    pathlib.Path(pair.near, "site ahead").write_text("never sent", "ascii")
+    mount = with_clock(clinic.pool.client, "+3600", lambda: clinic.pool.mount(pair.name))
+    pathlib.Path(mount.dir, "client ahead").write_text("never sent", "ascii")
+    mount.umount()
+    with_clock(pair.site.server, "-300", lambda: clinics.restart_glusterd(pair.site.server))
+    await_round(back.start("force"))
+    pair.remount()
+    for name in "site ahead", "client ahead":
+        test.equal(pathlib.Path(pair.near, name).read_text("ascii"), "never sent", name)
+    back.command("stop")
+    clinics.restart_glusterd(pair.site.server)
+
+
 def a_clean_failback_holds_nothing_later(test, clinic):
-    pair, back = failback_pair(clinic, "n", ["file"])
+    pair, back = failback_pair(clinic, "clean", ["file"])
     fail_over(pair)
     pathlib.Path(pair.far, "file").write_text("second site", "ascii")
     time.sleep(1)  # times are compared in seconds
@@ -428,7 +441,7 @@ def story(test):
                       a_damaged_size_stays_on_the_primary, a_failback_keeps_what_was_never_sent,
                       a_failback_keeps_a_file_that_was_staged, a_release_ends_with_its_failback,
                       a_failback_keeps_changes_with_an_old_mtime,
-                      a_failback_keeps_writes_until_its_start,
+                      a_failback_keeps_writes_until_its_start, a_failback_trusts_no_other_clock,
                       a_clean_failback_holds_nothing_later])
 
 

@@ -434,7 +434,7 @@ def a_short_mark_is_read(test, clinic):
     pair.session.command("start")
     pair.check("afterwards")
     after = os.getxattr(*pair.mark)
-    test.equal((len(after), after[32:56]), (104, before[32:56]), "the same lineage and grant")
+    test.equal((len(after), after[32:56]), (112, before[32:56]), "the same lineage and grant")
     test.check(after[56:64] > before[56:64], "the sequence goes on")
     pair.end()
 
