@@ -4,6 +4,7 @@
 #pragma once
 
 #include <assert.h>
+#include <stddef.h>
 #include <stdio.h>
 
 #include "core/uuid.h"
@@ -29,12 +30,14 @@ struct sums_anchor {
     uint32_t generation, kind;
     uint64_t inode; /* a copy of the file has no checksums */
     uint64_t value;
+    uint64_t size; /* as in struct sums; not stored if it is 0 */
 };
 struct sums_header {
     uint64_t token;
     uint64_t dirty_in; /* the run in which slots changed without a sync; or 0 */
 };
-static_assert(sizeof(struct sums_anchor) == 24 && sizeof(struct sums_header) == 16, "as on disk");
+#define SUMS_SHORT_ANCHOR_BYTES ((ssize_t)offsetof(struct sums_anchor, size))
+static_assert(sizeof(struct sums_anchor) == 32 && sizeof(struct sums_header) == 16, "as on disk");
 
 static inline const char *sums_table_path(const gfid_t *gfid, char path[SUMS_PATH_SIZE])
 {

@@ -108,8 +108,7 @@ def a_damaged_size_moves_no_append(test, clinic):
     for name, layout, copies in ("three", "replica 3", 3), ("two", "replica 3 arbiter 1", 2):
         volume = rot.Volume(clinic, name, layout).enable()
         cases = list(itertools.product(("append", "seek"), damages, range(2)))
-        cases = {"-".join(map(str, case)): case for case in cases
-                 if case[:2] != ("seek", "overlong")}
+        cases = {"-".join(map(str, case)): case for case in cases}
         files = volume.put(**dict.fromkeys(cases, size))
         volume.gluster("heal", "disable")
         for file, (_, kind, brick) in cases.items():
@@ -132,6 +131,44 @@ def a_damaged_size_moves_no_append(test, clinic):
                   for brick in volume.bricks[:copies]}
         clinics.await_true(lambda stored=stored: all(read(p) == stored[p] for p in stored))
         test.equal([path for path, data in stored.items() if read(path) != data], [], "unrepaired")
+        volume.delete()
+
+
+def a_wrong_size_is_noticed_outside_signed_blocks(test, clinic):
+    """Each case has the true size, the end of the data, and the size that the disk makes."""
+    cases = {"aligned": (2 * BLOCK, 2 * BLOCK, 2 * BLOCK + 8), "one": (BLOCK, BLOCK, 4 * BLOCK),
+             "small": (50, 50, 3 * BLOCK), "overlong": (BLOCK + 9, BLOCK + 9, 5 * BLOCK + 7),
+             "zeros": (BLOCK + 9, BLOCK + 9, BLOCK + 99), "sparse": (5 * BLOCK + 1, 9, 2 * BLOCK)}
+    cases |= {name + " overwritten": case for name, case in cases.items()}
+    for name, layout, copies in ("alone", "distribute 1", 1), ("pair", "replica 3 arbiter 1", 2):
+        volume = rot.Volume(clinic, name, layout).enable()
+        files = volume.put(**{file: data for file, (_, data, _) in cases.items()})
+        for file, (size, _, _) in cases.items():
+            os.truncate(f"{volume.root}/{file}", size)
+            files[file] = files[file].ljust(size, b"\0")
+        volume.await_signed()
+        for file, (size, _, damaged) in cases.items():
+            with open(f"{volume.bricks[0].dir}/{file}", "ab") as copy:
+                copy.write(b"" if file.startswith("zeros") else b"x" * (damaged - size))
+                copy.truncate(damaged)
+            if file.endswith("overwritten") and copies > 1:
+                start = (size - 1) // BLOCK * BLOCK
+                rot.write(f"{volume.root}/{file}", b"n" * BLOCK, start)
+                files[file] = files[file][:start] + b"n" * BLOCK
+        second = clinic.pool.mount(name, args=rot.UNCACHED)
+        for file, data in files.items():
+            if copies == 1:
+                test.equal(test.run(["cat", f"{second.dir}/{file}"], ok=None).status, 1, file)
+                os.unlink(f"{second.dir}/{file}")
+            else:
+                test.equal(os.stat(f"{second.dir}/{file}").st_size, len(data), "size of " + file)
+        second.umount()
+        if copies > 1:
+            volume.scrub()
+            volume.await_repaired()
+            test.equal([(file, brick.dir) for file, data in files.items()
+                        for brick in volume.bricks[:copies] if read(f"{brick.dir}/{file}") != data],
+                       [], "wrong copies")
         volume.delete()
 
 
@@ -175,4 +212,5 @@ if __name__ == "__main__":
         without_a_good_copy_they_fail, an_append_hides_no_cut,
         a_short_write_hides_no_cut, a_seek_skips_no_part_of_a_lost_block,
         a_damaged_size_moves_no_append, an_append_needs_a_known_end,
+        a_wrong_size_is_noticed_outside_signed_blocks,
         a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)

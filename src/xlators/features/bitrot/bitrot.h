@@ -117,6 +117,14 @@ must_check int bitrot_stat(struct bitrot *bitrot, struct call *call, enum fop op
 fop_seek_fn bitrot_seek;
 fop_readdirp_fn bitrot_readdirp;
 
+/* --- size.c ----------------------------------------------------------------------------------- */
+
+/* If the file does not have its recorded size, marks the blocks in between bad. Blocks. */
+must_check int size_judge(struct bitrot *bitrot, struct backing *backing);
+/* The same on a fiber, for a size that was seen to be in that range. 1: slots may have changed. */
+must_check int size_check(struct bitrot *bitrot, struct inode *inode, uint64_t least,
+                          uint64_t most);
+
 /* --- unsign.c --------------------------------------------------------------------------------- */
 
 /* Runs an operation that changes those bytes. */

@@ -193,17 +193,21 @@ struct repair {
     bool is_current;
 };
 
-/* Only a current replica knows where the file ends. It may have been cut itself, so further blocks
- * go only if the checksum agrees. */
-static bool ends_file(const struct stat *st, const struct repair *repair, bool matches)
+/* Only a current replica knows where the file ends. It may have been cut itself, so more goes only
+ * if the checksum agrees, or if no checksum says that there was data. slots: this block's and the
+ * next one's. */
+static bool ends_file(const struct stat *st, const struct repair *repair, const uint64_t slots[2],
+                      bool matches)
 {
     const uint64_t offset = repair->block * BITROT_BLOCK_BYTES, size = (uint64_t)st->st_size;
 
     if (!repair->is_current || repair->bytes == BITROT_BLOCK_BYTES ||
         size <= offset + repair->bytes)
         return false;
-    return size <= offset + BITROT_BLOCK_BYTES ? repair->bytes > 0 || offset == 0
-                                               : repair->bytes > 0 && matches;
+    const bool may_end = repair->bytes > 0 || slots[0] == SLOT_BAD;
+    if (size <= offset + BITROT_BLOCK_BYTES)
+        return may_end || offset == 0;
+    return may_end && (matches || slots[1] == SLOT_BAD);
 }
 
 static int slots_clear_from(struct backing *backing, uint64_t first)
@@ -243,24 +247,25 @@ static int block_repair(struct bitrot *bitrot, struct backing *backing, void *ar
     const struct timespec times[2] = { backing->st.st_atim, backing->st.st_mtim };
     const uint64_t repaired = slot_of_data(repair->data, repair->bytes);
     char capability[CAPABILITY_BYTES_MAX], text[UUID_TEXT_SIZE];
-    uint64_t slot;
-    int ret = sums_get(backing->sums, repair->block, 1, &slot);
+    uint64_t slots[2];
+    int ret = sums_get(backing->sums, repair->block, ARRAY_SIZE(slots), slots);
+    const uint64_t slot = slots[0];
 
     if (ret < 0 || slot_state(slot) != SLOT_BAD)
         return ret < 0 ? ret : -EALREADY;
     const bool matches = slot != SLOT_BAD && slot_matches(slot, repaired);
-    const bool cuts = ends_file(&backing->st, repair, matches);
+    const bool cuts = ends_file(&backing->st, repair, slots, matches);
     if (!repair->is_current && !matches)
         return -EBADMSG;
     const ssize_t kept = env_fgetxattr(backing->fd, CAPABILITY_XATTR, capability,
                                        sizeof(capability));
     AUTO_FD fd = handle_open(&bitrot->home, &backing->gfid, O_WRONLY);
-    ret = fd < 0 ? fd : cuts ? slots_clear_from(backing, repair->block + 1) : 0;
-    ret = ret ?: block_write(fd, &backing->st, repair, cuts);
+    ret = fd < 0 ? fd : sums_forget_size(backing) ?: block_write(fd, &backing->st, repair, cuts);
     if (kept > 0)
         ret = env_fsetxattr(backing->fd, CAPABILITY_XATTR, capability, (size_t)kept, 0) ?: ret;
     ret = ret ?: env_utimensat(fd, "", times, AT_EMPTY_PATH)
               ?: env_fsync(fd, false)
+              ?: (cuts ? slots_clear_from(backing, repair->block + 1) : 0)
               ?: sums_put(backing, repair->block, 1, &repaired)
               ?: (backing->sums->kind == SUMS_TABLE ? sums_settle(backing) : sums_sync(backing));
     if (ret == 0)
@@ -287,6 +292,8 @@ int damage_repair(struct bitrot *bitrot, const struct dict *request)
         return -EINVAL;
     AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &block.gfid);
     int ret = inode ? watched_run(bitrot, inode, block_repair, &repair) : -ENOMEM;
+    if (ret == 0)
+        signer_note(bitrot, &block.gfid); /* for its size */
     HOLD(&bitrot->mutex);
     bitrot->progress.repaired += ret == 0;
     return ret == -EALREADY ? 0 : ret;

@@ -6,6 +6,7 @@ xlator_sources += files(
     'missing.c',
     'scrubber.c',
     'signer.c',
+    'size.c',
     'sums.c',
     'unsign.c',
     'verify.c',

@@ -11,11 +11,6 @@ enum {
     SEEK_FOR_DATA = 0
 };
 
-static uint64_t blocks_up_to(uint64_t offset)
-{
-    return offset / BITROT_BLOCK_BYTES + (offset % BITROT_BLOCK_BYTES != 0);
-}
-
 /* Looks at blocks from first to before end, in which the file system has no data. Returns 1 + the
  * number of the last one if that has lost data, 0, or -errno. */
 static int64_t last_missing(struct bitrot *bitrot, struct inode *inode, uint64_t first,
@@ -56,10 +51,10 @@ bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat)
     inode = S_ISREG(stat->mode) && !gfid_is_null(&stat->gfid)
                 ? inode_get(bitrot->xl->graph->inodes, &stat->gfid)
                 : NULL;
-    const int64_t missing = inode
-                                ? last_missing(bitrot, inode, blocks_up_to(stat->size), UINT64_MAX)
-                                : 0;
 
+    if (!inode || size_check(bitrot, inode, stat->size, stat->size) < 0)
+        return false; /* reads fail for the same reason */
+    const int64_t missing = last_missing(bitrot, inode, blocks_up_to(stat->size), UINT64_MAX);
     if (missing > 0)
         stat->size = (uint64_t)missing * BITROT_BLOCK_BYTES;
     return missing > 0;
@@ -68,7 +63,7 @@ bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat)
 /* A cut or an addition changes the block in which the file ends, or in which it should end. */
 static int end_verify(struct bitrot *bitrot, struct inode *inode, uint64_t size, uint64_t other)
 {
-    const uint64_t ends[] = { size, other < size ? other : 0 };
+    const uint64_t ends[] = { size, other < size ? other : 0, other < size ? other + 1 : 0 };
     int ret = 0;
 
     for (size_t i = 0; ret == 0 && i < ARRAY_SIZE(ends); i++)

@@ -64,8 +64,13 @@ static int small_sign(struct backing *backing)
     struct chunk chunk = { .fd = backing->fd, .wanted = 1 };
 
     chunk_hash(&chunk);
-    return chunk.found[0] ? env_fsync(backing->fd, true) ?: sums_put(backing, 0, 1, chunk.found)
-                          : -EREMOTEIO;
+    if (!chunk.found[0])
+        return -EREMOTEIO;
+    backing->sums->size = (uint64_t)backing->st.st_size; /* the sync covers it too */
+    const int ret = env_fsync(backing->fd, true) ?: sums_put(backing, 0, 1, chunk.found);
+    if (ret < 0)
+        sums_forget(backing->home, backing->sums);
+    return ret;
 }
 
 /* Past the page cache, which it would otherwise fill. */
@@ -88,14 +93,14 @@ static int pass_begin(struct bitrot *bitrot, struct backing *backing, void *arg)
     struct stat table = { 0 };
 
     pass->has_foreign = backing->has_foreign;
-    pass->is_dirty = sums->is_dirty;
+    pass->is_dirty = sums->is_dirty || (sums->kind != SUMS_NONE && !sums->size);
     if (pass->has_foreign)
         return 0;
     if (sums->kind != SUMS_TABLE && backing->st.st_size <= BITROT_BLOCK_BYTES) {
         if (slot_state(sums->value) >= SLOT_SIGNED) {
             if (pass->flags & PASS_VERIFIES)
                 small_verify(bitrot, backing);
-            return 0;
+            return sums_record_size(backing);
         }
         pass->is_unfinished = backing->st.st_size > 0 && !(pass->flags & PASS_SIGNS_ALL);
         return backing->st.st_size > 0 && !pass->is_unfinished ? small_sign(backing) : 0;
@@ -186,7 +191,7 @@ static int chunk_sign(struct pass *pass, uint64_t first)
 static int pass_end(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     (void)bitrot, (void)arg;
-    return sums_settle(backing);
+    return sums_settle(backing) ?: sums_record_size(backing);
 }
 
 static int chunks_pass(struct pass *pass)

@@ -113,12 +113,15 @@ static int header_write(const struct sums *sums, uint64_t dirty_in)
     return file_write_at(sums->fd, &header, sizeof(header), 0);
 }
 
-static int anchor_write(const struct backing *backing, enum sums_kind kind, uint64_t value)
+static int anchor_write(const struct backing *backing, enum sums_kind kind, uint64_t value,
+                        uint64_t size)
 {
     const struct sums_anchor anchor = { htobe32(backing->home->generation), htobe32(kind),
-                                        htobe64(backing->st.st_ino), htobe64(value) };
+                                        htobe64(backing->st.st_ino), htobe64(value),
+                                        htobe64(size) };
 
-    return env_fsetxattr(backing->fd, SUMS_XATTR, &anchor, sizeof(anchor), 0);
+    return env_fsetxattr(backing->fd, SUMS_XATTR, &anchor,
+                         size ? sizeof(anchor) : (size_t)SUMS_SHORT_ANCHOR_BYTES, 0);
 }
 
 void sums_forget(struct sums_home *home, struct sums *sums)
@@ -141,7 +144,7 @@ static void table_adopt(struct backing *backing, const struct sums *table)
 static int table_create(struct backing *backing)
 {
     const struct sums before = *backing->sums;
-    struct sums table = { .kind = SUMS_TABLE, .is_dirty = true };
+    struct sums table = { .kind = SUMS_TABLE, .is_dirty = true, .size = before.size };
     const uint64_t slot = before.kind == SUMS_INLINE ? before.value : 0;
     char path[SUMS_PATH_SIZE], dir[3];
 
@@ -153,7 +156,7 @@ static int table_create(struct backing *backing)
     int ret = fd < 0 ? fd
                      : header_write(&table, backing->home->run)
                            ?: slots_write(fd, 0, 1, &slot)
-                           ?: anchor_write(backing, SUMS_TABLE, table.value);
+                           ?: anchor_write(backing, SUMS_TABLE, table.value, table.size);
     if (ret < 0)
         return ret;
     fd = -1;
@@ -169,9 +172,9 @@ int sums_put(struct backing *backing, uint64_t first, unsigned count, const uint
     if (sums->kind != SUMS_TABLE && first + count == 1 &&
         (sums->kind == SUMS_INLINE || backing->st.st_size <= BITROT_BLOCK_BYTES) &&
         slot_state(slots[0]) != SLOT_SETTLING) {
-        ret = anchor_write(backing, SUMS_INLINE, slots[0]);
+        ret = anchor_write(backing, SUMS_INLINE, slots[0], sums->size);
         if (ret == 0)
-            *sums = (struct sums){ .kind = SUMS_INLINE, .value = slots[0] };
+            *sums = (struct sums){ .kind = SUMS_INLINE, .value = slots[0], .size = sums->size };
         return ret;
     }
     if (sums->kind != SUMS_TABLE)
@@ -197,6 +200,34 @@ int sums_settle(struct backing *backing)
         return 0;
     sums->is_dirty = false;
     return env_fsync(sums->fd, true) ?: header_write(sums, 0);
+}
+
+int sums_record_size(struct backing *backing)
+{
+    struct sums *sums = backing->sums;
+    const uint64_t size = (uint64_t)backing->st.st_size;
+
+    if (sums->kind == SUMS_NONE || sums->size == size)
+        return 0;
+    assert(sums->size == 0);
+    const int ret = env_fsync(backing->fd, true)
+                        ?: anchor_write(backing, sums->kind, sums->value, size);
+    if (ret == 0)
+        sums->size = size;
+    return ret;
+}
+
+int sums_forget_size(struct backing *backing)
+{
+    struct sums *sums = backing->sums;
+
+    if (!sums->size)
+        return 0;
+    const int ret = anchor_write(backing, sums->kind, sums->value, 0)
+                        ?: env_fsync(backing->fd, false);
+    if (ret == 0)
+        sums->size = 0;
+    return ret;
 }
 
 int sums_drop(struct backing *backing)
@@ -233,7 +264,7 @@ static int table_reset(struct backing *backing)
     return count ?: header_write(sums, backing->home->run);
 }
 
-static int table_load(struct backing *backing, uint64_t token)
+static int table_load(struct backing *backing, uint64_t token, uint64_t size)
 {
     char path[SUMS_PATH_SIZE];
     struct sums_header header = { 0 };
@@ -245,14 +276,15 @@ static int table_load(struct backing *backing, uint64_t token)
         return (int)bytes;
     if (bytes != sizeof(header) || be64toh(header.token) != token)
         return 0;
-    table_adopt(backing, &(struct sums){ SUMS_TABLE, token, TAKE_FD(fd), header.dirty_in != 0 });
+    table_adopt(backing,
+                &(struct sums){ SUMS_TABLE, token, TAKE_FD(fd), header.dirty_in != 0, size });
     return header.dirty_in && be64toh(header.dirty_in) != backing->home->run ? table_reset(backing)
                                                                              : 0;
 }
 
 static int sums_load(struct backing *backing)
 {
-    struct sums_anchor anchor;
+    struct sums_anchor anchor = { 0 };
     const ssize_t bytes = env_fgetxattr(backing->fd, SUMS_XATTR, &anchor, sizeof(anchor));
 
     backing->sums->kind = SUMS_NONE;
@@ -260,15 +292,18 @@ static int sums_load(struct backing *backing)
                            env_fgetxattr(backing->fd, FOREIGN_XATTR, NULL, 0) > 0;
     if (bytes < 0 && bytes != -ENODATA && bytes != -ERANGE)
         return (int)bytes;
-    if (bytes != sizeof(anchor) || be32toh(anchor.generation) != backing->home->generation ||
+    if (bytes < SUMS_SHORT_ANCHOR_BYTES ||
+        be32toh(anchor.generation) != backing->home->generation ||
         be64toh(anchor.inode) != backing->st.st_ino)
         return 0;
     if (backing->has_foreign) /* GlusterFS has served it since */
         return sums_drop(backing);
     if (be32toh(anchor.kind) == SUMS_TABLE)
-        return table_load(backing, be64toh(anchor.value));
+        return table_load(backing, be64toh(anchor.value), be64toh(anchor.size));
     if (be32toh(anchor.kind) == SUMS_INLINE)
-        *backing->sums = (struct sums){ .kind = SUMS_INLINE, .value = be64toh(anchor.value) };
+        *backing->sums = (struct sums){ .kind = SUMS_INLINE,
+                                        .value = be64toh(anchor.value),
+                                        .size = be64toh(anchor.size) };
     return 0;
 }
 

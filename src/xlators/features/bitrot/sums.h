@@ -26,6 +26,10 @@ static inline enum slot_state slot_state(uint64_t slot)
 {
     return slot & SLOT_STATE_MASK;
 }
+static inline uint64_t blocks_up_to(uint64_t offset)
+{
+    return offset / BITROT_BLOCK_BYTES + (offset % BITROT_BLOCK_BYTES != 0);
+}
 /* Trailing zeros do not count, so a file can grow without invalidating its last block. */
 uint64_t slot_of_data(const void *data, size_t bytes) nowait;
 static inline bool slot_matches(uint64_t slot, uint64_t of_data)
@@ -46,6 +50,7 @@ struct sums {
     uint64_t value; /* the slot, or the token of the table */
     int fd;         /* the table */
     bool is_dirty;
+    uint64_t size; /* that the file must have; 0: it may have changed since the signer came by */
 };
 
 /* A regular file on the brick with its checksums. Functions that take one block, and their caller
@@ -79,6 +84,10 @@ must_check int sums_put(struct backing *backing, uint64_t first, unsigned count,
 must_check int sums_sync(const struct backing *backing);
 /* Lets the table outlive a crash of the host. The signed data must have been synced. */
 must_check int sums_settle(struct backing *backing);
+/* Records the file's present size, after syncing it. */
+must_check int sums_record_size(struct backing *backing);
+/* Durably, so that the size may change. */
+must_check int sums_forget_size(struct backing *backing);
 /* Removes all checksums, durably. */
 must_check int sums_drop(struct backing *backing);
 /* Removes the tables of files that are gone, of the gfids that begin with this byte. */

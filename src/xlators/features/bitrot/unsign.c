@@ -2,7 +2,6 @@
 /* Before a write, its blocks lose their checksums in a way that outlives a crash. A block that is
  * overwritten only in part is checked first, so that its rot is not signed later. */
 #include <errno.h>
-#include <linux/falloc.h>
 
 #include "fop/fop_codec.h"
 #include "xlators/features/bitrot/bitrot.h"
@@ -16,11 +15,6 @@ struct change {
     bool has_bad; /* among its blocks */
 };
 
-static uint64_t block_end(const struct extent *extent)
-{
-    return extent->end / BITROT_BLOCK_BYTES + (extent->end % BITROT_BLOCK_BYTES != 0);
-}
-
 /* Reaching the end of the file is not enough: the disk may have cut off the rest of the block. */
 static bool covers(const struct extent *extent, uint64_t block)
 {
@@ -32,7 +26,7 @@ static bool covers(const struct extent *extent, uint64_t block)
 /* Under the shared lock. 1: a block needs slots_unsign. */
 static int slots_prepare(const struct sums *sums, struct change *change)
 {
-    const uint64_t end = block_end(&change->extent);
+    const uint64_t end = blocks_up_to(change->extent.end);
     uint64_t slots[CHUNK_BLOCKS];
     int count = 1;
 
@@ -58,7 +52,7 @@ static int slots_prepare(const struct sums *sums, struct change *change)
 static int slots_edit(struct backing *backing, const struct extent *extent,
                       uint64_t (*edit)(uint64_t slot, bool is_covered))
 {
-    const uint64_t end = block_end(extent);
+    const uint64_t end = blocks_up_to(extent->end);
     uint64_t slots[CHUNK_BLOCKS];
     bool concerns_bad = false;
     int count = 1;
@@ -97,7 +91,7 @@ static uint64_t slot_cut_off(uint64_t slot, bool is_covered)
 static int slots_condemn_cut(struct bitrot *bitrot, struct backing *backing,
                              const struct extent *extent)
 {
-    const uint64_t end = block_end(&(struct extent){ 0, (uint64_t)backing->st.st_size });
+    const uint64_t end = blocks_up_to((uint64_t)backing->st.st_size);
     const struct extent beyond = { MAX(extent->start, end * BITROT_BLOCK_BYTES), extent->end };
     const int ret = beyond.start < beyond.end ? slots_edit(backing, &beyond, slot_cut_off) : 0;
 
@@ -107,7 +101,7 @@ static int slots_condemn_cut(struct bitrot *bitrot, struct backing *backing,
 static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     const struct extent *extent = arg;
-    const uint64_t edges[] = { extent->start / BITROT_BLOCK_BYTES, block_end(extent) - 1 };
+    const uint64_t edges[] = { extent->start / BITROT_BLOCK_BYTES, blocks_up_to(extent->end) - 1 };
     const struct sums before = *backing->sums;
     bool is_damaged = false;
 
@@ -123,6 +117,14 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
     if (ret > 0 || (ret == 0 && before.kind == SUMS_INLINE))
         ret = sums_sync(backing);
     return ret;
+}
+
+static int size_release(struct bitrot *bitrot, struct backing *backing, void *arg)
+{
+    const int ret = sums_forget_size(backing);
+
+    (void)arg;
+    return ret == -ENOSPC && !bitrot->may_have_bad ? sums_drop(backing) : ret;
 }
 
 static uint64_t slot_replaced(uint64_t slot, bool is_covered)
@@ -153,30 +155,30 @@ static int append_place(struct bitrot *bitrot, struct inode *inode, struct exten
 }
 
 /* Returns with the shared lock, unless it fails. */
-static int change_begin(struct bitrot *bitrot, const struct written *written, struct change *change,
-                        struct watched **ret_watched)
+static int change_begin(struct bitrot *bitrot, const struct written *written, bool keeps_data,
+                        struct change *change, struct watched **ret_watched)
 {
     for (;;) {
         int ret = watched_enter(bitrot, written->inode, ret_watched);
         if (ret != 0)
             return ret;
         const struct watched *watched = *ret_watched;
+        const bool resizes = watched->sums.size &&
+                             (written->appends || written->extent.end > watched->sums.size);
         *change = (struct change){ .extent = written->extent };
         if (watched->sums.kind != SUMS_NONE && written->appends)
             ret = append_place(bitrot, written->inode, &change->extent);
-        ret = watched->has_foreign ? 1 : ret ?: slots_prepare(&watched->sums, change);
-        if (ret == 0)
+        if (ret == 0 && !keeps_data)
+            ret = watched->has_foreign ? 1 : slots_prepare(&watched->sums, change);
+        if (ret == 0 && !resizes)
             return 0;
         frwlock_unlock(&(*ret_watched)->lock);
-        ret = ret < 0 ? ret : watched_run(bitrot, written->inode, slots_unsign, &change->extent);
+        if (ret >= 0)
+            ret = watched_run(bitrot, written->inode, resizes ? size_release : slots_unsign,
+                              &change->extent);
         if (ret < 0)
             return ret;
     }
-}
-
-static bool keeps_data(enum fop op, const union fop_args *in)
-{
-    return op == FOP_FALLOCATE && !(in->fallocate.flags & ~(uint32_t)FALLOC_FL_KEEP_SIZE);
 }
 
 int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
@@ -186,9 +188,10 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
     struct watched *watched = NULL;
     struct change change;
 
-    if (written->extent.start >= written->extent.end || keeps_data(op, args))
+    if (written->extent.start >= written->extent.end)
         return fop_call(child, call, op, args, reply);
-    int ret = change_begin(bitrot, written, &change, &watched);
+    /* storage/posix takes no mode of fallocate that changes data. */
+    int ret = change_begin(bitrot, written, op == FOP_FALLOCATE, &change, &watched);
     if (ret != 0)
         return ret == -ENOENT ? fop_call(child, call, op, args, reply) : ret;
     ret = fop_call(child, call, op, args, reply);

@@ -177,17 +177,14 @@ static int blocks_read(struct xlator *xl, struct call *call, const struct readv_
     return (int)out->payload.bytes;
 }
 
-int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *in,
-                 struct readv_reply *out)
+static int verified_read(struct xlator *xl, struct call *call, const struct readv_args *in,
+                         struct readv_reply *out)
 {
     const uint64_t count = (in->offset % BITROT_BLOCK_BYTES + in->size + BITROT_BLOCK_BYTES - 1) /
                            BITROT_BLOCK_BYTES;
     struct inode *inode = in->fd->inode;
     uint64_t slots[CHUNK_BLOCKS];
 
-    if (in->size == 0 || in->offset > INT64_MAX / 2 ||
-        (!call->client && dict_get(in->xdata, BITROT_AS_STORED_KEY)))
-        return fop_readv(first_child(xl), call, in, out);
     for (unsigned tries = 0; count <= CHUNK_BLOCKS && tries < READ_TRIES_MAX; tries++) {
         bool is_signed = false;
         int ret = watched_slots(xl->state, inode, in->offset / BITROT_BLOCK_BYTES, (unsigned)count,
@@ -204,6 +201,24 @@ int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *
     }
     return range_verify(xl->state, inode, in->offset, in->size)
                ?: fop_readv(first_child(xl), call, in, out);
+}
+
+int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *in,
+                 struct readv_reply *out)
+{
+    if (in->size == 0 || in->offset > INT64_MAX / 2 ||
+        (!call->client && dict_get(in->xdata, BITROT_AS_STORED_KEY)))
+        return fop_readv(first_child(xl), call, in, out);
+    const int bytes = verified_read(xl, call, in, out);
+    if (bytes < 0)
+        return bytes;
+    const uint64_t end = in->offset + (uint64_t)bytes;
+    const int ret = size_check(xl->state, in->fd->inode, bytes > 0 ? end : 0,
+                               (uint32_t)bytes < in->size ? end : UINT64_MAX);
+    if (ret == 0)
+        return bytes;
+    readv_reply_fini(out);
+    return ret < 0 ? ret : verified_read(xl, call, in, out);
 }
 
 /* Without the contents, the client reads the file. */

@@ -50,6 +50,8 @@ static void job_hop(void *arg)
     job->ret = backing_open(&job->backing);
     if (job->ret == 0 && job->backing.has_foreign)
         job->ret = foreign_adopt(job->bitrot, &job->backing);
+    if (job->ret == 0)
+        job->ret = size_judge(job->bitrot, &job->backing);
     if (job->ret == 0 && job->fn)
         job->ret = job->fn(job->bitrot, &job->backing, job->arg);
     backing_close(&job->backing);

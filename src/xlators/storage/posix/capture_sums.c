@@ -69,7 +69,7 @@ int new_sums_copy(const struct new_brick *brick, const gfid_t *gfid, const struc
     struct stat copy;
     const ssize_t bytes = env_fgetxattr(to, SUMS_XATTR, &anchor, sizeof(anchor));
 
-    if (bytes != sizeof(anchor))
+    if (bytes < SUMS_SHORT_ANCHOR_BYTES)
         return bytes == -ENODATA || bytes == -ERANGE ? 0 : (int)MIN(bytes, 0);
     snprintf(name, sizeof(name), SUMS_DIR_PREFIX "%" PRIu32, be32toh(anchor.generation));
     AUTO_FD home = be64toh(anchor.inode) == st->st_ino ? own_dir_find(brick->source, name)
@@ -83,5 +83,5 @@ int new_sums_copy(const struct new_brick *brick, const gfid_t *gfid, const struc
     if (ret < 0)
         return ret;
     anchor.inode = htobe64(copy.st_ino);
-    return env_fsetxattr(to, SUMS_XATTR, &anchor, sizeof(anchor), 0);
+    return env_fsetxattr(to, SUMS_XATTR, &anchor, SUMS_SHORT_ANCHOR_BYTES, 0);
 }
