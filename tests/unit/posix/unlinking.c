@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* An open file loses its last name just after an operation has found its handle. */
+/* A file or directory loses its last name just after an operation has found it. */
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
@@ -84,9 +85,30 @@ static void operations_follow_the_file(void)
     brick_end(&brick);
 }
 
+static void a_removed_directory_takes_no_file(void)
+{
+    BRICK(brick);
+    char path[512];
+    struct iatt stat;
+
+    check_equal(do_mkdir(&brick, brick.root, "d", 0755, &stat), 0);
+    struct inode *dir = inode_of(&brick, &stat);
+    check_equal(do_mknod(&brick, dir, "f", S_IFREG | 0644, &stat), 0);
+    check_equal(do_unlink(&brick, dir, "f"), 0);
+    snprintf(path, sizeof(path), "%s/d", brick.path);
+    check_equal(rmdir(path), 0); /* the brick still has it open */
+
+    check_equal(do_mknod(&brick, dir, "f", S_IFREG | 0644, &stat), -ENOENT);
+    check_equal(do_create(&brick, dir, "f", O_RDWR, S_IFREG | 0644, NULL, &stat), -ENOENT);
+    inode_unref(dir);
+    brick_stop(&brick);
+    brick_remove(&brick);
+}
+
 int main(void)
 {
-    static const struct fiber_case cases[] = { FIBER_CASE(operations_follow_the_file, ALL) };
+    static const struct fiber_case cases[] = { FIBER_CASE(operations_follow_the_file, ALL),
+                                               FIBER_CASE(a_removed_directory_takes_no_file, ALL) };
 
     return on_backends(cases, ARRAY_SIZE(cases));
 }

@@ -349,6 +349,13 @@ static int conceive_file_without_tmpfile(struct birth *birth, int flags)
     return ret < 0 ? ret : reopen_node(birth, flags);
 }
 
+static bool is_parent_removed(const struct birth *birth)
+{
+    struct stat st;
+
+    return env_fstat(birth->parent.dir->fd, &st) == 0 && st.st_nlink == 0;
+}
+
 static int conceive_file(struct birth *birth, int flags)
 {
     if (birth->posix->fs_kind == ENV_FS_ZFS) /* linking an O_TMPFILE syncs the whole pool */
@@ -356,6 +363,8 @@ static int conceive_file(struct birth *birth, int flags)
     birth->fd = open_as_caller(birth, flags | O_TMPFILE, birth->mode & 07777);
     if (birth->fd == -EOPNOTSUPP || birth->fd == -EISDIR)
         return conceive_file_without_tmpfile(birth, flags);
+    if (birth->fd == -EPERM && is_parent_removed(birth)) /* as ext4 reports it */
+        return -ENOENT;
     if (birth->fd < 0)
         return birth->fd;
     birth->object = object_fd(birth->fd);
