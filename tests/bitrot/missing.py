@@ -172,6 +172,45 @@ def a_wrong_size_is_noticed_outside_signed_blocks(test, clinic):
         volume.delete()
 
 
+def a_size_that_is_wrong_by_gigabytes_gives_no_data(test, clinic):
+    """Beyond 8 GiB of difference, the blocks have no marks of their own."""
+    huge, far = 20 << 30, 15 << 30
+    volume = rot.Volume(clinic, "far", "distribute 1").enable()
+    files = volume.put(grown=BLOCK + 9, shrunk=BLOCK + 9)
+    os.truncate(volume.root + "/shrunk", huge)
+    volume.await_signed()
+    os.truncate(volume.bricks[0].dir + "/grown", huge)
+    os.truncate(volume.bricks[0].dir + "/shrunk", 3 * BLOCK)
+    for moment in "at first", "after a scrub and a restart":
+        for name, data in files.items():
+            path = f"{volume.root}/{name}"
+            test.equal(harness.errno_of(read, path, far, 9), errno.EIO, f"{name}, {moment}")
+            test.equal(harness.errno_of(rot.write, path, b"x", far + BLOCK), errno.EIO, "a write")
+            test.equal(harness.errno_of(os.truncate, path, far + BLOCK), errno.EIO, "a truncation")
+            test.equal(read(path, 0, BLOCK), data[:BLOCK], "its good block")
+        volume.scrub()
+        volume.mount.umount()
+        volume.gluster("stop")
+        volume.gluster("start")
+        volume.mount = clinic.pool.mount("far", args=rot.UNCACHED)
+        volume.root = volume.mount.dir
+    os.truncate(volume.root + "/grown", BLOCK)
+    test.equal(read(volume.root + "/grown"), files["grown"][:BLOCK], "the damage is truncated away")
+    harness.write_text(volume.root + "/shrunk", "restored")
+    test.equal(read(volume.root + "/shrunk"), b"restored", "the file is replaced")
+    volume.await_repaired()
+    volume.delete()
+
+    volume = rot.Volume(clinic, "farther", "replica 3").enable()
+    files = volume.put(aligned=2 * BLOCK, odd=BLOCK + 9)
+    for name in files:
+        os.truncate(f"{volume.bricks[0].dir}/{name}", 1 << 40)
+    volume.scrub()
+    volume.await_repaired()
+    test.equal({name: read(f"{volume.bricks[0].dir}/{name}") for name in files}, files, "repaired")
+    volume.delete()
+
+
 def an_append_needs_a_known_end(test, clinic):
     volume = rot.Volume(clinic, "every", "replica 3").enable()
     volume.put(log=2 * BLOCK + 100000)
@@ -213,4 +252,5 @@ if __name__ == "__main__":
         a_short_write_hides_no_cut, a_seek_skips_no_part_of_a_lost_block,
         a_damaged_size_moves_no_append, an_append_needs_a_known_end,
         a_wrong_size_is_noticed_outside_signed_blocks,
+        a_size_that_is_wrong_by_gigabytes_gives_no_data,
         a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)

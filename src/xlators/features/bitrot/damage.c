@@ -257,10 +257,15 @@ static int block_repair(struct bitrot *bitrot, struct backing *backing, void *ar
     const bool cuts = ends_file(&backing->st, repair, slots, matches);
     if (!repair->is_current && !matches)
         return -EBADMSG;
+    if (has_unmarked(backing->sums) && repair->block >= backing->sums->unmarked_first)
+        return -EAGAIN; /* the file must not grow over blocks that have no mark */
+    const bool keeps_size = has_unmarked(backing->sums) && !cuts;
+    const uint64_t end = repair->block * BITROT_BLOCK_BYTES + repair->bytes;
     const ssize_t kept = env_fgetxattr(backing->fd, CAPABILITY_XATTR, capability,
                                        sizeof(capability));
     AUTO_FD fd = handle_open(&bitrot->home, &backing->gfid, O_WRONLY);
-    ret = fd < 0 ? fd : sums_forget_size(backing) ?: block_write(fd, &backing->st, repair, cuts);
+    ret = fd < 0 || keeps_size ? MIN(fd, 0) : size_release(backing, end);
+    ret = ret ?: block_write(fd, &backing->st, repair, cuts);
     if (kept > 0)
         ret = env_fsetxattr(backing->fd, CAPABILITY_XATTR, capability, (size_t)kept, 0) ?: ret;
     ret = ret ?: env_utimensat(fd, "", times, AT_EMPTY_PATH)

@@ -108,6 +108,8 @@ static int pass_begin(struct bitrot *bitrot, struct backing *backing, void *arg)
     int ret = sums->kind == SUMS_TABLE ? env_fstat(sums->fd, &table) : 0;
     pass->blocks = MAX((uint64_t)backing->st.st_size / BITROT_BLOCK_BYTES + 1,
                        (uint64_t)table.st_size / sizeof(uint64_t));
+    if (has_unmarked(sums)) /* the rest is known to be bad */
+        pass->blocks = MIN((uint64_t)backing->st.st_size, sums->size) / BITROT_BLOCK_BYTES;
     pass->fd = pass->flags & PASS_VERIFIES
                    ? handle_open(&bitrot->home, &backing->gfid, O_RDONLY | O_DIRECT)
                    : -EINVAL;

@@ -25,10 +25,14 @@ static int unsigned_condemn(struct backing *backing, uint64_t first, uint64_t en
 
     for (; ret == 0 && first < end; first += CHUNK_BLOCKS) {
         const unsigned count = (unsigned)MIN(end - first, CHUNK_BLOCKS);
+        bool changes = false;
         ret = MIN(sums_get(backing->sums, first, count, slots), 0);
         for (unsigned i = 0; i < count; i++)
-            slots[i] = slot_state(slots[i]) < SLOT_SIGNED ? SLOT_BAD : slots[i];
-        ret = ret ?: sums_put(backing, first, count, slots);
+            if (slot_state(slots[i]) < SLOT_SIGNED) {
+                slots[i] = SLOT_BAD;
+                changes = true;
+            }
+        ret = ret ?: changes ? sums_put(backing, first, count, slots) : 0;
     }
     return ret;
 }
@@ -43,15 +47,36 @@ int size_judge(struct bitrot *bitrot, struct backing *backing)
     log_error(bitrot->xl, 0, "gfid %s has %" PRIu64 " bytes instead of %" PRIu64,
               gfid_format(&backing->gfid, gfid), size, recorded);
     const uint64_t first = MIN(recorded, size) / BITROT_BLOCK_BYTES;
-    const uint64_t end = MIN(blocks_up_to(MAX(recorded, size)), first + CONDEMNED_BLOCKS_MAX);
-    const uint64_t last = size < recorded ? blocks_up_to(recorded) - 1 : end - 1;
+    const uint64_t wrong_end = blocks_up_to(MAX(recorded, size));
+    const uint64_t end = MIN(wrong_end, first + CONDEMNED_BLOCKS_MAX);
+    const uint64_t last = size < recorded ? wrong_end - 1 : end - 1;
     assert(first <= last);
-    return damage_note(bitrot, &backing->gfid)
-               ?: edge_condemn(bitrot, backing, first)
-               ?: edge_condemn(bitrot, backing, last)
-               ?: unsigned_condemn(backing, first + 1, end)
-               ?: sums_sync(backing)
-               ?: sums_forget_size(backing);
+    const int ret = damage_note(bitrot, &backing->gfid)
+                        ?: edge_condemn(bitrot, backing, first)
+                        ?: edge_condemn(bitrot, backing, last)
+                        ?: unsigned_condemn(backing, first + 1, end)
+                        ?: sums_sync(backing);
+    backing->sums->unmarked_first = end;
+    backing->sums->unmarked_end = wrong_end;
+    return ret < 0 || end < wrong_end ? ret : sums_forget_size(backing);
+}
+
+int size_release(struct backing *backing, uint64_t cut_at)
+{
+    struct sums *sums = backing->sums;
+    const uint64_t marked_end = sums->unmarked_first * BITROT_BLOCK_BYTES;
+
+    if (has_unmarked(sums) && cut_at > marked_end)
+        return -EIO;
+    if (has_unmarked(sums) && (uint64_t)backing->st.st_size > marked_end) {
+        assert(sums->size < marked_end);
+        AUTO_FD fd = handle_open(backing->home, &backing->gfid, O_WRONLY);
+        const int ret = fd < 0 ? fd : env_ftruncate(fd, marked_end) ?: env_fsync(fd, false);
+        if (ret < 0)
+            return ret;
+    }
+    sums->unmarked_end = 0;
+    return sums_forget_size(backing);
 }
 
 int size_check(struct bitrot *bitrot, struct inode *inode, uint64_t least, uint64_t most)

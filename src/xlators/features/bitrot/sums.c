@@ -85,8 +85,12 @@ int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *
     if (sums->kind != SUMS_TABLE)
         return sums->kind == SUMS_INLINE && first == 0;
     const ssize_t bytes = env_preadv(sums->fd, &iov, 1, offset_of(first));
-    for (unsigned i = 0; i < count; i++)
+    for (unsigned i = 0; i < count; i++) {
         slots[i] = be64toh(slots[i]);
+        if (first + i < sums->unmarked_end && first + i >= sums->unmarked_first &&
+            slot_state(slots[i]) < SLOT_SIGNED)
+            slots[i] = SLOT_BAD;
+    }
     return (int)(bytes < 0 ? bytes : bytes / (ssize_t)sizeof(*slots));
 }
 
@@ -207,7 +211,7 @@ int sums_record_size(struct backing *backing)
     struct sums *sums = backing->sums;
     const uint64_t size = (uint64_t)backing->st.st_size;
 
-    if (sums->kind == SUMS_NONE || sums->size == size)
+    if (sums->kind == SUMS_NONE || sums->size == size || has_unmarked(sums))
         return 0;
     assert(sums->size == 0);
     const int ret = env_fsync(backing->fd, true)
@@ -223,6 +227,7 @@ int sums_forget_size(struct backing *backing)
 
     if (!sums->size)
         return 0;
+    assert(!has_unmarked(sums));
     const int ret = anchor_write(backing, sums->kind, sums->value, 0)
                         ?: env_fsync(backing->fd, false);
     if (ret == 0)
@@ -276,8 +281,11 @@ static int table_load(struct backing *backing, uint64_t token, uint64_t size)
         return (int)bytes;
     if (bytes != sizeof(header) || be64toh(header.token) != token)
         return 0;
-    table_adopt(backing,
-                &(struct sums){ SUMS_TABLE, token, TAKE_FD(fd), header.dirty_in != 0, size });
+    table_adopt(backing, &(struct sums){ .kind = SUMS_TABLE,
+                                         .value = token,
+                                         .fd = TAKE_FD(fd),
+                                         .is_dirty = header.dirty_in != 0,
+                                         .size = size });
     return header.dirty_in && be64toh(header.dirty_in) != backing->home->run ? table_reset(backing)
                                                                              : 0;
 }

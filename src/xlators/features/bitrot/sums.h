@@ -51,7 +51,15 @@ struct sums {
     int fd;         /* the table */
     bool is_dirty;
     uint64_t size; /* that the file must have; 0: it may have changed since the signer came by */
+    /* While the size is wrong by too many blocks to mark: those that count as bad without a mark.
+     * The size then stays recorded. */
+    uint64_t unmarked_first, unmarked_end;
 };
+
+static inline bool has_unmarked(const struct sums *sums)
+{
+    return sums->unmarked_first < sums->unmarked_end;
+}
 
 /* A regular file on the brick with its checksums. Functions that take one block, and their caller
  * excludes all other users of the sums. */

@@ -119,11 +119,10 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
     return ret;
 }
 
-static int size_release(struct bitrot *bitrot, struct backing *backing, void *arg)
+static int resize_prepare(struct bitrot *bitrot, struct backing *backing, void *cut_at)
 {
-    const int ret = sums_forget_size(backing);
+    const int ret = size_release(backing, *(const uint64_t *)cut_at);
 
-    (void)arg;
     return ret == -ENOSPC && !bitrot->may_have_bad ? sums_drop(backing) : ret;
 }
 
@@ -155,16 +154,23 @@ static int append_place(struct bitrot *bitrot, struct inode *inode, struct exten
 }
 
 /* Returns with the shared lock, unless it fails. */
-static int change_begin(struct bitrot *bitrot, const struct written *written, bool keeps_data,
+static int change_begin(struct bitrot *bitrot, enum fop op, const struct written *written,
                         struct change *change, struct watched **ret_watched)
 {
+    /* storage/posix takes no mode of fallocate that changes data. */
+    const bool keeps_data = op == FOP_FALLOCATE;
+    const bool truncates = op == FOP_TRUNCATE || op == FOP_FTRUNCATE || op == FOP_OPEN ||
+                           op == FOP_CREATE || op == FOP_PUT;
+    uint64_t cut_at = truncates ? written->extent.start : UINT64_MAX;
+
     for (;;) {
         int ret = watched_enter(bitrot, written->inode, ret_watched);
         if (ret != 0)
             return ret;
         const struct watched *watched = *ret_watched;
         const bool resizes = watched->sums.size &&
-                             (written->appends || written->extent.end > watched->sums.size);
+                             (written->appends || written->extent.end > watched->sums.size ||
+                              has_unmarked(&watched->sums));
         *change = (struct change){ .extent = written->extent };
         if (watched->sums.kind != SUMS_NONE && written->appends)
             ret = append_place(bitrot, written->inode, &change->extent);
@@ -174,8 +180,8 @@ static int change_begin(struct bitrot *bitrot, const struct written *written, bo
             return 0;
         frwlock_unlock(&(*ret_watched)->lock);
         if (ret >= 0)
-            ret = watched_run(bitrot, written->inode, resizes ? size_release : slots_unsign,
-                              &change->extent);
+            ret = resizes ? watched_run(bitrot, written->inode, resize_prepare, &cut_at)
+                          : watched_run(bitrot, written->inode, slots_unsign, &change->extent);
         if (ret < 0)
             return ret;
     }
@@ -190,8 +196,7 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
 
     if (written->extent.start >= written->extent.end)
         return fop_call(child, call, op, args, reply);
-    /* storage/posix takes no mode of fallocate that changes data. */
-    int ret = change_begin(bitrot, written, op == FOP_FALLOCATE, &change, &watched);
+    int ret = change_begin(bitrot, op, written, &change, &watched);
     if (ret != 0)
         return ret == -ENOENT ? fop_call(child, call, op, args, reply) : ret;
     ret = fop_call(child, call, op, args, reply);
