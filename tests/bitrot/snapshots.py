@@ -35,7 +35,7 @@ def restore(volume, name):
 def damage_stays_visible(test, clinic):
     volume = rot.Volume(clinic, "d", "distribute 1").enable()
     files = volume.put(one=1, known=2 * BLOCK, small=9, unseen=2 * BLOCK, later=2 * BLOCK,
-                       changed=2 * BLOCK)
+                       changed=2 * BLOCK, grown=BLOCK)
     for name in "known", "small", "unseen":
         flip(f"{volume.bricks[0].dir}/{name}", 5)
     for name in "known", "small":
@@ -46,12 +46,15 @@ def damage_stays_visible(test, clinic):
         files[name] = files[name][:BLOCK] + b"new" + files[name][BLOCK + 3:]
     copy, = take_snapshot(volume, "one")
     flip(copy + "/later", 5)
+    os.truncate(copy + "/grown", 3 * BLOCK)
     write(volume.root + "/changed", b"after the snapshot")
 
     def check(root, what):
         for name in "known", "small", "unseen", "later":
             test.equal(harness.errno_of(read, f"{root}/{name}", 0, 9), errno.EIO, f"{what}: {name}")
             test.equal(read(f"{root}/{name}", BLOCK), files[name][BLOCK:], "its other block")
+        test.equal(harness.errno_of(read, root + "/grown", 2 * BLOCK, 9), errno.EIO,
+                   f"{what}: a block that the disk has added")
         test.equal(read(root + "/changed"), files["changed"], f"{what}: a good file")
 
     clinic.here.gluster("snapshot", "clone", "twin", "one")
@@ -61,7 +64,7 @@ def damage_stays_visible(test, clinic):
         check(mount.dir, name)
         mount.umount()
     restore(volume, "one")
-    test.equal(volume.count("Error count"), 4, "the damage is listed at once")
+    test.equal(volume.count("Error count"), 5, "the damage is listed at once")
     check(volume.root, "the restored volume")
     for verb in "disable", "enable":
         volume.gluster("bitrot", verb)

@@ -83,5 +83,5 @@ int new_sums_copy(const struct new_brick *brick, const gfid_t *gfid, const struc
     if (ret < 0)
         return ret;
     anchor.inode = htobe64(copy.st_ino);
-    return env_fsetxattr(to, SUMS_XATTR, &anchor, SUMS_SHORT_ANCHOR_BYTES, 0);
+    return env_fsetxattr(to, SUMS_XATTR, &anchor, (size_t)bytes, 0);
 }
