@@ -147,6 +147,11 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
     if (strcmp(obstacle, "too-few") == 0)
         return refuse(change, "Too few other bricks of the set are running to read its files. "
                               "Start them first.");
+    if (strcmp(obstacle, "unhealed") == 0)
+        return refuse(change,
+                      "Another brick of the set is new, and self-heal needs more bricks to fill "
+                      "it. Start them, and wait until 'gluster volume heal %s info' lists nothing.",
+                      change->name);
     if (strcmp(obstacle, "rotten") == 0)
         return refuse(change,
                       "Other bricks of the set have bad blocks, and need this one to repair them. "

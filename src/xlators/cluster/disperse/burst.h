@@ -46,7 +46,7 @@ struct disperse_burst {
     /* These change only while no change is in flight. */
     _Atomic brick_set current; /* have every acknowledged change */
     _Atomic brick_set healing; /* take the changes to a file too, and count for nothing */
-    brick_set last_quorum;     /* `current`, before it fell below k */
+    brick_set dropped[PARTS];  /* have left `current` since the part was last fenced */
     uint64_t version[PARTS];
     bool is_fenced[PARTS];   /* no other brick can pass for a current one */
     bool is_unsynced[PARTS]; /* has changes of names or metadata that need a sync */

@@ -23,8 +23,10 @@ void burst_keep(struct disperse_burst *burst, brick_set survivors)
 {
     if (!(burst_active(burst) & ~survivors))
         return;
-    if (is_decodable(burst->disperse, burst->current))
-        burst->last_quorum = burst->current;
+    for (unsigned part = 0; part < PARTS; part++) {
+        burst->dropped[part] = burst->is_fenced[part] ? 0 : burst->dropped[part];
+        burst->dropped[part] |= burst->current & ~survivors;
+    }
     burst->current &= survivors;
     burst->healing &= survivors;
     burst->is_fenced[PART_CONTENTS] = burst->is_fenced[PART_METADATA] = false;
@@ -243,6 +245,7 @@ static void report_loss(const struct disperse_burst *burst, int error)
     burst->state->sync_error = error;
 }
 
+/* A brick that was dropped and not left behind can still be followed, so its reboot counts too. */
 static void keep_unsynced(const struct disperse_burst *burst)
 {
     struct unsynced_changes *unsynced = calloc(1, sizeof(*unsynced));
@@ -251,8 +254,11 @@ static void keep_unsynced(const struct disperse_burst *burst)
         report_loss(burst, -EIO);
         return;
     }
-    const bool has_quorum = is_decodable(burst->disperse, burst->current) || !burst->last_quorum;
-    unsynced->holders = has_quorum ? burst->current : burst->last_quorum;
+    unsynced->holders = burst->current;
+    for (unsigned part = 0; part < PARTS; part++)
+        if (!burst->is_fenced[part] &&
+            (burst->is_unsynced[part] || (part == PART_CONTENTS && burst->settled)))
+            unsynced->holders |= burst->dropped[part];
     memcpy(unsynced->version, burst->version, sizeof(burst->version));
     for_each_brick(i, unsynced->holders)
         unsynced->boot[i] = burst->view.link[i].boot;

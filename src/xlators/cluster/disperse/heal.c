@@ -413,6 +413,8 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
     if ((root->up & leaving) &&
         !is_decodable(disperse_of(root->cluster), staying & ~disperse_of(root->cluster)->restored))
         return json_object_set_new(answer, "obstacle", json_string("restored")) < 0 ? -ENOMEM : 0;
+    if (heal_inspect(root, NULL) == 0 && !current_of(root)) /* a new disk is in no index yet */
+        return json_object_set_new(answer, "obstacle", json_string("unhealed")) < 0 ? -ENOMEM : 0;
     if (json_is_false(json_object_get(request, "search")))
         return 0;
     if ((root->up & leaving) &&

@@ -95,10 +95,49 @@ static void a_write_that_all_bricks_lose_fails_the_next_fsync(void)
     run_verify();
 }
 
+/* The writer goes on without the rebooted brick, and loses another before it has left the first one
+ * behind. The other client then follows the brick that has lost the rename. */
+static void a_rename_that_a_dropped_brick_loses_fails_the_next_fsync(void)
+{
+    begin((struct shape){ 1, 3, 0, 1 });
+    make_file(ROOT, NAME_A, 0);
+    must(name_rename(&first, ROOT, NAME_A, ROOT, NAME_B), "rename");
+    fault_crash(admin_server(1), true);
+    sleep_ms(1500 + 100 * (world_seed % 16));
+    fault_crash(admin_server(2), false);
+    sleep_ms(5000);
+    boot_brick(1);
+    must(directory_list(&second, ROOT), "list");
+    boot_brick(2);
+    (void)!directory_sync(&first, ROOT);
+    run_verify();
+}
+
+/* No index lists the files yet, because self-heal has not seen the empty brick. */
+static void a_brick_is_not_replaced_beside_an_empty_one(void)
+{
+    begin((struct shape){ 1, 3, 0, 1 });
+    make_file(ROOT, NAME_A, 0);
+    run_settle();
+    demand(admin_reset_brick(2, "start"), "reset-brick start");
+    admin_await_stop(admin_server(2));
+    disk_replace(admin_server(2));
+    const unsigned host = admin_server(0);
+    fault_crash(host, false);
+    admin_commit_reset(2);
+    sleep_ms(1000);
+    if (admin_replace_brick(0))
+        wrong("data is lost: a brick was replaced while the files needed it");
+    server_boot(host);
+    run_verify();
+}
+
 const struct scenario dispersed_scenarios[] = {
     { "revived-linkto", a_revived_linkto_file_is_healed },
     { "backup-before-migration", a_backup_is_stale_after_a_file_has_moved_away_and_back },
     { "prepared-version", a_brick_with_a_prepared_version_is_not_given_up },
     { "lost-write", a_write_that_all_bricks_lose_fails_the_next_fsync },
+    { "dropped-brick", a_rename_that_a_dropped_brick_loses_fails_the_next_fsync },
+    { "replace-beside-empty", a_brick_is_not_replaced_beside_an_empty_one },
     { 0 },
 };
