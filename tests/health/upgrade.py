@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A pool of release 0.2 is upgraded with `pool restart`, while that release's clients write and
 verify. They get no error."""
+import errno
 import os
 import sys
 
@@ -15,8 +16,20 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import rolling_upgrade
 
 VOLUMES = {"sets": "2 x replica 3", "arbiter": "replica 3 arbiter 1"}
-WRITERS = [(load.Synced, 0), (load.Synced, 1), (load.Mapped, 0), (load.Names, 1),
-           (load.Replacer, 0), (load.Ledger, 0), (load.Ledger, 1)]
+
+
+class OldClientNames(load.Names):
+    """A client of 0.2 can fail an rmdir that took effect: see rolling_upgrade.Round. The error
+    still counts if the parent lists the directory."""
+
+    def remove_directory(self, path):
+        try:
+            super().remove_directory(path)
+        except OSError as error:
+            if error.errno not in (errno.ENOENT, errno.ESTALE):
+                raise
+            if os.path.basename(path) in self.fs.listdir(self.home):
+                raise crews.Wrong(f"{error}, and the directory is still listed") from error
 
 
 class RetryingReader(load.Reader):
@@ -33,6 +46,8 @@ class RetryingReader(load.Reader):
         return None
 
 
+WRITERS = [(load.Synced, 0), (load.Synced, 1), (load.Mapped, 0), (OldClientNames, 1),
+           (load.Replacer, 0), (load.Ledger, 0), (load.Ledger, 1)]
 READERS = {"sets": [(RetryingReader, 1)], "arbiter": [(load.Reader, 1)]}
 
 

@@ -237,9 +237,12 @@ class Names(Worker):
         self.refused(errno.ENOTEMPTY, self.fs.rmdir, path)
         self.same(self.fs.listdir(path), ["below"], "names in " + path)
         self.fs.rename(path + "/below", path + ".moved")
-        self.fs.rmdir(path)
+        self.remove_directory(path)
         self.refused(errno.ENOENT, self.fs.rmdir, path)
-        self.fs.rmdir(path + ".moved")
+        self.remove_directory(path + ".moved")
+
+    def remove_directory(self, path):
+        self.fs.rmdir(path)
 
     def links(self, name):
         one, other = self.path(name), self.path(name + ".too")
