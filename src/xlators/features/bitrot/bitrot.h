@@ -124,7 +124,7 @@ must_check int size_judge(struct bitrot *bitrot, struct backing *backing);
 /* Lets the size change. If blocks are left unmarked, only a truncation to cut_at that removes all
  * of them may do that; UINT64_MAX stands for any other change. Blocks. */
 must_check int size_release(struct backing *backing, uint64_t cut_at);
-/* size_judge on a fiber, for a size that was seen to be in that range. 1: slots may have changed. */
+/* size_judge on a fiber, for a size that was seen in that range. 1: slots may have changed. */
 must_check int size_check(struct bitrot *bitrot, struct inode *inode, uint64_t least,
                           uint64_t most);
 
