@@ -30,19 +30,19 @@ struct copy {
     bool is_sealed;    /* by an interrupted migration, which the next use of the file completes */
 };
 
+/* The mark at which a walk has stopped, or "". No simulated time passes within a walk. */
+static char found_mark[2 * PATH_BYTES];
+
 static void check_unmarked(unsigned host, const char *path, int fd, const char *mark)
 {
     uint32_t counts[4] = { 0 };
     char key[128];
 
     snprintf(key, sizeof(key), "%s%s", marks_is_key(mark) ? "" : "trusted.afr.", mark);
-    /* A client may be deleting shards in the background. */
-    for (unsigned tries = 0; fgetxattr(fd, key, counts, sizeof(counts)) > 0 &&
-                             (counts[0] | counts[1] | counts[2] | counts[3]);
-         tries++, sleep_ms(1300))
-        if (tries > 2)
-            wrong("marks remain: %s/ on host %u has %s %u/%u/%u", path, host, key,
-                  be32toh(counts[0]), be32toh(counts[1]), be32toh(counts[2]));
+    if (!*found_mark && fgetxattr(fd, key, counts, sizeof(counts)) > 0 &&
+        (counts[0] | counts[1] | counts[2] | counts[3]))
+        snprintf(found_mark, sizeof(found_mark), "%s/ on host %u has %s %u/%u/%u", path, host, key,
+                 be32toh(counts[0]), be32toh(counts[1]), be32toh(counts[2]));
 }
 
 /* Holes and zeros count the same. */
@@ -134,6 +134,8 @@ static bool compare_copies(const struct set *set, const char *path)
     for (unsigned i = 1; i < set->count; i++) {
         struct copy other = copy_read(set, i, path);
         const char *what = NULL;
+        if (*found_mark)
+            return false;
         if (!gfid_equal(&first.gfid, &other.gfid))
             what = "gfid";
         else if ((first.stat.st_mode != other.stat.st_mode && !first.is_sealed &&
@@ -163,7 +165,7 @@ static void compare_tree(const struct set *set, const char *path)
         snprintf(whole, sizeof(whole), "%s%s", disk_path(server_of_brick(&set->bricks[i])), path);
         DIR *dir = opendir(whole);
         assert(dir);
-        for (const struct dirent *entry; (entry = readdir(dir));) {
+        for (const struct dirent *entry; !*found_mark && (entry = readdir(dir));) {
             const char *name = entry->d_name;
             if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strstr(name, ".glusterfs"))
                 continue;
@@ -177,16 +179,29 @@ static void compare_tree(const struct set *set, const char *path)
     }
 }
 
-void replicas_compare(void)
+static void sets_compare(void)
 {
     const struct volume *volume = pool_volume();
 
     const unsigned size = volume_set_size(volume);
 
-    for (unsigned i = 0; size > 1 && i < volume->brick_count; i += size) {
+    for (unsigned i = 0; size > 1 && !*found_mark && i < volume->brick_count; i += size) {
         const struct set set = { &volume->bricks[i], size, size - volume->arbiter,
                                  volume->disperse - volume->redundancy };
         compare_copies(&set, "");
         compare_tree(&set, "");
+    }
+}
+
+/* A client may be deleting shards in the background. */
+void replicas_compare(void)
+{
+    for (unsigned tries = 0;; tries++, sleep_ms(1300)) {
+        *found_mark = '\0';
+        sets_compare();
+        if (!*found_mark)
+            return;
+        if (tries > 2)
+            wrong("marks remain: %s", found_mark);
     }
 }
