@@ -2,11 +2,13 @@
 #include "georep/agent.h"
 
 #include "core/env.h"
+#include "core/log.h"
 #include "fop/write_flags.h"
 #include "georep/files.h"
 #include "graph/gate.h"
 
 #define MARK_XATTR "trusted.glusterfs.geo-mark"
+#define POSITION_XATTR "trusted.glusterfs.geo-position" /* the lineage, and the text */
 
 enum {
     MARK_BYTES = 112,
@@ -157,6 +159,54 @@ int agent_set_xattr(struct agent *agent, const gfid_t *gfid, const char *name, c
     return lease_await(agent) ?: geo_file_set_xattr(agent->graph, gfid, name, value, bytes);
 }
 
+/* --- the primary's position ------------------------------------------------------------------- */
+
+struct position_search {
+    gfid_t lineage;
+    char *text;
+};
+
+static void position_take(void *arg, const struct dict_value *value)
+{
+    struct position_search *search = arg;
+    const size_t skipped = sizeof(search->lineage);
+
+    if (!search->text && value && value->data && value->bytes > skipped &&
+        memcmp(value->data, &search->lineage, skipped) == 0)
+        search->text = strndup((const char *)value->data + skipped, value->bytes - skipped);
+}
+
+/* Any set's copy will do: an earlier position only makes more files count as unsent. */
+int agent_position_load(struct graph *graph, char **ret_text)
+{
+    AUTO(dict) xattrs = NULL;
+    struct agent_mark mark = { 0 };
+    int ret = agent_mark_load(graph, &mark)
+                  ?: geo_file_xattrs(graph, &gfid_root, POSITION_XATTR, &xattrs);
+    struct position_search search = { mark.lineage, NULL };
+
+    position_take(&search, dict_get(xattrs, POSITION_XATTR));
+    if (ret == 0 && !search.text)
+        ret = geo_root_xattr_each(graph, POSITION_XATTR, position_take, &search);
+    *ret_text = search.text;
+    return search.text ? 0 : ret;
+}
+
+static void position_store(struct agent *agent, const struct geo_message *in)
+{
+    const uint32_t skipped = sizeof(agent->mark.lineage);
+    AUTO_FREE uint8_t *value = malloc(skipped + in->bytes);
+
+    if (!value)
+        return;
+    memcpy(value, &agent->mark.lineage, skipped);
+    memcpy(value + skipped, in->data, in->bytes);
+    const int ret = agent_set_xattr(agent, &gfid_root, POSITION_XATTR, value, skipped + in->bytes);
+    if (ret < 0 && !agent->lacks_position)
+        log_warn("gsyncd", ret, "cannot store the primary's position: a failback will hold more");
+    agent->lacks_position = ret < 0;
+}
+
 /* --- the session ------------------------------------------------------------------------------ */
 
 static int entry_refuse(void *arg, const char *name, const struct iatt *stat)
@@ -197,6 +247,41 @@ static int mark_take(struct agent *agent, const struct agent_mark *mark)
     return ret ?: lease_renew(agent);
 }
 
+static int bricks_sync(struct agent *agent)
+{
+    AUTO(inode) root = inode_get(agent->graph->inodes, &gfid_root);
+    AUTO(dict) xdata = dict_new();
+    struct setattr_args in = { .inode = root, .valid = VALID_MODE, .xdata = xdata };
+
+    if (!root || !xdata || dict_set_int(xdata, SETATTR_SYNC_KEY, 1) < 0)
+        return -ENOMEM;
+    return tree_stat(agent->graph, &gfid_root, &in.stat)
+               ?: MIN(agent_change(agent, FOP_SETATTR, &in), 0);
+}
+
+/* The files' xattrs are on disk before the mark vouches for them. After a failure every file may
+ * have unsent changes, and the next HELLO tries again. */
+static void unsent_find(struct agent *agent, const struct geo_message *hello)
+{
+    json_auto_t *position = geo_position_decode(hello->data, hello->bytes);
+    const bool is_empty = agent_volume_is_empty(agent->graph) == 1;
+    char why[FEED_WHY_SIZE] = "the primary has no position in this volume's journals";
+    struct agent_mark mark = agent->mark;
+    int ret = is_empty ? 0 : position ? agent_unsent_mark(agent, position, why) : -ENODATA;
+
+    ret = ret ?: bricks_sync(agent);
+    if (ret == 0 && boots_of(agent->graph) != agent->boots)
+        ret = -ERESTART;
+    mark.flags |= is_empty ? GEO_HAS_NO_UNSENT : GEO_KNOWS_UNSENT;
+    ret = ret ?: lease_renew(agent) ?: mark_store(agent, &mark);
+    if (ret == 0)
+        agent->mark = mark;
+    else
+        log_warn("gsyncd", 0,
+                 "cannot tell which changes were sent, so all that differs is kept: %s",
+                 ret == -ENODATA ? why : strerror(-ret));
+}
+
 static int serve_hello(struct agent *agent, const struct geo_message *in, struct geo_message *out)
 {
     FLOCK(&agent->marking);
@@ -226,6 +311,7 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
     } else if (mark.epoch != epoch || lag.is_behind) {
         mark.flags |= mark.epoch != epoch || lag.is_blank ? GEO_DOUBTS_DATA : 0;
         mark.flags |= GEO_MAY_BE_RESTORED;
+        mark.flags &= ~(uint64_t)GEO_KNOWS_UNSENT; /* files may have lost their xattrs */
         mark.clean_s = lag.clean_s;
         gfid_generate(&mark.lineage);
     }
@@ -236,22 +322,13 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
                                  .stat.rdev = mark.primary_epoch,
                                  .offset = mark.sequence,
                                  .count = mark.clean_s };
+    agent->may_fail_back = in->flags & GEO_MAY_FAIL_BACK;
     ret = mark_take(agent, &mark);
+    if (ret == 0 && agent->may_fail_back && !(mark.flags & (GEO_KNOWS_UNSENT | GEO_HAS_NO_UNSENT)))
+        unsent_find(agent, in);
     out->stat.mtime.sec = (int64_t)MIN(mark.taken_s, (uint64_t)INT64_MAX);
     out->stat.atime.sec = env_wallclock().tv_sec;
     return ret;
-}
-
-static int bricks_sync(struct agent *agent)
-{
-    AUTO(inode) root = inode_get(agent->graph->inodes, &gfid_root);
-    AUTO(dict) xdata = dict_new();
-    struct setattr_args in = { .inode = root, .valid = VALID_MODE, .xdata = xdata };
-
-    if (!root || !xdata || dict_set_int(xdata, SETATTR_SYNC_KEY, 1) < 0)
-        return -ENOMEM;
-    return tree_stat(agent->graph, &gfid_root, &in.stat)
-               ?: MIN(agent_change(agent, FOP_SETATTR, &in), 0);
 }
 
 /* The mark itself is not synced: losing it only makes the worker compare all files. */
@@ -275,11 +352,16 @@ static int serve_commit(struct agent *agent, const struct geo_message *in, struc
     mark.clean_s = in->count;
     mark.released_s = in->stat.size;
     mark.primary_epoch = in->stat.rdev;
-    mark.flags = in->flags &
-                 (GEO_HOLDS_DELETES | GEO_DOUBTS_DATA | GEO_KEEPS_ACLS | GEO_KEEPS_XATTRS);
+    mark.flags &= GEO_KNOWS_UNSENT | GEO_HAS_NO_UNSENT;
+    mark.flags |= in->flags &
+                  (GEO_HOLDS_DELETES | GEO_DOUBTS_DATA | GEO_KEEPS_ACLS | GEO_KEEPS_XATTRS);
+    if (mark.clean_s && !(mark.flags & GEO_HOLDS_DELETES))
+        mark.flags |= GEO_HAS_NO_UNSENT;
     ret = mark_store(agent, &mark);
     if (ret == 0)
         agent->mark = mark;
+    if (ret == 0 && in->bytes > 0)
+        position_store(agent, in);
     return ret;
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "georep/link.h"
+#include "journal/feed.h"
 #include "journal/tree.h"
 
 enum {
@@ -20,7 +21,7 @@ struct agent_mark {
     uint64_t grant, sequence, clean_s, flags, released_s;
     uint64_t epoch;         /* of this volume; the lineage holds only for that one */
     uint64_t primary_epoch; /* as in struct sync */
-    uint64_t taken_s;       /* of the first HELLO under this grant, by this site's clock; or 0 */
+    uint64_t taken_s;       /* of the first HELLO under this grant, for older workers; or 0 */
 };
 
 struct agent {
@@ -38,6 +39,8 @@ struct agent {
     uint64_t lease_until_ns; /* 0: before HELLO */
     uint64_t boots;          /* of the bricks, at the last commit */
     bool is_fenced, is_over;
+    bool may_fail_back;    /* as HELLO has said */
+    bool lacks_position;   /* the last one could not be stored */
     struct frwlock moving; /* exclusive while a directory moves */
     struct fmutex names[AGENT_STRIPES], inodes[AGENT_STRIPES], staging;
     struct map listings;
@@ -51,6 +54,9 @@ void agent_run(struct agent *agent);
 must_check int agent_volume_is_empty(struct graph *graph);
 /* All zero if it has none. */
 must_check int agent_mark_load(struct graph *graph, struct agent_mark *ret_mark);
+/* The former primary's position up to which this volume has all its changes, as the text of
+ * geo_position_encode. The caller's; NULL if there is none. */
+must_check int agent_position_load(struct graph *graph, char **ret_text);
 
 /* --- between its files ------------------------------------------------------------------------ */
 
@@ -65,3 +71,12 @@ must_check int agent_change(struct agent *agent, enum fop op, const void *args);
 must_check int agent_set_xattr(struct agent *agent, const gfid_t *gfid, const char *name,
                                const void *value, uint32_t bytes);
 void agent_listings_free(struct agent *agent);
+
+/* agent_unsent.c */
+/* Marks the files that have changed since the position. -ENODATA: the journals do not tell. */
+must_check int agent_unsent_mark(struct agent *agent, const json_t *position,
+                                 char why[FEED_WHY_SIZE]);
+/* 1: the file has no change that this volume never sent. 0: it may have one. */
+must_check int agent_file_is_sent(struct agent *agent, const gfid_t *gfid);
+/* From now on it counts as sent, because it has only data of the other site. */
+must_check int agent_file_receive(struct agent *agent, const gfid_t *gfid);

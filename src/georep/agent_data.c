@@ -133,7 +133,8 @@ int agent_finish(struct agent *agent, const struct geo_message *in, struct geo_m
         attributes.valid |= OWNER;
     if (!S_ISLNK(now.mode))
         attributes.valid |= VALID_MODE;
-    ret = S_ISREG(now.mode) ? data_finish(agent, fd, in, &now) : 0;
+    if (S_ISREG(now.mode))
+        ret = data_finish(agent, fd, in, &now) ?: agent_file_receive(agent, &in->stat.gfid);
     ret = ret ?: MIN(agent_change(agent, FOP_SETATTR, &attributes), 0);
     return ret ?: xattrs_apply(agent, in, wanted);
 }

@@ -40,9 +40,12 @@ int agent_stat(struct agent *agent, const struct geo_message *in, struct geo_mes
 {
     if (in->name)
         return tree_lookup(agent->graph, &in->parent, in->name, &out->stat);
-    const int ret = tree_stat(agent->graph, &in->stat.gfid, &out->stat);
-    out->offset = (uint64_t)MAX(out->stat.ctime.sec, 0);
-    return ret ?: partial_note(agent, out);
+    int ret = tree_stat(agent->graph, &in->stat.gfid, &out->stat);
+    out->offset = (uint64_t)MAX(out->stat.ctime.sec, 0); /* for older workers */
+    if (ret == 0 && agent->may_fail_back && S_ISREG(out->stat.mode))
+        ret = agent_file_is_sent(agent, &in->stat.gfid);
+    out->flags = ret > 0 ? GEO_IS_SENT : 0;
+    return ret < 0 ? ret : partial_note(agent, out);
 }
 
 static void listing_fini(void *listing)
@@ -268,7 +271,8 @@ static int place_locked(struct placing *placing, bool is_exclusive, struct geo_m
     out->stat = placing->own.mode
                     ? placing->own
                     : (struct iatt){ .gfid = in->stat.gfid, .mode = in->stat.mode & S_IFMT };
-    return 0;
+    return !placing->own.mode && S_ISREG(in->stat.mode) ? agent_file_receive(agent, &in->stat.gfid)
+                                                        : 0;
 }
 
 static bool is_placeable(const struct geo_message *in)

@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "fop/bitrot.h"
+#include "rpc/command.h"
 
 const gfid_t geo_staging = { { 0x67, 0x73, 0x79, 0x6e, 0x63, 0x64, 0x40, 0x00, 0x80, 0x00, 0x73,
                                0x74, 0x61, 0x67, 0x65, 0x01 } };
@@ -131,6 +132,28 @@ int geo_xattrs_decode(const struct geo_message *message, struct dict *xattrs)
         ret = dict_set_bytes(xattrs, name, value, bytes);
     }
     return ret;
+}
+
+/* --- positions and sums ----------------------------------------------------------------------- */
+
+/* Without the bricks' paths, because it has to fit into an xattr. */
+char *geo_position_encode(const json_t *position)
+{
+    json_auto_t *copy = json_deep_copy(position);
+    json_t *rows = json_object_get(copy, "bricks");
+
+    for (void *at = json_object_iter(rows); at; at = json_object_iter_next(rows, at))
+        json_object_del(json_object_iter_value(at), "brick");
+    return copy ? json_dumps(copy, JSON_COMPACT) : NULL;
+}
+
+json_t *geo_position_decode(const void *text, size_t bytes)
+{
+    json_auto_t *position = NULL;
+
+    if (bytes == 0 || command_parse(text, bytes, &position) < 0)
+        return NULL;
+    return json_object_size(json_object_get(position, "bricks")) > 0 ? TAKE(position) : NULL;
 }
 
 uint64_t geo_block_sum(const void *data, size_t bytes, uint64_t seed)

@@ -3,6 +3,8 @@
  * (docs/spec/mortar-geo-replication.md). One struct serves all requests and replies. */
 #pragma once
 
+#include <jansson.h>
+
 #include "fop/iatt.h"
 #include "fop/journal.h"
 
@@ -46,6 +48,10 @@ enum geo_flags {
     GEO_HOLDS_DELETES = 1024,   /* COMMIT, reply of HELLO */
     GEO_DOUBTS_DATA = 2048,     /* likewise: sizes and times do not show what the secondary lacks */
     GEO_MAY_BE_RESTORED = 4096, /* reply of HELLO: since the last COMMIT */
+    GEO_MAY_FAIL_BACK = 8192,   /* HELLO: the secondary may be the former primary */
+    GEO_IS_SENT = 16384, /* reply of STAT by gfid: the file has no change that was never sent */
+    GEO_KNOWS_UNSENT = 32768,  /* in the mark: all files with such changes have an xattr */
+    GEO_HAS_NO_UNSENT = 65536, /* likewise: there are none, or they have been given up */
 };
 
 struct geo_message {
@@ -70,6 +76,12 @@ bool geo_xattr_is_copied(const char *name, uint32_t flags) nowait;
 void geo_xattrs_encode(struct writer *w, const struct dict *xattrs, uint32_t flags) nowait;
 /* -EBADMSG, also for one that is not copied. */
 must_check int geo_xattrs_decode(const struct geo_message *message, struct dict *xattrs) nowait;
+
+/* The data of HELLO and COMMIT: a position (journal/feed.h). The text is the caller's; NULL: no
+ * memory. */
+char *geo_position_encode(const json_t *position) nowait;
+/* NULL: it is none. */
+json_t *geo_position_decode(const void *text, size_t bytes) nowait;
 
 /* The sum of a block, whose trailing zeros do not count. */
 uint64_t geo_block_sum(const void *data, size_t bytes, uint64_t seed) nowait;

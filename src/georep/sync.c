@@ -3,6 +3,7 @@
 
 #include "core/env.h"
 #include "core/log.h"
+#include "georep/agent.h"
 #include "rpc/json_fields.h"
 
 enum {
@@ -379,8 +380,11 @@ static bool has_journal_since_release(const struct sync *sync, const struct feed
     return false;
 }
 
-static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoch)
+/* position: the secondary has every change up to it, which a failback needs to know; or NULL. */
+static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoch,
+                       const json_t *position)
 {
+    AUTO_FREE char *text = position ? geo_position_encode(position) : NULL;
     const bool doubts_data = sync->doubts_data && clean_s == sync->clean_s;
     const struct geo_message request = { .flags = (sync->holds_deletes ? GEO_HOLDS_DELETES : 0) |
                                                   (doubts_data ? GEO_DOUBTS_DATA : 0) |
@@ -388,7 +392,9 @@ static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoc
                                          .stat.rdev = primary_epoch,
                                          .stat.size = (uint64_t)sync->settings.allows_deletes_s,
                                          .offset = sync->sequence + 1,
-                                         .count = (uint64_t)clean_s };
+                                         .count = (uint64_t)clean_s,
+                                         .data = (const uint8_t *)text,
+                                         .bytes = text ? (uint32_t)strlen(text) : 0 };
     int ret = link_call(sync->link, GEO_COMMIT, &request, NULL);
 
     if (ret == 0) {
@@ -405,7 +411,7 @@ int sync_hold(struct sync *sync)
 {
     log_error("gsyncd", 0, "the primary may have lost files, so the secondary keeps what it has");
     sync->holds_deletes = true;
-    return commit_send(sync, sync->clean_s, sync->primary_epoch);
+    return commit_send(sync, sync->clean_s, sync->primary_epoch, NULL);
 }
 
 static bool wants_omitted(const struct sync *sync)
@@ -474,7 +480,8 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
     const bool is_complete = feed_judge(feed, sync->why) == FEED_COMPLETE && !feed_has_more(feed);
     const bool is_catching_up = sync->has_walked || (sync->is_catching_up && !is_complete);
     const bool is_synced = is_complete && !is_catching_up;
-    const int64_t clean_s = is_synced && sync->failures.count == 0 ? began_s : sync->clean_s;
+    const bool is_clean = is_synced && sync->failures.count == 0;
+    const int64_t clean_s = is_clean ? began_s : sync->clean_s;
     json_auto_t *position = feed_position(feed);
     const bool saves = sync->has_worked || sync->released_s != sync->settings.allows_deletes_s ||
                        is_catching_up != sync->is_catching_up ||
@@ -484,7 +491,7 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
     const uint64_t primary_epoch = is_complete ? sync->epoch + 1 : sync->primary_epoch;
     sync->omitted = sync->settings.keeps | (sync->phase == SYNC_COMPARING ? 0 : sync->omitted);
     int ret = !position ? -ENOMEM
-              : saves   ? commit_send(sync, clean_s, primary_epoch)
+              : saves   ? commit_send(sync, clean_s, primary_epoch, is_clean ? position : NULL)
                         : link_call(sync->link, GEO_PING, &(struct geo_message){ 0 }, NULL);
 
     if (ret < 0)
@@ -534,16 +541,30 @@ int sync_round(struct sync *sync)
     return ret;
 }
 
+/* A promoted volume returns the position that it was given as a secondary. */
+static int hello_send(struct sync *sync, struct geo_message *reply)
+{
+    const struct sync_settings *settings = &sync->settings;
+    AUTO_FREE char *text = NULL;
+    const int ret = settings->was_promoted ? agent_position_load(sync->graph, &text) : 0;
+    const struct geo_message request = {
+        .flags = (settings->may_adopt ? GEO_MAY_ADOPT : 0) |
+                 (settings->was_promoted ? GEO_MAY_FAIL_BACK : 0),
+        .stat.gfid = sync->volume,
+        .count = GEO_VERSION,
+        .data = (const uint8_t *)text,
+        .bytes = text ? (uint32_t)strlen(text) : 0,
+    };
+
+    return ret ?: link_call(sync->link, GEO_HELLO, &request, reply);
+}
+
 /* A position counts only for the secondary that has seen it, and has not gone back since. */
 int sync_connect(struct sync *sync)
 {
-    const struct geo_message request = { .flags = sync->settings.may_adopt ? GEO_MAY_ADOPT : 0,
-                                         .stat.gfid = sync->volume,
-                                         .count = GEO_VERSION };
     GEO_MESSAGE reply = { 0 };
-    int ret = link_call(sync->link, GEO_HELLO, &request, &reply);
+    const int ret = hello_send(sync, &reply);
 
-    ret = ret ?: failback_begin(sync, &reply);
     if (ret < 0)
         return ret;
     if (!gfid_equal(&reply.parent, &sync->lineage) || reply.offset < sync->sequence) {

@@ -82,10 +82,6 @@ struct sync {
     uint64_t compared_ns; /* when the last comparison ended */
     bool keeps_parked;    /* the staging directory has what self-heal has set aside */
     struct removals removals;
-    int64_t received_s; /* of a promoted primary: clean_s from its time as a secondary */
-    /* By the secondary's clock: when this session took it over, and the reply to HELLO. */
-    int64_t taken_s, greeted_s;
-    uint64_t greeted_ns; /* the latter by env_now_ns */
 
     /* Of a round. */
     struct map names;  /* struct tree_entry: enum name_flags */
@@ -143,12 +139,10 @@ void removals_clear(struct removals *removals) nowait;
 must_check int deletion_check(struct sync *sync, const gfid_t *gfid);
 
 /* sync_failback.c */
-must_check int failback_begin(struct sync *sync, const struct geo_message *hello);
-/* These hold deletes if the secondary's file has changes that it never sent. The last two then
- * return -EPERM: its data, or its names, must stay as they are. stat: the primary's. */
+/* These hold deletes if the secondary's file may have changes that it never sent. */
 must_check int failback_check_delete(struct sync *sync, const gfid_t *gfid);
+/* stat: the primary's. -EPERM: the data must stay as it is. 1: it was compared, and is the same. */
 must_check int failback_check_write(struct sync *sync, const struct iatt *stat);
-must_check int failback_check_names(struct sync *sync, const struct iatt *stat);
 /* tree_stat, but -ENOENT for what a promoted primary has only in its staging directory. */
 must_check int failback_stat(struct sync *sync, const gfid_t *gfid, struct iatt *ret_stat);
 

@@ -309,7 +309,7 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
         ret = failback_check_write(sync, &copy->stat);
     if (ret == 0 && S_ISREG(copy->stat.mode))
         ret = file_copy(copy, work, remote);
-    return ret ?: attributes_copy(copy);
+    return ret < 0 ? ret : attributes_copy(copy);
 }
 
 static bool directory_is_gone(struct sync *sync, const gfid_t *gfid)

@@ -30,7 +30,7 @@ static int occupant_keep(struct sync *sync, const struct tree_entry *entry, cons
         return ret == -ENOENT ? 0 : ret;
     ret = failback_stat(sync, &occupant.stat.gfid, &stat);
     if (ret != -ENOENT)
-        return ret ?: failback_check_names(sync, &stat);
+        return ret;
     ret = deletion_check(sync, &occupant.stat.gfid);
     if (ret < 0 || !sync->holds_deletes)
         return ret;
@@ -56,7 +56,6 @@ static int place_send(struct sync *sync, const struct tree_entry *entry, const s
                                    .data = (const uint8_t *)link.path,
                                    .bytes = link.path ? (uint32_t)strlen(link.path) : 0 };
 
-    ret = ret ?: failback_check_names(sync, stat);
     ret = ret ?: link_call(sync->link, GEO_PLACE, &request, reply);
     request.flags = GEO_MAY_REPLACE;
     if (ret == -EEXIST && may_replace)
@@ -257,11 +256,8 @@ static int name_withdraw(struct sync *sync, const struct tree_entry *entry, cons
                          unsigned flags)
 {
     struct iatt again;
-    int ret = failback_check_names(sync, stat);
+    int ret = S_ISDIR(stat->mode) ? -EBUSY : remove_send(sync, entry, &stat->gfid, false);
 
-    if (ret < 0)
-        return ret;
-    ret = S_ISDIR(stat->mode) ? -EBUSY : remove_send(sync, entry, &stat->gfid, false);
     if (ret != -EBUSY)
         return ret;
     ret = names_place(sync, stat, false);

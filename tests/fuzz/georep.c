@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The link's messages, xattrs and saved state are refused, or survive being written again. */
+/* Messages, xattrs, positions and saved state are refused, or survive being written again. */
 #include "georep/sync.h"
 #include "rpc/command.h"
 
@@ -34,11 +34,22 @@ static void state_try(const uint8_t *data, size_t size)
     sync_fini(&sync);
 }
 
+static void position_try(const uint8_t *data, size_t size)
+{
+    json_auto_t *position = geo_position_decode(data, size);
+    AUTO_FREE char *text = position ? geo_position_encode(position) : NULL;
+    json_auto_t *again = text ? geo_position_decode(text, strlen(text)) : NULL;
+
+    assert(!again || json_object_size(json_object_get(again, "bricks")) ==
+                         json_object_size(json_object_get(position, "bricks")));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size > 0) {
         message_try(data, size);
         state_try(data, size);
+        position_try(data, size);
     }
     return 0;
 }

@@ -287,8 +287,8 @@ def a_damaged_size_stays_on_the_primary(test, clinic):
     pair.end()
 
 
-def failback_pair(clinic, name, files):
-    pair = Pair(clinic, name)
+def failback_pair(clinic, name, files, **layout):
+    pair = Pair(clinic, name, **layout)
     if clinic.here not in pair.site.sshds:
         pair.site.listen(clinic.here)
     for file in files:
@@ -347,7 +347,7 @@ def a_failback_keeps_changes_with_an_old_mtime(test, clinic):
     os.link(far / "linked", far / "linked too")
     (far / "unlinked too").unlink()
     await_round(back.start("force"))
-    for name in names:
+    for name in "in place", "dir/renamed", "linked", "linked too", "unlinked", "dir/displaced":
         test.check((near / name).is_file() and (near / name).read_text() == "kept", name)
     test.equal([path.read_text() for path in near.rglob("older")], ["an older file"], "older")
     test.check("not permitted" in back.command("status", "detail"), "they are listed")
@@ -401,6 +401,97 @@ def a_failback_trusts_no_other_clock(test, clinic):
     clinics.restart_glusterd(pair.site.server)
 
 
+def write_with_clock(pair, offset, names, at=0):
+    pool = pair.clinic.pool
+    mount = with_clock(pool.client, offset, lambda: pool.mount(pair.name))
+    for name in names:
+        with open(f"{mount.dir}/{name}", "r+b", buffering=0) as file:
+            file.seek(at)
+            file.write(b"kept")
+            os.fsync(file.fileno())
+    mount.umount()
+
+
+def a_failback_keeps_the_writes_of_a_slow_clock(test, clinic):
+    names = "only here", "both", "deleted"
+    pair, back = failback_pair(clinic, "slow", [*names, "only there"], options=backups.SHARDED,
+                               types=("replica 3", "distribute 2"))
+    near, far = pathlib.Path(pair.near), pathlib.Path(pair.far)
+    (near / "image").write_bytes(b"sent" * (3 << 19))
+    pair.check("with a sharded file")
+    fail_over(pair)
+    write_with_clock(pair, "-3600", names)
+    write_with_clock(pair, "-3600", ["image"], (6 << 20) - 4)
+    for name in "both", "only there":
+        (far / name).write_text("second site")
+    (far / "deleted").unlink()
+    for turn in "at first", "after a restart of the session":
+        await_round(back.start("force"))
+        pair.remount()
+        near = pathlib.Path(pair.near)
+        test.equal([name for name in (*names, "image") if not (near / name).exists()
+                    or not (near / name).read_bytes().endswith(b"kept")], [], "lost " + turn)
+        test.equal((near / "only there").read_text(), "second site", "the rest follows")
+        test.equal(back.command("status", "detail").count("not permitted"), 3, "conflicts")
+        back.command("stop")
+    back.command("config", "allow-deletes", "now")
+    back.command("start")
+    back.checkpoint()
+    pair.remount()
+    test.equal(pair.differences(), [], "after the release")
+    back.command("stop")
+
+
+def a_failback_without_journals_keeps_what_differs(test, clinic):
+    pair, back = failback_pair(clinic, "crash", ["changed", "deleted", "same"])
+    far = pathlib.Path(pair.far)
+    fail_over(pair)
+    write_with_clock(pair, "-3600", ["changed", "deleted"])
+    clinic.here.gluster("volume", "stop", pair.name)
+    journal, = glob.glob(pair.bricks[0].dir + "/.glusterfs/mortar/journal.*")
+    shutil.rmtree(journal)
+    clinic.here.gluster("volume", "start", pair.name)
+    (far / "deleted").unlink()
+    (far / "new").write_text("second site")
+    await_round(back.start("force"))
+    near = pathlib.Path(pair.bricks[0].dir)
+    test.equal([name for name in ("changed", "deleted")
+                if not (near / name).exists() or (near / name).read_text() != "kept"], [], "lost")
+    test.equal(back.command("status", "detail").count("not permitted"), 1, "conflicts")
+    for name in "same", "new":
+        (far / name).write_text("later")
+    test.require(clinics.await_true(
+        lambda: all((near / name).read_text() == "later" for name in ("same", "new"))),
+        "files that both sites had alike go on following")
+    back.command("config", "allow-deletes", "now")
+    back.checkpoint()
+    pair.remount()
+    test.equal(pair.differences(), [], "after the release")
+    back.command("stop")
+
+
+def a_drill_needs_no_release_whatever_the_clocks(test, clinic):
+    names = "changed", "deleted", "changed later", "deleted later"
+    pair, back = failback_pair(clinic, "drill", names)
+    write_with_clock(pair, "+3600", names)
+    pair.check("with times in the future")
+    fail_over(pair)
+    for words in "stop", "start":
+        clinic.here.gluster("volume", words, pair.name)
+    pathlib.Path(pair.far, "changed").write_text("second site", "ascii")
+    os.unlink(pair.far + "/deleted")
+    back.start("force").checkpoint()
+    pair.remount()
+    test.equal(pair.differences(), [], "after the failback")
+    back.command("stop")
+    clinic.here.gluster("volume", "geo-replication", pair.name, "promote")
+    pathlib.Path(pair.near, "changed later").write_text("first site", "ascii")
+    os.unlink(pair.near + "/deleted later")
+    pair.session.start("force")
+    pair.check("in the first direction again")
+    pair.session.command("stop")
+
+
 def a_clean_failback_holds_nothing_later(test, clinic):
     pair, back = failback_pair(clinic, "clean", ["file"])
     fail_over(pair)
@@ -442,6 +533,9 @@ def story(test):
                       a_failback_keeps_a_file_that_was_staged, a_release_ends_with_its_failback,
                       a_failback_keeps_changes_with_an_old_mtime,
                       a_failback_keeps_writes_until_its_start, a_failback_trusts_no_other_clock,
+                      a_failback_keeps_the_writes_of_a_slow_clock,
+                      a_failback_without_journals_keeps_what_differs,
+                      a_drill_needs_no_release_whatever_the_clocks,
                       a_clean_failback_holds_nothing_later])
 
 
