@@ -99,6 +99,7 @@ struct fd {
     bool is_for_user;            /* on a brick: opened by somebody other than root */
     const struct client *_Atomic client; /* who opened it, to compare only; NULL: this process */
     _Atomic bool lost_locks;     /* locks taken through it went to others */
+    bool got_lock_waiters;       /* lock requests made through another one were handed to it */
     _Atomic bool is_void;        /* locks that may have protected it did: it serves no more */
     _Atomic bool owes_error;     /* another descriptor's fsync has learned of lost changes */
     bool is_exhausted;           /* its caller has taken the last entry of the directory */

@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <malloc.h>
 
+#include "fop/lock_keys.h"
 #include "graph/ipc.h"
 #include "xlators/features/locks/locks.h"
 
@@ -1152,6 +1153,33 @@ static void a_lock_is_handed_on_by_thousands(void)
     world_free(world);
 }
 
+static void a_handed_over_waiter_ends_with_its_new_fd(void)
+{
+    struct world *world = world_new();
+    struct later_lk moved, other;
+    struct call from = call_of(world->client[1], ""), to = call_of(world->client[2], "");
+    struct fgetxattr_args request = { .fd = world->fd[1], .name = HANDOVER_XATTR };
+    struct fgetxattr_reply offer = { 0 };
+    struct fsetxattr_reply accepted = { 0 };
+    struct fd *heir = open_by(world, 2);
+
+    check_equal(lk(world, 0, "a", SETLK, RANGE_WRITE, 0, 1), 0);
+    check_equal(later_lk(world, &moved, 1, "b", SETLKW, RANGE_WRITE, 0), -FOP_LATER);
+    check_equal(later_lk(world, &other, 3, "c", SETLKW, RANGE_WRITE, 0), -FOP_LATER);
+    check_equal(fop_fgetxattr(world->fx->top, &from, &request, &offer), 0);
+    struct fsetxattr_args accept = { .fd = heir, .dict = offer.dict };
+    check_equal(fop_fsetxattr(world->fx->top, &to, &accept, &accepted), 0);
+    fgetxattr_reply_fini(&offer);
+    check_equal(moved.order, 0);
+
+    fd_unref(heir);
+    check_equal(moved.result, -EBADF);
+    check_equal(other.order, 0);
+    check_equal(flush(world, 0, "a"), 0);
+    check(other.order && other.result == 0);
+    world_free(world);
+}
+
 /* One owner that waits twice (two threads of a process) is not in his own way. */
 static void an_owner_who_waits_twice_is_granted_twice(void)
 {
@@ -1834,6 +1862,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(a_wait_without_a_fiber_ends_as_any_other, ALL),
     FIBER_CASE(fifty_thousand_waits_are_bounded, PLAIN_ONLY),
     FIBER_CASE(a_lock_is_handed_on_by_thousands, PLAIN_ONLY),
+    FIBER_CASE(a_handed_over_waiter_ends_with_its_new_fd, PLAIN_ONLY),
     FIBER_CASE(an_owner_who_waits_twice_is_granted_twice, ALL),
     FIBER_CASE(after_a_restart_holders_come_first, PLAIN_ONLY | SIM_ONLY),
     FIBER_CASE(a_grace_ends_after_eight_seconds, SIM_ONLY),

@@ -356,6 +356,7 @@ void held_move_locked(struct held *held, struct locks_client *to, struct fd *fd)
         from->waits--;
         to->waits++;
         held->asked_by = held->asked_by ?: from;
+        fd->got_lock_waiters = true;
     }
     held->client = to;
     held->fd = fd;

@@ -216,7 +216,8 @@ static bool is_through_fd(const struct held *held, const void *arg)
     return held->fd == arg;
 }
 
-/* A waiter's request keeps its fd open, but not one that the waiter was handed over to. */
+/* A waiter's request keeps its fd open, but not one that the waiter was handed over to. Only
+ * such an fd is worth the search: thousands may wait, each through an anonymous fd of its own. */
 static void dismiss_waiters(struct xlator *xl, const struct fd *fd)
 {
     struct locks *locks = xl->state;
@@ -237,7 +238,8 @@ static void locks_release(struct xlator *xl, struct fd *fd, void *state)
     struct locks *locks = xl->state;
     struct client *client = state == locks ? NULL : state;
 
-    dismiss_waiters(xl, fd);
+    if (fd->got_lock_waiters)
+        dismiss_waiters(xl, fd);
     drop_posix(xl, fd->inode, is_through_fd, fd);
     if (fd->lost_locks) {
         struct locks_client *lc = locks_client_of(xl, client);
