@@ -16,6 +16,10 @@ STATUS_S_MAX = 2
 BRICK_KB_MAX = 8 * 1024         # of a brick that nobody uses
 GROWTH_KB_MAX = 1024            # of any daemon, over all changes of options but the first
 WARM_UP = 300                   # of them: each kind was made, and the log was compacted twice
+# glusterd makes a health report 5 s after its start and then at least every 30 s. For 200 volumes
+# one takes some 3 MB for a moment, and the first ones touch pages of the heap that stay resident.
+WARM_UP_S = 40                  # at least
+READINGS = 3                    # a second apart; the lowest counts, as a report may be under way
 # glusterd has about eight fibers for each volume. They reuse each other's stacks, so each stack
 # in time has as many pages as the deepest of them needs.
 STACKS_KB_MAX = 32              # more for each volume, outside the heap
@@ -123,23 +127,32 @@ def mount_first(scene):
         return mount, int(data.read())
 
 
+def lowest(sizes):
+    readings = []
+    for _ in range(READINGS):
+        time.sleep(1)
+        readings.append(sizes())
+    return {who: min(reading[who] for reading in readings) for who in readings[0]}
+
+
 def set_often(scene):
     test, count = scene.test, scene.test.number(300, 10000)
     mount, pid = mount_first(scene)
     pids = {"glusterd": scene.glusterd.pid, "brick": scene.pids()[scene.names[0]], "mount": pid}
     sizes = lambda: {"glusterd's heap": heap_kb(pids["glusterd"]),
                      **{who: resident_kb(pid) for who, pid in pids.items()}}
-    fresh, began = sizes(), time.monotonic()
-    for number in range(WARM_UP):
+    fresh, warm_up, due = sizes(), 0, time.monotonic() + WARM_UP_S
+    while warm_up < WARM_UP or time.monotonic() < due:
+        change(scene, warm_up)
+        warm_up += 1
+    before, began = lowest(sizes), time.monotonic()
+    for number in range(warm_up, warm_up + count):
         change(scene, number)
-    before = sizes()
-    for number in range(WARM_UP, WARM_UP + count):
-        change(scene, number)
-    print("  %.1f ms a change" % (1000 * (time.monotonic() - began) / (count + WARM_UP)))
-    for who, size in sizes().items():
+    print("  %.1f ms a change" % (1000 * (time.monotonic() - began) / count))
+    for who, size in lowest(sizes).items():
         allowed = GROWTH_KB_MAX + (STACKS_KB_MAX * len(scene.names) if who == "glusterd" else 0)
         print("  %s: %d KB, %d after %d changes, %d at the end; %d more are allowed" %
-              (who, fresh[who], before[who], WARM_UP, size, allowed), flush=True)
+              (who, fresh[who], before[who], warm_up, size, allowed), flush=True)
         test.check(size - before[who] <= allowed, "%s stays small: from %d to %d KB" %
                    (who, before[who], size))
     test.run(["umount", mount])
