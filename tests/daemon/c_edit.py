@@ -30,6 +30,9 @@ PIECE = 500
 # Edits before those that count: until a brick keeps as many inodes at hand as it ever will, which the
 # programs give it as they go on, it grows by some 2 MiB. A short run does not come so far.
 WARM_UP = {"soak": 800, "check": 30}
+# A mount keeps the gfids of the inodes that the kernel forgot last. By default that list grows to
+# 2 MiB, as fast as the programs remove names; one of this length is full after the warm-up.
+FILE_HANDLE_LIMIT = 1024
 GROWTH_MAX_KIB = {"soak": 1024, "check": 4096}
 
 
@@ -382,7 +385,8 @@ def story(test):
         of_brick = brick_shapes(brick)
         brick.text = of_brick[0]
         brick.start()
-        edited = harness.Mount(test, "ours", brick)
+        edited = harness.Mount(test, "ours", brick,
+                               extra_args=["--file-handle-limit=%d" % FILE_HANDLE_LIMIT])
         edited.text = client_shapes(brick)[0]
         edited.mount()
         other = test.mount("ours", brick, name="other")
