@@ -13,6 +13,7 @@
 enum {
     MARK_BYTES = 112,
     SHORT_MARK_BYTES = 88, /* without the last three words */
+    POSITION_SPARE_BYTES = 1024,
     RENEW_MS = 500,
     TAKEOVER_MS = AGENT_LEASE_MS + 1000,
     LEASE_POLL_MS = 100,
@@ -192,16 +193,24 @@ int agent_position_load(struct graph *graph, char **ret_text)
     return search.text ? 0 : ret;
 }
 
+/* On ext4 all xattrs of a directory share one block. A value that is longer than any before is
+ * first stored with padding, which shows that it leaves room for the marks of self-heal. */
 static void position_store(struct agent *agent, const struct geo_message *in)
 {
-    const uint32_t skipped = sizeof(agent->mark.lineage);
-    AUTO_FREE uint8_t *value = malloc(skipped + in->bytes);
+    const uint32_t skipped = sizeof(agent->mark.lineage), bytes = skipped + in->bytes;
+    AUTO_FREE uint8_t *value = calloc(1, bytes + POSITION_SPARE_BYTES);
+    int ret = 0;
 
     if (!value)
         return;
     memcpy(value, &agent->mark.lineage, skipped);
     memcpy(value + skipped, in->data, in->bytes);
-    const int ret = agent_set_xattr(agent, &gfid_root, POSITION_XATTR, value, skipped + in->bytes);
+    if (bytes > agent->position_room)
+        ret = agent_set_xattr(agent, &gfid_root, POSITION_XATTR, value,
+                              bytes + POSITION_SPARE_BYTES);
+    ret = ret ?: agent_set_xattr(agent, &gfid_root, POSITION_XATTR, value, bytes);
+    if (ret == 0)
+        agent->position_room = MAX(agent->position_room, bytes);
     if (ret < 0 && !agent->lacks_position)
         log_warn("gsyncd", ret, "cannot store the primary's position: a failback will hold more");
     agent->lacks_position = ret < 0;
