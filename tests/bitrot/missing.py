@@ -246,6 +246,71 @@ def a_new_replica_gets_the_right_data(test, clinic):
     volume.delete()
 
 
+def a_heal_spreads_no_damaged_size(test, clinic):
+    volume = rot.Volume(clinic, "spread", "replica 3").enable()
+    added = {"short": b"x" * 512, "long": b"x" * 300000, "zeros": bytes(1024)}
+    cases = {f"{kind}-{brick}": (kind, brick) for kind in added for brick in (0, 2)}
+    files = volume.put(**dict.fromkeys(cases, 2 * BLOCK + 5000))
+    for name, (kind, brick) in cases.items():
+        with open(f"{volume.bricks[brick].dir}/{name}", "ab") as copy:
+            copy.write(added[kind])
+    new, = clinic.pool.new_bricks(1)
+    volume.gluster("replace-brick", volume.bricks[1].name, new.name, "commit", "force")
+    volume.bricks[1] = new
+    volume.await_true(lambda: volume.gluster("heal", "info").count("entries: 0") == 3, "it heals")
+    test.equal([(name, brick.dir) for name, data in files.items() for brick in volume.bricks
+                if read(f"{brick.dir}/{name}") != data], [], "wrong copies")
+    volume.delete()
+
+
+def a_stale_replica_confirms_no_size(test, clinic):
+    volume = rot.Volume(clinic, "stale", "replica 2").enable()
+    files = volume.put(grown=2 * BLOCK + 5000, small=3000, large=BLOCK + 100)
+    os.truncate(volume.root + "/large", 4 * BLOCK)
+    current, stale = volume.bricks
+    volume.gluster("heal", "disable")
+    volume.gluster("reset-brick", stale.name, "start")
+    rot.write(volume.root + "/grown", files["grown"][:9], 0)
+    for name in "small", "large":
+        os.truncate(f"{volume.root}/{name}", 5 * BLOCK)
+    volume.await_true(lambda: "Signing:" not in volume.status(), "the running brick has signed")
+    with open(current.dir + "/grown", "ab") as copy:
+        copy.write(b"x" * 512)
+    for name in "small", "large":
+        os.truncate(f"{current.dir}/{name}", 0)
+    volume.gluster("start", "force")
+    volume.gluster("heal", "enable")
+    volume.scrub()
+    volume.await_true(lambda: read(current.dir + "/large") == files["large"],
+                      "the blocks with data are repaired")
+    volume.scrub()
+    second = clinic.pool.mount("stale", args=rot.UNCACHED)
+    for name in files:
+        test.equal(test.run(["cat", f"{second.dir}/{name}"], ok=None).status, 1, "cat of " + name)
+    test.check(read(stale.dir + "/grown") == files["grown"], "the stale copy keeps its size")
+    for name in files:
+        os.unlink(f"{second.dir}/{name}")
+    second.umount()
+    volume.delete()
+
+
+def a_repair_restores_trailing_zeros(test, clinic):
+    volume = rot.Volume(clinic, "tail", "replica 3").enable()
+    sizes = {"aligned": 2 * BLOCK, "odd": BLOCK + 5000}
+    files = volume.put(**dict.fromkeys(sizes, BLOCK + 100))
+    for name, size in sizes.items():
+        os.truncate(f"{volume.root}/{name}", size)
+    volume.await_signed()
+    for name in sizes:
+        os.truncate(f"{volume.bricks[0].dir}/{name}", 50)
+    volume.scrub()
+    volume.await_repaired()
+    test.equal([name for name, size in sizes.items()
+                if read(f"{volume.bricks[0].dir}/{name}") != files[name].ljust(size, b"\0")], [],
+               "wrong copies")
+    volume.delete()
+
+
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         without_a_good_copy_they_fail, an_append_hides_no_cut,
@@ -253,4 +318,5 @@ if __name__ == "__main__":
         a_damaged_size_moves_no_append, an_append_needs_a_known_end,
         a_wrong_size_is_noticed_outside_signed_blocks,
         a_size_that_is_wrong_by_gigabytes_gives_no_data,
-        a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)
+        a_heal_spreads_no_damaged_size, a_stale_replica_confirms_no_size,
+        a_repair_restores_trailing_zeros, a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)

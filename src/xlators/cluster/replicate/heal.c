@@ -14,6 +14,7 @@
 #include "fop/standing.h"
 #include "graph/gate.h"
 #include "xlators/cluster/replicate/heal_job.h"
+#include "xlators/cluster/replicate/sizes.h"
 
 bool heal_is_needed(const struct heal *heal)
 {
@@ -117,11 +118,29 @@ static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
     return ret;
 }
 
+/* A size that a disk has changed is wrong until its blocks are repaired. It must neither choose the
+ * source nor be given to a sink. */
+static bool has_damaged_size(struct heal *heal)
+{
+    const brick_set holders = heal->present & heal->cluster->data_bricks;
+    const brick_set sources = heal_sources(heal, MARK_DATA) & holders;
+    uint64_t size[REPLICAS_MAX] = { 0 };
+
+    for_each_brick(i, heal->present) {
+        if (dict_get(heal_xattrs(heal, i), BITROT_IS_CUT_KEY))
+            return true;
+        size[i] = heal_stat(heal, i)->size;
+    }
+    if (!sources || marks_agreeing_size(holders, size) == holders)
+        return false;
+    const struct cluster_view view = view_connected(heal->cluster, &heal->call);
+    return sizes_intact(&view, heal->fd, sources, size) != sources;
+}
+
 static int data_step(struct heal *heal, struct heal_verdict *data, struct heal_lock *whole)
 {
-    for_each_brick(i, heal->present) /* its size is wrong until its blocks are repaired */
-        if (dict_get(heal_xattrs(heal, i), BITROT_IS_CUT_KEY))
-            return -EREMOTEIO;
+    if (has_damaged_size(heal))
+        return -EREMOTEIO;
     int ret = heal_decide(heal, MARK_DATA, data);
 
     if (ret == 0)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Gives a brick good data for the blocks that features/bitrot-stub has found bad. Data that matches
- * the block's checksum is right wherever it comes from. Any other must come from a current replica,
- * with clients locked out. */
+ * the block's checksum is right wherever it comes from. Any other, and a new end of the file, must
+ * come from a current replica, with clients locked out. */
 #include <endian.h>
 #include <errno.h>
 
@@ -48,24 +48,30 @@ static int copy_from_current(struct heal *heal, const struct bitrot_block *block
     return copy_from_any(heal, block, preferred, sink, true);
 }
 
-static bool is_longest(struct heal *heal, unsigned sink)
+/* A checksum does not cover trailing zeros, so it cannot confirm where the file ends. Returns the
+ * bricks whose copy of the block leaves the sink's size as it is, or is not needed for the end. */
+static brick_set harmless_of(const struct heal *heal, const struct bitrot_block *block,
+                             unsigned sink)
 {
-    if (heal_inspect_all(heal) < 0)
-        return false;
-    for_each_brick(i, heal->present & heal->cluster->data_bricks & ~BRICK_BIT(sink))
-        if (heal_stat(heal, i)->size >= heal_stat(heal, sink)->size)
-            return false;
-    return true;
+    const uint64_t end = (be64toh(block->number) + 1) * BITROT_BLOCK_BYTES;
+    const uint64_t own = heal_stat(heal, sink)->size;
+    const bool is_cut = dict_get(heal_xattrs(heal, sink), BITROT_IS_CUT_KEY);
+    brick_set harmless = 0;
+
+    for_each_brick(i, heal->present) {
+        const uint64_t size = heal_stat(heal, i)->size;
+        if ((size == own && !is_cut) || end < MIN(size, own))
+            harmless |= BRICK_BIT(i);
+    }
+    return harmless;
 }
 
-/* Only a current replica can take away what the disk has appended. */
 static int block_repair(struct heal *heal, const struct bitrot_block *block, unsigned sink)
 {
-    if (is_longest(heal, sink) && copy_from_current(heal, block, sink) == 0)
+    if (heal_inspect(heal, NULL) == 0 && (heal->present & BRICK_BIT(sink)) &&
+        copy_from_any(heal, block, harmless_of(heal, block, sink), sink, false) == 0)
         return 0;
-    return copy_from_any(heal, block, heal->up, sink, false) == 0
-               ? 0
-               : copy_from_current(heal, block, sink);
+    return copy_from_current(heal, block, sink);
 }
 
 void heal_bitrot(struct heal *root, unsigned brick)

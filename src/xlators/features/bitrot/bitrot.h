@@ -111,6 +111,8 @@ fop_lookup_fn bitrot_lookup;
 /* If the disk has cut the file short, raises its size to the end of the last lost block, and
  * returns true. */
 bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat);
+/* For a file that ends there on the disk. 1: later blocks are lost. */
+must_check int is_cut_after(struct bitrot *bitrot, struct inode *inode, uint64_t end);
 /* STAT and FSTAT. */
 must_check int bitrot_stat(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
                            void *reply);

@@ -45,6 +45,13 @@ int bitrot_seek(struct xlator *xl, struct call *call, const struct seek_args *in
     return missing > 0 ? -EIO : missing < 0 ? (int)missing : ret;
 }
 
+int is_cut_after(struct bitrot *bitrot, struct inode *inode, uint64_t end)
+{
+    const int64_t missing = last_missing(bitrot, inode, blocks_up_to(end), UINT64_MAX);
+
+    return (int)MIN(missing, 1);
+}
+
 bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat)
 {
     AUTO(inode)

@@ -203,6 +203,24 @@ static int verified_read(struct xlator *xl, struct call *call, const struct read
                ?: fop_readv(first_child(xl), call, in, out);
 }
 
+/* A file that is cut and partly repaired ends in a good block, but must not be seen to end. */
+static int end_confirm(struct bitrot *bitrot, const struct readv_args *in, struct readv_reply *out,
+                       int bytes)
+{
+    if (bytes < 0 || ((uint32_t)bytes == in->size && !out->eof))
+        return bytes;
+    const int cut = is_cut_after(bitrot, in->fd->inode, in->offset + (uint64_t)bytes);
+    if (cut == 0)
+        return bytes;
+    if (cut > 0 && (uint32_t)bytes == in->size) {
+        out->eof = false;
+        size_cover_missing(bitrot, &out->stat);
+        return bytes;
+    }
+    readv_reply_fini(out);
+    return cut < 0 ? cut : -EIO;
+}
+
 int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *in,
                  struct readv_reply *out)
 {
@@ -216,9 +234,9 @@ int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *
     const int ret = size_check(xl->state, in->fd->inode, bytes > 0 ? end : 0,
                                (uint32_t)bytes < in->size ? end : UINT64_MAX);
     if (ret == 0)
-        return bytes;
+        return end_confirm(xl->state, in, out, bytes);
     readv_reply_fini(out);
-    return ret < 0 ? ret : verified_read(xl, call, in, out);
+    return ret < 0 ? ret : end_confirm(xl->state, in, out, verified_read(xl, call, in, out));
 }
 
 /* Without the contents, the client reads the file. */
@@ -232,6 +250,7 @@ int bitrot_lookup(struct xlator *xl, struct call *call, const struct lookup_args
         out->xdata = out->xdata ?: dict_new();
         if (!out->xdata || dict_set_int(out->xdata, BITROT_IS_CUT_KEY, 1) < 0)
             return -ENOMEM;
+        dict_remove(out->xdata, CONTENT_KEY);
     }
     if (ret < 0 || !dict_get(out->xdata, CONTENT_KEY))
         return ret;
