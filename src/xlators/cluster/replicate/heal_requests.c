@@ -65,8 +65,8 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
         obstacle = "absent";
     else if (leaving & suspects & (has_majority ? rep->needed : ~rep->cluster.dispensable))
         obstacle = "undecided";
-    else if (!(voters & leaving))
-        return 0;
+    else if (!(voters & leaving) && !(has_majority && (leaving & suspects)))
+        return 0; /* a suspect may be the source of a heal that was interrupted */
     else if (!(staying & rep->cluster.data_bricks &
                root->up)) /* one that is down may have been emptied */
         obstacle = "unverified";
