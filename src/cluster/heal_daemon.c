@@ -222,7 +222,7 @@ static void healer_run(void *arg)
 {
     struct healer *healer = arg;
     struct crawl_record previous = { .healed = 1 };
-    uint64_t pause_ns = RETRY_MS * NS_PER_MS;
+    uint64_t pause_ns = RETRY_MS * NS_PER_MS, previous_ns = 0;
     bool is_first = true;
 
     await_graph(healer);
@@ -241,7 +241,10 @@ static void healer_run(void *arg)
         sweep.expects_busy = sweep.is_routine && !previous.healed;
         uint64_t start_ns = env_now_ns();
         (void)sweep_run(healer, &survey, &sweep); /* the next sweep tries again */
-        pause_ns = pause_after(&sweep, env_now_ns() - start_ns, survey.settings.timeout_s);
+        /* One slow sweep may only have waited for a lock or a brick. */
+        const uint64_t took_ns = env_now_ns() - start_ns;
+        pause_ns = pause_after(&sweep, MIN(took_ns, previous_ns), survey.settings.timeout_s);
+        previous_ns = took_ns;
         previous = sweep.sum;
     }
     fiber_ended(healer);
