@@ -264,7 +264,7 @@ def scenario(test):
                   forged_handles_and_names_are_refused, huge_lengths_are_refused):
         if check is mutated_requests_get_replies:   # too many changes to wait for the disk
             pool[0].gluster("volume", "set", "v", "nfs.sync-metadata", "off")
-        with test.step(check.__name__, limit=300):
+        with test.step(check.__name__, limit=test.number(300, 900)):
             check(test, client, client.mkdir(root, check.__name__), f"{mount.dir}/{check.__name__}")
     with open(f"/proc/{pid}/exe", "rb") as program:
         if b"san_init" not in program.read():   # a sanitizer's memory is not ours

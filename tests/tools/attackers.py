@@ -145,6 +145,7 @@ class Enemy:
         self.shake_hands()
         for _ in range(100):
             self.socket.sendall(struct.pack(">I", 16384) + bytes(16384))
+        self.linger(1)
 
     def slow_write(self):
         """Begins a MiB, and goes on byte by byte."""
