@@ -319,4 +319,5 @@ if __name__ == "__main__":
         a_wrong_size_is_noticed_outside_signed_blocks,
         a_size_that_is_wrong_by_gigabytes_gives_no_data,
         a_heal_spreads_no_damaged_size, a_stale_replica_confirms_no_size,
-        a_repair_restores_trailing_zeros, a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)
+        a_repair_restores_trailing_zeros,
+        a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)
