@@ -184,6 +184,8 @@ static int rounds_run(struct runner *runner)
 {
     struct sync *sync = &runner->sync;
 
+    if (!sync->position) /* the secondary may have lost what it had */
+        runner->checkpoint_done_s = 0;
     while (!runner->is_ending) {
         const uint64_t began_ns = env_now_ns();
         const int64_t clean_s = sync->clean_s;

@@ -43,6 +43,25 @@ def a_set_of_the_secondary_that_goes_back_is_filled_again(test, clinic):
     pair.end()
 
 
+def a_secondary_that_goes_back_reopens_the_checkpoint(test, clinic):
+    pair = Pair(clinic, "reopened")
+    there, reserved = pair.site.server, pathlib.Path(pair.near, ".gsyncd-staging")
+    pair.session.start().checkpoint()
+    there.gluster("snapshot", "create", "early", "reopened2", "no-timestamp", "force")
+    harness.write_text(pair.near + "/file", "later")
+    pair.session.checkpoint()
+    reserved.touch()  # no round is without failures from now on
+    there.gluster("volume", "stop", "reopened2")
+    there.gluster("snapshot", "restore", "early")
+    there.gluster("volume", "start", "reopened2")
+    pair.session.await_status(r"Active .* No ", "the checkpoint is open again")
+    reserved.unlink()
+    pair.session.await_status(" Yes ", "it completes again")
+    pair.remount()
+    test.equal(pathlib.Path(pair.far, "file").read_text("ascii"), "later", "the file")
+    pair.end()
+
+
 def lost_files_stay_whatever_their_history(test, clinic):
     pair = Pair(clinic, "h")
     here, there = clinic.here, pair.site.server
@@ -256,6 +275,7 @@ def story(test):
     clinic.site = sites.Site(clinic.pool)
     clinic.run_cases([a_set_of_the_secondary_that_goes_back_is_filled_again,
                       lost_files_stay_whatever_their_history, lost_blocks_of_a_sharded_file_stay,
+                      a_secondary_that_goes_back_reopens_the_checkpoint,
                       a_new_set_that_is_emptied_unseen_holds_deletes,
                       a_pending_release_does_not_cover_a_later_loss,
                       a_pending_release_does_not_cover_a_brick_that_goes_back,
