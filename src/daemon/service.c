@@ -486,9 +486,34 @@ static int renew(void *arg)
     return ret;
 }
 
+/* A mount or a brick serves requests a moment before its start has ended. */
+static void start_wait(struct service *service)
+{
+    HOLD(&service->mutex);
+
+    while (!service->has_tried_start)
+        fcond_wait(&service->changed, &service->mutex, "end of the start");
+}
+
+static void start_announce(struct service *service)
+{
+    HOLD(&service->mutex);
+
+    service->has_tried_start = true;
+    fcond_wake_all(&service->changed);
+}
+
+static void metrics_dump(void *service)
+{
+    start_wait(service);
+    service_page_save(service);
+}
+
 static void dump(void *arg)
 {
     struct service *service = arg;
+
+    start_wait(service);
     FLOCK(&service->work);
 
     if (service->is_running)
@@ -512,7 +537,7 @@ static void signals_run(void *arg)
                 log_error("glusterfsd", -ENOMEM, "cannot write a statedump");
             break;
         case SIGUSR2:
-            if (fiber_start("metrics", service_page_save, service) < 0)
+            if (fiber_start("metrics", metrics_dump, service) < 0)
                 log_error("glusterfsd", -ENOMEM, "cannot write metrics");
             break;
         case SIGTERM:
@@ -593,8 +618,9 @@ void service_main(void *arg)
     follow_init(&service->follow, "glusterfsd", renew, service);
     int ret = service_start(service);
     log_to_stderr(LOG_NONE);
+    service->is_running = ret == 0;
+    start_announce(service);
     if (ret == 0) {
-        service->is_running = true;
         service->status = 0;
         follow_begin(&service->follow);
         if (process_ready())

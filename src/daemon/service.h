@@ -35,6 +35,7 @@ struct service {
     _Atomic bool is_running; /* the graph serves; stays so under `work` */
     pthread_mutex_t mutex;   /* what follows */
     struct fcond changed;
+    bool has_tried_start;
     bool child_is_up, is_refused, is_useless, must_stop; /* is_useless: no TLS as we need it */
 };
 

@@ -239,6 +239,21 @@ def who_reads_the_pid_file_may_signal(test, local):
         test.equal(process.wait(timeout=30), 0, "SIGHUP does not kill it")
 
 
+def a_statedump_during_the_start_is_written_later(test, local):
+    local.write("1", "")
+    for _ in range(test.number(3, 30)):
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(local.pid_file)
+        process = subprocess.Popen(local.argv("-N"), stdin=subprocess.DEVNULL)
+        while not os.path.exists(local.pid_file) or not read(local.pid_file).endswith("\n"):
+            test.require(process.poll() is None, "it runs")
+        process.send_signal(signal.SIGUSR1)
+        pattern = f"/var/run/gluster/glusterdump.{process.pid}.dump.*[0-9]"
+        test.check(harness.wait_for(lambda p=pattern: glob.glob(p), 20)[0], "the statedump")
+        process.send_signal(signal.SIGTERM)
+        test.equal(process.wait(timeout=30), 0, "it ends")
+
+
 def a_change_during_the_start_is_not_lost(test):
     brick = harness.Brick(test, "ours")
     mount = harness.Mount(test, "ours", brick)
@@ -316,6 +331,7 @@ def story(test):
         a_start_can_be_given_up(test)
     with test.step("a signal at once", limit=300):
         who_reads_the_pid_file_may_signal(test, local)
+        a_statedump_during_the_start_is_written_later(test, local)
     with test.step("a change during the start", limit=60):
         a_change_during_the_start_is_not_lost(test)
     with test.step("removed brick", limit=60):
