@@ -197,6 +197,8 @@ def glusterfs_heals_into_the_quarantine(test, volume):
                   "--xlator-option=*replicate*.self-heal-daemon=on", "--process-name=glustershd",
                   "--xlator-option=*replicate*.heal-timeout=5"])
     volume.await_healed()
+    # GlusterFS moves a directory aside, and removes it only after the heal.
+    volume.await_true(lambda: len(entries(volume)) >= 3, "it has removed all files")
     daemon.kill9()
     test.equal(sorted(entries(volume)), ["/foreign/a", "/foreign/deep/b", "/single"], "the list")
     volume.command("heal", "enable")
