@@ -86,18 +86,29 @@ static void directories_make(char *path)
     }
 }
 
+/* The file that a symlink leads to, or NULL. /dev/stdout and its like name an open file, which must
+ * not be replaced. */
+static char *target_of(const char *path)
+{
+    return strncmp(path, "/dev/", strlen("/dev/")) == 0 ||
+                   strncmp(path, "/proc/", strlen("/proc/")) == 0
+               ? NULL
+               : realpath(path, NULL);
+}
+
 /* A pipe or a device, such as /dev/stdout, is written directly. */
 int output_write(const struct arguments *arguments, struct graph *graph, struct feed *feed,
                  char why[FEED_WHY_SIZE])
 {
     struct output output = { .arguments = arguments };
+    AUTO_FREE char *target = target_of(arguments->outfile);
+    const char *path = target ?: arguments->outfile;
     AUTO_FREE char *draft = NULL;
     struct stat st;
 
-    const bool is_direct = env_fstatat(AT_FDCWD, arguments->outfile, &st, AT_SYMLINK_NOFOLLOW) ==
-                               0 &&
+    const bool is_direct = env_fstatat(AT_FDCWD, path, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
                            !S_ISREG(st.st_mode);
-    if (asprintf(&draft, is_direct ? "%s" : "%s.%d.tmp", arguments->outfile, (int)env_pid()) < 0)
+    if (asprintf(&draft, is_direct ? "%s" : "%s.%d.tmp", path, (int)env_pid()) < 0)
         return -ENOMEM;
     directories_make(draft);
     output.file = fopen(draft, is_direct ? "we" : "wxe");
@@ -107,7 +118,7 @@ int output_write(const struct arguments *arguments, struct graph *graph, struct 
         ret = lines_write(&output, graph, feed, why);
         if (ret == 0 && !is_direct)
             ret = env_fsync(fileno(output.file), false)
-                      ?: env_renameat2(AT_FDCWD, draft, AT_FDCWD, arguments->outfile, 0);
+                      ?: env_renameat2(AT_FDCWD, draft, AT_FDCWD, path, 0);
         fclose(output.file);
         if (ret < 0 && !is_direct)
             (void)!env_unlinkat(AT_FDCWD, draft, 0); /* it is of no use to anybody */

@@ -201,6 +201,16 @@ def a_full_query_needs_enough_replicas(_test, site):
     check_incomplete(site, f"query pair {site.out} --full", "incomplete")
 
 
+def a_failure_keeps_the_list_behind_a_symlink(test, site):
+    link = site.out.with_name("latest")
+    link.symlink_to(site.out)
+    site.out.write_text("the last list\n")
+    check_incomplete(site, f"query pair {link} --full", "incomplete")
+    test.equal(site.out.read_text(), "the last list\n", "after a failure")
+    site.says(f"query v {link} --full", 0, f"Generated output file {link}")
+    test.check(link.is_symlink() and "NEW written" in site.out.read_text(), "after a success")
+
+
 def main(test):
     site = Site(test)
     for case in (sessions_are_managed, each_change_has_its_line, query_needs_no_session,
@@ -208,7 +218,8 @@ def main(test):
                  a_rename_during_the_backup_is_copied_again,
                  a_session_of_glusterfs_lists_everything_once,
                  new_replicas_do_not_vouch_for_the_time_before_them,
-                 bricks_that_the_session_never_saw_are_missed, a_full_query_needs_enough_replicas):
+                 bricks_that_the_session_never_saw_are_missed, a_full_query_needs_enough_replicas,
+                 a_failure_keeps_the_list_behind_a_symlink):
         with test.step(case.__name__.replace("_", " "), limit=120):
             case(test, site)
 
