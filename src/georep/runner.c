@@ -184,7 +184,8 @@ static int rounds_run(struct runner *runner)
 {
     struct sync *sync = &runner->sync;
 
-    if (!sync->position) /* the secondary may have lost what it had */
+    *runner->error = '\0'; /* the first round can be a long crawl */
+    if (!sync->position)   /* the secondary may have lost what it had */
         runner->checkpoint_done_s = 0;
     while (!runner->is_ending) {
         const uint64_t began_ns = env_now_ns();
@@ -194,7 +195,6 @@ static int rounds_run(struct runner *runner)
         int ret = runner->link.is_broken ? -ECONNRESET : sync_round(sync);
         if (ret < 0)
             return ret;
-        *runner->error = '\0';
         if (ret > 0)
             state_store(runner);
         if (!runner->checkpoint_done_s && sync->clean_s != clean_s &&
