@@ -5,6 +5,7 @@
 
 #include "cluster/agreement.h"
 #include "cluster/listing.h"
+#include "fop/bitrot.h"
 #include "fop/cluster_keys.h"
 #include "fop/migration.h"
 
@@ -233,6 +234,14 @@ static bool has_bare_linkto(const struct dirents *entries, const struct dict *re
     return false;
 }
 
+static bool has_doubted_size(const struct dirents *entries)
+{
+    for (const struct dirent_entry *entry = entries->first; entry; entry = entry->next)
+        if (dict_get(entry->dict, BITROT_DOUBTS_SIZE_KEY))
+            return true;
+    return false;
+}
+
 static void restat_all(struct cluster *cluster, struct dict *xdata, struct dirents *entries)
 {
     struct restat restat = { cluster, xdata, entries->first };
@@ -304,10 +313,10 @@ static int read_brick(struct reading *reading, unsigned brick, enum fop op, cons
         if (ret < 0)
             return ret;
     } while (entries->count == 0);
-    if (is_plus &&
-        (!convert_all(reading->cluster, entries) || has_bare_linkto(entries, in.readdirp.xdata) ||
-         (!agreement_confirms(&reading->view, brick, &in.readdirp, entries) &&
-          may_be_stale(&reading->view, BRICK_BIT(brick)))))
+    if (is_plus && (!convert_all(reading->cluster, entries) ||
+                    has_bare_linkto(entries, in.readdirp.xdata) || has_doubted_size(entries) ||
+                    (!agreement_confirms(&reading->view, brick, &in.readdirp, entries) &&
+                     may_be_stale(&reading->view, BRICK_BIT(brick)))))
         restat_all(reading->cluster, in.readdirp.xdata, entries);
     return (int)entries->count;
 }

@@ -24,6 +24,8 @@ enum bitrot_command {
 
 /* In the reply to a LOOKUP: the disk has cut the file short, and its size is only an estimate. */
 #define BITROT_IS_CUT_KEY "mortar.bitrot-cut"
+/* In an entry of a READDIRP: its end is damaged, so other bricks may know its size better. */
+#define BITROT_DOUBTS_SIZE_KEY "mortar.bitrot-doubts-size"
 /* In an FSTAT, another replica's size: fail with EIO if damage may have changed this file's. */
 #define BITROT_CHECK_END_KEY "mortar.bitrot-check-end"
 

@@ -16,6 +16,8 @@
 #define CACHE_GRANT_KEY "mortar.cache"
 /* xdata of a reply: the gfid that the removed or replaced name referred to. */
 #define CACHE_VICTIM_KEY "mortar.cache-victim"
+/* xdata of an IPC reply within a brick: the gfid of a file that the request may have changed. */
+#define CACHE_CHANGED_KEY "mortar.cache-changed"
 /* Within a client. LOOKUP: answer from the cache, or fail with -EAGAIN. READDIRP: bring the start
  * of the listing into the cache, and return nothing. */
 #define CACHE_PROBE_KEY "mortar.cache-probe"

@@ -134,6 +134,54 @@ def a_damaged_size_moves_no_append(test, clinic):
         volume.delete()
 
 
+def a_listing_shows_no_damaged_size(test, clinic):
+    size = 2 * BLOCK + 100000
+    damages = {"cut": 2 * BLOCK, "emptied": 0, "shortened": size - 9, "grown": size + 40,
+               "overlong": 5 * BLOCK + 7}
+    volume = rot.Volume(clinic, "listed", "replica 2", {"performance.cache-lease": "off"}).enable()
+    cases = {f"{kind}-{brick}": (kind, brick) for kind in damages for brick in range(2)}
+    for folder in cases:
+        os.mkdir(f"{volume.root}/{folder}")
+    volume.put(**{folder + "/file": size for folder in cases})
+    volume.gluster("heal", "disable")
+    for folder, (kind, brick) in cases.items():
+        os.truncate(f"{volume.bricks[brick].dir}/{folder}/file", damages[kind])
+    for when in "before", "after":
+        second = clinic.pool.mount("listed")
+        test.equal({folder: [entry.stat().st_size for entry in os.scandir(f"{second.dir}/{folder}")]
+                    for folder in cases}, {folder: [size] for folder in cases},
+                   f"the sizes {when} the bricks have noticed")
+        second.umount()
+        volume.scrub()
+    volume.delete()
+
+
+def no_cache_keeps_a_damaged_size(test, clinic):
+    volume = rot.Volume(clinic, "cached", "replica 2").enable()
+    files = volume.put(first=BLOCK + 50, second=BLOCK + 50)
+    volume.gluster("heal", "disable")
+    for brick, name in zip(volume.bricks, files):
+        os.truncate(f"{brick.dir}/{name}", 3 * BLOCK)
+    reader = clinic.pool.mount("cached", args=["--attribute-timeout=0"])
+    sizes = set()
+
+    def is_repaired():
+        errors = volume.count("Error count")
+        sizes.update(os.stat(f"{reader.dir}/{name}").st_size for name in files)
+        return errors == 0
+
+    is_repaired()
+    volume.gluster("heal", "enable")
+    volume.await_true(is_repaired, "all is repaired")
+    for brick in volume.bricks:
+        volume.gluster("reset-brick", brick.name, "start")
+        sizes.update(os.stat(f"{reader.dir}/{name}").st_size for name in files)
+        volume.gluster("start", "force")
+    test.equal(sizes, {BLOCK + 50}, "the sizes that were seen")
+    reader.umount()
+    volume.delete()
+
+
 def a_wrong_size_is_noticed_outside_signed_blocks(test, clinic):
     """Each case has the true size, the end of the data, and the size that the disk makes."""
     cases = {"aligned": (2 * BLOCK, 2 * BLOCK, 2 * BLOCK + 8), "one": (BLOCK, BLOCK, 4 * BLOCK),
@@ -316,6 +364,7 @@ if __name__ == "__main__":
         without_a_good_copy_they_fail, an_append_hides_no_cut,
         a_short_write_hides_no_cut, a_seek_skips_no_part_of_a_lost_block,
         a_damaged_size_moves_no_append, an_append_needs_a_known_end,
+        a_listing_shows_no_damaged_size, no_cache_keeps_a_damaged_size,
         a_wrong_size_is_noticed_outside_signed_blocks,
         a_size_that_is_wrong_by_gigabytes_gives_no_data,
         a_heal_spreads_no_damaged_size, a_stale_replica_confirms_no_size,

@@ -12,6 +12,21 @@ bool sizes_differ(const struct replicate *rep, brick_set set, const uint64_t siz
     return false;
 }
 
+/* A repair may have come between the two looks. It leaves the size that another replica had. */
+static brick_set repaired_of(const struct fanout *fan, const uint64_t size[REPLICAS_MAX])
+{
+    const brick_set answered = legs_succeeded(fan);
+    brick_set repaired = 0;
+
+    for_each_brick(i, answered) {
+        const uint64_t now = fan->leg[i].reply.fstat.stat.size;
+        for_each_brick(j, now != size[i] ? answered : 0)
+            if (size[j] == now && fan->leg[j].reply.fstat.stat.size == now)
+                repaired |= BRICK_BIT(i);
+    }
+    return repaired;
+}
+
 brick_set sizes_intact(const struct cluster_view *view, struct fd *fd, brick_set set,
                        const uint64_t size[REPLICAS_MAX])
 {
@@ -25,5 +40,7 @@ brick_set sizes_intact(const struct cluster_view *view, struct fd *fd, brick_set
         return 0;
     const struct fstat_args in = { .fd = fd, .xdata = xdata };
     AUTO(fanout) fan = view_fanout(view, set, FOP_FSTAT, &in);
-    return fan ? set & ~legs_failed_with(fan, -EIO) : 0;
+    if (!fan)
+        return 0;
+    return set & ~legs_failed_with(fan, -EIO) & ~repaired_of(fan, size);
 }

@@ -7,6 +7,6 @@
 /* Whether the data bricks of the set have more than one size. */
 bool sizes_differ(const struct replicate *rep, brick_set set, const uint64_t size[REPLICAS_MAX])
     nowait;
-/* The data bricks of the set whose size is not known to be damaged. It asks them. */
+/* The data bricks of the set for which the given size is not known to be damaged. It asks them. */
 brick_set sizes_intact(const struct cluster_view *view, struct fd *fd, brick_set set,
                        const uint64_t size[REPLICAS_MAX]);

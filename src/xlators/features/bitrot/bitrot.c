@@ -59,7 +59,7 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
         if (call->client && !call->client->trusted)
             return -EPERM;
         return in->ipc.op == BITROT_LIST ? serve_list(bitrot, reply)
-                                         : damage_repair(bitrot, in->ipc.xdata);
+                                         : damage_repair(bitrot, in->ipc.xdata, reply);
     }
     if (op == FOP_STAT || op == FOP_FSTAT)
         return bitrot_stat(bitrot, call, op, args, reply);
@@ -177,7 +177,7 @@ static int bitrot_init(struct xlator *xl)
     bitrot->xl = xl;
     bitrot->home = (struct sums_home){ -1, -1, .generation = (uint32_t)bitrot->generation };
     bitrot->bad_dir = -1;
-    bitrot->may_have_bad = true;
+    bitrot->bad_notes = 1;
     bitrot->queue = map_of(sizeof(struct queued));
     pthread_mutex_init(&bitrot->mutex, NULL);
     fcond_init(&bitrot->changed);

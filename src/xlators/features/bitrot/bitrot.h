@@ -40,8 +40,10 @@ struct bitrot {
     struct census *census;
     _Atomic bool is_inserted; /* every write passes through it */
     struct sums_home home;
-    int bad_dir; /* an empty file for each file with bad blocks */
-    _Atomic bool may_have_bad, is_stopping;
+    int bad_dir;                        /* an empty file for each file with bad blocks */
+    _Atomic uint64_t bad_notes;         /* counts additions to bad_dir, from 1 */
+    _Atomic uint64_t bad_notes_cleared; /* its value when bad_dir was last found empty */
+    _Atomic bool is_stopping;
     _Atomic uint64_t detected; /* blocks, by this process */
     bool is_leaving;
     struct fmutex signing; /* held from marking blocks SETTLING until they are SIGNED */
@@ -55,6 +57,11 @@ struct bitrot {
     bool wants_scrub, is_scanning, is_signing;
     uint64_t owed_ns; /* of rest, for the throttle */
 };
+
+static inline bool may_have_bad(const struct bitrot *bitrot)
+{
+    return bitrot->bad_notes != bitrot->bad_notes_cleared;
+}
 
 /* --- watched.c -------------------------------------------------------------------------------- */
 
@@ -86,7 +93,8 @@ must_check int file_condemn(struct bitrot *bitrot, struct backing *backing);
  * damaged files. */
 struct writer;
 must_check int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct writer *out);
-must_check int damage_repair(struct bitrot *bitrot, const struct dict *request);
+must_check int damage_repair(struct bitrot *bitrot, const struct dict *request,
+                             struct ipc_reply *out);
 
 /* --- verify.c --------------------------------------------------------------------------------- */
 

@@ -3,6 +3,7 @@
 #include <endian.h>
 #include <inttypes.h>
 
+#include "fop/cache_lease.h"
 #include "graph/own_files.h"
 #include "xlators/features/bitrot/bitrot.h"
 
@@ -24,7 +25,7 @@ int damage_note(struct bitrot *bitrot, const gfid_t *gfid)
     AUTO_FD fd = env_openat(bitrot->bad_dir, gfid_format(gfid, name),
                             O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 
-    bitrot->may_have_bad = true;
+    bitrot->bad_notes++;
     return MIN(fd, 0);
 }
 
@@ -165,14 +166,15 @@ static int blocks_list(struct bitrot *bitrot, struct backing *backing, void *arg
 int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct writer *out)
 {
     AUTO_FREE struct listing *listing = calloc(1, sizeof(*listing));
+    const uint64_t notes = bitrot->bad_notes;
 
-    if (!listing || !atomic_exchange(&bitrot->may_have_bad, false))
+    if (!listing || !may_have_bad(bitrot))
         return listing ? 0 : -ENOMEM;
     *listing = (struct listing){ .bitrot = bitrot, .blocks_each = blocks_each, .out = out };
     hop(pool_default(), files_hop, listing);
     unsigned damaged = listing->count;
-    if (listing->ret < 0 || damaged > 0)
-        bitrot->may_have_bad = true;
+    if (listing->ret == 0 && damaged == 0)
+        bitrot->bad_notes_cleared = notes;
     for (unsigned i = 0; i < MIN(listing->count, (unsigned)LISTED_FILES_MAX); i++) {
         listing->gfid = listing->files[i];
         AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &listing->gfid);
@@ -191,6 +193,7 @@ struct repair {
     const void *data;
     uint32_t bytes;
     bool is_current;
+    bool has_written;
 };
 
 /* Only a current replica knows where the file ends. It may have been cut itself, so more goes only
@@ -243,7 +246,7 @@ static int block_write(int fd, const struct stat *st, const struct repair *repai
 /* It is no change of the file, so its times and capabilities stay. */
 static int block_repair(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
-    const struct repair *repair = arg;
+    struct repair *repair = arg;
     const struct timespec times[2] = { backing->st.st_atim, backing->st.st_mtim };
     const uint64_t repaired = slot_of_data(repair->data, repair->bytes);
     char capability[CAPABILITY_BYTES_MAX], text[UUID_TEXT_SIZE];
@@ -265,6 +268,7 @@ static int block_repair(struct bitrot *bitrot, struct backing *backing, void *ar
                                        sizeof(capability));
     AUTO_FD fd = handle_open(&bitrot->home, &backing->gfid, O_WRONLY);
     ret = fd < 0 || keeps_size ? MIN(fd, 0) : size_release(backing, end);
+    repair->has_written = true;
     ret = ret ?: block_write(fd, &backing->st, repair, cuts);
     if (kept > 0)
         ret = env_fsetxattr(backing->fd, CAPABILITY_XATTR, capability, (size_t)kept, 0) ?: ret;
@@ -279,7 +283,7 @@ static int block_repair(struct bitrot *bitrot, struct backing *backing, void *ar
     return ret;
 }
 
-int damage_repair(struct bitrot *bitrot, const struct dict *request)
+int damage_repair(struct bitrot *bitrot, const struct dict *request, struct ipc_reply *out)
 {
     const struct dict_value *which = dict_get(request, BITROT_BLOCKS_KEY);
     const struct dict_value *data = dict_get(request, BITROT_DATA_KEY);
@@ -296,7 +300,11 @@ int damage_repair(struct bitrot *bitrot, const struct dict *request)
     if (repair.block > INT64_MAX / BITROT_BLOCK_BYTES)
         return -EINVAL;
     AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &block.gfid);
-    int ret = inode ? watched_run(bitrot, inode, block_repair, &repair) : -ENOMEM;
+    AUTO(dict) changed = dict_new();
+    int ret = inode && changed ? dict_set_gfid(changed, CACHE_CHANGED_KEY, &block.gfid) : -ENOMEM;
+    ret = ret ?: watched_run(bitrot, inode, block_repair, &repair);
+    if (repair.has_written) /* clients may have cached the damaged size */
+        out->xdata = TAKE(changed);
     if (ret == 0)
         signer_note(bitrot, &block.gfid); /* for its size */
     HOLD(&bitrot->mutex);

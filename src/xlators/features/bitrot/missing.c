@@ -2,6 +2,7 @@
 /* Damage that no read would touch: a signed block that the disk has turned into a hole, or that
  * lies beyond the end of a file that the disk has cut short. Whoever copies the file must get an
  * error, and not skip the block. */
+#include <endian.h>
 #include <errno.h>
 
 #include "fop/fop_codec.h"
@@ -93,16 +94,56 @@ int bitrot_stat(struct bitrot *bitrot, struct call *call, enum fop op, const voi
     return end_verify(bitrot, fop_subject(op, args), stat->size, (uint64_t)other) ?: ret;
 }
 
-/* If a file ends within a block, reading that block shows the damage. */
+/* --- listings --------------------------------------------------------------------------------- */
+
+/* The anchor comes with the entry, which saves opening each file. */
+static bool has_other_recorded_size(const struct dirent_entry *entry)
+{
+    const struct dict_value *value = dict_get(entry->dict, SUMS_XATTR);
+    struct sums_anchor anchor;
+
+    if (!value || !value->data || value->bytes != sizeof(anchor))
+        return false;
+    memcpy(&anchor, value->data, sizeof(anchor));
+    return be64toh(anchor.size) != entry->stat->size;
+}
+
+static bool has_bad_end(struct bitrot *bitrot, const struct iatt *stat)
+{
+    AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &stat->gfid);
+    uint64_t slot = 0;
+
+    return stat->size > 0 &&
+           (!inode || watched_slots(bitrot, inode, blocks_up_to(stat->size) - 1, 1, &slot) < 0 ||
+            slot_state(slot) == SLOT_BAD);
+}
+
+static int entry_judge(struct bitrot *bitrot, struct dirent_entry *entry)
+{
+    struct iatt *stat = entry->stat;
+    const bool is_suspect = stat && S_ISREG(stat->mode) && !gfid_is_null(&stat->gfid) &&
+                            (may_have_bad(bitrot) || stat->size % BITROT_BLOCK_BYTES == 0 ||
+                             has_other_recorded_size(entry));
+
+    if (entry->dict)
+        dict_remove(entry->dict, SUMS_XATTR);
+    if (!is_suspect || (!size_cover_missing(bitrot, stat) && !has_bad_end(bitrot, stat)))
+        return 0;
+    entry->dict = entry->dict ?: dict_new();
+    return entry->dict ? dict_set_int(entry->dict, BITROT_DOUBTS_SIZE_KEY, 1) : -ENOMEM;
+}
+
 int bitrot_readdirp(struct xlator *xl, struct call *call, const struct readdirp_args *in,
                     struct readdirp_reply *out)
 {
-    struct bitrot *bitrot = xl->state;
-    const int ret = fop_readdirp(first_child(xl), call, in, out);
+    struct readdirp_args asking = *in;
+    AUTO(dict) xdata = asking.xdata = in->xdata ? dict_copy(in->xdata) : dict_new();
 
-    for (struct dirent_entry *entry = ret < 0 ? NULL : out->entries.first; entry;
+    if (!xdata || dict_set_int(xdata, SUMS_XATTR, 0) < 0)
+        return -ENOMEM;
+    int ret = fop_readdirp(first_child(xl), call, &asking, out);
+    for (struct dirent_entry *entry = ret < 0 ? NULL : out->entries.first; entry && ret >= 0;
          entry = entry->next)
-        if (entry->stat && (bitrot->may_have_bad || entry->stat->size % BITROT_BLOCK_BYTES == 0))
-            size_cover_missing(bitrot, entry->stat);
+        ret = entry_judge(xl->state, entry) ?: ret;
     return ret;
 }

@@ -112,7 +112,7 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
             is_damaged |= block_judge(bitrot, backing, edges[i]) < 0;
     int ret = slots_condemn_cut(bitrot, backing, extent)
                   ?: slots_edit(backing, extent, slot_unsigned);
-    if (ret == -ENOSPC && !is_damaged && !bitrot->may_have_bad)
+    if (ret == -ENOSPC && !is_damaged && !may_have_bad(bitrot))
         return sums_drop(backing);
     if (ret > 0 || (ret == 0 && before.kind == SUMS_INLINE))
         ret = sums_sync(backing);
@@ -123,7 +123,7 @@ static int resize_prepare(struct bitrot *bitrot, struct backing *backing, void *
 {
     const int ret = size_release(backing, *(const uint64_t *)cut_at);
 
-    return ret == -ENOSPC && !bitrot->may_have_bad ? sums_drop(backing) : ret;
+    return ret == -ENOSPC && !may_have_bad(bitrot) ? sums_drop(backing) : ret;
 }
 
 static uint64_t slot_replaced(uint64_t slot, bool is_covered)

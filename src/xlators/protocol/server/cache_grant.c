@@ -294,6 +294,20 @@ static bool asks_for_leases(enum fop op, const void *args)
            dict_get(*fop_args_xdata(op, args), CACHE_GRANT_KEY);
 }
 
+/* Only the translator that serves the request knows what it changes. */
+static int serve_ipc(struct session *session, struct call *call, const struct ipc_args *in,
+                     struct ipc_reply *out)
+{
+    const int ret = fence_call(session, call, FOP_IPC, in, out);
+    gfid_t gfid;
+
+    if (out->xdata && dict_get_gfid(out->xdata, CACHE_CHANGED_KEY, &gfid) == 0) {
+        dict_remove(out->xdata, CACHE_CHANGED_KEY);
+        cache_holders_recall_inode(session, call, &gfid);
+    }
+    return ret;
+}
+
 int cache_grant_call(struct session *session, struct call *call, enum fop op, const void *args,
                      void *reply)
 {
@@ -301,6 +315,8 @@ int cache_grant_call(struct session *session, struct call *call, enum fop op, co
 
     if (asks_for_leases(op, args))
         return read_leased(session, call, op, args, reply);
+    if (op == FOP_IPC)
+        return serve_ipc(session, call, args, reply);
     if (!footprint_of(op, args, &footprint))
         return fence_call(session, call, op, args, reply);
     if (footprint.name_count > 0)
