@@ -46,6 +46,10 @@ def story(test):
         lock(fcntl.F_WRLCK, 0, MANDATORY)
         lock(fcntl.F_WRLCK, 20, ADVISORY)
         only_the_first_binds()
+    with test.step("delayed writes pass the holder's lock", limit=60):
+        for _ in range(100):
+            api.pwrite(holder, b"x", 1, 5, 0, None, None)
+        api.fsync(holder, None, None)
     with test.step("the brick is started anew", limit=180):
         (pid, _), = genuine.brick_pids()
         genuine.kill9(pid)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/performance/write-behind/queue.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,6 +34,7 @@ struct chunk {
     struct fd *fd;
     struct deferred_errors *errors;
     struct call call;
+    int32_t pid; /* of the first writer */
     struct buf *buf;
     char *data;
     uint64_t number, offset, due_ns;
@@ -182,6 +184,11 @@ static int send_rest(struct chunk *chunk)
     struct writev_reply out = { 0 };
     struct call call = chunk->call;
 
+    if (!call.owner.bytes) { /* on the wire it is the pid then, and the writer may hold locks */
+        const uint32_t pid = htole32((uint32_t)chunk->pid);
+        call.owner.bytes = sizeof(pid);
+        memcpy(call.owner.data, &pid, sizeof(pid));
+    }
     payload_add(&in.payload, buf_ref(chunk->buf),
                 (uint32_t)(chunk->data - (char *)chunk->buf->data) + chunk->sent,
                 chunk->bytes - chunk->sent);
@@ -515,6 +522,7 @@ static struct chunk *chunk_new(struct write_behind *wb, struct queue *queue,
         .fd = in->fd,
         .errors = errors,
         .call = { .uid = call->uid, .gid = call->gid, .owner = call->owner },
+        .pid = call->pid,
         .offset = in->offset,
         .due_ns = env_now_ns() + (wb->trickling ? TRICKLE_NS : GATHER_NS),
         .flags = in->flags,
