@@ -141,9 +141,15 @@ static int list_write(struct run *run, struct feed *feed)
                    : 0;
 }
 
+/* The message must not become part of the list. */
 static int list_announce(const struct run *run)
 {
-    printf("Generated output file %s\n", run->arguments.outfile);
+    struct stat list, out;
+    const bool is_stdout = env_fstatat(AT_FDCWD, run->arguments.outfile, &list, 0) == 0 &&
+                           env_fstat(fileno(stdout), &out) == 0 && list.st_dev == out.st_dev &&
+                           list.st_ino == out.st_ino;
+
+    fprintf(is_stdout ? stderr : stdout, "Generated output file %s\n", run->arguments.outfile);
     return 0;
 }
 

@@ -24,6 +24,7 @@ struct node {
     /* Of a directory: */
     bool is_placed, is_gone; /* `place` is known; it is not in the volume */
     bool is_deleted;         /* from the copy */
+    bool is_doubtful;        /* a move may have kept changes below it from the copy */
     bool is_relisted;        /* all below it has been listed as NEW */
     struct tree_entry *place;
 };
@@ -77,6 +78,7 @@ static int record_note(void *arg, unsigned brick, const struct journal_record *r
         return -ENOMEM;
     name->entry = map_key(&changes->names, name);
     name->is_doubtful |= !is_sure;
+    node->is_doubtful |= !is_sure && record->kind == JOURNAL_REMOVED;
     name->may_be_copied |= changes->feed->bricks[brick].is_copied;
     if (record->kind == JOURNAL_ADDED)
         name->was_moved_to |= !(record->flags & JOURNAL_IS_NEW);
@@ -103,6 +105,7 @@ static int node_place(struct changes *changes, const gfid_t *dir, struct node *n
 
 enum view {
     IN_COPY,
+    CURRENT_IN_COPY, /* and it has every change that was listed */
     IN_VOLUME,
 };
 
@@ -116,9 +119,10 @@ static int path_of(struct changes *changes, const struct tree_entry *entry, enum
         struct node *node = node_of(changes, &entry->parent);
         if (!node || *ret_depth == TREE_DEPTH_MAX)
             return node ? -ELOOP : -ENOMEM;
-        if (view == IN_COPY ? node->is_deleted : node->is_relisted)
+        if ((view == IN_VOLUME ? node->is_relisted : node->is_deleted) ||
+            (view == CURRENT_IN_COPY && node->is_doubtful))
             return -ENOENT;
-        const bool is_elsewhere = view == IN_COPY && node->sources;
+        const bool is_elsewhere = view != IN_VOLUME && node->sources;
         int ret = is_elsewhere ? 0 : node_place(changes, &entry->parent, node);
         if (ret < 0 || (!is_elsewhere && node->is_gone))
             return ret < 0 ? ret : -ENOENT;
@@ -209,7 +213,7 @@ static int name_move(struct changes *changes, const struct name *name, const str
     if (!source || name->is_doubtful || source->is_doubtful ||
         (name->is_dir && source->next_source))
         return 0;
-    int ret = path_of(changes, source->entry, IN_COPY, &old, &depth);
+    int ret = path_of(changes, source->entry, CURRENT_IN_COPY, &old, &depth);
     if (ret < 0)
         return ret == -ENOENT ? 0 : ret;
     name_vacate(changes, source, false);

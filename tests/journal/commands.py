@@ -121,6 +121,29 @@ def a_rename_during_the_backup_is_copied_again(test, site):
                "only a rename after the backup is one")
 
 
+def what_leaves_a_directory_that_the_backup_missed_is_copied_again(test, site):
+    root = site.root
+    (root / "a/sub").mkdir(parents=True)
+    (root / "a/file").write_text("old")
+    site.changes()
+    for name in "a/file", "a/sub/created":
+        (root / name).write_text("new")
+    site.lines(f"pre s v {site.out}")
+    (root / "a").rename(root / "b")
+    site.says("post s v", 0, "Session s with volume v updated")
+    for name in "file", "sub":
+        (root / "b" / name).rename(root / name)
+    test.equal([line for line in site.changes() if not line.startswith("DELETE")],
+               ["NEW b", "NEW file", "NEW sub", "NEW sub/created"], "nothing is a rename")
+
+
+def a_list_on_standard_output_is_whole(test, site):
+    expected = site.lines(f"query v {site.out} --full")
+    site.pool[0].run(["sh", "-c", '"$0" query v /dev/stdout --full > "$1"',
+                      cluster.program("ours", "glusterfind"), str(site.out)])
+    test.equal(sorted(site.out.read_text().splitlines()), expected, "the lines")
+
+
 def a_session_of_glusterfs_lists_everything_once(test, site):
     directory = pathlib.Path(site.pool[0].work) / "glusterfind/old/v"
     directory.mkdir(parents=True)
@@ -216,7 +239,8 @@ def main(test):
     for case in (sessions_are_managed, each_change_has_its_line, query_needs_no_session,
                  a_file_without_recorded_names_is_found,
                  a_rename_during_the_backup_is_copied_again,
-                 a_session_of_glusterfs_lists_everything_once,
+                 what_leaves_a_directory_that_the_backup_missed_is_copied_again,
+                 a_list_on_standard_output_is_whole, a_session_of_glusterfs_lists_everything_once,
                  new_replicas_do_not_vouch_for_the_time_before_them,
                  bricks_that_the_session_never_saw_are_missed, a_full_query_needs_enough_replicas,
                  a_failure_keeps_the_list_behind_a_symlink):
