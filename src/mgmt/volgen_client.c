@@ -197,11 +197,14 @@ static void add_distribute(struct volgen *gen, unsigned first)
     if (volgen_is_on(gen, "performance.parallel-readdir"))
         first = add_parallel_readers(gen, first);
     AUTO_FREE char *leaving = leaving_names(gen, first);
+    const bool is_single = volgen_count(gen) - first == 1;
     volgen_layer_over(gen, first, volgen_count(gen) - first, type, "%s-dht", gen->volume->name);
     if (leaving)
         volgen_put(gen, "decommissioned-bricks", "%s", leaving);
     if (volume_is_snapshot(gen->volume))
         volgen_put(gen, "frozen", "on");
+    if (is_single && volume_departed_s(gen->volume))
+        volgen_put(gen, "was-shrunk", "on");
 }
 
 static void add_features(struct volgen *gen)

@@ -90,6 +90,8 @@ static int journals_note(const struct change *change, const struct volume *befor
     struct volume *after = change->volume;
     int ret = 0;
 
+    if (set_count(after) == 1 && set_count(before) > 1) /* cluster/distribute needs it too */
+        return volume_note_departure(after);
     if (!volume_has(after, JOURNAL_OPTION))
         return 0;
     if (after->brick_count != before->brick_count)

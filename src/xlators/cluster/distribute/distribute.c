@@ -117,8 +117,11 @@ static int distribute_any(struct xlator *xl, struct call *call, enum fop op, con
 static bool distribute_passes_through(const struct xlator *xl)
 {
     const struct dht *dht = xl->state;
+    bool was_shrunk = false;
 
-    return xl->child_count == 1 && !dht->is_active;
+    if (!xl->inited) /* the options are not stored in the state yet */
+        (void)!option_parse_bool(option_set_get(&xl->options, "was-shrunk") ?: "off", &was_shrunk);
+    return xl->child_count == 1 && !dht->is_active && !was_shrunk;
 }
 
 /* A lease that cannot be recalled would pin the file to its brick. */
@@ -174,7 +177,8 @@ static int distribute_init(struct xlator *xl)
     struct dht *dht = xl->state;
 
     dht->xl = xl;
-    dht->was_single = xl->child_count == 1;
+    dht->is_active = dht->was_shrunk;
+    dht->was_single = xl->child_count == 1 && !dht->is_active;
     pthread_mutex_init(&dht->mutex, NULL);
     fgroup_init(&dht->background, 0);
     dht_subvols_update(dht);

@@ -52,7 +52,7 @@ struct hash_rule {
 
 struct dht {
     /* options */
-    _Atomic bool lookup_optimize, is_weighted, hashes_gfid;
+    _Atomic bool lookup_optimize, is_weighted, hashes_gfid, was_shrunk;
     bool is_frozen;
     _Atomic int64_t spread;
     _Atomic uint32_t workers; /* files that rebalance migrates at once */

@@ -39,6 +39,8 @@ const struct option dht_options[] = {
     OPTION_BOOL(struct dht, is_frozen, "frozen", .fallback = "off",
                 .fixed_because = "a snapshot stays one",
                 .help = "Set by glusterd: this is a snapshot, which cannot be repaired."),
+    OPTION_BOOL(struct dht, was_shrunk, "was-shrunk", .fallback = "off", .flags = OPTION_LIVE,
+                .help = "Set by glusterd: the only subvolume may have linkto files."),
     HOOKED(OPT_STR, "rsync-hash-regex", .help = "Hash only group 1 of the names that match."),
     HOOKED(OPT_STR, "extra-hash-regex", .help = "Like rsync-hash-regex, and tried first."),
     HOOKED(OPT_ANY, "decommissioned-bricks", .help = "Subvolumes that are being emptied."),
