@@ -22,13 +22,24 @@ int heal_send_block(struct heal *heal, unsigned sink, const struct bitrot_block 
                             .xdata = xdata);
 }
 
-/* Returns whether it has repaired one. */
+static int size_restore(struct heal *heal, const struct bitrot_block *block, unsigned sink)
+{
+    AUTO(dict) xdata = dict_new();
+
+    if (!xdata || dict_set_bytes(xdata, BITROT_BLOCKS_KEY, block, sizeof(*block)) < 0)
+        return -ENOMEM;
+    return heal_send(heal, BRICK_BIT(sink), FOP_IPC, ipc, .op = BITROT_RESTORE_SIZE,
+                     .xdata = xdata);
+}
+
+/* Returns whether it has repaired one. A file whose size was restored is listed again. */
 static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *repair)
 {
     int ret = heal_send(root, BRICK_BIT(brick), FOP_IPC, ipc, .op = BITROT_LIST);
     const struct dict_value *list = dict_get(heal_reply(root, brick)->ipc.xdata, BITROT_BLOCKS_KEY);
     struct bitrot_block block;
-    bool has_repaired = false;
+    gfid_t previous = { 0 };
+    bool has_repaired = false, is_restored = false;
 
     for (size_t at = 0; ret == 0 && list && list->data && at + sizeof(block) <= list->bytes &&
                         !heal_must_yield(root);
@@ -36,7 +47,10 @@ static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *re
         AUTO(heal) heal = NULL;
         memcpy(&block, (const char *)list->data + at, sizeof(block));
         ret = heal_fork(root, &block.gfid, &heal);
-        has_repaired |= ret == 0 && repair(heal, &block, brick) == 0;
+        if (ret == 0 && !gfid_equal(&block.gfid, &previous))
+            is_restored = size_restore(heal, &block, brick) == 0;
+        previous = block.gfid;
+        has_repaired |= ret == 0 && (is_restored || repair(heal, &block, brick) == 0);
     }
     return has_repaired;
 }
@@ -49,6 +63,19 @@ static bool is_asked_for(const struct heal *root)
     return option_parse_bool(option_set_get(&root->xl->options, "repair-bitrot") ?: "off",
                              &is_on) == 0 &&
            is_on;
+}
+
+brick_set heal_with_bad_blocks(struct heal *root, brick_set bricks)
+{
+    brick_set damaged = 0;
+
+    for_each_brick(i, bricks) {
+        if (heal_send(root, BRICK_BIT(i), FOP_IPC, ipc, .op = BITROT_LIST) < 0)
+            continue; /* it has no bitrot detection */
+        const struct dict_value *list = dict_get(heal_reply(root, i)->ipc.xdata, BITROT_BLOCKS_KEY);
+        damaged |= list && list->bytes > 0 ? BRICK_BIT(i) : 0;
+    }
+    return damaged;
 }
 
 void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair)

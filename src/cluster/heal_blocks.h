@@ -10,6 +10,8 @@ typedef int block_repair_fn(struct heal *heal, const struct bitrot_block *block,
 
 /* Does nothing unless the translator's option repair-bitrot is on. */
 void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair);
+/* Those of the bricks that list bad blocks. */
+brick_set heal_with_bad_blocks(struct heal *root, brick_set bricks);
 /* is_current: the caller has locked the file, so the data need not match the block's checksum. */
 must_check int heal_send_block(struct heal *heal, unsigned sink, const struct bitrot_block *block,
                                const void *data, uint32_t bytes, bool is_current);

@@ -14,6 +14,7 @@ enum {
 enum bitrot_command {
     BITROT_LIST = 0x4d6f0801, /* replies BLOCKS */
     BITROT_REPAIR,            /* takes one of them as BLOCKS, and DATA; -EBADMSG: other data */
+    BITROT_RESTORE_SIZE, /* of the file of one of them; -EALREADY: it is not known to be wrong */
 };
 #define BITROT_BLOCKS_KEY "blocks"
 #define BITROT_DATA_KEY "data"
@@ -21,6 +22,9 @@ enum bitrot_command {
 #define BITROT_IS_CURRENT_KEY "current"
 /* In the xdata of a brick's own READ: return bad blocks too. Of a change: they stay bad. */
 #define BITROT_AS_STORED_KEY "mortar.bitrot-as-stored"
+
+/* In the xdata of a brick's own WRITE: nothing of the file follows it. */
+#define BITROT_ENDS_FILE_KEY "mortar.bitrot-ends-file"
 
 /* In the reply to a LOOKUP: the disk has cut the file short, and its size is only an estimate. */
 #define BITROT_IS_CUT_KEY "mortar.bitrot-cut"

@@ -329,12 +329,13 @@ def a_stale_replica_confirms_no_size(test, clinic):
     volume.gluster("start", "force")
     volume.gluster("heal", "enable")
     volume.scrub()
-    volume.await_true(lambda: read(current.dir + "/large") == files["large"],
+    volume.await_true(lambda: read(current.dir + "/large").startswith(files["large"]),
                       "the blocks with data are repaired")
     volume.scrub()
     second = clinic.pool.mount("stale", args=rot.UNCACHED)
-    for name in files:
+    for name in "small", "large":
         test.equal(test.run(["cat", f"{second.dir}/{name}"], ok=None).status, 1, "cat of " + name)
+    test.check(read(second.dir + "/grown") == files["grown"], "what the disk has added is gone")
     test.check(read(stale.dir + "/grown") == files["grown"], "the stale copy keeps its size")
     for name in files:
         os.unlink(f"{second.dir}/{name}")

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Self-heal of one inode. It works in bursts like any client, so opening one has already decided
  * what was interrupted. What remains is to bring the stale bricks up to date. */
+#include "cluster/heal_blocks.h"
 #include "fop/cluster_keys.h"
 #include "fop/migration.h"
 #include "graph/gate.h"
@@ -385,20 +386,6 @@ static void entry_check_fragments(struct crawl *crawl, struct heal *heal, int in
         heal_listing_add(listing, heal, "last-copy");
 }
 
-/* A brick without bitrot detection refuses the request. */
-static brick_set with_bad_blocks(struct heal *root, brick_set bricks)
-{
-    brick_set damaged = 0;
-
-    for_each_brick(i, bricks) {
-        if (heal_send(root, BRICK_BIT(i), FOP_IPC, ipc, .op = BITROT_LIST) < 0)
-            continue;
-        const struct dict_value *list = dict_get(heal_reply(root, i)->ipc.xdata, BITROT_BLOCKS_KEY);
-        damaged |= list && list->bytes > 0 ? BRICK_BIT(i) : 0;
-    }
-    return damaged;
-}
-
 static int serve_last_copies(struct heal *root, const json_t *request, json_t *answer)
 {
     const brick_set leaving = heal_leaving(root, request);
@@ -418,7 +405,7 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
     if (json_is_false(json_object_get(request, "search")))
         return 0;
     if ((root->up & leaving) &&
-        !is_decodable(disperse_of(root->cluster), staying & ~with_bad_blocks(root, staying)))
+        !is_decodable(disperse_of(root->cluster), staying & ~heal_with_bad_blocks(root, staying)))
         return json_object_set_new(answer, "obstacle", json_string("rotten")) < 0 ? -ENOMEM : 0;
     json_auto_t *each = json_deep_copy(request);
     int ret = json_object_set_new(each, "visits-busy", json_true()) < 0 ? -ENOMEM : 0;

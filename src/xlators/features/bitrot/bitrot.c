@@ -17,7 +17,8 @@
 #define PATH_XATTR "glusterfs.gfid2path"
 
 enum {
-    LISTED_BLOCKS_MAX = 256
+    LISTED_BLOCKS_MAX = 256,
+    ROOM_RETRY_S = 5,
 };
 
 /* --- operations ------------------------------------------------------------------------------- */
@@ -55,9 +56,11 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
     struct bitrot *bitrot = xl->state;
     const union fop_args *in = args;
 
-    if (op == FOP_IPC && (in->ipc.op == BITROT_LIST || in->ipc.op == BITROT_REPAIR)) {
+    if (op == FOP_IPC && in->ipc.op >= BITROT_LIST && in->ipc.op <= BITROT_RESTORE_SIZE) {
         if (call->client && !call->client->trusted)
             return -EPERM;
+        if (in->ipc.op == BITROT_RESTORE_SIZE)
+            return damage_restore_size(bitrot, in->ipc.xdata, reply);
         return in->ipc.op == BITROT_LIST ? serve_list(bitrot, reply)
                                          : damage_repair(bitrot, in->ipc.xdata, reply);
     }
@@ -179,6 +182,7 @@ static int bitrot_init(struct xlator *xl)
     bitrot->bad_dir = -1;
     bitrot->bad_notes = 1;
     bitrot->queue = map_of(sizeof(struct queued));
+    bitrot->unfiled = map_of(sizeof(gfid_t));
     pthread_mutex_init(&bitrot->mutex, NULL);
     fcond_init(&bitrot->changed);
     fmutex_init(&bitrot->signing);
@@ -186,7 +190,7 @@ static int bitrot_init(struct xlator *xl)
     return 0;
 }
 
-/* On a full or read-only disk the brick must still serve, so only the directories are required. */
+/* On a full or read-only disk the brick must still serve. */
 static void open_hop(void *arg)
 {
     const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
@@ -195,9 +199,9 @@ static void open_hop(void *arg)
     char name[32];
 
     snprintf(name, sizeof(name), SUMS_DIR_PREFIX "%" PRIu32, home->generation);
-    home->root = env_openat(AT_FDCWD, bitrot->brick, flags, 0);
+    if (home->root < 0)
+        home->root = env_openat(AT_FDCWD, bitrot->brick, flags, 0);
     home->dir = home->root < 0 ? home->root : own_dir_open(home->root, name);
-    bitrot->bad_dir = home->dir;
     if (home->dir < 0)
         return;
     own_dirs_remove(home->root, SUMS_DIR_PREFIX, name);
@@ -211,6 +215,34 @@ static void open_hop(void *arg)
     }
 }
 
+static bool lacks_room(int error)
+{
+    return error == -ENOSPC || error == -EDQUOT;
+}
+
+static bool room_await(struct bitrot *bitrot)
+{
+    HOLD(&bitrot->mutex);
+
+    if (!bitrot->is_stopping)
+        (void)!fcond_wait_until(&bitrot->changed, &bitrot->mutex, "room on the disk",
+                                env_now_ns() + ROOM_RETRY_S * NS_PER_S);
+    return !bitrot->is_stopping;
+}
+
+static void work_begin(void *arg)
+{
+    struct bitrot *bitrot = arg;
+
+    while (bitrot->home.dir < 0 && room_await(bitrot))
+        hop(pool_default(), open_hop, bitrot);
+    if (bitrot->home.dir < 0)
+        return;
+    if (fgroup_start(&bitrot->fibers, "scrubber", scrubber_run, bitrot) < 0)
+        log_error(bitrot->xl, -ENOMEM, "cannot start the scrubber");
+    signer_run(bitrot);
+}
+
 static int bitrot_start(struct xlator *xl)
 {
     struct bitrot *bitrot = xl->state;
@@ -218,14 +250,16 @@ static int bitrot_start(struct xlator *xl)
     if (!bitrot->is_on)
         return 0;
     hop(pool_default(), open_hop, bitrot);
-    if (bitrot->bad_dir < 0) {
-        log_error(xl, bitrot->bad_dir, "cannot create the directory for checksums in %s/.glusterfs",
+    const int dir = bitrot->home.dir;
+    if (dir < 0) {
+        log_error(xl, dir, "cannot create the directory for checksums in %s/.glusterfs",
                   bitrot->brick);
-        return bitrot->bad_dir;
+        if (!lacks_room(dir))
+            return dir;
+        bitrot->needs_scan = true;
     }
     bitrot->is_inserted = !xl->is_apart;
-    return fgroup_start(&bitrot->fibers, "signer", signer_run, bitrot)
-               ?: fgroup_start(&bitrot->fibers, "scrubber", scrubber_run, bitrot);
+    return fgroup_start(&bitrot->fibers, "signer", work_begin, bitrot);
 }
 
 static void bitrot_resume(struct xlator *xl)
@@ -266,7 +300,7 @@ static void bitrot_stop(struct xlator *xl)
     bitrot->is_stopping = true;
     wake(bitrot, false);
     fgroup_wait(&bitrot->fibers, NULL, NULL);
-    if (bitrot->bad_dir >= 0)
+    if (bitrot->home.dir >= 0)
         hop(pool_default(), close_hop, bitrot);
 }
 
@@ -281,6 +315,7 @@ static void bitrot_fini(struct xlator *xl)
         if (fds[i] >= 0)
             env_close(fds[i]);
     map_clear(&bitrot->queue, NULL);
+    map_clear(&bitrot->unfiled, NULL);
     fgroup_fini(&bitrot->fibers);
     fmutex_fini(&bitrot->signing);
     pthread_mutex_destroy(&bitrot->mutex);

@@ -40,7 +40,7 @@ struct bitrot {
     struct census *census;
     _Atomic bool is_inserted; /* every write passes through it */
     struct sums_home home;
-    int bad_dir;                        /* an empty file for each file with bad blocks */
+    _Atomic int bad_dir;                /* an empty file for each file with bad blocks */
     _Atomic uint64_t bad_notes;         /* counts additions to bad_dir, from 1 */
     _Atomic uint64_t bad_notes_cleared; /* its value when bad_dir was last found empty */
     _Atomic bool is_stopping;
@@ -51,7 +51,8 @@ struct bitrot {
 
     pthread_mutex_t mutex; /* over the rest */
     struct fcond changed;
-    struct map queue; /* gfid: struct queued, oldest first */
+    struct map queue;   /* gfid: struct queued, oldest first */
+    struct map unfiled; /* gfids of damaged files for which bad_dir had no room */
     struct progress progress;
     bool needs_scan; /* files may be unsigned that are not in the queue */
     bool wants_scrub, is_scanning, is_signing;
@@ -83,16 +84,25 @@ void watched_free(struct bitrot *bitrot, struct watched *watched) nowait;
 /* Reads a block that has a checksum, and makes its slot SIGNED or BAD. Returns 0, or -EIO if it is
  * bad. */
 must_check int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block);
-/* The same on a fiber, for a block that has failed a check without the lock. */
+/* Only compares. Blocks. */
+bool block_matches(int fd, uint64_t block, uint64_t slot);
+/* The same as block_judge on a fiber, for a block that has failed a check without the lock. */
 must_check int block_recheck(struct bitrot *bitrot, struct inode *inode, uint64_t block);
 /* Lists the file as damaged. Blocks. */
-must_check int damage_note(struct bitrot *bitrot, const gfid_t *gfid);
+void damage_note(struct bitrot *bitrot, const gfid_t *gfid);
 /* Marks all blocks bad. */
 must_check int file_condemn(struct bitrot *bitrot, struct backing *backing);
 /* Appends struct bitrot_block for the first bad blocks of the first files. Returns the number of
  * damaged files. */
 struct writer;
 must_check int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct writer *out);
+must_check int slots_clear_from(struct backing *backing, uint64_t first);
+/* Lets fn write to the file, and syncs it. Its times and capabilities stay. Blocks. */
+typedef int mend_fn(int fd, const struct backing *backing, const void *arg);
+must_check int backing_mend(const struct backing *backing, mend_fn *fn, const void *arg);
+/* Serves BITROT_RESTORE_SIZE. */
+must_check int damage_restore_size(struct bitrot *bitrot, const struct dict *request,
+                                   struct ipc_reply *out);
 must_check int damage_repair(struct bitrot *bitrot, const struct dict *request,
                              struct ipc_reply *out);
 
@@ -131,9 +141,16 @@ fop_readdirp_fn bitrot_readdirp;
 
 /* If the file does not have its recorded size, marks the blocks in between bad. Blocks. */
 must_check int size_judge(struct bitrot *bitrot, struct backing *backing);
+/* Whether a wrong size makes the block bad, whatever its checksum says. */
+bool size_spoils(const struct backing *backing, uint64_t block) nowait;
+/* Gives the file its recorded size again; lost blocks stay bad. Sets a bool if it may have changed
+ * the file. Blocks. */
+must_check int size_restore(struct bitrot *bitrot, struct backing *backing, void *ret_is_restored);
 /* Lets the size change. If blocks are left unmarked, only a truncation to cut_at that removes all
  * of them may do that; UINT64_MAX stands for any other change. Blocks. */
 must_check int size_release(struct backing *backing, uint64_t cut_at);
+/* 0: none is known. */
+uint64_t size_recorded(struct bitrot *bitrot, struct inode *inode);
 /* size_judge on a fiber, for a size that was seen in that range. 1: slots may have changed. */
 must_check int size_check(struct bitrot *bitrot, struct inode *inode, uint64_t least,
                           uint64_t most);

@@ -60,8 +60,14 @@ bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat)
                 ? inode_get(bitrot->xl->graph->inodes, &stat->gfid)
                 : NULL;
 
-    if (!inode || size_check(bitrot, inode, stat->size, stat->size) < 0)
-        return false; /* reads fail for the same reason */
+    if (!inode)
+        return false;
+    if (size_check(bitrot, inode, stat->size, stat->size) < 0) { /* its blocks have no marks */
+        const uint64_t recorded = size_recorded(bitrot, inode);
+        const bool is_cut = recorded > stat->size;
+        stat->size = MAX(stat->size, recorded);
+        return is_cut;
+    }
     const int64_t missing = last_missing(bitrot, inode, blocks_up_to(stat->size), UINT64_MAX);
     if (missing > 0)
         stat->size = (uint64_t)missing * BITROT_BLOCK_BYTES;
@@ -113,8 +119,10 @@ static bool has_bad_end(struct bitrot *bitrot, const struct iatt *stat)
     AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &stat->gfid);
     uint64_t slot = 0;
 
+    if (!inode || size_check(bitrot, inode, stat->size, stat->size) != 0)
+        return true;
     return stat->size > 0 &&
-           (!inode || watched_slots(bitrot, inode, blocks_up_to(stat->size) - 1, 1, &slot) < 0 ||
+           (watched_slots(bitrot, inode, blocks_up_to(stat->size) - 1, 1, &slot) < 0 ||
             slot_state(slot) == SLOT_BAD);
 }
 

@@ -211,7 +211,7 @@ int sums_record_size(struct backing *backing)
     struct sums *sums = backing->sums;
     const uint64_t size = (uint64_t)backing->st.st_size;
 
-    if (sums->kind == SUMS_NONE || sums->size == size || has_unmarked(sums))
+    if (sums->kind == SUMS_NONE || sums->size == size || sums->has_wrong_size)
         return 0;
     assert(sums->size == 0);
     const int ret = env_fsync(backing->fd, true)
@@ -273,6 +273,9 @@ static int table_load(struct backing *backing, uint64_t token, uint64_t size)
 {
     char path[SUMS_PATH_SIZE];
     struct sums_header header = { 0 };
+
+    if (backing->home->dir < 0)
+        return 0;
     AUTO_FD fd = env_openat(backing->home->dir, sums_table_path(&backing->gfid, path),
                             O_RDWR | O_CLOEXEC, 0);
     const ssize_t bytes = fd < 0 ? fd : file_read_at(fd, &header, sizeof(header), 0);

@@ -39,7 +39,8 @@ static inline bool slot_matches(uint64_t slot, uint64_t of_data)
 
 /* What all files of a brick share. */
 struct sums_home {
-    int root, dir; /* of the brick, and .glusterfs/mortar/bitrot.GENERATION */
+    int root;        /* of the brick */
+    _Atomic int dir; /* .glusterfs/mortar/bitrot.GENERATION; -ENOSPC until there is room for it */
     uint32_t generation;
     uint64_t run;          /* changes when unsynced writes may have been lost */
     _Atomic unsigned open; /* descriptors of tables */
@@ -51,8 +52,9 @@ struct sums {
     int fd;         /* the table */
     bool is_dirty;
     uint64_t size; /* that the file must have; 0: it may have changed since the signer came by */
-    /* While the size is wrong by too many blocks to mark: those that count as bad without a mark.
-     * The size then stays recorded. */
+    bool has_wrong_size;
+    uint64_t wrong_first; /* the first block that it affects */
+    /* While it is wrong by too many blocks to mark: those that count as bad without a mark. */
     uint64_t unmarked_first, unmarked_end;
 };
 

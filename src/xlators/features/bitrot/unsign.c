@@ -95,7 +95,19 @@ static int slots_condemn_cut(struct bitrot *bitrot, struct backing *backing,
     const struct extent beyond = { MAX(extent->start, end * BITROT_BLOCK_BYTES), extent->end };
     const int ret = beyond.start < beyond.end ? slots_edit(backing, &beyond, slot_cut_off) : 0;
 
-    return ret > 0 ? damage_note(bitrot, &backing->gfid) ?: sums_sync(backing) : ret;
+    if (ret > 0)
+        damage_note(bitrot, &backing->gfid);
+    return ret > 0 ? sums_sync(backing) : ret;
+}
+
+/* 1: it is bad. Fails if the block cannot be marked, because the write would then hide that. */
+static int edge_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
+{
+    uint64_t slot;
+
+    if (block_judge(bitrot, backing, block) == 0)
+        return 0;
+    return sums_get(backing->sums, block, 1, &slot) > 0 && slot_state(slot) == SLOT_BAD ? 1 : -EIO;
 }
 
 static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *arg)
@@ -107,9 +119,12 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
 
     if (backing->has_foreign)
         return foreign_remove(bitrot, backing, false);
-    for (unsigned i = 0; i < 1 + (unsigned)(edges[1] != edges[0]); i++)
-        if (!covers(extent, edges[i]))
-            is_damaged |= block_judge(bitrot, backing, edges[i]) < 0;
+    for (unsigned i = 0; i < 1 + (unsigned)(edges[1] != edges[0]); i++) {
+        const int verdict = covers(extent, edges[i]) ? 0 : edge_judge(bitrot, backing, edges[i]);
+        if (verdict < 0)
+            return verdict;
+        is_damaged |= verdict;
+    }
     int ret = slots_condemn_cut(bitrot, backing, extent)
                   ?: slots_edit(backing, extent, slot_unsigned);
     if (ret == -ENOSPC && !is_damaged && !may_have_bad(bitrot))
@@ -153,6 +168,35 @@ static int append_place(struct bitrot *bitrot, struct inode *inode, struct exten
     return MIN(ret, 0);
 }
 
+static bool may_resize(const struct sums *sums, const struct written *written)
+{
+    return sums->size &&
+           (written->appends || written->extent.end > sums->size || has_unmarked(sums) ||
+            (sums->has_wrong_size && written->extent.end > sums->wrong_first * BITROT_BLOCK_BYTES));
+}
+
+/* A truncation to the recorded size changes no data, so the checksums stay. Returns 1, with the
+ * shared lock, if this is one. */
+static int idle_truncation_begin(struct bitrot *bitrot, const struct written *written,
+                                 struct watched **ret_watched)
+{
+    bool is_restored = false;
+
+    for (bool has_looked = false;; has_looked = true) {
+        int ret = watched_enter(bitrot, written->inode, ret_watched);
+        if (ret != 0)
+            return ret;
+        const struct sums *sums = &(*ret_watched)->sums;
+        const bool is_idle = sums->size > 0 && sums->size == written->extent.start;
+        if (is_idle && has_looked && !sums->has_wrong_size)
+            return 1;
+        frwlock_unlock(&(*ret_watched)->lock);
+        ret = is_idle ? watched_run(bitrot, written->inode, size_restore, &is_restored) : 0;
+        if (ret < 0 || !is_idle)
+            return ret;
+    }
+}
+
 /* Returns with the shared lock, unless it fails. */
 static int change_begin(struct bitrot *bitrot, enum fop op, const struct written *written,
                         struct change *change, struct watched **ret_watched)
@@ -163,14 +207,16 @@ static int change_begin(struct bitrot *bitrot, enum fop op, const struct written
                            op == FOP_CREATE || op == FOP_PUT;
     uint64_t cut_at = truncates ? written->extent.start : UINT64_MAX;
 
+    *change = (struct change){ 0 };
+    int ret = truncates ? idle_truncation_begin(bitrot, written, ret_watched) : 0;
+    if (ret != 0)
+        return MIN(ret, 0);
     for (;;) {
-        int ret = watched_enter(bitrot, written->inode, ret_watched);
+        ret = watched_enter(bitrot, written->inode, ret_watched);
         if (ret != 0)
             return ret;
         const struct watched *watched = *ret_watched;
-        const bool resizes = watched->sums.size &&
-                             (written->appends || written->extent.end > watched->sums.size ||
-                              has_unmarked(&watched->sums));
+        const bool resizes = may_resize(&watched->sums, written);
         *change = (struct change){ .extent = written->extent };
         if (watched->sums.kind != SUMS_NONE && written->appends)
             ret = append_place(bitrot, written->inode, &change->extent);
@@ -211,6 +257,9 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
         return ret;
     if (op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE)
         change.extent.end = change.extent.start + (uint64_t)ret;
+    if (!call->client && dict_get(*fop_args_xdata(op, args), BITROT_ENDS_FILE_KEY) &&
+        change.extent.end == written->extent.end)
+        change.extent.end = blocks_up_to(change.extent.end) * BITROT_BLOCK_BYTES;
     (void)!watched_run(bitrot, written->inode, slots_acquit, &change.extent); /* it stays bad */
     return ret;
 }

@@ -52,18 +52,22 @@ void rot_note(struct fragment *fragment, uint64_t offset, uint64_t bytes)
     hop(pool_small(), note_work, &(struct noting){ fragment, { offset, offset + bytes } });
 }
 
-/* A block becomes good when one plain write covers it. */
-static int block_rewrite(const struct fragment *fragment, uint64_t offset)
+/* A block becomes good when one plain write covers it, or all that the fragment has of it. */
+static int block_rewrite(const struct fragment *fragment, uint64_t offset, uint64_t length)
 {
+    AUTO(dict) xdata = dict_new();
     AUTO(fd) fd = fd_anonymous(fragment->inode);
     struct readv_reply stored = { 0 };
 
-    int ret = fd ? fragment_read(fragment, offset, 1, NULL, &stored) : -ENOMEM;
+    int ret = fd && xdata ? fragment_read(fragment, offset, 1, NULL, &stored) : -ENOMEM;
     ret = ret == -EIO ? rot_read(fragment, offset, BITROT_BLOCK_BYTES, &stored) : MIN(ret, 0);
+    const struct writev_args in = {
+        .fd = fd, .offset = offset, .payload = stored.payload, .xdata = xdata
+    };
+    if (ret > 0 && offset + (uint64_t)ret >= length)
+        ret = dict_set_int(xdata, BITROT_ENDS_FILE_KEY, 1) ?: ret;
     if (ret > 0)
-        ret = fragment_run(fragment, FOP_WRITEV,
-                           &(struct writev_args){
-                               .fd = fd, .offset = offset, .payload = stored.payload });
+        ret = fragment_run(fragment, FOP_WRITEV, &in);
     readv_reply_fini(&stored);
     return MIN(ret, 0);
 }
@@ -76,6 +80,6 @@ void rot_clear(const struct fragment *fragment, uint64_t length)
                       BITROT_BLOCK_BYTES;
         for (; at < length && MIN(at + BITROT_BLOCK_BYTES, length) <= range->end;
              at += BITROT_BLOCK_BYTES)
-            (void)!block_rewrite(fragment, at); /* it stays bad */
+            (void)!block_rewrite(fragment, at, length); /* it stays bad */
     }
 }

@@ -1,0 +1,181 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Damage together with a full disk, an absent brick or a change of bricks loses no good copy."""
+import contextlib
+import errno
+import os
+
+import rot
+from rot import BLOCK, flip, read, write
+
+import clinic as clinics
+import harness
+import power
+
+SIZE = 4 * BLOCK + 5000
+
+
+@contextlib.contextmanager
+def filled(test, disk):
+    """No block and no inode is left."""
+    folder = disk.dir + "/filler"
+    os.mkdir(folder)
+    with open(folder + "/large", "wb", buffering=0) as file:
+        for size in 1 << 26, 1 << 20, 4096:
+            while not harness.errno_of(os.posix_fallocate, file.fileno(),
+                                       os.fstat(file.fileno()).st_size, size):
+                pass
+    number = 0
+    while not harness.errno_of(write, f"{folder}/{number}", b"x"):
+        number += 1
+    yield
+    test.run(["rm", "-r", folder])
+
+
+def small_disk(clinic):
+    if not hasattr(clinic, "disk"):
+        clinic.disk = power.Disk(clinic.here, 320)
+    return clinic.disk
+
+
+def remount(volume):
+    volume.mount.umount()
+    volume.mount = volume.clinic.pool.mount(volume.name, args=rot.UNCACHED)
+    volume.root = volume.mount.dir
+
+
+def contents_or_errno(path):
+    try:
+        return b"".join(read(path, at, BLOCK) for at in range(0, 2 * SIZE, BLOCK))
+    except OSError as error:
+        return error.errno
+
+
+def await_contents(volume, files):
+    def wrong():
+        return [name for name, data in files.items()
+                if contents_or_errno(f"{volume.root}/{name}") != data]
+
+    clinics.await_true(lambda: not wrong())
+    volume.test.equal(wrong(), [], volume.name + ": files that are wrong or unreadable")
+
+
+def a_full_disk_hides_no_damage(test, clinic):
+    disk = small_disk(clinic)
+    brick = disk.brick("alone")
+    volume = rot.Volume(clinic, "full", "distribute 1", {"storage.reserve": "0"}, [brick]).enable()
+    volume.put(written=SIZE, truncated=SIZE, emptied=SIZE, grown=50)
+    flip(brick.dir + "/written", 5000)
+    flip(brick.dir + "/truncated", 4 * BLOCK + 9)
+    os.truncate(brick.dir + "/emptied", 0)
+    os.truncate(brick.dir + "/grown", 3 * BLOCK)
+    names = "written", "truncated", "emptied", "grown"
+
+    def check_damaged(when):
+        remount(volume)
+        test.equal([test.run(["cat", f"{volume.root}/{name}"], ok=None).status for name in names],
+                   [1] * len(names), f"cat {when}")
+        test.equal(volume.count("Error count"), len(names), f"damaged files {when}")
+
+    with filled(test, disk):
+        harness.errno_of(write, volume.root + "/written", b"hello")
+        harness.errno_of(os.truncate, volume.root + "/truncated", SIZE - 1000)
+        check_damaged("on the full disk")
+    volume.await_signed()
+    volume.scrub()
+    check_damaged("afterwards")
+    for name in names:
+        os.unlink(f"{volume.root}/{name}")
+    volume.delete()
+
+
+def a_full_brick_starts_and_signs_later(test, clinic):
+    disk = small_disk(clinic)
+    brick = disk.brick("late")
+    volume = rot.Volume(clinic, "late", "distribute 1", bricks=[brick])
+    write(volume.root + "/file", b"data")
+    with filled(test, disk):
+        volume.enable()
+        volume.gluster("stop")
+        volume.gluster("start")
+        remount(volume)
+        test.equal(read(volume.root + "/file"), b"data", "the full brick serves")
+    volume.await_signed()
+    flip(brick.dir + "/file", 0)
+    test.equal(harness.errno_of(read, volume.root + "/file"), errno.EIO, "it has been signed")
+    os.unlink(volume.root + "/file")
+    volume.delete()
+
+
+def append(path):
+    with open(path, "ab", buffering=0) as file:
+        file.write(b"line")
+
+
+def a_brick_that_was_away_still_repairs(test, clinic):
+    """Each of the operations makes the absent brick stale, and leaves the file's end as it is."""
+    operations = {"read": read, "resized": lambda path: os.truncate(path, SIZE),
+                  "written": lambda path: write(path, b"new")}
+    for name, layout in ("pair", "replica 3 arbiter 1"), ("coded", "disperse 3 redundancy 1"):
+        volume = rot.Volume(clinic, name, layout, {"performance.write-behind": "off"}).enable()
+        damaged, absent, _ = volume.bricks
+        if name == "pair":
+            cases = [(verb, change) for verb in (*operations, "append")
+                     for change in (512, -1000, -3 * BLOCK)]
+        else:
+            cases = [(verb, 512) for verb in operations]
+        files = volume.put(**{f"{verb}{change}": SIZE for verb, change in cases})
+        clinics.unplug_disk(absent)
+        for verb, change in cases:
+            file = f"{verb}{change}"
+            os.truncate(f"{damaged.dir}/{file}", os.stat(f"{damaged.dir}/{file}").st_size + change)
+            error = harness.errno_of(operations.get(verb, append), f"{volume.root}/{file}")
+            if verb == "append":
+                test.equal(error, errno.EIO, "an append to an unknown end")
+            if verb == "written" and not error:
+                files[file] = b"new" + files[file][3:]
+        clinics.plug_disk(absent)
+        volume.gluster("start", "force")
+        await_contents(volume, files)
+        volume.await_repaired()
+        volume.delete()
+
+
+def the_only_good_copy_is_not_dropped(test, clinic):
+    volume = rot.Volume(clinic, "kept", "replica 2").enable()
+    files = volume.put(file=SIZE)
+    damaged, good = volume.bricks
+    new, = clinic.pool.new_bricks(1)
+    volume.gluster("heal", "disable")
+    flip(damaged.dir + "/file", 0)
+    volume.scrub()
+    for words in (["replace-brick", "kept", good.name, new.name, "commit", "force"],
+                  ["remove-brick", "kept", "replica", "1", good.name, "force"]):
+        result = clinic.here.try_gluster("volume", *words)
+        test.check(result.status != 0 and "bad blocks" in result.text, result.text)
+    volume.gluster("heal", "enable")
+    volume.gluster("replace-brick", damaged.name, new.name, "commit", "force")
+    volume.await_true(lambda: os.path.exists(new.dir + "/file")
+                      and read(new.dir + "/file") == files["file"], "the damaged brick can go")
+    volume.delete()
+
+
+def a_repair_keeps_holes(test, clinic):
+    volume = rot.Volume(clinic, "sparse", "replica 2").enable()
+    for offset in 0, 40 * BLOCK:
+        write(volume.root + "/file", b"data", offset)
+    volume.await_signed()
+    copy = volume.bricks[0].dir + "/file"
+    os.truncate(copy, 1000)
+    volume.scrub()
+    volume.await_repaired()
+    test.check(read(copy) == b"data".ljust(40 * BLOCK, b"\0") + b"data", "the copy")
+    test.check(os.stat(copy).st_blocks * 512 < 4 * BLOCK, "its hole")
+    volume.delete()
+
+
+if __name__ == "__main__":
+    harness.main(lambda test: clinics.Clinic(test).run_cases([
+        a_full_disk_hides_no_damage, a_full_brick_starts_and_signs_later,
+        a_brick_that_was_away_still_repairs, the_only_good_copy_is_not_dropped,
+        a_repair_keeps_holes]), __doc__, clinics.add_arguments)
