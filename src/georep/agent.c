@@ -18,6 +18,7 @@ enum {
     TAKEOVER_MS = AGENT_LEASE_MS + 1000,
     LEASE_POLL_MS = 100,
     LEASE_PATIENCE_S = 60,
+    LEASE_GRACE_S = 10,
     BYTES_MAX = 16 << 20,
 };
 
@@ -374,10 +375,13 @@ static int serve_commit(struct agent *agent, const struct geo_message *in, struc
     return ret;
 }
 
+/* An idle session must not count as current while its secondary is gone. */
 static int serve_ping(struct agent *agent, const struct geo_message *in, struct geo_message *out)
 {
-    (void)agent, (void)in, (void)out;
-    return 0;
+    (void)in, (void)out;
+    return agent->lease_until_ns && env_now_ns() > agent->lease_until_ns + LEASE_GRACE_S * NS_PER_S
+               ? -ESHUTDOWN
+               : 0;
 }
 
 /* --- requests --------------------------------------------------------------------------------- */

@@ -212,7 +212,16 @@ static int inode_put(const struct placing *placing, const struct tree_entry *to)
     return tree_place(agent->graph, &placing->own.gfid, &from) ?: name_move(agent, &from, to);
 }
 
-/* The occupant keeps a name in the staging directory. Between files, the name never disappears. */
+static int name_unlink(struct agent *agent, const struct tree_entry *entry)
+{
+    AUTO(inode) parent = inode_get(agent->graph->inodes, &entry->parent);
+    const struct unlink_args in = { .parent = parent, .name = entry->name };
+
+    return parent ? MIN(agent_change(agent, FOP_UNLINK, &in), 0) : -ENOMEM;
+}
+
+/* The occupant keeps a name in the staging directory. Between files, the name never disappears,
+ * unless the occupant can have no further one. */
 static int occupant_replace(const struct placing *placing)
 {
     struct agent *agent = placing->agent;
@@ -224,8 +233,15 @@ static int occupant_replace(const struct placing *placing)
     if (S_ISDIR(placing->occupant.mode) || S_ISDIR(placing->in->stat.mode))
         return name_move(agent, &placing->entry, &parked) ?: inode_put(placing, &placing->entry);
     ret = staging_entry(agent, &staged) ?: inode_put(placing, &staged);
-    return ret ?: name_link(agent, &placing->occupant.gfid, &parked)
-               ?: name_move(agent, &staged, &placing->entry);
+    if (ret < 0)
+        return ret;
+    ret = name_link(agent, &placing->occupant.gfid, &parked);
+    if (ret == -EMLINK)
+        ret = name_move(agent, &placing->entry, &parked);
+    ret = ret ?: name_move(agent, &staged, &placing->entry);
+    if (ret < 0) /* the newcomer is still empty, or has another name */
+        (void)!name_unlink(agent, &staged);
+    return ret;
 }
 
 static int stat_or_none(int ret, struct iatt *stat)

@@ -6,6 +6,7 @@
 
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/recall.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/data/journal.h"
 #include "rpc/georep.h"
@@ -137,7 +138,8 @@ static int create_prepare(struct change *change)
                ?: journal_options_check(change);
 }
 
-/* The secondary is set up first, outside the change, because ssh may take long. */
+/* The secondary is set up first, outside the change, because ssh may take long. So what would
+ * keep the journal from being turned on is checked before that, too. */
 static int create(struct errand *errand)
 {
     struct change *change = &errand->change;
@@ -147,6 +149,7 @@ static int create(struct errand *errand)
     if (!volume)
         return refuse_unknown_volume(change);
     return session_make(errand, volume) ?: data_support_check(change, "geo-replication")
+               ?: (volume_has(volume, JOURNAL_OPTION) ? 0 : leases_recall(change, RECALL_WRITERS))
                ?: geo_keys_set_up(change, volume, errand->session, &errand->note)
                ?: change_run(change, create_prepare);
 }
