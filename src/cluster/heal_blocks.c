@@ -22,10 +22,23 @@ int heal_send_block(struct heal *heal, unsigned sink, const struct bitrot_block 
                             .xdata = xdata);
 }
 
+/* If all copies have grown alike, no disk has done that, and the added bytes may be wanted. */
+static bool is_size_disputed(struct heal *heal, unsigned sink)
+{
+    if (heal_inspect(heal, NULL) < 0 || !(heal->present & BRICK_BIT(sink)))
+        return false;
+    for_each_brick(i, heal->present & heal->cluster->data_bricks)
+        if (heal_stat(heal, i)->size != heal_stat(heal, sink)->size)
+            return true;
+    return dict_get(heal_xattrs(heal, sink), BITROT_IS_CUT_KEY);
+}
+
 static int size_restore(struct heal *heal, const struct bitrot_block *block, unsigned sink)
 {
     AUTO(dict) xdata = dict_new();
 
+    if (!is_size_disputed(heal, sink))
+        return -EALREADY;
     if (!xdata || dict_set_bytes(xdata, BITROT_BLOCKS_KEY, block, sizeof(*block)) < 0)
         return -ENOMEM;
     return heal_send(heal, BRICK_BIT(sink), FOP_IPC, ipc, .op = BITROT_RESTORE_SIZE,

@@ -160,6 +160,22 @@ def the_only_good_copy_is_not_dropped(test, clinic):
     volume.delete()
 
 
+def what_all_copies_have_gained_is_not_cut(test, clinic):
+    volume = rot.Volume(clinic, "edited", "replica 2").enable()
+    files = volume.put(everywhere=SIZE, once=SIZE)
+    volume.gluster("heal", "disable")
+    for brick in volume.bricks:
+        append(brick.dir + "/everywhere")
+    append(volume.bricks[0].dir + "/once")
+    volume.scrub()
+    volume.gluster("heal", "enable")
+    volume.await_true(lambda: volume.count("Error count") == 2, "the other file is repaired")
+    test.equal([read(brick.dir + "/everywhere") == files["everywhere"] + b"line"
+                for brick in volume.bricks], [True, True], "the bricks keep the bytes")
+    os.unlink(volume.root + "/everywhere")
+    volume.delete()
+
+
 def a_repair_keeps_holes(test, clinic):
     volume = rot.Volume(clinic, "sparse", "replica 2").enable()
     for offset in 0, 40 * BLOCK:
@@ -178,4 +194,5 @@ if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         a_full_disk_hides_no_damage, a_full_brick_starts_and_signs_later,
         a_brick_that_was_away_still_repairs, the_only_good_copy_is_not_dropped,
+        what_all_copies_have_gained_is_not_cut,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)
