@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A session gets past what it can, and tells when it cannot."""
 import os
+import pathlib
 import shutil
 
 from sessions import Pair, clinics, harness, sites
@@ -58,13 +59,14 @@ def a_primary_that_is_cut_to_one_set_shows_no_lost_file(test, clinic):
 
 
 def a_refused_session_leaves_the_secondary_alone(test, clinic):
+    if " fuse_passthrough_open" not in pathlib.Path("/proc/kallsyms").read_text("ascii"):
+        test.skip("this kernel has no FUSE passthrough")
+        return
     pair = Pair(clinic, "refused")
-    local = clinic.pool.mount("refused")
-    with open(local.dir + "/image", "w+b", buffering=0) as file:
+    local = clinic.pool.mount("refused", on=clinic.here)
+    with open(local.dir + "/image", "wb", buffering=0) as file:
         file.write(b"data")
         result = pair.session.attempt("create", "push-pem")
-    if result.status == 0:
-        test.skip("needs FUSE passthrough")
     test.check("direct access" in result.text, result.text)
     test.equal(harness.errno_of(os.mkdir, pair.far + "/new"), 0, "the secondary takes changes")
 
@@ -95,4 +97,4 @@ def story(test):
 
 
 if __name__ == "__main__":
-    harness.main(story, __doc__, clinics.add_arguments)
+    harness.main(story, __doc__, clinics.add_arguments, leases=True)
