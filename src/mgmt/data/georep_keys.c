@@ -21,21 +21,38 @@ enum {
     OUTPUT_SIZE = 1024,
 };
 
-/* Returns the exit status, and the last line of the output. */
+static void last_line_read(int fd, char line[OUTPUT_SIZE])
+{
+    ssize_t length = pread(fd, line, OUTPUT_SIZE - 1,
+                           MAX(lseek(fd, 0, SEEK_END) - OUTPUT_SIZE + 1, 0));
+
+    for (line[MAX(length, 0)] = '\0'; length > 0 && strchr("\r\n", line[length - 1]);)
+        line[--length] = '\0';
+    const char *last = strrchr(line, '\n');
+    if (last)
+        memmove(line, last + 1, strlen(last));
+    for (char *at = line; *at; at++)
+        *at = *at < ' ' || *at > '~' ? '?' : *at;
+}
+
+/* Returns the exit status, and the last line of the output, or after a failure of the errors. ssh
+ * keeps no order between the two. */
 static int program_run(const json_t *words, const char *input, unsigned limit_s,
                        char line[OUTPUT_SIZE])
 {
     AUTO_FREE char **argv = geo_argv(words);
     AUTO_FD in = memfd_create("input", MFD_CLOEXEC);
     AUTO_FD out = memfd_create("output", MFD_CLOEXEC);
+    AUTO_FD errors = memfd_create("errors", MFD_CLOEXEC);
     struct process_program program = {
-        .words = argv, .input = in, .output = out, .leads_session = true
+        .words = argv, .input = in, .output = out, .errors = errors, .leads_session = true
     };
     int status = 0;
     pid_t pid;
 
     *line = '\0';
-    if (!argv || in < 0 || out < 0 || pwrite(in, input, strlen(input), 0) != (ssize_t)strlen(input))
+    if (!argv || in < 0 || out < 0 || errors < 0 ||
+        pwrite(in, input, strlen(input), 0) != (ssize_t)strlen(input))
         return -ENOMEM;
     int ret = process_spawn(&program, &pid);
     if (ret < 0)
@@ -44,15 +61,7 @@ static int program_run(const json_t *words, const char *input, unsigned limit_s,
     if (pidfd < 0 || env_poll(pidfd, POLLIN, env_now_ns() + limit_s * NS_PER_S) < 0)
         kill(-pid, SIGKILL);
     ret = waitpid(pid, &status, 0) == pid ? status : -ECHILD;
-    ssize_t length = pread(out, line, OUTPUT_SIZE - 1,
-                           MAX(lseek(out, 0, SEEK_END) - OUTPUT_SIZE + 1, 0));
-    for (line[MAX(length, 0)] = '\0'; length > 0 && strchr("\r\n", line[length - 1]);)
-        line[--length] = '\0';
-    const char *last = strrchr(line, '\n');
-    if (last)
-        memmove(line, last + 1, strlen(last));
-    for (char *at = line; *at; at++)
-        *at = *at < ' ' || *at > '~' ? '?' : *at;
+    last_line_read(ret == 0 || lseek(errors, 0, SEEK_END) == 0 ? out : errors, line);
     return ret;
 }
 
