@@ -9,6 +9,7 @@ import rot
 from rot import BLOCK, flip, read, write
 
 import clinic as clinics
+import cluster
 import harness
 import power
 
@@ -89,6 +90,27 @@ def a_full_disk_hides_no_damage(test, clinic):
     volume.delete()
 
 
+def a_full_btrfs_drops_no_checksums(test, clinic):
+    """There even a slot cannot be overwritten."""
+    image, disk = test.fresh_dir("btrfs") + "/image", clinic.here.dir + "/btrfs"
+    os.mkdir(disk)
+    for words in (["truncate", "--size=300M", image], ["mkfs.btrfs", "-q", image],
+                  ["mount", "-o", "loop", image, disk]):
+        test.run(words)
+    brick = cluster.Brick(clinic.here, disk + "/brick")
+    volume = rot.Volume(clinic, "btrfs", "distribute 1", {"storage.reserve": "0"}, [brick]).enable()
+    volume.put(file=SIZE)
+    flip(brick.dir + "/file", 2 * BLOCK)
+    test.run(["sh", "-c", 'for n in 1 2 3; do cat /dev/zero >"$0/z$n"; sync -f "$0"; done; '
+              'for n in $(seq 300); do head -c 4096 /dev/zero >"$0/s$n" || break; done', disk],
+             ok=None)
+    harness.errno_of(write, volume.root + "/file", b"new")
+    test.equal(harness.errno_of(read, volume.root + "/file", 2 * BLOCK, 9), errno.EIO, "the rot")
+    test.run(["sh", "-c", 'rm "$0"/z? "$0"/s*; sync -f "$0"', disk])
+    os.unlink(volume.root + "/file")
+    volume.delete()
+
+
 def a_full_brick_starts_and_signs_later(test, clinic):
     disk = small_disk(clinic)
     brick = disk.brick("late")
@@ -160,6 +182,59 @@ def the_only_good_copy_is_not_dropped(test, clinic):
     volume.delete()
 
 
+def a_cut_loses_no_unsigned_end(test, clinic):
+    volume = rot.Volume(clinic, "log", "replica 2").enable()
+    files = volume.put(far=SIZE, near=SIZE)
+    volume.gluster("bitrot", "signing-time", "600")
+    short = volume.bricks[0].dir
+    for name, size in ("far", BLOCK + 9), ("near", 3 * BLOCK + 9):
+        write(f"{volume.root}/{name}", b"line", SIZE)
+        os.truncate(f"{short}/{name}", size)
+    volume.scrub()
+    clinics.await_true(lambda: all(read(f"{short}/{name}") == data + b"line"
+                                   for name, data in files.items()))
+    test.equal([len(read(f"{short}/{name}")) for name in files], [SIZE + 4] * 2, "the sizes")
+    volume.delete()
+
+
+def a_damaged_brick_that_dies_in_a_write_is_repaired(test, clinic):
+    volume = rot.Volume(clinic, "dying", "replica 2", {"cluster.post-op-delay-secs": "5"}).enable()
+    files = volume.put(file=SIZE)
+    damaged = volume.bricks[0]
+    flip(damaged.dir + "/file", 9)
+    with open(volume.root + "/file", "r+b", buffering=0) as file:
+        file.write(b"new")
+        os.fsync(file.fileno())
+        damaged.kill()
+    volume.gluster("start", "force")
+    await_contents(volume, {"file": b"new" + files["file"][3:]})
+    volume.await_repaired()
+    test.equal(read(damaged.dir + "/file", 9, 1), files["file"][9:10], "the damaged byte")
+    volume.delete()
+
+
+def a_restored_file_keeps_its_checksums_in_a_power_cut(test, clinic):
+    disk = small_disk(clinic)
+    bricks = [disk.brick("cut"), *clinic.pool.new_bricks(1)]
+    volume = rot.Volume(clinic, "power", "replica 2", bricks=bricks).enable()
+    files = volume.put(file=SIZE)
+    copy = bricks[0].dir + "/file"
+    os.truncate(copy, 2 * SIZE)
+    read(volume.root + "/file")
+    volume.await_true(lambda: os.stat(copy).st_size == SIZE, "the size is restored")
+    volume.await_repaired()
+    flip(copy, 9)
+    test.run(["sync", "-f", copy])
+    disk.shut_down(commits_journal=True)
+    bricks[0].kill()
+    disk.remount()
+    volume.gluster("start", "force")
+    volume.await_signed()
+    volume.scrub()
+    volume.await_true(lambda: read(copy) == files["file"], "the later rot is repaired")
+    volume.delete()
+
+
 def what_all_copies_have_gained_is_not_cut(test, clinic):
     volume = rot.Volume(clinic, "edited", "replica 2").enable()
     files = volume.put(everywhere=SIZE, once=SIZE)
@@ -195,4 +270,6 @@ if __name__ == "__main__":
         a_full_disk_hides_no_damage, a_full_brick_starts_and_signs_later,
         a_brick_that_was_away_still_repairs, the_only_good_copy_is_not_dropped,
         what_all_copies_have_gained_is_not_cut,
+        a_cut_loses_no_unsigned_end, a_damaged_brick_that_dies_in_a_write_is_repaired,
+        a_restored_file_keeps_its_checksums_in_a_power_cut, a_full_btrfs_drops_no_checksums,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)

@@ -33,6 +33,23 @@ static int copy_from_any(struct heal *heal, const struct bitrot_block *block, br
     return -EIO;
 }
 
+/* A cut may also have taken blocks that were not signed yet. They are not listed, so the sink
+ * leaves them to an ordinary heal, before a repair makes its end look good. */
+static int demote_if_short(struct heal *heal, const struct bitrot_block *block, brick_set sources,
+                           unsigned sink)
+{
+    const uint64_t end = (be64toh(block->number) + 1) * BITROT_BLOCK_BYTES;
+    const uint64_t own = heal_stat(heal, sink)->size;
+    const brick_set losers[MARK_KINDS] = { [MARK_DATA] = BRICK_BIT(sink) };
+
+    for_each_brick(i, end >= own ? sources & heal->cluster->data_bricks : 0)
+        if (heal_stat(heal, i)->size > end)
+            return heal_demote(heal, losers);
+    return 0;
+}
+
+/* A sink that has died in a write is preferred, but the other sources have missed nothing that was
+ * acknowledged. */
 static int copy_from_current(struct heal *heal, const struct bitrot_block *block, unsigned sink)
 {
     HEAL_LOCK whole = { .heal = heal };
@@ -45,7 +62,10 @@ static int copy_from_current(struct heal *heal, const struct bitrot_block *block
                                                           &replica_job(heal)->changelog, MARK_DATA,
                                                           sources)
                                         : 0;
-    return copy_from_any(heal, block, preferred, sink, true);
+    const brick_set holders = heal->cluster->data_bricks & ~BRICK_BIT(sink);
+    const brick_set chosen = preferred & holders ?: sources & holders;
+    return demote_if_short(heal, block, chosen, sink)
+               ?: copy_from_any(heal, block, chosen, sink, true);
 }
 
 /* A checksum does not cover trailing zeros, so it cannot confirm where the file ends. Returns the

@@ -74,8 +74,7 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
         damage_note(bitrot, &backing->gfid);
     if (judged != slot) {
         const bool was_dirty = backing->sums->is_dirty;
-        ret = sums_put(backing, block, 1, &judged)
-                  ?: (was_dirty ? sums_sync(backing) : sums_settle(backing));
+        ret = sums_put(backing, block, 1, &judged) ?: sums_keep_verdicts(backing, was_dirty);
     }
     if (ret < 0)
         log_warn(bitrot->xl, ret, "cannot record the state of a block of gfid %s",

@@ -82,6 +82,7 @@ int size_judge(struct bitrot *bitrot, struct backing *backing)
 {
     struct wrong_blocks wrong;
     char gfid[UUID_TEXT_SIZE];
+    const bool was_dirty = backing->sums->is_dirty;
     bool has_changed = false;
 
     if (!wrong_blocks_of(backing, &wrong))
@@ -95,7 +96,7 @@ int size_judge(struct bitrot *bitrot, struct backing *backing)
                   gfid_format(&backing->gfid, gfid), (uint64_t)backing->st.st_size,
                   backing->sums->size);
         count_add(&bitrot->detected, 1);
-        ret = ret ?: sums_sync(backing);
+        ret = ret ?: sums_keep_verdicts(backing, was_dirty);
     }
     backing->sums->has_wrong_size = true;
     backing->sums->wrong_first = wrong.first;
@@ -108,12 +109,13 @@ int size_judge(struct bitrot *bitrot, struct backing *backing)
 static int edge_unsign(struct backing *backing, uint64_t block)
 {
     const uint64_t bad = SLOT_BAD;
+    const bool was_dirty = backing->sums->is_dirty;
     uint64_t slot;
     const int ret = sums_get(backing->sums, block, 1, &slot);
 
     if (ret < 0 || slot == SLOT_BAD || !block_matches(backing->fd, block, slot))
         return MIN(ret, 0);
-    return sums_put(backing, block, 1, &bad) ?: sums_sync(backing);
+    return sums_put(backing, block, 1, &bad) ?: sums_keep_verdicts(backing, was_dirty);
 }
 
 int size_release(struct backing *backing, uint64_t cut_at)
@@ -157,9 +159,11 @@ int size_restore(struct bitrot *bitrot, struct backing *backing, void *ret_is_re
     if (has_unmarked(sums) && sums->size > (uint64_t)backing->st.st_size)
         return -EIO; /* lost blocks without a mark would pass for holes */
     assert(sums->size > 0);
+    const bool was_dirty = sums->is_dirty;
     *(bool *)ret_is_restored = true;
     const int ret = slots_clear_from(backing, blocks_up_to(sums->size))
-                        ?: sums_sync(backing) ?: backing_mend(backing, resize, NULL);
+                        ?: sums_keep_verdicts(backing, was_dirty)
+                        ?: backing_mend(backing, resize, NULL);
     if (ret < 0)
         return ret;
     backing->st.st_size = (off_t)sums->size;

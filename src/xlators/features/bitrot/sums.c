@@ -206,6 +206,13 @@ int sums_settle(struct backing *backing)
     return env_fsync(sums->fd, true) ?: header_write(sums, 0);
 }
 
+int sums_keep_verdicts(struct backing *backing, bool was_dirty)
+{
+    return was_dirty || backing->sums->kind != SUMS_TABLE || !backing->sums->is_dirty
+               ? sums_sync(backing)
+               : sums_settle(backing);
+}
+
 int sums_record_size(struct backing *backing)
 {
     struct sums *sums = backing->sums;

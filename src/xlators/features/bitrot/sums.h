@@ -92,6 +92,8 @@ must_check int sums_touch(const struct sums *sums, uint64_t first, unsigned coun
 must_check int sums_put(struct backing *backing, uint64_t first, unsigned count,
                         const uint64_t *slots);
 must_check int sums_sync(const struct backing *backing);
+/* After only verdicts have changed: syncs, and settles a table that was settled before. */
+must_check int sums_keep_verdicts(struct backing *backing, bool was_dirty);
 /* Lets the table outlive a crash of the host. The signed data must have been synced. */
 must_check int sums_settle(struct backing *backing);
 /* Records the file's present size, after syncing it. */

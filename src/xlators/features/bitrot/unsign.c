@@ -110,6 +110,7 @@ static int edge_judge(struct bitrot *bitrot, struct backing *backing, uint64_t b
     return sums_get(backing->sums, block, 1, &slot) > 0 && slot_state(slot) == SLOT_BAD ? 1 : -EIO;
 }
 
+/* On a full disk, only a change that keeps no byte may drop the checksums of the whole file. */
 static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     const struct extent *extent = arg;
@@ -127,7 +128,8 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
     }
     int ret = slots_condemn_cut(bitrot, backing, extent)
                   ?: slots_edit(backing, extent, slot_unsigned);
-    if (ret == -ENOSPC && !is_damaged && !may_have_bad(bitrot))
+    if (ret == -ENOSPC && extent->start == 0 && extent->end == UINT64_MAX && !is_damaged &&
+        !may_have_bad(bitrot))
         return sums_drop(backing);
     if (ret > 0 || (ret == 0 && before.kind == SUMS_INLINE))
         ret = sums_sync(backing);
@@ -138,7 +140,9 @@ static int resize_prepare(struct bitrot *bitrot, struct backing *backing, void *
 {
     const int ret = size_release(backing, *(const uint64_t *)cut_at);
 
-    return ret == -ENOSPC && !may_have_bad(bitrot) ? sums_drop(backing) : ret;
+    return ret == -ENOSPC && *(const uint64_t *)cut_at == 0 && !may_have_bad(bitrot)
+               ? sums_drop(backing)
+               : ret;
 }
 
 static uint64_t slot_replaced(uint64_t slot, bool is_covered)
