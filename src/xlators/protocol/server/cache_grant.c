@@ -315,10 +315,9 @@ int cache_grant_call(struct session *session, struct call *call, enum fop op, co
 
     if (asks_for_leases(op, args))
         return read_leased(session, call, op, args, reply);
-    if (op == FOP_IPC)
-        return serve_ipc(session, call, args, reply);
     if (!footprint_of(op, args, &footprint))
-        return fence_call(session, call, op, args, reply);
+        return op == FOP_IPC ? serve_ipc(session, call, args, reply)
+                             : fence_call(session, call, op, args, reply);
     if (footprint.name_count > 0)
         return change_names(session, call, op, args, reply, &footprint);
     int ret = fence_call(session, call, op, args, reply);
