@@ -220,7 +220,8 @@ def a_restored_file_keeps_its_checksums_in_a_power_cut(test, clinic):
     files = volume.put(file=SIZE)
     copy = bricks[0].dir + "/file"
     os.truncate(copy, 2 * SIZE)
-    read(volume.root + "/file")
+    remount(volume)
+    os.stat(volume.root + "/file")  # a scrub would also settle the checksums
     volume.await_true(lambda: os.stat(copy).st_size == SIZE, "the size is restored")
     volume.await_repaired()
     flip(copy, 9)
