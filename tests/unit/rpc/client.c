@@ -27,7 +27,7 @@ static struct {
     int64_t next_fd, released;
     uint32_t flags;               /* of the latest OPEN, CREATE, WRITE or READ */
     struct rpc_cred cred;         /* of the latest operation */
-    int lose_every, seen;         /* each time that so many were seen, one is lost */
+    _Atomic int lose_every, seen; /* each time that so many were seen, one is lost */
     int lose;                     /* so many operations end the connection instead of an answer */
     int setvolume_errno;          /* refuse SETVOLUME with it */
     char identities[4][400];
@@ -264,7 +264,8 @@ static int brick_work(enum fop op, const union fop_args *args, union fop_reply *
 
 static bool brick_loses(struct rpc_request *req)
 {
-    bool is_due = brick.lose_every && ++brick.seen % brick.lose_every == 0;
+    const int every = brick.lose_every;
+    bool is_due = every && ++brick.seen % every == 0;
     if (brick.lose == 0 && !is_due)
         return false;
     brick.lose -= brick.lose > 0;
