@@ -127,8 +127,6 @@ def story(test):
             change(test, pool, volume, mount)
             tasks.check_same(test, tasks.snapshot(mount.dir), before, "nothing visible changed")
     after = tasks.snapshot(pool.mount("v", args=FRESH).dir)
-    for folder in ("/a", "/a/b"):  # with one subvolume nothing hides the layout from root
-        del after[folder][-2][tasks.LAYOUT]
     tasks.check_same(test, after, before, "a new mount of the remaining brick sees the same")
 
 
