@@ -12,7 +12,8 @@ bool sizes_differ(const struct replicate *rep, brick_set set, const uint64_t siz
     return false;
 }
 
-/* A repair may have come between the two looks. It leaves the size that another replica had. */
+/* A repair may have come between the two looks. It leaves the size that another replica had, if
+ * there is one. */
 static brick_set repaired_of(const struct fanout *fan, const uint64_t size[REPLICAS_MAX])
 {
     const brick_set answered = legs_succeeded(fan);
@@ -20,6 +21,8 @@ static brick_set repaired_of(const struct fanout *fan, const uint64_t size[REPLI
 
     for_each_brick(i, answered) {
         const uint64_t now = fan->leg[i].reply.fstat.stat.size;
+        if (now != size[i] && answered == BRICK_BIT(i))
+            return answered;
         for_each_brick(j, now != size[i] ? answered : 0)
             if (size[j] == now && fan->leg[j].reply.fstat.stat.size == now)
                 repaired |= BRICK_BIT(i);
