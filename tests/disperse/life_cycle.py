@@ -5,6 +5,7 @@ replaced and restored bricks, and the commands that it refuses."""
 import errno
 import os
 import shutil
+import time
 
 import support
 from support import LIMIT_S, MIB
@@ -157,6 +158,19 @@ def empty_bricks_hide_no_blocks(pool):
     volume.command("replace-brick", brick.name, new.name, "commit", "force")
 
 
+def a_brick_counts_as_soon_as_it_has_started(volume):
+    for index in range(2):
+        volume.await_healed()
+        away = volume.bricks[index:index + volume.redundancy]
+        for brick in away:
+            volume.command("reset-brick", brick.name, "start")
+        time.sleep(3.5 + index / 2)     # the heal daemon now tries only once a second
+        volume.command("start", "force")
+        with volume.without(range(-volume.redundancy, 0)):
+            volume.test.equal(volume.command("heal", "info").count("Status: Connected"),
+                              volume.data, "others may stop at once")
+
+
 def commands_refuse(volume):
     volume.refuses(f"heal accept-brick {volume.bricks[1].name}", "only a copied brick")
     volume.refuses("heal split-brain latest-mtime /edited", "dispersed")
@@ -179,6 +193,8 @@ def run(test):
         too_few_fragments_fail(volume)
     with test.step("replaced and restored bricks", LIMIT_S):
         bricks_are_rebuilt(volume)
+    with test.step("a brick that has just started", LIMIT_S):
+        a_brick_counts_as_soon_as_it_has_started(volume)
     with test.step("refusals", LIMIT_S):
         commands_refuse(volume)
     test.equal([support.undo_logs(brick) for brick in volume.bricks], [[]] * len(volume.bricks),

@@ -17,6 +17,8 @@ enum {
     MEMBER_LIMIT_S = 60,
     LEAVING_S_MAX = 3600,
     CHECKS_MAX = 3,
+    RECONNECT_LIMIT_S = 5,
+    RECONNECT_POLL_MS = 50,
     CHANGELOG_WORDS = 3
 };
 
@@ -183,6 +185,36 @@ static json_t *copies_ask(struct change *change, const json_t *leaving, size_t i
                             MEMBER_LIMIT_S);
 }
 
+/* *states is filled on first need, because a server that hangs delays it. */
+static bool daemon_misses_brick(struct change *change, json_t **states)
+{
+    json_auto_t *reply = heal_service_ask(change->glusterd, change->volume, "heal-unfilled",
+                                          json_object(), RECONNECT_LIMIT_S);
+    const json_t *connected = json_object_get(reply, "connected");
+
+    for (unsigned i = 0; i < change->volume->brick_count; i++) {
+        json_auto_t *id = heal_brick_id(change->volume, i);
+        if (!json_is_false(json_object_get(connected, json_string_value(id))))
+            continue;
+        if (!*states)
+            *states = servers_brick_states(change->glusterd, change->volume);
+        if (command_truth(json_array_get(*states, i), "online"))
+            return true;
+    }
+    return false;
+}
+
+/* The heal daemon takes a moment to reach a brick that has just started, and until then it judges
+ * the set as if that brick were down. */
+static void daemon_await_bricks(struct change *change)
+{
+    const uint64_t until_ns = env_now_ns() + RECONNECT_LIMIT_S * NS_PER_S;
+    json_auto_t *states = NULL;
+
+    while (env_now_ns() < until_ns && daemon_misses_brick(change, &states))
+        env_sleep(RECONNECT_POLL_MS * NS_PER_MS);
+}
+
 /* Tells the bricks with these ids, or all with NULL, not to blame the others for so long. One that
  * is down acknowledges nothing, and one of an earlier version does not understand. Returns whether
  * that was news to one of them. */
@@ -253,6 +285,7 @@ int member_check_dispensable(struct change *change, const json_t *leaving, enum 
     if (change->volume->status != VOLUME_STARTED)
         return refuse(change, "Start volume %s first, so that pending heals can be checked",
                       change->name);
+    daemon_await_bricks(change);
     /* Writes that need a leaving brick fail, so a plain refusal comes before it is told. */
     int ret = copies_check(change, leaving, departure, false);
     if (ret < 0)
@@ -273,6 +306,7 @@ int member_check_dispensable(struct change *change, const json_t *leaving, enum 
 
 int member_check_resettable(struct change *change, unsigned index)
 {
+    daemon_await_bricks(change);
     json_auto_t *ids = json_pack("[o]", heal_brick_id(change->volume, index));
     json_auto_t *reply = ids ? copies_ask(change, ids, 0, DEPARTURE_REPLACE, false) : NULL;
     const char *obstacle = command_text(reply, "obstacle", "");
