@@ -222,16 +222,21 @@ def a_start_can_be_given_up(test):
     test.check(not harness.is_mount_point(target), "nothing is mounted")
 
 
+def start_until_pid_file(local):
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(local.pid_file)
+    process = subprocess.Popen(local.argv("-N"), stdin=subprocess.DEVNULL)
+    while not os.path.exists(local.pid_file) or not read(local.pid_file).endswith("\n"):
+        if process.poll() is not None:
+            raise harness.Failed("it ended by itself")
+    return process
+
+
 def who_reads_the_pid_file_may_signal(test, local):
     """As logrotate does, at whatever moment."""
     local.write("1", "")
     for _ in range(test.number(5, 50)):
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(local.pid_file)
-        process = subprocess.Popen(local.argv("-N"), stdin=subprocess.DEVNULL)
-        while not os.path.exists(local.pid_file) or not read(local.pid_file).endswith("\n"):
-            if process.poll() is not None:
-                raise harness.Failed("it ended by itself")
+        process = start_until_pid_file(local)
         process.send_signal(signal.SIGHUP)
         test.require(harness.wait_for(lambda: harness.is_mount_point(local.dir) or
                                       process.poll() is not None, 20)[0], "it mounts or ends")
@@ -242,11 +247,7 @@ def who_reads_the_pid_file_may_signal(test, local):
 def a_statedump_during_the_start_is_written_later(test, local):
     local.write("1", "")
     for _ in range(test.number(3, 30)):
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(local.pid_file)
-        process = subprocess.Popen(local.argv("-N"), stdin=subprocess.DEVNULL)
-        while not os.path.exists(local.pid_file) or not read(local.pid_file).endswith("\n"):
-            test.require(process.poll() is None, "it runs")
+        process = start_until_pid_file(local)
         process.send_signal(signal.SIGUSR1)
         pattern = f"/var/run/gluster/glusterdump.{process.pid}.dump.*[0-9]"
         test.check(harness.wait_for(lambda p=pattern: glob.glob(p), 20)[0], "the statedump")
