@@ -134,7 +134,7 @@ static bool has_damaged_size(struct heal *heal)
     if (!sources || marks_agreeing_size(holders, size) == holders)
         return false;
     const struct cluster_view view = view_connected(heal->cluster, &heal->call);
-    return sizes_intact(&view, heal->fd, sources, size) != sources;
+    return !sizes_confirmed(&view, heal->fd, sources, size);
 }
 
 static int data_step(struct heal *heal, struct heal_verdict *data, struct heal_lock *whole)

@@ -30,20 +30,40 @@ static brick_set repaired_of(const struct fanout *fan, const uint64_t size[REPLI
     return repaired;
 }
 
-brick_set sizes_intact(const struct cluster_view *view, struct fd *fd, brick_set set,
-                       const uint64_t size[REPLICAS_MAX])
+/* A leg fails with EIO if damage may have changed the brick's size. */
+static struct fanout *ends_check(const struct cluster_view *view, struct fd *fd, brick_set set,
+                                 const uint64_t size[REPLICAS_MAX])
 {
     AUTO(dict) xdata = dict_new();
     uint64_t least = INT64_MAX;
 
-    set &= view->cluster->data_bricks;
     for_each_brick(i, set)
         least = MIN(least, size[i]);
     if (!fd || !xdata || dict_set_int(xdata, BITROT_CHECK_END_KEY, (int64_t)least) < 0)
-        return 0;
+        return NULL;
     const struct fstat_args in = { .fd = fd, .xdata = xdata };
-    AUTO(fanout) fan = view_fanout(view, set, FOP_FSTAT, &in);
-    if (!fan)
-        return 0;
-    return set & ~legs_failed_with(fan, -EIO) & ~repaired_of(fan, size);
+    return view_fanout(view, set, FOP_FSTAT, &in);
+}
+
+brick_set sizes_intact(const struct cluster_view *view, struct fd *fd, brick_set set,
+                       const uint64_t size[REPLICAS_MAX])
+{
+    set &= view->cluster->data_bricks;
+    AUTO(fanout) fan = ends_check(view, fd, set, size);
+
+    return fan ? set & ~legs_failed_with(fan, -EIO) & ~repaired_of(fan, size) : 0;
+}
+
+bool sizes_confirmed(const struct cluster_view *view, struct fd *fd, brick_set set,
+                     const uint64_t size[REPLICAS_MAX])
+{
+    assert((set & ~view->cluster->data_bricks) == 0);
+    AUTO(fanout) fan = ends_check(view, fd, set, size);
+
+    if (!fan || legs_succeeded(fan) != set)
+        return false;
+    for_each_brick(i, set)
+        if (fan->leg[i].reply.fstat.stat.size != size[i])
+            return false;
+    return true;
 }

@@ -10,3 +10,7 @@ bool sizes_differ(const struct replicate *rep, brick_set set, const uint64_t siz
 /* The data bricks of the set for which the given size is not known to be damaged. It asks them. */
 brick_set sizes_intact(const struct cluster_view *view, struct fd *fd, brick_set set,
                        const uint64_t size[REPLICAS_MAX]);
+/* Under the file's lock, where only a repair changes a size: whether each of these data bricks
+ * still has the given size, and knows of no damage to it. */
+bool sizes_confirmed(const struct cluster_view *view, struct fd *fd, brick_set set,
+                     const uint64_t size[REPLICAS_MAX]);
