@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "graph/continuity.h"
 
+#include <endian.h>
+
 #include "core/env_clone.h"
 #include "fop/journal.h"
 #include "graph/own_files.h"
 #include "graph/standing_file.h"
 
-#define GLUSTERFS_DIR ".glusterfs/changelogs"
-
 enum {
     STATE_MAGIC = 0x4d4a5431, /* "MJT1" */
     STATE_BYTES = 64,
+    STATE_THEIRS_OFFSET = 16,
     STATE_LASTING_BYTES = 32, /* the rest differs after a reboot */
 };
 
@@ -22,7 +23,7 @@ static int state_encode(int root, int fd, bool is_clean, struct writer *w)
 
     if (ret < 0)
         return ret;
-    (void)!env_fstatat(root, GLUSTERFS_DIR, &theirs, 0); /* GlusterFS's start changes it */
+    (void)!env_fstatat(root, CONTINUITY_GLUSTERFS_DIR, &theirs, 0); /* it may not exist */
     writer_u32(w, STATE_MAGIC);
     writer_u32(w, is_clean);
     writer_u64(w, own.st_ino);
@@ -61,6 +62,21 @@ enum continuity continuity_check(int root, int dir)
     if (state_matches(root, dir, true))
         return CONTINUITY_STOPPED;
     return state_matches(root, dir, false) ? CONTINUITY_KILLED : CONTINUITY_BROKEN;
+}
+
+uint64_t continuity_foreign_stay(int root, int dir)
+{
+    struct stat theirs;
+    uint64_t seen[2] = { 0 };
+
+    if (env_fstatat(root, CONTINUITY_GLUSTERFS_DIR, &theirs, 0) < 0)
+        return 0;
+    AUTO_FD fd = dir < 0 ? dir : env_openat(dir, CONTINUITY_FILE, O_RDONLY | O_CLOEXEC, 0);
+    const uint64_t seconds = (uint64_t)theirs.st_mtim.tv_sec, ns = (uint64_t)theirs.st_mtim.tv_nsec;
+    if (fd >= 0 && file_read_at(fd, seen, sizeof(seen), STATE_THEIRS_OFFSET) == sizeof(seen) &&
+        be64toh(seen[0]) == seconds && be64toh(seen[1]) == ns)
+        return 0;
+    return (seconds * NS_PER_S + ns) ?: 1;
 }
 
 int continuity_begin(int root, int dir)

@@ -6,6 +6,8 @@
 #include "core/auto.h"
 
 #define CONTINUITY_FILE "state"
+/* GlusterFS creates it, and storage/posix changes its mtime after each of GlusterFS's stays. */
+#define CONTINUITY_GLUSTERFS_DIR ".glusterfs/changelogs"
 
 enum continuity {
     CONTINUITY_BROKEN,  /* the host crashed, the brick was copied, or GlusterFS served it */
@@ -14,6 +16,9 @@ enum continuity {
 };
 
 enum continuity continuity_check(int root, int dir);
+/* If GlusterFS has served the brick since continuity_begin, a number that stands for that stay and
+ * is not 0. */
+uint64_t continuity_foreign_stay(int root, int dir);
 /* Before the first write. */
 must_check int continuity_begin(int root, int dir);
 /* After the last write. It syncs the file system. */

@@ -4,14 +4,18 @@
 #pragma once
 
 #include <assert.h>
+#include <endian.h>
+#include <errno.h>
 #include <stddef.h>
 #include <stdio.h>
 
 #include "core/uuid.h"
+#include "graph/own_files.h"
 
 #define SUMS_XATTR "trusted.bit-rot.mortar"
 #define SUMS_DIR_PREFIX "bitrot." /* and the generation, in .glusterfs/mortar */
 #define SUMS_BAD_DIR "bad"
+#define SUMS_SALT_FILE "salt"
 #define SUMS_PROGRESS_FILE "progress" /* begins with the run */
 
 enum {
@@ -28,7 +32,7 @@ enum sums_kind {
 /* Both are big-endian on disk. */
 struct sums_anchor {
     uint32_t generation, kind;
-    uint64_t inode; /* a copy of the file has no checksums */
+    uint64_t inode; /* XOR the salt. A copy of the file has no checksums */
     uint64_t value;
     uint64_t size; /* as in struct sums; not stored if it is 0 */
 };
@@ -46,4 +50,15 @@ static inline const char *sums_table_path(const gfid_t *gfid, char path[SUMS_PAT
     gfid_format(gfid, text);
     snprintf(path, SUMS_PATH_SIZE, "%.2s/%s", text, text);
     return path;
+}
+
+/* A new salt voids all anchors of the brick at once. Blocks. */
+static inline must_check int sums_salt_read(int dir, uint64_t *ret_salt)
+{
+    AUTO_FD fd = env_openat(dir, SUMS_SALT_FILE, O_RDONLY | O_CLOEXEC, 0);
+    uint64_t stored = 0;
+    const ssize_t bytes = fd < 0 ? fd : file_read_at(fd, &stored, sizeof(stored), 0);
+
+    *ret_salt = be64toh(stored);
+    return bytes == -ENOENT ? 0 : (int)MIN(bytes, 0);
 }

@@ -11,6 +11,7 @@ import cluster
 import harness
 
 SIGNATURE = "trusted.bit-rot.signature"
+OWN = {"small": 5000, "large": 300000}
 
 
 def main(test):
@@ -26,6 +27,10 @@ def main(test):
         server.start(kind)
         server.gluster("volume", "start", "v", "force")
         return pool.mount("v", args=rot.UNCACHED)
+
+    def await_signed():
+        test.require(clinics.await_true(lambda: "Signing" not in bitrot("scrub", "status")),
+                     "signed")
 
     def is_signed(name):
         path = f"{brick.dir}/{name}"
@@ -43,8 +48,7 @@ def main(test):
         rot.flip(brick.dir + "/rotten", 7)
     with test.step("Mortar takes over", limit=200):
         mount = replace_with("ours")
-        test.require(clinics.await_true(lambda: "Signing" not in bitrot("scrub", "status")),
-                     "signed")
+        await_signed()
         test.equal(bitrot("scrub", "status").count("path: "), 1, "one file is damaged")
         test.equal(harness.errno_of(rot.read, mount.dir + "/rotten"), errno.EIO, "the rotten one")
         test.check(not is_signed("good"), "the old signature is gone")
@@ -55,6 +59,36 @@ def main(test):
         mount.umount()
         mount = replace_with("ours")
         test.equal(rot.read(mount.dir + "/good", 0, 8), b"changedx", "it is not called bad")
+        for name, size in OWN.items():
+            rot.write(f"{mount.dir}/{name}", b"y" * size)
+        await_signed()
+        mount.umount()
+    with test.step("GlusterFS changes files and leaves no xattr", limit=200):
+        replace_with("genuine").umount()
+        bitrot("disable")
+        mount = pool.mount("v", kind="genuine")
+        for name, size in OWN.items():
+            rot.write(f"{mount.dir}/{name}", b"z" * (size + 9))
+        mount.umount()
+        bitrot("enable")
+        for _ in range(2):
+            mount = replace_with("ours")
+            for name, size in OWN.items():
+                test.check(rot.read(f"{mount.dir}/{name}") == b"z" * (size + 9), name + " is whole")
+            await_signed()
+            mount.umount()
+    with test.step("the new checksums count after a restart, and in a snapshot", limit=200):
+        server.gluster("volume", "stop", "v")
+        for name in OWN:
+            rot.flip(f"{brick.dir}/{name}", 7)
+        server.gluster("volume", "start", "v")
+        server.gluster("snapshot", "create", "s", "v", "no-timestamp", "force")
+        server.gluster("snapshot", "activate", "s")
+        for volume in "snaps/s/v", "v":
+            mount = pool.mount(volume, args=rot.UNCACHED)
+            for name in OWN:
+                test.equal(harness.errno_of(rot.read, f"{mount.dir}/{name}"), errno.EIO,
+                           f"{name} in {volume}")
 
 
 if __name__ == "__main__":

@@ -32,8 +32,8 @@ import uuid
 
 ROOT_GFID = str(uuid.UUID(int=1))
 OWN = b".glusterfs"
-MORTAR = os.path.join(OWN, b"mortar")   # what only Mortar keeps there, and its seal in unlink/
-SEAL = b"mortar-appends"
+MORTAR = os.path.join(OWN, b"mortar")   # what only Mortar keeps there, and its seals in unlink/
+SEALS = b"mortar-appends", b"mortar-served"
 KINDS = ["root", "gfid", "handle", "dir-handle", "orphan", "nlink", "gfid2path", "stale", "mdata",
          "leftover"]
 BRICK_ONLY = ("trusted.gfid", "trusted.glusterfs.volume-id", "trusted.gfid2path.",
@@ -132,7 +132,7 @@ class Tree:
         found = {start: Object(self.absolute(start), start)}
         for name in sorted(os.listdir(self.absolute(start))):
             relative = os.path.join(start, name)
-            if relative in (OWN, MORTAR) or name == SEAL:
+            if relative in (OWN, MORTAR) or name in SEALS:
                 continue
             one = Object(self.absolute(relative), relative)
             found[relative] = one
@@ -157,7 +157,7 @@ class Tree:
         for place in (b"unlink", b"landfill"):
             path = self.absolute(os.path.join(OWN, place))
             for name in os.listdir(path) if os.path.isdir(path) else []:
-                if name == SEAL:
+                if name in SEALS:
                     continue
                 self.say("leftover", os.path.join(OWN, place, name), "is still there")
         return self.violations

@@ -199,15 +199,21 @@ static void open_hop(void *arg)
     char name[32];
 
     snprintf(name, sizeof(name), SUMS_DIR_PREFIX "%" PRIu32, home->generation);
-    if (home->root < 0)
+    const bool is_first = home->root < 0;
+    if (is_first)
         home->root = env_openat(AT_FDCWD, bitrot->brick, flags, 0);
     home->dir = home->root < 0 ? home->root : own_dir_open(home->root, name);
+    int ret = is_first ? salt_find(home) : 0;
+    if (ret < 0) {
+        env_close(home->dir);
+        home->dir = ret;
+    }
     if (home->dir < 0)
         return;
     own_dirs_remove(home->root, SUMS_DIR_PREFIX, name);
     (void)!env_mkdirat(home->dir, SUMS_BAD_DIR, 0700); /* the open tells */
     bitrot->bad_dir = env_openat(home->dir, SUMS_BAD_DIR, flags, 0);
-    int ret = progress_open(bitrot);
+    ret = progress_open(bitrot);
     if (ret < 0) { /* no later process may trust what this one leaves unsynced */
         env_random(&home->run, sizeof(home->run));
         home->run |= 1;
@@ -252,7 +258,7 @@ static int bitrot_start(struct xlator *xl)
     hop(pool_default(), open_hop, bitrot);
     const int dir = bitrot->home.dir;
     if (dir < 0) {
-        log_error(xl, dir, "cannot create the directory for checksums in %s/.glusterfs",
+        log_error(xl, dir, "cannot open the directory for checksums in %s/.glusterfs",
                   bitrot->brick);
         if (!lacks_room(dir))
             return dir;

@@ -163,6 +163,10 @@ must_check int written_serve(struct bitrot *bitrot, struct call *call, enum fop 
 
 /* --- foreign.c: GlusterFS's xattrs ------------------------------------------------------------ */
 
+/* GlusterFS changes files without removing our checksums, so each of its stays gives the brick a new
+ * salt. Until that is saved, the continuity file must not be written. Both block. */
+must_check int salt_find(struct sums_home *home);
+must_check int salt_save(struct sums_home *home);
 /* All three block. The first takes over a verdict that the file is bad. */
 must_check int foreign_adopt(struct bitrot *bitrot, struct backing *backing);
 /* 0: it does not match its signature. That counts only if the xattrs are still there afterwards. */

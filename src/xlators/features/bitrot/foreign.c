@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "graph/continuity.h"
 #include "graph/own_files.h"
 #include "xlators/features/bitrot/bitrot.h"
 
@@ -20,6 +21,28 @@ enum {
 struct signature {
     uint8_t type, version[8], hash[32];
 };
+
+int salt_find(struct sums_home *home)
+{
+    home->salt = continuity_foreign_stay(home->root, home->dir);
+    home->is_salt_unsaved = home->salt != 0;
+    return home->is_salt_unsaved || home->dir < 0 ? 0 : sums_salt_read(home->dir, &home->salt);
+}
+
+int salt_save(struct sums_home *home)
+{
+    const uint64_t stored = htobe64(home->salt);
+
+    if (!home->is_salt_unsaved)
+        return 0;
+    assert(home->salt != 0);
+    AUTO_FD fd = env_openat(home->dir, SUMS_SALT_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    const int ret = fd < 0 ? fd
+                           : file_write_at(fd, &stored, sizeof(stored), 0)
+                                 ?: env_fsync(fd, false) ?: env_fsync(home->dir, false);
+    home->is_salt_unsaved = ret < 0;
+    return ret;
+}
 
 /* 1: it matches, or has no valid signature. */
 static int signature_check(int fd)

@@ -65,13 +65,13 @@ int progress_open(struct bitrot *bitrot)
     home->run = progress->run;
     bitrot->needs_scan = !progress->is_signed;
     progress->is_signed = false;
-    return progress_write(bitrot) ?: continuity_begin(home->root, home->dir);
+    return progress_write(bitrot) ?: salt_save(home) ?: continuity_begin(home->root, home->dir);
 }
 
 void progress_close(struct bitrot *bitrot)
 {
     bitrot->progress.is_signed = !bitrot->needs_scan && bitrot->queue.count == 0;
-    int ret = progress_write(bitrot) ?: continuity_end(bitrot->home.root, bitrot->home.dir);
+    int ret = progress_write(bitrot) ?: salt_save(&bitrot->home) ?: continuity_end(bitrot->home.root, bitrot->home.dir);
 
     if (ret < 0)
         log_warn(bitrot->xl, ret, "cannot save the scrubber's state");

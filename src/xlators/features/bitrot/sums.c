@@ -121,8 +121,8 @@ static int anchor_write(const struct backing *backing, enum sums_kind kind, uint
                         uint64_t size)
 {
     const struct sums_anchor anchor = { htobe32(backing->home->generation), htobe32(kind),
-                                        htobe64(backing->st.st_ino), htobe64(value),
-                                        htobe64(size) };
+                                        htobe64(backing->st.st_ino ^ backing->home->salt),
+                                        htobe64(value), htobe64(size) };
 
     return env_fsetxattr(backing->fd, SUMS_XATTR, &anchor,
                          size ? sizeof(anchor) : (size_t)SUMS_SHORT_ANCHOR_BYTES, 0);
@@ -312,7 +312,7 @@ static int sums_load(struct backing *backing)
         return (int)bytes;
     if (bytes < SUMS_SHORT_ANCHOR_BYTES ||
         be32toh(anchor.generation) != backing->home->generation ||
-        be64toh(anchor.inode) != backing->st.st_ino)
+        be64toh(anchor.inode) != (backing->st.st_ino ^ backing->home->salt))
         return 0;
     if (backing->has_foreign) /* GlusterFS has served it since */
         return sums_drop(backing);

@@ -42,6 +42,8 @@ struct sums_home {
     int root;        /* of the brick */
     _Atomic int dir; /* .glusterfs/mortar/bitrot.GENERATION; -ENOSPC until there is room for it */
     uint32_t generation;
+    uint64_t salt; /* changes when GlusterFS has served the brick */
+    bool is_salt_unsaved;
     uint64_t run;          /* changes when unsynced writes may have been lost */
     _Atomic unsigned open; /* descriptors of tables */
 };

@@ -7,6 +7,7 @@
 #include <sys/xattr.h>
 
 #include "xlators/storage/posix/appends.h"
+#include "xlators/storage/posix/foreign_stay.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/owner.h"
@@ -270,6 +271,8 @@ int brick_attach(struct posix *posix)
         return ret;
     }
     ret = brick_standing_load(posix);
+    if (ret == 0)
+        ret = foreign_stay_note(posix);
     if (ret == 0)
         ret = appends_open(posix);
     if (ret < 0)

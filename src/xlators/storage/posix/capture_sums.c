@@ -67,17 +67,18 @@ int new_sums_copy(const struct new_brick *brick, const gfid_t *gfid, const struc
     char name[SUMS_PATH_SIZE];
     struct sums_anchor anchor;
     struct stat copy;
+    uint64_t salt = 0;
     const ssize_t bytes = env_fgetxattr(to, SUMS_XATTR, &anchor, sizeof(anchor));
 
     if (bytes < SUMS_SHORT_ANCHOR_BYTES)
         return bytes == -ENODATA || bytes == -ERANGE ? 0 : (int)MIN(bytes, 0);
     snprintf(name, sizeof(name), SUMS_DIR_PREFIX "%" PRIu32, be32toh(anchor.generation));
-    AUTO_FD home = be64toh(anchor.inode) == st->st_ino ? own_dir_find(brick->source, name)
-                                                       : -ENOENT;
-    if (home < 0)
-        return home == -ENOENT ? env_fremovexattr(to, SUMS_XATTR) : home;
-    AUTO_FD new_home = own_dir_open(brick->root, name);
-    int ret = new_home < 0 ? new_home : env_fstat(to, &copy) ?: damage_copy(home, new_home, gfid);
+    AUTO_FD home = own_dir_find(brick->source, name);
+    int ret = home < 0 ? home : sums_salt_read(home, &salt);
+    if (ret == -ENOENT || (ret == 0 && be64toh(anchor.inode) != (st->st_ino ^ salt)))
+        return env_fremovexattr(to, SUMS_XATTR);
+    AUTO_FD new_home = ret ?: own_dir_open(brick->root, name);
+    ret = new_home < 0 ? new_home : env_fstat(to, &copy) ?: damage_copy(home, new_home, gfid);
     if (ret == 0 && be32toh(anchor.kind) == SUMS_TABLE)
         ret = table_copy(home, new_home, gfid);
     if (ret < 0)

@@ -17,6 +17,7 @@ xlator_sources += files(
     'entry.c',
     'evict.c',
     'fdstate.c',
+    'foreign_stay.c',
     'handle.c',
     'health.c',
     'holders.c',

@@ -12,6 +12,7 @@
 #include <errno.h>
 
 #include "xlators/storage/posix/appends.h"
+#include "xlators/storage/posix/foreign_stay.h"
 #include "xlators/storage/posix/handle.h"
 
 static const char in_use[] = "in-use";
@@ -31,7 +32,8 @@ static void each_unlinked(struct posix *posix, unlinked_fn *fn)
         for (ssize_t at = 0; at < ret;) {
             struct dirent64 *entry = (struct dirent64 *)(void *)(buffer.bytes + at);
             if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
-                strcmp(entry->d_name, APPENDS_SEAL) != 0)
+                strcmp(entry->d_name, APPENDS_SEAL) != 0 &&
+                strcmp(entry->d_name, FOREIGN_STAY_SEAL) != 0)
                 fn(posix, entry->d_name);
             at += entry->d_reclen;
         }

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/storage/posix/foreign_stay.h"
+
+#include <errno.h>
+
+#include "graph/continuity.h"
+#include "xlators/storage/posix/appends.h"
+
+static bool has_seal(const struct posix *posix, const char *name)
+{
+    return env_faccessat(posix->unlink_fd, name, F_OK, 0) == 0;
+}
+
+/* The append journal's seal stands in on a full disk, and after a release without our own. It is
+ * not enough, because we also remove that one ourselves. */
+int foreign_stay_note(struct posix *posix)
+{
+    if (has_seal(posix, FOREIGN_STAY_SEAL))
+        return 0;
+    AUTO_FD theirs = env_openat(posix->root_fd, CONTINUITY_GLUSTERFS_DIR,
+                                O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    if (theirs == -ENOENT)
+        return 0; /* GlusterFS has never run here */
+    int ret = MIN(theirs, 0);
+    if (ret == 0 && !has_seal(posix, APPENDS_SEAL))
+        ret = env_utimensat(theirs, NULL, NULL, 0) ?: env_fsync(theirs, false);
+    if (ret == -EROFS)
+        return 0;
+    if (ret < 0) {
+        log_error(posix->xl, ret, "cannot record that GlusterFS has served %s", posix->root_path);
+        return ret;
+    }
+    AUTO_FD seal = env_openat(posix->unlink_fd, FOREIGN_STAY_SEAL, O_WRONLY | O_CREAT | O_CLOEXEC,
+                              0600);
+    if (seal >= 0)
+        best_effort(env_fsync(posix->unlink_fd, false));
+    return 0;
+}

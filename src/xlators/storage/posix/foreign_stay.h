@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Notices that GlusterFS has served the brick since our last start. It changes files behind the
+ * journal and the checksums, which learn of that through graph/continuity.h. */
+#pragma once
+
+#include "xlators/storage/posix/posix.h"
+
+/* An empty file in unlink/, which every start of GlusterFS empties. */
+#define FOREIGN_STAY_SEAL "mortar-served"
+
+/* At the start, inside hop, and before appends_open. */
+must_check int foreign_stay_note(struct posix *posix);
