@@ -96,6 +96,9 @@ must_check int file_condemn(struct bitrot *bitrot, struct backing *backing);
  * damaged files. */
 struct writer;
 must_check int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct writer *out);
+
+/* --- repair.c -------------------------------------------------------------------------------- */
+
 must_check int slots_clear_from(struct backing *backing, uint64_t first);
 /* Lets fn write to the file, and syncs it. Its times and capabilities stay. Blocks. */
 typedef int mend_fn(int fd, const struct backing *backing, const void *arg);

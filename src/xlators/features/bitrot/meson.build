@@ -4,6 +4,7 @@ xlator_sources += files(
     'damage.c',
     'foreign.c',
     'missing.c',
+    'repair.c',
     'scrubber.c',
     'signer.c',
     'size.c',
