@@ -97,7 +97,7 @@ must_check int file_condemn(struct bitrot *bitrot, struct backing *backing);
 struct writer;
 must_check int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct writer *out);
 
-/* --- repair.c -------------------------------------------------------------------------------- */
+/* --- repair.c --------------------------------------------------------------------------------- */
 
 must_check int slots_clear_from(struct backing *backing, uint64_t first);
 /* Lets fn write to the file, and syncs it. Its times and capabilities stay. Blocks. */
@@ -166,8 +166,8 @@ must_check int written_serve(struct bitrot *bitrot, struct call *call, enum fop 
 
 /* --- foreign.c: GlusterFS's xattrs ------------------------------------------------------------ */
 
-/* GlusterFS changes files without removing our checksums, so each of its stays gives the brick a new
- * salt. Until that is saved, the continuity file must not be written. Both block. */
+/* GlusterFS changes files without removing our checksums, so each of its stays gives the brick a
+ * new salt. Until that is saved, the continuity file must not be written. Both block. */
 must_check int salt_find(struct sums_home *home);
 must_check int salt_save(struct sums_home *home);
 /* All three block. The first takes over a verdict that the file is bad. */

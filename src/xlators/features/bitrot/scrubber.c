@@ -71,7 +71,9 @@ int progress_open(struct bitrot *bitrot)
 void progress_close(struct bitrot *bitrot)
 {
     bitrot->progress.is_signed = !bitrot->needs_scan && bitrot->queue.count == 0;
-    int ret = progress_write(bitrot) ?: salt_save(&bitrot->home) ?: continuity_end(bitrot->home.root, bitrot->home.dir);
+    int ret = progress_write(bitrot)
+                  ?: salt_save(&bitrot->home)
+                  ?: continuity_end(bitrot->home.root, bitrot->home.dir);
 
     if (ret < 0)
         log_warn(bitrot->xl, ret, "cannot save the scrubber's state");
