@@ -115,6 +115,7 @@ struct chunk {
     int fd;
     uint64_t first;
     uint64_t wanted;              /* a bit for each block to be read */
+    void *room;                   /* page-aligned, for those blocks; NULL: it is allocated */
     uint64_t found[CHUNK_BLOCKS]; /* their slots; UNSIGNED where the disk fails */
 };
 void chunk_hash(void *chunk); /* for hop */

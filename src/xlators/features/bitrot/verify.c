@@ -15,6 +15,7 @@ enum {
     PIECES = 4,
     PIECE_BLOCKS = CHUNK_BLOCKS / PIECES,
 };
+static_assert(PIECE_BLOCKS * BITROT_BLOCK_BYTES <= BUF_BYTES_MAX, "a piece fits a buffer");
 
 static bool has_checksum(uint64_t slot)
 {
@@ -43,11 +44,12 @@ void chunk_hash(void *arg)
 {
     struct chunk *chunk = arg;
     const unsigned blocks = (unsigned)__builtin_popcountll(chunk->wanted);
-    AUTO_FREE void *data = NULL;
+    AUTO_FREE void *own = NULL;
 
     memset(chunk->found, 0, sizeof(chunk->found));
-    if (posix_memalign(&data, PAGE_BYTES, (size_t)blocks * BITROT_BLOCK_BYTES) != 0)
+    if (!chunk->room && posix_memalign(&own, PAGE_BYTES, (size_t)blocks * BITROT_BLOCK_BYTES) != 0)
         return;
+    char *data = chunk->room ?: own;
     for (unsigned first = 0, count; first < CHUNK_BLOCKS; first += MAX(count, 1u)) {
         for (count = 0; chunk->wanted >> (first + count) & 1;)
             count++;
@@ -56,8 +58,14 @@ void chunk_hash(void *arg)
     }
 }
 
-static void piece_hash(void *piece)
+/* A payload buffer needs no page faults, and a disk fills it with one request. Waiting for it is
+ * safe, because no caller of chunk_verify holds another. */
+static void piece_hash(void *arg)
 {
+    struct chunk *piece = arg;
+    AUTO(buf) buf = buf_get((size_t)__builtin_popcountll(piece->wanted) * BITROT_BLOCK_BYTES);
+
+    piece->room = buf->data;
     hop(pool_data(), chunk_hash, piece);
 }
 
