@@ -15,6 +15,7 @@
 enum {
     /* However many browsers are open, the pool is asked no more often than this. */
     REPORT_AGE_MAX_MS = 2500,
+    QUIET_REPORT_AGE_MAX_MS = 8500, /* every third refresh of a page */
     FILES_AGE_MAX_S = 5,
     EVENTS_MAX = 500,
 };
@@ -46,7 +47,10 @@ struct api_call {
 
 static json_t *report_get(const struct site *site)
 {
-    return monitor_report(site->glusterd->events->monitor, REPORT_AGE_MAX_MS * NS_PER_MS);
+    struct monitor *monitor = site->glusterd->events->monitor;
+    const uint64_t age_ms = monitor_is_quiet(monitor) ? QUIET_REPORT_AGE_MAX_MS : REPORT_AGE_MAX_MS;
+
+    return monitor_report(monitor, age_ms * NS_PER_MS);
 }
 
 static json_t *pool_serve(const struct api_call *call)

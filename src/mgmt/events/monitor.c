@@ -33,6 +33,7 @@ struct monitor {
     struct alarm alarm;
     uint64_t first_ns, due_ns; /* of the first report that counts, and of the next */
     uint64_t peers_digest, bricks_digest;
+    uint64_t wakes, wakes_reported; /* the second as it was when the report was begun */
 
     struct fmutex reporting; /* what follows */
     json_t *report;
@@ -62,6 +63,7 @@ static void report_within(struct monitor *monitor, uint64_t base_ms)
 
 void monitor_wake(struct monitor *monitor)
 {
+    monitor->wakes++;
     report_within(monitor, SOON_MS);
 }
 
@@ -113,6 +115,7 @@ json_t *monitor_report(struct monitor *monitor, uint64_t age_max_ns)
     if (monitor->report && env_now_ns() - monitor->report_ns < age_max_ns)
         return json_incref(monitor->report);
     json_decref(TAKE(monitor->report));
+    monitor->wakes_reported = monitor->wakes;
     AUTO(config) before = pool_get(monitor->glusterd->pool);
     monitor->report = health_report(monitor->glusterd, NULL);
     monitor->report_ns = env_now_ns();
@@ -122,6 +125,11 @@ json_t *monitor_report(struct monitor *monitor, uint64_t age_max_ns)
     if (monitor->report && monitor->report_ns >= monitor->first_ns && !monitor->alarm.is_stopped)
         report_record_locked(monitor);
     return json_incref(monitor->report);
+}
+
+bool monitor_is_quiet(const struct monitor *monitor)
+{
+    return monitor->wakes == monitor->wakes_reported && report_is_quiet(monitor->report);
 }
 
 /* --- what this server knows without asking ---------------------------------------------------- */

@@ -19,3 +19,5 @@ void monitor_wake(struct monitor *monitor) nowait;
 /* A health report that is at most that old: a shared reference, which must not be changed. NULL:
  * out of memory. */
 json_t *monitor_report(struct monitor *monitor, uint64_t age_max_ns);
+/* The latest report shows a healthy pool with no running task, and no change is known since. */
+bool monitor_is_quiet(const struct monitor *monitor) nowait;
