@@ -25,6 +25,7 @@ import sites
 MIB = 1 << 20
 BATCH_FILES, FILE_BYTES = 100, 4096
 LARGE_MIB = 512
+SCRUB_MIB = 4  # that a scrub has in flight
 PROXY_PORT, ONE_WAY_S = 2222, 0.05
 LIMIT_S = 900
 
@@ -77,7 +78,8 @@ def await_copies(brick: cluster.Brick, paths: list[str], size: int = FILE_BYTES)
 def read_direct(path: str, size: int, count: int) -> None:
     """In steps that cover the file."""
     fd = os.open(path, os.O_RDONLY | os.O_DIRECT)
-    with mmap.mmap(-1, size) as room:
+    with mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE) as room:
+        room.madvise(mmap.MADV_HUGEPAGE)  # as the brick's buffers are
         for number in range(count):
             os.preadv(fd, [room], number * (LARGE_MIB * MIB // count))
     os.close(fd)
@@ -101,7 +103,7 @@ def bitrot(_: harness.Test, site: sites.Site) -> None:
 
     def read_all() -> None:
         for file_path in files:
-            read_direct(file_path, MIB, LARGE_MIB)
+            read_direct(file_path, SCRUB_MIB * MIB, LARGE_MIB // SCRUB_MIB)
 
     bricks = [site.pool.create(name).bricks[0] for name in ("unsigned", "signed")]
     for words in ["enable"], ["signing-time", "1"], ["scrub-throttle", "aggressive"]:
@@ -225,7 +227,7 @@ PARTS = {"journal": journal, "bitrot": bitrot, "first-sync": first_sync, "lag": 
 def main(test: harness.Test) -> None:
     site = sites.Site(cluster.Cluster(test, 1, "genuine" if test.args.glusterfs else "ours"))
     for name in ["first-sync"] if test.args.glusterfs else test.args.part or PARTS:
-        with test.step(name, limit=LIMIT_S):
+        with test.step(name, limit=max(LIMIT_S, test.args.files // 100)):
             PARTS[name](test, site)
 
 
