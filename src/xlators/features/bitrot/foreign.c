@@ -71,8 +71,9 @@ static int signature_check(int fd)
 
 int foreign_verify(struct bitrot *bitrot, const gfid_t *gfid)
 {
+    if (!believes_foreign(&bitrot->home))
+        return 1;
     AUTO_FD fd = handle_open(&bitrot->home, gfid, O_RDONLY);
-
     return fd < 0 ? fd : signature_check(fd);
 }
 
@@ -91,7 +92,7 @@ int foreign_remove(struct bitrot *bitrot, struct backing *backing, bool is_bad)
 
 int foreign_adopt(struct bitrot *bitrot, struct backing *backing)
 {
-    return env_fgetxattr(backing->fd, BAD_XATTR, NULL, 0) > 0
+    return believes_foreign(&bitrot->home) && env_fgetxattr(backing->fd, BAD_XATTR, NULL, 0) > 0
                ? foreign_remove(bitrot, backing, true)
                : 0;
 }

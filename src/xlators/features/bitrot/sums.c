@@ -306,15 +306,14 @@ static int sums_load(struct backing *backing)
     const ssize_t bytes = env_fgetxattr(backing->fd, SUMS_XATTR, &anchor, sizeof(anchor));
 
     backing->sums->kind = SUMS_NONE;
-    backing->has_foreign = backing->home->generation == 0 &&
-                           env_fgetxattr(backing->fd, FOREIGN_XATTR, NULL, 0) > 0;
+    backing->has_foreign = env_fgetxattr(backing->fd, FOREIGN_XATTR, NULL, 0) > 0;
     if (bytes < 0 && bytes != -ENODATA && bytes != -ERANGE)
         return (int)bytes;
     if (bytes < SUMS_SHORT_ANCHOR_BYTES ||
         be32toh(anchor.generation) != backing->home->generation ||
         be64toh(anchor.inode) != (backing->st.st_ino ^ backing->home->salt))
         return 0;
-    if (backing->has_foreign) /* GlusterFS has served it since */
+    if (backing->has_foreign && believes_foreign(backing->home)) /* it has been served since */
         return sums_drop(backing);
     if (be32toh(anchor.kind) == SUMS_TABLE)
         return table_load(backing, be64toh(anchor.value), be64toh(anchor.size));

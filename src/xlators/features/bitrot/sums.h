@@ -48,6 +48,12 @@ struct sums_home {
     _Atomic unsigned open; /* descriptors of tables */
 };
 
+/* GlusterFS's signatures hold only if bitrot detection has stayed on since it made them. */
+static inline bool believes_foreign(const struct sums_home *home)
+{
+    return home->generation == 0;
+}
+
 struct sums {
     enum sums_kind kind;
     uint64_t value; /* the slot, or the token of the table */
@@ -74,7 +80,7 @@ struct backing {
     int fd;
     struct stat st;
     bool was_reset;   /* a crash had voided its checksums */
-    bool has_foreign; /* GlusterFS's xattrs, which count only in generation 0 */
+    bool has_foreign; /* GlusterFS's xattrs */
 };
 
 /* -ENOENT: there is no such regular file. Blocks. */

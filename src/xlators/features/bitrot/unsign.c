@@ -224,8 +224,10 @@ static int change_begin(struct bitrot *bitrot, enum fop op, const struct written
         *change = (struct change){ .extent = written->extent };
         if (watched->sums.kind != SUMS_NONE && written->appends)
             ret = append_place(bitrot, written->inode, &change->extent);
+        if (ret == 0 && watched->has_foreign) /* that signature covers the size too */
+            ret = 1;
         if (ret == 0 && !keeps_data)
-            ret = watched->has_foreign ? 1 : slots_prepare(&watched->sums, change);
+            ret = slots_prepare(&watched->sums, change);
         if (ret == 0 && !resizes)
             return 0;
         frwlock_unlock(&(*ret_watched)->lock);
