@@ -3,6 +3,7 @@
 """GlusterFS's signatures are checked once, and do not outlive a change."""
 import errno
 import os
+import shutil
 
 import rot
 
@@ -12,6 +13,21 @@ import harness
 
 SIGNATURE = "trusted.bit-rot.signature"
 OWN = {"small": 5000, "large": 300000}
+
+
+def check_new_checksums(test, pool, brick):
+    server = pool[0]
+    server.gluster("volume", "stop", "v")
+    for name in OWN:
+        rot.flip(f"{brick.dir}/{name}", 7)
+    server.gluster("volume", "start", "v")
+    server.gluster("snapshot", "create", "s", "v", "no-timestamp", "force")
+    server.gluster("snapshot", "activate", "s")
+    for volume in "snaps/s/v", "v":
+        mount = pool.mount(volume, args=rot.UNCACHED)
+        for name in OWN:
+            test.equal(harness.errno_of(rot.read, f"{mount.dir}/{name}"), errno.EIO,
+                       f"{name} in {volume}")
 
 
 def main(test):
@@ -35,6 +51,24 @@ def main(test):
     def is_signed(name):
         path = f"{brick.dir}/{name}"
         return SIGNATURE in os.listxattr(path) and os.getxattr(path, SIGNATURE)[0] == 1
+
+    def change_unsigned(byte, added):
+        replace_with("genuine").umount()
+        bitrot("disable")
+        mount = pool.mount("v", kind="genuine")
+        for name, size in OWN.items():
+            rot.write(f"{mount.dir}/{name}", byte * (size + added))
+        mount.umount()
+        bitrot("enable")
+
+    def check_whole(byte, added):
+        for _ in range(2):
+            mount = replace_with("ours")
+            for name, size in OWN.items():
+                test.check(rot.read(f"{mount.dir}/{name}") == byte * (size + added),
+                           name + " is whole")
+            await_signed()
+            mount.umount()
 
     with test.step("GlusterFS signs", limit=200):
         brick, = pool.create("v").bricks
@@ -64,31 +98,31 @@ def main(test):
         await_signed()
         mount.umount()
     with test.step("GlusterFS changes files and leaves no xattr", limit=200):
-        replace_with("genuine").umount()
-        bitrot("disable")
-        mount = pool.mount("v", kind="genuine")
-        for name, size in OWN.items():
-            rot.write(f"{mount.dir}/{name}", b"z" * (size + 9))
+        change_unsigned(b"z", 9)
+        check_whole(b"z", 9)
+    with test.step("the same, and its changelogs are deleted", limit=200):
+        change_unsigned(b"w", 19)
+        server.kill()
+        shutil.rmtree(brick.dir + "/.glusterfs/changelogs")
+        check_whole(b"w", 19)
+    with test.step("a signature from before Mortar's enable ends with a write", limit=200):
+        mount = replace_with("genuine")
+        rot.write(mount.dir + "/late", b"x" * 300000)
         mount.umount()
+        test.require(clinics.await_true(lambda: is_signed("late")), "a signature")
+        bitrot("disable")
+        mount = replace_with("ours")
         bitrot("enable")
-        for _ in range(2):
-            mount = replace_with("ours")
-            for name, size in OWN.items():
-                test.check(rot.read(f"{mount.dir}/{name}") == b"z" * (size + 9), name + " is whole")
-            await_signed()
-            mount.umount()
+        rot.write(mount.dir + "/late", b"changed")
+        test.check(not is_signed("late"), "the signature is gone")
+        mount.umount()
+        replace_with("genuine").umount()
+        mount = replace_with("ours")
+        await_signed()
+        test.equal(rot.read(mount.dir + "/late", 0, 8), b"changedx", "it is not called bad")
+        mount.umount()
     with test.step("the new checksums count after a restart, and in a snapshot", limit=200):
-        server.gluster("volume", "stop", "v")
-        for name in OWN:
-            rot.flip(f"{brick.dir}/{name}", 7)
-        server.gluster("volume", "start", "v")
-        server.gluster("snapshot", "create", "s", "v", "no-timestamp", "force")
-        server.gluster("snapshot", "activate", "s")
-        for volume in "snaps/s/v", "v":
-            mount = pool.mount(volume, args=rot.UNCACHED)
-            for name in OWN:
-                test.equal(harness.errno_of(rot.read, f"{mount.dir}/{name}"), errno.EIO,
-                           f"{name} in {volume}")
+        check_new_checksums(test, pool, brick)
 
 
 if __name__ == "__main__":

@@ -407,7 +407,7 @@ static void judge_empty(const char *sub)
     DIR *dir = opendir(path);
     struct dirent *entry;
     while (dir && (entry = readdir(dir)))
-        if (entry->d_name[0] != '.' && strcmp(entry->d_name, "mortar-appends") != 0)
+        if (entry->d_name[0] != '.' && strncmp(entry->d_name, "mortar-", 7) != 0)
             fault(entry->d_name, sub);
     if (dir)
         closedir(dir);

@@ -50,7 +50,7 @@ struct header {
 };
 static_assert(sizeof(struct record) == 64 && sizeof(struct header) == 64, "one slot each");
 
-static const char journal[] = "appends";
+static const char journal[] = APPENDS_FILE;
 static const char magic[16] = "mortar appends 1"; /* without a NUL */
 
 struct appends {

@@ -13,6 +13,7 @@
 
 #include "xlators/storage/posix/posix.h"
 
+#define APPENDS_FILE "appends" /* in .glusterfs/mortar */
 /* The second name of the journal, in unlink/: see appends.c. */
 #define APPENDS_SEAL "mortar-appends"
 

@@ -13,17 +13,30 @@ static bool has_seal(const struct posix *posix, const char *name)
 
 /* The append journal's seal stands in on a full disk, and after a release without our own. It is
  * not enough, because we also remove that one ourselves. */
+static bool has_been_away(const struct posix *posix)
+{
+    return !has_seal(posix, APPENDS_SEAL) &&
+           (env_faccessat(posix->root_fd, CONTINUITY_GLUSTERFS_DIR, F_OK, 0) == 0 ||
+            env_faccessat(posix->mortar_fd, APPENDS_FILE, F_OK, 0) == 0);
+}
+
+/* An administrator may have deleted GlusterFS's directory. */
+static int stay_record(const struct posix *posix)
+{
+    const int ret = env_mkdirat(posix->root_fd, CONTINUITY_GLUSTERFS_DIR, 0700);
+    AUTO_FD theirs = ret < 0 && ret != -EEXIST
+                         ? ret
+                         : env_openat(posix->root_fd, CONTINUITY_GLUSTERFS_DIR,
+                                      O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+
+    return theirs < 0 ? theirs : env_utimensat(theirs, NULL, NULL, 0) ?: env_fsync(theirs, false);
+}
+
 int foreign_stay_note(struct posix *posix)
 {
     if (has_seal(posix, FOREIGN_STAY_SEAL))
         return 0;
-    AUTO_FD theirs = env_openat(posix->root_fd, CONTINUITY_GLUSTERFS_DIR,
-                                O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    if (theirs == -ENOENT)
-        return 0; /* GlusterFS has never run here */
-    int ret = MIN(theirs, 0);
-    if (ret == 0 && !has_seal(posix, APPENDS_SEAL))
-        ret = env_utimensat(theirs, NULL, NULL, 0) ?: env_fsync(theirs, false);
+    const int ret = has_been_away(posix) ? stay_record(posix) : 0;
     if (ret == -EROFS)
         return 0;
     if (ret < 0) {
