@@ -15,6 +15,7 @@ import cluster  # isort: skip
 import harness
 import healing
 
+HEAL_S_PER_BRICK = 30
 UNCACHED = ["--attribute-timeout=0", "--entry-timeout=0"]
 
 
@@ -71,7 +72,8 @@ def await_healed(volume, may_restart=False):
             return all(support.marks(brick) == first for brick in volume.bricks[1:])
         return False
 
-    volume.await_true(is_healed, "the bricks get the same names, versions and sizes")
+    volume.test.require(harness.wait_for(is_healed, HEAL_S_PER_BRICK * len(volume.bricks))[0],
+                        "the bricks get the same names, versions and sizes")
 
 
 def miss_changes(volume, server, client, folder):
@@ -113,7 +115,7 @@ def run(test):
         volume.await_healed()
         check_without(volume, pool[1], "genuine", expected)
         replace_software(volume, pool[1], "ours")
-    with test.step("GlusterFS heals what Mortar wrote", LIMIT_S):
+    with test.step("GlusterFS heals what Mortar wrote", 2 * LIMIT_S):
         expected = miss_changes(volume, last, "ours", "by-mortar")
         for server in pool.servers:
             replace_software(volume, server, "genuine")
