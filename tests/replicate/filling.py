@@ -416,6 +416,21 @@ def a_reset_does_not_discard_the_only_current_copy(test, pool):
     end_with(test, volume, NEW)
 
 
+def a_second_reset_waits_until_the_rest_is_current(test, pool):
+    volume = volume_with(pool, "second", OLD)
+    new, current = volume.bricks[1:]
+    volume.command("heal", "disable")
+    with volume.outage(0):
+        store(volume.dir, NEW)
+    take_out(volume, 1)
+    shutil.rmtree(new.dir)
+    os.mkdir(new.dir)
+    volume.command("reset-brick", new.name, new.name, "commit", "force")
+    volume.refuses(f"reset-brick {current.name} start", "The remaining bricks lack changes")
+    volume.command("heal", "enable")
+    end_with(test, volume, NEW)
+
+
 def a_reset_keeps_a_copy_that_only_the_arbiter_vouches_for(test, pool):
     volume = volume_with(pool, "vouched", OLD, "replica 3 arbiter 1")
     current = volume.bricks[1]
@@ -538,6 +553,7 @@ CASES = (two_new_disks_do_not_outvote_the_old_one, a_backup_is_noticed_without_a
          changes_made_after_a_decision_are_not_dropped_by_it,
          a_backup_without_its_handles_is_no_source,
          a_reset_keeps_a_copy_that_only_the_arbiter_vouches_for,
+         a_second_reset_waits_until_the_rest_is_current,
          a_reset_does_not_discard_the_only_current_copy, a_set_shrinks_only_to_current_bricks,
          a_copy_of_the_only_current_brick_waits_for_a_decision,
          a_brick_that_holds_the_quorum_is_not_replaced,

@@ -311,13 +311,13 @@ int member_check_resettable(struct change *change, unsigned index)
     json_auto_t *reply = ids ? copies_ask(change, ids, 0, DEPARTURE_REPLACE, false) : NULL;
     const char *obstacle = command_text(reply, "obstacle", "");
 
+    if (!command_truth(reply, "is-connected"))
+        return 0;
     /* The first check spares writers the restriction of the second, if it is refused anyway. */
-    if (command_truth(reply, "is-connected") && change->volume->type == VOLUME_DISPERSE)
+    if (change->volume->type == VOLUME_DISPERSE || command_truth(reply, "fills-others"))
         return copies_check(change, ids, DEPARTURE_REPLACE, true)
                    ?: member_check_dispensable(change, ids, DEPARTURE_REPLACE);
-    if (command_truth(reply, "is-connected") && strcmp(obstacle, "incomplete") == 0)
-        return obstacle_refuse(change, obstacle);
-    return 0;
+    return strcmp(obstacle, "incomplete") == 0 ? obstacle_refuse(change, obstacle) : 0;
 }
 
 int members_await(struct change *change, int only)

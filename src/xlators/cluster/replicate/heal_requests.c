@@ -55,6 +55,8 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
     const bool has_majority = 2 * bricks_count(staying & root->up) > rep->cluster.count;
     const char *obstacle = NULL;
     json_object_set_new(answer, "is-connected", json_boolean(root->up & leaving));
+    json_object_set_new(answer, "fills-others",
+                        json_boolean(rep->cluster.unfilled && (voters & leaving)));
     json_object_set_new(answer, "holds-quorum",
                         json_boolean((staying & ~root->up) &&
                                      cluster_is_quorum(&rep->cluster, root->up) &&
