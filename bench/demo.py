@@ -18,7 +18,7 @@ from gluster_bench.target import Target             # noqa: E402
 SUITE = suites.Suite("demo", "fio, O_DIRECT, default options", [
     suites.load(pattern, block, depth=depth) for block, depth in (("4k", 1), ("4k", 16), ("1m", 1))
     for pattern in ("randread", "randwrite")])
-SETTINGS = suites.Settings(size_mib=256, seconds=0.5, rounds=3)
+SETTINGS = suites.Settings(size_mib=256, seconds=0.7, rounds=1)
 
 
 class Server:
@@ -81,6 +81,7 @@ def story(test):
         for table in runner.run([SUITE], targets, SETTINGS):
             print("\n" + report.summary(table))
             test.equal(table.errors, {}, "every run succeeds")
+        print("Each figure is one short run. gluster-bench repeats them and gives medians.")
         print("FUSE and libgfapi run on the brick's host. Clients on other hosts use TCP.")
         print("NFS has no direct I/O: it reads the server's cache, and syncs each write.\n")
     with test.step("clean up", limit=120):
