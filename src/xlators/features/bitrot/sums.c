@@ -87,6 +87,8 @@ int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *
     const ssize_t bytes = env_preadv(sums->fd, &iov, 1, offset_of(first));
     for (unsigned i = 0; i < count; i++) {
         slots[i] = be64toh(slots[i]);
+        if (sums->is_void && slot_state(slots[i]) != SLOT_BAD)
+            slots[i] = SLOT_UNSIGNED;
         if (first + i < sums->unmarked_end && first + i >= sums->unmarked_first &&
             slot_state(slots[i]) < SLOT_SIGNED)
             slots[i] = SLOT_BAD;
@@ -106,7 +108,7 @@ static int slots_write(int fd, uint64_t first, unsigned count, const uint64_t *s
 
 int sums_touch(const struct sums *sums, uint64_t first, unsigned count, const uint64_t *slots)
 {
-    assert(sums->kind == SUMS_TABLE);
+    assert(sums->kind == SUMS_TABLE && !sums->is_read_only);
     return slots_write(sums->fd, first, count, slots);
 }
 
@@ -173,6 +175,8 @@ int sums_put(struct backing *backing, uint64_t first, unsigned count, const uint
     struct sums *sums = backing->sums;
     int ret = 0;
 
+    if (sums->is_read_only)
+        return -EROFS;
     if (sums->kind != SUMS_TABLE && first + count == 1 &&
         (sums->kind == SUMS_INLINE || backing->st.st_size <= BITROT_BLOCK_BYTES) &&
         slot_state(slots[0]) != SLOT_SETTLING) {
@@ -202,6 +206,8 @@ int sums_settle(struct backing *backing)
 
     if (sums->kind != SUMS_TABLE || !sums->is_dirty)
         return 0;
+    if (sums->is_read_only)
+        return -EROFS;
     sums->is_dirty = false;
     return env_fsync(sums->fd, true) ?: header_write(sums, 0);
 }
@@ -285,6 +291,9 @@ static int table_load(struct backing *backing, uint64_t token, uint64_t size)
         return 0;
     AUTO_FD fd = env_openat(backing->home->dir, sums_table_path(&backing->gfid, path),
                             O_RDWR | O_CLOEXEC, 0);
+    const bool is_read_only = fd == -EROFS;
+    if (is_read_only)
+        fd = env_openat(backing->home->dir, path, O_RDONLY | O_CLOEXEC, 0);
     const ssize_t bytes = fd < 0 ? fd : file_read_at(fd, &header, sizeof(header), 0);
 
     if (bytes < 0 && bytes != -ENOENT)
@@ -295,9 +304,12 @@ static int table_load(struct backing *backing, uint64_t token, uint64_t size)
                                          .value = token,
                                          .fd = TAKE_FD(fd),
                                          .is_dirty = header.dirty_in != 0,
+                                         .is_read_only = is_read_only,
                                          .size = size });
-    return header.dirty_in && be64toh(header.dirty_in) != backing->home->run ? table_reset(backing)
-                                                                             : 0;
+    if (!header.dirty_in || be64toh(header.dirty_in) == backing->home->run)
+        return 0;
+    backing->sums->is_void = is_read_only;
+    return is_read_only ? 0 : table_reset(backing);
 }
 
 static int sums_load(struct backing *backing)
@@ -313,8 +325,10 @@ static int sums_load(struct backing *backing)
         be32toh(anchor.generation) != backing->home->generation ||
         be64toh(anchor.inode) != (backing->st.st_ino ^ backing->home->salt))
         return 0;
-    if (backing->has_foreign && believes_foreign(backing->home)) /* it has been served since */
-        return sums_drop(backing);
+    if (backing->has_foreign && believes_foreign(backing->home)) { /* it has been served since */
+        const int ret = sums_drop(backing);
+        return ret == -EROFS ? 0 : ret;
+    }
     if (be32toh(anchor.kind) == SUMS_TABLE)
         return table_load(backing, be64toh(anchor.value), be64toh(anchor.size));
     if (be32toh(anchor.kind) == SUMS_INLINE)

@@ -59,6 +59,8 @@ struct sums {
     uint64_t value; /* the slot, or the token of the table */
     int fd;         /* the table */
     bool is_dirty;
+    bool is_read_only; /* the disk was, when the table was opened */
+    bool is_void;      /* and so it could not be reset: only its bad slots count */
     uint64_t size; /* that the file must have; 0: it may have changed since the signer came by */
     bool has_wrong_size;
     uint64_t wrong_first; /* the first block that it affects */

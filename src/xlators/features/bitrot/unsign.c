@@ -30,6 +30,8 @@ static int slots_prepare(const struct sums *sums, struct change *change)
     uint64_t slots[CHUNK_BLOCKS];
     int count = 1;
 
+    if (sums->is_read_only)
+        return 1;
     for (uint64_t first = change->extent.start / BITROT_BLOCK_BYTES; count > 0 && first < end;
          first += CHUNK_BLOCKS) {
         bool touches = false;
@@ -118,6 +120,8 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
     const struct sums before = *backing->sums;
     bool is_damaged = false;
 
+    if (backing->sums->is_read_only)
+        return -EROFS;
     if (backing->has_foreign)
         return foreign_remove(bitrot, backing, false);
     for (unsigned i = 0; i < 1 + (unsigned)(edges[1] != edges[0]); i++) {
