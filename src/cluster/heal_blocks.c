@@ -3,8 +3,11 @@
 
 #include <errno.h>
 
+#include "core/env.h"
+
 enum {
-    ROUNDS_MAX = 32 /* of one sweep, so that other heals get their turn */
+    ROUNDS_MAX = 32,  /* of one sweep, so that other heals get their turn */
+    FAILURES_MAX = 8, /* in a row, in one file; after them only a sample of its blocks is tried */
 };
 
 int heal_send_block(struct heal *heal, unsigned sink, const struct bitrot_block *block,
@@ -45,6 +48,18 @@ static int size_restore(struct heal *heal, const struct bitrot_block *block, uns
                      .xdata = xdata);
 }
 
+/* A file beyond repair must not delay other heals, nor hide its own blocks that can be repaired.
+ * failures counts the skipped blocks too. */
+static bool is_worth_trying(unsigned failures)
+{
+    uint32_t random = 0;
+
+    if (failures < FAILURES_MAX)
+        return true;
+    env_random(&random, sizeof(random));
+    return random % failures < FAILURES_MAX / 2;
+}
+
 /* Returns whether it has repaired one. A file whose size was restored is listed again. */
 static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *repair)
 {
@@ -53,17 +68,25 @@ static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *re
     struct bitrot_block block;
     gfid_t previous = { 0 };
     bool has_repaired = false, is_restored = false;
+    unsigned failures = 0;
 
     for (size_t at = 0; ret == 0 && list && list->data && at + sizeof(block) <= list->bytes &&
                         !heal_must_yield(root);
          at += sizeof(block)) {
         AUTO(heal) heal = NULL;
         memcpy(&block, (const char *)list->data + at, sizeof(block));
-        ret = heal_fork(root, &block.gfid, &heal);
-        if (ret == 0 && !gfid_equal(&block.gfid, &previous))
-            is_restored = size_restore(heal, &block, brick) == 0;
+        const bool is_first = !gfid_equal(&block.gfid, &previous);
         previous = block.gfid;
-        has_repaired |= ret == 0 && (is_restored || repair(heal, &block, brick) == 0);
+        failures = is_first ? 0 : failures + 1;
+        if (!is_worth_trying(failures))
+            continue;
+        ret = heal_fork(root, &block.gfid, &heal);
+        if (ret == 0 && is_first)
+            is_restored = size_restore(heal, &block, brick) == 0;
+        if (ret == 0 && (is_restored || repair(heal, &block, brick) == 0)) {
+            has_repaired = true;
+            failures = 0;
+        }
     }
     return has_repaired;
 }

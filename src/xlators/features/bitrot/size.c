@@ -58,22 +58,35 @@ static int edge_condemn(struct backing *backing, uint64_t block, bool *has_chang
 }
 
 /* Signed zeros are the same as nothing. */
-static int between_condemn(struct backing *backing, uint64_t first, uint64_t end, bool *has_changed)
+static bool slots_condemn(uint64_t *slots, unsigned count)
 {
     const uint64_t of_zeros = slot_of_data("", 0);
-    uint64_t slots[CHUNK_BLOCKS];
+    bool changes = false;
+
+    for (unsigned i = 0; i < count; i++)
+        if (slot_state(slots[i]) != SLOT_BAD && slots[i] != of_zeros) {
+            slots[i] = slot_condemned(slots[i]);
+            changes = true;
+        }
+    return changes;
+}
+
+/* Every look at the file comes here, and usually finds all blocks marked. */
+static int between_condemn(struct backing *backing, uint64_t first, uint64_t end, bool *has_changed)
+{
+    uint64_t slots[SCAN_BLOCKS];
     int ret = 0;
 
-    for (; ret == 0 && first < end; first += CHUNK_BLOCKS) {
-        const unsigned count = (unsigned)MIN(end - first, CHUNK_BLOCKS);
-        bool changes = false;
-        ret = MIN(sums_get(backing->sums, first, count, slots), 0);
-        for (unsigned i = 0; i < count; i++)
-            if (slot_state(slots[i]) != SLOT_BAD && slots[i] != of_zeros) {
-                slots[i] = slot_condemned(slots[i]);
-                changes = *has_changed = true;
-            }
-        ret = ret ?: changes ? sums_put(backing, first, count, slots) : 0;
+    for (; ret == 0 && first < end; first += SCAN_BLOCKS) {
+        const unsigned scanned = (unsigned)MIN(end - first, SCAN_BLOCKS);
+        ret = MIN(sums_get(backing->sums, first, scanned, slots), 0);
+        for (unsigned at = 0; ret == 0 && at < scanned; at += CHUNK_BLOCKS) {
+            const unsigned count = MIN(scanned - at, (unsigned)CHUNK_BLOCKS);
+            if (!slots_condemn(slots + at, count))
+                continue;
+            *has_changed = true;
+            ret = sums_put(backing, first + at, count, slots + at);
+        }
     }
     return ret;
 }

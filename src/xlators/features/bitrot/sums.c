@@ -78,7 +78,7 @@ int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *
 {
     const struct iovec iov = { slots, count * sizeof(*slots) };
 
-    assert(sums->kind != SUMS_UNKNOWN && count <= CHUNK_BLOCKS);
+    assert(sums->kind != SUMS_UNKNOWN && count <= SCAN_BLOCKS);
     memset(slots, 0, iov.iov_len);
     if (sums->kind == SUMS_INLINE && first == 0)
         slots[0] = sums->value;
