@@ -37,12 +37,14 @@ void damage_note(struct bitrot *bitrot, const gfid_t *gfid)
 
 /* --- judging ---------------------------------------------------------------------------------- */
 
-bool block_matches(int fd, uint64_t block, uint64_t slot)
+int block_compare(int fd, uint64_t block, uint64_t slot)
 {
     struct chunk chunk = { .fd = fd, .first = block, .wanted = 1 };
 
     chunk_hash(&chunk);
-    return chunk.found[0] && slot_matches(slot, chunk.found[0]);
+    if (!chunk.found[0])
+        return -EREMOTEIO;
+    return slot_matches(slot, chunk.found[0]) ? 0 : -EIO;
 }
 
 /* Both the page cache and the disk must be right. */
@@ -57,8 +59,10 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
     if (ret < 0 || slot_state(slot) < SLOT_SIGNED || slot == SLOT_BAD)
         return ret < 0 ? ret : slot == SLOT_BAD ? -EIO : 0;
     AUTO_FD direct = handle_open(&bitrot->home, &backing->gfid, O_RDONLY | O_DIRECT);
-    const bool is_good = !size_spoils(backing, block) && block_matches(backing->fd, block, slot) &&
-                         (direct < 0 || block_matches(direct, block, slot));
+    int verdict = size_spoils(backing, block) ? -EIO : block_compare(backing->fd, block, slot);
+    if (verdict == 0 && direct >= 0)
+        verdict = block_compare(direct, block, slot);
+    const bool is_good = verdict == 0;
     const uint64_t judged = with_state(slot, is_good ? SLOT_SIGNED : SLOT_BAD);
     if (judged != slot && !is_good) {
         log_error(bitrot->xl, 0, "block %" PRIu64 " of gfid %s does not match its checksum", block,
@@ -74,7 +78,7 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
     if (ret < 0)
         log_warn(bitrot->xl, ret, "cannot record the state of a block of gfid %s",
                  gfid_format(&backing->gfid, gfid));
-    return is_good ? 0 : -EIO;
+    return verdict;
 }
 
 static int recheck(struct bitrot *bitrot, struct backing *backing, void *block)
@@ -86,6 +90,8 @@ int block_recheck(struct bitrot *bitrot, struct inode *inode, uint64_t block)
 {
     int ret = watched_run(bitrot, inode, recheck, &block);
 
+    if (ret == -EREMOTEIO)
+        return -EIO;
     return ret == -ENOENT ? 0 : ret;
 }
 

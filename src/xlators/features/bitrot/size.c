@@ -126,8 +126,11 @@ static int edge_unsign(struct backing *backing, uint64_t block)
     uint64_t slot;
     const int ret = sums_get(backing->sums, block, 1, &slot);
 
-    if (ret < 0 || slot == SLOT_BAD || !block_matches(backing->fd, block, slot))
+    if (ret < 0 || slot == SLOT_BAD)
         return MIN(ret, 0);
+    const int verdict = block_compare(backing->fd, block, slot);
+    if (verdict < 0)
+        return verdict == -EIO ? 0 : -EIO;
     return sums_put(backing, block, 1, &bad) ?: sums_keep_verdicts(backing, was_dirty);
 }
 

@@ -102,13 +102,15 @@ static int slots_condemn_cut(struct bitrot *bitrot, struct backing *backing,
     return ret > 0 ? sums_sync(backing) : ret;
 }
 
-/* 1: it is bad. Fails if the block cannot be marked, because the write would then hide that. */
+/* 1: it is bad. Fails if the block cannot be marked, because the write would then hide that. Also
+ * fails if it cannot be read: only its checksum can show later that the rest of it is good. */
 static int edge_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
 {
+    const int verdict = block_judge(bitrot, backing, block);
     uint64_t slot;
 
-    if (block_judge(bitrot, backing, block) == 0)
-        return 0;
+    if (verdict != -EIO)
+        return verdict < 0 ? -EIO : 0;
     return sums_get(backing->sums, block, 1, &slot) > 0 && slot_state(slot) == SLOT_BAD ? 1 : -EIO;
 }
 

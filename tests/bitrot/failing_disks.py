@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A disk that fails in another way than with wrong bytes costs no block that is still good."""
+import errno
+import os
+
+import rot
+from rot import BLOCK, flip, read, write
+from two_faults import SIZE, remount, small_disk
+
+import clinic as clinics
+import harness
+
+UNREADABLE = "user.unreadable"
+
+
+def a_passing_read_error_costs_no_block(test, clinic):
+    server = clinic.here
+    server.glusterd.stop()
+    server.glusterd.env["LD_PRELOAD"] = test.tool("failing-read.so")
+    server.start()
+    clinic.await_healthy()
+    brick = small_disk(clinic).brick("flaky")
+    volume = rot.Volume(clinic, "flaky", "distribute 1", {"performance.write-behind": "off"},
+                        [brick]).enable()
+    files = volume.put(large=SIZE, small=900)
+    for name, data in files.items():
+        path = f"{volume.root}/{name}"
+        os.setxattr(f"{brick.dir}/{name}", UNREADABLE, b"")
+        errors = [harness.errno_of(write, path, b"new", 9), harness.errno_of(write, path, b"new"),
+                  harness.errno_of(os.truncate, path, 500)]
+        test.equal(errors, [errno.EIO] * 3, f"changes to a part of a block of {name}")
+        os.removexattr(f"{brick.dir}/{name}", UNREADABLE)
+        test.check(not harness.errno_of(read, path) and read(path) == data, f"{name} is back")
+    os.setxattr(brick.dir + "/large", UNREADABLE, b"")
+    write(volume.root + "/large", b"w" * BLOCK)
+    os.removexattr(brick.dir + "/large", UNREADABLE)
+    test.check(read(volume.root + "/large", 0, BLOCK) == b"w" * BLOCK, "a whole block is taken")
+    volume.delete()
+
+
+def a_read_only_disk_is_read_and_checked(test, clinic):
+    disk = small_disk(clinic)
+    brick = disk.brick("rescued")
+    volume = rot.Volume(clinic, "rescued", "distribute 1", bricks=[brick]).enable()
+    files = volume.put(large=SIZE, small=900, rotten=SIZE, written=SIZE)
+    volume.gluster("bitrot", "signing-time", "600")
+    write(volume.root + "/written", b"new")
+    files["written"] = b"new" + files["written"][3:]
+    flip(brick.dir + "/rotten", 9)
+    del files["rotten"]
+    volume.gluster("set", "storage.health-check-interval", "0")
+    volume.gluster("stop")
+    test.run(["mount", "-o", "remount,ro", disk.dir])
+    volume.gluster("start")
+    remount(volume)
+    for name, data in files.items():
+        path = f"{volume.root}/{name}"
+        test.check(not harness.errno_of(read, path) and read(path) == data, name)
+    test.equal(harness.errno_of(read, volume.root + "/rotten", 0, 9), errno.EIO, "the rot")
+    test.run(["mount", "-o", "remount,rw", disk.dir])
+    for name in "large", "written":
+        write(f"{volume.root}/{name}", b"later", BLOCK)
+        test.check(read(f"{volume.root}/{name}", BLOCK, 9) ==
+                   b"later" + files[name][BLOCK + 5:BLOCK + 9], f"{name} takes writes again")
+    volume.delete()
+
+
+def a_block_among_lost_ones_is_repaired(test, clinic):
+    volume = rot.Volume(clinic, "mostly", "replica 2").enable()
+    lost = 12
+    data = volume.put(file=(lost + 1) * BLOCK)["file"]
+    volume.gluster("heal", "disable")
+    for brick in volume.bricks:
+        for block in range(lost):
+            flip(brick.dir + "/file", block * BLOCK)
+    copy = volume.bricks[0].dir + "/file"
+    flip(copy, lost * BLOCK)
+    volume.scrub()
+    volume.gluster("heal", "enable")
+    volume.await_true(lambda: read(copy, lost * BLOCK) == data[lost * BLOCK:], "the last block")
+    os.unlink(volume.root + "/file")
+    volume.delete()
+
+
+if __name__ == "__main__":
+    harness.main(lambda test: clinics.Clinic(test).run_cases([
+        a_read_only_disk_is_read_and_checked, a_block_among_lost_ones_is_repaired,
+        a_passing_read_error_costs_no_block]), __doc__, clinics.add_arguments)
