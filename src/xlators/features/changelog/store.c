@@ -5,6 +5,7 @@
 #include <limits.h>
 
 #include "core/env.h"
+#include "graph/brick_contents.h"
 #include "graph/continuity.h"
 #include "graph/own_files.h"
 
@@ -174,6 +175,11 @@ static const char *dir_name(const struct journal_store *store, char name[NAME_SI
     return name;
 }
 
+static bool is_intents(const char *name)
+{
+    return strncmp(name, "intents.", strlen("intents.")) == 0;
+}
+
 static int files_open(struct journal_store *store)
 {
     char name[NAME_SIZE];
@@ -232,11 +238,31 @@ static int tail_cut(struct journal_store *store, bool is_clean)
                                                                     : env_ftruncate(fd, whole);
 }
 
+/* A write sets both times alike. A copy over the file keeps its inode, but sets the mtime back. */
+static int restored_find(const char *name, void *arg)
+{
+    const struct journal_store *store = arg;
+    struct stat st;
+    const int ret = env_fstatat(store->dir, name, &st, 0);
+
+    if (ret < 0 || is_intents(name))
+        return ret;
+    return st.st_mtim.tv_sec == st.st_ctim.tv_sec && st.st_mtim.tv_nsec == st.st_ctim.tv_nsec
+               ? 0
+               : -ESTALE;
+}
+
+static bool was_changed_by_hand(struct journal_store *store)
+{
+    return dir_names_each(store->dir, restored_find, store) != 0 ||
+           brick_was_emptied(store->root) > 0 || brick_was_unpacked_over(store->root) > 0;
+}
+
 static int store_resume(struct journal_store *store)
 {
     const enum continuity continuity = continuity_check(store->root, store->dir);
 
-    if (continuity == CONTINUITY_BROKEN)
+    if (continuity == CONTINUITY_BROKEN || was_changed_by_hand(store))
         return -ESTALE;
     return continuity_begin(store->root, store->dir)
                ?: dir_names_each(store->dir, segment_note, store)
@@ -250,8 +276,7 @@ static int segment_remove(const char *name, void *arg)
 {
     const struct journal_store *store = arg;
 
-    return strncmp(name, "intents.", strlen("intents.")) == 0 ? 0
-                                                              : env_unlinkat(store->dir, name, 0);
+    return is_intents(name) ? 0 : env_unlinkat(store->dir, name, 0);
 }
 
 static int records_drop(struct journal_store *store)
@@ -313,8 +338,8 @@ void journal_store_open(struct journal_store *store, bool is_late, bool is_empty
     }
     if (store->restarts)
         log_warn(store->xl, 0,
-                 "the change journal may lack changes (the host crashed, the brick was copied, or "
-                 "GlusterFS served it) and starts again");
+                 "the change journal may lack changes (the host crashed, the brick was copied, "
+                 "emptied or restored, or GlusterFS served it) and starts again");
     if (!store->is_sound)
         ret = store_restart(store, is_empty && !is_late ? flags : 0);
     if (ret == 0)
