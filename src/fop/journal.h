@@ -9,7 +9,7 @@
 
 /* Operations of FOP_IPC, for trusted clients. */
 enum journal_command {
-    JOURNAL_TELL = 0x4d6f0701, /* closes the interval; replies FIRST to IS_ORIGINAL */
+    JOURNAL_TELL = 0x4d6f0701, /* closes the interval; replies FIRST to IS_UNFILLED */
     JOURNAL_READ,              /* takes CURSOR and END; replies BATCHES and the next CURSOR */
 };
 #define JOURNAL_CURSOR_KEY "cursor"
@@ -19,6 +19,7 @@ enum journal_command {
 #define JOURNAL_STARTED_KEY "started"      /* likewise, when the brick began to record */
 #define JOURNAL_IS_WHOLE_KEY "whole"       /* the brick was empty at FIRST */
 #define JOURNAL_IS_ORIGINAL_KEY "original" /* and had never run before */
+#define JOURNAL_IS_UNFILLED_KEY "unfilled" /* it has no vote in its set */
 #define JOURNAL_BATCHES_KEY "batches"
 
 /* glusterd leaves this file in a brick that it adds, and the brick's first start removes it.
@@ -52,6 +53,7 @@ enum journal_flags {
     JOURNAL_IS_REPLAY = 4,      /* other bricks may have recorded it long before */
     JOURNAL_IS_DIR = 8,         /* REMOVED: it was a directory */
     JOURNAL_IS_INCIDENTAL = 16, /* REMOVED: the inode lives on, or heal or rebalance did it */
+    JOURNAL_WAS_UNFILLED = 32,  /* ATTRIBUTES of the root: the brick had no vote until then */
 };
 
 struct journal_record {

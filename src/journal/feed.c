@@ -119,7 +119,7 @@ static void brick_tell(void *arg)
 {
     struct feed_brick *brick = arg;
     AUTO(dict) reply = NULL;
-    int64_t since_ns = 0, started_ns = 0, is_whole = 0, is_original = 0;
+    int64_t since_ns = 0, started_ns = 0, is_whole = 0, is_original = 0, is_unfilled = 0;
 
     brick->error = brick_call(brick, JOURNAL_TELL, NULL, &reply);
     if (brick->error == 0 &&
@@ -135,6 +135,8 @@ static void brick_tell(void *arg)
     brick->is_whole = is_whole;
     brick->is_original = dict_get_int(reply, JOURNAL_IS_ORIGINAL_KEY, &is_original) == 0 &&
                          is_original;
+    brick->was_unfilled = dict_get_int(reply, JOURNAL_IS_UNFILLED_KEY, &is_unfilled) == 0 &&
+                          is_unfilled;
 }
 
 static int feed_new(struct graph *graph, struct feed **ret_feed)
@@ -175,6 +177,7 @@ static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be
     const bool is_new = may_be_new && (!row || command_truth(row, "new"));
 
     brick->is_behind = command_truth(row, "behind");
+    brick->was_unfilled |= command_truth(row, "unfilled");
     brick->is_copied = json_is_true(json_object_get(row, "copied"));
     if (journal_cursor_parse(command_text(row, "copied", NULL), &brick->copied) < 0)
         brick->copied = (struct journal_cursor){ 0 };
@@ -243,16 +246,18 @@ static bool brick_has_more(const struct feed_brick *brick)
 json_t *feed_position(const struct feed *feed)
 {
     json_auto_t *rows = json_object();
-    char text[JOURNAL_CURSOR_TEXT_SIZE];
+    char text[JOURNAL_CURSOR_TEXT_SIZE], why[FEED_WHY_SIZE];
+    const bool is_final = !feed_has_more(feed) && feed_judge(feed, why) == FEED_COMPLETE;
 
     for (const struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count;
          brick++) {
         const char *cursor = gfid_is_null(&brick->cursor.id)
                                  ? NULL
                                  : journal_cursor_format(&brick->cursor, text);
-        json_t *row = json_pack("{s:s, s:s*, s:o*, s:o*}", "brick", brick->label, "cursor", cursor,
-                                "behind", brick->error ? json_true() : NULL, "new",
-                                brick->is_new ? json_true() : NULL);
+        json_t *row = json_pack("{s:s, s:s*, s:o*, s:o*, s:o*}", "brick", brick->label, "cursor",
+                                cursor, "behind", brick->error ? json_true() : NULL, "new",
+                                brick->is_new ? json_true() : NULL, "unfilled",
+                                brick->was_unfilled && !is_final ? json_true() : NULL);
         if (json_object_set_new(rows, brick->name, row) < 0)
             return NULL;
     }
@@ -288,7 +293,7 @@ void feed_skip(struct feed *feed)
 {
     feed->has_lost_bricks = false;
     for (struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++) {
-        brick->is_lost = brick->has_joined = false;
+        brick->is_lost = brick->has_joined = brick->was_unfilled = false;
         if (!brick->error)
             brick->cursor = brick->end;
     }
@@ -297,7 +302,7 @@ void feed_skip(struct feed *feed)
 /* --- reading ---------------------------------------------------------------------------------- */
 
 struct reading {
-    const struct feed *feed;
+    struct feed *feed;
     unsigned brick;
     feed_fn *fn;
     void *arg;
@@ -308,6 +313,7 @@ static int batches_deliver(struct reading *reading, const struct dict_value *val
 {
     AUTO_FREE void *copy = malloc(value->bytes + 1);
     struct reader r = reader_of(copy, value->bytes), records;
+    struct feed_brick *brick = &reading->feed->bricks[reading->brick];
     struct journal_record record;
     uint64_t time_ns;
 
@@ -317,15 +323,17 @@ static int batches_deliver(struct reading *reading, const struct dict_value *val
     while (reader_left(&r) > 0) {
         if (journal_batch_decode(&r, &time_ns, &records) < 0)
             return -ESTALE;
-        while (time_ns >= reading->feed->from_ns && time_ns <= reading->feed->to_ns &&
-               reader_left(&records) > 0 && reading->verdict >= 0) {
+        while (time_ns >= reading->feed->from_ns && reader_left(&records) > 0 &&
+               reading->verdict >= 0) {
             if (journal_record_decode(&records, &record) < 0)
                 return -ESTALE;
-            if (reading->feed->bricks[reading->brick].is_behind ||
-                reading->feed->bricks[reading->brick].is_copied)
+            if (brick->is_behind || brick->is_copied)
                 record.flags |= JOURNAL_IS_REPLAY;
-            reading->verdict = reading->fn(reading->arg, reading->brick, &record)
-                                   ?: reading->verdict;
+            if (record.flags & JOURNAL_WAS_UNFILLED)
+                brick->was_unfilled = true;
+            else if (time_ns <= reading->feed->to_ns)
+                reading->verdict = reading->fn(reading->arg, reading->brick, &record)
+                                       ?: reading->verdict;
             extents_clear(&record.extents);
         }
     }
@@ -394,12 +402,14 @@ bool feed_has_more(const struct feed *feed)
     return false;
 }
 
-/* `is_before`: judges the set as it was before bricks joined it. */
+/* `is_before`: judges the set as it was before bricks joined it. While most bricks are unfilled,
+ * the filled ones acknowledge changes by themselves, so one of those must have been read. */
 static enum feed_verdict set_judge(const struct feed *feed, unsigned set, bool is_before,
                                    char why[FEED_WHY_SIZE])
 {
     const struct feed_brick *lost = NULL, *down = NULL;
     unsigned members = 0, joined = 0, read = 0, unread = 0;
+    bool has_voter = false;
 
     for (const struct feed_brick *brick = &feed->bricks[set];
          brick < feed->bricks + feed->count && brick->set == set; brick++) {
@@ -411,10 +421,11 @@ static enum feed_verdict set_judge(const struct feed *feed, unsigned set, bool i
         down = !brick->is_lost && brick->error ? brick : down;
         read += !brick->is_lost && !brick->error;
         unread += !brick->is_lost && brick->error;
+        has_voter |= !brick->is_lost && !brick->error && !brick->was_unfilled;
     }
     const unsigned needed = is_before && joined ? MIN(members, feed->bricks[set].needed)
                                                 : feed->bricks[set].needed;
-    if (read >= needed)
+    if (read >= needed && (has_voter || read == members))
         return FEED_COMPLETE;
     if (down && read + unread >= needed) {
         snprintf(why, FEED_WHY_SIZE, "cannot read the journal of brick %s: %s", down->label,

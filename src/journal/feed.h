@@ -35,6 +35,7 @@ struct feed_brick {
     bool is_behind;        /* the previous pass did not read it to the end */
     bool is_new;           /* to the volume, and not reached yet */
     bool has_joined;       /* since the position, so it has not seen all changes of its set */
+    bool was_unfilled;     /* it has been without a vote at some time since the position */
     bool is_whole;         /* it was empty at `first` */
     bool is_original;      /* and had never run before */
     int64_t renewed_epoch; /* mgmt/topology.h */

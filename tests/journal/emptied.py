@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""glusterfind does not take a brick that was emptied by hand for one that never had files."""
+"""glusterfind does not trust a journal that lacks what happened to the volume's files."""
 import os
 import pathlib
 
@@ -60,10 +60,80 @@ def a_new_set_that_was_emptied_is_missed(_test, site):
         check_incomplete(site, f"pre s {volume} {site.out}", "does not reach back")
 
 
+def files_deleted_beside_the_journal_are_missed(_test, site):
+    brick, = begin(site, "wiped")
+    mount = site.pool.mount("wiped")
+    pathlib.Path(mount.dir, "lost").touch()
+    mount.umount()
+    site.pool[0].gluster("volume", "stop", "wiped")
+    os.unlink(brick.dir + "/lost")
+    site.pool[0].gluster("volume", "start", "wiped", "force")
+    check_incomplete(site, f"pre s wiped {site.out}", "does not reach back")
+
+
+def a_restore_in_place_is_noticed(test, site):
+    for volume, tool in ("cp", ["cp", "-a"]), ("rsync", ["rsync", "-aHX", "--inplace", "--delete"]):
+        brick, = begin(site, volume)
+        saved = test.fresh_dir("saved")
+        for text in "old", "newer":
+            since = next_second()
+            mount = site.pool.mount(volume)
+            pathlib.Path(mount.dir, "file").write_text(text)
+            mount.umount()
+            site.pool[0].gluster("volume", "stop", volume)
+            source, target = (brick.dir, saved) if text == "old" else (saved, brick.dir)
+            test.run([*tool, source + "/.", target])
+            site.pool[0].gluster("volume", "start", volume, "force")
+            if text == "old":
+                test.equal(site.lines(f"pre s {volume} {site.out}"), ["NEW file"], "after a copy")
+        check_incomplete(site, f"query {volume} {site.out} --since-time {since}",
+                         "does not reach back")
+
+
+def lose_journal(server, volume, brick):
+    server.gluster("volume", "stop", volume)
+    server.run(["find", brick.dir + "/.glusterfs/mortar", "-path", "*/journal.*", "-delete"])
+    server.gluster("volume", "start", volume)
+
+
+def await_filled(test, server, volume):
+    test.require(harness.wait_for(
+        lambda: "Not filled" not in server.gluster("volume", "heal", volume, "info"), 60), "filled")
+
+
+def new_replicas_do_not_stand_in_for_the_filled_one(test, site):
+    server = site.pool[0]
+    for volume, is_filled_since in ("filling", False), ("filled", True):
+        first, *others = begin(site, volume, "replica 3")
+        mount = site.pool.mount(volume)
+        pathlib.Path(mount.dir, "gone").touch()
+        mount.umount()
+        server.gluster("volume", "heal", volume, "disable")
+        empty_by_hand(server, volume, others)
+        site.lines(f"pre s {volume} {site.out} --full")
+        site.says(f"post s {volume}", 0, f"Session s with volume {volume} updated")
+        since = next_second()
+        mount = site.pool.mount(volume)
+        os.unlink(mount.dir + "/gone")
+        mount.umount()
+        if is_filled_since:
+            server.gluster("volume", "heal", volume, "enable")
+            await_filled(test, server, volume)
+        lose_journal(server, volume, first)
+        for words in "pre s {0} {1}", "query {0} {1} --since-time {2}":
+            check_incomplete(site, words.format(volume, site.out, since),
+                             first.name + " does not reach back")
+    site.lines(f"pre s filled {site.out} --full")
+    site.says("post s filled", 0, "Session s with volume filled updated")
+    lose_journal(server, "filled", first)
+    test.equal(site.lines(f"pre s filled {site.out}"), [], "once filled, they do")
+
+
 def main(test):
     site = commands.Site(test)
     for case in (a_query_misses_the_only_brick, a_new_set_is_read_from_its_start,
-                 a_new_set_that_was_emptied_is_missed):
+                 a_new_set_that_was_emptied_is_missed, files_deleted_beside_the_journal_are_missed,
+                 a_restore_in_place_is_noticed, new_replicas_do_not_stand_in_for_the_filled_one):
         with test.step(case.__name__.replace("_", " "), limit=120):
             case(test, site)
 

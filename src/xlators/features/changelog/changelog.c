@@ -43,6 +43,8 @@ static void first_hop(void *arg)
 static int serve_tell(struct changelog *log, struct dict *reply)
 {
     struct job job = { .log = log };
+    /* First, so that the end of a filling is either shown here or recorded. */
+    const bool is_unfilled = !census_is_filled(census_of(log->xl));
 
     interval_close(log);
     store_run(first_hop, &job);
@@ -52,7 +54,8 @@ static int serve_tell(struct changelog *log, struct dict *reply)
                ?: dict_set_uint(reply, JOURNAL_SINCE_KEY, MAX(job.start.time_ns, log->inserted_ns))
                ?: dict_set_uint(reply, JOURNAL_STARTED_KEY, log->started_ns)
                ?: dict_set_int(reply, JOURNAL_IS_WHOLE_KEY, job.start.was_empty)
-               ?: dict_set_int(reply, JOURNAL_IS_ORIGINAL_KEY, job.start.was_unused);
+               ?: dict_set_int(reply, JOURNAL_IS_ORIGINAL_KEY, job.start.was_unused)
+               ?: dict_set_int(reply, JOURNAL_IS_UNFILLED_KEY, is_unfilled);
 }
 
 static void read_hop(void *arg)

@@ -192,7 +192,7 @@ struct interval *interval_enter(struct changelog *log, const struct journal_reco
         HOLD(&log->mutex);
         interval = log->current;
         interval->running++;
-        if (count == 1 && is_announced(interval, intents))
+        if (count == 1 && !intents->flags && is_announced(interval, intents))
             return interval;
         journal_batch_begin(&w, wallclock_ns());
         for (unsigned i = 0; i < count; i++)
@@ -216,7 +216,7 @@ void interval_leave(struct changelog *log, struct interval *interval,
     HOLD(&log->mutex);
 
     for (const struct journal_record *record = records; record < records + count; record++) {
-        if (record->name) {
+        if (record->name || record->flags) {
             record_add(interval, record);
             continue;
         }

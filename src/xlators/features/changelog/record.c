@@ -6,6 +6,7 @@
 #include "fop/fop_codec.h"
 #include "fop/migration.h"
 #include "fop/rename_flags.h"
+#include "fop/standing.h"
 #include "graph/footprint.h"
 #include "graph/written.h"
 #include "xlators/features/changelog/changelog.h"
@@ -295,14 +296,32 @@ static int names_record(struct request *request, const struct footprint *footpri
     return ret;
 }
 
+/* Until it has a vote, other bricks acknowledge changes that it may never see. */
+static int standing_record(const struct request *request)
+{
+    const struct journal_record record = { .kind = JOURNAL_ATTRIBUTES,
+                                           .flags = JOURNAL_WAS_UNFILLED,
+                                           .gfid = gfid_root };
+
+    if (census_is_filled(census_of(request->log->xl)))
+        return request_run(request);
+    struct interval *interval = interval_enter(request->log, &record, 1);
+    const int ret = request_run(request);
+    interval_leave(request->log, interval, &record, 1);
+    return ret;
+}
+
 int changelog_record(struct changelog *log, struct call *call, enum fop op, const void *args,
                      void *reply)
 {
     struct footprint footprint;
+    const bool sets_standing = op == FOP_IPC && ((const struct ipc_args *)args)->op == STANDING_SET;
 
-    if (!footprint_of(op, args, &footprint))
+    if (!sets_standing && !footprint_of(op, args, &footprint))
         return fop_call(first_child(log->xl), call, op, args, reply);
     struct request request = { .log = log, .call = call, .op = op, .in = args, .reply = reply };
+    if (sets_standing)
+        return standing_record(&request);
     return footprint.name_count ? names_record(&request, &footprint)
                                 : inode_record(&request, &footprint.gfid);
 }
