@@ -18,7 +18,7 @@ enum slot_state {
 
 enum {
     SLOT_STATE_MASK = 3,
-    CHUNK_BLOCKS = 32, /* are read, hashed and looked up together */
+    CHUNK_BLOCKS = 32,  /* are read, hashed and looked up together */
     SCAN_BLOCKS = 1024, /* the most that sums_get reads */
     CHUNK_BYTES = CHUNK_BLOCKS * BITROT_BLOCK_BYTES,
 };
