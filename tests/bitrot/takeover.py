@@ -52,6 +52,14 @@ def main(test):
         path = f"{brick.dir}/{name}"
         return SIGNATURE in os.listxattr(path) and os.getxattr(path, SIGNATURE)[0] == 1
 
+    def write_until_signed(mount, name):
+        """GlusterFS's signer can miss a file that is closed while it starts."""
+        for _ in range(6):
+            rot.write(f"{mount.dir}/{name}", b"x" * 300000)
+            if harness.wait_for(lambda: is_signed(name), 15):
+                break
+        test.require(is_signed(name), f"GlusterFS signs {name}")
+
     def change_unsigned(byte, added):
         replace_with("genuine").umount()
         bitrot("disable")
@@ -76,9 +84,8 @@ def main(test):
         server.gluster("volume", "set", "v", "features.expiry-time", "1")
         mount = pool.mount("v", kind="genuine")
         for name in names:
-            rot.write(f"{mount.dir}/{name}", b"x" * 300000)
+            write_until_signed(mount, name)
         mount.umount()
-        test.require(clinics.await_true(lambda: all(map(is_signed, names))), "signatures")
         rot.flip(brick.dir + "/rotten", 7)
     with test.step("Mortar takes over", limit=200):
         mount = replace_with("ours")
@@ -107,9 +114,8 @@ def main(test):
         check_whole(b"w", 19)
     with test.step("a signature from before Mortar's enable ends with a write", limit=200):
         mount = replace_with("genuine")
-        rot.write(mount.dir + "/late", b"x" * 300000)
+        write_until_signed(mount, "late")
         mount.umount()
-        test.require(clinics.await_true(lambda: is_signed("late")), "a signature")
         bitrot("disable")
         mount = replace_with("ours")
         bitrot("enable")
