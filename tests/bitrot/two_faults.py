@@ -163,6 +163,27 @@ def a_brick_that_was_away_still_repairs(test, clinic):
         volume.delete()
 
 
+def a_change_in_a_bad_block_leaves_it_repairable(test, clinic):
+    """Only the absent brick has the rest of the block."""
+    operations = {"longer": lambda path: os.truncate(path, SIZE + 9000),
+                  "shorter": lambda path: os.truncate(path, SIZE - 1000),
+                  "written": lambda path: write(path, bytes(1024), 4 * BLOCK), "append": append}
+    for name, layout, offset in (("two", "replica 2", 4 * BLOCK + 2000),
+                                 ("three", "disperse 3 redundancy 1", 2 * BLOCK + 1000)):
+        volume = rot.Volume(clinic, name, layout, {"performance.write-behind": "off"}).enable()
+        absent, damaged = volume.bricks[0], volume.bricks[-1]
+        files = volume.put(**dict.fromkeys(operations, SIZE))
+        clinics.unplug_disk(absent)
+        for file, operation in operations.items():
+            flip(f"{damaged.dir}/{file}", offset)
+            test.check(harness.errno_of(operation, f"{volume.root}/{file}"), f"{name}: {file}")
+        clinics.plug_disk(absent)
+        volume.gluster("start", "force")
+        await_contents(volume, files)
+        volume.await_repaired()
+        volume.delete()
+
+
 def the_only_good_copy_is_not_dropped(test, clinic):
     volume = rot.Volume(clinic, "kept", "replica 2").enable()
     files = volume.put(file=SIZE)
@@ -270,7 +291,7 @@ if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         a_full_disk_hides_no_damage, a_full_brick_starts_and_signs_later,
         a_brick_that_was_away_still_repairs, the_only_good_copy_is_not_dropped,
-        what_all_copies_have_gained_is_not_cut,
+        a_change_in_a_bad_block_leaves_it_repairable, what_all_copies_have_gained_is_not_cut,
         a_cut_loses_no_unsigned_end, a_damaged_brick_that_dies_in_a_write_is_repaired,
         a_restored_file_keeps_its_checksums_in_a_power_cut, a_full_btrfs_drops_no_checksums,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)

@@ -4,6 +4,7 @@
  * acknowledged change lies before it. */
 #include <stdlib.h>
 
+#include "fop/bitrot.h"
 #include "fop/fop_codec.h"
 #include "xlators/cluster/disperse/burst.h"
 
@@ -90,6 +91,10 @@ static struct fanout *send_change(struct disperse_burst *burst, const struct dat
 
     if (words_put(&xdata, UNDO_KEY, &ticket->request, sizeof(ticket->request)) < 0 ||
         (polls && dict_set_str(xdata, LOCK_COUNT_REQUEST, burst->lock.domain) < 0))
+        return NULL;
+    if (bricks_count(ticket->targets) <= burst->disperse->data_count)
+        dict_remove(xdata, BITROT_HAS_COPIES_KEY);
+    else if (dict_set_int(xdata, BITROT_HAS_COPIES_KEY, 1) < 0)
         return NULL;
     if (polls)
         burst->polled_ns = env_now_ns();

@@ -81,10 +81,10 @@ void watched_free(struct bitrot *bitrot, struct watched *watched) nowait;
 
 /* --- damage.c --------------------------------------------------------------------------------- */
 
-/* Reads a block that has a checksum, and makes its slot SIGNED or BAD. Returns 0, -EIO if it is
- * bad, or -EREMOTEIO if it is bad because the disk cannot read it, which may pass. */
+/* Reads a block that has a checksum, and makes its slot SIGNED or BAD. Returns 0, or -EIO if it is
+ * bad. */
 must_check int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block);
-/* Only compares, with the same results. Blocks. */
+/* Only compares. -EREMOTEIO: the disk cannot read it. Blocks. */
 must_check int block_compare(int fd, uint64_t block, uint64_t slot);
 /* block_judge on a fiber, for a block that has failed a check without the lock. -EIO: it is bad. */
 must_check int block_recheck(struct bitrot *bitrot, struct inode *inode, uint64_t block);

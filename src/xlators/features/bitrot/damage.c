@@ -59,10 +59,9 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
     if (ret < 0 || slot_state(slot) < SLOT_SIGNED || slot == SLOT_BAD)
         return ret < 0 ? ret : slot == SLOT_BAD ? -EIO : 0;
     AUTO_FD direct = handle_open(&bitrot->home, &backing->gfid, O_RDONLY | O_DIRECT);
-    int verdict = size_spoils(backing, block) ? -EIO : block_compare(backing->fd, block, slot);
-    if (verdict == 0 && direct >= 0)
-        verdict = block_compare(direct, block, slot);
-    const bool is_good = verdict == 0;
+    const bool is_good = !size_spoils(backing, block) &&
+                         block_compare(backing->fd, block, slot) == 0 &&
+                         (direct < 0 || block_compare(direct, block, slot) == 0);
     const uint64_t judged = with_state(slot, is_good ? SLOT_SIGNED : SLOT_BAD);
     if (judged != slot && !is_good) {
         log_error(bitrot->xl, 0, "block %" PRIu64 " of gfid %s does not match its checksum", block,
@@ -78,7 +77,7 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
     if (ret < 0)
         log_warn(bitrot->xl, ret, "cannot record the state of a block of gfid %s",
                  gfid_format(&backing->gfid, gfid));
-    return verdict;
+    return is_good ? 0 : -EIO;
 }
 
 static int recheck(struct bitrot *bitrot, struct backing *backing, void *block)
@@ -90,8 +89,6 @@ int block_recheck(struct bitrot *bitrot, struct inode *inode, uint64_t block)
 {
     int ret = watched_run(bitrot, inode, recheck, &block);
 
-    if (ret == -EREMOTEIO)
-        return -EIO;
     return ret == -ENOENT ? 0 : ret;
 }
 

@@ -12,7 +12,10 @@ enum {
 
 struct change {
     struct extent extent;
-    bool has_bad; /* among its blocks */
+    uint64_t cut_at; /* as for size_release */
+    bool keeps_data;
+    bool has_copies; /* other bricks can repair its blocks afterwards */
+    bool has_bad;    /* among its blocks */
 };
 
 /* Reaching the end of the file is not enough: the disk may have cut off the rest of the block. */
@@ -103,35 +106,43 @@ static int slots_condemn_cut(struct bitrot *bitrot, struct backing *backing,
 }
 
 /* 1: it is bad. Fails if the block cannot be marked, because the write would then hide that. Also
- * fails if it cannot be read: only its checksum can show later that the rest of it is good. */
-static int edge_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
+ * fails if it has a checksum to lose: with that, a stale replica can still repair it, and a read
+ * error can pass. */
+static int edge_judge(struct bitrot *bitrot, struct backing *backing, const struct change *change,
+                      uint64_t block)
 {
-    const int verdict = block_judge(bitrot, backing, block);
     uint64_t slot;
 
-    if (verdict != -EIO)
-        return verdict < 0 ? -EIO : 0;
-    return sums_get(backing->sums, block, 1, &slot) > 0 && slot_state(slot) == SLOT_BAD ? 1 : -EIO;
+    if (covers(&change->extent, block) || block_judge(bitrot, backing, block) == 0)
+        return 0;
+    if (sums_get(backing->sums, block, 1, &slot) <= 0 || slot_state(slot) != SLOT_BAD)
+        return -EIO;
+    return slot == SLOT_BAD || change->has_copies ? 1 : -EIO;
+}
+
+static int edges_judge(struct bitrot *bitrot, struct backing *backing, const struct change *change)
+{
+    const uint64_t first = change->extent.start / BITROT_BLOCK_BYTES;
+    const uint64_t last = blocks_up_to(change->extent.end) - 1;
+    const int ret = edge_judge(bitrot, backing, change, first);
+
+    return ret < 0 || last == first ? ret : edge_judge(bitrot, backing, change, last) ?: ret;
 }
 
 /* On a full disk, only a change that keeps no byte may drop the checksums of the whole file. */
 static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
-    const struct extent *extent = arg;
-    const uint64_t edges[] = { extent->start / BITROT_BLOCK_BYTES, blocks_up_to(extent->end) - 1 };
+    const struct change *change = arg;
+    const struct extent *extent = &change->extent;
     const struct sums before = *backing->sums;
-    bool is_damaged = false;
 
     if (backing->sums->is_read_only)
         return -EROFS;
     if (backing->has_foreign)
         return foreign_remove(bitrot, backing, false);
-    for (unsigned i = 0; i < 1 + (unsigned)(edges[1] != edges[0]); i++) {
-        const int verdict = covers(extent, edges[i]) ? 0 : edge_judge(bitrot, backing, edges[i]);
-        if (verdict < 0)
-            return verdict;
-        is_damaged |= verdict;
-    }
+    const int is_damaged = edges_judge(bitrot, backing, change);
+    if (is_damaged < 0)
+        return is_damaged;
     int ret = slots_condemn_cut(bitrot, backing, extent)
                   ?: slots_edit(backing, extent, slot_unsigned);
     if (ret == -ENOSPC && extent->start == 0 && extent->end == UINT64_MAX && !is_damaged &&
@@ -142,13 +153,16 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
     return ret;
 }
 
-static int resize_prepare(struct bitrot *bitrot, struct backing *backing, void *cut_at)
+/* A change that will be refused must leave the recorded size. */
+static int resize_prepare(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
-    const int ret = size_release(backing, *(const uint64_t *)cut_at);
+    const struct change *change = arg;
+    int ret = change->keeps_data ? 0 : edges_judge(bitrot, backing, change);
 
-    return ret == -ENOSPC && *(const uint64_t *)cut_at == 0 && !may_have_bad(bitrot)
-               ? sums_drop(backing)
-               : ret;
+    if (ret >= 0)
+        ret = size_release(backing, change->cut_at);
+    return ret == -ENOSPC && change->cut_at == 0 && !may_have_bad(bitrot) ? sums_drop(backing)
+                                                                          : ret;
 }
 
 static uint64_t slot_replaced(uint64_t slot, bool is_covered)
@@ -211,13 +225,11 @@ static int idle_truncation_begin(struct bitrot *bitrot, const struct written *wr
 static int change_begin(struct bitrot *bitrot, enum fop op, const struct written *written,
                         struct change *change, struct watched **ret_watched)
 {
-    /* storage/posix takes no mode of fallocate that changes data. */
-    const bool keeps_data = op == FOP_FALLOCATE;
     const bool truncates = op == FOP_TRUNCATE || op == FOP_FTRUNCATE || op == FOP_OPEN ||
                            op == FOP_CREATE || op == FOP_PUT;
-    uint64_t cut_at = truncates ? written->extent.start : UINT64_MAX;
 
-    *change = (struct change){ 0 };
+    change->keeps_data = op == FOP_FALLOCATE; /* storage/posix takes no mode that changes it */
+    change->cut_at = truncates ? written->extent.start : UINT64_MAX;
     int ret = truncates ? idle_truncation_begin(bitrot, written, ret_watched) : 0;
     if (ret != 0)
         return MIN(ret, 0);
@@ -227,19 +239,20 @@ static int change_begin(struct bitrot *bitrot, enum fop op, const struct written
             return ret;
         const struct watched *watched = *ret_watched;
         const bool resizes = may_resize(&watched->sums, written);
-        *change = (struct change){ .extent = written->extent };
+        change->extent = written->extent;
+        change->has_bad = false;
         if (watched->sums.kind != SUMS_NONE && written->appends)
             ret = append_place(bitrot, written->inode, &change->extent);
         if (ret == 0 && watched->has_foreign) /* that signature covers the size too */
             ret = 1;
-        if (ret == 0 && !keeps_data)
+        if (ret == 0 && !change->keeps_data)
             ret = slots_prepare(&watched->sums, change);
         if (ret == 0 && !resizes)
             return 0;
         frwlock_unlock(&(*ret_watched)->lock);
         if (ret >= 0)
-            ret = resizes ? watched_run(bitrot, written->inode, resize_prepare, &cut_at)
-                          : watched_run(bitrot, written->inode, slots_unsign, &change->extent);
+            ret = watched_run(bitrot, written->inode, resizes ? resize_prepare : slots_unsign,
+                              change);
         if (ret < 0)
             return ret;
     }
@@ -250,7 +263,10 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
 {
     struct xlator *child = first_child(bitrot->xl);
     struct watched *watched = NULL;
-    struct change change;
+    struct change change = {
+        .has_copies = !call->client || call->pid == PID_SELF_HEAL || call->pid == PID_GLFS_HEAL ||
+                      dict_get(*fop_args_xdata(op, args), BITROT_HAS_COPIES_KEY)
+    };
 
     if (written->extent.start >= written->extent.end)
         return fop_call(child, call, op, args, reply);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "fop/bitrot.h"
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "fop/lock_keys.h"
@@ -60,14 +61,14 @@ static bool is_zeros(const struct payload *payload)
 
 /* Only a record about committed bytes must be on disk first: after a power loss the rest is cut. */
 static int log_change(struct fragment *fragment, const struct undo_request *request,
-                      struct undo_record record, bool *ret_is_rotten)
+                      struct undo_record record, bool takes_rot, bool *ret_is_rotten)
 {
     const uint64_t committed = fragment_length(request->base_size, request->data_bricks);
     const bool has_old = record.bytes > 0 && record.offset < MAX(committed, fragment->extent);
     struct readv_reply old = { 0 };
 
     int ret = has_old ? fragment_read(fragment, record.offset, record.bytes, NULL, &old) : 0;
-    *ret_is_rotten = ret == -EIO;
+    *ret_is_rotten = ret == -EIO && takes_rot;
     if (*ret_is_rotten)
         ret = rot_read(fragment, record.offset, record.bytes, &old);
     if (ret >= 0)
@@ -101,7 +102,10 @@ static int change(struct fragment *fragment, struct call *call, const struct und
     }
     if (request->number == 0 || record.offset > INT64_MAX || record.bytes > UNDO_RANGE_BYTES_MAX)
         return -EINVAL;
-    int ret = log_change(fragment, request, record, &is_rotten);
+    /* Without copies, even the rollback of a refused change would cost a bad block's checksum. */
+    const bool takes_rot = call->pid == PID_SELF_HEAL ||
+                           dict_get(*fop_args_xdata(op, args), BITROT_HAS_COPIES_KEY);
+    int ret = log_change(fragment, request, record, takes_rot, &is_rotten);
     AUTO(dict) xdata = ret == 0 && is_rotten ? rot_request(*fop_args_xdata(op, args)) : NULL;
     if (ret == 0 && is_rotten) {
         *fop_args_xdata(op, &in) = xdata;
