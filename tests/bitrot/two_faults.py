@@ -193,6 +193,7 @@ def the_only_good_copy_is_not_dropped(test, clinic):
     flip(damaged.dir + "/file", 0)
     volume.scrub()
     for words in (["replace-brick", "kept", good.name, new.name, "commit", "force"],
+                  ["reset-brick", "kept", good.name, "start"],
                   ["remove-brick", "kept", "replica", "1", good.name, "force"]):
         result = clinic.here.try_gluster("volume", *words)
         test.check(result.status != 0 and "bad blocks" in result.text, result.text)

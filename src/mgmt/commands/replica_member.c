@@ -317,7 +317,9 @@ int member_check_resettable(struct change *change, unsigned index)
     if (change->volume->type == VOLUME_DISPERSE || command_truth(reply, "fills-others"))
         return copies_check(change, ids, DEPARTURE_REPLACE, true)
                    ?: member_check_dispensable(change, ids, DEPARTURE_REPLACE);
-    return strcmp(obstacle, "incomplete") == 0 ? obstacle_refuse(change, obstacle) : 0;
+    return strcmp(obstacle, "incomplete") == 0 || strcmp(obstacle, "rotten") == 0
+               ? obstacle_refuse(change, obstacle)
+               : 0;
 }
 
 int members_await(struct change *change, int only)

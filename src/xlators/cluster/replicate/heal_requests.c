@@ -79,12 +79,12 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
     if (obstacle)
         return json_object_set_new(answer, "obstacle", json_string(obstacle)) < 0 ? -ENOMEM : 0;
 
-    if (json_is_false(json_object_get(request, "search")))
-        return 0;
     const brick_set holders = voters & root->up & rep->cluster.data_bricks;
     if ((holders & leaving) && (holders & staying) &&
         heal_with_bad_blocks(root, holders & staying) == (holders & staying))
         return json_object_set_new(answer, "obstacle", json_string("rotten")) < 0 ? -ENOMEM : 0;
+    if (json_is_false(json_object_get(request, "search")))
+        return 0;
     json_auto_t *each = json_deep_copy(request);
     int ret = each ? 0 : -ENOMEM;
     for_each_brick(i, root->up & voters) {
