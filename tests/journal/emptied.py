@@ -3,10 +3,13 @@
 """glusterfind does not trust a journal that lacks what happened to the volume's files."""
 import os
 import pathlib
+import signal
 
 import commands
 from backups import empty_by_hand, next_second
 from commands import check_incomplete, cluster, harness
+
+import power
 
 
 def begin(site, volume, volume_type="distribute 1"):
@@ -90,6 +93,25 @@ def a_restore_in_place_is_noticed(test, site):
                          "does not reach back")
 
 
+def changes_after_a_read_only_start_are_missed(test, site):
+    server, disk = site.pool[0], power.Disk(site.pool[0], 320)
+    brick = disk.brick("b")
+    site.pool.create("frozen", "distribute 1", {"storage.health-check-interval": "0"}, [brick])
+    site.says("create s frozen", 0, "Session s created with volume frozen")
+    server.gluster("volume", "stop", "frozen")
+    test.run(["mount", "-o", "remount,ro", disk.dir])
+    server.gluster("volume", "start", "frozen")
+    mount, pid = site.pool.mount("frozen"), brick.pid()
+    test.run(["mount", "-o", "remount,rw", disk.dir])
+    pathlib.Path(mount.dir, "new").touch()
+    os.kill(pid, signal.SIGKILL)
+    mount.umount()
+    for verb in "stop", "start":
+        server.gluster("volume", verb, "frozen")
+    check_incomplete(site, f"pre s frozen {site.out}", "does not reach back")
+    server.gluster("volume", "stop", "frozen")
+
+
 def lose_journal(server, volume, brick):
     server.gluster("volume", "stop", volume)
     server.run(["find", brick.dir + "/.glusterfs/mortar", "-path", "*/journal.*", "-delete"])
@@ -133,7 +155,8 @@ def main(test):
     site = commands.Site(test)
     for case in (a_query_misses_the_only_brick, a_new_set_is_read_from_its_start,
                  a_new_set_that_was_emptied_is_missed, files_deleted_beside_the_journal_are_missed,
-                 a_restore_in_place_is_noticed, new_replicas_do_not_stand_in_for_the_filled_one):
+                 a_restore_in_place_is_noticed, new_replicas_do_not_stand_in_for_the_filled_one,
+                 changes_after_a_read_only_start_are_missed):
         with test.step(case.__name__.replace("_", " "), limit=120):
             case(test, site)
 

@@ -149,10 +149,10 @@ static void intents_write(struct changelog *log, const struct interval *interval
                         : writer_ok(w) ? env_pwritev(fd, &iov, 1, offset, 0)
                                        : -ENOMEM;
 
-    if (ret == (ssize_t)w->used)
+    if (ret == (ssize_t)w->used && !log->store.may_resume)
         return;
     FLOCK(&log->storing);
-    if (log->store.is_sound)
+    if (log->store.may_resume || (log->store.is_sound && ret != (ssize_t)w->used))
         hop(pool_default(), break_hop,
             &(struct job){ .log = log, .error = ret < 0 ? (int)ret : -ENOSPC });
 }
@@ -192,7 +192,8 @@ struct interval *interval_enter(struct changelog *log, const struct journal_reco
         HOLD(&log->mutex);
         interval = log->current;
         interval->running++;
-        if (count == 1 && !intents->flags && is_announced(interval, intents))
+        if (count == 1 && !intents->flags && !log->store.may_resume &&
+            is_announced(interval, intents))
             return interval;
         journal_batch_begin(&w, wallclock_ns());
         for (unsigned i = 0; i < count; i++)

@@ -281,6 +281,7 @@ static int segment_remove(const char *name, void *arg)
 
 static int records_drop(struct journal_store *store)
 {
+    store->may_resume = true;
     int ret = env_unlinkat(store->dir, CONTINUITY_FILE, 0);
 
     fd_close(TAKE_FD(store->segment));
@@ -290,7 +291,8 @@ static int records_drop(struct journal_store *store)
     store->bytes = 0;
     if (ret == 0)
         ret = env_fsync(store->dir, false);
-    return ret < 0 && ret != -ENOENT ? ret : dir_names_each(store->dir, segment_remove, store);
+    store->may_resume = ret < 0 && ret != -ENOENT;
+    return store->may_resume ? ret : dir_names_each(store->dir, segment_remove, store);
 }
 
 static int store_restart(struct journal_store *store, uint32_t flags)
@@ -299,12 +301,16 @@ static int store_restart(struct journal_store *store, uint32_t flags)
 
     if (ret == 0)
         ret = continuity_begin(store->root, store->dir);
+    store->may_resume = ret < 0 && store->dir >= 0 &&
+                        env_faccessat(store->dir, CONTINUITY_FILE, F_OK, 0) != -ENOENT;
     store->is_sound = ret == 0;
     return ret;
 }
 
 void journal_store_break(struct journal_store *store, int error)
 {
+    if (!store->is_sound && store->may_resume)
+        (void)!records_drop(store); /* the change fails too while the disk is read-only */
     if (!store->is_sound)
         return;
     log_error(store->xl, error,

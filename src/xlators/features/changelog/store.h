@@ -14,6 +14,7 @@ struct journal_store {
     int root, dir, segment;    /* descriptors, or -1 */
     _Atomic int intents[2];    /* likewise; operations write to them at any time */
     _Atomic bool is_sound;     /* it holds every change since `first` */
+    _Atomic bool may_resume;   /* it is unsound, but the next process might go on with it */
     uint64_t first;            /* the oldest segment */
     struct journal_cursor end; /* in the newest */
     _Atomic uint64_t bytes;
@@ -34,7 +35,8 @@ void journal_store_init(struct journal_store *store, struct xlator *xl, const ch
 void journal_store_open(struct journal_store *store, bool is_late, bool is_empty);
 /* is_final: removes the files. */
 void journal_store_close(struct journal_store *store, bool is_final);
-/* Invalidates all cursors, before a change that cannot be recorded. */
+/* Invalidates all cursors, before a change that cannot be recorded. While may_resume is set, that
+ * has failed, and must be repeated before each change. */
 void journal_store_break(struct journal_store *store, int error);
 /* Appends an interval's batches, and empties its intents. An unsound store starts again. */
 void journal_store_append(struct journal_store *store, const struct writer *batches, unsigned slot);
