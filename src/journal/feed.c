@@ -162,6 +162,11 @@ static int feed_new(struct graph *graph, struct feed **ret_feed)
 
 /* --- positions -------------------------------------------------------------------------------- */
 
+static bool precedes(const struct journal_cursor *a, const struct journal_cursor *b)
+{
+    return a->segment != b->segment ? a->segment < b->segment : a->offset < b->offset;
+}
+
 static void brick_lose(struct feed_brick *brick)
 {
     brick->is_lost = true;
@@ -188,6 +193,8 @@ static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be
     else if (!brick->is_new &&
              journal_cursor_parse(command_text(row, "cursor", NULL), &brick->cursor) < 0)
         brick_lose(brick);
+    if (!brick->error && !brick->is_lost && precedes(&brick->end, &brick->copied))
+        brick_lose(brick); /* its disk was rolled back behind the reader's copy */
 }
 
 /* A set that came and went shows only in the time of its departure. */
@@ -359,11 +366,6 @@ static int brick_read(struct feed_brick *brick, const struct journal_cursor *end
     if (ret == 0)
         brick->cursor = next;
     return ret;
-}
-
-static bool precedes(const struct journal_cursor *a, const struct journal_cursor *b)
-{
-    return a->segment != b->segment ? a->segment < b->segment : a->offset < b->offset;
 }
 
 static bool is_between(const struct journal_cursor *start, const struct journal_cursor *cursor,

@@ -94,7 +94,7 @@ def a_restore_in_place_is_noticed(test, site):
 
 
 def changes_after_a_read_only_start_are_missed(test, site):
-    server, disk = site.pool[0], power.Disk(site.pool[0], 320)
+    server, disk = site.pool[0], site.disk
     brick = disk.brick("b")
     site.pool.create("frozen", "distribute 1", {"storage.health-check-interval": "0"}, [brick])
     site.says("create s frozen", 0, "Session s created with volume frozen")
@@ -110,6 +110,25 @@ def changes_after_a_read_only_start_are_missed(test, site):
         server.gluster("volume", verb, "frozen")
     check_incomplete(site, f"pre s frozen {site.out}", "does not reach back")
     server.gluster("volume", "stop", "frozen")
+
+
+def a_rollback_behind_the_backup_is_noticed(test, site):
+    server, disk = site.pool[0], site.disk
+    site.pool.create("rolled", "distribute 1", None, [disk.brick("r")])
+    site.says("create s rolled", 0, "Session s created with volume rolled")
+    site.lines(f"pre s rolled {site.out}")
+    for source, target in (disk.image, disk.image + ".old"), (disk.image + ".old", disk.image):
+        server.gluster("volume", "stop", "rolled")
+        cluster.unmount_disk(test, disk.dir)
+        test.run(["cp", "--sparse=always", source, target])
+        disk.mount()
+        server.gluster("volume", "start", "rolled")
+        if source == disk.image:
+            mount = site.pool.mount("rolled")
+            pathlib.Path(mount.dir, "later").touch()
+            mount.umount()
+            site.says("post s rolled", 0, "Session s with volume rolled updated")
+    check_incomplete(site, f"pre s rolled {site.out}", "does not reach back")
 
 
 def lose_journal(server, volume, brick):
@@ -153,10 +172,12 @@ def new_replicas_do_not_stand_in_for_the_filled_one(test, site):
 
 def main(test):
     site = commands.Site(test)
+    site.disk = power.Disk(site.pool[0], 320)
     for case in (a_query_misses_the_only_brick, a_new_set_is_read_from_its_start,
                  a_new_set_that_was_emptied_is_missed, files_deleted_beside_the_journal_are_missed,
                  a_restore_in_place_is_noticed, new_replicas_do_not_stand_in_for_the_filled_one,
-                 changes_after_a_read_only_start_are_missed):
+                 changes_after_a_read_only_start_are_missed,
+                 a_rollback_behind_the_backup_is_noticed):
         with test.step(case.__name__.replace("_", " "), limit=120):
             case(test, site)
 
