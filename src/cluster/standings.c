@@ -14,8 +14,8 @@ struct fanout *standings_ask(const struct cluster_view *view, brick_set *ret_ask
     return *ret_asked ? view_fanout(view, *ret_asked, FOP_IPC, &args) : NULL;
 }
 
-int standing_update(const struct cluster_view *view, unsigned brick, struct standing *own,
-                    struct standing next)
+static int standing_send(const struct cluster_view *view, unsigned brick, struct standing *own,
+                         struct standing next, bool is_accepted)
 {
     AUTO(dict) xdata = NULL;
     struct ipc_reply reply = { 0 };
@@ -23,6 +23,8 @@ int standing_update(const struct cluster_view *view, unsigned brick, struct stan
     assert(next.stamp >= own->stamp);
     next.serial = own->serial + 1;
     int ret = standing_to_dict(&next, &xdata);
+    if (ret == 0 && is_accepted)
+        ret = dict_set_int(xdata, STANDING_ACCEPTED_KEY, 1);
     if (ret == 0)
         ret = view_send(view, brick, FOP_IPC,
                         &(struct ipc_args){ .op = STANDING_SET, .xdata = xdata }, &reply);
@@ -31,6 +33,18 @@ int standing_update(const struct cluster_view *view, unsigned brick, struct stan
         return ret;
     *own = next;
     return 0;
+}
+
+int standing_update(const struct cluster_view *view, unsigned brick, struct standing *own,
+                    struct standing next)
+{
+    return standing_send(view, brick, own, next, false);
+}
+
+int standing_announce_acceptance(const struct cluster_view *view, unsigned brick,
+                                 struct standing *own)
+{
+    return standing_send(view, brick, own, *own, true);
 }
 
 /* A brick that was rolled back may serve while the only witness is away. It must not count through

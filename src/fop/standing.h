@@ -16,6 +16,9 @@
 /* Likewise, and in the reply to the handshake: the ID of the mount that holds the brick. */
 #define STANDING_MOUNT_KEY "mortar.mount"
 
+/* In a STANDING_SET: an administrator accepts the brick, so its set may lose later changes. */
+#define STANDING_ACCEPTED_KEY "mortar.accepted"
+
 enum standing_command {
     STANDING_GET = 0x4d6f0401,
     STANDING_SET, /* -ESTALE unless the serial number is the next one. Durable. */

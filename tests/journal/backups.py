@@ -130,6 +130,28 @@ def one_replica_may_be_down(test, clinic):
     clinic.delete(subject.name, subject.mount)
 
 
+def an_accepted_brick_takes_changes_back(test, clinic):
+    subject = Subject(clinic, "accepted", "replica 3")
+    old, *others = subject.bricks
+    subject.check("at first")
+    clinics.unplug_disk(old)
+    subject.change()
+    subject.check("without a brick")
+    for brick in others:
+        clinics.unplug_disk(brick)
+    clinics.plug_disk(old)
+    clinic.here.try_gluster("volume", "start", "accepted", "force")
+    test.require(clinics.await_true(lambda: clinic.here.try_gluster(
+        "volume", "heal", "accepted", "accept-brick", old.name).status == 0), "it is accepted")
+    for brick in others:
+        clinics.plug_disk(brick)
+    subject.gluster("start", "force")
+    test.require(clinics.await_true(
+        lambda: subject.gluster("heal", "info").count("Not filled") == 2), "the others wait")
+    subject.check_refusal("does not reach back far enough")
+    clinic.delete(subject.name, subject.mount)
+
+
 def bricks_come_and_go(test, clinic):
     subject = Subject(clinic, "growing", "distribute 2")
     subject.gluster("add-brick", clinic.pool.new_bricks(1)[0].name, "force")
@@ -238,5 +260,5 @@ if __name__ == "__main__":
         a_distributed_volume_is_followed, a_replicated_volume_is_followed,
         a_dispersed_volume_is_followed, a_sharded_file_is_one_file, one_replica_may_be_down,
         bricks_come_and_go, a_directory_moves_after_a_brick_was_added, lost_records_are_reported,
-        every_server_must_agree]),
+        an_accepted_brick_takes_changes_back, every_server_must_agree]),
                  __doc__, clinics.add_arguments)

@@ -243,7 +243,9 @@ int standings_accept(struct replicate *rep, unsigned brick, bool needs_data)
 
     log_warn(rep->cluster.xl, 0, "an administrator has accepted %s as complete",
              rep->cluster.xl->children[brick]->name);
-    int ret = is_suspect ? standings_advance(&standings, brick, STANDING_FILLED) : 0;
+    int ret = standing_announce_acceptance(&standings.view, brick, &standings.of[brick]);
+    if (ret == 0 && is_suspect)
+        ret = standings_advance(&standings, brick, STANDING_FILLED);
     for_each_brick(i, standings_filled(&standings) & standings.stored)
         ret = ret < 0 ? ret : peers_record(&standings, i, outcasts);
     standings_refresh(rep);

@@ -303,6 +303,8 @@ static int standing_record(const struct request *request)
                                            .flags = JOURNAL_WAS_UNFILLED,
                                            .gfid = gfid_root };
 
+    if (dict_get(request->in->ipc.xdata, STANDING_ACCEPTED_KEY))
+        changelog_restart(request->log);
     if (census_is_filled(census_of(request->log->xl)))
         return request_run(request);
     struct interval *interval = interval_enter(request->log, &record, 1);

@@ -314,7 +314,7 @@ void journal_store_break(struct journal_store *store, int error)
     if (!store->is_sound)
         return;
     log_error(store->xl, error,
-              "cannot write the change journal: its readers will have to compare all files");
+              "cannot continue the change journal: its readers will have to compare all files");
     store->restarts++;
     int ret = records_drop(store);
     if (ret < 0)
