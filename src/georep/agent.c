@@ -3,15 +3,14 @@
 
 #include "core/env.h"
 #include "core/log.h"
+#include "fop/geo_mark.h"
 #include "fop/write_flags.h"
 #include "georep/files.h"
 #include "graph/gate.h"
 
-#define MARK_XATTR "trusted.glusterfs.geo-mark"
 #define POSITION_XATTR "trusted.glusterfs.geo-position" /* the lineage, and the text */
 
 enum {
-    MARK_BYTES = 112,
     SHORT_MARK_BYTES = 88, /* without the last three words */
     POSITION_SPARE_BYTES = 1024,
     RENEW_MS = 500,
@@ -26,10 +25,10 @@ enum {
 
 static int mark_decode(const struct dict_value *value, struct agent_mark *ret_mark)
 {
-    uint8_t bytes[MARK_BYTES] = { 0 };
+    uint8_t bytes[GEO_MARK_BYTES] = { 0 };
     struct reader r = reader_of(bytes, sizeof(bytes));
 
-    if (value && value->data && value->bytes <= MARK_BYTES && value->bytes >= SHORT_MARK_BYTES)
+    if (value && value->data && value->bytes <= GEO_MARK_BYTES && value->bytes >= SHORT_MARK_BYTES)
         memcpy(bytes, value->data, value->bytes);
     if (reader_gfid(&r, &ret_mark->primary) < 0 || reader_gfid(&r, &ret_mark->owner) < 0 ||
         reader_gfid(&r, &ret_mark->lineage) < 0 || reader_u64(&r, &ret_mark->grant) < 0 ||
@@ -54,13 +53,13 @@ static void mark_prefer(void *arg, const struct dict_value *value)
 int agent_mark_load(struct graph *graph, struct agent_mark *ret_mark)
 {
     AUTO(dict) xattrs = NULL;
-    const int ret = geo_file_xattrs(graph, &gfid_root, MARK_XATTR, &xattrs);
+    const int ret = geo_file_xattrs(graph, &gfid_root, GEO_MARK_XATTR, &xattrs);
 
-    if (mark_decode(dict_get(xattrs, MARK_XATTR), ret_mark) < 0)
+    if (mark_decode(dict_get(xattrs, GEO_MARK_XATTR), ret_mark) < 0)
         return -EBADMSG;
     return ret < 0 || ret_mark->grant
                ? ret
-               : geo_root_xattr_each(graph, MARK_XATTR, mark_prefer, ret_mark);
+               : geo_root_xattr_each(graph, GEO_MARK_XATTR, mark_prefer, ret_mark);
 }
 
 /* How far a set of the volume has fallen behind a mark. */
@@ -74,7 +73,7 @@ static void lag_note(void *arg, const struct dict_value *value)
 {
     struct lag *lag = arg;
     struct agent_mark own = { 0 };
-    const bool is_blank = mark_decode(value, &own) < 0 ||
+    const bool is_blank = mark_decode(value, &own) < 0 || own.epoch == GEO_MARK_VOID ||
                           !gfid_equal(&own.lineage, &lag->mark->lineage);
 
     lag->is_blank |= is_blank;
@@ -87,12 +86,12 @@ static void lag_note(void *arg, const struct dict_value *value)
 static int lag_find(struct graph *graph, const struct agent_mark *mark, struct lag *ret_lag)
 {
     *ret_lag = (struct lag){ .mark = mark, .clean_s = mark->clean_s };
-    return geo_root_xattr_each(graph, MARK_XATTR, lag_note, ret_lag);
+    return geo_root_xattr_each(graph, GEO_MARK_XATTR, lag_note, ret_lag);
 }
 
 static int mark_store(struct agent *agent, const struct agent_mark *mark)
 {
-    uint8_t bytes[MARK_BYTES];
+    uint8_t bytes[GEO_MARK_BYTES];
     struct writer w = writer_into(bytes, sizeof(bytes));
 
     writer_gfid(&w, &mark->primary);
@@ -103,10 +102,11 @@ static int mark_store(struct agent *agent, const struct agent_mark *mark)
     writer_u64(&w, mark->clean_s);
     writer_u64(&w, mark->flags);
     writer_u64(&w, mark->released_s);
+    assert(w.used == GEO_MARK_EPOCH_OFFSET && mark->epoch != GEO_MARK_VOID);
     writer_u64(&w, mark->epoch);
     writer_u64(&w, mark->primary_epoch);
     writer_u64(&w, mark->taken_s);
-    return geo_file_set_xattr(agent->graph, &gfid_root, MARK_XATTR, bytes, sizeof(bytes));
+    return geo_file_set_xattr(agent->graph, &gfid_root, GEO_MARK_XATTR, bytes, sizeof(bytes));
 }
 
 /* Whoever takes the volume away waits for longer than a lease, counted from before this look.
@@ -122,6 +122,7 @@ static int lease_renew(struct agent *agent)
         return ret;
     agent->is_fenced |= (uint64_t)grant != agent->mark.grant ||
                         !gfid_equal(&mark.owner, &agent->mark.owner) || mark.sequence < sequence ||
+                        mark.epoch == GEO_MARK_VOID ||
                         geo_volume_epoch(agent->graph) != agent->mark.epoch;
     if (!agent->is_fenced)
         agent->lease_until_ns = MAX(agent->lease_until_ns, asked_ns + AGENT_LEASE_MS * NS_PER_MS);
@@ -463,7 +464,9 @@ void agent_run(struct agent *agent)
     fgroup_wait(&requests, NULL, NULL);
     fgroup_wait(&keeper, NULL, NULL);
     agent_listings_free(agent);
-    if (agent->lease_until_ns && lease_renew(agent) == 0) {
+    struct lag lag;
+    if (agent->lease_until_ns && lease_renew(agent) == 0 &&
+        lag_find(agent->graph, &agent->mark, &lag) == 0 && !lag.is_behind) {
         agent->mark.owner = gfid_null;
         (void)!mark_store(agent, &agent->mark); /* the next agent then waits a little */
     }

@@ -3,6 +3,9 @@
  * 0 or -errno. */
 #pragma once
 
+#include <stdbool.h>
+#include <sys/stat.h>
+
 #include "core/auto.h"
 
 /* Returns a descriptor. Follows no symlink at the end. */
@@ -18,4 +21,7 @@ must_check int brick_has_lost_blocks(int root);
 must_check int brick_was_emptied(int root);
 /* Its files were replaced by copies, but not its handles. Only a sample is looked at. */
 must_check int brick_was_unpacked_over(int root);
+/* For a file that the brick only ever writes, which sets both times alike. A copy sets the mtime
+ * back, also if it keeps the inode. */
+bool brick_file_was_restored(const struct stat *st) nowait;
 must_check int brick_discard_unlabelled_handles(int root);

@@ -43,6 +43,31 @@ def a_set_of_the_secondary_that_goes_back_is_filled_again(test, clinic):
     pair.end()
 
 
+def a_secondary_that_changes_inside_its_directories_is_filled_again(test, clinic):
+    """The xattrs of the bricks' directories stay."""
+    for name, layout in ("i", "distribute 2"), ("j", "replica 3"):
+        pair = Pair(clinic, name, ("distribute 1", layout))
+        there = pair.site.server
+        bricks = pair.far_bricks if name == "j" else pair.far_bricks[1:]
+        scripts = ['cp -a "$0".old/* "$0".old/.glusterfs "$0"']
+        if name == "i":
+            scripts += ['rm -r "$0"/*', 'rm -r "$0"/* "$0"/.glusterfs']
+        pair.session.start()
+        write_files(pair)
+        pair.check("at first")
+        for script in 'cp -a "$0" "$0".old', *scripts:
+            there.gluster("volume", "stop", name + "2")
+            for brick in bricks:
+                test.run(["sh", "-c", script, brick.dir])
+            there.gluster("volume", "start", name + "2")
+            pair.remount()
+            pair.check(f"{layout}: {script}")
+            for number in range(30):
+                harness.write_text(f"{pair.near}/f{number}", script)
+            pair.check("after further changes")
+        pair.end()
+
+
 def a_secondary_that_goes_back_reopens_the_checkpoint(test, clinic):
     pair = Pair(clinic, "reopened")
     there, reserved = pair.site.server, pathlib.Path(pair.near, ".gsyncd-staging")
@@ -274,6 +299,7 @@ def story(test):
     clinic = clinics.Clinic(test)
     clinic.site = sites.Site(clinic.pool)
     clinic.run_cases([a_set_of_the_secondary_that_goes_back_is_filled_again,
+                      a_secondary_that_changes_inside_its_directories_is_filled_again,
                       lost_files_stay_whatever_their_history, lost_blocks_of_a_sharded_file_stay,
                       a_secondary_that_goes_back_reopens_the_checkpoint,
                       a_new_set_that_is_emptied_unseen_holds_deletes,

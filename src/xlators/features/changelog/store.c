@@ -238,7 +238,6 @@ static int tail_cut(struct journal_store *store, bool is_clean)
                                                                     : env_ftruncate(fd, whole);
 }
 
-/* A write sets both times alike. A copy over the file keeps its inode, but sets the mtime back. */
 static int restored_find(const char *name, void *arg)
 {
     const struct journal_store *store = arg;
@@ -247,9 +246,7 @@ static int restored_find(const char *name, void *arg)
 
     if (ret < 0 || is_intents(name))
         return ret;
-    return st.st_mtim.tv_sec == st.st_ctim.tv_sec && st.st_mtim.tv_nsec == st.st_ctim.tv_nsec
-               ? 0
-               : -ESTALE;
+    return brick_file_was_restored(&st) ? -ESTALE : 0;
 }
 
 static bool was_changed_by_hand(struct journal_store *store)

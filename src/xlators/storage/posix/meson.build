@@ -16,6 +16,7 @@ xlator_sources += files(
     'dir.c',
     'entry.c',
     'evict.c',
+    'exchanged.c',
     'fdstate.c',
     'foreign_stay.c',
     'handle.c',

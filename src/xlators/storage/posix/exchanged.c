@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/storage/posix/exchanged.h"
+
+#include <errno.h>
+
+#include "fop/geo_mark.h"
+#include "graph/brick_contents.h"
+#include "xlators/storage/posix/foreign_stay.h"
+
+static bool was_exchanged(const struct posix *posix)
+{
+    struct stat seal;
+
+    return env_fstatat(posix->unlink_fd, FOREIGN_STAY_SEAL, &seal, 0) < 0 ||
+           brick_file_was_restored(&seal) || brick_was_emptied(posix->root_fd) > 0 ||
+           brick_was_unpacked_over(posix->root_fd) > 0;
+}
+
+int exchanged_check(struct posix *posix)
+{
+    const uint64_t epoch = GEO_MARK_VOID; /* the same in any byte order */
+    uint8_t mark[GEO_MARK_BYTES] = { 0 };
+
+    if (env_fgetxattr(posix->root_fd, GEO_MARK_XATTR, mark, sizeof(mark)) < GEO_MARK_EPOCH_OFFSET ||
+        !was_exchanged(posix))
+        return 0;
+    log_warn(posix->xl, 0, "%s may have been emptied or restored: geo-replication will compare it",
+             posix->root_path);
+    memcpy(mark + GEO_MARK_EPOCH_OFFSET, &epoch, sizeof(epoch));
+    const int ret = env_fsetxattr(posix->root_fd, GEO_MARK_XATTR, mark, sizeof(mark), 0)
+                        ?: env_fsync(posix->root_fd, false);
+    if (ret < 0)
+        log_error(posix->xl, ret, "cannot record that on %s", posix->root_path);
+    return ret == -EROFS ? 0 : ret;
+}
+
+/* New times also make a restore that skips unchanged files replace the seal. */
+void exchanged_reset(struct posix *posix)
+{
+    AUTO_FD seal = env_openat(posix->unlink_fd, FOREIGN_STAY_SEAL, O_WRONLY | O_CLOEXEC, 0);
+
+    if (seal >= 0)
+        best_effort(env_utimensat(seal, NULL, NULL, 0) ?: env_fsync(seal, false));
+}

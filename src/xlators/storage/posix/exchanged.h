@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Notices that the contents of the brick's directory were deleted or restored since its last start.
+ * The directory's own xattrs survive that, and must not vouch for the new contents. */
+#pragma once
+
+#include "xlators/storage/posix/posix.h"
+
+/* Both at the start, inside hop: the first before foreign_stay_note, the second after it. */
+must_check int exchanged_check(struct posix *posix);
+void exchanged_reset(struct posix *posix);
