@@ -106,7 +106,7 @@ def only_the_bad_block_fails(test, clinic):
     test.equal(sorted(re.findall(r"==> BRICK: (\S+)\n path: /(\w+)", clinic.run_fix(finding))),
                [(brick, name) for name in sorted(files)], "the list, also after a restart")
 
-    write(large, b"a part", 2 * BLOCK)
+    test.equal(harness.errno_of(write, large, b"a part", 2 * BLOCK), errno.EIO, "a partial write")
     volume.await_signed()
     test.check(is_eio(large, 2 * BLOCK, 1), "a partial write leaves it bad")
     write(large, bytes(BLOCK), 2 * BLOCK)
@@ -121,7 +121,7 @@ def only_the_bad_block_fails(test, clinic):
 
     volume.await_signed()
     flip(brick + "/large", 100)
-    write(large, b"beside unnoticed rot", 5000)
+    test.equal(harness.errno_of(write, large, b"beside", 5000), errno.EIO, "beside unnoticed rot")
     volume.await_signed()
     test.check(is_eio(large, 0, 1), "rot is not signed with a later write")
     volume.delete()

@@ -74,7 +74,8 @@ def a_short_write_hides_no_cut(test, clinic):
         for file, (_, size) in cases.items():
             start = size - size % BLOCK
             os.truncate(f"{brick}/{file}", size)
-            rot.write(f"{volume.root}/{file}", b"n" * 4096, start)
+            test.equal(harness.errno_of(rot.write, f"{volume.root}/{file}", b"n" * 4096, start),
+                       errno.EIO if name == "one" else 0, f"the write to {file}")
             files[file] = files[file][:start] + b"n" * 4096 + files[file][start + 4096:]
         volume.await_signed()
         volume.scrub()
