@@ -19,6 +19,7 @@ enum journal_command {
 #define JOURNAL_STARTED_KEY "started"      /* likewise, when the brick began to record */
 #define JOURNAL_IS_WHOLE_KEY "whole"       /* the brick was empty at FIRST */
 #define JOURNAL_IS_ORIGINAL_KEY "original" /* and had never run before */
+#define JOURNAL_IS_ACCEPTED_KEY "accepted" /* its set went on from its state at FIRST */
 #define JOURNAL_IS_UNFILLED_KEY "unfilled" /* it has no vote in its set */
 #define JOURNAL_BATCHES_KEY "batches"
 

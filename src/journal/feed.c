@@ -115,11 +115,18 @@ static int brick_call(const struct feed_brick *brick, enum journal_command comma
     return MIN(ret, 0);
 }
 
+static bool is_set(const struct dict *reply, const char *key)
+{
+    int64_t value = 0;
+
+    return dict_get_int(reply, key, &value) == 0 && value;
+}
+
 static void brick_tell(void *arg)
 {
     struct feed_brick *brick = arg;
     AUTO(dict) reply = NULL;
-    int64_t since_ns = 0, started_ns = 0, is_whole = 0, is_original = 0, is_unfilled = 0;
+    int64_t since_ns = 0, started_ns = 0, is_whole = 0;
 
     brick->error = brick_call(brick, JOURNAL_TELL, NULL, &reply);
     if (brick->error == 0 &&
@@ -133,10 +140,9 @@ static void brick_tell(void *arg)
                             ? UINT64_MAX
                             : (uint64_t)started_ns;
     brick->is_whole = is_whole;
-    brick->is_original = dict_get_int(reply, JOURNAL_IS_ORIGINAL_KEY, &is_original) == 0 &&
-                         is_original;
-    brick->was_unfilled = dict_get_int(reply, JOURNAL_IS_UNFILLED_KEY, &is_unfilled) == 0 &&
-                          is_unfilled;
+    brick->is_original = is_set(reply, JOURNAL_IS_ORIGINAL_KEY);
+    brick->was_accepted = is_set(reply, JOURNAL_IS_ACCEPTED_KEY);
+    brick->was_unfilled = is_set(reply, JOURNAL_IS_UNFILLED_KEY);
 }
 
 static int feed_new(struct graph *graph, struct feed **ret_feed)
@@ -404,6 +410,13 @@ bool feed_has_more(const struct feed *feed)
     return false;
 }
 
+static enum feed_verdict loss_explain(const struct feed_brick *lost, char why[FEED_WHY_SIZE])
+{
+    snprintf(why, FEED_WHY_SIZE, "the journal of brick %s does not reach back far enough",
+             lost ? lost->label : "");
+    return FEED_LOST;
+}
+
 /* `is_before`: judges the set as it was before bricks joined it. While most bricks are unfilled,
  * the filled ones acknowledge changes by themselves, so one of those must have been read. */
 static enum feed_verdict set_judge(const struct feed *feed, unsigned set, bool is_before,
@@ -415,6 +428,8 @@ static enum feed_verdict set_judge(const struct feed *feed, unsigned set, bool i
 
     for (const struct feed_brick *brick = &feed->bricks[set];
          brick < feed->bricks + feed->count && brick->set == set; brick++) {
+        if (brick->is_lost && brick->was_accepted)
+            return loss_explain(brick, why);
         joined += brick->has_joined;
         if (is_before && brick->has_joined)
             continue;
@@ -435,9 +450,7 @@ static enum feed_verdict set_judge(const struct feed *feed, unsigned set, bool i
                                             : strerror(-down->error));
         return FEED_UNREACHABLE;
     }
-    snprintf(why, FEED_WHY_SIZE, "the journal of brick %s does not reach back far enough",
-             lost ? lost->label : "");
-    return FEED_LOST;
+    return loss_explain(lost, why);
 }
 
 enum feed_verdict feed_judge(const struct feed *feed, char why[FEED_WHY_SIZE])

@@ -37,6 +37,7 @@ struct feed_brick {
     bool has_joined;       /* since the position, so it has not seen all changes of its set */
     bool was_unfilled;     /* it has been without a vote at some time since the position */
     bool is_whole;         /* it was empty at `first` */
+    bool was_accepted;     /* at `first`, so its set may have gone back */
     bool is_original;      /* and had never run before */
     int64_t renewed_epoch; /* mgmt/topology.h */
     uint64_t since_ns, started_ns;

@@ -101,7 +101,7 @@ def changes_after_a_read_only_start_are_missed(test, site):
     server.gluster("volume", "stop", "frozen")
     test.run(["mount", "-o", "remount,ro", disk.dir])
     server.gluster("volume", "start", "frozen")
-    mount, pid = site.pool.mount("frozen"), brick.pid()
+    mount, (pid,) = site.pool.mount("frozen"), server.pids(brick.dir)
     test.run(["mount", "-o", "remount,rw", disk.dir])
     pathlib.Path(mount.dir, "new").touch()
     os.kill(pid, signal.SIGKILL)

@@ -55,6 +55,7 @@ static int serve_tell(struct changelog *log, struct dict *reply)
                ?: dict_set_uint(reply, JOURNAL_STARTED_KEY, log->started_ns)
                ?: dict_set_int(reply, JOURNAL_IS_WHOLE_KEY, job.start.was_empty)
                ?: dict_set_int(reply, JOURNAL_IS_ORIGINAL_KEY, job.start.was_unused)
+               ?: dict_set_int(reply, JOURNAL_IS_ACCEPTED_KEY, job.start.was_accepted)
                ?: dict_set_int(reply, JOURNAL_IS_UNFILLED_KEY, is_unfilled);
 }
 

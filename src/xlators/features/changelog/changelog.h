@@ -53,8 +53,6 @@ void intervals_fini(struct changelog *log) nowait;
 fiber_fn intervals_run;
 /* Afterwards the store has the records of all operations that had begun before. */
 void interval_close(struct changelog *log);
-/* Invalidates all cursors, because no record can say what is about to change. */
-void changelog_restart(struct changelog *log);
 /* Brackets an operation. Entering writes its intents, so that they outlive this process. Leaving
  * takes what it did. */
 struct interval *interval_enter(struct changelog *log, const struct journal_record *intents,

@@ -140,15 +140,6 @@ static void break_hop(void *arg)
     journal_store_break(&job->log->store, job->error);
 }
 
-void changelog_restart(struct changelog *log)
-{
-    {
-        FLOCK(&log->storing);
-        hop(pool_default(), break_hop, &(struct job){ .log = log, .error = -ESTALE });
-    }
-    interval_close(log);
-}
-
 static void intents_write(struct changelog *log, const struct interval *interval,
                           const struct writer *w, uint64_t offset)
 {

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <linux/fs.h>
 
+#include "core/env.h"
 #include "fop/fop_codec.h"
 #include "fop/migration.h"
 #include "fop/rename_flags.h"
@@ -296,15 +297,23 @@ static int names_record(struct request *request, const struct footprint *footpri
     return ret;
 }
 
-/* Until it has a vote, other bricks acknowledge changes that it may never see. */
+static void accept_hop(void *store)
+{
+    journal_store_accept(store);
+}
+
+/* Until it has a vote, other bricks acknowledge changes that it may never see. When it is accepted,
+ * no record can say which of their changes are taken back. */
 static int standing_record(const struct request *request)
 {
     const struct journal_record record = { .kind = JOURNAL_ATTRIBUTES,
                                            .flags = JOURNAL_WAS_UNFILLED,
                                            .gfid = gfid_root };
 
-    if (dict_get(request->in->ipc.xdata, STANDING_ACCEPTED_KEY))
-        changelog_restart(request->log);
+    if (dict_get(request->in->ipc.xdata, STANDING_ACCEPTED_KEY)) {
+        FLOCK(&request->log->storing);
+        hop(pool_default(), accept_hop, &request->log->store);
+    }
     if (census_is_filled(census_of(request->log->xl)))
         return request_run(request);
     struct interval *interval = interval_enter(request->log, &record, 1);

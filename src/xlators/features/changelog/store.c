@@ -25,7 +25,8 @@ enum {
 /* Of a segment's header: the brick at its start. */
 enum segment_flags {
     SEGMENT_WAS_EMPTY = 1,
-    SEGMENT_WAS_UNUSED = 2, /* and it had never run */
+    SEGMENT_WAS_UNUSED = 2,   /* and it had never run */
+    SEGMENT_WAS_ACCEPTED = 4, /* as the state of its set, whatever the others have */
 };
 
 void journal_store_init(struct journal_store *store, struct xlator *xl, const char *brick,
@@ -72,6 +73,7 @@ static int segment_open(const struct journal_store *store, uint64_t number, int 
     ret_start->cursor.offset = HEADER_BYTES;
     ret_start->was_empty = brick_flags & SEGMENT_WAS_EMPTY;
     ret_start->was_unused = brick_flags & SEGMENT_WAS_UNUSED;
+    ret_start->was_accepted = brick_flags & SEGMENT_WAS_ACCEPTED;
     return TAKE_FD(fd);
 }
 
@@ -311,11 +313,19 @@ void journal_store_break(struct journal_store *store, int error)
     if (!store->is_sound)
         return;
     log_error(store->xl, error,
-              "cannot continue the change journal: its readers will have to compare all files");
+              "cannot write the change journal: its readers will have to compare all files");
     store->restarts++;
     int ret = records_drop(store);
     if (ret < 0)
         log_error(store->xl, ret, "cannot remove the incomplete change journal");
+}
+
+void journal_store_accept(struct journal_store *store)
+{
+    const int ret = store_restart(store, SEGMENT_WAS_ACCEPTED);
+
+    store->restarts++;
+    log_warn(store->xl, ret, "the brick has been accepted: the change journal starts again");
 }
 
 /* True for one start at most, also after a crash. */

@@ -26,6 +26,7 @@ struct store_start {
     uint64_t time_ns;
     bool was_empty;  /* the brick */
     bool was_unused; /* and it had never run */
+    bool was_accepted;
 };
 
 void journal_store_init(struct journal_store *store, struct xlator *xl, const char *brick,
@@ -38,6 +39,8 @@ void journal_store_close(struct journal_store *store, bool is_final);
 /* Invalidates all cursors, before a change that cannot be recorded. While may_resume is set, that
  * has failed, and must be repeated before each change. */
 void journal_store_break(struct journal_store *store, int error);
+/* Starts again, and tells readers that the other journals of the set do not count either. */
+void journal_store_accept(struct journal_store *store);
 /* Appends an interval's batches, and empties its intents. An unsound store starts again. */
 void journal_store_append(struct journal_store *store, const struct writer *batches, unsigned slot);
 must_check int journal_store_first(struct journal_store *store, struct store_start *ret_start);
