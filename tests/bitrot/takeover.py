@@ -56,7 +56,7 @@ def main(test):
         """GlusterFS's signer can miss a file that is closed while it starts."""
         for _ in range(6):
             rot.write(f"{mount.dir}/{name}", b"x" * 300000)
-            if harness.wait_for(lambda: is_signed(name), 15):
+            if harness.wait_for(lambda: is_signed(name), 15)[0]:
                 break
         test.require(is_signed(name), f"GlusterFS signs {name}")
 
