@@ -91,7 +91,7 @@ static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *re
     return has_repaired;
 }
 
-static bool is_asked_for(const struct heal *root)
+bool heal_repairs_bitrot(const struct heal *root)
 {
     HOLD(&root->xl->graph->shown);
     bool is_on = false;
@@ -116,7 +116,7 @@ brick_set heal_with_bad_blocks(struct heal *root, brick_set bricks)
 
 void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair)
 {
-    for (unsigned round = 0; round < ROUNDS_MAX && is_asked_for(root); round++)
+    for (unsigned round = 0; round < ROUNDS_MAX && heal_repairs_bitrot(root); round++)
         if (!blocks_repair(root, brick, repair))
             break;
 }

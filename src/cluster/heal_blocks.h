@@ -8,7 +8,9 @@
 /* heal is a job on the block's file. */
 typedef int block_repair_fn(struct heal *heal, const struct bitrot_block *block, unsigned sink);
 
-/* Does nothing unless the translator's option repair-bitrot is on. */
+/* Whether the translator's option repair-bitrot is on. */
+bool heal_repairs_bitrot(const struct heal *root);
+/* Does nothing without that option. */
 void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair);
 /* Those of the bricks that list bad blocks. */
 brick_set heal_with_bad_blocks(struct heal *root, brick_set bricks);

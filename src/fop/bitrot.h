@@ -23,7 +23,7 @@ enum bitrot_command {
 /* In the xdata of a brick's own READ: return bad blocks too. Of a change: they stay bad. */
 #define BITROT_AS_STORED_KEY "mortar.bitrot-as-stored"
 
-/* In the xdata of a change: other bricks take it too, and can repair the blocks it touches. */
+/* In the xdata of a change: all other bricks take it too, and can repair its blocks. */
 #define BITROT_HAS_COPIES_KEY "mortar.has-copies"
 /* In the xdata of a brick's own WRITE: nothing of the file follows it. */
 #define BITROT_ENDS_FILE_KEY "mortar.bitrot-ends-file"

@@ -47,7 +47,7 @@ def remount(volume):
 
 def contents_or_errno(path):
     try:
-        return b"".join(read(path, at, BLOCK) for at in range(0, 2 * SIZE, BLOCK))
+        return b"".join(read(path, at, BLOCK) for at in range(0, 4 * SIZE, BLOCK))
     except OSError as error:
         return error.errno
 
@@ -184,6 +184,42 @@ def a_change_in_a_bad_block_leaves_it_repairable(test, clinic):
         volume.delete()
 
 
+def outcome_of(data, operation, path):
+    """What the file must be afterwards, whether the operation is refused or not."""
+    if harness.errno_of(operation, path):
+        return data
+    local = os.memfd_create("model")
+    os.write(local, data)
+    operation(f"/proc/self/fd/{local}")
+    data = read(f"/proc/self/fd/{local}")
+    os.close(local)
+    return data
+
+
+def a_returning_fragment_supplies_what_the_others_lack(test, clinic):
+    size = 8 * BLOCK + 5120
+    operations = {"longer": lambda path: os.truncate(path, 12 * BLOCK),
+                  "far": lambda path: write(path, bytes(4096), 12 * BLOCK),
+                  "shorter": lambda path: os.truncate(path, 8 * BLOCK + 2048),
+                  "inside": lambda path: write(path, b"n" * 2048, 8 * BLOCK),
+                  "elsewhere": lambda path: write(path, b"n" * 4096)}
+    for name, data_bricks, redundancy in ("narrow", 2, 1), ("wide", 4, 2):
+        layout = f"disperse {data_bricks + redundancy} redundancy {redundancy}"
+        volume = rot.Volume(clinic, name, layout, {"performance.write-behind": "off"}).enable()
+        files = volume.put(**dict.fromkeys(operations, size))
+        clinics.unplug_disk(volume.bricks[-1])
+        for file, operation in operations.items():
+            for brick in volume.bricks[:redundancy]:
+                flip(f"{brick.dir}/{file}", 8 * BLOCK // data_bricks + 9)
+            files[file] = outcome_of(files[file], operation, f"{volume.root}/{file}")
+        clinics.plug_disk(volume.bricks[-1])
+        volume.gluster("start", "force")
+        volume.scrub()
+        await_contents(volume, files)
+        volume.await_repaired()
+        volume.delete()
+
+
 def the_only_good_copy_is_not_dropped(test, clinic):
     volume = rot.Volume(clinic, "kept", "replica 2").enable()
     files = volume.put(file=SIZE)
@@ -293,6 +329,7 @@ if __name__ == "__main__":
         a_full_disk_hides_no_damage, a_full_brick_starts_and_signs_later,
         a_brick_that_was_away_still_repairs, the_only_good_copy_is_not_dropped,
         a_change_in_a_bad_block_leaves_it_repairable, what_all_copies_have_gained_is_not_cut,
+        a_returning_fragment_supplies_what_the_others_lack,
         a_cut_loses_no_unsigned_end, a_damaged_brick_that_dies_in_a_write_is_repaired,
         a_restored_file_keeps_its_checksums_in_a_power_cut, a_full_btrfs_drops_no_checksums,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)

@@ -92,7 +92,7 @@ static struct fanout *send_change(struct disperse_burst *burst, const struct dat
     if (words_put(&xdata, UNDO_KEY, &ticket->request, sizeof(ticket->request)) < 0 ||
         (polls && dict_set_str(xdata, LOCK_COUNT_REQUEST, burst->lock.domain) < 0))
         return NULL;
-    if (bricks_count(ticket->targets) <= burst->disperse->data_count)
+    if ((ticket->targets & burst->current) != burst->base.cluster->all)
         dict_remove(xdata, BITROT_HAS_COPIES_KEY);
     else if (dict_set_int(xdata, BITROT_HAS_COPIES_KEY, 1) < 0)
         return NULL;

@@ -220,8 +220,9 @@ static int copy(struct heal *heal, struct claim *claim, brick_set sinks,
     }
 }
 
-/* The stale fragments that still have their data. */
-static int with_old_data(const struct disperse_burst *burst, brick_set *ret_bricks)
+/* The stale fragments that still have their data. ret_lengths may be NULL. */
+static int with_old_data(const struct disperse_burst *burst, brick_set *ret_bricks,
+                         uint64_t ret_lengths[CLUSTER_BRICKS_MAX])
 {
     struct survey survey;
     const int ret = burst_survey(burst, &survey);
@@ -230,19 +231,23 @@ static int with_old_data(const struct disperse_burst *burst, brick_set *ret_bric
     for_each_brick(i, ret < 0 ? 0 : survey.known & ~burst->current)
         if (survey.of[i].length > 0 && !(survey.of[i].version[PART_CONTENTS] & VERSION_HEALING))
             *ret_bricks |= BRICK_BIT(i);
+    for_each_brick(i, ret_lengths ? *ret_bricks : 0)
+        ret_lengths[i] = survey.of[i].length;
     return ret;
 }
 
-/* Without a spare source, a stale fragment may have the last good copy of a block. So the whole
- * file is read before one is emptied. That also makes the bricks list their bad blocks. */
+/* Without a spare source, or if sources can have bad blocks, a stale fragment may have a block that
+ * is needed. So the whole file is read before one is emptied. That also makes the bricks list their
+ * bad blocks. */
 static int check_sources(struct heal *heal, struct claim *claim, brick_set sinks)
 {
     struct disperse *disperse = disperse_of(heal->cluster);
     brick_set old = 0;
     int ret = 0;
 
-    if (bricks_count(claim_burst(claim)->current) == disperse->data_count)
-        ret = with_old_data(claim_burst(claim), &old);
+    if (bricks_count(claim_burst(claim)->current) == disperse->data_count ||
+        heal_repairs_bitrot(heal))
+        ret = with_old_data(claim_burst(claim), &old, NULL);
     for (uint64_t offset = 0; ret == 0 && (old & sinks) && offset < claim_burst(claim)->size;) {
         ret = heal_must_yield(heal) ? -ECANCELED
                                     : copy_pieces(heal, claim_burst(claim), 0, &offset);
@@ -287,12 +292,16 @@ int heal_fragments(struct heal *heal, struct claim *claim, brick_set sinks)
 /* --- bitrot ----------------------------------------------------------------------------------- */
 
 /* The sink refuses to read the block, so the data comes from other bricks, which verify theirs.
- * With a stale brick among them, the sink accepts it only if it has the block's checksum. */
+ * With a stale brick among them, the sink accepts it only if it has the block's checksum. That
+ * ignores trailing zeros, so a stale brick will do that has missed only the file's growth. */
 static int rebuild_block(struct heal *heal, struct disperse_burst *burst,
-                         const struct bitrot_block *block, unsigned sink, brick_set stale)
+                         const struct bitrot_block *block, unsigned sink, brick_set stale,
+                         const uint64_t *stale_lengths)
 {
     const struct disperse *disperse = burst->disperse;
-    const uint64_t length = fragment_length(burst->size, disperse->data_count);
+    uint64_t length = fragment_length(burst->size, disperse->data_count);
+    for_each_brick(i, stale)
+        length = MIN(length, stale_lengths[i] / CHUNK_BYTES * CHUNK_BYTES);
     const uint64_t offset = be64toh(block->number) * BITROT_BLOCK_BYTES;
     const uint32_t bytes = (uint32_t)MIN(length - MIN(length, offset), BITROT_BLOCK_BYTES);
     AUTO_FREE uint8_t *data = malloc((size_t)BITROT_BLOCK_BYTES * disperse->data_count);
@@ -303,7 +312,7 @@ static int rebuild_block(struct heal *heal, struct disperse_burst *burst,
     FRAGMENTS fragments = { 0 };
 
     if (!data || bytes == 0)
-        return data ? heal_send_block(heal, sink, block, NULL, 0, true) : -ENOMEM;
+        return data ? heal_send_block(heal, sink, block, NULL, 0, !stale) : -ENOMEM;
     payload_add_borrowed(&payload, data, bytes * disperse->data_count);
     const int ret = stripes_read(burst, &read);
     if (ret < 0)
@@ -317,14 +326,16 @@ static int rebuild_block(struct heal *heal, struct disperse_burst *burst,
 static int rebuild_block_somehow(struct heal *heal, struct disperse_burst *burst,
                                  const struct bitrot_block *block, unsigned sink)
 {
+    uint64_t lengths[CLUSTER_BRICKS_MAX] = { 0 };
     brick_set old = 0;
-    int ret = rebuild_block(heal, burst, block, sink, 0);
+    int ret = rebuild_block(heal, burst, block, sink, 0, lengths);
 
-    if (ret != -EIO || with_old_data(burst, &old) < 0)
+    if (ret != -EIO || with_old_data(burst, &old, lengths) < 0)
         return ret;
     for_each_brick(i, old)
-        ret = ret < 0 ? rebuild_block(heal, burst, block, sink, BRICK_BIT(i)) : 0;
-    return ret < 0 && bricks_count(old) > 1 ? rebuild_block(heal, burst, block, sink, old) : ret;
+        ret = ret < 0 ? rebuild_block(heal, burst, block, sink, BRICK_BIT(i), lengths) : 0;
+    return ret < 0 && bricks_count(old) > 1 ? rebuild_block(heal, burst, block, sink, old, lengths)
+                                            : ret;
 }
 
 /* A stale fragment is left to the heal that replaces all of it. One that the disk has cut short is

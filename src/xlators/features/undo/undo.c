@@ -79,12 +79,27 @@ static int log_change(struct fragment *fragment, const struct undo_request *requ
     return ret;
 }
 
+/* The commit cuts the fragment, and cannot refuse to do that inside a bad block. */
+static int cut_check(const struct fragment *fragment, uint64_t length)
+{
+    struct readv_reply last = { 0 };
+    const int ret = length % BITROT_BLOCK_BYTES
+                        ? fragment_read(fragment, length - 1, 1, NULL, &last)
+                        : 0;
+
+    readv_reply_fini(&last);
+    return ret == -EIO ? ret : 0;
+}
+
 static int change(struct fragment *fragment, struct call *call, const struct undo_request *request,
                   enum fop op, const void *args, void *reply)
 {
     struct undo_record record = { RECORD_CHANGE, request->number, .size = request->size };
     union fop_args in;
     bool is_rotten;
+    /* Without copies, even the rollback of a refused change would cost a bad block's checksum. */
+    const bool takes_rot = call->pid == PID_SELF_HEAL ||
+                           dict_get(*fop_args_xdata(op, args), BITROT_HAS_COPIES_KEY);
 
     memcpy(&in, args, fop_info[op].args_size);
     if (op == FOP_WRITEV) {
@@ -95,6 +110,8 @@ static int change(struct fragment *fragment, struct call *call, const struct und
         record.bytes = in.discard.size;
     } else if (op == FOP_TRUNCATE || op == FOP_FTRUNCATE) { /* only the commit makes it shorter */
         uint64_t *length = op == FOP_TRUNCATE ? &in.truncate.offset : &in.ftruncate.offset;
+        if (!takes_rot && *length <= INT64_MAX && cut_check(fragment, *length) < 0)
+            return -EIO;
         record.offset = MAX(fragment_length(request->base_size, request->data_bricks), *length);
         record.offset = *length = MAX(record.offset, fragment->extent);
     } else {
@@ -102,9 +119,6 @@ static int change(struct fragment *fragment, struct call *call, const struct und
     }
     if (request->number == 0 || record.offset > INT64_MAX || record.bytes > UNDO_RANGE_BYTES_MAX)
         return -EINVAL;
-    /* Without copies, even the rollback of a refused change would cost a bad block's checksum. */
-    const bool takes_rot = call->pid == PID_SELF_HEAL ||
-                           dict_get(*fop_args_xdata(op, args), BITROT_HAS_COPIES_KEY);
     int ret = log_change(fragment, request, record, takes_rot, &is_rotten);
     AUTO(dict) xdata = ret == 0 && is_rotten ? rot_request(*fop_args_xdata(op, args)) : NULL;
     if (ret == 0 && is_rotten) {
