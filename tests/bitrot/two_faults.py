@@ -220,6 +220,41 @@ def a_returning_fragment_supplies_what_the_others_lack(test, clinic):
         volume.delete()
 
 
+def a_change_at_a_damaged_end_leaves_it_repairable(test, clinic):
+    def allocate(path, size):
+        with open(path, "r+b") as file:
+            os.posix_fallocate(file.fileno(), 0, size)
+
+    operations = {"inside": lambda path: allocate(path, 700),
+                  "allocated": lambda path: allocate(path, 5 * BLOCK),
+                  "longer": lambda path: os.truncate(path, 4 * BLOCK),
+                  "written": lambda path: write(path, b"n" * 4096, 3 * BLOCK)}
+    volume = rot.Volume(clinic, "ends", "replica 2", {"performance.write-behind": "off"}).enable()
+    first, second = volume.bricks
+    files = volume.put(**dict.fromkeys(operations, 3 * BLOCK))
+    clinics.unplug_disk(first)
+    for file, operation in operations.items():
+        os.truncate(f"{second.dir}/{file}", 3 * BLOCK + 512)
+        files[file] = outcome_of(files[file], operation, f"{volume.root}/{file}")
+    clinics.plug_disk(first)
+    volume.gluster("start", "force")
+    await_contents(volume, files)
+    volume.await_repaired()
+
+    files = volume.put(**{"both-" + file: 3 * BLOCK for file in operations})
+    volume.gluster("heal", "disable")
+    for file, operation in zip(files, operations.values()):
+        flip(f"{first.dir}/{file}", BLOCK + 9)
+        os.truncate(f"{second.dir}/{file}", 3 * BLOCK + 512)
+        for step in operation, lambda path: write(path, b"n" * 4096, BLOCK + 4096):
+            files[file] = outcome_of(files[file], step, f"{volume.root}/{file}")
+    volume.gluster("heal", "enable")
+    volume.scrub()
+    await_contents(volume, files)
+    volume.await_repaired()
+    volume.delete()
+
+
 def the_only_good_copy_is_not_dropped(test, clinic):
     volume = rot.Volume(clinic, "kept", "replica 2").enable()
     files = volume.put(file=SIZE)
@@ -330,6 +365,7 @@ if __name__ == "__main__":
         a_brick_that_was_away_still_repairs, the_only_good_copy_is_not_dropped,
         a_change_in_a_bad_block_leaves_it_repairable, what_all_copies_have_gained_is_not_cut,
         a_returning_fragment_supplies_what_the_others_lack,
+        a_change_at_a_damaged_end_leaves_it_repairable,
         a_cut_loses_no_unsigned_end, a_damaged_brick_that_dies_in_a_write_is_repaired,
         a_restored_file_keeps_its_checksums_in_a_power_cut, a_full_btrfs_drops_no_checksums,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)

@@ -106,8 +106,8 @@ static int slots_condemn_cut(struct bitrot *bitrot, struct backing *backing,
 }
 
 /* 1: it is bad. Fails if the block cannot be marked, because the write would then hide that. Also
- * fails if it has a checksum to lose: with that, a stale replica can still repair it, and a read
- * error can pass. */
+ * fails without copies: the new bytes could not be read, and the checksum would be gone by which a
+ * stale replica can still repair the block. */
 static int edge_judge(struct bitrot *bitrot, struct backing *backing, const struct change *change,
                       uint64_t block)
 {
@@ -117,7 +117,7 @@ static int edge_judge(struct bitrot *bitrot, struct backing *backing, const stru
         return 0;
     if (sums_get(backing->sums, block, 1, &slot) <= 0 || slot_state(slot) != SLOT_BAD)
         return -EIO;
-    return slot == SLOT_BAD || change->has_copies ? 1 : -EIO;
+    return change->has_copies ? 1 : -EIO;
 }
 
 static int edges_judge(struct bitrot *bitrot, struct backing *backing, const struct change *change)
@@ -153,12 +153,21 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
     return ret;
 }
 
-/* A change that will be refused must leave the recorded size. */
+static bool replaces_wrong_size(const struct sums *sums, const struct change *change)
+{
+    return !change->keeps_data && covers(&change->extent, sums->wrong_first) &&
+           covers(&change->extent, sums->unmarked_end - 1);
+}
+
+/* A change that will be refused must leave the recorded size, by which a wrong one is repaired. */
 static int resize_prepare(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     const struct change *change = arg;
     int ret = change->keeps_data ? 0 : edges_judge(bitrot, backing, change);
 
+    if (backing->sums->has_wrong_size && !change->has_copies &&
+        !replaces_wrong_size(backing->sums, change))
+        return -EIO;
     if (ret >= 0)
         ret = size_release(backing, change->cut_at);
     return ret == -ENOSPC && change->cut_at == 0 && !may_have_bad(bitrot) ? sums_drop(backing)
