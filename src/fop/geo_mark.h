@@ -2,13 +2,12 @@
 /* What a brick knows of the mark on a secondary's root (docs/spec/mortar-geo-replication.md). */
 #pragma once
 
-#include <stdint.h>
-
 #define GEO_MARK_XATTR "trusted.glusterfs.geo-mark"
-/* As its epoch: the brick's files are not those that the mark was stored with. */
-#define GEO_MARK_VOID UINT64_MAX
+/* A lineage whose files the brick may no longer have. Only bricks set it, so that no mark which is
+ * on its way can overwrite it. */
+#define GEO_VOID_XATTR GEO_MARK_XATTR "-void"
 
 enum {
     GEO_MARK_BYTES = 112,
-    GEO_MARK_EPOCH_OFFSET = 88,
+    GEO_MARK_LINEAGE_OFFSET = 32,
 };

@@ -73,7 +73,7 @@ static void lag_note(void *arg, const struct dict_value *value)
 {
     struct lag *lag = arg;
     struct agent_mark own = { 0 };
-    const bool is_blank = mark_decode(value, &own) < 0 || own.epoch == GEO_MARK_VOID ||
+    const bool is_blank = mark_decode(value, &own) < 0 ||
                           !gfid_equal(&own.lineage, &lag->mark->lineage);
 
     lag->is_blank |= is_blank;
@@ -82,11 +82,25 @@ static void lag_note(void *arg, const struct dict_value *value)
         lag->clean_s = MIN(lag->clean_s, own.clean_s);
 }
 
+static void void_note(void *arg, const struct dict_value *value)
+{
+    struct lag *lag = arg;
+
+    if (value && value->data && value->bytes == sizeof(gfid_t) &&
+        memcmp(value->data, &lag->mark->lineage, sizeof(gfid_t)) == 0)
+        lag->is_blank = lag->is_behind = true;
+}
+
 /* The mark is stored on every set, and read from one. Another may have been emptied or restored. */
 static int lag_find(struct graph *graph, const struct agent_mark *mark, struct lag *ret_lag)
 {
+    AUTO(dict) xattrs = NULL;
+    const int ret = geo_file_xattrs(graph, &gfid_root, GEO_VOID_XATTR, &xattrs);
+
     *ret_lag = (struct lag){ .mark = mark, .clean_s = mark->clean_s };
-    return geo_root_xattr_each(graph, GEO_MARK_XATTR, lag_note, ret_lag);
+    void_note(ret_lag, dict_get(xattrs, GEO_VOID_XATTR));
+    return ret ?: geo_root_xattr_each(graph, GEO_VOID_XATTR, void_note, ret_lag)
+               ?: geo_root_xattr_each(graph, GEO_MARK_XATTR, lag_note, ret_lag);
 }
 
 static int mark_store(struct agent *agent, const struct agent_mark *mark)
@@ -96,13 +110,13 @@ static int mark_store(struct agent *agent, const struct agent_mark *mark)
 
     writer_gfid(&w, &mark->primary);
     writer_gfid(&w, &mark->owner);
+    assert(w.used == GEO_MARK_LINEAGE_OFFSET);
     writer_gfid(&w, &mark->lineage);
     writer_u64(&w, mark->grant);
     writer_u64(&w, mark->sequence);
     writer_u64(&w, mark->clean_s);
     writer_u64(&w, mark->flags);
     writer_u64(&w, mark->released_s);
-    assert(w.used == GEO_MARK_EPOCH_OFFSET && mark->epoch != GEO_MARK_VOID);
     writer_u64(&w, mark->epoch);
     writer_u64(&w, mark->primary_epoch);
     writer_u64(&w, mark->taken_s);
@@ -122,7 +136,6 @@ static int lease_renew(struct agent *agent)
         return ret;
     agent->is_fenced |= (uint64_t)grant != agent->mark.grant ||
                         !gfid_equal(&mark.owner, &agent->mark.owner) || mark.sequence < sequence ||
-                        mark.epoch == GEO_MARK_VOID ||
                         geo_volume_epoch(agent->graph) != agent->mark.epoch;
     if (!agent->is_fenced)
         agent->lease_until_ns = MAX(agent->lease_until_ns, asked_ns + AGENT_LEASE_MS * NS_PER_MS);
@@ -298,7 +311,7 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
     FLOCK(&agent->marking);
     const int64_t grant = agent->grant(agent->grant_arg);
     struct agent_mark mark;
-    struct lag lag;
+    struct lag lag = { 0 };
 
     if (in->count != GEO_VERSION || agent->lease_until_ns)
         return -EPROTONOSUPPORT;

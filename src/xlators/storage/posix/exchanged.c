@@ -16,22 +16,28 @@ static bool was_exchanged(const struct posix *posix)
            brick_was_unpacked_over(posix->root_fd) > 0;
 }
 
-int exchanged_check(struct posix *posix)
+int exchanged_record(struct posix *posix)
 {
-    const uint64_t epoch = GEO_MARK_VOID; /* the same in any byte order */
-    uint8_t mark[GEO_MARK_BYTES] = { 0 };
+    uint8_t mark[GEO_MARK_BYTES];
 
-    if (env_fgetxattr(posix->root_fd, GEO_MARK_XATTR, mark, sizeof(mark)) < GEO_MARK_EPOCH_OFFSET ||
-        !was_exchanged(posix))
+    if (env_fgetxattr(posix->root_fd, GEO_MARK_XATTR, mark, sizeof(mark)) <
+        GEO_MARK_LINEAGE_OFFSET + (ssize_t)sizeof(gfid_t))
         return 0;
-    log_warn(posix->xl, 0, "%s may have been emptied or restored: geo-replication will compare it",
+    log_warn(posix->xl, 0, "%s may have been emptied or set back: geo-replication will compare it",
              posix->root_path);
-    memcpy(mark + GEO_MARK_EPOCH_OFFSET, &epoch, sizeof(epoch));
-    const int ret = env_fsetxattr(posix->root_fd, GEO_MARK_XATTR, mark, sizeof(mark), 0)
+    const int ret = env_fsetxattr(posix->root_fd, GEO_VOID_XATTR, mark + GEO_MARK_LINEAGE_OFFSET,
+                                  sizeof(gfid_t), 0)
                         ?: env_fsync(posix->root_fd, false);
     if (ret < 0)
         log_error(posix->xl, ret, "cannot record that on %s", posix->root_path);
     return ret == -EROFS ? 0 : ret;
+}
+
+int exchanged_check(struct posix *posix)
+{
+    return env_fgetxattr(posix->root_fd, GEO_MARK_XATTR, NULL, 0) > 0 && was_exchanged(posix)
+               ? exchanged_record(posix)
+               : 0;
 }
 
 /* New times also make a restore that skips unchanged files replace the seal. */

@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "graph/standing_file.h"
+#include "xlators/storage/posix/exchanged.h"
 
 int brick_standing_load(struct posix *posix)
 {
@@ -21,6 +22,7 @@ int brick_standing_load(struct posix *posix)
 struct update {
     struct posix *posix;
     struct standing standing;
+    bool may_lose_changes;
     int ret;
 };
 
@@ -28,7 +30,26 @@ static void update_store(void *arg)
 {
     struct update *update = arg;
 
-    update->ret = standing_store(update->posix->root_fd, &update->standing);
+    update->ret = (update->may_lose_changes ? exchanged_record(update->posix) : 0)
+                      ?: standing_store(update->posix->root_fd, &update->standing);
+}
+
+static unsigned excluded_count(const struct standing *standing)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < standing->peer_count; i++)
+        count += standing->peer[i].is_excluded;
+    return count;
+}
+
+/* The bricks that are left need not have seen every change that the set has acknowledged. */
+static bool loses_majority(struct posix *posix, const struct standing *next)
+{
+    HOLD(&posix->mutex);
+    const unsigned excluded = excluded_count(next);
+
+    return excluded > excluded_count(&posix->standing) && 2 * excluded > next->peer_count;
 }
 
 static int update_begin(struct posix *posix, const struct standing *next)
@@ -72,6 +93,8 @@ int brick_standing_command(struct posix *posix, const struct ipc_args *in, struc
     int ret = update_begin(posix, &update.standing);
     if (ret < 0)
         return ret;
+    update.may_lose_changes = dict_get(in->xdata, STANDING_ACCEPTED_KEY) ||
+                              loses_majority(posix, &update.standing);
     hop(pool_default(), update_store, &update);
     update_end(&update);
     return update.ret;
