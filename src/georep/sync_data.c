@@ -33,6 +33,26 @@ struct chunk {
     bool compares;
 };
 
+/* The secondary refuses a change inside a bad block, so the block in which that offset lies is sent
+ * whole. Zeros fill it beyond the end of the file, which FINISH cuts off again. */
+static int block_replace(struct copy *copy, uint64_t offset)
+{
+    const uint64_t start = offset - offset % BITROT_BLOCK_BYTES;
+
+    if (start == offset)
+        return 0;
+    if (copy->keeps_data)
+        return -EIO;
+    AUTO_FREE uint8_t *data = calloc(1, BITROT_BLOCK_BYTES);
+    const struct geo_message request = {
+        .stat.gfid = copy->stat.gfid, .offset = start, .data = data, .bytes = BITROT_BLOCK_BYTES
+    };
+    const int ret = data ? geo_file_read(copy->fd, copy->sync->graph, start, data, request.bytes)
+                         : -ENOMEM;
+    copy->has_written = true;
+    return ret < 0 ? ret : link_call(copy->sync->link, GEO_WRITE, &request, NULL);
+}
+
 /* data NULL: a hole. */
 static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, uint64_t bytes)
 {
@@ -50,7 +70,11 @@ static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, u
                                          .data = data,
                                          .bytes = data ? (uint32_t)bytes : 0 };
     copy->has_written = true;
-    return link_call(copy->sync->link, GEO_WRITE, &request, NULL);
+    const int ret = link_call(copy->sync->link, GEO_WRITE, &request, NULL);
+    if (ret != -EIO)
+        return ret;
+    return block_replace(copy, offset) ?: block_replace(copy, offset + bytes)
+               ?: link_call(copy->sync->link, GEO_WRITE, &request, NULL);
 }
 
 enum block_kind {
@@ -309,7 +333,12 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
         ret = failback_check_write(sync, &copy->stat);
     if (ret == 0 && S_ISREG(copy->stat.mode))
         ret = file_copy(copy, work, remote);
-    return ret < 0 ? ret : attributes_copy(copy);
+    if (ret < 0)
+        return ret;
+    ret = attributes_copy(copy);
+    if (ret != -EIO || !S_ISREG(copy->stat.mode))
+        return ret;
+    return block_replace(copy, copy->stat.size) ?: attributes_copy(copy);
 }
 
 static bool directory_is_gone(struct sync *sync, const gfid_t *gfid)

@@ -68,6 +68,60 @@ def a_secondary_that_changes_inside_its_directories_is_filled_again(test, clinic
         pair.end()
 
 
+def a_secondary_that_is_left_with_a_stale_replica_is_filled_again(test, clinic):
+    for name, layout in ("k", "replica 2"), ("l", "replica 3"):
+        pair, volume = Pair(clinic, name, ("distribute 1", layout)), name + "2"
+        there = pair.site.server
+        *current, stale = pair.far_bricks
+        os.mkdir(pair.near + "/dir")
+        pair.session.start().checkpoint()
+        there.gluster("volume", "heal", volume, "disable")
+        clinics.unplug_disk(stale)
+        harness.write_text(pair.near + "/dir/missed", "by one replica")
+        pair.session.checkpoint()
+        clinics.plug_disk(stale)
+        there.gluster("volume", "start", volume, "force")
+        for number in range(3):
+            harness.write_text(f"{pair.near}/later{number}", "so that it gets a new mark")
+            pair.session.checkpoint()
+        for brick in current:
+            clinics.unplug_disk(brick)
+        if layout == "replica 3":
+            there.gluster("volume", "heal", volume, "accept-brick", stale.name)
+        for brick in current:
+            os.mkdir(brick.dir)
+        there.gluster("volume", "start", volume, "force")
+        there.gluster("volume", "heal", volume, "enable")
+        test.require(clinics.await_true(
+            lambda words=("volume", "heal", volume, "info"), there=there:
+            "Not filled" not in there.gluster(*words)), "the new disks are filled")
+        pair.remount()
+        pair.check(layout)
+        pair.end()
+
+
+def a_bad_block_of_the_secondary_is_replaced(test, clinic):
+    pair, size = Pair(clinic, "rot"), 500000
+    there, changes = pair.site.server, {"last": size, "middle": 200000, "cut": None}
+    for words in ["enable"], ["signing-time", "1"]:
+        there.gluster("volume", "bitrot", "rot2", *words)
+    for name in changes:
+        pathlib.Path(pair.near, name).write_bytes(test.random.randbytes(size))
+    pair.session.start().checkpoint()
+    test.require(clinics.await_true(lambda: "Signing" not in there.gluster(
+        "volume", "bitrot", "rot2", "scrub", "status")), "all is signed")
+    for name, offset in changes.items():
+        with open(f"{pair.far_bricks[0].dir}/{name}", "r+b") as file:
+            os.pwrite(file.fileno(), b"rot", (offset or size) - 3000)
+        with open(f"{pair.near}/{name}", "r+b") as file:
+            if offset:
+                os.pwrite(file.fileno(), b"new", offset)
+            else:
+                file.truncate(size - 1000)
+    pair.check("after changes in the bad blocks")
+    pair.end()
+
+
 def a_secondary_that_goes_back_reopens_the_checkpoint(test, clinic):
     pair = Pair(clinic, "reopened")
     there, reserved = pair.site.server, pathlib.Path(pair.near, ".gsyncd-staging")
@@ -300,6 +354,8 @@ def story(test):
     clinic.site = sites.Site(clinic.pool)
     clinic.run_cases([a_set_of_the_secondary_that_goes_back_is_filled_again,
                       a_secondary_that_changes_inside_its_directories_is_filled_again,
+                      a_secondary_that_is_left_with_a_stale_replica_is_filled_again,
+                      a_bad_block_of_the_secondary_is_replaced,
                       lost_files_stay_whatever_their_history, lost_blocks_of_a_sharded_file_stay,
                       a_secondary_that_goes_back_reopens_the_checkpoint,
                       a_new_set_that_is_emptied_unseen_holds_deletes,
