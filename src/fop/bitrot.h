@@ -2,6 +2,7 @@
 /* What features/bitrot-stub and the heal daemon share (docs/spec/mortar-bitrot.md). */
 #pragma once
 
+#include "core/dict.h"
 #include "core/uuid.h"
 #include "rpc/json_name.h"
 #include "rpc/xdr.h"
@@ -23,7 +24,8 @@ enum bitrot_command {
 /* In the xdata of a brick's own READ: return bad blocks too. Of a change: they stay bad. */
 #define BITROT_AS_STORED_KEY "mortar.bitrot-as-stored"
 
-/* In the xdata of a change: all other bricks take it too, and can repair its blocks. */
+/* In the xdata of a change: all other bricks take it too, and can repair its blocks. It is 1 if
+ * the heal daemon will do that soon. */
 #define BITROT_HAS_COPIES_KEY "mortar.has-copies"
 /* In the xdata of a brick's own WRITE: nothing of the file follows it. */
 #define BITROT_ENDS_FILE_KEY "mortar.bitrot-ends-file"
@@ -39,6 +41,14 @@ struct bitrot_block {
     gfid_t gfid;
     uint64_t number; /* big-endian */
 };
+
+/* Whether a change with this xdata may leave a bad block without its checksum. */
+static inline bool bitrot_repair_follows(const struct dict *xdata)
+{
+    int64_t value = 0;
+
+    return dict_get_int(xdata, BITROT_HAS_COPIES_KEY, &value) == 0 && value;
+}
 
 /* The length that a checksum covers, so that a hole and zeros are alike. */
 static inline size_t without_trailing_zeros(const void *data, size_t bytes)

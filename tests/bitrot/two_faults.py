@@ -220,6 +220,26 @@ def a_returning_fragment_supplies_what_the_others_lack(test, clinic):
         volume.delete()
 
 
+def a_bad_block_outlasts_a_disabled_heal(test, clinic):
+    volume = rot.Volume(clinic, "idle", "disperse 3 redundancy 1",
+                        {"performance.write-behind": "off"}).enable()
+    data = volume.put(file=6 * BLOCK)["file"]
+    volume.gluster("heal", "disable")
+    remount(volume)
+    path = volume.root + "/file"
+    flip(volume.bricks[0].dir + "/file", BLOCK + 9)
+    data = outcome_of(data, lambda path: write(path, b"n" * 4096, 3 * BLOCK), path)
+    volume.await_signed()
+    clinics.unplug_disk(volume.bricks[2])
+    data = outcome_of(data, append, path)
+    clinics.plug_disk(volume.bricks[2])
+    volume.gluster("start", "force")
+    volume.gluster("heal", "enable")
+    await_contents(volume, {"file": data})
+    volume.await_repaired()
+    volume.delete()
+
+
 def a_change_at_a_damaged_end_leaves_it_repairable(test, clinic):
     def allocate(path, size):
         with open(path, "r+b") as file:
@@ -365,7 +385,7 @@ if __name__ == "__main__":
         a_brick_that_was_away_still_repairs, the_only_good_copy_is_not_dropped,
         a_change_in_a_bad_block_leaves_it_repairable, what_all_copies_have_gained_is_not_cut,
         a_returning_fragment_supplies_what_the_others_lack,
-        a_change_at_a_damaged_end_leaves_it_repairable,
+        a_change_at_a_damaged_end_leaves_it_repairable, a_bad_block_outlasts_a_disabled_heal,
         a_cut_loses_no_unsigned_end, a_damaged_brick_that_dies_in_a_write_is_repaired,
         a_restored_file_keeps_its_checksums_in_a_power_cut, a_full_btrfs_drops_no_checksums,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)

@@ -94,7 +94,7 @@ static struct fanout *send_change(struct disperse_burst *burst, const struct dat
         return NULL;
     if ((ticket->targets & burst->current) != burst->base.cluster->all)
         dict_remove(xdata, BITROT_HAS_COPIES_KEY);
-    else if (dict_set_int(xdata, BITROT_HAS_COPIES_KEY, 1) < 0)
+    else if (dict_set_int(xdata, BITROT_HAS_COPIES_KEY, burst->disperse->is_healed) < 0)
         return NULL;
     if (polls)
         burst->polled_ns = env_now_ns();

@@ -272,10 +272,9 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
 {
     struct xlator *child = first_child(bitrot->xl);
     struct watched *watched = NULL;
-    struct change change = {
-        .has_copies = !call->client || call->pid == PID_SELF_HEAL || call->pid == PID_GLFS_HEAL ||
-                      dict_get(*fop_args_xdata(op, args), BITROT_HAS_COPIES_KEY)
-    };
+    struct change change = { .has_copies = !call->client || call->pid == PID_SELF_HEAL ||
+                                           call->pid == PID_GLFS_HEAL ||
+                                           bitrot_repair_follows(*fop_args_xdata(op, args)) };
 
     if (written->extent.start >= written->extent.end)
         return fop_call(child, call, op, args, reply);

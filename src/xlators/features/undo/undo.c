@@ -110,7 +110,8 @@ static int change(struct fragment *fragment, struct call *call, const struct und
         record.bytes = in.discard.size;
     } else if (op == FOP_TRUNCATE || op == FOP_FTRUNCATE) { /* only the commit makes it shorter */
         uint64_t *length = op == FOP_TRUNCATE ? &in.truncate.offset : &in.ftruncate.offset;
-        if (!takes_rot && *length <= INT64_MAX && cut_check(fragment, *length) < 0)
+        if (call->pid != PID_SELF_HEAL && !bitrot_repair_follows(*fop_args_xdata(op, args)) &&
+            *length <= INT64_MAX && cut_check(fragment, *length) < 0)
             return -EIO;
         record.offset = MAX(fragment_length(request->base_size, request->data_bricks), *length);
         record.offset = *length = MAX(record.offset, fragment->extent);
