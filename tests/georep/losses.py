@@ -69,7 +69,7 @@ def a_secondary_that_changes_inside_its_directories_is_filled_again(test, clinic
 
 
 def a_secondary_that_is_left_with_a_stale_replica_is_filled_again(test, clinic):
-    for name, layout in ("k", "replica 2"), ("l", "replica 3"):
+    for name, layout in ("pair", "replica 2"), ("trio", "replica 3"):
         pair, volume = Pair(clinic, name, ("distribute 1", layout)), name + "2"
         there = pair.site.server
         *current, stale = pair.far_bricks
