@@ -24,10 +24,10 @@ enum bitrot_command {
 /* In the xdata of a brick's own READ: return bad blocks too. Of a change: they stay bad. */
 #define BITROT_AS_STORED_KEY "mortar.bitrot-as-stored"
 
-/* In the xdata of a change: all other bricks take it too, and can repair its blocks. It is 1 if
- * the heal daemon will do that soon. */
-#define BITROT_HAS_COPIES_KEY "mortar.has-copies"
-/* In the xdata of a brick's own WRITE: nothing of the file follows it. */
+/* In the xdata of a change to a fragment: its bad blocks cannot be rebuilt, so it may replace those
+ * that it covers. */
+#define BITROT_REPLACES_LOST_KEY "mortar.replaces-lost"
+/* In the xdata of a WRITE: nothing of the file follows it. */
 #define BITROT_ENDS_FILE_KEY "mortar.bitrot-ends-file"
 
 /* In the reply to a LOOKUP: the disk has cut the file short, and its size is only an estimate. */
@@ -41,14 +41,6 @@ struct bitrot_block {
     gfid_t gfid;
     uint64_t number; /* big-endian */
 };
-
-/* Whether a change with this xdata may leave a bad block without its checksum. */
-static inline bool bitrot_repair_follows(const struct dict *xdata)
-{
-    int64_t value = 0;
-
-    return dict_get_int(xdata, BITROT_HAS_COPIES_KEY, &value) == 0 && value;
-}
 
 /* The length that a checksum covers, so that a hole and zeros are alike. */
 static inline size_t without_trailing_zeros(const void *data, size_t bytes)

@@ -4,6 +4,7 @@ import os
 import random
 import re
 import sys
+import tempfile
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
                  for folder in ("lib", "health")]
@@ -33,6 +34,30 @@ def write(path, data, offset=0):
         os.fsync(fd)
     finally:
         os.close(fd)
+
+
+def contents_or_errno(path):
+    """One block at a time, because a read fails if each replica has a bad block in it."""
+    data = b""
+    try:
+        while block := read(path, len(data), BLOCK):
+            data += block
+    except OSError as error:
+        return error.errno
+    return data
+
+
+def changed(data, operation):
+    """What an operation on a path makes of a local file."""
+    with tempfile.NamedTemporaryFile(buffering=0) as local:
+        local.write(data)
+        operation(local.name)
+        return read(local.name)
+
+
+def append(path):
+    with open(path, "ab", buffering=0) as file:
+        file.write(b"line")
 
 
 class Volume:
@@ -80,6 +105,24 @@ class Volume:
 
     def await_repaired(self):
         self.await_true(lambda: self.count("Error count") == 0, "all is repaired")
+
+    def bring_back(self, *bricks):
+        for brick in bricks:
+            clinics.plug_disk(brick)
+        self.gluster("start", "force")
+
+    def await_contents(self, files):
+        def wrong():
+            return [name for name, data in files.items()
+                    if contents_or_errno(f"{self.root}/{name}") != data]
+
+        clinics.await_true(lambda: not wrong())
+        self.test.equal(wrong(), [], self.name + ": files that are wrong or unreadable")
+        self.await_repaired()
+
+    def end_with(self, files):
+        self.await_contents(files)
+        self.delete()
 
     def delete(self):
         self.clinic.delete(self.name, self.mount)

@@ -6,7 +6,7 @@ import errno
 import os
 
 import rot
-from rot import BLOCK, flip, read, write
+from rot import BLOCK, append, flip, read, write
 
 import clinic as clinics
 import cluster
@@ -43,22 +43,6 @@ def remount(volume):
     volume.mount.umount()
     volume.mount = volume.clinic.pool.mount(volume.name, args=rot.UNCACHED)
     volume.root = volume.mount.dir
-
-
-def contents_or_errno(path):
-    try:
-        return b"".join(read(path, at, BLOCK) for at in range(0, 4 * SIZE, BLOCK))
-    except OSError as error:
-        return error.errno
-
-
-def await_contents(volume, files):
-    def wrong():
-        return [name for name, data in files.items()
-                if contents_or_errno(f"{volume.root}/{name}") != data]
-
-    clinics.await_true(lambda: not wrong())
-    volume.test.equal(wrong(), [], volume.name + ": files that are wrong or unreadable")
 
 
 def a_full_disk_hides_no_damage(test, clinic):
@@ -129,11 +113,6 @@ def a_full_brick_starts_and_signs_later(test, clinic):
     volume.delete()
 
 
-def append(path):
-    with open(path, "ab", buffering=0) as file:
-        file.write(b"line")
-
-
 def a_brick_that_was_away_still_repairs(test, clinic):
     """Each of the operations makes the absent brick stale, and leaves the file's end as it is."""
     operations = {"read": read, "resized": lambda path: os.truncate(path, SIZE),
@@ -156,11 +135,8 @@ def a_brick_that_was_away_still_repairs(test, clinic):
                 test.equal(error, errno.EIO, "an append to an unknown end")
             if verb == "written" and not error:
                 files[file] = b"new" + files[file][3:]
-        clinics.plug_disk(absent)
-        volume.gluster("start", "force")
-        await_contents(volume, files)
-        volume.await_repaired()
-        volume.delete()
+        volume.bring_back(absent)
+        volume.end_with(files)
 
 
 def a_change_in_a_bad_block_leaves_it_repairable(test, clinic):
@@ -177,23 +153,13 @@ def a_change_in_a_bad_block_leaves_it_repairable(test, clinic):
         for file, operation in operations.items():
             flip(f"{damaged.dir}/{file}", offset)
             test.check(harness.errno_of(operation, f"{volume.root}/{file}"), f"{name}: {file}")
-        clinics.plug_disk(absent)
-        volume.gluster("start", "force")
-        await_contents(volume, files)
-        volume.await_repaired()
-        volume.delete()
+        volume.bring_back(absent)
+        volume.end_with(files)
 
 
 def outcome_of(data, operation, path):
     """What the file must be afterwards, whether the operation is refused or not."""
-    if harness.errno_of(operation, path):
-        return data
-    local = os.memfd_create("model")
-    os.write(local, data)
-    operation(f"/proc/self/fd/{local}")
-    data = read(f"/proc/self/fd/{local}")
-    os.close(local)
-    return data
+    return data if harness.errno_of(operation, path) else rot.changed(data, operation)
 
 
 def a_returning_fragment_supplies_what_the_others_lack(test, clinic):
@@ -212,12 +178,9 @@ def a_returning_fragment_supplies_what_the_others_lack(test, clinic):
             for brick in volume.bricks[:redundancy]:
                 flip(f"{brick.dir}/{file}", 8 * BLOCK // data_bricks + 9)
             files[file] = outcome_of(files[file], operation, f"{volume.root}/{file}")
-        clinics.plug_disk(volume.bricks[-1])
-        volume.gluster("start", "force")
+        volume.bring_back(volume.bricks[-1])
         volume.scrub()
-        await_contents(volume, files)
-        volume.await_repaired()
-        volume.delete()
+        volume.end_with(files)
 
 
 def a_bad_block_outlasts_a_disabled_heal(test, clinic):
@@ -232,12 +195,9 @@ def a_bad_block_outlasts_a_disabled_heal(test, clinic):
     volume.await_signed()
     clinics.unplug_disk(volume.bricks[2])
     data = outcome_of(data, append, path)
-    clinics.plug_disk(volume.bricks[2])
-    volume.gluster("start", "force")
+    volume.bring_back(volume.bricks[2])
     volume.gluster("heal", "enable")
-    await_contents(volume, {"file": data})
-    volume.await_repaired()
-    volume.delete()
+    volume.end_with({"file": data})
 
 
 def a_change_at_a_damaged_end_leaves_it_repairable(test, clinic):
@@ -256,10 +216,8 @@ def a_change_at_a_damaged_end_leaves_it_repairable(test, clinic):
     for file, operation in operations.items():
         os.truncate(f"{second.dir}/{file}", 3 * BLOCK + 512)
         files[file] = outcome_of(files[file], operation, f"{volume.root}/{file}")
-    clinics.plug_disk(first)
-    volume.gluster("start", "force")
-    await_contents(volume, files)
-    volume.await_repaired()
+    volume.bring_back(first)
+    volume.await_contents(files)
 
     files = volume.put(**{"both-" + file: 3 * BLOCK for file in operations})
     volume.gluster("heal", "disable")
@@ -270,9 +228,7 @@ def a_change_at_a_damaged_end_leaves_it_repairable(test, clinic):
             files[file] = outcome_of(files[file], step, f"{volume.root}/{file}")
     volume.gluster("heal", "enable")
     volume.scrub()
-    await_contents(volume, files)
-    volume.await_repaired()
-    volume.delete()
+    volume.end_with(files)
 
 
 def the_only_good_copy_is_not_dropped(test, clinic):
@@ -320,8 +276,7 @@ def a_damaged_brick_that_dies_in_a_write_is_repaired(test, clinic):
         os.fsync(file.fileno())
         damaged.kill()
     volume.gluster("start", "force")
-    await_contents(volume, {"file": b"new" + files["file"][3:]})
-    volume.await_repaired()
+    volume.await_contents({"file": b"new" + files["file"][3:]})
     test.equal(read(damaged.dir + "/file", 9, 1), files["file"][9:10], "the damaged byte")
     volume.delete()
 

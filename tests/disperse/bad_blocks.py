@@ -95,9 +95,9 @@ def a_fragment_that_the_disk_has_cut_is_repaired(volume):
 
 def lost_blocks_are_overwritten(volume):
     path, data = signed_file(volume, "lost", 3 * BLOCK + 777, (0, 1), (1, 1), (1, 3), (2, 3))
-    overwrite(volume, path, data, BLOCK, BLOCK // 2)
-    volume.test.equal(harness.errno_of(rot.read, path, BLOCK, BLOCK), errno.EIO,
-                      "a lost block of which half is new")
+    volume.test.equal(harness.errno_of(rot.write, path, bytes(BLOCK // 2), BLOCK), errno.EIO,
+                      "a write to half of a lost block")
+    volume.test.equal(harness.errno_of(rot.read, path, BLOCK, BLOCK), errno.EIO, "a read of it")
     overwrite(volume, path, data, 0, len(data))
     volume.test.check(rot.read(path) == data, "the file is good once all of it is new")
 
@@ -105,12 +105,16 @@ def lost_blocks_are_overwritten(volume):
 def a_rollback_restores_no_rot(volume):
     volume.command("heal", "disable")
     path, data = signed_file(volume, "undone", 2 * BLOCK, (0, 0))
+    lost, _ = signed_file(volume, "gone", 2 * BLOCK, (0, 0), (1, 0))
     with support.filled(volume.bricks[1:]):
-        volume.test.equal(harness.errno_of(rot.write, path, b"x" * BLOCK), errno.ENOSPC,
-                          "a write that only the rotten brick takes")
+        volume.test.equal([harness.errno_of(rot.write, target, b"x" * BLOCK)
+                           for target in (path, lost)], [errno.ENOSPC] * 2,
+                          "writes that only a rotten brick takes")
     volume.test.check(rot.read(path) == data, "it has changed nothing")
+    volume.test.equal(harness.errno_of(rot.read, lost), errno.EIO, "the lost block")
     new, = volume.pool.new_bricks(1)
-    volume.refuses(f"replace-brick {volume.bricks[1].name} {new.name} commit force", "bad blocks")
+    volume.refuses(f"replace-brick {volume.bricks[2].name} {new.name} commit force", "bad blocks")
+    os.unlink(lost)
     volume.command("heal", "enable")
     volume.await_true(lambda: "undone" not in volume.command("bitrot", "scrub", "status"),
                       "the block is repaired")

@@ -131,7 +131,7 @@ void burst_adopt_unsynced(struct disperse_burst *burst, const struct survey *sur
 
 /* One change to a file's fragments. The caller has claimed its stripes. */
 struct data_change {
-    const struct call *call;
+    struct call *call;
     enum fop op;
     const void *args[CLUSTER_BRICKS_MAX]; /* by brick; their xdata is the next member */
     struct dict *xdata;
@@ -143,6 +143,13 @@ struct data_change {
 /* Returns when the change and all before it are on every active brick. A refused one is undone. */
 must_check int burst_change(struct disperse_burst *burst, const struct data_change *change,
                             void *reply);
+
+/* --- bad_blocks.c ----------------------------------------------------------------------------- */
+
+/* Rebuilds the blocks that the change touches on these bricks, as far as the others allow. Needs a
+ * checkpoint after which no change has been sent. */
+void bad_blocks_rewrite(struct disperse_burst *burst, const struct data_change *change,
+                        brick_set bricks);
 
 /* --- repair.c, names.c ------------------------------------------------------------------------ */
 

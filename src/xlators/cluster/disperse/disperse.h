@@ -11,7 +11,6 @@ struct disperse {
     int64_t redundancy;
     bool is_daemon;
     _Atomic bool ignores_direct;
-    _Atomic bool is_healed; /* by the heal daemon */
     _Atomic int64_t quorum_count;
 
     unsigned data_count; /* k: so many fragments make a file */

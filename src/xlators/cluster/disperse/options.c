@@ -33,8 +33,8 @@ const struct option disperse_options[] = {
 
     OPTION_BOOL(struct disperse, is_daemon, "iam-self-heal-daemon", .fallback = "off",
                 .help = "This process is the heal daemon."),
-    OPTION_BOOL(struct disperse, is_healed, "self-heal-daemon", .fallback = "on",
-                .flags = OPTION_LIVE, .help = "The heal daemon works on this volume."),
+    HEAL_OPTION(OPT_BOOL, "self-heal-daemon", .fallback = "on",
+                .help = "The heal daemon works on this volume."),
     HEAL_OPTION(OPT_STR, "node-uuid", .help = "The server of the heal daemon."),
     HEAL_OPTION(OPT_INT, "heal-timeout", .fallback = "600", .min = 5, .max = INT32_MAX,
                 .help = "The longest time between two crawls of the index, in seconds."),

@@ -6,6 +6,7 @@
 
 enum {
     READ_FRAGMENT_BYTES = 128 * 1024, /* of one READ: a size of the arena's buffers */
+    FLAGS_GIVEN = 0100000, /* the kernel's O_LARGEFILE; flags of 0 would mean "as opened" */
 };
 
 /* The fragments of some stripes, in few buffers. Zero-initialized is empty. */

@@ -11,7 +11,6 @@
 
 enum {
     PIECE_FRAGMENT_BYTES = UNDO_RANGE_BYTES_MAX,
-    FLAGS_GIVEN = 0100000, /* the kernel's O_LARGEFILE; flags of 0 would mean "as opened" */
 };
 
 /* One operation under its claim. Its reply has the first prestat and the last poststat. */

@@ -14,8 +14,9 @@ struct change {
     struct extent extent;
     uint64_t cut_at; /* as for size_release */
     bool keeps_data;
-    bool has_copies; /* other bricks can repair its blocks afterwards */
-    bool has_bad;    /* among its blocks */
+    bool may_split_bad; /* it is a part of a heal, a rollback or a replacement of whole blocks */
+    bool ends_file;
+    bool has_bad; /* among its blocks */
 };
 
 /* Reaching the end of the file is not enough: the disk may have cut off the rest of the block. */
@@ -24,6 +25,22 @@ static bool covers(const struct extent *extent, uint64_t block)
     const uint64_t start = block * BITROT_BLOCK_BYTES;
 
     return extent->start <= start && extent->end >= start + BITROT_BLOCK_BYTES;
+}
+
+/* The sender of such a write knows where the file ends. */
+static bool covers_end(const struct backing *backing, const struct change *change)
+{
+    return change->ends_file && change->extent.end >= (uint64_t)backing->st.st_size &&
+           !backing->sums->has_wrong_size;
+}
+
+/* The part that a change replaces, in the terms of `covers`. */
+static struct extent replaced_by(const struct backing *backing, const struct change *change)
+{
+    return (struct extent){ change->extent.start,
+                            covers_end(backing, change)
+                                ? blocks_up_to(change->extent.end) * BITROT_BLOCK_BYTES
+                                : change->extent.end };
 }
 
 /* Under the shared lock. 1: a block needs slots_unsign. */
@@ -42,6 +59,9 @@ static int slots_prepare(const struct sums *sums, struct change *change)
         for (int i = 0; i < count; i++) {
             if (slots[i] > SLOT_BAD || slots[i] == SLOT_SIGNED)
                 return 1;
+            if (slots[i] == SLOT_BAD && !change->may_split_bad && !change->ends_file &&
+                !covers(&change->extent, first + (uint64_t)i))
+                return -EIO;
             change->has_bad |= slots[i] == SLOT_BAD;
             touches |= slots[i] == SLOT_SETTLING;
             slots[i] = slots[i] == SLOT_BAD ? SLOT_BAD : SLOT_UNSIGNED;
@@ -106,18 +126,19 @@ static int slots_condemn_cut(struct bitrot *bitrot, struct backing *backing,
 }
 
 /* 1: it is bad. Fails if the block cannot be marked, because the write would then hide that. Also
- * fails without copies: the new bytes could not be read, and the checksum would be gone by which a
+ * fails for a client: the new bytes could not be read, and the checksum would be gone by which a
  * stale replica can still repair the block. */
 static int edge_judge(struct bitrot *bitrot, struct backing *backing, const struct change *change,
                       uint64_t block)
 {
+    const struct extent replaced = replaced_by(backing, change);
     uint64_t slot;
 
-    if (covers(&change->extent, block) || block_judge(bitrot, backing, block) == 0)
+    if (covers(&replaced, block) || block_judge(bitrot, backing, block) == 0)
         return 0;
     if (sums_get(backing->sums, block, 1, &slot) <= 0 || slot_state(slot) != SLOT_BAD)
         return -EIO;
-    return change->has_copies ? 1 : -EIO;
+    return change->may_split_bad ? 1 : -EIO;
 }
 
 static int edges_judge(struct bitrot *bitrot, struct backing *backing, const struct change *change)
@@ -165,7 +186,7 @@ static int resize_prepare(struct bitrot *bitrot, struct backing *backing, void *
     const struct change *change = arg;
     int ret = change->keeps_data ? 0 : edges_judge(bitrot, backing, change);
 
-    if (backing->sums->has_wrong_size && !change->has_copies &&
+    if (backing->sums->has_wrong_size && !change->may_split_bad &&
         !replaces_wrong_size(backing->sums, change))
         return -EIO;
     if (ret >= 0)
@@ -179,9 +200,10 @@ static uint64_t slot_replaced(uint64_t slot, bool is_covered)
     return slot == SLOT_BAD && is_covered ? SLOT_UNSIGNED : slot;
 }
 
-static int slots_acquit(struct bitrot *bitrot, struct backing *backing, void *extent)
+static int slots_acquit(struct bitrot *bitrot, struct backing *backing, void *change)
 {
-    int ret = env_fsync(backing->fd, true) ?: slots_edit(backing, extent, slot_replaced);
+    const struct extent replaced = replaced_by(backing, change);
+    int ret = env_fsync(backing->fd, true) ?: slots_edit(backing, &replaced, slot_replaced);
 
     (void)bitrot;
     return ret > 0 ? sums_sync(backing) : ret;
@@ -272,9 +294,12 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
 {
     struct xlator *child = first_child(bitrot->xl);
     struct watched *watched = NULL;
-    struct change change = { .has_copies = !call->client || call->pid == PID_SELF_HEAL ||
-                                           call->pid == PID_GLFS_HEAL ||
-                                           bitrot_repair_follows(*fop_args_xdata(op, args)) };
+    const struct dict *xdata = *fop_args_xdata(op, args);
+    const bool keeps_bad = dict_get(xdata, BITROT_AS_STORED_KEY);
+    struct change change = { .may_split_bad = !call->client || call->pid == PID_SELF_HEAL ||
+                                              call->pid == PID_GLFS_HEAL || keeps_bad,
+                             .ends_file = op == FOP_WRITEV && !written->appends &&
+                                          dict_get(xdata, BITROT_ENDS_FILE_KEY) };
 
     if (written->extent.start >= written->extent.end)
         return fop_call(child, call, op, args, reply);
@@ -288,14 +313,11 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
         signer_note(bitrot, &written->inode->gfid);
     }
     watched_leave(bitrot, watched);
-    if (ret < 0 || !change.has_bad || written->appends || op == FOP_PUT ||
-        dict_get(*fop_args_xdata(op, args), BITROT_AS_STORED_KEY))
+    if (ret < 0 || !change.has_bad || written->appends || op == FOP_PUT || keeps_bad)
         return ret;
     if (op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE)
         change.extent.end = change.extent.start + (uint64_t)ret;
-    if (!call->client && dict_get(*fop_args_xdata(op, args), BITROT_ENDS_FILE_KEY) &&
-        change.extent.end == written->extent.end)
-        change.extent.end = blocks_up_to(change.extent.end) * BITROT_BLOCK_BYTES;
-    (void)!watched_run(bitrot, written->inode, slots_acquit, &change.extent); /* it stays bad */
+    change.ends_file &= change.extent.end == written->extent.end;
+    (void)!watched_run(bitrot, written->inode, slots_acquit, &change); /* it stays bad */
     return ret;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Changes to blocks that features/bitrot-stub has found bad. If they failed, one bad block would
- * make the whole fragment stale. So the log keeps the bytes as they are stored, and the blocks stay
- * bad until the commit: a rollback cannot put rot into a block that counts as good. */
+/* Changes that replace blocks which features/bitrot-stub has found bad, and which no other brick
+ * can rebuild. The log keeps the bytes as they are stored, and the blocks stay bad until the
+ * commit: a rollback cannot put rot into a block that counts as good. */
 #include <errno.h>
 
 #include "core/env.h"
@@ -22,6 +22,17 @@ int rot_read(const struct fragment *fragment, uint64_t offset, uint64_t bytes,
 
     readv_reply_fini(out);
     return xdata ? fragment_read(fragment, offset, bytes, xdata, out) : -ENOMEM;
+}
+
+bool rot_is_split(const struct fragment *fragment, uint64_t offset)
+{
+    struct readv_reply byte = { 0 };
+    const int ret = offset % BITROT_BLOCK_BYTES
+                        ? fragment_read(fragment, offset - 1, 1, NULL, &byte)
+                        : 0;
+
+    readv_reply_fini(&byte);
+    return ret == -EIO;
 }
 
 struct noting {

@@ -61,16 +61,20 @@ static bool is_zeros(const struct payload *payload)
 
 /* Only a record about committed bytes must be on disk first: after a power loss the rest is cut. */
 static int log_change(struct fragment *fragment, const struct undo_request *request,
-                      struct undo_record record, bool takes_rot, bool *ret_is_rotten)
+                      struct undo_record record, bool takes_rot, bool *is_rotten)
 {
     const uint64_t committed = fragment_length(request->base_size, request->data_bricks);
+    const uint64_t end = record.offset + record.bytes;
     const bool has_old = record.bytes > 0 && record.offset < MAX(committed, fragment->extent);
     struct readv_reply old = { 0 };
 
     int ret = has_old ? fragment_read(fragment, record.offset, record.bytes, NULL, &old) : 0;
-    *ret_is_rotten = ret == -EIO && takes_rot;
-    if (*ret_is_rotten)
+    if (ret == -EIO && takes_rot && !rot_is_split(fragment, record.offset) &&
+        (end >= fragment_length(request->size, request->data_bricks) ||
+         !rot_is_split(fragment, end))) {
+        *is_rotten = true;
         ret = rot_read(fragment, record.offset, record.bytes, &old);
+    }
     if (ret >= 0)
         ret = fragment_append(fragment, request, record,
                               is_zeros(&old.payload) ? NULL : &old.payload,
@@ -79,27 +83,13 @@ static int log_change(struct fragment *fragment, const struct undo_request *requ
     return ret;
 }
 
-/* The commit cuts the fragment, and cannot refuse to do that inside a bad block. */
-static int cut_check(const struct fragment *fragment, uint64_t length)
-{
-    struct readv_reply last = { 0 };
-    const int ret = length % BITROT_BLOCK_BYTES
-                        ? fragment_read(fragment, length - 1, 1, NULL, &last)
-                        : 0;
-
-    readv_reply_fini(&last);
-    return ret == -EIO ? ret : 0;
-}
-
 static int change(struct fragment *fragment, struct call *call, const struct undo_request *request,
                   enum fop op, const void *args, void *reply)
 {
     struct undo_record record = { RECORD_CHANGE, request->number, .size = request->size };
+    const bool takes_rot = dict_get(*fop_args_xdata(op, args), BITROT_REPLACES_LOST_KEY);
     union fop_args in;
-    bool is_rotten;
-    /* Without copies, even the rollback of a refused change would cost a bad block's checksum. */
-    const bool takes_rot = call->pid == PID_SELF_HEAL ||
-                           dict_get(*fop_args_xdata(op, args), BITROT_HAS_COPIES_KEY);
+    bool is_rotten = false;
 
     memcpy(&in, args, fop_info[op].args_size);
     if (op == FOP_WRITEV) {
@@ -110,11 +100,12 @@ static int change(struct fragment *fragment, struct call *call, const struct und
         record.bytes = in.discard.size;
     } else if (op == FOP_TRUNCATE || op == FOP_FTRUNCATE) { /* only the commit makes it shorter */
         uint64_t *length = op == FOP_TRUNCATE ? &in.truncate.offset : &in.ftruncate.offset;
-        if (call->pid != PID_SELF_HEAL && !bitrot_repair_follows(*fop_args_xdata(op, args)) &&
-            *length <= INT64_MAX && cut_check(fragment, *length) < 0)
+        const uint64_t kept = MAX(fragment_length(request->base_size, request->data_bricks),
+                                  fragment->extent);
+        if (*length < kept && rot_is_split(fragment, *length)) /* a commit cannot refuse */
             return -EIO;
-        record.offset = MAX(fragment_length(request->base_size, request->data_bricks), *length);
-        record.offset = *length = MAX(record.offset, fragment->extent);
+        is_rotten = takes_rot && *length <= kept;
+        record.offset = *length = MAX(*length, kept);
     } else {
         return -EINVAL;
     }

@@ -99,7 +99,9 @@ struct dict *rot_request(const struct dict *xdata) nowait;
 /* Reads bad blocks too. Replaces the contents of the reply. */
 must_check int rot_read(const struct fragment *fragment, uint64_t offset, uint64_t bytes,
                         struct readv_reply *out);
-/* Such a change is complete. */
+/* Whether a change that starts or ends at this offset would divide a bad block. */
+bool rot_is_split(const struct fragment *fragment, uint64_t offset);
+/* A change with such an xdata is complete. */
 void rot_note(struct fragment *fragment, uint64_t offset, uint64_t bytes);
 /* After a durable commit: makes the blocks good that those changes have covered. */
 void rot_clear(const struct fragment *fragment, uint64_t length);
