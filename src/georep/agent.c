@@ -33,9 +33,9 @@ static int mark_decode(const struct dict_value *value, struct agent_mark *ret_ma
     if (reader_gfid(&r, &ret_mark->primary) < 0 || reader_gfid(&r, &ret_mark->owner) < 0 ||
         reader_gfid(&r, &ret_mark->lineage) < 0 || reader_u64(&r, &ret_mark->grant) < 0 ||
         reader_u64(&r, &ret_mark->sequence) < 0 || reader_u64(&r, &ret_mark->clean_s) < 0 ||
-        reader_u64(&r, &ret_mark->flags) < 0 || reader_u64(&r, &ret_mark->released_s) < 0 ||
-        reader_u64(&r, &ret_mark->epoch) < 0 || reader_u64(&r, &ret_mark->primary_epoch) < 0 ||
-        reader_u64(&r, &ret_mark->taken_s) < 0)
+        reader_u32(&r, &ret_mark->held_loss) < 0 || reader_u32(&r, &ret_mark->flags) < 0 ||
+        reader_u64(&r, &ret_mark->released_s) < 0 || reader_u64(&r, &ret_mark->epoch) < 0 ||
+        reader_u64(&r, &ret_mark->primary_epoch) < 0 || reader_u64(&r, &ret_mark->taken_s) < 0)
         return -EBADMSG;
     return 0;
 }
@@ -115,7 +115,8 @@ static int mark_store(struct agent *agent, const struct agent_mark *mark)
     writer_u64(&w, mark->grant);
     writer_u64(&w, mark->sequence);
     writer_u64(&w, mark->clean_s);
-    writer_u64(&w, mark->flags);
+    writer_u32(&w, mark->held_loss);
+    writer_u32(&w, mark->flags);
     writer_u64(&w, mark->released_s);
     writer_u64(&w, mark->epoch);
     writer_u64(&w, mark->primary_epoch);
@@ -335,12 +336,13 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
     } else if (mark.epoch != epoch || lag.is_behind) {
         mark.flags |= mark.epoch != epoch || lag.is_blank ? GEO_DOUBTS_DATA : 0;
         mark.flags |= GEO_MAY_BE_RESTORED;
-        mark.flags &= ~(uint64_t)GEO_KNOWS_UNSENT; /* files may have lost their xattrs */
+        mark.flags &= ~(uint32_t)GEO_KNOWS_UNSENT; /* files may have lost their xattrs */
         mark.clean_s = lag.clean_s;
         gfid_generate(&mark.lineage);
     }
     mark.epoch = epoch;
-    *out = (struct geo_message){ .flags = (uint32_t)mark.flags,
+    *out = (struct geo_message){ .flags = mark.flags,
+                                 .stat.uid = mark.held_loss,
                                  .parent = mark.lineage,
                                  .stat.size = mark.released_s,
                                  .stat.rdev = mark.primary_epoch,
@@ -375,6 +377,7 @@ static int serve_commit(struct agent *agent, const struct geo_message *in, struc
     mark.sequence = in->offset;
     mark.clean_s = in->count;
     mark.released_s = in->stat.size;
+    mark.held_loss = in->stat.uid;
     mark.primary_epoch = in->stat.rdev;
     mark.flags &= GEO_KNOWS_UNSENT | GEO_HAS_NO_UNSENT;
     mark.flags |= in->flags &

@@ -18,7 +18,9 @@ enum {
 struct agent_mark {
     gfid_t primary, owner; /* the volume; the agent at work, or null */
     gfid_t lineage;        /* a worker's position holds only for this one */
-    uint64_t grant, sequence, clean_s, flags, released_s;
+    uint64_t grant, sequence, clean_s, released_s;
+    uint32_t held_loss; /* as in struct sync */
+    uint32_t flags;
     uint64_t epoch;         /* of this volume; the lineage holds only for that one */
     uint64_t primary_epoch; /* as in struct sync */
     uint64_t taken_s;       /* of the first HELLO under this grant, for older workers; or 0 */

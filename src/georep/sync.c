@@ -333,6 +333,16 @@ static bool has_emptied_set(const struct sync *sync, const struct feed *feed)
     return was_any;
 }
 
+/* It changes whenever a brick starts a new journal, as every emptied or restored one does. */
+static uint32_t loss_id(const struct feed *feed)
+{
+    uint64_t sum = 0;
+
+    for (const struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++)
+        sum = geo_block_sum(&brick->since_ns, sizeof(brick->since_ns), sum);
+    return (uint32_t)sum ?: 1;
+}
+
 /* Too few bricks of a set answer to know that they have its latest changes. */
 static bool may_read_stale(const struct feed *feed)
 {
@@ -389,6 +399,7 @@ static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoc
     const struct geo_message request = { .flags = (sync->holds_deletes ? GEO_HOLDS_DELETES : 0) |
                                                   (doubts_data ? GEO_DOUBTS_DATA : 0) |
                                                   sync->omitted,
+                                         .stat.uid = sync->held_loss,
                                          .stat.rdev = primary_epoch,
                                          .stat.size = (uint64_t)sync->settings.allows_deletes_s,
                                          .offset = sync->sequence + 1,
@@ -420,16 +431,20 @@ static bool wants_omitted(const struct sync *sync)
 }
 
 /* Decides what a comparison may delete. */
-static int deletes_decide(struct sync *sync, bool is_emptied)
+static int deletes_decide(struct sync *sync, const struct feed *feed, bool is_emptied)
 {
     const bool is_released = release_is_pending(sync);
     const bool is_forced = sync->settings.may_adopt && !sync->settings.adopted_s &&
                            !sync->settings.was_promoted && !sync->sequence;
-    /* Without a position, the loss that has been released looks like a new one. */
-    const bool is_known_loss = is_released && !sync->position;
+    /* Without a position, or with one from before another server's turn, an old loss looks new. */
+    const bool is_known_loss = (is_released && !sync->position) ||
+                               (sync->held_loss == loss_id(feed) &&
+                                !bricks_have_changed(sync, feed));
 
-    if (is_emptied && !is_known_loss)
+    if (is_emptied && !is_known_loss) {
+        sync->held_loss = loss_id(feed);
         return sync_hold(sync);
+    }
     sync->may_delete_unrecorded = is_forced || is_released;
     if (is_released)
         sync->holds_deletes = false; /* the secondary learns it when the round ends */
@@ -451,7 +466,7 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
     sync->doubts_data |= wants_omitted(sync);
     if (bricks_have_changed(sync, feed) || has_journal_since_release(sync, feed))
         release_spend(sync);
-    return hidden_writes_find(sync) ?: deletes_decide(sync, is_emptied);
+    return hidden_writes_find(sync) ?: deletes_decide(sync, feed, is_emptied);
 }
 
 static int round_prepare(struct sync *sync, struct feed *feed)
@@ -572,6 +587,7 @@ int sync_connect(struct sync *sync)
         sync->synced_s = 0;
     }
     sync->released_s = (int64_t)reply.stat.size;
+    sync->held_loss = reply.stat.uid;
     if (reply.flags & GEO_MAY_BE_RESTORED)
         release_spend(sync);
     sync->lineage = reply.parent;

@@ -72,6 +72,7 @@ struct sync {
     int64_t clean_s;        /* every earlier change is there */
     int64_t released_s;     /* the allows_deletes_s that has been acted on */
     uint64_t primary_epoch; /* 1 + its epoch when all sets were last read; 0: unknown */
+    uint32_t held_loss;     /* loss_id of the last emptied set that began a hold; or 0 */
     uint32_t omitted;       /* the flags of settings.keeps under which its files were copied */
     bool holds_deletes, doubts_data;
 

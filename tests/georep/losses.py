@@ -260,6 +260,39 @@ def a_pending_release_does_not_cover_a_brick_that_goes_back(test, clinic):
     pair.end()
 
 
+def a_release_holds_for_a_worker_with_an_old_position(test, clinic):
+    """Each server keeps the position that it had when its worker was last active."""
+    pair = Pair(clinic, "w", ("distribute 2", "distribute 1"))
+    write_files(pair)
+    pair.session.start()
+    pair.check("at first")
+    states = [state for server in clinic.pool.servers
+              for state in pathlib.Path(server.work).glob("geo-replication/w_*/state-*")]
+    old = max(states, key=os.path.getmtime).read_bytes()
+
+    def restart_from_old_position(*words):
+        pair.session.command("stop")
+        if words:
+            pair.session.command(*words)
+        for state in states:
+            state.write_bytes(old)
+        pair.session.command("start")
+        pair.session.checkpoint()
+
+    before = trees.walk(pair.far)
+    sessions.replace_disk(clinic.here, "w", pair.bricks[1])
+    finding = clinic.see("GEOREP_DELETES_HELD", "degraded")
+    pair.session.checkpoint()
+    restart_from_old_position()
+    test.require(trees.walk(pair.far) == before, "the secondary keeps the lost files")
+    restart_from_old_position("config", "allow-deletes", "now")
+    pair.remount()
+    test.equal(pair.differences(), [], "after one release")
+    restart_from_old_position()
+    clinic.await_gone(finding)
+    pair.end()
+
+
 def enabling_quota_holds_no_deletes(test, clinic):
     pair = Pair(clinic, "q")
     write_files(pair)
@@ -361,6 +394,7 @@ def story(test):
                       a_new_set_that_is_emptied_unseen_holds_deletes,
                       a_pending_release_does_not_cover_a_later_loss,
                       a_pending_release_does_not_cover_a_brick_that_goes_back,
+                      a_release_holds_for_a_worker_with_an_old_position,
                       enabling_quota_holds_no_deletes, xattrs_follow_once_they_are_wanted,
                       a_damaged_size_stays_on_the_primary])
 
