@@ -7,8 +7,8 @@
 #include <sys/xattr.h>
 
 #include "xlators/storage/posix/appends.h"
-#include "xlators/storage/posix/exchanged.h"
 #include "xlators/storage/posix/foreign_stay.h"
+#include "xlators/storage/posix/geo_void.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/owner.h"
@@ -273,12 +273,12 @@ int brick_attach(struct posix *posix)
     }
     ret = brick_standing_load(posix);
     if (ret == 0)
-        ret = exchanged_check(posix) ?: foreign_stay_note(posix);
+        ret = geo_void_check(posix) ?: foreign_stay_note(posix);
     if (ret == 0)
         ret = appends_open(posix);
     if (ret < 0)
         return ret;
-    exchanged_reset(posix);
+    geo_void_reset(posix);
     adopt_old_landfill(posix);
     unlinked_settle(posix);
     learn_identity(posix);

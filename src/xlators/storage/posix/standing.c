@@ -4,7 +4,7 @@
 #include <errno.h>
 
 #include "graph/standing_file.h"
-#include "xlators/storage/posix/exchanged.h"
+#include "xlators/storage/posix/geo_void.h"
 
 int brick_standing_load(struct posix *posix)
 {
@@ -30,7 +30,7 @@ static void update_store(void *arg)
 {
     struct update *update = arg;
 
-    update->ret = (update->may_lose_changes ? exchanged_record(update->posix) : 0)
+    update->ret = (update->may_lose_changes ? geo_void_record(update->posix) : 0)
                       ?: standing_store(update->posix->root_fd, &update->standing);
 }
 

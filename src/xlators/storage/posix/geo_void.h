@@ -6,7 +6,7 @@
 #include "xlators/storage/posix/posix.h"
 
 /* Records that the volume may lack files which it had. Inside hop. */
-must_check int exchanged_record(struct posix *posix);
+must_check int geo_void_record(struct posix *posix);
 /* Both at the start, inside hop: the first before foreign_stay_note, the second after it. */
-must_check int exchanged_check(struct posix *posix);
-void exchanged_reset(struct posix *posix);
+must_check int geo_void_check(struct posix *posix);
+void geo_void_reset(struct posix *posix);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/storage/posix/exchanged.h"
+#include "xlators/storage/posix/geo_void.h"
 
 #include <errno.h>
 
@@ -7,7 +7,7 @@
 #include "graph/brick_contents.h"
 #include "xlators/storage/posix/foreign_stay.h"
 
-static bool was_exchanged(const struct posix *posix)
+static bool was_emptied_or_restored(const struct posix *posix)
 {
     struct stat seal;
 
@@ -16,7 +16,7 @@ static bool was_exchanged(const struct posix *posix)
            brick_was_unpacked_over(posix->root_fd) > 0;
 }
 
-int exchanged_record(struct posix *posix)
+int geo_void_record(struct posix *posix)
 {
     uint8_t mark[GEO_MARK_BYTES];
 
@@ -33,15 +33,16 @@ int exchanged_record(struct posix *posix)
     return ret == -EROFS ? 0 : ret;
 }
 
-int exchanged_check(struct posix *posix)
+int geo_void_check(struct posix *posix)
 {
-    return env_fgetxattr(posix->root_fd, GEO_MARK_XATTR, NULL, 0) > 0 && was_exchanged(posix)
-               ? exchanged_record(posix)
+    return env_fgetxattr(posix->root_fd, GEO_MARK_XATTR, NULL, 0) > 0 &&
+                   was_emptied_or_restored(posix)
+               ? geo_void_record(posix)
                : 0;
 }
 
 /* New times also make a restore that skips unchanged files replace the seal. */
-void exchanged_reset(struct posix *posix)
+void geo_void_reset(struct posix *posix)
 {
     AUTO_FD seal = env_openat(posix->unlink_fd, FOREIGN_STAY_SEAL, O_WRONLY | O_CLOEXEC, 0);
 
