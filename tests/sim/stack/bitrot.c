@@ -96,6 +96,21 @@ static long long count_existing(const json_t *paths)
     return count;
 }
 
+void bitrot_damage(unsigned brick)
+{
+    json_decref(bitrot_run("enable", ""));
+    await_none("signing");
+    json_auto_t *paths = brick_rot(brick);
+    if (json_array_size(paths) == 0)
+        wrong("brick %u has nothing to damage", brick);
+}
+
+void bitrot_await_repair(void)
+{
+    scrub();
+    await_none("damaged");
+}
+
 void bitrot_check(struct app *app)
 {
     const struct volume *volume = pool_volume();
@@ -110,8 +125,7 @@ void bitrot_check(struct app *app)
         return;
     json_auto_t *paths = brick_rot(chance(2));
     const long long rotten = (long long)json_array_size(paths);
-    scrub();
-    await_none("damaged");
+    bitrot_await_repair();
     const long long repaired = sum_of("repaired");
     if (repaired > rotten || repaired < count_existing(paths))
         wrong("%lld blocks were rotten, but %lld are repaired", rotten, repaired);

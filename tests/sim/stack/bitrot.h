@@ -6,3 +6,7 @@
 
 void bitrot_operate(struct app *app);
 void bitrot_check(struct app *app);
+/* Signs all files, and then damages the first block of each on that brick. */
+void bitrot_damage(unsigned brick);
+/* Scrubs, and waits until no block is bad. */
+void bitrot_await_repair(void);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios on dispersed volumes. With 3+1, two bricks against two leave no version on k. */
+#include "../bitrot.h"
 #include "../compare.h"
 #include "steps.h"
 
@@ -132,6 +133,38 @@ static void a_brick_is_not_replaced_beside_an_empty_one(void)
     run_verify();
 }
 
+static void crash_soon(void *brick)
+{
+    env_sleep(chance(1u << (8 + chance(9))) * NS_PER_US);
+    fault_crash(admin_server(*(unsigned *)brick), chance(2));
+}
+
+/* A brick crashes at some step of the rebuild, or just after it, and misses the next write. */
+static void a_write_into_a_bad_block_outlasts_a_crash(void)
+{
+    const unsigned bricks = 3 + chance(2);
+    unsigned crashed = chance(bricks);
+    struct fgroup crashing;
+
+    begin((struct shape){ 1, bricks, 0, 1 });
+    const unsigned object = make_file(ROOT, NAME_A, 0);
+    run_settle();
+    bitrot_damage(0);
+    struct file *file = open_file(&first, object);
+    fgroup_init(&crashing, 0);
+    must(fgroup_start(&crashing, "crash", crash_soon, &crashed), "start a fiber");
+    (void)!file_write(file, 1);
+    (void)!file_sync(file);
+    fgroup_wait(&crashing, NULL, NULL);
+    fgroup_fini(&crashing);
+    (void)!file_write(file, 2);
+    (void)!file_sync(file);
+    boot_brick(crashed);
+    run_settle();
+    bitrot_await_repair();
+    run_verify();
+}
+
 const struct scenario dispersed_scenarios[] = {
     { "revived-linkto", a_revived_linkto_file_is_healed },
     { "backup-before-migration", a_backup_is_stale_after_a_file_has_moved_away_and_back },
@@ -139,5 +172,6 @@ const struct scenario dispersed_scenarios[] = {
     { "lost-write", a_write_that_all_bricks_lose_fails_the_next_fsync },
     { "dropped-brick", a_rename_that_a_dropped_brick_loses_fails_the_next_fsync },
     { "replace-beside-empty", a_brick_is_not_replaced_beside_an_empty_one },
+    { "write-into-rot", a_write_into_a_bad_block_outlasts_a_crash },
     { 0 },
 };
