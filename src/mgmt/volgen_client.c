@@ -139,6 +139,8 @@ static void add_set(struct volgen *gen, unsigned set)
         volgen_layer_over(gen, first, width, "cluster/replicate", "%s-replicate-%u",
                           volume_origin_name(volume), set);
         put_replicate(gen, first);
+        if (volgen_is_on(gen, "features.bitrot"))
+            volgen_put(gen, "bitrot", "on"); /* GlusterFS ignores it */
     }
 }
 

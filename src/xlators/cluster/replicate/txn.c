@@ -213,7 +213,8 @@ static bool creates_name(enum fop op)
 }
 
 /* If the operation may have changed a copy, dirty stays. If a source has refused it, the copies
- * that were changed or may have been lose to that source. */
+ * that were changed or may have been lose to that source. Sources with a bad block lose to one that
+ * was changed: its copy of the block no longer has their checksum, so it must not become stale. */
 static int fail(struct txn *txn, struct fanout *fan, brick_set judges, enum fop op, void *reply)
 {
     const brick_set lost = legs_failed_with(fan, -ENOTCONN);
@@ -231,6 +232,9 @@ static int fail(struct txn *txn, struct fanout *fan, brick_set judges, enum fop 
         return -ENOTCONN;
     if (refusing & txn->view.essential)
         txn->to_revoke = changed;
+    else if (txn->rep->has_checksums && txn->claim[0].kind == MARK_DATA &&
+             (changed & txn->view.essential))
+        txn->to_revoke = legs_failed_with(fan, -EIO);
     if (!creates_name(op))
         txn_revoke(txn);
     return fanout_take(fan, bricks_first(legs_failed_with(fan, error)), reply);
@@ -257,16 +261,17 @@ static brick_set judges_of(const struct txn *txn, enum fop op)
 }
 
 /* Stale bricks get the operation only after a judge has accepted it. Those through a descriptor
- * that change data, and syncs, depend on nothing that a stale brick could lack. */
+ * that change data, and syncs, depend on nothing that a stale brick could lack. But it may have
+ * the only good copy of a block that the judges refuse to change. */
 static struct fanout *dispatch(struct txn *txn, brick_set judges, enum fop op, const void *args)
 {
     const brick_set members = txn->view.members;
 
-    if ((txn->claim[0].kind == MARK_DATA && op != FOP_TRUNCATE) || op == FOP_FSYNC ||
-        op == FOP_FSYNCDIR || op == FOP_XATTROP || op == FOP_FXATTROP)
+    if ((txn->claim[0].kind == MARK_DATA && op != FOP_TRUNCATE && !txn->rep->has_checksums) ||
+        op == FOP_FSYNC || op == FOP_FSYNCDIR || op == FOP_XATTROP || op == FOP_FXATTROP)
         judges = members;
     struct fanout *fan = view_fanout(&txn->view, judges, op, args);
-    if (judges != members && legs_succeeded(fan))
+    if (judges != members && (legs_succeeded(fan) & (judges & storing_bricks(txn) ?: judges)))
         view_fanout_more(&txn->view, fan, members & ~judges, op, args);
     return fan;
 }
