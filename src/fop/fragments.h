@@ -36,7 +36,7 @@ enum {
 
 enum undo_step {
     UNDO_QUERY = 1, /* STAT, XATTROP: also report the log */
-    UNDO_READ,      /* READ: the caller knows about logs */
+    UNDO_READ,      /* READ: the caller knows about logs; number 1: as before the log */
     UNDO_CHANGE,    /* WRITE, DISCARD, TRUNCATE, FTRUNCATE: log it under its number */
     UNDO_PREPARE,   /* FSYNC: undo what follows the number, sync, and log the next version */
     UNDO_COMMIT,    /* XATTROP: first store that version and drop the log */

@@ -104,9 +104,7 @@ static struct fanout *send_change(struct disperse_burst *burst, const struct dat
     if (words_put(&xdata, UNDO_KEY, &ticket->request, sizeof(ticket->request)) < 0 ||
         (polls && dict_set_str(xdata, LOCK_COUNT_REQUEST, burst->lock.domain) < 0))
         return NULL;
-    if (!ticket->is_after_rewrite || (ticket->targets & burst->current) != burst->base.cluster->all)
-        dict_remove(xdata, BITROT_REPLACES_LOST_KEY);
-    else if (dict_set_int(xdata, BITROT_REPLACES_LOST_KEY, 1) < 0)
+    if (ticket->is_after_rewrite && dict_set_int(xdata, BITROT_REPLACES_LOST_KEY, 1) < 0)
         return NULL;
     if (polls)
         burst->polled_ns = env_now_ns();

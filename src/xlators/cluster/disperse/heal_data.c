@@ -296,7 +296,7 @@ int heal_fragments(struct heal *heal, struct claim *claim, brick_set sinks)
  * ignores trailing zeros, so a stale brick will do that has missed only the file's growth. */
 static int rebuild_block(struct heal *heal, struct disperse_burst *burst,
                          const struct bitrot_block *block, unsigned sink, brick_set stale,
-                         const uint64_t *stale_lengths)
+                         const uint64_t *stale_lengths, bool skips_logs)
 {
     const struct disperse *disperse = burst->disperse;
     uint64_t length = fragment_length(burst->size, disperse->data_count);
@@ -308,7 +308,8 @@ static int rebuild_block(struct heal *heal, struct disperse_burst *burst,
     struct payload payload = { 0 };
     struct stripe_read read = { .offset = offset * disperse->data_count,
                                 .to = &payload,
-                                .stale = stale };
+                                .stale = stale,
+                                .skips_logs = skips_logs };
     FRAGMENTS fragments = { 0 };
 
     if (!data || bytes == 0)
@@ -322,19 +323,31 @@ static int rebuild_block(struct heal *heal, struct disperse_burst *burst,
     return heal_send_block(heal, sink, block, fragments.of[sink], bytes, !stale);
 }
 
+/* A brick that has died in a change may have one in its log that the others have undone. */
+static int salvage_block(struct heal *heal, struct disperse_burst *burst,
+                         const struct bitrot_block *block, unsigned sink, brick_set stale,
+                         const uint64_t *stale_lengths)
+{
+    const int ret = rebuild_block(heal, burst, block, sink, stale, stale_lengths, false);
+
+    return ret == -EBADMSG && burst->sent == 0
+               ? rebuild_block(heal, burst, block, sink, stale, stale_lengths, true)
+               : ret;
+}
+
 /* Tries the current bricks, then each stale one with them, and then all. */
 static int rebuild_block_somehow(struct heal *heal, struct disperse_burst *burst,
                                  const struct bitrot_block *block, unsigned sink)
 {
     uint64_t lengths[CLUSTER_BRICKS_MAX] = { 0 };
     brick_set old = 0;
-    int ret = rebuild_block(heal, burst, block, sink, 0, lengths);
+    int ret = rebuild_block(heal, burst, block, sink, 0, lengths, false);
 
     if (ret != -EIO || with_old_data(burst, &old, lengths) < 0)
         return ret;
     for_each_brick(i, old)
-        ret = ret < 0 ? rebuild_block(heal, burst, block, sink, BRICK_BIT(i), lengths) : 0;
-    return ret < 0 && bricks_count(old) > 1 ? rebuild_block(heal, burst, block, sink, old, lengths)
+        ret = ret < 0 ? salvage_block(heal, burst, block, sink, BRICK_BIT(i), lengths) : 0;
+    return ret < 0 && bricks_count(old) > 1 ? salvage_block(heal, burst, block, sink, old, lengths)
                                             : ret;
 }
 

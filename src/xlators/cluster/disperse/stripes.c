@@ -142,7 +142,9 @@ static void decode(const struct disperse *disperse, const struct fanout *fan, br
 int stripes_read(struct disperse_burst *burst, struct stripe_read *read)
 {
     const struct disperse *disperse = burst->disperse;
-    const struct undo_request request = { .step = UNDO_READ, .data_bricks = disperse->data_count };
+    const struct undo_request request = { .step = UNDO_READ,
+                                          .data_bricks = disperse->data_count,
+                                          .number = read->skips_logs };
     struct cluster_view view = burst_view(burst, read->call);
     AUTO(fd) anonymous = read->fd ? NULL : fd_anonymous(burst->base.inode);
     AUTO(dict) xdata = NULL;

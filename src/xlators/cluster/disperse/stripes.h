@@ -36,6 +36,7 @@ struct stripe_read {
     uint64_t offset;   /* need not be aligned */
     const struct payload *to;
     brick_set stale;  /* may be read too; the caller must verify the result */
+    bool skips_logs;  /* the changes that stale bricks have not committed are left out */
     struct iatt stat; /* result: of a fragment */
 };
 

@@ -2,8 +2,10 @@
 /* The two steps that end a log. After PREPARE a fragment can go back to the old version or on to
  * the next one, also after a power loss. The client commits when enough bricks are prepared. */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "core/env.h"
+#include "fop/bitrot.h"
 #include "fop/cluster_keys.h"
 #include "xlators/features/undo/undo.h"
 
@@ -113,6 +115,45 @@ static int roll_back(struct fragment *fragment, const struct undo_request *reque
             ret = 0;
     }
     return ret;
+}
+
+/* Puts the bytes that the change has replaced into a range that was read. */
+static int overlay(const struct fragment *fragment, const struct undo_change *change,
+                   uint64_t offset, uint8_t *data, uint64_t bytes)
+{
+    const struct undo_record *record = &change->record;
+    const uint64_t start = MAX(offset, record->offset);
+    const uint64_t end = MIN(offset + bytes, record->offset + record->bytes);
+
+    if (start >= end)
+        return 0;
+    AUTO_FREE uint8_t *old = calloc(1, record->bytes);
+    struct reading reading = { fragment, change, old, old ? 0 : -ENOMEM };
+    if (old && record->kept > 0)
+        hop(pool_data(), read_work, &reading);
+    if (reading.ret == 0)
+        memcpy(data + (start - offset), old + (start - record->offset), end - start);
+    return reading.ret == -EBADMSG && !change->is_done ? 0 : reading.ret;
+}
+
+int checkpoint_read_base(struct xlator *xl, struct call *call, const struct readv_args *in,
+                         struct readv_reply *out)
+{
+    struct fragment *fragment = fragment_of(xl, in->fd->inode);
+    struct call reader = *call;
+    LOG log = { 0 };
+
+    if (!fragment || in->size > BITROT_BLOCK_BYTES)
+        return fragment ? -EINVAL : -ENOMEM;
+    reader.landing = NULL;
+    frwlock_write(&fragment->lock);
+    const int bytes = fragment_load(fragment, &log) ?: fop_readv(first_child(xl), &reader, in, out);
+    int ret = bytes > 0 && out->payload.segs != 1 ? -EIO : MIN(bytes, 0);
+    for (size_t i = log.count; i-- > 0 && ret == 0 && bytes > 0;)
+        ret = overlay(fragment, &log.changes[i], in->offset, out->payload.iov[0].iov_base,
+                      (uint64_t)bytes);
+    frwlock_unlock(&fragment->lock);
+    return ret ?: bytes;
 }
 
 /* --- the two steps ---------------------------------------------------------------------------- */

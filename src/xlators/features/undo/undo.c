@@ -104,7 +104,7 @@ static int change(struct fragment *fragment, struct call *call, const struct und
                                   fragment->extent);
         if (*length < kept && rot_is_split(fragment, *length)) /* a commit cannot refuse */
             return -EIO;
-        is_rotten = takes_rot && *length <= kept;
+        is_rotten = takes_rot && *length < kept;
         record.offset = *length = MAX(*length, kept);
     } else {
         return -EINVAL;
@@ -136,6 +136,8 @@ static int use_data(struct xlator *xl, struct call *call, enum fop op, const voi
     int ret = undo_request_get(*fop_args_xdata(op, args), &request);
     if (ret == -EINVAL)
         return ret;
+    if (inode && op == FOP_READV && request.step == UNDO_READ && request.number == 1)
+        return checkpoint_read_base(xl, call, args, reply);
     if (!inode || (op == FOP_READV && request.step == UNDO_READ))
         return fop_call(first_child(xl), call, op, args, reply);
     if (request.step == UNDO_CHANGE && is_frozen_out(xl, call))

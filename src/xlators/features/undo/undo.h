@@ -87,6 +87,9 @@ must_check int fragment_drop_log(struct fragment *fragment);
 
 /* Needs the lock alone. */
 must_check int checkpoint_query(struct fragment *fragment, struct undo_report *ret_report);
+/* Locks, and reads the fragment as a rollback of its whole log would leave it. */
+must_check int checkpoint_read_base(struct xlator *xl, struct call *call,
+                                    const struct readv_args *in, struct readv_reply *out);
 /* Locks and runs a QUERY (result: a struct undo_report), a PREPARE (a struct fsync_reply) or a
  * COMMIT. */
 must_check int checkpoint_step(struct xlator *xl, struct inode *inode,
