@@ -7,18 +7,13 @@ import os
 import subprocess
 
 import rot
-from rot import BLOCK, append, flip, read, write
+from rot import BLOCK, append, flip, punch, read, write
 
 import clinic as clinics
 import harness
 import nlm
 
 USER = 1234
-
-
-def punch(path, offset, size):
-    subprocess.run(["fallocate", "--punch-hole", f"--offset={offset}", f"--length={size}", path],
-                   check=True)
 
 
 def changes(block):

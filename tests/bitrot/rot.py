@@ -3,6 +3,7 @@
 import os
 import random
 import re
+import subprocess
 import sys
 import tempfile
 
@@ -60,6 +61,11 @@ def append(path):
         file.write(b"line")
 
 
+def punch(path, offset, size):
+    subprocess.run(["fallocate", "--punch-hole", f"--offset={offset}", f"--length={size}", path],
+                   check=True)
+
+
 class Volume:
     def __init__(self, clinic, name, volume_type, options=None, bricks=None):
         self.test, self.clinic, self.name = clinic.test, clinic, name
@@ -105,6 +111,11 @@ class Volume:
 
     def await_repaired(self):
         self.await_true(lambda: self.count("Error count") == 0, "all is repaired")
+
+    def remount(self):
+        self.mount.umount()
+        self.mount = self.clinic.pool.mount(self.name, args=UNCACHED)
+        self.root = self.mount.dir
 
     def bring_back(self, *bricks):
         for brick in bricks:

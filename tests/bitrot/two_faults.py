@@ -39,12 +39,6 @@ def small_disk(clinic):
     return clinic.disk
 
 
-def remount(volume):
-    volume.mount.umount()
-    volume.mount = volume.clinic.pool.mount(volume.name, args=rot.UNCACHED)
-    volume.root = volume.mount.dir
-
-
 def a_full_disk_hides_no_damage(test, clinic):
     disk = small_disk(clinic)
     brick = disk.brick("alone")
@@ -57,7 +51,7 @@ def a_full_disk_hides_no_damage(test, clinic):
     names = "written", "truncated", "emptied", "grown"
 
     def check_damaged(when):
-        remount(volume)
+        volume.remount()
         test.equal([test.run(["cat", f"{volume.root}/{name}"], ok=None).status for name in names],
                    [1] * len(names), f"cat {when}")
         test.equal(volume.count("Error count"), len(names), f"damaged files {when}")
@@ -104,7 +98,7 @@ def a_full_brick_starts_and_signs_later(test, clinic):
         volume.enable()
         volume.gluster("stop")
         volume.gluster("start")
-        remount(volume)
+        volume.remount()
         test.equal(read(volume.root + "/file"), b"data", "the full brick serves")
     volume.await_signed()
     flip(brick.dir + "/file", 0)
@@ -188,7 +182,7 @@ def a_bad_block_outlasts_a_disabled_heal(test, clinic):
                         {"performance.write-behind": "off"}).enable()
     data = volume.put(file=6 * BLOCK)["file"]
     volume.gluster("heal", "disable")
-    remount(volume)
+    volume.remount()
     path = volume.root + "/file"
     flip(volume.bricks[0].dir + "/file", BLOCK + 9)
     data = outcome_of(data, lambda path: write(path, b"n" * 4096, 3 * BLOCK), path)
@@ -288,7 +282,7 @@ def a_restored_file_keeps_its_checksums_in_a_power_cut(test, clinic):
     files = volume.put(file=SIZE)
     copy = bricks[0].dir + "/file"
     os.truncate(copy, 2 * SIZE)
-    remount(volume)
+    volume.remount()
     os.stat(volume.root + "/file")  # a scrub would also settle the checksums
     volume.await_true(lambda: os.stat(copy).st_size == SIZE, "the size is restored")
     volume.await_repaired()

@@ -17,7 +17,8 @@ struct pass {
     unsigned flags;
     int fd;
     uint64_t blocks; /* of the file, or of its table if that is longer */
-    uint64_t data;   /* a bit for each block of the chunk that is not a hole */
+    uint64_t size;
+    uint64_t data; /* a bit for each block of the chunk that is not a hole, or is the last */
     struct chunk chunk;
     bool has_foreign, is_dirty, is_unfinished;
     int ret;
@@ -92,6 +93,7 @@ static int pass_begin(struct bitrot *bitrot, struct backing *backing, void *arg)
     const struct sums *sums = backing->sums;
     struct stat table = { 0 };
 
+    pass->size = (uint64_t)backing->st.st_size;
     pass->has_foreign = backing->has_foreign;
     pass->is_dirty = sums->is_dirty || (sums->kind != SUMS_NONE && !sums->size);
     if (pass->has_foreign)
@@ -118,13 +120,15 @@ static int pass_begin(struct bitrot *bitrot, struct backing *backing, void *arg)
     return ret ?: MIN(pass->fd, 0);
 }
 
+/* A damaged size makes the last block bad, and only a checksum can then show that it was a hole. */
 static void data_find(void *arg)
 {
     struct pass *pass = arg;
     const int64_t start = (int64_t)(pass->chunk.first * BITROT_BLOCK_BYTES);
+    const uint64_t last = blocks_up_to(pass->size) - 1 - pass->chunk.first;
     int64_t data = start, hole = start;
 
-    pass->data = 0;
+    pass->data = last < CHUNK_BLOCKS ? (uint64_t)1 << last : 0;
     while (hole < start + CHUNK_BYTES && (data = env_lseek(pass->fd, hole, SEEK_DATA)) >= 0 &&
            data < start + CHUNK_BYTES && (hole = env_lseek(pass->fd, data, SEEK_HOLE)) > data)
         for (int64_t i = (data - start) / BITROT_BLOCK_BYTES;

@@ -13,7 +13,7 @@ enum {
 struct change {
     struct extent extent;
     uint64_t cut_at; /* as for size_release */
-    bool keeps_data;
+    bool keeps_data, keeps_size;
     bool may_split_bad; /* it is a part of a heal, a rollback or a replacement of whole blocks */
     bool ends_file;
     bool has_bad; /* among its blocks */
@@ -176,7 +176,8 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
 
 static bool replaces_wrong_size(const struct sums *sums, const struct change *change)
 {
-    return !change->keeps_data && covers(&change->extent, sums->wrong_first) &&
+    return !change->keeps_data && !change->keeps_size &&
+           covers(&change->extent, sums->wrong_first) &&
            covers(&change->extent, sums->unmarked_end - 1);
 }
 
@@ -260,6 +261,7 @@ static int change_begin(struct bitrot *bitrot, enum fop op, const struct written
                            op == FOP_CREATE || op == FOP_PUT;
 
     change->keeps_data = op == FOP_FALLOCATE; /* storage/posix takes no mode that changes it */
+    change->keeps_size = op == FOP_DISCARD;
     change->cut_at = truncates ? written->extent.start : UINT64_MAX;
     int ret = truncates ? idle_truncation_begin(bitrot, written, ret_watched) : 0;
     if (ret != 0)

@@ -1,0 +1,124 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A change that fails in a bad block, or that passes a damaged end, leaves the file repairable."""
+import concurrent.futures
+import errno
+import os
+
+import rot
+from rot import BLOCK, append, flip, read, write
+
+import clinic as clinics
+import harness
+import nlm
+
+WRITE_THROUGH = {"performance.write-behind": "off"}
+
+
+def a_stale_replica_takes_no_refused_write(test, clinic):
+    volume = rot.Volume(clinic, "stale", "replica 3 arbiter 1", WRITE_THROUGH).enable()
+    damaged, stale, _ = volume.bricks
+    changes = {"written": lambda path: write(path, b"n" * 4096, BLOCK),
+               "first": lambda path: write(path, b"new"),
+               "truncated": lambda path: os.truncate(path, BLOCK + 4096)}
+    files = volume.put(**dict.fromkeys(changes, 4 * BLOCK))
+    volume.gluster("heal", "disable")
+    clinics.unplug_disk(stale)
+    for name, data in files.items():
+        flip(f"{damaged.dir}/{name}", 70000 + BLOCK * (name != "first"))
+        write(f"{volume.root}/{name}", b"later", 3 * BLOCK)
+        files[name] = data[:3 * BLOCK] + b"later" + data[3 * BLOCK + 5:]
+    volume.bring_back(stale)
+    volume.await_true(lambda: "Status: Connected" in volume.gluster("heal", "info").split(
+        stale.name)[1].split("Brick")[0], "the brick is back")
+    volume.remount()
+    for name, change in changes.items():
+        test.equal(harness.errno_of(change, f"{volume.root}/{name}"), errno.EIO, name)
+    volume.gluster("heal", "enable")
+    volume.end_with(files)
+
+
+def the_replica_that_took_a_failed_write_stays_current(test, clinic):
+    volume = rot.Volume(clinic, "alone", "replica 3", WRITE_THROUGH).enable()
+    data, path = volume.put(file=4 * BLOCK)["file"], volume.root + "/file"
+    volume.gluster("heal", "disable")
+    for brick, block in zip(volume.bricks, (1, 3, 1)):
+        flip(brick.dir + "/file", block * BLOCK + 70000)
+    for block in 1, 3:
+        test.equal(harness.errno_of(write, path, b"new", block * BLOCK), errno.EIO, "a write")
+    volume.gluster("heal", "enable")
+    volume.end_with({"file": data[:BLOCK] + b"new" + data[BLOCK + 3:]})
+
+
+def a_fragment_that_dies_in_a_refused_write_still_repairs(test, clinic):
+    volume = rot.Volume(clinic, "dying", "disperse 3 redundancy 1", WRITE_THROUGH).enable()
+    slow, damaged, dying = volume.bricks
+    data, path = volume.put(file=8 * BLOCK)["file"], volume.root + "/file"
+    flip(damaged.dir + "/file", BLOCK + 70000)
+    old = read(dying.dir + "/file", BLOCK, BLOCK)
+    with open(path, "r+b", buffering=0) as file, concurrent.futures.ThreadPoolExecutor() as threads:
+        pids = slow.server.pids(slow.dir)
+        file.write(b"n" * 4096)
+        with nlm.stopped(pids):
+            refused = threads.submit(harness.errno_of, os.pwrite, file.fileno(), b"n" * 4096,
+                                     2 * BLOCK)
+            test.require(harness.wait_for(lambda: read(dying.dir + "/file", BLOCK, BLOCK) != old,
+                                          20)[0], "one brick has applied the write")
+            clinics.unplug_disk(dying)
+        test.equal(refused.result(), errno.EIO, "the write")
+    write(path, b"n" * 4096)
+    volume.bring_back(dying)
+    volume.end_with({"file": b"n" * 4096 + data[4096:]})
+
+
+def a_block_that_is_bad_and_outdated_can_be_overwritten(test, clinic):
+    volume = rot.Volume(clinic, "lost", "disperse 3 redundancy 1", WRITE_THROUGH).enable()
+    data, path = volume.put(file=6 * BLOCK)["file"], volume.root + "/file"
+    clinics.unplug_disk(volume.bricks[2])
+    write(path, b"o" * 2 * BLOCK)
+    volume.await_true(lambda: "Signing:" not in volume.status(), "the new block is signed")
+    flip(volume.bricks[0].dir + "/file", 9)
+    volume.bring_back(volume.bricks[2])
+    write(path, b"n" * 2 * BLOCK)
+    volume.end_with({"file": b"n" * 2 * BLOCK + data[2 * BLOCK:]})
+
+
+def a_hole_does_not_confirm_a_damaged_size(test, clinic):
+    volume = rot.Volume(clinic, "holes", "replica 3 arbiter 1", WRITE_THROUGH).enable()
+    sizes = {"grown": 310000, "cut": 290000}
+    files = volume.put(**dict.fromkeys(sizes, 300000))
+    for name, size in sizes.items():
+        os.truncate(f"{volume.bricks[0].dir}/{name}", size)
+        for change in lambda path: rot.punch(path, 2 * BLOCK, BLOCK), append:
+            change(f"{volume.root}/{name}")
+            files[name] = rot.changed(files[name], change)
+    volume.await_true(lambda: all(read(f"{volume.bricks[0].dir}/{name}") == data
+                                  for name, data in files.items()), "the replica is repaired")
+    volume.end_with(files)
+
+
+def a_stale_brick_confirms_a_sparse_end(test, clinic):
+    for name, layout in ("pair", "replica 3 arbiter 1"), ("coded", "disperse 3 redundancy 1"):
+        volume = rot.Volume(clinic, name, layout).enable()
+        damaged, stale, _ = volume.bricks
+        changes = {"cut": -512, "grown": 512}
+        for file in changes:
+            write(f"{volume.root}/{file}", b"old")
+            os.truncate(f"{volume.root}/{file}", 2000000)
+        volume.await_signed()
+        clinics.unplug_disk(stale)
+        for file, change in changes.items():
+            write(f"{volume.root}/{file}", b"new")
+            os.truncate(f"{damaged.dir}/{file}", os.stat(f"{damaged.dir}/{file}").st_size + change)
+        volume.bring_back(stale)
+        volume.scrub()
+        volume.end_with(dict.fromkeys(changes, b"new".ljust(2000000, b"\0")))
+
+
+if __name__ == "__main__":
+    harness.main(lambda test: clinics.Clinic(test).run_cases([
+        a_stale_replica_takes_no_refused_write, the_replica_that_took_a_failed_write_stays_current,
+        a_fragment_that_dies_in_a_refused_write_still_repairs,
+        a_block_that_is_bad_and_outdated_can_be_overwritten,
+        a_hole_does_not_confirm_a_damaged_size, a_stale_brick_confirms_a_sparse_end]),
+                 __doc__, clinics.add_arguments)
