@@ -220,11 +220,17 @@ static int name_move(struct changes *changes, const struct name *name, const str
     return changes->fn(changes->arg, CHANGE_RENAME, old, path) ?: 1;
 }
 
+/* The copy may have this directory here already, with names that listing it again would not remove.
+ * That includes one whose move was listed before self-heal replayed it. */
+static bool may_be_in_place(const struct name *name, const struct node *node)
+{
+    return name->is_dir && (name->may_be_copied || name->is_doubtful) &&
+           (name->was_moved_to || (name->is_doubtful && node->sources));
+}
+
 static int name_place(struct changes *changes, struct name *name)
 {
     const bool is_occupied = name->existed && !name->is_vacated && !is_unchanged(name);
-    const bool deletes = (is_occupied && (name->was_dir || name->is_dir)) ||
-                         (name->may_be_copied && name->is_dir && name->was_moved_to);
     struct node *node = node_of(changes, &name->now);
     AUTO_FREE char *path = NULL;
     unsigned depth;
@@ -232,6 +238,9 @@ static int name_place(struct changes *changes, struct name *name)
 
     if (ret != 0)
         return ret == -ENOENT ? 0 : ret;
+    const bool deletes = (is_occupied && (name->was_dir || name->is_dir)) ||
+                         may_be_in_place(name, node);
+    node->is_doubtful |= name->is_doubtful && may_be_in_place(name, node);
     if (is_occupied)
         name_vacate(changes, name, true);
     ret = (deletes ? line_put(changes, CHANGE_DELETE, path) : 0)

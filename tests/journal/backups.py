@@ -152,6 +152,28 @@ def an_accepted_brick_takes_changes_back(test, clinic):
     clinic.delete(subject.name, subject.mount)
 
 
+def a_move_is_healed_after_it_was_listed(test, clinic):
+    subject = Subject(clinic, "replayed", "disperse 3 redundancy 1")
+    root = subject.root
+    os.makedirs(root + "/old/inner")
+    harness.write_text(root + "/old/inner/file", "")
+    subject.check("at first")
+    subject.gluster("heal", "disable")
+    clinics.unplug_disk(subject.bricks[1])
+    os.rename(root + "/old", root + "/new")
+    clinics.plug_disk(subject.bricks[1])
+    subject.gluster("start", "force")
+    subject.await_bricks()
+    subject.check("before the heal")
+    subject.gluster("heal", "enable")
+    test.require(clinics.await_true(
+        lambda: subject.gluster("heal", "info").count("Number of entries: 0") == 3), "heal ends")
+    os.rename(root + "/new/inner", root + "/moved")
+    os.mkdir(root + "/new/inner")
+    subject.check("after the heal")
+    clinic.delete(subject.name, subject.mount)
+
+
 def bricks_come_and_go(test, clinic):
     subject = Subject(clinic, "growing", "distribute 2")
     subject.gluster("add-brick", clinic.pool.new_bricks(1)[0].name, "force")
@@ -260,5 +282,6 @@ if __name__ == "__main__":
         a_distributed_volume_is_followed, a_replicated_volume_is_followed,
         a_dispersed_volume_is_followed, a_sharded_file_is_one_file, one_replica_may_be_down,
         bricks_come_and_go, a_directory_moves_after_a_brick_was_added, lost_records_are_reported,
-        an_accepted_brick_takes_changes_back, every_server_must_agree]),
+        an_accepted_brick_takes_changes_back, a_move_is_healed_after_it_was_listed,
+        every_server_must_agree]),
                  __doc__, clinics.add_arguments)
