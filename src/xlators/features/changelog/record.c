@@ -198,14 +198,19 @@ static void rename_plan(struct request *request, const struct rename_args *in)
     const bool moves = name_find(request, in->oldparent, in->oldname, &moved) != -ENOLINK;
     const int found = name_find(request, in->newparent, in->newname, &replaced);
     const bool replaces = found != -ENOENT && found != -ENOLINK;
+    const bool exchanges = replaces && (rename_flags(in) & RENAME_EXCHANGE);
 
     if (moves)
         name_add(request, JOURNAL_REMOVED, in->oldparent, in->oldname, &moved);
-    if (replaces)
+    if (exchanges) {
+        name_add(request, JOURNAL_REMOVED, in->newparent, in->newname, &replaced);
+        request->records[request->count - 1].flags |= JOURNAL_IS_INCIDENTAL;
+    } else if (replaces) {
         removal_add(request, in->newparent, in->newname, &replaced);
+    }
     if (moves)
         name_add(request, JOURNAL_ADDED, in->newparent, in->newname, &moved);
-    if (replaces && (rename_flags(in) & RENAME_EXCHANGE))
+    if (exchanges)
         name_add(request, JOURNAL_ADDED, in->oldparent, in->oldname, &replaced);
     if (moves)
         request->records[0].flags |= JOURNAL_IS_INCIDENTAL;
