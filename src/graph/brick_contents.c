@@ -10,6 +10,7 @@
 #include "core/env.h"
 #include "core/uuid.h"
 #include "fop/shard_names.h"
+#include "graph/own_files.h"
 
 #define STORE ".glusterfs"
 #define LANDFILL STORE "/landfill"
@@ -159,6 +160,42 @@ int brick_was_emptied(int root)
         return MIN(ret, 0);
     ret = names_search(root, ".", is_of_volume);
     return ret < 0 ? ret : handles_search(root, ret ? has_orphans_in : has_handles_in);
+}
+
+struct sample {
+    int root;
+    gfid_t gfid;
+};
+
+static int sample_take(const char *name, void *arg)
+{
+    struct sample *sample = arg;
+    struct stat st;
+
+    if (!is_visible(sample->root, name) ||
+        env_fstatat(sample->root, name, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+        !(S_ISREG(st.st_mode) || S_ISDIR(st.st_mode)))
+        return 0;
+    AUTO_FD fd = env_openat(sample->root, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
+    const ssize_t bytes = fd < 0 ? fd
+                                 : env_fgetxattr(fd, "trusted.gfid", &sample->gfid, sizeof(gfid_t));
+    return bytes == sizeof(gfid_t) ? -ECANCELED : 0;
+}
+
+gfid_t brick_sample_gfid(int root)
+{
+    struct sample sample = { .root = root };
+
+    return dir_names_each(root, sample_take, &sample) == -ECANCELED ? sample.gfid : gfid_null;
+}
+
+bool brick_has_orphan(int root, const gfid_t *gfid)
+{
+    char path[sizeof(STORE "/00/00/") + UUID_TEXT_SIZE], text[UUID_TEXT_SIZE];
+
+    gfid_format(gfid, text);
+    snprintf(path, sizeof(path), STORE "/%.2s/%.2s/%s", text, text + 2, text);
+    return is_orphan(root, path) > 0;
 }
 
 /* Whether one of the first few files lacks the link that is its handle. */

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* What the directory of a brick that is not running shows about its past. The questions return 1,
- * 0 or -errno. */
+/* What the directory of a brick shows about its past. The questions return 1, 0 or -errno. */
 #pragma once
 
 #include <stdbool.h>
 #include <sys/stat.h>
 
 #include "core/auto.h"
+#include "core/uuid.h"
 
 /* Returns a descriptor. Follows no symlink at the end. */
 must_check int brick_folder_open(int dir, const char *path);
@@ -19,6 +19,10 @@ must_check int brick_is_unused(int root);
 must_check int brick_has_lost_blocks(int root);
 /* Its names were deleted, but not its handles. */
 must_check int brick_was_emptied(int root);
+/* Of one name in the root that `rm -r *` would remove; null if there is none. */
+gfid_t brick_sample_gfid(int root);
+/* It has a handle, but no name. */
+bool brick_has_orphan(int root, const gfid_t *gfid);
 /* Its files were replaced by copies, but not its handles. Only a sample is looked at. */
 must_check int brick_was_unpacked_over(int root);
 /* For a file that the brick only ever writes, which sets both times alike. A copy sets the mtime

@@ -8,6 +8,7 @@
 #include "fop/lease_message.h"
 #include "fop/write_flags.h"
 #include "xlators/storage/posix/fdstate.h"
+#include "xlators/storage/posix/geo_void.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/xattr.h"
@@ -200,7 +201,9 @@ static int setattr_work(struct posix *posix, struct call *call, const struct set
         .stat = &in->stat, .valid = in->valid, .xdata = in->xdata, .before = located.st,
     };
     ret = change_attributes(&change, &out->prestat, &out->poststat, &out->xdata);
-    return ret >= 0 && dict_get(in->xdata, SETATTR_SYNC_KEY) ? commit_journal(posix) : ret;
+    if (ret < 0 || !dict_get(in->xdata, SETATTR_SYNC_KEY))
+        return ret;
+    return geo_void_recheck(posix) ?: commit_journal(posix);
 }
 POSIX_HOP(setattr)
 

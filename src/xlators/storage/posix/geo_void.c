@@ -33,8 +33,29 @@ int geo_void_record(struct posix *posix)
     return ret == -EROFS ? 0 : ret;
 }
 
+/* New names may have arrived since, so it looks for one that was there before. */
+int geo_void_recheck(struct posix *posix)
+{
+    gfid_t sample;
+
+    if (env_fgetxattr(posix->root_fd, GEO_MARK_XATTR, NULL, 0) <= 0)
+        return 0;
+    {
+        HOLD(&posix->mutex);
+        sample = posix->sample;
+    }
+    const int ret = brick_has_orphan(posix->root_fd, &sample) ? geo_void_record(posix) : 0;
+    if (ret < 0)
+        return ret;
+    sample = brick_sample_gfid(posix->root_fd);
+    HOLD(&posix->mutex);
+    posix->sample = sample;
+    return 0;
+}
+
 int geo_void_check(struct posix *posix)
 {
+    posix->sample = brick_sample_gfid(posix->root_fd);
     return env_fgetxattr(posix->root_fd, GEO_MARK_XATTR, NULL, 0) > 0 &&
                    was_emptied_or_restored(posix)
                ? geo_void_record(posix)

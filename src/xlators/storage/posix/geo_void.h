@@ -7,6 +7,8 @@
 
 /* Records that the volume may lack files which it had. Inside hop. */
 must_check int geo_void_record(struct posix *posix);
+/* Notices a brick that has been emptied since the previous call, or its start. Inside hop. */
+must_check int geo_void_recheck(struct posix *posix);
 /* Both at the start, inside hop: the first before foreign_stay_note, the second after it. */
 must_check int geo_void_check(struct posix *posix);
 void geo_void_reset(struct posix *posix);

@@ -105,6 +105,7 @@ struct posix {
     struct nodes dirty;                  /* nodes whose times are not on disk yet */
     bool flusher_runs;
     struct standing standing;            /* standing.c */
+    gfid_t sample;                       /* geo_void.c */
     uint64_t mount_id;
     bool is_storing_standing, has_raised_stamp;
     struct sync_all sync_all;
