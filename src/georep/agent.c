@@ -66,6 +66,7 @@ int agent_mark_load(struct graph *graph, struct agent_mark *ret_mark)
 struct lag {
     const struct agent_mark *mark;
     bool is_behind, is_blank;
+    bool is_uneven; /* a set that has had this lineage has other changes than the mark says */
     uint64_t clean_s;
 };
 
@@ -78,6 +79,7 @@ static void lag_note(void *arg, const struct dict_value *value)
 
     lag->is_blank |= is_blank;
     lag->is_behind |= is_blank || own.sequence < lag->mark->sequence;
+    lag->is_uneven |= !is_blank && own.sequence != lag->mark->sequence;
     if (!is_blank && own.clean_s > 0)
         lag->clean_s = MIN(lag->clean_s, own.clean_s);
 }
@@ -88,7 +90,7 @@ static void void_note(void *arg, const struct dict_value *value)
 
     if (value && value->data && value->bytes == sizeof(gfid_t) &&
         memcmp(value->data, &lag->mark->lineage, sizeof(gfid_t)) == 0)
-        lag->is_blank = lag->is_behind = true;
+        lag->is_blank = lag->is_behind = lag->is_uneven = true;
 }
 
 /* The mark is stored on every set, and read from one. Another may have been emptied or restored. */
@@ -193,18 +195,22 @@ static void position_take(void *arg, const struct dict_value *value)
         search->text = strndup((const char *)value->data + skipped, value->bytes - skipped);
 }
 
-/* Any set's copy will do: an earlier position only makes more files count as unsent. */
+/* Any set's copy will do: an earlier position only makes more files count as unsent. There is none
+ * if a set has lost changes that it covers. */
 int agent_position_load(struct graph *graph, char **ret_text)
 {
     AUTO(dict) xattrs = NULL;
     struct agent_mark mark = { 0 };
-    int ret = agent_mark_load(graph, &mark)
+    struct lag lag = { 0 };
+    int ret = agent_mark_load(graph, &mark) ?: lag_find(graph, &mark, &lag)
                   ?: geo_file_xattrs(graph, &gfid_root, POSITION_XATTR, &xattrs);
     struct position_search search = { mark.lineage, NULL };
 
     position_take(&search, dict_get(xattrs, POSITION_XATTR));
     if (ret == 0 && !search.text)
         ret = geo_root_xattr_each(graph, POSITION_XATTR, position_take, &search);
+    if (lag.is_uneven)
+        free(TAKE(search.text));
     *ret_text = search.text;
     return search.text ? 0 : ret;
 }

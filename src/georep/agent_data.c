@@ -2,6 +2,7 @@
 /* The secondary's data and attributes. The worker sends one file's FINISH after all its writes. */
 #include "georep/agent.h"
 
+#include "fop/bitrot.h"
 #include "georep/files.h"
 
 enum {
@@ -15,9 +16,34 @@ static bool is_range(uint64_t offset, uint64_t bytes)
     return offset <= INT64_MAX && bytes <= INT64_MAX - offset;
 }
 
+/* What cannot be read counts as data. */
+static int data_find(struct agent *agent, const struct geo_message *in, struct geo_message *out)
+{
+    const uint64_t end = in->offset + in->count;
+    AUTO(fd) fd = geo_file_of(agent->graph, &in->stat.gfid);
+
+    budget_take(&agent->reading, GEO_BLOCK_BYTES);
+    AUTO_FREE char *data = malloc(GEO_BLOCK_BYTES);
+    out->flags = GEO_FINDS_DATA;
+    for (out->offset = in->offset; fd && data && out->offset < end && !agent->is_over;) {
+        out->offset = MIN(geo_file_seek(fd, agent->graph, out->offset, SEEK_FOR_DATA, out->offset),
+                          end);
+        const uint32_t bytes = (uint32_t)MIN(end - out->offset,
+                                             GEO_BLOCK_BYTES - out->offset % GEO_BLOCK_BYTES);
+        const int ret = geo_file_read(fd, agent->graph, out->offset, data, bytes);
+        if (ret < 0 || without_trailing_zeros(data, (size_t)ret) > 0)
+            break;
+        out->offset = (uint32_t)ret < bytes ? end : out->offset + bytes;
+    }
+    budget_give(&agent->reading, GEO_BLOCK_BYTES);
+    return fd && data ? 0 : -ENOMEM;
+}
+
 /* Of `count` bytes from `offset`, in blocks. The seed is stat.rdev. */
 int agent_sums(struct agent *agent, const struct geo_message *in, struct geo_message *out)
 {
+    if (in->flags & GEO_FINDS_DATA)
+        return is_range(in->offset, in->count) ? data_find(agent, in, out) : -EINVAL;
     if (in->count > GEO_CHUNK_BYTES || !is_range(in->offset, in->count))
         return -EINVAL;
     AUTO(fd) fd = geo_file_of(agent->graph, &in->stat.gfid);

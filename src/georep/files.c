@@ -34,6 +34,18 @@ int geo_file_read(struct fd *fd, struct graph *graph, uint64_t offset, void *dat
     return ret < 0 ? ret : (int)done;
 }
 
+uint64_t geo_file_seek(struct fd *fd, struct graph *graph, uint64_t offset, enum geo_seek what,
+                       uint64_t fallback)
+{
+    struct seek_reply out = { 0 };
+    int ret = tree_call(graph, FOP_SEEK,
+                        &(struct seek_args){ .fd = fd, .offset = offset, .what = what }, &out);
+    const uint64_t found = out.offset;
+
+    seek_reply_fini(&out);
+    return ret == -ENXIO ? UINT64_MAX : ret < 0 || found < offset ? fallback : found;
+}
+
 int geo_file_xattrs(struct graph *graph, const gfid_t *gfid, const char *name,
                     struct dict **ret_xattrs)
 {

@@ -52,6 +52,8 @@ enum geo_flags {
     GEO_IS_SENT = 16384, /* reply of STAT by gfid: the file has no change that was never sent */
     GEO_KNOWS_UNSENT = 32768,  /* in the mark: all files with such changes have an xattr */
     GEO_HAS_NO_UNSENT = 65536, /* likewise: there are none, or they have been given up */
+    GEO_FINDS_DATA =
+        131072, /* SUMS and its reply: only the offset of the first 128 KiB with data */
 };
 
 struct geo_message {

@@ -446,6 +446,8 @@ static int deletes_decide(struct sync *sync, const struct feed *feed, bool is_em
         return sync_hold(sync);
     }
     sync->may_delete_unrecorded = is_forced || is_released;
+    if (sync->may_delete_unrecorded) /* so that reading on shows only later losses */
+        json_decref(TAKE(sync->removals.position));
     if (is_released)
         sync->holds_deletes = false; /* the secondary learns it when the round ends */
     return 0;
@@ -453,7 +455,11 @@ static int deletes_decide(struct sync *sync, const struct feed *feed, bool is_em
 
 static int comparison_begin(struct sync *sync, struct feed *feed)
 {
-    const bool is_emptied = has_emptied_set(sync, feed);
+    sync->has_lost_records = feed_judge(feed, sync->why) == FEED_LOST;
+    /* Under ignore-deletes the secondary has deleted files too, so no single one shows a loss. */
+    const bool is_emptied = has_emptied_set(sync, feed) ||
+                            (sync->settings.ignores_deletes && sync->position &&
+                             sync->has_lost_records);
 
     feed_skip(feed);
     if (feed_judge(feed, sync->why) != FEED_COMPLETE)
@@ -534,7 +540,8 @@ int sync_round(struct sync *sync)
     AUTO(feed) feed = NULL;
 
     sync->error = 0;
-    sync->has_worked = sync->has_walked = sync->may_delete_unrecorded = false;
+    sync->has_worked = sync->has_walked = false;
+    sync->may_delete_unrecorded = sync->has_lost_records = false;
     int ret = failures ? feed_open(sync->graph, sync->position, &feed) : -ENOMEM;
     ret = ret ?: round_prepare(sync, feed);
     const bool compares = sync->phase == SYNC_COMPARING;

@@ -49,6 +49,7 @@ struct removals {
     uint64_t *slots; /* a hash of each gfid, or 0 */
     size_t slot_count, count;
     json_t *position; /* of the end of that reading */
+    uint64_t read_ns; /* when it began */
     bool has_earlier; /* also the records from before the round */
     struct fmutex reading;
 };
@@ -94,8 +95,9 @@ struct sync {
     struct fcond idle;
     struct budget jobs, bytes;
     bool has_staged, has_walked, has_worked, needs_comparison, may_delete_unrecorded;
-    uint64_t epoch; /* of the primary, when it began */
-    int error;      /* that ends the round */
+    bool has_lost_records; /* and so the primary may have lost blocks of sharded files */
+    uint64_t epoch;        /* of the primary, when it began */
+    int error;             /* that ends the round */
 };
 
 /* saved: from sync_save, or NULL. */
@@ -138,6 +140,8 @@ void removals_note(struct removals *removals, const struct journal_record *recor
 void removals_clear(struct removals *removals) nowait;
 /* For an inode that the primary lacks. Afterwards it may be destroyed unless deletes are held. */
 must_check int deletion_check(struct sync *sync, const gfid_t *gfid);
+/* The same for a block of a sharded file. */
+must_check int block_removal_check(struct sync *sync, const gfid_t *file, uint64_t number);
 
 /* sync_failback.c */
 /* These hold deletes if the secondary's file may have changes that it never sent. */
@@ -173,6 +177,11 @@ must_check int inode_sync(struct sync *sync, const gfid_t *gfid, const struct wo
 must_check int file_differs(struct sync *sync, const struct iatt *stat);
 /* From the primary, or into a translator's own directory. Not a reason to delete it. */
 bool inode_is_gone(struct sync *sync, const gfid_t *gfid);
+
+/* sync_shards.c. 1: the secondary has data in a block that the primary lacks. Deletes are then
+ * held, unless a journal has recorded the block's removal. */
+must_check int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t remote_size);
+bool may_have_blocks(const struct sync *sync, const struct iatt *stat) nowait;
 
 /* sync_walk.c */
 void walk_push(struct sync *sync, const gfid_t *dir) nowait;

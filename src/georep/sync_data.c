@@ -9,8 +9,7 @@ enum {
     CHUNKS_AT_ONCE = 8,
     SENT_BLIND_MAX = 256 << 10, /* a longer range is compared first */
     SECTOR_BYTES = 512,
-    SEEK_FOR_DATA = 0,
-    SEEK_FOR_HOLE = 1,
+    PAGE_BYTES = 4096,
 };
 
 struct copy {
@@ -93,6 +92,15 @@ static enum block_kind kind_of(const uint8_t *data, size_t bytes, struct reader 
     return without_trailing_zeros(data, bytes) > 0 ? BLOCK_DATA : BLOCK_ZEROS;
 }
 
+/* A write to a lost block brings it back, with zeros around the new bytes. */
+static bool may_erase(const struct copy *copy, uint64_t offset, const uint8_t *data, size_t bytes)
+{
+    for (size_t at = 0; at < bytes && offset + at < copy->remote_size; at += PAGE_BYTES)
+        if (without_trailing_zeros(data + at, MIN(bytes - at, PAGE_BYTES)) == 0)
+            return true;
+    return false;
+}
+
 /* A block that is the same may be from an attempt that never synced it. */
 static int chunk_copy(const struct chunk *chunk)
 {
@@ -126,7 +134,8 @@ static int chunk_copy(const struct chunk *chunk)
                                                    request.stat.rdev);
         if (kind == run && at < chunk->bytes)
             continue;
-        if (run == BLOCK_ZEROS && copy->keeps_data && chunk->offset + start < copy->remote_size)
+        if (run != BLOCK_SAME && copy->keeps_data &&
+            may_erase(copy, chunk->offset + start, data + start, at - start))
             ret = -EPERM;
         else if (run != BLOCK_SAME)
             ret = range_send(copy, chunk->offset + start, run == BLOCK_DATA ? data + start : NULL,
@@ -165,19 +174,6 @@ static void data_copy(struct copy *copy, uint64_t offset, uint64_t end, bool com
     }
 }
 
-/* Returns `fallback` if the volume cannot tell. */
-static uint64_t seek_to(struct copy *copy, uint64_t offset, int what, uint64_t fallback)
-{
-    struct seek_reply out = { 0 };
-    int ret = tree_call(copy->sync->graph, FOP_SEEK,
-                        &(struct seek_args){ .fd = copy->fd, .offset = offset, .what = what },
-                        &out);
-    const uint64_t found = out.offset;
-
-    seek_reply_fini(&out);
-    return ret == -ENXIO ? UINT64_MAX : ret < 0 || found < offset ? fallback : found;
-}
-
 static void extent_copy(struct copy *copy, struct extent extent)
 {
     const uint64_t end = MIN(extent.end, copy->stat.size);
@@ -186,11 +182,14 @@ static void extent_copy(struct copy *copy, struct extent extent)
                        (is_long || extent.end > end);
 
     for (uint64_t offset = extent.start; copy->error == 0 && offset < end;) {
-        const uint64_t data = seeks ? MIN(seek_to(copy, offset, SEEK_FOR_DATA, offset), end)
+        const uint64_t data = seeks ? MIN(geo_file_seek(copy->fd, copy->sync->graph, offset,
+                                                        SEEK_FOR_DATA, offset),
+                                          end)
                                     : offset;
-        const uint64_t hole = seeks && data < end
-                                  ? MIN(seek_to(copy, data, SEEK_FOR_HOLE, end), end)
-                                  : end;
+        const uint64_t hole = seeks && data < end ? MIN(geo_file_seek(copy->fd, copy->sync->graph,
+                                                                      data, SEEK_FOR_HOLE, end),
+                                                        end)
+                                                  : end;
         int ret = range_send(copy, offset, NULL, data - offset);
         copy->error = copy->error ?: ret;
         offset = hole > data ? hole : end;
@@ -225,11 +224,18 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
     copy->error = size_check(copy);
     if (copy->error < 0)
         return copy->error;
-    if (work->is_doubtful || (remote->flags & GEO_IS_PARTIAL))
+    const bool is_sharded = may_have_blocks(copy->sync, &copy->stat);
+    bool is_doubtful = work->is_doubtful || (remote->flags & GEO_IS_PARTIAL);
+    if (is_sharded && (is_doubtful || copy->sync->has_lost_records)) {
+        const int ret = lost_blocks_find(copy->sync, &copy->stat, copy->remote_size);
+        if (ret < 0)
+            return ret;
+        is_doubtful |= ret > 0;
+    }
+    if (is_doubtful)
         extents_add(&extents, 0, UINT64_MAX);
-    copy->keeps_data = work->is_doubtful && copy->sync->holds_deletes && copy->remote_size > 0 &&
-                       !(remote->flags & GEO_IS_PARTIAL) &&
-                       tree_has(copy->sync->graph, "features/shard");
+    copy->keeps_data = is_doubtful && is_sharded && copy->sync->holds_deletes &&
+                       copy->remote_size > 0;
     extents_merge(&extents, &work->extents);
     if (copy->stat.size > copy->remote_size)
         extents_add(&extents, copy->remote_size, UINT64_MAX);

@@ -17,6 +17,12 @@ static uint64_t key_of(const gfid_t *gfid)
     return geo_block_sum(gfid, sizeof(*gfid), 0) ?: 1;
 }
 
+/* A block that is gone is known only by its name. */
+static uint64_t block_key_of(const gfid_t *file, uint64_t number)
+{
+    return geo_block_sum(file, sizeof(*file), number) ?: 1;
+}
+
 static uint64_t *slot_find(const struct removals *removals, uint64_t key)
 {
     size_t at = key % removals->slot_count;
@@ -49,6 +55,9 @@ static void removals_grow(struct removals *removals)
 /* One that does not fit counts as not recorded. */
 void removals_note(struct removals *removals, const struct journal_record *record)
 {
+    uint64_t number;
+    gfid_t file;
+
     if (record->kind != JOURNAL_REMOVED || (record->flags & JOURNAL_IS_INCIDENTAL) ||
         gfid_equal(&record->parent, &geo_staging))
         return;
@@ -56,14 +65,17 @@ void removals_note(struct removals *removals, const struct journal_record *recor
         removals_grow(removals);
     if (is_full(removals))
         return;
-    uint64_t *slot = slot_find(removals, key_of(&record->gfid));
+    const uint64_t key = tree_entry_is_block(&record->parent, record->name, &file, &number)
+                             ? block_key_of(&file, number)
+                             : key_of(&record->gfid);
+    uint64_t *slot = slot_find(removals, key);
     removals->count += !*slot;
-    *slot = key_of(&record->gfid);
+    *slot = key;
 }
 
-static bool is_recorded(const struct removals *removals, const gfid_t *gfid)
+static bool is_recorded(const struct removals *removals, uint64_t key)
 {
-    return removals->count > 0 && *slot_find(removals, key_of(gfid));
+    return removals->count > 0 && *slot_find(removals, key);
 }
 
 void removals_clear(struct removals *removals)
@@ -86,14 +98,19 @@ static int removals_read(struct sync *sync, bool goes_back)
 {
     struct removals *removals = &sync->removals;
     const uint64_t from_ns = (uint64_t)MAX(sync->clean_s - CLOCK_MARGIN_S, 0) * NS_PER_S;
+    const uint64_t began_ns = env_now_ns();
     AUTO(feed) feed = NULL;
     char why[FEED_WHY_SIZE];
     int ret = goes_back ? feed_open_span(sync->graph, from_ns, UINT64_MAX, &feed)
                         : feed_open(sync->graph, removals->position, &feed);
 
     ret = ret ?: feed_read(feed, removal_note, removals);
-    if (ret < 0 || feed_judge(feed, why) == FEED_UNREACHABLE)
+    const enum feed_verdict verdict = ret < 0 ? FEED_UNREACHABLE : feed_judge(feed, why);
+    if (verdict == FEED_UNREACHABLE)
         return ret ?: -EHOSTDOWN;
+    if (verdict == FEED_LOST) /* a release does not cover a further loss */
+        sync->may_delete_unrecorded = false;
+    removals->read_ns = began_ns;
     json_decref(removals->position);
     removals->position = feed_position(feed);
     removals->has_earlier |= goes_back;
@@ -102,30 +119,47 @@ static int removals_read(struct sync *sync, bool goes_back)
 
 /* --- the verdict ------------------------------------------------------------------------------ */
 
-static bool is_decided(const struct sync *sync, const gfid_t *gfid)
+static bool is_decided(const struct sync *sync, uint64_t key)
 {
-    return sync->holds_deletes || sync->may_delete_unrecorded || sync->settings.ignores_deletes ||
-           is_recorded(&sync->removals, gfid);
+    return sync->holds_deletes || sync->settings.ignores_deletes ||
+           is_recorded(&sync->removals, key);
 }
 
-int deletion_check(struct sync *sync, const gfid_t *gfid)
+/* The primary has been seen to lack something. Jobs that wait here share one reading. */
+static int absence_judge(struct sync *sync, uint64_t key, const char *what, const gfid_t *gfid)
 {
+    const uint64_t seen_ns = env_now_ns();
     char text[UUID_TEXT_SIZE];
 
-    int ret = sync->holds_deletes ? 0 : failback_check_delete(sync, gfid);
-    if (ret < 0 || is_decided(sync, gfid))
-        return ret;
+    if (is_decided(sync, key))
+        return 0;
     FLOCK(&sync->removals.reading);
-    ret = is_decided(sync, gfid) ? 0 : removals_read(sync, false);
-    if (ret == 0 && !is_decided(sync, gfid) && !sync->removals.has_earlier)
+    int ret = is_decided(sync, key) || sync->removals.read_ns > seen_ns
+                  ? 0
+                  : removals_read(sync, false);
+    if (ret == 0 && sync->may_delete_unrecorded)
+        return 0;
+    if (ret == 0 && !is_decided(sync, key) && !sync->removals.has_earlier)
         ret = removals_read(sync, true);
-    if (is_decided(sync, gfid))
+    if (is_decided(sync, key))
         return 0;
     if (ret < 0)
         return ret;
-    log_error("gsyncd", 0, "the primary lacks gfid %s, but no journal says that it was deleted",
+    log_error("gsyncd", 0, "the primary lacks %s %s, but no journal says that it was deleted", what,
               gfid_format(gfid, text));
     ret = sync_hold(sync);
     sync->error = sync->error ?: ret;
     return ret;
+}
+
+int deletion_check(struct sync *sync, const gfid_t *gfid)
+{
+    return (sync->holds_deletes ? 0 : failback_check_delete(sync, gfid))
+               ?: absence_judge(sync, key_of(gfid), "gfid", gfid);
+}
+
+int block_removal_check(struct sync *sync, const gfid_t *file, uint64_t number)
+{
+    assert(number > 0);
+    return absence_judge(sync, block_key_of(file, number), "a block of gfid", file);
 }

@@ -6,14 +6,14 @@
 #include "georep/sync.h"
 
 /* A release from before the session's start was for an earlier failback. After a clean round both
- * sites have the same data, except for what is held. */
+ * sites have the same data, except for what is held. A release that counts has ended the hold. */
 static bool is_protected(const struct sync *sync)
 {
     const struct sync_settings *settings = &sync->settings;
     const bool is_released = settings->allows_deletes_s &&
                              settings->allows_deletes_s >= settings->created_s;
 
-    return settings->was_promoted && !is_released && (!sync->clean_s || sync->holds_deletes);
+    return settings->was_promoted && (sync->holds_deletes || (!is_released && !sync->clean_s));
 }
 
 /* 1: the secondary's file may have a change that it never sent. */

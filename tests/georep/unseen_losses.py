@@ -1,0 +1,259 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A loss that leaves no name missing, or comes at an awkward time, costs neither site its copy."""
+import ctypes
+import glob
+import itertools
+import os
+import pathlib
+import shutil
+import signal
+import uuid
+
+import failback
+from sessions import Pair, backups, clinics, harness, sites
+
+MIB = 1 << 20
+TWO_BRICKS = "distribute 2", "distribute 1"
+AT_FDCWD, RENAME_EXCHANGE = -100, 2
+
+
+def bare_pair(clinic, name, *args):
+    pair = Pair(clinic, name, *args)
+    shutil.rmtree(pair.near + "/tree")
+    return pair
+
+
+def name_on(pair, brick, prefix):
+    for name in (f"{prefix}{number}" for number in itertools.count()):
+        harness.write_text(f"{pair.near}/{name}", "")
+        if os.path.exists(f"{brick.dir}/{name}"):
+            return name
+        os.unlink(f"{pair.near}/{name}")
+
+
+def gfid_of(path):
+    return str(uuid.UUID(bytes=os.getxattr(path, "trusted.gfid")))
+
+
+def is_held(pair):
+    return "keeps files that the primary has lost" in pair.session.command("status")
+
+
+def compare_all(pair):
+    for value in "false", "true":
+        pair.session.command("config", "sync-acls", value)
+        pair.session.checkpoint()
+
+
+def a_release_does_not_cover_a_loss_in_its_own_round(test, clinic):
+    pair = bare_pair(clinic, "a", ("distribute 3", "distribute 1"))
+    kept, emptied, removed = pair.bricks
+    near, far = pathlib.Path(pair.near), pathlib.Path(pair.far_bricks[0].dir)
+    (near / "dir").mkdir()
+    for number in range(30):
+        (near / f"dir/f{number}").write_text("the only copy")
+    slow = name_on(pair, kept, "slow")
+    pair.session.start().checkpoint()
+    clinic.here.gluster("volume", "remove-brick", "a", removed.name, "force")
+    clinic.see("GEOREP_DELETES_HELD", "degraded")
+    pair.session.checkpoint()
+    at_risk = set(os.listdir(emptied.dir + "/dir"))
+    pair.session.command("pause")
+    (near / slow).write_bytes(pair.random.randbytes(2 * MIB))
+    for words in "config bandwidth-limit 100", "config allow-deletes now", "resume":
+        pair.session.command(*words.split())
+    pair.session.await_status("Hybrid Crawl", "the released comparison has begun")
+    pid, = emptied.server.pids(emptied.dir)
+    os.kill(pid, signal.SIGSTOP)
+    test.run(["sh", "-c", 'rm -r "$0"/*', emptied.dir])
+    os.kill(pid, signal.SIGKILL)
+    pair.session.checkpoint()
+    test.require(at_risk, "the brick had files")
+    test.equal(at_risk - set(os.listdir(far / "dir")), set(), "files that the secondary has lost")
+    test.check(is_held(pair), "deletes are held again")
+    pair.end()
+
+
+def images_on(pair, names):
+    """Their first blocks are on the first brick, and some others on the second."""
+    images = {}
+    for prefix in names:
+        name = name_on(pair, pair.bricks[0], prefix)
+        images[name] = pair.random.randbytes(4 * MIB)
+        with open(f"{pair.near}/{name}", "wb") as file:
+            file.write(images[name])
+            blocks = f"{pair.bricks[1].dir}/.shard/{gfid_of(f'{pair.bricks[0].dir}/{name}')}.*"
+            while not glob.glob(blocks):
+                images[name] += pair.random.randbytes(4 * MIB)
+                file.write(images[name][-4 * MIB:])
+                os.fsync(file.fileno())
+    return images
+
+
+def lost_blocks_hold_deletes_by_themselves(test, clinic):
+    pair = bare_pair(clinic, "b", TWO_BRICKS, backups.SHARDED)
+    images = images_on(pair, ["idle", "growing", "written"])
+    _, growing, written = (pathlib.Path(pair.near, name) for name in images)
+    pair.session.start().checkpoint()
+    pair.session.command("stop")
+    with growing.open("ab") as file:
+        file.write(pair.random.randbytes(3 * MIB))
+    clinic.here.gluster("volume", "set", "b", "features.shard-lost-blocks", "on")
+    clinic.here.gluster("volume", "remove-brick", "b", pair.bricks[1].name, "force")
+    pair.session.command("start")
+    pair.session.await_status("(?s)(Not copied.*){3}", "the images cannot be read")
+    clinic.here.gluster("volume", "reset", "b", "features.shard-lost-blocks", "force")
+    pair.remount()
+    with open(f"{pair.near}/{written.name}", "r+b", buffering=0) as file:
+        os.pwrite(file.fileno(), b"new", len(images[written.name]) - 4 * MIB + 5)
+    pair.session.await_status("(?s)(not permitted.*){3}", "the images are listed")
+    for name, data in images.items():
+        copy = pathlib.Path(pair.far, name).read_bytes()
+        test.check(all(copy[at:at + 4096] in (data[at:at + 4096],
+                                              data[at:at + 5] + b"new" + data[at + 8:at + 4096])
+                       for at in range(0, len(data), 4096)), f"the secondary keeps {name}")
+    pair.session.command("config", "allow-deletes", "now")
+    pair.session.checkpoint()
+    pair.remount()
+    test.equal(pair.differences(), [], "after the release")
+    pair.end()
+
+
+def blocks_that_were_truncated_away_hold_nothing(test, clinic):
+    pair = bare_pair(clinic, "c", TWO_BRICKS, backups.SHARDED)
+    (name, data), = images_on(pair, ["image"]).items()
+    pair.session.start().checkpoint()
+    pair.session.command("config", "sync-acls", "false")
+    pair.session.checkpoint()
+    pair.session.command("stop")
+    for size in 9, len(data):
+        os.truncate(f"{pair.near}/{name}", size)
+    pair.session.command("config", "sync-acls", "true")
+    pair.session.command("start")
+    pair.check("after a comparison")
+    test.check(not is_held(pair), "nothing is held")
+    pair.end()
+
+
+def ignore_deletes_keeps_a_lost_file_whose_name_is_reused(test, clinic):
+    pair = bare_pair(clinic, "d", TWO_BRICKS)
+    name = name_on(pair, pair.bricks[1], "file")
+    harness.write_text(f"{pair.near}/{name}", "the only copy")
+    pair.session.start().command("config", "ignore-deletes", "true")
+    pair.session.checkpoint()
+    clinic.here.gluster("volume", "remove-brick", "d", pair.bricks[1].name, "force")
+    clinic.see("GEOREP_DELETES_HELD", "degraded")
+    pair.remount()
+    harness.write_text(f"{pair.near}/{name}", "new")
+    pair.session.checkpoint()
+    test.equal(sorted(path.read_text() for path in pathlib.Path(pair.far).iterdir()),
+               ["new", "the only copy"], "the secondary's files")
+    pair.end()
+
+
+def an_exchange_is_no_deletion(test, clinic):
+    pair = bare_pair(clinic, "e")
+    brick = pair.bricks[0].dir
+    for name in "ab":
+        harness.write_text(f"{pair.near}/{name}", name)
+    pair.session.start().checkpoint()
+    test.equal(ctypes.CDLL(None).renameat2(AT_FDCWD, f"{pair.near}/a".encode(), AT_FDCWD,
+                                           f"{pair.near}/b".encode(), RENAME_EXCHANGE), 0, "swap")
+    pair.check("after the exchange")
+    gfid = gfid_of(brick + "/a")
+    for path in "a", f".glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}":
+        os.unlink(f"{brick}/{path}")
+    compare_all(pair)
+    test.equal(pathlib.Path(pair.far, "a").read_text("ascii"), "b", "the secondary's copy")
+    pair.end()
+
+
+def a_running_secondary_that_is_emptied_is_filled_again(test, clinic):
+    pair = Pair(clinic, "f")
+    pair.session.start()
+    pair.check("at first")
+    test.run(["sh", "-c", 'rm -r "$0"/*', pair.far_bricks[0].dir])
+    harness.write_text(pair.near + "/new", "so the brick is not empty")
+    pair.session.checkpoint()
+    pair.remount()
+    test.equal(pair.differences(), [], "at the next checkpoint")
+    pair.end()
+
+
+def a_failback_keeps_what_the_second_site_has_lost(test, clinic):
+    names = [f"f{number}" for number in range(12)]
+    pair, back = failback.failback_pair(clinic, "g", names, types=TWO_BRICKS[::-1])
+    there, brick = pair.site.server, pair.far_bricks[1].dir
+    test.run(["cp", "-a", brick, brick + ".old"])
+    for name in names:
+        harness.write_text(f"{pair.near}/{name}", "newer")
+    pair.check("before the restore")
+    pair.session.command("stop")
+    there.gluster("volume", "stop", "g2")
+    shutil.rmtree(brick)
+    os.rename(brick + ".old", brick)
+    there.gluster("volume", "start", "g2")
+    there.gluster("volume", "geo-replication", "g2", "promote")
+    failback.await_round(back.start("force"))
+    test.equal({pathlib.Path(pair.bricks[0].dir, name).read_text("ascii") for name in names},
+               {"newer"}, "the first site's files")
+    back.command("stop")
+
+
+def a_release_that_does_not_count_overwrites_nothing(test, clinic):
+    pair, back = failback.failback_pair(clinic, "h", ["file"])
+    failback.fail_over(pair)
+    harness.write_text(pair.near + "/file", "never sent")
+    back.start("force").await_status("not permitted", "the conflict is listed")
+    failback.await_round(back)
+    back.command("pause")
+    back.command("config", "allow-deletes", "now")
+    new, = pair.site.pool.new_bricks(1, servers=[pair.site.server])
+    pair.site.server.gluster("volume", "add-brick", "h2", new.name, "force")
+    harness.write_text(pair.far + "/later", "")
+    back.command("resume")
+    near = pathlib.Path(pair.bricks[0].dir)
+    test.require(clinics.await_true((near / "later").exists), "the session runs")
+    failback.await_round(back)
+    test.equal((near / "file").read_text("ascii"), "never sent", "the first site's file")
+    back.command("stop")
+
+
+def a_copy_on_the_primary_replaces_a_damaged_file(test, clinic):
+    pair = bare_pair(clinic, "i")
+    there, file = pair.site.server, pathlib.Path(pair.near, "file")
+    for words in ["enable"], ["signing-time", "1"]:
+        there.gluster("volume", "bitrot", "i2", *words)
+    file.write_bytes(pair.random.randbytes(MIB + 5000))
+    pair.session.start().checkpoint()
+    test.require(clinics.await_true(lambda: "Signing" not in there.gluster(
+        "volume", "bitrot", "i2", "scrub", "status")), "all is signed")
+    os.truncate(pair.far_bricks[0].dir + "/file", 2 * MIB + 9)
+    file.write_bytes(pair.random.randbytes(MIB + 5000))
+    pair.session.await_status("Input/output error", "the file is listed")
+    test.run(["sh", "-c", 'cp -a "$0" "$0.new" && mv "$0.new" "$0"', str(file)])
+    pair.check("after the remedy")
+    pair.end()
+
+
+def story(test):
+    if not sites.is_possible():
+        test.skip("needs openssh-server")
+    clinic = clinics.Clinic(test)
+    clinic.site = sites.Site(clinic.pool)
+    clinic.run_cases([
+        a_release_does_not_cover_a_loss_in_its_own_round,
+        lost_blocks_hold_deletes_by_themselves,
+        blocks_that_were_truncated_away_hold_nothing,
+        ignore_deletes_keeps_a_lost_file_whose_name_is_reused,
+        an_exchange_is_no_deletion,
+        a_running_secondary_that_is_emptied_is_filled_again,
+        a_copy_on_the_primary_replaces_a_damaged_file,
+        a_failback_keeps_what_the_second_site_has_lost,
+        a_release_that_does_not_count_overwrites_nothing,
+    ])
+
+
+if __name__ == "__main__":
+    harness.main(story, __doc__, clinics.add_arguments)
