@@ -6,7 +6,7 @@ import os
 
 import rot
 from rot import BLOCK, flip, read, write
-from two_faults import SIZE, remount, small_disk
+from two_faults import SIZE, small_disk
 
 import clinic as clinics
 import harness
@@ -53,7 +53,7 @@ def a_read_only_disk_is_read_and_checked(test, clinic):
     volume.gluster("stop")
     test.run(["mount", "-o", "remount,ro", disk.dir])
     volume.gluster("start")
-    remount(volume)
+    volume.remount()
     for name, data in files.items():
         path = f"{volume.root}/{name}"
         test.check(not harness.errno_of(read, path) and read(path) == data, name)

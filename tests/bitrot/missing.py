@@ -215,6 +215,8 @@ def a_wrong_size_is_noticed_outside_signed_blocks(test, clinic):
         if copies > 1:
             volume.scrub()
             volume.await_repaired()
+            volume.await_true(lambda: volume.gluster("heal", "info").count("entries: 0") == 3,
+                              "the replica that has refused a write is healed")
             test.equal([(file, brick.dir) for file, data in files.items()
                         for brick in volume.bricks[:copies] if read(f"{brick.dir}/{file}") != data],
                        [], "wrong copies")

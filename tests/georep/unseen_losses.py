@@ -142,6 +142,8 @@ def ignore_deletes_keeps_a_lost_file_whose_name_is_reused(test, clinic):
     harness.write_text(f"{pair.near}/{name}", "the only copy")
     pair.session.start().command("config", "ignore-deletes", "true")
     pair.session.checkpoint()
+    backups.next_second()  # so that the journals are older than the last clean round
+    pair.session.checkpoint()
     clinic.here.gluster("volume", "remove-brick", "d", pair.bricks[1].name, "force")
     clinic.see("GEOREP_DELETES_HELD", "degraded")
     pair.remount()
