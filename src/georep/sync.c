@@ -22,6 +22,13 @@ enum {
 
 /* --- what is to do ---------------------------------------------------------------------------- */
 
+bool has_failed(const struct sync *sync, const gfid_t *gfid)
+{
+    const struct tree_entry entry = tree_entry_of(gfid, "");
+
+    return map_get(&sync->failures, &entry, tree_entry_bytes(&entry));
+}
+
 void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int ret)
 {
     const struct tree_entry entry = tree_entry_of(parent, name);
@@ -177,8 +184,10 @@ static int name_note(struct sync *sync, const struct journal_record *record, boo
     uint64_t number;
     gfid_t file;
 
-    if (tree_entry_is_block(&record->parent, record->name, &file, &number))
+    if (tree_entry_is_block(&record->parent, record->name, &file, &number)) {
+        removals_note(&sync->removals, record);
         return record->kind == JOURNAL_REMOVED ? block_note(sync, &file, number, NULL) : 0;
+    }
     if (tree_is_hidden(&record->parent, record->name, &record->gfid))
         return 0;
     removals_note(&sync->removals, record);
@@ -333,6 +342,15 @@ static bool has_emptied_set(const struct sync *sync, const struct feed *feed)
     return was_any;
 }
 
+/* No single name would show the loss: under ignore-deletes the secondary has deleted files too, and
+ * a write brings a lost block back. */
+static bool may_hide_loss(const struct sync *sync, const struct feed *feed)
+{
+    return sync->position && sync->has_lost_records &&
+           (sync->settings.ignores_deletes ||
+            (feed->has_lost_bricks && tree_has(sync->graph, "features/shard")));
+}
+
 /* It changes whenever a brick starts a new journal, as every emptied or restored one does. */
 static uint32_t loss_id(const struct feed *feed)
 {
@@ -456,10 +474,7 @@ static int deletes_decide(struct sync *sync, const struct feed *feed, bool is_em
 static int comparison_begin(struct sync *sync, struct feed *feed)
 {
     sync->has_lost_records = feed_judge(feed, sync->why) == FEED_LOST;
-    /* Under ignore-deletes the secondary has deleted files too, so no single one shows a loss. */
-    const bool is_emptied = has_emptied_set(sync, feed) ||
-                            (sync->settings.ignores_deletes && sync->position &&
-                             sync->has_lost_records);
+    const bool is_emptied = has_emptied_set(sync, feed) || may_hide_loss(sync, feed);
 
     feed_skip(feed);
     if (feed_judge(feed, sync->why) != FEED_COMPLETE)

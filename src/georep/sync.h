@@ -130,6 +130,8 @@ enum name_flags {
 /* sync.c */
 /* Puts it on the list if ret is an error, and otherwise takes it off. name: "" for an inode. */
 void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int ret) nowait;
+/* Whether that inode is listed as a failure. */
+bool has_failed(const struct sync *sync, const gfid_t *gfid) nowait;
 /* The inode's attributes are to be copied before the round ends. */
 struct work *sync_touch(struct sync *sync, const gfid_t *gfid) nowait;
 /* From now on the secondary deletes nothing, until the administrator allows it. */
@@ -181,7 +183,7 @@ bool inode_is_gone(struct sync *sync, const gfid_t *gfid);
 /* sync_shards.c. 1: the secondary has data in a block that the primary lacks. Deletes are then
  * held, unless a journal has recorded the block's removal. */
 must_check int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t remote_size);
-bool may_have_blocks(const struct sync *sync, const struct iatt *stat) nowait;
+bool may_have_blocks(const struct sync *sync, const struct iatt *stat, uint64_t remote_size) nowait;
 
 /* sync_walk.c */
 void walk_push(struct sync *sync, const gfid_t *dir) nowait;

@@ -224,18 +224,19 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
     copy->error = size_check(copy);
     if (copy->error < 0)
         return copy->error;
-    const bool is_sharded = may_have_blocks(copy->sync, &copy->stat);
+    const bool is_sharded = may_have_blocks(copy->sync, &copy->stat, copy->remote_size);
     bool is_doubtful = work->is_doubtful || (remote->flags & GEO_IS_PARTIAL);
     if (is_sharded && (is_doubtful || copy->sync->has_lost_records)) {
         const int ret = lost_blocks_find(copy->sync, &copy->stat, copy->remote_size);
-        if (ret < 0)
-            return ret;
+        if (ret < 0 || (ret > 0 && copy->sync->holds_deletes))
+            return ret < 0 ? ret : -EPERM;
         is_doubtful |= ret > 0;
     }
+    copy->keeps_data = is_doubtful && is_sharded && copy->sync->holds_deletes;
+    if (copy->keeps_data && copy->stat.size < copy->remote_size)
+        return -EPERM; /* it may be being copied back */
     if (is_doubtful)
         extents_add(&extents, 0, UINT64_MAX);
-    copy->keeps_data = is_doubtful && is_sharded && copy->sync->holds_deletes &&
-                       copy->remote_size > 0;
     extents_merge(&extents, &work->extents);
     if (copy->stat.size > copy->remote_size)
         extents_add(&extents, copy->remote_size, UINT64_MAX);
@@ -335,6 +336,10 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
     if (ret == 0 && !remote)
         ret = remote_stat(sync, &copy->stat, &asked);
     remote = remote ?: &asked;
+    /* Records do not show what a change does to lost blocks, so that is left to the retry. */
+    if (ret == 0 && sync->holds_deletes && !work->is_doubtful && has_failed(sync, gfid) &&
+        may_have_blocks(sync, &copy->stat, remote->stat.size))
+        return 0;
     if (ret == 0 && S_ISREG(copy->stat.mode) && remote->stat.size > 0)
         ret = failback_check_write(sync, &copy->stat);
     if (ret == 0 && S_ISREG(copy->stat.mode))

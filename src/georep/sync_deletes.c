@@ -8,26 +8,27 @@
 enum {
     SLOTS_MIN = 1 << 10,
     SLOTS_MAX = 1 << 21,
+    KEY_STANDS = 1, /* is set in every key, and cleared in the slot of a block that has come back */
 };
 
 /* --- the recorded removals -------------------------------------------------------------------- */
 
 static uint64_t key_of(const gfid_t *gfid)
 {
-    return geo_block_sum(gfid, sizeof(*gfid), 0) ?: 1;
+    return geo_block_sum(gfid, sizeof(*gfid), 0) | KEY_STANDS;
 }
 
 /* A block that is gone is known only by its name. */
 static uint64_t block_key_of(const gfid_t *file, uint64_t number)
 {
-    return geo_block_sum(file, sizeof(*file), number) ?: 1;
+    return geo_block_sum(file, sizeof(*file), number) | KEY_STANDS;
 }
 
 static uint64_t *slot_find(const struct removals *removals, uint64_t key)
 {
-    size_t at = key % removals->slot_count;
+    size_t at = key / 2 % removals->slot_count;
 
-    while (removals->slots[at] && removals->slots[at] != key)
+    while (removals->slots[at] && removals->slots[at] / 2 != key / 2)
         at = (at + 1) % removals->slot_count;
     return &removals->slots[at];
 }
@@ -52,12 +53,22 @@ static void removals_grow(struct removals *removals)
             *slot_find(removals, old[i]) = old[i];
 }
 
+static bool is_recorded(const struct removals *removals, uint64_t key)
+{
+    return removals->count > 0 && *slot_find(removals, key) == key;
+}
+
 /* One that does not fit counts as not recorded. */
 void removals_note(struct removals *removals, const struct journal_record *record)
 {
     uint64_t number;
     gfid_t file;
+    const bool is_block = record->name &&
+                          tree_entry_is_block(&record->parent, record->name, &file, &number);
+    const uint64_t key = is_block ? block_key_of(&file, number) : key_of(&record->gfid);
 
+    if (is_block && record->kind == JOURNAL_ADDED && is_recorded(removals, key))
+        *slot_find(removals, key) &= ~(uint64_t)KEY_STANDS;
     if (record->kind != JOURNAL_REMOVED || (record->flags & JOURNAL_IS_INCIDENTAL) ||
         gfid_equal(&record->parent, &geo_staging))
         return;
@@ -65,17 +76,9 @@ void removals_note(struct removals *removals, const struct journal_record *recor
         removals_grow(removals);
     if (is_full(removals))
         return;
-    const uint64_t key = tree_entry_is_block(&record->parent, record->name, &file, &number)
-                             ? block_key_of(&file, number)
-                             : key_of(&record->gfid);
     uint64_t *slot = slot_find(removals, key);
     removals->count += !*slot;
     *slot = key;
-}
-
-static bool is_recorded(const struct removals *removals, uint64_t key)
-{
-    return removals->count > 0 && *slot_find(removals, key);
 }
 
 void removals_clear(struct removals *removals)

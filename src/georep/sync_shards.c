@@ -9,9 +9,9 @@ enum {
     BLOCK_BYTES_MIN = 4 << 20
 };
 
-bool may_have_blocks(const struct sync *sync, const struct iatt *stat)
+bool may_have_blocks(const struct sync *sync, const struct iatt *stat, uint64_t remote_size)
 {
-    return S_ISREG(stat->mode) && stat->size > BLOCK_BYTES_MIN &&
+    return S_ISREG(stat->mode) && remote_size > BLOCK_BYTES_MIN &&
            tree_has(sync->graph, "features/shard");
 }
 

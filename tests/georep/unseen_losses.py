@@ -36,6 +36,20 @@ def gfid_of(path):
     return str(uuid.UUID(bytes=os.getxattr(path, "trusted.gfid")))
 
 
+def remove_from_brick(brick, path):
+    gfid = gfid_of(path)
+    os.unlink(f"{brick.dir}/.glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}")
+    os.unlink(path)
+
+
+def lose_second_brick(pair):
+    for verb, *words in (["set", "features.shard-lost-blocks", "on"],
+                         ["remove-brick", pair.bricks[1].name, "force"],
+                         ["reset", "features.shard-lost-blocks", "force"]):
+        pair.clinic.here.gluster("volume", verb, pair.name, *words)
+    pair.remount()
+
+
 def is_held(pair):
     return "keeps files that the primary has lost" in pair.session.command("status")
 
@@ -120,6 +134,62 @@ def lost_blocks_hold_deletes_by_themselves(test, clinic):
     pair.end()
 
 
+def a_held_image_outlasts_any_change_until_it_is_copied_back(test, clinic):
+    pair = bare_pair(clinic, "j", TWO_BRICKS, backups.SHARDED)
+    images = images_on(pair, ["grown", "allocated", "emptied"])
+    pair.session.start().checkpoint()
+    lose_second_brick(pair)
+    pair.session.await_status("(?s)(Not copied.*){3}", "the images are listed")
+    grown, allocated, emptied = (f"{pair.near}/{name}" for name in images)
+    os.truncate(grown, os.stat(grown).st_size + MIB)
+    test.run(["fallocate", f"--length={os.stat(allocated).st_size + MIB}", allocated])
+    os.truncate(emptied, 0)
+    for name in "later", "still later":  # the second comes in another round than the changes
+        harness.write_text(f"{pair.near}/{name}", "")
+        test.require(clinics.await_true(pathlib.Path(pair.far_bricks[0].dir, name).exists), name)
+    pair.remount()
+    test.equal([name for name, data in images.items()
+                if pathlib.Path(pair.far, name).read_bytes() != data], [], "changed images")
+    for name in images:
+        test.run(["cp", f"{pair.far}/{name}", f"{pair.near}/{name}"])
+    pair.session.command("config", "allow-deletes", "now")
+    pair.session.checkpoint()
+    test.equal([(name, root) for name, data in images.items() for root in (pair.near, pair.far)
+                if pathlib.Path(root, name).read_bytes() != data], [], "after the copy")
+    pair.end()
+
+
+def a_write_does_not_hide_the_loss_of_its_block(test, clinic):
+    pair = bare_pair(clinic, "k", TWO_BRICKS, backups.SHARDED)
+    (name, data), = images_on(pair, ["image"]).items()
+    pair.session.start().checkpoint()
+    pair.session.command("pause")
+    lose_second_brick(pair)
+    with open(f"{pair.near}/{name}", "r+b", buffering=0) as file:
+        os.pwrite(file.fileno(), data[-4096:], len(data) - 4096)
+    pair.session.command("resume")
+    pair.session.await_status("not permitted", "the image is listed")
+    test.check(pathlib.Path(pair.far, name).read_bytes() == data, "the secondary keeps it")
+    pair.end()
+
+
+def an_earlier_removal_does_not_explain_a_lost_block(test, clinic):
+    pair = bare_pair(clinic, "l", ("distribute 1", "distribute 1"), backups.SHARDED)
+    image, data = pathlib.Path(pair.near, "image"), pair.random.randbytes(12 * MIB)
+    pair.session.start().command("config", "sync-acls", "false")
+    for _ in range(2):
+        image.write_bytes(data)
+        pair.session.checkpoint()
+    pair.session.command("stop")
+    block, = glob.glob(pair.bricks[0].dir + "/.shard/*.2")
+    remove_from_brick(pair.bricks[0], block)
+    pair.session.command("config", "sync-acls", "true")
+    pair.session.command("start")
+    pair.session.await_status("not permitted", "the image is listed")
+    test.check(pathlib.Path(pair.far, "image").read_bytes() == data, "the secondary keeps it")
+    pair.end()
+
+
 def blocks_that_were_truncated_away_hold_nothing(test, clinic):
     pair = bare_pair(clinic, "c", TWO_BRICKS, backups.SHARDED)
     (name, data), = images_on(pair, ["image"]).items()
@@ -156,16 +226,13 @@ def ignore_deletes_keeps_a_lost_file_whose_name_is_reused(test, clinic):
 
 def an_exchange_is_no_deletion(test, clinic):
     pair = bare_pair(clinic, "e")
-    brick = pair.bricks[0].dir
     for name in "ab":
         harness.write_text(f"{pair.near}/{name}", name)
     pair.session.start().checkpoint()
     test.equal(ctypes.CDLL(None).renameat2(AT_FDCWD, f"{pair.near}/a".encode(), AT_FDCWD,
                                            f"{pair.near}/b".encode(), RENAME_EXCHANGE), 0, "swap")
     pair.check("after the exchange")
-    gfid = gfid_of(brick + "/a")
-    for path in "a", f".glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}":
-        os.unlink(f"{brick}/{path}")
+    remove_from_brick(pair.bricks[0], pair.bricks[0].dir + "/a")
     compare_all(pair)
     test.equal(pathlib.Path(pair.far, "a").read_text("ascii"), "b", "the secondary's copy")
     pair.end()
@@ -247,6 +314,9 @@ def story(test):
     clinic.run_cases([
         a_release_does_not_cover_a_loss_in_its_own_round,
         lost_blocks_hold_deletes_by_themselves,
+        a_held_image_outlasts_any_change_until_it_is_copied_back,
+        a_write_does_not_hide_the_loss_of_its_block,
+        an_earlier_removal_does_not_explain_a_lost_block,
         blocks_that_were_truncated_away_hold_nothing,
         ignore_deletes_keeps_a_lost_file_whose_name_is_reused,
         an_exchange_is_no_deletion,
