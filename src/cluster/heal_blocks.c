@@ -11,15 +11,18 @@ enum {
 };
 
 int heal_send_block(struct heal *heal, unsigned sink, const struct bitrot_block *block,
-                    const void *data, uint32_t bytes, bool is_current)
+                    const void *data, uint32_t bytes, enum block_source source)
 {
     AUTO(dict) xdata = dict_new();
 
     int ret = xdata ? dict_set_bytes(xdata, BITROT_BLOCKS_KEY, block, sizeof(*block)) : -ENOMEM;
     if (ret == 0 && bytes > 0)
         ret = dict_set_bytes(xdata, BITROT_DATA_KEY, data, bytes);
-    if (ret == 0 && is_current)
-        ret = dict_set_int(xdata, BITROT_IS_CURRENT_KEY, 1);
+    if (ret == 0 && source != BLOCK_FROM_ANY)
+        ret = dict_set_int(xdata,
+                           source == BLOCK_FROM_CURRENT ? BITROT_IS_CURRENT_KEY
+                                                        : BITROT_KEEPS_END_KEY,
+                           1);
     return ret
                ?: heal_send(heal, BRICK_BIT(sink), FOP_IPC, ipc, .op = BITROT_REPAIR,
                             .xdata = xdata);

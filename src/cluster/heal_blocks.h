@@ -5,6 +5,12 @@
 #include "cluster/heal_job.h"
 #include "fop/bitrot.h"
 
+enum block_source {
+    BLOCK_FROM_ANY,        /* the data must match the checksum */
+    BLOCK_FROM_OTHER_SIZE, /* and the sink's own size must not be in doubt */
+    BLOCK_FROM_CURRENT,    /* the sender has locked the file, and the source has missed nothing */
+};
+
 /* heal is a job on the block's file. */
 typedef int block_repair_fn(struct heal *heal, const struct bitrot_block *block, unsigned sink);
 
@@ -14,6 +20,5 @@ bool heal_repairs_bitrot(const struct heal *root);
 void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair);
 /* Those of the bricks that list bad blocks. */
 brick_set heal_with_bad_blocks(struct heal *root, brick_set bricks);
-/* is_current: the caller has locked the file, so the data need not match the block's checksum. */
 must_check int heal_send_block(struct heal *heal, unsigned sink, const struct bitrot_block *block,
-                               const void *data, uint32_t bytes, bool is_current);
+                               const void *data, uint32_t bytes, enum block_source source);

@@ -21,6 +21,8 @@ enum bitrot_command {
 #define BITROT_DATA_KEY "data"
 /* The sender holds the file's lock and has read a current replica, so the data need not match. */
 #define BITROT_IS_CURRENT_KEY "current"
+/* No replica can confirm the file's size, so the block must not be bad because of that. */
+#define BITROT_KEEPS_END_KEY "keeps-end"
 /* In the xdata of a brick's own READ: return bad blocks too. Of a change: they stay bad. */
 #define BITROT_AS_STORED_KEY "mortar.bitrot-as-stored"
 

@@ -101,7 +101,7 @@ def a_stale_brick_confirms_a_sparse_end(test, clinic):
     for name, layout in ("pair", "replica 3 arbiter 1"), ("coded", "disperse 3 redundancy 1"):
         volume = rot.Volume(clinic, name, layout).enable()
         damaged, stale, _ = volume.bricks
-        changes = {"cut": -512, "grown": 512}
+        changes = {"cut": -512, "grown": 512, "far": -4 * BLOCK}
         for file in changes:
             write(f"{volume.root}/{file}", b"old")
             os.truncate(f"{volume.root}/{file}", 2000000)
@@ -115,10 +115,45 @@ def a_stale_brick_confirms_a_sparse_end(test, clinic):
         volume.end_with(dict.fromkeys(changes, b"new".ljust(2000000, b"\0")))
 
 
+def the_only_source_is_repaired_at_its_new_end(test, clinic):
+    """The stale replica has the block, but another size."""
+    def allocate(path):
+        with open(path, "r+b") as file:
+            os.posix_fallocate(file.fileno(), 0, 2 * BLOCK + 9000)
+
+    changes = {"shorter": (1, lambda path: os.truncate(path, 2 * BLOCK)),
+               "longer": (2, lambda path: os.truncate(path, 3 * BLOCK)), "allocated": (2, allocate)}
+    volume = rot.Volume(clinic, "source", "replica 3 arbiter 1").enable()
+    files = volume.put(**dict.fromkeys(changes, 2 * BLOCK + 5000))
+    clinics.unplug_disk(volume.bricks[1])
+    for name, (block, change) in changes.items():
+        flip(f"{volume.bricks[0].dir}/{name}", block * BLOCK + 9)
+        change(f"{volume.root}/{name}")
+        files[name] = rot.changed(files[name], change)
+    volume.bring_back(volume.bricks[1])
+    volume.scrub()
+    volume.end_with(files)
+
+
+def a_replica_that_refused_a_write_knows_that_it_is_stale(test, clinic):
+    volume = rot.Volume(clinic, "two", "replica 2", WRITE_THROUGH).enable()
+    data = volume.put(file=2 * BLOCK)["file"]
+    volume.gluster("heal", "disable")
+    flip(volume.bricks[0].dir + "/file", 70000)
+    write(volume.root + "/file", b"first")
+    volume.remount()
+    clinics.unplug_disk(volume.bricks[1])
+    test.check(harness.errno_of(write, volume.root + "/file", b"again"), "a write is refused")
+    volume.bring_back(volume.bricks[1])
+    volume.gluster("heal", "enable")
+    volume.end_with({"file": b"first" + data[5:]})
+
+
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         a_stale_replica_takes_no_refused_write, the_replica_that_took_a_failed_write_stays_current,
         a_fragment_that_dies_in_a_refused_write_still_repairs,
         a_block_that_is_bad_and_outdated_can_be_overwritten,
-        a_hole_does_not_confirm_a_damaged_size, a_stale_brick_confirms_a_sparse_end]),
-                 __doc__, clinics.add_arguments)
+        a_hole_does_not_confirm_a_damaged_size, a_stale_brick_confirms_a_sparse_end,
+        the_only_source_is_repaired_at_its_new_end,
+        a_replica_that_refused_a_write_knows_that_it_is_stale]), __doc__, clinics.add_arguments)

@@ -183,6 +183,53 @@ def no_cache_keeps_a_damaged_size(test, clinic):
     volume.delete()
 
 
+def a_sparse_copy_skips_no_lost_data(test, clinic):
+    volume = rot.Volume(clinic, "skipped", "replica 3").enable()
+    holes = {"page": (2 * BLOCK + 8192, 4096), "block": (2 * BLOCK, BLOCK),
+             "edges": (2 * BLOCK - 4096, 8192), "end": (4 * BLOCK - 4096, 4096)}
+    files = volume.put(**{f"{name}{index}": 4 * BLOCK for name in holes for index in range(3)})
+    for name in files:
+        os.truncate(f"{volume.root}/{name}", 40 * BLOCK)
+    volume.await_signed()
+    volume.gluster("heal", "disable")
+    for name in files:
+        rot.punch(f"{volume.bricks[int(name[-1])].dir}/{name}", *holes[name[:-1]])
+    copies = test.fresh_dir("sparse")
+    test.run(["timeout", "60", "cp", *(f"{volume.root}/{name}" for name in files), copies])
+    test.equal([name for name, data in files.items()
+                if read(f"{copies}/{name}") != data.ljust(40 * BLOCK, b"\0")], [], "wrong copies")
+    volume.delete()
+
+
+def no_reply_shows_the_size_of_a_cut_file(test, clinic):
+    volume = rot.Volume(clinic, "replies", "distribute 1").enable()
+    changes = {"chmod": lambda path: os.chmod(path, 0o600), "touch": os.utime,
+               "write": lambda path: rot.write(path, b"new"), "read": lambda path: read(path, 0, 9),
+               "link": lambda path: os.link(path, path + "2")}
+    volume.put(**dict.fromkeys(changes, 3 * BLOCK + 5000))
+    mount = clinic.pool.mount("replies")
+    for name, change in changes.items():
+        os.truncate(f"{volume.bricks[0].dir}/{name}", 2 * BLOCK)
+        change(f"{mount.dir}/{name}")
+        test.equal(test.run(["cat", f"{mount.dir}/{name}"], ok=None).status, 1, "cat after " + name)
+    mount.umount()
+    volume.delete()
+
+    volume = rot.Volume(clinic, "copies", "replica 3").enable()
+    files = volume.put(**{f"{name}{index}": 3 * BLOCK + 5000 for name in changes
+                          for index in range(3)})
+    volume.gluster("heal", "disable")
+    mount = clinic.pool.mount("copies")
+    for name, data in files.items():
+        path = f"{mount.dir}/{name}"
+        os.stat(path)
+        os.truncate(f"{volume.bricks[int(name[-1])].dir}/{name}", 2 * BLOCK)
+        changes[name[:-1]](path)
+        test.equal((os.stat(path).st_size, read(path)[3:] == data[3:]), (len(data), True), name)
+    mount.umount()
+    volume.delete()
+
+
 def a_wrong_size_is_noticed_outside_signed_blocks(test, clinic):
     """Each case has the true size, the end of the data, and the size that the disk makes."""
     cases = {"aligned": (2 * BLOCK, 2 * BLOCK, 2 * BLOCK + 8), "one": (BLOCK, BLOCK, 4 * BLOCK),
@@ -369,7 +416,8 @@ if __name__ == "__main__":
         a_short_write_hides_no_cut, a_seek_skips_no_part_of_a_lost_block,
         a_damaged_size_moves_no_append, an_append_needs_a_known_end,
         a_listing_shows_no_damaged_size, no_cache_keeps_a_damaged_size,
-        a_wrong_size_is_noticed_outside_signed_blocks,
+        a_sparse_copy_skips_no_lost_data,
+        no_reply_shows_the_size_of_a_cut_file, a_wrong_size_is_noticed_outside_signed_blocks,
         a_size_that_is_wrong_by_gigabytes_gives_no_data,
         a_heal_spreads_no_damaged_size, a_stale_replica_confirms_no_size,
         a_repair_restores_trailing_zeros,

@@ -310,17 +310,18 @@ static int rebuild_block(struct heal *heal, struct disperse_burst *burst,
                                 .to = &payload,
                                 .stale = stale,
                                 .skips_logs = skips_logs };
+    const enum block_source source = stale ? BLOCK_FROM_ANY : BLOCK_FROM_CURRENT;
     FRAGMENTS fragments = { 0 };
 
     if (!data || bytes == 0)
-        return data ? heal_send_block(heal, sink, block, NULL, 0, !stale) : -ENOMEM;
+        return data ? heal_send_block(heal, sink, block, NULL, 0, source) : -ENOMEM;
     payload_add_borrowed(&payload, data, bytes * disperse->data_count);
     const int ret = stripes_read(burst, &read);
     if (ret < 0)
         return ret;
     fragments_alloc(&fragments, BRICK_BIT(sink), bytes);
     fragments_encode(disperse, &fragments, BRICK_BIT(sink), 0, data, bytes / CHUNK_BYTES);
-    return heal_send_block(heal, sink, block, fragments.of[sink], bytes, !stale);
+    return heal_send_block(heal, sink, block, fragments.of[sink], bytes, source);
 }
 
 /* A brick that has died in a change may have one in its log that the others have undone. */

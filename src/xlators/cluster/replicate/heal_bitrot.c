@@ -9,26 +9,30 @@
 #include "xlators/cluster/replicate/heal_job.h"
 
 static int block_copy(struct heal *heal, const struct bitrot_block *block, unsigned source,
-                      unsigned sink, bool is_current)
+                      unsigned sink, enum block_source kind)
 {
-    int ret = heal_send(heal, BRICK_BIT(source), FOP_READV, readv, .fd = heal->fd,
-                        .offset = be64toh(block->number) * BITROT_BLOCK_BYTES,
-                        .size = BITROT_BLOCK_BYTES);
+    const uint64_t offset = be64toh(block->number) * BITROT_BLOCK_BYTES;
+    const uint64_t end = kind == BLOCK_FROM_OTHER_SIZE ? heal_stat(heal, sink)->size : UINT64_MAX;
+
+    if (end <= offset)
+        return -EIO;
+    int ret = heal_send(heal, BRICK_BIT(source), FOP_READV, readv, .fd = heal->fd, .offset = offset,
+                        .size = (uint32_t)MIN(end - offset, BITROT_BLOCK_BYTES));
     const struct payload *read = &heal_reply(heal, source)->readv.payload;
     AUTO_FREE void *data = ret < 0 ? NULL : malloc(read->bytes + 1);
 
     if (ret < 0 || !data)
         return ret < 0 ? ret : -ENOMEM;
     payload_copy_out(read, data);
-    return heal_send_block(heal, sink, block, data, read->bytes, is_current);
+    return heal_send_block(heal, sink, block, data, read->bytes, kind);
 }
 
 static int copy_from_any(struct heal *heal, const struct bitrot_block *block, brick_set sources,
-                         unsigned sink, bool is_current)
+                         unsigned sink, enum block_source kind)
 {
     sources &= heal->up & heal->cluster->data_bricks & ~BRICK_BIT(sink);
     for_each_brick(i, sources)
-        if (block_copy(heal, block, i, sink, is_current) == 0)
+        if (block_copy(heal, block, i, sink, kind) == 0)
             return 0;
     return -EIO;
 }
@@ -49,7 +53,8 @@ static int demote_if_short(struct heal *heal, const struct bitrot_block *block, 
 }
 
 /* A sink that has died in a write is preferred, but the other sources have missed nothing that was
- * acknowledged. */
+ * acknowledged. If there are none, the sink's size is the only current one, and the heal of the
+ * others waits for this block. */
 static int copy_from_current(struct heal *heal, const struct bitrot_block *block, unsigned sink)
 {
     HEAL_LOCK whole = { .heal = heal };
@@ -64,8 +69,11 @@ static int copy_from_current(struct heal *heal, const struct bitrot_block *block
                                         : 0;
     const brick_set holders = heal->cluster->data_bricks & ~BRICK_BIT(sink);
     const brick_set chosen = preferred & holders ?: sources & holders;
+    if (!chosen && (sources & BRICK_BIT(sink)) &&
+        !dict_get(heal_xattrs(heal, sink), BITROT_IS_CUT_KEY))
+        return copy_from_any(heal, block, heal->present, sink, BLOCK_FROM_OTHER_SIZE);
     return demote_if_short(heal, block, chosen, sink)
-               ?: copy_from_any(heal, block, chosen, sink, true);
+               ?: copy_from_any(heal, block, chosen, sink, BLOCK_FROM_CURRENT);
 }
 
 /* A checksum does not cover trailing zeros, so it cannot confirm where the file ends. Returns the
@@ -89,7 +97,7 @@ static brick_set harmless_of(const struct heal *heal, const struct bitrot_block 
 static int block_repair(struct heal *heal, const struct bitrot_block *block, unsigned sink)
 {
     if (heal_inspect(heal, NULL) == 0 && (heal->present & BRICK_BIT(sink)) &&
-        copy_from_any(heal, block, harmless_of(heal, block, sink), sink, false) == 0)
+        copy_from_any(heal, block, harmless_of(heal, block, sink), sink, BLOCK_FROM_ANY) == 0)
         return 0;
     return copy_from_current(heal, block, sink);
 }

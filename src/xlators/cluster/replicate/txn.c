@@ -189,6 +189,13 @@ static brick_set refusing_of(const struct txn *txn, const struct fanout *fan, en
     return refusing;
 }
 
+/* The bricks that may have refused a change to a bad block. */
+static brick_set damaged_of(const struct txn *txn, const struct fanout *fan)
+{
+    return txn->rep->has_checksums && txn->claim[0].kind == MARK_DATA ? legs_failed_with(fan, -EIO)
+                                                                      : 0;
+}
+
 static int demote(struct txn *txn, brick_set losers)
 {
     int ret = 0;
@@ -232,9 +239,8 @@ static int fail(struct txn *txn, struct fanout *fan, brick_set judges, enum fop 
         return -ENOTCONN;
     if (refusing & txn->view.essential)
         txn->to_revoke = changed;
-    else if (txn->rep->has_checksums && txn->claim[0].kind == MARK_DATA &&
-             (changed & txn->view.essential))
-        txn->to_revoke = legs_failed_with(fan, -EIO);
+    else if (changed & txn->view.essential)
+        txn->to_revoke = damaged_of(txn, fan);
     if (!creates_name(op))
         txn_revoke(txn);
     return fanout_take(fan, bricks_first(legs_failed_with(fan, error)), reply);
@@ -352,7 +358,9 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
     if (result < 0)
         return fail(txn, fan, judges, op, reply);
 
-    int ret = txn_settle(txn, survivors);
+    /* Of two replicas, it would otherwise pass for current while the other one is away. */
+    const brick_set damaged = damaged_of(txn, fan) & txn->view.essential;
+    int ret = (damaged ? demote(txn, damaged) : 0) ?: txn_settle(txn, survivors);
     if (ret < 0) {
         retire_bursts(txn, true);
         return ret;

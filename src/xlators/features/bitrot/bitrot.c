@@ -72,13 +72,17 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
                    ?: fop_call(first_child(xl), call, op, args, reply);
     AUTO(inode) overwritten = overwritten_by(bitrot, op, in);
     struct written written = { .inode = overwritten, .extent.end = UINT64_MAX };
-    if (!overwritten && !written_by(op, args, &written))
-        return fop_call(first_child(xl), call, op, args, reply);
+    const bool writes = overwritten || written_by(op, args, &written);
     int ret = op == FOP_COPY_FILE_RANGE
                   ? range_verify(bitrot, in->copy_file_range.in->inode,
                                  in->copy_file_range.in_offset, in->copy_file_range.size)
                   : 0;
-    return ret ?: written_serve(bitrot, call, op, args, reply, &written);
+    if (ret == 0)
+        ret = writes ? written_serve(bitrot, call, op, args, reply, &written)
+                     : fop_call(first_child(xl), call, op, args, reply);
+    if (ret >= 0)
+        reply_cover_missing(bitrot, op, reply);
+    return ret;
 }
 
 static unsigned bitrot_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)

@@ -133,6 +133,8 @@ fop_lookup_fn bitrot_lookup;
 /* If the disk has cut the file short, raises its size to the end of the last lost block, and
  * returns true. */
 bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat);
+/* The same for the attributes in a successful reply. */
+void reply_cover_missing(struct bitrot *bitrot, enum fop op, void *reply);
 /* For a file that ends there on the disk. 1: later blocks are lost. */
 must_check int is_cut_after(struct bitrot *bitrot, struct inode *inode, uint64_t end);
 /* STAT and FSTAT. */

@@ -9,7 +9,8 @@
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
-    SEEK_FOR_DATA = 0
+    SEEK_FOR_DATA = 0,
+    SEEK_TRIES_MAX = 3,
 };
 
 /* Looks at blocks from first to before end, in which the file system has no data. Returns 1 + the
@@ -34,16 +35,46 @@ static int64_t last_missing(struct bitrot *bitrot, struct inode *inode, uint64_t
     return ret == -EIO ? (int64_t)last : ret;
 }
 
+/* Checks the hole that a SEEK has found or skipped. end: UINT64_MAX if no data follows. */
+static int hole_verify(struct bitrot *bitrot, const struct seek_args *in, uint64_t end)
+{
+    struct inode *inode = in->fd->inode;
+
+    if (in->what != SEEK_FOR_DATA)
+        return end == UINT64_MAX ? 0 : range_verify(bitrot, inode, end, 1);
+    if (end <= in->offset)
+        return 0;
+    int ret = in->offset % BITROT_BLOCK_BYTES ? range_verify(bitrot, inode, in->offset, 1) : 0;
+    if (ret == 0 && end != UINT64_MAX && end % BITROT_BLOCK_BYTES)
+        ret = range_verify(bitrot, inode, end - 1, 1);
+    const int64_t missing = ret
+                                ?: last_missing(bitrot, inode, blocks_up_to(in->offset),
+                                                end / BITROT_BLOCK_BYTES);
+    return missing > 0 ? -EIO : (int)missing;
+}
+
+/* A repair may fill the hole before it is checked, so an answer counts only if it comes again. */
 int bitrot_seek(struct xlator *xl, struct call *call, const struct seek_args *in,
                 struct seek_reply *out)
 {
-    const int ret = fop_seek(first_child(xl), call, in, out);
+    uint64_t verified = 0;
 
-    if (in->what != SEEK_FOR_DATA || (ret < 0 && ret != -ENXIO) || in->offset > INT64_MAX)
-        return ret;
-    const int64_t missing = last_missing(xl->state, in->fd->inode, in->offset / BITROT_BLOCK_BYTES,
-                                         ret < 0 ? UINT64_MAX : out->offset / BITROT_BLOCK_BYTES);
-    return missing > 0 ? -EIO : missing < 0 ? (int)missing : ret;
+    for (unsigned tries = 0;; tries++) {
+        const int ret = fop_seek(first_child(xl), call, in, out);
+        const uint64_t found = ret < 0 ? UINT64_MAX : out->offset;
+        if ((ret < 0 && ret != -ENXIO) || in->offset > INT64_MAX / 2 ||
+            (tries > 0 && found == verified))
+            return ret;
+        if (tries == SEEK_TRIES_MAX) { /* writers keep moving it; to skip nothing is never wrong */
+            out->offset = in->what == SEEK_FOR_DATA ? in->offset : out->offset;
+            return in->what == SEEK_FOR_DATA ? 0 : ret;
+        }
+        seek_reply_fini(out);
+        const int verdict = hole_verify(xl->state, in, found);
+        if (verdict < 0)
+            return verdict;
+        verified = found;
+    }
 }
 
 int is_cut_after(struct bitrot *bitrot, struct inode *inode, uint64_t end)
@@ -72,6 +103,19 @@ bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat)
     if (missing > 0)
         stat->size = (uint64_t)missing * BITROT_BLOCK_BYTES;
     return missing > 0;
+}
+
+/* Clients cache the size in any reply. A cut inside a block makes a read of that block fail. */
+void reply_cover_missing(struct bitrot *bitrot, enum fop op, void *reply)
+{
+    struct iatt *before = fop_reply_prestat(op, reply);
+    struct iatt *stat = fop_reply_poststat(op, reply) ?: fop_reply_stat(op, reply);
+
+    if (!stat || stat->size % BITROT_BLOCK_BYTES != 0 || op == FOP_XATTROP || op == FOP_FXATTROP)
+        return;
+    const uint64_t stored = stat->size;
+    if (size_cover_missing(bitrot, stat) && before && before->size == stored)
+        before->size = stat->size;
 }
 
 /* A cut or an addition changes the block in which the file ends, or in which it should end. */

@@ -18,7 +18,7 @@ struct repair {
     uint64_t block;
     const void *data;
     uint32_t bytes;
-    bool is_current;
+    bool is_current, keeps_end;
     bool cuts, has_written;
 };
 
@@ -89,6 +89,19 @@ int backing_mend(const struct backing *backing, mend_fn *fn, const void *arg)
     return ret ?: env_utimensat(fd, "", times, AT_EMPTY_PATH) ?: env_fsync(fd, false);
 }
 
+/* Without a recorded size, a block with intact data may be bad because the disk has added to it. */
+static bool may_have_wrong_end(const struct backing *backing, const struct repair *repair)
+{
+    const size_t bytes = without_trailing_zeros(repair->data, repair->bytes);
+
+    if (backing->sums->size)
+        return backing->sums->size != (uint64_t)backing->st.st_size;
+    AUTO_FREE char *own = malloc(bytes + 1);
+    return !own || (file_read_at(backing->fd, own, bytes, repair->block * BITROT_BLOCK_BYTES) ==
+                        (ssize_t)bytes &&
+                    memcmp(own, repair->data, bytes) == 0);
+}
+
 static int block_repair(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     struct repair *repair = arg;
@@ -102,7 +115,8 @@ static int block_repair(struct bitrot *bitrot, struct backing *backing, void *ar
         return ret < 0 ? ret : -EALREADY;
     const bool matches = slot != SLOT_BAD && slot_matches(slot, repaired);
     const bool cuts = ends_file(&backing->st, repair, slots, matches);
-    if (!repair->is_current && !matches)
+    if (!repair->is_current &&
+        (!matches || (repair->keeps_end && may_have_wrong_end(backing, repair))))
         return -EBADMSG;
     if (has_unmarked(backing->sums) && repair->block >= backing->sums->unmarked_first)
         return -EAGAIN; /* the file must not grow over blocks that have no mark */
@@ -168,7 +182,8 @@ int damage_repair(struct bitrot *bitrot, const struct dict *request, struct ipc_
     struct repair repair = { .block = be64toh(block.number),
                              .data = data ? data->data : "",
                              .bytes = data ? data->bytes : 0,
-                             .is_current = dict_get(request, BITROT_IS_CURRENT_KEY) };
+                             .is_current = dict_get(request, BITROT_IS_CURRENT_KEY),
+                             .keeps_end = dict_get(request, BITROT_KEEPS_END_KEY) };
     if (repair.block > INT64_MAX / BITROT_BLOCK_BYTES)
         return -EINVAL;
     AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &block.gfid);

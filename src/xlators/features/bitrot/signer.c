@@ -9,6 +9,7 @@ enum {
     QUEUE_MAX = 200000,
     REST_MIN_MS = 20,
     PERCENT = 100,
+    SIGNED_END_BLOCKS = 512, /* of a file, also if they are holes */
 };
 
 struct pass {
@@ -18,7 +19,7 @@ struct pass {
     int fd;
     uint64_t blocks; /* of the file, or of its table if that is longer */
     uint64_t size;
-    uint64_t data; /* a bit for each block of the chunk that is not a hole, or is the last */
+    uint64_t data; /* a bit for each block of the chunk that is not a hole, or is near the end */
     struct chunk chunk;
     bool has_foreign, is_dirty, is_unfinished;
     int ret;
@@ -120,15 +121,17 @@ static int pass_begin(struct bitrot *bitrot, struct backing *backing, void *arg)
     return ret ?: MIN(pass->fd, 0);
 }
 
-/* A damaged size makes the last block bad, and only a checksum can then show that it was a hole. */
+/* A damaged size makes blocks at the end bad. Only a checksum then shows that they were holes. */
 static void data_find(void *arg)
 {
     struct pass *pass = arg;
     const int64_t start = (int64_t)(pass->chunk.first * BITROT_BLOCK_BYTES);
-    const uint64_t last = blocks_up_to(pass->size) - 1 - pass->chunk.first;
+    const uint64_t end = blocks_up_to(pass->size);
     int64_t data = start, hole = start;
 
-    pass->data = last < CHUNK_BLOCKS ? (uint64_t)1 << last : 0;
+    pass->data = 0;
+    for (uint64_t i = 0; i < CHUNK_BLOCKS && pass->chunk.first + i < end; i++)
+        pass->data |= (uint64_t)(end - (pass->chunk.first + i) <= SIGNED_END_BLOCKS) << i;
     while (hole < start + CHUNK_BYTES && (data = env_lseek(pass->fd, hole, SEEK_DATA)) >= 0 &&
            data < start + CHUNK_BYTES && (hole = env_lseek(pass->fd, data, SEEK_HOLE)) > data)
         for (int64_t i = (data - start) / BITROT_BLOCK_BYTES;

@@ -215,8 +215,12 @@ static int verified_read(struct xlator *xl, struct call *call, const struct read
 static int end_confirm(struct bitrot *bitrot, const struct readv_args *in, struct readv_reply *out,
                        int bytes)
 {
-    if (bytes < 0 || ((uint32_t)bytes == in->size && !out->eof))
+    if (bytes < 0)
         return bytes;
+    if ((uint32_t)bytes == in->size && !out->eof) {
+        reply_cover_missing(bitrot, FOP_READV, out);
+        return bytes;
+    }
     const int cut = is_cut_after(bitrot, in->fd->inode, in->offset + (uint64_t)bytes);
     if (cut == 0)
         return bytes;
