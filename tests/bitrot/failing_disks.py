@@ -78,7 +78,8 @@ def a_block_among_lost_ones_is_repaired(test, clinic):
     flip(copy, lost * BLOCK)
     volume.scrub()
     volume.gluster("heal", "enable")
-    volume.await_true(lambda: read(copy, lost * BLOCK) == data[lost * BLOCK:], "the last block")
+    volume.await_true(lambda: volume.gluster("heal") and  # a sweep picks it one time in three
+                      read(copy, lost * BLOCK) == data[lost * BLOCK:], "the last block")
     os.unlink(volume.root + "/file")
     volume.delete()
 

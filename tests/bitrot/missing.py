@@ -369,8 +369,8 @@ def a_stale_replica_confirms_no_size(test, clinic):
     volume.gluster("heal", "disable")
     volume.gluster("reset-brick", stale.name, "start")
     rot.write(volume.root + "/grown", files["grown"][:9], 0)
-    for name in "small", "large":
-        os.truncate(f"{volume.root}/{name}", 5 * BLOCK)
+    for name, blocks in ("small", 5), ("large", 600):  # only the last 512 holes are signed
+        os.truncate(f"{volume.root}/{name}", blocks * BLOCK)
     volume.await_true(lambda: "Signing:" not in volume.status(), "the running brick has signed")
     with open(current.dir + "/grown", "ab") as copy:
         copy.write(b"x" * 512)
@@ -383,8 +383,10 @@ def a_stale_replica_confirms_no_size(test, clinic):
                       "the blocks with data are repaired")
     volume.scrub()
     second = clinic.pool.mount("stale", args=rot.UNCACHED)
-    for name in "small", "large":
-        test.equal(test.run(["cat", f"{second.dir}/{name}"], ok=None).status, 1, "cat of " + name)
+    test.equal(test.run(["cat", second.dir + "/large"], ok=None).status, 1, "cat of unknown holes")
+    volume.await_true(
+        lambda: rot.contents_or_errno(second.dir + "/small") ==
+        files["small"].ljust(5 * BLOCK, b"\0"), "signed holes come back, with the current size")
     test.check(read(second.dir + "/grown") == files["grown"], "what the disk has added is gone")
     test.check(read(stale.dir + "/grown") == files["grown"], "the stale copy keeps its size")
     for name in files:
