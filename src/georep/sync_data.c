@@ -176,20 +176,18 @@ static void data_copy(struct copy *copy, uint64_t offset, uint64_t end, bool com
 
 static void extent_copy(struct copy *copy, struct extent extent)
 {
+    struct graph *graph = copy->sync->graph;
     const uint64_t end = MIN(extent.end, copy->stat.size);
     const bool is_long = end > extent.start && end - extent.start > SENT_BLIND_MAX;
     const bool seeks = !copy->keeps_data && copy->stat.blocks * SECTOR_BYTES < copy->stat.size &&
                        (is_long || extent.end > end);
 
     for (uint64_t offset = extent.start; copy->error == 0 && offset < end;) {
-        const uint64_t data = seeks ? MIN(geo_file_seek(copy->fd, copy->sync->graph, offset,
-                                                        SEEK_FOR_DATA, offset),
-                                          end)
-                                    : offset;
-        const uint64_t hole = seeks && data < end ? MIN(geo_file_seek(copy->fd, copy->sync->graph,
-                                                                      data, SEEK_FOR_HOLE, end),
-                                                        end)
-                                                  : end;
+        uint64_t data = offset, hole = end;
+        if (seeks)
+            data = MIN(geo_file_seek(copy->fd, graph, offset, SEEK_FOR_DATA, offset), end);
+        if (seeks && data < end)
+            hole = MIN(geo_file_seek(copy->fd, graph, data, SEEK_FOR_HOLE, end), end);
         int ret = range_send(copy, offset, NULL, data - offset);
         copy->error = copy->error ?: ret;
         offset = hole > data ? hole : end;
