@@ -352,6 +352,8 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
         return -ENOMEM;
     retry_anonymously(txn, fan, op, args);
     txn->applied = legs_succeeded(fan);
+    if (damaged_of(txn, fan) & txn->view.essential)
+        txn->ahead |= txn->applied & txn->view.essential & storing_bricks(txn);
     int result = best_result(txn, fan, &survivors);
     if (result < 0)
         result = excuse_stale(txn, fan, judges, op, &survivors);

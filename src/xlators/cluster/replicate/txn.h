@@ -32,6 +32,7 @@ struct txn {
     int64_t lock_count;  /* the most inodelks on any brick, if the request asked */
     brick_set to_revoke; /* where a refused operation has changed a copy */
     brick_set applied;   /* where the operation succeeded, even if the transaction failed */
+    brick_set ahead;     /* sources that have applied it while another one had a bad block there */
 };
 
 void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64_t start,
