@@ -34,7 +34,7 @@ struct sums_anchor {
     uint32_t generation, kind;
     uint64_t inode; /* XOR the salt. A copy of the file has no checksums */
     uint64_t value;
-    uint64_t size; /* as in struct sums; not stored if it is 0 */
+    uint64_t size; /* that the file must have; not stored if it is unknown */
 };
 struct sums_header {
     uint64_t token;

@@ -3,6 +3,8 @@
 """A change that fails in a bad block, or that passes a damaged end, leaves the file repairable."""
 import concurrent.futures
 import errno
+import glob
+import mmap
 import os
 
 import rot
@@ -48,6 +50,54 @@ def the_replica_that_took_a_failed_write_stays_current(test, clinic):
         test.equal(harness.errno_of(write, path, b"new", block * BLOCK), errno.EIO, "a write")
     volume.gluster("heal", "enable")
     volume.end_with({"file": data[:BLOCK] + b"new" + data[BLOCK + 3:]})
+
+
+def writes_into_different_bad_blocks_at_once_lose_neither(test, clinic):
+    """Each replica refuses one write and applies the other, so only one can stay current."""
+    volume = rot.Volume(clinic, "both", "replica 3 arbiter 1", WRITE_THROUGH).enable()
+    data, path = volume.put(file=3 * BLOCK + 9000)["file"], volume.root + "/file"
+    volume.gluster("heal", "disable")
+    offsets = BLOCK, 3 * BLOCK
+    for brick, offset in zip(volume.bricks, offsets):
+        write(brick.dir + "/file", bytes(9000), offset)
+    arbiter = volume.bricks[2]
+    fd = os.open(path, os.O_RDWR | os.O_DIRECT)
+    new = mmap.mmap(-1, 4096)
+    new.write(b"n" * 4096)
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        os.pwrite(fd, new, 0)
+        with nlm.stopped(arbiter.server.pids(arbiter.dir)):
+            writes = [threads.submit(harness.errno_of, os.pwrite, fd, new, at) for at in offsets]
+            test.require(harness.wait_for(lambda: all(
+                read(brick.dir + "/file", offset, 1) == b"n"
+                for brick, offset in zip(volume.bricks[1::-1], offsets)), 20)[0], "both are applied")
+        test.equal(sorted(one.result() for one in writes), [0, errno.EIO], "the writes")
+    os.close(fd)
+    for offset in 0, *offsets:
+        data = data[:offset] + b"n" * 4096 + data[offset + 4096:]
+    volume.gluster("heal", "enable")
+    volume.end_with({"file": data})
+
+
+def two_spoiled_copies_make_one_good_block(test, clinic):
+    """The stale replica has got a write that the current one has refused."""
+    volume = rot.Volume(clinic, "spliced", "replica 3 arbiter 1", WRITE_THROUGH).enable()
+    damaged, stale, _ = volume.bricks
+    cases = {"before": ([100], 8192, 4096), "after": ([99000], 0, 65536),
+             "around": ([100, 99000], 50001, 700)}
+    files = volume.put(**dict.fromkeys(cases, 2 * BLOCK))
+    clinics.unplug_disk(stale)
+    for name, (flips, offset, size) in cases.items():
+        write(f"{volume.root}/{name}", files[name][:9])
+        for at in flips:
+            flip(f"{damaged.dir}/{name}", BLOCK + at)
+        volume.await_true(lambda name=name: harness.errno_of(
+            read, f"{volume.root}/{name}", BLOCK, 1), "the damage is noticed")
+        copy, = glob.glob(f"{stale.dir}*/{name}")
+        write(copy, b"n" * size, BLOCK + offset)
+        os.removexattr(copy, "trusted.bit-rot.mortar")
+    volume.bring_back(stale)
+    volume.end_with(files)
 
 
 def a_fragment_that_dies_in_a_refused_write_still_repairs(test, clinic):
@@ -152,6 +202,8 @@ def a_replica_that_refused_a_write_knows_that_it_is_stale(test, clinic):
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         a_stale_replica_takes_no_refused_write, the_replica_that_took_a_failed_write_stays_current,
+        writes_into_different_bad_blocks_at_once_lose_neither,
+        two_spoiled_copies_make_one_good_block,
         a_fragment_that_dies_in_a_refused_write_still_repairs,
         a_block_that_is_bad_and_outdated_can_be_overwritten,
         a_hole_does_not_confirm_a_damaged_size, a_stale_brick_confirms_a_sparse_end,

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Signed blocks that the disk has turned into holes, or cut off, are never copied as zeros."""
 import errno
+import glob
 import itertools
 import os
 import shutil
@@ -369,7 +370,7 @@ def a_stale_replica_confirms_no_size(test, clinic):
     volume.gluster("heal", "disable")
     volume.gluster("reset-brick", stale.name, "start")
     rot.write(volume.root + "/grown", files["grown"][:9], 0)
-    for name, blocks in ("small", 5), ("large", 600):  # only the last 512 holes are signed
+    for name, blocks in ("small", 5), ("large", 70000):  # more than a brick marks at once
         os.truncate(f"{volume.root}/{name}", blocks * BLOCK)
     volume.await_true(lambda: "Signing:" not in volume.status(), "the running brick has signed")
     with open(current.dir + "/grown", "ab") as copy:
@@ -379,11 +380,11 @@ def a_stale_replica_confirms_no_size(test, clinic):
     volume.gluster("start", "force")
     volume.gluster("heal", "enable")
     volume.scrub()
-    volume.await_true(lambda: read(current.dir + "/large").startswith(files["large"]),
-                      "the blocks with data are repaired")
-    volume.scrub()
+    volume.await_repaired()
     second = clinic.pool.mount("stale", args=rot.UNCACHED)
-    test.equal(test.run(["cat", second.dir + "/large"], ok=None).status, 1, "cat of unknown holes")
+    large = second.dir + "/large"
+    test.equal((os.stat(large).st_size, read(large) == files["large"].ljust(1 << 24, b"\0"),
+                read(large, 69999 * BLOCK) == bytes(BLOCK)), (70000 * BLOCK, True, True), "large")
     volume.await_true(
         lambda: rot.contents_or_errno(second.dir + "/small") ==
         files["small"].ljust(5 * BLOCK, b"\0"), "signed holes come back, with the current size")
@@ -392,6 +393,50 @@ def a_stale_replica_confirms_no_size(test, clinic):
     for name in files:
         os.unlink(f"{second.dir}/{name}")
     second.umount()
+    volume.delete()
+
+
+def bytes_in_a_hole_or_an_empty_file_are_damage(test, clinic):
+    sizes = {"created": 0, "truncated": 0, "shrunk": 0, "sparse": 1 << 30}
+    for name, layout in ("bare", "distribute 1"), ("mirror", "replica 2"):
+        volume = rot.Volume(clinic, name, layout).enable()
+        volume.put(created=0, truncated=50, shrunk=3 * BLOCK, sparse=0, filled=0)
+        for file in "truncated", "shrunk", "sparse":
+            os.truncate(f"{volume.root}/{file}", sizes[file])
+        rot.append(volume.root + "/filled")
+        volume.await_signed()
+        for file in sizes:
+            rot.write(f"{volume.bricks[0].dir}/{file}", b"garbage")
+        volume.remount()
+        expected = {file: errno.EIO if name == "bare" else bytes(min(size, 9))
+                    for file, size in sizes.items()} | {"filled": b"line"}
+        paths = {file: f"{volume.root}/{file}" for file in expected}
+        test.equal({file: harness.errno_of(read, path, 0, 9) or read(path, 0, 9)
+                    for file, path in paths.items()}, expected, name)
+        volume.scrub()
+        if name == "bare":
+            for file in sizes:
+                harness.write_text(paths[file], "")
+        volume.await_repaired()
+        test.equal([file for file in sizes if read(f"{volume.bricks[0].dir}/{file}", 0, 9).strip(b"\0")],
+                   [], "wrong copies")
+        volume.delete()
+
+
+def a_table_is_as_small_as_its_file_allows(test, clinic):
+    volume = rot.Volume(clinic, "huge", "distribute 1").enable()
+    path, brick, far = volume.root + "/file", volume.bricks[0].dir, 15 << 40
+    for offset in 0, far // 2, far:
+        rot.write(path, b"data", offset)
+    volume.await_signed()
+    table, = glob.glob(brick + "/.glusterfs/mortar/bitrot.*/??/*")
+    test.check(os.stat(table).st_blocks * 512 < 200 << 20, "only a terabyte of holes has slots")
+    rot.flip(brick + "/file", far // 2)
+    volume.scrub()
+    test.equal(volume.count("Error count"), 1, "the scrub finds the rot")
+    os.truncate(path, BLOCK)
+    volume.await_true(lambda: os.stat(table).st_size < 99, "the table shrinks")
+    test.equal(read(path, 0, 5), b"data\0", "the rest of the file")
     volume.delete()
 
 
@@ -422,5 +467,6 @@ if __name__ == "__main__":
         no_reply_shows_the_size_of_a_cut_file, a_wrong_size_is_noticed_outside_signed_blocks,
         a_size_that_is_wrong_by_gigabytes_gives_no_data,
         a_heal_spreads_no_damaged_size, a_stale_replica_confirms_no_size,
-        a_repair_restores_trailing_zeros,
+        a_repair_restores_trailing_zeros, bytes_in_a_hole_or_an_empty_file_are_damage,
+        a_table_is_as_small_as_its_file_allows,
         a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)

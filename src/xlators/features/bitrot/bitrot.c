@@ -50,6 +50,20 @@ static struct inode *overwritten_by(struct bitrot *bitrot, enum fop op, const un
                : NULL;
 }
 
+/* A file that is never written is signed too, so that it must stay empty. */
+static int creation_serve(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
+                          void *reply)
+{
+    bitrot->puts += op == FOP_PUT;
+    const int ret = fop_call(first_child(bitrot->xl), call, op, args, reply);
+    const struct iatt *stat = fop_reply_stat(op, reply);
+
+    bitrot->puts -= op == FOP_PUT;
+    if (ret >= 0 && stat && S_ISREG(stat->mode))
+        signer_note(bitrot, &stat->gfid);
+    return ret;
+}
+
 static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
                       void *reply)
 {
@@ -77,9 +91,12 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
                   ? range_verify(bitrot, in->copy_file_range.in->inode,
                                  in->copy_file_range.in_offset, in->copy_file_range.size)
                   : 0;
-    if (ret == 0)
-        ret = writes ? written_serve(bitrot, call, op, args, reply, &written)
-                     : fop_call(first_child(xl), call, op, args, reply);
+    if (ret == 0 && writes)
+        ret = written_serve(bitrot, call, op, args, reply, &written);
+    else if (ret == 0 && (op == FOP_CREATE || op == FOP_MKNOD || op == FOP_PUT))
+        ret = creation_serve(bitrot, call, op, args, reply);
+    else if (ret == 0)
+        ret = fop_call(first_child(xl), call, op, args, reply);
     if (ret >= 0)
         reply_cover_missing(bitrot, op, reply);
     return ret;

@@ -45,6 +45,7 @@ struct bitrot {
     _Atomic uint64_t bad_notes_cleared; /* its value when bad_dir was last found empty */
     _Atomic bool is_stopping;
     _Atomic uint64_t detected; /* blocks, by this process */
+    _Atomic unsigned puts;     /* in progress */
     bool is_leaving;
     struct fmutex signing; /* held from marking blocks SETTLING until they are SIGNED */
     struct fgroup fibers;
@@ -108,6 +109,12 @@ must_check int damage_restore_size(struct bitrot *bitrot, const struct dict *req
                                    struct ipc_reply *out);
 must_check int damage_repair(struct bitrot *bitrot, const struct dict *request,
                              struct ipc_reply *out);
+
+/* --- splice.c --------------------------------------------------------------------------------- */
+
+/* Looks for a mixture of the stored block and another copy that matches the slot's checksum.
+ * Returns a whole block, which is the caller's, or NULL. Blocks. */
+void *block_splice(int fd, uint64_t block, uint64_t slot, const void *other, size_t bytes);
 
 /* --- verify.c --------------------------------------------------------------------------------- */
 

@@ -172,7 +172,7 @@ static void index_remove(void *arg)
 static int blocks_list(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     struct listing *listing = arg;
-    uint64_t slots[CHUNK_BLOCKS];
+    uint64_t slots[SCAN_BLOCKS];
     unsigned found = 0;
     int count = 0;
 
@@ -180,8 +180,8 @@ static int blocks_list(struct bitrot *bitrot, struct backing *backing, void *arg
     if (backing->st.st_nlink < 2) /* only a handle: it is deleted, but still open */
         return 0;
     for (uint64_t first = 0; found < listing->blocks_each &&
-                             (count = sums_get(backing->sums, first, CHUNK_BLOCKS, slots)) > 0;
-         first += CHUNK_BLOCKS)
+                             (count = sums_get(backing->sums, first, SCAN_BLOCKS, slots)) > 0;
+         first = sums_skip(backing->sums, first + SCAN_BLOCKS))
         for (int i = 0; i < count && found < listing->blocks_each; i++)
             if (slot_state(slots[i]) == SLOT_BAD) {
                 writer_gfid(listing->out, &backing->gfid);

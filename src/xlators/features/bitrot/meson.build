@@ -8,6 +8,7 @@ xlator_sources += files(
     'scrubber.c',
     'signer.c',
     'size.c',
+    'splice.c',
     'sums.c',
     'unsign.c',
     'verify.c',

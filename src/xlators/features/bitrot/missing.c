@@ -20,15 +20,19 @@ static int64_t last_missing(struct bitrot *bitrot, struct inode *inode, uint64_t
 {
     const uint64_t of_zeros = slot_of_data("", 0);
     uint64_t slots[CHUNK_BLOCKS], last = 0;
-    int count = CHUNK_BLOCKS;
+    struct watched *watched = NULL;
+    int count = watched_enter(bitrot, inode, &watched);
 
-    for (; count == CHUNK_BLOCKS && first < end; first += CHUNK_BLOCKS) {
-        count = watched_slots(bitrot, inode, first, (unsigned)MIN(end - first, CHUNK_BLOCKS),
-                              slots);
+    if (count != 0)
+        return count == -ENOENT ? 0 : count;
+    for (count = CHUNK_BLOCKS; count == CHUNK_BLOCKS && first < end;
+         first = sums_skip(&watched->sums, first + CHUNK_BLOCKS)) {
+        count = sums_get(&watched->sums, first, (unsigned)MIN(end - first, CHUNK_BLOCKS), slots);
         for (int i = 0; i < count; i++)
             if (slot_state(slots[i]) >= SLOT_SIGNED && slots[i] != of_zeros)
                 last = first + (uint64_t)i + 1;
     }
+    watched_leave(bitrot, watched);
     if (count < 0 || last == 0)
         return MIN(count, 0);
     const int ret = block_recheck(bitrot, inode, last - 1); /* it may have been written since */

@@ -46,7 +46,7 @@ int slots_clear_from(struct backing *backing, uint64_t first)
     int ret = 0, count = 0;
 
     for (; ret == 0 && (count = sums_get(backing->sums, first, CHUNK_BLOCKS, slots)) > 0;
-         first += CHUNK_BLOCKS)
+         first = sums_skip(backing->sums, first + CHUNK_BLOCKS))
         ret = sums_put(backing, first, (unsigned)count, none);
     return ret ?: count;
 }
@@ -94,7 +94,7 @@ static bool may_have_wrong_end(const struct backing *backing, const struct repai
 {
     const size_t bytes = without_trailing_zeros(repair->data, repair->bytes);
 
-    if (backing->sums->size)
+    if (backing->sums->has_size)
         return backing->sums->size != (uint64_t)backing->st.st_size;
     AUTO_FREE char *own = malloc(bytes + 1);
     return !own || (file_read_at(backing->fd, own, bytes, repair->block * BITROT_BLOCK_BYTES) ==
@@ -105,7 +105,6 @@ static bool may_have_wrong_end(const struct backing *backing, const struct repai
 static int block_repair(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     struct repair *repair = arg;
-    const uint64_t repaired = slot_of_data(repair->data, repair->bytes);
     char text[UUID_TEXT_SIZE];
     uint64_t slots[2];
     int ret = sums_get(backing->sums, repair->block, ARRAY_SIZE(slots), slots);
@@ -113,6 +112,16 @@ static int block_repair(struct bitrot *bitrot, struct backing *backing, void *ar
 
     if (ret < 0 || slot_state(slot) != SLOT_BAD)
         return ret < 0 ? ret : -EALREADY;
+    uint64_t repaired = slot_of_data(repair->data, repair->bytes);
+    AUTO_FREE void *spliced = repair->is_current || slot == SLOT_BAD || slot_matches(slot, repaired)
+                                  ? NULL
+                                  : block_splice(backing->fd, repair->block, slot, repair->data,
+                                                 repair->bytes);
+    if (spliced) {
+        repair->data = spliced;
+        repair->bytes = (uint32_t)without_trailing_zeros(spliced, BITROT_BLOCK_BYTES);
+        repaired = slot_of_data(spliced, BITROT_BLOCK_BYTES);
+    }
     const bool matches = slot != SLOT_BAD && slot_matches(slot, repaired);
     const bool cuts = ends_file(&backing->st, repair, slots, matches);
     if (!repair->is_current &&

@@ -9,7 +9,7 @@ enum {
     QUEUE_MAX = 200000,
     REST_MIN_MS = 20,
     PERCENT = 100,
-    SIGNED_END_BLOCKS = 512, /* of a file, also if they are holes */
+    HOLE_SCANS_MAX = 32, /* while the file is locked */
 };
 
 struct pass {
@@ -19,7 +19,7 @@ struct pass {
     int fd;
     uint64_t blocks; /* of the file, or of its table if that is longer */
     uint64_t size;
-    uint64_t data; /* a bit for each block of the chunk that is not a hole, or is near the end */
+    uint64_t next; /* block */
     struct chunk chunk;
     bool has_foreign, is_dirty, is_unfinished;
     int ret;
@@ -68,7 +68,8 @@ static int small_sign(struct backing *backing)
     chunk_hash(&chunk);
     if (!chunk.found[0])
         return -EREMOTEIO;
-    backing->sums->size = (uint64_t)backing->st.st_size; /* the sync covers it too */
+    backing->sums->has_size = true; /* the sync covers it too */
+    backing->sums->size = (uint64_t)backing->st.st_size;
     const int ret = env_fsync(backing->fd, true) ?: sums_put(backing, 0, 1, chunk.found);
     if (ret < 0)
         sums_forget(backing->home, backing->sums);
@@ -87,16 +88,24 @@ static void small_verify(struct bitrot *bitrot, struct backing *backing)
         (void)!block_judge(bitrot, backing, 0); /* it records what it finds */
 }
 
+/* A PUT fills its new file without the lock. */
+static bool is_being_put(const struct bitrot *bitrot, const struct backing *backing)
+{
+    struct stat now;
+
+    return backing->st.st_size == 0 &&
+           (bitrot->puts > 0 || env_fstat(backing->fd, &now) < 0 || now.st_size > 0);
+}
+
 /* A file of one block is done here at once. */
 static int pass_begin(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     struct pass *pass = arg;
     const struct sums *sums = backing->sums;
-    struct stat table = { 0 };
 
     pass->size = (uint64_t)backing->st.st_size;
     pass->has_foreign = backing->has_foreign;
-    pass->is_dirty = sums->is_dirty || (sums->kind != SUMS_NONE && !sums->size);
+    pass->is_dirty = sums->is_dirty || (sums->kind != SUMS_NONE && !sums->has_size);
     if (pass->has_foreign)
         return 0;
     if (sums->kind != SUMS_TABLE && backing->st.st_size <= BITROT_BLOCK_BYTES) {
@@ -105,12 +114,11 @@ static int pass_begin(struct bitrot *bitrot, struct backing *backing, void *arg)
                 small_verify(bitrot, backing);
             return sums_record_size(backing);
         }
-        pass->is_unfinished = backing->st.st_size > 0 && !(pass->flags & PASS_SIGNS_ALL);
-        return backing->st.st_size > 0 && !pass->is_unfinished ? small_sign(backing) : 0;
+        pass->is_unfinished = !(pass->flags & PASS_SIGNS_ALL) || is_being_put(bitrot, backing);
+        return pass->is_unfinished ? 0 : small_sign(backing);
     }
-    int ret = sums->kind == SUMS_TABLE ? env_fstat(sums->fd, &table) : 0;
-    pass->blocks = MAX((uint64_t)backing->st.st_size / BITROT_BLOCK_BYTES + 1,
-                       (uint64_t)table.st_size / sizeof(uint64_t));
+    sums_trim(backing->sums, blocks_up_to(pass->size));
+    pass->blocks = MAX(pass->size / BITROT_BLOCK_BYTES + 1, sums->length);
     if (has_unmarked(sums)) /* the rest is known to be bad */
         pass->blocks = MIN((uint64_t)backing->st.st_size, sums->size) / BITROT_BLOCK_BYTES;
     pass->fd = pass->flags & PASS_VERIFIES
@@ -118,37 +126,73 @@ static int pass_begin(struct bitrot *bitrot, struct backing *backing, void *arg)
                    : -EINVAL;
     if (pass->fd == -EINVAL)
         pass->fd = env_dup(backing->fd);
-    return ret ?: MIN(pass->fd, 0);
+    return MIN(pass->fd, 0);
 }
 
-/* A damaged size makes blocks at the end bad. Only a checksum then shows that they were holes. */
-static void data_find(void *arg)
+/* For SCAN_BLOCKS of a hole. 1: some have another checksum, and are left to be read. */
+static int hole_scan(struct backing *backing, uint64_t first, bool signs)
+{
+    const uint64_t of_zeros = slot_of_data("", 0);
+    uint64_t slots[SCAN_BLOCKS];
+    int ret = MIN(sums_get(backing->sums, first, SCAN_BLOCKS, slots), 0);
+
+    for (unsigned at = 0; ret == 0 && at < SCAN_BLOCKS; at += CHUNK_BLOCKS) {
+        bool changes = false;
+        for (unsigned i = at; i < at + CHUNK_BLOCKS; i++) {
+            if (slots[i] > SLOT_SETTLING && slots[i] != of_zeros)
+                return 1;
+            changes |= slots[i] != of_zeros;
+            slots[i] = of_zeros;
+        }
+        ret = changes && signs ? sums_put(backing, first + at, CHUNK_BLOCKS, slots + at) : 0;
+    }
+    return ret;
+}
+
+/* Only a checksum shows that a block was a hole, if the disk fills it or cuts it off. A long one
+ * needs no reading, because no write runs under the lock. Advances pass->next. */
+static int holes_pass(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     struct pass *pass = arg;
-    const int64_t start = (int64_t)(pass->chunk.first * BITROT_BLOCK_BYTES);
-    const uint64_t end = blocks_up_to(pass->size);
-    int64_t data = start, hole = start;
+    const struct sums *sums = backing->sums;
+    const uint64_t blocks = (uint64_t)backing->st.st_size / BITROT_BLOCK_BYTES;
+    const uint64_t wanted = blocks - MIN(blocks, SIGNED_HOLES_MAX);
+    const int64_t data = env_lseek(backing->fd, (int64_t)(pass->next * BITROT_BLOCK_BYTES),
+                                   SEEK_DATA);
+    const uint64_t end = data >= 0        ? (uint64_t)data / BITROT_BLOCK_BYTES
+                         : data == -ENXIO ? blocks
+                                          : 0;
+    int ret = 0;
 
-    pass->data = 0;
-    for (uint64_t i = 0; i < CHUNK_BLOCKS && pass->chunk.first + i < end; i++)
-        pass->data |= (uint64_t)(end - (pass->chunk.first + i) <= SIGNED_END_BLOCKS) << i;
-    while (hole < start + CHUNK_BYTES && (data = env_lseek(pass->fd, hole, SEEK_DATA)) >= 0 &&
-           data < start + CHUNK_BYTES && (hole = env_lseek(pass->fd, data, SEEK_HOLE)) > data)
-        for (int64_t i = (data - start) / BITROT_BLOCK_BYTES;
-             i < CHUNK_BLOCKS && start + i * BITROT_BLOCK_BYTES < hole; i++)
-            pass->data |= (uint64_t)1 << i;
+    (void)bitrot;
+    assert(pass->next % SCAN_BLOCKS == 0);
+    if (sums->has_wrong_size || backing->has_foreign)
+        return 0;
+    if (pass->next < MIN(end, wanted)) {
+        const uint64_t stored = pass->next < sums->length ? sums_skip(sums, pass->next) : end;
+        pass->next = MIN(stored, MIN(end, wanted)) / SCAN_BLOCKS * SCAN_BLOCKS;
+    }
+    for (unsigned i = 0; ret == 0 && i < HOLE_SCANS_MAX && pass->next + SCAN_BLOCKS <= end; i++) {
+        ret = hole_scan(backing, pass->next, pass->next + SCAN_BLOCKS > wanted);
+        pass->next += ret == 0 ? SCAN_BLOCKS : 0;
+        if (pass->next < wanted)
+            break;
+    }
+    pass->is_dirty |= sums->is_dirty;
+    return MIN(ret, 0);
 }
 
 static int chunk_mark(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     struct pass *pass = arg;
+    const uint64_t end = blocks_up_to((uint64_t)backing->st.st_size);
     uint64_t slots[CHUNK_BLOCKS];
     unsigned count = 0;
     int ret = sums_get(backing->sums, pass->chunk.first, CHUNK_BLOCKS, slots);
 
     (void)bitrot;
     for (unsigned i = 0; ret >= 0 && i < CHUNK_BLOCKS; i++) {
-        if (!(pass->data >> i & 1) || slots[i] > SLOT_SETTLING)
+        if (pass->chunk.first + i >= end || slots[i] > SLOT_SETTLING)
             continue;
         if (slots[i] == SLOT_SETTLING || (pass->flags & PASS_SIGNS_ALL))
             pass->chunk.wanted |= (uint64_t)1 << i;
@@ -177,17 +221,15 @@ static int chunk_commit(struct bitrot *bitrot, struct backing *backing, void *ar
 
 static int chunk_sign(struct pass *pass, uint64_t first)
 {
-    uint64_t slots[CHUNK_BLOCKS], open = 0;
+    uint64_t slots[CHUNK_BLOCKS];
+    bool is_open = false;
     int ret = watched_slots(pass->bitrot, pass->inode, first, CHUNK_BLOCKS, slots);
 
-    for (unsigned i = 0; i < CHUNK_BLOCKS; i++)
-        open |= (uint64_t)(slots[i] <= SLOT_SETTLING) << i;
-    if (ret < 0 || !open)
+    for (unsigned i = 0; i < CHUNK_BLOCKS && first + i < blocks_up_to(pass->size); i++)
+        is_open |= slots[i] <= SLOT_SETTLING;
+    if (ret < 0 || !is_open)
         return MIN(ret, 0);
     pass->chunk = (struct chunk){ .fd = pass->fd, .first = first };
-    hop(pool_default(), data_find, pass);
-    if (!(pass->data & open))
-        return 0;
     FLOCK(&pass->bitrot->signing);
     pass->is_dirty = true;
     ret = watched_run(pass->bitrot, pass->inode, chunk_mark, pass);
@@ -203,16 +245,31 @@ static int pass_end(struct bitrot *bitrot, struct backing *backing, void *arg)
     return sums_settle(backing) ?: sums_record_size(backing);
 }
 
+/* Does a long hole or one chunk. */
+static int pass_step(struct pass *pass)
+{
+    const uint64_t first = pass->next;
+    int ret = 0;
+
+    if (first % SCAN_BLOCKS == 0 && first + SCAN_BLOCKS <= pass->size / BITROT_BLOCK_BYTES) {
+        FLOCK(&pass->bitrot->signing);
+        (void)!watched_run(pass->bitrot, pass->inode, holes_pass, pass); /* the chunk reports it */
+    }
+    if (pass->next > first)
+        return 0;
+    pass->next += CHUNK_BLOCKS;
+    if (pass->flags & PASS_VERIFIES)
+        ret = chunk_verify(pass->bitrot, pass->inode, pass->fd, first, CHUNK_BLOCKS);
+    return ret >= 0 || ret == -EIO ? chunk_sign(pass, first) : ret;
+}
+
 static int chunks_pass(struct pass *pass)
 {
     int ret = 0;
 
-    for (uint64_t first = 0; ret >= 0 && first < pass->blocks; first += CHUNK_BLOCKS) {
+    while (ret >= 0 && pass->next < pass->blocks) {
         const uint64_t began_ns = env_now_ns();
-        if (pass->flags & PASS_VERIFIES)
-            ret = chunk_verify(pass->bitrot, pass->inode, pass->fd, first, CHUNK_BLOCKS);
-        if (ret >= 0 || ret == -EIO)
-            ret = chunk_sign(pass, first);
+        ret = pass_step(pass);
         if (pass->flags & PASS_IS_THROTTLED
                 ? !throttle(pass->bitrot, began_ns, pass->flags & PASS_VERIFIES)
                 : pass->bitrot->is_stopping)

@@ -22,7 +22,7 @@ static bool wrong_blocks_of(const struct backing *backing, struct wrong_blocks *
 {
     const uint64_t recorded = backing->sums->size, size = (uint64_t)backing->st.st_size;
 
-    if (!recorded || recorded == size)
+    if (!backing->sums->has_size || recorded == size)
         return false;
     ret_wrong->first = MIN(recorded, size) / BITROT_BLOCK_BYTES;
     ret_wrong->end = blocks_up_to(MAX(recorded, size));
@@ -163,6 +163,21 @@ static int resize(int fd, const struct backing *backing, const void *arg)
     return env_ftruncate(fd, backing->sums->size);
 }
 
+/* Once the file has its size again, lost blocks without a mark would pass for holes. */
+static int unmarked_condemn(struct backing *backing)
+{
+    struct sums *sums = backing->sums;
+    const uint64_t first = sums->unmarked_first, end = sums->unmarked_end;
+    bool has_changed = false;
+
+    if (end > first + SIGNED_HOLES_MAX)
+        return -EIO;
+    sums->unmarked_end = 0; /* to see the stored slots */
+    const int ret = between_condemn(backing, first, end, &has_changed);
+    sums->unmarked_end = end;
+    return ret;
+}
+
 /* The slots go first: after a crash in between, the size is still wrong and they come back. */
 int size_restore(struct bitrot *bitrot, struct backing *backing, void *ret_is_restored)
 {
@@ -172,14 +187,12 @@ int size_restore(struct bitrot *bitrot, struct backing *backing, void *ret_is_re
 
     if (!wrong_blocks_of(backing, &wrong))
         return 0;
-    if (has_unmarked(sums) && sums->size > (uint64_t)backing->st.st_size)
-        return -EIO; /* lost blocks without a mark would pass for holes */
-    assert(sums->size > 0);
+    assert(sums->has_size);
     const bool was_dirty = sums->is_dirty;
-    *(bool *)ret_is_restored = true;
-    const int ret = slots_clear_from(backing, blocks_up_to(sums->size))
-                        ?: sums_keep_verdicts(backing, was_dirty)
-                        ?: backing_mend(backing, resize, NULL);
+    int ret = sums->size > (uint64_t)backing->st.st_size ? unmarked_condemn(backing) : 0;
+    *(bool *)ret_is_restored = ret == 0;
+    ret = ret ?: slots_clear_from(backing, blocks_up_to(sums->size))
+              ?: sums_keep_verdicts(backing, was_dirty) ?: backing_mend(backing, resize, NULL);
     if (ret < 0)
         return ret;
     backing->st.st_size = (off_t)sums->size;
@@ -199,9 +212,10 @@ int size_check(struct bitrot *bitrot, struct inode *inode, uint64_t least, uint6
     int ret = watched_enter(bitrot, inode, &watched);
 
     if (ret == 0) {
-        const uint64_t recorded = watched->sums.size;
+        const struct sums *sums = &watched->sums;
+        const bool differs = sums->has_size && (sums->size < least || sums->size > most);
         watched_leave(bitrot, watched);
-        if (recorded && (recorded < least || recorded > most))
+        if (differs)
             ret = watched_run(bitrot, inode, NULL, NULL) ?: 1;
     }
     return ret == -ENOENT ? 0 : ret;

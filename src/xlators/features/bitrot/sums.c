@@ -84,7 +84,8 @@ int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *
         slots[0] = sums->value;
     if (sums->kind != SUMS_TABLE)
         return sums->kind == SUMS_INLINE && first == 0;
-    const ssize_t bytes = env_preadv(sums->fd, &iov, 1, offset_of(first));
+    const ssize_t bytes = first < sums->length ? env_preadv(sums->fd, &iov, 1, offset_of(first))
+                                               : 0;
     for (unsigned i = 0; i < count; i++) {
         slots[i] = be64toh(slots[i]);
         if (sums->is_void && slot_state(slots[i]) != SLOT_BAD)
@@ -94,6 +95,33 @@ int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *
             slots[i] = SLOT_BAD;
     }
     return (int)(bytes < 0 ? bytes : bytes / (ssize_t)sizeof(*slots));
+}
+
+uint64_t sums_skip(const struct sums *sums, uint64_t block)
+{
+    if (sums->length <= MAX(block, SIGNED_HOLES_MAX) || block % SCAN_BLOCKS >= CHUNK_BLOCKS)
+        return block; /* only a longer table can have large holes, and it is asked now and then */
+    const int64_t data = env_lseek(sums->fd, (int64_t)offset_of(block), SEEK_DATA);
+    if (data < 0)
+        return data == -ENXIO ? sums->length : block;
+    return ((uint64_t)data - offset_of(0)) / sizeof(uint64_t);
+}
+
+void sums_trim(struct sums *sums, uint64_t first)
+{
+    uint64_t slots[CHUNK_BLOCKS], length = first;
+
+    if (sums->kind != SUMS_TABLE || sums->is_read_only)
+        return;
+    for (; first < sums->length; first = sums_skip(sums, first + CHUNK_BLOCKS)) {
+        const int count = sums_get(sums, first, CHUNK_BLOCKS, slots);
+        if (count < 0)
+            return;
+        for (int i = 0; i < count; i++)
+            length = slots[i] ? first + (uint64_t)i + 1 : length;
+    }
+    if (length < sums->length && env_ftruncate(sums->fd, offset_of(length)) == 0)
+        sums->length = length;
 }
 
 static int slots_write(int fd, uint64_t first, unsigned count, const uint64_t *slots)
@@ -119,15 +147,15 @@ static int header_write(const struct sums *sums, uint64_t dirty_in)
     return file_write_at(sums->fd, &header, sizeof(header), 0);
 }
 
-static int anchor_write(const struct backing *backing, enum sums_kind kind, uint64_t value,
-                        uint64_t size)
+static int anchor_write(const struct backing *backing, const struct sums *sums)
 {
-    const struct sums_anchor anchor = { htobe32(backing->home->generation), htobe32(kind),
+    const struct sums_anchor anchor = { htobe32(backing->home->generation), htobe32(sums->kind),
                                         htobe64(backing->st.st_ino ^ backing->home->salt),
-                                        htobe64(value), htobe64(size) };
+                                        htobe64(sums->value), htobe64(sums->size) };
 
+    assert(sums->has_size || sums->size == 0);
     return env_fsetxattr(backing->fd, SUMS_XATTR, &anchor,
-                         size ? sizeof(anchor) : (size_t)SUMS_SHORT_ANCHOR_BYTES, 0);
+                         sums->has_size ? sizeof(anchor) : (size_t)SUMS_SHORT_ANCHOR_BYTES, 0);
 }
 
 void sums_forget(struct sums_home *home, struct sums *sums)
@@ -150,7 +178,11 @@ static void table_adopt(struct backing *backing, const struct sums *table)
 static int table_create(struct backing *backing)
 {
     const struct sums before = *backing->sums;
-    struct sums table = { .kind = SUMS_TABLE, .is_dirty = true, .size = before.size };
+    struct sums table = { .kind = SUMS_TABLE,
+                          .length = 1,
+                          .is_dirty = true,
+                          .has_size = before.has_size,
+                          .size = before.size };
     const uint64_t slot = before.kind == SUMS_INLINE ? before.value : 0;
     char path[SUMS_PATH_SIZE], dir[3];
 
@@ -162,7 +194,7 @@ static int table_create(struct backing *backing)
     int ret = fd < 0 ? fd
                      : header_write(&table, backing->home->run)
                            ?: slots_write(fd, 0, 1, &slot)
-                           ?: anchor_write(backing, SUMS_TABLE, table.value, table.size);
+                           ?: anchor_write(backing, &table);
     if (ret < 0)
         return ret;
     fd = -1;
@@ -180,9 +212,12 @@ int sums_put(struct backing *backing, uint64_t first, unsigned count, const uint
     if (sums->kind != SUMS_TABLE && first + count == 1 &&
         (sums->kind == SUMS_INLINE || backing->st.st_size <= BITROT_BLOCK_BYTES) &&
         slot_state(slots[0]) != SLOT_SETTLING) {
-        ret = anchor_write(backing, SUMS_INLINE, slots[0], sums->size);
+        const struct sums small = {
+            .kind = SUMS_INLINE, .value = slots[0], .has_size = sums->has_size, .size = sums->size
+        };
+        ret = anchor_write(backing, &small);
         if (ret == 0)
-            *sums = (struct sums){ .kind = SUMS_INLINE, .value = slots[0], .size = sums->size };
+            *sums = small;
         return ret;
     }
     if (sums->kind != SUMS_TABLE)
@@ -192,6 +227,7 @@ int sums_put(struct backing *backing, uint64_t first, unsigned count, const uint
     if (ret < 0)
         return ret;
     sums->is_dirty = true;
+    sums->length = MAX(sums->length, first + count);
     return slots_write(sums->fd, first, count, slots);
 }
 
@@ -221,30 +257,30 @@ int sums_keep_verdicts(struct backing *backing, bool was_dirty)
 
 int sums_record_size(struct backing *backing)
 {
-    struct sums *sums = backing->sums;
-    const uint64_t size = (uint64_t)backing->st.st_size;
+    struct sums sized = *backing->sums;
 
-    if (sums->kind == SUMS_NONE || sums->size == size || sums->has_wrong_size)
+    if (sized.kind == SUMS_NONE || sized.has_size)
         return 0;
-    assert(sums->size == 0);
-    const int ret = env_fsync(backing->fd, true)
-                        ?: anchor_write(backing, sums->kind, sums->value, size);
+    sized.has_size = true;
+    sized.size = (uint64_t)backing->st.st_size;
+    const int ret = env_fsync(backing->fd, true) ?: anchor_write(backing, &sized);
     if (ret == 0)
-        sums->size = size;
+        *backing->sums = sized;
     return ret;
 }
 
 int sums_forget_size(struct backing *backing)
 {
-    struct sums *sums = backing->sums;
+    struct sums unsized = *backing->sums;
 
-    if (!sums->size)
+    if (!unsized.has_size)
         return 0;
-    assert(!has_unmarked(sums));
-    const int ret = anchor_write(backing, sums->kind, sums->value, 0)
-                        ?: env_fsync(backing->fd, false);
+    assert(!has_unmarked(&unsized));
+    unsized.has_size = false;
+    unsized.size = 0;
+    const int ret = anchor_write(backing, &unsized) ?: env_fsync(backing->fd, false);
     if (ret == 0)
-        sums->size = 0;
+        *backing->sums = unsized;
     return ret;
 }
 
@@ -267,7 +303,7 @@ static int table_reset(struct backing *backing)
     int count;
 
     for (uint64_t first = 0; (count = sums_get(sums, first, CHUNK_BLOCKS, slots)) > 0;
-         first += CHUNK_BLOCKS) {
+         first = sums_skip(sums, first + CHUNK_BLOCKS)) {
         bool changes = false;
         for (int i = 0; i < count; i++)
             if (slots[i] && slot_state(slots[i]) != SLOT_BAD) {
@@ -282,10 +318,11 @@ static int table_reset(struct backing *backing)
     return count ?: header_write(sums, backing->home->run);
 }
 
-static int table_load(struct backing *backing, uint64_t token, uint64_t size)
+static int table_load(struct backing *backing, struct sums table)
 {
     char path[SUMS_PATH_SIZE];
     struct sums_header header = { 0 };
+    struct stat st;
 
     if (backing->home->dir < 0)
         return 0;
@@ -298,14 +335,16 @@ static int table_load(struct backing *backing, uint64_t token, uint64_t size)
 
     if (bytes < 0 && bytes != -ENOENT)
         return (int)bytes;
-    if (bytes != sizeof(header) || be64toh(header.token) != token)
+    if (bytes != sizeof(header) || be64toh(header.token) != table.value)
         return 0;
-    table_adopt(backing, &(struct sums){ .kind = SUMS_TABLE,
-                                         .value = token,
-                                         .fd = TAKE_FD(fd),
-                                         .is_dirty = header.dirty_in != 0,
-                                         .is_read_only = is_read_only,
-                                         .size = size });
+    const int ret = env_fstat(fd, &st);
+    if (ret < 0)
+        return ret;
+    table.length = ((uint64_t)st.st_size - sizeof(header)) / sizeof(uint64_t);
+    table.fd = TAKE_FD(fd);
+    table.is_dirty = header.dirty_in != 0;
+    table.is_read_only = is_read_only;
+    table_adopt(backing, &table);
     if (!header.dirty_in || be64toh(header.dirty_in) == backing->home->run)
         return 0;
     backing->sums->is_void = is_read_only;
@@ -329,13 +368,14 @@ static int sums_load(struct backing *backing)
         const int ret = sums_drop(backing);
         return ret == -EROFS ? 0 : ret;
     }
-    if (be32toh(anchor.kind) == SUMS_TABLE)
-        return table_load(backing, be64toh(anchor.value), be64toh(anchor.size));
-    if (be32toh(anchor.kind) == SUMS_INLINE)
-        *backing->sums = (struct sums){ .kind = SUMS_INLINE,
-                                        .value = be64toh(anchor.value),
-                                        .size = be64toh(anchor.size) };
-    return 0;
+    const bool has_size = bytes == sizeof(anchor);
+    const struct sums stored = { .kind = be32toh(anchor.kind),
+                                 .value = be64toh(anchor.value),
+                                 .has_size = has_size,
+                                 .size = has_size ? be64toh(anchor.size) : 0 };
+    if (stored.kind == SUMS_INLINE)
+        *backing->sums = stored;
+    return stored.kind == SUMS_TABLE ? table_load(backing, stored) : 0;
 }
 
 int backing_open(struct backing *backing)

@@ -23,6 +23,9 @@ enum {
     CHUNK_BYTES = CHUNK_BLOCKS * BITROT_BLOCK_BYTES,
 };
 
+/* Holes are signed like data, but the table of an absurdly large file must not fill the disk. */
+#define SIGNED_HOLES_MAX ((UINT64_C(1) << 40) / BITROT_BLOCK_BYTES) /* blocks, from the end */
+
 static inline enum slot_state slot_state(uint64_t slot)
 {
     return slot & SLOT_STATE_MASK;
@@ -57,12 +60,14 @@ static inline bool believes_foreign(const struct sums_home *home)
 
 struct sums {
     enum sums_kind kind;
-    uint64_t value; /* the slot, or the token of the table */
-    int fd;         /* the table */
+    uint64_t value;  /* the slot, or the token of the table */
+    int fd;          /* the table */
+    uint64_t length; /* of the table, in slots */
     bool is_dirty;
     bool is_read_only; /* the disk was, when the table was opened */
     bool is_void;      /* and so it could not be reset: only its bad slots count */
-    uint64_t size; /* that the file must have; 0: it may have changed since the signer came by */
+    bool has_size;     /* false: it may have changed since the signer came by */
+    uint64_t size;     /* that the file must have; or 0 */
     bool has_wrong_size;
     uint64_t wrong_first; /* the first block that it affects */
     /* While it is wrong by too many blocks to mark: those that count as bad without a mark. */
@@ -98,10 +103,15 @@ void sums_forget(struct sums_home *home, struct sums *sums) nowait;
 must_check int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *slots);
 must_check int sums_touch(const struct sums *sums, uint64_t first, unsigned count,
                           const uint64_t *slots);
+/* For a loop over the slots: the first block from that one on whose slot may not be UNSIGNED, or
+ * the table's length. It too needs only a shared lock. */
+uint64_t sums_skip(const struct sums *sums, uint64_t block);
 
 /* Before SIGNED is put into a file of one block, its data must be synced. */
 must_check int sums_put(struct backing *backing, uint64_t first, unsigned count,
                         const uint64_t *slots);
+/* Drops the UNSIGNED slots at the end of the table, from that block on. */
+void sums_trim(struct sums *sums, uint64_t first);
 must_check int sums_sync(const struct backing *backing);
 /* After only verdicts have changed: syncs, and settles a table that was settled before. */
 must_check int sums_keep_verdicts(struct backing *backing, bool was_dirty);

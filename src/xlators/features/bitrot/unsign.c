@@ -53,7 +53,7 @@ static int slots_prepare(const struct sums *sums, struct change *change)
     if (sums->is_read_only)
         return 1;
     for (uint64_t first = change->extent.start / BITROT_BLOCK_BYTES; count > 0 && first < end;
-         first += CHUNK_BLOCKS) {
+         first = sums_skip(sums, first + CHUNK_BLOCKS)) {
         bool touches = false;
         count = sums_get(sums, first, (unsigned)MIN(end - first, CHUNK_BLOCKS), slots);
         for (int i = 0; i < count; i++) {
@@ -83,7 +83,7 @@ static int slots_edit(struct backing *backing, const struct extent *extent,
     int count = 1;
 
     for (uint64_t first = extent->start / BITROT_BLOCK_BYTES; count > 0 && first < end;
-         first += CHUNK_BLOCKS) {
+         first = sums_skip(backing->sums, first + CHUNK_BLOCKS)) {
         bool changes = false;
         count = sums_get(backing->sums, first, (unsigned)MIN(end - first, CHUNK_BLOCKS), slots);
         for (int i = 0; i < count; i++) {
@@ -166,6 +166,8 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
         return is_damaged;
     int ret = slots_condemn_cut(bitrot, backing, extent)
                   ?: slots_edit(backing, extent, slot_unsigned);
+    if (ret >= 0 && extent->end == UINT64_MAX)
+        sums_trim(backing->sums, blocks_up_to(extent->start));
     if (ret == -ENOSPC && extent->start == 0 && extent->end == UINT64_MAX && !is_damaged &&
         !may_have_bad(bitrot))
         return sums_drop(backing);
@@ -226,7 +228,7 @@ static int append_place(struct bitrot *bitrot, struct inode *inode, struct exten
 
 static bool may_resize(const struct sums *sums, const struct written *written)
 {
-    return sums->size &&
+    return sums->has_size &&
            (written->appends || written->extent.end > sums->size || has_unmarked(sums) ||
             (sums->has_wrong_size && written->extent.end > sums->wrong_first * BITROT_BLOCK_BYTES));
 }

@@ -22,18 +22,27 @@ static bool has_checksum(uint64_t slot)
     return slot_state(slot) >= SLOT_SIGNED;
 }
 
+static bool is_hole(int fd, uint64_t first, unsigned count)
+{
+    const int64_t data = env_lseek(fd, (int64_t)(first * BITROT_BLOCK_BYTES), SEEK_DATA);
+
+    return data == -ENXIO || (data >= 0 && (uint64_t)data / BITROT_BLOCK_BYTES >= first + count);
+}
+
 /* One request, because O_DIRECT cannot go on behind a short read at the end of the file. */
 static bool run_hash(struct chunk *chunk, char *data, unsigned first, unsigned count)
 {
     const struct iovec iov = { data, (size_t)count * BITROT_BLOCK_BYTES };
-    const ssize_t bytes = env_preadv(chunk->fd, &iov, 1,
-                                     (chunk->first + first) * BITROT_BLOCK_BYTES);
+    const bool is_empty = count > 1 && is_hole(chunk->fd, chunk->first + first, count);
+    const ssize_t bytes = is_empty ? 0
+                                   : env_preadv(chunk->fd, &iov, 1,
+                                                (chunk->first + first) * BITROT_BLOCK_BYTES);
 
     for (size_t i = 0, at = 0; bytes >= 0 && i < count; i++, at += BITROT_BLOCK_BYTES)
         chunk->found[first + i] = slot_of_data(data + at,
                                                MIN((size_t)bytes - MIN((size_t)bytes, at),
                                                    BITROT_BLOCK_BYTES));
-    if (bytes < 0 || (size_t)bytes == iov.iov_len)
+    if (is_empty || bytes < 0 || (size_t)bytes == iov.iov_len)
         return bytes >= 0;
     struct stat st; /* an error behind the first blocks also makes a short read */
     return env_fstat(chunk->fd, &st) == 0 &&

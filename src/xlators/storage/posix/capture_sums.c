@@ -47,6 +47,8 @@ static int table_copy(int home, int new_home, const gfid_t *gfid)
     AUTO_FD to = file_create(new_home, path);
     int ret = to < 0 ? to : file_write_at(to, &header, sizeof(header), 0);
     for (uint64_t at = sizeof(header); ret == 0 && bytes > 0; at += (uint64_t)bytes) {
+        const int64_t data = env_lseek(from, (int64_t)at, SEEK_DATA);
+        at = data < 0 ? at : (uint64_t)data;
         bytes = file_read_at(from, piece, sizeof(piece), at);
         ret = bytes <= 0 ? (int)bytes : file_write_at(to, piece, (size_t)bytes, at);
     }
