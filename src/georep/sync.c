@@ -22,11 +22,32 @@ enum {
 
 /* --- what is to do ---------------------------------------------------------------------------- */
 
+/* A comparison of all names stands for the failures that do not fit on the list. */
+static const struct failure *overflow_of(const struct sync *sync)
+{
+    const struct tree_entry entry = tree_entry_of(&gfid_root, WALK_NAME);
+    const struct failure *failure = map_get(&sync->failures, &entry, tree_entry_bytes(&entry));
+
+    return failure && failure->error == -EOVERFLOW ? failure : NULL;
+}
+
 bool has_failed(const struct sync *sync, const gfid_t *gfid)
 {
     const struct tree_entry entry = tree_entry_of(gfid, "");
 
-    return map_get(&sync->failures, &entry, tree_entry_bytes(&entry));
+    return overflow_of(sync) || map_get(&sync->failures, &entry, tree_entry_bytes(&entry));
+}
+
+static void overflow_note(struct sync *sync)
+{
+    const struct tree_entry entry = tree_entry_of(&gfid_root, WALK_NAME);
+    struct failure *failure = map_put(&sync->failures, &entry, tree_entry_bytes(&entry));
+
+    if (!failure)
+        sync->error = -ENOMEM;
+    else if (failure->error != -EOVERFLOW || failure->is_retried)
+        *failure = (struct failure){ .error = -EOVERFLOW,
+                                     .due_ns = env_now_ns() + COMPARISON_PAUSE_S * NS_PER_S };
 }
 
 void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int ret)
@@ -48,7 +69,7 @@ void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int re
     if (!failure && sync->failures.count < FAILURES_MAX)
         failure = map_put(&sync->failures, &entry, tree_entry_bytes(&entry));
     if (!failure) {
-        sync->error = ret;
+        overflow_note(sync);
         return;
     }
     if (failure->tries == 1)
@@ -104,7 +125,8 @@ static void failures_retry(struct sync *sync, bool takes_all)
 
     map_each(&sync->failures, failure) {
         const struct tree_entry *entry = map_key(&sync->failures, failure);
-        failure->is_retried = takes_all || env_now_ns() >= failure->due_ns;
+        failure->is_retried = takes_all || env_now_ns() >= failure->due_ns ||
+                              (sync->failures.count == 1 && overflow_of(sync));
         if (!failure->is_retried)
             continue;
         sync->has_staged |= gfid_equal(&entry->parent, &geo_staging); /* it may become empty */
@@ -384,7 +406,7 @@ static bool has_lost_cursor(const struct feed *feed)
 /* An allow-deletes releases one hold, and only for the losses that the administrator could see.
  * It is pending until release_spend, which follows
  *  - any COMMIT, so it covers no later hold;
- *  - a change of the primary's bricks or a later start of a journal, which may be a further loss;
+ *  - a change of the primary's bricks or a further loss of records, which may have cost files;
  *  - a restore of the secondary, which has forgotten that the release was used.
  * A session that was created again has no such setting, which is no consent. */
 static bool release_is_pending(const struct sync *sync)
@@ -471,10 +493,23 @@ static int deletes_decide(struct sync *sync, const struct feed *feed, bool is_em
     return 0;
 }
 
+/* A disk that is rolled back takes its journal and its ctimes along, and only the cursor shows that. */
+static bool may_be_rolled_back(const struct sync *sync, const struct feed *feed)
+{
+    for (const struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++)
+        if (brick->is_lost && !brick->error &&
+            (int64_t)(brick->since_ns / NS_PER_S) < sync->clean_s)
+            return sync->position && sync->has_lost_records;
+    return false;
+}
+
 static int comparison_begin(struct sync *sync, struct feed *feed)
 {
     sync->has_lost_records = feed_judge(feed, sync->why) == FEED_LOST;
     const bool is_emptied = has_emptied_set(sync, feed) || may_hide_loss(sync, feed);
+    const bool is_rolled_back = may_be_rolled_back(sync, feed);
+    const bool is_new_loss = sync->has_lost_records && sync->position &&
+                             sync->position_sequence == sync->sequence;
 
     feed_skip(feed);
     if (feed_judge(feed, sync->why) != FEED_COMPLETE)
@@ -484,8 +519,8 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
     sync->needs_comparison = sync->has_worked = sync->has_staged = true;
     sync->doubts_data |= sync->settings.restored_epoch > epoch_known(sync); /* ctimes went back */
     walk_push(sync, &gfid_root);
-    sync->doubts_data |= wants_omitted(sync);
-    if (bricks_have_changed(sync, feed) || has_journal_since_release(sync, feed))
+    sync->doubts_data |= wants_omitted(sync) || is_rolled_back;
+    if (is_new_loss || bricks_have_changed(sync, feed) || has_journal_since_release(sync, feed))
         release_spend(sync);
     return hidden_writes_find(sync) ?: deletes_decide(sync, feed, is_emptied);
 }
@@ -534,6 +569,7 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
         return ret;
     json_decref(sync->position);
     sync->position = TAKE(position);
+    sync->position_sequence = sync->sequence;
     sync->is_catching_up = is_catching_up;
     sync->clean_s = clean_s;
     sync->synced_s = is_synced ? began_s : sync->synced_s;
@@ -556,7 +592,7 @@ int sync_round(struct sync *sync)
 
     sync->error = 0;
     sync->has_worked = sync->has_walked = false;
-    sync->may_delete_unrecorded = sync->has_lost_records = false;
+    sync->may_delete_unrecorded = sync->has_lost_records = sync->has_lost_meanwhile = false;
     int ret = failures ? feed_open(sync->graph, sync->position, &feed) : -ENOMEM;
     ret = ret ?: round_prepare(sync, feed);
     const bool compares = sync->phase == SYNC_COMPARING;

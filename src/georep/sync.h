@@ -65,8 +65,9 @@ struct sync {
     json_t *position;
     gfid_t lineage;
     uint64_t sequence;
-    bool is_catching_up; /* a walk may have missed what was being moved */
-    int64_t synced_s;    /* every earlier change is there, or in `failures` */
+    uint64_t position_sequence; /* of the COMMIT at which the position was taken */
+    bool is_catching_up;        /* a walk may have missed what was being moved */
+    int64_t synced_s;           /* every earlier change is there, or in `failures` */
     struct map failures;
 
     /* What the secondary keeps. */
@@ -95,9 +96,10 @@ struct sync {
     struct fcond idle;
     struct budget jobs, bytes;
     bool has_staged, has_walked, has_worked, needs_comparison, may_delete_unrecorded;
-    bool has_lost_records; /* and so the primary may have lost blocks of sharded files */
-    uint64_t epoch;        /* of the primary, when it began */
-    int error;             /* that ends the round */
+    bool has_lost_records;   /* and so the primary may have lost blocks of sharded files */
+    bool has_lost_meanwhile; /* after the round had begun */
+    uint64_t epoch;          /* of the primary, when it began */
+    int error;               /* that ends the round */
 };
 
 /* saved: from sync_save, or NULL. */
@@ -130,7 +132,7 @@ enum name_flags {
 /* sync.c */
 /* Puts it on the list if ret is an error, and otherwise takes it off. name: "" for an inode. */
 void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int ret) nowait;
-/* Whether that inode is listed as a failure. */
+/* Whether that inode is listed as a failure, or may not have fitted on the list. */
 bool has_failed(const struct sync *sync, const gfid_t *gfid) nowait;
 /* The inode's attributes are to be copied before the round ends. */
 struct work *sync_touch(struct sync *sync, const gfid_t *gfid) nowait;
@@ -141,7 +143,9 @@ must_check int sync_hold(struct sync *sync);
 void removals_note(struct removals *removals, const struct journal_record *record) nowait;
 void removals_clear(struct removals *removals) nowait;
 /* For an inode that the primary lacks. Afterwards it may be destroyed unless deletes are held. */
-must_check int deletion_check(struct sync *sync, const gfid_t *gfid);
+must_check int deletion_check(struct sync *sync, const gfid_t *gfid, bool is_replaced);
+/* Looks whether the journals have lost records since the round began. */
+must_check int journals_confirm(struct sync *sync);
 /* The same for a block of a sharded file. */
 must_check int block_removal_check(struct sync *sync, const gfid_t *file, uint64_t number);
 
@@ -180,9 +184,13 @@ must_check int file_differs(struct sync *sync, const struct iatt *stat);
 /* From the primary, or into a translator's own directory. Not a reason to delete it. */
 bool inode_is_gone(struct sync *sync, const gfid_t *gfid);
 
-/* sync_shards.c. 1: the secondary has data in a block that the primary lacks. Deletes are then
- * held, unless a journal has recorded the block's removal. */
-must_check int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t remote_size);
+/* sync_shards.c. Both hold deletes and return -EPERM if the secondary may have the only copy of a
+ * block. The first is for a file that is about to be copied. 1: its writes need the second. */
+must_check int image_judge(struct sync *sync, const struct iatt *stat, uint64_t remote_size,
+                           bool *is_doubtful);
+/* data: what is to replace that range; NULL for a hole. */
+must_check int erasure_check(struct sync *sync, struct fd *fd, struct extent range,
+                             const uint8_t *data);
 bool may_have_blocks(const struct sync *sync, const struct iatt *stat, uint64_t remote_size) nowait;
 
 /* sync_walk.c */

@@ -9,7 +9,6 @@ enum {
     CHUNKS_AT_ONCE = 8,
     SENT_BLIND_MAX = 256 << 10, /* a longer range is compared first */
     SECTOR_BYTES = 512,
-    PAGE_BYTES = 4096,
 };
 
 struct copy {
@@ -19,8 +18,8 @@ struct copy {
     uint64_t remote_size; /* beyond it the secondary has nothing, not even partly written */
     uint64_t end;         /* of the file, as reads have found it */
     struct fgroup chunks;
-    bool has_written;
-    bool keeps_data; /* its holes may be lost blocks, of which the secondary has the only copies */
+    bool has_written, is_sharded;
+    bool is_guarded; /* its zeros may be lost blocks, of which the secondary has the only copies */
     bool only_compares, differs;
     int error;
 };
@@ -40,7 +39,7 @@ static int block_replace(struct copy *copy, uint64_t offset)
 
     if (start == offset)
         return 0;
-    if (copy->keeps_data)
+    if (copy->is_guarded)
         return -EIO;
     AUTO_FREE uint8_t *data = calloc(1, BITROT_BLOCK_BYTES);
     const struct geo_message request = {
@@ -68,8 +67,14 @@ static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, u
                                          .count = data ? 0 : bytes,
                                          .data = data,
                                          .bytes = data ? (uint32_t)bytes : 0 };
+    const struct extent overwritten = { offset, MIN(offset + bytes, copy->remote_size) };
+    int ret = copy->is_sharded && !data ? journals_confirm(copy->sync) : 0;
+    if (ret == 0 && (copy->is_guarded || (copy->is_sharded && copy->sync->has_lost_meanwhile)))
+        ret = erasure_check(copy->sync, copy->fd, overwritten, data);
+    if (ret < 0)
+        return ret;
     copy->has_written = true;
-    const int ret = link_call(copy->sync->link, GEO_WRITE, &request, NULL);
+    ret = link_call(copy->sync->link, GEO_WRITE, &request, NULL);
     if (ret != -EIO)
         return ret;
     return block_replace(copy, offset) ?: block_replace(copy, offset + bytes)
@@ -90,15 +95,6 @@ static enum block_kind kind_of(const uint8_t *data, size_t bytes, struct reader 
     if (reader_u64(sums, &sum) == 0 && sum == geo_block_sum(data, bytes, seed))
         return BLOCK_SAME;
     return without_trailing_zeros(data, bytes) > 0 ? BLOCK_DATA : BLOCK_ZEROS;
-}
-
-/* A write to a lost block brings it back, with zeros around the new bytes. */
-static bool may_erase(const struct copy *copy, uint64_t offset, const uint8_t *data, size_t bytes)
-{
-    for (size_t at = 0; at < bytes && offset + at < copy->remote_size; at += PAGE_BYTES)
-        if (without_trailing_zeros(data + at, MIN(bytes - at, PAGE_BYTES)) == 0)
-            return true;
-    return false;
 }
 
 /* A block that is the same may be from an attempt that never synced it. */
@@ -134,10 +130,7 @@ static int chunk_copy(const struct chunk *chunk)
                                                    request.stat.rdev);
         if (kind == run && at < chunk->bytes)
             continue;
-        if (run != BLOCK_SAME && copy->keeps_data &&
-            may_erase(copy, chunk->offset + start, data + start, at - start))
-            ret = -EPERM;
-        else if (run != BLOCK_SAME)
+        if (run != BLOCK_SAME)
             ret = range_send(copy, chunk->offset + start, run == BLOCK_DATA ? data + start : NULL,
                              at - start);
         run = kind;
@@ -179,7 +172,7 @@ static void extent_copy(struct copy *copy, struct extent extent)
     struct graph *graph = copy->sync->graph;
     const uint64_t end = MIN(extent.end, copy->stat.size);
     const bool is_long = end > extent.start && end - extent.start > SENT_BLIND_MAX;
-    const bool seeks = !copy->keeps_data && copy->stat.blocks * SECTOR_BYTES < copy->stat.size &&
+    const bool seeks = copy->stat.blocks * SECTOR_BYTES < copy->stat.size &&
                        (is_long || extent.end > end);
 
     for (uint64_t offset = extent.start; copy->error == 0 && offset < end;) {
@@ -222,17 +215,12 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
     copy->error = size_check(copy);
     if (copy->error < 0)
         return copy->error;
-    const bool is_sharded = may_have_blocks(copy->sync, &copy->stat, copy->remote_size);
     bool is_doubtful = work->is_doubtful || (remote->flags & GEO_IS_PARTIAL);
-    if (is_sharded && (is_doubtful || copy->sync->has_lost_records)) {
-        const int ret = lost_blocks_find(copy->sync, &copy->stat, copy->remote_size);
-        if (ret < 0 || (ret > 0 && copy->sync->holds_deletes))
-            return ret < 0 ? ret : -EPERM;
-        is_doubtful |= ret > 0;
-    }
-    copy->keeps_data = is_doubtful && is_sharded && copy->sync->holds_deletes;
-    if (copy->keeps_data && copy->stat.size < copy->remote_size)
-        return -EPERM; /* it may be being copied back */
+    const int guards = image_judge(copy->sync, &copy->stat, copy->remote_size, &is_doubtful);
+    if (guards < 0)
+        return guards;
+    copy->is_guarded = guards;
+    copy->is_sharded = may_have_blocks(copy->sync, &copy->stat, copy->remote_size);
     if (is_doubtful)
         extents_add(&extents, 0, UINT64_MAX);
     extents_merge(&extents, &work->extents);

@@ -113,6 +113,8 @@ static int removals_read(struct sync *sync, bool goes_back)
         return ret ?: -EHOSTDOWN;
     if (verdict == FEED_LOST) /* a release does not cover a further loss */
         sync->may_delete_unrecorded = false;
+    if (verdict == FEED_LOST && !goes_back)
+        sync->has_lost_records = sync->has_lost_meanwhile = true;
     removals->read_ns = began_ns;
     json_decref(removals->position);
     removals->position = feed_position(feed);
@@ -124,8 +126,7 @@ static int removals_read(struct sync *sync, bool goes_back)
 
 static bool is_decided(const struct sync *sync, uint64_t key)
 {
-    return sync->holds_deletes || sync->settings.ignores_deletes ||
-           is_recorded(&sync->removals, key);
+    return sync->holds_deletes || is_recorded(&sync->removals, key);
 }
 
 /* The primary has been seen to lack something. Jobs that wait here share one reading. */
@@ -155,10 +156,22 @@ static int absence_judge(struct sync *sync, uint64_t key, const char *what, cons
     return ret;
 }
 
-int deletion_check(struct sync *sync, const gfid_t *gfid)
+/* Under ignore-deletes the record may be long gone, so only a loss of records raises a doubt. */
+int deletion_check(struct sync *sync, const gfid_t *gfid, bool is_replaced)
 {
-    return (sync->holds_deletes ? 0 : failback_check_delete(sync, gfid))
-               ?: absence_judge(sync, key_of(gfid), "gfid", gfid);
+    const int ret = sync->holds_deletes ? 0 : failback_check_delete(sync, gfid);
+
+    if (ret < 0 || (sync->settings.ignores_deletes && !(is_replaced && sync->has_lost_records)))
+        return ret;
+    return absence_judge(sync, key_of(gfid), "gfid", gfid);
+}
+
+int journals_confirm(struct sync *sync)
+{
+    const uint64_t seen_ns = env_now_ns();
+    FLOCK(&sync->removals.reading);
+
+    return sync->removals.read_ns > seen_ns ? 0 : removals_read(sync, false);
 }
 
 int block_removal_check(struct sync *sync, const gfid_t *file, uint64_t number)

@@ -31,7 +31,7 @@ static int occupant_keep(struct sync *sync, const struct tree_entry *entry, cons
     ret = failback_stat(sync, &occupant.stat.gfid, &stat);
     if (ret != -ENOENT)
         return ret;
-    ret = deletion_check(sync, &occupant.stat.gfid);
+    ret = deletion_check(sync, &occupant.stat.gfid, true);
     if (ret < 0 || !sync->holds_deletes)
         return ret;
     gfid_format(&occupant.stat.gfid, text);
@@ -283,7 +283,7 @@ static int name_remove(struct sync *sync, const struct tree_entry *entry, unsign
     ret = failback_stat(sync, &remote.stat.gfid, &stat);
     if (ret != -ENOENT)
         return ret ?: name_withdraw(sync, entry, &stat, flags);
-    ret = deletion_check(sync, &remote.stat.gfid);
+    ret = deletion_check(sync, &remote.stat.gfid, false);
     if (ret < 0 || (!is_staged && (sync->settings.ignores_deletes || sync->holds_deletes)))
         return ret;
     if (geo_volume_epoch(sync->graph) != sync->epoch) /* the next round sees what has been lost */

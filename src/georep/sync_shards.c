@@ -2,11 +2,14 @@
 /* A block that the primary has lost reads as a hole, and no name is missing that would show it. */
 #include <inttypes.h>
 
+#include "fop/bitrot.h"
 #include "fop/shard_names.h"
+#include "georep/files.h"
 #include "georep/sync.h"
 
 enum {
-    BLOCK_BYTES_MIN = 4 << 20
+    BLOCK_BYTES_MIN = 4 << 20,
+    PAGE_BYTES = 4096,
 };
 
 bool may_have_blocks(const struct sync *sync, const struct iatt *stat, uint64_t remote_size)
@@ -27,8 +30,8 @@ static int block_exists(struct sync *sync, const gfid_t *file, uint64_t number)
     return ret == -ENOENT ? 0 : ret ?: 1;
 }
 
-/* Advances *offset to the secondary's next data, or to the end. An older agent
- * cannot tell. */
+/* Advances *offset to the secondary's next data, or to the end. -EOPNOTSUPP: an older agent cannot
+ * tell. */
 static int data_find(struct sync *sync, const gfid_t *file, uint64_t *offset, uint64_t end)
 {
     const struct geo_message request = {
@@ -37,18 +40,20 @@ static int data_find(struct sync *sync, const gfid_t *file, uint64_t *offset, ui
     GEO_MESSAGE reply = { 0 };
     const int ret = link_call(sync->link, GEO_SUMS, &request, &reply);
 
-    *offset = ret == 0 && (reply.flags & GEO_FINDS_DATA) ? MAX(reply.offset, *offset) : end;
-    return ret == -EINVAL ? 0 : ret;
+    if (ret == -EINVAL || (ret == 0 && !(reply.flags & GEO_FINDS_DATA)))
+        return -EOPNOTSUPP;
+    *offset = MAX(reply.offset, *offset);
+    return ret;
 }
 
-/* The primary lacks all blocks from offset to end. */
+/* The primary has nothing from offset to end. */
 static int gap_check(struct sync *sync, const gfid_t *file, uint64_t block_bytes, uint64_t offset,
                      uint64_t end, bool *has_found)
 {
     while (offset < end && !(*has_found && sync->holds_deletes)) {
         int ret = data_find(sync, file, &offset, end);
         if (ret < 0 || offset >= end)
-            return ret;
+            return ret == -EOPNOTSUPP ? 0 : ret;
         *has_found = true;
         ret = block_removal_check(sync, file, offset / block_bytes);
         if (ret < 0)
@@ -58,9 +63,12 @@ static int gap_check(struct sync *sync, const gfid_t *file, uint64_t block_bytes
     return 0;
 }
 
-int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t remote_size)
+/* 1: the secondary has data in a block that the primary lacks. Deletes are then held, unless a
+ * journal has recorded the block's removal. */
+static int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t remote_size)
 {
-    const uint64_t end = MIN(stat->size, remote_size);
+    /* A restored first block has an earlier size, which loses the blocks beyond it. */
+    const uint64_t end = sync->has_lost_records ? remote_size : MIN(stat->size, remote_size);
     uint64_t block_bytes = 0;
     bool has_found = false;
     int ret = end > BLOCK_BYTES_MIN ? tree_block_size(sync->graph, &stat->gfid, &block_bytes) : 0;
@@ -68,7 +76,7 @@ int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t remote
     if (ret < 0 || block_bytes < BLOCK_BYTES_MIN || block_bytes >= end)
         return ret;
     uint64_t gap = block_bytes; /* the first block is the file itself */
-    for (uint64_t at = gap; ret == 0 && at < end; at += block_bytes) {
+    for (uint64_t at = gap; ret == 0 && at < MIN(end, stat->size); at += block_bytes) {
         ret = sync->error ?: block_exists(sync, &stat->gfid, at / block_bytes);
         if (ret <= 0)
             continue;
@@ -76,4 +84,69 @@ int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t remote
         gap = at + block_bytes;
     }
     return ret ?: gap_check(sync, &stat->gfid, block_bytes, gap, end, &has_found) ?: has_found;
+}
+
+int image_judge(struct sync *sync, const struct iatt *stat, uint64_t remote_size, bool *is_doubtful)
+{
+    if (!may_have_blocks(sync, stat, remote_size))
+        return 0;
+    int ret = stat->size < remote_size ? journals_confirm(sync) : 0;
+    if (ret < 0 || !(*is_doubtful || sync->has_lost_records))
+        return ret;
+    ret = lost_blocks_find(sync, stat, remote_size);
+    if (ret < 0 || (ret > 0 && sync->holds_deletes))
+        return ret < 0 ? ret : -EPERM;
+    *is_doubtful |= ret > 0;
+    if (*is_doubtful && sync->holds_deletes && stat->size < remote_size)
+        return -EPERM; /* it may be being copied back */
+    return *is_doubtful && (sync->holds_deletes || sync->has_lost_records);
+}
+
+/* --- lost blocks that a write has brought back, with nothing around the new bytes -------------- */
+
+static int holes_check(struct sync *sync, struct fd *fd, struct extent range)
+{
+    const gfid_t *file = &fd->inode->gfid;
+    uint64_t block_bytes = 0;
+    bool has_found = false;
+    int ret = 0;
+
+    for (uint64_t at = range.start; ret == 0 && at < range.end && !sync->holds_deletes;) {
+        const uint64_t hole = geo_file_seek(fd, sync->graph, at, SEEK_FOR_HOLE, range.end);
+        if (hole >= range.end)
+            break;
+        at = MAX(geo_file_seek(fd, sync->graph, hole, SEEK_FOR_DATA, range.end), hole + 1);
+        ret = block_bytes ? 0 : tree_block_size(sync->graph, file, &block_bytes);
+        if (ret < 0 || block_bytes == 0)
+            return ret;
+        ret = gap_check(sync, file, block_bytes, MAX(hole, block_bytes), MIN(at, range.end),
+                        &has_found);
+    }
+    return ret;
+}
+
+static bool is_zero_page(const uint8_t *data, struct extent range, uint64_t at)
+{
+    return without_trailing_zeros(data + (at - range.start), MIN(range.end - at, PAGE_BYTES)) == 0;
+}
+
+static int zeros_check(struct sync *sync, const gfid_t *file, struct extent range,
+                       const uint8_t *data)
+{
+    for (uint64_t at = range.start, end; at < range.end; at = end + PAGE_BYTES) {
+        for (end = data ? at : range.end; end < range.end && is_zero_page(data, range, end);)
+            end = MIN(end + PAGE_BYTES, range.end);
+        const int ret = at < end ? data_find(sync, file, &at, end) : 0;
+        if (ret < 0 || at < end)
+            return ret < 0 && ret != -EOPNOTSUPP ? ret : -EPERM;
+    }
+    return 0;
+}
+
+/* Applications write zeros too, so only a hole begins a hold. */
+int erasure_check(struct sync *sync, struct fd *fd, struct extent range, const uint8_t *data)
+{
+    const int ret = holes_check(sync, fd, range);
+
+    return ret < 0 || !sync->holds_deletes ? ret : zeros_check(sync, &fd->inode->gfid, range, data);
 }

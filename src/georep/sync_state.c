@@ -78,7 +78,7 @@ void sync_load(struct sync *sync, const json_t *saved)
 
     if (json_is_object(position) && gfid_parse(field_text(saved, "lineage"), &sync->lineage) == 0)
         sync->position = json_incref(position);
-    sync->sequence = (uint64_t)field_number(saved, "sequence");
+    sync->sequence = sync->position_sequence = (uint64_t)field_number(saved, "sequence");
     sync->is_catching_up = command_truth(saved, "catching-up");
     sync->synced_s = field_number(saved, "synced");
     sync_failures_load(sync, json_object_get(saved, "failures"));

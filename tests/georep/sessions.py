@@ -31,11 +31,12 @@ UNCACHED = {f"performance.{name}": "off" for name in ("stat-prefetch", "quick-re
 
 
 class Pair:
-    def __init__(self, clinic, name, types=("distribute 1", "distribute 1"), options=None):
+    def __init__(self, clinic, name, types=("distribute 1", "distribute 1"), options=None,
+                 bricks=None):
         self.test, self.clinic, self.site, self.name = clinic.test, clinic, clinic.site, name
         self.random = random.Random(self.test.seed)
         options = {**UNCACHED, **(options or {})}
-        self.bricks = clinic.create(name, types[0], options).bricks
+        self.bricks = clinic.create(name, types[0], options, bricks).bricks
         self.far_bricks = self.site.create(name + "2", types[1], options)
         self.mounts = clinic.pool.mount(name, args=MOUNTING), self.site.mount(name + "2", MOUNTING)
         self.near, self.far = (mount.dir for mount in self.mounts)

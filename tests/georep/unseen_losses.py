@@ -13,6 +13,9 @@ import uuid
 import failback
 from sessions import Pair, backups, clinics, harness, sites
 
+import cluster
+import power
+
 MIB = 1 << 20
 TWO_BRICKS = "distribute 2", "distribute 1"
 AT_FDCWD, RENAME_EXCHANGE = -100, 2
@@ -173,6 +176,151 @@ def a_write_does_not_hide_the_loss_of_its_block(test, clinic):
     pair.end()
 
 
+def restore(pair, brick):
+    """From the copy BRICK.old."""
+    pair.clinic.here.gluster("volume", "stop", pair.name, "force")
+    shutil.rmtree(brick)
+    os.rename(brick + ".old", brick)
+    pair.clinic.here.gluster("volume", "start", pair.name)
+    pair.remount()
+
+
+def a_restored_brick_shortens_no_image(test, clinic):
+    pair = bare_pair(clinic, "o", ("distribute 1", "distribute 1"), backups.SHARDED)
+    brick, data = pair.bricks[0].dir, pair.random.randbytes(14 * MIB)
+    with open(pair.near + "/image", "wb", buffering=0) as file:
+        file.write(data[:6 * MIB])
+        os.fsync(file.fileno())
+        test.run(["cp", "-a", brick, brick + ".old"])
+        file.write(data[6 * MIB:])
+    pair.session.start().checkpoint()
+    restore(pair, brick)
+    pair.session.await_status("not permitted", "the image is listed")
+    test.check(pathlib.Path(pair.far, "image").read_bytes() == data, "the secondary keeps it")
+    pair.end()
+
+
+def a_brick_that_is_restored_during_a_copy_erases_nothing(test, clinic):
+    pair = bare_pair(clinic, "p", TWO_BRICKS, backups.SHARDED)
+    name, second = name_on(pair, pair.bricks[0], "image"), pair.bricks[1]
+    data = pair.random.randbytes(6 * MIB)
+    with open(f"{pair.near}/{name}", "wb", buffering=0) as file:
+        file.write(data)
+        os.fsync(file.fileno())
+        test.run(["cp", "-a", second.dir, second.dir + ".old"])
+        file.write(rest := pair.random.randbytes(74 * MIB))
+        pair.session.start().checkpoint()
+        pair.session.command("stop")
+        os.pwrite(file.fileno(), new := pair.random.randbytes(16 * MIB), 0)
+    pair.site.server.gluster("volume", "start", "p2", "force")  # causes a comparison
+    pair.session.command("config", "bandwidth-limit", "1024")
+    pair.session.command("start")
+    copy = pathlib.Path(pair.far_bricks[0].dir, name)
+    test.require(clinics.await_true(lambda: copy.read_bytes()[:99] == new[:99]), "it is copied")
+    clinics.unplug_disk(second)
+    os.rename(second.dir + ".old", second.dir)
+    clinic.here.gluster("volume", "start", "p", "force")
+    pair.session.await_status("not permitted", "the image is listed")
+    pair.remount()
+    test.check(pathlib.Path(pair.far, name).read_bytes()[16 * MIB:] == rest[10 * MIB:],
+               "the secondary keeps what was not overwritten")
+    pair.end()
+
+
+def ignore_deletes_notices_a_loss_without_a_position(test, clinic):
+    pair = bare_pair(clinic, "q")
+    file, brick = pathlib.Path(pair.near, "file"), pair.bricks[0].dir
+    file.write_text("old")
+    pair.session.start().command("config", "ignore-deletes", "true")
+    pair.session.checkpoint()
+    test.run(["cp", "-a", brick, brick + ".old"])
+    file.with_name("draft").write_text("the only copy")
+    file.with_name("draft").rename(file)
+    pair.session.checkpoint()
+    pair.session.command("stop")
+    restore(pair, brick)
+    pair.site.server.gluster("volume", "start", "q2", "force")  # the position no longer counts
+    pair.session.command("start")
+    pair.session.checkpoint()
+    pair.remount()
+    test.equal(sorted(path.read_text() for path in pathlib.Path(pair.far).iterdir()),
+               ["old", "the only copy"], "the secondary's files")
+    pair.end()
+
+
+def a_release_does_not_cover_a_later_rollback(test, clinic):
+    disk = power.Disk(clinic.here, 320)
+    pair = bare_pair(clinic, "r", ("distribute 1", "distribute 1"), None, [disk.brick("r")])
+
+    def image_copy(source, target):
+        clinic.here.gluster("volume", "stop", "r", "force")
+        cluster.unmount_disk(test, disk.dir)
+        test.run(["cp", "--sparse=always", source, target])
+        disk.mount()
+        clinic.here.gluster("volume", "start", "r")
+        pair.remount()
+
+    harness.write_text(pair.near + "/lost", "")
+    pair.session.start().checkpoint()
+    remove_from_brick(pair.bricks[0], pair.bricks[0].dir + "/lost")
+    compare_all(pair)
+    test.require(is_held(pair), "deletes are held")
+    image_copy(disk.image, disk.image + ".old")
+    harness.write_text(pair.near + "/later", "the only copy")
+    pair.session.checkpoint()
+    pair.session.command("stop")
+    pair.session.command("config", "allow-deletes", "now")
+    image_copy(disk.image + ".old", disk.image)
+    pair.session.command("start")
+    pair.session.checkpoint()
+    test.equal((is_held(pair), os.path.exists(pair.far_bricks[0].dir + "/later")), (True, True),
+               "the hold, and the file")
+    pair.end()
+
+
+def a_write_does_not_hide_that_a_restored_brick_lacks_its_block(test, clinic):
+    pair = bare_pair(clinic, "m", ("distribute 1", "distribute 1"), backups.SHARDED)
+    brick, data = pair.bricks[0].dir, pair.random.randbytes(12 * MIB)
+    pathlib.Path(pair.near, "image").write_bytes(data[:4 * MIB])
+    os.truncate(pair.near + "/image", len(data))
+    pair.session.start().checkpoint()
+    test.run(["cp", "-a", brick, brick + ".old"])
+    pathlib.Path(pair.near, "image").write_bytes(data)
+    pair.session.checkpoint()
+    pair.session.command("stop")
+    restore(pair, brick)
+    with open(pair.near + "/image", "r+b", buffering=0) as file:
+        for offset in 5 * MIB, 9 * MIB:
+            os.pwrite(file.fileno(), data[offset:offset + 4096], offset)
+    pair.session.command("start")
+    pair.session.await_status("not permitted", "the image is listed")
+    test.check(pathlib.Path(pair.far, "image").read_bytes() == data, "the secondary keeps it")
+    pair.end()
+
+
+def a_hold_lists_no_image_that_only_gains_data(test, clinic):
+    pair = bare_pair(clinic, "n", ("distribute 1", "distribute 1"), backups.SHARDED)
+    with open(pair.near + "/image", "wb", buffering=0) as file:
+        file.truncate(12 * MIB)
+        os.pwrite(file.fileno(), b"old", 5 * MIB)
+        harness.write_text(pair.near + "/lost", "")
+        pair.session.start().checkpoint()
+        remove_from_brick(pair.bricks[0], pair.bricks[0].dir + "/lost")
+        compare_all(pair)
+        test.require(is_held(pair), "deletes are held")
+        pair.session.command("config", "sync-acls", "false")
+        pair.session.checkpoint()
+        pair.session.command("stop")
+        os.pwrite(file.fileno(), b"new", 5 * MIB + 8192)
+    pair.session.command("config", "sync-acls", "true")
+    pair.session.command("start")
+    pair.session.checkpoint()
+    pair.remount()
+    test.check(pathlib.Path(pair.far, "image").read_bytes() ==
+               pathlib.Path(pair.near, "image").read_bytes(), "the secondary has the new data")
+    pair.end()
+
+
 def an_earlier_removal_does_not_explain_a_lost_block(test, clinic):
     pair = bare_pair(clinic, "l", ("distribute 1", "distribute 1"), backups.SHARDED)
     image, data = pathlib.Path(pair.near, "image"), pair.random.randbytes(12 * MIB)
@@ -316,6 +464,12 @@ def story(test):
         lost_blocks_hold_deletes_by_themselves,
         a_held_image_outlasts_any_change_until_it_is_copied_back,
         a_write_does_not_hide_the_loss_of_its_block,
+        a_write_does_not_hide_that_a_restored_brick_lacks_its_block,
+        a_hold_lists_no_image_that_only_gains_data,
+        a_restored_brick_shortens_no_image,
+        a_brick_that_is_restored_during_a_copy_erases_nothing,
+        ignore_deletes_notices_a_loss_without_a_position,
+        a_release_does_not_cover_a_later_rollback,
         an_earlier_removal_does_not_explain_a_lost_block,
         blocks_that_were_truncated_away_hold_nothing,
         ignore_deletes_keeps_a_lost_file_whose_name_is_reused,

@@ -175,23 +175,11 @@ static void volumes_compare(void *arg)
     }
 }
 
-/* A hold lists the sharded files that may have lost blocks, until it is released. */
-static bool only_holds_images(void)
-{
-    const struct failure *failure;
-
-    map_each(&session.failures, failure)
-        if (failure->error != -EPERM)
-            return false;
-    return session.holds_deletes && !allows_deletes_s && tree_has(primary, "features/shard");
-}
-
 void georep_await_checkpoint(void)
 {
     const int64_t checkpoint_s = env_wallclock().tv_sec;
 
-    for (unsigned i = 0; (only_holds_images() ? session.synced_s : session.clean_s) <= checkpoint_s;
-         i++) {
+    for (unsigned i = 0; session.clean_s <= checkpoint_s; i++) {
         if (i == CATCH_UP_S)
             wrong("geo-replication does not catch up: %zu failures", session.failures.count);
         sleep_ms(1000);
