@@ -50,6 +50,7 @@ struct call {
      * at most once and never waits for a connection. -ENOTCONN then means that the connection has
      * ended, and that the request may or may not have run. */
     bool fail_fast;
+    bool is_admitted; /* on a brick: no snapshot comes between (census_change_begin) */
     /* With fail_fast: -ENOTCONN on any connection but this one (xlator_link). 0: any. Pinning a
      * call to the connection that took an inodelk or entrylk ensures that it runs under that lock,
      * because bricks release those locks only after the connection has ended and drained. */

@@ -74,6 +74,12 @@ must_check int census_set_xattr(struct census *census, const gfid_t *dir, const 
  * until the file grows over them. */
 must_check int census_trim(struct census *census, struct inode *inode, uint64_t offset);
 
+/* For a translator whose own files must change together with the operation: a snapshot sees both
+ * changes or neither. Pass the call on, and end the change also after a failure. */
+must_check int census_change_begin(struct census *census, struct call *call, enum fop op,
+                                   const void *args);
+void census_change_end(struct census *census) nowait;
+
 /* Whether the brick has a vote in its replica set, or is in none. */
 bool census_is_filled(struct census *census) nowait;
 /* Grows whenever an inode is found to have come or gone without an operation: in a crash, or

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Where a brick has its block checksums (docs/spec/mortar-bitrot.md). features/bitrot-stub keeps
- * them, and storage/posix copies them into snapshots. */
+ * them, and storage/posix copies them into snapshots and the quarantine. */
 #pragma once
 
 #include <assert.h>
@@ -14,6 +14,7 @@
 
 #define SUMS_XATTR "trusted.bit-rot.mortar"
 #define SUMS_DIR_PREFIX "bitrot." /* and the generation, in .glusterfs/mortar */
+#define SUMS_KEPT_SUFFIX ".sums"  /* a table in the quarantine; its anchor has the inode 0 */
 #define SUMS_BAD_DIR "bad"
 #define SUMS_SALT_FILE "salt"
 #define SUMS_PROGRESS_FILE "progress" /* begins with the run */

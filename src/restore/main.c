@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "api/glfs-handles.h"
+#include "restore/checksums.h"
 
 enum {
     FIXED_ARGUMENTS = 5,
@@ -121,7 +122,7 @@ static int file_fill(const struct restore *restore, glfs_fd_t *to)
     if (from < 0)
         return -errno;
 
-    int ret = data_copy(from, to, st->st_size);
+    int ret = checksums_verify(from, restore->source) ?: data_copy(from, to, st->st_size);
     if (ret == 0) /* an ACL that the new file has inherited; it may have none */
         (void)glfs_fremovexattr(to, "system.posix_acl_access");
     if (ret == 0)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A snapshot keeps the checksums, so neither it, its clone nor a restore serves a bad block."""
+import concurrent.futures
 import errno
 import glob
 import os
@@ -10,6 +11,7 @@ from rot import BLOCK, flip, read, write
 
 import clinic as clinics
 import harness
+import power
 
 
 def take_snapshot(volume, name):
@@ -100,7 +102,31 @@ def known_damage_of_a_fragment_stays_known(test, clinic):
     volume.await_repaired()
 
 
+def a_write_during_the_copy_takes_no_checksums_from_it(test, clinic):
+    disk = power.Disk(clinic.here, 320)
+    brick = disk.brick("busy")
+    volume = rot.Volume(clinic, "b", "distribute 1", {"performance.write-behind": "off"},
+                        [brick]).enable()
+    for number in range(3000):  # so that the copy takes a while
+        os.mkdir(f"{volume.root}/d{number}")
+    files = volume.put(**{f"d{number * 10}/f": 2 * BLOCK for number in range(300)})
+    for name in files:
+        flip(f"{brick.dir}/{name}", 5)
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        taking = threads.submit(clinic.here.gluster, "snapshot", "create", "busy", "b", "no-timestamp")
+        for name in files:
+            write(f"{volume.root}/{name}", b"n" * BLOCK)
+        taking.result()
+    clinic.here.gluster("snapshot", "activate", "busy")
+    mount = clinic.pool.mount("snaps/busy/b", args=rot.UNCACHED)
+    paths = [f"{mount.dir}/{name}" for name in files]
+    outcomes = {harness.errno_of(read, path, 0, 9) or read(path, 0, 9) for path in paths}
+    test.equal(outcomes - {errno.EIO, b"n" * 9}, set(), "what is neither new nor an error")
+    mount.umount()
+
+
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         damage_stays_visible, replicas_repair_it_after_a_restore,
-        known_damage_of_a_fragment_stays_known]), __doc__, clinics.add_arguments)
+        known_damage_of_a_fragment_stays_known,
+        a_write_during_the_copy_takes_no_checksums_from_it]), __doc__, clinics.add_arguments)

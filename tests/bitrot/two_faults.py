@@ -68,6 +68,48 @@ def a_full_disk_hides_no_damage(test, clinic):
     volume.delete()
 
 
+def a_write_that_finds_no_room_keeps_the_checksums(test, clinic):
+    disk = small_disk(clinic)
+    brick = disk.brick("reserved")
+    volume = rot.Volume(clinic, "reserved", "distribute 1", {"performance.write-behind": "off"},
+                        [brick]).enable()
+    files = volume.put(rotten=SIZE, good=SIZE)
+    flip(brick.dir + "/rotten", BLOCK + 9)
+    volume.gluster("set", "storage.reserve", "99")
+    volume.await_true(lambda: harness.errno_of(write, volume.root + "/new", b"x"), "it is full")
+    for name in files:
+        test.equal(harness.errno_of(write, f"{volume.root}/{name}", b"n" * 6 * BLOCK), errno.ENOSPC,
+                   "a write that covers the file")
+    volume.gluster("set", "storage.reserve", "0")
+    volume.await_signed()
+    test.equal({name: rot.contents_or_errno(f"{volume.root}/{name}") for name in files},
+               {"rotten": errno.EIO, "good": files["good"]}, "the files")
+    volume.delete()
+
+
+def the_quarantine_restores_no_rot(test, clinic):
+    volume = rot.Volume(clinic, "aside", "replica 3").enable()
+    files = volume.put(good=SIZE, tiny=9, rotten=SIZE, small=9, grown=BLOCK)
+    away = volume.bricks[1]
+    for name in "rotten", "small":
+        flip(f"{away.dir}/{name}", 5)
+    os.truncate(away.dir + "/grown", SIZE)
+    clinics.unplug_disk(away)
+    for name in files:
+        os.unlink(f"{volume.root}/{name}")
+    volume.bring_back(away)
+    volume.await_true(lambda: os.listdir(away.dir) == [".glusterfs"], "the files are set aside")
+    volume.scrub()  # it removes the tables of files that are gone
+    result = clinic.here.try_gluster("volume", "heal", "aside", "quarantine", "restore", "/")
+    test.equal((result.status, result.text.count("Input/output error")), (1, 3), result.text)
+    volume.remount()
+    test.check({name: read(f"{volume.root}/{name}") for name in os.listdir(volume.root)} ==
+               {name: files[name] for name in ("good", "tiny")}, "only the good files are back")
+    volume.gluster("heal", "quarantine", "purge", "/")
+    test.equal(os.listdir(away.dir + "/.glusterfs/mortar/quarantine"), [], "after the purge")
+    volume.delete()
+
+
 def a_full_btrfs_drops_no_checksums(test, clinic):
     """There even a slot cannot be overwritten."""
     image, disk = test.fresh_dir("btrfs") + "/image", clinic.here.dir + "/btrfs"
@@ -337,4 +379,5 @@ if __name__ == "__main__":
         a_change_at_a_damaged_end_leaves_it_repairable, a_bad_block_outlasts_a_disabled_heal,
         a_cut_loses_no_unsigned_end, a_damaged_brick_that_dies_in_a_write_is_repaired,
         a_restored_file_keeps_its_checksums_in_a_power_cut, a_full_btrfs_drops_no_checksums,
+        a_write_that_finds_no_room_keeps_the_checksums, the_quarantine_restores_no_rot,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)

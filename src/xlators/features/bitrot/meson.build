@@ -10,6 +10,7 @@ xlator_sources += files(
     'size.c',
     'splice.c',
     'sums.c',
+    'taken.c',
     'unsign.c',
     'verify.c',
     'watched.c')

@@ -19,15 +19,15 @@ static int64_t last_missing(struct bitrot *bitrot, struct inode *inode, uint64_t
                             uint64_t end)
 {
     const uint64_t of_zeros = slot_of_data("", 0);
-    uint64_t slots[CHUNK_BLOCKS], last = 0;
+    uint64_t slots[SCAN_BLOCKS], last = 0;
     struct watched *watched = NULL;
     int count = watched_enter(bitrot, inode, &watched);
 
     if (count != 0)
         return count == -ENOENT ? 0 : count;
-    for (count = CHUNK_BLOCKS; count == CHUNK_BLOCKS && first < end;
-         first = sums_skip(&watched->sums, first + CHUNK_BLOCKS)) {
-        count = sums_get(&watched->sums, first, (unsigned)MIN(end - first, CHUNK_BLOCKS), slots);
+    end = MIN(end, MAX(watched->sums.length, 1));
+    for (; count >= 0 && first < end; first = sums_skip(&watched->sums, first + SCAN_BLOCKS)) {
+        count = sums_get(&watched->sums, first, (unsigned)MIN(end - first, SCAN_BLOCKS), slots);
         for (int i = 0; i < count; i++)
             if (slot_state(slots[i]) >= SLOT_SIGNED && slots[i] != of_zeros)
                 last = first + (uint64_t)i + 1;

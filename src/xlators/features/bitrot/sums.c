@@ -99,8 +99,8 @@ int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *
 
 uint64_t sums_skip(const struct sums *sums, uint64_t block)
 {
-    if (sums->length <= MAX(block, SIGNED_HOLES_MAX) || block % SCAN_BLOCKS >= CHUNK_BLOCKS)
-        return block; /* only a longer table can have large holes, and it is asked now and then */
+    if (sums->length <= MAX(block, SIGNED_HOLES_MAX))
+        return block; /* only a longer table has large holes */
     const int64_t data = env_lseek(sums->fd, (int64_t)offset_of(block), SEEK_DATA);
     if (data < 0)
         return data == -ENXIO ? sums->length : block;

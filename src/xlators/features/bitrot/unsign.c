@@ -17,6 +17,7 @@ struct change {
     bool may_split_bad; /* it is a part of a heal, a rollback or a replacement of whole blocks */
     bool ends_file;
     bool has_bad; /* among its blocks */
+    struct taken taken;
 };
 
 /* Reaching the end of the file is not enough: the disk may have cut off the rest of the block. */
@@ -153,7 +154,7 @@ static int edges_judge(struct bitrot *bitrot, struct backing *backing, const str
 /* On a full disk, only a change that keeps no byte may drop the checksums of the whole file. */
 static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
-    const struct change *change = arg;
+    struct change *change = arg;
     const struct extent *extent = &change->extent;
     const struct sums before = *backing->sums;
 
@@ -164,7 +165,7 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
     const int is_damaged = edges_judge(bitrot, backing, change);
     if (is_damaged < 0)
         return is_damaged;
-    int ret = slots_condemn_cut(bitrot, backing, extent)
+    int ret = slots_condemn_cut(bitrot, backing, extent) ?: taken_note(bitrot, backing, &change->taken, extent)
                   ?: slots_edit(backing, extent, slot_unsigned);
     if (ret >= 0 && extent->end == UINT64_MAX)
         sums_trim(backing->sums, blocks_up_to(extent->start));
@@ -272,7 +273,7 @@ static int change_begin(struct bitrot *bitrot, enum fop op, const struct written
         ret = watched_enter(bitrot, written->inode, ret_watched);
         if (ret != 0)
             return ret;
-        const struct watched *watched = *ret_watched;
+        const struct watched *watched = change->taken.watched = *ret_watched;
         const bool resizes = may_resize(&watched->sums, written);
         change->extent = written->extent;
         change->has_bad = false;
@@ -293,11 +294,63 @@ static int change_begin(struct bitrot *bitrot, enum fop op, const struct written
     }
 }
 
-int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
-                  void *reply, struct written *written)
+/* Other errors may come after a part of the change. */
+static bool has_done_nothing(enum fop op, int error)
+{
+    if (error == -ENOSPC || error == -EDQUOT)
+        return op == FOP_WRITEV || op == FOP_TRUNCATE || op == FOP_FTRUNCATE;
+    return op != FOP_PUT && (error == -EPERM || error == -EACCES || error == -EBADF ||
+                             error == -EINVAL || error == -EOPNOTSUPP || error == -EFBIG);
+}
+
+/* Runs under the shared lock. Returns whether some blocks may be as they were. */
+static bool outcome_note(struct bitrot *bitrot, struct watched *watched, struct change *change,
+                         enum fop op, const struct written *written, int ret)
+{
+    const bool zeroes = ret < 0 && (op == FOP_ZEROFILL || op == FOP_DISCARD);
+    struct extent changed = change->extent;
+
+    if (change->keeps_data || has_done_nothing(op, ret))
+        changed.end = changed.start;
+    else if (ret >= 0 && (op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE) &&
+             changed.end != UINT64_MAX && !written->appends)
+        changed.end = changed.start + (uint64_t)ret;
+    if (zeroes && changed.start < changed.end)
+        change->taken.zeroed = changed;
+    taken_outdate(bitrot, watched, &changed, zeroes ? &change->taken : NULL);
+    return zeroes || changed.end < change->extent.end;
+}
+
+static int change_run(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
+                      void *reply, const struct written *written, struct change *change)
 {
     struct xlator *child = first_child(bitrot->xl);
     struct watched *watched = NULL;
+    int ret = change_begin(bitrot, op, written, change, &watched);
+    bool has_kept = ret < 0 && ret != -ENOENT;
+
+    if (ret == -ENOENT) {
+        ret = fop_call(child, call, op, args, reply);
+    } else if (ret == 0) {
+        ret = fop_call(child, call, op, args, reply);
+        has_kept = outcome_note(bitrot, watched, change, op, written, ret);
+        const uint64_t now_ns = env_now_ns();
+        if (!watched->noted_ns || now_ns - watched->noted_ns > NOTE_EVERY_MS * NS_PER_MS) {
+            watched->noted_ns = now_ns;
+            signer_note(bitrot, &written->inode->gfid);
+        }
+        watched_leave(bitrot, watched);
+    }
+    if (has_kept && change->taken.slots) /* on a disk without any room they stay unsigned */
+        (void)!watched_run(bitrot, written->inode, taken_return, &change->taken);
+    taken_fini(bitrot, &change->taken);
+    return ret;
+}
+
+/* A snapshot must copy the checksums together with the data that they describe. */
+int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
+                  void *reply, struct written *written)
+{
     const struct dict *xdata = *fop_args_xdata(op, args);
     const bool keeps_bad = dict_get(xdata, BITROT_AS_STORED_KEY);
     struct change change = { .may_split_bad = !call->client || call->pid == PID_SELF_HEAL ||
@@ -306,17 +359,11 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
                                           dict_get(xdata, BITROT_ENDS_FILE_KEY) };
 
     if (written->extent.start >= written->extent.end)
-        return fop_call(child, call, op, args, reply);
-    int ret = change_begin(bitrot, op, written, &change, &watched);
-    if (ret != 0)
-        return ret == -ENOENT ? fop_call(child, call, op, args, reply) : ret;
-    ret = fop_call(child, call, op, args, reply);
-    const uint64_t now_ns = env_now_ns();
-    if (!watched->noted_ns || now_ns - watched->noted_ns > NOTE_EVERY_MS * NS_PER_MS) {
-        watched->noted_ns = now_ns;
-        signer_note(bitrot, &written->inode->gfid);
-    }
-    watched_leave(bitrot, watched);
+        return fop_call(first_child(bitrot->xl), call, op, args, reply);
+    struct call admitted = *call;
+    const int ret = census_change_begin(bitrot->census, &admitted, op, args)
+                        ?: change_run(bitrot, &admitted, op, args, reply, written, &change);
+    census_change_end(bitrot->census);
     if (ret < 0 || !change.has_bad || written->appends || op == FOP_PUT || keeps_bad)
         return ret;
     if (op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE)

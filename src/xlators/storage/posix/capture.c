@@ -113,7 +113,7 @@ static void rename_note(struct capture *capture, const struct rename_args *in)
 static int change_admit(struct posix *posix, struct call *call, enum fop op, const void *args)
 {
     posix->capture.changing++;
-    if (posix->capture.phase < CAPTURE_HELD)
+    if (posix->capture.phase < CAPTURE_HELD || call->is_admitted)
         return 0;
     if (!fiber_self())
         return -EINPROGRESS;

@@ -30,7 +30,9 @@ must_check int new_handle_symlink(const struct new_brick *brick, const gfid_t *g
 /* Does nothing if a file has been copied before. -ENOSPC: less than 1% of the disk is free. */
 must_check int new_inode_copy(const struct new_brick *brick, const gfid_t *gfid,
                               const struct object *from);
-/* capture_sums.c. st: of the original. to: the copy, with its xattrs. */
+/* capture_sums.c, for the entry `name` of the quarantine. root: the brick's. */
+must_check int kept_sums_copy(int root, const struct stat *st, int dir, const char *name);
+/* st: of the original. to: the copy, with its xattrs. */
 must_check int new_sums_copy(const struct new_brick *brick, const gfid_t *gfid,
                              const struct stat *st, int to);
 /* Removes the copy of a file that has no name. */

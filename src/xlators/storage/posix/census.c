@@ -13,6 +13,7 @@
 #include "fop/quota.h"
 #include "fop/shard_names.h"
 #include "graph/fop_call.h"
+#include "xlators/storage/posix/capture.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/xattr.h"
 
@@ -377,6 +378,20 @@ int census_trim(struct census *census, struct inode *inode, uint64_t offset)
         return -ENOMEM;
     CHANGES_ALONE(node);
     return job_run(census, &(struct job){ .work = trim_work, .in = &offset, .out = inode });
+}
+
+int census_change_begin(struct census *census, struct call *call, enum fop op, const void *args)
+{
+    assert(!call->is_admitted);
+    const int ret = capture_enter(census_posix(census), call, op, args);
+
+    call->is_admitted = ret == 0;
+    return ret;
+}
+
+void census_change_end(struct census *census)
+{
+    capture_leave(census_posix(census));
 }
 
 static int batch_add(const char *name, void *arg)

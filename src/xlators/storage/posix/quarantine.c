@@ -9,6 +9,8 @@
 #include <stdlib.h>
 
 #include "core/env_fs.h"
+#include "graph/sums_format.h"
+#include "xlators/storage/posix/capture_inode.h"
 
 enum {
     ENTRIES_MAX = 500000,
@@ -191,19 +193,14 @@ static int space_read(struct posix *posix, struct space *ret_space)
     return 0;
 }
 
-static uint64_t wallclock_ns(void)
-{
-    struct timespec now = env_wallclock();
-
-    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
-}
-
 void quarantine_drop_locked(struct quarantine *quarantine, struct quarantine_entry *entry)
 {
-    char text[QUARANTINE_NAME_SIZE];
+    char text[QUARANTINE_NAME_SIZE], sums[SUMS_PATH_SIZE];
 
     assert(quarantine->dir >= 0);
     quarantine_name_format(&entry->name, text);
+    snprintf(sums, sizeof(sums), "%s" SUMS_KEPT_SUFFIX, text);
+    best_effort(env_unlinkat(quarantine->dir, sums, 0)); /* most entries have none */
     best_effort(env_unlinkat(quarantine->dir, text, 0)); /* the next start finds what stays */
     entry_forget(quarantine, entry);
 }
@@ -299,7 +296,7 @@ static int directory_make(struct posix *posix)
 }
 
 int quarantine_add(struct posix *posix, int dir, const char *name, enum quarantine_reason reason,
-                   const struct stat *st)
+                   const struct stat *st, const struct stat *original)
 {
     QUARANTINE_HELD quarantine = quarantine_lock(posix);
     AUTO_FREE struct quarantine_entry *entry = malloc(sizeof(*entry));
@@ -317,6 +314,8 @@ int quarantine_add(struct posix *posix, int dir, const char *name, enum quaranti
     ret = env_rename_noreplace(dir, name, quarantine->dir, text);
     if (ret < 0)
         return ret;
+    if (S_ISREG(st->st_mode)) /* without them it is restored unchecked */
+        best_effort(kept_sums_copy(posix->root_fd, original, quarantine->dir, text));
     entry_append(quarantine, TAKE(entry));
     trim_locked(posix, 0);
     return 0;

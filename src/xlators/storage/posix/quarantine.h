@@ -51,9 +51,11 @@ void quarantine_drop_locked(struct quarantine *quarantine, struct quarantine_ent
 
 /* Whether something of this size would be kept. is_new: it does not occupy the disk yet. */
 bool quarantine_fits(struct posix *posix, const struct stat *st, bool is_new);
-/* Renames a file into the quarantine. Older entries make way for it. */
+/* Renames a file into the quarantine. Older entries make way for it. original: of the
+ * file in the volume, of which this one may be a copy. */
 must_check int quarantine_add(struct posix *posix, int dir, const char *name,
-                              enum quarantine_reason reason, const struct stat *st);
+                              enum quarantine_reason reason, const struct stat *st,
+                              const struct stat *original);
 /* Drops what is too old or too much, and leaves the disk `wanted_bytes` more than its margin.
  * Returns whether it dropped anything. */
 bool quarantine_trim(struct posix *posix, uint64_t wanted_bytes);

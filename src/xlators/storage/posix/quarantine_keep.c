@@ -197,7 +197,7 @@ static int copy_keep(struct posix *posix, const struct object *file, const struc
     if (ret == 0)
         ret = env_fstat(to, &copied);
     if (ret == 0)
-        ret = quarantine_add(posix, posix->unlink_fd, name, reason, &copied);
+        ret = quarantine_add(posix, posix->unlink_fd, name, reason, &copied, st);
     if (ret == 0)
         return env_fsync(posix->quarantine->dir, false);
     best_effort(env_unlinkat(posix->unlink_fd, name, 0)); /* or at the next start */
@@ -229,7 +229,7 @@ bool quarantine_take(struct posix *posix, const struct call *call,
         ret = copy_keep(posix, &object, st, path, QUARANTINE_REMOVED);
     } else if (quarantine_fits(posix, st, false)) {
         origin_write(&object, path);
-        ret = quarantine_add(posix, place->dir, place->name, QUARANTINE_REMOVED, st);
+        ret = quarantine_add(posix, place->dir, place->name, QUARANTINE_REMOVED, st, st);
     }
     if (ret < 0)
         log_not_kept(posix, ret, path);
