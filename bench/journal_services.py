@@ -25,7 +25,7 @@ import sites
 MIB = 1 << 20
 BATCH_FILES, FILE_BYTES = 100, 4096
 LARGE_MIB = 512
-SCRUB_MIB = 4  # that a scrub has in flight
+SCRUB_MIB = 8  # that a scrub has in flight
 PROXY_PORT, ONE_WAY_S = 2222, 0.05
 LIMIT_S = 900
 

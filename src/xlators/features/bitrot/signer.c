@@ -9,8 +9,12 @@ enum {
     QUEUE_MAX = 200000,
     REST_MIN_MS = 20,
     PERCENT = 100,
+    STEP_CHUNKS = 8,
+    CHUNKS_AT_ONCE = 2,  /* so that the disk reads on while the end of one is hashed */
     HOLE_SCANS_MAX = 32, /* while the file is locked */
 };
+
+static_assert(SCAN_BLOCKS % (STEP_CHUNKS * CHUNK_BLOCKS) == 0, "steps reach each scan's start");
 
 struct pass {
     struct bitrot *bitrot;
@@ -245,7 +249,44 @@ static int pass_end(struct bitrot *bitrot, struct backing *backing, void *arg)
     return sums_settle(backing) ?: sums_record_size(backing);
 }
 
-/* Does a long hole or one chunk. */
+struct verifying {
+    const struct pass *pass;
+    uint64_t first;
+    int ret;
+};
+
+static void verify_run(void *arg)
+{
+    struct verifying *one = arg;
+
+    one->ret = chunk_verify(one->pass->bitrot, one->pass->inode, one->pass->fd, one->first,
+                            CHUNK_BLOCKS);
+}
+
+/* A bad block is no failure here: it has been recorded. */
+static int chunks_verify(const struct pass *pass, uint64_t first, uint64_t end)
+{
+    struct verifying all[STEP_CHUNKS];
+    struct fgroup group;
+    unsigned count = 0;
+
+    fgroup_init(&group, CHUNKS_AT_ONCE);
+    for (; first < end; first += CHUNK_BLOCKS, count++) {
+        assert(count < STEP_CHUNKS);
+        all[count] = (struct verifying){ pass, first, 0 };
+        if (first + CHUNK_BLOCKS >= pass->blocks ||
+            fgroup_start(&group, "verify", verify_run, &all[count]) < 0)
+            verify_run(&all[count]);
+    }
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    for (unsigned i = 0; i < count; i++)
+        if (all[i].ret < 0 && all[i].ret != -EIO)
+            return all[i].ret;
+    return 0;
+}
+
+/* Does a long hole or a few chunks. */
 static int pass_step(struct pass *pass)
 {
     const uint64_t first = pass->next;
@@ -257,10 +298,12 @@ static int pass_step(struct pass *pass)
     }
     if (pass->next > first)
         return 0;
-    pass->next += CHUNK_BLOCKS;
+    pass->next = MIN(first + STEP_CHUNKS * CHUNK_BLOCKS, pass->blocks);
     if (pass->flags & PASS_VERIFIES)
-        ret = chunk_verify(pass->bitrot, pass->inode, pass->fd, first, CHUNK_BLOCKS);
-    return ret >= 0 || ret == -EIO ? chunk_sign(pass, first) : ret;
+        ret = chunks_verify(pass, first, pass->next);
+    for (uint64_t at = first; ret >= 0 && at < pass->next; at += CHUNK_BLOCKS)
+        ret = chunk_sign(pass, at);
+    return ret;
 }
 
 static int chunks_pass(struct pass *pass)
