@@ -34,7 +34,7 @@ int geo_file_read(struct fd *fd, struct graph *graph, uint64_t offset, void *dat
     return ret < 0 ? ret : (int)done;
 }
 
-uint64_t geo_file_seek(struct fd *fd, struct graph *graph, uint64_t offset, enum geo_seek what,
+uint64_t geo_file_seek(struct fd *fd, struct graph *graph, uint64_t offset, enum seek_what what,
                        uint64_t fallback)
 {
     struct seek_reply out = { 0 };

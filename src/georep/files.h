@@ -2,6 +2,7 @@
 /* Data and xattrs of a volume's files, for both sides. */
 #pragma once
 
+#include "fop/holes.h"
 #include "journal/tree.h"
 
 /* An anonymous descriptor. NULL: no memory. */
@@ -9,12 +10,8 @@ struct fd *geo_file_of(struct graph *graph, const gfid_t *gfid);
 /* Returns the number of bytes, which is smaller only at the end of the file. */
 must_check int geo_file_read(struct fd *fd, struct graph *graph, uint64_t offset, void *data,
                              uint32_t bytes);
-enum geo_seek {
-    SEEK_FOR_DATA,
-    SEEK_FOR_HOLE
-};
 /* UINT64_MAX: there is none. Returns `fallback` if the volume cannot tell. */
-uint64_t geo_file_seek(struct fd *fd, struct graph *graph, uint64_t offset, enum geo_seek what,
+uint64_t geo_file_seek(struct fd *fd, struct graph *graph, uint64_t offset, enum seek_what what,
                        uint64_t fallback);
 /* name NULL: all of them. *ret_xattrs may be NULL if there are none. */
 must_check int geo_file_xattrs(struct graph *graph, const gfid_t *gfid, const char *name,

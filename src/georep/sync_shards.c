@@ -2,7 +2,6 @@
 /* A block that the primary has lost reads as a hole, and no name is missing that would show it. */
 #include <inttypes.h>
 
-#include "fop/bitrot.h"
 #include "fop/shard_names.h"
 #include "georep/files.h"
 #include "georep/sync.h"
@@ -125,16 +124,13 @@ static int holes_check(struct sync *sync, struct fd *fd, struct extent range)
     return ret;
 }
 
-static bool is_zero_page(const uint8_t *data, struct extent range, uint64_t at)
-{
-    return without_trailing_zeros(data + (at - range.start), MIN(range.end - at, PAGE_BYTES)) == 0;
-}
-
 static int zeros_check(struct sync *sync, const gfid_t *file, struct extent range,
                        const uint8_t *data)
 {
     for (uint64_t at = range.start, end; at < range.end; at = end + PAGE_BYTES) {
-        for (end = data ? at : range.end; end < range.end && is_zero_page(data, range, end);)
+        for (end = data ? at : range.end;
+             end < range.end &&
+             is_zeros(data + (end - range.start), MIN(range.end - end, PAGE_BYTES));)
             end = MIN(end + PAGE_BYTES, range.end);
         const int ret = at < end ? data_find(sync, file, &at, end) : 0;
         if (ret < 0 || at < end)

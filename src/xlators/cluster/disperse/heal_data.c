@@ -9,6 +9,7 @@
 
 #include "cluster/heal_daemon.h"
 #include "fop/cluster_keys.h"
+#include "fop/holes.h"
 #include "xlators/cluster/disperse/stripes.h"
 
 #define LARGE_FILE_BYTES (UINT64_C(16) << 20)
@@ -70,11 +71,6 @@ static int reset(struct heal *heal, struct disperse_burst *burst, brick_set sink
     if (ret == 0)
         burst->healing |= sinks;
     return ret;
-}
-
-static bool is_zeros(const uint8_t *bytes, size_t count)
-{
-    return bytes[0] == 0 && memcmp(bytes, bytes + 1, count - 1) == 0;
 }
 
 static int write_run(struct heal *heal, const struct disperse *disperse, brick_set sinks,

@@ -9,6 +9,7 @@
 
 #include "core/env.h"
 #include "fop/cluster_keys.h"
+#include "fop/holes.h"
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/heal_job.h"
 
@@ -18,7 +19,6 @@ enum {
     WINDOW = 4 << 20,
     SMALL_FILE = 128 * 1024, /* copied whole, under one lock */
     LARGE_FILE = 1 << 20,    /* above this, only a few files are copied at a time */
-    SEEK_FOR_DATA = 0,
 };
 
 struct copy {
@@ -133,11 +133,6 @@ static uint64_t next_data(const struct copy *copy, uint64_t offset)
 
 /* --- copying ---------------------------------------------------------------------------------- */
 
-static bool is_zero(const char *data, size_t bytes)
-{
-    return data[0] == 0 && memcmp(data, data + 1, bytes - 1) == 0;
-}
-
 static int extent_write(const struct copy *copy, uint64_t offset, char *data, uint32_t bytes)
 {
     struct heal *heal = copy->heal;
@@ -170,8 +165,8 @@ static int segment_store(const struct copy *copy, uint64_t offset, char *data, u
     if (!copy->is_sparse) /* a preallocated file stays so */
         return extent_write(copy, offset, data, bytes);
     for (uint32_t start = 0, end = 0; start < bytes && ret == 0; start = end) {
-        bool is_hole = is_zero(data + start, MIN(PAGE, bytes - start));
-        while (end < bytes && is_zero(data + end, MIN(PAGE, bytes - end)) == is_hole)
+        bool is_hole = is_zeros(data + start, MIN(PAGE, bytes - start));
+        while (end < bytes && is_zeros(data + end, MIN(PAGE, bytes - end)) == is_hole)
             end = MIN(end + PAGE, bytes);
         ret = (is_hole ? extent_punch : extent_write)(copy, offset + start, data + start,
                                                       end - start);

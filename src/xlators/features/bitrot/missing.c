@@ -6,10 +6,10 @@
 #include <errno.h>
 
 #include "fop/fop_codec.h"
+#include "fop/holes.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
-    SEEK_FOR_DATA = 0,
     SEEK_TRIES_MAX = 3,
 };
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/holes.h"
 #include "graph/own_files.h"
 #include "xlators/features/bitrot/bitrot.h"
 
@@ -61,7 +62,7 @@ static bool may_have_zeroed(const struct backing *backing, const struct taken *t
     return start < taken->zeroed.end &&
            (start < taken->zeroed.start ||
             file_read_at(backing->fd, sector, sizeof(sector), start) < 0 ||
-            without_trailing_zeros(sector, sizeof(sector)) == 0);
+            is_zeros(sector, sizeof(sector)));
 }
 
 int taken_return(struct bitrot *bitrot, struct backing *backing, void *arg)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "fop/fop_codec.h"
+#include "fop/holes.h"
 #include "fop/rename_flags.h"
 #include "graph/fanout.h"
 
@@ -15,7 +16,6 @@ enum {
     COPY_BYTES_MIN = 4096,
     PREPAY_BYTES = 1 << 20, /* or so many writes of up to that size */
     PREPAY_WRITES = 4,
-    SEEK_FOR_HOLE = 1, /* as on the wire */
 };
 
 struct request {

@@ -64,7 +64,7 @@ void rot_note(struct fragment *fragment, uint64_t offset, uint64_t bytes)
 }
 
 /* A block becomes good when one plain write covers it, or all that the fragment has of it. */
-static int block_rewrite(const struct fragment *fragment, uint64_t offset, uint64_t length)
+static int block_acquit(const struct fragment *fragment, uint64_t offset, uint64_t length)
 {
     AUTO(dict) xdata = dict_new();
     AUTO(fd) fd = fd_anonymous(fragment->inode);
@@ -91,6 +91,6 @@ void rot_clear(const struct fragment *fragment, uint64_t length)
                       BITROT_BLOCK_BYTES;
         for (; at < length && MIN(at + BITROT_BLOCK_BYTES, length) <= range->end;
              at += BITROT_BLOCK_BYTES)
-            (void)!block_rewrite(fragment, at, length); /* it stays bad */
+            (void)!block_acquit(fragment, at, length); /* it stays bad */
     }
 }

@@ -16,6 +16,7 @@
 #include "fop/bitrot.h"
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
+#include "fop/holes.h"
 #include "fop/lock_keys.h"
 #include "graph/client.h"
 
@@ -48,14 +49,11 @@ static bool is_frozen_out(const struct xlator *xl, const struct call *call)
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
-static bool is_zeros(const struct payload *payload)
+static bool has_only_zeros(const struct payload *payload)
 {
-    for (uint32_t i = 0; i < payload->segs; i++) {
-        const char *bytes = payload->iov[i].iov_base;
-        const size_t count = payload->iov[i].iov_len;
-        if (count > 0 && (bytes[0] != 0 || memcmp(bytes, bytes + 1, count - 1) != 0))
+    for (uint32_t i = 0; i < payload->segs; i++)
+        if (!is_zeros(payload->iov[i].iov_base, payload->iov[i].iov_len))
             return false;
-    }
     return true;
 }
 
@@ -77,7 +75,7 @@ static int log_change(struct fragment *fragment, const struct undo_request *requ
     }
     if (ret >= 0)
         ret = fragment_append(fragment, request, record,
-                              is_zeros(&old.payload) ? NULL : &old.payload,
+                              has_only_zeros(&old.payload) ? NULL : &old.payload,
                               record.bytes > 0 && record.offset < committed);
     readv_reply_fini(&old);
     return ret;
