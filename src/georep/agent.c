@@ -452,6 +452,7 @@ static void agent_init(struct agent *agent)
     fmutex_init(&agent->staging);
     frwlock_init(&agent->moving);
     for (unsigned i = 0; i < AGENT_STRIPES; i++) {
+        frwlock_init(&agent->directories[i]);
         fmutex_init(&agent->names[i]);
         fmutex_init(&agent->inodes[i]);
     }

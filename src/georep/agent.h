@@ -41,10 +41,11 @@ struct agent {
     uint64_t lease_until_ns; /* 0: before HELLO */
     uint64_t boots;          /* of the bricks, at the last commit */
     bool is_fenced, is_over;
-    bool may_fail_back;     /* as HELLO has said */
-    bool lacks_position;    /* the last one could not be stored */
-    uint32_t position_room; /* the longest one that was stored */
-    struct frwlock moving;  /* exclusive while a directory moves */
+    bool may_fail_back;                        /* as HELLO has said */
+    bool lacks_position;                       /* the last one could not be stored */
+    uint32_t position_room;                    /* the longest one that was stored */
+    struct frwlock moving;                     /* exclusive while a directory moves */
+    struct frwlock directories[AGENT_STRIPES]; /* exclusive while one may be created */
     struct fmutex names[AGENT_STRIPES], inodes[AGENT_STRIPES], staging;
     struct map listings;
     uint64_t last_listing;

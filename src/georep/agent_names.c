@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The secondary's names. Locks: moving, then a name, then an inode, then staging. */
+/* The secondary's names. Locks: moving, then directories by address, then a name,
+ * then an inode, then staging. */
 #include "georep/agent.h"
 
 #include <sys/sysmacros.h>
@@ -291,6 +292,34 @@ static int place_locked(struct placing *placing, bool is_exclusive, struct geo_m
                                                         : 0;
 }
 
+static struct frwlock *directory_lock(struct agent *agent, const gfid_t *gfid)
+{
+    return &agent->directories[XXH3_64bits(gfid, sizeof(*gfid)) % AGENT_STRIPES];
+}
+
+/* A parent is known by its gfid, so a name could enter it while only some bricks have made it. The
+ * others would be left behind until a heal. */
+static int place_beside_others(struct placing *placing, struct geo_message *out)
+{
+    const struct geo_message *in = placing->in;
+    struct frwlock *parent = directory_lock(placing->agent, &in->parent);
+    struct frwlock *own = S_ISDIR(in->stat.mode) ? directory_lock(placing->agent, &in->stat.gfid)
+                                                 : NULL;
+
+    if (own && own <= parent)
+        frwlock_write(own);
+    if (own != parent)
+        frwlock_read(parent);
+    if (own && own > parent)
+        frwlock_write(own);
+    const int ret = place_locked(placing, false, out);
+    if (own)
+        frwlock_unlock(own);
+    if (own != parent)
+        frwlock_unlock(parent);
+    return ret;
+}
+
 static bool is_placeable(const struct geo_message *in)
 {
     const uint32_t mode = in->stat.mode;
@@ -317,7 +346,7 @@ int agent_place(struct agent *agent, const struct geo_message *in, struct geo_me
     if (ret < 0)
         return ret;
     frwlock_read(&agent->moving);
-    ret = place_locked(placing, false, out);
+    ret = place_beside_others(placing, out);
     frwlock_unlock(&agent->moving);
     if (ret == -EDEADLK) {
         frwlock_write(&agent->moving);
