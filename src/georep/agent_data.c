@@ -95,10 +95,22 @@ int agent_write(struct agent *agent, const struct geo_message *in, struct geo_me
     return MIN(ret, 0);
 }
 
+/* With a count, only a sharded volume does anything: the file also gets that size. */
 int agent_begin(struct agent *agent, const struct geo_message *in, struct geo_message *out)
 {
-    (void)out;
-    return agent_set_xattr(agent, &in->stat.gfid, PARTIAL_XATTR, "1", 1);
+    AUTO(fd) fd = geo_file_of(agent->graph, &in->stat.gfid);
+
+    if (!fd || !is_range(0, in->count))
+        return fd ? -EINVAL : -ENOMEM;
+    if (in->count && !tree_has(agent->graph, "features/shard"))
+        return 0;
+    const int ret = agent_set_xattr(agent, &in->stat.gfid, PARTIAL_XATTR, "1", 1);
+    if (ret < 0 || !in->count)
+        return ret;
+    out->count = in->count;
+    return MIN(agent_change(agent, FOP_FTRUNCATE,
+                            &(struct ftruncate_args){ .fd = fd, .offset = in->count }),
+               0);
 }
 
 /* --- FINISH ----------------------------------------------------------------------------------- */

@@ -368,9 +368,8 @@ static bool has_emptied_set(const struct sync *sync, const struct feed *feed)
  * a write brings a lost block back. */
 static bool may_hide_loss(const struct sync *sync, const struct feed *feed)
 {
-    return sync->position && sync->has_lost_records &&
-           (sync->settings.ignores_deletes ||
-            (feed->has_lost_bricks && tree_has(sync->graph, "features/shard")));
+    return sync->gap && (sync->settings.ignores_deletes ||
+                         (feed->has_lost_bricks && tree_has(sync->graph, "features/shard")));
 }
 
 /* It changes whenever a brick starts a new journal, as every emptied or restored one does. */
@@ -493,24 +492,43 @@ static int deletes_decide(struct sync *sync, const struct feed *feed, bool is_em
     return 0;
 }
 
-/* A disk that is rolled back takes its journal and its ctimes along, and only the cursor shows that. */
+/* A disk that is rolled back takes its journal and its ctimes along. Only the cursor shows that. */
 static bool may_be_rolled_back(const struct sync *sync, const struct feed *feed)
 {
     for (const struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++)
         if (brick->is_lost && !brick->error &&
             (int64_t)(brick->since_ns / NS_PER_S) < sync->clean_s)
-            return sync->position && sync->has_lost_records;
+            return true;
     return false;
+}
+
+/* Without a position, the journals must reach back to the last round without failures. */
+static int gap_find(struct sync *sync, const struct feed *feed)
+{
+    AUTO(feed) span = NULL;
+    char why[FEED_WHY_SIZE];
+
+    if (sync->position && sync->lacks_records)
+        sync->gap = may_be_rolled_back(sync, feed) ? GAP_ROLLBACK : GAP_BEFORE;
+    if (sync->position || !sync->clean_s)
+        return 0;
+    const int ret = feed_open_span(sync->graph, (uint64_t)(sync->clean_s + 1) * NS_PER_S,
+                                   UINT64_MAX, &span);
+    if (ret == 0 && feed_judge(span, why) == FEED_LOST)
+        sync->gap = GAP_BEFORE;
+    return ret;
 }
 
 static int comparison_begin(struct sync *sync, struct feed *feed)
 {
-    sync->has_lost_records = feed_judge(feed, sync->why) == FEED_LOST;
+    sync->lacks_records = feed_judge(feed, sync->why) == FEED_LOST;
+    const int ret = gap_find(sync, feed);
     const bool is_emptied = has_emptied_set(sync, feed) || may_hide_loss(sync, feed);
-    const bool is_rolled_back = may_be_rolled_back(sync, feed);
-    const bool is_new_loss = sync->has_lost_records && sync->position &&
+    const bool is_new_loss = sync->gap && sync->position &&
                              sync->position_sequence == sync->sequence;
 
+    if (ret < 0)
+        return ret;
     feed_skip(feed);
     if (feed_judge(feed, sync->why) != FEED_COMPLETE)
         return -EHOSTDOWN;
@@ -519,7 +537,7 @@ static int comparison_begin(struct sync *sync, struct feed *feed)
     sync->needs_comparison = sync->has_worked = sync->has_staged = true;
     sync->doubts_data |= sync->settings.restored_epoch > epoch_known(sync); /* ctimes went back */
     walk_push(sync, &gfid_root);
-    sync->doubts_data |= wants_omitted(sync) || is_rolled_back;
+    sync->doubts_data |= wants_omitted(sync) || sync->gap == GAP_ROLLBACK;
     if (is_new_loss || bricks_have_changed(sync, feed) || has_journal_since_release(sync, feed))
         release_spend(sync);
     return hidden_writes_find(sync) ?: deletes_decide(sync, feed, is_emptied);
@@ -592,7 +610,8 @@ int sync_round(struct sync *sync)
 
     sync->error = 0;
     sync->has_worked = sync->has_walked = false;
-    sync->may_delete_unrecorded = sync->has_lost_records = sync->has_lost_meanwhile = false;
+    sync->may_delete_unrecorded = sync->lacks_records = false;
+    sync->gap = GAP_NONE;
     int ret = failures ? feed_open(sync->graph, sync->position, &feed) : -ENOMEM;
     ret = ret ?: round_prepare(sync, feed);
     const bool compares = sync->phase == SYNC_COMPARING;

@@ -34,6 +34,14 @@ enum sync_phase {
     SYNC_COMPARING,
 };
 
+/* In the journals of some set, since the last round. That set may have gone back. */
+enum gap {
+    GAP_NONE,
+    GAP_BEFORE,   /* the round began */
+    GAP_ROLLBACK, /* likewise, and its journals have gone back too */
+    GAP_MEANWHILE,
+};
+
 /* Its key is a struct tree_entry. With an empty name it is of the inode `parent`, and with this one
  * of that directory's comparison. */
 #define WALK_NAME "."
@@ -96,10 +104,10 @@ struct sync {
     struct fcond idle;
     struct budget jobs, bytes;
     bool has_staged, has_walked, has_worked, needs_comparison, may_delete_unrecorded;
-    bool has_lost_records;   /* and so the primary may have lost blocks of sharded files */
-    bool has_lost_meanwhile; /* after the round had begun */
-    uint64_t epoch;          /* of the primary, when it began */
-    int error;               /* that ends the round */
+    bool lacks_records; /* it does not know what has changed, so blocks may be missing unnoticed */
+    enum gap gap;
+    uint64_t epoch; /* of the primary, when it began */
+    int error;      /* that ends the round */
 };
 
 /* saved: from sync_save, or NULL. */
@@ -191,6 +199,8 @@ must_check int image_judge(struct sync *sync, const struct iatt *stat, uint64_t 
 /* data: what is to replace that range; NULL for a hole. */
 must_check int erasure_check(struct sync *sync, struct fd *fd, struct extent range,
                              const uint8_t *data);
+/* 1: the primary has it. */
+must_check int block_exists(struct sync *sync, const gfid_t *file, uint64_t number);
 bool may_have_blocks(const struct sync *sync, const struct iatt *stat, uint64_t remote_size) nowait;
 
 /* sync_walk.c */

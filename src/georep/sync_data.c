@@ -15,12 +15,14 @@ struct copy {
     struct sync *sync;
     struct fd *fd;
     struct iatt stat;
-    uint64_t remote_size; /* beyond it the secondary has nothing, not even partly written */
-    uint64_t end;         /* of the file, as reads have found it */
+    uint64_t remote_size;   /* beyond it the secondary has nothing, not even partly written */
+    uint64_t end;           /* of the file, as reads have found it */
+    struct extents skipped; /* holes beyond remote_size */
     struct fgroup chunks;
     bool has_written, is_sharded;
     bool is_guarded; /* its zeros may be lost blocks, of which the secondary has the only copies */
     bool only_compares, differs;
+    bool only_punches;
     int error;
 };
 
@@ -54,8 +56,10 @@ static int block_replace(struct copy *copy, uint64_t offset)
 /* data NULL: a hole. */
 static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, uint64_t bytes)
 {
-    if (!data)
-        bytes = MIN(bytes, copy->remote_size - MIN(offset, copy->remote_size));
+    if (!data && offset + bytes > MAX(offset, copy->remote_size)) {
+        extents_add(&copy->skipped, MAX(offset, copy->remote_size), offset + bytes);
+        bytes = copy->remote_size - MIN(offset, copy->remote_size);
+    }
     if (bytes == 0)
         return 0;
     if (copy->only_compares) {
@@ -69,7 +73,7 @@ static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, u
                                          .bytes = data ? (uint32_t)bytes : 0 };
     const struct extent overwritten = { offset, MIN(offset + bytes, copy->remote_size) };
     int ret = copy->is_sharded && !data ? journals_confirm(copy->sync) : 0;
-    if (ret == 0 && (copy->is_guarded || (copy->is_sharded && copy->sync->has_lost_meanwhile)))
+    if (ret == 0 && (copy->is_guarded || (copy->is_sharded && copy->sync->gap == GAP_MEANWHILE)))
         ret = erasure_check(copy->sync, copy->fd, overwritten, data);
     if (ret < 0)
         return ret;
@@ -173,7 +177,7 @@ static void extent_copy(struct copy *copy, struct extent extent)
     const uint64_t end = MIN(extent.end, copy->stat.size);
     const bool is_long = end > extent.start && end - extent.start > SENT_BLIND_MAX;
     const bool seeks = copy->stat.blocks * SECTOR_BYTES < copy->stat.size &&
-                       (is_long || extent.end > end);
+                       (is_long || extent.end > end || copy->only_punches);
 
     for (uint64_t offset = extent.start; copy->error == 0 && offset < end;) {
         uint64_t data = offset, hole = end;
@@ -184,8 +188,52 @@ static void extent_copy(struct copy *copy, struct extent extent)
         int ret = range_send(copy, offset, NULL, data - offset);
         copy->error = copy->error ?: ret;
         offset = hole > data ? hole : end;
-        data_copy(copy, data, offset, is_long || extent.end > end);
+        if (!copy->only_punches)
+            data_copy(copy, data, offset, is_long || extent.end > end);
     }
+}
+
+static void extents_copy(struct copy *copy, struct extents *extents)
+{
+    extents_sort(extents);
+    fgroup_init(&copy->chunks, CHUNKS_AT_ONCE);
+    if (extents->is_all)
+        extent_copy(copy, (struct extent){ 0, UINT64_MAX });
+    for (uint32_t i = 0; i < extents->count; i++)
+        extent_copy(copy, extents->list[i]);
+    fgroup_wait(&copy->chunks, NULL, NULL);
+    fgroup_fini(&copy->chunks);
+}
+
+/* The holes behind the data that did not fit may free the room for it, for the next attempt. */
+static void room_make(struct copy *copy, struct extents *extents)
+{
+    const int error = copy->error;
+
+    copy->error = 0;
+    copy->only_punches = true;
+    extents_copy(copy, extents);
+    copy->error = error;
+}
+
+/* An agent that died in a write may have left bytes past the end of a sharded file, and they come
+ * back when it grows. So there the holes are sent after all. */
+static int skipped_punch(struct copy *copy)
+{
+    const struct geo_message request = { .stat.gfid = copy->stat.gfid, .count = copy->end };
+    struct extents skipped = copy->skipped;
+    GEO_MESSAGE reply = { 0 };
+
+    if (!skipped.count && !skipped.is_all)
+        return 0;
+    copy->skipped = (struct extents){ 0 };
+    copy->error = link_call(copy->sync->link, GEO_BEGIN, &request, &reply);
+    copy->remote_size = reply.count;
+    copy->is_guarded = copy->is_sharded = false; /* nothing there is worth keeping */
+    if (copy->error == 0 && reply.count > 0)
+        extents_copy(copy, &skipped);
+    extents_clear(&skipped);
+    return copy->error;
 }
 
 /* A disk that cuts a file short or adds to it damages the block in which the file ends, or in which
@@ -226,17 +274,16 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
     extents_merge(&extents, &work->extents);
     if (copy->stat.size > copy->remote_size)
         extents_add(&extents, copy->remote_size, UINT64_MAX);
-    extents_sort(&extents);
     if (copy->stat.size > copy->remote_size + GEO_CHUNK_BYTES && !(remote->flags & GEO_IS_PARTIAL))
         copy->error = link_call(copy->sync->link, GEO_BEGIN,
                                 &(struct geo_message){ .stat.gfid = copy->stat.gfid }, NULL);
-    fgroup_init(&copy->chunks, CHUNKS_AT_ONCE);
-    if (extents.is_all)
-        extent_copy(copy, (struct extent){ 0, UINT64_MAX });
-    for (uint32_t i = 0; i < extents.count; i++)
-        extent_copy(copy, extents.list[i]);
-    fgroup_wait(&copy->chunks, NULL, NULL);
-    fgroup_fini(&copy->chunks);
+    extents_copy(copy, &extents);
+    if (copy->error == -ENOSPC || copy->error == -EDQUOT)
+        room_make(copy, &extents);
+    const bool is_new = (remote->flags & GEO_HAS_CHANGED) && remote->stat.mtime.sec == 0;
+    if (copy->error == 0 && !is_new)
+        copy->error = skipped_punch(copy);
+    extents_clear(&copy->skipped);
     extents_clear(&extents);
     copy->stat.size = copy->end;
     return copy->error;

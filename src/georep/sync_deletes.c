@@ -113,8 +113,10 @@ static int removals_read(struct sync *sync, bool goes_back)
         return ret ?: -EHOSTDOWN;
     if (verdict == FEED_LOST) /* a release does not cover a further loss */
         sync->may_delete_unrecorded = false;
-    if (verdict == FEED_LOST && !goes_back)
-        sync->has_lost_records = sync->has_lost_meanwhile = true;
+    if (verdict == FEED_LOST && !goes_back) {
+        sync->lacks_records = true;
+        sync->gap = GAP_MEANWHILE;
+    }
     removals->read_ns = began_ns;
     json_decref(removals->position);
     removals->position = feed_position(feed);
@@ -124,16 +126,17 @@ static int removals_read(struct sync *sync, bool goes_back)
 
 /* --- the verdict ------------------------------------------------------------------------------ */
 
+/* 0 is no key. */
 static bool is_decided(const struct sync *sync, uint64_t key)
 {
-    return sync->holds_deletes || is_recorded(&sync->removals, key);
+    return sync->holds_deletes || (key && is_recorded(&sync->removals, key));
 }
 
-/* The primary has been seen to lack something. Jobs that wait here share one reading. */
-static int absence_judge(struct sync *sync, uint64_t key, const char *what, const gfid_t *gfid)
+/* The primary has been seen to lack something. Jobs that wait here share one reading. 1: nothing
+ * explains it. */
+static int absence_judge(struct sync *sync, uint64_t key)
 {
     const uint64_t seen_ns = env_now_ns();
-    char text[UUID_TEXT_SIZE];
 
     if (is_decided(sync, key))
         return 0;
@@ -145,13 +148,19 @@ static int absence_judge(struct sync *sync, uint64_t key, const char *what, cons
         return 0;
     if (ret == 0 && !is_decided(sync, key) && !sync->removals.has_earlier)
         ret = removals_read(sync, true);
-    if (is_decided(sync, key))
+    return is_decided(sync, key) ? 0 : ret ?: 1;
+}
+
+static int absence_hold(struct sync *sync, const char *what, const gfid_t *gfid)
+{
+    FLOCK(&sync->removals.reading);
+    char text[UUID_TEXT_SIZE];
+
+    if (sync->holds_deletes)
         return 0;
-    if (ret < 0)
-        return ret;
     log_error("gsyncd", 0, "the primary lacks %s %s, but no journal says that it was deleted", what,
               gfid_format(gfid, text));
-    ret = sync_hold(sync);
+    const int ret = sync_hold(sync);
     sync->error = sync->error ?: ret;
     return ret;
 }
@@ -159,11 +168,12 @@ static int absence_judge(struct sync *sync, uint64_t key, const char *what, cons
 /* Under ignore-deletes the record may be long gone, so only a loss of records raises a doubt. */
 int deletion_check(struct sync *sync, const gfid_t *gfid, bool is_replaced)
 {
-    const int ret = sync->holds_deletes ? 0 : failback_check_delete(sync, gfid);
+    int ret = sync->holds_deletes ? 0 : failback_check_delete(sync, gfid);
 
-    if (ret < 0 || (sync->settings.ignores_deletes && !(is_replaced && sync->has_lost_records)))
+    if (ret < 0 || (sync->settings.ignores_deletes && !(is_replaced && sync->gap)))
         return ret;
-    return absence_judge(sync, key_of(gfid), "gfid", gfid);
+    ret = absence_judge(sync, key_of(gfid));
+    return ret > 0 ? absence_hold(sync, "gfid", gfid) : ret;
 }
 
 int journals_confirm(struct sync *sync)
@@ -174,8 +184,14 @@ int journals_confirm(struct sync *sync)
     return sync->removals.read_ns > seen_ns ? 0 : removals_read(sync, false);
 }
 
+/* After a gap, a journal may have kept a removal and lost the block's return. Without one, a block
+ * that was missing may just have been written again. */
 int block_removal_check(struct sync *sync, const gfid_t *file, uint64_t number)
 {
     assert(number > 0);
-    return absence_judge(sync, block_key_of(file, number), "a block of gfid", file);
+    int ret = absence_judge(sync, sync->gap >= GAP_ROLLBACK ? 0 : block_key_of(file, number));
+
+    if (ret > 0 && !sync->gap)
+        ret = block_exists(sync, file, number) > 0 ? 0 : 1;
+    return ret > 0 ? absence_hold(sync, "a block of gfid", file) : ret;
 }

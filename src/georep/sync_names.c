@@ -173,7 +173,7 @@ static bool work_judge(const struct sync *sync, const struct iatt *stat,
     work->is_doubtful |= sync->doubts_data || is_recent || stat->size != copy->size ||
                          !is_same_time(stat->mtime, copy->mtime);
     return work->is_doubtful || is_recent || (remote->flags & GEO_IS_PARTIAL) ||
-           (sync->has_lost_records && may_have_blocks(sync, stat, copy->size)) ||
+           (sync->lacks_records && may_have_blocks(sync, stat, copy->size)) ||
            stat->mode != copy->mode || stat->uid != copy->uid || stat->gid != copy->gid;
 }
 

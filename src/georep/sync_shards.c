@@ -17,8 +17,7 @@ bool may_have_blocks(const struct sync *sync, const struct iatt *stat, uint64_t 
            tree_has(sync->graph, "features/shard");
 }
 
-/* 1: the primary has it. */
-static int block_exists(struct sync *sync, const gfid_t *file, uint64_t number)
+int block_exists(struct sync *sync, const gfid_t *file, uint64_t number)
 {
     char name[NAME_MAX + 1], text[UUID_TEXT_SIZE];
     struct iatt stat;
@@ -46,8 +45,8 @@ static int data_find(struct sync *sync, const gfid_t *file, uint64_t *offset, ui
 }
 
 /* The primary has nothing from offset to end. */
-static int gap_check(struct sync *sync, const gfid_t *file, uint64_t block_bytes, uint64_t offset,
-                     uint64_t end, bool *has_found)
+static int range_check(struct sync *sync, const gfid_t *file, uint64_t block_bytes, uint64_t offset,
+                       uint64_t end, bool *has_found)
 {
     while (offset < end && !(*has_found && sync->holds_deletes)) {
         int ret = data_find(sync, file, &offset, end);
@@ -67,22 +66,22 @@ static int gap_check(struct sync *sync, const gfid_t *file, uint64_t block_bytes
 static int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t remote_size)
 {
     /* A restored first block has an earlier size, which loses the blocks beyond it. */
-    const uint64_t end = sync->has_lost_records ? remote_size : MIN(stat->size, remote_size);
+    const uint64_t end = sync->gap ? remote_size : MIN(stat->size, remote_size);
     uint64_t block_bytes = 0;
     bool has_found = false;
     int ret = end > BLOCK_BYTES_MIN ? tree_block_size(sync->graph, &stat->gfid, &block_bytes) : 0;
 
     if (ret < 0 || block_bytes < BLOCK_BYTES_MIN || block_bytes >= end)
         return ret;
-    uint64_t gap = block_bytes; /* the first block is the file itself */
-    for (uint64_t at = gap; ret == 0 && at < MIN(end, stat->size); at += block_bytes) {
+    uint64_t from = block_bytes; /* the first block is the file itself */
+    for (uint64_t at = from; ret == 0 && at < MIN(end, stat->size); at += block_bytes) {
         ret = sync->error ?: block_exists(sync, &stat->gfid, at / block_bytes);
         if (ret <= 0)
             continue;
-        ret = gap_check(sync, &stat->gfid, block_bytes, gap, at, &has_found);
-        gap = at + block_bytes;
+        ret = range_check(sync, &stat->gfid, block_bytes, from, at, &has_found);
+        from = at + block_bytes;
     }
-    return ret ?: gap_check(sync, &stat->gfid, block_bytes, gap, end, &has_found) ?: has_found;
+    return ret ?: range_check(sync, &stat->gfid, block_bytes, from, end, &has_found) ?: has_found;
 }
 
 int image_judge(struct sync *sync, const struct iatt *stat, uint64_t remote_size, bool *is_doubtful)
@@ -90,7 +89,7 @@ int image_judge(struct sync *sync, const struct iatt *stat, uint64_t remote_size
     if (!may_have_blocks(sync, stat, remote_size))
         return 0;
     int ret = stat->size < remote_size ? journals_confirm(sync) : 0;
-    if (ret < 0 || !(*is_doubtful || sync->has_lost_records))
+    if (ret < 0 || !(*is_doubtful || sync->lacks_records))
         return ret;
     ret = lost_blocks_find(sync, stat, remote_size);
     if (ret < 0 || (ret > 0 && sync->holds_deletes))
@@ -98,12 +97,13 @@ int image_judge(struct sync *sync, const struct iatt *stat, uint64_t remote_size
     *is_doubtful |= ret > 0;
     if (*is_doubtful && sync->holds_deletes && stat->size < remote_size)
         return -EPERM; /* it may be being copied back */
-    return *is_doubtful && (sync->holds_deletes || sync->has_lost_records);
+    return *is_doubtful && (sync->holds_deletes || sync->gap);
 }
 
-/* --- lost blocks that a write has brought back, with nothing around the new bytes -------------- */
+/* --- lost blocks that a write has brought back, with nothing around the new bytes ------------- */
 
-static int holes_check(struct sync *sync, struct fd *fd, struct extent range)
+/* Space that fallocate has reserved may pass for data, so a range of zeros counts as one hole. */
+static int holes_check(struct sync *sync, struct fd *fd, struct extent range, bool is_all_zeros)
 {
     const gfid_t *file = &fd->inode->gfid;
     uint64_t block_bytes = 0;
@@ -111,15 +111,19 @@ static int holes_check(struct sync *sync, struct fd *fd, struct extent range)
     int ret = 0;
 
     for (uint64_t at = range.start; ret == 0 && at < range.end && !sync->holds_deletes;) {
-        const uint64_t hole = geo_file_seek(fd, sync->graph, at, SEEK_FOR_HOLE, range.end);
+        const uint64_t hole = is_all_zeros
+                                  ? at
+                                  : geo_file_seek(fd, sync->graph, at, SEEK_FOR_HOLE, range.end);
         if (hole >= range.end)
             break;
-        at = MAX(geo_file_seek(fd, sync->graph, hole, SEEK_FOR_DATA, range.end), hole + 1);
+        at = is_all_zeros
+                 ? range.end
+                 : MAX(geo_file_seek(fd, sync->graph, hole, SEEK_FOR_DATA, range.end), hole + 1);
         ret = block_bytes ? 0 : tree_block_size(sync->graph, file, &block_bytes);
         if (ret < 0 || block_bytes == 0)
             return ret;
-        ret = gap_check(sync, file, block_bytes, MAX(hole, block_bytes), MIN(at, range.end),
-                        &has_found);
+        ret = range_check(sync, file, block_bytes, MAX(hole, block_bytes), MIN(at, range.end),
+                          &has_found);
     }
     return ret;
 }
@@ -139,10 +143,10 @@ static int zeros_check(struct sync *sync, const gfid_t *file, struct extent rang
     return 0;
 }
 
-/* Applications write zeros too, so only a hole begins a hold. */
+/* Applications write pages of zeros too, so these begin no hold. */
 int erasure_check(struct sync *sync, struct fd *fd, struct extent range, const uint8_t *data)
 {
-    const int ret = holes_check(sync, fd, range);
+    const int ret = holes_check(sync, fd, range, !data);
 
     return ret < 0 || !sync->holds_deletes ? ret : zeros_check(sync, &fd->inode->gfid, range, data);
 }

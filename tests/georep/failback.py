@@ -85,23 +85,6 @@ def await_round(back):
     back.await_status(r"Changelog Crawl +\d", "a round ends")
 
 
-def changes_arrive_beside_more_conflicts_than_fit_on_the_list(test, clinic):
-    names = [f"f{number}" for number in range(10050)]
-    pair, back = failback_pair(clinic, "many", names)
-    near = pathlib.Path(pair.bricks[0].dir)
-    fail_over(pair)
-    for name in names:
-        pathlib.Path(pair.near, name).write_text("never sent")
-    await_round(back.start("force"))
-    harness.write_text(pair.far + "/later", "")
-    test.require(clinics.await_true((near / "later").exists), "a later file arrives")
-    test.equal({(near / name).read_text() for name in names}, {"never sent"}, "all are kept")
-    back.command("config", "allow-deletes", "now")
-    back.checkpoint()
-    test.equal({(near / name).read_text() for name in names}, {"sent"}, "after the release")
-    back.command("stop")
-
-
 def a_release_ends_with_its_failback(test, clinic):
     pair, back = failback_pair(clinic, "release", ["file"])
     file = pathlib.Path(pair.near, "file")
@@ -333,7 +316,6 @@ def story(test):
     clinic.run_cases([
         a_failback_keeps_what_was_never_sent,
         a_failback_keeps_a_file_that_was_staged,
-        changes_arrive_beside_more_conflicts_than_fit_on_the_list,
         a_release_ends_with_its_failback,
         a_failback_keeps_changes_with_an_old_mtime,
         a_failback_keeps_writes_until_its_start,

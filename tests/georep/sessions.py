@@ -5,6 +5,7 @@ import contextlib
 import errno
 import glob
 import http.client
+import itertools
 import json
 import os
 import pathlib
@@ -369,6 +370,14 @@ def a_full_secondary_keeps_whole_files(test, clinic):
     test.equal(pathlib.Path(pair.far, "file").read_bytes(), b"whole", "the old one stays")
     there.run(["mount", "-o", "remount,size=64M", brick.dir])
     pair.check("with room")
+    with open(pair.near + "/image", "wb", buffering=0) as image:
+        os.pwrite(image.fileno(), data := pair.random.randbytes(24 << 20), 100 << 20)
+        pair.session.checkpoint()
+        pair.session.command("pause")
+        test.run(["fallocate", "--punch-hole", "--offset=100M", "--length=23M", image.name])
+        image.write(data)
+    pair.session.command("resume")
+    pair.check("when a later hole makes the room")
     pair.end()
 
 
@@ -461,6 +470,25 @@ def either_side_may_be_dispersed(test, clinic):
     pair.change()
     pair.check("without a brick on either side")
     pair.end()
+
+
+def new_directories_leave_nothing_to_heal(test, clinic):
+    for name, layout in ("nd", "disperse 6 redundancy 2"), ("nr", "replica 3"):
+        pair = Pair(clinic, name, ("distribute 1", layout))
+        there = pair.site.server
+        there.gluster("volume", "heal", name + "2", "disable")
+        pair.session.start().checkpoint()
+        pair.session.command("pause")
+        for top, middle, leaf in itertools.product(range(20), range(4), range(3)):
+            os.makedirs(f"{pair.near}/d{top}/{middle}/{leaf}")
+        pair.session.command("resume")
+        pair.session.checkpoint()
+        marks = test.run(["getfattr", "-R", "-d", "-e", "hex", "-m", "dirty|-client-",
+                          *(brick.dir for brick in pair.far_bricks)], ok=None).text
+        test.require("dirty=" in marks, "the bricks have marks")
+        test.equal(re.findall(r"client-\d+=0x0*[1-9].*|ec.dirty=0x.{10}[1-9].*", marks)[:3], [],
+                   "marks of stale bricks")
+        pair.end()
 
 
 def a_restored_secondary_catches_up(_test, clinic):
@@ -769,6 +797,7 @@ def story(test):
                       a_short_mark_is_read, only_recorded_deletions_follow,
                       writes_that_times_hide_arrive, a_long_lag_is_reported,
                       a_secondary_gets_lost_files_again, lost_files_stay_until_released,
+                      new_directories_leave_nothing_to_heal,
                       another_host_of_the_secondary_serves, either_side_may_be_dispersed,
                       another_server_takes_over])
 

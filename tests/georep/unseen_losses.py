@@ -17,6 +17,7 @@ import cluster
 import power
 
 MIB = 1 << 20
+ONE_BRICK = "distribute 1", "distribute 1"
 TWO_BRICKS = "distribute 2", "distribute 1"
 AT_FDCWD, RENAME_EXCHANGE = -100, 2
 
@@ -186,7 +187,7 @@ def restore(pair, brick):
 
 
 def a_restored_brick_shortens_no_image(test, clinic):
-    pair = bare_pair(clinic, "o", ("distribute 1", "distribute 1"), backups.SHARDED)
+    pair = bare_pair(clinic, "o", ONE_BRICK, backups.SHARDED)
     brick, data = pair.bricks[0].dir, pair.random.randbytes(14 * MIB)
     with open(pair.near + "/image", "wb", buffering=0) as file:
         file.write(data[:6 * MIB])
@@ -245,32 +246,87 @@ def ignore_deletes_notices_a_loss_without_a_position(test, clinic):
     pair.remount()
     test.equal(sorted(path.read_text() for path in pathlib.Path(pair.far).iterdir()),
                ["old", "the only copy"], "the secondary's files")
+    test.check(is_held(pair), "deletes are held")
+    pair.end()
+
+
+def small_disk(clinic):
+    if not hasattr(clinic, "disk"):
+        clinic.disk = power.Disk(clinic.here, 320)
+    return clinic.disk
+
+
+def disk_copy(pair, disk, source, target):
+    pair.clinic.here.gluster("volume", "stop", pair.name, "force")
+    cluster.unmount_disk(pair.test, disk.dir)
+    pair.test.run(["cp", "--sparse=always", source, target])
+    disk.mount()
+    pair.clinic.here.gluster("volume", "start", pair.name)
+    pair.remount()
+
+
+def a_removal_from_before_a_rollback_explains_no_block(test, clinic):
+    disk = small_disk(clinic)
+    pair = bare_pair(clinic, "t", ONE_BRICK, backups.SHARDED, [disk.brick("t")])
+    data = pair.random.randbytes(12 * MIB)
+    pathlib.Path(pair.near, "image").write_bytes(data)
+    pair.session.start().checkpoint()
+    for size in 0, len(data):
+        os.truncate(pair.near + "/image", size)
+    pair.session.checkpoint()
+    disk_copy(pair, disk, disk.image, disk.image + ".old")
+    with open(pair.near + "/image", "r+b") as file:
+        file.write(data)
+    backups.next_second()  # so that the journal is older than the last clean round
+    pair.session.checkpoint()
+    disk_copy(pair, disk, disk.image + ".old", disk.image)
+    pair.session.await_status("not permitted", "the image is listed")
+    test.check(pathlib.Path(pair.far, "image").read_bytes() == data, "the secondary keeps it")
+    pair.end()
+
+
+def a_discard_holds_nothing_when_only_the_position_is_lost(test, clinic):
+    pair = bare_pair(clinic, "u", ONE_BRICK, backups.SHARDED)
+    pathlib.Path(pair.near, "image").write_bytes(pair.random.randbytes(12 * MIB))
+    pair.session.start().checkpoint()
+    pair.session.command("stop")
+    test.run(["fallocate", "--punch-hole", "--offset=5M", "--length=2M", pair.near + "/image"])
+    pair.site.server.gluster("volume", "start", "u2", "force")
+    pair.session.command("start")
+    pair.check("after the comparison")
+    test.check(not is_held(pair), "nothing is held")
+    pair.end()
+
+
+def bytes_past_the_end_of_a_sharded_copy_do_not_come_back(test, clinic):
+    """As an agent leaves them that dies between a write and the new size."""
+    pair = bare_pair(clinic, "v", ONE_BRICK, backups.SHARDED)
+    pathlib.Path(pair.near, "image").write_bytes(pair.random.randbytes(5 * MIB))
+    pair.session.start().checkpoint()
+    block, = glob.glob(pair.far_bricks[0].dir + "/.shard/*.1")
+    with open(block, "ab") as file:
+        file.write(b"left over")
+    os.truncate(pair.near + "/image", 7 * MIB)
+    pair.session.checkpoint()
+    pair.remount()
+    test.equal(pair.differences(), [], "after the file has grown")
     pair.end()
 
 
 def a_release_does_not_cover_a_later_rollback(test, clinic):
-    disk = power.Disk(clinic.here, 320)
-    pair = bare_pair(clinic, "r", ("distribute 1", "distribute 1"), None, [disk.brick("r")])
-
-    def image_copy(source, target):
-        clinic.here.gluster("volume", "stop", "r", "force")
-        cluster.unmount_disk(test, disk.dir)
-        test.run(["cp", "--sparse=always", source, target])
-        disk.mount()
-        clinic.here.gluster("volume", "start", "r")
-        pair.remount()
-
+    disk = small_disk(clinic)
+    pair = bare_pair(clinic, "r", ONE_BRICK, None, [disk.brick("r")])
     harness.write_text(pair.near + "/lost", "")
     pair.session.start().checkpoint()
     remove_from_brick(pair.bricks[0], pair.bricks[0].dir + "/lost")
     compare_all(pair)
     test.require(is_held(pair), "deletes are held")
-    image_copy(disk.image, disk.image + ".old")
+    disk_copy(pair, disk, disk.image, disk.image + ".old")
     harness.write_text(pair.near + "/later", "the only copy")
     pair.session.checkpoint()
     pair.session.command("stop")
     pair.session.command("config", "allow-deletes", "now")
-    image_copy(disk.image + ".old", disk.image)
+    disk_copy(pair, disk, disk.image + ".old", disk.image)
     pair.session.command("start")
     pair.session.checkpoint()
     test.equal((is_held(pair), os.path.exists(pair.far_bricks[0].dir + "/later")), (True, True),
@@ -279,7 +335,17 @@ def a_release_does_not_cover_a_later_rollback(test, clinic):
 
 
 def a_write_does_not_hide_that_a_restored_brick_lacks_its_block(test, clinic):
-    pair = bare_pair(clinic, "m", ("distribute 1", "distribute 1"), backups.SHARDED)
+    def write(file, data):
+        for offset in 5 * MIB, 9 * MIB:
+            os.pwrite(file.fileno(), data[offset:offset + 4096], offset)
+
+    restore_and_change(test, clinic, "m", write)
+    restore_and_change(test, clinic, "s", lambda file, data: (
+        os.posix_fallocate(file.fileno(), 0, len(data)), file.read()))
+
+
+def restore_and_change(test, clinic, name, change):
+    pair = bare_pair(clinic, name, ONE_BRICK, backups.SHARDED)
     brick, data = pair.bricks[0].dir, pair.random.randbytes(12 * MIB)
     pathlib.Path(pair.near, "image").write_bytes(data[:4 * MIB])
     os.truncate(pair.near + "/image", len(data))
@@ -290,8 +356,7 @@ def a_write_does_not_hide_that_a_restored_brick_lacks_its_block(test, clinic):
     pair.session.command("stop")
     restore(pair, brick)
     with open(pair.near + "/image", "r+b", buffering=0) as file:
-        for offset in 5 * MIB, 9 * MIB:
-            os.pwrite(file.fileno(), data[offset:offset + 4096], offset)
+        change(file, data)
     pair.session.command("start")
     pair.session.await_status("not permitted", "the image is listed")
     test.check(pathlib.Path(pair.far, "image").read_bytes() == data, "the secondary keeps it")
@@ -299,7 +364,7 @@ def a_write_does_not_hide_that_a_restored_brick_lacks_its_block(test, clinic):
 
 
 def a_hold_lists_no_image_that_only_gains_data(test, clinic):
-    pair = bare_pair(clinic, "n", ("distribute 1", "distribute 1"), backups.SHARDED)
+    pair = bare_pair(clinic, "n", ONE_BRICK, backups.SHARDED)
     with open(pair.near + "/image", "wb", buffering=0) as file:
         file.truncate(12 * MIB)
         os.pwrite(file.fileno(), b"old", 5 * MIB)
@@ -322,7 +387,7 @@ def a_hold_lists_no_image_that_only_gains_data(test, clinic):
 
 
 def an_earlier_removal_does_not_explain_a_lost_block(test, clinic):
-    pair = bare_pair(clinic, "l", ("distribute 1", "distribute 1"), backups.SHARDED)
+    pair = bare_pair(clinic, "l", ONE_BRICK, backups.SHARDED)
     image, data = pathlib.Path(pair.near, "image"), pair.random.randbytes(12 * MIB)
     pair.session.start().command("config", "sync-acls", "false")
     for _ in range(2):
@@ -470,6 +535,9 @@ def story(test):
         a_brick_that_is_restored_during_a_copy_erases_nothing,
         ignore_deletes_notices_a_loss_without_a_position,
         a_release_does_not_cover_a_later_rollback,
+        a_removal_from_before_a_rollback_explains_no_block,
+        a_discard_holds_nothing_when_only_the_position_is_lost,
+        bytes_past_the_end_of_a_sharded_copy_do_not_come_back,
         an_earlier_removal_does_not_explain_a_lost_block,
         blocks_that_were_truncated_away_hold_nothing,
         ignore_deletes_keeps_a_lost_file_whose_name_is_reused,
