@@ -27,6 +27,7 @@ graph_sources = files(
     'standing_file.c',
     'brick_contents.c',
     'statedump.c',
+    'sums_format.c',
     'topology.c',
     'undo_dir.c',
     'volfile.c',

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Where a brick has its block checksums (docs/spec/mortar-bitrot.md). features/bitrot-stub keeps
- * them, and storage/posix copies them into snapshots and the quarantine. */
+ * them, storage/posix copies them into snapshots and the quarantine, and gluster-restore checks
+ * them. */
 #pragma once
 
 #include <assert.h>
@@ -20,8 +21,27 @@
 #define SUMS_PROGRESS_FILE "progress" /* begins with the run */
 
 enum {
-    SUMS_PATH_SIZE = 64
+    SUMS_PATH_SIZE = 64,
+    SLOT_STATE_MASK = 3,
 };
+
+enum slot_state {
+    SLOT_UNSIGNED,
+    SLOT_SETTLING, /* unsigned, and not written since the signer last came by */
+    SLOT_SIGNED,
+    SLOT_BAD, /* without a checksum: it has been written to since */
+};
+
+static inline enum slot_state slot_state(uint64_t slot)
+{
+    return slot & SLOT_STATE_MASK;
+}
+/* Trailing zeros do not count, so a file can grow without invalidating its last block. */
+uint64_t slot_of_data(const void *data, size_t bytes) nowait;
+static inline bool slot_matches(uint64_t slot, uint64_t of_data)
+{
+    return (slot | SLOT_STATE_MASK) == (of_data | SLOT_STATE_MASK);
+}
 
 enum sums_kind {
     SUMS_UNKNOWN,

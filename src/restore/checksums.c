@@ -6,7 +6,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "xlators/features/bitrot/sums.h"
+#include "fop/bitrot.h"
+#include "graph/sums_format.h"
 
 static int block_verify(int fd, uint64_t block, uint64_t slot)
 {
@@ -20,17 +21,30 @@ static int block_verify(int fd, uint64_t block, uint64_t slot)
     return slot_matches(slot, slot_of_data(data, (size_t)bytes)) ? 0 : -EIO;
 }
 
+/* The first block from that one on that is not a hole. */
+static uint64_t data_find(int fd, uint64_t block)
+{
+    const off_t data = lseek(fd, (off_t)(block * BITROT_BLOCK_BYTES), SEEK_DATA);
+
+    return data >= 0 ? (uint64_t)data / BITROT_BLOCK_BYTES : errno == ENXIO ? UINT64_MAX : block;
+}
+
 static int table_verify(int fd, FILE *table, uint64_t token)
 {
     struct sums_header header;
-    uint64_t slot;
+    const uint64_t of_zeros = htobe64(slot_of_data("", 0));
+    uint64_t slot, data_block = 0;
     int ret = 0;
 
     if (fread(&header, sizeof(header), 1, table) != 1 || header.token != token)
         return ferror(table) ? -EIO : 0;
-    for (uint64_t block = 0; ret == 0 && fread(&slot, sizeof(slot), 1, table) == 1; block++)
-        if (!header.dirty_in || slot_state(be64toh(slot)) == SLOT_BAD)
+    for (uint64_t block = 0; ret == 0 && fread(&slot, sizeof(slot), 1, table) == 1; block++) {
+        if (slot == of_zeros && data_block < block)
+            data_block = data_find(fd, block);
+        if ((slot != of_zeros || data_block == block) &&
+            (!header.dirty_in || slot_state(be64toh(slot)) == SLOT_BAD))
             ret = block_verify(fd, block, be64toh(slot));
+    }
     return ferror(table) ? -EIO : ret;
 }
 

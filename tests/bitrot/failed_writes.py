@@ -70,7 +70,7 @@ def writes_into_different_bad_blocks_at_once_lose_neither(test, clinic):
             writes = [threads.submit(harness.errno_of, os.pwrite, fd, new, at) for at in offsets]
             test.require(harness.wait_for(lambda: all(
                 read(brick.dir + "/file", offset, 1) == b"n"
-                for brick, offset in zip(volume.bricks[1::-1], offsets)), 20)[0], "both are applied")
+                for brick, offset in zip(volume.bricks[1::-1], offsets)), 20)[0], "applied")
         test.equal(sorted(one.result() for one in writes), [0, errno.EIO], "the writes")
     os.close(fd)
     for offset in 0, *offsets:

@@ -418,7 +418,7 @@ def bytes_in_a_hole_or_an_empty_file_are_damage(test, clinic):
             for file in sizes:
                 harness.write_text(paths[file], "")
         volume.await_repaired()
-        test.equal([file for file in sizes if read(f"{volume.bricks[0].dir}/{file}", 0, 9).strip(b"\0")],
+        test.equal([file for file in sizes if any(read(f"{volume.bricks[0].dir}/{file}", 0, 9))],
                    [], "wrong copies")
         volume.delete()
 
@@ -437,6 +437,10 @@ def a_table_is_as_small_as_its_file_allows(test, clinic):
     os.truncate(path, BLOCK)
     volume.await_true(lambda: os.stat(table).st_size < 99, "the table shrinks")
     test.equal(read(path, 0, 5), b"data\0", "the rest of the file")
+    os.truncate(path, 1 << 30)
+    volume.await_signed()
+    os.unlink(path)
+    volume.await_true(lambda: not os.path.exists(table), "it goes with its file")
     volume.delete()
 
 

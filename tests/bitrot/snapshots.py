@@ -113,7 +113,8 @@ def a_write_during_the_copy_takes_no_checksums_from_it(test, clinic):
     for name in files:
         flip(f"{brick.dir}/{name}", 5)
     with concurrent.futures.ThreadPoolExecutor() as threads:
-        taking = threads.submit(clinic.here.gluster, "snapshot", "create", "busy", "b", "no-timestamp")
+        taking = threads.submit(clinic.here.gluster, "snapshot", "create", "busy", "b",
+                                "no-timestamp")
         for name in files:
             write(f"{volume.root}/{name}", b"n" * BLOCK)
         taking.result()

@@ -3,6 +3,7 @@
 """Damage together with a full disk, an absent brick or a change of bricks loses no good copy."""
 import contextlib
 import errno
+import mmap
 import os
 
 import rot
@@ -84,6 +85,33 @@ def a_write_that_finds_no_room_keeps_the_checksums(test, clinic):
     volume.await_signed()
     test.equal({name: rot.contents_or_errno(f"{volume.root}/{name}") for name in files},
                {"rotten": errno.EIO, "good": files["good"]}, "the files")
+    volume.delete()
+
+
+def a_write_that_stops_halfway_neither_hides_nor_invents_rot(test, clinic):
+    """Only the hole in the middle needs room."""
+    disk = small_disk(clinic)
+    brick = disk.brick("halfway")
+    volume = rot.Volume(clinic, "halfway", "distribute 1",
+                        {"performance.write-behind": "off", "storage.reserve": "0",
+                         "performance.strict-o-direct": "on"}, [brick]).enable()
+    names, new = ("rotten", "good"), mmap.mmap(-1, 6 * BLOCK)
+    new.write(b"n" * 6 * BLOCK)
+    for name in names:
+        for offset, size in (0, BLOCK + 8192), (5 * BLOCK + 8192, BLOCK):
+            write(f"{volume.root}/{name}", b"o" * size, offset)
+    volume.await_signed()
+    flip(brick.dir + "/rotten", 5 * BLOCK + 9000)
+    with filled(test, disk):
+        for name in names:
+            fd = os.open(f"{volume.root}/{name}", os.O_WRONLY | os.O_DIRECT)
+            test.check(harness.errno_of(os.pwrite, fd, new, 0) or read(
+                f"{brick.dir}/{name}", 5 * BLOCK, 1) != b"n", "the write does not reach its end")
+            os.close(fd)
+    volume.await_signed()
+    volume.scrub()
+    test.equal([harness.errno_of(read, f"{volume.root}/{name}") for name in names], [errno.EIO, 0],
+               "the reads")
     volume.delete()
 
 
@@ -380,4 +408,5 @@ if __name__ == "__main__":
         a_cut_loses_no_unsigned_end, a_damaged_brick_that_dies_in_a_write_is_repaired,
         a_restored_file_keeps_its_checksums_in_a_power_cut, a_full_btrfs_drops_no_checksums,
         a_write_that_finds_no_room_keeps_the_checksums, the_quarantine_restores_no_rot,
+        a_write_that_stops_halfway_neither_hides_nor_invents_rot,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)

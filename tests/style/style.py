@@ -38,7 +38,7 @@ KNOWS = {
     "volume": ("core", "rpc"),
     "api": ("volume", "graph", "fop", "core"),
     "nbd": ("api",),
-    "restore": ("api",),
+    "restore": ("api", "graph", "fop"),
     "journal": ("core", "rpc", "fop", "graph", "volume"),
     "find": ("core", "rpc", "fop", "graph", "journal"),
     "georep": ("core", "rpc", "fop", "graph", "journal"),

@@ -111,7 +111,7 @@ static int run_append(struct txn *txn, enum fop op, const void *args, void *repl
     return ret;
 }
 
-/* --- blocks that only a stale brick has -------------------------------------------------------- */
+/* --- blocks that only a stale brick has ------------------------------------------------------- */
 
 /* Gives the sources that block from a brick that is ahead, if they cannot read it. 0: the file ends
  * before it. */
@@ -175,7 +175,7 @@ static int range_transact(struct txn *txn, const struct call *call, txn_body_fn 
     return ret;
 }
 
-/* --- handlers ---------------------------------------------------------------------------------- */
+/* --- handlers --------------------------------------------------------------------------------- */
 
 static void claim_range(struct txn *txn, struct inode *inode, uint64_t offset, uint64_t bytes)
 {

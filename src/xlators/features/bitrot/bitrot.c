@@ -64,6 +64,22 @@ static int creation_serve(struct bitrot *bitrot, struct call *call, enum fop op,
     return ret;
 }
 
+/* The signer removes the table of a large file that is gone. Others wait for a scrub. */
+static int removal_serve(struct bitrot *bitrot, struct call *call, enum fop op,
+                         const union fop_args *in, void *reply)
+{
+    struct iatt victim;
+    const int found = op == FOP_RENAME ? census_lookup(bitrot->census, in->rename.newparent,
+                                                       in->rename.newname, &victim)
+                                       : census_lookup(bitrot->census, in->unlink.parent,
+                                                       in->unlink.name, &victim);
+    const int ret = fop_call(first_child(bitrot->xl), call, op, in, reply);
+
+    if (ret >= 0 && found == 0 && S_ISREG(victim.mode) && blocks_up_to(victim.size) > SCAN_BLOCKS)
+        signer_note(bitrot, &victim.gfid);
+    return ret;
+}
+
 static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
                       void *reply)
 {
@@ -95,6 +111,8 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
         ret = written_serve(bitrot, call, op, args, reply, &written);
     else if (ret == 0 && (op == FOP_CREATE || op == FOP_MKNOD || op == FOP_PUT))
         ret = creation_serve(bitrot, call, op, args, reply);
+    else if (ret == 0 && (op == FOP_UNLINK || op == FOP_RENAME) && bitrot->has_large_tables)
+        ret = removal_serve(bitrot, call, op, in, reply);
     else if (ret == 0)
         ret = fop_call(first_child(xl), call, op, args, reply);
     if (ret >= 0)

@@ -15,8 +15,7 @@ struct watched {
     struct frwlock lock;
     struct sums sums;
     bool has_foreign;
-    _Atomic uint64_t noted_ns;   /* when the signer was last told of a write */
-    struct taken *_Atomic taken; /* a list, which changes under bitrot.mutex */
+    _Atomic uint64_t noted_ns; /* when the signer was last told of a write */
 };
 
 /* What outlives the process, as big-endian words. */
@@ -47,6 +46,7 @@ struct bitrot {
     _Atomic bool is_stopping;
     _Atomic uint64_t detected; /* blocks, by this process */
     _Atomic unsigned puts;     /* in progress */
+    _Atomic bool has_large_tables;
     bool is_leaving;
     struct fmutex signing; /* held from marking blocks SETTLING until they are SIGNED */
     struct fgroup fibers;
@@ -92,6 +92,8 @@ must_check int block_compare(int fd, uint64_t block, uint64_t slot);
 must_check int block_recheck(struct bitrot *bitrot, struct inode *inode, uint64_t block);
 /* Lists the file as damaged. Blocks. */
 void damage_note(struct bitrot *bitrot, const gfid_t *gfid);
+/* false: it certainly has no block that is known to be bad. Blocks. */
+bool damage_is_noted(struct bitrot *bitrot, const gfid_t *gfid);
 /* Marks all blocks bad. */
 must_check int file_condemn(struct bitrot *bitrot, struct backing *backing);
 /* Appends struct bitrot_block for the first bad blocks of the first files. Returns the number of
@@ -168,26 +170,6 @@ uint64_t size_recorded(struct bitrot *bitrot, struct inode *inode);
 /* size_judge on a fiber, for a size that was seen in that range. 1: slots may have changed. */
 must_check int size_check(struct bitrot *bitrot, struct inode *inode, uint64_t least,
                           uint64_t most);
-
-/* --- taken.c ---------------------------------------------------------------------------------- */
-
-struct taken {
-    struct watched *watched;
-    struct taken *_Atomic next;
-    uint64_t first, end;
-    off_t size;           /* of the file */
-    uint64_t *slots;      /* NULL: it is on no list. One becomes 0 when its block changes */
-    struct extent zeroed; /* the change has failed, but may have made a part of this zeros */
-};
-
-/* Before the slots of that extent lose their checksums. Blocks. */
-must_check int taken_note(struct bitrot *bitrot, const struct backing *backing, struct taken *taken,
-                          const struct extent *extent);
-/* After any change, and under the same shared lock. except: may be NULL. */
-void taken_outdate(struct bitrot *bitrot, struct watched *watched, const struct extent *changed,
-                   const struct taken *except) nowait;
-backing_fn taken_return;
-void taken_fini(struct bitrot *bitrot, struct taken *taken) nowait;
 
 /* --- unsign.c --------------------------------------------------------------------------------- */
 

@@ -35,6 +35,16 @@ void damage_note(struct bitrot *bitrot, const gfid_t *gfid)
     bitrot->bad_notes++;
 }
 
+bool damage_is_noted(struct bitrot *bitrot, const gfid_t *gfid)
+{
+    char name[UUID_TEXT_SIZE];
+
+    if (env_faccessat(bitrot->bad_dir, gfid_format(gfid, name), F_OK, 0) != -ENOENT)
+        return true;
+    HOLD(&bitrot->mutex);
+    return bitrot->unfiled.count > 0;
+}
+
 /* --- judging ---------------------------------------------------------------------------------- */
 
 int block_compare(int fd, uint64_t block, uint64_t slot)

@@ -10,7 +10,6 @@ xlator_sources += files(
     'size.c',
     'splice.c',
     'sums.c',
-    'taken.c',
     'unsign.c',
     'verify.c',
     'watched.c')

@@ -160,7 +160,8 @@ static int holes_pass(struct bitrot *bitrot, struct backing *backing, void *arg)
     struct pass *pass = arg;
     const struct sums *sums = backing->sums;
     const uint64_t blocks = (uint64_t)backing->st.st_size / BITROT_BLOCK_BYTES;
-    const uint64_t wanted = blocks - MIN(blocks, SIGNED_HOLES_MAX);
+    const bool has_room = census_has_room(bitrot->census, 0); /* or a later pass signs them */
+    const uint64_t wanted = has_room ? blocks - MIN(blocks, SIGNED_HOLES_MAX) : blocks;
     const int64_t data = env_lseek(backing->fd, (int64_t)(pass->next * BITROT_BLOCK_BYTES),
                                    SEEK_DATA);
     const uint64_t end = data >= 0        ? (uint64_t)data / BITROT_BLOCK_BYTES
@@ -168,7 +169,6 @@ static int holes_pass(struct bitrot *bitrot, struct backing *backing, void *arg)
                                           : 0;
     int ret = 0;
 
-    (void)bitrot;
     assert(pass->next % SCAN_BLOCKS == 0);
     if (sums->has_wrong_size || backing->has_foreign)
         return 0;
@@ -385,6 +385,13 @@ static bool queue_take(struct bitrot *bitrot, gfid_t *ret_gfid, bool *ret_is_idl
     return false;
 }
 
+static void prune_hop(void *arg)
+{
+    const struct backing *gone = arg;
+
+    table_prune_one(gone->home, &gone->gfid);
+}
+
 void signer_run(void *arg)
 {
     struct bitrot *bitrot = arg;
@@ -396,7 +403,10 @@ void signer_run(void *arg)
         int ret = file_pass(bitrot, &gfid, is_idle ? PASS_SIGNS_ALL : 0);
         if (ret > 0 || ret == -ECANCELED)
             signer_note(bitrot, &gfid);
-        else if (ret < 0 && ret != -ENOENT)
+        else if (ret == -ENOENT)
+            hop(pool_default(), prune_hop,
+                &(struct backing){ .home = &bitrot->home, .gfid = gfid });
+        else if (ret < 0)
             log_warn(bitrot->xl, ret, "cannot sign gfid %s: the next scrub tries again",
                      gfid_format(&gfid, text));
     }

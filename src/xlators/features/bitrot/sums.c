@@ -4,20 +4,10 @@
 #include <endian.h>
 #include <errno.h>
 #include <stdio.h>
-#include <xxhash.h>
-#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
-#include <xxh_x86dispatch.h> /* the same hash, with this CPU's widest vectors */
-#endif
 
 #include "graph/own_files.h"
 
 #define FOREIGN_XATTR "trusted.bit-rot.version"
-
-uint64_t slot_of_data(const void *data, size_t bytes)
-{
-    bytes = without_trailing_zeros(data, bytes);
-    return (XXH3_64bits(data, bytes) & ~(uint64_t)SLOT_STATE_MASK) | SLOT_SIGNED;
-}
 
 /* --- files ------------------------------------------------------------------------------------ */
 
@@ -43,18 +33,22 @@ int handle_open(const struct sums_home *home, const gfid_t *gfid, int flags)
     return ret;
 }
 
-struct pruning {
-    const struct sums_home *home;
-    int dir;
-};
-
-static int table_prune(const char *name, void *arg)
+void table_prune_one(const struct sums_home *home, const gfid_t *gfid)
 {
-    const struct pruning *pruning = arg;
-    gfid_t gfid;
-    AUTO_FD fd = gfid_parse(name, &gfid) ?: handle_open(pruning->home, &gfid, O_PATH);
+    char path[SUMS_PATH_SIZE];
+    AUTO_FD fd = handle_open(home, gfid, O_PATH);
 
-    return fd == -ENOENT ? env_unlinkat(pruning->dir, name, 0) : 0;
+    if (fd == -ENOENT) /* most files have none, and the next scrub tries again */
+        (void)!env_unlinkat(home->dir, sums_table_path(gfid, path), 0);
+}
+
+static int table_prune(const char *name, void *home)
+{
+    gfid_t gfid;
+
+    if (gfid_parse(name, &gfid) == 0)
+        table_prune_one(home, &gfid);
+    return 0;
 }
 
 void tables_prune(const struct sums_home *home, unsigned first_byte)
@@ -64,7 +58,7 @@ void tables_prune(const struct sums_home *home, unsigned first_byte)
     snprintf(name, sizeof(name), "%02x", first_byte);
     AUTO_FD dir = env_openat(home->dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     if (dir >= 0) /* the next pass tries again */
-        (void)!dir_names_each(dir, table_prune, &(struct pruning){ home, dir });
+        (void)!dir_names_each(dir, table_prune, (void *)(uintptr_t)home);
 }
 
 /* --- slots ------------------------------------------------------------------------------------ */
@@ -202,6 +196,28 @@ static int table_create(struct backing *backing)
     return before.kind == SUMS_INLINE ? env_fsync(backing->fd, false) : 0;
 }
 
+static int table_soil(struct backing *backing)
+{
+    struct sums *sums = backing->sums;
+    const int ret = sums->is_dirty ? 0 : header_write(sums, backing->home->run) ?: env_fsync(sums->fd, true);
+
+    sums->is_dirty |= ret == 0;
+    return ret;
+}
+
+int sums_cut(struct backing *backing, uint64_t first)
+{
+    struct sums *sums = backing->sums;
+
+    if (sums->kind != SUMS_TABLE || first >= sums->length)
+        return 0;
+    assert(!sums->is_read_only);
+    const int ret = table_soil(backing) ?: env_ftruncate(sums->fd, offset_of(first));
+    if (ret == 0)
+        sums->length = first;
+    return ret;
+}
+
 int sums_put(struct backing *backing, uint64_t first, unsigned count, const uint64_t *slots)
 {
     struct sums *sums = backing->sums;
@@ -220,13 +236,9 @@ int sums_put(struct backing *backing, uint64_t first, unsigned count, const uint
             *sums = small;
         return ret;
     }
-    if (sums->kind != SUMS_TABLE)
-        ret = table_create(backing);
-    else if (!sums->is_dirty)
-        ret = header_write(sums, backing->home->run) ?: env_fsync(sums->fd, true);
+    ret = sums->kind == SUMS_TABLE ? table_soil(backing) : table_create(backing);
     if (ret < 0)
         return ret;
-    sums->is_dirty = true;
     sums->length = MAX(sums->length, first + count);
     return slots_write(sums->fd, first, count, slots);
 }

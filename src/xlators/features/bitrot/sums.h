@@ -9,15 +9,7 @@
 #include "fop/bitrot.h"
 #include "graph/sums_format.h"
 
-enum slot_state {
-    SLOT_UNSIGNED,
-    SLOT_SETTLING, /* unsigned, and not written since the signer last came by */
-    SLOT_SIGNED,
-    SLOT_BAD, /* without a checksum: it has been written to since */
-};
-
 enum {
-    SLOT_STATE_MASK = 3,
     CHUNK_BLOCKS = 32,  /* are read, hashed and looked up together */
     SCAN_BLOCKS = 1024, /* the most that sums_get reads */
     CHUNK_BYTES = CHUNK_BLOCKS * BITROT_BLOCK_BYTES,
@@ -26,19 +18,9 @@ enum {
 /* Holes are signed like data, but the table of an absurdly large file must not fill the disk. */
 #define SIGNED_HOLES_MAX ((UINT64_C(1) << 40) / BITROT_BLOCK_BYTES) /* blocks, from the end */
 
-static inline enum slot_state slot_state(uint64_t slot)
-{
-    return slot & SLOT_STATE_MASK;
-}
 static inline uint64_t blocks_up_to(uint64_t offset)
 {
     return offset / BITROT_BLOCK_BYTES + (offset % BITROT_BLOCK_BYTES != 0);
-}
-/* Trailing zeros do not count, so a file can grow without invalidating its last block. */
-uint64_t slot_of_data(const void *data, size_t bytes) nowait;
-static inline bool slot_matches(uint64_t slot, uint64_t of_data)
-{
-    return (slot | SLOT_STATE_MASK) == (of_data | SLOT_STATE_MASK);
 }
 
 /* What all files of a brick share. */
@@ -110,6 +92,8 @@ uint64_t sums_skip(const struct sums *sums, uint64_t block);
 /* Before SIGNED is put into a file of one block, its data must be synced. */
 must_check int sums_put(struct backing *backing, uint64_t first, unsigned count,
                         const uint64_t *slots);
+/* Makes all slots of a table UNSIGNED, from that block on. */
+must_check int sums_cut(struct backing *backing, uint64_t first);
 /* Drops the UNSIGNED slots at the end of the table, from that block on. */
 void sums_trim(struct sums *sums, uint64_t first);
 must_check int sums_sync(const struct backing *backing);
@@ -123,5 +107,7 @@ must_check int sums_record_size(struct backing *backing);
 must_check int sums_forget_size(struct backing *backing);
 /* Removes all checksums, durably. */
 must_check int sums_drop(struct backing *backing);
+/* Removes its table if the file is gone. */
+void table_prune_one(const struct sums_home *home, const gfid_t *gfid);
 /* Removes the tables of files that are gone, of the gfids that begin with this byte. */
 void tables_prune(const struct sums_home *home, unsigned first_byte);

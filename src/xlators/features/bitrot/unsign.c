@@ -14,10 +14,10 @@ struct change {
     struct extent extent;
     uint64_t cut_at; /* as for size_release */
     bool keeps_data, keeps_size;
+    bool needs_room;
     bool may_split_bad; /* it is a part of a heal, a rollback or a replacement of whole blocks */
     bool ends_file;
     bool has_bad; /* among its blocks */
-    struct taken taken;
 };
 
 /* Reaching the end of the file is not enough: the disk may have cut off the rest of the block. */
@@ -151,10 +151,28 @@ static int edges_judge(struct bitrot *bitrot, struct backing *backing, const str
     return ret < 0 || last == first ? ret : edge_judge(bitrot, backing, change, last) ?: ret;
 }
 
+/* The blocks that a change covers are not read. But one that finds no room leaves some of their
+ * bytes, whose rot must not be signed. */
+static int covered_judge(struct bitrot *bitrot, struct backing *backing,
+                         const struct change *change)
+{
+    const uint64_t start = change->extent.start;
+    const uint64_t end = MIN(change->extent.end, (uint64_t)backing->st.st_size);
+    uint64_t slot;
+
+    if (!change->needs_room || start >= end || census_has_room(bitrot->census, end - start))
+        return 0;
+    for (uint64_t block = start / BITROT_BLOCK_BYTES; block < blocks_up_to(end); block++)
+        if (block_judge(bitrot, backing, block) < 0 &&
+            (sums_get(backing->sums, block, 1, &slot) <= 0 || slot_state(slot) != SLOT_BAD))
+            return -EIO;
+    return 0;
+}
+
 /* On a full disk, only a change that keeps no byte may drop the checksums of the whole file. */
 static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
-    struct change *change = arg;
+    const struct change *change = arg;
     const struct extent *extent = &change->extent;
     const struct sums before = *backing->sums;
 
@@ -165,10 +183,10 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
     const int is_damaged = edges_judge(bitrot, backing, change);
     if (is_damaged < 0)
         return is_damaged;
-    int ret = slots_condemn_cut(bitrot, backing, extent) ?: taken_note(bitrot, backing, &change->taken, extent)
-                  ?: slots_edit(backing, extent, slot_unsigned);
-    if (ret >= 0 && extent->end == UINT64_MAX)
-        sums_trim(backing->sums, blocks_up_to(extent->start));
+    int ret = covered_judge(bitrot, backing, change) ?: slots_condemn_cut(bitrot, backing, extent);
+    if (ret == 0 && extent->end == UINT64_MAX && !damage_is_noted(bitrot, &backing->gfid))
+        ret = sums_cut(backing, blocks_up_to(extent->start));
+    ret = ret ?: slots_edit(backing, extent, slot_unsigned);
     if (ret == -ENOSPC && extent->start == 0 && extent->end == UINT64_MAX && !is_damaged &&
         !may_have_bad(bitrot))
         return sums_drop(backing);
@@ -265,6 +283,7 @@ static int change_begin(struct bitrot *bitrot, enum fop op, const struct written
 
     change->keeps_data = op == FOP_FALLOCATE; /* storage/posix takes no mode that changes it */
     change->keeps_size = op == FOP_DISCARD;
+    change->needs_room = op == FOP_WRITEV || op == FOP_ZEROFILL || op == FOP_COPY_FILE_RANGE;
     change->cut_at = truncates ? written->extent.start : UINT64_MAX;
     int ret = truncates ? idle_truncation_begin(bitrot, written, ret_watched) : 0;
     if (ret != 0)
@@ -273,7 +292,7 @@ static int change_begin(struct bitrot *bitrot, enum fop op, const struct written
         ret = watched_enter(bitrot, written->inode, ret_watched);
         if (ret != 0)
             return ret;
-        const struct watched *watched = change->taken.watched = *ret_watched;
+        const struct watched *watched = *ret_watched;
         const bool resizes = may_resize(&watched->sums, written);
         change->extent = written->extent;
         change->has_bad = false;
@@ -294,56 +313,22 @@ static int change_begin(struct bitrot *bitrot, enum fop op, const struct written
     }
 }
 
-/* Other errors may come after a part of the change. */
-static bool has_done_nothing(enum fop op, int error)
-{
-    if (error == -ENOSPC || error == -EDQUOT)
-        return op == FOP_WRITEV || op == FOP_TRUNCATE || op == FOP_FTRUNCATE;
-    return op != FOP_PUT && (error == -EPERM || error == -EACCES || error == -EBADF ||
-                             error == -EINVAL || error == -EOPNOTSUPP || error == -EFBIG);
-}
-
-/* Runs under the shared lock. Returns whether some blocks may be as they were. */
-static bool outcome_note(struct bitrot *bitrot, struct watched *watched, struct change *change,
-                         enum fop op, const struct written *written, int ret)
-{
-    const bool zeroes = ret < 0 && (op == FOP_ZEROFILL || op == FOP_DISCARD);
-    struct extent changed = change->extent;
-
-    if (change->keeps_data || has_done_nothing(op, ret))
-        changed.end = changed.start;
-    else if (ret >= 0 && (op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE) &&
-             changed.end != UINT64_MAX && !written->appends)
-        changed.end = changed.start + (uint64_t)ret;
-    if (zeroes && changed.start < changed.end)
-        change->taken.zeroed = changed;
-    taken_outdate(bitrot, watched, &changed, zeroes ? &change->taken : NULL);
-    return zeroes || changed.end < change->extent.end;
-}
-
 static int change_run(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
                       void *reply, const struct written *written, struct change *change)
 {
     struct xlator *child = first_child(bitrot->xl);
     struct watched *watched = NULL;
     int ret = change_begin(bitrot, op, written, change, &watched);
-    bool has_kept = ret < 0 && ret != -ENOENT;
 
-    if (ret == -ENOENT) {
-        ret = fop_call(child, call, op, args, reply);
-    } else if (ret == 0) {
-        ret = fop_call(child, call, op, args, reply);
-        has_kept = outcome_note(bitrot, watched, change, op, written, ret);
-        const uint64_t now_ns = env_now_ns();
-        if (!watched->noted_ns || now_ns - watched->noted_ns > NOTE_EVERY_MS * NS_PER_MS) {
-            watched->noted_ns = now_ns;
-            signer_note(bitrot, &written->inode->gfid);
-        }
-        watched_leave(bitrot, watched);
+    if (ret != 0)
+        return ret == -ENOENT ? fop_call(child, call, op, args, reply) : ret;
+    ret = fop_call(child, call, op, args, reply);
+    const uint64_t now_ns = env_now_ns();
+    if (!watched->noted_ns || now_ns - watched->noted_ns > NOTE_EVERY_MS * NS_PER_MS) {
+        watched->noted_ns = now_ns;
+        signer_note(bitrot, &written->inode->gfid);
     }
-    if (has_kept && change->taken.slots) /* on a disk without any room they stay unsigned */
-        (void)!watched_run(bitrot, written->inode, taken_return, &change->taken);
-    taken_fini(bitrot, &change->taken);
+    watched_leave(bitrot, watched);
     return ret;
 }
 

@@ -72,6 +72,8 @@ int watched_run(struct bitrot *bitrot, struct inode *inode, backing_fn *fn, void
     frwlock_write(&watched->lock);
     hop(pool_default(), job_hop, &job);
     watched->has_foreign = job.backing.has_foreign;
+    if (watched->sums.length > SCAN_BLOCKS)
+        bitrot->has_large_tables = true;
     frwlock_unlock(&watched->lock);
     if (job.backing.was_reset)
         signer_note(bitrot, &inode->gfid);
