@@ -34,12 +34,12 @@ enum sync_phase {
     SYNC_COMPARING,
 };
 
-/* In the journals of some set, since the last round. That set may have gone back. */
+/* Records of some set are lost, so its files may have gone back. */
 enum gap {
     GAP_NONE,
-    GAP_BEFORE,   /* the round began */
-    GAP_ROLLBACK, /* likewise, and its journals have gone back too */
-    GAP_MEANWHILE,
+    GAP_BEFORE,    /* between the last round and this one */
+    GAP_ROLLBACK,  /* likewise, and its journals may have gone back too */
+    GAP_MEANWHILE, /* during this round */
 };
 
 /* Its key is a struct tree_entry. With an empty name it is of the inode `parent`, and with this one

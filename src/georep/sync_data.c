@@ -15,7 +15,7 @@ struct copy {
     struct sync *sync;
     struct fd *fd;
     struct iatt stat;
-    uint64_t remote_size;   /* beyond it the secondary has nothing, not even partly written */
+    uint64_t remote_size;   /* beyond it the secondary has nothing that counts */
     uint64_t end;           /* of the file, as reads have found it */
     struct extents skipped; /* holes beyond remote_size */
     struct fgroup chunks;
@@ -280,6 +280,7 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
     extents_copy(copy, &extents);
     if (copy->error == -ENOSPC || copy->error == -EDQUOT)
         room_make(copy, &extents);
+    /* PLACE gives no times for a file that it has just created. */
     const bool is_new = (remote->flags & GEO_HAS_CHANGED) && remote->stat.mtime.sec == 0;
     if (copy->error == 0 && !is_new)
         copy->error = skipped_punch(copy);

@@ -195,14 +195,17 @@ struct queued {
     uint64_t queued_ns, written_ns;
 };
 
+void signer_note(struct bitrot *bitrot, const gfid_t *gfid) nowait;
+fiber_fn signer_run;
+
+/* --- pass.c ----------------------------------------------------------------------------------- */
+
 enum pass_flags {
     PASS_SIGNS_ALL = 1, /* otherwise only blocks that have been SETTLING */
     PASS_VERIFIES = 2,
     PASS_IS_THROTTLED = 4,
 };
 
-void signer_note(struct bitrot *bitrot, const gfid_t *gfid) nowait;
-fiber_fn signer_run;
 /* Goes through one file. Returns 1 if it has left blocks unsigned. -ECANCELED: the brick stops. */
 must_check int file_pass(struct bitrot *bitrot, const gfid_t *gfid, unsigned flags);
 /* Rests in proportion to the work since began_ns, and while paused. false: the brick stops. */

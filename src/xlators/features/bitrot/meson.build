@@ -4,6 +4,7 @@ xlator_sources += files(
     'damage.c',
     'foreign.c',
     'missing.c',
+    'pass.c',
     'repair.c',
     'scrubber.c',
     'signer.c',

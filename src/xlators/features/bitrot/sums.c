@@ -199,9 +199,11 @@ static int table_create(struct backing *backing)
 static int table_soil(struct backing *backing)
 {
     struct sums *sums = backing->sums;
-    const int ret = sums->is_dirty ? 0 : header_write(sums, backing->home->run) ?: env_fsync(sums->fd, true);
 
-    sums->is_dirty |= ret == 0;
+    if (sums->is_dirty)
+        return 0;
+    const int ret = header_write(sums, backing->home->run) ?: env_fsync(sums->fd, true);
+    sums->is_dirty = ret == 0;
     return ret;
 }
 
