@@ -26,10 +26,11 @@ static struct fmutex *name_lock(struct agent *agent, const struct geo_message *i
 
 /* --- looking ---------------------------------------------------------------------------------- */
 
+/* A file that has just been created has no times yet. */
 static int partial_note(struct agent *agent, struct geo_message *out)
 {
     AUTO(dict) xattrs = NULL;
-    int ret = S_ISREG(out->stat.mode) && out->stat.size > 0
+    int ret = S_ISREG(out->stat.mode) && (out->stat.size > 0 || out->stat.ctime.sec)
                   ? geo_file_xattrs(agent->graph, &out->stat.gfid, PARTIAL_XATTR, &xattrs)
                   : 0;
 

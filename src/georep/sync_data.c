@@ -9,6 +9,7 @@ enum {
     CHUNKS_AT_ONCE = 8,
     SENT_BLIND_MAX = 256 << 10, /* a longer range is compared first */
     SECTOR_BYTES = 512,
+    UNMARKED_BYTES_MAX = GEO_CHUNK_BYTES + BITROT_BLOCK_BYTES, /* past the end, without BEGIN */
 };
 
 struct copy {
@@ -17,7 +18,7 @@ struct copy {
     struct iatt stat;
     uint64_t remote_size;   /* beyond it the secondary has nothing that counts */
     uint64_t end;           /* of the file, as reads have found it */
-    struct extents skipped; /* holes beyond remote_size */
+    struct extents skipped; /* holes just beyond remote_size */
     struct fgroup chunks;
     bool has_written, is_sharded;
     bool is_guarded; /* its zeros may be lost blocks, of which the secondary has the only copies */
@@ -56,10 +57,13 @@ static int block_replace(struct copy *copy, uint64_t offset)
 /* data NULL: a hole. */
 static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, uint64_t bytes)
 {
-    if (!data && offset + bytes > MAX(offset, copy->remote_size)) {
-        extents_add(&copy->skipped, MAX(offset, copy->remote_size), offset + bytes);
-        bytes = copy->remote_size - MIN(offset, copy->remote_size);
-    }
+    const struct extent unmarked = { MAX(offset, copy->remote_size),
+                                     MIN(offset + bytes, copy->remote_size + UNMARKED_BYTES_MAX) };
+
+    if (!data && unmarked.start < unmarked.end)
+        extents_add(&copy->skipped, unmarked.start, unmarked.end);
+    if (!data)
+        bytes = MIN(bytes, copy->remote_size - MIN(offset, copy->remote_size));
     if (bytes == 0)
         return 0;
     if (copy->only_compares) {
@@ -123,7 +127,13 @@ static int chunk_copy(const struct chunk *chunk)
         (uint32_t)ret < chunk->bytes) /* it has shrunk, or a damaged replica was asked */
         copy->end = MIN(copy->end, chunk->offset + (uint64_t)ret);
     ret = MIN(ret, 0);
-    struct reader sums = reader_of((void *)(uintptr_t)reply.data, reply.bytes);
+    /* A sum past the secondary's end does not show what will be there when the file has grown. */
+    const uint64_t stored = copy->remote_size - MIN(copy->remote_size, chunk->offset);
+    struct reader sums = reader_of((void *)(uintptr_t)reply.data,
+                                   stored >= chunk->bytes
+                                       ? reply.bytes
+                                       : MIN(reply.bytes,
+                                             stored / GEO_BLOCK_BYTES * sizeof(uint64_t)));
     enum block_kind run = BLOCK_SAME;
     for (size_t at = 0, start = 0; ret == 0 && start < chunk->bytes;
          at = MIN(at + GEO_BLOCK_BYTES, chunk->bytes)) {
@@ -205,7 +215,7 @@ static void extents_copy(struct copy *copy, struct extents *extents)
     fgroup_fini(&copy->chunks);
 }
 
-/* The holes behind the data that did not fit may free the room for it, for the next attempt. */
+/* Holes and a cut behind the data that did not fit may free the room for the next attempt. */
 static void room_make(struct copy *copy, struct extents *extents)
 {
     const int error = copy->error;
@@ -213,14 +223,19 @@ static void room_make(struct copy *copy, struct extents *extents)
     copy->error = 0;
     copy->only_punches = true;
     extents_copy(copy, extents);
+    if (copy->stat.size < copy->remote_size) /* the next attempt shows whether it has helped */
+        (void)!range_send(copy, copy->stat.size, NULL, copy->remote_size - copy->stat.size);
     copy->error = error;
 }
 
 /* An agent that died in a write may have left bytes past the end of a sharded file, and they come
- * back when it grows. So there the holes are sent after all. */
+ * back when it grows. BEGIN removes those of a file that it had marked; for the rest, the first
+ * holes are sent after all. */
 static int skipped_punch(struct copy *copy)
 {
-    const struct geo_message request = { .stat.gfid = copy->stat.gfid, .count = copy->end };
+    const struct geo_message request = { .stat.gfid = copy->stat.gfid,
+                                         .offset = copy->end,
+                                         .count = copy->end };
     struct extents skipped = copy->skipped;
     GEO_MESSAGE reply = { 0 };
 
@@ -274,9 +289,11 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
     extents_merge(&extents, &work->extents);
     if (copy->stat.size > copy->remote_size)
         extents_add(&extents, copy->remote_size, UINT64_MAX);
-    if (copy->stat.size > copy->remote_size + GEO_CHUNK_BYTES && !(remote->flags & GEO_IS_PARTIAL))
+    if (copy->stat.size > copy->remote_size + GEO_CHUNK_BYTES || (remote->flags & GEO_IS_PARTIAL))
         copy->error = link_call(copy->sync->link, GEO_BEGIN,
-                                &(struct geo_message){ .stat.gfid = copy->stat.gfid }, NULL);
+                                &(struct geo_message){ .stat.gfid = copy->stat.gfid,
+                                                       .offset = copy->stat.size },
+                                NULL);
     extents_copy(copy, &extents);
     if (copy->error == -ENOSPC || copy->error == -EDQUOT)
         room_make(copy, &extents);

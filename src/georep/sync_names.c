@@ -64,7 +64,7 @@ static int place_send(struct sync *sync, const struct tree_entry *entry, const s
     readlink_reply_fini(&link);
     sync->has_worked |= (reply->flags & GEO_HAS_CHANGED) != 0;
     sync->has_staged |= (reply->flags & GEO_HAS_PARKED) || gfid_equal(&entry->parent, &geo_staging);
-    if (reply->flags & GEO_HAS_CHANGED)
+    if (ret == 0 && (reply->flags & GEO_HAS_CHANGED)) /* or the round would try it without end */
         sync_touch(sync, &entry->parent);
     return ret;
 }
@@ -93,7 +93,7 @@ static int ancestors_place(struct sync *sync, const gfid_t *dir)
         GEO_MESSAGE reply = { 0 };
         const struct iatt stat = { .gfid = steps[count].gfid, .mode = S_IFDIR };
         ret = place_send(sync, &steps[count].entry, &stat, true, &reply);
-        if (reply.flags & GEO_HAS_CHANGED)
+        if (ret == 0 && (reply.flags & GEO_HAS_CHANGED))
             sync_touch(sync, &stat.gfid);
     }
     return ret;

@@ -378,6 +378,24 @@ def a_full_secondary_keeps_whole_files(test, clinic):
         image.write(data)
     pair.session.command("resume")
     pair.check("when a later hole makes the room")
+    pair.session.command("pause")
+    os.truncate(pair.near + "/image", 0)
+    with open(pair.near + "/image", "r+b") as image:
+        os.pwrite(image.fileno(), data, 50 << 20)
+    pair.session.command("resume")
+    pair.session.checkpoint()
+    pair.session.command("pause")
+    pathlib.Path(pair.near, "image").write_bytes(data)
+    pair.session.command("resume")
+    pair.check("when a cut makes it")
+    used = int(there.run(["df", "--output=iused", brick.dir]).text.split()[-1])
+    there.run(["mount", "-o", f"remount,nr_inodes={used + 9}", brick.dir])
+    for number in range(60):
+        os.makedirs(f"{pair.near}/d{number}/below")
+    os.unlink(pair.near + "/image")
+    pair.session.await_status("No space left", "directories that do not fit are listed")
+    there.run(["mount", "-o", "remount,nr_inodes=99999", brick.dir])
+    pair.check("with inodes")
     pair.end()
 
 

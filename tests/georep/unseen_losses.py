@@ -19,6 +19,7 @@ import power
 MIB = 1 << 20
 ONE_BRICK = "distribute 1", "distribute 1"
 TWO_BRICKS = "distribute 2", "distribute 1"
+PARTIAL = "trusted.glusterfs.geo-partial"
 AT_FDCWD, RENAME_EXCHANGE = -100, 2
 
 
@@ -301,12 +302,21 @@ def a_discard_holds_nothing_when_only_the_position_is_lost(test, clinic):
 def bytes_past_the_end_of_a_sharded_copy_do_not_come_back(test, clinic):
     """As an agent leaves them that dies between a write and the new size."""
     pair = bare_pair(clinic, "v", ONE_BRICK, backups.SHARDED)
-    pathlib.Path(pair.near, "image").write_bytes(pair.random.randbytes(5 * MIB))
+    size, far = 5 * MIB + 9, pair.far_bricks[0].dir
+    leftovers = {"hole": 0, "zeros": 0, "marked": 2 * MIB}
+    for name in leftovers:
+        pathlib.Path(pair.near, name).write_bytes(pair.random.randbytes(size))
     pair.session.start().checkpoint()
-    block, = glob.glob(pair.far_bricks[0].dir + "/.shard/*.1")
-    with open(block, "ab") as file:
-        file.write(b"left over")
-    os.truncate(pair.near + "/image", 7 * MIB)
+    pair.session.command("stop")
+    os.setxattr(far + "/marked", PARTIAL, str(8 * MIB).encode())
+    for name, distance in leftovers.items():
+        with open(f"{far}/.shard/{gfid_of(f'{far}/{name}')}.1", "r+b") as block:
+            os.pwrite(block.fileno(), b"left over" * 50000, size - 4 * MIB + distance)
+    with open(pair.near + "/zeros", "r+b") as file:
+        file.write(bytes(6 * MIB))
+    for name in leftovers:
+        os.truncate(f"{pair.near}/{name}", 8 * MIB)
+    pair.session.command("start")
     pair.session.checkpoint()
     pair.remount()
     test.equal(pair.differences(), [], "after the file has grown")
