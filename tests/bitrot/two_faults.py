@@ -18,8 +18,8 @@ SIZE = 4 * BLOCK + 5000
 
 
 @contextlib.contextmanager
-def filled(test, disk):
-    """No block and no inode is left."""
+def filled(test, disk, spare=0):
+    """No block and no inode is left, or only so many bytes."""
     folder = disk.dir + "/filler"
     os.mkdir(folder)
     with open(folder + "/large", "wb", buffering=0) as file:
@@ -30,6 +30,7 @@ def filled(test, disk):
     number = 0
     while not harness.errno_of(write, f"{folder}/{number}", b"x"):
         number += 1
+    os.truncate(folder + "/large", os.stat(folder + "/large").st_size - spare)
     yield
     test.run(["rm", "-r", folder])
 
@@ -78,9 +79,8 @@ def a_write_that_finds_no_room_keeps_the_checksums(test, clinic):
     flip(brick.dir + "/rotten", BLOCK + 9)
     volume.gluster("set", "storage.reserve", "99")
     volume.await_true(lambda: harness.errno_of(write, volume.root + "/new", b"x"), "it is full")
-    for name in files:
-        test.equal(harness.errno_of(write, f"{volume.root}/{name}", b"n" * 6 * BLOCK), errno.ENOSPC,
-                   "a write that covers the file")
+    test.equal([harness.errno_of(write, f"{volume.root}/{name}", b"n" * 6 * BLOCK)
+                for name in files], [errno.EIO, errno.ENOSPC], "writes that cover the files")
     volume.gluster("set", "storage.reserve", "0")
     volume.await_signed()
     test.equal({name: rot.contents_or_errno(f"{volume.root}/{name}") for name in files},
@@ -112,6 +112,27 @@ def a_write_that_stops_halfway_neither_hides_nor_invents_rot(test, clinic):
     volume.scrub()
     test.equal([harness.errno_of(read, f"{volume.root}/{name}") for name in names], [errno.EIO, 0],
                "the reads")
+    volume.delete()
+
+
+def a_short_write_into_a_bad_block_leaves_a_good_source(test, clinic):
+    """Another replica takes all of it, and the third is away."""
+    disk = small_disk(clinic)
+    bricks = [disk.brick("short"), *clinic.pool.new_bricks(2)]
+    volume = rot.Volume(clinic, "short", "replica 3",
+                        {"performance.write-behind": "off", "storage.reserve": "0"},
+                        bricks).enable()
+    data, path = volume.put(file=BLOCK + 8192)["file"], volume.root + "/file"
+    volume.gluster("heal", "disable")
+    flip(bricks[0].dir + "/file", BLOCK + 9)
+    clinics.unplug_disk(bricks[2])
+    write(path, data[:9])  # so that the marks need no room
+    with filled(test, disk, spare=BLOCK // 2):
+        harness.errno_of(write, path, b"n" * 4 * BLOCK, BLOCK)
+    volume.bring_back(bricks[2])
+    volume.gluster("heal", "enable")
+    volume.await_repaired()
+    test.check(rot.contents_or_errno(path) in (data, data[:BLOCK] + b"n" * 4 * BLOCK), "the file")
     volume.delete()
 
 
@@ -409,4 +430,5 @@ if __name__ == "__main__":
         a_restored_file_keeps_its_checksums_in_a_power_cut, a_full_btrfs_drops_no_checksums,
         a_write_that_finds_no_room_keeps_the_checksums, the_quarantine_restores_no_rot,
         a_write_that_stops_halfway_neither_hides_nor_invents_rot,
+        a_short_write_into_a_bad_block_leaves_a_good_source,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)

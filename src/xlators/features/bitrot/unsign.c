@@ -349,11 +349,15 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
     const int ret = census_change_begin(bitrot->census, &admitted, op, args)
                         ?: change_run(bitrot, &admitted, op, args, reply, written, &change);
     census_change_end(bitrot->census);
+    /* Its bad blocks have lost their checksums, so other replicas must not yield to this one. */
+    const bool is_stranded = op == FOP_WRITEV && change.has_bad && !change.may_split_bad;
+    if (ret == -ENOSPC && is_stranded)
+        return -EIO;
     if (ret < 0 || !change.has_bad || written->appends || op == FOP_PUT || keeps_bad)
         return ret;
     if (op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE)
         change.extent.end = change.extent.start + (uint64_t)ret;
     change.ends_file &= change.extent.end == written->extent.end;
     (void)!watched_run(bitrot, written->inode, slots_acquit, &change); /* it stays bad */
-    return ret;
+    return is_stranded && change.extent.end < written->extent.end ? -EIO : ret;
 }
