@@ -64,7 +64,7 @@ static int place_send(struct sync *sync, const struct tree_entry *entry, const s
     readlink_reply_fini(&link);
     sync->has_worked |= (reply->flags & GEO_HAS_CHANGED) != 0;
     sync->has_staged |= (reply->flags & GEO_HAS_PARKED) || gfid_equal(&entry->parent, &geo_staging);
-    if (ret == 0 && (reply->flags & GEO_HAS_CHANGED)) /* or the round would try it without end */
+    if (ret == 0 && (reply->flags & GEO_HAS_CHANGED)) /* a failure must not requeue it */
         sync_touch(sync, &entry->parent);
     return ret;
 }

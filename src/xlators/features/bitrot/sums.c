@@ -196,7 +196,7 @@ static int table_create(struct backing *backing)
     return before.kind == SUMS_INLINE ? env_fsync(backing->fd, false) : 0;
 }
 
-static int table_soil(struct backing *backing)
+static int table_mark_dirty(struct backing *backing)
 {
     struct sums *sums = backing->sums;
 
@@ -214,7 +214,7 @@ int sums_cut(struct backing *backing, uint64_t first)
     if (sums->kind != SUMS_TABLE || first >= sums->length)
         return 0;
     assert(!sums->is_read_only);
-    const int ret = table_soil(backing) ?: env_ftruncate(sums->fd, offset_of(first));
+    const int ret = table_mark_dirty(backing) ?: env_ftruncate(sums->fd, offset_of(first));
     if (ret == 0)
         sums->length = first;
     return ret;
@@ -238,7 +238,7 @@ int sums_put(struct backing *backing, uint64_t first, unsigned count, const uint
             *sums = small;
         return ret;
     }
-    ret = sums->kind == SUMS_TABLE ? table_soil(backing) : table_create(backing);
+    ret = sums->kind == SUMS_TABLE ? table_mark_dirty(backing) : table_create(backing);
     if (ret < 0)
         return ret;
     sums->length = MAX(sums->length, first + count);
