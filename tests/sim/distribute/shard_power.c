@@ -23,6 +23,7 @@ static void (*fault)(void);
 static char fill = 'x';
 static uint64_t old_size = FILE_BYTES, cut_size = FILE_BYTES;
 static bool is_busy, is_done, has_rival;
+static bool awaits_write, has_counted_write; /* the requests count from a WRITE on */
 
 /* --- clients --- */
 
@@ -150,7 +151,76 @@ static void rewrite_as_rival(void *unused)
     is_done = has_rival = false;
 }
 
+static uint64_t far_offset;
+static bool is_written;
+
+static void write_far(void *unused)
+{
+    static struct mount mount;
+    AUTO(fd) fd = open_file(&mount, O_RDWR);
+
+    (void)unused;
+    is_written = mount_write(&mount, fd, "far", 3, far_offset) >= 0;
+    is_busy = false;
+}
+
+/* In any of the ways that skip a range. */
+static void extend_past_far(struct mount *mount, struct fd *fd)
+{
+    const uint64_t end = far_offset + 5000 + chance(2) * BLOCK_BYTES;
+    const struct fallocate_args args = { .fd = fd, .offset = far_offset, .size = end - far_offset };
+    const uint32_t way = chance(3);
+
+    must(way == 0   ? resize(mount, fd, end)
+         : way == 1 ? mount_write(mount, fd, "", 1, end)
+                    : dht_run(mount->graph->top, &mount->call, FOP_FALLOCATE, &args),
+         "extend");
+}
+
+static void extend_as_rival(void *unused)
+{
+    static struct mount mount;
+    AUTO(fd) fd = open_file(&mount, O_RDWR);
+
+    (void)unused;
+    extend_past_far(&mount, fd);
+    has_rival = false;
+}
+
 /* --- checks --- */
+
+static void check_far(struct mount *mount, struct fd *fd, const char *expected)
+{
+    char found[3];
+
+    must(mount_read(mount, fd, found, sizeof(found), far_offset), "read");
+    if (memcmp(found, expected, sizeof(found)) != 0)
+        wrong(*expected ? "an acknowledged write is lost" : "data past the end has come back");
+}
+
+static void check_far_is_gone(void *unused)
+{
+    static struct mount mount;
+    AUTO(fd) fd = open_file(&mount, O_RDWR);
+
+    (void)unused;
+    if (size_of_file(&mount) <= far_offset) {
+        extend_past_far(&mount, fd);
+        check_far(&mount, fd, "\0\0\0");
+    }
+    is_busy = false;
+}
+
+static void check_far_is_kept(void *unused)
+{
+    static struct mount mount;
+    AUTO(fd) fd = open_file(&mount, O_RDONLY);
+
+    (void)unused;
+    if (is_written)
+        check_far(&mount, fd, "far");
+    is_busy = false;
+}
 
 static void check_no_blocks(void)
 {
@@ -226,7 +296,9 @@ static void check_file_or_its_removal(void)
 static void inject(unsigned brick_host, enum fop op)
 {
     (void)brick_host;
-    (void)op;
+    has_counted_write |= op == FOP_WRITEV;
+    if (awaits_write && !has_counted_write)
+        return;
     if (requests_left > 0 && --requests_left == 0)
         fault();
 }
@@ -262,6 +334,13 @@ static void let_rival_overtake(void)
         sim_mend(MIGRATOR, FIRST_BRICK + i);
     fault = kill_client;
     requests_left = chance(20);
+}
+
+static void let_rival_extend(void)
+{
+    has_rival = true;
+    must(sim_start(CLIENTS, "rival", extend_as_rival, NULL), "start the rival");
+    env_sleep(chance(14000) * NS_PER_MS);
 }
 
 /* If the client ends before the fault, only a power cut still happens. */
@@ -324,12 +403,38 @@ static void failed_fallocate_keeps_the_size(void)
     check_file_or_its_removal();
 }
 
+/* In the last block, the next one, one that needs a record, or one that only a listing finds. */
+static void write_far_with(void (*kind)(void))
+{
+    static const uint64_t distances[] = { 0, 1, 40, 3000 };
+
+    create_file(chance(2) ? FILE_BYTES : RECORD_BYTES);
+    far_offset = old_size + chance(2) * 9000 +
+                 distances[chance(ARRAY_SIZE(distances))] * BLOCK_BYTES;
+    awaits_write = true;
+    has_counted_write = false;
+    run_faulty_client(write_far, kind, 3);
+}
+
+static void extension_brings_back_no_unfinished_write(void)
+{
+    write_far_with(chance(2) ? cut_power : kill_client);
+    run_client(check_far_is_gone);
+}
+
+static void extension_loses_no_slow_write(void)
+{
+    write_far_with(let_rival_extend);
+    run_client(check_far_is_kept);
+}
+
 static void story(void)
 {
     static void (*const scenarios[])(void) = {
         unlink_removes_all_or_nothing,   fsync_covers_another_clients_blocks,
         truncate_cuts_all_or_nothing,    truncate_stops_when_its_lock_is_lost,
-        failed_fallocate_keeps_the_size,
+        failed_fallocate_keeps_the_size, extension_brings_back_no_unfinished_write,
+        extension_loses_no_slow_write,
     };
 
     before_request = inject;

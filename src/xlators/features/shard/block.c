@@ -205,6 +205,7 @@ static int block_create(struct shard_op *op, struct inode *dir, uint64_t index, 
 
     if (ret == 0 && base.nlink == 0)
         ret = marker_extend(op, index, &base);
+    ret = ret ?: shard_block_announce(op, index);
     if (ret < 0)
         return ret;
     in.mode = S_IFREG | SHARD_BLOCK_MODE;

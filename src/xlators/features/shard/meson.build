@@ -6,6 +6,7 @@ xlator_sources += files(
     'delete.c',
     'entry.c',
     'fence.c',
+    'gap.c',
     'protect.c',
     'read.c',
     'remove.c',

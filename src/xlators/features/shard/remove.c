@@ -111,7 +111,7 @@ static int remove_if_ours(struct shard_op *op, const char *name, void *arg)
 }
 
 /* A listing omits subvolumes that are down, but only all of them can deny an unused gfid. */
-static int check_all_reachable(struct shard_op *op)
+int shard_check_all_reachable(struct shard_op *op)
 {
     gfid_t unused;
 
@@ -125,7 +125,7 @@ static int check_all_reachable(struct shard_op *op)
 /* Until a pass finds nothing: a block that is being migrated can escape one listing. */
 static int remove_by_listing(struct shard_op *op, struct removal *removal)
 {
-    int ret = check_all_reachable(op);
+    int ret = shard_check_all_reachable(op);
 
     for (uint64_t before = UINT64_MAX; ret == 0 && before != removal->removed;) {
         before = removal->removed;
@@ -133,7 +133,7 @@ static int remove_by_listing(struct shard_op *op, struct removal *removal)
         if (ret == 0)
             ret = batch_run(op, removal);
     }
-    return ret < 0 ? ret : check_all_reachable(op);
+    return ret < 0 ? ret : shard_check_all_reachable(op);
 }
 
 int shard_blocks_remove(struct shard_op *op, const gfid_t *gfid, uint64_t first, uint64_t last,

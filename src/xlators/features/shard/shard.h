@@ -73,6 +73,7 @@ struct shard_file {
     struct iatt_time mtime; /* not stored yet; sec 0: none */
     uint64_t size_wanted;   /* the largest among the raises that are in progress */
     uint64_t raises_begun, raises_ended;
+    uint64_t extensions, claimed_end; /* changes past the size that are in progress; their end */
     bool is_queued;
     TAILQ_ENTRY(shard_file) in_queue;
     void *blocks; /* tsearch(3) tree, by index */
@@ -197,8 +198,9 @@ void shard_forget(struct xlator *xl, struct inode *inode, void *state) nowait;
 /* Makes the file at least that long. is_locked: the caller holds shard_lock. */
 must_check int shard_size_raise(struct shard_op *op, uint64_t size, bool is_locked);
 must_check int shard_size_set(struct shard_op *op, const struct shard_layout *layout);
-/* Records that blocks may exist up to that offset, so that a truncate or unlink frees them. */
-must_check int shard_reach_raise(struct shard_op *op, uint64_t reach);
+/* Records that blocks may exist up to that offset, so that a truncate or unlink frees them. cuts:
+ * it also begins a cut at the size, under the lock. */
+must_check int shard_reach_raise(struct shard_op *op, uint64_t reach, bool cuts);
 /* Has the stored sector count cover a change in advance, and `ahead` more if it must be raised. The
  * rest is returned with the other attributes. shard_prepay_end follows, also after a failure. */
 must_check int shard_prepay(struct shard_op *op, uint64_t sectors, uint64_t ahead);
@@ -247,6 +249,7 @@ uint64_t shard_boots(const struct shard_op *op) nowait;
 /* A dirty block no longer exists. Unless a truncate must be the cause, the next fsync fails. */
 void shard_note_gone(struct shard_op *op, uint64_t boots) nowait;
 int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_reply *out);
+must_check int shard_base_sync(struct shard_op *op);
 /* After an O_SYNC write: makes a size of at least end durable. */
 must_check int shard_sync_size(struct shard_op *op, struct fd *fd, uint64_t end);
 
@@ -257,14 +260,28 @@ int shard_seek(struct shard_op *op, const struct seek_args *in, struct seek_repl
 uint32_t shard_hole_bytes(struct shard_op *op, struct fd *fd, uint64_t offset, uint32_t most);
 int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply);
 int shard_truncate(struct shard_op *op, enum fop fop, const void *args, void *reply);
-/* Completes an interrupted truncate. The caller holds no lock. */
-must_check int shard_truncate_finish(struct shard_op *op);
+/* Completes an interrupted truncate, and removes what a crash has left between the size and
+ * gap_end. The caller holds no lock. */
+must_check int shard_truncate_finish(struct shard_op *op, uint64_t gap_end);
 /* Empties any regular file, after O_TRUNC was left out of its open. */
 must_check int shard_truncate_opened(struct shard_op *op, struct fd *fd);
+
+/* gap.c. The first two use op->layout. */
+/* No block exists from that offset on. */
+uint64_t shard_data_limit(const struct shard_op *op) nowait;
+/* Keeps that true, before a block is created. */
+must_check int shard_block_announce(struct shard_op *op, uint64_t index);
+/* MUST_FINISH_CUT unless the file has only holes from its size to that offset. */
+must_check int shard_gap_check(struct shard_op *op, uint64_t end);
+/* Around a change past the size, so that the next one sees no gap before it. */
+void shard_extension_begin(struct shard_op *op, uint64_t end) nowait;
+void shard_extension_end(struct shard_op *op, bool is_complete) nowait;
 
 /* remove.c: removes the blocks first..last of a file, and adds up what they occupied. */
 must_check int shard_blocks_remove(struct shard_op *op, const gfid_t *gfid, uint64_t first,
                                    uint64_t last, uint64_t *ret_sectors);
+/* Fails if a listing may have omitted a subvolume. */
+must_check int shard_check_all_reachable(struct shard_op *op);
 
 /* delete.c */
 must_check int shard_marker_put(struct shard_op *op, const gfid_t *gfid,

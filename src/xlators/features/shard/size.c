@@ -185,15 +185,15 @@ int shard_size_set(struct shard_op *op, const struct shard_layout *layout)
 }
 
 /* Concurrent calls add up to more than is needed, which is harmless. */
-int shard_reach_raise(struct shard_op *op, uint64_t reach)
+int shard_reach_raise(struct shard_op *op, uint64_t reach, bool cuts)
 {
     struct iatt stat;
     int ret = shard_stat_fetch(op, op->file->inode, &stat);
 
-    if (ret < 0 || reach <= shard_extent(&op->layout))
-        return ret;
-    return size_xattrop(op, XATTROP_ADD64,
-                        &(struct shard_layout){ .reach = reach - op->layout.reach });
+    assert(op->locked_ns || !cuts);
+    struct shard_layout delta = { .reach = reach - MIN(reach, op->layout.reach),
+                                  .is_cutting = cuts };
+    return ret < 0 || (!delta.reach && !cuts) ? ret : size_xattrop(op, XATTROP_ADD64, &delta);
 }
 
 /* Returns whether the file joined the queue. */

@@ -230,6 +230,13 @@ int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_r
     return ret;
 }
 
+int shard_base_sync(struct shard_op *op)
+{
+    AUTO(fd) fd = fd_anonymous(op->file->inode);
+
+    return fd ? shard_call(op, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, NULL) : -ENOMEM;
+}
+
 int shard_sync_size(struct shard_op *op, struct fd *fd, uint64_t end)
 {
     if (end <= op->file->synced_size)

@@ -12,7 +12,7 @@ struct truncation {
     enum fop fop;
     const void *args; /* NULL: only an interrupted one is finished */
     void *reply;
-    uint64_t size;
+    uint64_t size; /* without args: where a change is to begin */
     struct iatt pre;
     bool is_sent, has_size; /* the new size may be stored; it is stored */
 };
@@ -34,13 +34,6 @@ static int base_authorize(struct shard_op *op, const struct truncation *truncati
     if (ret >= 0)
         shard_note_change(op, 0, fop_reply_prestat(fop, reply), fop_reply_poststat(fop, reply));
     return ret;
-}
-
-static int base_sync(struct shard_op *op)
-{
-    AUTO(fd) fd = fd_anonymous(op->file->inode);
-
-    return fd ? shard_call(op, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, NULL) : -ENOMEM;
 }
 
 /* Cuts the block that holds the end of the file, and corrects the sector count. */
@@ -66,7 +59,7 @@ static int last_block_cut(struct shard_op *op, struct shard_layout *layout)
         layout->sectors = out.poststat.blocks + (index > 0 ? layout->sectors : 0);
     ftruncate_reply_fini(&out);
     if (ret >= 0 && layout->is_cutting)
-        ret = index > 0 ? shard_write_back(op) : base_sync(op);
+        ret = index > 0 ? shard_write_back(op) : shard_base_sync(op);
     return ret == -ENOENT ? 0 : MIN(ret, 0);
 }
 
@@ -92,7 +85,7 @@ static int cut(struct shard_op *op, struct shard_layout layout)
 /* No disk may keep the cut if the base file loses its new size. */
 static int cut_durably(struct shard_op *op, struct shard_layout layout)
 {
-    int ret = base_sync(op);
+    int ret = shard_base_sync(op);
 
     return ret < 0 ? ret : cut(op, layout);
 }
@@ -113,6 +106,20 @@ static int cut_resume(struct shard_op *op, struct iatt *ret_stat)
     return ret < 0 ? ret : shard_stat_fetch(op, op->file->inode, ret_stat);
 }
 
+/* Other clients' writes that the cut may hit see its flag, or take so long that they repeat. */
+static int gap_clear(struct shard_op *op, uint64_t end, struct iatt *stat)
+{
+    char gfid[UUID_TEXT_SIZE];
+    const int ret = shard_gap_check(op, end);
+
+    if (ret != MUST_FINISH_CUT)
+        return ret;
+    log_warn(op->xl, 0, "removing data that an unfinished write has left past the end of gfid %s",
+             gfid_format(&op->file->inode->gfid, gfid));
+    op->file->check_due_ns = 0;
+    return shard_reach_raise(op, shard_data_limit(op), true) ?: cut_resume(op, stat);
+}
+
 static int shrink(struct shard_op *op, struct truncation *truncation, struct shard_layout layout)
 {
     layout.reach = shard_extent(&layout);
@@ -130,6 +137,8 @@ static int truncate_locked(struct shard_op *op, struct truncation *truncation)
     struct iatt stat;
     int ret = cut_resume(op, &stat);
 
+    if (ret == 0 && !truncation->is_sent)
+        ret = gap_clear(op, truncation->size, &stat);
     if (ret < 0 || !truncation->args || truncation->has_size)
         return ret;
     if (truncation->is_sent && stat.size != truncation->pre.size)
@@ -175,9 +184,9 @@ static int truncate_to(struct shard_op *op, enum fop fop, const void *args, uint
     return ret;
 }
 
-int shard_truncate_finish(struct shard_op *op)
+int shard_truncate_finish(struct shard_op *op, uint64_t gap_end)
 {
-    return truncate_run(op, &(struct truncation){ 0 });
+    return truncate_run(op, &(struct truncation){ .size = gap_end });
 }
 
 int shard_truncate(struct shard_op *op, enum fop fop, const void *args, void *reply)

@@ -24,7 +24,8 @@ struct change {
     bool is_prepaid; /* under a quota limit */
     int64_t prepay_ahead;
     uint64_t done;
-    bool block_grew;
+    bool block_grew, is_repeated;
+    uint64_t gap_end, cleared_end; /* of the range past the size that it does not overwrite */
     uint64_t raised_from; /* 1 + the offset of an earlier attempt whose raise may have arrived */
 };
 
@@ -224,7 +225,7 @@ static int allocation_abandon(struct shard_op *op, const struct change *change, 
 {
     uint64_t offset = change->offset + change->done;
     uint64_t reach = offset + shard_piece(op->file, offset, change->bytes - change->done);
-    int ret = change->keeps_size ? 0 : shard_reach_raise(op, reach);
+    int ret = change->keeps_size ? 0 : shard_reach_raise(op, reach, false);
     char gfid[UUID_TEXT_SIZE];
 
     if (ret < 0 && ret != -FOP_OUTDATED)
@@ -250,14 +251,11 @@ static int change_blocks(struct shard_op *op, struct change *change, uint64_t si
     return ret;
 }
 
-static int change_run(struct shard_op *op, struct change *change, void *reply)
+static int change_apply(struct shard_op *op, struct change *change, const struct iatt *pre,
+                        void *reply)
 {
-    struct iatt pre = shard_stat_cached(op);
-    int ret = change_prepare(op, change, &pre);
+    const int ret = change_blocks(op, change, pre->size, reply);
 
-    if (ret < 0)
-        return ret;
-    ret = change_blocks(op, change, pre.size, reply);
     if (ret == -ETIME)
         return ret;
     if (ret < 0 && !may_be_short(change))
@@ -267,9 +265,43 @@ static int change_run(struct shard_op *op, struct change *change, void *reply)
         change->raised_from = 1 + change->offset;
     if (covered < 0)
         return covered;
-    *shard_reply_stat(change->fop, reply, false) = pre;
+    *shard_reply_stat(change->fop, reply, false) = *pre;
     *shard_reply_stat(change->fop, reply, true) = shard_stat_cached(op);
     return may_be_short(change) && change->done > 0 ? (int)change->done : ret;
+}
+
+static int extension_run(struct shard_op *op, struct change *change, const struct iatt *pre,
+                         void *reply)
+{
+    const uint64_t end = change->offset + change->bytes;
+
+    change->gap_end = change->fop == FOP_FALLOCATE ? end : change->offset;
+    int ret = change->gap_end > change->cleared_end ? shard_gap_check(op, change->gap_end) : 0;
+    if (ret < 0)
+        return ret;
+    shard_extension_begin(op, end);
+    ret = change_apply(op, change, pre, reply);
+    shard_extension_end(op, ret >= 0 && change->done == change->bytes);
+    return ret;
+}
+
+static int change_run(struct shard_op *op, struct change *change, void *reply)
+{
+    const uint64_t began_ns = env_now_ns();
+    struct iatt pre = shard_stat_cached(op);
+    int ret = change_prepare(op, change, &pre);
+
+    if (ret < 0)
+        return ret;
+    if (change->appends || change->keeps_size || change->bytes == 0 ||
+        change->offset + change->bytes <= pre.size)
+        return change_apply(op, change, &pre, reply);
+    ret = extension_run(op, change, &pre, reply);
+    if (ret <= 0 || change->is_repeated ||
+        env_now_ns() - began_ns < SHARD_FENCE_EXPIRY_NS - SHARD_CHECK_NS)
+        return ret;
+    change->is_repeated = true; /* another client may have taken its data for a dead writer's */
+    return MUST_FINISH_CUT;
 }
 
 /* If the lock is lost, another client can take the same offset, so the append starts again. */
@@ -308,10 +340,12 @@ int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply
     change.fd = fd;
     change.is_prepaid = dict_get_int(*fop_args_xdata(fop, args), QUOTA_PREPAY_KEY,
                                      &change.prepay_ahead) == 0;
-    do {
+    for (;;) {
         (change.appends ? frwlock_write : frwlock_read)(&op->file->content);
         ret = (change.appends ? append_run : change_run)(op, &change, reply);
         frwlock_unlock(&op->file->content);
-    } while (ret == MUST_FINISH_CUT && (ret = shard_truncate_finish(op)) == 0);
-    return ret;
+        if (ret != MUST_FINISH_CUT || (ret = shard_truncate_finish(op, change.gap_end)) != 0)
+            return ret;
+        change.cleared_end = change.gap_end;
+    }
 }
