@@ -2,14 +2,11 @@
 /* The secondary's data and attributes. The worker sends one file's FINISH after all its writes. */
 #include "georep/agent.h"
 
-#include <inttypes.h>
-
 #include "fop/bitrot.h"
 #include "georep/files.h"
 
 enum {
     SUMS_BLOCKS_MAX = GEO_CHUNK_BYTES / GEO_BLOCK_BYTES,
-    SIZE_TEXT_SIZE = 24,
     TIMES = VALID_ATIME | VALID_MTIME,
     OWNER = VALID_UID | VALID_GID,
 };
@@ -105,42 +102,11 @@ static int resize(struct agent *agent, struct fd *fd, uint64_t size)
                0);
 }
 
-/* An earlier copy may have died in a write past the end of a sharded file. Only a truncation from
- * the size that it aimed at removes those bytes. */
-static int leftovers_remove(struct agent *agent, struct fd *fd)
-{
-    AUTO(dict) xattrs = NULL;
-    char text[SIZE_TEXT_SIZE] = "";
-    struct iatt now;
-    int ret = geo_file_xattrs(agent->graph, &fd->inode->gfid, PARTIAL_XATTR, &xattrs);
-    const struct dict_value *mark = dict_get(xattrs, PARTIAL_XATTR);
-
-    if (ret < 0 || !mark || !mark->data || mark->bytes >= sizeof(text))
-        return ret;
-    memcpy(text, mark->data, mark->bytes);
-    const uint64_t aim = MIN(strtoull(text, NULL, 10), (uint64_t)INT64_MAX);
-    ret = tree_stat(agent->graph, &fd->inode->gfid, &now);
-    return ret < 0 || aim <= now.size ? ret : resize(agent, fd, aim) ?: resize(agent, fd, now.size);
-}
-
-/* offset: the size that the file is to get. With a count, only a sharded volume does anything, and
- * gives it that size now. */
 int agent_begin(struct agent *agent, const struct geo_message *in, struct geo_message *out)
 {
-    AUTO(fd) fd = geo_file_of(agent->graph, &in->stat.gfid);
-    const bool is_sharded = tree_has(agent->graph, "features/shard");
-    char aim[SIZE_TEXT_SIZE];
-
-    if (!fd || !is_range(0, in->count) || !is_range(0, in->offset))
-        return fd ? -EINVAL : -ENOMEM;
-    if (in->count && !is_sharded)
-        return 0;
-    snprintf(aim, sizeof(aim), "%" PRIu64, in->offset);
-    const int ret = (is_sharded && !in->count ? leftovers_remove(agent, fd) : 0)
-                        ?: agent_set_xattr(agent, &in->stat.gfid, PARTIAL_XATTR, aim,
-                                           (uint32_t)strlen(aim));
-    out->count = in->count;
-    return ret < 0 || !in->count ? ret : resize(agent, fd, in->count);
+    (void)out;
+    /* With a count, earlier workers ask for a step that features/shard has made needless. */
+    return in->count ? 0 : agent_set_xattr(agent, &in->stat.gfid, PARTIAL_XATTR, "1", 1);
 }
 
 /* --- FINISH ----------------------------------------------------------------------------------- */

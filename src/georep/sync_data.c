@@ -9,16 +9,14 @@ enum {
     CHUNKS_AT_ONCE = 8,
     SENT_BLIND_MAX = 256 << 10, /* a longer range is compared first */
     SECTOR_BYTES = 512,
-    UNMARKED_BYTES_MAX = GEO_CHUNK_BYTES + BITROT_BLOCK_BYTES, /* past the end, without BEGIN */
 };
 
 struct copy {
     struct sync *sync;
     struct fd *fd;
     struct iatt stat;
-    uint64_t remote_size;   /* beyond it the secondary has nothing that counts */
-    uint64_t end;           /* of the file, as reads have found it */
-    struct extents skipped; /* holes just beyond remote_size */
+    uint64_t remote_size; /* beyond it the secondary has nothing that counts */
+    uint64_t end;         /* of the file, as reads have found it */
     struct fgroup chunks;
     bool has_written, is_sharded;
     bool is_guarded; /* its zeros may be lost blocks, of which the secondary has the only copies */
@@ -57,11 +55,6 @@ static int block_replace(struct copy *copy, uint64_t offset)
 /* data NULL: a hole. */
 static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, uint64_t bytes)
 {
-    const struct extent unmarked = { MAX(offset, copy->remote_size),
-                                     MIN(offset + bytes, copy->remote_size + UNMARKED_BYTES_MAX) };
-
-    if (!data && unmarked.start < unmarked.end)
-        extents_add(&copy->skipped, unmarked.start, unmarked.end);
     if (!data)
         bytes = MIN(bytes, copy->remote_size - MIN(offset, copy->remote_size));
     if (bytes == 0)
@@ -228,29 +221,6 @@ static void room_make(struct copy *copy, struct extents *extents)
     copy->error = error;
 }
 
-/* An agent that died in a write may have left bytes past the end of a sharded file, and they come
- * back when it grows. BEGIN removes those of a file that it had marked; for the rest, the first
- * holes are sent after all. */
-static int skipped_punch(struct copy *copy)
-{
-    const struct geo_message request = { .stat.gfid = copy->stat.gfid,
-                                         .offset = copy->end,
-                                         .count = copy->end };
-    struct extents skipped = copy->skipped;
-    GEO_MESSAGE reply = { 0 };
-
-    if (!skipped.count && !skipped.is_all)
-        return 0;
-    copy->skipped = (struct extents){ 0 };
-    copy->error = link_call(copy->sync->link, GEO_BEGIN, &request, &reply);
-    copy->remote_size = reply.count;
-    copy->is_guarded = copy->is_sharded = false; /* nothing there is worth keeping */
-    if (copy->error == 0 && reply.count > 0)
-        extents_copy(copy, &skipped);
-    extents_clear(&skipped);
-    return copy->error;
-}
-
 /* A disk that cuts a file short or adds to it damages the block in which the file ends, or in which
  * it should end. With bitrot detection a read there fails, before the secondary's size changes. */
 static int size_check(const struct copy *copy)
@@ -291,17 +261,10 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
         extents_add(&extents, copy->remote_size, UINT64_MAX);
     if (copy->stat.size > copy->remote_size + GEO_CHUNK_BYTES || (remote->flags & GEO_IS_PARTIAL))
         copy->error = link_call(copy->sync->link, GEO_BEGIN,
-                                &(struct geo_message){ .stat.gfid = copy->stat.gfid,
-                                                       .offset = copy->stat.size },
-                                NULL);
+                                &(struct geo_message){ .stat.gfid = copy->stat.gfid }, NULL);
     extents_copy(copy, &extents);
     if (copy->error == -ENOSPC || copy->error == -EDQUOT)
         room_make(copy, &extents);
-    /* PLACE gives no times for a file that it has just created. */
-    const bool is_new = (remote->flags & GEO_HAS_CHANGED) && remote->stat.mtime.sec == 0;
-    if (copy->error == 0 && !is_new)
-        copy->error = skipped_punch(copy);
-    extents_clear(&copy->skipped);
     extents_clear(&extents);
     copy->stat.size = copy->end;
     return copy->error;

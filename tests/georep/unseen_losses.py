@@ -308,7 +308,7 @@ def bytes_past_the_end_of_a_sharded_copy_do_not_come_back(test, clinic):
         pathlib.Path(pair.near, name).write_bytes(pair.random.randbytes(size))
     pair.session.start().checkpoint()
     pair.session.command("stop")
-    os.setxattr(far + "/marked", PARTIAL, str(8 * MIB).encode())
+    os.setxattr(far + "/marked", PARTIAL, b"1")
     for name, distance in leftovers.items():
         with open(f"{far}/.shard/{gfid_of(f'{far}/{name}')}.1", "r+b") as block:
             os.pwrite(block.fileno(), b"left over" * 50000, size - 4 * MIB + distance)
