@@ -104,17 +104,22 @@ bool heal_repairs_bitrot(const struct heal *root)
            is_on;
 }
 
-brick_set heal_with_bad_blocks(struct heal *root, brick_set bricks)
+const char *heal_rot_obstacle(struct heal *root, brick_set staying, unsigned needed)
 {
-    brick_set damaged = 0;
+    brick_set damaged = 0, unscrubbed = 0;
 
-    for_each_brick(i, bricks) {
+    for_each_brick(i, staying) {
         if (heal_send(root, BRICK_BIT(i), FOP_IPC, ipc, .op = BITROT_LIST) < 0)
             continue; /* it has no bitrot detection */
-        const struct dict_value *list = dict_get(heal_reply(root, i)->ipc.xdata, BITROT_BLOCKS_KEY);
+        const struct dict *reply = heal_reply(root, i)->ipc.xdata;
+        const struct dict_value *list = dict_get(reply, BITROT_BLOCKS_KEY);
         damaged |= list && list->bytes > 0 ? BRICK_BIT(i) : 0;
+        unscrubbed |= dict_get(reply, BITROT_IS_UNSCRUBBED_KEY) ? BRICK_BIT(i) : 0;
     }
-    return damaged;
+    const brick_set good = staying & ~damaged;
+    if (bricks_count(good) < needed)
+        return "rotten";
+    return bricks_count(good) == needed && (good & unscrubbed) ? "unscrubbed" : NULL;
 }
 
 void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair)

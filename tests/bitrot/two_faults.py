@@ -336,6 +336,25 @@ def the_only_good_copy_is_not_dropped(test, clinic):
     volume.delete()
 
 
+def the_last_copy_must_be_scrubbed_first(test, clinic):
+    for name, layout in ("pair", "replica 2"), ("coded", "disperse 3 redundancy 1"):
+        volume = rot.Volume(clinic, name, layout).enable()
+        files = volume.put(file=SIZE)
+        damaged, good = volume.bricks[:2]
+        new, = clinic.pool.new_bricks(1)
+        flip(damaged.dir + "/file", 0)
+        commands = [["replace-brick", name, good.name, new.name, "commit", "force"],
+                    ["reset-brick", name, good.name, "start"],
+                    ["remove-brick", name, "replica", "1", good.name, "force"]]
+        for words in commands if name == "pair" else commands[:2]:
+            result = clinic.here.try_gluster("volume", *words)
+            test.check(result.status != 0 and "scrub ondemand" in result.text, result.text)
+        volume.scrub()
+        volume.await_repaired()
+        clinic.here.gluster("volume", *commands[0])
+        volume.end_with(files)
+
+
 def a_cut_loses_no_unsigned_end(test, clinic):
     volume = rot.Volume(clinic, "log", "replica 2").enable()
     files = volume.put(far=SIZE, near=SIZE)
@@ -430,5 +449,5 @@ if __name__ == "__main__":
         a_restored_file_keeps_its_checksums_in_a_power_cut, a_full_btrfs_drops_no_checksums,
         a_write_that_finds_no_room_keeps_the_checksums, the_quarantine_restores_no_rot,
         a_write_that_stops_halfway_neither_hides_nor_invents_rot,
-        a_short_write_into_a_bad_block_leaves_a_good_source,
+        a_short_write_into_a_bad_block_leaves_a_good_source, the_last_copy_must_be_scrubbed_first,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)

@@ -160,6 +160,12 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
                       "Wait until 'gluster volume bitrot %s scrub status' lists none, and delete "
                       "the files that cannot be repaired.",
                       change->name);
+    if (strcmp(obstacle, "unscrubbed") == 0)
+        return refuse(change,
+                      "Without this brick, bad blocks of the others could not be repaired, and "
+                      "they have not been scrubbed within a day. Run 'gluster volume bitrot %s "
+                      "scrub ondemand', and try again when it has ended.",
+                      change->name);
     if (strcmp(obstacle, "restored") == 0)
         return refuse(change,
                       "Another brick of the set has been restored, and self-heal is checking its "
@@ -317,7 +323,8 @@ int member_check_resettable(struct change *change, unsigned index)
     if (change->volume->type == VOLUME_DISPERSE || command_truth(reply, "fills-others"))
         return copies_check(change, ids, DEPARTURE_REPLACE, true)
                    ?: member_check_dispensable(change, ids, DEPARTURE_REPLACE);
-    return strcmp(obstacle, "incomplete") == 0 || strcmp(obstacle, "rotten") == 0
+    return strcmp(obstacle, "incomplete") == 0 || strcmp(obstacle, "rotten") == 0 ||
+                   strcmp(obstacle, "unscrubbed") == 0
                ? obstacle_refuse(change, obstacle)
                : 0;
 }

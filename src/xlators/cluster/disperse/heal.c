@@ -404,9 +404,11 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
         return json_object_set_new(answer, "obstacle", json_string("unhealed")) < 0 ? -ENOMEM : 0;
     if (json_is_false(json_object_get(request, "search")))
         return 0;
-    if ((root->up & leaving) &&
-        !is_decodable(disperse_of(root->cluster), staying & ~heal_with_bad_blocks(root, staying)))
-        return json_object_set_new(answer, "obstacle", json_string("rotten")) < 0 ? -ENOMEM : 0;
+    const char *rot = (root->up & leaving)
+                          ? heal_rot_obstacle(root, staying, disperse_of(root->cluster)->data_count)
+                          : NULL;
+    if (rot)
+        return json_object_set_new(answer, "obstacle", json_string(rot)) < 0 ? -ENOMEM : 0;
     json_auto_t *each = json_deep_copy(request);
     int ret = json_object_set_new(each, "visits-busy", json_true()) < 0 ? -ENOMEM : 0;
     for_each_brick(i, root->up) {

@@ -80,9 +80,11 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
         return json_object_set_new(answer, "obstacle", json_string(obstacle)) < 0 ? -ENOMEM : 0;
 
     const brick_set holders = voters & root->up & rep->cluster.data_bricks;
-    if ((holders & leaving) && (holders & staying) &&
-        heal_with_bad_blocks(root, holders & staying) == (holders & staying))
-        return json_object_set_new(answer, "obstacle", json_string("rotten")) < 0 ? -ENOMEM : 0;
+    const char *rot = (holders & leaving) && (holders & staying)
+                          ? heal_rot_obstacle(root, holders & staying, 1)
+                          : NULL;
+    if (rot)
+        return json_object_set_new(answer, "obstacle", json_string(rot)) < 0 ? -ENOMEM : 0;
     if (json_is_false(json_object_get(request, "search")))
         return 0;
     json_auto_t *each = json_deep_copy(request);

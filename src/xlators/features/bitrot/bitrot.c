@@ -19,21 +19,28 @@
 enum {
     LISTED_BLOCKS_MAX = 256,
     ROOM_RETRY_S = 5,
+    SCRUB_HOLDS_S = 24 * 3600,
 };
 
 /* --- operations ------------------------------------------------------------------------------- */
 
+static bool was_scrubbed_lately(struct bitrot *bitrot)
+{
+    HOLD(&bitrot->mutex);
+
+    return wallclock_ns() / NS_PER_S < bitrot->progress.ended_s + SCRUB_HOLDS_S;
+}
+
 static int serve_list(struct bitrot *bitrot, struct ipc_reply *out)
 {
     struct writer blocks = { 0 };
-    int ret = MIN(damage_list(bitrot, LISTED_BLOCKS_MAX, &blocks), 0);
 
-    if (ret == 0 && blocks.used > 0) {
-        out->xdata = dict_new();
-        ret = out->xdata ? dict_set_bytes(out->xdata, BITROT_BLOCKS_KEY, blocks.data,
-                                          (uint32_t)blocks.used)
-                         : -ENOMEM;
-    }
+    out->xdata = dict_new();
+    int ret = out->xdata ? MIN(damage_list(bitrot, LISTED_BLOCKS_MAX, &blocks), 0) : -ENOMEM;
+    if (ret == 0 && blocks.used > 0)
+        ret = dict_set_bytes(out->xdata, BITROT_BLOCKS_KEY, blocks.data, (uint32_t)blocks.used);
+    if (ret == 0 && !was_scrubbed_lately(bitrot))
+        ret = dict_set_int(out->xdata, BITROT_IS_UNSCRUBBED_KEY, 1);
     writer_fini(&blocks);
     return ret;
 }
