@@ -80,8 +80,6 @@ must_check int census_change_begin(struct census *census, struct call *call, enu
                                    const void *args);
 void census_change_end(struct census *census) nowait;
 
-/* Whether a write of that size is sure to find room, by a good margin. Blocks. */
-bool census_has_room(struct census *census, uint64_t bytes);
 /* Whether the brick has a vote in its replica set, or is in none. */
 bool census_is_filled(struct census *census) nowait;
 /* Grows whenever an inode is found to have come or gone without an operation: in a crash, or

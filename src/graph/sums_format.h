@@ -23,6 +23,7 @@
 enum {
     SUMS_PATH_SIZE = 64,
     SLOT_STATE_MASK = 3,
+    STORED_UNSIGNED = 4, /* in a table, where 0 may stand for a hole */
 };
 
 enum slot_state {
@@ -55,14 +56,39 @@ struct sums_anchor {
     uint32_t generation, kind;
     uint64_t inode; /* XOR the salt. A copy of the file has no checksums */
     uint64_t value;
-    uint64_t size; /* that the file must have; not stored if it is unknown */
+    uint64_t size;      /* that the file must have; UINT64_MAX or not stored if it is unknown */
+    uint64_t zeros_end; /* before this block, a stored 0 means signed zeros; not stored if 0 */
 };
 struct sums_header {
     uint64_t token;
-    uint64_t dirty_in; /* the run in which slots changed without a sync; or 0 */
+    uint64_t pending; /* 0, a run, or the blocks of a removal that is in progress */
 };
 #define SUMS_SHORT_ANCHOR_BYTES ((ssize_t)offsetof(struct sums_anchor, size))
-static_assert(sizeof(struct sums_anchor) == 32 && sizeof(struct sums_header) == 16, "as on disk");
+#define SUMS_SIZED_ANCHOR_BYTES ((ssize_t)offsetof(struct sums_anchor, zeros_end))
+static_assert(sizeof(struct sums_anchor) == 40 && sizeof(struct sums_header) == 16, "as on disk");
+
+static inline bool sums_anchor_has_size(const struct sums_anchor *anchor, ssize_t bytes)
+{
+    return bytes >= SUMS_SIZED_ANCHOR_BYTES && anchor->size != UINT64_MAX;
+}
+
+/* Earlier releases changed slots without a sync, and named the run in which they did. */
+static inline bool sums_names_run(const struct sums_header *header)
+{
+    return be64toh(header->pending) & 1;
+}
+
+static inline uint64_t sums_offset_of(uint64_t block)
+{
+    return sizeof(struct sums_header) + block * sizeof(uint64_t);
+}
+
+/* The meaning of a slot as a table has it. */
+uint64_t slot_of_stored(uint64_t stored, bool may_be_hole) nowait;
+/* The first block from that one on in which a file has data, and the first whose slot is stored in
+ * a table. UINT64_MAX: there is none. */
+uint64_t sums_find_data(int fd, uint64_t block);
+uint64_t sums_find_stored(int table, uint64_t block);
 
 static inline const char *sums_table_path(const gfid_t *gfid, char path[SUMS_PATH_SIZE])
 {

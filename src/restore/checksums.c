@@ -21,42 +21,43 @@ static int block_verify(int fd, uint64_t block, uint64_t slot)
     return slot_matches(slot, slot_of_data(data, (size_t)bytes)) ? 0 : -EIO;
 }
 
-/* The first block from that one on that is not a hole. */
-static uint64_t data_find(int fd, uint64_t block)
+/* A block that is a hole in the file and in the table needs no look. */
+static int table_verify(int fd, int table, const struct sums_anchor *anchor)
 {
-    const off_t data = lseek(fd, (off_t)(block * BITROT_BLOCK_BYTES), SEEK_DATA);
-
-    return data >= 0 ? (uint64_t)data / BITROT_BLOCK_BYTES : errno == ENXIO ? UINT64_MAX : block;
-}
-
-static int table_verify(int fd, FILE *table, uint64_t token)
-{
+    const uint64_t of_zeros = slot_of_data("", 0), zeros_end = be64toh(anchor->zeros_end);
     struct sums_header header;
-    const uint64_t of_zeros = htobe64(slot_of_data("", 0));
-    uint64_t slot, data_block = 0;
+    ssize_t bytes = file_read_at(table, &header, sizeof(header), 0);
     int ret = 0;
 
-    if (fread(&header, sizeof(header), 1, table) != 1 || header.token != token)
-        return ferror(table) ? -EIO : 0;
-    for (uint64_t block = 0; ret == 0 && fread(&slot, sizeof(slot), 1, table) == 1; block++) {
-        if (slot == of_zeros && data_block < block)
-            data_block = data_find(fd, block);
-        if ((slot != of_zeros || data_block == block) &&
-            (!header.dirty_in || slot_state(be64toh(slot)) == SLOT_BAD))
-            ret = block_verify(fd, block, be64toh(slot));
+    if (bytes != sizeof(header) || header.token != anchor->value)
+        return (int)MIN(bytes, 0);
+    for (uint64_t block = 0, data = 0; ret == 0; block++) {
+        uint64_t stored = 0;
+        data = data < block ? sums_find_data(fd, block) : data;
+        block = data == block ? block : MIN(data, sums_find_stored(table, block));
+        if (block == UINT64_MAX)
+            break;
+        bytes = file_read_at(table, &stored, sizeof(stored), sums_offset_of(block));
+        const uint64_t slot = slot_of_stored(stored, block < zeros_end);
+        if (bytes < 0)
+            return (int)bytes;
+        if ((slot != of_zeros || data == block) &&
+            (!sums_names_run(&header) || slot_state(slot) == SLOT_BAD))
+            ret = block_verify(fd, block, slot);
     }
-    return ferror(table) ? -EIO : ret;
+    return ret;
 }
 
 int checksums_verify(int fd, const char *path)
 {
-    struct sums_anchor anchor;
+    struct sums_anchor anchor = { 0 };
     AUTO_FREE char *table_path = NULL;
     const ssize_t bytes = fgetxattr(fd, SUMS_XATTR, &anchor, sizeof(anchor));
 
     if (bytes < SUMS_SHORT_ANCHOR_BYTES || anchor.inode != 0)
         return 0;
-    if (bytes == sizeof(anchor) && (uint64_t)lseek(fd, 0, SEEK_END) != be64toh(anchor.size))
+    if (sums_anchor_has_size(&anchor, bytes) &&
+        (uint64_t)lseek(fd, 0, SEEK_END) != be64toh(anchor.size))
         return -EIO;
     if (be32toh(anchor.kind) != SUMS_TABLE)
         return block_verify(fd, 0, be64toh(anchor.value));
@@ -64,10 +65,8 @@ int checksums_verify(int fd, const char *path)
         table_path = NULL;
         return -ENOMEM;
     }
-    FILE *table = fopen(table_path, "rbe");
-    if (!table)
-        return errno == ENOENT ? 0 : -errno;
-    const int ret = table_verify(fd, table, anchor.value);
-    fclose(table);
-    return ret;
+    AUTO_FD table = env_openat(AT_FDCWD, table_path, O_RDONLY | O_CLOEXEC, 0);
+    if (table < 0)
+        return table == -ENOENT ? 0 : table;
+    return table_verify(fd, table, &anchor);
 }

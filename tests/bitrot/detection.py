@@ -159,11 +159,14 @@ def writes_and_crashes_cause_no_report(test, clinic):
         with open(volume.root + "/d", "rb") as source:
             harness.errno_of(os.copy_file_range, source.fileno(), fd, len(data), 0, offset)
 
+    def empty(fd, data, offset):
+        offset, size = choice.choice([(offset, len(data)), (offset % BLOCK, 35 * BLOCK)])
+        test.run(["fallocate", choice.choice(["-p", "-z"]), "-o", str(offset), "-l", str(size),
+                  f"/proc/{os.getpid()}/fd/{fd}"], ok=None)
+
     actions = [os.pwrite, os.pwrite, append, copy, lambda fd, _, offset: os.ftruncate(fd, offset),
                lambda fd, data, offset: os.posix_fallocate(fd, offset, len(data)),
-               lambda fd, data, offset: test.run(["fallocate", "-p", "-o", str(offset), "-l",
-                                                  str(len(data)), f"/proc/{os.getpid()}/fd/{fd}"],
-                                                 ok=None)]
+               empty]
     for number in range(test.number(3, 40)):
         test.run(["sync", "-f", disk.dir])
         for _ in range(12):

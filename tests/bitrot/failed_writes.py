@@ -95,7 +95,7 @@ def two_spoiled_copies_make_one_good_block(test, clinic):
             read, f"{volume.root}/{name}", BLOCK, 1), "the damage is noticed")
         copy, = glob.glob(f"{stale.dir}*/{name}")
         write(copy, b"n" * size, BLOCK + offset)
-        os.removexattr(copy, "trusted.bit-rot.mortar")
+        os.removexattr(copy, rot.ANCHOR)
     volume.bring_back(stale)
     volume.end_with(files)
 

@@ -430,7 +430,7 @@ def a_table_is_as_small_as_its_file_allows(test, clinic):
         rot.write(path, b"data", offset)
     volume.await_signed()
     table, = glob.glob(brick + "/.glusterfs/mortar/bitrot.*/??/*")
-    test.check(os.stat(table).st_blocks * 512 < 200 << 20, "only a terabyte of holes has slots")
+    test.check(os.stat(table).st_blocks * 512 < 1 << 20, "long holes have no slots")
     rot.flip(brick + "/file", far // 2)
     volume.scrub()
     test.equal(volume.count("Error count"), 1, "the scrub finds the rot")

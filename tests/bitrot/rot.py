@@ -12,6 +12,7 @@ sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", 
 import clinic as clinics
 
 BLOCK = 128 << 10
+ANCHOR = "trusted.bit-rot.mortar"
 UNCACHED = ["--direct-io-mode=enable", "--attribute-timeout=0"]
 
 

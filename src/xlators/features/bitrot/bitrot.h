@@ -10,11 +10,20 @@
 
 struct json_t;
 
+enum removal_outcome {
+    REMOVAL_INTERRUPTED,
+    REMOVAL_FAILED,
+    REMOVAL_DONE,
+};
+
 /* In an inode's slot. Writes hold the lock shared, so no slot changes under them. */
 struct watched {
     struct frwlock lock;
     struct sums sums;
     bool has_foreign;
+    enum removal_outcome outcome; /* of sums.removal */
+    struct fmutex syncing;
+    _Atomic bool is_synced;    /* no slot that has lost its checksum still has it on disk */
     _Atomic uint64_t noted_ns; /* when the signer was last told of a write */
 };
 
@@ -72,6 +81,11 @@ typedef int backing_fn(struct bitrot *bitrot, struct backing *backing, void *arg
 /* Runs fn on a worker, with the file locked and its sums read again. fn may be NULL. -ENOENT: it is
  * no regular file, or gone. */
 must_check int watched_run(struct bitrot *bitrot, struct inode *inode, backing_fn *fn, void *arg);
+/* The same for a caller that holds the lock exclusively. */
+must_check int watched_run_locked(struct bitrot *bitrot, struct inode *inode,
+                                  struct watched *watched, backing_fn *fn, void *arg);
+/* Before a write, under its lock. Writes that come together share one sync. */
+must_check int watched_sync(struct bitrot *bitrot, struct inode *inode, struct watched *watched);
 /* Takes the shared lock with the sums known. After -ENOENT it holds nothing. */
 must_check int watched_enter(struct bitrot *bitrot, struct inode *inode,
                              struct watched **ret_watched);
@@ -170,6 +184,37 @@ uint64_t size_recorded(struct bitrot *bitrot, struct inode *inode);
 /* size_judge on a fiber, for a size that was seen in that range. 1: slots may have changed. */
 must_check int size_check(struct bitrot *bitrot, struct inode *inode, uint64_t least,
                           uint64_t most);
+
+/* --- slots.c: loops over the slots of an extent ----------------------------------------------- */
+
+/* Reaching the end of the file is not enough: the disk may have cut off the rest of the block. */
+static inline bool covers(const struct extent *extent, uint64_t block)
+{
+    const uint64_t start = block * BITROT_BLOCK_BYTES;
+
+    return extent->start <= start && extent->end >= start + BITROT_BLOCK_BYTES;
+}
+
+/* The start of the chunk after that one. Only an extent that is too long for a WRITE skips the
+ * signed holes. */
+uint64_t chunk_next(const struct sums *sums, const struct extent *extent, uint64_t first);
+/* Replaces each slot. Returns 1 if one that was or is bad has changed. Blocks. */
+typedef uint64_t slot_edit_fn(uint64_t slot, bool is_covered);
+must_check int slots_edit(struct backing *backing, const struct extent *extent, slot_edit_fn *edit);
+/* Reads the signed blocks that the extent covers from the disk, and calls fn for those that differ.
+ * found: their slot. Blocks. */
+typedef int mismatch_fn(struct bitrot *bitrot, struct backing *backing, uint64_t block,
+                        uint64_t found);
+must_check int slots_compare(struct bitrot *bitrot, struct backing *backing,
+                             const struct extent *extent, mismatch_fn *fn);
+
+/* --- removal.c -------------------------------------------------------------------------------- */
+
+/* The blocks that an operation empties, if they are too many to be read first. Else end is 0. */
+struct removal removal_of_extent(const struct sums *sums, const struct extent *extent) nowait;
+/* Gives the blocks of sums.removal the slots that fit what has become of them. Blocks. */
+must_check int removal_finish(struct bitrot *bitrot, struct backing *backing,
+                              enum removal_outcome outcome);
 
 /* --- unsign.c --------------------------------------------------------------------------------- */
 

@@ -69,10 +69,13 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
     if (ret < 0 || slot_state(slot) < SLOT_SIGNED || slot == SLOT_BAD)
         return ret < 0 ? ret : slot == SLOT_BAD ? -EIO : 0;
     AUTO_FD direct = handle_open(&bitrot->home, &backing->gfid, O_RDONLY | O_DIRECT);
-    const bool is_good = !size_spoils(backing, block) &&
-                         block_compare(backing->fd, block, slot) == 0 &&
-                         (direct < 0 || block_compare(direct, block, slot) == 0);
-    const uint64_t judged = with_state(slot, is_good ? SLOT_SIGNED : SLOT_BAD);
+    const int verdict = block_compare(backing->fd, block, slot)
+                            ?: (direct < 0 ? 0 : block_compare(direct, block, slot));
+    const bool is_good = verdict == 0 && !size_spoils(backing, block);
+    /* The disk may have zeroed the slot instead, and then a stale replica's hole must not win. */
+    const bool doubts_slot = verdict == -EIO && block < backing->sums->zeros_end &&
+                             slot == slot_of_data("", 0);
+    const uint64_t judged = with_state(doubts_slot ? 0 : slot, is_good ? SLOT_SIGNED : SLOT_BAD);
     if (judged != slot && !is_good) {
         log_error(bitrot->xl, 0, "block %" PRIu64 " of gfid %s does not match its checksum", block,
                   gfid_format(&backing->gfid, gfid));
@@ -80,10 +83,8 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
     }
     if (!is_good)
         damage_note(bitrot, &backing->gfid);
-    if (judged != slot) {
-        const bool was_dirty = backing->sums->is_dirty;
-        ret = sums_put(backing, block, 1, &judged) ?: sums_keep_verdicts(backing, was_dirty);
-    }
+    if (judged != slot)
+        ret = sums_put(backing, block, 1, &judged) ?: sums_sync(backing);
     if (ret < 0)
         log_warn(bitrot->xl, ret, "cannot record the state of a block of gfid %s",
                  gfid_format(&backing->gfid, gfid));

@@ -154,12 +154,12 @@ int bitrot_stat(struct bitrot *bitrot, struct call *call, enum fop op, const voi
 static bool has_other_recorded_size(const struct dirent_entry *entry)
 {
     const struct dict_value *value = dict_get(entry->dict, SUMS_XATTR);
-    struct sums_anchor anchor;
+    struct sums_anchor anchor = { 0 };
 
-    if (!value || !value->data || value->bytes != sizeof(anchor))
+    if (!value || !value->data || value->bytes > sizeof(anchor))
         return false;
-    memcpy(&anchor, value->data, sizeof(anchor));
-    return be64toh(anchor.size) != entry->stat->size;
+    memcpy(&anchor, value->data, value->bytes);
+    return sums_anchor_has_size(&anchor, value->bytes) && be64toh(anchor.size) != entry->stat->size;
 }
 
 static bool has_bad_end(struct bitrot *bitrot, const struct iatt *stat)

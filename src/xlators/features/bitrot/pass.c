@@ -24,7 +24,7 @@ struct pass {
     uint64_t size;
     uint64_t next; /* block */
     struct chunk chunk;
-    bool has_foreign, is_dirty, is_unfinished;
+    bool has_foreign, has_signed, is_unfinished;
     int ret;
 };
 
@@ -90,7 +90,6 @@ static int pass_begin(struct bitrot *bitrot, struct backing *backing, void *arg)
 
     pass->size = (uint64_t)backing->st.st_size;
     pass->has_foreign = backing->has_foreign;
-    pass->is_dirty = sums->is_dirty || (sums->kind != SUMS_NONE && !sums->has_size);
     if (pass->has_foreign)
         return 0;
     if (sums->kind != SUMS_TABLE && backing->st.st_size <= BITROT_BLOCK_BYTES) {
@@ -119,19 +118,29 @@ static int hole_scan(struct backing *backing, uint64_t first, bool signs)
 {
     const uint64_t of_zeros = slot_of_data("", 0);
     uint64_t slots[SCAN_BLOCKS];
+    bool changes = false;
     int ret = MIN(sums_get(backing->sums, first, SCAN_BLOCKS, slots), 0);
 
-    for (unsigned at = 0; ret == 0 && at < SCAN_BLOCKS; at += CHUNK_BLOCKS) {
-        bool changes = false;
-        for (unsigned i = at; i < at + CHUNK_BLOCKS; i++) {
-            if (slots[i] > SLOT_SETTLING && slots[i] != of_zeros)
-                return 1;
-            changes |= slots[i] != of_zeros;
-            slots[i] = of_zeros;
-        }
-        ret = changes && signs ? sums_put(backing, first + at, CHUNK_BLOCKS, slots + at) : 0;
+    for (unsigned i = 0; ret == 0 && i < SCAN_BLOCKS; i++) {
+        ret = slots[i] > SLOT_SETTLING && slots[i] != of_zeros;
+        changes |= slots[i] != of_zeros;
+        slots[i] = of_zeros;
     }
+    if (ret != 0 || !changes || !signs)
+        return ret;
+    ret = env_fsync(backing->fd, false);
+    for (unsigned at = 0; ret == 0 && at < SCAN_BLOCKS; at += CHUNK_BLOCKS)
+        ret = sums_put(backing, first + at, CHUNK_BLOCKS, slots + at);
     return ret;
+}
+
+/* The start of the first scan from that one on that has stored slots, or the end. */
+static uint64_t scan_find(const struct sums *sums, uint64_t first, uint64_t end)
+{
+    const uint64_t stored = sums_skip(sums, first);
+    const uint64_t length = sums->kind == SUMS_INLINE ? 1 : sums->length;
+
+    return stored < MIN(length, end) ? stored / SCAN_BLOCKS * SCAN_BLOCKS : end;
 }
 
 /* Only a checksum shows that a block was a hole, if the disk fills it or cuts it off. A long one
@@ -140,30 +149,23 @@ static int holes_pass(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     struct pass *pass = arg;
     const struct sums *sums = backing->sums;
-    const uint64_t blocks = (uint64_t)backing->st.st_size / BITROT_BLOCK_BYTES;
-    const bool has_room = census_has_room(bitrot->census, 0); /* or a later pass signs them */
-    const uint64_t wanted = has_room ? blocks - MIN(blocks, SIGNED_HOLES_MAX) : blocks;
-    const int64_t data = env_lseek(backing->fd, (int64_t)(pass->next * BITROT_BLOCK_BYTES),
-                                   SEEK_DATA);
-    const uint64_t end = data >= 0        ? (uint64_t)data / BITROT_BLOCK_BYTES
-                         : data == -ENXIO ? blocks
-                                          : 0;
+    const uint64_t first = pass->next, blocks = (uint64_t)backing->st.st_size / BITROT_BLOCK_BYTES;
+    const uint64_t end = MIN(sums_find_data(backing->fd, first), blocks) / SCAN_BLOCKS *
+                         SCAN_BLOCKS;
+    const bool signs = !sums->has_wrong_size && !sums->is_read_only;
     int ret = 0;
 
-    assert(pass->next % SCAN_BLOCKS == 0);
-    if (sums->has_wrong_size || backing->has_foreign)
+    (void)bitrot;
+    assert(first % SCAN_BLOCKS == 0);
+    if (backing->has_foreign)
         return 0;
-    if (pass->next < MIN(end, wanted)) {
-        const uint64_t stored = pass->next < sums->length ? sums_skip(sums, pass->next) : end;
-        pass->next = MIN(stored, MIN(end, wanted)) / SCAN_BLOCKS * SCAN_BLOCKS;
-    }
-    for (unsigned i = 0; ret == 0 && i < HOLE_SCANS_MAX && pass->next + SCAN_BLOCKS <= end; i++) {
-        ret = hole_scan(backing, pass->next, pass->next + SCAN_BLOCKS > wanted);
+    for (unsigned i = 0; ret == 0 && i < HOLE_SCANS_MAX && pass->next < end; i++) {
+        pass->next = scan_find(sums, pass->next, end);
+        ret = pass->next < end ? hole_scan(backing, pass->next, signs) : 1;
         pass->next += ret == 0 ? SCAN_BLOCKS : 0;
-        if (pass->next < wanted)
-            break;
     }
-    pass->is_dirty |= sums->is_dirty;
+    if (signs && pass->next > first)
+        pass->is_unfinished |= sums_sign_holes(backing, first, pass->next) < 0;
     return MIN(ret, 0);
 }
 
@@ -216,18 +218,20 @@ static int chunk_sign(struct pass *pass, uint64_t first)
         return MIN(ret, 0);
     pass->chunk = (struct chunk){ .fd = pass->fd, .first = first };
     FLOCK(&pass->bitrot->signing);
-    pass->is_dirty = true;
     ret = watched_run(pass->bitrot, pass->inode, chunk_mark, pass);
     if (ret < 0 || !pass->chunk.wanted)
         return ret;
     hop(pool_data(), chunk_hash, &pass->chunk);
-    return watched_run(pass->bitrot, pass->inode, chunk_commit, pass);
+    pass->has_signed = true;
+    return env_fsync(pass->fd, true) ?: watched_run(pass->bitrot, pass->inode, chunk_commit, pass);
 }
 
 static int pass_end(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
-    (void)bitrot, (void)arg;
-    return sums_settle(backing) ?: sums_record_size(backing);
+    const struct pass *pass = arg;
+
+    (void)bitrot;
+    return (pass->has_signed ? sums_sync(backing) : 0) ?: sums_record_size(backing);
 }
 
 struct verifying {
@@ -299,10 +303,10 @@ static int chunks_pass(struct pass *pass)
                 : pass->bitrot->is_stopping)
             return -ECANCELED;
     }
-    if (ret < 0 || !pass->is_dirty)
+    if (ret < 0 || (!pass->has_signed && size_recorded(pass->bitrot, pass->inode)))
         return ret;
-    FLOCK(&pass->bitrot->signing); /* so that nothing is signed after the sync */
-    return env_fsync(pass->fd, true) ?: watched_run(pass->bitrot, pass->inode, pass_end, NULL);
+    /* The first sync spares writers most of the one under the lock. */
+    return env_fsync(pass->fd, true) ?: watched_run(pass->bitrot, pass->inode, pass_end, pass);
 }
 
 static void foreign_hop(void *arg)

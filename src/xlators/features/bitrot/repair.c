@@ -41,14 +41,10 @@ static bool ends_file(const struct stat *st, const struct repair *repair, const 
 
 int slots_clear_from(struct backing *backing, uint64_t first)
 {
-    static const uint64_t none[CHUNK_BLOCKS];
-    uint64_t slots[CHUNK_BLOCKS];
-    int ret = 0, count = 0;
+    const uint64_t none = SLOT_UNSIGNED;
 
-    for (; ret == 0 && (count = sums_get(backing->sums, first, CHUNK_BLOCKS, slots)) > 0;
-         first = sums_skip(backing->sums, first + CHUNK_BLOCKS))
-        ret = sums_put(backing, first, (unsigned)count, none);
-    return ret ?: count;
+    return backing->sums->kind == SUMS_INLINE && first == 0 ? sums_put(backing, 0, 1, &none)
+                                                            : sums_cut(backing, first);
 }
 
 /* Without a cut the size stays, unless the data needs more. */
@@ -137,7 +133,7 @@ static int block_repair(struct bitrot *bitrot, struct backing *backing, void *ar
     ret = ret ?: backing_mend(backing, block_write, repair)
               ?: (cuts ? slots_clear_from(backing, repair->block + 1) : 0)
               ?: sums_put(backing, repair->block, 1, &repaired)
-              ?: (backing->sums->kind == SUMS_TABLE ? sums_settle(backing) : sums_sync(backing));
+              ?: sums_sync(backing);
     if (ret == 0)
         log_info(bitrot->xl, 0, "block %" PRIu64 " of gfid %s was repaired from a replica",
                  repair->block, gfid_format(&backing->gfid, text));

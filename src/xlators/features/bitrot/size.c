@@ -8,7 +8,8 @@
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
-    CONDEMNED_BLOCKS_MAX = 1 << 16 /* a wrong size can be absurd */
+    CONDEMNED_BLOCKS_MAX = 1 << 16, /* a wrong size can be absurd */
+    RESTORED_BLOCKS_MAX = 1 << 23,  /* are marked when the size comes back */
 };
 
 /* The blocks between a file's size and its recorded one. */
@@ -71,13 +72,19 @@ static bool slots_condemn(uint64_t *slots, unsigned count)
     return changes;
 }
 
+static uint64_t signed_holes_skip(const struct sums *sums, uint64_t block)
+{
+    return block < sums->zeros_end ? MIN(sums_skip(sums, block), sums->zeros_end) : block;
+}
+
 /* Every look at the file comes here, and usually finds all blocks marked. */
 static int between_condemn(struct backing *backing, uint64_t first, uint64_t end, bool *has_changed)
 {
     uint64_t slots[SCAN_BLOCKS];
     int ret = 0;
 
-    for (; ret == 0 && first < end; first += SCAN_BLOCKS) {
+    for (; ret == 0 && (first = signed_holes_skip(backing->sums, first)) < end;
+         first += SCAN_BLOCKS) {
         const unsigned scanned = (unsigned)MIN(end - first, SCAN_BLOCKS);
         ret = MIN(sums_get(backing->sums, first, scanned, slots), 0);
         for (unsigned at = 0; ret == 0 && at < scanned; at += CHUNK_BLOCKS) {
@@ -95,7 +102,6 @@ int size_judge(struct bitrot *bitrot, struct backing *backing)
 {
     struct wrong_blocks wrong;
     char gfid[UUID_TEXT_SIZE];
-    const bool was_dirty = backing->sums->is_dirty;
     bool has_changed = false;
 
     if (!wrong_blocks_of(backing, &wrong))
@@ -109,7 +115,7 @@ int size_judge(struct bitrot *bitrot, struct backing *backing)
                   gfid_format(&backing->gfid, gfid), (uint64_t)backing->st.st_size,
                   backing->sums->size);
         count_add(&bitrot->detected, 1);
-        ret = ret ?: sums_keep_verdicts(backing, was_dirty);
+        ret = ret ?: sums_sync(backing);
     }
     backing->sums->has_wrong_size = true;
     backing->sums->wrong_first = wrong.first;
@@ -122,7 +128,6 @@ int size_judge(struct bitrot *bitrot, struct backing *backing)
 static int edge_unsign(struct backing *backing, uint64_t block)
 {
     const uint64_t bad = SLOT_BAD;
-    const bool was_dirty = backing->sums->is_dirty;
     uint64_t slot;
     const int ret = sums_get(backing->sums, block, 1, &slot);
 
@@ -131,7 +136,7 @@ static int edge_unsign(struct backing *backing, uint64_t block)
     const int verdict = block_compare(backing->fd, block, slot);
     if (verdict < 0)
         return verdict == -EIO ? 0 : -EIO;
-    return sums_put(backing, block, 1, &bad) ?: sums_keep_verdicts(backing, was_dirty);
+    return sums_put(backing, block, 1, &bad) ?: sums_sync(backing);
 }
 
 int size_release(struct backing *backing, uint64_t cut_at)
@@ -170,7 +175,7 @@ static int unmarked_condemn(struct backing *backing)
     const uint64_t first = sums->unmarked_first, end = sums->unmarked_end;
     bool has_changed = false;
 
-    if (end > first + SIGNED_HOLES_MAX)
+    if (end > MAX(first, sums->zeros_end) + RESTORED_BLOCKS_MAX)
         return -EIO;
     sums->unmarked_end = 0; /* to see the stored slots */
     const int ret = between_condemn(backing, first, end, &has_changed);
@@ -188,11 +193,10 @@ int size_restore(struct bitrot *bitrot, struct backing *backing, void *ret_is_re
     if (!wrong_blocks_of(backing, &wrong))
         return 0;
     assert(sums->has_size);
-    const bool was_dirty = sums->is_dirty;
     int ret = sums->size > (uint64_t)backing->st.st_size ? unmarked_condemn(backing) : 0;
     *(bool *)ret_is_restored = ret == 0;
     ret = ret ?: slots_clear_from(backing, blocks_up_to(sums->size))
-              ?: sums_keep_verdicts(backing, was_dirty) ?: backing_mend(backing, resize, NULL);
+              ?: sums_sync(backing) ?: backing_mend(backing, resize, NULL);
     if (ret < 0)
         return ret;
     backing->st.st_size = (off_t)sums->size;

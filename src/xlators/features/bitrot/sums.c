@@ -63,11 +63,6 @@ void tables_prune(const struct sums_home *home, unsigned first_byte)
 
 /* --- slots ------------------------------------------------------------------------------------ */
 
-static uint64_t offset_of(uint64_t block)
-{
-    return sizeof(struct sums_header) + block * sizeof(uint64_t);
-}
-
 int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *slots)
 {
     const struct iovec iov = { slots, count * sizeof(*slots) };
@@ -78,43 +73,41 @@ int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *
         slots[0] = sums->value;
     if (sums->kind != SUMS_TABLE)
         return sums->kind == SUMS_INLINE && first == 0;
-    const ssize_t bytes = first < sums->length ? env_preadv(sums->fd, &iov, 1, offset_of(first))
-                                               : 0;
+    const ssize_t bytes = first < sums->length
+                              ? env_preadv(sums->fd, &iov, 1, sums_offset_of(first))
+                              : 0;
     for (unsigned i = 0; i < count; i++) {
-        slots[i] = be64toh(slots[i]);
+        slots[i] = slot_of_stored(slots[i], first + i < sums->zeros_end);
         if (sums->is_void && slot_state(slots[i]) != SLOT_BAD)
             slots[i] = SLOT_UNSIGNED;
         if (first + i < sums->unmarked_end && first + i >= sums->unmarked_first &&
             slot_state(slots[i]) < SLOT_SIGNED)
             slots[i] = SLOT_BAD;
     }
-    return (int)(bytes < 0 ? bytes : bytes / (ssize_t)sizeof(*slots));
+    return (int)(bytes < 0 ? bytes : (ssize_t)MIN(sums->length - MIN(sums->length, first), count));
 }
 
 uint64_t sums_skip(const struct sums *sums, uint64_t block)
 {
-    if (sums->length <= MAX(block, SIGNED_HOLES_MAX))
-        return block; /* only a longer table has large holes */
-    const int64_t data = env_lseek(sums->fd, (int64_t)offset_of(block), SEEK_DATA);
-    if (data < 0)
-        return data == -ENXIO ? sums->length : block;
-    return ((uint64_t)data - offset_of(0)) / sizeof(uint64_t);
+    if (sums->length <= block + SCAN_BLOCKS)
+        return block;
+    return MIN(sums_find_stored(sums->fd, block), sums->length);
 }
 
 void sums_trim(struct sums *sums, uint64_t first)
 {
-    uint64_t slots[CHUNK_BLOCKS], length = first;
+    uint64_t slots[CHUNK_BLOCKS], length = MAX(first, sums->zeros_end);
 
     if (sums->kind != SUMS_TABLE || sums->is_read_only)
         return;
-    for (; first < sums->length; first = sums_skip(sums, first + CHUNK_BLOCKS)) {
+    for (first = length; first < sums->length; first = sums_skip(sums, first + CHUNK_BLOCKS)) {
         const int count = sums_get(sums, first, CHUNK_BLOCKS, slots);
         if (count < 0)
             return;
         for (int i = 0; i < count; i++)
             length = slots[i] ? first + (uint64_t)i + 1 : length;
     }
-    if (length < sums->length && env_ftruncate(sums->fd, offset_of(length)) == 0)
+    if (length < sums->length && env_ftruncate(sums->fd, sums_offset_of(length)) == 0)
         sums->length = length;
 }
 
@@ -124,8 +117,8 @@ static int slots_write(int fd, uint64_t first, unsigned count, const uint64_t *s
 
     assert(count <= CHUNK_BLOCKS);
     for (unsigned i = 0; i < count; i++)
-        stored[i] = htobe64(slots[i]);
-    return file_write_at(fd, stored, count * sizeof(*stored), offset_of(first));
+        stored[i] = htobe64(slots[i] ?: STORED_UNSIGNED);
+    return file_write_at(fd, stored, count * sizeof(*stored), sums_offset_of(first));
 }
 
 int sums_touch(const struct sums *sums, uint64_t first, unsigned count, const uint64_t *slots)
@@ -134,22 +127,38 @@ int sums_touch(const struct sums *sums, uint64_t first, unsigned count, const ui
     return slots_write(sums->fd, first, count, slots);
 }
 
-static int header_write(const struct sums *sums, uint64_t dirty_in)
+static int header_write(const struct sums *sums, struct removal removal)
 {
-    const struct sums_header header = { htobe64(sums->value), htobe64(dirty_in) };
+    const struct sums_header header = {
+        htobe64(sums->value), htobe64(removal.first << 33 | (removal.end & UINT32_MAX) << 1)
+    };
 
     return file_write_at(sums->fd, &header, sizeof(header), 0);
 }
 
+static struct removal removal_of(const struct sums_header *header)
+{
+    const uint64_t pending = sums_names_run(header) ? 0 : be64toh(header->pending);
+    const uint64_t first = pending >> 33, end = pending >> 1 & UINT32_MAX;
+
+    if (first >= end)
+        return (struct removal){ 0 };
+    return (struct removal){ first, end == UINT32_MAX ? UINT64_MAX : end };
+}
+
 static int anchor_write(const struct backing *backing, const struct sums *sums)
 {
-    const struct sums_anchor anchor = { htobe32(backing->home->generation), htobe32(sums->kind),
+    const struct sums_anchor anchor = { htobe32(backing->home->generation),
+                                        htobe32(sums->kind),
                                         htobe64(backing->st.st_ino ^ backing->home->salt),
-                                        htobe64(sums->value), htobe64(sums->size) };
+                                        htobe64(sums->value),
+                                        htobe64(sums->has_size ? sums->size : UINT64_MAX),
+                                        htobe64(sums->zeros_end) };
+    const ssize_t bytes = sums->has_size ? SUMS_SIZED_ANCHOR_BYTES : SUMS_SHORT_ANCHOR_BYTES;
 
     assert(sums->has_size || sums->size == 0);
     return env_fsetxattr(backing->fd, SUMS_XATTR, &anchor,
-                         sums->has_size ? sizeof(anchor) : (size_t)SUMS_SHORT_ANCHOR_BYTES, 0);
+                         sums->zeros_end ? sizeof(anchor) : (size_t)bytes, 0);
 }
 
 void sums_forget(struct sums_home *home, struct sums *sums)
@@ -168,16 +177,14 @@ static void table_adopt(struct backing *backing, const struct sums *table)
     backing->home->open++;
 }
 
-/* Until the new anchor is on disk, a crash could bring back an inline slot that is outdated. */
+/* A crash must neither lose an inline slot nor bring it back when it is outdated. */
 static int table_create(struct backing *backing)
 {
     const struct sums before = *backing->sums;
     struct sums table = { .kind = SUMS_TABLE,
-                          .length = 1,
-                          .is_dirty = true,
+                          .length = before.kind == SUMS_INLINE,
                           .has_size = before.has_size,
                           .size = before.size };
-    const uint64_t slot = before.kind == SUMS_INLINE ? before.value : 0;
     char path[SUMS_PATH_SIZE], dir[3];
 
     snprintf(dir, sizeof(dir), "%02x", backing->gfid.bytes[0]);
@@ -185,10 +192,10 @@ static int table_create(struct backing *backing)
     env_random(&table.value, sizeof(table.value));
     AUTO_FD fd = table.fd = env_openat(backing->home->dir, sums_table_path(&backing->gfid, path),
                                        O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    int ret = fd < 0 ? fd
-                     : header_write(&table, backing->home->run)
-                           ?: slots_write(fd, 0, 1, &slot)
-                           ?: anchor_write(backing, &table);
+    int ret = fd < 0 ? fd : header_write(&table, table.removal);
+    if (ret == 0 && before.kind == SUMS_INLINE)
+        ret = slots_write(fd, 0, 1, &before.value) ?: env_fsync(fd, false);
+    ret = ret ?: anchor_write(backing, &table);
     if (ret < 0)
         return ret;
     fd = -1;
@@ -196,14 +203,51 @@ static int table_create(struct backing *backing)
     return before.kind == SUMS_INLINE ? env_fsync(backing->fd, false) : 0;
 }
 
-static int table_mark_dirty(struct backing *backing)
+/* -EAGAIN: a slot in that range is not stored. */
+static int stored_check(const struct sums *sums, uint64_t first, uint64_t end)
+{
+    uint64_t stored[SCAN_BLOCKS];
+
+    for (; first < end; first += SCAN_BLOCKS) {
+        const size_t count = MIN(end - first, SCAN_BLOCKS), wanted = count * sizeof(*stored);
+        const ssize_t bytes = file_read_at(sums->fd, stored, wanted, sums_offset_of(first));
+        if (bytes != (ssize_t)wanted)
+            return bytes < 0 ? (int)bytes : -EAGAIN;
+        for (size_t i = 0; i < count; i++)
+            if (stored[i] == 0)
+                return -EAGAIN;
+    }
+    return 0;
+}
+
+int sums_sign_holes(struct backing *backing, uint64_t first, uint64_t end)
 {
     struct sums *sums = backing->sums;
 
-    if (sums->is_dirty)
+    assert(first < end && !sums->is_read_only && !sums->has_wrong_size);
+    if (end <= sums->zeros_end)
         return 0;
-    const int ret = header_write(sums, backing->home->run) ?: env_fsync(sums->fd, true);
-    sums->is_dirty = ret == 0;
+    int ret = sums->kind == SUMS_TABLE ? 0 : table_create(backing);
+    struct sums raised = *sums;
+    raised.zeros_end = end;
+    raised.length = MAX(sums->length, end);
+    ret = ret ?: stored_check(sums, sums->zeros_end, first) ?: env_fsync(backing->fd, false)
+              ?: sums_sync(backing) ?: anchor_write(backing, &raised);
+    if (ret == 0)
+        *sums = raised;
+    return ret;
+}
+
+int sums_unsign_holes(struct backing *backing, uint64_t first)
+{
+    struct sums lowered = *backing->sums;
+
+    if (first >= lowered.zeros_end)
+        return 0;
+    lowered.zeros_end = first;
+    const int ret = anchor_write(backing, &lowered) ?: env_fsync(backing->fd, false);
+    if (ret == 0)
+        *backing->sums = lowered;
     return ret;
 }
 
@@ -213,8 +257,10 @@ int sums_cut(struct backing *backing, uint64_t first)
 
     if (sums->kind != SUMS_TABLE || first >= sums->length)
         return 0;
-    assert(!sums->is_read_only);
-    const int ret = table_mark_dirty(backing) ?: env_ftruncate(sums->fd, offset_of(first));
+    if (sums->is_read_only)
+        return -EROFS;
+    const int ret = sums_unsign_holes(backing, first)
+                        ?: env_ftruncate(sums->fd, sums_offset_of(first));
     if (ret == 0)
         sums->length = first;
     return ret;
@@ -238,7 +284,7 @@ int sums_put(struct backing *backing, uint64_t first, unsigned count, const uint
             *sums = small;
         return ret;
     }
-    ret = sums->kind == SUMS_TABLE ? table_mark_dirty(backing) : table_create(backing);
+    ret = sums->kind == SUMS_TABLE ? 0 : table_create(backing);
     if (ret < 0)
         return ret;
     sums->length = MAX(sums->length, first + count);
@@ -247,26 +293,19 @@ int sums_put(struct backing *backing, uint64_t first, unsigned count, const uint
 
 int sums_sync(const struct backing *backing)
 {
-    return env_fsync(backing->sums->kind == SUMS_TABLE ? backing->sums->fd : backing->fd, false);
+    const bool is_table = backing->sums->kind == SUMS_TABLE;
+
+    return env_fsync(is_table ? backing->sums->fd : backing->fd, is_table);
 }
 
-int sums_settle(struct backing *backing)
+int sums_announce(struct backing *backing, struct removal removal)
 {
-    struct sums *sums = backing->sums;
-
-    if (sums->kind != SUMS_TABLE || !sums->is_dirty)
-        return 0;
-    if (sums->is_read_only)
-        return -EROFS;
-    sums->is_dirty = false;
-    return env_fsync(sums->fd, true) ?: header_write(sums, 0);
-}
-
-int sums_keep_verdicts(struct backing *backing, bool was_dirty)
-{
-    return was_dirty || backing->sums->kind != SUMS_TABLE || !backing->sums->is_dirty
-               ? sums_sync(backing)
-               : sums_settle(backing);
+    assert(backing->sums->kind == SUMS_TABLE && removal.first < REMOVABLE_BLOCKS_MAX);
+    assert(removal.end <= REMOVABLE_BLOCKS_MAX || removal.end == UINT64_MAX);
+    const int ret = header_write(backing->sums, removal);
+    if (ret == 0)
+        backing->sums->removal = removal;
+    return ret ?: sums_sync(backing);
 }
 
 int sums_record_size(struct backing *backing)
@@ -329,7 +368,20 @@ static int table_reset(struct backing *backing)
             return ret;
     }
     backing->was_reset = true;
-    return count ?: header_write(sums, backing->home->run);
+    return count;
+}
+
+/* For a table that names a run. Its slots hold only if nothing unsynced has been lost since. */
+static int table_upgrade(struct backing *backing, uint64_t run)
+{
+    const bool has_crashed = run != backing->home->run;
+
+    if (backing->sums->is_read_only) {
+        backing->sums->is_void = has_crashed;
+        return 0;
+    }
+    return (has_crashed ? table_reset(backing) : env_fsync(backing->fd, false))
+               ?: sums_sync(backing) ?: sums_announce(backing, (struct removal){ 0 });
 }
 
 static int table_load(struct backing *backing, struct sums table)
@@ -354,15 +406,12 @@ static int table_load(struct backing *backing, struct sums table)
     const int ret = env_fstat(fd, &st);
     if (ret < 0)
         return ret;
-    table.length = ((uint64_t)st.st_size - sizeof(header)) / sizeof(uint64_t);
+    table.length = MAX(((uint64_t)st.st_size - sizeof(header)) / sizeof(uint64_t), table.zeros_end);
     table.fd = TAKE_FD(fd);
-    table.is_dirty = header.dirty_in != 0;
+    table.removal = removal_of(&header);
     table.is_read_only = is_read_only;
     table_adopt(backing, &table);
-    if (!header.dirty_in || be64toh(header.dirty_in) == backing->home->run)
-        return 0;
-    backing->sums->is_void = is_read_only;
-    return is_read_only ? 0 : table_reset(backing);
+    return sums_names_run(&header) ? table_upgrade(backing, be64toh(header.pending)) : 0;
 }
 
 static int sums_load(struct backing *backing)
@@ -382,12 +431,14 @@ static int sums_load(struct backing *backing)
         const int ret = sums_drop(backing);
         return ret == -EROFS ? 0 : ret;
     }
-    const bool has_size = bytes == sizeof(anchor);
+    const bool has_size = sums_anchor_has_size(&anchor, bytes);
     const struct sums stored = { .kind = be32toh(anchor.kind),
                                  .value = be64toh(anchor.value),
+                                 .zeros_end = MIN(be64toh(anchor.zeros_end),
+                                                  INT64_MAX / BITROT_BLOCK_BYTES),
                                  .has_size = has_size,
                                  .size = has_size ? be64toh(anchor.size) : 0 };
-    if (stored.kind == SUMS_INLINE)
+    if (stored.kind == SUMS_INLINE && !stored.zeros_end)
         *backing->sums = stored;
     return stored.kind == SUMS_TABLE ? table_load(backing, stored) : 0;
 }

@@ -2,7 +2,8 @@
 /* A file's block checksums on the brick's disk (docs/spec/mortar-bitrot.md).
  *
  * Each block has a slot: a state in its two low bits, and a checksum above them. A slot is never
- * SIGNED for bytes that a crash may have replaced or lost. */
+ * SIGNED for bytes that a crash may have replaced or lost: data is synced before it is signed, and
+ * the slots are synced before their data changes. */
 #pragma once
 
 #include "core/env.h"
@@ -15,8 +16,8 @@ enum {
     CHUNK_BYTES = CHUNK_BLOCKS * BITROT_BLOCK_BYTES,
 };
 
-/* Holes are signed like data, but the table of an absurdly large file must not fill the disk. */
-#define SIGNED_HOLES_MAX ((UINT64_C(1) << 40) / BITROT_BLOCK_BYTES) /* blocks, from the end */
+/* A table's header has room for the numbers of these blocks. */
+#define REMOVABLE_BLOCKS_MAX (UINT64_C(1) << 31)
 
 static inline uint64_t blocks_up_to(uint64_t offset)
 {
@@ -40,16 +41,22 @@ static inline bool believes_foreign(const struct sums_home *home)
     return home->generation == 0;
 }
 
+/* Blocks that an operation is emptying. A truncation has the end UINT64_MAX. */
+struct removal {
+    uint64_t first, end;
+};
+
 struct sums {
     enum sums_kind kind;
-    uint64_t value;  /* the slot, or the token of the table */
-    int fd;          /* the table */
-    uint64_t length; /* of the table, in slots */
-    bool is_dirty;
-    bool is_read_only; /* the disk was, when the table was opened */
-    bool is_void;      /* and so it could not be reset: only its bad slots count */
-    bool has_size;     /* false: it may have changed since the signer came by */
-    uint64_t size;     /* that the file must have; or 0 */
+    uint64_t value;         /* the slot, or the token of the table */
+    int fd;                 /* the table */
+    uint64_t length;        /* of the table, in slots */
+    uint64_t zeros_end;     /* before it, slots that are not stored are signed zeros */
+    struct removal removal; /* end 0: none is in progress */
+    bool is_read_only;      /* the disk was, when the table was opened */
+    bool is_void;           /* and so it could not be reset: only its bad slots count */
+    bool has_size;          /* false: it may have changed since the signer came by */
+    uint64_t size;          /* that the file must have; or 0 */
     bool has_wrong_size;
     uint64_t wrong_first; /* the first block that it affects */
     /* While it is wrong by too many blocks to mark: those that count as bad without a mark. */
@@ -71,6 +78,7 @@ struct backing {
     struct stat st;
     bool was_reset;   /* a crash had voided its checksums */
     bool has_foreign; /* GlusterFS's xattrs */
+    bool needs_sync;  /* slots have lost their checksums, which is not on disk yet */
 };
 
 /* -ENOENT: there is no such regular file. Blocks. */
@@ -80,27 +88,30 @@ must_check int backing_open(struct backing *backing);
 void backing_close(struct backing *backing);
 void sums_forget(struct sums_home *home, struct sums *sums) nowait;
 
-/* These two need only a shared lock, and may run on a fiber. Slots that are not stored are 0. The
- * first returns how many are. The second may only turn SETTLING into UNSIGNED. */
+/* These two need only a shared lock, and may run on a fiber. The first returns how many of the
+ * slots lie within the table's length. The second may only turn SETTLING into UNSIGNED. */
 must_check int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *slots);
 must_check int sums_touch(const struct sums *sums, uint64_t first, unsigned count,
                           const uint64_t *slots);
-/* For a loop over the slots: the first block from that one on whose slot may not be UNSIGNED, or
- * the table's length. It too needs only a shared lock. */
+/* For a loop over the slots: the first block from that one on whose slot may be stored, or the
+ * table's length. It too needs only a shared lock. */
 uint64_t sums_skip(const struct sums *sums, uint64_t block);
 
-/* Before SIGNED is put into a file of one block, its data must be synced. */
+/* Before SIGNED is put, the data must be synced. */
 must_check int sums_put(struct backing *backing, uint64_t first, unsigned count,
                         const uint64_t *slots);
+/* Signs the blocks that have no stored slot, from first to before end. They must be holes. -EAGAIN:
+ * an earlier block has no slot. */
+must_check int sums_sign_holes(struct backing *backing, uint64_t first, uint64_t end);
+/* Undoes that durably, from that block on. */
+must_check int sums_unsign_holes(struct backing *backing, uint64_t first);
 /* Makes all slots of a table UNSIGNED, from that block on. */
 must_check int sums_cut(struct backing *backing, uint64_t first);
 /* Drops the UNSIGNED slots at the end of the table, from that block on. */
 void sums_trim(struct sums *sums, uint64_t first);
 must_check int sums_sync(const struct backing *backing);
-/* After only verdicts have changed: syncs, and settles a table that was settled before. */
-must_check int sums_keep_verdicts(struct backing *backing, bool was_dirty);
-/* Lets the table outlive a crash of the host. The signed data must have been synced. */
-must_check int sums_settle(struct backing *backing);
+/* Stores which blocks are being emptied, and syncs the table. */
+must_check int sums_announce(struct backing *backing, struct removal removal);
 /* Records the file's present size, after syncing it. */
 must_check int sums_record_size(struct backing *backing);
 /* Durably, so that the size may change. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Before a write, its blocks lose their checksums in a way that outlives a crash. A block that is
- * overwritten only in part is checked first, so that its rot is not signed later. */
+/* Before a write, its blocks lose their checksums in a way that outlives a crash. They are checked
+ * first, so that rot is not signed later in the bytes that it leaves, or if it fails. */
 #include <errno.h>
 
 #include "fop/fop_codec.h"
@@ -14,19 +14,12 @@ struct change {
     struct extent extent;
     uint64_t cut_at; /* as for size_release */
     bool keeps_data, keeps_size;
-    bool needs_room;
+    bool leaves_zeros;
+    bool is_announced;  /* as a removal, and it holds the lock exclusively */
     bool may_split_bad; /* it is a part of a heal, a rollback or a replacement of whole blocks */
     bool ends_file;
     bool has_bad; /* among its blocks */
 };
-
-/* Reaching the end of the file is not enough: the disk may have cut off the rest of the block. */
-static bool covers(const struct extent *extent, uint64_t block)
-{
-    const uint64_t start = block * BITROT_BLOCK_BYTES;
-
-    return extent->start <= start && extent->end >= start + BITROT_BLOCK_BYTES;
-}
 
 /* The sender of such a write knows where the file ends. */
 static bool covers_end(const struct backing *backing, const struct change *change)
@@ -51,13 +44,16 @@ static int slots_prepare(const struct sums *sums, struct change *change)
     uint64_t slots[CHUNK_BLOCKS];
     int count = 1;
 
-    if (sums->is_read_only)
+    if (sums->is_read_only ||
+        (change->extent.end == UINT64_MAX && blocks_up_to(change->extent.start) < sums->zeros_end))
         return 1;
     for (uint64_t first = change->extent.start / BITROT_BLOCK_BYTES; count > 0 && first < end;
-         first = sums_skip(sums, first + CHUNK_BLOCKS)) {
+         first = chunk_next(sums, &change->extent, first)) {
         bool touches = false;
         count = sums_get(sums, first, (unsigned)MIN(end - first, CHUNK_BLOCKS), slots);
         for (int i = 0; i < count; i++) {
+            if (change->leaves_zeros && slots[i] == slot_of_data("", 0))
+                continue;
             if (slots[i] > SLOT_BAD || slots[i] == SLOT_SIGNED)
                 return 1;
             if (slots[i] == SLOT_BAD && !change->may_split_bad && !change->ends_file &&
@@ -74,37 +70,15 @@ static int slots_prepare(const struct sums *sums, struct change *change)
     return MIN(count, 0);
 }
 
-/* Replaces each stored slot of the extent. Returns 1 if one that was or is bad has changed. */
-static int slots_edit(struct backing *backing, const struct extent *extent,
-                      uint64_t (*edit)(uint64_t slot, bool is_covered))
-{
-    const uint64_t end = blocks_up_to(extent->end);
-    uint64_t slots[CHUNK_BLOCKS];
-    bool concerns_bad = false;
-    int count = 1;
-
-    for (uint64_t first = extent->start / BITROT_BLOCK_BYTES; count > 0 && first < end;
-         first = sums_skip(backing->sums, first + CHUNK_BLOCKS)) {
-        bool changes = false;
-        count = sums_get(backing->sums, first, (unsigned)MIN(end - first, CHUNK_BLOCKS), slots);
-        for (int i = 0; i < count; i++) {
-            const uint64_t edited = edit(slots[i], covers(extent, first + (uint64_t)i));
-            changes |= edited != slots[i];
-            concerns_bad |= edited != slots[i] &&
-                            (slot_state(slots[i]) == SLOT_BAD || edited == SLOT_BAD);
-            slots[i] = edited;
-        }
-        int ret = changes ? sums_put(backing, first, (unsigned)count, slots) : 0;
-        if (ret < 0)
-            return ret;
-    }
-    return count < 0 ? count : concerns_bad;
-}
-
 static uint64_t slot_unsigned(uint64_t slot, bool is_covered)
 {
     (void)is_covered;
     return slot_state(slot) == SLOT_BAD ? SLOT_BAD : SLOT_UNSIGNED;
+}
+
+static uint64_t slot_before_removal(uint64_t slot, bool is_covered)
+{
+    return is_covered && slot_state(slot) == SLOT_SIGNED ? slot : slot_unsigned(slot, is_covered);
 }
 
 static uint64_t slot_cut_off(uint64_t slot, bool is_covered)
@@ -151,48 +125,75 @@ static int edges_judge(struct bitrot *bitrot, struct backing *backing, const str
     return ret < 0 || last == first ? ret : edge_judge(bitrot, backing, change, last) ?: ret;
 }
 
-/* The blocks that a change covers are not read. But one that finds no room leaves some of their
- * bytes, whose rot must not be signed. */
-static int covered_judge(struct bitrot *bitrot, struct backing *backing,
-                         const struct change *change)
+/* A block that the change covers stays bad until the change has succeeded. */
+static int covered_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block,
+                         uint64_t found)
 {
-    const uint64_t start = change->extent.start;
-    const uint64_t end = MIN(change->extent.end, (uint64_t)backing->st.st_size);
     uint64_t slot;
 
-    if (!change->needs_room || start >= end || census_has_room(bitrot->census, end - start))
+    (void)found;
+    if (block_judge(bitrot, backing, block) == 0)
         return 0;
-    for (uint64_t block = start / BITROT_BLOCK_BYTES; block < blocks_up_to(end); block++)
-        if (block_judge(bitrot, backing, block) < 0 &&
-            (sums_get(backing->sums, block, 1, &slot) <= 0 || slot_state(slot) != SLOT_BAD))
-            return -EIO;
-    return 0;
+    return sums_get(backing->sums, block, 1, &slot) > 0 && slot_state(slot) == SLOT_BAD ? 0 : -EIO;
 }
 
 /* On a full disk, only a change that keeps no byte may drop the checksums of the whole file. */
+static int lack_of_room_handle(struct bitrot *bitrot, struct backing *backing,
+                               const struct change *change, int ret)
+{
+    return ret == -ENOSPC && change->cut_at == 0 && !may_have_bad(bitrot) ? sums_drop(backing)
+                                                                          : MIN(ret, 0);
+}
+
 static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
     const struct change *change = arg;
-    const struct extent *extent = &change->extent;
-    const struct sums before = *backing->sums;
+    const struct extent *extent = &change->extent, replaced = replaced_by(backing, change);
 
     if (backing->sums->is_read_only)
         return -EROFS;
     if (backing->has_foreign)
         return foreign_remove(bitrot, backing, false);
-    const int is_damaged = edges_judge(bitrot, backing, change);
-    if (is_damaged < 0)
-        return is_damaged;
-    int ret = covered_judge(bitrot, backing, change) ?: slots_condemn_cut(bitrot, backing, extent);
-    if (ret == 0 && extent->end == UINT64_MAX && !damage_is_noted(bitrot, &backing->gfid))
-        ret = sums_cut(backing, blocks_up_to(extent->start));
-    ret = ret ?: slots_edit(backing, extent, slot_unsigned);
-    if (ret == -ENOSPC && extent->start == 0 && extent->end == UINT64_MAX && !is_damaged &&
-        !may_have_bad(bitrot))
-        return sums_drop(backing);
-    if (ret > 0 || (ret == 0 && before.kind == SUMS_INLINE))
-        ret = sums_sync(backing);
-    return ret;
+    int ret = MIN(edges_judge(bitrot, backing, change), 0)
+                  ?: slots_compare(bitrot, backing, &replaced, covered_judge)
+                  ?: slots_condemn_cut(bitrot, backing, extent);
+    backing->needs_sync = true;
+    if (ret == 0 && extent->end == UINT64_MAX)
+        ret = (damage_is_noted(bitrot, &backing->gfid)
+                   ? sums_unsign_holes
+                   : sums_cut)(backing, blocks_up_to(extent->start));
+    return lack_of_room_handle(bitrot, backing, change,
+                               ret ?: slots_edit(backing, extent, slot_unsigned));
+}
+
+static bool may_resize(const struct sums *sums, const struct change *change)
+{
+    const uint64_t end = change->extent.end;
+
+    return sums->has_size &&
+           (end > sums->size || has_unmarked(sums) ||
+            (sums->has_wrong_size && end > sums->wrong_first * BITROT_BLOCK_BYTES));
+}
+
+/* Does nothing if the sums have changed since change_begin has chosen this way. */
+static int removal_begin(struct bitrot *bitrot, struct backing *backing, void *arg)
+{
+    struct change *change = arg;
+    const struct extent *extent = &change->extent;
+    const struct removal removal = removal_of_extent(backing->sums, extent);
+
+    if (backing->sums->is_read_only)
+        return -EROFS;
+    if (!removal.end || backing->has_foreign || may_resize(backing->sums, change))
+        return 0;
+    const int ret = MIN(edges_judge(bitrot, backing, change), 0)
+                        ?: slots_condemn_cut(bitrot, backing, extent)
+                        ?: MIN(slots_edit(backing, extent, slot_before_removal), 0)
+                        ?: sums_announce(backing, removal);
+    backing->needs_sync = ret < 0;
+    change->is_announced = ret == 0;
+    change->has_bad = damage_is_noted(bitrot, &backing->gfid);
+    return lack_of_room_handle(bitrot, backing, change, ret);
 }
 
 static bool replaces_wrong_size(const struct sums *sums, const struct change *change)
@@ -213,8 +214,7 @@ static int resize_prepare(struct bitrot *bitrot, struct backing *backing, void *
         return -EIO;
     if (ret >= 0)
         ret = size_release(backing, change->cut_at);
-    return ret == -ENOSPC && change->cut_at == 0 && !may_have_bad(bitrot) ? sums_drop(backing)
-                                                                          : ret;
+    return lack_of_room_handle(bitrot, backing, change, ret);
 }
 
 static uint64_t slot_replaced(uint64_t slot, bool is_covered)
@@ -245,13 +245,6 @@ static int append_place(struct bitrot *bitrot, struct inode *inode, struct exten
     return MIN(ret, 0);
 }
 
-static bool may_resize(const struct sums *sums, const struct written *written)
-{
-    return sums->has_size &&
-           (written->appends || written->extent.end > sums->size || has_unmarked(sums) ||
-            (sums->has_wrong_size && written->extent.end > sums->wrong_first * BITROT_BLOCK_BYTES));
-}
-
 /* A truncation to the recorded size changes no data, so the checksums stay. Returns 1, with the
  * shared lock, if this is one. */
 static int idle_truncation_begin(struct bitrot *bitrot, const struct written *written,
@@ -274,7 +267,42 @@ static int idle_truncation_begin(struct bitrot *bitrot, const struct written *wr
     }
 }
 
-/* Returns with the shared lock, unless it fails. */
+/* Keeps the exclusive lock if it has announced the removal. */
+static int removal_enter(struct bitrot *bitrot, struct inode *inode, struct watched *watched,
+                         struct change *change)
+{
+    frwlock_write(&watched->lock);
+    const int ret = watched_run_locked(bitrot, inode, watched, removal_begin, change);
+    if (change->is_announced)
+        return 0;
+    if (watched->sums.removal.end && !watched->sums.is_read_only) { /* only its sync has failed */
+        watched->outcome = REMOVAL_FAILED;
+        sums_forget(&bitrot->home, &watched->sums);
+    }
+    frwlock_unlock(&watched->lock);
+    return ret;
+}
+
+/* Under the shared lock. 1: it needs the exclusive one first. */
+static int change_prepare(struct bitrot *bitrot, const struct written *written,
+                          struct watched *watched, struct change *change)
+{
+    int ret = 0;
+
+    change->extent = written->extent;
+    change->has_bad = false;
+    if (watched->sums.kind != SUMS_NONE && written->appends)
+        ret = append_place(bitrot, written->inode, &change->extent);
+    if (ret == 0 && watched->has_foreign) /* that signature covers the size too */
+        ret = 1;
+    if (ret == 0 && !change->keeps_data)
+        ret = slots_prepare(&watched->sums, change);
+    if (ret == 0 && may_resize(&watched->sums, change))
+        return 1;
+    return ret ?: watched_sync(bitrot, written->inode, watched);
+}
+
+/* Returns with the lock, unless it fails. */
 static int change_begin(struct bitrot *bitrot, enum fop op, const struct written *written,
                         struct change *change, struct watched **ret_watched)
 {
@@ -283,34 +311,30 @@ static int change_begin(struct bitrot *bitrot, enum fop op, const struct written
 
     change->keeps_data = op == FOP_FALLOCATE; /* storage/posix takes no mode that changes it */
     change->keeps_size = op == FOP_DISCARD;
-    change->needs_room = op == FOP_WRITEV || op == FOP_ZEROFILL || op == FOP_COPY_FILE_RANGE;
+    change->leaves_zeros = op == FOP_DISCARD || op == FOP_ZEROFILL;
     change->cut_at = truncates ? written->extent.start : UINT64_MAX;
+    const bool removes = truncates ? op != FOP_PUT
+                                   : change->leaves_zeros && written->extent.end <= INT64_MAX;
     int ret = truncates ? idle_truncation_begin(bitrot, written, ret_watched) : 0;
-    if (ret != 0)
-        return MIN(ret, 0);
-    for (;;) {
+    while (ret == 0 && !change->is_announced) {
         ret = watched_enter(bitrot, written->inode, ret_watched);
         if (ret != 0)
             return ret;
-        const struct watched *watched = *ret_watched;
-        const bool resizes = may_resize(&watched->sums, written);
-        change->extent = written->extent;
-        change->has_bad = false;
-        if (watched->sums.kind != SUMS_NONE && written->appends)
-            ret = append_place(bitrot, written->inode, &change->extent);
-        if (ret == 0 && watched->has_foreign) /* that signature covers the size too */
-            ret = 1;
-        if (ret == 0 && !change->keeps_data)
-            ret = slots_prepare(&watched->sums, change);
-        if (ret == 0 && !resizes)
+        struct watched *watched = *ret_watched;
+        ret = change_prepare(bitrot, written, watched, change);
+        if (ret == 0)
             return 0;
-        frwlock_unlock(&(*ret_watched)->lock);
-        if (ret >= 0)
+        const bool resizes = may_resize(&watched->sums, change);
+        const bool is_long = removes && !watched->has_foreign &&
+                             removal_of_extent(&watched->sums, &change->extent).end;
+        frwlock_unlock(&watched->lock);
+        if (ret > 0 && is_long && !resizes)
+            ret = removal_enter(bitrot, written->inode, watched, change);
+        else if (ret > 0)
             ret = watched_run(bitrot, written->inode, resizes ? resize_prepare : slots_unsign,
                               change);
-        if (ret < 0)
-            return ret;
     }
+    return MIN(ret, 0);
 }
 
 static int change_run(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
@@ -323,6 +347,11 @@ static int change_run(struct bitrot *bitrot, struct call *call, enum fop op, con
     if (ret != 0)
         return ret == -ENOENT ? fop_call(child, call, op, args, reply) : ret;
     ret = fop_call(child, call, op, args, reply);
+    if (change->is_announced) {
+        watched->outcome = ret < 0 ? REMOVAL_FAILED : REMOVAL_DONE;
+        (void)!watched_run_locked(bitrot, written->inode, watched, NULL,
+                                  NULL); /* or the next one */
+    }
     const uint64_t now_ns = env_now_ns();
     if (!watched->noted_ns || now_ns - watched->noted_ns > NOTE_EVERY_MS * NS_PER_MS) {
         watched->noted_ns = now_ns;

@@ -22,18 +22,12 @@ static bool has_checksum(uint64_t slot)
     return slot_state(slot) >= SLOT_SIGNED;
 }
 
-static bool is_hole(int fd, uint64_t first, unsigned count)
-{
-    const int64_t data = env_lseek(fd, (int64_t)(first * BITROT_BLOCK_BYTES), SEEK_DATA);
-
-    return data == -ENXIO || (data >= 0 && (uint64_t)data / BITROT_BLOCK_BYTES >= first + count);
-}
-
 /* One request, because O_DIRECT cannot go on behind a short read at the end of the file. */
 static bool run_hash(struct chunk *chunk, char *data, unsigned first, unsigned count)
 {
     const struct iovec iov = { data, (size_t)count * BITROT_BLOCK_BYTES };
-    const bool is_empty = count > 1 && is_hole(chunk->fd, chunk->first + first, count);
+    const bool is_empty = count > 1 && sums_find_data(chunk->fd, chunk->first + first) >=
+                                           chunk->first + first + count;
     const ssize_t bytes = is_empty ? 0
                                    : env_preadv(chunk->fd, &iov, 1,
                                                 (chunk->first + first) * BITROT_BLOCK_BYTES);

@@ -13,6 +13,7 @@ void watched_free(struct bitrot *bitrot, struct watched *watched)
 {
     sums_forget(&bitrot->home, &watched->sums);
     frwlock_fini(&watched->lock);
+    fmutex_fini(&watched->syncing);
     free(watched);
 }
 
@@ -24,6 +25,7 @@ static struct watched *watched_of(struct bitrot *bitrot, struct inode *inode)
     if (!made)
         return stored;
     frwlock_init(&made->lock);
+    fmutex_init(&made->syncing);
     stored = slot_add(&inode->slots, bitrot->xl, made);
     if (stored != made)
         watched_free(bitrot, made);
@@ -37,17 +39,29 @@ static bool has_too_many_open(const struct bitrot *bitrot)
 
 struct job {
     struct bitrot *bitrot;
+    struct watched *watched;
     struct backing backing;
     backing_fn *fn;
     void *arg;
     int ret;
 };
 
+/* Until that has succeeded, the slots must not change. */
+static void removal_settle(struct job *job)
+{
+    if (removal_finish(job->bitrot, &job->backing, job->watched->outcome) == 0)
+        job->watched->outcome = REMOVAL_INTERRUPTED;
+    else
+        job->backing.sums->is_read_only = true;
+}
+
 static void job_hop(void *arg)
 {
     struct job *job = arg;
 
     job->ret = backing_open(&job->backing);
+    if (job->ret == 0 && job->backing.sums->removal.end)
+        removal_settle(job);
     if (job->ret == 0 && job->backing.has_foreign)
         job->ret = foreign_adopt(job->bitrot, &job->backing);
     if (job->ret == 0)
@@ -57,26 +71,62 @@ static void job_hop(void *arg)
     backing_close(&job->backing);
 }
 
+int watched_run_locked(struct bitrot *bitrot, struct inode *inode, struct watched *watched,
+                       backing_fn *fn, void *arg)
+{
+    struct job job = {
+        .bitrot = bitrot,
+        .watched = watched,
+        .backing = { .home = &bitrot->home, .sums = &watched->sums, .gfid = inode->gfid },
+        .fn = fn,
+        .arg = arg,
+    };
+
+    hop(pool_default(), job_hop, &job);
+    watched->has_foreign = job.backing.has_foreign;
+    if (job.backing.needs_sync)
+        watched->is_synced = false;
+    if (watched->sums.length > SCAN_BLOCKS)
+        bitrot->has_large_tables = true;
+    if (job.backing.was_reset)
+        signer_note(bitrot, &inode->gfid);
+    return job.ret;
+}
+
 int watched_run(struct bitrot *bitrot, struct inode *inode, backing_fn *fn, void *arg)
 {
     struct watched *watched = watched_of(bitrot, inode);
 
     if (!watched)
         return -ENOMEM;
-    struct job job = {
-        .bitrot = bitrot,
-        .backing = { .home = &bitrot->home, .sums = &watched->sums, .gfid = inode->gfid },
-        .fn = fn,
-        .arg = arg,
-    };
     frwlock_write(&watched->lock);
-    hop(pool_default(), job_hop, &job);
-    watched->has_foreign = job.backing.has_foreign;
-    if (watched->sums.length > SCAN_BLOCKS)
-        bitrot->has_large_tables = true;
+    const int ret = watched_run_locked(bitrot, inode, watched, fn, arg);
     frwlock_unlock(&watched->lock);
-    if (job.backing.was_reset)
-        signer_note(bitrot, &inode->gfid);
+    return ret;
+}
+
+static void sync_hop(void *arg)
+{
+    struct job *job = arg;
+    struct backing *backing = &job->backing;
+    const bool is_inline = backing->sums->kind == SUMS_INLINE;
+
+    backing->fd = is_inline ? handle_open(backing->home, &backing->gfid, O_RDONLY) : -1;
+    job->ret = is_inline && backing->fd < 0 ? backing->fd : sums_sync(backing);
+    backing_close(backing);
+}
+
+/* The first write syncs too, because an earlier process may have died before it did. */
+int watched_sync(struct bitrot *bitrot, struct inode *inode, struct watched *watched)
+{
+    if (watched->is_synced || watched->sums.kind == SUMS_NONE)
+        return 0;
+    struct job job = { .backing = {
+                           .home = &bitrot->home, .sums = &watched->sums, .gfid = inode->gfid } };
+    FLOCK(&watched->syncing);
+    if (!watched->is_synced)
+        hop(pool_default(), sync_hop, &job);
+    watched->is_synced = job.ret == 0;
     return job.ret;
 }
 

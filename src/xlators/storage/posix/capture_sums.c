@@ -43,8 +43,8 @@ static int table_copy(int home, const gfid_t *gfid, int new_dir, char *new_path)
 
     if (bytes != sizeof(header))
         return bytes == -ENOENT ? 0 : (int)MIN(bytes, 0);
-    if (header.dirty_in && is_present_run(home, header.dirty_in))
-        header.dirty_in = 0;
+    if (sums_names_run(&header) && is_present_run(home, header.pending))
+        header.pending = 0;
     AUTO_FD to = file_create(new_dir, new_path);
     int ret = to < 0 ? to : file_write_at(to, &header, sizeof(header), 0);
     for (uint64_t at = sizeof(header); ret == 0 && bytes > 0; at += (uint64_t)bytes) {

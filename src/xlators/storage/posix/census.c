@@ -20,7 +20,6 @@
 enum {
     BATCH_RECORDS = 512,
     SECTOR_BYTES = 512,
-    ROOM_MARGIN_BYTES = 1 << 30,
     OVERHEAD_BYTES = 16 << 10, /* a file's last block, xattrs and extent tree */
 };
 
@@ -379,22 +378,6 @@ int census_trim(struct census *census, struct inode *inode, uint64_t offset)
         return -ENOMEM;
     CHANGES_ALONE(node);
     return job_run(census, &(struct job){ .work = trim_work, .in = &offset, .out = inode });
-}
-
-bool census_has_room(struct census *census, uint64_t bytes)
-{
-    struct posix *posix = census_posix(census);
-    struct statvfs vfs;
-
-    if (posix->is_full || env_fstatvfs(posix->root_fd, &vfs) < 0)
-        return false;
-    const uint64_t disk = (uint64_t)vfs.f_blocks * vfs.f_bsize;
-    const uint64_t room = (uint64_t)vfs.f_bavail * vfs.f_bsize;
-    HOLD(&posix->mutex);
-    const uint64_t reserve = posix->reserve.is_percent
-                                 ? (uint64_t)((double)disk * posix->reserve.percent / 100)
-                                 : posix->reserve.bytes;
-    return room - MIN(room, reserve) > bytes + MAX(disk / 100, MIN(disk / 4, ROOM_MARGIN_BYTES));
 }
 
 int census_change_begin(struct census *census, struct call *call, enum fop op, const void *args)
