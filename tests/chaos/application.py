@@ -6,6 +6,7 @@
 
 Each line of its input names a method of Application. It answers with a line: "ok" or a complaint.
 """
+import contextlib
 import itertools
 import os
 import random
@@ -64,6 +65,13 @@ class Application:
         hung = [workload.name for workload, thread in zip(self.workloads, self.threads)
                 if thread.is_alive()]
         return hung and f"an operation hangs in {', '.join(hung)}"
+
+    def contend(self):
+        """A dead client keeps its lock until another wants it, and its file cannot migrate."""
+        locks, = (workload for workload in self.workloads if workload.name == "locks")
+        for key in () if locks.needs in self.access.lacks else locks.keys:
+            with contextlib.suppress(OSError), self.access.opened(locks.path(key)) as file:
+                self.access.lock(file, waits=False)
 
     def survey(self):
         """Errors must end once the faults have. Every attempt is part of the history."""

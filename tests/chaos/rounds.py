@@ -213,7 +213,10 @@ class Round:
     def settle(self):
         """Waits until applications, migration and heal have finished."""
         def is_migrating():
-            return "in progress" in (self.command("status", "tasks") or "in progress")
+            if "in progress" not in (self.command("status", "tasks") or "in progress"):
+                return False
+            tell(self.clients, "contend")
+            return True
 
         self.await_true(self.start_bricks, lambda: "bricks do not start")
         self.clients = [client for client in self.clients if client.process]
