@@ -25,6 +25,7 @@ import sites
 MIB = 1 << 20
 BATCH_FILES, FILE_BYTES = 100, 4096
 LARGE_MIB = 512
+SIGNING_S = 5  # longer than a run of writes, so that signing does not overlap it
 SCRUB_MIB = 8  # that a scrub has in flight
 PROXY_PORT, ONE_WAY_S = 2222, 0.05
 LIMIT_S = 900
@@ -42,10 +43,13 @@ def await_true(is_true: Callable[[], object], pause_s: float = 0.02) -> None:
 
 
 def compare(what: str, rounds: int, plain: Callable[[], object],
-            other: Callable[[], object]) -> None:
+            other: Callable[[], object], settle: Callable[[], object] = lambda: None) -> None:
     """The two alternate, and each pair gives a ratio."""
-    pairs = [(timed(plain), timed(other)) if turn % 2 else (timed(other), timed(plain))[::-1]
-             for turn in range(rounds)]
+    pairs = []
+    for turn in range(rounds):
+        pairs.append((timed(plain), timed(other)) if turn % 2 else
+                     (timed(other), timed(plain))[::-1])
+        settle()
     low, median, high = statistics.quantiles([100 * (b / a - 1) for a, b in pairs], n=4)
     print(f"{what}: {statistics.median(a for a, _ in pairs) * 1000:.1f} ms without; "
           f"{median:+.1f}% (quartiles {low:+.1f}, {high:+.1f})")
@@ -85,6 +89,17 @@ def read_direct(path: str, size: int, count: int) -> None:
     os.close(fd)
 
 
+def write_direct(path: str, size: int, count: int) -> None:
+    """In steps that cover the file."""
+    fd = os.open(path, os.O_WRONLY | os.O_DIRECT)
+    with mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE) as room:
+        room.write(os.urandom(size))
+        for number in range(count):
+            os.pwrite(fd, room, number * (LARGE_MIB * MIB // count))
+    os.fsync(fd)
+    os.close(fd)
+
+
 def journal(test: harness.Test, site: sites.Site) -> None:
     site.pool.create("plain")
     site.pool.create("logged", options={"changelog.changelog": "on"})
@@ -101,31 +116,39 @@ def bitrot(_: harness.Test, site: sites.Site) -> None:
         command("scrub", "ondemand")
         await_true(lambda: "(Idle)" in command("scrub", "status"), 0.05)
 
+    def await_signed() -> None:
+        await_true(lambda: "Signing" not in command("scrub", "status"), 0.2)
+
     def read_all() -> None:
         for file_path in files:
             read_direct(file_path, SCRUB_MIB * MIB, LARGE_MIB // SCRUB_MIB)
 
     bricks = [site.pool.create(name).bricks[0] for name in ("unsigned", "signed")]
-    for words in ["enable"], ["signing-time", "1"], ["scrub-throttle", "aggressive"]:
+    for words in ["enable"], ["signing-time", str(SIGNING_S)]:
         command(*words)
     paths = [site.pool.mount(name).dir + "/large" for name in ("unsigned", "signed")]
     for path in paths:
         with open(path, "wb") as file:
             file.writelines([os.urandom(MIB)] * LARGE_MIB)
             os.fsync(file.fileno())
-    await_true(lambda: "Signing" not in command("scrub", "status"), 0.2)
+    await_signed()
     for size, count in (MIB, LARGE_MIB), (4096, 1024):
         compare(f"{count} reads of {size >> 10} KiB, verified", 7,
                 *(functools.partial(read_direct, path, size, count) for path in paths))
+        compare(f"{count} writes of {size >> 10} KiB to signed blocks", 5,
+                *(functools.partial(write_direct, path, size, count) for path in paths),
+                settle=await_signed)
     for number in range(3):
         pathlib.Path(f"{paths[1]}{number}").write_bytes(os.urandom(MIB) * LARGE_MIB)
     os.sync()
-    await_true(lambda: "Signing" not in command("scrub", "status"), 0.2)
+    await_signed()
     files = [str(path) for path in pathlib.Path(bricks[1].dir).glob("large*")]
-    for _turn in range(3):
+    for throttle in ["lazy"] * 2 + ["aggressive"] * 3:
+        command("scrub-throttle", throttle)
         disk_s = timed(read_all)
         scrub_s, total = timed(scrub), len(files) * LARGE_MIB
-        print(f"scrub: {total / scrub_s:.0f} MiB/s; the disk: {total / disk_s:.0f} MiB/s")
+        print(f"{throttle} scrub: {total / scrub_s:.0f} MiB/s; "
+              f"the disk: {total / disk_s:.0f} MiB/s")
 
 
 def first_sync(test: harness.Test, site: sites.Site) -> None:
@@ -135,7 +158,7 @@ def first_sync(test: harness.Test, site: sites.Site) -> None:
     brick, = site.create("first")
     paths = fill(site.pool.mount("first", kind).dir, test.args.small_files)
     if kind == "genuine":
-        session = site.glusterfs_session("first", "first")
+        session = site.glusterfs_session("first", "first", test.args.rsync)
     else:
         session = site.session("first", "first")
         session.command("create", "push-pem")
@@ -235,6 +258,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--part", action="append", choices=PARTS, help="default: all")
     parser.add_argument("--glusterfs", action="store_true",
                         help="GlusterFS's first sync; needs MORTAR_ROUNDS=soak")
+    parser.add_argument("--rsync", help="an rsync before 3.5 for GlusterFS; default: it uses tar")
     parser.add_argument("--batches", type=int, default=60, help=f"of {BATCH_FILES} creates")
     parser.add_argument("--small-files", type=int, default=5000)
     parser.add_argument("--files", type=int, default=100000, help="for the memory")

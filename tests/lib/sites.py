@@ -103,19 +103,23 @@ class Site:
         host = f"{user}@{self.server.name}" if user else self.server.name
         return Session(self.pool[0], primary, f"{host}::{secondary}")
 
-    def glusterfs_session(self, primary, secondary):
+    def glusterfs_session(self, primary, secondary, rsync=None):
         """Creates it in a pool of GlusterFS. That needs MORTAR_ROUNDS=soak, for the real gsyncd.
-        The servers lack the hook script that push-pem runs."""
+        The servers lack the hook script that push-pem runs. With rsync 3.5 its files stay empty,
+        so it uses tar unless it is given an older program."""
         here, session = self.pool[0], self.session(primary, secondary)
         for server in here, self.server:
             server.run(["mount", "-t", "tmpfs", "gsyncd", "/var/lib/misc"])
+            if rsync:
+                server.run(["mount", "--bind", rsync, "/usr/bin/rsync"])
         here.run(["ssh", "-oStrictHostKeyChecking=accept-new", self.server.name, "true"])
         here.gluster("system::", "execute", "gsec_create")
         with open(self.home(self.server) + "/.ssh/authorized_keys", "ab") as keys, open(
                 here.work + "/geo-replication/common_secret.pem.pub", "rb") as theirs:
             keys.write(theirs.read())
         session.command("create", "force")
-        session.command("config", "sync-method", "tarssh")  # with rsync 3.5, its files stay empty
+        if not rsync:
+            session.command("config", "sync-method", "tarssh")
         return session
 
     def received(self):
