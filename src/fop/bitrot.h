@@ -19,7 +19,7 @@ enum bitrot_command {
 };
 #define BITROT_BLOCKS_KEY "blocks"
 #define BITROT_DATA_KEY "data"
-/* In the reply to LIST: no scrub has ended within a day, so it may not know of its bad blocks. */
+/* In the reply to LIST: no scrub has checked all its files within a day. */
 #define BITROT_IS_UNSCRUBBED_KEY "unscrubbed"
 /* The sender holds the file's lock and has read a current replica, so the data need not match. */
 #define BITROT_IS_CURRENT_KEY "current"

@@ -66,6 +66,37 @@ def a_read_only_disk_is_read_and_checked(test, clinic):
     volume.delete()
 
 
+def rot_that_cannot_be_recorded_keeps_the_good_brick(test, clinic):
+    disk = small_disk(clinic)
+    frozen, good = disk.brick("frozen"), *clinic.pool.new_bricks(1)
+    volume = rot.Volume(clinic, "frozen", "replica 2", {"storage.health-check-interval": "0"},
+                        [frozen, good]).enable()
+    files = volume.put(file=SIZE)
+    flip(frozen.dir + "/file", BLOCK)
+    volume.gluster("stop")
+    test.run(["mount", "-o", "remount,ro", disk.dir])
+    volume.gluster("start")
+    volume.scrub()
+    test.equal(volume.count("Error count"), 1, "damaged files")
+    result = clinic.here.try_gluster("volume", "remove-brick", "frozen", "replica", "1", good.name,
+                                     "force")
+    test.check(result.status != 0 and "bad blocks" in result.text, result.text)
+    test.run(["mount", "-o", "remount,rw", disk.dir])
+    volume.await_true(lambda: read(frozen.dir + "/file") == files["file"], "it is repaired")
+    volume.remount()
+    volume.end_with(files)
+
+
+def a_refused_cut_leaves_a_sharded_file_writable(test, clinic):
+    volume = rot.Volume(clinic, "sharded", "distribute 1", {
+        "features.shard": "on", "performance.write-behind": "off"}).enable()
+    data, path = volume.put(file=SIZE)["file"], volume.root + "/file"
+    flip(volume.bricks[0].dir + "/file", 2 * BLOCK)
+    test.equal(harness.errno_of(os.truncate, path, 2 * BLOCK + 9), errno.EIO, "the cut")
+    write(path, b"n" * BLOCK, 2 * BLOCK)
+    volume.end_with({"file": data[:2 * BLOCK] + b"n" * BLOCK + data[3 * BLOCK:]})
+
+
 def a_block_among_lost_ones_is_repaired(test, clinic):
     volume = rot.Volume(clinic, "mostly", "replica 2").enable()
     lost = 12
@@ -87,4 +118,6 @@ def a_block_among_lost_ones_is_repaired(test, clinic):
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         a_read_only_disk_is_read_and_checked, a_block_among_lost_ones_is_repaired,
+        rot_that_cannot_be_recorded_keeps_the_good_brick,
+        a_refused_cut_leaves_a_sharded_file_writable,
         a_passing_read_error_costs_no_block]), __doc__, clinics.add_arguments)

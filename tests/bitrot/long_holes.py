@@ -7,6 +7,7 @@ import os
 import rot
 from crashes import table_of
 from rot import BLOCK, flip, read, write
+from two_faults import small_disk
 
 import clinic as clinics
 import harness
@@ -65,6 +66,29 @@ def changes_in_a_hole_are_no_damage(test, clinic):
     volume.delete()
 
 
+def a_table_stays_small_whatever_happens_to_holes(test, clinic):
+    volume = rot.Volume(clinic, "vast", "distribute 1",
+                        bricks=[small_disk(clinic).brick("vast")]).enable()
+    path, brick, last = volume.root + "/file", volume.bricks[0], 5 << 60
+
+    def fill():
+        for offset in 0, 250 * TIB, last:
+            write(path, b"data", offset)
+        volume.await_signed()
+
+    fill()
+    flip(brick.dir + "/file", last)
+    test.equal(harness.errno_of(read, path, last, 4), errno.EIO, "rot at 5 EiB")
+    os.truncate(path, 0)
+    fill()
+    rot.punch(path, 1 << 30, 299 * TIB)
+    volume.await_signed()
+    volume.scrub()
+    test.equal((volume.count("Error count"), read(path, 250 * TIB, 4)), (0, bytes(4)), "the end")
+    test.check(os.stat(table_of(brick, "file")).st_blocks * 512 < 1 << 20, "the table is small")
+    volume.delete()
+
+
 def a_cut_through_terabytes_of_holes_is_repaired(test, clinic):
     volume = rot.Volume(clinic, "cut", "replica 2").enable()
     write(volume.root + "/file", b"middle", 5 * TIB)
@@ -119,5 +143,6 @@ def the_quarantine_checks_holes_without_reading_them(test, clinic):
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         bytes_anywhere_in_a_hole_are_damage, changes_in_a_hole_are_no_damage,
+        a_table_stays_small_whatever_happens_to_holes,
         a_cut_through_terabytes_of_holes_is_repaired, a_zeroed_slot_lets_no_stale_hole_win,
         the_quarantine_checks_holes_without_reading_them]), __doc__, clinics.add_arguments)

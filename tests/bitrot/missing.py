@@ -175,6 +175,7 @@ def no_cache_keeps_a_damaged_size(test, clinic):
     is_repaired()
     volume.gluster("heal", "enable")
     volume.await_true(is_repaired, "all is repaired")
+    volume.scrub()  # reset-brick asks for it
     for brick in volume.bricks:
         volume.gluster("reset-brick", brick.name, "start")
         sizes.update(os.stat(f"{reader.dir}/{name}").st_size for name in files)
@@ -368,6 +369,7 @@ def a_stale_replica_confirms_no_size(test, clinic):
     os.truncate(volume.root + "/large", 4 * BLOCK)
     current, stale = volume.bricks
     volume.gluster("heal", "disable")
+    volume.scrub()  # reset-brick asks for it
     volume.gluster("reset-brick", stale.name, "start")
     rot.write(volume.root + "/grown", files["grown"][:9], 0)
     for name, blocks in ("small", 5), ("large", 70000):  # more than a brick marks at once

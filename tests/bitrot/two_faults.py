@@ -41,6 +41,15 @@ def small_disk(clinic):
     return clinic.disk
 
 
+def brick_on(clinic, file_system, size):
+    image, disk = clinic.test.fresh_dir(file_system) + "/image", f"{clinic.here.dir}/{file_system}"
+    os.mkdir(disk)
+    for words in (["truncate", "--size=" + size, image], ["mkfs." + file_system, "-q", image],
+                  ["mount", "-o", "loop", image, disk]):
+        clinic.test.run(words)
+    return cluster.Brick(clinic.here, disk + "/brick")
+
+
 def a_full_disk_hides_no_damage(test, clinic):
     disk = small_disk(clinic)
     brick = disk.brick("alone")
@@ -161,12 +170,8 @@ def the_quarantine_restores_no_rot(test, clinic):
 
 def a_full_btrfs_drops_no_checksums(test, clinic):
     """There even a slot cannot be overwritten."""
-    image, disk = test.fresh_dir("btrfs") + "/image", clinic.here.dir + "/btrfs"
-    os.mkdir(disk)
-    for words in (["truncate", "--size=300M", image], ["mkfs.btrfs", "-q", image],
-                  ["mount", "-o", "loop", image, disk]):
-        test.run(words)
-    brick = cluster.Brick(clinic.here, disk + "/brick")
+    brick = brick_on(clinic, "btrfs", "300M")
+    disk = os.path.dirname(brick.dir)
     volume = rot.Volume(clinic, "btrfs", "distribute 1", {"storage.reserve": "0"}, [brick]).enable()
     volume.put(file=SIZE)
     flip(brick.dir + "/file", 2 * BLOCK)

@@ -163,8 +163,8 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
     if (strcmp(obstacle, "unscrubbed") == 0)
         return refuse(change,
                       "Without this brick, bad blocks of the others could not be repaired, and "
-                      "they have not been scrubbed within a day. Run 'gluster volume bitrot %s "
-                      "scrub ondemand', and try again when it has ended.",
+                      "no scrub has checked all their files within a day. Run 'gluster volume "
+                      "bitrot %s scrub ondemand', and try again when it has ended.",
                       change->name);
     if (strcmp(obstacle, "restored") == 0)
         return refuse(change,

@@ -19,17 +19,9 @@
 enum {
     LISTED_BLOCKS_MAX = 256,
     ROOM_RETRY_S = 5,
-    SCRUB_HOLDS_S = 24 * 3600,
 };
 
 /* --- operations ------------------------------------------------------------------------------- */
-
-static bool was_scrubbed_lately(struct bitrot *bitrot)
-{
-    HOLD(&bitrot->mutex);
-
-    return wallclock_ns() / NS_PER_S < bitrot->progress.ended_s + SCRUB_HOLDS_S;
-}
 
 static int serve_list(struct bitrot *bitrot, struct ipc_reply *out)
 {
@@ -39,7 +31,7 @@ static int serve_list(struct bitrot *bitrot, struct ipc_reply *out)
     int ret = out->xdata ? MIN(damage_list(bitrot, LISTED_BLOCKS_MAX, &blocks), 0) : -ENOMEM;
     if (ret == 0 && blocks.used > 0)
         ret = dict_set_bytes(out->xdata, BITROT_BLOCKS_KEY, blocks.data, (uint32_t)blocks.used);
-    if (ret == 0 && !was_scrubbed_lately(bitrot))
+    if (ret == 0 && !scrub_is_fresh(bitrot))
         ret = dict_set_int(out->xdata, BITROT_IS_UNSCRUBBED_KEY, 1);
     writer_fini(&blocks);
     return ret;
@@ -229,6 +221,7 @@ static int bitrot_init(struct xlator *xl)
     bitrot->bad_notes = 1;
     bitrot->queue = map_of(sizeof(struct queued));
     bitrot->unfiled = map_of(sizeof(gfid_t));
+    bitrot->unrecorded = map_of(sizeof(uint64_t));
     pthread_mutex_init(&bitrot->mutex, NULL);
     fcond_init(&bitrot->changed);
     fmutex_init(&bitrot->signing);
@@ -368,6 +361,7 @@ static void bitrot_fini(struct xlator *xl)
             env_close(fds[i]);
     map_clear(&bitrot->queue, NULL);
     map_clear(&bitrot->unfiled, NULL);
+    map_clear(&bitrot->unrecorded, NULL);
     fgroup_fini(&bitrot->fibers);
     fmutex_fini(&bitrot->signing);
     pthread_mutex_destroy(&bitrot->mutex);

@@ -36,6 +36,7 @@ struct progress {
     uint64_t began_s, ended_s;     /* of the running or last scrub; ended_s of the last, or 0 */
     uint64_t duration_s, repaired; /* of the last scrub; blocks ever */
     gfid_t last;                   /* that the running scrub has finished */
+    uint64_t doubted_s; /* when it last failed to check a file, or to record a bad block */
 };
 
 struct bitrot {
@@ -62,8 +63,9 @@ struct bitrot {
 
     pthread_mutex_t mutex; /* over the rest */
     struct fcond changed;
-    struct map queue;   /* gfid: struct queued, oldest first */
-    struct map unfiled; /* gfids of damaged files for which bad_dir had no room */
+    struct map queue;      /* gfid: struct queued, oldest first */
+    struct map unfiled;    /* gfids of damaged files for which bad_dir had no room */
+    struct map unrecorded; /* gfid: a bad block whose slot could not be changed */
     struct progress progress;
     bool needs_scan; /* files may be unsigned that are not in the queue */
     bool wants_scrub, is_scanning, is_signing;
@@ -89,6 +91,8 @@ must_check int watched_sync(struct bitrot *bitrot, struct inode *inode, struct w
 /* Takes the shared lock with the sums known. After -ENOENT it holds nothing. */
 must_check int watched_enter(struct bitrot *bitrot, struct inode *inode,
                              struct watched **ret_watched);
+must_check int watched_enter_exclusive(struct bitrot *bitrot, struct inode *inode,
+                                       struct watched **ret_watched);
 void watched_leave(struct bitrot *bitrot, struct watched *watched);
 /* sums_get under that lock. */
 must_check int watched_slots(struct bitrot *bitrot, struct inode *inode, uint64_t first,
@@ -106,6 +110,8 @@ must_check int block_compare(int fd, uint64_t block, uint64_t slot);
 must_check int block_recheck(struct bitrot *bitrot, struct inode *inode, uint64_t block);
 /* Lists the file as damaged. Blocks. */
 void damage_note(struct bitrot *bitrot, const gfid_t *gfid);
+/* A bad block of the file whose slot does not say so, or UINT64_MAX. */
+uint64_t damage_unrecorded(struct bitrot *bitrot, const gfid_t *gfid) nowait;
 /* false: it certainly has no block that is known to be bad. Blocks. */
 bool damage_is_noted(struct bitrot *bitrot, const gfid_t *gfid);
 /* Marks all blocks bad. */
@@ -199,8 +205,9 @@ static inline bool covers(const struct extent *extent, uint64_t block)
  * signed holes. */
 uint64_t chunk_next(const struct sums *sums, const struct extent *extent, uint64_t first);
 /* Replaces each slot. Returns 1 if one that was or is bad has changed. Blocks. */
-typedef uint64_t slot_edit_fn(uint64_t slot, bool is_covered);
-must_check int slots_edit(struct backing *backing, const struct extent *extent, slot_edit_fn *edit);
+typedef uint64_t slot_edit_fn(uint64_t slot, bool is_covered, const void *arg);
+must_check int slots_edit(struct backing *backing, const struct extent *extent, slot_edit_fn *edit,
+                          const void *arg);
 /* Reads the signed blocks that the extent covers from the disk, and calls fn for those that differ.
  * found: their slot. Blocks. */
 typedef int mismatch_fn(struct bitrot *bitrot, struct backing *backing, uint64_t block,
@@ -212,6 +219,8 @@ must_check int slots_compare(struct bitrot *bitrot, struct backing *backing,
 
 /* The blocks that an operation empties, if they are too many to be read first. Else end is 0. */
 struct removal removal_of_extent(const struct sums *sums, const struct extent *extent) nowait;
+/* Whether an unfinished removal explains that the block is empty. Blocks. */
+bool removal_explains(const struct backing *backing, uint64_t block);
 /* Gives the blocks of sums.removal the slots that fit what has become of them. Blocks. */
 must_check int removal_finish(struct bitrot *bitrot, struct backing *backing,
                               enum removal_outcome outcome);
@@ -261,4 +270,6 @@ must_check bool throttle(struct bitrot *bitrot, uint64_t began_ns, bool may_paus
 /* Both block. */
 must_check int progress_open(struct bitrot *bitrot);
 void progress_close(struct bitrot *bitrot);
+/* Whether a scrub has ended within a day, and nothing has gone unchecked since it began. */
+bool scrub_is_fresh(struct bitrot *bitrot) nowait;
 fiber_fn scrubber_run;

@@ -45,6 +45,27 @@ bool damage_is_noted(struct bitrot *bitrot, const gfid_t *gfid)
     return bitrot->unfiled.count > 0;
 }
 
+uint64_t damage_unrecorded(struct bitrot *bitrot, const gfid_t *gfid)
+{
+    HOLD(&bitrot->mutex);
+    const uint64_t *block = map_get(&bitrot->unrecorded, gfid, sizeof(*gfid));
+
+    return block ? *block : UINT64_MAX;
+}
+
+/* Only one for each file is kept, and none outlives the process, so another scrub is needed. */
+static void unrecorded_note(struct bitrot *bitrot, const gfid_t *gfid, uint64_t block)
+{
+    HOLD(&bitrot->mutex);
+    uint64_t *noted = bitrot->unrecorded.count < UNFILED_MAX
+                          ? map_put(&bitrot->unrecorded, gfid, sizeof(*gfid))
+                          : NULL;
+
+    if (noted)
+        *noted = block;
+    bitrot->progress.doubted_s = wallclock_ns() / NS_PER_S;
+}
+
 /* --- judging ---------------------------------------------------------------------------------- */
 
 int block_compare(int fd, uint64_t block, uint64_t slot)
@@ -68,6 +89,9 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
         damage_note(bitrot, &backing->gfid);
     if (ret < 0 || slot_state(slot) < SLOT_SIGNED || slot == SLOT_BAD)
         return ret < 0 ? ret : slot == SLOT_BAD ? -EIO : 0;
+    if (slot_state(slot) == SLOT_SIGNED && removal_explains(backing, block))
+        return 0;
+    const bool is_known = damage_unrecorded(bitrot, &backing->gfid) == block;
     AUTO_FD direct = handle_open(&bitrot->home, &backing->gfid, O_RDONLY | O_DIRECT);
     const int verdict = block_compare(backing->fd, block, slot)
                             ?: (direct < 0 ? 0 : block_compare(direct, block, slot));
@@ -76,7 +100,7 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
     const bool doubts_slot = verdict == -EIO && block < backing->sums->zeros_end &&
                              slot == slot_of_data("", 0);
     const uint64_t judged = with_state(doubts_slot ? 0 : slot, is_good ? SLOT_SIGNED : SLOT_BAD);
-    if (judged != slot && !is_good) {
+    if (judged != slot && !is_good && !is_known) {
         log_error(bitrot->xl, 0, "block %" PRIu64 " of gfid %s does not match its checksum", block,
                   gfid_format(&backing->gfid, gfid));
         count_add(&bitrot->detected, 1);
@@ -85,7 +109,9 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
         damage_note(bitrot, &backing->gfid);
     if (judged != slot)
         ret = sums_put(backing, block, 1, &judged) ?: sums_sync(backing);
-    if (ret < 0)
+    if (ret < 0 && !is_good)
+        unrecorded_note(bitrot, &backing->gfid, block);
+    if (ret < 0 && !is_known)
         log_warn(bitrot->xl, ret, "cannot record the state of a block of gfid %s",
                  gfid_format(&backing->gfid, gfid));
     return is_good ? 0 : -EIO;
@@ -178,6 +204,9 @@ static void index_remove(void *arg)
     void *unfiled = map_get(&listing->bitrot->unfiled, &listing->gfid, sizeof(listing->gfid));
     if (unfiled)
         map_remove(&listing->bitrot->unfiled, unfiled);
+    void *unrecorded = map_get(&listing->bitrot->unrecorded, &listing->gfid, sizeof(listing->gfid));
+    if (unrecorded)
+        map_remove(&listing->bitrot->unrecorded, unrecorded);
 }
 
 static int blocks_list(struct bitrot *bitrot, struct backing *backing, void *arg)
@@ -187,7 +216,6 @@ static int blocks_list(struct bitrot *bitrot, struct backing *backing, void *arg
     unsigned found = 0;
     int count = 0;
 
-    (void)bitrot;
     if (backing->st.st_nlink < 2) /* only a handle: it is deleted, but still open */
         return 0;
     for (uint64_t first = 0; found < listing->blocks_each &&
@@ -199,6 +227,12 @@ static int blocks_list(struct bitrot *bitrot, struct backing *backing, void *arg
                 writer_u64(listing->out, first + (uint64_t)i);
                 found++;
             }
+    const uint64_t unrecorded = found ? UINT64_MAX : damage_unrecorded(bitrot, &backing->gfid);
+    if (unrecorded != UINT64_MAX && block_judge(bitrot, backing, unrecorded) < 0) {
+        writer_gfid(listing->out, &backing->gfid);
+        writer_u64(listing->out, unrecorded);
+        found++;
+    }
     if (count >= 0 && found == 0)
         index_remove(listing);
     return count < 0 ? count : found > 0;

@@ -66,7 +66,7 @@ int bitrot_seek(struct xlator *xl, struct call *call, const struct seek_args *in
     for (unsigned tries = 0;; tries++) {
         const int ret = fop_seek(first_child(xl), call, in, out);
         const uint64_t found = ret < 0 ? UINT64_MAX : out->offset;
-        if ((ret < 0 && ret != -ENXIO) || in->offset > INT64_MAX / 2 ||
+        if ((ret < 0 && ret != -ENXIO) || in->offset > INT64_MAX ||
             (tries > 0 && found == verified))
             return ret;
         if (tries == SEEK_TRIES_MAX) { /* writers keep moving it; to skip nothing is never wrong */

@@ -25,6 +25,7 @@ struct pass {
     uint64_t next; /* block */
     struct chunk chunk;
     bool has_foreign, has_signed, is_unfinished;
+    int sign_error; /* a scrub checks the rest all the same */
     int ret;
 };
 
@@ -118,19 +119,23 @@ static int hole_scan(struct backing *backing, uint64_t first, bool signs)
 {
     const uint64_t of_zeros = slot_of_data("", 0);
     uint64_t slots[SCAN_BLOCKS];
-    bool changes = false;
+    bool is_synced = false;
     int ret = MIN(sums_get(backing->sums, first, SCAN_BLOCKS, slots), 0);
 
-    for (unsigned i = 0; ret == 0 && i < SCAN_BLOCKS; i++) {
-        ret = slots[i] > SLOT_SETTLING && slots[i] != of_zeros;
-        changes |= slots[i] != of_zeros;
-        slots[i] = of_zeros;
+    for (unsigned at = 0; ret == 0 && at < SCAN_BLOCKS; at += CHUNK_BLOCKS) {
+        bool changes = false;
+        for (unsigned i = at; i < at + CHUNK_BLOCKS; i++) {
+            if (slots[i] > SLOT_SETTLING && slots[i] != of_zeros)
+                return 1;
+            changes |= slots[i] != of_zeros;
+            slots[i] = of_zeros;
+        }
+        if (!changes || !signs)
+            continue;
+        ret = (is_synced ? 0 : env_fsync(backing->fd, false))
+                  ?: sums_put(backing, first + at, CHUNK_BLOCKS, slots + at);
+        is_synced = true;
     }
-    if (ret != 0 || !changes || !signs)
-        return ret;
-    ret = env_fsync(backing->fd, false);
-    for (unsigned at = 0; ret == 0 && at < SCAN_BLOCKS; at += CHUNK_BLOCKS)
-        ret = sums_put(backing, first + at, CHUNK_BLOCKS, slots + at);
     return ret;
 }
 
@@ -152,20 +157,22 @@ static int holes_pass(struct bitrot *bitrot, struct backing *backing, void *arg)
     const uint64_t first = pass->next, blocks = (uint64_t)backing->st.st_size / BITROT_BLOCK_BYTES;
     const uint64_t end = MIN(sums_find_data(backing->fd, first), blocks) / SCAN_BLOCKS *
                          SCAN_BLOCKS;
-    const bool signs = !sums->has_wrong_size && !sums->is_read_only;
+    bool signs = !sums->has_wrong_size && !sums->is_read_only;
     int ret = 0;
 
     (void)bitrot;
     assert(first % SCAN_BLOCKS == 0);
-    if (backing->has_foreign)
+    if (backing->has_foreign || end <= first)
         return 0;
+    if (signs && sums_sign_holes(backing, first, end) < 0) {
+        signs = false;
+        pass->is_unfinished = true;
+    }
     for (unsigned i = 0; ret == 0 && i < HOLE_SCANS_MAX && pass->next < end; i++) {
         pass->next = scan_find(sums, pass->next, end);
         ret = pass->next < end ? hole_scan(backing, pass->next, signs) : 1;
         pass->next += ret == 0 ? SCAN_BLOCKS : 0;
     }
-    if (signs && pass->next > first)
-        pass->is_unfinished |= sums_sign_holes(backing, first, pass->next) < 0;
     return MIN(ret, 0);
 }
 
@@ -286,9 +293,9 @@ static int pass_step(struct pass *pass)
     pass->next = MIN(first + STEP_CHUNKS * CHUNK_BLOCKS, pass->blocks);
     if (pass->flags & PASS_VERIFIES)
         ret = chunks_verify(pass, first, pass->next);
-    for (uint64_t at = first; ret >= 0 && at < pass->next; at += CHUNK_BLOCKS)
-        ret = chunk_sign(pass, at);
-    return ret;
+    for (uint64_t at = first; ret >= 0 && !pass->sign_error && at < pass->next; at += CHUNK_BLOCKS)
+        pass->sign_error = chunk_sign(pass, at);
+    return ret ?: pass->flags & PASS_VERIFIES ? 0 : pass->sign_error;
 }
 
 static int chunks_pass(struct pass *pass)
@@ -303,6 +310,7 @@ static int chunks_pass(struct pass *pass)
                 : pass->bitrot->is_stopping)
             return -ECANCELED;
     }
+    ret = ret ?: pass->sign_error;
     if (ret < 0 || (!pass->has_signed && size_recorded(pass->bitrot, pass->inode)))
         return ret;
     /* The first sync spares writers most of the one under the lock. */

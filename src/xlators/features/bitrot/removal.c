@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A long truncation, DISCARD or ZEROFILL does not read its blocks first, so they keep their
+/* A long truncation or DISCARD does not read its blocks first, so they keep their
  * checksums until it is on disk. The table names them meanwhile, and the file is locked. Whoever
  * comes next finishes the removal, also after a crash. */
 #include <errno.h>
@@ -18,9 +18,19 @@ struct removal removal_of_extent(const struct sums *sums, const struct extent *e
     return (struct removal){ first, truncates ? UINT64_MAX : end };
 }
 
-static uint64_t slot_truncated(uint64_t slot, bool is_covered)
+bool removal_explains(const struct backing *backing, uint64_t block)
 {
-    (void)is_covered;
+    const struct removal removal = backing->sums->removal;
+
+    if (block < removal.first || block >= removal.end)
+        return false;
+    return removal.end == UINT64_MAX ? block >= blocks_up_to((uint64_t)backing->st.st_size)
+                                     : block_compare(backing->fd, block, slot_of_data("", 0)) == 0;
+}
+
+static uint64_t slot_truncated(uint64_t slot, bool is_covered, const void *arg)
+{
+    (void)is_covered, (void)arg;
     return slot_state(slot) == SLOT_BAD ? slot : SLOT_UNSIGNED;
 }
 
@@ -32,11 +42,12 @@ static int truncation_finish(struct bitrot *bitrot, struct backing *backing, uin
 
     if (!damage_is_noted(bitrot, &backing->gfid))
         return sums_cut(backing, first);
-    return sums_unsign_holes(backing, first) ?: slots_edit(backing, &gone, slot_truncated);
+    return sums_unsign_holes(backing, first) ?: slots_edit(backing, &gone, slot_truncated, NULL);
 }
 
-static uint64_t slot_emptied(uint64_t slot, bool is_covered)
+static uint64_t slot_emptied(uint64_t slot, bool is_covered, const void *arg)
 {
+    (void)arg;
     assert(is_covered);
     return slot_state(slot) == SLOT_SIGNED ? slot_of_data("", 0) : slot;
 }
@@ -81,7 +92,7 @@ int removal_finish(struct bitrot *bitrot, struct backing *backing, enum removal_
     if (removal.end == UINT64_MAX)
         ret = truncation_finish(bitrot, backing, removal.first);
     else if (outcome == REMOVAL_DONE)
-        ret = slots_edit(backing, &emptied, slot_emptied);
+        ret = slots_edit(backing, &emptied, slot_emptied, NULL);
     else
         ret = slots_compare(bitrot, backing, &emptied,
                             outcome == REMOVAL_FAILED ? block_sign_if_empty : block_complete);

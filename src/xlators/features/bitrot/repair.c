@@ -107,7 +107,9 @@ static int block_repair(struct bitrot *bitrot, struct backing *backing, void *ar
     const uint64_t slot = slots[0];
 
     if (ret < 0 || slot_state(slot) != SLOT_BAD)
-        return ret < 0 ? ret : -EALREADY;
+        return ret < 0                                                      ? ret
+               : damage_unrecorded(bitrot, &backing->gfid) == repair->block ? -EIO
+                                                                            : -EALREADY;
     uint64_t repaired = slot_of_data(repair->data, repair->bytes);
     AUTO_FREE void *spliced = repair->is_current || slot == SLOT_BAD || slot_matches(slot, repaired)
                                   ? NULL

@@ -12,9 +12,10 @@ enum {
     PROGRESS_WORDS = offsetof(struct progress, last) / sizeof(uint64_t),
     SAVE_EVERY_S = 10,
     RETRY_S = 60,
+    FRESH_S = 24 * 3600,
     LOOK_EVERY_S = 600, /* the clock may be set */
 };
-static_assert(sizeof(struct progress) == 88, "as on disk");
+static_assert(sizeof(struct progress) == 96, "as on disk");
 
 static uint64_t now_s(void)
 {
@@ -31,6 +32,7 @@ static void progress_swap(struct progress *progress)
     for (unsigned i = 0; i < PROGRESS_WORDS; i++)
         words[i] = htobe64(words[i]);
     memcpy(progress, words, sizeof(words));
+    progress->doubted_s = htobe64(progress->doubted_s);
 }
 
 static int progress_write(struct bitrot *bitrot)
@@ -53,7 +55,9 @@ int progress_open(struct bitrot *bitrot)
     struct progress *progress = &bitrot->progress;
     AUTO_FD fd = env_openat(home->dir, SUMS_PROGRESS_FILE, O_RDONLY | O_CLOEXEC, 0);
 
-    if (fd >= 0 && file_read_at(fd, progress, sizeof(*progress), 0) == sizeof(*progress))
+    progress->doubted_s = 0; /* earlier releases have not stored it */
+    if (fd >= 0 && file_read_at(fd, progress, sizeof(*progress), 0) >=
+                       (ssize_t)offsetof(struct progress, doubted_s))
         progress_swap(progress);
     else
         *progress = (struct progress){ .began_s = now_s() };
@@ -108,6 +112,8 @@ static void progress_note(struct bitrot *bitrot, const gfid_t *gfid, int ret)
     bitrot->progress.last = *gfid;
     bitrot->progress.scrubbed += ret == 0;
     bitrot->progress.skipped += ret != 0 && ret != -ENOENT;
+    if (ret < 0 && ret != -ENOENT)
+        bitrot->progress.doubted_s = now_s();
 }
 
 static int record_visit(struct sweep *sweep, const struct census_record *record)
@@ -211,6 +217,15 @@ static void sweep_end(const struct sweep *sweep, int ret)
     progress->is_scrubbing = false;
     progress->ended_s = now_s();
     progress->duration_s = progress->ended_s - MIN(progress->began_s, progress->ended_s);
+}
+
+bool scrub_is_fresh(struct bitrot *bitrot)
+{
+    const struct progress *progress = &bitrot->progress;
+    HOLD(&bitrot->mutex);
+
+    return now_s() < progress->ended_s + FRESH_S &&
+           progress->doubted_s < progress->ended_s - progress->duration_s;
 }
 
 void scrubber_run(void *arg)

@@ -11,7 +11,8 @@ uint64_t chunk_next(const struct sums *sums, const struct extent *extent, uint64
     return extent->end - extent->start > UINT32_MAX ? sums_skip(sums, next) : next;
 }
 
-int slots_edit(struct backing *backing, const struct extent *extent, slot_edit_fn *edit)
+int slots_edit(struct backing *backing, const struct extent *extent, slot_edit_fn *edit,
+               const void *arg)
 {
     const uint64_t end = blocks_up_to(extent->end);
     uint64_t slots[CHUNK_BLOCKS];
@@ -23,7 +24,7 @@ int slots_edit(struct backing *backing, const struct extent *extent, slot_edit_f
         bool changes = false;
         count = sums_get(backing->sums, first, (unsigned)MIN(end - first, CHUNK_BLOCKS), slots);
         for (int i = 0; i < count; i++) {
-            const uint64_t edited = edit(slots[i], covers(extent, first + (uint64_t)i));
+            const uint64_t edited = edit(slots[i], covers(extent, first + (uint64_t)i), arg);
             changes |= edited != slots[i];
             concerns_bad |= edited != slots[i] &&
                             (slot_state(slots[i]) == SLOT_BAD || edited == SLOT_BAD);

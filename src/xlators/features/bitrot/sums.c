@@ -127,23 +127,31 @@ int sums_touch(const struct sums *sums, uint64_t first, unsigned count, const ui
     return slots_write(sums->fd, first, count, slots);
 }
 
+/* Mixed with the token, a damaged word is unlikely to name blocks that the table has. */
+static uint64_t pending_mask(const struct sums *sums)
+{
+    return sums->value & ~UINT64_C(1);
+}
+
 static int header_write(const struct sums *sums, struct removal removal)
 {
-    const struct sums_header header = {
-        htobe64(sums->value), htobe64(removal.first << 33 | (removal.end & UINT32_MAX) << 1)
-    };
+    const uint64_t blocks = removal.first << 33 | (removal.end & UINT32_MAX) << 1;
+    const struct sums_header header = { htobe64(sums->value),
+                                        htobe64(blocks ? blocks ^ pending_mask(sums) : 0) };
 
     return file_write_at(sums->fd, &header, sizeof(header), 0);
 }
 
-static struct removal removal_of(const struct sums_header *header)
+static struct removal removal_of(const struct sums *table, const struct sums_header *header)
 {
-    const uint64_t pending = sums_names_run(header) ? 0 : be64toh(header->pending);
-    const uint64_t first = pending >> 33, end = pending >> 1 & UINT32_MAX;
+    const uint64_t blocks = be64toh(header->pending) ^ pending_mask(table);
+    const uint64_t first = blocks >> 33, end = blocks >> 1 & UINT32_MAX;
 
-    if (first >= end)
+    if (!header->pending || sums_names_run(header) || first >= end)
         return (struct removal){ 0 };
-    return (struct removal){ first, end == UINT32_MAX ? UINT64_MAX : end };
+    if (end == UINT32_MAX)
+        return (struct removal){ first, UINT64_MAX };
+    return end <= table->length ? (struct removal){ first, end } : (struct removal){ 0 };
 }
 
 static int anchor_write(const struct backing *backing, const struct sums *sums)
@@ -408,7 +416,7 @@ static int table_load(struct backing *backing, struct sums table)
         return ret;
     table.length = MAX(((uint64_t)st.st_size - sizeof(header)) / sizeof(uint64_t), table.zeros_end);
     table.fd = TAKE_FD(fd);
-    table.removal = removal_of(&header);
+    table.removal = removal_of(&table, &header);
     table.is_read_only = is_read_only;
     table_adopt(backing, &table);
     return sums_names_run(&header) ? table_upgrade(backing, be64toh(header.pending)) : 0;

@@ -15,10 +15,12 @@ struct change {
     uint64_t cut_at; /* as for size_release */
     bool keeps_data, keeps_size;
     bool leaves_zeros;
-    bool is_announced;  /* as a removal, and it holds the lock exclusively */
+    bool may_announce, is_announced; /* itself as a removal */
     bool may_split_bad; /* it is a part of a heal, a rollback or a replacement of whole blocks */
     bool ends_file;
-    bool has_bad; /* among its blocks */
+    bool acquits;      /* the bad blocks that it covers, once it has succeeded */
+    bool has_bad;      /* among its blocks */
+    bool is_exclusive; /* is its lock */
 };
 
 /* The sender of such a write knows where the file ends. */
@@ -37,7 +39,22 @@ static struct extent replaced_by(const struct backing *backing, const struct cha
                                 : change->extent.end };
 }
 
-/* Under the shared lock. 1: a block needs slots_unsign. */
+/* What a slot must be while the change runs. A bad block keeps its checksum, so that any replica
+ * can still repair it if the change fails. */
+static uint64_t slot_during(uint64_t slot, bool is_covered, const void *arg)
+{
+    const struct change *change = arg;
+
+    if (slot_state(slot) == SLOT_BAD)
+        return is_covered && change->acquits ? slot : SLOT_BAD;
+    if (slot_state(slot) != SLOT_SIGNED)
+        return SLOT_UNSIGNED;
+    const bool stays = (is_covered && change->is_announced) ||
+                       (change->leaves_zeros && slot == slot_of_data("", 0));
+    return stays ? slot : SLOT_UNSIGNED;
+}
+
+/* Needs only the shared lock. 1: a block needs slots_unsign. */
 static int slots_prepare(const struct sums *sums, struct change *change)
 {
     const uint64_t end = blocks_up_to(change->extent.end);
@@ -52,16 +69,15 @@ static int slots_prepare(const struct sums *sums, struct change *change)
         bool touches = false;
         count = sums_get(sums, first, (unsigned)MIN(end - first, CHUNK_BLOCKS), slots);
         for (int i = 0; i < count; i++) {
-            if (change->leaves_zeros && slots[i] == slot_of_data("", 0))
-                continue;
-            if (slots[i] > SLOT_BAD || slots[i] == SLOT_SIGNED)
+            const bool is_covered = covers(&change->extent, first + (uint64_t)i);
+            const uint64_t wanted = slot_during(slots[i], is_covered, change);
+            if (wanted != slots[i] && slots[i] != SLOT_SETTLING)
                 return 1;
-            if (slots[i] == SLOT_BAD && !change->may_split_bad && !change->ends_file &&
-                !covers(&change->extent, first + (uint64_t)i))
+            if (wanted == SLOT_BAD && !change->may_split_bad && !change->ends_file && !is_covered)
                 return -EIO;
-            change->has_bad |= slots[i] == SLOT_BAD;
-            touches |= slots[i] == SLOT_SETTLING;
-            slots[i] = slots[i] == SLOT_BAD ? SLOT_BAD : SLOT_UNSIGNED;
+            change->has_bad |= slot_state(wanted) == SLOT_BAD;
+            touches |= wanted != slots[i];
+            slots[i] = wanted;
         }
         int ret = touches ? sums_touch(sums, first, (unsigned)count, slots) : 0;
         if (ret < 0)
@@ -70,20 +86,9 @@ static int slots_prepare(const struct sums *sums, struct change *change)
     return MIN(count, 0);
 }
 
-static uint64_t slot_unsigned(uint64_t slot, bool is_covered)
+static uint64_t slot_cut_off(uint64_t slot, bool is_covered, const void *arg)
 {
-    (void)is_covered;
-    return slot_state(slot) == SLOT_BAD ? SLOT_BAD : SLOT_UNSIGNED;
-}
-
-static uint64_t slot_before_removal(uint64_t slot, bool is_covered)
-{
-    return is_covered && slot_state(slot) == SLOT_SIGNED ? slot : slot_unsigned(slot, is_covered);
-}
-
-static uint64_t slot_cut_off(uint64_t slot, bool is_covered)
-{
-    (void)is_covered;
+    (void)is_covered, (void)arg;
     return slot_state(slot) == SLOT_SIGNED && slot != slot_of_data("", 0) ? SLOT_BAD : slot;
 }
 
@@ -93,7 +98,8 @@ static int slots_condemn_cut(struct bitrot *bitrot, struct backing *backing,
 {
     const uint64_t end = blocks_up_to((uint64_t)backing->st.st_size);
     const struct extent beyond = { MAX(extent->start, end * BITROT_BLOCK_BYTES), extent->end };
-    const int ret = beyond.start < beyond.end ? slots_edit(backing, &beyond, slot_cut_off) : 0;
+    const int ret = beyond.start < beyond.end ? slots_edit(backing, &beyond, slot_cut_off, NULL)
+                                              : 0;
 
     if (ret > 0)
         damage_note(bitrot, &backing->gfid);
@@ -158,12 +164,13 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
                   ?: slots_compare(bitrot, backing, &replaced, covered_judge)
                   ?: slots_condemn_cut(bitrot, backing, extent);
     backing->needs_sync = true;
-    if (ret == 0 && extent->end == UINT64_MAX)
-        ret = (damage_is_noted(bitrot, &backing->gfid)
-                   ? sums_unsign_holes
-                   : sums_cut)(backing, blocks_up_to(extent->start));
-    return lack_of_room_handle(bitrot, backing, change,
-                               ret ?: slots_edit(backing, extent, slot_unsigned));
+    if (ret == 0 && extent->end == UINT64_MAX) {
+        const uint64_t first = blocks_up_to(extent->start);
+        ret = damage_is_noted(bitrot, &backing->gfid) ? sums_unsign_holes(backing, first)
+                                                      : sums_cut(backing, first);
+    }
+    ret = ret ?: slots_edit(backing, extent, slot_during, change);
+    return lack_of_room_handle(bitrot, backing, change, ret);
 }
 
 static bool may_resize(const struct sums *sums, const struct change *change)
@@ -186,9 +193,10 @@ static int removal_begin(struct bitrot *bitrot, struct backing *backing, void *a
         return -EROFS;
     if (!removal.end || backing->has_foreign || may_resize(backing->sums, change))
         return 0;
+    change->is_announced = true;
     const int ret = MIN(edges_judge(bitrot, backing, change), 0)
                         ?: slots_condemn_cut(bitrot, backing, extent)
-                        ?: MIN(slots_edit(backing, extent, slot_before_removal), 0)
+                        ?: MIN(slots_edit(backing, extent, slot_during, change), 0)
                         ?: sums_announce(backing, removal);
     backing->needs_sync = ret < 0;
     change->is_announced = ret == 0;
@@ -217,15 +225,16 @@ static int resize_prepare(struct bitrot *bitrot, struct backing *backing, void *
     return lack_of_room_handle(bitrot, backing, change, ret);
 }
 
-static uint64_t slot_replaced(uint64_t slot, bool is_covered)
+static uint64_t slot_replaced(uint64_t slot, bool is_covered, const void *arg)
 {
-    return slot == SLOT_BAD && is_covered ? SLOT_UNSIGNED : slot;
+    (void)arg;
+    return slot_state(slot) == SLOT_BAD && is_covered ? SLOT_UNSIGNED : slot;
 }
 
 static int slots_acquit(struct bitrot *bitrot, struct backing *backing, void *change)
 {
     const struct extent replaced = replaced_by(backing, change);
-    int ret = env_fsync(backing->fd, true) ?: slots_edit(backing, &replaced, slot_replaced);
+    int ret = env_fsync(backing->fd, false) ?: slots_edit(backing, &replaced, slot_replaced, NULL);
 
     (void)bitrot;
     return ret > 0 ? sums_sync(backing) : ret;
@@ -267,23 +276,22 @@ static int idle_truncation_begin(struct bitrot *bitrot, const struct written *wr
     }
 }
 
-/* Keeps the exclusive lock if it has announced the removal. */
+/* 1: nothing is announced. */
 static int removal_enter(struct bitrot *bitrot, struct inode *inode, struct watched *watched,
                          struct change *change)
 {
-    frwlock_write(&watched->lock);
     const int ret = watched_run_locked(bitrot, inode, watched, removal_begin, change);
+
     if (change->is_announced)
         return 0;
     if (watched->sums.removal.end && !watched->sums.is_read_only) { /* only its sync has failed */
         watched->outcome = REMOVAL_FAILED;
         sums_forget(&bitrot->home, &watched->sums);
     }
-    frwlock_unlock(&watched->lock);
-    return ret;
+    return ret ?: 1;
 }
 
-/* Under the shared lock. 1: it needs the exclusive one first. */
+/* 1: the sums must change first. */
 static int change_prepare(struct bitrot *bitrot, const struct written *written,
                           struct watched *watched, struct change *change)
 {
@@ -302,7 +310,34 @@ static int change_prepare(struct bitrot *bitrot, const struct written *written,
     return ret ?: watched_sync(bitrot, written->inode, watched);
 }
 
-/* Returns with the lock, unless it fails. */
+/* Keeps the lock only if it returns 0. 1: it must be called again. A change of bad blocks excludes
+ * their repair, which would undo it. */
+static int change_try(struct bitrot *bitrot, const struct written *written, struct watched *watched,
+                      struct change *change)
+{
+    int ret = change_prepare(bitrot, written, watched, change);
+    const bool resizes = may_resize(&watched->sums, change);
+    const bool announces = ret > 0 && change->may_announce && !resizes && !watched->has_foreign &&
+                           removal_of_extent(&watched->sums, &change->extent).end;
+
+    if (!change->is_exclusive && (announces || (ret == 0 && change->has_bad))) {
+        change->is_exclusive = true;
+        frwlock_unlock(&watched->lock);
+        return 1;
+    }
+    if (announces)
+        ret = removal_enter(bitrot, written->inode, watched, change);
+    if (ret == 0)
+        return 0;
+    frwlock_unlock(&watched->lock);
+    if (ret < 0 || announces)
+        return ret;
+    return watched_run(bitrot, written->inode, resizes ? resize_prepare : slots_unsign, change)
+               ?: 1;
+}
+
+/* Returns with the lock, unless it fails. A ZEROFILL is not announced: it may run out of room
+ * inside a block, whose rest must have been checked. */
 static int change_begin(struct bitrot *bitrot, enum fop op, const struct written *written,
                         struct change *change, struct watched **ret_watched)
 {
@@ -312,29 +347,36 @@ static int change_begin(struct bitrot *bitrot, enum fop op, const struct written
     change->keeps_data = op == FOP_FALLOCATE; /* storage/posix takes no mode that changes it */
     change->keeps_size = op == FOP_DISCARD;
     change->leaves_zeros = op == FOP_DISCARD || op == FOP_ZEROFILL;
+    change->may_announce = truncates ? op != FOP_PUT
+                                     : op == FOP_DISCARD && written->extent.end <= INT64_MAX;
     change->cut_at = truncates ? written->extent.start : UINT64_MAX;
-    const bool removes = truncates ? op != FOP_PUT
-                                   : change->leaves_zeros && written->extent.end <= INT64_MAX;
     int ret = truncates ? idle_truncation_begin(bitrot, written, ret_watched) : 0;
-    while (ret == 0 && !change->is_announced) {
-        ret = watched_enter(bitrot, written->inode, ret_watched);
-        if (ret != 0)
-            return ret;
-        struct watched *watched = *ret_watched;
-        ret = change_prepare(bitrot, written, watched, change);
-        if (ret == 0)
-            return 0;
-        const bool resizes = may_resize(&watched->sums, change);
-        const bool is_long = removes && !watched->has_foreign &&
-                             removal_of_extent(&watched->sums, &change->extent).end;
-        frwlock_unlock(&watched->lock);
-        if (ret > 0 && is_long && !resizes)
-            ret = removal_enter(bitrot, written->inode, watched, change);
-        else if (ret > 0)
-            ret = watched_run(bitrot, written->inode, resizes ? resize_prepare : slots_unsign,
-                              change);
-    }
-    return MIN(ret, 0);
+    if (ret != 0)
+        return MIN(ret, 0);
+    do
+        ret = (change->is_exclusive ? watched_enter_exclusive
+                                    : watched_enter)(bitrot, written->inode, ret_watched)
+                  ?: change_try(bitrot, written, *ret_watched, change);
+    while (ret > 0);
+    return ret;
+}
+
+/* Returns the change's result. Other replicas must not yield to one that still has bad blocks. */
+static int bad_blocks_settle(struct bitrot *bitrot, enum fop op, const struct written *written,
+                             struct watched *watched, struct change *change, int ret)
+{
+    const bool must_succeed = op == FOP_WRITEV && !change->may_split_bad;
+
+    assert(change->is_exclusive);
+    if (ret < 0 || !change->acquits)
+        return ret == -ENOSPC && must_succeed ? -EIO : ret;
+    if (op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE)
+        change->extent.end = change->extent.start + (uint64_t)ret;
+    const bool is_short = change->extent.end < written->extent.end;
+    change->ends_file &= !is_short;
+    if (watched_run_locked(bitrot, written->inode, watched, slots_acquit, change) < 0)
+        return -EIO;
+    return is_short && (must_succeed || change->extent.end % BITROT_BLOCK_BYTES) ? -EIO : ret;
 }
 
 static int change_run(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
@@ -347,11 +389,12 @@ static int change_run(struct bitrot *bitrot, struct call *call, enum fop op, con
     if (ret != 0)
         return ret == -ENOENT ? fop_call(child, call, op, args, reply) : ret;
     ret = fop_call(child, call, op, args, reply);
-    if (change->is_announced) {
+    if (change->is_announced) { /* if this fails, the file's next user finishes it */
         watched->outcome = ret < 0 ? REMOVAL_FAILED : REMOVAL_DONE;
-        (void)!watched_run_locked(bitrot, written->inode, watched, NULL,
-                                  NULL); /* or the next one */
+        (void)!watched_run_locked(bitrot, written->inode, watched, NULL, NULL);
     }
+    if (change->has_bad)
+        ret = bad_blocks_settle(bitrot, op, written, watched, change, ret);
     const uint64_t now_ns = env_now_ns();
     if (!watched->noted_ns || now_ns - watched->noted_ns > NOTE_EVERY_MS * NS_PER_MS) {
         watched->noted_ns = now_ns;
@@ -370,7 +413,8 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
     struct change change = { .may_split_bad = !call->client || call->pid == PID_SELF_HEAL ||
                                               call->pid == PID_GLFS_HEAL || keeps_bad,
                              .ends_file = op == FOP_WRITEV && !written->appends &&
-                                          dict_get(xdata, BITROT_ENDS_FILE_KEY) };
+                                          dict_get(xdata, BITROT_ENDS_FILE_KEY),
+                             .acquits = !keeps_bad && !written->appends && op != FOP_PUT };
 
     if (written->extent.start >= written->extent.end)
         return fop_call(first_child(bitrot->xl), call, op, args, reply);
@@ -378,15 +422,5 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
     const int ret = census_change_begin(bitrot->census, &admitted, op, args)
                         ?: change_run(bitrot, &admitted, op, args, reply, written, &change);
     census_change_end(bitrot->census);
-    /* Its bad blocks have lost their checksums, so other replicas must not yield to this one. */
-    const bool is_stranded = op == FOP_WRITEV && change.has_bad && !change.may_split_bad;
-    if (ret == -ENOSPC && is_stranded)
-        return -EIO;
-    if (ret < 0 || !change.has_bad || written->appends || op == FOP_PUT || keeps_bad)
-        return ret;
-    if (op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE)
-        change.extent.end = change.extent.start + (uint64_t)ret;
-    change.ends_file &= change.extent.end == written->extent.end;
-    (void)!watched_run(bitrot, written->inode, slots_acquit, &change); /* it stays bad */
-    return is_stranded && change.extent.end < written->extent.end ? -EIO : ret;
+    return ret;
 }

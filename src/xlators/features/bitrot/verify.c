@@ -239,7 +239,7 @@ static int end_confirm(struct bitrot *bitrot, const struct readv_args *in, struc
 int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *in,
                  struct readv_reply *out)
 {
-    if (in->size == 0 || in->offset > INT64_MAX / 2 ||
+    if (in->size == 0 || in->offset > INT64_MAX ||
         (!call->client && dict_get(in->xdata, BITROT_AS_STORED_KEY)))
         return fop_readv(first_child(xl), call, in, out);
     const int bytes = verified_read(xl, call, in, out);

@@ -146,6 +146,22 @@ int watched_enter(struct bitrot *bitrot, struct inode *inode, struct watched **r
     return ret;
 }
 
+int watched_enter_exclusive(struct bitrot *bitrot, struct inode *inode,
+                            struct watched **ret_watched)
+{
+    struct watched *watched = *ret_watched = watched_of(bitrot, inode);
+
+    if (!watched)
+        return -ENOMEM;
+    frwlock_write(&watched->lock);
+    const int ret = watched->sums.kind == SUMS_UNKNOWN
+                        ? watched_run_locked(bitrot, inode, watched, NULL, NULL)
+                        : 0;
+    if (ret < 0)
+        frwlock_unlock(&watched->lock);
+    return ret;
+}
+
 void watched_leave(struct bitrot *bitrot, struct watched *watched)
 {
     const bool closes = watched->sums.kind == SUMS_TABLE && has_too_many_open(bitrot);
