@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <limits.h>
+#include <unistd.h>
 
 #include "volume.h"
 
@@ -22,8 +23,9 @@ static unsigned requests_left; /* until the fault */
 static void (*fault)(void);
 static char fill = 'x';
 static uint64_t old_size = FILE_BYTES, cut_size = FILE_BYTES;
-static bool is_busy, is_done, has_rival;
-static bool awaits_write, has_counted_write; /* the requests count from a WRITE on */
+static bool is_busy, is_done, has_rival, has_lost_power;
+static bool awaits_write; /* the requests count from a WRITE on */
+static unsigned writes_sent;
 
 /* --- clients --- */
 
@@ -32,8 +34,12 @@ static void run_client(fiber_fn *fn)
     volume_start_bricks();
     is_busy = true;
     must(sim_start(MIGRATOR, "client", fn, NULL), "start a client");
-    while (is_busy || has_rival)
+    while (is_busy || has_rival) {
         env_sleep(10 * NS_PER_MS);
+        if (has_lost_power)
+            volume_start_bricks();
+        has_lost_power = false;
+    }
     if (sim_is_alive(MIGRATOR))
         sim_kill(MIGRATOR);
 }
@@ -152,7 +158,7 @@ static void rewrite_as_rival(void *unused)
 }
 
 static uint64_t far_offset;
-static bool is_written;
+static bool is_written, is_gone;
 
 static void write_far(void *unused)
 {
@@ -177,6 +183,36 @@ static void extend_past_far(struct mount *mount, struct fd *fd)
          "extend");
 }
 
+/* The bricks with the file's size lose power just before the write. */
+static void overwrite_far_durably(void *unused)
+{
+    static struct mount mount;
+    AUTO(fd) fd = open_file(&mount, chance(2) ? O_RDWR : O_RDWR | O_SYNC);
+
+    (void)unused;
+    for (unsigned i = 0; i < brick_count(); i++) {
+        char path[PATH_MAX];
+        snprintf(path, sizeof(path), "%s/f", world_brick_directory(i));
+        if (access(path, F_OK) == 0)
+            sim_power_loss(FIRST_BRICK + i);
+    }
+    has_lost_power = true;
+    is_written = mount_write(&mount, fd, "far", 3, far_offset) >= 0 &&
+                 ((fd->flags & O_SYNC) || mount_fsync(&mount, fd) >= 0);
+    is_busy = false;
+}
+
+static void fill_far(void *unused)
+{
+    static struct mount mount;
+    static const char page[4096] = { 1 };
+    AUTO(fd) fd = open_file(&mount, O_RDWR);
+
+    (void)unused;
+    must(mount_write(&mount, fd, page, sizeof(page), far_offset), "write");
+    is_busy = false;
+}
+
 static void extend_as_rival(void *unused)
 {
     static struct mount mount;
@@ -191,7 +227,7 @@ static void extend_as_rival(void *unused)
 
 static void check_far(struct mount *mount, struct fd *fd, const char *expected)
 {
-    char found[3];
+    char found[3] = "";
 
     must(mount_read(mount, fd, found, sizeof(found), far_offset), "read");
     if (memcmp(found, expected, sizeof(found)) != 0)
@@ -205,13 +241,17 @@ static void check_far_is_gone(void *unused)
 
     (void)unused;
     if (size_of_file(&mount) <= far_offset) {
+        if (chance(2))
+            must(resize(&mount, fd, size_of_file(&mount)), "keep the size");
         extend_past_far(&mount, fd);
         check_far(&mount, fd, "\0\0\0");
+        is_gone = true;
+        is_written = false;
     }
     is_busy = false;
 }
 
-static void check_far_is_kept(void *unused)
+static void check_far_stays(void *unused)
 {
     static struct mount mount;
     AUTO(fd) fd = open_file(&mount, O_RDONLY);
@@ -219,6 +259,8 @@ static void check_far_is_kept(void *unused)
     (void)unused;
     if (is_written)
         check_far(&mount, fd, "far");
+    else if (is_gone && size_of_file(&mount) > far_offset)
+        check_far(&mount, fd, "\0\0\0");
     is_busy = false;
 }
 
@@ -296,8 +338,8 @@ static void check_file_or_its_removal(void)
 static void inject(unsigned brick_host, enum fop op)
 {
     (void)brick_host;
-    has_counted_write |= op == FOP_WRITEV;
-    if (awaits_write && !has_counted_write)
+    writes_sent += op == FOP_WRITEV;
+    if (awaits_write && writes_sent == 0)
         return;
     if (requests_left > 0 && --requests_left == 0)
         fault();
@@ -334,6 +376,11 @@ static void let_rival_overtake(void)
         sim_mend(MIGRATOR, FIRST_BRICK + i);
     fault = kill_client;
     requests_left = chance(20);
+}
+
+static void stall(void)
+{
+    env_sleep(10 * NS_PER_S);
 }
 
 static void let_rival_extend(void)
@@ -412,7 +459,7 @@ static void write_far_with(void (*kind)(void))
     far_offset = old_size + chance(2) * 9000 +
                  distances[chance(ARRAY_SIZE(distances))] * BLOCK_BYTES;
     awaits_write = true;
-    has_counted_write = false;
+    writes_sent = 0;
     run_faulty_client(write_far, kind, 3);
 }
 
@@ -420,21 +467,47 @@ static void extension_brings_back_no_unfinished_write(void)
 {
     write_far_with(chance(2) ? cut_power : kill_client);
     run_client(check_far_is_gone);
+    if (!is_gone)
+        return;
+    cut_power();
+    run_client(check_far_stays);
 }
 
 static void extension_loses_no_slow_write(void)
 {
     write_far_with(let_rival_extend);
-    run_client(check_far_is_kept);
+    run_client(check_far_stays);
+}
+
+/* Another client may have overwritten it meanwhile. */
+static void slow_write_is_not_repeated(void)
+{
+    write_far_with(stall);
+    if (writes_sent != 1)
+        wrong("%u writes were sent", writes_sent);
+}
+
+static void fsync_notices_that_anothers_size_is_lost(void)
+{
+    create_file(FILE_BYTES);
+    far_offset = FILE_BYTES;
+    run_client(fill_far);
+    run_client(overwrite_far_durably);
+    run_client(check_far_stays);
 }
 
 static void story(void)
 {
     static void (*const scenarios[])(void) = {
-        unlink_removes_all_or_nothing,   fsync_covers_another_clients_blocks,
-        truncate_cuts_all_or_nothing,    truncate_stops_when_its_lock_is_lost,
-        failed_fallocate_keeps_the_size, extension_brings_back_no_unfinished_write,
+        unlink_removes_all_or_nothing,
+        fsync_covers_another_clients_blocks,
+        truncate_cuts_all_or_nothing,
+        truncate_stops_when_its_lock_is_lost,
+        failed_fallocate_keeps_the_size,
+        extension_brings_back_no_unfinished_write,
         extension_loses_no_slow_write,
+        slow_write_is_not_repeated,
+        fsync_notices_that_anothers_size_is_lost,
     };
 
     before_request = inject;

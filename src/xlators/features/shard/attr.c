@@ -115,6 +115,7 @@ static struct shard_file *file_get(struct xlator *xl, struct inode *inode, uint6
     file->block_size = block_size;
     file->stat = *stat;
     file->check_due_ns = env_now_ns() + SHARD_CHECK_NS;
+    file->checked_boots = shard_boots(xl);
     file->size_is_dirty = true; /* it may have been written before the inode was last evicted */
     file->foreign_seen = stat->size > block_size;
     frwlock_init(&file->content);
@@ -198,6 +199,7 @@ int shard_learn(struct xlator *xl, const struct dict *xattrs, uint64_t began, st
     file = file_get(xl, inode, layout.block_size, stat);
     if (!file)
         return -ENOMEM;
+    file->seen_reach = layout.reach;
     if (layout.is_cutting)
         file->check_due_ns = 0;
     stat_merge(xl->state, file, began, stat);

@@ -122,7 +122,7 @@ int shard_block_remember(struct shard_op *op, uint64_t index, struct fd *fd, boo
         return -EEXIST;
     if (is_dirty && !block->is_dirty) {
         block->is_dirty = true;
-        block->boots = shard_boots(op);
+        block->boots = shard_boots(op->xl);
         TAILQ_INSERT_TAIL(&op->file->dirty, block, in_dirty);
     }
     return 0;
@@ -313,6 +313,7 @@ int shard_block_call(struct shard_op *op, const struct shard_request *request)
         int ret = block_check_lost(op, request);
         if (ret == 0)
             ret = block_open(op, request->index, request->creates, &fd);
+        op->misses = ret == -ENOENT ? op->misses + 1 : 0;
         if (ret < 0)
             return ret;
         ret = request_send(op, request, fd);

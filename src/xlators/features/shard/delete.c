@@ -3,7 +3,7 @@
  *
  *     unlink:   lock the marker's name, create /.shard/.remove_me/<gfid>, sync, unlink, unlock
  *     deleter:  a name leads to the file: drop the marker.  It is still open: try later.
- *               It is gone, also on disk: remove the blocks, then the marker.
+ *               It is gone, also on disk: remove the blocks, then the marker. All under the lock.
  *
  * A marker outlives a crash, and any client finishes the work. */
 #include <errno.h>
@@ -126,11 +126,18 @@ static int marker_remove(struct shard_op *op, const char *name)
     return shard_is_gone(ret) ? 0 : ret;
 }
 
+int shard_check_gone(struct shard_op *op, const gfid_t *gfid)
+{
+    struct found base;
+    const int ret = find_gfid(op, gfid, &base);
+
+    return shard_is_gone(ret) ? 0 : ret < 0 ? ret : -EBUSY;
+}
+
 /* A file that a power cut brought back must find its blocks. Its directory is unknown, but a disk
  * that has synced a later change has the unlink too. -EBUSY: the file has come back already. */
 static int removal_commit(struct shard_op *op, const gfid_t *gfid)
 {
-    struct found base;
     struct inode *dir;
     int ret = shard_dir_get(op, SHARD_MARKERS, false, &dir);
 
@@ -144,10 +151,7 @@ static int removal_commit(struct shard_op *op, const gfid_t *gfid)
     ret = shard_call(op, FOP_SETATTR, &touch, NULL);
     if (ret >= 0)
         ret = shard_dir_sync(op, dir);
-    if (ret < 0)
-        return ret;
-    ret = find_gfid(op, gfid, &base);
-    return shard_is_gone(ret) ? 0 : ret < 0 ? ret : -EBUSY;
+    return ret < 0 ? ret : shard_check_gone(op, gfid);
 }
 
 static int blocks_delete(struct shard_op *op, const gfid_t *gfid, const struct shard_layout *layout)
@@ -238,29 +242,15 @@ static bool is_reachable(struct shard_op *op, const gfid_t *gfid)
     return ret >= 0 && gfid_equal(&at.gfid, gfid);
 }
 
-/* 1: the file is gone. 0: its unlink failed, and the marker was dropped. -EBUSY: it is open. */
-static int marker_check(struct shard_op *op, const char *name, const gfid_t *gfid)
+/* -EBUSY: the file is open. If a name leads to it, its unlink has failed. */
+static int marker_settle(struct shard_op *op, const char *name, const gfid_t *gfid)
 {
-    struct found base = { 0 };
-    int ret = marker_lock(op, gfid, ENTRYLK_TRY);
+    struct found base = { 0 }, marker;
+    int ret = find_gfid(op, gfid, &base);
 
-    if (ret < 0)
-        return ret;
-    ret = find_gfid(op, gfid, &base);
-    if (shard_is_gone(ret))
-        ret = 1;
-    else if (ret >= 0)
-        ret = base.nlink > 0 && is_reachable(op, gfid) ? marker_remove(op, name) : -EBUSY;
-    marker_unlock(op, gfid);
-    return ret;
-}
-
-static int marker_process(struct shard_op *op, const char *name, const gfid_t *gfid)
-{
-    struct found marker;
-    int ret = marker_check(op, name, gfid);
-
-    if (ret <= 0)
+    if (ret >= 0)
+        return base.nlink > 0 && is_reachable(op, gfid) ? marker_remove(op, name) : -EBUSY;
+    if (!shard_is_gone(ret))
         return ret;
     ret = find_name(op, op->shard->dirs[SHARD_MARKERS], name, &marker);
     if (ret < 0)
@@ -269,10 +259,39 @@ static int marker_process(struct shard_op *op, const char *name, const gfid_t *g
     return ret < 0 ? ret : marker_remove(op, name);
 }
 
+static int marker_process(struct shard_op *op, const char *name, const gfid_t *gfid, uint32_t cmd)
+{
+    int ret = marker_lock(op, gfid, cmd);
+
+    if (ret < 0)
+        return ret;
+    ret = marker_settle(op, name, gfid);
+    marker_unlock(op, gfid);
+    return MIN(ret, 0);
+}
+
+/* Blocks have no marker if their file was lost with its brick. */
+int shard_gfid_reclaim(struct shard_op *op, const gfid_t *gfid)
+{
+    char name[UUID_TEXT_SIZE];
+    struct found marker;
+    struct inode *dir;
+    int ret = shard_dir_get(op, SHARD_MARKERS, false, &dir);
+
+    gfid_format(gfid, name);
+    ret = ret ?: find_name(op, dir, name, &marker);
+    if (ret >= 0)
+        ret = marker_process(op, name, gfid, ENTRYLK_LOCK);
+    else if (ret == -ENOENT)
+        ret = 0;
+    ret = ret ?: shard_had_blocks(op, gfid);
+    return ret > 0 ? blocks_delete(op, gfid, &(struct shard_layout){ 0 }) : ret;
+}
+
 static int marker_visit(struct shard_op *op, const char *name, void *has_work_left)
 {
     gfid_t gfid;
-    int ret = gfid_parse(name, &gfid) < 0 ? 0 : marker_process(op, name, &gfid);
+    int ret = gfid_parse(name, &gfid) < 0 ? 0 : marker_process(op, name, &gfid, ENTRYLK_TRY);
 
     if (ret < 0) {
         log_debug(op->xl, ret, "the blocks of gfid %s will be deleted later", name);

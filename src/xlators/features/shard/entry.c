@@ -54,6 +54,9 @@ static int file_create(struct shard_op *op, enum fop fop, const void *args, void
     gfid_t wanted;
     int ret = shard_layout_write(xdata, &layout);
 
+    if (ret == 0 && dict_get(xdata, SHARD_REUSES_GFID_KEY) &&
+        dict_get_gfid(xdata, "gfid-req", &wanted) == 0)
+        ret = shard_gfid_reclaim(op, &wanted);
     if (ret < 0)
         return ret;
     memcpy(&copy, args, fop_info[fop].args_size);

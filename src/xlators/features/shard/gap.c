@@ -10,7 +10,7 @@
 enum {
     UNRECORDED_BLOCKS = 16, /* may exist whatever the reach is, so small files need no sync */
     REACH_STEP_BLOCKS = 256,
-    PROBES_MAX = 1024, /* for a longer range, which may be mostly holes, /.shard is listed */
+    READ_BYTES = 128 << 10,
     POLL_MS = 5,
     PATIENCE_MS = 1000,
 };
@@ -42,55 +42,66 @@ struct gap {
     uint64_t start, end;
 };
 
-/* 1: the block has data in the gap. */
+static int block_ask(struct shard_op *op, enum fop fop, uint64_t index, const void *args,
+                     struct fd **fd, void *reply)
+{
+    AUTO(fd) base = *fd = fd_anonymous(op->file->inode);
+    struct shard_op own = *op;
+    const struct shard_request request = {
+        .fop = fop, .index = index, .args = args, .fd = fd, .reply = reply
+    };
+
+    own.caller = fop == FOP_READV ? &own.root : op->caller; /* a writer may have no right to read */
+    const int ret = base ? shard_block_call(&own, &request) : -ENOMEM;
+    op->misses = own.misses;
+    return ret;
+}
+
+int shard_find_data(struct shard_op *op, uint64_t offset, uint32_t bytes)
+{
+    struct readv_args args = { .offset = offset % op->file->block_size, .size = bytes };
+    struct readv_reply out = { 0 };
+    const int ret = block_ask(op, FOP_READV, offset / op->file->block_size, &args, &args.fd, &out);
+    bool are_zeros = ret >= 0 || ret == -ENOENT;
+
+    for (uint32_t i = 0; are_zeros && i < out.payload.segs; i++)
+        are_zeros = is_zeros(out.payload.iov[i].iov_base, out.payload.iov[i].iov_len);
+    readv_reply_fini(&out);
+    return are_zeros ? 0 : ret >= 0 || ret == -EACCES || ret == -EPERM ? 1 : ret;
+}
+
+/* 1: the block has data in the gap. A SEEK alone would count the rest of the file's last page. */
 static int block_probe(struct shard_op *op, const struct gap *gap, uint64_t index)
 {
     const uint64_t start = index * op->file->block_size;
-    AUTO(fd) base = fd_anonymous(op->file->inode);
-    struct seek_args args = { .fd = base,
-                              .offset = gap->start - MIN(gap->start, start),
-                              .what = SEEK_FOR_DATA };
-    struct seek_reply out = { 0 };
-    const struct shard_request request = {
-        .fop = FOP_SEEK, .index = index, .args = &args, .fd = &args.fd, .reply = &out
-    };
-    const int ret = base ? shard_block_call(op, &request) : -ENOMEM;
-    const bool has_data = ret >= 0 && out.offset < gap->end - start;
+    const uint64_t end = MIN(gap->end - start, op->file->block_size);
 
-    seek_reply_fini(&out);
-    return ret >= 0 || ret == -ENOENT || ret == -ENXIO ? has_data : ret;
-}
-
-static int listed_probe(struct shard_op *op, const char *name, void *arg)
-{
-    const struct gap *gap = arg;
-    const uint64_t index = shard_block_index(&op->file->inode->gfid, name);
-    const bool is_inside = index > gap->start / op->file->block_size &&
-                           index <= shard_last_index(gap->end, op->file->block_size);
-    const int ret = is_inside ? block_probe(op, gap, index) : 0;
-
-    return ret > 0 ? -EEXIST : ret;
+    for (uint64_t at = gap->start - MIN(gap->start, start); at < end; at += READ_BYTES) {
+        struct seek_args args = { .offset = at, .what = SEEK_FOR_DATA };
+        struct seek_reply out = { 0 };
+        int ret = block_ask(op, FOP_SEEK, index, &args, &args.fd, &out);
+        at = MAX(out.offset, at);
+        seek_reply_fini(&out);
+        if (ret < 0)
+            return ret == -ENOENT || ret == -ENXIO ? 0 : ret;
+        ret = at < end ? shard_find_data(op, start + at, (uint32_t)MIN(end - at, READ_BYTES)) : 0;
+        if (ret != 0)
+            return ret;
+    }
+    return 0;
 }
 
 /* 1: there is data. */
 static int gap_probe(struct shard_op *op, struct gap gap)
 {
-    const uint64_t first = gap.start / op->file->block_size;
-    const uint64_t last = shard_last_index(gap.end, op->file->block_size);
-    const bool lists = last - first > PROBES_MAX;
-    struct inode *dir;
     int ret = 0;
 
-    assert(gap.start < gap.end);
-    for (uint64_t index = first; ret == 0 && index <= (lists ? first : last); index++)
-        ret = block_probe(op, &gap, index);
-    if (ret != 0 || !lists)
-        return ret;
-    ret = shard_dir_get(op, SHARD_BLOCKS, false, &dir);
-    if (ret < 0)
-        return ret == -ENOENT ? 0 : ret;
-    ret = shard_dir_each(op, dir, listed_probe, &gap) ?: shard_check_all_reachable(op);
-    return ret == -EEXIST ? 1 : ret;
+    while (ret == 0 && gap.start < gap.end) {
+        ret = block_probe(op, &gap, gap.start / op->file->block_size);
+        gap.start += shard_piece(op->file, gap.start, gap.end - gap.start);
+        ret = ret ?: shard_skip_missing(op, &gap.start, gap.end);
+    }
+    return ret;
 }
 
 /* --- extensions ------------------------------------------------------------------------------- */
@@ -111,7 +122,7 @@ int shard_gap_check(struct shard_op *op, uint64_t end)
         if (ret < 0 || op->layout.is_cutting)
             return ret ?: MUST_FINISH_CUT;
         const struct gap gap = { claimed_end(op), MIN(end, shard_data_limit(op)) };
-        ret = gap.start < gap.end ? gap_probe(op, gap) : 0;
+        ret = gap_probe(op, gap);
         if (ret <= 0)
             return ret;
         if (gap.start != stuck_at) {

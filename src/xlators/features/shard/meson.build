@@ -10,6 +10,7 @@ xlator_sources += files(
     'protect.c',
     'read.c',
     'remove.c',
+    'search.c',
     'shard.c',
     'size.c',
     'sync.c',

@@ -182,7 +182,7 @@ int shard_seek(struct shard_op *op, const struct seek_args *in, struct seek_repl
         if (in->what == WHAT_HOLE && blocks == HOLE_SEARCH_BLOCKS_MAX)
             offset = stat.size; /* a hole may always be reported as data */
         else
-            ret = seek_block(op, in, &offset);
+            ret = seek_block(op, in, &offset) ?: shard_skip_missing(op, &offset, stat.size);
     }
     if (ret < 0)
         return ret;

@@ -3,12 +3,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/lock_keys.h"
 #include "xlators/features/shard/shard.h"
 
 #define SECTORS_KEY "gf_get_file_block_count"
 
 enum {
     BATCH_MAX = 256,
+    DELETION_VALID_S = 4,
     PROBES_MAX = 1024, /* for a longer range, which may be mostly holes, /.shard is listed */
 };
 
@@ -43,6 +45,18 @@ static int victim_finish(struct shard_op *op, struct removal *removal, struct fa
     return 0;
 }
 
+/* A deleter that has stalled may have lost its lock, and the gfid may have a new file. */
+static int deletion_stamp(struct shard_op *op, const struct removal *removal,
+                          struct dict **ret_xdata)
+{
+    const uint64_t before_ns = env_now_ns() + DELETION_VALID_S * NS_PER_S;
+
+    *ret_xdata = dict_copy(removal->xdata);
+    if (!*ret_xdata || dict_set_int(*ret_xdata, SEND_BEFORE_KEY, (int64_t)before_ns) < 0)
+        return -ENOMEM;
+    return shard_check_gone(op, removal->gfid);
+}
+
 static int batch_run(struct shard_op *op, struct removal *removal)
 {
     unsigned count = removal->count;
@@ -52,6 +66,8 @@ static int batch_run(struct shard_op *op, struct removal *removal)
 
     if (ret == 0 && (op->fenced || op->locked_ns) && count > 0)
         ret = shard_fence_stamp(op, removal->xdata, 0, &stamped);
+    else if (ret == 0 && count > 0)
+        ret = deletion_stamp(op, removal, &stamped);
     if (ret < 0)
         return ret;
     removal->count = 0;
@@ -108,18 +124,6 @@ static int remove_if_ours(struct shard_op *op, const char *name, void *arg)
     uint64_t index = shard_block_index(removal->gfid, name);
 
     return index >= removal->first ? batch_add(op, removal, index) : 0;
-}
-
-/* A listing omits subvolumes that are down, but only all of them can deny an unused gfid. */
-int shard_check_all_reachable(struct shard_op *op)
-{
-    gfid_t unused;
-
-    gfid_generate(&unused);
-    AUTO(inode) inode = inode_get(op->xl->graph->inodes, &unused);
-    const struct lookup_args in = { .inode = inode, .name = "" };
-    int ret = inode ? shard_call(op, FOP_LOOKUP, &in, NULL) : -ENOMEM;
-    return shard_is_gone(ret) ? 0 : ret;
 }
 
 /* Until a pass finds nothing: a block that is being migrated can escape one listing. */

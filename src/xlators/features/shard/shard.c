@@ -298,6 +298,8 @@ static int shard_init(struct xlator *xl)
         return -ENOMEM;
     shard->layout_request = TAKE(layout);
     shard->atomic_request = TAKE(atomic);
+    fmutex_init(&shard->listing);
+    shard->owners = map_of(0);
     pthread_mutex_init(&shard->mutex, NULL);
     fcond_init(&shard->changed);
     TAILQ_INIT(&shard->lru);
@@ -335,6 +337,8 @@ static void shard_fini(struct xlator *xl)
 
     dict_unref(shard->layout_request);
     dict_unref(shard->atomic_request);
+    map_clear(&shard->owners, NULL);
+    fmutex_fini(&shard->listing);
     pthread_mutex_destroy(&shard->mutex);
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "core/env.h"
+#include "core/map.h"
 #include "core/sync.h"
 #include "fop/fop_codec.h"
 #include "fop/shard_names.h"
@@ -17,8 +18,9 @@
 enum {
     SHARD_BLOCK_BYTES_MIN = 4 << 20,
     SHARD_NAME_SIZE = UUID_TEXT_SIZE + 21, /* "<gfid>.<index>" */
-    SHARD_TRIES_MAX = 4,                   /* after a stale block or a lost connection */
-    SHARD_LOCK_TRIES_MAX = 8,              /* of an append or truncate that loses its lock */
+    SHARD_REACH_UNIT = 4096,  /* the remainder of a reach counts the removals of leftovers */
+    SHARD_TRIES_MAX = 4,      /* after a stale block or a lost connection */
+    SHARD_LOCK_TRIES_MAX = 8, /* of an append or truncate that loses its lock */
 };
 
 enum {
@@ -50,16 +52,25 @@ struct shard_block {
 };
 TAILQ_HEAD(shard_blocks, shard_block);
 
+/* Writes have relied on a size that they did not set, and that may not be on disk. */
+struct shard_reliance {
+    uint64_t end;   /* 0: none has */
+    uint64_t boots; /* shard_boots when that size was learned */
+};
+
 /* The slot of a base file's inode. */
 struct shard_file {
     struct inode *inode;
     uint64_t block_size;    /* fixed; 0: not sharded */
     struct frwlock content; /* exclusive for truncate and append */
     struct fmutex creating, raising, syncing, storing;
-    uint64_t raises_served;                        /* under raising */
-    _Atomic bool base_is_dirty, size_is_dirty;     /* since the base file's last fsync */
-    _Atomic uint64_t synced_size;                  /* a size that is known to be on disk */
-    _Atomic uint64_t check_due_ns;                 /* when a write fetches the attributes again */
+    uint64_t raised_reach;                     /* as the latest raise found it; under raising */
+    uint64_t raises_served;                    /* under raising */
+    _Atomic bool base_is_dirty, size_is_dirty; /* since the base file's last fsync */
+    _Atomic uint64_t synced_size;              /* a size that is known to be on disk */
+    _Atomic uint64_t check_due_ns;             /* when a write fetches the attributes again */
+    _Atomic uint64_t checked_boots;            /* shard_boots before that last happened */
+    _Atomic uint64_t seen_reach;
     _Atomic int sync_error;                        /* not reported yet */
     _Atomic bool was_locked;                       /* by an application on this client */
     _Atomic uint64_t foreign_seen, foreign_synced; /* count changes by other clients */
@@ -74,6 +85,7 @@ struct shard_file {
     uint64_t size_wanted;   /* the largest among the raises that are in progress */
     uint64_t raises_begun, raises_ended;
     uint64_t extensions, claimed_end; /* changes past the size that are in progress; their end */
+    struct shard_reliance reliance;   /* of the writes since the last fsync */
     bool is_queued;
     TAILQ_ENTRY(shard_file) in_queue;
     void *blocks; /* tsearch(3) tree, by index */
@@ -91,6 +103,7 @@ struct shard_op {
     uint64_t locked_ns;         /* when it asked for the inode lock; 0: it depends on none */
     uint64_t fetched_ns;        /* when its latest shard_stat_fetch began */
     struct shard_layout layout; /* what that found */
+    unsigned misses;            /* blocks in a row that it has not found */
     bool is_background;
 };
 
@@ -113,6 +126,9 @@ struct shard {
     _Atomic uint64_t clock;                       /* orders this client's events */
     _Atomic bool lacks_raise;                     /* the bricks refuse XATTROP_RAISE_AND_ADD */
     _Atomic bool has_served, is_stopping;
+    struct fmutex listing;
+    struct map owners; /* the gfids that had blocks at owners_digest; both under listing */
+    uint64_t owners_digest;
     pthread_mutex_t mutex;
     struct fcond changed;    /* a worker's state */
     struct shard_blocks lru; /* oldest first */
@@ -139,6 +155,13 @@ static inline uint64_t shard_time_ns(struct iatt_time time)
 static inline uint64_t shard_extent(const struct shard_layout *layout)
 {
     return MAX(layout->size, layout->reach);
+}
+
+/* A reach of at least that offset, with the same count. */
+static inline uint64_t shard_reach_to(const struct shard_layout *layout, uint64_t offset)
+{
+    return (offset + SHARD_REACH_UNIT - 1) / SHARD_REACH_UNIT * SHARD_REACH_UNIT +
+           layout->reach % SHARD_REACH_UNIT;
 }
 
 /* A file has fewer than 2^31 blocks: 8 PiB with the smallest ones. */
@@ -195,7 +218,8 @@ int shard_with_stat(struct shard_op *op, enum fop fop, const void *args, void *r
 void shard_forget(struct xlator *xl, struct inode *inode, void *state) nowait;
 
 /* size.c */
-/* Makes the file at least that long. is_locked: the caller holds shard_lock. */
+/* Makes the file at least that long. is_locked: the caller holds shard_lock. Sets
+ * op->layout.reach. */
 must_check int shard_size_raise(struct shard_op *op, uint64_t size, bool is_locked);
 must_check int shard_size_set(struct shard_op *op, const struct shard_layout *layout);
 /* Records that blocks may exist up to that offset, so that a truncate or unlink frees them. cuts:
@@ -245,13 +269,15 @@ void shard_blocks_forget(struct shard *shard, const struct shard_file *file, uin
 /* Syncs dirty blocks so that they can be evicted. A failure is kept for the next fsync. */
 must_check int shard_write_back(struct shard_op *op);
 /* A digest that changes when the host of any brick reboots. */
-uint64_t shard_boots(const struct shard_op *op) nowait;
+uint64_t shard_boots(const struct xlator *xl) nowait;
 /* A dirty block no longer exists. Unless a truncate must be the cause, the next fsync fails. */
 void shard_note_gone(struct shard_op *op, uint64_t boots) nowait;
 int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_reply *out);
 must_check int shard_base_sync(struct shard_op *op);
-/* After an O_SYNC write: makes a size of at least end durable. */
-must_check int shard_sync_size(struct shard_op *op, struct fd *fd, uint64_t end);
+/* The next fsync fails if a power cut has taken that size back. */
+void shard_note_reliance(struct shard_op *op, struct shard_reliance reliance) nowait;
+/* After an O_SYNC write: makes a size of at least its end durable. */
+must_check int shard_sync_size(struct shard_op *op, struct fd *fd, struct shard_reliance reliance);
 
 /* read.c, write.c, truncate.c: operations on a sharded op->file. */
 int shard_read(struct shard_op *op, const struct readv_args *in, struct readv_reply *out);
@@ -271,7 +297,9 @@ must_check int shard_truncate_opened(struct shard_op *op, struct fd *fd);
 uint64_t shard_data_limit(const struct shard_op *op) nowait;
 /* Keeps that true, before a block is created. */
 must_check int shard_block_announce(struct shard_op *op, uint64_t index);
-/* MUST_FINISH_CUT unless the file has only holes from its size to that offset. */
+/* Reads a range inside a block, also past the size. 1: it is not all zeros, or may not be read. */
+must_check int shard_find_data(struct shard_op *op, uint64_t offset, uint32_t bytes);
+/* MUST_FINISH_CUT unless the blocks have only zeros from its size to that offset. */
 must_check int shard_gap_check(struct shard_op *op, uint64_t end);
 /* Around a change past the size, so that the next one sees no gap before it. */
 void shard_extension_begin(struct shard_op *op, uint64_t end) nowait;
@@ -280,8 +308,16 @@ void shard_extension_end(struct shard_op *op, bool is_complete) nowait;
 /* remove.c: removes the blocks first..last of a file, and adds up what they occupied. */
 must_check int shard_blocks_remove(struct shard_op *op, const gfid_t *gfid, uint64_t first,
                                    uint64_t last, uint64_t *ret_sectors);
+
+/* search.c */
 /* Fails if a listing may have omitted a subvolume. */
 must_check int shard_check_all_reachable(struct shard_op *op);
+/* For a loop over the blocks up to end: after many misses, advances *offset to the next block that
+ * exists, or to end. */
+must_check int shard_skip_missing(struct shard_op *op, uint64_t *offset, uint64_t end);
+/* 1: the gfid had blocks at some time since the bricks were last connected. 0: it can have only
+ * those that it has got since. */
+must_check int shard_had_blocks(struct shard_op *op, const gfid_t *gfid);
 
 /* delete.c */
 must_check int shard_marker_put(struct shard_op *op, const gfid_t *gfid,
@@ -289,6 +325,10 @@ must_check int shard_marker_put(struct shard_op *op, const gfid_t *gfid,
 /* Forwards an UNLINK or RENAME that takes parent/name away from its file. */
 int shard_drop_name(struct shard_op *op, struct inode *parent, const char *name, enum fop fop,
                     const void *args, void *reply);
+/* Before a gfid is used again: deletes its earlier file's blocks. -EBUSY: that is still open. */
+must_check int shard_gfid_reclaim(struct shard_op *op, const gfid_t *gfid);
+/* -EBUSY unless no file has that gfid. */
+must_check int shard_check_gone(struct shard_op *op, const gfid_t *gfid);
 bool shard_delete_marked(struct shard_op *op);
 
 /* protect.c */

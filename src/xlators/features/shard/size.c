@@ -122,6 +122,7 @@ static int raise_send(struct shard_op *op, uint64_t size, bool is_locked)
     }
     if (ret < 0 || layout.is_cutting)
         return ret < 0 ? ret : MUST_FINISH_CUT;
+    op->file->seen_reach = op->file->raised_reach = layout.reach;
     op->file->size_is_dirty = true;
     op->file->synced_size = 0;
     HOLD(&op->shard->mutex);
@@ -162,6 +163,7 @@ int shard_size_raise(struct shard_op *op, uint64_t size, bool is_locked)
         if (ret == 0)
             file->raises_served = ticket;
     }
+    op->layout.reach = file->raised_reach;
     HOLD(&op->shard->mutex);
     file->raises_ended++;
     return ret;
@@ -181,6 +183,7 @@ int shard_size_set(struct shard_op *op, const struct shard_layout *layout)
     op->file->stat.size = layout->size;
     op->file->stat.blocks = layout->sectors;
     op->file->sectors_added = 0;
+    op->file->reliance.end = MIN(op->file->reliance.end, layout->size);
     return 0;
 }
 
@@ -191,8 +194,8 @@ int shard_reach_raise(struct shard_op *op, uint64_t reach, bool cuts)
     int ret = shard_stat_fetch(op, op->file->inode, &stat);
 
     assert(op->locked_ns || !cuts);
-    struct shard_layout delta = { .reach = reach - MIN(reach, op->layout.reach),
-                                  .is_cutting = cuts };
+    reach = MAX(shard_reach_to(&op->layout, reach), op->layout.reach);
+    struct shard_layout delta = { .reach = reach - op->layout.reach + cuts, .is_cutting = cuts };
     return ret < 0 || (!delta.reach && !cuts) ? ret : size_xattrop(op, XATTROP_ADD64, &delta);
 }
 

@@ -16,9 +16,9 @@ struct block_sync {
     struct fsync_args args;
 };
 
-uint64_t shard_boots(const struct shard_op *op)
+uint64_t shard_boots(const struct xlator *xl)
 {
-    const struct graph *graph = op->xl->graph;
+    const struct graph *graph = xl->graph;
     uint64_t digest = 0;
 
     for (uint32_t i = 0; i < graph->count; i++)
@@ -30,7 +30,7 @@ uint64_t shard_boots(const struct shard_op *op)
 /* A power cut can take a new block away as a whole, and then no fsync of it reports the loss. */
 void shard_note_gone(struct shard_op *op, uint64_t boots)
 {
-    if (boots != shard_boots(op))
+    if (boots != shard_boots(op->xl))
         op->file->sync_error = -EIO;
 }
 
@@ -210,6 +210,34 @@ static int sync_base(struct shard_op *op, const struct fsync_args *in, struct fs
     return ret;
 }
 
+void shard_note_reliance(struct shard_op *op, struct shard_reliance reliance)
+{
+    struct shard_reliance *noted = &op->file->reliance;
+
+    HOLD(&op->shard->mutex);
+    noted->boots = noted->end ? noted->boots : reliance.boots;
+    noted->end = MAX(noted->end, reliance.end);
+}
+
+static struct shard_reliance reliance_take(struct shard_op *op)
+{
+    HOLD(&op->shard->mutex);
+    const struct shard_reliance taken = op->file->reliance;
+    op->file->reliance.end = 0;
+    return taken;
+}
+
+/* After the base file's sync. Only the client that has set a size hears of its loss otherwise. */
+static int reliance_check(struct shard_op *op, struct shard_reliance reliance)
+{
+    struct iatt stat;
+
+    if (!reliance.end || reliance.boots == shard_boots(op->xl))
+        return 0;
+    const int ret = shard_stat_fetch(op, op->file->inode, &stat);
+    return ret ?: op->layout.size < reliance.end ? -EIO : 0;
+}
+
 int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_reply *out)
 {
     struct shard_file *file = op->file;
@@ -218,10 +246,15 @@ int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_r
         shard_store_attributes(op);
     int ret = sync_foreign(op);
     FLOCK(&file->syncing);
+    const struct shard_reliance reliance = reliance_take(op);
     if (ret >= 0)
         ret = sync_blocks(op);
     if (ret >= 0)
         ret = sync_base(op, in, out, ret > 0);
+    if (ret >= 0)
+        ret = reliance_check(op, reliance);
+    if (ret < 0 && ret != -EIO)
+        shard_note_reliance(op, reliance);
     int loss = atomic_exchange(&file->sync_error, 0);
     /* A block reports its loss only once, and the data may be that of another descriptor. */
     int earlier = fd_report_loss(in->fd, !loss && ret == -EIO ? ret : loss);
@@ -237,13 +270,13 @@ int shard_base_sync(struct shard_op *op)
     return fd ? shard_call(op, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, NULL) : -ENOMEM;
 }
 
-int shard_sync_size(struct shard_op *op, struct fd *fd, uint64_t end)
+int shard_sync_size(struct shard_op *op, struct fd *fd, struct shard_reliance reliance)
 {
-    if (end <= op->file->synced_size)
+    if (reliance.end <= op->file->synced_size)
         return 0;
     uint64_t size = shard_stat_cached(op).size;
     int ret = shard_call(op, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, NULL);
     if (ret >= 0)
         op->file->synced_size = size;
-    return ret;
+    return ret < 0 ? ret : reliance_check(op, reliance);
 }

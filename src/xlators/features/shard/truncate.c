@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "fop/bitrot.h"
 #include "xlators/features/shard/shard.h"
 
 struct truncation {
@@ -31,9 +32,11 @@ static int base_authorize(struct shard_op *op, const struct truncation *truncati
     fop_reply_fini(fop, reply);
     shard_note_begin(op);
     int ret = shard_forward(op, fop, &copy, reply);
-    if (ret >= 0)
-        shard_note_change(op, 0, fop_reply_prestat(fop, reply), fop_reply_poststat(fop, reply));
-    return ret;
+    if (ret < 0)
+        return ret;
+    shard_note_change(op, 0, fop_reply_prestat(fop, reply), fop_reply_poststat(fop, reply));
+    /* What it has cut past the size must not come back after an extension. */
+    return fop_reply_prestat(fop, reply)->size > size ? shard_base_sync(op) : ret;
 }
 
 /* Cuts the block that holds the end of the file, and corrects the sector count. */
@@ -57,8 +60,9 @@ static int last_block_cut(struct shard_op *op, struct shard_layout *layout)
         layout->sectors -= MIN(layout->sectors, out.prestat.blocks);
     if (ret >= 0)
         layout->sectors = out.poststat.blocks + (index > 0 ? layout->sectors : 0);
+    const bool has_cut = out.prestat.size > args.offset;
     ftruncate_reply_fini(&out);
-    if (ret >= 0 && layout->is_cutting)
+    if (ret >= 0 && (layout->is_cutting || has_cut))
         ret = index > 0 ? shard_write_back(op) : shard_base_sync(op);
     return ret == -ENOENT ? 0 : MIN(ret, 0);
 }
@@ -78,8 +82,9 @@ static int cut(struct shard_op *op, struct shard_layout layout)
     if (ret < 0)
         return ret;
     shard_blocks_forget(op->shard, file, last + 1);
-    return shard_size_set(op,
-                          &(struct shard_layout){ .size = layout.size, .sectors = layout.sectors });
+    layout.reach = shard_reach_to(&layout, 0);
+    layout.is_cutting = false;
+    return shard_size_set(op, &layout);
 }
 
 /* No disk may keep the cut if the base file loses its new size. */
@@ -106,7 +111,15 @@ static int cut_resume(struct shard_op *op, struct iatt *ret_stat)
     return ret < 0 ? ret : shard_stat_fetch(op, op->file->inode, ret_stat);
 }
 
-/* Other clients' writes that the cut may hit see its flag, or take so long that they repeat. */
+/* A brick refuses a cut inside a bad block, and an unfinished cut would stop all writes. */
+static int cut_check(struct shard_op *op, uint64_t size)
+{
+    if (size % BITROT_BLOCK_BYTES == 0 || op->shard->has_lost_blocks)
+        return 0;
+    return shard_find_data(op, size - 1, 1) == -EIO ? -EIO : 0;
+}
+
+/* A live writer whose data this removes finds the flag, or later the new count, and repeats. */
 static int gap_clear(struct shard_op *op, uint64_t end, struct iatt *stat)
 {
     char gfid[UUID_TEXT_SIZE];
@@ -122,7 +135,7 @@ static int gap_clear(struct shard_op *op, uint64_t end, struct iatt *stat)
 
 static int shrink(struct shard_op *op, struct truncation *truncation, struct shard_layout layout)
 {
-    layout.reach = shard_extent(&layout);
+    layout.reach = MAX(shard_reach_to(&layout, layout.size), layout.reach);
     layout.size = truncation->size;
     layout.is_cutting = true;
     op->file->check_due_ns = 0;
@@ -134,11 +147,16 @@ static int shrink(struct shard_op *op, struct truncation *truncation, struct sha
 
 static int truncate_locked(struct shard_op *op, struct truncation *truncation)
 {
-    struct iatt stat;
+    struct iatt stat = shard_stat_cached(op);
     int ret = cut_resume(op, &stat);
 
+    if (ret == -EIO && op->layout.is_cutting && truncation->args && !truncation->is_sent &&
+        truncation->size < op->layout.size)
+        ret = 0; /* the block that cannot be cut may lie past the new end */
     if (ret == 0 && !truncation->is_sent)
-        ret = gap_clear(op, truncation->size, &stat);
+        ret = truncation->args && truncation->size < stat.size
+                  ? cut_check(op, truncation->size)
+                  : gap_clear(op, truncation->size, &stat);
     if (ret < 0 || !truncation->args || truncation->has_size)
         return ret;
     if (truncation->is_sent && stat.size != truncation->pre.size)

@@ -24,7 +24,9 @@ struct change {
     bool is_prepaid; /* under a quota limit */
     int64_t prepay_ahead;
     uint64_t done;
-    bool block_grew, is_repeated;
+    bool block_grew;
+    bool is_extension;             /* past the size, without the inode lock */
+    uint64_t reach, boots;         /* the file's, before it began */
     uint64_t gap_end, cleared_end; /* of the range past the size that it does not overwrite */
     uint64_t raised_from; /* 1 + the offset of an earlier attempt whose raise may have arrived */
 };
@@ -154,10 +156,12 @@ static int change_block(struct shard_op *op, struct change *change, void *reply)
  * set-ID bits. */
 static int base_check(struct shard_op *op, struct iatt *ret_stat)
 {
+    const uint64_t boots = shard_boots(op->xl);
     int ret = shard_stat_fetch(op, op->file->inode, ret_stat);
 
     if (ret < 0 || op->layout.is_cutting)
         return ret < 0 ? ret : MUST_FINISH_CUT;
+    op->file->checked_boots = boots;
     op->file->check_due_ns = op->fetched_ns + SHARD_CHECK_NS;
     return 0;
 }
@@ -172,12 +176,18 @@ static int size_cover(struct shard_op *op, const struct change *change)
 
     if (end <= stat.size && change->block_grew)
         ret = base_check(op, &stat);
+    op->layout.reach = op->file->seen_reach;
     if (ret == 0 && end > stat.size)
         ret = shard_size_raise(op, end, change->appends);
     op->locked_ns = 0;
+    if (ret == 0 && change->is_extension && (op->layout.reach - change->reach) % SHARD_REACH_UNIT)
+        return MUST_FINISH_CUT; /* another client has taken it for a dead writer's */
+    const struct shard_reliance reliance = { end, change->boots };
+    if (ret == 0 && !change->is_sync && end <= stat.size)
+        shard_note_reliance(op, reliance);
     if (ret < 0 || !change->is_sync)
         return ret;
-    ret = shard_sync_size(op, change->fd, end);
+    ret = shard_sync_size(op, change->fd, reliance);
     return ret == -FOP_OUTDATED && change->appends ? -ENOTCONN : ret; /* it is done */
 }
 
@@ -234,6 +244,17 @@ static int allocation_abandon(struct shard_op *op, const struct change *change, 
     return error;
 }
 
+static int discard_skip(struct shard_op *op, struct change *change)
+{
+    uint64_t next = change->offset + change->done;
+    const int ret = change->fop == FOP_DISCARD
+                        ? shard_skip_missing(op, &next, change->offset + change->bytes)
+                        : 0;
+
+    change->done = next - change->offset;
+    return ret;
+}
+
 /* What extends the first block is stored with the size, and cannot be read before. */
 static int change_blocks(struct shard_op *op, struct change *change, uint64_t size, void *reply)
 {
@@ -245,7 +266,7 @@ static int change_blocks(struct shard_op *op, struct change *change, uint64_t si
                          : 0;
 
     while (ret == 0 && change->done < change->bytes)
-        ret = change_block(op, change, reply);
+        ret = change_block(op, change, reply) ?: discard_skip(op, change);
     if (is_prepaid)
         shard_prepay_end(op, sectors);
     return ret;
@@ -279,6 +300,7 @@ static int extension_run(struct shard_op *op, struct change *change, const struc
     int ret = change->gap_end > change->cleared_end ? shard_gap_check(op, change->gap_end) : 0;
     if (ret < 0)
         return ret;
+    change->reach = op->file->seen_reach;
     shard_extension_begin(op, end);
     ret = change_apply(op, change, pre, reply);
     shard_extension_end(op, ret >= 0 && change->done == change->bytes);
@@ -287,21 +309,15 @@ static int extension_run(struct shard_op *op, struct change *change, const struc
 
 static int change_run(struct shard_op *op, struct change *change, void *reply)
 {
-    const uint64_t began_ns = env_now_ns();
     struct iatt pre = shard_stat_cached(op);
-    int ret = change_prepare(op, change, &pre);
+    const int ret = change_prepare(op, change, &pre);
 
     if (ret < 0)
         return ret;
-    if (change->appends || change->keeps_size || change->bytes == 0 ||
-        change->offset + change->bytes <= pre.size)
-        return change_apply(op, change, &pre, reply);
-    ret = extension_run(op, change, &pre, reply);
-    if (ret <= 0 || change->is_repeated ||
-        env_now_ns() - began_ns < SHARD_FENCE_EXPIRY_NS - SHARD_CHECK_NS)
-        return ret;
-    change->is_repeated = true; /* another client may have taken its data for a dead writer's */
-    return MUST_FINISH_CUT;
+    change->boots = op->file->checked_boots;
+    change->is_extension = !change->appends && !change->keeps_size && change->bytes > 0 &&
+                           change->offset + change->bytes > pre.size;
+    return (change->is_extension ? extension_run : change_apply)(op, change, &pre, reply);
 }
 
 /* If the lock is lost, another client can take the same offset, so the append starts again. */

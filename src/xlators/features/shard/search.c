@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Finds blocks by listing /.shard, where a lookup for each would take too long. */
+#include <errno.h>
+
+#include "xlators/features/shard/shard.h"
+
+enum {
+    MISSES_MAX = 1024,
+    LISTINGS = 2, /* a block that is being migrated can escape one */
+};
+
+/* A listing omits subvolumes that are down, but only all of them can deny an unused gfid. */
+int shard_check_all_reachable(struct shard_op *op)
+{
+    gfid_t unused;
+
+    gfid_generate(&unused);
+    AUTO(inode) inode = inode_get(op->xl->graph->inodes, &unused);
+    const struct lookup_args in = { .inode = inode, .name = "" };
+    int ret = inode ? shard_call(op, FOP_LOOKUP, &in, NULL) : -ENOMEM;
+    return shard_is_gone(ret) ? 0 : ret;
+}
+
+static int blocks_list(struct shard_op *op, shard_visit_fn *fn, void *arg)
+{
+    struct inode *dir;
+    int ret = shard_check_all_reachable(op);
+
+    if (ret < 0)
+        return ret;
+    ret = shard_dir_get(op, SHARD_BLOCKS, false, &dir);
+    if (ret < 0)
+        return ret == -ENOENT ? 0 : ret;
+    for (unsigned i = 0; ret == 0 && i < LISTINGS; i++)
+        ret = shard_dir_each(op, dir, fn, arg);
+    return ret ?: shard_check_all_reachable(op);
+}
+
+/* --- the next block of a file ----------------------------------------------------------------- */
+
+struct nearest {
+    uint64_t first, found;
+};
+
+static int nearest_note(struct shard_op *op, const char *name, void *arg)
+{
+    struct nearest *nearest = arg;
+    const uint64_t index = shard_block_index(&op->file->inode->gfid, name);
+
+    if (index >= nearest->first)
+        nearest->found = MIN(nearest->found, index);
+    return 0;
+}
+
+int shard_skip_missing(struct shard_op *op, uint64_t *offset, uint64_t end)
+{
+    const uint64_t block_size = op->file->block_size, last = shard_last_index(end, block_size);
+    struct nearest nearest = { *offset / block_size, last + 1 };
+
+    if (op->misses < MISSES_MAX || last < nearest.first + MISSES_MAX || op->shard->has_lost_blocks)
+        return 0;
+    assert(nearest.first > 0);
+    op->misses = 0;
+    const int ret = blocks_list(op, nearest_note, &nearest);
+    if (ret == 0)
+        *offset = nearest.found > last ? end : MAX(*offset, nearest.found * block_size);
+    return ret;
+}
+
+/* --- the files that have blocks --------------------------------------------------------------- */
+
+static int owner_note(struct shard_op *op, const char *name, void *owners)
+{
+    char text[UUID_TEXT_SIZE];
+    gfid_t gfid;
+
+    (void)op;
+    snprintf(text, sizeof(text), "%.*s", UUID_TEXT_SIZE - 1, name);
+    return gfid_parse(text, &gfid) < 0 || map_put(owners, &gfid, sizeof(gfid)) ? 0 : -ENOMEM;
+}
+
+static uint64_t connections_digest(const struct graph *graph)
+{
+    uint64_t digest = 1;
+
+    for (uint32_t i = 0; i < graph->count; i++)
+        if (graph->xlators[i]->child_count == 0)
+            digest = digest * 1000003 + xlator_link(graph->xlators[i]).connection;
+    return digest;
+}
+
+/* A brick cannot be lost without a new connection, so one listing serves until then. */
+int shard_had_blocks(struct shard_op *op, const gfid_t *gfid)
+{
+    struct shard *shard = op->shard;
+    FLOCK(&shard->listing);
+    const uint64_t digest = connections_digest(op->xl->graph);
+
+    if (shard->owners_digest != digest) {
+        map_clear(&shard->owners, NULL);
+        const int ret = blocks_list(op, owner_note, &shard->owners);
+        shard->owners_digest = ret == 0 ? digest : 0;
+        if (ret < 0)
+            return ret;
+    }
+    return map_get(&shard->owners, gfid, sizeof(*gfid)) != NULL;
+}
