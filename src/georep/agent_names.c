@@ -6,6 +6,7 @@
 #include <sys/sysmacros.h>
 #include <xxhash.h>
 
+#include "fop/shard_names.h"
 #include "georep/files.h"
 
 enum {
@@ -107,7 +108,8 @@ static int node_create(struct agent *agent, const struct tree_entry *entry,
     const uint32_t type = in->stat.mode & S_IFMT;
     union fop_args args;
 
-    if (!parent || !xdata || !target || dict_set_gfid(xdata, "gfid-req", &in->stat.gfid) < 0)
+    if (!parent || !xdata || !target || dict_set_gfid(xdata, "gfid-req", &in->stat.gfid) < 0 ||
+        (type == S_IFREG && dict_set_int(xdata, SHARD_REUSES_GFID_KEY, 1) < 0))
         return -ENOMEM;
     if (type == S_IFDIR)
         args.mkdir = (struct mkdir_args){

@@ -32,24 +32,40 @@ struct chunk {
     bool compares;
 };
 
-/* The secondary refuses a change inside a bad block, so the block in which that offset lies is sent
- * whole. Zeros fill it beyond the end of the file, which FINISH cuts off again. */
-static int block_replace(struct copy *copy, uint64_t offset)
+/* Sends the whole block in which that offset lies. Zeros fill it beyond the end of the file, which
+ * FINISH cuts off again. */
+static int block_replace(struct copy *copy, uint64_t offset, uint32_t block_bytes)
 {
-    const uint64_t start = offset - offset % BITROT_BLOCK_BYTES;
+    const uint64_t start = offset - offset % block_bytes;
 
     if (start == offset)
         return 0;
-    if (copy->is_guarded)
-        return -EIO;
-    AUTO_FREE uint8_t *data = calloc(1, BITROT_BLOCK_BYTES);
+    AUTO_FREE uint8_t *data = calloc(1, block_bytes);
     const struct geo_message request = {
-        .stat.gfid = copy->stat.gfid, .offset = start, .data = data, .bytes = BITROT_BLOCK_BYTES
+        .stat.gfid = copy->stat.gfid, .offset = start, .data = data, .bytes = block_bytes
     };
     const int ret = data ? geo_file_read(copy->fd, copy->sync->graph, start, data, request.bytes)
                          : -ENOMEM;
     copy->has_written = true;
     return ret < 0 ? ret : link_call(copy->sync->link, GEO_WRITE, &request, NULL);
+}
+
+/* The secondary refuses a change whose edge is inside a bad block. A dispersed one has a multiple
+ * of the usual block size. */
+static int change_send(struct copy *copy, enum geo_op op, struct geo_message *request,
+                       struct extent edges)
+{
+    int ret = link_call(copy->sync->link, op, request, NULL);
+
+    if (copy->is_guarded || !S_ISREG(copy->stat.mode))
+        return ret;
+    for (uint32_t bytes = BITROT_BLOCK_BYTES; ret == -EIO && bytes <= GEO_CHUNK_BYTES;
+         bytes += BITROT_BLOCK_BYTES) {
+        request->flags |= op == GEO_FINISH ? GEO_HAS_WRITTEN : 0;
+        ret = block_replace(copy, edges.start, bytes) ?: block_replace(copy, edges.end, bytes)
+                  ?: link_call(copy->sync->link, op, request, NULL);
+    }
+    return ret;
 }
 
 /* data NULL: a hole. */
@@ -63,11 +79,11 @@ static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, u
         copy->differs = true;
         return -ECANCELED;
     }
-    const struct geo_message request = { .stat.gfid = copy->stat.gfid,
-                                         .offset = offset,
-                                         .count = data ? 0 : bytes,
-                                         .data = data,
-                                         .bytes = data ? (uint32_t)bytes : 0 };
+    struct geo_message request = { .stat.gfid = copy->stat.gfid,
+                                   .offset = offset,
+                                   .count = data ? 0 : bytes,
+                                   .data = data,
+                                   .bytes = data ? (uint32_t)bytes : 0 };
     const struct extent overwritten = { offset, MIN(offset + bytes, copy->remote_size) };
     int ret = copy->is_sharded && !data ? journals_confirm(copy->sync) : 0;
     if (ret == 0 && (copy->is_guarded || (copy->is_sharded && copy->sync->gap == GAP_MEANWHILE)))
@@ -75,11 +91,7 @@ static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, u
     if (ret < 0)
         return ret;
     copy->has_written = true;
-    ret = link_call(copy->sync->link, GEO_WRITE, &request, NULL);
-    if (ret != -EIO)
-        return ret;
-    return block_replace(copy, offset) ?: block_replace(copy, offset + bytes)
-               ?: link_call(copy->sync->link, GEO_WRITE, &request, NULL);
+    return change_send(copy, GEO_WRITE, &request, (struct extent){ offset, offset + bytes });
 }
 
 enum block_kind {
@@ -286,7 +298,7 @@ int file_differs(struct sync *sync, const struct iatt *stat)
     return copy.differs ? 1 : copy.error;
 }
 
-static int attributes_copy(const struct copy *copy)
+static int attributes_copy(struct copy *copy)
 {
     struct sync *sync = copy->sync;
     AUTO(dict) xattrs = NULL;
@@ -294,13 +306,16 @@ static int attributes_copy(const struct copy *copy)
     int ret = geo_file_xattrs(sync->graph, &copy->stat.gfid, NULL, &xattrs);
 
     geo_xattrs_encode(&w, xattrs, sync->settings.keeps);
-    const struct geo_message request = {
+    struct geo_message request = {
         .flags = sync->settings.keeps | (copy->has_written ? GEO_HAS_WRITTEN : 0),
         .stat = copy->stat,
         .data = w.data,
         .bytes = (uint32_t)w.used,
     };
-    ret = ret ?: writer_ok(&w) ? link_call(sync->link, GEO_FINISH, &request, NULL) : -ENOMEM;
+    ret = ret
+              ?: writer_ok(&w)
+                 ? change_send(copy, GEO_FINISH, &request, (struct extent){ 0, copy->stat.size })
+                 : -ENOMEM;
     writer_fini(&w);
     return ret;
 }
@@ -358,12 +373,7 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
         ret = failback_check_write(sync, &copy->stat);
     if (ret == 0 && S_ISREG(copy->stat.mode))
         ret = file_copy(copy, work, remote);
-    if (ret < 0)
-        return ret;
-    ret = attributes_copy(copy);
-    if (ret != -EIO || !S_ISREG(copy->stat.mode))
-        return ret;
-    return block_replace(copy, copy->stat.size) ?: attributes_copy(copy);
+    return ret < 0 ? ret : attributes_copy(copy);
 }
 
 static bool directory_is_gone(struct sync *sync, const gfid_t *gfid)

@@ -128,13 +128,33 @@ static int file_stage(struct sync *sync, const struct iatt *stat)
     return ret == -ENOENT ? inode_stage(sync, stat) : ret;
 }
 
-/* The file that has the name stays until the new one is complete. */
+static int name_remove(struct sync *sync, const struct tree_entry *entry, unsigned flags);
+
+static bool is_incomplete(struct sync *sync, const struct tree_entry *entry)
+{
+    GEO_MESSAGE named = { 0 };
+    GEO_MESSAGE remote = { 0 };
+
+    return link_call(sync->link, GEO_STAT,
+                     &(struct geo_message){ .parent = entry->parent, .name = entry->name },
+                     &named) == 0 &&
+           link_call(sync->link, GEO_STAT, &(struct geo_message){ .stat.gfid = named.stat.gfid },
+                     &remote) == 0 &&
+           (remote.flags & GEO_IS_PARTIAL);
+}
+
+/* The file that has the name stays until the new one is complete, unless it is incomplete itself
+ * and the next attempt needs its room. */
 static int file_replace(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
                         struct geo_message *reply)
 {
-    return file_stage(sync, stat)
-               ?: inode_sync(sync, &stat->gfid, &(struct work){ .is_doubtful = true }, NULL)
-               ?: entry_place(sync, entry, stat, true, reply);
+    const struct work work = { .is_doubtful = true };
+    const int ret = file_stage(sync, stat) ?: inode_sync(sync, &stat->gfid, &work, NULL)
+                        ?: entry_place(sync, entry, stat, true, reply);
+
+    if ((ret == -ENOSPC || ret == -EDQUOT) && is_incomplete(sync, entry))
+        return name_remove(sync, entry, 0) ?: ret;
+    return ret;
 }
 
 int names_place(struct sync *sync, const struct iatt *stat, bool is_claimed)

@@ -44,19 +44,20 @@ static int data_find(struct sync *sync, const gfid_t *file, uint64_t *offset, ui
     return ret;
 }
 
-/* The primary has nothing from offset to end. */
-static int range_check(struct sync *sync, const gfid_t *file, uint64_t block_bytes, uint64_t offset,
-                       uint64_t end, bool *has_found)
+/* The primary has no data in the range. Blocks before `size` count only if it lacks them. */
+static int range_check(struct sync *sync, const gfid_t *file, uint64_t block_bytes, uint64_t size,
+                       struct extent range, bool *has_found)
 {
-    while (offset < end && !(*has_found && sync->holds_deletes)) {
-        int ret = data_find(sync, file, &offset, end);
-        if (ret < 0 || offset >= end)
+    for (uint64_t at = range.start; at < range.end && !(*has_found && sync->holds_deletes);
+         at += block_bytes - at % block_bytes) {
+        int ret = data_find(sync, file, &at, range.end);
+        if (ret < 0 || at >= range.end)
             return ret == -EOPNOTSUPP ? 0 : ret;
-        *has_found = true;
-        ret = block_removal_check(sync, file, offset / block_bytes);
+        ret = at - at % block_bytes < size ? block_exists(sync, file, at / block_bytes) : 0;
+        *has_found |= ret == 0;
+        ret = ret ?: block_removal_check(sync, file, at / block_bytes);
         if (ret < 0)
             return ret;
-        offset += block_bytes - offset % block_bytes;
     }
     return 0;
 }
@@ -73,15 +74,25 @@ static int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t
 
     if (ret < 0 || block_bytes < BLOCK_BYTES_MIN || block_bytes >= end)
         return ret;
+    AUTO(fd) fd = geo_file_of(sync->graph, &stat->gfid);
     uint64_t from = block_bytes; /* the first block is the file itself */
-    for (uint64_t at = from; ret == 0 && at < MIN(end, stat->size); at += block_bytes) {
+    for (uint64_t at = from; fd && ret == 0 && at < MIN(end, stat->size); at += block_bytes) {
         ret = sync->error ?: block_exists(sync, &stat->gfid, at / block_bytes);
+        if (ret == 0) { /* go on at the next block that has data */
+            const uint64_t data = MIN(geo_file_seek(fd, sync->graph, at, SEEK_FOR_DATA, at), end);
+            at = MAX(at, data - data % block_bytes - block_bytes);
+        }
         if (ret <= 0)
             continue;
-        ret = range_check(sync, &stat->gfid, block_bytes, from, at, &has_found);
+        ret = range_check(sync, &stat->gfid, block_bytes, stat->size, (struct extent){ from, at },
+                          &has_found);
         from = at + block_bytes;
     }
-    return ret ?: range_check(sync, &stat->gfid, block_bytes, from, end, &has_found) ?: has_found;
+    if (ret < 0 || !fd)
+        return ret ?: -ENOMEM;
+    return range_check(sync, &stat->gfid, block_bytes, stat->size, (struct extent){ from, end },
+                       &has_found)
+               ?: has_found;
 }
 
 int image_judge(struct sync *sync, const struct iatt *stat, uint64_t remote_size, bool *is_doubtful)
@@ -122,7 +133,8 @@ static int holes_check(struct sync *sync, struct fd *fd, struct extent range, bo
         ret = block_bytes ? 0 : tree_block_size(sync->graph, file, &block_bytes);
         if (ret < 0 || block_bytes == 0)
             return ret;
-        ret = range_check(sync, file, block_bytes, MAX(hole, block_bytes), MIN(at, range.end),
+        ret = range_check(sync, file, block_bytes, 0,
+                          (struct extent){ MAX(hole, block_bytes), MIN(at, range.end) },
                           &has_found);
     }
     return ret;
