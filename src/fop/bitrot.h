@@ -27,6 +27,8 @@ enum bitrot_command {
 #define BITROT_KEEPS_END_KEY "keeps-end"
 /* In the xdata of a brick's own READ: return bad blocks too. Of a change: they stay bad. */
 #define BITROT_AS_STORED_KEY "mortar.bitrot-as-stored"
+/* Beside it: the change undoes such a one. */
+#define BITROT_ROLLS_BACK_KEY "mortar.bitrot-rolls-back"
 
 /* In the xdata of a change to a fragment: its bad blocks cannot be rebuilt, so it may replace those
  * that it covers. */

@@ -43,7 +43,9 @@ def a_read_only_disk_is_read_and_checked(test, clinic):
     disk = small_disk(clinic)
     brick = disk.brick("rescued")
     volume = rot.Volume(clinic, "rescued", "distribute 1", bricks=[brick]).enable()
-    files = volume.put(large=SIZE, small=900, rotten=SIZE, written=SIZE)
+    files = volume.put(large=SIZE, small=900, rotten=SIZE, written=SIZE, grown=BLOCK)
+    os.truncate(brick.dir + "/grown", SIZE)
+    del files["grown"]
     volume.gluster("bitrot", "signing-time", "600")
     write(volume.root + "/written", b"new")
     files["written"] = b"new" + files["written"][3:]
@@ -58,6 +60,8 @@ def a_read_only_disk_is_read_and_checked(test, clinic):
         path = f"{volume.root}/{name}"
         test.check(not harness.errno_of(read, path) and read(path) == data, name)
     test.equal(harness.errno_of(read, volume.root + "/rotten", 0, 9), errno.EIO, "the rot")
+    with open(volume.root + "/grown", "rb", buffering=0) as grown:
+        test.equal(harness.errno_of(grown.seek, BLOCK, os.SEEK_DATA), errno.EIO, "a wrong size")
     test.run(["mount", "-o", "remount,rw", disk.dir])
     for name in "large", "written":
         write(f"{volume.root}/{name}", b"later", BLOCK)

@@ -143,8 +143,36 @@ def a_replaced_end_can_be_continued(test, clinic):
     volume.end_with({"file": data})
 
 
+def a_stream_of_writes_replaces_a_lost_block(_test, clinic):
+    volume = rot.Volume(clinic, "stream", "disperse 3 redundancy 1").enable()
+    files = volume.put(**dict.fromkeys("abc", 64 * BLOCK))
+    clinics.unplug_disk(volume.bricks[2])
+    for number, name in enumerate(files, 1):
+        flip(f"{volume.bricks[1].dir}/{name}", 5 * number * BLOCK)
+        files[name] = volume.random.randbytes(64 * BLOCK)
+        subprocess.run(["dd", f"of={volume.root}/{name}", "bs=1M", "iflag=fullblock",
+                        "conv=notrunc,fsync", "status=none"], input=files[name], check=True)
+    volume.bring_back(volume.bricks[2])
+    volume.end_with(files)
+
+
+def a_rollback_leaves_a_bad_block_repairable(test, clinic):
+    """The write covers one brick's bad block, and ends inside another's."""
+    volume = dispersed(clinic, "undone", 2, 1)
+    files = volume.put(file=16 * BLOCK)
+    clinics.unplug_disk(volume.bricks[2])
+    write(volume.root + "/file", files["file"][-9:], 16 * BLOCK - 9)
+    flip(volume.bricks[1].dir + "/file", BLOCK + 9)
+    flip(volume.bricks[0].dir + "/file", 3 * BLOCK - 9)
+    test.equal(harness.errno_of(write, volume.root + "/file", b"n" * (300 << 10), 2 * BLOCK),
+               errno.EIO, "the write")
+    volume.bring_back(volume.bricks[2])
+    volume.end_with(files)
+
+
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         every_change_leaves_full_redundancy, parallel_writers_share_a_bad_block,
         a_squashed_client_rebuilds_its_own_file, a_lost_block_takes_only_whole_changes,
+        a_stream_of_writes_replaces_a_lost_block, a_rollback_leaves_a_bad_block_repairable,
         a_replaced_end_can_be_continued]), __doc__, clinics.add_arguments)

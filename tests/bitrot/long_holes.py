@@ -89,6 +89,28 @@ def a_table_stays_small_whatever_happens_to_holes(test, clinic):
     volume.delete()
 
 
+def programs_that_skip_holes_are_not_misled(test, clinic):
+    volume = rot.Volume(clinic, "lost", "distribute 1").enable()
+    volume.put(punched=8 * BLOCK, cut=8 * BLOCK)
+    rot.punch(volume.bricks[0].dir + "/punched", 0, 8 * BLOCK)
+    os.truncate(volume.bricks[0].dir + "/cut", 0)
+    volume.remount()
+    test.equal([os.stat(f"{volume.root}/{name}").st_blocks > 0 for name in ("punched", "cut")],
+               [True, True], "tar reads only files that use blocks")
+    volume.delete()
+
+    volume = rot.Volume(clinic, "stray", "replica 2").enable()
+    for name in "01":
+        write(f"{volume.root}/{name}", b"data", 16 * BLOCK)
+    volume.await_signed()
+    volume.gluster("heal", "disable")
+    for name, brick in enumerate(volume.bricks):
+        write(f"{brick.dir}/{name}", b"stray")
+        with open(f"{volume.root}/{name}", "rb", buffering=0) as file:
+            test.equal(file.seek(0, os.SEEK_DATA), 16 * BLOCK, f"the data of {name}")
+    volume.delete()
+
+
 def a_cut_through_terabytes_of_holes_is_repaired(test, clinic):
     volume = rot.Volume(clinic, "cut", "replica 2").enable()
     write(volume.root + "/file", b"middle", 5 * TIB)
@@ -143,6 +165,6 @@ def the_quarantine_checks_holes_without_reading_them(test, clinic):
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         bytes_anywhere_in_a_hole_are_damage, changes_in_a_hole_are_no_damage,
-        a_table_stays_small_whatever_happens_to_holes,
+        a_table_stays_small_whatever_happens_to_holes, programs_that_skip_holes_are_not_misled,
         a_cut_through_terabytes_of_holes_is_repaired, a_zeroed_slot_lets_no_stale_hole_win,
         the_quarantine_checks_holes_without_reading_them]), __doc__, clinics.add_arguments)

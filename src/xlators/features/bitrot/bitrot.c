@@ -222,6 +222,7 @@ static int bitrot_init(struct xlator *xl)
     bitrot->queue = map_of(sizeof(struct queued));
     bitrot->unfiled = map_of(sizeof(gfid_t));
     bitrot->unrecorded = map_of(sizeof(uint64_t));
+    bitrot->stash = map_of(sizeof(struct stashed));
     pthread_mutex_init(&bitrot->mutex, NULL);
     fcond_init(&bitrot->changed);
     fmutex_init(&bitrot->signing);
@@ -362,6 +363,7 @@ static void bitrot_fini(struct xlator *xl)
     map_clear(&bitrot->queue, NULL);
     map_clear(&bitrot->unfiled, NULL);
     map_clear(&bitrot->unrecorded, NULL);
+    map_clear(&bitrot->stash, NULL);
     fgroup_fini(&bitrot->fibers);
     fmutex_fini(&bitrot->signing);
     pthread_mutex_destroy(&bitrot->mutex);

@@ -66,6 +66,7 @@ struct bitrot {
     struct map queue;      /* gfid: struct queued, oldest first */
     struct map unfiled;    /* gfids of damaged files for which bad_dir had no room */
     struct map unrecorded; /* gfid: a bad block whose slot could not be changed */
+    struct map stash;      /* struct bitrot_block, in the host's byte order: struct stashed */
     struct progress progress;
     bool needs_scan; /* files may be unsigned that are not in the queue */
     bool wants_scrub, is_scanning, is_signing;
@@ -185,6 +186,8 @@ must_check int size_restore(struct bitrot *bitrot, struct backing *backing, void
 /* Lets the size change. If blocks are left unmarked, only a truncation to cut_at that removes all
  * of them may do that; UINT64_MAX stands for any other change. Blocks. */
 must_check int size_release(struct backing *backing, uint64_t cut_at);
+/* Whether the file has a wrong size that affects bytes before that offset. */
+bool size_is_wrong_before(struct bitrot *bitrot, struct inode *inode, uint64_t end);
 /* 0: none is known. */
 uint64_t size_recorded(struct bitrot *bitrot, struct inode *inode);
 /* size_judge on a fiber, for a size that was seen in that range. 1: slots may have changed. */
@@ -224,6 +227,17 @@ bool removal_explains(const struct backing *backing, uint64_t block);
 /* Gives the blocks of sums.removal the slots that fit what has become of them. Blocks. */
 must_check int removal_finish(struct bitrot *bitrot, struct backing *backing,
                               enum removal_outcome outcome);
+
+/* --- stash.c ---------------------------------------------------------------------------------- */
+
+struct stashed {
+    uint64_t slot, found; /* of the right data, and of the damaged data */
+    uint64_t until_ns;
+};
+
+/* Both block. The second acts on the blocks that have their damaged data again. */
+void stash_save(struct bitrot *bitrot, const struct backing *backing, const struct extent *extent);
+must_check int stash_restore(struct bitrot *bitrot, struct backing *backing, void *extent);
 
 /* --- unsign.c --------------------------------------------------------------------------------- */
 

@@ -12,6 +12,7 @@ xlator_sources += files(
     'size.c',
     'slots.c',
     'splice.c',
+    'stash.c',
     'sums.c',
     'unsign.c',
     'verify.c',

@@ -39,6 +39,17 @@ static int64_t last_missing(struct bitrot *bitrot, struct inode *inode, uint64_t
     return ret == -EIO ? (int64_t)last : ret;
 }
 
+/* Data where a hole may have been signed: another replica would call the same offset a hole. */
+static int stray_data_verify(struct bitrot *bitrot, struct inode *inode, uint64_t offset)
+{
+    uint64_t slot;
+    const int ret = watched_slots(bitrot, inode, offset / BITROT_BLOCK_BYTES, 1, &slot);
+
+    if (ret < 0 || (slot != SLOT_BAD && !slot_matches(slot, slot_of_data("", 0))))
+        return MIN(ret, 0);
+    return range_verify(bitrot, inode, offset, 1);
+}
+
 /* Checks the hole that a SEEK has found or skipped. end: UINT64_MAX if no data follows. */
 static int hole_verify(struct bitrot *bitrot, const struct seek_args *in, uint64_t end)
 {
@@ -46,9 +57,12 @@ static int hole_verify(struct bitrot *bitrot, const struct seek_args *in, uint64
 
     if (in->what != SEEK_FOR_DATA)
         return end == UINT64_MAX ? 0 : range_verify(bitrot, inode, end, 1);
-    if (end <= in->offset)
-        return 0;
-    int ret = in->offset % BITROT_BLOCK_BYTES ? range_verify(bitrot, inode, in->offset, 1) : 0;
+    int ret = end == UINT64_MAX ? 0 : stray_data_verify(bitrot, inode, end);
+    if (ret < 0 || end <= in->offset)
+        return ret;
+    if (size_is_wrong_before(bitrot, inode, end)) /* a read-only disk has no marks for it */
+        return -EIO;
+    ret = in->offset % BITROT_BLOCK_BYTES ? range_verify(bitrot, inode, in->offset, 1) : 0;
     if (ret == 0 && end != UINT64_MAX && end % BITROT_BLOCK_BYTES)
         ret = range_verify(bitrot, inode, end - 1, 1);
     const int64_t missing = ret
@@ -97,6 +111,8 @@ bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat)
 
     if (!inode)
         return false;
+    if (stat->blocks == 0 && last_missing(bitrot, inode, 0, UINT64_MAX) != 0)
+        stat->blocks = 1; /* or tar takes it for one hole, and reads nothing */
     if (size_check(bitrot, inode, stat->size, stat->size) < 0) { /* its blocks have no marks */
         const uint64_t recorded = size_recorded(bitrot, inode);
         const bool is_cut = recorded > stat->size;
@@ -115,7 +131,8 @@ void reply_cover_missing(struct bitrot *bitrot, enum fop op, void *reply)
     struct iatt *before = fop_reply_prestat(op, reply);
     struct iatt *stat = fop_reply_poststat(op, reply) ?: fop_reply_stat(op, reply);
 
-    if (!stat || stat->size % BITROT_BLOCK_BYTES != 0 || op == FOP_XATTROP || op == FOP_FXATTROP)
+    if (!stat || (stat->size % BITROT_BLOCK_BYTES != 0 && stat->blocks > 0) || op == FOP_XATTROP ||
+        op == FOP_FXATTROP)
         return;
     const uint64_t stored = stat->size;
     if (size_cover_missing(bitrot, stat) && before && before->size == stored)
@@ -178,7 +195,8 @@ static int entry_judge(struct bitrot *bitrot, struct dirent_entry *entry)
 {
     struct iatt *stat = entry->stat;
     const bool is_suspect = stat && S_ISREG(stat->mode) && !gfid_is_null(&stat->gfid) &&
-                            (may_have_bad(bitrot) || stat->size % BITROT_BLOCK_BYTES == 0 ||
+                            (may_have_bad(bitrot) || stat->blocks == 0 ||
+                             stat->size % BITROT_BLOCK_BYTES == 0 ||
                              has_other_recorded_size(entry));
 
     if (entry->dict)

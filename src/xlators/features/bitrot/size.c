@@ -225,6 +225,19 @@ int size_check(struct bitrot *bitrot, struct inode *inode, uint64_t least, uint6
     return ret == -ENOENT ? 0 : ret;
 }
 
+bool size_is_wrong_before(struct bitrot *bitrot, struct inode *inode, uint64_t end)
+{
+    struct watched *watched = NULL;
+    const int ret = watched_enter(bitrot, inode, &watched);
+
+    if (ret != 0)
+        return ret != -ENOENT;
+    const bool is_wrong = watched->sums.has_wrong_size &&
+                          end > watched->sums.wrong_first * BITROT_BLOCK_BYTES;
+    watched_leave(bitrot, watched);
+    return is_wrong;
+}
+
 uint64_t size_recorded(struct bitrot *bitrot, struct inode *inode)
 {
     struct watched *watched = NULL;

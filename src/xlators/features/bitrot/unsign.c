@@ -18,9 +18,10 @@ struct change {
     bool may_announce, is_announced; /* itself as a removal */
     bool may_split_bad; /* it is a part of a heal, a rollback or a replacement of whole blocks */
     bool ends_file;
-    bool acquits;      /* the bad blocks that it covers, once it has succeeded */
-    bool has_bad;      /* among its blocks */
-    bool is_exclusive; /* is its lock */
+    bool keeps_bad, rolls_back; /* for features/undo */
+    bool acquits;               /* the bad blocks that it covers, once it has succeeded */
+    bool has_bad;               /* among its blocks */
+    bool is_exclusive;          /* is its lock */
 };
 
 /* The sender of such a write knows where the file ends. */
@@ -163,6 +164,8 @@ static int slots_unsign(struct bitrot *bitrot, struct backing *backing, void *ar
     int ret = MIN(edges_judge(bitrot, backing, change), 0)
                   ?: slots_compare(bitrot, backing, &replaced, covered_judge)
                   ?: slots_condemn_cut(bitrot, backing, extent);
+    if (ret == 0 && change->keeps_bad)
+        stash_save(bitrot, backing, extent);
     backing->needs_sync = true;
     if (ret == 0 && extent->end == UINT64_MAX) {
         const uint64_t first = blocks_up_to(extent->start);
@@ -368,6 +371,8 @@ static int bad_blocks_settle(struct bitrot *bitrot, enum fop op, const struct wr
     const bool must_succeed = op == FOP_WRITEV && !change->may_split_bad;
 
     assert(change->is_exclusive);
+    if (ret >= 0 && change->rolls_back) /* the blocks are bad either way */
+        (void)!watched_run_locked(bitrot, written->inode, watched, stash_restore, &change->extent);
     if (ret < 0 || !change->acquits)
         return ret == -ENOSPC && must_succeed ? -EIO : ret;
     if (op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE)
@@ -414,6 +419,8 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
                                               call->pid == PID_GLFS_HEAL || keeps_bad,
                              .ends_file = op == FOP_WRITEV && !written->appends &&
                                           dict_get(xdata, BITROT_ENDS_FILE_KEY),
+                             .keeps_bad = keeps_bad,
+                             .rolls_back = dict_get(xdata, BITROT_ROLLS_BACK_KEY),
                              .acquits = !keeps_bad && !written->appends && op != FOP_PUT };
 
     if (written->extent.start >= written->extent.end)

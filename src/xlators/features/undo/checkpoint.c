@@ -74,7 +74,7 @@ static int restore(const struct fragment *fragment, struct fd *fd, const struct 
     AUTO(buf) buf = buf_get(MAX(record->bytes, 1));
     struct reading reading = { fragment, change, buf->data, 0 };
 
-    if (!xdata)
+    if (!xdata || dict_set_int(xdata, BITROT_ROLLS_BACK_KEY, 1) < 0)
         return -ENOMEM;
     if (record->kept > 0)
         hop(pool_data(), read_work, &reading);
@@ -178,6 +178,7 @@ static int return_to_number(struct fragment *fragment, const struct undo_request
     if ((version & ~VERSION_HEALING) != request->version ||
         report_of(fragment, &log).intact < request->number)
         return -EUCLEAN;
+    rot_recall(fragment, &log, request->number);
     return roll_back(fragment, request, &log, fd, ret_size);
 }
 

@@ -172,6 +172,7 @@ int fragment_load(struct fragment *fragment, struct undo_log *ret_log)
         return ret;
     if (ret < 0 || (ret_log->end && ret_log->begin.version == (version & ~VERSION_HEALING))) {
         take_log(fragment, ret_log);
+        rot_recall(fragment, ret_log, ret_log->prepared.number);
         return 0;
     }
     /* A commit has stored the next version, or self-heal has reset the fragment. */

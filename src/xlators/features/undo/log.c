@@ -85,11 +85,13 @@ static int change_add(struct undo_log *log, const struct undo_record *record)
     return 0;
 }
 
-static bool change_finish(struct undo_log *log, uint64_t number)
+static bool change_finish(struct undo_log *log, const struct undo_record *done)
 {
     for (size_t i = log->count; i-- > 0;)
-        if (log->changes[i].record.number == number)
+        if (log->changes[i].record.number == done->number) {
+            log->changes[i].has_replaced_rot = done->size == 1;
             return log->changes[i].is_done = true;
+        }
     return false;
 }
 
@@ -110,7 +112,7 @@ int undo_log_read(int fd, struct undo_log *ret_log)
         } else if (record.kind == RECORD_CHANGE) {
             ret = change_add(log, &record);
         } else if (record.kind == RECORD_DONE) {
-            is_done[record.number] = change_finish(log, record.number);
+            is_done[record.number] = change_finish(log, &record);
         } else {
             limit = MIN(limit, record.number);
             log->prepared = record.kind == RECORD_PREPARED ? record : (struct undo_record){ 0 };

@@ -12,7 +12,7 @@
 enum undo_record_kind {
     RECORD_BEGIN = 0x4d6f756e646f0001, /* "Moundo" and the kind */
     RECORD_CHANGE,   /* precedes a change; followed by the bytes that it replaces */
-    RECORD_DONE,     /* the change is complete */
+    RECORD_DONE,     /* the change is complete; with a size of 1, it has replaced bad blocks */
     RECORD_LIMIT,    /* later changes and any PREPARED are void */
     RECORD_PREPARED, /* the fragment is on disk in its state after `number` */
 };
@@ -34,7 +34,7 @@ struct undo_record {
 struct undo_change {
     struct undo_record record;
     uint64_t position; /* of its old bytes in the log */
-    bool is_done;
+    bool is_done, has_replaced_rot;
 };
 
 struct undo_log {

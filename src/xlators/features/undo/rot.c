@@ -63,6 +63,14 @@ void rot_note(struct fragment *fragment, uint64_t offset, uint64_t bytes)
     hop(pool_small(), note_work, &(struct noting){ fragment, { offset, offset + bytes } });
 }
 
+void rot_recall(struct fragment *fragment, const struct undo_log *log, uint64_t number)
+{
+    fragment->rot = (struct rot){ 0 };
+    for (const struct undo_change *at = log->changes; at < log->changes + log->count; at++)
+        if (at->has_replaced_rot && at->record.number <= number)
+            rot_note(fragment, at->record.offset, at->record.bytes);
+}
+
 /* A block becomes good when one plain write covers it, or all that the fragment has of it. */
 static int block_acquit(const struct fragment *fragment, uint64_t offset, uint64_t length)
 {

@@ -121,7 +121,9 @@ static int change(struct fragment *fragment, struct call *call, const struct und
         return ret < 0 ? ret : -ENOSPC;
     if (is_rotten)
         rot_note(fragment, record.offset, record.bytes);
-    const struct undo_record done = { .kind = RECORD_DONE, .number = request->number };
+    const struct undo_record done = { .kind = RECORD_DONE,
+                                      .number = request->number,
+                                      .size = is_rotten };
     return fragment_append(fragment, request, done, NULL, false) ?: ret;
 }
 

@@ -54,7 +54,7 @@ struct fragment {
     bool is_sealed;          /* it takes no more changes */
     uint64_t begun, done;    /* changes */
     struct undo_record last; /* the one with the highest number */
-    struct rot rot;          /* emptied when the log is read, as it is for a rollback */
+    struct rot rot;          /* of the changes that a commit would keep */
 };
 
 /* --- fragment.c ------------------------------------------------------------------------------- */
@@ -107,6 +107,8 @@ bool rot_is_split(const struct fragment *fragment, uint64_t offset);
 /* A change with such an xdata is complete. */
 void rot_note(struct fragment *fragment, uint64_t offset, uint64_t bytes);
 /* After a durable commit: makes the blocks good that those changes have covered. */
+/* Notes the log's changes up to that number, after it has been read. */
+void rot_recall(struct fragment *fragment, const struct undo_log *log, uint64_t number);
 void rot_clear(const struct fragment *fragment, uint64_t length);
 
 /* --- snapshot.c ------------------------------------------------------------------------------- */
