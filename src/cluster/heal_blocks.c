@@ -104,7 +104,19 @@ bool heal_repairs_bitrot(const struct heal *root)
            is_on;
 }
 
-const char *heal_rot_obstacle(struct heal *root, brick_set staying, unsigned needed)
+const char *heal_rot_judge(const json_t *answer, brick_set staying, unsigned needed)
+{
+    const brick_set good = staying &
+                           ~(brick_set)json_integer_value(json_object_get(answer, "damaged"));
+    const brick_set unscrubbed = (brick_set)json_integer_value(
+        json_object_get(answer, "unscrubbed"));
+
+    if (bricks_count(good) < needed)
+        return "rotten";
+    return bricks_count(good) == needed && (good & unscrubbed) ? "unscrubbed" : NULL;
+}
+
+const char *heal_rot_obstacle(struct heal *root, brick_set staying, unsigned needed, json_t *answer)
 {
     brick_set damaged = 0, unscrubbed = 0;
 
@@ -116,10 +128,10 @@ const char *heal_rot_obstacle(struct heal *root, brick_set staying, unsigned nee
         damaged |= list && list->bytes > 0 ? BRICK_BIT(i) : 0;
         unscrubbed |= dict_get(reply, BITROT_IS_UNSCRUBBED_KEY) ? BRICK_BIT(i) : 0;
     }
-    const brick_set good = staying & ~damaged;
-    if (bricks_count(good) < needed)
-        return "rotten";
-    return bricks_count(good) == needed && (good & unscrubbed) ? "unscrubbed" : NULL;
+    if (json_object_set_new(answer, "damaged", json_integer((json_int_t)damaged)) < 0 ||
+        json_object_set_new(answer, "unscrubbed", json_integer((json_int_t)unscrubbed)) < 0)
+        return "unverified";
+    return heal_rot_judge(answer, staying, needed);
 }
 
 void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair)

@@ -18,7 +18,10 @@ typedef int block_repair_fn(struct heal *heal, const struct bitrot_block *block,
 bool heal_repairs_bitrot(const struct heal *root);
 /* Does nothing without that option. */
 void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair);
-/* Why these bricks cannot do without the others, if a read needs so many. NULL: they can. */
-const char *heal_rot_obstacle(struct heal *root, brick_set staying, unsigned needed);
+/* Why these bricks cannot do without the others, if a read needs so many. NULL: they can. It notes
+ * their state in the answer, by which the second judges those that are current for a file. */
+const char *heal_rot_obstacle(struct heal *root, brick_set staying, unsigned needed,
+                              json_t *answer);
+const char *heal_rot_judge(const json_t *answer, brick_set staying, unsigned needed) nowait;
 must_check int heal_send_block(struct heal *heal, unsigned sink, const struct bitrot_block *block,
                                const void *data, uint32_t bytes, enum block_source source);

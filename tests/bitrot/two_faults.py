@@ -360,6 +360,27 @@ def the_last_copy_must_be_scrubbed_first(test, clinic):
         volume.end_with(files)
 
 
+def a_stale_brick_does_not_stand_in_for_the_good_copy(test, clinic):
+    for name, layout in ("triple", "replica 3"), ("wide", "disperse 5 redundancy 2"):
+        volume = rot.Volume(clinic, name, layout).enable()
+        good, damaged, stale = volume.bricks[:3]
+        volume.put(file=SIZE)
+        volume.gluster("heal", "disable")
+        clinics.unplug_disk(stale)
+        files = {"file": volume.random.randbytes(SIZE)}
+        write(volume.root + "/file", files["file"])
+        volume.bring_back(stale)
+        volume.await_signed()
+        flip(damaged.dir + "/file", 0)
+        volume.scrub()
+        new, = clinic.pool.new_bricks(1)
+        result = clinic.here.try_gluster("volume", "replace-brick", name, good.name, new.name,
+                                         "commit", "force")
+        test.check(result.status != 0 and "lack changes" in result.text, result.text)
+        volume.gluster("heal", "enable")
+        volume.end_with(files)
+
+
 def a_cut_loses_no_unsigned_end(test, clinic):
     volume = rot.Volume(clinic, "log", "replica 2").enable()
     files = volume.put(far=SIZE, near=SIZE)
@@ -455,4 +476,5 @@ if __name__ == "__main__":
         a_write_that_finds_no_room_keeps_the_checksums, the_quarantine_restores_no_rot,
         a_write_that_stops_halfway_neither_hides_nor_invents_rot,
         a_short_write_into_a_bad_block_leaves_a_good_source, the_last_copy_must_be_scrubbed_first,
+        a_stale_brick_does_not_stand_in_for_the_good_copy,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)

@@ -382,7 +382,9 @@ static void entry_check_fragments(struct crawl *crawl, struct heal *heal, int in
     if (is_decodable(disperse, current & ~listing->leaving) && survey_of(heal)->type == S_IFREG &&
         survey_dirty(survey_of(heal), DIRTY_RUNNING))
         current = current_under_lock(heal);
-    if (!is_decodable(disperse, current & ~listing->leaving))
+    if (!is_decodable(disperse, current & ~listing->leaving) ||
+        (survey_of(heal)->type == S_IFREG && (current & listing->leaving) &&
+         heal_rot_judge(listing->answer, current & ~listing->leaving, disperse->data_count)))
         heal_listing_add(listing, heal, "last-copy");
 }
 
@@ -405,7 +407,8 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
     if (json_is_false(json_object_get(request, "search")))
         return 0;
     const char *rot = (root->up & leaving)
-                          ? heal_rot_obstacle(root, staying, disperse_of(root->cluster)->data_count)
+                          ? heal_rot_obstacle(root, staying, disperse_of(root->cluster)->data_count,
+                                              answer)
                           : NULL;
     if (rot)
         return json_object_set_new(answer, "obstacle", json_string(rot)) < 0 ? -ENOMEM : 0;

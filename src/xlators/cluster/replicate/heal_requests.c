@@ -29,6 +29,8 @@ static void entry_check_copies(struct crawl *crawl, struct heal *heal, int inspe
                           ((current & ~heal->present) |
                            marks_preferred(replicate_of(heal->cluster),
                                            &replica_job(heal)->changelog, type, sources)));
+        is_last_copy |= type == MARK_DATA && (sources & listing->leaving) && (staying & ~current) &&
+                        heal_rot_judge(listing->answer, staying & current, 1);
         is_last_copy |= (staying & ~current) &&
                         needs_all_current(replicate_of(heal->cluster), listing->request,
                                           listing->leaving);
@@ -81,7 +83,7 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
 
     const brick_set holders = voters & root->up & rep->cluster.data_bricks;
     const char *rot = (holders & leaving) && (holders & staying)
-                          ? heal_rot_obstacle(root, holders & staying, 1)
+                          ? heal_rot_obstacle(root, holders & staying, 1, answer)
                           : NULL;
     if (rot)
         return json_object_set_new(answer, "obstacle", json_string(rot)) < 0 ? -ENOMEM : 0;
