@@ -32,6 +32,8 @@ def a_file_that_is_created_again_gets_no_old_block(test, clinic):
     os.unlink(pair.near + "/gone")  # it leaves the directory of markers
     pair.session.checkpoint()
     pair.session.command("stop")
+    test.check(os.stat(pair.far + "/lost").st_size > 0, "a mount knows the old layout")
+    pair.site.server.gluster("volume", "set", "again2", "features.shard-block-size", "8MB")
     pair.site.server.gluster("volume", "stop", "again2")
     marker = f"{brick.dir}/.shard/.remove_me/{gfid_of(brick.dir + '/deleted')}"
     harness.write_text(marker, "")
@@ -49,7 +51,7 @@ def a_file_that_is_created_again_gets_no_old_block(test, clinic):
     pair.site.server.gluster("volume", "start", "again2")
     pair.session.command("start")
     compare_all(pair)
-    pair.remount()
+    test.require(clinics.await_true(lambda: not harness.errno_of(os.listdir, pair.far)), "it is up")
     pair.check("the copies")
     test.equal(glob.glob(brick.dir + "/.shard/.remove_me/*"), [], "markers")
     pair.end()

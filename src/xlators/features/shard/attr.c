@@ -187,7 +187,8 @@ int shard_learn(struct xlator *xl, const struct dict *xattrs, uint64_t began, st
     if (!inode)
         return -ENOMEM;
     struct shard_file *file = slot_get(&inode->slots, xl);
-    if (shard_layout_read(xattrs, &layout) < 0 || (file && file->block_size != layout.block_size)) {
+    if (shard_layout_read(xattrs, &layout) < 0 ||
+        (file && file->block_size && !layout.block_size)) {
         log_error(xl, 0, "gfid %s has invalid " SHARD_XATTR_PREFIX "* xattrs: its size is unknown",
                   gfid_format(&stat->gfid, gfid));
         return -EIO;
@@ -199,6 +200,7 @@ int shard_learn(struct xlator *xl, const struct dict *xattrs, uint64_t began, st
     file = file_get(xl, inode, layout.block_size, stat);
     if (!file)
         return -ENOMEM;
+    file->block_size = layout.block_size;
     file->seen_reach = layout.reach;
     if (layout.is_cutting)
         file->check_due_ns = 0;

@@ -282,7 +282,7 @@ int shard_gfid_reclaim(struct shard_op *op, const gfid_t *gfid)
     ret = ret ?: find_name(op, dir, name, &marker);
     if (ret >= 0)
         ret = marker_process(op, name, gfid, ENTRYLK_LOCK);
-    else if (ret == -ENOENT)
+    else if (shard_is_gone(ret))
         ret = 0;
     ret = ret ?: shard_had_blocks(op, gfid);
     return ret > 0 ? blocks_delete(op, gfid, &(struct shard_layout){ 0 }) : ret;

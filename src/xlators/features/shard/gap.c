@@ -18,7 +18,7 @@ enum {
 uint64_t shard_data_limit(const struct shard_op *op)
 {
     const uint64_t block_size = op->file->block_size;
-    const uint64_t blocks = MAX(shard_last_index(shard_extent(&op->layout), block_size) + 1,
+    const uint64_t blocks = MAX(shard_last_index(shard_extent(&op->layout), block_size) + 2,
                                 (uint64_t)UNRECORDED_BLOCKS);
 
     return blocks > INT64_MAX / block_size ? INT64_MAX : blocks * block_size;
@@ -104,6 +104,36 @@ static int gap_probe(struct shard_op *op, struct gap gap)
     return ret;
 }
 
+static bool lacks_brick(const struct graph *graph)
+{
+    for (uint32_t i = 0; i < graph->count; i++) {
+        const struct xlator_link link = xlator_link(graph->xlators[i]);
+        if (graph->xlators[i]->child_count == 0 && !link.connection && !link.is_idle)
+            return true;
+    }
+    return false;
+}
+
+/* A replica that is down may have a block that a power cut took from the others, and heal would
+ * bring it back. An empty block in its place makes that one outdated. */
+static int gap_occupy(struct shard_op *op, struct gap gap)
+{
+    const uint64_t first = MAX(gap.start / op->file->block_size, 1);
+    const uint64_t last = MIN(shard_last_index(gap.end, op->file->block_size),
+                              first + 2 * REACH_STEP_BLOCKS);
+    int ret = 0;
+
+    for (uint64_t index = first; ret >= 0 && index <= last; index++) {
+        struct fstat_args args = { 0 };
+        struct fstat_reply out = { 0 };
+        const struct shard_request request = { FOP_FSTAT, index, &args,
+                                               &args.fd,  &out,  .creates = true };
+        ret = shard_block_call(op, &request);
+        fstat_reply_fini(&out);
+    }
+    return MIN(ret, 0);
+}
+
 /* --- extensions ------------------------------------------------------------------------------- */
 
 static uint64_t claimed_end(const struct shard_op *op)
@@ -123,6 +153,9 @@ int shard_gap_check(struct shard_op *op, uint64_t end)
             return ret ?: MUST_FINISH_CUT;
         const struct gap gap = { claimed_end(op), MIN(end, shard_data_limit(op)) };
         ret = gap_probe(op, gap);
+        if (ret == 0 && gap.start < gap.end && !op->shard->has_lost_blocks &&
+            lacks_brick(op->xl->graph))
+            return gap_occupy(op, gap);
         if (ret <= 0)
             return ret;
         if (gap.start != stuck_at) {

@@ -6,7 +6,8 @@
 
 enum {
     MISSES_MAX = 1024,
-    LISTINGS = 2, /* a block that is being migrated can escape one */
+    ENTRIES_PER_LOOKUP = 32, /* cost about the same */
+    LISTINGS = 2,            /* a block that is being migrated can escape one */
 };
 
 /* A listing omits subvolumes that are down, but only all of them can deny an unused gfid. */
@@ -39,7 +40,7 @@ static int blocks_list(struct shard_op *op, shard_visit_fn *fn, void *arg)
 /* --- the next block of a file ----------------------------------------------------------------- */
 
 struct nearest {
-    uint64_t first, found;
+    uint64_t first, found, listed;
 };
 
 static int nearest_note(struct shard_op *op, const char *name, void *arg)
@@ -47,6 +48,7 @@ static int nearest_note(struct shard_op *op, const char *name, void *arg)
     struct nearest *nearest = arg;
     const uint64_t index = shard_block_index(&op->file->inode->gfid, name);
 
+    nearest->listed++;
     if (index >= nearest->first)
         nearest->found = MIN(nearest->found, index);
     return 0;
@@ -55,13 +57,17 @@ static int nearest_note(struct shard_op *op, const char *name, void *arg)
 int shard_skip_missing(struct shard_op *op, uint64_t *offset, uint64_t end)
 {
     const uint64_t block_size = op->file->block_size, last = shard_last_index(end, block_size);
-    struct nearest nearest = { *offset / block_size, last + 1 };
+    struct nearest nearest = { *offset / block_size, last + 1, 1 };
+    const uint64_t listed = op->shard->listed;
+    const uint64_t patience = listed ? MIN(listed / ENTRIES_PER_LOOKUP + 4, MISSES_MAX)
+                                     : MISSES_MAX;
 
-    if (op->misses < MISSES_MAX || last < nearest.first + MISSES_MAX || op->shard->has_lost_blocks)
+    if (op->misses < patience || last < nearest.first + MISSES_MAX || op->shard->has_lost_blocks)
         return 0;
     assert(nearest.first > 0);
     op->misses = 0;
     const int ret = blocks_list(op, nearest_note, &nearest);
+    op->shard->listed = nearest.listed;
     if (ret == 0)
         *offset = nearest.found > last ? end : MAX(*offset, nearest.found * block_size);
     return ret;
@@ -100,7 +106,7 @@ int shard_had_blocks(struct shard_op *op, const gfid_t *gfid)
         map_clear(&shard->owners, NULL);
         const int ret = blocks_list(op, owner_note, &shard->owners);
         shard->owners_digest = ret == 0 ? digest : 0;
-        if (ret < 0)
+        if (ret < 0 && !shard_is_gone(ret)) /* /.shard may have been lost with the brick */
             return ret;
     }
     return map_get(&shard->owners, gfid, sizeof(*gfid)) != NULL;

@@ -61,8 +61,8 @@ struct shard_reliance {
 /* The slot of a base file's inode. */
 struct shard_file {
     struct inode *inode;
-    uint64_t block_size;    /* fixed; 0: not sharded */
-    struct frwlock content; /* exclusive for truncate and append */
+    _Atomic uint64_t block_size; /* 0: not sharded. It changes only if the gfid is used again */
+    struct frwlock content;      /* exclusive for truncate and append */
     struct fmutex creating, raising, syncing, storing;
     uint64_t raised_reach;                     /* as the latest raise found it; under raising */
     uint64_t raises_served;                    /* under raising */
@@ -126,6 +126,7 @@ struct shard {
     _Atomic uint64_t clock;                       /* orders this client's events */
     _Atomic bool lacks_raise;                     /* the bricks refuse XATTROP_RAISE_AND_ADD */
     _Atomic bool has_served, is_stopping;
+    _Atomic uint64_t listed; /* entries in the latest search of /.shard; 0: there was none */
     struct fmutex listing;
     struct map owners; /* the gfids that had blocks at owners_digest; both under listing */
     uint64_t owners_digest;
