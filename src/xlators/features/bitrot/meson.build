@@ -3,6 +3,7 @@ xlator_sources += files(
     'bitrot.c',
     'damage.c',
     'foreign.c',
+    'handles.c',
     'missing.c',
     'pass.c',
     'removal.c',
