@@ -135,9 +135,9 @@ def bitrot(_: harness.Test, site: sites.Site) -> None:
     for size, count in (MIB, LARGE_MIB), (4096, 1024):
         compare(f"{count} reads of {size >> 10} KiB, verified", 7,
                 *(functools.partial(read_direct, path, size, count) for path in paths))
-        compare(f"{count} writes of {size >> 10} KiB to signed blocks", 5,
-                *(functools.partial(write_direct, path, size, count) for path in paths),
-                settle=await_signed)
+        plain, signed = (functools.partial(write_direct, path, size, count) for path in paths)
+        compare(f"{count} writes of {size >> 10} KiB to signed blocks", 5, plain, signed,
+                await_signed)
     for number in range(3):
         pathlib.Path(f"{paths[1]}{number}").write_bytes(os.urandom(MIB) * LARGE_MIB)
     os.sync()

@@ -148,7 +148,8 @@ def a_failed_change_leaves_a_bad_block_repairable(test, clinic):
     disk = small_disk(clinic)
     bricks = [disk.brick("rotten"), *clinic.pool.new_bricks(2)]
     volume = rot.Volume(clinic, "kept", "replica 3 arbiter 1",
-                        {"performance.write-behind": "off", "storage.reserve": "10"}, bricks).enable()
+                        {"performance.write-behind": "off", "storage.reserve": "10"},
+                        bricks).enable()
     files = volume.put(zeroed=8 * BLOCK, written=3 * BLOCK)
     clinics.unplug_disk(bricks[1])
     for name, data in files.items():
