@@ -37,6 +37,23 @@ def a_rollback_is_followed_though_no_time_shows_it(test, clinic):
     pair.end()
 
 
+def a_power_cut_undoes_no_deletion_that_has_arrived(test, clinic):
+    disk = small_disk(clinic)
+    pair = bare_pair(clinic, "cut", ONE_BRICK, None, [disk.brick("cut")])
+    harness.write_text(pair.near + "/file", "data")
+    pair.session.start().checkpoint()
+    test.run(["sync", "-f", disk.dir])
+    os.unlink(pair.near + "/file")
+    test.require(clinics.await_true(lambda: not os.path.exists(pair.far_bricks[0].dir + "/file")),
+                 "the deletion arrives")
+    disk.shut_down(commits_journal=False)
+    pair.bricks[0].kill()
+    disk.remount()
+    test.check(not os.path.exists(pair.bricks[0].dir + "/file"), "the primary lacks it too")
+    clinic.here.gluster("volume", "start", "cut", "force")
+    pair.end()
+
+
 def an_image_that_is_rewritten_during_a_comparison_holds_nothing(test, clinic):
     pair = bare_pair(clinic, "anew", ONE_BRICK, backups.SHARDED)
     done = threading.Event()
@@ -84,6 +101,7 @@ def story(test):
     clinic = clinics.Clinic(test)
     clinic.site = sites.Site(clinic.pool)
     clinic.run_cases([a_rollback_is_followed_though_no_time_shows_it,
+                      a_power_cut_undoes_no_deletion_that_has_arrived,
                       an_image_that_is_rewritten_during_a_comparison_holds_nothing,
                       a_sparse_file_that_grows_by_terabytes_delays_nothing])
 

@@ -32,12 +32,25 @@ static void store_run(hop_fn *fn, struct job *job)
 
 /* --- readers ---------------------------------------------------------------------------------- */
 
+/* A reader may delete its copy of a file, so a power cut must not bring the file back. A disk that
+ * has synced a later change has the removal too. */
+static void removals_sync(struct changelog *log)
+{
+    const uint64_t ended = log->removals_ended;
+
+    if (log->removals_synced != log->removals_begun + 1 &&
+        env_utimensat(log->store.dir, ".", NULL, 0) == 0 && env_fsync(log->store.dir, false) == 0)
+        log->removals_synced = ended + 1;
+}
+
 static void first_hop(void *arg)
 {
     struct job *job = arg;
 
     job->ret = journal_store_first(&job->log->store, &job->start);
     job->end = job->log->store.end;
+    if (job->ret == 0)
+        removals_sync(job->log);
 }
 
 static int serve_tell(struct changelog *log, struct dict *reply)

@@ -38,6 +38,8 @@ struct changelog {
     struct fmutex closing; /* one interval at a time */
     struct fmutex storing; /* over the store */
     struct journal_store store;
+    /* Operations that remove a name; and 1 + how many of them are known to be on disk. */
+    _Atomic uint64_t removals_begun, removals_ended, removals_synced;
 
     pthread_mutex_t mutex; /* over the rest */
     struct fcond changed;

@@ -338,6 +338,11 @@ int changelog_record(struct changelog *log, struct call *call, enum fop op, cons
     struct request request = { .log = log, .call = call, .op = op, .in = args, .reply = reply };
     if (sets_standing)
         return standing_record(&request);
-    return footprint.name_count ? names_record(&request, &footprint)
-                                : inode_record(&request, &footprint.gfid);
+    if (!footprint.name_count)
+        return inode_record(&request, &footprint.gfid);
+    const bool removes = op == FOP_UNLINK || op == FOP_RMDIR || op == FOP_RENAME;
+    log->removals_begun += removes;
+    const int ret = names_record(&request, &footprint);
+    log->removals_ended += removes;
+    return ret;
 }
