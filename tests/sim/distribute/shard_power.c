@@ -8,6 +8,8 @@
 #include <limits.h>
 #include <unistd.h>
 
+#include "fop/cluster_keys.h"
+#include "fop/older_writers.h"
 #include "volume.h"
 
 enum {
@@ -221,6 +223,73 @@ static void extend_as_rival(void *unused)
     (void)unused;
     extend_past_far(&mount, fd);
     has_rival = false;
+}
+
+/* Below features/shard, like a client of an earlier release: the data, and later the size. */
+static void write_as_older(struct mount *mount, struct fd *fd)
+{
+    static char data[] = "far";
+    struct xlator *shard = mount->graph->top;
+    AUTO(dict) xdata = dict_new();
+    struct writev_args args = { .fd = fd, .offset = far_offset, .flags = O_SYNC, .xdata = xdata };
+
+    payload_add_borrowed(&args.payload, data, 3);
+    must(dict_set_uint(xdata, SHARD_WRITE_KEY, 4), "build the request");
+    must(dht_run(first_child(shard), &mount->call, FOP_WRITEV, &args), "write");
+}
+
+static void raise_as_older(struct mount *mount, struct fd *fd)
+{
+    const uint64_t words[4] = { htobe64(far_offset + 3) };
+    AUTO(dict) dict = dict_new();
+    const struct xattrop_args args = { .inode = fd->inode,
+                                       .op = XATTROP_RAISE_AND_ADD,
+                                       .dict = dict };
+
+    must(dict_set_bytes(dict, "trusted.glusterfs.shard.file-size", words, sizeof(words)),
+         "build the request");
+    must(dht_run(first_child(mount->graph->top), &mount->call, FOP_XATTROP, &args), "raise");
+}
+
+static uint64_t older_delay_ns, older_stall_ns;
+
+static void write_far_as_older(void *unused)
+{
+    static struct mount mount;
+    AUTO(fd) fd = open_file(&mount, O_RDWR);
+
+    (void)unused;
+    env_sleep(older_delay_ns);
+    write_as_older(&mount, fd);
+    env_sleep(older_stall_ns);
+    if (is_written)
+        raise_as_older(&mount, fd);
+    has_rival = false;
+}
+
+static int extension_result;
+
+static void try_to_extend(void *unused)
+{
+    static struct mount mount;
+    AUTO(fd) fd = open_file(&mount, O_RDWR);
+
+    (void)unused;
+    extension_result = chance(2) ? resize(&mount, fd, far_offset + 5000)
+                                 : mount_write(&mount, fd, "", 1, far_offset + 5000);
+    if (extension_result != -EBUSY)
+        must(extension_result, "extend");
+    is_busy = false;
+}
+
+static void keep_size(void *unused)
+{
+    static struct mount mount;
+    AUTO(fd) fd = open_file(&mount, O_RDWR);
+
+    (void)unused;
+    must(resize(&mount, fd, size_of_file(&mount)), "keep the size");
+    is_busy = false;
 }
 
 /* --- checks --- */
@@ -496,6 +565,56 @@ static void fsync_notices_that_anothers_size_is_lost(void)
     run_client(check_far_stays);
 }
 
+static void start_older_writer(uint64_t delay_ns, uint64_t stall_ns)
+{
+    older_delay_ns = delay_ns;
+    older_stall_ns = stall_ns;
+    has_rival = true;
+    must(sim_start(CLIENTS, "older", write_far_as_older, NULL), "start the older writer");
+}
+
+static void extend_after_older_write(void *unused)
+{
+    env_sleep(NS_PER_S);
+    try_to_extend(unused);
+}
+
+/* It writes before, during or after the removal of another writer's unfinished data. */
+static void extension_loses_no_older_write(void)
+{
+    create_file(RECORD_BYTES);
+    far_offset = 9000;
+    fault = kill_client;
+    awaits_write = true;
+    writes_sent = 0;
+    requests_left = 2;
+    run_client(write_far);
+    requests_left = 0;
+    far_offset += 9000;
+    is_written = true;
+    const uint32_t delay_ms = chance(2) ? chance(14000) : 10900 + chance(500);
+    start_older_writer(delay_ms * NS_PER_MS, chance(2) * 30 * NS_PER_S);
+    run_client(extend_after_older_write);
+    run_client(check_far_stays);
+}
+
+static void older_writers_data_stays_until_a_truncate(void)
+{
+    create_file(RECORD_BYTES);
+    far_offset = 9000;
+    start_older_writer(0, 0);
+    while (has_rival)
+        env_sleep(NS_PER_S);
+    cut_power();
+    run_client(try_to_extend);
+    if (extension_result != -EBUSY)
+        wrong("the bricks have forgotten an older writer");
+    run_client(keep_size);
+    run_client(check_far_is_gone);
+    if (!is_gone)
+        wrong("a refused extension has changed the size");
+}
+
 static void story(void)
 {
     static void (*const scenarios[])(void) = {
@@ -508,6 +627,8 @@ static void story(void)
         extension_loses_no_slow_write,
         slow_write_is_not_repeated,
         fsync_notices_that_anothers_size_is_lost,
+        extension_loses_no_older_write,
+        older_writers_data_stays_until_a_truncate,
     };
 
     before_request = inject;

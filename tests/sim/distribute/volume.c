@@ -76,6 +76,9 @@ void volume_start_bricks(void)
 void volume_begin(void)
 {
     for (unsigned i = 0; i < brick_count(); i++) {
+        char own[PATH_MAX];
+        snprintf(own, sizeof(own), "%s/.glusterfs/mortar", world_brick_directory(i));
+        (void)removexattr(own, "trusted.mortar.older-writer"); /* of the previous run */
         /* The previous run's layout would leave the task nothing to move. */
         (void)removexattr(world_brick_directory(i), LAYOUT_XATTR);
         (void)removexattr(world_brick_directory(i), COMMIT_HASH_XATTR);

@@ -164,7 +164,10 @@ int disperse_on_all(struct disperse *disperse, struct call *call, enum fop op, c
     AUTO(fanout) fan = view_fanout(&view, view.members, op, args);
     const brick_set done = legs_succeeded(fan), absent = legs_absent(fan);
     const brick_set all = disperse->cluster.all;
+    const int veto = legs_veto(fan, op, args);
 
+    if (veto < 0)
+        return veto;
     if (op == FOP_OPEN && done && absent && call->pid > 0 &&
         has_lost_name(&view, done, fop_subject_fd(op, args)))
         return -ESTALE;

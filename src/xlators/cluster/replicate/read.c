@@ -55,7 +55,10 @@ int replicate_on_all(struct replicate *rep, struct call *call, enum fop op, cons
     AUTO(fanout) fan = view_fanout(&view, view.members, op, args);
     brick_set done = legs_succeeded(fan), answered = done | legs_absent(fan);
     struct inode *inode = fop_subject(op, args);
+    const int veto = legs_veto(fan, op, args);
 
+    if (veto < 0)
+        return veto;
     if (!cluster_is_quorum(&rep->cluster, answered))
         return legs_error(fan, rep->cluster.all & ~answered);
     if (!(done & rep->cluster.data_bricks))

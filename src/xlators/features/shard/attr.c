@@ -14,6 +14,11 @@ enum {
     WORDS = 4
 };
 
+enum { /* in WORD_IS_CUTTING */
+    TRUNCATING = 1,
+    CLEARING = 2,
+};
+
 static int words_read(const struct dict *xattrs, const char *key, uint64_t *words, size_t bytes)
 {
     const struct dict_value *value = dict_get(xattrs, key);
@@ -36,6 +41,7 @@ int shard_size_read(const struct dict *xattrs, struct shard_layout *layout)
     layout->sectors = (uint64_t)MAX(sectors, 0);
     layout->reach = MIN(be64toh(words[WORD_REACH]), (uint64_t)INT64_MAX);
     layout->is_cutting = words[WORD_IS_CUTTING] != 0;
+    layout->is_clearing = layout->is_cutting && !(be64toh(words[WORD_IS_CUTTING]) & TRUNCATING);
     return 0;
 }
 
@@ -55,13 +61,23 @@ int shard_layout_read(const struct dict *xattrs, struct shard_layout *ret_layout
 
 int shard_size_write(struct dict *xattrs, const struct shard_layout *layout)
 {
+    const uint64_t cut = layout->is_clearing ? CLEARING : TRUNCATING;
     const uint64_t words[WORDS] = {
         [WORD_SIZE] = htobe64(layout->size),
-        [WORD_IS_CUTTING] = htobe64(layout->is_cutting),
+        [WORD_IS_CUTTING] = htobe64(layout->is_cutting ? cut : 0),
         [WORD_SECTORS] = htobe64(layout->sectors),
         [WORD_REACH] = htobe64(layout->reach),
     };
 
+    return xattrs ? dict_set_bytes(xattrs, SHARD_FILE_SIZE_KEY, words, sizeof(words)) : -ENOMEM;
+}
+
+int shard_clearing_mask_write(struct dict *xattrs)
+{
+    uint64_t words[WORDS];
+
+    memset(words, 0xff, sizeof(words));
+    words[WORD_IS_CUTTING] = htobe64(TRUNCATING);
     return xattrs ? dict_set_bytes(xattrs, SHARD_FILE_SIZE_KEY, words, sizeof(words)) : -ENOMEM;
 }
 

@@ -2,7 +2,8 @@
 /* A brick refuses a descriptor whose locks went to another client, but sees only the base file. So
  * the locks are verified there, and a change of another block is sent only shortly after that. It
  * arrives within 3.5 s or not at all, and a silent client keeps its locks for 8 s.
- * The inode lock of an append or truncate is verified in the same way. */
+ * The inode lock of an append or truncate is verified in the same way, and so is the absence of
+ * older writers. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -12,6 +13,8 @@
 #define RECHECK_NS (NS_PER_S / 2)
 #define VALID_NS NS_PER_S            /* also shorter than a closed connection's locks last */
 #define VALID_SLOW_NS (4 * NS_PER_S) /* after that has proved too short */
+
+static_assert(OLDER_WRITERS_HOLD_NS >= SHARD_FENCE_EXPIRY_NS, "a hold outlasts fenced changes");
 
 struct fence {                   /* the slot of an fd */
     _Atomic uint64_t checked_ns; /* when the latest successful check began */
@@ -94,6 +97,18 @@ static int inode_lock_verify(struct shard_op *op)
     return shard_stat_fetch(op, op->file->inode, &stat);
 }
 
+int shard_older_writers_hold(struct shard_op *op)
+{
+    const uint64_t now_ns = env_now_ns();
+
+    if (op->held_ns && now_ns < op->held_ns + RECHECK_NS)
+        return 0;
+    const int ret = shard_call(op, FOP_IPC, &(struct ipc_args){ .op = OLDER_WRITERS_HOLD }, NULL);
+    if (ret >= 0)
+        op->held_ns = now_ns;
+    return ret == -EOPNOTSUPP ? -EBUSY : MIN(ret, 0);
+}
+
 int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned attempt,
                       struct dict **ret_xdata)
 {
@@ -104,6 +119,10 @@ int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned at
     if (ret == 0 && op->locked_ns) {
         ret = inode_lock_verify(op);
         checked_ns = MIN(checked_ns, op->fetched_ns);
+    }
+    if (ret == 0 && op->held_ns) {
+        ret = shard_older_writers_hold(op);
+        checked_ns = MIN(checked_ns, op->held_ns);
     }
     if (ret < 0)
         return ret;

@@ -294,7 +294,8 @@ static int shard_init(struct xlator *xl)
     AUTO(dict) layout = shard_layout_request(NULL);
     AUTO(dict) atomic = dict_new();
 
-    if (!layout || !atomic || dict_set_uint(atomic, "glusterfs.write-update-atomic", 4) < 0)
+    if (!layout || !atomic || dict_set_uint(atomic, SHARD_WRITE_KEY, 4) < 0 ||
+        dict_set_uint(atomic, SHARD_REPEATS_KEY, 1) < 0)
         return -ENOMEM;
     shard->layout_request = TAKE(layout);
     shard->atomic_request = TAKE(atomic);

@@ -6,6 +6,7 @@
 #include "core/map.h"
 #include "core/sync.h"
 #include "fop/fop_codec.h"
+#include "fop/older_writers.h"
 #include "fop/shard_names.h"
 #include "graph/fanout.h"
 
@@ -37,8 +38,9 @@ enum shard_dir {
 struct shard_layout {
     uint64_t block_size; /* 0: the file is not sharded */
     uint64_t size, sectors;
-    uint64_t reach;  /* blocks may exist up to this offset, even past the size */
-    bool is_cutting; /* they may hold old data: a truncate has not finished */
+    uint64_t reach;   /* blocks may exist up to this offset, even past the size */
+    bool is_cutting;  /* they may hold old data: a truncate has not finished */
+    bool is_clearing; /* that cut only removes unfinished writes, so it may be given up */
 };
 
 /* A block that is known to exist. It holds a reference to its base file's inode. */
@@ -103,6 +105,7 @@ struct shard_op {
     uint64_t locked_ns;         /* when it asked for the inode lock; 0: it depends on none */
     uint64_t fetched_ns;        /* when its latest shard_stat_fetch began */
     struct shard_layout layout; /* what that found */
+    uint64_t held_ns;           /* when it had older writers delayed; 0: it does not need that */
     unsigned misses;            /* blocks in a row that it has not found */
     bool is_background;
 };
@@ -204,6 +207,8 @@ must_check int shard_layout_read(const struct dict *xattrs, struct shard_layout 
 must_check int shard_size_read(const struct dict *xattrs, struct shard_layout *layout) nowait;
 must_check int shard_layout_write(struct dict *xattrs, const struct shard_layout *layout) nowait;
 must_check int shard_size_write(struct dict *xattrs, const struct shard_layout *layout) nowait;
+/* The operand of an AND that clears is_clearing and its is_cutting. */
+must_check int shard_clearing_mask_write(struct dict *xattrs) nowait;
 /* A copy of xdata that also requests the layout. NULL: no memory. */
 struct dict *shard_layout_request(const struct dict *xdata) nowait;
 /* Turns a base file's attributes into the whole file's, and caches them. began: shard->clock before
@@ -223,9 +228,11 @@ void shard_forget(struct xlator *xl, struct inode *inode, void *state) nowait;
  * op->layout.reach. */
 must_check int shard_size_raise(struct shard_op *op, uint64_t size, bool is_locked);
 must_check int shard_size_set(struct shard_op *op, const struct shard_layout *layout);
-/* Records that blocks may exist up to that offset, so that a truncate or unlink frees them. cuts:
- * it also begins a cut at the size, under the lock. */
-must_check int shard_reach_raise(struct shard_op *op, uint64_t reach, bool cuts);
+/* Records that blocks may exist up to that offset, so that a truncate or unlink frees them.
+ * clears: it also begins the removal of unfinished writes, under the lock. */
+must_check int shard_reach_raise(struct shard_op *op, uint64_t reach, bool clears);
+/* Gives that removal up. */
+must_check int shard_clearing_cancel(struct shard_op *op);
 /* Has the stored sector count cover a change in advance, and `ahead` more if it must be raised. The
  * rest is returned with the other attributes. shard_prepay_end follows, also after a failure. */
 must_check int shard_prepay(struct shard_op *op, uint64_t sectors, uint64_t ahead);
@@ -348,7 +355,9 @@ void shard_release(struct xlator *xl, struct fd *fd, void *state);
 void shard_fence_begin(struct shard_op *op, struct fd *fd) nowait;
 /* Fails if the locks of that descriptor have gone to another client. */
 must_check int shard_fence_check(struct shard_op *op);
-/* The same, also for the inode lock. Copies xdata for a request that gives -ETIME once the check is
+/* Sets op->held_ns. -EBUSY: older writers may be at work, or a brick cannot tell. */
+must_check int shard_older_writers_hold(struct shard_op *op);
+/* Checks all of these, and the inode lock. Copies xdata for a request that gives -ETIME once the check is
  * too old. */
 must_check int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned attempt,
                                  struct dict **ret_xdata);

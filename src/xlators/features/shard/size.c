@@ -10,6 +10,7 @@
 
 enum {
     XATTROP_ADD64 = 1,
+    XATTROP_AND = 3,
     XATTROP_SET = 4
 };
 
@@ -188,15 +189,33 @@ int shard_size_set(struct shard_op *op, const struct shard_layout *layout)
 }
 
 /* Concurrent calls add up to more than is needed, which is harmless. */
-int shard_reach_raise(struct shard_op *op, uint64_t reach, bool cuts)
+int shard_reach_raise(struct shard_op *op, uint64_t reach, bool clears)
 {
     struct iatt stat;
     int ret = shard_stat_fetch(op, op->file->inode, &stat);
 
-    assert(op->locked_ns || !cuts);
+    assert(op->locked_ns || !clears);
     reach = MAX(shard_reach_to(&op->layout, reach), op->layout.reach);
-    struct shard_layout delta = { .reach = reach - op->layout.reach + cuts, .is_cutting = cuts };
-    return ret < 0 || (!delta.reach && !cuts) ? ret : size_xattrop(op, XATTROP_ADD64, &delta);
+    struct shard_layout delta = {
+        .reach = reach - op->layout.reach + clears,
+        .is_cutting = clears,
+        .is_clearing = clears,
+    };
+    return ret < 0 || !delta.reach ? ret : size_xattrop(op, XATTROP_ADD64, &delta);
+}
+
+/* It leaves the size alone, because older writers raise that even during a cut. */
+int shard_clearing_cancel(struct shard_op *op)
+{
+    AUTO(dict) mask = dict_new();
+    const struct xattrop_args in = { .inode = op->file->inode, .op = XATTROP_AND, .dict = mask };
+    struct xattrop_reply out = { 0 };
+
+    assert(op->locked_ns && !op->held_ns);
+    const int ret = shard_clearing_mask_write(mask)
+                        ?: shard_fenced(op, shard_call, FOP_XATTROP, &in, &out);
+    xattrop_reply_fini(&out);
+    return ret == -ENOTCONN ? -ETIME : MIN(ret, 0);
 }
 
 /* Returns whether the file joined the queue. */

@@ -95,6 +95,18 @@ static int cut_durably(struct shard_op *op, struct shard_layout layout)
     return ret < 0 ? ret : cut(op, layout);
 }
 
+/* An older writer may have come since it began. */
+static int clearing_finish(struct shard_op *op)
+{
+    int ret = shard_older_writers_hold(op);
+
+    if (ret == -EBUSY)
+        return shard_clearing_cancel(op) ?: -EBUSY;
+    ret = ret ?: cut_durably(op, op->layout);
+    op->held_ns = 0;
+    return ret;
+}
+
 /* Fetches the attributes of a file in which no cut is left to do. A client that has lost the lock
  * may still have requests on their way to the blocks, and they must not meet new data. */
 static int cut_resume(struct shard_op *op, struct iatt *ret_stat)
@@ -107,7 +119,7 @@ static int cut_resume(struct shard_op *op, struct iatt *ret_stat)
     }
     if (ret < 0 || !op->layout.is_cutting)
         return ret;
-    ret = cut_durably(op, op->layout);
+    ret = op->layout.is_clearing ? clearing_finish(op) : cut_durably(op, op->layout);
     return ret < 0 ? ret : shard_stat_fetch(op, op->file->inode, ret_stat);
 }
 
@@ -119,13 +131,18 @@ static int cut_check(struct shard_op *op, uint64_t size)
     return shard_find_data(op, size - 1, 1) == -EIO ? -EIO : 0;
 }
 
-/* A live writer whose data this removes finds the flag, or later the new count, and repeats. */
+/* A live writer whose data this removes finds the flag, or later the new count, and repeats.
+ * -EBUSY: the data may be an older writer's, which would not. */
 static int gap_clear(struct shard_op *op, uint64_t end, struct iatt *stat)
 {
     char gfid[UUID_TEXT_SIZE];
-    const int ret = shard_gap_check(op, end);
+    int ret = shard_gap_check(op, end);
 
     if (ret != MUST_FINISH_CUT)
+        return ret;
+    ret = shard_older_writers_hold(op);
+    op->held_ns = 0;
+    if (ret < 0)
         return ret;
     log_warn(op->xl, 0, "removing data that an unfinished write has left past the end of gfid %s",
              gfid_format(&op->file->inode->gfid, gfid));
@@ -133,11 +150,25 @@ static int gap_clear(struct shard_op *op, uint64_t end, struct iatt *stat)
     return shard_reach_raise(op, shard_data_limit(op), true) ?: cut_resume(op, stat);
 }
 
+/* The new reach lets that truncate find all blocks. */
+static int gap_refuse(struct shard_op *op)
+{
+    char gfid[UUID_TEXT_SIZE];
+
+    log_error(op->xl, -EBUSY,
+              "cannot extend gfid %s: the data past its end may belong to a running write of "
+              "GlusterFS or of an earlier release. If a crash has left it, stop all programs that "
+              "use the file, and run 'truncate -s +0 FILE' on a mount of this release",
+              gfid_format(&op->file->inode->gfid, gfid));
+    return shard_reach_raise(op, shard_data_limit(op), false) ?: -EBUSY;
+}
+
 static int shrink(struct shard_op *op, struct truncation *truncation, struct shard_layout layout)
 {
     layout.reach = MAX(shard_reach_to(&layout, layout.size), layout.reach);
     layout.size = truncation->size;
     layout.is_cutting = true;
+    layout.is_clearing = false;
     op->file->check_due_ns = 0;
     int ret = shard_size_set(op, &layout);
     truncation->is_sent = true;
@@ -177,13 +208,17 @@ static int truncate_run(struct shard_op *op, struct truncation *truncation)
 
     frwlock_write(&op->file->content);
     shard_store_attributes(op);
-    for (unsigned tries = 0; ret == -ETIME && tries < SHARD_LOCK_TRIES_MAX; tries++) {
+    /* Each attempt gives a slow writer another second to raise the size. */
+    for (unsigned tries = 0; (ret == -ETIME || ret == -EBUSY) && tries < SHARD_LOCK_TRIES_MAX;
+         tries++) {
         ret = shard_lock_fenced(op);
         if (ret < 0)
             break;
         ret = truncate_locked(op, truncation);
         shard_unlock(op);
     }
+    if (ret == -EBUSY && !truncation->is_sent)
+        ret = gap_refuse(op);
     shard_store_attributes(op);
     frwlock_unlock(&op->file->content);
     return ret == -ETIME ? -ENOTCONN : ret;

@@ -271,6 +271,7 @@ int brick_attach(struct posix *posix)
                                                    "inodes", posix->root_path);
         return ret;
     }
+    older_writers_load(posix);
     ret = brick_standing_load(posix);
     if (ret == 0)
         ret = geo_void_check(posix) ?: foreign_stay_note(posix);

@@ -11,6 +11,7 @@
 #include <zlib.h>
 
 #include "fop/cluster_keys.h"
+#include "fop/older_writers.h"
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
@@ -22,7 +23,6 @@
 #include "xlators/storage/posix/xattr.h"
 
 #define IS_APPEND_KEY "glusterfs.write-is-append"
-#define ATOMIC_KEY "glusterfs.write-update-atomic"
 
 enum {
     SECTOR_BYTES = 512,
@@ -378,7 +378,7 @@ static bool has_blocks(const struct io *io, const struct writev_args *in)
  * Overwrites change neither, so they run in parallel. The caller shares the content lock. */
 static bool may_share_lock(struct posix *posix, const struct io *io, const struct writev_args *in)
 {
-    bool counts_blocks = dict_get(in->xdata, ATOMIC_KEY) != NULL;
+    bool counts_blocks = dict_get(in->xdata, SHARD_WRITE_KEY) != NULL;
     struct iatt now;
 
     if (!counts_blocks && !dict_get(in->xdata, IS_APPEND_KEY))
@@ -452,6 +452,7 @@ static int write_file(struct posix *posix, struct call *call, const struct write
 int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
                  struct writev_reply *out)
 {
+    older_writers_note(xl->state, in->xdata);
     if (!(in->flags & ~in->fd->flags & O_APPEND) || !call->client || call->client->session)
         return write_file(xl->state, call, in, out);
     struct writev_args at_offset = *in;
@@ -558,7 +559,7 @@ static int space_change_open(struct space *space)
         return space->mode < 0 ? -EINVAL : -EBADF; /* as ftruncate(2), fallocate(2) */
     if (space->offset > INT64_MAX || space->size > INT64_MAX)
         return -EINVAL;
-    bool is_exclusive = dict_get(space->xdata, ATOMIC_KEY) || migration_is_guarded(space->xdata);
+    bool is_exclusive = dict_get(space->xdata, SHARD_WRITE_KEY) || migration_is_guarded(space->xdata);
     CHANGES_HELD((is_exclusive ? frwlock_write : frwlock_read), space->io.node);
     int ret = migration_guard(space->io.fd, space->xdata);
     if (ret < 0)
@@ -571,6 +572,7 @@ static int space_change_open(struct space *space)
 
 static int space_change(struct space *space)
 {
+    older_writers_note(space->posix, space->xdata);
     int ret = io_begin_write(space->posix, space->fd, 0, &space->io);
     if (ret < 0)
         return ret;

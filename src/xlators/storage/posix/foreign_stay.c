@@ -11,13 +11,22 @@ static bool has_seal(const struct posix *posix, const char *name)
     return env_faccessat(posix->unlink_fd, name, F_OK, 0) == 0;
 }
 
+static bool was_ever_served(const struct posix *posix)
+{
+    return env_faccessat(posix->root_fd, CONTINUITY_GLUSTERFS_DIR, F_OK, 0) == 0 ||
+           env_faccessat(posix->mortar_fd, APPENDS_FILE, F_OK, 0) == 0;
+}
+
+bool foreign_stay_may_have_ended(const struct posix *posix)
+{
+    return !has_seal(posix, FOREIGN_STAY_SEAL) && was_ever_served(posix);
+}
+
 /* The append journal's seal stands in on a full disk, and after a release without our own. It is
  * not enough, because we also remove that one ourselves. */
 static bool has_been_away(const struct posix *posix)
 {
-    return !has_seal(posix, APPENDS_SEAL) &&
-           (env_faccessat(posix->root_fd, CONTINUITY_GLUSTERFS_DIR, F_OK, 0) == 0 ||
-            env_faccessat(posix->mortar_fd, APPENDS_FILE, F_OK, 0) == 0);
+    return !has_seal(posix, APPENDS_SEAL) && was_ever_served(posix);
 }
 
 /* An administrator may have deleted GlusterFS's directory. */

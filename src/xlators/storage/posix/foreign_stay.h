@@ -8,5 +8,7 @@
 /* An empty file in unlink/, which every start of GlusterFS empties. */
 #define FOREIGN_STAY_SEAL "mortar-served"
 
+/* Before foreign_stay_note: GlusterFS or a release without the seal may have served it last. */
+bool foreign_stay_may_have_ended(const struct posix *posix);
 /* At the start, inside hop, and before appends_open. */
 must_check int foreign_stay_note(struct posix *posix);

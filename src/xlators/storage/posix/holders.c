@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "fop/older_writers.h"
 #include "fop/sync_all.h"
 #include "graph/ipc.h"
 #include "xlators/storage/posix/posix.h"
@@ -160,6 +161,8 @@ int brick_ipc(struct xlator *xl, struct call *call, const struct ipc_args *in,
 {
     if (in->op == SYNC_ALL)
         return brick_sync_all(xl->state);
+    if (in->op == OLDER_WRITERS_HOLD)
+        return older_writers_hold(xl->state);
     if (in->op == STANDING_GET || in->op == STANDING_SET)
         return brick_standing_command(xl->state, in, out);
     return ipc_hopped(xl->state, call, in, out);

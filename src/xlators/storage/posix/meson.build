@@ -30,6 +30,7 @@ xlator_sources += files(
     'names.c',
     'node.c',
     'object.c',
+    'older_writers.c',
     'owner.c',
     'posix.c',
     'quarantine.c',

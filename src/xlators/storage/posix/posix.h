@@ -12,6 +12,7 @@
 #include "core/sync.h"
 #include "fop/standing.h"
 #include "graph/xlator.h"
+#include "xlators/storage/posix/older_writers.h"
 #include "xlators/storage/posix/sync_all.h"
 
 #define HANDLE_DIR ".glusterfs"
@@ -109,6 +110,7 @@ struct posix {
     uint64_t mount_id;
     bool is_storing_standing, has_raised_stamp;
     struct sync_all sync_all;
+    struct older_writers older_writers;
 
     /* fibers of its own (health.c, mdata.c) */
     bool stopping;

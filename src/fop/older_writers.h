@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Data past the end of a sharded file may belong to a write that is still running. If it is
+ * removed, our clients repeat that write. Those of GlusterFS and of earlier releases, the older
+ * writers, do not. So nothing is removed while a brick knows of one. */
+#pragma once
+
+#include "core/env.h"
+
+/* In the xdata of every change of a sharded file, from any client. */
+#define SHARD_WRITE_KEY "glusterfs.write-update-atomic"
+/* Beside it, unless the client is an older writer. */
+#define SHARD_REPEATS_KEY "mortar.repeats"
+#define OLDER_WRITERS_HOLD_NS (8 * NS_PER_S)
+
+/* IPC: after a successful reply, the brick delays older writers for OLDER_WRITERS_HOLD_NS.
+ * -EBUSY: one has written within a day. */
+enum {
+    OLDER_WRITERS_HOLD = 0x4d6f0a01
+};
