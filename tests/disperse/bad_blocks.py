@@ -30,6 +30,13 @@ def signed_file(volume, name, size, *damage):
     return f"{volume.dir}/{name}", data
 
 
+def scrub(volume):
+    """reset-brick refuses to take a set's last redundancy without it."""
+    volume.command("bitrot", "scrub", "ondemand")
+    volume.await_true(lambda: "(Idle)" in volume.command("bitrot", "scrub", "status"),
+                      "the scrub ends")
+
+
 def overwrite(volume, path, data, offset, size):
     data[offset:offset + size] = volume.test.random.randbytes(size)
     rot.write(path, data[offset:offset + size], offset)
@@ -56,6 +63,7 @@ def a_bad_block_leaves_its_fragment_current(volume):
 
 def a_stale_fragment_supplies_a_block_that_has_not_changed(volume):
     path, data = signed_file(volume, "salvaged", 8 * BLOCK)
+    scrub(volume)
     with volume.without([0]):
         overwrite(volume, path, data, 0, BLOCK)
         rot.flip(volume.bricks[1].dir + "/salvaged", 5 * rot.BLOCK)
@@ -67,6 +75,7 @@ def a_stale_fragment_supplies_a_block_that_has_not_changed(volume):
 
 def a_stale_fragment_supplies_no_block_that_has_changed(volume):
     path, data = signed_file(volume, "changed", 2 * BLOCK)
+    scrub(volume)
     stale = rot.read(volume.bricks[0].dir + "/changed")
     with volume.without([0]):
         overwrite(volume, path, data, 0, BLOCK)
