@@ -41,6 +41,7 @@ POOL = """<pool type="gluster"><name>p</name>
 NFS_MODULES = ["sunrpc", "auth_rpcgss", "grace", "lockd", "dns_resolver", "netfs", "fscache", "nfs_acl", "nfs",
                "nfsv3", "nfsv4"]
 KERNEL_CLIENT = """
+stty -echo
 ip link set eth0 up; ip address add 10.0.2.15/24 dev eth0; ip route add default via 10.0.2.2
 dd if=/dev/urandom of=/data bs=1M count=8
 for version in 3,nolock,mountproto=tcp,mountport=%d 4.1,clientaddr=10.0.2.15; do
