@@ -3,9 +3,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/btrfs.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -41,6 +43,26 @@ bool env_syncfs_is_reliable(int fd)
            fstatfs(fd, &fs) == 0 &&
            (fs.f_type == XFS_SUPER_MAGIC || fs.f_type == EXT4_SUPER_MAGIC ||
             (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC);
+}
+
+/* XFS and ext4 commit their journals in order, so the sync of a later change covers the earlier
+ * ones. The fsync of btrfs and ZFS logs only the one inode. */
+int env_commit_metadata(int dir)
+{
+    struct statfs fs = { .f_type = XFS_SUPER_MAGIC }; /* as the simulator's disks behave */
+    uint64_t transaction;
+
+    if (env_kind() != ENV_SIM && fstatfs(dir, &fs) < 0)
+        return -errno;
+    if (fs.f_type == XFS_SUPER_MAGIC || fs.f_type == EXT4_SUPER_MAGIC)
+        return env_utimensat(dir, ".", NULL, 0) ?: env_fsync(dir, false);
+    if ((uint32_t)fs.f_type != BTRFS_SUPER_MAGIC)
+        return syncfs(dir) < 0 ? -errno : 0;
+    /* Unlike syncfs, this does not wait for other files' data. */
+    if (ioctl(dir, BTRFS_IOC_START_SYNC, &transaction) < 0 ||
+        ioctl(dir, BTRFS_IOC_WAIT_SYNC, &transaction) < 0)
+        return -errno;
+    return env_utimensat(dir, ".", NULL, 0); /* EROFS if the transaction was aborted */
 }
 
 void env_drop_pages(int fd, uint64_t offset, uint64_t bytes)

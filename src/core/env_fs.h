@@ -23,6 +23,10 @@ enum env_fs_kind env_fs_kind(int fd);
 /* Whether syncfs is known to write everything and to report every error. True in the simulator. */
 bool env_syncfs_is_reliable(int fd);
 
+/* Makes every finished change of names and attributes on the directory's file system durable. It
+ * blocks, and may set the directory's times. */
+must_check int env_commit_metadata(int dir);
+
 /* Drops the clean pages of a range; 0 bytes: up to the end. It blocks. The simulator has none. */
 void env_drop_pages(int fd, uint64_t offset, uint64_t bytes);
 

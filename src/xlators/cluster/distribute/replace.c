@@ -101,7 +101,8 @@ static int check_removal(struct call *call, const struct dht_entry *to)
                                       : check_sticky(call, to);
 }
 
-/* Where the file itself cannot be synced, a later change of its directory is. */
+/* Older bricks sync only a regular file's mark, or none. So a later change of its directory is
+ * synced too. */
 static int mark_durably(struct call *call, const struct dht_entry *from, const struct dht_entry *to,
                         const struct replace_mark *mark)
 {
@@ -110,7 +111,7 @@ static int mark_durably(struct call *call, const struct dht_entry *from, const s
     char name[LINKTO_SPARE_NAME_SIZE];
     const struct dht_entry spare = { .parent = to->parent, .name = dht_linkto_spare_name(name) };
 
-    int ret = mark_write(to->cached, &to->found.stat.gfid, mark, NULL, can_sync);
+    int ret = mark_write(to->cached, &to->found.stat.gfid, mark, NULL, to->cached->has_extensions);
     if (ret < 0 || can_sync)
         return ret;
     ret = dht_linkto_create(call, to->cached, &spare, &from->found.stat, from->cached);

@@ -10,6 +10,7 @@
 #include <jansson.h>
 
 #include "core/env.h"
+#include "core/env_fs.h"
 #include "graph/bypass.h"
 #include "graph/fop_call.h"
 #include "graph/own_files.h"
@@ -32,14 +33,12 @@ static void store_run(hop_fn *fn, struct job *job)
 
 /* --- readers ---------------------------------------------------------------------------------- */
 
-/* A reader may delete its copy of a file, so a power cut must not bring the file back. A disk that
- * has synced a later change has the removal too. */
+/* A reader may delete its copy of a file, so a power cut must not bring the file back. */
 static void removals_sync(struct changelog *log)
 {
     const uint64_t ended = log->removals_ended;
 
-    if (log->removals_synced != log->removals_begun + 1 &&
-        env_utimensat(log->store.dir, ".", NULL, 0) == 0 && env_fsync(log->store.dir, false) == 0)
+    if (log->removals_synced != log->removals_begun + 1 && env_commit_metadata(log->store.dir) == 0)
         log->removals_synced = ended + 1;
 }
 

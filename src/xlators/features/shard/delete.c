@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/write_flags.h"
 #include "xlators/features/shard/shard.h"
 
 #define PATH_KEY "glusterfs.gfid2path"
@@ -134,8 +135,9 @@ int shard_check_gone(struct shard_op *op, const gfid_t *gfid)
     return shard_is_gone(ret) ? 0 : ret < 0 ? ret : -EBUSY;
 }
 
-/* A file that a power cut brought back must find its blocks. Its directory is unknown, but a disk
- * that has synced a later change has the unlink too. -EBUSY: the file has come back already. */
+/* A file that a power cut brought back must find its blocks. Its directory is unknown, so all
+ * bricks commit their metadata. For those that ignore the key, the sync of a later change has to do.
+ * -EBUSY: the file has come back already. */
 static int removal_commit(struct shard_op *op, const gfid_t *gfid)
 {
     struct inode *dir;
@@ -145,10 +147,15 @@ static int removal_commit(struct shard_op *op, const gfid_t *gfid)
         ret = shard_dir_get(op, SHARD_BLOCKS, false, &dir);
     if (ret < 0)
         return ret == -ENOENT ? 0 : ret;
-    const struct setattr_args touch = { .inode = dir,
-                                        .stat.atime.sec = env_wallclock().tv_sec,
-                                        .valid = VALID_ATIME };
-    ret = shard_call(op, FOP_SETATTR, &touch, NULL);
+    AUTO(dict) xdata = dict_new();
+    const struct setattr_args touch = {
+        .inode = dir,
+        .stat.atime.sec = env_wallclock().tv_sec,
+        .valid = VALID_ATIME,
+        .xdata = xdata,
+    };
+    ret = xdata ? dict_set_int(xdata, SETATTR_SYNC_KEY, 1) : -ENOMEM;
+    ret = ret ?: shard_call(op, FOP_SETATTR, &touch, NULL);
     if (ret >= 0)
         ret = shard_dir_sync(op, dir);
     return ret < 0 ? ret : shard_check_gone(op, gfid);

@@ -178,16 +178,6 @@ static int change_attributes(struct change *change, struct iatt *ret_pre, struct
     return ret < 0 ? ret : stat_iatt(change->posix, change->node, change->object, ret_post);
 }
 
-/* A file system's journal is committed in order, so syncing a later change syncs the earlier. */
-static int commit_journal(const struct posix *posix)
-{
-    static const struct timespec now[2] = { { .tv_nsec = UTIME_NOW }, { .tv_nsec = UTIME_NOW } };
-    AUTO_FD dir = env_openat(posix->handle_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    int ret = dir < 0 ? dir : env_utimensat(dir, ".", now, 0);
-
-    return ret < 0 ? ret : env_fsync(dir, false);
-}
-
 static int setattr_work(struct posix *posix, struct call *call, const struct setattr_args *in,
                         struct setattr_reply *out)
 {
@@ -203,7 +193,7 @@ static int setattr_work(struct posix *posix, struct call *call, const struct set
     ret = change_attributes(&change, &out->prestat, &out->poststat, &out->xdata);
     if (ret < 0 || !dict_get(in->xdata, SETATTR_SYNC_KEY))
         return ret;
-    return geo_void_recheck(posix) ?: commit_journal(posix);
+    return geo_void_recheck(posix) ?: env_commit_metadata(posix->mortar_fd);
 }
 POSIX_HOP(setattr)
 
