@@ -8,7 +8,7 @@
 
 /* In the xdata of every change of a sharded file, from any client. */
 #define SHARD_WRITE_KEY "glusterfs.write-update-atomic"
-/* Beside it, unless the client is an older writer. */
+/* Beside it, and in an XATTROP that sets the size, unless the client is an older writer. */
 #define SHARD_REPEATS_KEY "mortar.repeats"
 #define OLDER_WRITERS_HOLD_NS (8 * NS_PER_S)
 

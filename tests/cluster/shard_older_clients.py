@@ -41,6 +41,11 @@ def extension_error(path):
     return 0
 
 
+def mount_release(clinic, volume):
+    with rolling_upgrade.programs_from(clinic.release):
+        return clinic.pool.mount(volume)
+
+
 def file_across_bricks(mount, bricks):
     """Returns the name of a file with its size on the first brick, and its block on the second."""
     while True:
@@ -92,23 +97,15 @@ def a_stalled_write_of_glusterfs_is_kept(test, clinic):
 
 
 def a_stalled_write_of_an_earlier_release_is_kept(test, clinic):
-    build = rolling_upgrade.build_release(test)
-    if not build:
-        test.skip("an earlier release needs the git history")
-        return
-
-    def mount_older(volume):
-        with rolling_upgrade.programs_from(build):
-            return clinic.pool.mount(volume)
-
-    check_stalled_write(test, clinic, mount_older)
+    if clinic.release:
+        check_stalled_write(test, clinic, lambda volume: mount_release(clinic, volume))
 
 
-def leave_unfinished(clinic, bricks, kind):
+def leave_unfinished(clinic, bricks, kind, offset=2 * BLOCK):
     """As after a power cut that has taken the size back. The volume ends stopped."""
     mount = clinic.pool.mount("v", kind)
     write_synced(mount.dir + "/file", 0, b"kept")
-    write_synced(mount.dir + "/file", 2 * BLOCK, b"unfinished")
+    write_synced(mount.dir + "/file", offset, b"unfinished")
     mount.umount()
     clinic.here.gluster("volume", "stop", "v")
     for base in (brick.dir + "/file" for brick in bricks):
@@ -165,9 +162,32 @@ def older_writers_are_forgotten_after_a_day(test, clinic):
     clinic.delete("v", mount)
 
 
-if __name__ == "__main__":
-    harness.main(lambda test: clinics.Clinic(test).run_cases([
+def a_truncate_of_an_earlier_release_hides_no_unfinished_write(test, clinic):
+    if not clinic.release:
+        return
+    leave_unfinished(clinic, clinic.create("v", "distribute 1", SHARDED).bricks, "ours", 20 * BLOCK)
+    clinic.here.gluster("volume", "start", "v")
+    older = mount_release(clinic, "v")
+    os.truncate(older.dir + "/file", 2)
+    ours = clinic.pool.mount("v")
+    os.truncate(ours.dir + "/file", 21 * BLOCK)
+    with open(ours.dir + "/file", "rb") as file:
+        test.equal(os.pread(file.fileno(), 10, 20 * BLOCK), bytes(10), "the skipped range")
+    clinic.delete("v", older, ours)
+
+
+def story(test):
+    clinic = clinics.Clinic(test)
+    clinic.release = rolling_upgrade.build_release(test)
+    if not clinic.release:
+        test.skip("the cases with an earlier release need the git history")
+    clinic.run_cases([
         a_stalled_write_of_glusterfs_is_kept, a_stalled_write_of_an_earlier_release_is_kept,
         one_brick_that_knows_is_enough, dispersed_bricks_know_older_writers,
         a_brick_that_glusterfs_has_served_assumes_older_writers,
-        older_writers_are_forgotten_after_a_day]), __doc__, clinics.add_arguments)
+        older_writers_are_forgotten_after_a_day,
+        a_truncate_of_an_earlier_release_hides_no_unfinished_write])
+
+
+if __name__ == "__main__":
+    harness.main(story, __doc__, clinics.add_arguments)

@@ -5,6 +5,7 @@ import glob
 import os
 import pathlib
 import shutil
+import time
 import uuid
 
 from sessions import backups, clinics, harness, sites
@@ -119,6 +120,26 @@ def an_incomplete_file_makes_room_for_its_successor(test, clinic):
     pair.end()
 
 
+def an_older_writer_does_not_stop_the_secondary(test, clinic):
+    pair = bare_pair(clinic, "older", ONE_BRICK, backups.SHARDED)
+    brick = pair.far_bricks[0]
+    pathlib.Path(pair.near, "image").write_bytes(b"kept")
+    pair.session.start().checkpoint()
+    pair.session.command("stop")
+    pair.site.server.gluster("volume", "stop", "older2")
+    with open(brick.dir + "/image", "ab") as base:
+        base.write(b"unfinished")
+    os.setxattr(brick.dir + "/.glusterfs/mortar", "trusted.mortar.older-writer",
+                int(time.time()).to_bytes(8, "big"))
+    pair.site.server.gluster("volume", "start", "older2")
+    os.truncate(pair.near + "/image", 3 * BLOCK)
+    pair.session.command("start")
+    pair.session.checkpoint()
+    test.require(clinics.await_true(lambda: not harness.errno_of(os.listdir, pair.far)), "it is up")
+    pair.check("the copy")
+    pair.end()
+
+
 def story(test):
     if not sites.is_possible():
         test.skip("needs openssh-server")
@@ -126,7 +147,8 @@ def story(test):
     clinic.site = sites.Site(clinic.pool)
     clinic.run_cases([a_file_that_is_created_again_gets_no_old_block,
                       a_vast_sparse_image_delays_nothing, a_change_inside_a_bad_block_replaces_it,
-                      an_incomplete_file_makes_room_for_its_successor])
+                      an_incomplete_file_makes_room_for_its_successor,
+                      an_older_writer_does_not_stop_the_secondary])
 
 
 if __name__ == "__main__":

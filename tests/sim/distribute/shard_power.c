@@ -292,7 +292,56 @@ static void keep_size(void *unused)
     is_busy = false;
 }
 
+static void truncate_after_power_cut(void *unused)
+{
+    static struct mount mount;
+    AUTO(fd) fd = NULL;
+
+    (void)unused;
+    volume_mount(&mount, "");
+    must(mount_create(&mount, "f", O_RDWR, &fd), "create");
+    write_records(&mount, fd);
+    must(mount_fsync(&mount, fd), "fsync");
+    env_sleep(5 * NS_PER_S);
+    for (unsigned i = 0; i < brick_count(); i++) {
+        sim_disk_sync(FIRST_BRICK + i);
+        sim_power_loss(FIRST_BRICK + i);
+    }
+    has_lost_power = true;
+    env_sleep(60 * NS_PER_S);
+    (void)!mount_fsync(&mount, fd); /* it may report the base file's attributes as lost */
+    must(resize(&mount, fd, cut_size), "truncate");
+    is_done = true;
+    is_busy = false;
+}
+
+static void fill_hole_and_die(void *unused)
+{
+    static struct mount mount;
+    AUTO(fd) fd = NULL;
+
+    (void)unused;
+    volume_mount(&mount, "");
+    must(mount_create(&mount, "f", O_RDWR, &fd), "create");
+    must(resize(&mount, fd, FILE_BYTES), "extend");
+    must(mount_write(&mount, fd, "far", 3, BLOCK_BYTES), "write");
+    is_busy = false;
+}
+
 /* --- checks --- */
+
+static void check_usage(void *unused)
+{
+    static struct mount mount;
+    struct iatt stat;
+
+    (void)unused;
+    volume_mount(&mount, "");
+    must(mount_lookup(&mount, "f", &stat), "find the file");
+    if (stat.blocks == 0)
+        wrong("a file with data seems to be one hole");
+    is_busy = false;
+}
 
 static void check_far(struct mount *mount, struct fd *fd, const char *expected)
 {
@@ -615,6 +664,19 @@ static void older_writers_data_stays_until_a_truncate(void)
         wrong("a refused extension has changed the size");
 }
 
+static void an_earlier_power_cut_fails_no_truncate(void)
+{
+    cut_size = RECORD_BYTES / 2;
+    run_client(truncate_after_power_cut);
+    run_client(check_file);
+}
+
+static void data_counts_after_its_writer_has_died(void)
+{
+    run_client(fill_hole_and_die);
+    run_client(check_usage);
+}
+
 static void story(void)
 {
     static void (*const scenarios[])(void) = {
@@ -629,6 +691,8 @@ static void story(void)
         fsync_notices_that_anothers_size_is_lost,
         extension_loses_no_older_write,
         older_writers_data_stays_until_a_truncate,
+        an_earlier_power_cut_fails_no_truncate,
+        data_counts_after_its_writer_has_died,
     };
 
     before_request = inject;

@@ -152,7 +152,8 @@ static struct iatt stat_locked(const struct shard_file *file)
     struct iatt stat = file->stat;
     const struct iatt_time *mtime = &file->mtime;
 
-    stat.blocks = (uint64_t)MAX((int64_t)stat.blocks + file->sectors_added, 0);
+    /* A crash can lose a part of the count, and tar takes 0 to mean that there is no data. */
+    stat.blocks = (uint64_t)MAX((int64_t)stat.blocks + file->sectors_added, 1);
     stat.blocks = MIN(stat.blocks, (stat.size + 511) / 512);
     if (mtime->sec)
         stat.mtime = *mtime;

@@ -101,6 +101,8 @@ int shard_older_writers_hold(struct shard_op *op)
 {
     const uint64_t now_ns = env_now_ns();
 
+    if (op->caller->pid == PID_GSYNCD) /* a secondary takes no other client's writes */
+        return 0;
     if (op->held_ns && now_ns < op->held_ns + RECHECK_NS)
         return 0;
     const int ret = shard_call(op, FOP_IPC, &(struct ipc_args){ .op = OLDER_WRITERS_HOLD }, NULL);

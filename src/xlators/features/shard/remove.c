@@ -140,6 +140,15 @@ static int remove_by_listing(struct shard_op *op, struct removal *removal)
     return ret < 0 ? ret : shard_check_all_reachable(op);
 }
 
+static int remove_all(struct shard_op *op, struct removal *removal, uint64_t last)
+{
+    const int ret = last < removal->first + PROBES_MAX ? remove_by_probing(op, removal, last)
+                                                       : remove_by_listing(op, removal);
+
+    /* A block that came back after a power loss would show old data, or never be freed. */
+    return ret < 0 || removal->removed == 0 ? ret : shard_dir_sync(op, removal->dir);
+}
+
 int shard_blocks_remove(struct shard_op *op, const gfid_t *gfid, uint64_t first, uint64_t last,
                         uint64_t *ret_sectors)
 {
@@ -160,9 +169,10 @@ int shard_blocks_remove(struct shard_op *op, const gfid_t *gfid, uint64_t first,
         return -ENOMEM;
     removal.xdata = xdata;
     removal.batch = batch;
-    ret = last < first + PROBES_MAX ? remove_by_probing(op, &removal, last)
-                                    : remove_by_listing(op, &removal);
+    ret = remove_all(op, &removal, last);
+    /* The sync reports once that a power cut may have undone any of this client's changes. */
+    if (ret == -EIO && removal.count == 0)
+        ret = remove_all(op, &removal, last);
     *ret_sectors = removal.sectors;
-    /* A block that came back after a power loss would show old data, or never be freed. */
-    return ret < 0 || removal.removed == 0 ? ret : shard_dir_sync(op, removal.dir);
+    return ret;
 }

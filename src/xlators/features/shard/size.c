@@ -18,7 +18,7 @@ enum {
 static int size_xattrop(struct shard_op *op, uint32_t type, struct shard_layout *layout)
 {
     AUTO(dict) dict = dict_new();
-    AUTO(dict) xdata = type == XATTROP_RAISE_AND_ADD ? dict_new() : NULL;
+    AUTO(dict) xdata = type == XATTROP_ADD64 ? NULL : dict_new();
     const struct xattrop_args in = {
         .inode = op->file->inode, .op = type, .dict = dict, .xdata = xdata
     };
@@ -28,6 +28,8 @@ static int size_xattrop(struct shard_op *op, uint32_t type, struct shard_layout 
     /* While a truncate is cutting, the size says where. A larger one would keep old data. */
     if (ret == 0 && type == XATTROP_RAISE_AND_ADD)
         ret = xdata ? dict_set_int(xdata, RAISE_GUARD_KEY, 1) : -ENOMEM;
+    if (ret == 0 && type == XATTROP_SET)
+        ret = xdata ? dict_set_int(xdata, SHARD_REPEATS_KEY, 1) : -ENOMEM;
     if (ret == 0)
         ret = type == XATTROP_SET ? shard_fenced(op, shard_call, FOP_XATTROP, &in, &out)
                                   : shard_call(op, FOP_XATTROP, &in, &out);

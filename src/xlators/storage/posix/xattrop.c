@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #include "fop/cluster_keys.h"
+#include "fop/older_writers.h"
+#include "fop/shard_names.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
@@ -122,6 +124,14 @@ static bool is_guarded(const struct operation *operation, const uint8_t *stored,
            bytes >= 16 && memcmp(stored + 8, zero, 8) != 0;
 }
 
+/* Release 0.2 sets a sharded file's last word to 0. It tells where unfinished writes may be. */
+static size_t kept_bytes(const struct operation *operation, const char *key, size_t bytes)
+{
+    const bool is_size = bytes == 4 * sizeof(uint64_t) && strcmp(key, SHARD_FILE_SIZE_KEY) == 0;
+
+    return is_size && !dict_get(operation->xdata, SHARD_REPEATS_KEY) ? sizeof(uint64_t) : 0;
+}
+
 static int operate(const struct operation *operation, const char *key, const uint8_t *asked,
                    size_t asked_bytes)
 {
@@ -137,7 +147,8 @@ static int operate(const struct operation *operation, const char *key, const uin
     uint8_t *before = stored + bytes;
     memcpy(before, stored, bytes);
     if (operation->type == GET_AND_SET) {
-        ret = store_result(operation, key, asked, bytes);
+        memcpy(stored, asked, bytes - kept_bytes(operation, key, bytes));
+        ret = store_result(operation, key, stored, bytes);
     } else {
         combine(operation->type, stored, asked, bytes);
         if (is_guarded(operation, before, bytes))
@@ -175,11 +186,12 @@ static int operate_all(struct operation *operation, struct dict **ret_dict)
     return ret;
 }
 
-/* Symlinks and devices cannot be opened for an fsync: the journal commits them with their index. */
-static int sync_values(struct node *node, const struct object *object, mode_t mode)
+/* Symlinks and devices cannot be opened for an fsync. */
+static int sync_values(const struct posix *posix, struct node *node, const struct object *object,
+                       mode_t mode)
 {
     if (!S_ISREG(mode) && !S_ISDIR(mode))
-        return 0;
+        return env_commit_metadata(posix->mortar_fd);
     if (S_ISREG(mode) && object->form == OBJECT_FD)
         return writeback_sync_metadata(node, object->at);
     AUTO_FD fd = object_open(object, O_RDONLY);
@@ -199,7 +211,7 @@ static int operate_and_reply(struct operation *operation, struct dict **ret_dict
     if (ret == 0)
         ret = stat_iatt(operation->posix, operation->node, operation->object, ret_stat);
     if (ret == 0 && dict_get(operation->xdata, DURABLE_KEY))
-        ret = sync_values(operation->node, operation->object, ret_stat->mode);
+        ret = sync_values(operation->posix, operation->node, operation->object, ret_stat->mode);
     if (ret == 0)
         ret = xattr_answer(operation->posix, operation->call, operation->node, operation->object,
                            operation->xdata, ret_xdata);
