@@ -27,7 +27,7 @@ enum bitrot_command {
 #define BITROT_KEEPS_END_KEY "keeps-end"
 /* In the xdata of a brick's own READ: return bad blocks too. Of a change: they stay bad. */
 #define BITROT_AS_STORED_KEY "mortar.bitrot-as-stored"
-/* Beside it: the change undoes such a one. */
+/* With that key: the change is a rollback, so bad blocks get their earlier checksums back. */
 #define BITROT_ROLLS_BACK_KEY "mortar.bitrot-rolls-back"
 
 /* In the xdata of a change to a fragment: its bad blocks cannot be rebuilt, so it may replace those

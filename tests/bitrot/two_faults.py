@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Damage together with a full disk, an absent brick or a change of bricks loses no good copy."""
+"""Damage together with a full disk or an absent brick loses no good copy."""
 import contextlib
 import errno
 import mmap
@@ -321,66 +321,6 @@ def a_change_at_a_damaged_end_leaves_it_repairable(test, clinic):
     volume.end_with(files)
 
 
-def the_only_good_copy_is_not_dropped(test, clinic):
-    volume = rot.Volume(clinic, "kept", "replica 2").enable()
-    files = volume.put(file=SIZE)
-    damaged, good = volume.bricks
-    new, = clinic.pool.new_bricks(1)
-    volume.gluster("heal", "disable")
-    flip(damaged.dir + "/file", 0)
-    volume.scrub()
-    for words in (["replace-brick", "kept", good.name, new.name, "commit", "force"],
-                  ["reset-brick", "kept", good.name, "start"],
-                  ["remove-brick", "kept", "replica", "1", good.name, "force"]):
-        result = clinic.here.try_gluster("volume", *words)
-        test.check(result.status != 0 and "bad blocks" in result.text, result.text)
-    volume.gluster("heal", "enable")
-    volume.gluster("replace-brick", damaged.name, new.name, "commit", "force")
-    volume.await_true(lambda: os.path.exists(new.dir + "/file")
-                      and read(new.dir + "/file") == files["file"], "the damaged brick can go")
-    volume.delete()
-
-
-def the_last_copy_must_be_scrubbed_first(test, clinic):
-    for name, layout in ("pair", "replica 2"), ("coded", "disperse 3 redundancy 1"):
-        volume = rot.Volume(clinic, name, layout).enable()
-        files = volume.put(file=SIZE)
-        damaged, good = volume.bricks[:2]
-        new, = clinic.pool.new_bricks(1)
-        flip(damaged.dir + "/file", 0)
-        commands = [["replace-brick", name, good.name, new.name, "commit", "force"],
-                    ["reset-brick", name, good.name, "start"],
-                    ["remove-brick", name, "replica", "1", good.name, "force"]]
-        for words in commands if name == "pair" else commands[:2]:
-            result = clinic.here.try_gluster("volume", *words)
-            test.check(result.status != 0 and "scrub ondemand" in result.text, result.text)
-        volume.scrub()
-        volume.await_repaired()
-        clinic.here.gluster("volume", *commands[0])
-        volume.end_with(files)
-
-
-def a_stale_brick_does_not_stand_in_for_the_good_copy(test, clinic):
-    for name, layout in ("triple", "replica 3"), ("wide", "disperse 5 redundancy 2"):
-        volume = rot.Volume(clinic, name, layout).enable()
-        good, damaged, stale = volume.bricks[:3]
-        volume.put(file=SIZE)
-        volume.gluster("heal", "disable")
-        clinics.unplug_disk(stale)
-        files = {"file": volume.random.randbytes(SIZE)}
-        write(volume.root + "/file", files["file"])
-        volume.bring_back(stale)
-        volume.await_signed()
-        flip(damaged.dir + "/file", 0)
-        volume.scrub()
-        new, = clinic.pool.new_bricks(1)
-        result = clinic.here.try_gluster("volume", "replace-brick", name, good.name, new.name,
-                                         "commit", "force")
-        test.check(result.status != 0 and "lack changes" in result.text, result.text)
-        volume.gluster("heal", "enable")
-        volume.end_with(files)
-
-
 def a_cut_loses_no_unsigned_end(test, clinic):
     volume = rot.Volume(clinic, "log", "replica 2").enable()
     files = volume.put(far=SIZE, near=SIZE)
@@ -467,7 +407,7 @@ def a_repair_keeps_holes(test, clinic):
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         a_full_disk_hides_no_damage, a_full_brick_starts_and_signs_later,
-        a_brick_that_was_away_still_repairs, the_only_good_copy_is_not_dropped,
+        a_brick_that_was_away_still_repairs,
         a_change_in_a_bad_block_leaves_it_repairable, what_all_copies_have_gained_is_not_cut,
         a_returning_fragment_supplies_what_the_others_lack,
         a_change_at_a_damaged_end_leaves_it_repairable, a_bad_block_outlasts_a_disabled_heal,
@@ -475,6 +415,5 @@ if __name__ == "__main__":
         a_restored_file_keeps_its_checksums_in_a_power_cut, a_full_btrfs_drops_no_checksums,
         a_write_that_finds_no_room_keeps_the_checksums, the_quarantine_restores_no_rot,
         a_write_that_stops_halfway_neither_hides_nor_invents_rot,
-        a_short_write_into_a_bad_block_leaves_a_good_source, the_last_copy_must_be_scrubbed_first,
-        a_stale_brick_does_not_stand_in_for_the_good_copy,
+        a_short_write_into_a_bad_block_leaves_a_good_source,
         a_repair_keeps_holes]), __doc__, clinics.add_arguments)

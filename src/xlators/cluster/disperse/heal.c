@@ -382,8 +382,10 @@ static void entry_check_fragments(struct crawl *crawl, struct heal *heal, int in
     if (is_decodable(disperse, current & ~listing->leaving) && survey_of(heal)->type == S_IFREG &&
         survey_dirty(survey_of(heal), DIRTY_RUNNING))
         current = current_under_lock(heal);
+    /* An outdated fragment can repair a block too. A directory stands for the files below it. */
+    const bool has_blocks = survey_of(heal)->type == S_IFREG || survey_of(heal)->type == S_IFDIR;
     if (!is_decodable(disperse, current & ~listing->leaving) ||
-        (survey_of(heal)->type == S_IFREG && (current & listing->leaving) &&
+        (has_blocks && (heal->present & listing->leaving) &&
          heal_rot_judge(listing->answer, current & ~listing->leaving, disperse->data_count)))
         heal_listing_add(listing, heal, "last-copy");
 }

@@ -29,7 +29,9 @@ static void entry_check_copies(struct crawl *crawl, struct heal *heal, int inspe
                           ((current & ~heal->present) |
                            marks_preferred(replicate_of(heal->cluster),
                                            &replica_job(heal)->changelog, type, sources)));
-        is_last_copy |= type == MARK_DATA && (sources & listing->leaving) && (staying & ~current) &&
+        /* An outdated copy can repair a block too. A directory stands for the files below it. */
+        is_last_copy |= type != MARK_METADATA && (heal->present & listing->leaving) &&
+                        (staying & ~current) &&
                         heal_rot_judge(listing->answer, staying & current, 1);
         is_last_copy |= (staying & ~current) &&
                         needs_all_current(replicate_of(heal->cluster), listing->request,
