@@ -136,7 +136,7 @@ int shard_check_gone(struct shard_op *op, const gfid_t *gfid)
 }
 
 /* A file that a power cut brought back must find its blocks. Its directory is unknown, so all
- * bricks commit their metadata. For those that ignore the key, the sync of a later change has to do.
+ * bricks commit their metadata. Those that ignore the key only sync a later change.
  * -EBUSY: the file has come back already. */
 static int removal_commit(struct shard_op *op, const gfid_t *gfid)
 {

@@ -356,8 +356,8 @@ void shard_fence_begin(struct shard_op *op, struct fd *fd) nowait;
 must_check int shard_fence_check(struct shard_op *op);
 /* Sets op->held_ns. -EBUSY: older writers may be at work, or a brick cannot tell. */
 must_check int shard_older_writers_hold(struct shard_op *op);
-/* Checks all of these, and the inode lock. Copies xdata for a request that gives -ETIME once the check is
- * too old. */
+/* Checks both, and the inode lock. Copies xdata for a request that gives -ETIME once the
+ * check is too old. */
 must_check int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned attempt,
                                  struct dict **ret_xdata);
 /* Sends a change so that it takes effect only while those locks hold. */

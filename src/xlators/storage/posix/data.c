@@ -559,7 +559,8 @@ static int space_change_open(struct space *space)
         return space->mode < 0 ? -EINVAL : -EBADF; /* as ftruncate(2), fallocate(2) */
     if (space->offset > INT64_MAX || space->size > INT64_MAX)
         return -EINVAL;
-    bool is_exclusive = dict_get(space->xdata, SHARD_WRITE_KEY) || migration_is_guarded(space->xdata);
+    bool is_exclusive = dict_get(space->xdata, SHARD_WRITE_KEY) ||
+                        migration_is_guarded(space->xdata);
     CHANGES_HELD((is_exclusive ? frwlock_write : frwlock_read), space->io.node);
     int ret = migration_guard(space->io.fd, space->xdata);
     if (ret < 0)
