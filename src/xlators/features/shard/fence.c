@@ -14,8 +14,6 @@
 #define VALID_NS NS_PER_S            /* also shorter than a closed connection's locks last */
 #define VALID_SLOW_NS (4 * NS_PER_S) /* after that has proved too short */
 
-static_assert(OLDER_WRITERS_HOLD_NS >= SHARD_FENCE_EXPIRY_NS, "a hold outlasts fenced changes");
-
 struct fence {                   /* the slot of an fd */
     _Atomic uint64_t checked_ns; /* when the latest successful check began */
 };

@@ -12,8 +12,7 @@
 
 #define SHARD_XATTR_PREFIX "trusted.glusterfs.shard."
 #define SHARD_BLOCK_SIZE_KEY SHARD_XATTR_PREFIX "block-size"
-#define SHARD_CHECK_NS NS_PER_S              /* how long a writer trusts the base file's state */
-#define SHARD_FENCE_EXPIRY_NS (8 * NS_PER_S) /* from a lock's end to the last change under it */
+#define SHARD_CHECK_NS NS_PER_S /* how long a writer trusts the base file's state */
 
 enum {
     SHARD_BLOCK_BYTES_MIN = 4 << 20,

@@ -69,6 +69,6 @@ int older_writers_hold(struct posix *posix)
     FLOCK(&state->mutex);
     if (state->known_until_ns > env_now_ns())
         return -EBUSY;
-    state->held_until_ns = env_now_ns() + OLDER_WRITERS_HOLD_NS;
+    state->held_until_ns = env_now_ns() + SHARD_FENCE_EXPIRY_NS;
     return 0;
 }
