@@ -65,6 +65,27 @@ int env_commit_metadata(int dir)
     return env_utimensat(dir, ".", NULL, 0); /* EROFS if the transaction was aborted */
 }
 
+ssize_t env_readv_rest(int fd, const struct iovec *iov, int count, uint64_t offset, size_t done,
+                       int env_flags)
+{
+    size_t start = 0;
+
+    for (int i = 0; i < count; start += iov[i++].iov_len) {
+        assert(done >= start);
+        while (done < start + iov[i].iov_len) {
+            const struct iovec rest = { (char *)iov[i].iov_base + (done - start),
+                                        start + iov[i].iov_len - done };
+            const ssize_t got = env_readv_file(fd, &rest, 1, offset + done, env_flags);
+            if (got == 0 || got == -EINVAL) /* O_DIRECT is unaligned only at the end of the file */
+                return (ssize_t)done;
+            if (got < 0)
+                return got;
+            done += (size_t)got;
+        }
+    }
+    return (ssize_t)done;
+}
+
 void env_drop_pages(int fd, uint64_t offset, uint64_t bytes)
 {
     if (env_kind() != ENV_SIM) /* it fails only for what has no pages */

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <sys/types.h>
+#include <sys/uio.h>
 
 #include "core/auto.h"
 
@@ -26,6 +27,11 @@ bool env_syncfs_is_reliable(int fd);
 /* Makes every finished change of names and attributes on the directory's file system durable. It
  * blocks, and may set the directory's times. */
 must_check int env_commit_metadata(int dir);
+
+/* A read also ends early before a sector that the disk cannot read. This continues one that has got
+ * `done` bytes, and returns the total at the end of the file or of iov, or the error. */
+must_check ssize_t env_readv_rest(int fd, const struct iovec *iov, int count, uint64_t offset,
+                                  size_t done, int env_flags);
 
 /* Drops the clean pages of a range; 0 bytes: up to the end. It blocks. The simulator has none. */
 void env_drop_pages(int fd, uint64_t offset, uint64_t bytes);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "core/env_fs.h"
 #include "graph/own_files.h"
 
 #define FOREIGN_XATTR "trusted.bit-rot.version"
@@ -21,9 +22,10 @@ int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *
         slots[0] = sums->value;
     if (sums->kind != SUMS_TABLE)
         return sums->kind == SUMS_INLINE && first == 0;
-    const ssize_t bytes = first < sums->length
-                              ? env_preadv(sums->fd, &iov, 1, sums_offset_of(first))
-                              : 0;
+    const uint64_t stored = MIN(sums->length - MIN(sums->length, first), count);
+    ssize_t bytes = stored ? env_preadv(sums->fd, &iov, 1, sums_offset_of(first)) : 0;
+    if (bytes > 0 && (size_t)bytes < stored * sizeof(*slots))
+        bytes = env_readv_rest(sums->fd, &iov, 1, sums_offset_of(first), (size_t)bytes, 0);
     for (unsigned i = 0; i < count; i++) {
         slots[i] = slot_of_stored(slots[i], first + i < sums->zeros_end);
         if (sums->is_void && slot_state(slots[i]) != SLOT_BAD)
@@ -32,7 +34,7 @@ int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *
             slot_state(slots[i]) < SLOT_SIGNED)
             slots[i] = SLOT_BAD;
     }
-    return (int)(bytes < 0 ? bytes : (ssize_t)MIN(sums->length - MIN(sums->length, first), count));
+    return (int)(bytes < 0 ? bytes : (ssize_t)stored);
 }
 
 uint64_t sums_skip(const struct sums *sums, uint64_t block)

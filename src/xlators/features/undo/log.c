@@ -9,6 +9,7 @@
 
 #include "core/env.h"
 #include "fop/fragments.h"
+#include "graph/own_files.h"
 
 enum {
     FIELDS = sizeof(struct undo_record) / sizeof(uint64_t),
@@ -52,7 +53,7 @@ int undo_log_append(int fd, uint64_t *end, struct undo_record record, const stru
 static int record_read(int fd, uint64_t position, uint64_t file_bytes, struct undo_record *record)
 {
     uint64_t words[FIELDS + 1];
-    const ssize_t bytes = env_preadv(fd, &(struct iovec){ words, sizeof(words) }, 1, position);
+    const ssize_t bytes = file_read_at(fd, words, sizeof(words), position);
 
     if (bytes != sizeof(words))
         return (int)MIN(bytes, 0);

@@ -132,7 +132,9 @@ static int read_leased(struct remote *remote, const struct call *call, const str
         return -E2BIG;
     ssize_t bytes = env_readv_file(lease->fd, payload->iov, (int)payload->segs, in->offset,
                                    env_flags_of(lease));
-    if (bytes < 0 || lease_io_stat(lease, &out->stat) < 0) {
+    /* After a read that has ended early, the brick finds out why. */
+    if (bytes < 0 || lease_io_stat(lease, &out->stat) < 0 ||
+        ((uint64_t)bytes < in->size && in->offset + (uint64_t)bytes < out->stat.size)) {
         payload_fini(payload);
         return -EIO;
     }

@@ -118,17 +118,34 @@ static int stat_after(struct posix *posix, const struct io *io, struct iatt *ret
 }
 
 /* --- READ ------------------------------------------------------------------------------------- */
+/* Clients take a short read for the end of the file, so it must be that. */
+static ssize_t read_and_stat(struct posix *posix, const struct io *io, uint64_t offset,
+                             struct readv_reply *out)
+{
+    const struct payload *to = &out->payload;
+    const int flags = io->is_direct ? ENV_DIRECT : 0;
+    ssize_t bytes = env_readv_file(io->fd, to->iov, (int)to->segs, offset, flags);
+
+    if (bytes < 0)
+        return bytes;
+    const uint64_t end = offset + (uint64_t)bytes;
+    int ret = recall_shared(io->node, end, &out->stat) ? 0 : stat_after(posix, io, &out->stat);
+    if (ret < 0 || (size_t)bytes == to->bytes || end >= out->stat.size)
+        return ret ?: bytes;
+    bytes = env_readv_rest(io->fd, to->iov, (int)to->segs, offset, (size_t)bytes, flags);
+    return bytes < 0 ? bytes : stat_after(posix, io, &out->stat) ?: bytes;
+}
+
 static ssize_t read_bytes(struct posix *posix, const struct io *io, const struct readv_args *in,
-                          const struct payload *to)
+                          struct readv_reply *out)
 {
     IO buffered = {};
 
-    ssize_t ret = env_readv_file(io->fd, to->iov, (int)to->segs, in->offset,
-                                 io->is_direct ? ENV_DIRECT : 0);
-    if (!needs_page_cache(io, ret, in->offset, to->bytes))
+    ssize_t ret = read_and_stat(posix, io, in->offset, out);
+    if (!needs_page_cache(io, ret, in->offset, out->payload.bytes))
         return ret;
     ret = io_begin(posix, in->fd, buffered_flags(in->flags), &buffered);
-    return ret < 0 ? ret : env_readv_file(buffered.fd, to->iov, (int)to->segs, in->offset, 0);
+    return ret < 0 ? ret : read_and_stat(posix, &buffered, in->offset, out);
 }
 
 int brick_readv(struct xlator *xl, struct call *call, const struct readv_args *in,
@@ -148,14 +165,10 @@ int brick_readv(struct xlator *xl, struct call *call, const struct readv_args *i
     ret = payload_alloc(&out->payload, size);
     if (ret < 0)
         return ret;
-    ssize_t bytes = read_bytes(posix, &io, in, &out->payload);
+    ssize_t bytes = read_bytes(posix, &io, in, out);
     if (bytes < 0)
         return (int)bytes;
     payload_truncate(&out->payload, (uint32_t)bytes);
-    if (!recall_shared(io.node, in->offset + (uint64_t)bytes, &out->stat))
-        ret = stat_after(posix, &io, &out->stat);
-    if (ret < 0)
-        return ret;
     if (call->times)
         mdata_touch(posix, io.node, call, in->xdata, TIMES_ATIME);
     out->eof = (uint64_t)bytes < size || in->offset + (uint64_t)bytes >= out->stat.size;
@@ -802,6 +815,8 @@ static int rchecksum_work(struct posix *posix, struct call *call, const struct r
     struct iovec iov = { bytes, in->size };
     writeback_drop_doubted(io.node, io.fd, in->offset, in->size);
     ssize_t count = env_preadv(io.fd, &iov, 1, in->offset);
+    if (count > 0)
+        count = env_readv_rest(io.fd, &iov, 1, in->offset, (size_t)count, 0);
     if (count < 0)
         return (int)count;
     if (dict_get(in->xdata, BLOCK_SUMS_KEY))
