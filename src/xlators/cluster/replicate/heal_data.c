@@ -25,7 +25,8 @@ struct copy {
     struct heal *heal;
     const struct heal_verdict *verdict;
     unsigned source;
-    brick_set sinks; /* the sinks that hold data */
+    brick_set sinks;  /* the sinks that hold data */
+    brick_set spares; /* the other bricks with the source's data */
     uint64_t size;
     uint32_t read_bytes;
     bool is_sparse, sinks_were_empty;
@@ -33,6 +34,18 @@ struct copy {
     unsigned pages;  /* in the window */
     bool differs[WINDOW / PAGE];
 };
+
+/* Whether the brick's marks are still those on which the verdict rests. */
+static bool is_still_current(const struct copy *copy, unsigned brick)
+{
+    const struct heal_marks *then = &copy->verdict->marks,
+                            *now = &replica_job(copy->heal)->marks[MARK_DATA];
+
+    for_each_brick(i, copy->heal->present)
+        if (now->pending[i][brick] != then->pending[i][brick] || now->dirty[i] < then->dirty[i])
+            return false;
+    return now->dirty[brick] - then->dirty[brick] < DIRTY_DEMOTED;
+}
 
 /* Finds the next run of differing pages from *first on. Returns its length, 0 at the end. */
 static unsigned run_next(const struct copy *copy, unsigned *first, unsigned count_max)
@@ -174,15 +187,34 @@ static int segment_store(const struct copy *copy, uint64_t offset, char *data, u
     return ret;
 }
 
+/* Under the lock. If the source's disk cannot read it, a brick that needs no heal may.
+ * *ret_brick has the reply. */
+static int range_read(const struct copy *copy, uint64_t offset, uint32_t bytes, unsigned *ret_brick)
+{
+    struct heal *heal = copy->heal;
+    const struct readv_args args = { .fd = heal->fd, .offset = offset, .size = bytes };
+    const int ret = heal_call(heal, BRICK_BIT(copy->source), FOP_READV, &args);
+
+    *ret_brick = copy->source;
+    for_each_brick(i, ret == -EIO || ret == -EREMOTEIO ? copy->spares : 0) {
+        if (is_still_current(copy, i) && heal_call(heal, BRICK_BIT(i), FOP_READV, &args) == 0 &&
+            heal_reply(heal, i)->readv.payload.bytes == bytes) {
+            *ret_brick = i;
+            return 0;
+        }
+    }
+    return ret;
+}
+
 static int range_copy(const struct copy *copy, uint64_t offset, uint64_t end)
 {
     struct heal *heal = copy->heal;
     int ret = 0;
 
     while (offset < end && ret == 0) {
-        ret = heal_send(heal, BRICK_BIT(copy->source), FOP_READV, readv, .fd = heal->fd,
-                        .offset = offset, .size = (uint32_t)MIN(end - offset, copy->read_bytes));
-        const struct payload *data = &heal_reply(heal, copy->source)->readv.payload;
+        unsigned brick;
+        ret = range_read(copy, offset, (uint32_t)MIN(end - offset, copy->read_bytes), &brick);
+        const struct payload *data = &heal_reply(heal, brick)->readv.payload;
         if (data->bytes == 0) /* a client has truncated the file */
             break;
         for (uint32_t i = 0; i < data->segs && ret == 0; i++) {
@@ -260,19 +292,13 @@ static int range_heal(const struct copy *copy, uint64_t offset, uint64_t end)
 static int lock_and_recheck(const struct copy *copy, struct heal_lock *lock)
 {
     struct heal *heal = copy->heal;
-    const struct heal_marks *then = &copy->verdict->marks,
-                            *now = &replica_job(heal)->marks[MARK_DATA];
     int ret = heal_lock(lock);
 
     if (ret == 0)
         ret = heal_inspect_all(heal);
     if (ret < 0)
         return ret;
-    for_each_brick(i, heal->present)
-        if (now->pending[i][copy->source] != then->pending[i][copy->source] ||
-            now->dirty[i] < then->dirty[i])
-            return -EAGAIN;
-    return now->dirty[copy->source] - then->dirty[copy->source] >= DIRTY_DEMOTED ? -EAGAIN : 0;
+    return is_still_current(copy, copy->source) ? 0 : -EAGAIN;
 }
 
 static int window_heal(struct copy *copy)
@@ -320,6 +346,7 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
         .verdict = verdict,
         .source = verdict->source,
         .sinks = verdict->sinks & ~replica_job(heal)->arbiter,
+        .spares = heal->cluster->data_bricks & ~verdict->sinks & ~BRICK_BIT(verdict->source),
         .size = stat->size,
         .read_bytes = stat->size > LARGE_FILE ? BUF_BYTES_MAX : SMALL_FILE,
         .is_sparse = stat->blocks * 512 < stat->size,
