@@ -121,8 +121,10 @@ const char *heal_rot_obstacle(struct heal *root, brick_set staying, unsigned nee
     brick_set damaged = 0, unscrubbed = 0;
 
     for_each_brick(i, staying) {
-        if (heal_send(root, BRICK_BIT(i), FOP_IPC, ipc, .op = BITROT_LIST) < 0)
-            continue; /* it has no bitrot detection */
+        const int ret = heal_send(root, BRICK_BIT(i), FOP_IPC, ipc, .op = BITROT_LIST);
+        unscrubbed |= ret < 0 && heal_repairs_bitrot(root) ? BRICK_BIT(i) : 0;
+        if (ret < 0)
+            continue;
         const struct dict *reply = heal_reply(root, i)->ipc.xdata;
         const struct dict_value *list = dict_get(reply, BITROT_BLOCKS_KEY);
         damaged |= list && list->bytes > 0 ? BRICK_BIT(i) : 0;

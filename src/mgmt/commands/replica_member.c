@@ -11,6 +11,7 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/data/bitrot.h"
 #include "mgmt/heal_service.h"
 
 enum {
@@ -164,7 +165,8 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
         return refuse(change,
                       "Without this brick, bad blocks of the others could not be repaired, and "
                       "no scrub has checked all their files within a day. Run 'gluster volume "
-                      "bitrot %s scrub ondemand', and try again when it has ended.",
+                      "bitrot %s scrub ondemand', and try again when it has ended. If a scrub "
+                      "cannot read a file, the log of that brick names it.",
                       change->name);
     if (strcmp(obstacle, "restored") == 0)
         return refuse(change,
@@ -316,7 +318,12 @@ int member_check_resettable(struct change *change, unsigned index)
     json_auto_t *ids = json_pack("[o]", heal_brick_id(change->volume, index));
     json_auto_t *reply = ids ? copies_ask(change, ids, 0, DEPARTURE_REPLACE, false) : NULL;
     const char *obstacle = command_text(reply, "obstacle", "");
+    const bool checks_rot = change->volume->status == VOLUME_STARTED &&
+                            volume_has(change->volume, BITROT_OPTION);
 
+    if (checks_rot && command_number(reply, "ret", -1) != 0)
+        return refuse(change, "Cannot check for bad blocks. %s",
+                      command_text(reply, "message", "Try again."));
     if (!command_truth(reply, "is-connected"))
         return 0;
     /* The first check spares writers the restriction of the second, if it is refused anyway. */
@@ -324,7 +331,8 @@ int member_check_resettable(struct change *change, unsigned index)
         return copies_check(change, ids, DEPARTURE_REPLACE, true)
                    ?: member_check_dispensable(change, ids, DEPARTURE_REPLACE);
     return strcmp(obstacle, "incomplete") == 0 || strcmp(obstacle, "rotten") == 0 ||
-                   strcmp(obstacle, "unscrubbed") == 0
+                   strcmp(obstacle, "unscrubbed") == 0 ||
+                   (checks_rot && strcmp(obstacle, "unverified") == 0)
                ? obstacle_refuse(change, obstacle)
                : 0;
 }

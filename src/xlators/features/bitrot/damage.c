@@ -16,18 +16,28 @@ static uint64_t with_state(uint64_t slot, enum slot_state state)
     return (slot & ~(uint64_t)SLOT_STATE_MASK) | state;
 }
 
-/* After a restart, a read or a scrub notes an unfiled one again. */
-void damage_note(struct bitrot *bitrot, const gfid_t *gfid)
+/* Durably, because a scrub that has found it counts after a power cut. */
+static int index_add(const struct bitrot *bitrot, const gfid_t *gfid)
 {
     char name[UUID_TEXT_SIZE];
     AUTO_FD fd = env_openat(bitrot->bad_dir, gfid_format(gfid, name),
-                            O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+                            O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+
+    return fd == -EEXIST ? 0 : fd < 0 ? fd : env_fsync(bitrot->bad_dir, false);
+}
+
+/* An unfiled one does not outlive the process, so another scrub is needed. */
+void damage_note(struct bitrot *bitrot, const gfid_t *gfid)
+{
+    const int ret = index_add(bitrot, gfid);
 
     HOLD(&bitrot->mutex);
     void *unfiled = map_get(&bitrot->unfiled, gfid, sizeof(*gfid));
-    if (fd >= 0 && unfiled)
+    if (ret == 0 && unfiled)
         map_remove(&bitrot->unfiled, unfiled);
-    gfid_t *added = fd < 0 && bitrot->unfiled.count < UNFILED_MAX
+    if (ret < 0)
+        bitrot->progress.doubted_s = wallclock_ns() / NS_PER_S;
+    gfid_t *added = ret < 0 && bitrot->unfiled.count < UNFILED_MAX
                         ? map_put(&bitrot->unfiled, gfid, sizeof(*gfid))
                         : NULL;
     if (added)

@@ -25,7 +25,8 @@ struct pass {
     uint64_t next; /* block */
     struct chunk chunk;
     bool has_foreign, has_signed, is_unfinished;
-    int sign_error; /* a scrub checks the rest all the same */
+    bool is_unreadable; /* in a block without a checksum */
+    int sign_error;     /* a scrub checks the rest all the same */
     int ret;
 };
 
@@ -198,9 +199,20 @@ static int chunk_mark(struct bitrot *bitrot, struct backing *backing, void *arg)
     return ret < 0 || count == 0 ? MIN(ret, 0) : sums_put(backing, pass->chunk.first, count, slots);
 }
 
+/* A read of several blocks fails as a whole, and without the lock also if the file grows. */
+static uint64_t block_hash_again(struct pass *pass, const struct backing *backing, uint64_t block)
+{
+    struct chunk one = { .fd = backing->fd, .first = block, .wanted = 1 };
+
+    chunk_hash(&one);
+    pass->is_unreadable |= !one.found[0];
+    return one.found[0];
+}
+
 static int chunk_commit(struct bitrot *bitrot, struct backing *backing, void *arg)
 {
-    const struct chunk *chunk = &((struct pass *)arg)->chunk;
+    struct pass *pass = arg;
+    const struct chunk *chunk = &pass->chunk;
     uint64_t slots[CHUNK_BLOCKS];
     const int count = sums_get(backing->sums, chunk->first, CHUNK_BLOCKS, slots);
 
@@ -208,8 +220,10 @@ static int chunk_commit(struct bitrot *bitrot, struct backing *backing, void *ar
     if (count <= 0 || backing->sums->kind != SUMS_TABLE)
         return MIN(count, 0);
     for (int i = 0; i < count; i++)
-        if (slots[i] == SLOT_SETTLING && chunk->found[i])
-            slots[i] = chunk->found[i];
+        if (slots[i] == SLOT_SETTLING && (chunk->wanted >> i & 1))
+            slots[i] = chunk->found[i]
+                           ?: block_hash_again(pass, backing, chunk->first + (uint64_t)i)
+                           ?: SLOT_SETTLING;
     return sums_put(backing, chunk->first, (unsigned)count, slots);
 }
 
@@ -348,5 +362,5 @@ int file_pass(struct bitrot *bitrot, const gfid_t *gfid, unsigned flags)
         return -ECANCELED;
     if (ret == 0 && fd >= 0)
         ret = chunks_pass(&pass);
-    return ret ?: pass.is_unfinished;
+    return ret ?: pass.is_unreadable ? -EREMOTEIO : pass.is_unfinished;
 }

@@ -1,0 +1,169 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A sector that the disk cannot read is never taken for a hole, the end of a file or good data, and
+no fault makes a brick forget it. btrfs gives such errors for bytes that were changed in its image."""
+import errno
+import mmap
+import os
+import pathlib
+import signal
+
+import rot
+from rot import flip, read, write
+
+import clinic as clinics
+import cluster
+import harness
+
+NEEDLE, BEFORE, AFTER = b"this sector will be unreadable", 300000, 3000000
+FIRST_READS = {"cluster.read-subvolume-index": "0"}
+
+
+class Disk:
+    def __init__(self, clinic, name, mkfs=("mkfs.btrfs",), options="loop,commit=3000"):
+        self.test, self.options = clinic.test, options
+        self.image, self.dir = self.test.fresh_dir(name) + "/image", f"{clinic.here.dir}/{name}"
+        self.brick = cluster.Brick(clinic.here, self.dir + "/brick")
+        os.mkdir(self.dir)
+        self.test.run(["truncate", "--size=300M", self.image])
+        self.test.run([*mkfs, "-q", self.image])
+        self.mount()
+
+    def mount(self):
+        self.test.run(["mount", "-o", self.options, self.image, self.dir])
+
+    def spoil(self):
+        cluster.unmount_disk(self.test, self.dir)
+        with open(self.image, "r+b") as file, mmap.mmap(file.fileno(), 0) as image:
+            while (offset := image.find(NEEDLE)) >= 0:
+                image[offset] ^= 1
+        self.mount()
+
+
+def spoiled_volume(clinic, name, replicas, options=None):
+    """Returns it and the contents of its file, which the first brick cannot read in one place."""
+    disk = Disk(clinic, name)
+    volume = rot.Volume(clinic, name, f"replica {replicas}" if replicas > 1 else "distribute 1",
+                        options, [disk.brick, *clinic.pool.new_bricks(replicas - 1)])
+    data = volume.random.randbytes(BEFORE) + NEEDLE + volume.random.randbytes(AFTER)
+    write(volume.root + "/file", data)
+    volume.mount.umount()
+    volume.gluster("stop")
+    disk.spoil()
+    volume.gluster("start")
+    volume.mount.mount()
+    clinic.test.equal(harness.errno_of(pathlib.Path(disk.brick.dir, "file").read_bytes), errno.EIO,
+                      "the disk's own answer")
+    return volume, data
+
+
+def try_replacing(volume, brick):
+    new, = volume.clinic.pool.new_bricks(1)
+    return new, volume.clinic.here.try_gluster("volume", "replace-brick", volume.name, brick.name,
+                                               new.name, "commit", "force")
+
+
+def another_replica_is_read(test, clinic):
+    for sharded in "off", "on":
+        volume, data = spoiled_volume(clinic, "read-" + sharded, 3,
+                                      {**FIRST_READS, "features.shard": sharded})
+        test.check(pathlib.Path(volume.root, "file").read_bytes() == data, f"shards are {sharded}")
+        volume.delete()
+
+
+def the_only_copy_gives_an_error(test, clinic):
+    for sharded in "off", "on":
+        volume, _ = spoiled_volume(clinic, "alone-" + sharded, 1, {"features.shard": sharded})
+        for where in clinic.pool.client, clinic.here:
+            mount = clinic.pool.mount(volume.name, on=where)
+            result = where.run(["cp", mount.dir + "/file", "/dev/null"], ok=None)
+            test.check("Input/output error" in result.text, f"on {where.name}: {result.text}")
+            mount.umount()
+        volume.delete()
+
+
+def a_new_brick_is_filled_from_the_other_source(test, clinic):
+    volume, data = spoiled_volume(clinic, "filled", 3, FIRST_READS)
+    new, result = try_replacing(volume, volume.bricks[2])
+    test.require(result.status == 0, result.text)
+    volume.await_true(lambda: volume.gluster("heal", "info").count("entries: 0") == 3
+                      and os.path.exists(new.dir + "/file"), "it heals")
+    test.check(read(new.dir + "/file") == data, "the new copy")
+    volume.delete()
+
+
+def a_scrub_does_not_vouch_for_what_it_cannot_sign(test, clinic):
+    volume, data = spoiled_volume(clinic, "unsigned", 2)
+    spoiled, good = volume.bricks
+    volume.enable().scrub()
+    test.equal(volume.count("Number of Skipped files"), 1, "skipped files")
+    result = try_replacing(volume, good)[1]
+    test.check(result.status != 0 and "cannot read a file" in result.text, result.text)
+    result = try_replacing(volume, spoiled)[1]
+    test.check(result.status == 0, result.text)
+    volume.end_with({"file": data})
+
+
+def rotten_pair(clinic, disk, name):
+    volume = rot.Volume(clinic, name, "replica 2", {"storage.reserve": "0"},
+                        [disk.brick, *clinic.pool.new_bricks(1)]).enable()
+    volume.put(file=BEFORE)
+    volume.gluster("heal", "disable")
+    volume.mount.umount()
+    flip(disk.brick.dir + "/file", 0)
+    clinic.test.run(["sync", "-f", disk.dir])
+    return volume
+
+
+def check_good_brick_stays(volume):
+    result = try_replacing(volume, volume.bricks[1])[1]
+    volume.test.check(result.status != 0 and "bad blocks" in result.text, result.text)
+    volume.clinic.delete(volume.name)
+
+
+def a_power_cut_erases_no_finding(test, clinic):
+    disk = Disk(clinic, "cut")
+    volume = rotten_pair(clinic, disk, "cut")
+    volume.scrub()
+    test.run(["cp", disk.image, disk.image + ".cut"])
+    volume.gluster("stop")
+    cluster.unmount_disk(test, disk.dir)
+    disk.image += ".cut"
+    disk.mount()
+    volume.gluster("start")
+    test.equal(volume.count("Error count"), 1, "damaged files")
+    clinic.delete(volume.name)
+
+
+def a_finding_without_an_inode_outlasts_a_restart(_test, clinic):
+    disk = Disk(clinic, "inodes", ("mkfs.ext4", "-N", "1000"), "loop")
+    volume = rotten_pair(clinic, disk, "inodes")
+    number = 0
+    while not harness.errno_of(os.mknod, f"{disk.dir}/{number}"):
+        number += 1
+    volume.scrub()
+    volume.gluster("stop")
+    for unused in range(number):
+        os.unlink(f"{disk.dir}/{unused}")
+    volume.gluster("start")
+    check_good_brick_stays(volume)
+
+
+def no_brick_is_reset_without_an_answer(test, clinic):
+    volume = rot.Volume(clinic, "silent", "replica 2").enable()
+    volume.put(file=BEFORE)
+    daemon, = clinic.here.pids("shd/silent")
+    os.kill(daemon, signal.SIGSTOP)
+    result = clinic.here.try_gluster("volume", "reset-brick", "silent", volume.bricks[0].name,
+                                     "start")
+    os.kill(daemon, signal.SIGCONT)
+    test.check(result.status != 0 and "Cannot check" in result.text, result.text)
+    volume.delete()
+
+
+if __name__ == "__main__":
+    harness.main(lambda test: clinics.Clinic(test).run_cases([
+        another_replica_is_read, the_only_copy_gives_an_error,
+        a_new_brick_is_filled_from_the_other_source, a_scrub_does_not_vouch_for_what_it_cannot_sign,
+        a_power_cut_erases_no_finding, a_finding_without_an_inode_outlasts_a_restart,
+        no_brick_is_reset_without_an_answer]), __doc__, clinics.add_arguments)
