@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A sector that the disk cannot read is never taken for a hole, the end of a file or good data, and
-no fault makes a brick forget it. btrfs gives such errors for bytes that were changed in its image."""
+no fault makes a brick forget it. btrfs gives such errors for bytes changed in its image."""
 import errno
 import mmap
 import os
