@@ -88,7 +88,7 @@ static void job_complete_leased(struct ring_job *ring_job)
     job->ret = ring_job->io.result;
     if (deed->op == FOP_WRITEV)
         lease_io_note_write(job->lease);
-    bool is_done = leased_end(job->file, deed, job->ret) &&
+    bool is_done = leased_end(job->file, job->lease, deed, job->ret) &&
                    lease_io_stat_cheaply(job->lease, &deed->post) == 0;
     held_lease_unref(TAKE(job->lease));
     if (is_done) {

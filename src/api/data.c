@@ -197,7 +197,8 @@ static long write_chunk(struct file *file, struct call *call, struct deed *deed,
     return ret;
 }
 
-/* Up to the first chunk that is not whole. A failure counts when nothing was read before. */
+/* Up to the first chunk that is not whole. A failure always counts, because programs take a
+ * short read for the end of the file. */
 static long read_all(struct file *file, struct call *call, struct deed *deed, struct cursor cursor)
 {
     uint64_t done = 0;
@@ -205,9 +206,9 @@ static long read_all(struct file *file, struct call *call, struct deed *deed, st
     while (cursor.left > 0) {
         uint64_t wanted = MIN(cursor.left, (uint64_t)CHUNK_BYTES_MAX);
         long ret = chunk_do(file, call, deed, &cursor, done, read_chunk);
-        if (ret < 0 && done == 0)
+        if (ret < 0)
             return ret;
-        done += (uint64_t)MAX(ret, 0);
+        done += (uint64_t)ret;
         if (ret < (long)wanted)
             break;
     }
@@ -309,9 +310,7 @@ static long transfer_in_pieces(struct file *file, struct call *call, struct deed
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
     deed->is_at_end = deed->offset + pipeline.end >= deed->post.size;
-    if (pipeline.error && (deed->op == FOP_WRITEV || pipeline.end == 0))
-        return pipeline.error;
-    return (long)pipeline.end;
+    return pipeline.error ?: (long)pipeline.end;
 }
 
 /* An append must stay in order, and a synchronous write would sync once for each piece. */

@@ -39,9 +39,20 @@ struct held_lease *leased_begin(const struct file *file, const struct call *call
     return TAKE(lease);
 }
 
-bool leased_end(struct file *file, const struct deed *deed, long result)
+/* A read also ends early before a sector that the disk cannot read. */
+static bool ends_file(const struct held_lease *lease, const struct deed *deed, long bytes)
 {
-    if (result < 0 || (deed->op == FOP_WRITEV && (uint64_t)result != bytes_of(deed)))
+    struct stat st;
+
+    return deed->op == FOP_READV &&
+           (bytes == 0 || (env_fstat_timeless(lease->fd, &st) == 0 &&
+                           deed->offset + (uint64_t)bytes >= (uint64_t)st.st_size));
+}
+
+bool leased_end(struct file *file, const struct held_lease *lease, const struct deed *deed,
+                long result)
+{
+    if (result < 0 || ((uint64_t)result != bytes_of(deed) && !ends_file(lease, deed, result)))
         return false;
     atomic_store_explicit(&file->offset, deed->offset + (uint64_t)result, memory_order_relaxed);
     return true;
@@ -57,5 +68,5 @@ bool leased_transfer(struct file *file, const struct call *call, const struct de
         *ret_bytes = env_pwritev(lease->fd, deed->iov, deed->iov_count, deed->offset, 0);
     else
         *ret_bytes = env_preadv(lease->fd, deed->iov, deed->iov_count, deed->offset);
-    return leased_end(file, deed, *ret_bytes);
+    return leased_end(file, lease, deed, *ret_bytes);
 }

@@ -13,7 +13,8 @@
 struct held_lease *leased_begin(const struct file *file, const struct call *call,
                                 const struct deed *deed);
 /* Takes the system call's result. false: the transfer has to be repeated through the graph. */
-must_check bool leased_end(struct file *file, const struct deed *deed, long result) nowait;
+must_check bool leased_end(struct file *file, const struct held_lease *lease,
+                           const struct deed *deed, long result) nowait;
 /* Both, with the system call on this thread. Does not fill in the attributes. */
 must_check bool leased_transfer(struct file *file, const struct call *call, const struct deed *deed,
                                 long *ret_bytes);
