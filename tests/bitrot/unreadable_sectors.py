@@ -7,6 +7,7 @@ import mmap
 import os
 import pathlib
 import signal
+import sys
 
 import rot
 from rot import flip, read, write
@@ -17,6 +18,18 @@ import harness
 
 NEEDLE, BEFORE, AFTER = b"this sector will be unreadable", 300000, 3000000
 FIRST_READS = {"cluster.read-subvolume-index": "0"}
+CHAOS_DIR = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "chaos")
+LIBRARY_READER = """
+import os, sys
+folder, volume, log, piece = sys.argv[1:]
+sys.path[1:1] = [folder, folder + "/../lib", folder + "/../gfapi"]
+import access
+library, offset = access.Gfapi(volume, log, "s1"), 0
+file = library.open("file", os.O_RDONLY)
+while (count := len(library.pread(file, int(piece), offset))) == int(piece):
+    offset += count
+print("ends at", offset + count)
+"""
 
 
 class Disk:
@@ -32,20 +45,20 @@ class Disk:
     def mount(self):
         self.test.run(["mount", "-o", self.options, self.image, self.dir])
 
-    def spoil(self):
+    def spoil(self, needle=NEEDLE):
         cluster.unmount_disk(self.test, self.dir)
         with open(self.image, "r+b") as file, mmap.mmap(file.fileno(), 0) as image:
-            while (offset := image.find(NEEDLE)) >= 0:
+            while (offset := image.find(needle)) >= 0:
                 image[offset] ^= 1
         self.mount()
 
 
-def spoiled_volume(clinic, name, replicas, options=None):
+def spoiled_volume(clinic, name, replicas, options=None, before=BEFORE):
     """Returns it and the contents of its file, which the first brick cannot read in one place."""
     disk = Disk(clinic, name)
     volume = rot.Volume(clinic, name, f"replica {replicas}" if replicas > 1 else "distribute 1",
                         options, [disk.brick, *clinic.pool.new_bricks(replicas - 1)])
-    data = volume.random.randbytes(BEFORE) + NEEDLE + volume.random.randbytes(AFTER)
+    data = volume.random.randbytes(before) + NEEDLE + volume.random.randbytes(AFTER)
     write(volume.root + "/file", data)
     volume.mount.umount()
     volume.gluster("stop")
@@ -82,8 +95,44 @@ def the_only_copy_gives_an_error(test, clinic):
         volume.delete()
 
 
+def read_by_library(volume, piece):
+    """On the brick's host, where libgfapi reads the disk itself."""
+    return volume.clinic.here.run(
+        [sys.executable, "-c", LIBRARY_READER, CHAOS_DIR, volume.name,
+         volume.test.fresh_dir("reader") + "/log", str(piece)], ok=None).text
+
+
+def libgfapi_ends_no_file_early(test, clinic):
+    for replicas in 1, 3:
+        volume, data = spoiled_volume(clinic, f"library-{replicas}", replicas, FIRST_READS,
+                                      5 * BEFORE)
+        for piece in 65536, 1 << 22:
+            text = read_by_library(volume, piece)
+            test.check(f"ends at {len(data)}" in text if replicas > 1 else "Errno 5" in text, text)
+        volume.delete()
+
+
+def a_new_brick_is_filled_from_two_damaged_sources(test, clinic):
+    disks = [Disk(clinic, name) for name in ("first", "second")]
+    volume = rot.Volume(clinic, "both", "replica 3", None,
+                        [*(disk.brick for disk in disks), *clinic.pool.new_bricks(1)])
+    needles = NEEDLE, NEEDLE.upper()
+    data = b"".join(volume.random.randbytes(BEFORE) + needle for needle in needles) + bytes(AFTER)
+    write(volume.root + "/file", data)
+    volume.mount.umount()
+    volume.gluster("stop")
+    for disk, needle in zip(disks, needles):
+        disk.spoil(needle)
+    volume.gluster("start")
+    volume.mount.mount()
+    check_new_brick_is_filled(test, volume, data)
+
+
 def a_new_brick_is_filled_from_the_other_source(test, clinic):
-    volume, data = spoiled_volume(clinic, "filled", 3, FIRST_READS)
+    check_new_brick_is_filled(test, *spoiled_volume(clinic, "filled", 3, FIRST_READS))
+
+
+def check_new_brick_is_filled(test, volume, data):
     new, result = try_replacing(volume, volume.bricks[2])
     test.require(result.status == 0, result.text)
     volume.await_true(lambda: volume.gluster("heal", "info").count("entries: 0") == 3
@@ -164,6 +213,7 @@ def no_brick_is_reset_without_an_answer(test, clinic):
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         another_replica_is_read, the_only_copy_gives_an_error,
+        libgfapi_ends_no_file_early, a_new_brick_is_filled_from_two_damaged_sources,
         a_new_brick_is_filled_from_the_other_source, a_scrub_does_not_vouch_for_what_it_cannot_sign,
         a_power_cut_erases_no_finding, a_finding_without_an_inode_outlasts_a_restart,
         no_brick_is_reset_without_an_answer]), __doc__, clinics.add_arguments)

@@ -196,7 +196,7 @@ static int range_read(const struct copy *copy, uint64_t offset, uint32_t bytes, 
     const int ret = heal_call(heal, BRICK_BIT(copy->source), FOP_READV, &args);
 
     *ret_brick = copy->source;
-    for_each_brick(i, ret == -EIO || ret == -EREMOTEIO ? copy->spares : 0) {
+    for_each_brick(i, ret == -EREMOTEIO ? copy->spares : 0) {
         if (is_still_current(copy, i) && heal_call(heal, BRICK_BIT(i), FOP_READV, &args) == 0 &&
             heal_reply(heal, i)->readv.payload.bytes == bytes) {
             *ret_brick = i;
@@ -209,11 +209,17 @@ static int range_read(const struct copy *copy, uint64_t offset, uint32_t bytes, 
 static int range_copy(const struct copy *copy, uint64_t offset, uint64_t end)
 {
     struct heal *heal = copy->heal;
+    uint32_t step = copy->read_bytes;
     int ret = 0;
 
     while (offset < end && ret == 0) {
         unsigned brick;
-        ret = range_read(copy, offset, (uint32_t)MIN(end - offset, copy->read_bytes), &brick);
+        ret = range_read(copy, offset, (uint32_t)MIN(end - offset, step), &brick);
+        if (ret == -EREMOTEIO && copy->spares && step > PAGE) { /* each may lack other sectors */
+            step = PAGE;
+            ret = 0;
+            continue;
+        }
         const struct payload *data = &heal_reply(heal, brick)->readv.payload;
         if (data->bytes == 0) /* a client has truncated the file */
             break;
