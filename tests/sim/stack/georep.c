@@ -5,6 +5,7 @@
 
 #include "disks.h"
 #include "georep/agent.h"
+#include "georep/files.h"
 #include "georep/sync.h"
 #include "graph/own_files.h"
 #include "survey.h"
@@ -14,6 +15,7 @@ enum {
     ROUND_MS = 700,
     CATCH_UP_S = 400,
     POLL_NS = 100000,
+    PAGE_BYTES = 4096,
 };
 
 static const gfid_t primary_id = { { 1 } };
@@ -175,11 +177,56 @@ static void volumes_compare(void *arg)
     }
 }
 
+/* Whether a copy of that file would cut the secondary's, or put a page of zeros over its data. */
+static bool would_erase(const gfid_t *gfid)
+{
+    AUTO(fd) here = geo_file_of(primary, gfid);
+    AUTO(fd) there = geo_file_of(secondary, gfid);
+    AUTO_FREE char *ours = malloc(PAGE_BYTES);
+    AUTO_FREE char *theirs = malloc(PAGE_BYTES);
+
+    for (uint64_t at = 0;; at += PAGE_BYTES) {
+        const int kept = geo_file_read(there, secondary, at, theirs, PAGE_BYTES);
+        if (kept <= 0)
+            return false;
+        const int left = geo_file_read(here, primary, at, ours, PAGE_BYTES);
+        if (left < 0)
+            return false;
+        if (left < kept || (is_zeros(ours, (size_t)kept) && !is_zeros(theirs, (size_t)kept)))
+            return true;
+    }
+}
+
+/* A hold lists the sharded files of which the secondary may have the only whole copy. */
+static void failures_excuse(void *ret_are_excused)
+{
+    const struct failure *failure;
+    struct map gfids = map_of(0);
+    bool are_excused = tree_has(primary, "features/shard");
+    void *gfid;
+
+    map_each(&session.failures, failure) {
+        const struct tree_entry *entry = map_key(&session.failures, failure);
+        are_excused &= failure->error == -EPERM && !*entry->name;
+        map_put(&gfids, &entry->parent, sizeof(gfid_t));
+    }
+    map_each(&gfids, gfid)
+        are_excused = are_excused && would_erase(map_key(&gfids, gfid));
+    map_clear(&gfids, NULL);
+    *(bool *)ret_are_excused = are_excused;
+}
+
 void georep_await_checkpoint(void)
 {
     const int64_t checkpoint_s = env_wallclock().tv_sec;
+    bool is_excused = false;
 
     for (unsigned i = 0; session.clean_s <= checkpoint_s; i++) {
+        if (i == CATCH_UP_S && session.holds_deletes && !allows_deletes_s &&
+            session.synced_s > checkpoint_s)
+            host_call(MANAGER, failures_excuse, &is_excused);
+        if (is_excused)
+            return;
         if (i == CATCH_UP_S)
             wrong("geo-replication does not catch up: %zu failures", session.failures.count);
         sleep_ms(1000);
