@@ -13,10 +13,11 @@ import time
 import uuid
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
-                 for folder in ("lib", "health", "safety")]
+                 for folder in ("lib", "health", "safety", "bitrot")]
 import clinic as clinics
 import harness
 import rolling_upgrade
+import rot
 
 BLOCK, PAGE = 4 << 20, 4096
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB",
@@ -24,18 +25,9 @@ SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB",
 SIZE_XATTR, TIME_XATTR = "trusted.glusterfs.shard.file-size", "trusted.mortar.older-writer"
 
 
-def write_synced(path, offset, data):
-    fd = os.open(path, os.O_WRONLY | os.O_CREAT)
-    try:
-        os.pwrite(fd, data, offset)
-        os.fsync(fd)
-    finally:
-        os.close(fd)
-
-
 def extension_error(path):
     try:
-        write_synced(path, 3 * BLOCK, b"far")
+        rot.write(path, b"far", 3 * BLOCK)
     except OSError as error:
         return error.errno
     return 0
@@ -50,7 +42,7 @@ def file_across_bricks(mount, bricks):
     """Returns the name of a file with its size on the first brick, and its block on the second."""
     while True:
         name = uuid.uuid4().hex
-        write_synced(f"{mount.dir}/{name}", BLOCK, b"a" * PAGE)
+        rot.write(f"{mount.dir}/{name}", b"a" * PAGE, BLOCK)
         for base in glob.glob(f"{bricks[0].dir}/{name}"):
             gfid = uuid.UUID(bytes=os.getxattr(base, "trusted.gfid"))
             if os.path.exists(block := f"{bricks[1].dir}/.shard/{gfid}.1"):
@@ -104,8 +96,8 @@ def a_stalled_write_of_an_earlier_release_is_kept(test, clinic):
 def leave_unfinished(clinic, bricks, kind, offset=2 * BLOCK):
     """As after a power cut that has taken the size back. The volume ends stopped."""
     mount = clinic.pool.mount("v", kind)
-    write_synced(mount.dir + "/file", 0, b"kept")
-    write_synced(mount.dir + "/file", offset, b"unfinished")
+    rot.write(mount.dir + "/file", b"kept", 0)
+    rot.write(mount.dir + "/file", b"unfinished", offset)
     mount.umount()
     clinic.here.gluster("volume", "stop", "v")
     for base in (brick.dir + "/file" for brick in bricks):
