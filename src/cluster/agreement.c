@@ -41,17 +41,12 @@ int agreement_begin(const struct cluster_view *view, unsigned brick, const struc
     return ret;
 }
 
-static bool is_same_time(struct iatt_time a, struct iatt_time b)
-{
-    return a.sec == b.sec && a.nsec == b.nsec;
-}
-
 /* A directory's size and number of links depend on the brick's file system. */
 static bool is_same_stat(const struct iatt *a, const struct iatt *b, bool has_data)
 {
     return gfid_equal(&a->gfid, &b->gfid) && a->mode == b->mode && a->uid == b->uid &&
-           a->gid == b->gid && is_same_time(a->mtime, b->mtime) &&
-           is_same_time(a->ctime, b->ctime) &&
+           a->gid == b->gid && iatt_time_compare(a->mtime, b->mtime) == 0 &&
+           iatt_time_compare(a->ctime, b->ctime) == 0 &&
            (S_ISDIR(a->mode) || (a->nlink == b->nlink && (!has_data || a->size == b->size)));
 }
 

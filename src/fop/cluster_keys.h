@@ -2,6 +2,10 @@
 /* xdata keys that cluster translators send to bricks. GlusterFS bricks ignore "mortar." keys. */
 #pragma once
 
+/* The xattrs with which replicas blame each other, and the one that blames nobody. */
+#define MARKS_PREFIX "trusted.afr."
+#define MARKS_DIRTY_XATTR MARKS_PREFIX "dirty"
+
 /* XATTROP: the new values and their index entries are on disk before the reply. FSYNC: it is meant
  * for the metadata. If either fails, so does the file's next FSYNC without this key. */
 #define DURABLE_KEY "mortar.durable"

@@ -21,6 +21,13 @@ struct iatt_time {
     uint32_t nsec;
 };
 
+/* Negative if a is earlier, 0 if they are equal. */
+static inline int iatt_time_compare(struct iatt_time a, struct iatt_time b)
+{
+    return a.sec != b.sec ? (a.sec > b.sec) - (a.sec < b.sec)
+                          : (a.nsec > b.nsec) - (a.nsec < b.nsec);
+}
+
 struct iatt {
     gfid_t gfid;
     uint64_t flags; /* enum iatt_flags */

@@ -17,6 +17,20 @@ enum {
     SHARD_BLOCK_MODE = 0600,
 };
 
+/* The big-endian 64-bit words of SHARD_FILE_SIZE_KEY. */
+enum {
+    SHARD_WORD_SIZE = 0,
+    SHARD_WORD_CUT = 1,
+    SHARD_WORD_SECTORS = 2,
+    SHARD_WORD_REACH = 3,
+    SHARD_WORDS = 4
+};
+
+enum { /* in SHARD_WORD_CUT */
+    SHARD_TRUNCATING = 1,
+    SHARD_CLEARING = 2,
+};
+
 static inline bool gfid_is(const gfid_t *gfid, const char *text)
 {
     gfid_t wanted;

@@ -10,11 +10,11 @@
 
 #include "core/env.h"
 #include "core/uuid.h"
+#include "fop/cluster_keys.h"
 #include "fop/standing.h"
 #include "graph/brick_contents.h"
 #include "mgmt/store_dir.h"
 
-#define PREFIX "trusted.afr."
 #define INFIX "-client-"
 
 struct renaming {
@@ -37,9 +37,9 @@ static int mark_rename(const char *path, const char *name, const char *volume)
     char renamed[XATTR_NAME_MAX + 1];
     uint32_t counters[3];
 
-    if (strncmp(name, PREFIX, strlen(PREFIX)) != 0 || !marks_suffix(name))
+    if (strncmp(name, MARKS_PREFIX, strlen(MARKS_PREFIX)) != 0 || !marks_suffix(name))
         return 0;
-    if (snprintf(renamed, sizeof(renamed), PREFIX "%s%s", volume, marks_suffix(name)) >
+    if (snprintf(renamed, sizeof(renamed), MARKS_PREFIX "%s%s", volume, marks_suffix(name)) >
         XATTR_NAME_MAX)
         return -ENAMETOOLONG;
     if (strcmp(renamed, name) == 0)
@@ -119,7 +119,7 @@ static int mark_has(const char *path, const char *id, uint32_t bits)
     char name[XATTR_NAME_MAX + 1];
     uint32_t counters[3] = { 0 };
 
-    snprintf(name, sizeof(name), PREFIX "%s", id);
+    snprintf(name, sizeof(name), MARKS_PREFIX "%s", id);
     const ssize_t bytes = env_getxattr(path, name, counters, sizeof(counters), true);
     if (bytes < 0)
         return bytes == -ENODATA ? 0 : (int)bytes;

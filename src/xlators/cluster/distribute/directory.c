@@ -18,7 +18,7 @@ void dir_view_fini(struct dir_view *view)
 
 static void keep_later(struct iatt_time *time, struct iatt_time other)
 {
-    if (other.sec > time->sec || (other.sec == time->sec && other.nsec > time->nsec))
+    if (iatt_time_compare(other, *time) > 0)
         *time = other;
 }
 

@@ -6,11 +6,6 @@
 
 #define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
 
-static int time_compare(struct iatt_time a, struct iatt_time b)
-{
-    return a.sec != b.sec ? COMPARE(a.sec, b.sec) : COMPARE(a.nsec, b.nsec);
-}
-
 /* Old GlusterFS clients accuse every brick before a write, so a brick that accuses itself is
  * merely dirty. */
 static brick_set credible(const struct heal *heal, const struct heal_marks *marks)
@@ -78,8 +73,8 @@ static int policy_compare(enum heal_policy policy, const struct iatt *a, const s
 {
     if (policy == POLICY_SIZE)
         return S_ISREG(a->mode) && S_ISREG(b->mode) ? COMPARE(a->size, b->size) : 0;
-    return policy == POLICY_CTIME ? time_compare(a->ctime, b->ctime)
-                                  : time_compare(a->mtime, b->mtime);
+    return policy == POLICY_CTIME ? iatt_time_compare(a->ctime, b->ctime)
+                                  : iatt_time_compare(a->mtime, b->mtime);
 }
 
 static bool is_same_version(const struct iatt *a, const struct iatt *b)
@@ -160,7 +155,7 @@ static bool is_better(const struct heal *heal, enum mark_kind type, unsigned a, 
         gfid_is_root(&of_a->gfid)
             ? COMPARE(dict_count(heal_xattrs(heal, a)), dict_count(heal_xattrs(heal, b)))
             : 0,
-        may_differ ? time_compare(of_a->ctime, of_b->ctime) : 0,
+        may_differ ? iatt_time_compare(of_a->ctime, of_b->ctime) : 0,
         COMPARE(heal->local >> a & 1, heal->local >> b & 1),
     };
 

@@ -30,7 +30,7 @@ unsigned names_newest(const struct fanout *fan, brick_set holders)
     for_each_brick(i, holders) {
         struct iatt_time a = fan->leg[i].reply.lookup.stat.ctime;
         struct iatt_time b = fan->leg[best].reply.lookup.stat.ctime;
-        if (a.sec > b.sec || (a.sec == b.sec && a.nsec > b.nsec))
+        if (iatt_time_compare(a, b) > 0)
             best = i;
     }
     return best;

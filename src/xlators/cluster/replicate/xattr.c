@@ -2,15 +2,15 @@
 /* Extended attributes: the changelog is hidden and protected, and some virtual attributes combine
  * the values of all bricks. */
 
+#include "fop/cluster_keys.h"
 #include "xlators/cluster/replicate/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 
-#define CHANGELOG_PREFIX "trusted.afr."
 #define CHOICE_KEY SPLIT_BRAIN_PREFIX "choice"
 #define CHOICE_TIMEOUT_KEY SPLIT_BRAIN_PREFIX "choice-timeout"
 static bool is_changelog(const char *name)
 {
-    return name && strncmp(name, CHANGELOG_PREFIX, strlen(CHANGELOG_PREFIX)) == 0;
+    return name && strncmp(name, MARKS_PREFIX, strlen(MARKS_PREFIX)) == 0;
 }
 
 static const char *find_changelog(const struct dict *dict)

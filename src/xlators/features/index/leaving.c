@@ -9,9 +9,8 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "fop/cluster_keys.h"
 #include "xlators/features/index/index.h"
-
-#define MARK_PREFIX "trusted.afr."
 
 enum {
     LEAVING_S_MAX = 3600
@@ -70,8 +69,8 @@ bool leaving_refuses(struct index *index, const struct dict *deltas)
         return false;
     HOLD(&index->leaving_mutex);
     for (uint32_t i = 0; (key = dict_at(deltas, i, &delta)); i++)
-        if (watch_is_pending(index, key) && strncmp(key, MARK_PREFIX, strlen(MARK_PREFIX)) == 0 &&
-            raises_counter(delta) && !is_listed(index->leaving, key + strlen(MARK_PREFIX)))
+        if (watch_is_pending(index, key) && strncmp(key, MARKS_PREFIX, strlen(MARKS_PREFIX)) == 0 &&
+            raises_counter(delta) && !is_listed(index->leaving, key + strlen(MARKS_PREFIX)))
             return true;
     return false;
 }

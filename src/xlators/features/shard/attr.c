@@ -6,19 +6,6 @@
 
 #include "xlators/features/shard/shard.h"
 
-enum {
-    WORD_SIZE = 0,
-    WORD_IS_CUTTING = 1,
-    WORD_SECTORS = 2,
-    WORD_REACH = 3,
-    WORDS = 4
-};
-
-enum { /* in WORD_IS_CUTTING */
-    TRUNCATING = 1,
-    CLEARING = 2,
-};
-
 static int words_read(const struct dict *xattrs, const char *key, uint64_t *words, size_t bytes)
 {
     const struct dict_value *value = dict_get(xattrs, key);
@@ -31,17 +18,19 @@ static int words_read(const struct dict *xattrs, const char *key, uint64_t *word
 
 int shard_size_read(const struct dict *xattrs, struct shard_layout *layout)
 {
-    uint64_t words[WORDS];
+    uint64_t words[SHARD_WORDS];
 
     if (words_read(xattrs, SHARD_FILE_SIZE_KEY, words, sizeof(words)) < 0 ||
-        be64toh(words[WORD_SIZE]) > INT64_MAX)
+        be64toh(words[SHARD_WORD_SIZE]) > INT64_MAX)
         return -EIO;
-    int64_t sectors = (int64_t)be64toh(words[WORD_SECTORS]); /* a sum of deltas can undershoot */
-    layout->size = be64toh(words[WORD_SIZE]);
+    int64_t sectors = (int64_t)be64toh(
+        words[SHARD_WORD_SECTORS]); /* a sum of deltas can undershoot */
+    layout->size = be64toh(words[SHARD_WORD_SIZE]);
     layout->sectors = (uint64_t)MAX(sectors, 0);
-    layout->reach = MIN(be64toh(words[WORD_REACH]), (uint64_t)INT64_MAX);
-    layout->is_cutting = words[WORD_IS_CUTTING] != 0;
-    layout->is_clearing = layout->is_cutting && !(be64toh(words[WORD_IS_CUTTING]) & TRUNCATING);
+    layout->reach = MIN(be64toh(words[SHARD_WORD_REACH]), (uint64_t)INT64_MAX);
+    layout->is_cutting = words[SHARD_WORD_CUT] != 0;
+    layout->is_clearing = layout->is_cutting &&
+                          !(be64toh(words[SHARD_WORD_CUT]) & SHARD_TRUNCATING);
     return 0;
 }
 
@@ -61,12 +50,12 @@ int shard_layout_read(const struct dict *xattrs, struct shard_layout *ret_layout
 
 int shard_size_write(struct dict *xattrs, const struct shard_layout *layout)
 {
-    const uint64_t cut = layout->is_clearing ? CLEARING : TRUNCATING;
-    const uint64_t words[WORDS] = {
-        [WORD_SIZE] = htobe64(layout->size),
-        [WORD_IS_CUTTING] = htobe64(layout->is_cutting ? cut : 0),
-        [WORD_SECTORS] = htobe64(layout->sectors),
-        [WORD_REACH] = htobe64(layout->reach),
+    const uint64_t cut = layout->is_clearing ? SHARD_CLEARING : SHARD_TRUNCATING;
+    const uint64_t words[SHARD_WORDS] = {
+        [SHARD_WORD_SIZE] = htobe64(layout->size),
+        [SHARD_WORD_CUT] = htobe64(layout->is_cutting ? cut : 0),
+        [SHARD_WORD_SECTORS] = htobe64(layout->sectors),
+        [SHARD_WORD_REACH] = htobe64(layout->reach),
     };
 
     return xattrs ? dict_set_bytes(xattrs, SHARD_FILE_SIZE_KEY, words, sizeof(words)) : -ENOMEM;
@@ -74,10 +63,10 @@ int shard_size_write(struct dict *xattrs, const struct shard_layout *layout)
 
 int shard_clearing_mask_write(struct dict *xattrs)
 {
-    uint64_t words[WORDS];
+    uint64_t words[SHARD_WORDS];
 
     memset(words, 0xff, sizeof(words));
-    words[WORD_IS_CUTTING] = htobe64(TRUNCATING);
+    words[SHARD_WORD_CUT] = htobe64(SHARD_TRUNCATING);
     return xattrs ? dict_set_bytes(xattrs, SHARD_FILE_SIZE_KEY, words, sizeof(words)) : -ENOMEM;
 }
 
@@ -94,7 +83,7 @@ struct dict *shard_layout_request(const struct dict *xdata)
     AUTO(dict) request = dict_copy(xdata);
 
     if (!request || dict_set_uint(request, SHARD_BLOCK_SIZE_KEY, sizeof(uint64_t)) < 0 ||
-        dict_set_uint(request, SHARD_FILE_SIZE_KEY, WORDS * sizeof(uint64_t)) < 0)
+        dict_set_uint(request, SHARD_FILE_SIZE_KEY, SHARD_WORDS * sizeof(uint64_t)) < 0)
         return NULL;
     dict_remove(request, "glusterfs.content"); /* it would be the first block only */
     return TAKE(request);

@@ -14,8 +14,6 @@
 #include "fop/cluster_keys.h"
 #include "graph/fop_call.h"
 
-#define PENDING_PREFIX "trusted.afr."
-
 enum {
     PENDING_WORDS = 3,
     ADD_ARRAY = 0
@@ -36,8 +34,8 @@ static uint32_t word_at(const struct dict_value *value, size_t index)
 
 static bool is_blamed(const char *key, const struct dict *stored, const struct dict *deltas)
 {
-    if (strncmp(key, PENDING_PREFIX, strlen(PENDING_PREFIX)) != 0 ||
-        strcmp(key, PENDING_PREFIX "dirty") == 0)
+    if (strncmp(key, MARKS_PREFIX, strlen(MARKS_PREFIX)) != 0 ||
+        strcmp(key, MARKS_PREFIX "dirty") == 0)
         return false;
     for (size_t i = 0; i < PENDING_WORDS; i++)
         if (word_at(dict_get(stored, key), i) + word_at(dict_get(deltas, key), i) != 0)

@@ -10,12 +10,12 @@
 #pragma once
 
 #include "fop/cache_lease.h"
+#include "fop/cluster_keys.h"
 #include "graph/cache_policy.h"
 #include "graph/footprint.h"
 #include "xlators/protocol/client/cache.h"
 #include "xlators/protocol/client/cache_store.h"
 
-#define MARKS_PREFIX "trusted.afr."
 #define ACL_XATTR "system.posix_acl_access"
 
 enum {

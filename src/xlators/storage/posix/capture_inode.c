@@ -8,8 +8,7 @@
 #include <stdlib.h>
 
 #include "core/env_clone.h"
-
-#define MARK_PREFIX "trusted.afr."
+#include "fop/cluster_keys.h"
 
 enum {
     CHUNK_BYTES = 16 << 20,
@@ -129,7 +128,7 @@ static int index_add(const struct new_brick *brick, const char *kind, const gfid
 static int mark_note(const struct new_brick *brick, const gfid_t *gfid, bool is_dir,
                      const char *name, char *value, size_t bytes)
 {
-    const bool is_replicas = strncmp(name, MARK_PREFIX, strlen(MARK_PREFIX)) == 0;
+    const bool is_replicas = strncmp(name, MARKS_PREFIX, strlen(MARKS_PREFIX)) == 0;
     uint32_t counters[COUNTERS];
     size_t zeros = 0;
 
@@ -139,7 +138,7 @@ static int mark_note(const struct new_brick *brick, const gfid_t *gfid, bool is_
         zeros++;
     if (zeros == bytes)
         return 0;
-    if (strcmp(name, MARK_PREFIX "dirty") == 0)
+    if (strcmp(name, MARKS_PREFIX "dirty") == 0)
         return index_add(brick, "dirty", gfid);
     if (is_replicas && is_dir && bytes == sizeof(counters)) {
         memcpy(counters, value, bytes);
