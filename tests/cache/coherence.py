@@ -92,6 +92,17 @@ def changes_of_a_glusterfs_client_show_at_once(test, volume):
     test.equal(changer.stale_reads(views, test.number(60, 1000)), [], "stale reads")
 
 
+def a_renaming_client_sees_the_directory_times_that_others_see(test, volume):
+    mine, theirs = volume.mount().path / "d", volume.mount().path / "d"
+    mine.mkdir()
+    (mine / "0").touch()
+    for number in range(test.number(10, 200)):
+        mine.stat()
+        (mine / str(number)).rename(mine / str(number + 1))
+        seen = [(status.st_mtime_ns, status.st_ctime_ns) for status in (mine.stat(), theirs.stat())]
+        test.equal(seen[0], seen[1], "the times")
+
+
 def names_in_the_kernel_are_recalled(test, volume):
     """The kernel keeps no names of a directory that has just changed, so use new ones."""
     first, second = volume.mount(), volume.mount()
@@ -278,6 +289,7 @@ def close_to_open_holds_without_leases(test, volume):
 support.main([
     changes_show_at_once_in_every_frontend,
     changes_of_a_glusterfs_client_show_at_once,
+    a_renaming_client_sees_the_directory_times_that_others_see,
     names_in_the_kernel_are_recalled,
     changes_show_in_the_middle_of_a_listing,
     append_by_name_follows_a_log_rotation,

@@ -741,7 +741,10 @@ static int move_stats(struct move *move, struct rename_reply *out)
     struct object moved = object_at(move->to.dir->fd, move->in->newname);
 
     parent_touch(move->posix, &move->from, move->call, move->in->xdata, &out->postoldparent);
-    parent_touch(move->posix, &move->to, move->call, move->in->xdata, &out->postnewparent);
+    if (move->to.node == move->from.node) /* a second stamp would move the times on again */
+        out->postnewparent = out->postoldparent;
+    else
+        parent_touch(move->posix, &move->to, move->call, move->in->xdata, &out->postnewparent);
     if (!move->old.node)
         return 0;
     mdata_touch(move->posix, move->old.node, move->call, move->in->xdata, TIMES_CTIME);
