@@ -117,6 +117,13 @@ int brick_is_unused(int root)
     return ret != 0 ? MIN(ret, 0) : env_fgetxattr(root, "trusted.gfid", NULL, 0) == -ENODATA;
 }
 
+int brick_has_only_root(int root)
+{
+    const int ret = brick_has_contents(root);
+
+    return ret != 0 ? MIN(ret, 0) : exists(root, STORE "/00/00/" ROOT_HANDLE);
+}
+
 int brick_has_lost_blocks(int root)
 {
     int ret = exists(root, SHARD_DIR_NAME);

@@ -15,6 +15,8 @@ must_check int brick_has_names(int root);
 must_check int brick_has_contents(int root);
 /* glusterd has prepared it for a volume, and it has never been started. */
 must_check int brick_is_unused(int root);
+/* It has run, and has neither names nor handles other than the root's. */
+must_check int brick_has_only_root(int root);
 /* It has no directory for the blocks of sharded files, and is a new disk or used to have one. */
 must_check int brick_has_lost_blocks(int root);
 /* Its names were deleted, but not its handles. */

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "fop/cluster_keys.h"
 #include "graph/brick_contents.h"
 
 #define STORE ".glusterfs"
@@ -17,7 +18,6 @@
 #define DRAFT_PATH FOLDER "/standing.new"
 #define PLACE_PATH FOLDER "/place"
 #define HISTORY_PATH FOLDER "/history"
-#define DIRTY_XATTR "trusted.afr.dirty"
 
 enum {
     FILE_BYTES = 256, /* fixed, so that it can be overwritten on a full disk */
@@ -185,7 +185,7 @@ static int has_foreign_blame(int fd, const char *prefix)
     uint8_t value[sizeof(zeros)];
 
     for (ssize_t at = 0; at < bytes; at += (ssize_t)strlen(names + at) + 1)
-        if (strncmp(names + at, "trusted.afr.", strlen("trusted.afr.")) == 0 &&
+        if (strncmp(names + at, MARKS_PREFIX, strlen(MARKS_PREFIX)) == 0 &&
             strstr(names + at, "-client-") && strncmp(names + at, prefix, strlen(prefix)) != 0 &&
             env_fgetxattr(fd, names + at, value, sizeof(value)) == sizeof(value) &&
             memcmp(value, zeros, sizeof(value)) != 0)
@@ -233,7 +233,7 @@ int standing_check_blame(int root, const char *volume_name)
 static int root_demote(int root)
 {
     const uint32_t counters[] = { 0, htobe32(DIRTY_DEMOTED), htobe32(DIRTY_DEMOTED) };
-    int ret = env_fsetxattr(root, DIRTY_XATTR, counters, sizeof(counters), 0);
+    int ret = env_fsetxattr(root, MARKS_DIRTY_XATTR, counters, sizeof(counters), 0);
 
     return ret < 0 ? ret : env_fsync(root, false);
 }
@@ -246,8 +246,8 @@ static int is_changelog_set(int root)
     if (bytes < 0)
         return bytes == -ERANGE ? 1 : (int)bytes;
     for (ssize_t at = 0; at < bytes; at += (ssize_t)strlen(names + at) + 1)
-        if (strncmp(names + at, "trusted.afr.", strlen("trusted.afr.")) == 0 &&
-            strcmp(names + at, DIRTY_XATTR) != 0)
+        if (strncmp(names + at, MARKS_PREFIX, strlen(MARKS_PREFIX)) == 0 &&
+            strcmp(names + at, MARKS_DIRTY_XATTR) != 0)
             return 1;
     return 0;
 }
@@ -263,7 +263,10 @@ static int suspect_of(int root, struct standing *ret_standing)
     if (ret < 0 && ret != -ENOENT && ret != -EBADMSG)
         return ret;
     if (standing.state == STANDING_FILLED) {
-        standing.stamp = has_names ? MAX(standing.stamp, 1) : 0;
+        /* Clients may have removed every name. Only an administrator can tell. */
+        const bool may_be_complete = has_names ||
+                                     (ret == 0 && !is_copy && brick_has_only_root(root) > 0);
+        standing.stamp = may_be_complete ? MAX(standing.stamp, 1) : 0;
         standing.is_intact = has_names && ret == 0 && brick_was_emptied(root) == 0 &&
                              brick_was_unpacked_over(root) == 0;
     } else if (standing.state == STANDING_FILLING) {
@@ -384,6 +387,6 @@ int standing_discard(int root)
     if (ret < 0)
         return ret == -ENOENT || ret == -ENOTDIR ? 0 : ret;
     if (env_unlinkat(root, FOLDER, AT_REMOVEDIR) == 0) /* the brick has never run */
-        (void)!env_fremovexattr(root, DIRTY_XATTR);
+        (void)!env_fremovexattr(root, MARKS_DIRTY_XATTR);
     return 0;
 }

@@ -447,6 +447,24 @@ def a_reset_keeps_a_copy_that_only_the_arbiter_vouches_for(test, pool):
     end_with(test, volume, {**OLD, "same": b"new"})
 
 
+def a_brick_that_clients_have_emptied_can_be_accepted(test, pool):
+    volume = volume_with(pool, "cleared", OLD, "replica 3 arbiter 1")
+    current = volume.bricks[1]
+    volume.command("heal", "disable")
+    with volume.outage(0):
+        shutil.rmtree(volume.dir + "/a")
+    volume.await_daemon()
+    take_out(volume, 1)
+    volume.command("reset-brick", current.name, current.name, "commit", "force")
+    volume.command("heal", "enable")
+    volume.await_true(lambda: "changes that the others lack" in volume.command("heal", "info"),
+                      "heal info asks for a decision")
+    volume.command("heal", "accept-brick", current.name)
+    volume.check_healed()
+    test.equal(os.listdir(volume.mount("ours")), [], "nothing has come back")
+    volume.stop()
+
+
 def a_set_shrinks_only_to_current_bricks(test, pool):
     volume = volume_with(pool, "shrunk", OLD)
     removal = f"remove-brick replica 2 {volume.bricks[2].name} force"
@@ -554,6 +572,7 @@ CASES = (two_new_disks_do_not_outvote_the_old_one, a_backup_is_noticed_without_a
          a_backup_without_its_handles_is_no_source,
          a_reset_keeps_a_copy_that_only_the_arbiter_vouches_for,
          a_second_reset_waits_until_the_rest_is_current,
+         a_brick_that_clients_have_emptied_can_be_accepted,
          a_reset_does_not_discard_the_only_current_copy, a_set_shrinks_only_to_current_bricks,
          a_copy_of_the_only_current_brick_waits_for_a_decision,
          a_brick_that_holds_the_quorum_is_not_replaced,
