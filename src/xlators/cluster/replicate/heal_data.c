@@ -344,6 +344,43 @@ static int windows_heal(struct copy *copy)
     return ret;
 }
 
+/* A disk must read a page to change a part of it, so a sink's last page cannot be overwritten if it
+ * is unreadable. Returns whether such a page was cut off. */
+static bool sinks_cut_unreadable_end(const struct copy *copy, struct heal_lock *whole)
+{
+    struct heal *heal = copy->heal;
+    bool has_cut = false;
+
+    heal_unlock(whole);
+    if (lock_and_recheck(copy, whole) < 0)
+        return false;
+    for_each_brick(sink, copy->sinks) {
+        const uint64_t end = MIN(heal_stat(heal, sink)->size, heal_stat(heal, copy->source)->size);
+        const uint64_t page = end - end % PAGE;
+        assert(sink != copy->source);
+        if (page < end &&
+            heal_send(heal, BRICK_BIT(sink), FOP_READV, readv, .fd = heal->fd, .offset = page,
+                      .size = PAGE) == -EREMOTEIO &&
+            heal_send(heal, BRICK_BIT(copy->source), FOP_READV, readv, .fd = heal->fd,
+                      .offset = page, .size = PAGE) == 0)
+            has_cut |= heal_send(heal, BRICK_BIT(sink), FOP_FTRUNCATE, ftruncate, .fd = heal->fd,
+                                 .offset = page) == 0;
+    }
+    return has_cut;
+}
+
+static int file_heal(struct copy *copy, brick_set resized, struct heal_lock *whole)
+{
+    int ret = heal_send(copy->heal, resized, FOP_FTRUNCATE, ftruncate, .fd = copy->heal->fd,
+                        .offset = copy->size);
+
+    if (ret < 0 || copy->size <= SMALL_FILE)
+        return ret < 0 ? ret : range_heal(copy, 0, copy->size);
+    heal_unlock(whole);
+    ret = windows_heal(copy);
+    return ret < 0 ? ret : lock_and_recheck(copy, whole);
+}
+
 int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal_lock *whole)
 {
     const struct iatt *stat = heal_stat(heal, verdict->source);
@@ -370,11 +407,8 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
         if (!is_small || size > copy.size || (size < copy.size && copy.is_sparse))
             resized |= BRICK_BIT(sink);
     }
-    int ret = heal_send(heal, resized, FOP_FTRUNCATE, ftruncate, .fd = heal->fd,
-                        .offset = copy.size);
-    if (ret < 0 || is_small)
-        return ret < 0 ? ret : range_heal(&copy, 0, copy.size);
-    heal_unlock(whole);
-    ret = windows_heal(&copy);
-    return ret < 0 ? ret : lock_and_recheck(&copy, whole);
+    const int ret = file_heal(&copy, resized, whole);
+    /* ENOSPC also stands for a short write. */
+    const bool may_be_unreadable = ret == -EIO || ret == -EREMOTEIO || ret == -ENOSPC;
+    return may_be_unreadable && sinks_cut_unreadable_end(&copy, whole) ? -EAGAIN : ret;
 }
