@@ -39,6 +39,20 @@ def a_passing_read_error_costs_no_block(test, clinic):
     volume.delete()
 
 
+def space_past_the_end_is_no_bad_block(test, clinic):
+    """After these steps, XFS of some kernels fails a direct read of the whole last block."""
+    volume = rot.Volume(clinic, "reserved", "distribute 1", {"performance.write-behind": "off"},
+                        [small_disk(clinic).brick("reserved")]).enable()
+    volume.put(file=148154)
+    with open(volume.root + "/file", "r+b", buffering=0) as file:
+        os.pwrite(file.fileno(), b"w" * BLOCK, 70078)
+        os.posix_fallocate(file.fileno(), 122722, BLOCK)
+        volume.await_signed()
+        volume.scrub()
+        test.equal(volume.count("Error count"), 0, "damaged files")
+    volume.delete()
+
+
 def a_read_only_disk_is_read_and_checked(test, clinic):
     disk = small_disk(clinic)
     brick = disk.brick("rescued")
@@ -123,5 +137,5 @@ if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         a_read_only_disk_is_read_and_checked, a_block_among_lost_ones_is_repaired,
         rot_that_cannot_be_recorded_keeps_the_good_brick,
-        a_refused_cut_leaves_a_sharded_file_writable,
+        a_refused_cut_leaves_a_sharded_file_writable, space_past_the_end_is_no_bad_block,
         a_passing_read_error_costs_no_block]), __doc__, clinics.add_arguments)

@@ -3,11 +3,14 @@
 """A sector that the disk cannot read is never taken for a hole, the end of a file or good data, and
 no fault makes a brick forget it. btrfs gives such errors for bytes changed in its image."""
 import errno
+import glob
 import mmap
 import os
 import pathlib
 import signal
+import struct
 import sys
+import time
 
 import rot
 from rot import flip, read, write
@@ -53,12 +56,12 @@ class Disk:
         self.mount()
 
 
-def spoiled_volume(clinic, name, replicas, options=None, before=BEFORE):
+def spoiled_volume(clinic, name, replicas, options=None, around=(BEFORE, AFTER)):
     """Returns it and the contents of its file, which the first brick cannot read in one place."""
     disk = Disk(clinic, name)
     volume = rot.Volume(clinic, name, f"replica {replicas}" if replicas > 1 else "distribute 1",
                         options, [disk.brick, *clinic.pool.new_bricks(replicas - 1)])
-    data = volume.random.randbytes(before) + NEEDLE + volume.random.randbytes(AFTER)
+    data = NEEDLE.join(volume.random.randbytes(count) for count in around)
     write(volume.root + "/file", data)
     volume.mount.umount()
     volume.gluster("stop")
@@ -105,7 +108,7 @@ def read_by_library(volume, piece):
 def libgfapi_ends_no_file_early(test, clinic):
     for replicas in 1, 3:
         volume, data = spoiled_volume(clinic, f"library-{replicas}", replicas, FIRST_READS,
-                                      5 * BEFORE)
+                                      (5 * BEFORE, AFTER))
         for piece in 65536, 1 << 22:
             text = read_by_library(volume, piece)
             test.check(f"ends at {len(data)}" in text if replicas > 1 else "Errno 5" in text, text)
@@ -141,6 +144,17 @@ def check_new_brick_is_filled(test, volume, data):
     volume.delete()
 
 
+def an_unreadable_last_page_is_healed(test, clinic):
+    for before in 20000, 6000000:
+        volume, data = spoiled_volume(clinic, f"end-{before}", 3, None, (before, 9))
+        with open(volume.root + "/file", "ab") as file:
+            file.write(b"more")
+        volume.await_true(lambda volume=volume:
+                          volume.gluster("heal", "info").count("entries: 0") == 3, "it heals")
+        test.check(read(volume.bricks[0].dir + "/file") == data + b"more", "the healed copy")
+        volume.delete()
+
+
 def a_scrub_does_not_vouch_for_what_it_cannot_sign(test, clinic):
     volume, data = spoiled_volume(clinic, "unsigned", 2)
     spoiled, good = volume.bricks
@@ -151,6 +165,46 @@ def a_scrub_does_not_vouch_for_what_it_cannot_sign(test, clinic):
     result = try_replacing(volume, spoiled)[1]
     test.check(result.status == 0, result.text)
     volume.end_with({"file": data})
+
+
+def a_file_with_unreadable_checksums_is_reported(test, clinic):
+    disk = Disk(clinic, "table", options="loop,max_inline=0")
+    volume = rot.Volume(clinic, "table", "replica 2", None,
+                        [disk.brick, *clinic.pool.new_bricks(1)]).enable()
+    files = volume.put(file=AFTER)
+    table, = glob.glob(disk.brick.dir + "/.glusterfs/mortar/bitrot.*/??/*")
+    start = read(table, 0, 32)
+    volume.mount.umount()
+    volume.gluster("stop")
+    disk.spoil(start)
+    volume.gluster("start")
+    volume.mount.mount()
+    volume.scrub()
+    test.check(volume.count("Error count") == 1 and "/file" in volume.status(), volume.status())
+    clinic.see("BITROT_DAMAGE", "critical")
+    test.run(["cp", volume.root + "/file", volume.root + "/copy"])
+    os.rename(volume.root + "/copy", volume.root + "/file")
+    volume.await_repaired()
+    volume.end_with(files)
+
+
+def a_scrub_that_paused_for_days_is_not_recent(test, clinic):
+    volume = rot.Volume(clinic, "paused", "replica 2").enable()
+    files = volume.put(file=BEFORE)
+    volume.gluster("stop")
+    progress, = glob.glob(volume.bricks[0].dir + "/.glusterfs/mortar/bitrot.*/progress")
+    with open(progress, "r+b") as file:
+        file.seek(16)  # is_scrubbing, scrubbed, skipped and began_s
+        file.write(struct.pack(">4Q", 1, 0, 0, int(time.time()) - 2 * 86400))
+    volume.gluster("start")
+    volume.await_true(lambda: "(Idle)" in volume.status(), "the scrub goes on to its end")
+    result = try_replacing(volume, volume.bricks[1])[1]
+    test.check(result.status != 0 and "scrub" in result.text, result.text)
+    volume.scrub()
+    result = try_replacing(volume, volume.bricks[1])[1]
+    test.check(result.status == 0, result.text)
+    volume.remount()
+    volume.end_with(files)
 
 
 def rotten_pair(clinic, disk, name):
@@ -216,4 +270,6 @@ if __name__ == "__main__":
         libgfapi_ends_no_file_early, a_new_brick_is_filled_from_two_damaged_sources,
         a_new_brick_is_filled_from_the_other_source, a_scrub_does_not_vouch_for_what_it_cannot_sign,
         a_power_cut_erases_no_finding, a_finding_without_an_inode_outlasts_a_restart,
-        no_brick_is_reset_without_an_answer]), __doc__, clinics.add_arguments)
+        an_unreadable_last_page_is_healed, no_brick_is_reset_without_an_answer,
+        a_file_with_unreadable_checksums_is_reported,
+        a_scrub_that_paused_for_days_is_not_recent]), __doc__, clinics.add_arguments)

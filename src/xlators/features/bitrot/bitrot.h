@@ -70,7 +70,8 @@ struct bitrot {
     struct progress progress;
     bool needs_scan; /* files may be unsigned that are not in the queue */
     bool wants_scrub, is_scanning, is_signing;
-    uint64_t owed_ns; /* of rest, for the throttle */
+    uint64_t owed_ns;   /* of rest, for the throttle */
+    uint64_t stopped_s; /* when this process last left a scrub unfinished */
 };
 
 static inline bool may_have_bad(const struct bitrot *bitrot)

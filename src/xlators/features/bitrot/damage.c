@@ -264,7 +264,7 @@ int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct writer *out)
         listing->gfid = listing->files[i];
         AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &listing->gfid);
         int ret = inode ? watched_run(bitrot, inode, blocks_list, listing) : -ENOMEM;
-        if (ret == -EIO) { /* its size is wrong, and the disk has no room for the marks */
+        if (ret == -EIO) { /* its table is unreadable, or has no room to mark a wrong size */
             writer_gfid(out, &listing->gfid);
             writer_u64(out, 0);
         }

@@ -116,6 +116,19 @@ static void progress_note(struct bitrot *bitrot, const gfid_t *gfid, int ret)
         bitrot->progress.doubted_s = now_s();
 }
 
+struct unreadable {
+    struct bitrot *bitrot;
+    const gfid_t *gfid;
+};
+
+/* The listing shows the file for as long as its checksums cannot be read. */
+static void unreadable_hop(void *arg)
+{
+    const struct unreadable *file = arg;
+
+    damage_note(file->bitrot, file->gfid);
+}
+
 static int record_visit(struct sweep *sweep, const struct census_record *record)
 {
     struct bitrot *bitrot = sweep->bitrot;
@@ -134,6 +147,8 @@ static int record_visit(struct sweep *sweep, const struct census_record *record)
         return ret;
     if (ret < 0 && ret != -ENOENT)
         log_warn(bitrot->xl, ret, "cannot check gfid %s", gfid_format(&record->gfid, text));
+    if (ret == -EIO)
+        hop(pool_default(), unreadable_hop, &(struct unreadable){ bitrot, &record->gfid });
     if (!sweep->is_scrub)
         return 0;
     progress_note(bitrot, &record->gfid, ret);
@@ -172,6 +187,15 @@ static int sweep_run(struct sweep *sweep)
     return ret;
 }
 
+/* What a scrub has checked before a long pause may have gone bad since. */
+static void doubt_after_pause_locked(struct bitrot *bitrot)
+{
+    struct progress *progress = &bitrot->progress;
+
+    if (now_s() > MAX(bitrot->stopped_s, progress->began_s) + FRESH_S)
+        progress->doubted_s = MAX(progress->doubted_s, progress->began_s);
+}
+
 /* Waits until there is one to run. A scrub from its start also does a scan's work. */
 static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sweep *ret_sweep)
 {
@@ -195,6 +219,8 @@ static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sw
             bitrot->needs_scan &= !gfid_is_null(&ret_sweep->last);
             bitrot->wants_scrub &= !scrubs;
             bitrot->is_scanning = !scrubs;
+            if (scrubs)
+                doubt_after_pause_locked(bitrot);
             return true;
         }
         const uint64_t wait_s = due_s > now_s() ? MIN(due_s - now_s(), LOOK_EVERY_S) : LOOK_EVERY_S;
@@ -212,6 +238,8 @@ static void sweep_end(const struct sweep *sweep, int ret)
 
     sweep->bitrot->is_scanning = false;
     sweep->bitrot->needs_scan |= ret < 0 && gfid_is_null(&sweep->last);
+    if (ret < 0 && sweep->is_scrub)
+        sweep->bitrot->stopped_s = now_s();
     if (ret < 0 || !sweep->is_scrub)
         return;
     progress->is_scrubbing = false;

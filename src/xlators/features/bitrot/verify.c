@@ -22,6 +22,22 @@ static bool has_checksum(uint64_t slot)
     return slot_state(slot) >= SLOT_SIGNED;
 }
 
+/* XFS may fail a direct read that goes on into the space which it has reserved past the end. */
+static ssize_t run_read(int fd, struct iovec iov, uint64_t offset)
+{
+    const ssize_t bytes = env_preadv(fd, &iov, 1, offset);
+    struct stat st;
+
+    if (bytes != -EIO || env_fstat(fd, &st) < 0 || (uint64_t)st.st_size <= offset)
+        return bytes;
+    const uint64_t left = ((uint64_t)st.st_size - offset + PAGE_BYTES - 1) / PAGE_BYTES *
+                          PAGE_BYTES;
+    if (left >= iov.iov_len)
+        return bytes;
+    iov.iov_len = left;
+    return env_preadv(fd, &iov, 1, offset);
+}
+
 /* One request, because O_DIRECT cannot go on behind a short read at the end of the file. */
 static bool run_hash(struct chunk *chunk, char *data, unsigned first, unsigned count)
 {
@@ -29,8 +45,8 @@ static bool run_hash(struct chunk *chunk, char *data, unsigned first, unsigned c
     const bool is_empty = count > 1 && sums_find_data(chunk->fd, chunk->first + first) >=
                                            chunk->first + first + count;
     const ssize_t bytes = is_empty ? 0
-                                   : env_preadv(chunk->fd, &iov, 1,
-                                                (chunk->first + first) * BITROT_BLOCK_BYTES);
+                                   : run_read(chunk->fd, iov,
+                                              (chunk->first + first) * BITROT_BLOCK_BYTES);
 
     for (size_t i = 0, at = 0; bytes >= 0 && i < count; i++, at += BITROT_BLOCK_BYTES)
         chunk->found[first + i] = slot_of_data(data + at,
