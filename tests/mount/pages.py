@@ -339,6 +339,30 @@ def who_opens_sees_what_was_closed(test):
     writer.umount()
 
 
+def a_truncation_shows_no_zeros(test):
+    """The truncation of a set-id file takes a second request, which is slow here."""
+    brick = test.brick("ours")
+    text = volfiles.client("plain", "localhost", brick.port, brick.subvolume, {})
+    slow = SLOW_WRITES.replace("writev", "fsetattr").replace("1000000", "500000")
+    mount = test.mount("ours", brick, volfile=text.split("volume V\n")[0] + slow)
+    harness.write_text(mount.dir + "/file", "x" * 9000)
+    os.chmod(mount.dir + "/file", 0o4777)
+    with open(mount.dir + "/file", "r+b", buffering=0) as file:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        user = os.fork()
+        if user == 0:
+            os.setuid(USER)
+            os.ftruncate(file.fileno(), 10)
+            os._exit(0)
+        while os.path.getsize(brick.dir + "/file") > 10:
+            time.sleep(0.001)
+        with open(test.fresh_dir("copy") + "/file", "w+b") as copy:
+            os.sendfile(copy.fileno(), file.fileno(), 0, 9000)  # it asks for no attributes
+            test.timed(os.pread(copy.fileno(), 9000, 0) == b"x" * 10, "the file has no zeros")
+        test.equal(os.waitpid(user, 0)[1], 0, "the truncation")
+    mount.umount()
+
+
 def can_forget_some():
     return [int(part) for part in os.uname().release.split(".")[:2]] >= [6, 18]
 
@@ -366,6 +390,8 @@ def story(test):
         a_brick_that_is_back_is_found(test)
     with test.step("failed writes are not read back", limit=120):
         failed_writes_are_not_read_back(test)
+    with test.step("a truncation shows no zeros", limit=120):
+        a_truncation_shows_no_zeros(test)
 
 
 harness.main(story, __doc__)

@@ -16,6 +16,7 @@
 #include "xlators/mount/fuse/page_cache.h"
 #include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/replaced.h"
+#include "xlators/mount/fuse/short_read.h"
 #include "xlators/mount/fuse/watch.h"
 
 enum {
@@ -441,7 +442,7 @@ static bool is_afterthought(const struct fuse *fuse, const struct fuse_setattr_i
     return (fuse->flags & FUSE_WRITEBACK_CACHE) && in->valid == (FATTR_MTIME | FATTR_CTIME);
 }
 
-int setattr_run(struct request *req)
+static int setattr_answer(struct request *req)
 {
     const struct fuse_setattr_in *in = request_in(req);
     struct fd *fd = in->valid & FATTR_FH ? handle_of(in->fh)->fd : NULL;
@@ -461,6 +462,13 @@ int setattr_run(struct request *req)
     if (ret == -ESTALE && is_afterthought(req->fuse, in))
         ret = 0;
     return ret < 0 ? ret : attr_reply(req, &stat);
+}
+
+int setattr_run(struct request *req)
+{
+    const struct fuse_setattr_in *in = request_in(req);
+
+    return in->valid & FATTR_SIZE ? short_read_exclude(req, setattr_answer) : setattr_answer(req);
 }
 
 /* --- ACCESS, STATFS --------------------------------------------------------------------------- */

@@ -15,6 +15,7 @@
 #include "xlators/mount/fuse/page_cache.h"
 #include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/replaced.h"
+#include "xlators/mount/fuse/short_read.h"
 #include "xlators/mount/fuse/tree.h"
 
 enum {
@@ -22,6 +23,7 @@ enum {
                      << 20, /* of one COPY_FILE_RANGE: it cannot be interrupted; short is allowed */
     SEEK_WHAT_DATA = 0,
     SEEK_WHAT_HOLE = 1,
+    READ_TRIES_MAX = 4,
 };
 
 /* --- OPEN, RELEASE ---------------------------------------------------------------------------- */
@@ -211,7 +213,7 @@ static int open_new(struct request *req, uint32_t flags, struct fd **ret_fd,
     return MIN(ret, 0);
 }
 
-int open_run(struct request *req)
+static int open_answer(struct request *req)
 {
     const struct fuse_open_in *in = request_in(req);
     uint32_t flags = fuse_child_flags(req->fuse, in->flags);
@@ -237,6 +239,13 @@ int open_run(struct request *req)
     return open_reply_send(req, handle, &file);
 }
 
+int open_run(struct request *req)
+{
+    const struct fuse_open_in *in = request_in(req);
+
+    return in->flags & O_TRUNC ? short_read_exclude(req, open_answer) : open_answer(req);
+}
+
 int release_run(struct request *req)
 {
     const struct fuse_release_in *in = request_in(req);
@@ -247,6 +256,23 @@ int release_run(struct request *req)
 
 /* --- READ, WRITE ---------------------------------------------------------------------------------
  * The flags are those of now, which fcntl(F_SETFL) may have changed since the open. */
+static int read_current(struct request *req, const struct readv_args *args, struct readv_reply *out)
+{
+    const struct fuse_read_in *in = request_in(req);
+    struct inode_state *state = handle_of(in->fh)->inode_state;
+    const bool fills_pages = !(in->read_flags & FUSE_READ_LOCKOWNER);
+
+    for (unsigned tries = 1;; tries++) {
+        const uint64_t size_before = state->watch.size;
+        const int ret = fop_readv(fuse_child(req->fuse), &req->call, args, out);
+        const bool is_short = ret >= 0 && out->payload.bytes < args->size;
+        if (!is_short || !fills_pages || tries == READ_TRIES_MAX ||
+            !short_read_is_outdated(state, args->offset + out->payload.bytes, size_before))
+            return ret;
+        readv_reply_fini(out);
+    }
+}
+
 int read_run(struct request *req)
 {
     const struct fuse_read_in *in = request_in(req);
@@ -260,7 +286,7 @@ int read_run(struct request *req)
     page_cache_note_read(handle_of(in->fh));
     if (in->read_flags & FUSE_READ_LOCKOWNER)
         request_owner(req, in->lock_owner);
-    int ret = fop_readv(fuse_child(req->fuse), &req->call, &args, &out);
+    int ret = read_current(req, &args, &out);
     if (ret >= 0) {
         payload_truncate(&out.payload, MIN(out.payload.bytes, args.size));
         count_add(&req->fuse->bytes_read, out.payload.bytes);
@@ -373,6 +399,7 @@ int write_run(struct request *req)
         return -EINVAL;
     if (in->write_flags & FUSE_WRITE_LOCKOWNER)
         request_owner(req, in->lock_owner);
+    short_read_note_write(handle->inode_state);
     int ret = write_do(req, handle);
     handle->changes++;
     watch_note_write(handle, ret > 0 ? in->offset + (uint64_t)ret : 0);

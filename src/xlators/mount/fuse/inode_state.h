@@ -12,6 +12,8 @@ struct inode_state {
     _Atomic uint64_t parent_key;     /* see moved.h; valid while the next is fuse->parents_epoch */
     _Atomic uint32_t parent_epoch;
     struct watch watch;
+    _Atomic unsigned truncations;  /* that are running; see short_read.h */
+    _Atomic uint64_t truncated_ns; /* when the latest one ended */
     /* It was just created or truncated, so it has no security.capability. Ends with a close. */
     _Atomic uint64_t no_capability_until_ns;
 

@@ -25,6 +25,7 @@ xlator_sources += files(
     'replaced.c',
     'request.c',
     'ring.c',
+    'short_read.c',
     'subjects.c',
     'traffic.c',
     'tree.c',

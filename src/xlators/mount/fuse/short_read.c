@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/short_read.h"
+
+#include "core/env.h"
+
+/* The truncating thread needs some time after the reply to lower the size, and gives no sign. */
+#define GRACE_NS (5 * NS_PER_MS)
+/* The truncation may wait for a change of the graph, which waits for the READ. */
+#define WAIT_LIMIT_NS NS_PER_S
+
+int short_read_exclude(struct request *req, int (*handler)(struct request *req))
+{
+    AUTO(inode) inode = inode_ref(request_inode(req));
+    struct inode_state *state = slot_get(&inode->slots, req->fuse->xl);
+
+    if (!state) /* it was never opened */
+        return handler(req);
+    state->truncations++;
+    const int ret = handler(req);
+    state->truncated_ns = env_now_ns();
+    state->truncations--;
+    return ret;
+}
+
+void short_read_note_write(struct inode_state *state)
+{
+    if (state->truncated_ns)
+        state->truncated_ns = 0;
+}
+
+bool short_read_is_outdated(struct inode_state *state, uint64_t end, uint64_t size_before)
+{
+    const uint64_t limit_ns = env_now_ns() + WAIT_LIMIT_NS;
+
+    while ((state->truncations > 0 || env_now_ns() < state->truncated_ns + GRACE_NS) &&
+           env_now_ns() < limit_ns)
+        env_sleep(NS_PER_MS);
+    const uint64_t size = state->watch.size;
+    return size != size_before && size > end;
+}
