@@ -94,6 +94,7 @@ static unsigned count_connections(const struct graph *graph)
 void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_policy)
 {
     const char *kind = connection->graph->client_kind;
+    const bool is_library = kind && strncmp(kind, "gfapi.", strlen("gfapi.")) == 0;
     const struct cache_options *missing = NULL;
 
     /* The NFS server's volfile has no md-cache by default, and every reply needs attributes. */
@@ -105,7 +106,9 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
     for (const struct xlator *xl = connection; xl->parent_count > 0;) {
         xl = xl->parents[0];
         const struct cache_options *options = xl->state;
-        if (xl->type == &xlator_performance_md_cache && !options->pass_through)
+        if (xl->type->children_hold == CHILDREN_HOLD_COPIES)
+            ret_policy->reads_replicas = is_library;
+        else if (xl->type == &xlator_performance_md_cache && !options->pass_through)
             apply_md_cache(xl, ret_policy);
         else if (xl->type == &xlator_performance_nl_cache && !options->pass_through)
             missing = options;

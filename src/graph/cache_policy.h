@@ -19,6 +19,7 @@ struct cache_policy {
     uint64_t file_bytes_min, file_bytes_max; /* and so are the pages of files in this range */
     uint32_t listing_bytes;                  /* fetched at once */
     bool defers_opens, opens_before_read;
+    bool reads_replicas; /* for a program: without leases, each read would first ask all bricks */
     char xattrs[CACHE_XATTR_LIST_BYTES]; /* fetched with the attributes; separated by commas */
 };
 

@@ -202,5 +202,6 @@ struct graph {
     struct topology topology;
     const char *command_line;          /* of the process, to be shown; or NULL */
     const char *client_kind;           /* what bricks are told that we are; NULL: a mount */
+    bool copies_volume;                /* it must fail rather than use a possibly stale replica */
     pthread_mutex_t shown;             /* options and volfile, while they are read or replaced */
 };

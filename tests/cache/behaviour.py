@@ -78,6 +78,22 @@ def a_direct_read_of_a_locked_file_is_one_request(test, volume):
     test.check(count < 1.5 * FILES, f"{count} requests for {FILES} reads")
 
 
+def libgfapi_without_caches_needs_no_check_for_each_read(test, volume):
+    for cache in "stat-prefetch", "quick-read", "open-behind":
+        volume.set("performance." + cache, "off")
+    (volume.mount().path / "file").write_bytes(bytes(MIB))
+    view = support.ApiView(volume, "")
+    fd = view.api.open(view.fs, "/file", os.O_RDONLY)
+    volume.server.gluster("volume", "profile", volume.name, "start")
+    for _ in range(256):
+        view.api.get(fd, 4096)
+    view.api.close(fd)
+    profile = volume.server.gluster("volume", "profile", volume.name, "info", "cumulative")
+    checks, reads = (sum(map(int, re.findall(rf"(\d+) +{fop}$", profile, re.M)))
+                     for fop in ("F?STAT", "READ"))
+    test.check(checks < reads == 256, f"{checks} checks for {reads} reads")
+
+
 def options_switch_the_caches(test, volume):
     fill(volume)
     args = ["--direct-io-mode=enable", "--entry-timeout=0", "--attribute-timeout=0"]
@@ -227,6 +243,7 @@ support.main([
     cached_reads_need_no_request,
     a_listing_answers_the_stats_that_follow,
     a_direct_read_of_a_locked_file_is_one_request,
+    libgfapi_without_caches_needs_no_check_for_each_read,
     options_switch_the_caches,
     option_groups_act,
     io_cache_keeps_large_files,

@@ -203,12 +203,13 @@ static void write_client_volfile(FILE *stream)
             of_layout[layout], replicate_option_lines, layout == REPLICA_2 ? "" : "v-client-2");
 }
 
-void replicas_mount(struct mount *mount)
+static void mount_with(struct mount *mount, const char *top_lines)
 {
     char text[VOLFILE_BYTES];
     FILE *stream = fmemopen(text, sizeof(text), "w");
 
     write_client_volfile(stream);
+    fputs(top_lines, stream);
     fclose(stream);
     *mount = (struct mount){ .call = { .pid = (int32_t)sim_self(), .owner.bytes = 8 } };
     env_random(mount->call.owner.data, 8);
@@ -217,9 +218,23 @@ void replicas_mount(struct mount *mount)
     must(graph_start(mount->graph), "start a client");
 }
 
+void replicas_mount(struct mount *mount)
+{
+    mount_with(mount, "");
+}
+
+void replicas_mount_cached(struct mount *mount)
+{
+    mount_with(mount, "volume stat\n type performance/md-cache\n subvolumes utime\nend-volume\n");
+}
+
 struct xlator *replicas_translator(const struct mount *mount)
 {
-    return first_child(mount->graph->top);
+    struct xlator *xl = mount->graph->top;
+
+    while (xl->child_count == 1)
+        xl = first_child(xl);
+    return xl;
 }
 
 void replicas_await_bricks(const struct mount *mount)

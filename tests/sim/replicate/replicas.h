@@ -35,6 +35,8 @@ void replicas_begin(enum layout chosen);
 void replicas_start_brick(unsigned brick);
 /* Starts a client graph on the calling host without waiting for bricks. */
 void replicas_mount(struct mount *mount);
+/* The same with a cache, which takes leases. */
+void replicas_mount_cached(struct mount *mount);
 void replicas_await_bricks(const struct mount *mount);
 struct xlator *replicas_translator(const struct mount *mount);
 /* Runs fn on a host and waits for its end. */

@@ -2,11 +2,14 @@
 /* The rules of docs/spec/mortar-replication.md for refusals, dirty copies and locks, one at a time.
  *
  *     sim-replicate-rules [NAME SEED]        with arguments: one run that prints every step */
+#include <endian.h>
 #include <fcntl.h>
 
+#include "fop/cache_lease.h"
+#include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "replicas.h"
-#include "xlators/cluster/replicate/replicate.h"
+#include "xlators/cluster/replicate/operations.h"
 
 #define expect(condition) ((condition) ? (void)0 : wrong("line %d: not so: " #condition, __LINE__))
 #define OLD "old contents, which are longer"
@@ -172,6 +175,118 @@ static void a_stale_brick_cannot_refuse_what_a_current_one_has_done(void)
     restart_brick(third);
     expect_after_heal(OLD);
     expect(call_on(mine.graph->top, mine.call, FOP_REMOVEXATTR, &args) == -ENODATA);
+}
+
+/* --- reads ------------------------------------------------------------------------------------ */
+
+#define NEW "NEW contents, which are longer"
+
+static struct mount *reader;
+static struct fd *readers_file;
+
+static void mount_cached_reader(void *arg)
+{
+    static struct mount cached;
+
+    (void)arg;
+    reader = &cached;
+    replicas_mount_cached(reader);
+    replicas_await_bricks(reader);
+    must(mount_open(reader, "file", O_RDONLY, &readers_file), "open");
+}
+
+static void read_old(void *arg)
+{
+    char text[TEXT_BYTES] = "";
+
+    (void)arg;
+    must(mount_read(reader, readers_file, text, sizeof(text) - 1, 0), "read");
+    expect(strcmp(text, OLD) == 0);
+}
+
+static void stat_as_reader(void *arg)
+{
+    const struct fstat_args args = { .fd = readers_file };
+
+    (void)arg;
+    must(call_on(reader->graph->top, reader->call, FOP_FSTAT, &args), "fstat");
+}
+
+static void read_new_or_fail(void *may_fail)
+{
+    char text[TEXT_BYTES] = "";
+    const int ret = mount_read(reader, readers_file, text, sizeof(text) - 1, 0);
+
+    expect(strcmp(text, NEW) == 0 || (ret == -ENOTCONN && *(bool *)may_fail));
+}
+
+/* The reader has just chosen a brick. Each one misses a write in turn. */
+static void check_reads_after_missed_writes(uint64_t pause_ns, bool cuts_reader)
+{
+    for (unsigned missed = 0; missed < BRICKS; missed++) {
+        link_cut(FIRST_CLIENT, FIRST_BRICK + missed);
+        while (xlator_link(replicas_translator(&mine)->children[missed]).connection)
+            env_sleep(NS_PER_S);
+        run_on(FIRST_CLIENT + 1, read_old, NULL);
+        env_sleep(pause_ns);
+        for (unsigned i = 1; cuts_reader && i < BRICKS; i++)
+            link_cut(FIRST_CLIENT + 1, FIRST_BRICK + (missed + i) % BRICKS);
+        run_on(FIRST_CLIENT + 1, stat_as_reader, NULL);
+        must(put(&mine, file, NEW), "write");
+        run_on(FIRST_CLIENT + 1, read_new_or_fail, &cuts_reader);
+        for (unsigned i = 0; cuts_reader && i < BRICKS; i++)
+            link_mend(FIRST_CLIENT + 1, FIRST_BRICK + i);
+        link_mend(FIRST_CLIENT, FIRST_BRICK + missed);
+        replicas_await_bricks(&mine);
+        expect_after_heal(NEW);
+        must(put(&mine, file, OLD), "write");
+        settle();
+        replicas_await_bricks(reader);
+    }
+}
+
+static void a_reader_without_leases_avoids_a_brick_that_has_just_missed_a_write(void)
+{
+    reader = &other;
+    readers_file = others_file;
+    check_reads_after_missed_writes(0, false);
+}
+
+static void a_reader_with_leases_avoids_a_brick_that_has_just_missed_a_write(void)
+{
+    run_on(FIRST_CLIENT + 1, mount_cached_reader, NULL);
+    check_reads_after_missed_writes(0, false);
+}
+
+static void a_reader_that_is_cut_off_trusts_no_brick_after_its_lease(void)
+{
+    run_on(FIRST_CLIENT + 1, mount_cached_reader, NULL);
+    check_reads_after_missed_writes(CACHE_TERM_NS - 100 * NS_PER_MS, true);
+}
+
+/* As GlusterFS's client leaves it while its post-op is delayed: all are dirty, none is blamed. */
+static void a_reader_avoids_a_dirty_copy_that_is_older_than_the_others(void)
+{
+    const uint32_t dirty[3] = { htobe32(1) };
+    const struct xlator *xl = replicas_translator(&mine);
+    AUTO(dict) marks = dict_new();
+    struct writev_args args = { .fd = file };
+    char text[] = NEW;
+
+    must(dict_set_bytes(marks, MARKS_DIRTY_XATTR, dirty, sizeof(dirty)), "fill a dict");
+    payload_add_borrowed(&args.payload, text, (uint32_t)strlen(text));
+    reader = &other;
+    readers_file = others_file;
+    for (unsigned i = 0; i < BRICKS; i++) {
+        const struct call call = { .times = TIMES_MTIME | TIMES_CTIME,
+                                   .ctime_sec = (uint64_t)env_wallclock().tv_sec };
+        must(call_on(xl->children[i], mine.call, FOP_XATTROP,
+                     &(struct xattrop_args){ .inode = file->inode, .dict = marks }),
+             "mark");
+        if (i != sources_choose(xl->state, &file->inode->gfid, BRICK_BIT(BRICKS) - 1))
+            must(call_on(xl->children[i], call, FOP_WRITEV, &args), "write");
+    }
+    run_on(FIRST_CLIENT + 1, read_new_or_fail, &(bool){ false });
 }
 
 static void reads_go_to_another_brick_after_an_io_error(void)
@@ -417,6 +532,10 @@ static const struct rule {
     RULE(a_rename_that_a_quorum_refuses_changes_nothing, THREE),
     RULE(a_stale_brick_never_gets_what_a_current_one_refuses, THREE),
     RULE(a_stale_brick_cannot_refuse_what_a_current_one_has_done, THREE),
+    RULE(a_reader_without_leases_avoids_a_brick_that_has_just_missed_a_write, 1 << REPLICA_3),
+    RULE(a_reader_with_leases_avoids_a_brick_that_has_just_missed_a_write, 1 << REPLICA_3),
+    RULE(a_reader_that_is_cut_off_trusts_no_brick_after_its_lease, 1 << REPLICA_3),
+    RULE(a_reader_avoids_a_dirty_copy_that_is_older_than_the_others, 1 << REPLICA_3),
     RULE(reads_go_to_another_brick_after_an_io_error, THREE),
     RULE(a_larger_copy_does_not_beat_a_majority, 1 << REPLICA_3),
     RULE(a_newer_copy_does_not_beat_a_majority, 1 << REPLICA_3),

@@ -37,9 +37,10 @@ struct replica_inode {
     uint64_t choice_until_ns;
     /* sources.c */
     brick_set readable[MARK_KINDS];
+    _Atomic brick_set lagging; /* of a dirty inode: they have an older mtime than other sources */
     unsigned dirty_kinds;
     uint64_t epoch, checked_ns, invalidated_ns;
-    bool is_unwatched; /* a brick that grants leases would not tell of new blame */
+    uint64_t lease_until_ns; /* see struct sources_stamp */
 };
 
 struct burst_times { /* times.h */

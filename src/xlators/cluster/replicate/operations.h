@@ -10,7 +10,9 @@
 struct sources_stamp {
     uint64_t epoch; /* 0: do not cache the result */
     uint64_t ns;
-    bool is_unwatched;
+    /* Until then the bricks tell of new blame. 0: they have refused a lease. CACHE_UNLEASED: they
+     * grant none. */
+    uint64_t lease_until_ns;
 };
 
 struct sources_stamp sources_stamp(const struct replicate *rep) nowait;
@@ -21,6 +23,9 @@ brick_set sources_of(const struct replicate *rep, const struct marks *marks, enu
 int sources_missing(const struct replicate *rep, const gfid_t *gfid, brick_set known);
 /* The preferred brick of a set: the configured one, a local one, or one by gfid. */
 unsigned sources_choose(const struct replicate *rep, const gfid_t *gfid, brick_set set) nowait;
+/* The same for contents or a listing. They avoid a brick that lacks a change which others have. */
+unsigned sources_choose_latest(struct replicate *rep, struct inode *inode, brick_set set) nowait;
+unsigned sources_choose_listed(struct replicate *rep, const gfid_t *dir, brick_set set) nowait;
 /* From the holders' replies to a LOOKUP, STAT or FSTAT with marks_request: caches the readable
  * bricks and takes an up-to-date reply. */
 must_check int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set holders,
@@ -28,12 +33,16 @@ must_check int sources_take_reply(struct replicate *rep, struct fanout *fan, bri
 /* The readable bricks, from the cache if it is at most a second old. fd is optional. */
 must_check int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd,
                            enum mark_kind kind, brick_set *ret_sources);
+/* The bricks that have every write that has returned, on any client. Without a lease or a lock, it
+ * asks the bricks each time. */
+must_check int sources_get_current(struct replicate *rep, struct inode *inode, struct fd *fd,
+                                   brick_set *ret_sources);
 /* Sets of kinds, as KIND(kind): those of which a brick is dirty. The second asks the bricks. */
 #define KIND(kind) (1u << (kind))
 unsigned sources_dirty_kinds(const struct marks *marks) nowait;
 must_check int sources_find_dirty(struct replicate *rep, struct fd *fd, unsigned *ret_kinds);
-/* What sources_get would return without a request, or none. */
-brick_set sources_cached(struct replicate *rep, struct inode *inode, enum mark_kind kind) nowait;
+/* What sources_get_current would return without a request, or none. */
+brick_set sources_cached(struct replicate *rep, struct inode *inode) nowait;
 void sources_invalidate(struct replicate *rep, struct inode *inode) nowait;
 
 /* --- choice.c: reading one side of a split-brain ---------------------------------------------- */

@@ -5,6 +5,13 @@
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/standing.h"
 
+/* Otherwise any brick may be the only one that has a change. */
+static bool do_quorums_overlap(const struct replicate *rep)
+{
+    return rep->quorum_type == QUORUM_AUTO ||
+           (rep->quorum_type == QUORUM_FIXED && 2 * rep->quorum_count > rep->cluster.count);
+}
+
 static bool is_enough(const struct cluster *cluster, brick_set set)
 {
     struct replicate *rep = replicate_of(cluster);
@@ -14,6 +21,8 @@ static bool is_enough(const struct cluster *cluster, brick_set set)
         return false;
     if (rep->thin_arbiter_brick)
         return set == rep->cluster.all || cluster_child_is_up(cluster, rep->cluster.count);
+    if (cluster->xl->graph->copies_volume && !do_quorums_overlap(rep))
+        return (set | cluster->unfilled) == cluster->all;
     switch ((enum quorum_type)rep->quorum_type) {
     case QUORUM_AUTO:
         return 2 * count > rep->cluster.count ||
@@ -89,7 +98,7 @@ static int list_sources(struct cluster *cluster, struct fd *fd, brick_set *ret_s
 
 static unsigned choose(const struct cluster *cluster, const gfid_t *gfid, brick_set set)
 {
-    return sources_choose(replicate_of(cluster), gfid, set);
+    return sources_choose_listed(replicate_of(cluster), gfid, set);
 }
 
 static int stat_current(struct cluster *cluster, struct call *call, const struct stat_args *in,

@@ -5,22 +5,31 @@
 #include "graph/bypass.h"
 #include "xlators/cluster/replicate/operations.h"
 
+/* A link's text never changes, and attributes may be a second old without leases. */
+static int sources_for(struct replicate *rep, enum fop op, const void *args, brick_set *ret_sources)
+{
+    struct inode *inode = fop_subject(op, args);
+    struct fd *fd = fop_subject_fd(op, args);
+
+    if (op == FOP_READV || op == FOP_SEEK || op == FOP_RCHECKSUM)
+        return sources_get_current(rep, inode, fd, ret_sources);
+    return sources_get(rep, inode, fd, op == FOP_READLINK ? MARK_DATA : MARK_METADATA, ret_sources);
+}
+
 int replicate_read(struct replicate *rep, struct call *call, enum fop op, const void *args,
                    void *reply)
 {
-    bool is_data = op == FOP_READV || op == FOP_SEEK || op == FOP_RCHECKSUM || op == FOP_READLINK;
     struct inode *inode = fop_subject(op, args);
     struct call direct = *call; /* keeps the caller's receive buffer */
     brick_set sources = 0;
-    int ret = sources_get(rep, inode, fop_subject_fd(op, args), is_data ? MARK_DATA : MARK_METADATA,
-                          &sources);
+    int ret = sources_for(rep, op, args, &sources);
 
     if (ret < 0)
         return ret;
     direct.fail_fast = true;
     direct.connection = 0;
     for (;;) {
-        unsigned child = sources_choose(rep, &inode->gfid, sources);
+        unsigned child = sources_choose_latest(rep, inode, sources);
         ret = fop_call(rep->cluster.xl->children[child], &direct, op, args, reply);
         if (ret != -ENOTCONN && !error_is_read_failure(ret))
             return ret;
@@ -38,12 +47,12 @@ unsigned replicate_bypass(struct xlator *xl, struct inode *inode, struct xlator 
 {
     struct replicate *rep = xl->state;
     const brick_set sources = cluster_standings_are_current(&rep->cluster)
-                                  ? sources_cached(rep, inode, MARK_DATA)
+                                  ? sources_cached(rep, inode)
                                   : 0;
 
     if (!sources)
         return 0;
-    *child = xl->children[sources_choose(rep, &inode->gfid, sources)];
+    *child = xl->children[sources_choose_latest(rep, inode, sources)];
     return BYPASS_READ;
 }
 

@@ -95,8 +95,33 @@ static uint32_t agreed_links(const struct fanout *fan, brick_set holders)
     return stat_of(fan, bricks_first(marks_agreeing_size(holders, fewness)))->nlink;
 }
 
+/* The bricks whose mtime is older than that of so many others. */
+static brick_set lagging_of(const struct fanout *fan, brick_set sources, unsigned count)
+{
+    brick_set lagging = 0;
+
+    for_each_brick(i, sources) {
+        unsigned later = 0;
+        for_each_brick(j, sources)
+            later += iatt_time_compare(stat_of(fan, i)->mtime, stat_of(fan, j)->mtime) < 0;
+        lagging |= later >= count ? BRICK_BIT(i) : 0;
+    }
+    return lagging;
+}
+
+/* While a copy is dirty, a change may have passed it by. GlusterFS's client even acknowledges such
+ * a write before it blames the brick, but only once half of the copies have it. */
+static brick_set find_lagging(const struct replicate *rep, const struct fanout *fan,
+                              brick_set sources, unsigned dirty_kinds, uint32_t mode)
+{
+    sources &= rep->cluster.data_bricks;
+    if (S_ISREG(mode) && (dirty_kinds & KIND(MARK_DATA)))
+        return lagging_of(fan, sources, (bricks_count(sources) + 1) / 2);
+    return dirty_kinds & KIND(MARK_ENTRY) ? lagging_of(fan, sources, 1) : 0;
+}
+
 static void store(struct replicate *rep, const struct iatt *stat, struct sources_stamp stamp,
-                  const brick_set readable[MARK_KINDS], unsigned dirty_kinds)
+                  const brick_set readable[MARK_KINDS], unsigned dirty_kinds, brick_set lagging)
 {
     AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &stat->gfid);
     struct replica_inode *state = inode ? replica_inode_of(rep, inode) : NULL;
@@ -105,9 +130,10 @@ static void store(struct replicate *rep, const struct iatt *stat, struct sources
     if (!state || !stamp.epoch || stamp.ns < state->checked_ns)
         return;
     memcpy(state->readable, readable, sizeof(state->readable));
+    state->lagging = lagging;
     state->dirty_kinds = dirty_kinds;
     state->epoch = stamp.epoch;
-    state->is_unwatched = stamp.is_unwatched;
+    state->lease_until_ns = stamp.lease_until_ns;
     state->checked_ns = stamp.ns;
     state->is_large = stat->size > EARLY_WRITE_FILE_BYTES_MAX;
 }
@@ -168,6 +194,18 @@ static uint32_t common_mode(const struct fanout *fan, brick_set holders)
     return mode;
 }
 
+/* Blame may reach only a brick of GlusterFS, or only the thin arbiter, and neither recalls. */
+static uint64_t lease_end(const struct replicate *rep, const struct fanout *fan, brick_set holders)
+{
+    const struct cache_cover *cover = fan->leg[bricks_first(holders)].call.cover;
+    const uint64_t until_ns = cover ? cover->attr_until_ns : 0;
+    bool do_all_recall = !rep->thin_arbiter_brick || holders == rep->cluster.all;
+
+    for_each_brick(i, holders)
+        do_all_recall &= xlator_link(rep->cluster.xl->children[i]).is_mortar;
+    return do_all_recall || until_ns == 0 ? until_ns : CACHE_UNLEASED;
+}
+
 int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set holders,
                        struct sources_stamp stamp, void *reply)
 {
@@ -176,12 +214,13 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set hold
     brick_set readable[MARK_KINDS];
 
     unsigned dirty_kinds = find_readable(rep, fan, holders, readable);
-    const struct cache_cover *cover = fan->leg[bricks_first(holders)].call.cover;
-    stamp.is_unwatched = !cover || cover->attr_until_ns == 0;
+    stamp.lease_until_ns = lease_end(rep, fan, holders);
     const brick_set contents = readable[MARK_DATA];
     if (holders == rep->cluster.all && (!contents || !readable[MARK_METADATA]))
         apply_split_brain(rep, fan, &any, readable);
-    store(rep, &any, stamp, readable, dirty_kinds);
+    const brick_set lagging = find_lagging(rep, fan, readable[MARK_DATA] & holders, dirty_kinds,
+                                           any.mode);
+    store(rep, &any, stamp, readable, dirty_kinds, lagging);
     brick_set content = contents ? contents : readable[MARK_DATA];
     brick_set metadata = readable[MARK_METADATA];
     /* Paths must resolve despite split-brain, so that it can be inspected and repaired. */
@@ -194,6 +233,8 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set hold
     const uint32_t links = agreed_links(fan, holders & ~rep->cluster.unfilled
                                                  ? holders & ~rep->cluster.unfilled
                                                  : holders);
+    if (S_ISREG(any.mode) && (content & rep->cluster.data_bricks & ~lagging))
+        content &= ~lagging;
     if (content & metadata)
         content = metadata = content & metadata;
     const struct iatt current = *stat_of(fan, sources_choose(rep, &any.gfid, content));
@@ -207,19 +248,28 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set hold
     return ret;
 }
 
+enum freshness {
+    RECENT,  /* at most CACHE_NS old */
+    CURRENT, /* no write can have missed a source since */
+};
+
 /* Returns whether the result is fresh. */
 static bool load(struct replicate *rep, const struct replica_inode *state, enum mark_kind kind,
-                 brick_set *ret_sources)
+                 enum freshness freshness, brick_set *ret_sources)
 {
     HOLD(&rep->cluster.mutex);
     const struct burst *burst = state->base.burst[kind];
     const bool is_ours = burst && burst->is_open && burst->opened_ns < state->checked_ns;
+    const uint64_t now_ns = env_now_ns();
+    const bool is_watched = state->lease_until_ns == CACHE_UNLEASED
+                                ? freshness == RECENT
+                                : now_ns < state->lease_until_ns;
 
     *ret_sources = state->readable[kind];
-    if (state->is_unwatched && kind != MARK_METADATA && !is_ours)
+    if (!is_watched && kind != MARK_METADATA && !is_ours)
         return false;
     return state->epoch == rep->cluster.epoch && state->checked_ns > state->invalidated_ns &&
-           env_now_ns() < state->checked_ns + CACHE_NS;
+           now_ns < state->checked_ns + CACHE_NS;
 }
 
 static int refresh(struct replicate *rep, struct inode *inode, struct fd *fd)
@@ -227,42 +277,72 @@ static int refresh(struct replicate *rep, struct inode *inode, struct fd *fd)
     struct call call = { 0 };
     struct stat_reply by_inode = { 0 };
     struct fstat_reply by_fd = { 0 };
-    int ret;
+    const bool is_open = fd && (!fd->anonymous || inode_is_open_by(inode, NULL));
+    int ret = -ESTALE;
 
-    if (fd && !fd->anonymous) /* it may have lost its last name */
-        ret = replicate_stat(rep, &call, FOP_FSTAT, &(struct fstat_args){ .fd = fd }, &by_fd);
-    else
+    if (!fd || fd->anonymous)
         ret = replicate_stat(rep, &call, FOP_STAT, &(struct stat_args){ .inode = inode },
                              &by_inode);
+    /* An open file may have lost its last name. Any other would be a stale brick's leftover. */
+    if (is_open && error_is_absent(ret))
+        ret = replicate_stat(rep, &call, FOP_FSTAT, &(struct fstat_args){ .fd = fd }, &by_fd);
     stat_reply_fini(&by_inode);
     fstat_reply_fini(&by_fd);
     return ret;
 }
 
-int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd, enum mark_kind kind,
-                brick_set *ret_sources)
+static int find(struct replicate *rep, struct inode *inode, struct fd *fd, enum mark_kind kind,
+                enum freshness freshness, brick_set *ret_sources)
 {
     struct replica_inode *state = replica_inode_of(rep, inode);
 
     if (!state)
         return -ENOMEM;
-    if (load(rep, state, kind, ret_sources) && *ret_sources)
+    if (load(rep, state, kind, freshness, ret_sources) && *ret_sources)
         return 0;
     brick_set connected = cluster_connected(&rep->cluster);
     int ret = refresh(rep, inode, fd);
     if (ret < 0)
         return ret;
-    (void)load(rep, state, kind, ret_sources); /* it is newer than this call, which is enough */
+    (void)load(rep, state, kind, freshness, ret_sources); /* it is newer than this call */
     connected &= cluster_connected(&rep->cluster);
     return *ret_sources ? 0 : sources_missing(rep, &inode->gfid, connected);
 }
 
-brick_set sources_cached(struct replicate *rep, struct inode *inode, enum mark_kind kind)
+int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd, enum mark_kind kind,
+                brick_set *ret_sources)
+{
+    return find(rep, inode, fd, kind, RECENT, ret_sources);
+}
+
+int sources_get_current(struct replicate *rep, struct inode *inode, struct fd *fd,
+                        brick_set *ret_sources)
+{
+    return find(rep, inode, fd, MARK_DATA, CURRENT, ret_sources);
+}
+
+brick_set sources_cached(struct replicate *rep, struct inode *inode)
 {
     const struct replica_inode *state = slot_get(&inode->slots, rep->cluster.xl);
     brick_set sources = 0;
 
-    return state && load(rep, state, kind, &sources) ? sources : 0;
+    return state && load(rep, state, MARK_DATA, CURRENT, &sources) ? sources : 0;
+}
+
+unsigned sources_choose_latest(struct replicate *rep, struct inode *inode, brick_set set)
+{
+    const struct replica_inode *state = slot_get(&inode->slots, rep->cluster.xl);
+    const brick_set current = set & rep->cluster.data_bricks & ~(state ? state->lagging : 0);
+
+    return sources_choose(rep, &inode->gfid, current ?: set);
+}
+
+/* A reader of the journals may have passed the record of a change that is still on its way. */
+unsigned sources_choose_listed(struct replicate *rep, const gfid_t *dir, brick_set set)
+{
+    AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, dir);
+
+    return inode ? sources_choose_latest(rep, inode, set) : sources_choose(rep, dir, set);
 }
 
 int sources_find_dirty(struct replicate *rep, struct fd *fd, unsigned *ret_kinds)

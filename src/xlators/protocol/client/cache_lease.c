@@ -113,7 +113,7 @@ static void read_policy_locked(struct cache *cache)
     cache_policy_of(xl, &cache->policy);
     cache->has_kernel = xl->graph->top && strcmp(xl->graph->top->type->name, "mount/fuse") == 0;
     cache->is_wanted = cache->has_kernel || policy->metadata_age_ns || policy->missing_age_ns ||
-                       policy->data_age_ns;
+                       policy->data_age_ns || policy->reads_replicas;
     cache_keys_want_locked(cache, policy->xattrs);
     cache_store_trim(&cache->store, policy->bytes_max);
 }
