@@ -499,7 +499,8 @@ int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *i
     IO io = {};
 
     quarantine_copy(posix, call, in->xdata, in->fd->inode);
-    int ret = io_begin(posix, in->fd, 0, &io);
+    int ret = older_writers_await_truncate(posix, call, in->fd->inode)
+                  ?: io_begin(posix, in->fd, 0, &io);
     if (ret < 0)
         return ret;
     ret = stat_before(posix, &io, &out->prestat); /* also notices leased writes */

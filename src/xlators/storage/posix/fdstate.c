@@ -382,14 +382,17 @@ int brick_open(struct xlator *xl, struct call *call, const struct open_args *in,
                struct open_reply *out)
 {
     struct posix *posix = xl->state;
+    int ret = in->flags & O_ACCMODE ? older_writers_await_truncate(posix, call, in->inode) : 0;
 
+    if (ret < 0)
+        return ret;
     if (!(in->flags & O_TRUNC))
         return open_hopped(posix, call, in, out);
     struct node *node = node_get(posix, in->inode);
     if (!node)
         return -ENOMEM;
     CHANGES(node);
-    int ret = appends_sound(posix);
+    ret = appends_sound(posix);
     return ret < 0 ? ret : open_hopped(posix, call, in, out);
 }
 

@@ -5,11 +5,18 @@
 #include <errno.h>
 
 #include "fop/older_writers.h"
+#include "fop/shard_names.h"
 #include "xlators/storage/posix/foreign_stay.h"
+#include "xlators/storage/posix/handle.h"
 
 #define TIME_XATTR "trusted.mortar.older-writer" /* of .glusterfs/mortar */
 #define REFRESH_NS (3600 * NS_PER_S)
 #define MEMORY_NS (25 * REFRESH_NS) /* the stored time may be an hour behind */
+
+enum {
+    TRUNCATE_WAIT_MS = 5000,
+    TRUNCATE_POLL_MS = 20,
+};
 
 static void time_store(void *arg)
 {
@@ -71,4 +78,76 @@ int older_writers_hold(struct posix *posix)
         return -EBUSY;
     state->held_until_ns = env_now_ns() + SHARD_FENCE_EXPIRY_NS;
     return 0;
+}
+
+/* --- unfinished truncates --------------------------------------------------------------------- */
+
+static bool is_truncating(const uint64_t words[SHARD_WORDS])
+{
+    return be64toh(words[SHARD_WORD_CUT]) & SHARD_TRUNCATING;
+}
+
+static int refuse(const struct posix *posix, const gfid_t *gfid)
+{
+    char text[UUID_TEXT_SIZE];
+
+    log_error(posix->xl, -EBUSY,
+              "a client of GlusterFS or of an earlier release cannot change gfid %s before its "
+              "truncate is finished. If that was interrupted, run 'truncate -s +0 FILE' on a "
+              "mount of this release",
+              gfid_format(gfid, text));
+    return -EBUSY;
+}
+
+int older_writers_check_size(const struct posix *posix, const gfid_t *gfid, const uint8_t *stored,
+                             uint8_t *wanted, bool is_set)
+{
+    uint64_t old[SHARD_WORDS], new[SHARD_WORDS];
+
+    memcpy(old, stored, sizeof(old));
+    memcpy(new, wanted, sizeof(new));
+    if ((int64_t)be64toh(new[SHARD_WORD_SIZE]) < 0) /* GlusterFS subtracts an outdated size */
+        new[SHARD_WORD_SIZE] = 0;
+    if (is_truncating(old) && be64toh(new[SHARD_WORD_SIZE]) > be64toh(old[SHARD_WORD_SIZE]))
+        return refuse(posix, gfid);
+    if (is_set) /* release 0.2 writes zeros to the words that it does not know */
+        new[SHARD_WORD_REACH] = old[SHARD_WORD_REACH];
+    if (is_truncating(old))
+        new[SHARD_WORD_CUT] = old[SHARD_WORD_CUT];
+    memcpy(wanted, new, sizeof(new));
+    return 0;
+}
+
+struct probe {
+    struct posix *posix;
+    struct inode *inode;
+    bool is_truncating;
+};
+
+/* The operation that follows reports a file that cannot be found or read. */
+static void truncate_probe(void *arg)
+{
+    struct probe *probe = arg;
+    uint64_t words[SHARD_WORDS];
+    LOCATED located = {};
+
+    probe->is_truncating = locate(probe->posix, probe->inode, &located) == 0 &&
+                           object_getxattr(&located.object, SHARD_FILE_SIZE_KEY, words,
+                                           sizeof(words)) == sizeof(words) &&
+                           is_truncating(words);
+}
+
+int older_writers_await_truncate(struct posix *posix, const struct call *call, struct inode *inode)
+{
+    struct probe probe = { .posix = posix, .inode = inode };
+
+    if (!call->client || call->client->has_version || call->pid < 0)
+        return 0;
+    for (unsigned waited_ms = 0; waited_ms < TRUNCATE_WAIT_MS; waited_ms += TRUNCATE_POLL_MS) {
+        hop(pool_default(), truncate_probe, &probe);
+        if (!probe.is_truncating)
+            return 0;
+        env_sleep(TRUNCATE_POLL_MS * NS_PER_MS);
+    }
+    return refuse(posix, &inode->gfid);
 }

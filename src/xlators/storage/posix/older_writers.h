@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Remembers for a day that an older writer (fop/older_writers.h) has changed a sharded file. */
+/* Remembers for a day that an older writer (fop/older_writers.h) has changed a sharded file, and
+ * protects the words of a file's size that those clients do not know. */
 #pragma once
 
 #include "core/sync.h"
+#include "core/uuid.h"
 
+struct call;
 struct dict;
+struct inode;
 struct posix;
 
 struct older_writers {
@@ -18,3 +22,12 @@ void older_writers_load(struct posix *posix);
 /* Before a change of a file's data. It may wait. */
 void older_writers_note(struct posix *posix, const struct dict *xdata);
 must_check int older_writers_hold(struct posix *posix);
+/* Before an XATTROP replaces SHARD_FILE_SIZE_KEY. It may correct `wanted`. is_set: the request
+ * gives the whole value. -EBUSY: it would extend the file over data that a truncate has left. */
+must_check int older_writers_check_size(const struct posix *posix, const gfid_t *gfid,
+                                        const uint8_t *stored, uint8_t *wanted, bool is_set);
+/* Before a file is opened for writing, or synced. An older writer acknowledges writes below the
+ * size that it has cached, which may be the old or a refused one. So its requests wait for a
+ * running truncate, and give -EBUSY if that does not end. */
+must_check int older_writers_await_truncate(struct posix *posix, const struct call *call,
+                                            struct inode *inode);

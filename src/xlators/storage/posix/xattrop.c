@@ -124,12 +124,10 @@ static bool is_guarded(const struct operation *operation, const uint8_t *stored,
            bytes >= 16 && memcmp(stored + 8, zero, 8) != 0;
 }
 
-/* Release 0.2 sets a sharded file's last word to 0. It tells where unfinished writes may be. */
-static size_t kept_bytes(const struct operation *operation, const char *key, size_t bytes)
+static bool is_older_size_change(const struct operation *operation, const char *key, size_t bytes)
 {
-    const bool is_size = bytes == 4 * sizeof(uint64_t) && strcmp(key, SHARD_FILE_SIZE_KEY) == 0;
-
-    return is_size && !dict_get(operation->xdata, SHARD_REPEATS_KEY) ? sizeof(uint64_t) : 0;
+    return bytes == SHARD_WORDS * sizeof(uint64_t) && strcmp(key, SHARD_FILE_SIZE_KEY) == 0 &&
+           !dict_get(operation->xdata, SHARD_REPEATS_KEY);
 }
 
 static int operate(const struct operation *operation, const char *key, const uint8_t *asked,
@@ -146,16 +144,17 @@ static int operate(const struct operation *operation, const char *key, const uin
         return ret;
     uint8_t *before = stored + bytes;
     memcpy(before, stored, bytes);
-    if (operation->type == GET_AND_SET) {
-        memcpy(stored, asked, bytes - kept_bytes(operation, key, bytes));
-        ret = store_result(operation, key, stored, bytes);
-    } else {
+    if (operation->type == GET_AND_SET)
+        memcpy(stored, asked, bytes);
+    else
         combine(operation->type, stored, asked, bytes);
-        if (is_guarded(operation, before, bytes))
-            memcpy(stored, before, 8);
-        if (memcmp(before, stored, bytes) != 0)
-            ret = store_result(operation, key, stored, bytes);
-    }
+    if (is_guarded(operation, before, bytes))
+        memcpy(stored, before, 8);
+    if (is_older_size_change(operation, key, bytes))
+        ret = older_writers_check_size(operation->posix, &operation->node->inode->gfid, before,
+                                       stored, operation->type == GET_AND_SET);
+    if (ret == 0 && (operation->type == GET_AND_SET || memcmp(before, stored, bytes) != 0))
+        ret = store_result(operation, key, stored, bytes);
     if (ret < 0)
         return ret;
     return dict_set_bytes(operation->ret_dict, key,
