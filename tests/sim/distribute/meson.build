@@ -3,3 +3,5 @@ executable('sim-distribute', 'lockers.c', 'sweep.c', 'volume.c', 'writers.c', '.
     dependencies: [xlators])
 executable('sim-distribute-power', 'power.c', 'volume.c', '../world.c', dependencies: [xlators])
 executable('sim-shard-power', 'shard_power.c', 'volume.c', '../world.c', dependencies: [xlators])
+executable('sim-replaced-directory', 'replaced_directory.c', 'volume.c', '../world.c',
+    dependencies: [xlators])

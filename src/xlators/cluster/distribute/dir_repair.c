@@ -225,13 +225,14 @@ static int create_missing(struct dht *dht, struct call *call, struct subvol *sub
     if (!xdata || dict_set_gfid(xdata, DHT_GFID_KEY, &view->inode->gfid) < 0 ||
         dict_set_str(xdata, DHT_INTERNAL_KEY, "yes") < 0)
         return -ENOMEM;
-    if (other->ret >= 0 && S_ISDIR(other->reply.lookup.stat.mode))
-        dht_run(subvol->xl, &admin, FOP_RMDIR, &leftover); /* of an earlier directory, if empty */
-    else if (other->ret >= 0)
+    const bool has_other_dir = other->ret >= 0 && S_ISDIR(other->reply.lookup.stat.mode);
+    if (other->ret >= 0 && !has_other_dir)
         dht_linkto_remove(call, subvol, entry);
     int ret = dht_run(subvol->xl, &admin, FOP_LOOKUP, &by_gfid);
-    if (ret == 0)
+    if (ret == 0) /* this replaces the other directory in the same step */
         return finish_rename(dht, subvol, entry, view->inode);
+    if (has_other_dir)
+        dht_run(subvol->xl, &admin, FOP_RMDIR, &leftover); /* of an earlier directory, if empty */
     return dht_is_absent(ret) ? dht_run(subvol->xl, &admin, FOP_MKDIR, &args) : ret;
 }
 
@@ -308,6 +309,49 @@ static int repair_name(struct dht *dht, struct call *call, const struct lookup_a
     return dht_dir_read(dht, view->inode, view);
 }
 
+/* Whether some subvolumes have another directory under the view's name, and it is empty on all. */
+static bool replaces_empty_dir(struct dht *dht, const struct dir_view *view)
+{
+    bool is_found = false;
+
+    for (uint32_t i = 0; i < dht->count; i++) {
+        const struct iatt *stat = &view->fan->leg[i].reply.lookup.stat;
+        if (view->fan->leg[i].ret < 0 || !S_ISDIR(stat->mode) ||
+            gfid_equal(&stat->gfid, &view->inode->gfid))
+            continue;
+        AUTO(inode) replaced = inode_get(view->inode->table, &stat->gfid);
+        if (!replaced || !dht_dir_is_empty_on(dht->subvol[i], replaced))
+            return false;
+        is_found = true;
+    }
+    return is_found;
+}
+
+/* Completes an interrupted rename that has replaced a directory, even if the old name was looked
+ * up. Turning it back takes two steps, and a crash between them would hide the replaced one. */
+static void complete_replacement(struct dht *dht, const struct dir_view *view)
+{
+    const gfid_t *gfid = &view->inode->gfid;
+    struct call admin = dht_admin();
+
+    for (uint32_t i = 0; i < dht->count; i++) {
+        AUTO(inode) parent = NULL;
+        AUTO_FREE char *path = NULL;
+        if (view->layout->range[i].state != RANGE_MISSING ||
+            place_read(dht->subvol[i], view->inode, &parent, &path) < 0)
+            continue;
+        const struct lookup_args args = { .parent = parent, .name = strrchr(path, '/') + 1 };
+        DHT_ENTRY entry = { .parent = parent, .name = args.name };
+        DIR_VIEW renamed = { 0 };
+        if (dht_entry_resolve(dht, &admin, &entry) == 0 && entry.cached == dht->subvol[i] &&
+            dht_dir_view(dht, &admin, &args, gfid, &renamed) == 0 &&
+            replaces_empty_dir(dht, &renamed)) {
+            (void)!repair_name(dht, &admin, &args, &renamed);
+            return;
+        }
+    }
+}
+
 /* Looks up each directory from the root down, which repairs them all. */
 static void repair_path(struct dht *dht, const struct dir_view *view)
 {
@@ -339,6 +383,7 @@ int dht_dir_repair(struct dht *dht, struct call *call, const struct lookup_args 
         repair_layout(dht, view);
     if (needs_repair(view->layout) && !gfid_is_root(&view->inode->gfid)) {
         if (in->name && in->name[0] && !dht_is_dot(in->name)) {
+            complete_replacement(dht, view);
             ret = repair_name(dht, call, in, view);
         } else {
             repair_path(dht, view);
