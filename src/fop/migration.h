@@ -40,14 +40,15 @@ enum migration_command {
 };
 
 #define MIGRATION_GFID_KEY "gfid"
-#define MIGRATION_RECORD_KEY "record" /* SEAL, UNSEAL, CANCEL */
-#define MIGRATION_LINKTO_KEY "linkto" /* SEAL, COPY_LOCKS; reply of OWN_LOCKS_XATTR */
-#define MIGRATION_NAMES_KEY "names"   /* SEAL: the expected number of hard links */
-#define MIGRATION_SOURCE_KEY "source" /* SEAL: this copy is the source, and must be frozen */
-#define MIGRATION_LIMIT_KEY "limit"   /* CHANGES: slow writers down above so many changed bytes */
-#define MIGRATION_RANGES_KEY "ranges" /* reply: struct migration_range[] */
-#define MIGRATION_USERS_KEY "users"   /* reply of CLIENTS; FREEZE, END: with the file open */
-#define MIGRATION_LOCKS_KEY "locks"   /* reply of FGETXATTR: struct migration_lock[] */
+#define MIGRATION_RECORD_KEY "record"   /* SEAL, UNSEAL, CANCEL */
+#define MIGRATION_LINKTO_KEY "linkto"   /* SEAL, COPY_LOCKS; reply of OWN_LOCKS_XATTR */
+#define MIGRATION_NAMES_KEY "names"     /* SEAL: the expected number of hard links */
+#define MIGRATION_SOURCE_KEY "source"   /* SEAL: this copy is the source, and must be frozen */
+#define MIGRATION_LIMIT_KEY "limit"     /* CHANGES: slow writers down above so many changed bytes */
+#define MIGRATION_RANGES_KEY "ranges"   /* reply: struct migration_range[] */
+#define MIGRATION_USERS_KEY "users"     /* reply of CLIENTS; FREEZE, END: with the file open */
+#define MIGRATION_FOREIGN_KEY "foreign" /* reply of CLIENTS: those of GlusterFS among them */
+#define MIGRATION_LOCKS_KEY "locks"     /* reply of FGETXATTR: struct migration_lock[] */
 
 enum {
     LINKTO_MODE = S_IFREG | S_ISVTX,

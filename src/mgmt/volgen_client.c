@@ -289,6 +289,21 @@ static void share_listing_memory(struct volgen *gen)
         volgen_put_each(gen, type, "rda-request-size", share);
 }
 
+/* GlusterFS's client keeps a directory's layout until it looks that up again, which it never does
+ * for /.shard. After a rebalance it would take a moved file for a missing one. */
+static void search_everywhere(struct volgen *gen)
+{
+    static const char *const types[] = { "cluster/distribute", "cluster/nufa", "cluster/switch" };
+
+    if (gen->volume->brick_count <= MAX(volume_set_size(gen->volume), 1u) ||
+        volume_is_snapshot(gen->volume))
+        return;
+    for (unsigned i = 0; i < ARRAY_SIZE(types); i++) {
+        volgen_put_each(gen, types[i], "lookup-optimize", "off");
+        volgen_put_each(gen, types[i], "lookup-unhashed", "on");
+    }
+}
+
 int volgen_client(const struct config *config, const struct volume *volume, bool trusted,
                   char **ret_text)
 {
@@ -316,6 +331,8 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
     volgen_put_logging(&gen, "client");
     volgen_apply_table(&gen);
     share_listing_memory(&gen);
+    if (browsing == VOLGEN_NO_BROWSING) /* it is served to a client that is not of this release */
+        search_everywhere(&gen);
     return volgen_text(&gen, ret_text);
 }
 

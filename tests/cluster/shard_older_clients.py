@@ -1,23 +1,27 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Clients of GlusterFS and of release 0.2 do not repeat a write whose data another client has
-removed as unfinished. So an extension over what may be their data is refused."""
+removed as unfinished. So an extension over what may be their data is refused. Nor do they finish
+an interrupted truncate, so their own extensions are refused until somebody has."""
 import concurrent.futures
 import errno
 import glob
 import os
 import pathlib
 import signal
+import struct
 import sys
 import time
 import uuid
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
-                 for folder in ("lib", "health", "safety", "bitrot")]
+                 for folder in ("lib", "health", "safety", "bitrot", "distribute")]
 import clinic as clinics
 import harness
+import healing
 import rolling_upgrade
 import rot
+import tasks
 
 BLOCK, PAGE = 4 << 20, 4096
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB",
@@ -25,12 +29,16 @@ SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB",
 SIZE_XATTR, TIME_XATTR = "trusted.glusterfs.shard.file-size", "trusted.mortar.older-writer"
 
 
-def extension_error(path):
+def error_of(change, *args):
     try:
-        rot.write(path, b"far", 3 * BLOCK)
+        change(*args)
     except OSError as error:
         return error.errno
     return 0
+
+
+def extension_error(path):
+    return error_of(rot.write, path, b"far", 3 * BLOCK)
 
 
 def mount_release(clinic, volume):
@@ -168,6 +176,129 @@ def a_truncate_of_an_earlier_release_hides_no_unfinished_write(test, clinic):
     clinic.delete("v", older, ours)
 
 
+def set_size_words(bricks, is_truncating):
+    """With the flag: as after a crash of a client that has stored the size and cut nothing yet."""
+    for base in (brick.dir + "/file" for brick in bricks):
+        sectors = struct.unpack(">4Q", os.getxattr(base, SIZE_XATTR))[2]
+        os.setxattr(base, SIZE_XATTR, struct.pack(">4Q", 6, is_truncating, sectors, 2 * BLOCK))
+
+
+def write_and_sync(fd, offset):
+    os.pwrite(fd, b"again", offset)
+    os.fsync(fd)
+
+
+def check_contents(test, clinic, expected):
+    mount = clinic.pool.mount("v")
+    test.equal(pathlib.Path(mount.dir, "file").read_bytes()[:100], expected, "the file")
+    mount.umount()
+
+
+def check_interrupted_truncate(test, clinic, volume_type, mount_older):
+    bricks = clinic.create("v", volume_type, SHARDED).bricks
+    ours = clinic.pool.mount("v")
+    rot.write(ours.dir + "/file", b"kept".ljust(2 * BLOCK, b"o"), 0)
+    ours.umount()
+    set_size_words(bricks, is_truncating=False)
+    older = mount_older("v")
+    fd = os.open(older.dir + "/file", os.O_RDWR)
+    os.pwrite(fd, b"kept", 0)
+    os.fsync(fd)
+    set_size_words(bricks, is_truncating=True)
+    test.equal([error_of(write_and_sync, fd, offset) for offset in (BLOCK + PAGE,) * 2 + (PAGE,)],
+               [errno.EBUSY] * 3, "writes to a file that was open before")
+    error_of(os.close, fd)
+    older.umount()
+    check_contents(test, clinic, b"keptoo")
+
+    older = mount_older("v")
+    path = older.dir + "/file"
+    os.truncate(path, 4)
+    test.equal([extension_error(path), error_of(os.truncate, path, BLOCK + 1),
+                error_of(rot.write, path, b"near", PAGE)], [errno.EBUSY] * 3, "extensions")
+    older.umount()
+    check_contents(test, clinic, b"kept")
+    logs = pathlib.Path(bricks[0].server.logs, "bricks")
+    test.check(clinics.await_true(lambda: any(b"truncate -s +0 FILE" in log.read_bytes()
+                                              for log in logs.iterdir())), "the log has the remedy")
+
+    ours, older = clinic.pool.mount("v"), mount_older("v")
+    test.run(["truncate", "-s", "+0", ours.dir + "/file"])
+    check_extension_gives_zeros(test, older)
+    test.check(clinics.await_true(lambda: not any(map(healing.unfinished, bricks))), "heal ends")
+    clinic.delete("v", older, ours)
+
+
+def glusterfs_cannot_extend_a_file_before_its_truncate_is_finished(test, clinic):
+    for volume_type in "distribute 1", "replica 3":
+        check_interrupted_truncate(test, clinic, volume_type,
+                                   lambda volume: clinic.pool.mount(volume, "genuine"))
+
+
+def an_earlier_release_cannot_extend_a_file_before_its_truncate_is_finished(test, clinic):
+    for volume_type in ("distribute 1", "replica 3") if clinic.release else ():
+        check_interrupted_truncate(test, clinic, volume_type,
+                                   lambda volume: mount_release(clinic, volume))
+
+
+def an_earlier_release_cannot_sync_data_that_a_truncate_will_remove(test, clinic):
+    """It has cached the old size, so it sees an overwrite."""
+    if not clinic.release:
+        return
+    bricks = clinic.create("v", "replica 3", SHARDED).bricks
+    older = mount_release(clinic, "v")
+    rot.write(older.dir + "/file", b"o" * 2 * BLOCK, 0)
+    fd = os.open(older.dir + "/file", os.O_RDWR)
+    write_and_sync(fd, BLOCK + PAGE)
+    set_size_words(bricks, is_truncating=True)
+    test.equal(error_of(write_and_sync, fd, BLOCK + PAGE), errno.EBUSY, "the write and its sync")
+    error_of(os.close, fd)
+    clinic.delete("v", older)
+
+
+def two_truncates_leave_no_negative_size(test, clinic):
+    """GlusterFS subtracts the size that it has cached."""
+    bricks = clinic.create("v", "distribute 1", SHARDED).bricks
+    older, ours = clinic.pool.mount("v", "genuine"), clinic.pool.mount("v")
+    with open(older.dir + "/file", "wb", buffering=0) as file:
+        file.write(b"o" * PAGE)
+        os.truncate(ours.dir + "/file", 0)
+        file.truncate(0)
+    test.equal(os.getxattr(bricks[0].dir + "/file", SIZE_XATTR)[:8], bytes(8), "the stored size")
+    check_contents(test, clinic, b"")
+    clinic.delete("v", older, ours)
+
+
+def glusterfs_finds_blocks_after_a_rebalance(test, clinic):
+    """It never looks /.shard up again, so it keeps the layout that it has read."""
+    volume = clinic.create("v", "distribute 2", SHARDED)
+    older, ours = clinic.pool.mount("v", "genuine"), clinic.pool.mount("v")
+    names = [f"/file{number}" for number in range(30)]
+    for name in [*names, "/first"]:
+        rot.write(ours.dir + name, b"a", BLOCK)
+    tasks.add_bricks(clinic.pool, volume, 1)
+    test.require(clinics.await_true(lambda: not error_of(os.listdir, older.dir) and b"client-2" in
+                                    tasks.read(older.dir + "/.meta/graphs/active/volfile")),
+                 "it has the new brick")
+    tasks.read(older.dir + "/first")
+    tasks.Task(clinic.pool, volume).start().wait()
+    test.equal({tasks.read(older.dir + name)[BLOCK:] for name in names}, {b"a"}, "what it reads")
+    for name in names:
+        for offset in BLOCK, 2 * BLOCK:
+            rot.write(older.dir + name, b"b", offset)
+    fresh = clinic.pool.mount("v")
+    test.equal({tasks.read(fresh.dir + name)[BLOCK::BLOCK] for name in names}, {b"bb"},
+               "what it has written")
+    removal = tasks.Task(clinic.pool, volume, volume.bricks[:1]).start().wait()
+    written = [name for name in names if not error_of(rot.write, older.dir + name, b"c", 3 * BLOCK)]
+    if clinic.here.try_gluster(*removal.words, "commit").status != 0:
+        removal.run("stop")
+        removal.start().wait().commit()
+    test.equal({tasks.read(fresh.dir + name)[BLOCK::BLOCK] for name in written}, {b"bbc"},
+               f"the {len(written)} files that it has extended during a removal")
+    clinic.delete("v", older, ours, fresh)
+
+
 def story(test):
     clinic = clinics.Clinic(test)
     clinic.release = rolling_upgrade.build_release(test)
@@ -178,7 +309,11 @@ def story(test):
         one_brick_that_knows_is_enough, dispersed_bricks_know_older_writers,
         a_brick_that_glusterfs_has_served_assumes_older_writers,
         older_writers_are_forgotten_after_a_day,
-        a_truncate_of_an_earlier_release_hides_no_unfinished_write])
+        a_truncate_of_an_earlier_release_hides_no_unfinished_write,
+        glusterfs_cannot_extend_a_file_before_its_truncate_is_finished,
+        an_earlier_release_cannot_extend_a_file_before_its_truncate_is_finished,
+        an_earlier_release_cannot_sync_data_that_a_truncate_will_remove,
+        two_truncates_leave_no_negative_size, glusterfs_finds_blocks_after_a_rebalance])
 
 
 if __name__ == "__main__":

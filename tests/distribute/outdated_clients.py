@@ -113,10 +113,31 @@ def glusterfs_client_follows(test, pool, threads):
         writer.check(test, f"{ours.dir}/{name}")
 
 
+def glusterfs_client_keeps_a_directory_open(test, pool, _threads):
+    """It places names by the layout from before the rebalance."""
+    volume = pool.create("open", "distribute 2")
+    theirs = pool.mount("open", "genuine")
+    os.mkdir(theirs.dir + "/d")
+    tasks.add_bricks(pool, volume, 1)
+    test.require(harness.wait_for(lambda: os.listdir(theirs.dir) and b"client-2" in tasks.read(
+        theirs.dir + "/.meta/graphs/active/volfile"), tasks.LIMIT_S)[0], "it has the new brick")
+    directory = os.open(theirs.dir + "/d", os.O_RDONLY)
+    task = tasks.Task(pool, volume).start().wait()
+    names = [f"link{number}" for number in range(FILES)]
+    for name in names:
+        os.symlink("text", name, dir_fd=directory)
+    os.close(directory)
+    ours = pool.mount("open")
+    test.equal([name for name in names if not os.path.islink(f"{ours.dir}/d/{name}")], [],
+               "hidden names")
+    test.check("mount them again" in task.run("status"), "the status tells of the client")
+
+
 def story(test):
     pool = cluster.Cluster(test, servers=1)
     steps = [(client_is_cut_off,), (local_volfile, "distribute 1", 1),
-             (local_volfile, "replica 3", 3), (glusterfs_client_follows,)]
+             (local_volfile, "replica 3", 3), (glusterfs_client_follows,),
+             (glusterfs_client_keeps_a_directory_open,)]
     threads = concurrent.futures.ThreadPoolExecutor(8)
     for step, *arguments in steps:
         with test.step(" ".join(map(str, [step.__name__, *arguments])), tasks.LIMIT_S):

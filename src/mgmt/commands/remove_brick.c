@@ -180,7 +180,8 @@ static int check_commit(struct change *change, const struct selection *named)
     if (status == REBALANCE_RUNNING)
         return refuse(change, "use 'force' option as migration is in progress");
     if (status == REBALANCE_FAILED)
-        return refuse(change, "use 'force' option as migration has failed");
+        return refuse(change, "use 'force' option as migration has failed. That drops the files "
+                              "that were not migrated; to keep them, run 'stop' and 'start' again");
     for (unsigned i = 0; i < volume->brick_count && ret == 0; i++)
         if (named->has[i])
             ret = check_emptied(change, &volume->bricks[i]);

@@ -14,6 +14,7 @@ enum {
     ROUNDS_MAX = 3, /* of a rebalance, for files that were busy */
     CLIENTS_WAIT_S = 15,
     PAUSE_MAX_S = 30,
+    LOCK_NOTE_S = 10,
     LOGGED_MAX = 1000, /* problems per round */
 };
 
@@ -136,6 +137,23 @@ static bool have_same_clients(struct dht *dht)
     return least >= most;
 }
 
+bool rebalance_has_foreign_clients(struct rebalance *rebalance)
+{
+    const struct ipc_args args = { .op = MIGRATION_CLIENTS };
+    struct rebalance_state *state = &rebalance->state;
+    struct call admin = dht_admin();
+    AUTO(fanout) fan = subvol_bricks_call(rebalance->dht->subvol[0], &admin, FOP_IPC, &args);
+    int64_t most = -1, count;
+
+    for (uint32_t i = 0; fan && i < fan->count; i++)
+        if (dict_get_int(fan->leg[i].reply.ipc.xdata, MIGRATION_FOREIGN_KEY, &count) == 0)
+            most = MAX(most, count);
+    if (most > 0 && !state->note[0])
+        snprintf(state->note, sizeof(state->note),
+                 "clients of GlusterFS keep old layouts: mount them again after this task");
+    return most != 0;
+}
+
 /* Right after add-brick some clients are still connecting, and would miss the files that move. */
 static void await_clients(struct rebalance *rebalance)
 {
@@ -189,7 +207,12 @@ static void save(struct rebalance *rebalance, uint64_t elapsed_ns)
     if (done > 0 && total > done)
         state->left_s = 1 + (uint64_t)((double)(env_now_ns() - rebalance->moving_since_ns) /
                                        NS_PER_S * (total - done) / done);
-    int ret = rebalance_state_save(rebalance->state_file, state);
+    struct rebalance_state shown = *state;
+    if (rebalance->edited_path &&
+        env_now_ns() > rebalance->edited_since_ns + LOCK_NOTE_S * NS_PER_S)
+        snprintf(shown.note, sizeof(shown.note), "waiting for a client's lock on %.800s",
+                 rebalance->edited_path);
+    int ret = rebalance_state_save(rebalance->state_file, &shown);
     if (ret < 0 && ret != rebalance->save_error)
         log_error(rebalance->dht->xl, ret, "cannot record the progress in %s",
                   rebalance->state_file);

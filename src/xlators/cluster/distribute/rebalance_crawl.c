@@ -4,11 +4,11 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "fop/cluster_keys.h"
+#include "fop/shard_names.h"
 #include "fop/standing.h"
 #include "xlators/cluster/distribute/rebalance.h"
 #include "xlators/cluster/distribute/seen.h"
-
-#define DIRTY_XATTR "trusted.afr.dirty"
 
 struct crawl {
     struct rebalance *rebalance;
@@ -90,6 +90,20 @@ static int visit_entry(struct dirent_entry *entry, void *arg)
     return 0;
 }
 
+/* A client can keep the locks for any time, so the status names the directory after a while. */
+static int edit_locked(struct crawl *crawl, dht_layout_edit_fn *edit, void *arg)
+{
+    struct rebalance *rebalance = crawl->rebalance;
+    struct dir_view *dir = &crawl->dir;
+    AUTO_FREE char *path = dht_dir_path(rebalance->dht->subvol[dir->best], dir->inode);
+
+    rebalance->edited_path = path;
+    rebalance->edited_since_ns = env_now_ns();
+    const int ret = dht_layout_edit(rebalance->dht, dir, edit, arg);
+    rebalance->edited_path = NULL;
+    return ret;
+}
+
 /* Takes the locks only if the edit would change something. */
 static int edit_layout(struct crawl *crawl, dht_layout_edit_fn *edit, void *arg)
 {
@@ -99,16 +113,21 @@ static int edit_layout(struct crawl *crawl, dht_layout_edit_fn *edit, void *arg)
     int ret = trial ? edit(dht, &crawl->dir, trial, arg) : -ENOMEM;
     for (uint32_t i = 0; i < dht->count && ret == 0; i++)
         if (!range_equal(&trial->range[i], &crawl->dir.layout->range[i]))
-            return dht_layout_edit(dht, &crawl->dir, edit, arg);
+            return edit_locked(crawl, edit, arg);
     return ret;
 }
 
-/* The server that finishes a directory last settles it. `linked` is the layout that was used. */
-static int mark_done(struct dht *dht, const struct dir_view *view, struct layout *layout,
-                     void *linked)
+struct finish {
+    const struct layout *linked; /* the layout that was used */
+    bool may_settle;
+};
+
+/* The server that finishes a directory last settles it. */
+static int mark_done(struct dht *dht, const struct dir_view *view, struct layout *layout, void *arg)
 {
-    const struct range *used = ((struct layout *)linked)->range;
-    bool all_done = true;
+    const struct finish *finish = arg;
+    const struct range *used = finish->linked->range;
+    bool all_done = finish->may_settle;
 
     (void)view;
     for (uint32_t i = 0; i < layout->count; i++) {
@@ -178,11 +197,11 @@ static bool awaits_merge(const struct subvol *subvol, struct inode *dir)
     struct call admin = dht_admin();
     uint32_t counters[3]; /* data, metadata, entries */
 
-    if (!xdata || dict_set_int(xdata, DIRTY_XATTR, sizeof(counters)) < 0)
+    if (!xdata || dict_set_int(xdata, MARKS_DIRTY_XATTR, sizeof(counters)) < 0)
         return true;
     AUTO(fanout) fan = subvol_bricks_call(subvol, &admin, FOP_LOOKUP, &args);
     for (uint32_t i = 0; fan && i < fan->count; i++) {
-        const struct dict_value *mark = dict_get(fan->leg[i].reply.lookup.xdata, DIRTY_XATTR);
+        const struct dict_value *mark = dict_get(fan->leg[i].reply.lookup.xdata, MARKS_DIRTY_XATTR);
         if (!mark || !mark->data || mark->bytes != sizeof(counters))
             continue;
         memcpy(counters, mark->data, sizeof(counters));
@@ -198,7 +217,7 @@ static int visit_dir(struct crawl *crawl, struct inode *dir)
     struct dht *dht = rebalance->dht;
     uint64_t problems = rebalance->problems;
     struct call admin = dht_admin();
-    bool may_settle = true;
+    bool is_linked = true;
 
     int ret = prepare_dir(crawl, dir);
     for (uint32_t i = 0; i < dht->count && ret == 0; i++) {
@@ -207,7 +226,7 @@ static int visit_dir(struct crawl *crawl, struct inode *dir)
             hand_over_times(dht, crawl->subvol, dir);
         if (rebalance->is_local[i] && rebalance->pass == PASS_LINK &&
             subvol_replicas(crawl->subvol))
-            may_settle &= !awaits_merge(crawl->subvol, dir);
+            is_linked &= !awaits_merge(crawl->subvol, dir);
         /* A new subvolume has no subdirectories yet, so the oldest one is listed too. */
         if ((rebalance->is_local[i] || (i == 0 && rebalance->pass == PASS_LINK)) &&
             range_has_dir(&crawl->dir.layout->range[i]))
@@ -221,8 +240,15 @@ static int visit_dir(struct crawl *crawl, struct inode *dir)
     if (ret < 0)
         return ret;
     AUTO(layout) linked = layout_ref(crawl->dir.layout);
-    return may_settle && problems == rebalance->problems ? edit_layout(crawl, mark_done, linked)
-                                                         : 0;
+    if (!is_linked || problems != rebalance->problems)
+        return 0;
+    /* GlusterFS's clients go on placing names by the old layout, in /.shard until they end. */
+    struct finish finish = {
+        .linked = linked,
+        .may_settle = !gfid_is(&dir->gfid, SHARD_DIR_GFID) &&
+                      (linked->is_settled || !rebalance_has_foreign_clients(rebalance)),
+    };
+    return edit_layout(crawl, mark_done, &finish);
 }
 
 void rebalance_pass(struct rebalance *rebalance, enum pass_kind pass)

@@ -165,14 +165,19 @@ static int track(struct session *session, struct call *call, struct inode *inode
 
 static int count_clients(struct server *server, struct ipc_reply *out)
 {
-    int64_t count = 0;
+    int64_t count = 0, foreign = 0;
 
     HOLD(&server->kept.mutex);
     for (const struct session *one = LIST_FIRST(&server->kept.every); one;
-         one = LIST_NEXT(one, of_server))
+         one = LIST_NEXT(one, of_server)) {
         count += !one->client->gone && !one->client->is_away;
+        foreign += !one->client->gone && !one->client->session;
+    }
     out->xdata = dict_new();
-    return out->xdata ? dict_set_int(out->xdata, MIGRATION_USERS_KEY, count) : -ENOMEM;
+    if (!out->xdata)
+        return -ENOMEM;
+    return dict_set_int(out->xdata, MIGRATION_USERS_KEY, count)
+               ?: dict_set_int(out->xdata, MIGRATION_FOREIGN_KEY, foreign);
 }
 
 int fence_command(struct session *session, struct call *call, const struct ipc_args *in,
