@@ -50,9 +50,9 @@ static int client_open(struct run *run, char error[CLIENT_ERROR_SIZE])
         snprintf(error, CLIENT_ERROR_SIZE, "Volume %s is not online", name);
         return -ENOTCONN;
     }
-    run->client = (struct volume_client){ .volume = name,
-                                          .kind = "glusterfind",
-                                          .socket = GLUSTERD_SOCKET };
+    run->client = (struct volume_client){
+        .volume = name, .kind = "glusterfind", .socket = GLUSTERD_SOCKET, .copies_volume = true
+    };
     return volume_client_open(&run->client, error);
 }
 
@@ -131,14 +131,18 @@ static int run_create(struct run *run)
     return status;
 }
 
+static int fail_incomplete(const char *why, bool is_lost)
+{
+    return fail_with("The list is incomplete and was not written: %s%s", why,
+                     is_lost ? ". Use --full" : "");
+}
+
 static int list_write(struct run *run, struct feed *feed)
 {
     char why[FEED_WHY_SIZE];
     int ret = output_write(&run->arguments, run->client.graph, feed, why);
 
-    return ret < 0 ? fail_with("The list is incomplete and was not written: %s%s", why,
-                               ret == -ESTALE ? ". Use --full" : "")
-                   : 0;
+    return ret < 0 ? fail_incomplete(why, ret == -ESTALE) : 0;
 }
 
 /* The message must not become part of the list. */
@@ -151,6 +155,27 @@ static int list_announce(const struct run *run)
 
     fprintf(is_stdout ? stderr : stdout, "Generated output file %s\n", run->arguments.outfile);
     return 0;
+}
+
+static int record_skip(void *arg, unsigned brick, const struct journal_record *record)
+{
+    (void)arg, (void)brick, (void)record;
+    return 1;
+}
+
+/* The last list may have been applied, so the journals must still have the place where it ended. */
+static int pending_check(struct run *run)
+{
+    json_auto_t *pending = session_position(run->dir, ".pre");
+    AUTO(feed) feed = NULL;
+    char why[FEED_WHY_SIZE];
+
+    if (!pending)
+        return 0;
+    if (feed_open(run->client.graph, pending, &feed) < 0 || feed_read(feed, record_skip, NULL) < 0)
+        return fail_with("Out of memory");
+    const enum feed_verdict verdict = feed_judge(feed, why);
+    return verdict == FEED_COMPLETE ? 0 : fail_incomplete(why, verdict == FEED_LOST);
 }
 
 static int run_pre(struct run *run)
@@ -177,8 +202,10 @@ static int run_pre(struct run *run)
     if (run->arguments.is_full || !before) {
         status = position_take(run, before, 0, &after) ?: list_write(run, NULL);
     } else {
-        status = feed_open(run->client.graph, before, &feed) < 0 ? fail_with("Out of memory")
-                                                                 : list_write(run, feed);
+        status = session_has(run->dir, "status.pre") ? pending_check(run) : 0;
+        if (status == 0 && feed_open(run->client.graph, before, &feed) < 0)
+            return fail_with("Out of memory");
+        status = status ?: list_write(run, feed);
         after = status ? NULL : feed_position(feed);
     }
     return status ?: session_write(run, ".pre", time_s, after) ?: list_announce(run);
@@ -216,6 +243,9 @@ static int run_query(struct run *run)
                                             : (uint64_t)(arguments->end_s + 2) * NS_PER_S,
                        &feed) < 0)
         return fail_with("Out of memory");
+    /* An earlier query had the paths of its own time, so a RENAME could move an old copy. */
+    for (unsigned i = 0; feed && i < feed->count; i++)
+        feed->bricks[i].is_copied = true;
     if (status == 0 && arguments->is_full)
         status = presence_check(run);
     return status ?: list_write(run, feed) ?: list_announce(run);

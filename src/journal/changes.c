@@ -4,7 +4,7 @@
 #include "journal/changes.h"
 
 #include "core/map.h"
-#include "journal/tree.h"
+#include "journal/blocks.h"
 
 struct name {
     const struct tree_entry *entry;
@@ -12,6 +12,7 @@ struct name {
     bool existed, was_dir, is_dir;
     bool is_doubtful;   /* the records disagree, or may have been reported: never a RENAME */
     bool may_be_copied; /* the copy may have it as it was at any time since the position */
+    bool lost_dir;      /* at any time since the position */
     bool was_moved_to, is_vacated, is_listed;
     unsigned decided_by; /* brick + 1 */
     unsigned depth, rank;
@@ -26,6 +27,7 @@ struct node {
     bool is_deleted;         /* from the copy */
     bool is_doubtful;        /* a move may have kept changes below it from the copy */
     bool is_relisted;        /* all below it has been listed as NEW */
+    bool has_moved_since;    /* the feed's end, so `place` may not be where the copy has it */
     struct tree_entry *place;
 };
 
@@ -36,6 +38,7 @@ struct changes {
     change_line_fn *fn;
     void *arg;
     bool has_relisted, lacks_names;
+    bool doubts_places; /* any directory may have moved since the feed's end */
 };
 
 static struct node *node_of(struct changes *changes, const gfid_t *gfid)
@@ -82,6 +85,8 @@ static int record_note(void *arg, unsigned brick, const struct journal_record *r
     name->may_be_copied |= changes->feed->bricks[brick].is_copied;
     if (record->kind == JOURNAL_ADDED)
         name->was_moved_to |= !(record->flags & JOURNAL_IS_NEW);
+    else
+        name->lost_dir |= (record->flags & JOURNAL_IS_DIR) != 0;
     if (name->decided_by != brick + 1 &&
         (record->kind == JOURNAL_REMOVED || !(record->flags & JOURNAL_IS_UNSURE))) {
         name->decided_by = brick + 1;
@@ -119,10 +124,12 @@ static int path_of(struct changes *changes, const struct tree_entry *entry, enum
         struct node *node = node_of(changes, &entry->parent);
         if (!node || *ret_depth == TREE_DEPTH_MAX)
             return node ? -ELOOP : -ENOMEM;
-        if ((view == IN_VOLUME ? node->is_relisted : node->is_deleted) ||
-            (view == CURRENT_IN_COPY && node->is_doubtful))
+        /* After a doubtful move, the copy has it in place already, or loses it as a whole. */
+        const bool follows_copy = view != IN_VOLUME && !node->is_doubtful;
+        if ((view == IN_VOLUME && node->is_relisted) || (follows_copy && node->is_deleted) ||
+            (view == CURRENT_IN_COPY && (node->is_doubtful || node->has_moved_since)))
             return -ENOENT;
-        const bool is_elsewhere = view != IN_VOLUME && node->sources;
+        const bool is_elsewhere = follows_copy && node->sources;
         int ret = is_elsewhere ? 0 : node_place(changes, &entry->parent, node);
         if (ret < 0 || (!is_elsewhere && node->is_gone))
             return ret < 0 ? ret : -ENOENT;
@@ -137,6 +144,57 @@ static int path_of(struct changes *changes, const struct tree_entry *entry, enum
 static int line_put(struct changes *changes, enum change_kind kind, const char *path)
 {
     return changes->fn(changes->arg, kind, path, NULL);
+}
+
+/* --- moves after the feed's end --------------------------------------------------------------- */
+
+static int late_move_note(void *arg, unsigned brick, const struct journal_record *record)
+{
+    struct changes *changes = arg;
+    struct node *node = map_get(&changes->nodes, &record->gfid, sizeof(gfid_t));
+
+    (void)brick;
+    if (node && record->kind == JOURNAL_REMOVED && (record->flags & JOURNAL_IS_DIR))
+        node->has_moved_since = true;
+    return 0;
+}
+
+/* Paths are those of the volume now. The next list corrects all lines below a directory that has
+ * moved meanwhile, but not the other half of a RENAME. So this looks up all places, and then asks
+ * the journals which of them have moved. */
+static int late_moves_find(struct changes *changes)
+{
+    json_auto_t *position = feed_position(changes->feed);
+    AUTO(feed) later = NULL;
+    char why[FEED_WHY_SIZE];
+    const struct name *name;
+
+    map_each(&changes->names, name) {
+        AUTO_FREE char *path = NULL;
+        unsigned depth;
+        const int ret = path_of(changes, name->entry, IN_VOLUME, &path, &depth);
+        if (ret < 0 && ret != -ENOENT)
+            return ret;
+    }
+    const int ret = position ? feed_open(changes->graph, position, &later) : -ENOMEM;
+    if (ret < 0)
+        return ret;
+    changes->doubts_places = feed_read(later, late_move_note, changes) < 0 ||
+                             feed_judge(later, why) != FEED_COMPLETE;
+    return 0;
+}
+
+/* The entry has a path in the volume. */
+static bool is_below_late_move(struct changes *changes, const struct tree_entry *entry)
+{
+    while (!gfid_is_root(&entry->parent)) {
+        const struct node *node = map_get(&changes->nodes, &entry->parent, sizeof(gfid_t));
+        assert(node && node->is_placed && !node->is_gone);
+        if (node->has_moved_since)
+            return true;
+        entry = node->place;
+    }
+    return false;
 }
 
 /* --- names ------------------------------------------------------------------------------------ */
@@ -211,7 +269,8 @@ static int name_move(struct changes *changes, const struct name *name, const str
     unsigned depth;
 
     if (!source || name->is_doubtful || source->is_doubtful ||
-        (name->is_dir && source->next_source))
+        (name->is_dir && source->next_source) || changes->doubts_places ||
+        is_below_late_move(changes, name->entry))
         return 0;
     int ret = path_of(changes, source->entry, CURRENT_IN_COPY, &old, &depth);
     if (ret < 0)
@@ -239,7 +298,7 @@ static int name_place(struct changes *changes, struct name *name)
     if (ret != 0)
         return ret == -ENOENT ? 0 : ret;
     const bool deletes = (is_occupied && (name->was_dir || name->is_dir)) ||
-                         may_be_in_place(name, node);
+                         (name->may_be_copied && name->lost_dir) || may_be_in_place(name, node);
     node->is_doubtful |= name->is_doubtful && may_be_in_place(name, node);
     if (is_occupied)
         name_vacate(changes, name, true);
@@ -346,17 +405,16 @@ static int entry_match(void *arg, const char *path, const struct iatt *stat)
 
 static int blocks_resolve(struct changes *changes)
 {
+    BLOCK_FINDER finder = block_finder_of(changes->graph);
+    struct block_place place;
     struct node *node;
-    uint64_t number;
-    gfid_t file;
 
     map_each(&changes->nodes, node) {
-        int ret = node->is_modified ? tree_is_block(changes->graph, map_key(&changes->nodes, node),
-                                                    &file, &number)
+        int ret = node->is_modified ? block_find(&finder, map_key(&changes->nodes, node), &place)
                                     : 0;
         if (ret < 0 && ret != -ENOENT)
             return ret;
-        struct node *whole = ret > 0 ? node_of(changes, &file) : node;
+        struct node *whole = ret > 0 ? node_of(changes, &place.file) : node;
         if (!whole)
             return -ENOMEM;
         if (whole != node) {
@@ -396,8 +454,13 @@ int changes_list(struct graph *graph, struct feed *feed, change_line_fn *fn, voi
     struct name *name;
     int ret = feed_read(feed, record_note, &changes);
 
-    map_each(&changes.names, name)
+    bool may_rename = false;
+    map_each(&changes.names, name) {
         ret = ret ?: name_resolve(&changes, name);
+        may_rename |= name->existed && !name->is_doubtful;
+    }
+    if (ret == 0 && may_rename)
+        ret = late_moves_find(&changes);
     ret = ret ?: names_report(&changes, IN_VOLUME)
               ?: names_report(&changes, IN_COPY) ?: contents_report(&changes);
     map_clear(&changes.names, NULL);

@@ -68,6 +68,7 @@ static int graph_begin(struct volume_client *client, struct volfile *volfile)
     if (ret < 0)
         return ret;
     client->graph->client_kind = client->kind;
+    client->graph->copies_volume = client->copies_volume;
     client->graph->topology.refresh = volfile_changed;
     client->graph->topology.refresh_arg = client;
     ret = graph_init(client->graph) ?: graph_start(client->graph);

@@ -126,7 +126,7 @@ static void brick_tell(void *arg)
 {
     struct feed_brick *brick = arg;
     AUTO(dict) reply = NULL;
-    int64_t since_ns = 0, started_ns = 0, is_whole = 0;
+    int64_t since_ns = 0, is_whole = 0;
 
     brick->error = brick_call(brick, JOURNAL_TELL, NULL, &reply);
     if (brick->error == 0 &&
@@ -136,9 +136,8 @@ static void brick_tell(void *arg)
          dict_get_int(reply, JOURNAL_IS_WHOLE_KEY, &is_whole) < 0))
         brick->error = -EOPNOTSUPP;
     brick->since_ns = (uint64_t)since_ns;
-    brick->started_ns = dict_get_int(reply, JOURNAL_STARTED_KEY, &started_ns) < 0
-                            ? UINT64_MAX
-                            : (uint64_t)started_ns;
+    if (dict_get_int(reply, JOURNAL_STARTED_KEY, &brick->started_ns) < 0)
+        brick->started_ns = 0;
     brick->is_whole = is_whole;
     brick->is_original = is_set(reply, JOURNAL_IS_ORIGINAL_KEY);
     brick->was_accepted = is_set(reply, JOURNAL_IS_ACCEPTED_KEY);
@@ -188,6 +187,7 @@ static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be
     const bool is_new = may_be_new && (!row || command_truth(row, "new"));
 
     brick->is_behind = command_truth(row, "behind");
+    brick->known_start_ns = command_number(row, "started", 0);
     brick->was_unfilled |= command_truth(row, "unfilled");
     brick->is_copied = json_is_true(json_object_get(row, "copied"));
     if (journal_cursor_parse(command_text(row, "copied", NULL), &brick->copied) < 0)
@@ -215,6 +215,35 @@ static bool bricks_have_left(const struct feed *feed, const json_t *position)
            feed->departed_s > command_number(position, "departed", 0);
 }
 
+static bool set_has_restarted(const struct feed *feed, unsigned set)
+{
+    bool has_restarted = false;
+
+    for (const struct feed_brick *brick = &feed->bricks[set];
+         brick < feed->bricks + feed->count && brick->set == set; brick++) {
+        if (brick->error || !brick->known_start_ns)
+            continue;
+        if (brick->started_ns == brick->known_start_ns)
+            return false;
+        has_restarted = true;
+    }
+    return has_restarted;
+}
+
+static void restarts_find(struct feed *feed)
+{
+    bool has_restarted = false;
+
+    for (unsigned i = 0; i < feed->count; i++) {
+        struct feed_brick *brick = &feed->bricks[i];
+        if (brick->set == i)
+            has_restarted = set_has_restarted(feed, i);
+        if (!has_restarted && !brick->error)
+            brick->known_start_ns = brick->started_ns;
+        feed->has_restarted_set |= has_restarted;
+    }
+}
+
 int feed_open(struct graph *graph, const json_t *position, struct feed **ret_feed)
 {
     const json_t *rows = json_object_get(position, "bricks");
@@ -230,6 +259,7 @@ int feed_open(struct graph *graph, const json_t *position, struct feed **ret_fee
         feed->bricks[i].is_copied |= !row && command_truth(position, "copied");
     }
     feed->has_lost_bricks = rows && bricks_have_left(feed, position);
+    restarts_find(feed);
     return 0;
 }
 
@@ -267,10 +297,11 @@ json_t *feed_position(const struct feed *feed)
         const char *cursor = gfid_is_null(&brick->cursor.id)
                                  ? NULL
                                  : journal_cursor_format(&brick->cursor, text);
-        json_t *row = json_pack("{s:s, s:s*, s:o*, s:o*, s:o*}", "brick", brick->label, "cursor",
-                                cursor, "behind", brick->error ? json_true() : NULL, "new",
-                                brick->is_new ? json_true() : NULL, "unfilled",
-                                brick->was_unfilled && !is_final ? json_true() : NULL);
+        json_t *row = json_pack("{s:s, s:s*, s:o*, s:o*, s:o*, s:o*}", "brick", brick->label,
+                                "cursor", cursor, "behind", brick->error ? json_true() : NULL,
+                                "new", brick->is_new ? json_true() : NULL, "unfilled",
+                                brick->was_unfilled && !is_final ? json_true() : NULL, "started",
+                                brick->known_start_ns ? json_integer(brick->known_start_ns) : NULL);
         if (json_object_set_new(rows, brick->name, row) < 0)
             return NULL;
     }
@@ -304,11 +335,13 @@ int position_note_copy(json_t *position, const struct feed *later)
 
 void feed_skip(struct feed *feed)
 {
-    feed->has_lost_bricks = false;
+    feed->has_lost_bricks = feed->has_restarted_set = false;
     for (struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++) {
         brick->is_lost = brick->has_joined = brick->was_unfilled = false;
-        if (!brick->error)
-            brick->cursor = brick->end;
+        if (brick->error)
+            continue;
+        brick->cursor = brick->end;
+        brick->known_start_ns = brick->started_ns;
     }
 }
 

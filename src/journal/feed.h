@@ -40,7 +40,9 @@ struct feed_brick {
     bool was_accepted;     /* at `first`, so its set may have gone back */
     bool is_original;      /* and had never run before */
     int64_t renewed_epoch; /* mgmt/topology.h */
-    uint64_t since_ns, started_ns;
+    uint64_t since_ns;
+    int64_t started_ns;     /* of its process; or 0 */
+    int64_t known_start_ns; /* the one that the position has; or 0 */
     struct journal_cursor first, cursor, end;
     struct journal_cursor copied; /* the reader's copy may show the records up to it; or null */
     bool is_copied;               /* or all of them */
@@ -53,6 +55,9 @@ struct feed {
     int64_t epoch, departed_s; /* mgmt/topology.h */
     int64_t bricks_epoch;      /* the latest that may have begun with a change of bricks */
     bool has_lost_bricks;      /* some have left the volume with their records */
+    /* All bricks of some set have restarted since the position, so their disks may have been rolled
+     * back to any point after it. Later positions keep this until feed_skip. */
+    bool has_restarted_set;
     uint64_t from_ns, to_ns;
 };
 

@@ -281,9 +281,7 @@ char *tree_path(struct graph *graph, const gfid_t *gfid)
 
 /* --- listings --------------------------------------------------------------------------------- */
 
-/* cluster/distribute lists what it can reach. This changes with each connection that is made or
- * lost, and is 0 while a subvolume is down. */
-static uint64_t reach_stamp(struct graph *graph)
+uint64_t tree_reach_stamp(struct graph *graph)
 {
     uint64_t stamp = 1;
     bool is_whole = true;
@@ -302,13 +300,15 @@ static uint64_t reach_stamp(struct graph *graph)
     return is_whole ? stamp | (uint64_t)1 << 63 : 0;
 }
 
-static int entry_report(struct graph *graph, const gfid_t *dir, const struct dirent_entry *entry,
+static int entry_report(const struct tree_listing *listing, const struct dirent_entry *entry,
                         tree_entry_fn *fn, void *arg)
 {
+    struct graph *graph = listing->graph;
+    const gfid_t *dir = &listing->fd->inode->gfid;
     struct iatt stat = *entry->stat;
 
     if (strcmp(entry->name, ".") == 0 || strcmp(entry->name, "..") == 0 ||
-        tree_is_hidden(dir, entry->name, &stat.gfid))
+        (!listing->shows_hidden && tree_is_hidden(dir, entry->name, &stat.gfid)))
         return 0;
     int ret = gfid_is_null(&stat.gfid) || !stat.mode ? tree_lookup(graph, dir, entry->name, &stat)
                                                      : 0;
@@ -321,7 +321,7 @@ int tree_listing_open(struct graph *graph, const gfid_t *dir, struct tree_listin
     struct fd *fd = inode ? fd_new(inode, O_RDONLY | O_DIRECTORY, PID_GSYNCD) : NULL;
     struct iatt stat;
 
-    *ret_listing = (struct tree_listing){ graph, fd, .stamp = reach_stamp(graph) };
+    *ret_listing = (struct tree_listing){ graph, fd, .stamp = tree_reach_stamp(graph) };
     if (!fd)
         return -ENOMEM;
     fd->is_dir = true;
@@ -346,12 +346,14 @@ int tree_listing_next(struct tree_listing *listing, tree_entry_fn *fn, void *arg
     for (const struct dirent_entry *entry = out.entries.first; ret >= 0 && entry;
          entry = entry->next) {
         listing->offset = entry->off;
-        ret = entry_report(listing->graph, dir, entry, fn, arg);
+        ret = entry_report(listing, entry, fn, arg);
     }
     readdirp_reply_fini(&out);
     if (ret == -ESTALE || ret == -ENOENT)
         return tree_stat(listing->graph, dir, &stat) ?: -EAGAIN;
-    return ret < 0 ? ret : reach_stamp(listing->graph) == listing->stamp ? has_more : -ENOTCONN;
+    return ret < 0                                              ? ret
+           : tree_reach_stamp(listing->graph) == listing->stamp ? has_more
+                                                                : -ENOTCONN;
 }
 
 void tree_listing_close(struct tree_listing *listing)
@@ -446,7 +448,7 @@ int tree_is_block(struct graph *graph, const gfid_t *gfid, gfid_t *ret_file, uin
 
     for (uint32_t i = 0; ret == 0 && i < names.count; i++)
         ret = tree_entry_is_block(&names.list[i].parent, names.list[i].name, ret_file, ret_number);
-    return ret;
+    return ret == 0 && names.count == 0 ? -ENODATA : ret;
 }
 
 int tree_block_size(struct graph *graph, const gfid_t *file, uint64_t *ret_bytes)

@@ -52,6 +52,9 @@ must_check int tree_place(struct graph *graph, const gfid_t *dir, struct tree_en
 /* One of the inode's paths, without a leading slash, for messages. NULL: unknown. */
 char *tree_path(struct graph *graph, const gfid_t *gfid);
 
+/* cluster/distribute lists and changes a directory where it can reach it. This changes with each
+ * connection that is made or lost, and is 0 while a subvolume is down. */
+uint64_t tree_reach_stamp(struct graph *graph);
 /* Calls fn on each entry until it fails. -ENOTCONN: some may have been missed. */
 typedef int tree_entry_fn(void *arg, const char *name, const struct iatt *stat);
 must_check int tree_list(struct graph *graph, const gfid_t *dir, tree_entry_fn *fn, void *arg);
@@ -60,6 +63,7 @@ struct tree_listing {
     struct graph *graph;
     struct fd *fd;
     uint64_t stamp, offset;
+    bool shows_hidden; /* may be set after the open */
 };
 must_check int tree_listing_open(struct graph *graph, const gfid_t *dir,
                                  struct tree_listing *ret_listing);
@@ -75,7 +79,7 @@ char *path_join(const char *dir, const char *name) nowait;
 /* If the name is a block of a sharded file, gives the file and the block's number. */
 must_check bool tree_entry_is_block(const gfid_t *parent, const char *name, gfid_t *ret_file,
                                     uint64_t *ret_number) nowait;
-/* The same for an inode: 1, 0 or -errno. */
+/* The same for an inode: 1, 0 or -errno. -ENODATA: it has no recorded name (see blocks.h). */
 must_check int tree_is_block(struct graph *graph, const gfid_t *gfid, gfid_t *ret_file,
                              uint64_t *ret_number);
 /* 0: the file is not sharded. */

@@ -63,7 +63,21 @@ def a_listed_removal_stays(test, clinic):
     volume.check_removal_after_a_power_cut()
 
 
+def a_removal_that_cannot_be_synced_is_not_listed(test, clinic):
+    volume, listing = Volume(clinic, "unsynced"), test.fresh_dir("list") + "/changes"
+    backup.glusterfind(clinic.here, "create", "s", "unsynced")
+    os.unlink(volume.mount.dir + "/dir/file")
+    journal, = glob.glob(volume.brick.dir + "/.glusterfs/mortar/journal*")
+    test.run(["chattr", "+i", journal])  # the commit ends by setting its times
+    result = clinic.here.run(["glusterfind", "pre", "s", "unsynced", listing], ok=None)
+    test.run(["chattr", "-i", journal])
+    test.check(result.status != 0, result.text)
+    backup.glusterfind(clinic.here, "pre", "s", "unsynced", listing)
+    test.check("DELETE" in pathlib.Path(listing).read_text(encoding="utf-8"), "it is listed later")
+    volume.check_removal_after_a_power_cut()
+
+
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 1).run_cases([
-        a_file_whose_blocks_are_deleted_stays_removed, a_listed_removal_stays]), __doc__,
-        clinics.add_arguments)
+        a_file_whose_blocks_are_deleted_stays_removed, a_listed_removal_stays,
+        a_removal_that_cannot_be_synced_is_not_listed]), __doc__, clinics.add_arguments)

@@ -98,6 +98,34 @@ def query_needs_no_session(test, site):
     test.check(result.status == 1 and "does not reach back" in result.text, result.text)
 
 
+def a_series_of_queries_leaves_no_old_copy(test, site):
+    site.pool.create("series")
+    root = pathlib.Path(site.pool.mount("series").dir)
+    (root / "d").mkdir()
+    for name in "f", "d/g":
+        (root / name).write_text("old")
+    copy = backup.Backup(site.pool[0], "s", "series", root)
+    first = await_second(2)
+    for name in "f", "d/g":
+        (root / name).write_text("new")
+    second = await_second(3)
+    await_second(4)
+    (root / "f").rename(root / "f2")
+    (root / "d").rename(root / "d2")
+    for span in ("--since-time", first, "--end-time", second), ("--since-time", second):
+        backup.glusterfind(site.pool[0], "query", "series", copy.outfile, *span)
+        for line in copy.lines():
+            if line[0] != b"MODIFY" or copy.is_directory(os.path.dirname(line[1])):
+                copy.apply(*line)
+    test.equal(copy.differences(), [], "the backup after both lists")
+
+
+def await_second(ahead):
+    second = int(time.time()) + ahead
+    harness.wait_for(lambda: time.time() > second, ahead + 5)
+    return str(second)
+
+
 def a_file_without_recorded_names_is_found(test, site):
     site.changes()
     for name in os.listxattr(site.brick.dir + "/chmod"):
@@ -237,7 +265,7 @@ def a_failure_keeps_the_list_behind_a_symlink(test, site):
 def main(test):
     site = Site(test)
     for case in (sessions_are_managed, each_change_has_its_line, query_needs_no_session,
-                 a_file_without_recorded_names_is_found,
+                 a_series_of_queries_leaves_no_old_copy, a_file_without_recorded_names_is_found,
                  a_rename_during_the_backup_is_copied_again,
                  what_leaves_a_directory_that_the_backup_missed_is_copied_again,
                  a_list_on_standard_output_is_whole, a_session_of_glusterfs_lists_everything_once,

@@ -112,23 +112,33 @@ def changes_after_a_read_only_start_are_missed(test, site):
     server.gluster("volume", "stop", "frozen")
 
 
-def a_rollback_behind_the_backup_is_noticed(test, site):
+def check_rollback(test, site, volume, step, flags=""):
+    """The backup takes that step between the disk's snapshot and its rollback."""
     server, disk = site.pool[0], site.disk
-    site.pool.create("rolled", "distribute 1", None, [disk.brick("r")])
-    site.says("create s rolled", 0, "Session s created with volume rolled")
-    site.lines(f"pre s rolled {site.out}")
+    site.pool.create(volume, "distribute 1", None, [disk.brick(volume)])
+    site.says(f"create s {volume}", 0, f"Session s created with volume {volume}")
+    site.lines(f"pre s {volume} {site.out}")
     for source, target in (disk.image, disk.image + ".old"), (disk.image + ".old", disk.image):
-        server.gluster("volume", "stop", "rolled")
+        server.gluster("volume", "stop", volume)
         cluster.unmount_disk(test, disk.dir)
         test.run(["cp", "--sparse=always", source, target])
         disk.mount()
-        server.gluster("volume", "start", "rolled")
+        server.gluster("volume", "start", volume)
         if source == disk.image:
-            mount = site.pool.mount("rolled")
+            mount = site.pool.mount(volume)
             pathlib.Path(mount.dir, "later").touch()
             mount.umount()
-            site.says("post s rolled", 0, "Session s with volume rolled updated")
-    check_incomplete(site, f"pre s rolled {site.out}", "does not reach back")
+            step()
+    check_incomplete(site, f"pre s {volume} {site.out}{flags}", "does not reach back")
+    server.gluster("volume", "stop", volume)
+
+
+def a_rollback_behind_the_backup_is_noticed(test, site):
+    again = " --regenerate-outfile"
+    check_rollback(test, site, "rolled",
+                   lambda: site.says("post s rolled", 0, "Session s with volume rolled updated"))
+    check_rollback(test, site, "unposted", lambda: site.lines(f"pre s unposted {site.out}{again}"),
+                   again)
 
 
 def lose_journal(server, volume, brick):

@@ -34,12 +34,16 @@ static void store_run(hop_fn *fn, struct job *job)
 /* --- readers ---------------------------------------------------------------------------------- */
 
 /* A reader may delete its copy of a file, so a power cut must not bring the file back. */
-static void removals_sync(struct changelog *log)
+static int removals_sync(struct changelog *log)
 {
     const uint64_t ended = log->removals_ended;
 
-    if (log->removals_synced != log->removals_begun + 1 && env_commit_metadata(log->store.dir) == 0)
+    if (log->removals_synced == log->removals_begun + 1)
+        return 0;
+    const int ret = env_commit_metadata(log->store.dir);
+    if (ret == 0)
         log->removals_synced = ended + 1;
+    return ret == -EROFS && log->removals_begun == 0 ? 0 : ret; /* a disk that was read-only */
 }
 
 static void first_hop(void *arg)
@@ -49,7 +53,7 @@ static void first_hop(void *arg)
     job->ret = journal_store_first(&job->log->store, &job->start);
     job->end = job->log->store.end;
     if (job->ret == 0)
-        removals_sync(job->log);
+        job->ret = removals_sync(job->log);
 }
 
 static int serve_tell(struct changelog *log, struct dict *reply)

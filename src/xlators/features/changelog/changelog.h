@@ -9,9 +9,11 @@
 
 /* What the operations that began in about one second have changed. */
 struct interval {
+    uintptr_t number;      /* rises, from 1 */
     unsigned slot;         /* its file of intents */
     unsigned running;      /* operations */
     uint64_t intent_bytes; /* of that file */
+    uint64_t due_ns;       /* on the wall clock: the time of its intents, if it is used */
     struct map inodes;     /* gfid: struct changed_inode */
     struct writer names;   /* batches of ADDED and REMOVED, in order */
     size_t batch;          /* where the last of them begins */
@@ -34,6 +36,7 @@ struct changelog {
     uint64_t started_ns;
     _Atomic uint64_t inserted_ns; /* when it entered a running graph; or 0 */
     bool is_late, is_leaving;
+    _Atomic bool has_lost_writes; /* blame_note_write has lacked memory */
 
     struct fmutex closing; /* one interval at a time */
     struct fmutex storing; /* over the store */
@@ -61,6 +64,14 @@ struct interval *interval_enter(struct changelog *log, const struct journal_reco
                                 unsigned count);
 void interval_leave(struct changelog *log, struct interval *interval,
                     const struct journal_record *records, unsigned count) nowait;
+
+/* blame.c */
+/* Before a change of data. The inode keeps the first such interval since it was last clean. */
+void blame_note_write(struct changelog *log, struct inode *inode, const struct interval *interval)
+    nowait;
+/* Runs an XATTROP or FXATTROP that changes only marks. */
+must_check int blame_record(struct changelog *log, struct call *call, enum fop op,
+                            const union fop_args *in, union fop_reply *out);
 
 /* record.c */
 must_check int changelog_record(struct changelog *log, struct call *call, enum fop op,

@@ -33,6 +33,7 @@ void intervals_init(struct changelog *log)
         interval_reset(&log->intervals[i]);
     }
     log->current = &log->intervals[0];
+    log->current->number = 1;
 }
 
 void intervals_fini(struct changelog *log)
@@ -96,6 +97,7 @@ static struct interval *interval_swap(struct changelog *log)
 
     log->current = &log->intervals[!closed->slot];
     assert(!log->current->is_used);
+    log->current->number = closed->number + 1;
     while (closed->running > 0)
         fcond_wait(&log->changed, &log->mutex, "operations of an interval");
     return closed;
@@ -185,6 +187,7 @@ struct interval *interval_enter(struct changelog *log, const struct journal_reco
 {
     uint8_t room[2048];
     struct writer w = writer_into(room, sizeof(room));
+    const uint64_t now_ns = wallclock_ns();
     struct interval *interval;
     uint64_t offset;
 
@@ -192,10 +195,13 @@ struct interval *interval_enter(struct changelog *log, const struct journal_reco
         HOLD(&log->mutex);
         interval = log->current;
         interval->running++;
-        if (count == 1 && !intents->flags && !log->store.may_resume &&
+        /* An intent stands for later changes too, so its time must not be before theirs. */
+        if (!interval->is_used)
+            interval->due_ns = now_ns + INTERVAL_MS * NS_PER_MS;
+        if (count == 1 && !intents->flags && !log->store.may_resume && now_ns <= interval->due_ns &&
             is_announced(interval, intents))
             return interval;
-        journal_batch_begin(&w, wallclock_ns());
+        journal_batch_begin(&w, MAX(now_ns, interval->due_ns));
         for (unsigned i = 0; i < count; i++)
             journal_record_encode(&w, &intents[i]);
         offset = interval->intent_bytes;

@@ -7,6 +7,7 @@
 #include "fop/fop_codec.h"
 #include "fop/migration.h"
 #include "fop/rename_flags.h"
+#include "fop/shard_names.h"
 #include "fop/standing.h"
 #include "graph/footprint.h"
 #include "graph/written.h"
@@ -110,10 +111,16 @@ static int inode_record(struct request *request, const gfid_t *gfid)
 
     if (!writes)
         record.kind = request->op == FOP_IPC ? 0 : kind_of_metadata(request->op, request->in);
-    if (!record.kind || (is_daemon(request->call, "rebalance") && request->call->pid < 0))
+    if (is_daemon(request->call, "rebalance") && request->call->pid < 0)
+        return request_run(request);
+    if (!record.kind && (request->op == FOP_XATTROP || request->op == FOP_FXATTROP))
+        return blame_record(request->log, request->call, request->op, request->in, request->reply);
+    if (!record.kind)
         return request_run(request);
     record.extents.is_all = true;
     struct interval *interval = interval_enter(request->log, &record, 1);
+    if (writes)
+        blame_note_write(request->log, written.inode, interval);
     int ret = request_run(request);
     if (written.appends)
         written.extent = appended_extent(request, ret, written.extent.end - written.extent.start);
@@ -263,19 +270,22 @@ static bool is_refusal(int ret)
            ret == -EREMCHG || ret == -EISDIR || ret == -ENOTDIR || ret == -ESTALE;
 }
 
-/* CREATE and PUT may have opened, and emptied, a file that was there. */
+/* CREATE and PUT may have opened, and emptied, a file that was there. A reader may still have the
+ * old data of a file that geo-replication creates again. */
 static void creation_settle(struct request *request)
 {
     struct journal_record *added = &request->records[0];
     const struct iatt *stat = fop_reply_stat(request->op, request->reply);
     const bool is_new = stat && gfid_equal(&stat->gfid, &added->gfid);
+    const bool reuses_gfid = dict_get(*fop_args_xdata(request->op, request->in),
+                                      SHARD_REUSES_GFID_KEY);
 
     request->count = 1;
     if (stat)
         added->gfid = stat->gfid;
     if (!is_new)
         added->flags = (added->flags & ~(unsigned)JOURNAL_IS_NEW) | JOURNAL_IS_UNSURE;
-    if (stat && (request->op == FOP_PUT || (!is_new && request->op == FOP_CREATE)))
+    if (stat && (request->op == FOP_PUT || reuses_gfid || (!is_new && request->op == FOP_CREATE)))
         request->records[request->count++] = (struct journal_record){ .kind = JOURNAL_DATA,
                                                                       .gfid = stat->gfid,
                                                                       .extents.is_all = true };

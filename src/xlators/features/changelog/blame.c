@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A reader may get a record while the change is still on its way to another replica, and then read
+ * that one. If the change never arrives there, blame is the only sign, so it is recorded too. */
+#include <endian.h>
+
+#include "fop/cluster_keys.h"
+#include "graph/fop_call.h"
+#include "xlators/features/changelog/changelog.h"
+
+enum counter {
+    COUNTER_DATA,
+    COUNTER_METADATA,
+    COUNTERS = 3,
+};
+
+/* The inode's slot holds no pointer, but the number of an interval. */
+void blame_note_write(struct changelog *log, struct inode *inode, const struct interval *interval)
+{
+    assert(interval->number > 0);
+    if (!slot_add(&inode->slots, log->xl, (void *)interval->number))
+        log->has_lost_writes = true;
+}
+
+static int32_t counter_of(const struct dict *dict, const char *key, enum counter counter)
+{
+    const struct dict_value *value = dict_get(dict, key);
+    uint32_t counters[COUNTERS];
+
+    if (!value || !value->data || value->bytes != sizeof(counters))
+        return 0;
+    memcpy(counters, value->data, sizeof(counters));
+    return (int32_t)be32toh(counters[counter]);
+}
+
+/* marks: the result, to count only a brick that had no blame before; or NULL. */
+static bool adds_blame(const struct dict *added, const struct dict *marks, enum counter counter)
+{
+    const struct dict_value *value;
+    const char *key;
+
+    for (uint32_t i = 0; (key = dict_at(added, i, &value)); i++) {
+        if (strncmp(key, MARKS_PREFIX, strlen(MARKS_PREFIX)) != 0 ||
+            strcmp(key, MARKS_DIRTY_XATTR) == 0)
+            continue;
+        const int32_t count = counter_of(added, key, counter);
+        if (count > 0 && (!marks || counter_of(marks, key, counter) == count))
+            return true;
+    }
+    return false;
+}
+
+/* Changes of the blame's own interval reach no reader before it. */
+static bool has_earlier_write(struct changelog *log, struct inode *inode,
+                              const struct interval *interval)
+{
+    const uintptr_t first = (uintptr_t)slot_get(&inode->slots, log->xl);
+
+    return log->has_lost_writes || (first && first < interval->number);
+}
+
+int blame_record(struct changelog *log, struct call *call, enum fop op, const union fop_args *in,
+                 union fop_reply *out)
+{
+    assert(op == FOP_XATTROP || op == FOP_FXATTROP);
+    struct inode *inode = op == FOP_XATTROP ? in->xattrop.inode : in->fxattrop.fd->inode;
+    const struct dict *added = op == FOP_XATTROP ? in->xattrop.dict : in->fxattrop.dict;
+    const struct journal_record all[COUNTERS] = {
+        [COUNTER_DATA] = { .kind = JOURNAL_DATA, .gfid = inode->gfid, .extents.is_all = true },
+        [COUNTER_METADATA] = { .kind = JOURNAL_ATTRIBUTES, .gfid = inode->gfid },
+    };
+    struct journal_record records[COUNTERS];
+    unsigned count = 0;
+
+    for (enum counter counter = COUNTER_DATA; counter <= COUNTER_METADATA; counter++)
+        if (adds_blame(added, NULL, counter))
+            records[count++] = all[counter];
+    struct interval *interval = count ? interval_enter(log, records, count) : NULL;
+    const int ret = fop_call(first_child(log->xl), call, op, in, out);
+    const struct dict *marks = ret < 0             ? NULL
+                               : op == FOP_XATTROP ? out->xattrop.dict
+                                                   : out->fxattrop.dict;
+    if (interval) {
+        count = 0;
+        if (adds_blame(added, marks, COUNTER_DATA) && has_earlier_write(log, inode, interval))
+            records[count++] = all[COUNTER_DATA];
+        if (adds_blame(added, marks, COUNTER_METADATA))
+            records[count++] = all[COUNTER_METADATA];
+        interval_leave(log, interval, records, count);
+    }
+    if (marks && counter_of(added, MARKS_DIRTY_XATTR, COUNTER_DATA) < 0 &&
+        counter_of(marks, MARKS_DIRTY_XATTR, COUNTER_DATA) == 0) /* every write has been settled */
+        (void)slot_take(&inode->slots, log->xl);
+    return ret;
+}
