@@ -66,7 +66,8 @@ int agent_mark_load(struct graph *graph, struct agent_mark *ret_mark)
 struct lag {
     const struct agent_mark *mark;
     bool is_behind, is_blank;
-    bool is_uneven; /* a set that has had this lineage has other changes than the mark says */
+    bool is_unfinished; /* a set is from a time when all data was still to be compared */
+    bool is_uneven;     /* a set that has had this lineage has other changes than the mark says */
     uint64_t clean_s;
 };
 
@@ -80,6 +81,8 @@ static void lag_note(void *arg, const struct dict_value *value)
     lag->is_blank |= is_blank;
     lag->is_behind |= is_blank || own.sequence < lag->mark->sequence;
     lag->is_uneven |= !is_blank && own.sequence != lag->mark->sequence;
+    lag->is_unfinished |= own.sequence < lag->mark->sequence &&
+                          (own.clean_s == 0 || (own.flags & GEO_DOUBTS_DATA));
     if (!is_blank && own.clean_s > 0)
         lag->clean_s = MIN(lag->clean_s, own.clean_s);
 }
@@ -178,6 +181,18 @@ int agent_set_xattr(struct agent *agent, const gfid_t *gfid, const char *name, c
     return lease_await(agent) ?: geo_file_set_xattr(agent->graph, gfid, name, value, bytes);
 }
 
+static int bricks_sync(struct agent *agent)
+{
+    AUTO(inode) root = inode_get(agent->graph->inodes, &gfid_root);
+    AUTO(dict) xdata = dict_new();
+    struct setattr_args in = { .inode = root, .valid = VALID_MODE, .xdata = xdata };
+
+    if (!root || !xdata || dict_set_int(xdata, SETATTR_SYNC_KEY, 1) < 0)
+        return -ENOMEM;
+    return tree_stat(agent->graph, &gfid_root, &in.stat)
+               ?: MIN(agent_change(agent, FOP_SETATTR, &in), 0);
+}
+
 /* --- the primary's position ------------------------------------------------------------------- */
 
 struct position_search {
@@ -231,6 +246,8 @@ static void position_store(struct agent *agent, const struct geo_message *in)
         ret = agent_set_xattr(agent, &gfid_root, POSITION_XATTR, value,
                               bytes + POSITION_SPARE_BYTES);
     ret = ret ?: agent_set_xattr(agent, &gfid_root, POSITION_XATTR, value, bytes);
+    if (ret == 0 && bytes > agent->position_room) /* the padding may not fit on every brick */
+        ret = bricks_sync(agent);
     if (ret == 0)
         agent->position_room = MAX(agent->position_room, bytes);
     if (ret < 0 && !agent->lacks_position)
@@ -276,18 +293,6 @@ static int mark_take(struct agent *agent, const struct agent_mark *mark)
         env_sleep(TAKEOVER_MS * NS_PER_MS);
     agent->boots = boots_of(agent->graph);
     return ret ?: lease_renew(agent);
-}
-
-static int bricks_sync(struct agent *agent)
-{
-    AUTO(inode) root = inode_get(agent->graph->inodes, &gfid_root);
-    AUTO(dict) xdata = dict_new();
-    struct setattr_args in = { .inode = root, .valid = VALID_MODE, .xdata = xdata };
-
-    if (!root || !xdata || dict_set_int(xdata, SETATTR_SYNC_KEY, 1) < 0)
-        return -ENOMEM;
-    return tree_stat(agent->graph, &gfid_root, &in.stat)
-               ?: MIN(agent_change(agent, FOP_SETATTR, &in), 0);
 }
 
 /* The files' xattrs are on disk before the mark vouches for them. After a failure every file may
@@ -340,7 +345,8 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
                                     .taken_s = (uint64_t)env_wallclock().tv_sec };
         gfid_generate(&mark.lineage);
     } else if (mark.epoch != epoch || lag.is_behind) {
-        mark.flags |= mark.epoch != epoch || lag.is_blank ? GEO_DOUBTS_DATA : 0;
+        mark.flags |= mark.epoch != epoch || lag.is_blank || lag.is_unfinished ? GEO_DOUBTS_DATA
+                                                                               : 0;
         mark.flags |= GEO_MAY_BE_RESTORED;
         mark.flags &= ~(uint32_t)GEO_KNOWS_UNSENT; /* files may have lost their xattrs */
         mark.clean_s = lag.clean_s;

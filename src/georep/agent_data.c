@@ -166,6 +166,10 @@ int agent_finish(struct agent *agent, const struct geo_message *in, struct geo_m
         attributes.valid |= VALID_MODE;
     if (S_ISREG(now.mode))
         ret = data_finish(agent, fd, in, &now) ?: agent_file_receive(agent, &in->stat.gfid);
-    ret = ret ?: MIN(agent_change(agent, FOP_SETATTR, &attributes), 0);
-    return ret ?: xattrs_apply(agent, in, wanted);
+    const uint64_t stamp = S_ISDIR(now.mode) ? tree_reach_stamp(agent->graph) : 0;
+    ret = ret ?: MIN(agent_change(agent, FOP_SETATTR, &attributes), 0)
+              ?: xattrs_apply(agent, in, wanted);
+    if (ret == 0 && S_ISDIR(now.mode) && (!stamp || stamp != tree_reach_stamp(agent->graph)))
+        return -ENOTCONN; /* a set that has missed it would show its own later mtime */
+    return ret;
 }

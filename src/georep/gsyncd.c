@@ -175,6 +175,7 @@ static bool secondary_parse(struct secondary *secondary, int argc, char **argv)
         return false;
     secondary->client = (struct volume_client){ .volume = argv[2],
                                                 .kind = "gsyncd",
+                                                .copies_volume = true,
                                                 .socket = geteuid() == 0
                                                               ? GLUSTERD_SOCKET
                                                               : GLUSTERD_SOCKET GEO_BROKER_SUFFIX };

@@ -142,8 +142,10 @@ char *geo_position_encode(const json_t *position)
     json_auto_t *copy = json_deep_copy(position);
     json_t *rows = json_object_get(copy, "bricks");
 
-    for (void *at = json_object_iter(rows); at; at = json_object_iter_next(rows, at))
+    for (void *at = json_object_iter(rows); at; at = json_object_iter_next(rows, at)) {
         json_object_del(json_object_iter_value(at), "brick");
+        json_object_del(json_object_iter_value(at), "started");
+    }
     return copy ? json_dumps(copy, JSON_COMPACT) : NULL;
 }
 

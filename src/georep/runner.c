@@ -193,6 +193,8 @@ static int rounds_run(struct runner *runner)
         runner->status = "Active";
         sync->must_commit = runner->checkpoint_s && !runner->checkpoint_done_s;
         int ret = runner->link.is_broken ? -ECONNRESET : sync_round(sync);
+        if (sync->lacks_records)
+            runner->checkpoint_done_s = 0;
         if (ret < 0)
             return ret;
         if (ret > 0)
@@ -244,6 +246,17 @@ static int election_lock(struct runner *runner, uint32_t type)
     return root ? MIN(tree_call(runner->graph, FOP_INODELK, &in, NULL), 0) : -ENOMEM;
 }
 
+static void absence_explain(struct runner *runner)
+{
+    AUTO(feed) feed = NULL;
+    char why[FEED_WHY_SIZE];
+    const bool knows_brick = feed_open(runner->graph, NULL, &feed) == 0 &&
+                             feed_judge_presence(feed, why) == FEED_UNREACHABLE;
+
+    snprintf(runner->error, sizeof(runner->error), "The primary's bricks are not reachable%s%.400s",
+             knows_brick ? ": " : "", knows_brick ? why : "");
+}
+
 static void runner_run(void *arg)
 {
     struct runner *runner = arg;
@@ -256,9 +269,10 @@ static void runner_run(void *arg)
         int ret = election_lock(runner, RANGE_WRITE);
         if (ret == 0)
             work(runner);
+        else if (ret == -EAGAIN)
+            runner->error[0] = '\0';
         else
-            snprintf(runner->error, sizeof(runner->error), "%s",
-                     ret == -EAGAIN ? "" : "The primary's bricks are not reachable");
+            absence_explain(runner);
         if (ret == 0)
             (void)!election_lock(runner, RANGE_UNLOCK); /* a lost connection has released it */
         runner->status = ret == -EAGAIN ? "Passive" : "Faulty";
@@ -350,5 +364,7 @@ json_t *runner_state(struct runner *runner)
                      (json_int_t)sync->work.count + (json_int_t)sync->busy.count, "failures",
                      (json_int_t)sync->failures.count, "failed", failures_show(sync),
                      "holds-deletes", sync->holds_deletes, "checkpoint-done",
-                     (json_int_t)(runner->checkpoint_s ? runner->checkpoint_done_s : 0));
+                     (json_int_t)(runner->checkpoint_s && !sync->lacks_records
+                                      ? runner->checkpoint_done_s
+                                      : 0));
 }

@@ -105,6 +105,7 @@ struct sync {
     struct budget jobs, bytes;
     bool has_staged, has_walked, has_worked, needs_comparison, may_delete_unrecorded;
     bool lacks_records; /* it does not know what has changed, so blocks may be missing unnoticed */
+    bool may_be_ahead;  /* the secondary may have changes that a rollback has undone */
     enum gap gap;
     uint64_t epoch; /* of the primary, when it began */
     int error;      /* that ends the round */
@@ -138,14 +139,33 @@ enum name_flags {
 };
 
 /* sync.c */
+/* From now on the secondary deletes nothing, until the administrator allows it. */
+must_check int sync_hold(struct sync *sync);
+
+/* sync_work.c */
 /* Puts it on the list if ret is an error, and otherwise takes it off. name: "" for an inode. */
 void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int ret) nowait;
 /* Whether that inode is listed as a failure, or may not have fitted on the list. */
 bool has_failed(const struct sync *sync, const gfid_t *gfid) nowait;
 /* The inode's attributes are to be copied before the round ends. */
 struct work *sync_touch(struct sync *sync, const gfid_t *gfid) nowait;
-/* From now on the secondary deletes nothing, until the administrator allows it. */
-must_check int sync_hold(struct sync *sync);
+/* Takes the inode's entry out of sync->work. */
+struct work work_take(struct sync *sync, const gfid_t *gfid) nowait;
+void name_add(struct sync *sync, const struct tree_entry *entry, unsigned flags) nowait;
+/* Makes work of the failures that are due, or of all. */
+void failures_retry(struct sync *sync, bool takes_all) nowait;
+bool has_failed_names(const struct sync *sync) nowait;
+
+/* sync_records.c */
+must_check int records_read(struct sync *sync, struct feed *feed);
+/* Turns the work for blocks into work for their sharded files. */
+void blocks_resolve(struct sync *sync);
+
+/* sync_compare.c */
+bool comparison_is_due(const struct sync *sync, const struct feed *feed) nowait;
+must_check int comparison_begin(struct sync *sync, struct feed *feed);
+/* The latest allow-deletes releases no further hold. */
+void release_spend(struct sync *sync) nowait;
 
 /* sync_deletes.c */
 void removals_note(struct removals *removals, const struct journal_record *record) nowait;
@@ -165,8 +185,11 @@ must_check int failback_check_write(struct sync *sync, const struct iatt *stat);
 /* tree_stat, but -ENOENT for what a promoted primary has only in its staging directory. */
 must_check int failback_stat(struct sync *sync, const gfid_t *gfid, struct iatt *ret_stat);
 
-/* sync_times.c. Before a comparison: adds them to the work, or sets doubts_data. */
-must_check int hidden_writes_find(struct sync *sync);
+/* sync_times.c */
+/* Whether a comparison reads the file because of its ctime. */
+bool is_recently_changed(const struct sync *sync, const struct iatt *stat) nowait;
+/* Before a comparison: adds them to the work, or sets doubts_data. */
+must_check int hidden_writes_find(struct sync *sync, bool has_other_bricks);
 
 /* sync_state.c. Loading failures adds them. */
 void sync_load(struct sync *sync, const json_t *saved);
@@ -218,5 +241,3 @@ void jobs_init(struct jobs *jobs, struct sync *sync) nowait;
 /* name: "" for the inode, with its entry of sync->work. */
 void jobs_add(struct jobs *jobs, const gfid_t *parent, const char *name, unsigned flags);
 void jobs_finish(struct jobs *jobs);
-/* Takes the inode's entry out of sync->work. */
-struct work work_take(struct sync *sync, const gfid_t *gfid) nowait;

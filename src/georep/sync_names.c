@@ -177,21 +177,16 @@ int names_place(struct sync *sync, const struct iatt *stat, bool is_claimed)
     return ret ?: is_placed ? 0 : names.count ? -ENOENT : -ENODATA;
 }
 
-static bool is_same_time(struct iatt_time a, struct iatt_time b)
-{
-    return a.sec == b.sec && a.nsec == b.nsec;
-}
-
 /* Whether a file that no record names needs a job, and how thorough. */
 static bool work_judge(const struct sync *sync, const struct iatt *stat,
                        const struct geo_message *remote, struct work *work)
 {
-    const int64_t since_s = sync->clean_s ?: sync->settings.adopted_s;
-    const bool is_recent = stat->ctime.sec >= since_s - CLOCK_MARGIN_S;
+    const bool is_recent = is_recently_changed(sync, stat);
     const struct iatt *copy = &remote->stat;
 
+    work->is_doubtful |= sync->may_be_ahead && copy->ctime.sec >= sync->synced_s - CLOCK_MARGIN_S;
     work->is_doubtful |= sync->doubts_data || is_recent || stat->size != copy->size ||
-                         !is_same_time(stat->mtime, copy->mtime);
+                         iatt_time_compare(stat->mtime, copy->mtime) != 0;
     return work->is_doubtful || is_recent || (remote->flags & GEO_IS_PARTIAL) ||
            (sync->lacks_records && may_have_blocks(sync, stat, copy->size)) ||
            stat->mode != copy->mode || stat->uid != copy->uid || stat->gid != copy->gid;

@@ -67,7 +67,8 @@ static int range_check(struct sync *sync, const gfid_t *file, uint64_t block_byt
 static int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t remote_size)
 {
     /* A restored first block has an earlier size, which loses the blocks beyond it. */
-    const uint64_t end = sync->gap ? remote_size : MIN(stat->size, remote_size);
+    const uint64_t end = sync->gap || sync->may_be_ahead ? remote_size
+                                                         : MIN(stat->size, remote_size);
     uint64_t block_bytes = 0;
     bool has_found = false;
     int ret = end > BLOCK_BYTES_MIN ? tree_block_size(sync->graph, &stat->gfid, &block_bytes) : 0;
@@ -99,14 +100,15 @@ int image_judge(struct sync *sync, const struct iatt *stat, uint64_t remote_size
 {
     if (!may_have_blocks(sync, stat, remote_size))
         return 0;
-    int ret = stat->size < remote_size ? journals_confirm(sync) : 0;
-    if (ret < 0 || !(*is_doubtful || sync->lacks_records))
+    const bool shrinks = stat->size < remote_size;
+    int ret = shrinks ? journals_confirm(sync) : 0;
+    if (ret < 0 || !(*is_doubtful || sync->lacks_records || (shrinks && sync->may_be_ahead)))
         return ret;
     ret = lost_blocks_find(sync, stat, remote_size);
     if (ret < 0 || (ret > 0 && sync->holds_deletes))
         return ret < 0 ? ret : -EPERM;
     *is_doubtful |= ret > 0;
-    if (*is_doubtful && sync->holds_deletes && stat->size < remote_size)
+    if (*is_doubtful && sync->holds_deletes && shrinks)
         return -EPERM; /* it may be being copied back */
     return *is_doubtful && (sync->holds_deletes || sync->gap);
 }

@@ -165,7 +165,7 @@ static const char *flag_value(int argc, char **argv, const char *flag)
 int worker_main(int argc, char **argv)
 {
     static const int signals[] = { SIGTERM, SIGINT, SIGHUP };
-    static struct worker worker = { .client.kind = "gsyncd" };
+    static struct worker worker = { .client = { .kind = "gsyncd", .copies_volume = true } };
     const struct log_config log = { .path = flag_value(argc, argv, "-l"), .level = LOG_INFO };
     AUTO_FREE char *command_line = process_command_line(argc, argv);
 

@@ -12,6 +12,9 @@ import time
 import sessions
 from sessions import Pair, backups, clinics, harness, sites
 
+import cluster
+import power
+
 POSITION = "trusted.glusterfs.geo-position"
 
 
@@ -308,6 +311,36 @@ def the_position_leaves_room_for_other_xattrs(test, clinic):
     pair.end()
 
 
+def a_position_that_barely_fits_outlasts_a_power_cut(test, clinic):
+    """One brick of the secondary has room for the position, but not for its padded trial."""
+    there, image = clinic.site.server, test.fresh_dir("ext4") + "/image"
+    disk, small = power.Disk(there, 320), there.dir + "/small"
+    os.mkdir(small)
+    test.run(["mkfs.ext4", "-q", "-b", "1024", image, "64M"])
+    test.run(["mount", "-o", "loop", image, small])
+    clinic.create("narrow", "distribute 1")
+    clinic.site.create("narrow2", "disperse 3 redundancy 1", None,
+                       [disk.brick("a"), cluster.Brick(there, small + "/b"), disk.brick("c")])
+    session = clinic.site.session("narrow", "narrow2").start()
+    near = clinic.pool.mount("narrow")
+    for number in range(4):     # the trial is repeated whenever the position grows
+        harness.write_text(f"{near.dir}/{number}", "x")
+        session.checkpoint()
+        disk.shut_down(False)
+        session.command("stop")
+        there.gluster("volume", "stop", "narrow2", "force")
+        disk.remount()
+        there.gluster("volume", "start", "narrow2")
+        far = clinic.site.mount("narrow2")
+        test.require(not harness.errno_of(os.listdir, far.dir), "the secondary can be listed")
+        far.umount()
+        session.command("start")
+    session.command("stop")
+    session.command("delete")
+    there.gluster("volume", "stop", "narrow2")
+    clinic.delete("narrow", near)
+
+
 def story(test):
     if not sites.is_possible():
         test.skip("needs openssh-server")
@@ -325,6 +358,7 @@ def story(test):
         a_drill_needs_no_release_whatever_the_clocks,
         a_clean_failback_holds_nothing_later,
         the_position_leaves_room_for_other_xattrs,
+        a_position_that_barely_fits_outlasts_a_power_cut,
     ])
 
 

@@ -76,6 +76,8 @@ def a_secondary_that_is_left_with_a_stale_replica_is_filled_again(test, clinic):
         os.mkdir(pair.near + "/dir")
         pair.session.start().checkpoint()
         there.gluster("volume", "heal", volume, "disable")
+        if layout == "replica 2":  # otherwise the session waits for both bricks
+            there.gluster("volume", "set", volume, "cluster.quorum-type", "auto")
         clinics.unplug_disk(stale)
         harness.write_text(pair.near + "/dir/missed", "by one replica")
         pair.session.checkpoint()
@@ -84,6 +86,8 @@ def a_secondary_that_is_left_with_a_stale_replica_is_filled_again(test, clinic):
         for number in range(3):
             harness.write_text(f"{pair.near}/later{number}", "so that it gets a new mark")
             pair.session.checkpoint()
+        if layout == "replica 2":
+            there.gluster("volume", "reset", volume, "cluster.quorum-type")
         for brick in current:
             clinics.unplug_disk(brick)
         if layout == "replica 3":

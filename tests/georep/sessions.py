@@ -298,6 +298,58 @@ def a_stale_replica_alone_changes_nothing(test, clinic):
     pair.end()
 
 
+def a_round_does_not_go_on_with_a_stale_replica(test, clinic):
+    pair = Pair(clinic, "lone", ("replica 2", "distribute 1"))
+    (stale, current), far = pair.bricks, pathlib.Path(pair.far_bricks[0].dir)
+    ledger = pathlib.Path(pair.near, "ledger")
+
+    def reaches_stale_brick():
+        with ledger.open("r+b") as file:
+            file.write(b"M")
+        return pathlib.Path(stale.dir, "ledger").read_bytes() == b"Mhort"
+
+    clinic.here.gluster("volume", "set", "lone", "cluster.self-heal-daemon", "off")
+    ledger.write_text("short", "ascii")
+    pair.session.start().checkpoint()
+    clinics.unplug_disk(stale)
+    ledger.write_text("much longer", "ascii")
+    clinics.plug_disk(stale)
+    clinic.here.gluster("volume", "start", "lone", "force")
+    pair.session.checkpoint()
+    pair.session.command("config", "bandwidth-limit", "512")
+    pair.session.command("pause")
+    pathlib.Path(pair.near, "large").write_bytes(test.random.randbytes(4 << 20))
+    test.require(clinics.await_true(reaches_stale_brick), "both bricks take a write")
+    pair.session.command("resume")
+    test.require(clinics.await_true(
+        lambda: (far / "large").exists() and (far / "large").stat().st_blocks), "the copy begins")
+    clinics.unplug_disk(current)
+    pair.session.await_status("(?s)Faulty.*cannot read the journal", "with the stale replica")
+    test.equal((far / "ledger").read_text("ascii").lower(), "much longer", "the secondary's copy")
+    clinics.plug_disk(current)
+    clinic.here.gluster("volume", "start", "lone", "force")
+    pair.check("with both")
+    pair.end()
+
+
+def a_secondary_of_two_replicas_needs_both(test, clinic):
+    """Either brick alone could be stale, or take changes that the other contradicts."""
+    pair = Pair(clinic, "both", ("distribute 1", "replica 2"))
+    pair.session.start().checkpoint()
+    for absent, present in pair.far_bricks, pair.far_bricks[::-1]:
+        clinics.unplug_disk(absent)
+        name = "/without-" + os.path.basename(absent.dir)
+        harness.write_text(pair.near + name, "text")
+        pair.session.await_status("Faulty", "with one brick")
+        test.check(not os.path.exists(present.dir + name), "it takes no change")
+        clinics.plug_disk(absent)
+        pair.site.server.gluster("volume", "start", "both2", "force")
+        pair.session.checkpoint()
+    pair.remount()
+    pair.check("with both")
+    pair.end()
+
+
 def a_restored_primary_is_followed(_test, clinic):
     pair = Pair(clinic, "g")
     path = pathlib.Path(pair.near, "file")
@@ -810,6 +862,8 @@ def story(test):
                       failover_and_failback, failures_are_retried, the_secondary_follows,
                       outages_delete_nothing, a_secondary_may_have_replicas,
                       a_stale_replica_alone_changes_nothing, a_restored_secondary_catches_up,
+                      a_round_does_not_go_on_with_a_stale_replica,
+                      a_secondary_of_two_replicas_needs_both,
                       a_restored_primary_is_followed, a_full_secondary_keeps_whole_files,
                       what_heal_has_parked_is_not_copied, reserved_names_are_listed,
                       a_short_mark_is_read, only_recorded_deletions_follow,

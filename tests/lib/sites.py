@@ -83,9 +83,9 @@ class Site:
         self.sshds[server].terminate()
         self.sshds.pop(server).wait()
 
-    def create(self, name, volume_type="distribute 1", options=None):
+    def create(self, name, volume_type="distribute 1", options=None, bricks=None):
         words, count = cluster.layout(volume_type)
-        bricks = self.pool.new_bricks(count, [self.server])
+        bricks = bricks or self.pool.new_bricks(count, [self.server])
         self.server.gluster("volume", "create", name, *words, *(b.name for b in bricks), "force")
         for key, value in {"storage.reserve": "0", **(options or {})}.items():
             self.server.gluster("volume", "set", name, key, value)

@@ -174,6 +174,12 @@ static int state_check(struct change *change, const json_t *session)
     if (is_verb(change, "start") && change->volume->status != VOLUME_STARTED)
         return refuse(change, "Volume %s needs to be started before geo-replication start",
                       change->name);
+    /* A secondary's files may be incomplete, and would overwrite whole copies further on. */
+    if ((is_verb(change, "start") || is_verb(change, "resume")) && geo_primary_of(change->volume))
+        return refuse(change,
+                      "Volume %s is a secondary, and sessions cannot be chained. Promote it, or "
+                      "replicate from its primary",
+                      change->name);
     if (!(is_verb(change, "pause") && is_paused && !forces) &&
         !(is_verb(change, "resume") && !is_paused && !(forces && is_started)))
         return 0;

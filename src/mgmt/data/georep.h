@@ -20,6 +20,7 @@ enum {
  * GlusterFS has made has the key of its line as "imported", and no slot. */
 json_t *geo_sessions(const struct volume *volume) nowait;
 bool geo_has_sessions(const struct volume *volume) nowait;
+bool geo_has_started_session(const struct volume *volume) nowait;
 bool geo_is_secondary(const struct volume *volume) nowait;
 must_check int geo_session_store(struct volume *volume, const json_t *session) nowait;
 void geo_session_drop(struct volume *volume, const json_t *session) nowait;

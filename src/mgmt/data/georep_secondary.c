@@ -71,6 +71,8 @@ static int fitness_check(struct change *change, const struct volume *volume)
     if (field_is(change->request, "source", gfid_format(&volume->id, id)))
         return refuse(change, "The primary is still a secondary of volume %s. Promote it first",
                       change->name);
+    if (!geo_primary_of(volume) && geo_has_started_session(volume))
+        return refuse(change, "Volume %s has sessions of its own. Stop them first", change->name);
     return 0;
 }
 

@@ -96,7 +96,7 @@ bool geo_has_sessions(const struct volume *volume)
     return json_array_size(sessions) > 0;
 }
 
-static bool has_started_session(const struct volume *volume)
+bool geo_has_started_session(const struct volume *volume)
 {
     json_auto_t *sessions = geo_sessions(volume);
 
@@ -267,7 +267,7 @@ int geo_config_set(json_t *session, const char *name, const char *text)
 bool geo_service_is_wanted(const struct config *config, const struct volume *volume)
 {
     return volume->status == VOLUME_STARTED && server_has_brick(&config->node, volume) &&
-           has_started_session(volume);
+           geo_has_started_session(volume);
 }
 
 /* A change of these makes the worker connect again. */
@@ -333,7 +333,7 @@ int geo_options_check(struct change *change)
 
 int geo_stop_check(struct change *change)
 {
-    return !command_truth(change->request, "force") && has_started_session(change->volume)
+    return !command_truth(change->request, "force") && geo_has_started_session(change->volume)
                ? refuse(change,
                         "geo-replication sessions are active for the volume %s.\nStop them, or "
                         "use force. `volume geo-replication status` lists them.",

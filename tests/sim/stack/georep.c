@@ -152,24 +152,34 @@ void georep_operate(struct app *app)
     }
 }
 
+/* held: the gfids of the files whose contents are kept back. */
+static void arrivals_check(const struct map *here, const struct map *there, const struct map *held)
+{
+    const struct surveyed *row;
+
+    map_each(here, row) {
+        const struct tree_entry *entry = map_key(here, row);
+        const struct surveyed *twin = map_get(there, entry, tree_entry_bytes(entry));
+        if (!twin || !gfid_equal(&twin->stat.gfid, &row->stat.gfid))
+            wrong("the secondary lacks %s", entry->name);
+        if ((twin->digest != row->digest || twin->stat.uid != row->stat.uid) &&
+            !map_get(held, &row->stat.gfid, sizeof(gfid_t)))
+            wrong("the secondary's %s differs", entry->name);
+        if (map_get(&lost, &row->stat.gfid, sizeof(gfid_t)))
+            wrong("the secondary had deleted %s", entry->name);
+    }
+}
+
 static void volumes_compare(void *arg)
 {
+    const struct map none = map_of(0);
     struct map here, there;
     const struct surveyed *row;
 
     (void)arg;
     must(survey_take(primary, &here), "read the volume");
     must(survey_take(secondary, &there), "read the secondary");
-    map_each(&here, row) {
-        const struct tree_entry *entry = map_key(&here, row);
-        const struct surveyed *twin = map_get(&there, entry, tree_entry_bytes(entry));
-        if (!twin || !gfid_equal(&twin->stat.gfid, &row->stat.gfid))
-            wrong("the secondary lacks %s", entry->name);
-        if (twin->digest != row->digest || twin->stat.uid != row->stat.uid)
-            wrong("the secondary's %s differs", entry->name);
-        if (map_get(&lost, &row->stat.gfid, sizeof(gfid_t)))
-            wrong("the secondary had deleted %s", entry->name);
-    }
+    arrivals_check(&here, &there, &none);
     map_each(&there, row) {
         const struct tree_entry *entry = map_key(&there, row);
         if (!map_get(&here, entry, tree_entry_bytes(entry)))
@@ -197,11 +207,12 @@ static bool would_erase(const gfid_t *gfid)
     }
 }
 
-/* A hold lists the sharded files of which the secondary may have the only whole copy. */
+/* A hold lists the sharded files of which the secondary may have the only whole copy. All else must
+ * have arrived, as it has at a checkpoint. */
 static void failures_excuse(void *ret_are_excused)
 {
     const struct failure *failure;
-    struct map gfids = map_of(0);
+    struct map gfids = map_of(0), here, there;
     bool are_excused = tree_has(primary, "features/shard");
     void *gfid;
 
@@ -212,6 +223,12 @@ static void failures_excuse(void *ret_are_excused)
     }
     map_each(&gfids, gfid)
         are_excused = are_excused && would_erase(map_key(&gfids, gfid));
+    if (are_excused) {
+        tell("GEOREP: %zu files are held", gfids.count);
+        must(survey_take(primary, &here), "read the volume");
+        must(survey_take(secondary, &there), "read the secondary");
+        arrivals_check(&here, &there, &gfids);
+    }
     map_clear(&gfids, NULL);
     *(bool *)ret_are_excused = are_excused;
 }
