@@ -155,6 +155,8 @@ def sockets_of(pid):
             if not os.readlink("/proc/%d/fd/%s" % (pid, number)).startswith("socket:"):
                 continue
             copy = ctypes.CDLL(None).syscall(PIDFD_GETFD, process, int(number), 0)
+            if copy < 0:  # it has been closed since the listing
+                continue
             with socket.socket(fileno=copy) as sock:
                 if sock.family == socket.AF_INET:
                     yield sock
