@@ -124,24 +124,20 @@ def bitrot(_: harness.Test, site: sites.Site) -> None:
             read_direct(file_path, SCRUB_MIB * MIB, LARGE_MIB // SCRUB_MIB)
 
     bricks = [site.pool.create(name).bricks[0] for name in ("unsigned", "signed")]
-    for words in ["enable"], ["signing-time", str(SIGNING_S)]:
-        command(*words)
+    command("enable")
     paths = [site.pool.mount(name).dir + "/large" for name in ("unsigned", "signed")]
     for path in paths:
         with open(path, "wb") as file:
             file.writelines([os.urandom(MIB)] * LARGE_MIB)
             os.fsync(file.fileno())
-    await_signed()
-    for size, count in (MIB, LARGE_MIB), (4096, 1024):
-        compare(f"{count} reads of {size >> 10} KiB, verified", 7,
-                *(functools.partial(read_direct, path, size, count) for path in paths))
-        plain, signed = (functools.partial(write_direct, path, size, count) for path in paths)
-        compare(f"{count} writes of {size >> 10} KiB to signed blocks", 5, plain, signed,
-                await_signed)
     for number in range(3):
         pathlib.Path(f"{paths[1]}{number}").write_bytes(os.urandom(MIB) * LARGE_MIB)
     os.sync()
     await_signed()
+    requests = (MIB, LARGE_MIB), (4096, 1024)
+    for size, count in requests:
+        compare(f"{count} reads of {size >> 10} KiB, verified", 7,
+                *(functools.partial(read_direct, path, size, count) for path in paths))
     files = [str(path) for path in pathlib.Path(bricks[1].dir).glob("large*")]
     for throttle in ["lazy"] * 2 + ["aggressive"] * 3:
         command("scrub-throttle", throttle)
@@ -149,6 +145,11 @@ def bitrot(_: harness.Test, site: sites.Site) -> None:
         scrub_s, total = timed(scrub), len(files) * LARGE_MIB
         print(f"{throttle} scrub: {total / scrub_s:.0f} MiB/s; "
               f"the disk: {total / disk_s:.0f} MiB/s")
+    command("signing-time", str(SIGNING_S))
+    for size, count in requests:
+        plain, signed = (functools.partial(write_direct, path, size, count) for path in paths)
+        compare(f"{count} writes of {size >> 10} KiB to signed blocks", 5, plain, signed,
+                await_signed)
 
 
 def first_sync(test: harness.Test, site: sites.Site) -> None:

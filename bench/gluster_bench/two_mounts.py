@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Work that no cache can answer: one mount writes, and another reads or competes."""
 import contextlib
-import functools
+import errno
 import multiprocessing
 import os
 import pathlib
 import shlex
 import shutil
 import sqlite3
+import sys
 import tempfile
 import time
 from typing import Iterator
@@ -32,9 +33,32 @@ def create_files(count: int, syncs: bool, directory: pathlib.Path) -> None:
                 os.fsync(file.fileno())
 
 
+def run_writer(count: int, directory: pathlib.Path) -> None:
+    try:
+        create_files(count, False, directory)
+    except OSError as error:
+        sys.exit(error.errno or errno.EIO)
+    except KeyboardInterrupt:
+        sys.exit(errno.EINTR)
+
+
 def create_in_parallel(count: int, directories: list[pathlib.Path]) -> None:
-    with multiprocessing.Pool(len(directories)) as workers:
-        workers.map(functools.partial(create_files, count, False), directories, chunksize=1)
+    """The writers share no lock: a multiprocessing.Pool can hang when a signal ends a worker."""
+    writers = []
+    try:
+        for directory in directories:
+            writer = multiprocessing.Process(target=run_writer, args=(count, directory))
+            writer.start()
+            writers.append(writer)
+        for writer, directory in zip(writers, directories):
+            writer.join()
+            if writer.exitcode:
+                number = writer.exitcode if writer.exitcode > 0 else errno.EINTR
+                raise OSError(number, os.strerror(number), str(directory))
+    finally:
+        for writer in writers:
+            writer.kill()
+            writer.join()
 
 
 def commit_rows(count: int, path: pathlib.Path) -> None:

@@ -47,6 +47,18 @@ def measures_two_mounts_and_qemu(test, mounted, other):
         test.check(rates and float(rates[0]) > 0, f"a rate for {row}: {text}")
 
 
+def ends_its_parallel_writers(test, local):
+    program = ("import pathlib, signal, sys; from gluster_bench import two_mounts\n"
+               "signal.signal(signal.SIGTERM, signal.default_int_handler)\n"
+               f"for _ in range({test.number(check=40, soak=1000)}):\n"
+               "    two_mounts.create_in_parallel(0, [pathlib.Path(sys.argv[1])] * 4)")
+    python = ["env", f"PYTHONPATH={HERE}/../../bench", sys.executable, "-c"]
+    text = test.run([*python, program, local], limit=250).text
+    test.equal(text, "", "no writer is interrupted")
+    text = test.run([*python, program, local + "/data"], ok=(1,)).text
+    test.check("FileExistsError" in text, f"a writer's error reaches the caller: {text}")
+
+
 def refuses_bad_input(test, local, mounted, brick):
     for words, message in ((["--local", brick, mounted], "inside the brick"),
                            ([local], "not a volume"), ([local + "/none"], "not a directory"),
@@ -80,6 +92,8 @@ def story(test):
         reports_every_target(test, local, mounted)
     with test.step("two mounts and QEMU", 700):
         measures_two_mounts_and_qemu(test, mounted, pool.mount("v").dir + "/my: films")
+    with test.step("parallel writers", 300):
+        ends_its_parallel_writers(test, local)
     with test.step("bad input", 300):
         refuses_bad_input(test, local, mounted, volume.bricks[0].dir)
     with test.step("a signal", 300):
