@@ -228,14 +228,18 @@ static void payload_holds_what_it_is_given(void)
     free(out);
 }
 
-/* Resident memory of the process, in bytes. */
-static uint64_t resident_bytes(void)
+/* Of these ranges of 1 MiB. The process's own counter is only an estimate. */
+static uint64_t resident_bytes(void *const *ranges, unsigned count)
 {
-    FILE *file = fopen("/proc/self/statm", "r");
-    unsigned long all, resident;
-    check_equal(fscanf(file, "%lu %lu", &all, &resident), 2);
-    fclose(file);
-    return (uint64_t)resident * 4096;
+    unsigned char pages[(1 << 20) / 4096];
+    uint64_t bytes = 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        check_equal(mincore(ranges[i], 1 << 20, pages), 0);
+        for (unsigned page = 0; page < sizeof(pages); page++)
+            bytes += pages[page] & 1 ? 4096 : 0;
+    }
+    return bytes;
 }
 
 /* As by a lane, a period later each time; the lanes' own time stays behind it. */
@@ -250,20 +254,20 @@ static void idle_memory_goes_back_to_the_kernel(void)
     if (UNDER_SANITIZER)
         return;
     struct buf *bufs[LIMIT >> 20];
+    void *ranges[ARRAY_SIZE(bufs)];
     tidy();
     tidy();
-    uint64_t before = resident_bytes();
     for (unsigned i = 0; i < ARRAY_SIZE(bufs); i++) {
         bufs[i] = buf_get(1 << 20);
-        memset(bufs[i]->data, 1, 1 << 20);
+        ranges[i] = memset(bufs[i]->data, 1, 1 << 20);
     }
-    check(resident_bytes() >= before + LIMIT);
+    check_equal(resident_bytes(ranges, ARRAY_SIZE(ranges)), LIMIT);
     for (unsigned i = 0; i < ARRAY_SIZE(bufs); i++)
         buf_unref(bufs[i]);
     check(tidy()); /* used in this period: kept */
-    check(resident_bytes() >= before + LIMIT);
+    check_equal(resident_bytes(ranges, ARRAY_SIZE(ranges)), LIMIT);
     check(!tidy());
-    check(resident_bytes() < before + (2 << 20));
+    check_equal(resident_bytes(ranges, ARRAY_SIZE(ranges)), 0);
 }
 
 static bool is_resident(const struct buf *buf)
