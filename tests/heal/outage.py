@@ -4,8 +4,11 @@
 import os
 import re
 import shutil
+import signal
 import struct
 import sys
+import threading
+import time
 import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -131,6 +134,17 @@ def an_emptied_brick_is_filled_and_empties_no_other(test, volume):
     volume.check_healed(expected)
 
 
+def a_switch_waits_for_the_daemons(test, volume):
+    """Otherwise a daemon could still heal after `disable` has returned."""
+    pid, = volume.pool.servers[-1].pids("glustershd")
+    for words in ("heal", "disable"), ("set", "cluster.self-heal-daemon", "on"):
+        os.kill(pid, signal.SIGSTOP)
+        began = time.monotonic()
+        threading.Timer(1, os.kill, [pid, signal.SIGCONT]).start()
+        volume.command(*words)
+        test.check(time.monotonic() >= began + 1, f"{words[0]} returns after the daemon has run")
+
+
 def glusterd_restarts_adopts_and_stops_the_daemon(test, volume):
     def shown():
         status = volume.command("status", "shd")
@@ -160,7 +174,7 @@ def main(test):
     for case in (every_kind_of_change_is_healed, only_changed_pages_are_copied_and_holes_stay,
                  pending_entries_are_reported_with_their_reason,
                  a_file_is_healed_while_it_is_written, a_full_heal_finds_unmarked_damage,
-                 an_emptied_brick_is_filled_and_empties_no_other,
+                 an_emptied_brick_is_filled_and_empties_no_other, a_switch_waits_for_the_daemons,
                  glusterd_restarts_adopts_and_stops_the_daemon):
         with test.step(case.__name__, limit=400):
             case(test, volume)

@@ -13,6 +13,7 @@
 #include "mgmt/commands/hooks.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/topology_change.h"
+#include "mgmt/heal_service.h"
 #include "mgmt/nfs_service.h"
 #include "mgmt/peers.h"
 
@@ -165,6 +166,20 @@ static bool has_nfs_server(const struct config *config)
     return false;
 }
 
+static void await_services(const struct change *change, const char *step)
+{
+    json_decref(
+        servers_call(change->glusterd, NULL,
+                     json_pack("{s:s, s:s}", "command", step, "volume", change->volume->name),
+                     env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S));
+}
+
+void change_await_healers(const struct change *change)
+{
+    if (change->volume && heal_service_is_wanted(change->next, change->volume))
+        await_services(change, "heal-refresh");
+}
+
 /* New access rules are in force afterwards, also in clients' caches and in the NFS servers. */
 void change_await_bricks(const struct change *change)
 {
@@ -176,10 +191,8 @@ void change_await_bricks(const struct change *change)
                                json_pack("{s:s}", "command", "refresh"),
                                env_now_ns() + limit_ns + CACHE_TERM_NS + CACHE_MARGIN_NS));
     if (has_nfs_server(change->next))
-        json_decref(servers_call(change->glusterd, NULL,
-                                 json_pack("{s:s, s:s}", "command", "nfs-refresh", "volume",
-                                           change->volume->name),
-                                 env_now_ns() + limit_ns));
+        await_services(change, "nfs-refresh");
+    change_await_healers(change);
 }
 
 /* Any server may run an NFS server, also without a brick. */

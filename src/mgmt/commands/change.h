@@ -54,6 +54,8 @@ must_check int change_begin(struct change *change);
 /* After a change of options: waits until the volume's running bricks have applied them. A brick
  * that takes longer than 3 s applies them when it can. */
 void change_await_bricks(const struct change *change);
+/* Its last part, for the self-heal daemons. */
+void change_await_healers(const struct change *change);
 command_fn change_settle_here;
 /* Notes the reason, and returns an error for prepare to return. */
 must_check int refuse(struct change *change, const char *format, ...) printf_like(2, 3) nowait;

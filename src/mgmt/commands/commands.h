@@ -27,7 +27,7 @@ command_fn brick_is_empty_here, brick_accuse_here;
 command_fn volume_replace_brick, volume_reset_brick;
 /* upkeep.c */
 command_fn volume_log_rotate, volume_statedump, volume_clear_locks, volume_barrier;
-command_fn nfs_statedump_here, nfs_refresh_here;
+command_fn nfs_statedump_here, nfs_refresh_here, heal_refresh_here;
 /* profile.c */
 command_fn volume_profile, volume_top;
 /* peers.c */

@@ -293,8 +293,11 @@ static int switch_prepare(struct change *change)
 static json_t *switch_run(const struct heal_command *command)
 {
     CHANGE change = change_of(command->glusterd, command->request, NULL);
+    const int ret = change_run(&change, switch_prepare);
 
-    return change_answer(&change, change_run(&change, switch_prepare));
+    if (ret == 0)
+        change_await_healers(&change);
+    return change_answer(&change, ret);
 }
 
 static bool is_healed(const struct heal_command *command)

@@ -40,6 +40,7 @@ const struct command server_commands[] = {
     { "is-changing", is_changing_here, COMMAND_READS },
     { "leases-inspect", leases_inspect_here, COMMAND_READS },
     { "nfs-refresh", nfs_refresh_here, 0 },
+    { "heal-refresh", heal_refresh_here, 0 },
     { "nfs-statedump", nfs_statedump_here, COMMAND_READS },
     { "peers-refresh", peers_refresh_here, 0 },
     { "quota-supported", quota_supported_here, COMMAND_READS },

@@ -89,18 +89,27 @@ json_t *nfs_statedump_here(const json_t *request, void *arg)
     return reply;
 }
 
-json_t *nfs_refresh_here(const json_t *request, void *arg)
+static json_t *service_refresh(struct glusterd *glusterd, const char *kind, const json_t *request)
 {
-    struct glusterd *glusterd = arg;
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *volume = config_volume(config, command_text(request, "volume", ""));
     json_auto_t *refresh = json_pack("{s:s}", "command", "refresh");
     json_t *reply = NULL;
 
-    if (!volume || services_ask(glusterd->services, "nfs", volume, refresh,
+    if (!volume || services_ask(glusterd->services, kind, volume, refresh,
                                 env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S, &reply) < 0)
         return command_ok(); /* it reads the new rules when it starts */
     return reply;
+}
+
+json_t *nfs_refresh_here(const json_t *request, void *arg)
+{
+    return service_refresh(arg, "nfs", request);
+}
+
+json_t *heal_refresh_here(const json_t *request, void *arg)
+{
+    return service_refresh(arg, "shd", request);
 }
 
 /* The request's first word is "nfs"; the others name the parts. */
