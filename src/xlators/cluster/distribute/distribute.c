@@ -211,7 +211,7 @@ static void distribute_fini(struct xlator *xl)
     fgroup_fini(&dht->background);
     dht_rebalance_free(dht->rebalance);
     dht_parked_free(dht);
-    dht_rules_free(dht);
+    hash_rules_fini(&dht->rules);
     pthread_mutex_destroy(&dht->mutex);
 }
 

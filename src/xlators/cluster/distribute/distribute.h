@@ -3,10 +3,10 @@
 #pragma once
 
 #include <errno.h>
-#include <regex.h>
 
 #include "core/env.h"
 #include "fop/fop_codec.h"
+#include "fop/hash_rules.h"
 #include "fop/migration.h"
 #include "graph/fanout.h"
 #include "xlators/cluster/distribute/layout.h"
@@ -45,11 +45,6 @@ struct lock_copies {
     struct subvol *_Atomic source, *_Atomic target;
 };
 
-struct hash_rule {
-    bool is_set;
-    regex_t regex;
-};
-
 struct dht {
     /* options */
     _Atomic bool lookup_optimize, is_weighted, hashes_gfid, was_shrunk;
@@ -75,8 +70,7 @@ struct dht {
     gfid_t task; /* that glusterd wants this process to run; null: none */
     int64_t task_kind;
     struct dir_listing *parked[32]; /* listing.h */
-    bool has_default_rule;
-    struct hash_rule extra_rule, rsync_rule;
+    struct hash_rules rules;
 
     /* Tell whether attributes that a listing read ahead predate a change by this client. */
     _Atomic uint64_t listing_clock, changed_at[DHT_CHANGE_STRIPES];
@@ -132,7 +126,6 @@ static inline bool dht_is_dot(const char *name)
 /* --- options.c --- */
 extern const struct option dht_options[];
 must_check int dht_configure(struct xlator *xl, const struct option_set *set);
-void dht_rules_free(struct dht *dht) nowait;
 uint32_t dht_hash(struct dht *dht, const char *name) nowait;
 
 /* --- cache.c: hints kept with an inode --- */

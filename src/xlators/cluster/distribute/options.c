@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The options, and the rules that they give for hashing a name. */
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "fop/name_hash.h"
 #include "xlators/cluster/distribute/distribute.h"
 
 enum {
@@ -41,8 +39,8 @@ const struct option dht_options[] = {
                 .help = "Set by glusterd: this is a snapshot, which cannot be repaired."),
     OPTION_BOOL(struct dht, was_shrunk, "was-shrunk", .fallback = "off", .flags = OPTION_LIVE,
                 .help = "Set by glusterd: the only subvolume may have linkto files."),
-    HOOKED(OPT_STR, "rsync-hash-regex", .help = "Hash only group 1 of the names that match."),
-    HOOKED(OPT_STR, "extra-hash-regex", .help = "Like rsync-hash-regex, and tried first."),
+    HOOKED(OPT_STR, RSYNC_RULE_OPTION, .help = "Hash only group 1 of the names that match."),
+    HOOKED(OPT_STR, EXTRA_RULE_OPTION, .help = "Like rsync-hash-regex, and tried first."),
     HOOKED(OPT_ANY, "decommissioned-bricks", .help = "Subvolumes that are being emptied."),
     HOOKED(OPT_STR, "rebal-throttle", .fallback = "normal",
            .help = "Files migrated at once: lazy, normal, aggressive or a number."),
@@ -86,62 +84,10 @@ static const char *value_of(const struct option_set *set, const char *key)
     return value ? value : option_find(dht_options, key)->fallback;
 }
 
-static struct hash_rule rule_compile(struct xlator *xl, const char *pattern)
-{
-    struct hash_rule rule = { 0 };
-
-    if (!pattern || strcmp(pattern, "none") == 0)
-        return rule;
-    rule.is_set = regcomp(&rule.regex, pattern, REG_EXTENDED) == 0;
-    if (!rule.is_set)
-        log_warn(xl, 0, "ignoring the invalid hash regex '%s'", pattern);
-    return rule;
-}
-
-void dht_rules_free(struct dht *dht)
-{
-    if (dht->extra_rule.is_set)
-        regfree(&dht->extra_rule.regex);
-    if (dht->rsync_rule.is_set)
-        regfree(&dht->rsync_rule.regex);
-}
-
-static bool rule_matches(const struct hash_rule *rule, const char *name, regmatch_t *ret_part)
-{
-    regmatch_t groups[2];
-
-    if (!rule->is_set || regexec(&rule->regex, name, 2, groups, 0) != 0 || groups[1].rm_so < 0)
-        return false;
-    *ret_part = groups[1];
-    return true;
-}
-
-/* The default rule, ^\.(.+)\.[^.]+$, without the cost of a regex. */
-static bool is_rsync_name(const char *name, regmatch_t *ret_part)
-{
-    const char *dot = name[0] == '.' ? strrchr(name, '.') : name;
-
-    *ret_part = (regmatch_t){ .rm_so = 1, .rm_eo = (regoff_t)(dot - name) };
-    return dot - name > 1 && dot[1];
-}
-
-static bool find_hashed_part(struct dht *dht, const char *name, regmatch_t *ret_part)
-{
-    HOLD(&dht->mutex);
-    return rule_matches(&dht->extra_rule, name, ret_part) ||
-           rule_matches(&dht->rsync_rule, name, ret_part) ||
-           (dht->has_default_rule && is_rsync_name(name, ret_part));
-}
-
 uint32_t dht_hash(struct dht *dht, const char *name)
 {
-    char text[NAME_MAX + 1];
-    regmatch_t part;
-
-    if (!find_hashed_part(dht, name, &part))
-        return name_hash(name);
-    snprintf(text, sizeof(text), "%.*s", (int)(part.rm_eo - part.rm_so), name + part.rm_so);
-    return name_hash(text);
+    HOLD(&dht->mutex);
+    return hash_rules_apply(&dht->rules, name);
 }
 
 static bool list_has(const char *list, const char *name)
@@ -168,15 +114,15 @@ static uint32_t workers_of(const char *throttle)
 
 static void set_rules(struct dht *dht, const struct option_set *set)
 {
-    const char *rsync = value_of(set, "rsync-hash-regex");
-    struct hash_rule extra_rule = rule_compile(dht->xl, value_of(set, "extra-hash-regex"));
-    struct hash_rule rsync_rule = rule_compile(dht->xl, rsync);
+    struct hash_rules rules;
+    const char *invalid = hash_rules_init(&rules, value_of(set, RSYNC_RULE_OPTION),
+                                          value_of(set, EXTRA_RULE_OPTION));
 
+    if (invalid)
+        log_warn(dht->xl, 0, "ignoring the invalid hash regex '%s'", invalid);
     HOLD(&dht->mutex);
-    dht_rules_free(dht);
-    dht->extra_rule = extra_rule;
-    dht->rsync_rule = rsync_rule;
-    dht->has_default_rule = !rsync;
+    hash_rules_fini(&dht->rules);
+    dht->rules = rules;
 }
 
 int dht_configure(struct xlator *xl, const struct option_set *set)
