@@ -12,6 +12,22 @@
 #define LINKTO_XATTR "trusted.glusterfs.dht.linkto"
 #define MIGRATION_XATTR "trusted.mortar.migration"
 #define REPLACE_XATTR "trusted.glusterfs.dht.replace" /* a rename over this name is under way */
+#define NAME_DOMAIN "dht.entry.sync" /* of a name's lock, on its hashed subvolume */
+
+/* The big-endian 32-bit words of LAYOUT_XATTR. */
+enum {
+    LAYOUT_WORD_COMMIT,
+    LAYOUT_WORD_TYPE,
+    LAYOUT_WORD_START,
+    LAYOUT_WORD_STOP,
+    LAYOUT_WORDS
+};
+
+/* Values of the commit word other than the volume's commit hash, which marks a settled layout. */
+enum layout_commit {
+    COMMIT_UNSETTLED = 1, /* this subvolume may hold names that their hashed subvolume lacks */
+    COMMIT_DONE = 2,      /* rebalance has finished this subvolume, but not all others */
+};
 
 /* LOOKUP: a brick that supports everything in this file returns the key. */
 #define MIGRATION_SUPPORT_KEY "mortar.distribute"

@@ -56,6 +56,26 @@ static void a_fifth_brick_moves_few_hashes(void **state)
     assert_false(layout_same_shares(layout, old));
 }
 
+static void bricks_of_unequal_size_keep_most_hashes(void **state)
+{
+    static const uint64_t weight[] = { 1, 2, 1 };
+
+    (void)state;
+    for (char path[] = "/a"; path[1] <= 'z'; path[1]++) {
+        AUTO(layout) old = assigned(path, 2, weight);
+        AUTO(layout) layout = assigned(path, 3, weight);
+        AUTO(layout) planned = layout_copy(layout);
+        unsigned kept = 0;
+        old->count = 3;
+        layout_keep_overlap(layout, old, order);
+        layout_keep_order(layout, old);
+        assert_true(layout_is_complete(layout) && layout_same_shares(layout, planned));
+        for (uint32_t i = 0, hash = 7; i < 100; i++, hash += UINT32_MAX / 100)
+            kept += layout_search(layout, hash) == layout_search(old, hash);
+        assert_in_range(kept, 74, 76); /* the new brick takes a quarter */
+    }
+}
+
 static void holes_and_overlaps_have_no_owner(void **state)
 {
     AUTO(layout) layout = assigned("/wa", 3, (uint64_t[]){ 1, 1, 1 });
@@ -97,6 +117,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ranges_follow_size_and_rotate_by_path),
         cmocka_unit_test(a_fifth_brick_moves_few_hashes),
+        cmocka_unit_test(bricks_of_unequal_size_keep_most_hashes),
         cmocka_unit_test(holes_and_overlaps_have_no_owner),
         cmocka_unit_test(merged_ranges_cover_every_write),
     };

@@ -111,6 +111,7 @@ static int plan_for(struct dht *dht, const struct dir_view *view, struct layout 
     if (ret < 0)
         return ret;
     layout_keep_overlap(layout, view->layout, dht->by_name);
+    layout_keep_order(layout, view->layout);
     for (uint32_t i = 0; i < dht->count; i++) {
         layout->range[i].commit = commit;
         layout->range[i].type = 0;

@@ -199,6 +199,43 @@ void layout_keep_overlap(struct layout *layout, const struct layout *old, const 
     }
 }
 
+/* The middle of its old range; one that had none goes to the middle of all. */
+static uint64_t old_place(const struct layout *old, uint32_t index)
+{
+    const struct range *range = &old->range[index];
+
+    return range->stop ? range->start + range_size(range) / 2 : UINT32_MAX / 2;
+}
+
+/* The subvolume's range if all ranges were in the order of the old ones. */
+static struct range in_old_order(const struct layout *layout, const struct layout *old,
+                                 uint32_t index)
+{
+    struct range range = layout->range[index];
+    const uint64_t size = range_size(&range), place = old_place(old, index);
+    uint64_t start = 0;
+
+    for (uint32_t i = 0; i < layout->count; i++)
+        if (old_place(old, i) < place || (old_place(old, i) == place && i < index))
+            start += range_size(&layout->range[i]);
+    assert(start + size <= (uint64_t)UINT32_MAX + 1);
+    range.start = size ? (uint32_t)start : 0;
+    range.stop = size ? (uint32_t)(start + size - 1) : 0;
+    return range;
+}
+
+void layout_keep_order(struct layout *layout, const struct layout *old)
+{
+    int64_t gain = 0;
+
+    for (uint32_t i = 0; i < layout->count; i++) {
+        const struct range range = in_old_order(layout, old, i);
+        gain += overlap(&range, &old->range[i]) - overlap(&layout->range[i], &old->range[i]);
+    }
+    for (uint32_t i = 0; gain > ORDER_GAIN_MIN && i < layout->count; i++)
+        layout->range[i] = in_old_order(layout, old, i);
+}
+
 bool layout_same_shares(const struct layout *a, const struct layout *b)
 {
     for (uint32_t i = 0; i < a->count; i++)

@@ -7,16 +7,12 @@
 #pragma once
 
 #include "core/dict.h"
+#include "fop/migration.h"
 
 enum {
     LAYOUT_BYTES = 16,
-    LAYOUT_TYPE_FIXED = 1
-};
-
-/* Values of the commit word other than the volume's commit hash, which marks a settled layout. */
-enum layout_commit {
-    COMMIT_UNSETTLED = 1, /* this subvolume may hold names that their hashed subvolume lacks */
-    COMMIT_DONE = 2,      /* rebalance has finished this subvolume, but not all others */
+    LAYOUT_TYPE_FIXED = 1,
+    ORDER_GAIN_MIN = UINT32_MAX / 100, /* hashes; a smaller gain leaves GlusterFS's order */
 };
 
 enum range_state {
@@ -69,5 +65,8 @@ must_check int layout_assign(struct layout *layout, const struct layout_plan *pl
 /* Swaps ranges of equal size between subvolumes so that fewer files have to move. */
 void layout_keep_overlap(struct layout *layout, const struct layout *old, const uint32_t *order)
     nowait;
+/* Puts the ranges in the order of the old ones if that lets more files stay, as it does where
+ * their sizes differ. */
+void layout_keep_order(struct layout *layout, const struct layout *old) nowait;
 /* Whether every subvolume owns about the same share in both. */
 bool layout_same_shares(const struct layout *a, const struct layout *b) nowait;

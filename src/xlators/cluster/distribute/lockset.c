@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #define LAYOUT_DOMAIN "dht.layout.heal"
-#define NAME_DOMAIN "dht.entry.sync"
 #define GUARD_DOMAIN "mortar.dht.guard"
 #define ATTRIBUTE_DOMAIN "mortar.dht.attributes"
 
