@@ -3,6 +3,7 @@
  * those of GlusterFS 10.3: a pool of both has to agree on the text. */
 #include <string.h>
 
+#include "fop/hash_rules.h"
 #include "mgmt/data/bitrot.h"
 #include "mgmt/data/journal.h"
 #include "mgmt/quota/limits.h"
@@ -148,6 +149,12 @@ static void put_address_rule(struct volgen *gen, const struct brick *brick, cons
         volgen_put(gen, key, "%s", volgen_value(gen, option));
 }
 
+static void put_hash_rule(struct volgen *gen, const char *key, const char *option)
+{
+    if (volume_option(gen->volume, key))
+        volgen_put(gen, option, "%s", volume_option(gen->volume, key));
+}
+
 static void add_server(struct volgen *gen, const struct brick *brick)
 {
     volgen_layer(gen, "protocol/server", "server");
@@ -164,6 +171,8 @@ static void add_server(struct volgen *gen, const struct brick *brick)
     put_address_rule(gen, brick, "allow");
     put_address_rule(gen, brick, "reject");
     volgen_put_epoch(gen);
+    put_hash_rule(gen, "cluster." RSYNC_RULE_OPTION, RSYNC_RULE_OPTION);
+    put_hash_rule(gen, "cluster." EXTRA_RULE_OPTION, EXTRA_RULE_OPTION);
 }
 
 static int brick_text(const struct config *config, const struct volume *volume, unsigned index,

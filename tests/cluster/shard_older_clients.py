@@ -269,11 +269,28 @@ def two_truncates_leave_no_negative_size(test, clinic):
     clinic.delete("v", older, ours)
 
 
-def glusterfs_finds_blocks_after_a_rebalance(test, clinic):
+def no_task_starts_while_glusterfs_uses_a_sharded_volume(test, clinic):
+    volume = clinic.create("v", "distribute 2", SHARDED)
+    older, before = clinic.pool.mount("v", "genuine"), clinic.here.gluster("volume", "info", "v")
+    removal = tasks.Task(clinic.pool, volume, volume.bricks[:1])
+    for words in (["volume", "rebalance", "v", "start"], [*removal.words, "start"],
+                  ["volume", "rebalance", "v", "start", "force"],
+                  ["volume", "rebalance", "v", "fix-layout", "start"]):
+        result = clinic.here.try_gluster(*words)
+        test.check(result.status != 0 and "runs GlusterFS" in result.text, result.text)
+    test.equal(clinic.here.gluster("volume", "info", "v"), before, "the volume")
+    older.umount()
+    test.check(clinics.await_true(lambda: clinic.here.try_gluster(*removal.words, "start").status
+                                  == 0), "it starts without that client")
+    removal.wait().commit()
+    clinic.delete("v")
+
+
+def glusterfs_finds_blocks_after_a_rebalance_that_it_has_missed(test, clinic):
     """It never looks /.shard up again, so it keeps the layout that it has read."""
     volume = clinic.create("v", "distribute 2", SHARDED)
     older, ours = clinic.pool.mount("v", "genuine"), clinic.pool.mount("v")
-    names = [f"/file{number}" for number in range(30)]
+    names = [f"/file{number}" for number in range(60)]
     for name in [*names, "/first"]:
         rot.write(ours.dir + name, b"a", BLOCK)
     tasks.add_bricks(clinic.pool, volume, 1)
@@ -281,21 +298,21 @@ def glusterfs_finds_blocks_after_a_rebalance(test, clinic):
                                     tasks.read(older.dir + "/.meta/graphs/active/volfile")),
                  "it has the new brick")
     tasks.read(older.dir + "/first")
-    tasks.Task(clinic.pool, volume).start().wait()
+    with tasks.disconnected(clinic.pool, volume, older):
+        tasks.Task(clinic.pool, volume).start().wait()
     test.equal({tasks.read(older.dir + name)[BLOCK:] for name in names}, {b"a"}, "what it reads")
     for name in names:
-        for offset in BLOCK, 2 * BLOCK:
-            rot.write(older.dir + name, b"b", offset)
+        rot.write(older.dir + name, b"b", BLOCK)
+    extended = [name for name in names
+                if not error_of(rot.write, older.dir + name, b"b", 2 * BLOCK)]
+    test.check(0 < len(extended) < len(names), "only blocks on the wrong brick are refused")
     fresh = clinic.pool.mount("v")
-    test.equal({tasks.read(fresh.dir + name)[BLOCK::BLOCK] for name in names}, {b"bb"},
-               "what it has written")
-    removal = tasks.Task(clinic.pool, volume, volume.bricks[:1]).start().wait()
-    written = [name for name in names if not error_of(rot.write, older.dir + name, b"c", 3 * BLOCK)]
-    if clinic.here.try_gluster(*removal.words, "commit").status != 0:
-        removal.run("stop")
-        removal.start().wait().commit()
-    test.equal({tasks.read(fresh.dir + name)[BLOCK::BLOCK] for name in written}, {b"bbc"},
-               f"the {len(written)} files that it has extended during a removal")
+    test.equal([tasks.read(fresh.dir + name)[BLOCK::BLOCK] for name in names],
+               [b"bb" if name in extended else b"b" for name in names], "what it has written")
+    older.umount()
+    older = clinic.pool.mount("v", "genuine")
+    test.equal({error_of(rot.write, older.dir + name, b"c", 3 * BLOCK) for name in names}, {0},
+               "results after a new mount")
     clinic.delete("v", older, ours, fresh)
 
 
@@ -313,7 +330,8 @@ def story(test):
         glusterfs_cannot_extend_a_file_before_its_truncate_is_finished,
         an_earlier_release_cannot_extend_a_file_before_its_truncate_is_finished,
         an_earlier_release_cannot_sync_data_that_a_truncate_will_remove,
-        two_truncates_leave_no_negative_size, glusterfs_finds_blocks_after_a_rebalance])
+        two_truncates_leave_no_negative_size, no_task_starts_while_glusterfs_uses_a_sharded_volume,
+        glusterfs_finds_blocks_after_a_rebalance_that_it_has_missed])
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Clients that miss a change of the volume's bricks change nothing until they have followed it."""
 import concurrent.futures
+import errno
 import os
 import threading
 
@@ -113,31 +114,96 @@ def glusterfs_client_follows(test, pool, threads):
         writer.check(test, f"{ours.dir}/{name}")
 
 
-def glusterfs_client_keeps_a_directory_open(test, pool, _threads):
-    """It places names by the layout from before the rebalance."""
-    volume = pool.create("open", "distribute 2")
-    theirs = pool.mount("open", "genuine")
-    os.mkdir(theirs.dir + "/d")
-    tasks.add_bricks(pool, volume, 1)
-    test.require(harness.wait_for(lambda: os.listdir(theirs.dir) and b"client-2" in tasks.read(
+def outdated_directory(test, pool, volume, added):
+    """Returns a GlusterFS mount, and a descriptor of /d from before a rebalance."""
+    theirs = pool.mount(volume.name, "genuine")
+    populate(theirs.dir)
+    tasks.add_bricks(pool, volume, added)
+    last = b"client-%d" % (len(volume.bricks) - 1)
+    test.require(harness.wait_for(lambda: os.listdir(theirs.dir) and last in tasks.read(
         theirs.dir + "/.meta/graphs/active/volfile"), tasks.LIMIT_S)[0], "it has the new brick")
-    directory = os.open(theirs.dir + "/d", os.O_RDONLY)
+    return theirs, os.open(theirs.dir + "/d", os.O_RDONLY)
+
+
+def try_names(test, change, what):
+    """Returns the numbers for which the change has succeeded."""
+    errors = [harness.errno_of(change, number) for number in range(3 * FILES)]
+    test.equal(set(errors), {0, errno.ESTALE}, "results of " + what)
+    return [number for number, error in enumerate(errors) if not error]
+
+
+def replace(directory, number):
+    handle = os.open(f"new{number}", os.O_WRONLY | os.O_CREAT, dir_fd=directory)
+    os.write(handle, b"new")
+    os.close(handle)
+    os.rename(f"new{number}", f"f{number}", src_dir_fd=directory, dst_dir_fd=directory)
+
+
+def check_no_name_twice(test, volume, set_size):
+    names = [name for brick in volume.bricks[::set_size] for name in tasks.data_files(brick)]
+    test.equal(sorted({name for name in names if names.count(name) > 1}), [], "doubled names")
+
+
+def glusterfs_client_keeps_a_directory_open(test, pool, _threads, volume_type, set_size):
+    """It places names by the layout from before the rebalance."""
+    volume = pool.create(f"open{set_size}", volume_type)
+    theirs, directory = outdated_directory(test, pool, volume, set_size)
+    for number in range(3 * FILES):
+        harness.write_text(f"{theirs.dir}/d/f{number}", "old ")
     task = tasks.Task(pool, volume).start().wait()
-    names = [f"link{number}" for number in range(FILES)]
-    for name in names:
-        os.symlink("text", name, dir_fd=directory)
-    os.close(directory)
-    ours = pool.mount("open")
-    test.equal([name for name in names if not os.path.islink(f"{ours.dir}/d/{name}")], [],
-               "hidden names")
     test.check("mount them again" in task.run("status"), "the status tells of the client")
+    replaced = try_names(test, lambda number: replace(directory, number), "renames")
+    links = try_names(test, lambda n: os.symlink("text", f"link{n}", dir_fd=directory), "symlinks")
+    pipes = try_names(test, lambda n: os.mkfifo(f"pipe{n}", dir_fd=directory), "mkfifo")
+    os.close(directory)
+    check_no_name_twice(test, volume, set_size)
+    ours = pool.mount(volume.name)
+    test.equal([number for number in range(3 * FILES)
+                if tasks.read(f"{ours.dir}/d/f{number}") == b"new"], replaced, "replaced files")
+    for name, created in ("link", links), ("pipe", pipes):
+        test.equal([number for number in range(3 * FILES)
+                    if os.path.lexists(f"{ours.dir}/d/{name}{number}")], created, name + "s")
+
+    def can_rename_by_path():
+        directory = os.open(theirs.dir + "/d", os.O_RDONLY)
+        errors = {harness.errno_of(replace, directory, number) for number in range(3 * FILES)}
+        os.close(directory)
+        return errors == {0}
+
+    test.check(harness.wait_for(can_rename_by_path, tasks.LIMIT_S)[0], "the remedy works")
+    check_no_name_twice(test, volume, set_size)
+
+
+def glusterfs_client_was_away_during_the_rebalance(test, pool, _threads):
+    volume = pool.create("away", "distribute 2")
+    theirs, directory = outdated_directory(test, pool, volume, 1)
+    with tasks.disconnected(pool, volume, theirs):
+        tasks.Task(pool, volume).start().wait()
+    try_names(test, lambda number: replace(directory, number), "renames")
+    try_names(test, lambda number: os.mkfifo(f"pipe{number}", dir_fd=directory), "mkfifo")
+    os.close(directory)
+    check_no_name_twice(test, volume, 1)
+
+
+def bricks_know_the_hash_patterns(test, pool, _threads):
+    volume = pool.create("patterns", "distribute 2", {"cluster.extra-hash-regex": r"^(.+)\.part$",
+                                                      "cluster.rsync-hash-regex": "none"})
+    theirs, directory = outdated_directory(test, pool, volume, 1)
+    os.close(directory)
+    tasks.Task(pool, volume).start().wait()
+    os.mkdir(theirs.dir + "/new")
+    names = [form % number for number in range(FILES) for form in ("%d.part", ".%d.tmp")]
+    test.equal({harness.errno_of(os.symlink, "text", f"{theirs.dir}/new/{name}") for name in names},
+               {0}, "results")
 
 
 def story(test):
     pool = cluster.Cluster(test, servers=1)
     steps = [(client_is_cut_off,), (local_volfile, "distribute 1", 1),
              (local_volfile, "replica 3", 3), (glusterfs_client_follows,),
-             (glusterfs_client_keeps_a_directory_open,)]
+             (glusterfs_client_keeps_a_directory_open, "distribute 2", 1),
+             (glusterfs_client_keeps_a_directory_open, "2 x replica 3", 3),
+             (glusterfs_client_was_away_during_the_rebalance,), (bricks_know_the_hash_patterns,)]
     threads = concurrent.futures.ThreadPoolExecutor(8)
     for step, *arguments in steps:
         with test.step(" ".join(map(str, [step.__name__, *arguments])), tasks.LIMIT_S):

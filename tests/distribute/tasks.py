@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Runs rebalance and remove-brick, and inspects bricks. Importing it makes tests/lib available."""
+import contextlib
 import os
+import signal
 import stat
 import sys
 from xml.etree import ElementTree
@@ -63,6 +65,24 @@ def await_bricks(test, mount, volume):
         return text.count(b"protocol/client") == len(volume.bricks)
 
     test.require(harness.wait_for(has_them, LIMIT_S)[0], "the mount follows the change")
+
+
+@contextlib.contextmanager
+def disconnected(pool, volume, mount):
+    """The client is stopped and has no connection. Afterwards it reaches every brick again."""
+    def reaches_all():
+        with contextlib.suppress(OSError):
+            found = os.getxattr(mount.dir, "trusted.glusterfs.pathinfo")
+            return found.count(b"POSIX(") == len(volume.bricks)
+
+    os.kill(mount.pid, signal.SIGSTOP)
+    try:
+        for verb in "stop", "start":
+            pool[0].gluster("volume", verb, volume.name)
+        yield
+    finally:
+        os.kill(mount.pid, signal.SIGCONT)
+    pool.test.require(harness.wait_for(reaches_all, LIMIT_S)[0], "the client reconnects")
 
 
 def entries(top):

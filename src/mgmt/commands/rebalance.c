@@ -4,9 +4,12 @@
 #include <errno.h>
 #include <string.h>
 
+#include "mgmt/commands/ask.h"
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/data/support.h"
+#include "rpc/json_fields.h"
 #include "rpc/json_name.h"
 
 enum {
@@ -168,6 +171,26 @@ int task_check_no_removal(struct change *change)
     return 0;
 }
 
+/* They never read the layout of /.shard again, so bricks would have to refuse their new blocks. */
+static int check_no_glusterfs_clients(struct change *change)
+{
+    json_auto_t *replies = bricks_ask_all(change->glusterd, change->volume, ALL_BRICKS,
+                                          json_pack("{s:s, s:s}", "command", "status", "view",
+                                                    "clients"),
+                                          env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+
+    for (size_t i = 0; i < json_array_size(replies); i++)
+        for_each_in(client, json_array_get(replies, i), "clients")
+            if (field_is(client, "version", "glusterfs"))
+                return refuse(
+                    change,
+                    "Volume %s is sharded, and its client %s runs GlusterFS, which cannot "
+                    "follow a change of the layout. Unmount or upgrade all such clients "
+                    "first",
+                    change->name, field_text(client, "hostname"));
+    return replies ? 0 : -ENOMEM;
+}
+
 int task_begin(struct change *change, enum rebalance_kind kind)
 {
     struct volume *volume = change->volume;
@@ -179,8 +202,9 @@ int task_begin(struct change *change, enum rebalance_kind kind)
             return refuse(
                 change, "Found stopped brick %s:%s. Migrating files needs all bricks of the volume",
                 volume->bricks[i].host, volume->bricks[i].path);
+    const int ret = volume_has(volume, "features.shard") ? check_no_glusterfs_clients(change) : 0;
     gfid_generate(&task.id);
-    return task_set(volume, &task);
+    return ret < 0 ? ret : task_set(volume, &task);
 }
 
 json_t *task_change(struct change *change, change_fn *prepare)

@@ -7,6 +7,7 @@
 
 #include "fop/write_flags.h"
 #include "graph/gate.h"
+#include "xlators/protocol/server/placement.h"
 #include "xlators/protocol/server/session.h"
 
 #define FREEZE_NS (15 * NS_PER_S)
@@ -128,9 +129,8 @@ int fence_freeze(struct fences *fences, struct fence *fence)
 
 /* --- linkto files --- */
 
-/* Asks the storage directly, so that statistics and fault injection do not see it. */
-static int storage_stat(struct session *session, struct inode *inode, const char *xattr,
-                        struct stat_reply *out)
+int fence_storage_stat(struct session *session, struct inode *inode, const char *xattr,
+                       struct stat_reply *out)
 {
     AUTO(dict) xdata = xattr ? dict_new() : NULL;
     const struct stat_args args = { .inode = inode, .xdata = xdata };
@@ -158,7 +158,7 @@ static bool is_distributed(struct session *session)
         return fences->is_distributed;
     AUTO(inode) root = inode_get(session->server->graph->inodes, &gfid_root);
     struct stat_reply reply = { 0 };
-    if (!root || storage_stat(session, root, LAYOUT_XATTR, &reply) < 0 ||
+    if (!root || fence_storage_stat(session, root, LAYOUT_XATTR, &reply) < 0 ||
         dict_get(reply.xdata, LAYOUT_XATTR))
         fences->is_distributed = true;
     fences->knows_kind = true;
@@ -171,11 +171,11 @@ int fence_check_data(struct session *session, struct inode *inode, bool only_sea
     const char *xattr = only_sealed ? MIGRATION_XATTR : LINKTO_XATTR;
     struct stat_reply reply = { 0 };
 
-    int ret = storage_stat(session, inode, NULL, &reply);
+    int ret = fence_storage_stat(session, inode, NULL, &reply);
     if (ret >= 0 && reply.stat.mode != LINKTO_MODE)
         inode->fence |= FENCE_IS_DATA;
     else if (ret >= 0)
-        ret = storage_stat(session, inode, xattr, &reply);
+        ret = fence_storage_stat(session, inode, xattr, &reply);
     bool is_linkto = ret >= 0 && reply.stat.mode == LINKTO_MODE && dict_get(reply.xdata, xattr);
     stat_reply_fini(&reply);
     if (is_linkto)
@@ -298,7 +298,7 @@ static int call_fenced(struct session *session, struct call *call, struct inode 
     struct fences *fences = fences_of(session);
 
     enter(fences, call, op, inode);
-    int ret = admit(session, call, inode);
+    int ret = placement_check(session, op, args) ?: admit(session, call, inode);
     if (ret == 0)
         ret = pass_on(session, call, op, args, reply);
     else if (is_unlock(op, args)) /* a sealed copy may come back into use */
@@ -340,6 +340,8 @@ static int set_layout(struct session *session, struct call *call, const struct s
     ret = fence_freeze(fences, fence);
     if (ret == 0)
         ret = pass_on(session, call, FOP_SETXATTR, in, reply);
+    if (strcmp(session->client->kind, "rebalance") == 0)
+        fences->rebalanced_ns = env_now_ns();
     fence_unpin(fences, fence, true);
     return ret;
 }
@@ -419,6 +421,6 @@ int fence_call(struct session *session, struct call *call, enum fop op, const vo
     if (op == FOP_COPY_FILE_RANGE)
         return copy_fenced(session, call, args, reply);
     if (!inode || always_passes(op, args))
-        return pass_on(session, call, op, args, reply);
+        return placement_check(session, op, args) ?: pass_on(session, call, op, args, reply);
     return call_fenced(session, call, inode, op, args, reply);
 }

@@ -38,6 +38,7 @@ struct fences {
     _Atomic bool knows_kind, is_distributed; /* else there are no linkto files to look for */
     _Atomic uint32_t leaving;                /* migrated files that are being unlinked */
     _Atomic uint64_t migrated_ns;            /* when a file last left; 0: never */
+    _Atomic uint64_t rebalanced_ns;          /* when a rebalance last set a layout; 0: never */
 };
 
 void fences_init(struct fences *fences) nowait;
@@ -46,8 +47,11 @@ void fences_clear(struct fences *fences) nowait;
 must_check int fence_call(struct session *session, struct call *call, enum fop op, const void *args,
                           void *reply);
 
-/* --- for fence_commands.c --- */
+/* --- for fence_commands.c and placement.c --- */
 struct fences *fences_of(const struct session *session) nowait;
+/* Asks the storage directly, so that statistics and fault injection do not see it. */
+must_check int fence_storage_stat(struct session *session, struct inode *inode, const char *xattr,
+                                  struct stat_reply *out);
 /* Replaces any other fence of the inode. -EBUSY: that one is pinned. */
 must_check int fence_add(struct fences *fences, struct inode *inode, struct client *owner) nowait;
 /* NULL: the client has no fence there, or it has ended. */

@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "fop/hash_rules.h"
 #include "rpc/flood.h"
 #include "rpc/rdma.h"
 #include "xlators/protocol/server/auth.h"
@@ -377,6 +378,7 @@ static const char *const families[] = { "inet", "inet6", "unix", "inet-sdp", NUL
 #define OF_TLS                                                                                     \
     "TLS settings such as own-cert, private-key and ca-list; they apply to new connections."
 #define WHERE_CLIENTS_LOOK "Clients expect the brick at the address on which it started."
+#define OF_CLIENTS "As in the clients' cluster/distribute, to check where they put names."
 #define KERNEL_TUNES "The kernel sizes socket buffers automatically."
 
 static const struct option server_options[] = {
@@ -462,6 +464,8 @@ static const struct option server_options[] = {
     OPTION_INT(struct server, epochs.configured, TOPOLOGY_OPTION, .fallback = "0", .max = INT32_MAX,
                .flags = OPTION_LIVE,
                .help = "Counts changes of the volume's bricks. Older clients are refused."),
+    { .name = RSYNC_RULE_OPTION, .type = OPT_STR, .flags = OPTION_BY_HOOK, .help = OF_CLIENTS },
+    { .name = EXTRA_RULE_OPTION, .type = OPT_STR, .flags = OPTION_BY_HOOK, .help = OF_CLIENTS },
     OPTION_NONE(OPT_PATH, "statedump-path", .help = "Directory for this process's statedumps."),
     OPTION_NONE(OPT_SIZE, "tcp-window-size", .aliases = { "transport.window-size" }, .min = 0,
                 .max = 1048576, .help = KERNEL_TUNES),

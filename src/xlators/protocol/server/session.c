@@ -27,6 +27,7 @@ struct session *session_new(struct xlator *server, struct xlator *export_, struc
     session->export_ = export_;
     session->client = client;
     session->subdir = subdir;
+    session->began_ns = env_now_ns();
     fdtable_init(&session->fds);
     fdtable_set_host(&session->fds, client->address);
     struct sessions *all = sessions_of(session);

@@ -58,6 +58,7 @@ struct session {
     struct inode *subdir;          /* what the client takes for the root, or NULL */
     char *subdir_path;             /* as it asked for it, or NULL */
     _Atomic uint32_t rules;        /* server->rules by which it was accepted */
+    uint64_t began_ns;
     struct fdtable fds;
     struct session_epoch epoch;
     struct session_login {         /* as presented; checked again when the rules change */
