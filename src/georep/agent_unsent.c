@@ -100,7 +100,7 @@ static int record_mark(void *search, unsigned brick, const struct journal_record
 
 int agent_unsent_mark(struct agent *agent, const json_t *position, char why[FEED_WHY_SIZE])
 {
-    struct search search = { agent, tree_has(agent->graph, "features/shard"), map_of(0) };
+    struct search search = { agent, tree_is_sharded(agent->graph), map_of(0) };
     AUTO(feed) feed = NULL;
     int ret = feed_open(agent->graph, position, &feed);
 

@@ -62,7 +62,7 @@ static void inodes_run(struct sync *sync)
 /* Names first, because they change the times of directories. Any step can make work for another. */
 static void round_run(struct sync *sync)
 {
-    if (tree_has(sync->graph, "features/shard"))
+    if (tree_is_sharded(sync->graph))
         blocks_resolve(sync);
     names_run(sync);
     walk_run(sync);

@@ -43,7 +43,7 @@ static bool has_emptied_set(const struct sync *sync, const struct feed *feed)
 static bool may_hide_loss(const struct sync *sync, const struct feed *feed)
 {
     return sync->gap && (sync->settings.ignores_deletes ||
-                         (feed->has_lost_bricks && tree_has(sync->graph, "features/shard")));
+                         (feed->has_lost_bricks && tree_is_sharded(sync->graph)));
 }
 
 /* It changes whenever a brick starts a new journal, as every emptied or restored one does. */

@@ -13,8 +13,7 @@ enum {
 
 bool may_have_blocks(const struct sync *sync, const struct iatt *stat, uint64_t remote_size)
 {
-    return S_ISREG(stat->mode) && remote_size > BLOCK_BYTES_MIN &&
-           tree_has(sync->graph, "features/shard");
+    return S_ISREG(stat->mode) && remote_size > BLOCK_BYTES_MIN && tree_is_sharded(sync->graph);
 }
 
 int block_exists(struct sync *sync, const gfid_t *file, uint64_t number)

@@ -22,7 +22,7 @@ static bool may_be_left_out(struct sync *sync, const gfid_t *gfid)
     struct iatt stat;
 
     if (sync->work.count < WRITTEN_MAX / 2 || map_get(&sync->work, gfid, sizeof(*gfid)) ||
-        tree_has(sync->graph, "features/shard"))
+        tree_is_sharded(sync->graph))
         return false;
     const int ret = tree_stat(sync->graph, gfid, &stat);
     return ret == -ENOENT || (ret == 0 && is_recently_changed(sync, &stat));

@@ -66,6 +66,7 @@ struct xlator_type {
     unsigned children_min, children_max; /* 0, 0: a leaf; max UINT32_MAX: any */
     enum children_hold children_hold;
     bool spreads_files;                /* each file is on one child, so the others may be idle */
+    bool splits_files;                 /* into blocks in /.shard (fop/shard_names.h) */
 
     /* Life, each on a fiber, may wait. init: children's are not yet up, use no child; errors are
      * logged by init itself with the cure. start: begin working (children first): connect, listen.

@@ -427,7 +427,7 @@ static int blocks_resolve(struct changes *changes)
 
 static int contents_report(struct changes *changes)
 {
-    int ret = tree_has(changes->graph, "features/shard") ? blocks_resolve(changes) : 0;
+    int ret = tree_is_sharded(changes->graph) ? blocks_resolve(changes) : 0;
     struct node *node;
 
     map_each(&changes->nodes, node)

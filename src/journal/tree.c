@@ -51,15 +51,15 @@ int tree_call(struct graph *graph, enum fop op, const void *args, void *reply)
     return ret;
 }
 
-bool tree_has(struct graph *graph, const char *xlator_type)
+bool tree_is_sharded(struct graph *graph)
 {
-    bool has = false;
+    bool is_sharded = false;
 
     graph_enter(graph);
     for (uint32_t i = 0; i < graph->count; i++)
-        has |= strcmp(graph->xlators[i]->type->name, xlator_type) == 0;
+        is_sharded |= graph->xlators[i]->type->splits_files;
     graph_leave(graph);
-    return has;
+    return is_sharded;
 }
 
 /* --- recorded names --------------------------------------------------------------------------- */

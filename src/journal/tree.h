@@ -84,4 +84,4 @@ must_check int tree_is_block(struct graph *graph, const gfid_t *gfid, gfid_t *re
                              uint64_t *ret_number);
 /* 0: the file is not sharded. */
 must_check int tree_block_size(struct graph *graph, const gfid_t *file, uint64_t *ret_bytes);
-bool tree_has(struct graph *graph, const char *xlator_type);
+bool tree_is_sharded(struct graph *graph);

@@ -394,6 +394,7 @@ const struct xlator_type xlator_features_shard = {
     .options = shard_options,
     .children_min = 1,
     .children_max = 1,
+    .splits_files = true,
     .init = shard_init,
     .stop = shard_stop,
     .fini = shard_fini,
