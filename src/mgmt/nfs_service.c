@@ -139,7 +139,8 @@ static int add_client_graph(struct volgen *gen, const struct volume *volume)
     unsigned base = volgen_count(gen);
     AUTO_FREE char *text = NULL;
     AUTO(volfile) client = NULL;
-    int ret = volgen_client_over(gen->config, volume, true, VOLGEN_DEFAULT, VOLGEN_BROWSES, &text);
+    int ret = volgen_client_over(gen->config, volume, true, VOLGEN_DEFAULT, VOLGEN_OWN_CLIENT,
+                                 &text);
 
     if (ret == 0)
         ret = volfile_parse(text, strlen(text), error, &client);

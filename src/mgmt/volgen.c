@@ -159,7 +159,7 @@ static int by_prefix(const struct config *config, const char *id, bool trusted, 
 }
 
 static int by_id(const struct config *config, const char *id, bool trusted,
-                 enum volgen_browsing browsing, char **ret_text)
+                 enum volgen_reader reader, char **ret_text)
 {
     const char *rest;
 
@@ -179,10 +179,10 @@ static int by_id(const struct config *config, const char *id, bool trusted,
     if (!volume)
         return by_prefix(config, id, trusted, ret_text);
     if (*rest == '\0')
-        return volgen_client_over(config, volume, trusted, VOLGEN_DEFAULT, browsing, ret_text);
+        return volgen_client_over(config, volume, trusted, VOLGEN_DEFAULT, reader, ret_text);
     if (strcmp(rest, "tcp") == 0 || strcmp(rest, "rdma") == 0)
         return volgen_client_over(config, volume, trusted, *rest == 't' ? VOLGEN_TCP : VOLGEN_RDMA,
-                                  browsing, ret_text);
+                                  reader, ret_text);
     int brick = find_brick(volume, rest);
     if (brick < 0)
         return brick;
@@ -196,7 +196,7 @@ int volgen_by_id(const struct config *config, const char *id, bool trusted, char
     if (strncmp(id, OWN_CLIENT_PREFIX, strlen(OWN_CLIENT_PREFIX)) == 0)
         id += strlen(OWN_CLIENT_PREFIX);
     if (!suffix || strcmp(suffix, BROWSING_SUFFIX) != 0)
-        return by_id(config, id, trusted, VOLGEN_NO_BROWSING, ret_text);
+        return by_id(config, id, trusted, VOLGEN_OLDER_CLIENT, ret_text);
     AUTO_FREE char *plain = strndup(id, (size_t)(suffix - id));
-    return plain ? by_id(config, plain, trusted, VOLGEN_BROWSES, ret_text) : -ENOMEM;
+    return plain ? by_id(config, plain, trusted, VOLGEN_OWN_CLIENT, ret_text) : -ENOMEM;
 }

@@ -307,11 +307,11 @@ static void search_everywhere(struct volgen *gen)
 int volgen_client(const struct config *config, const struct volume *volume, bool trusted,
                   char **ret_text)
 {
-    return volgen_client_over(config, volume, trusted, VOLGEN_DEFAULT, VOLGEN_SNAPD, ret_text);
+    return volgen_client_over(config, volume, trusted, VOLGEN_DEFAULT, VOLGEN_STORED, ret_text);
 }
 
 int volgen_client_over(const struct config *config, const struct volume *volume, bool trusted,
-                       enum volgen_route route, enum volgen_browsing browsing, char **ret_text)
+                       enum volgen_route route, enum volgen_reader reader, char **ret_text)
 {
     struct volgen gen;
 
@@ -322,16 +322,16 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
     add_features(&gen);
     quota_volgen_client(&gen);
     add_performance(&gen, false);
-    if (browsing == VOLGEN_SNAPD)
+    if (reader == VOLGEN_STORED)
         add_snapshots(&gen, trusted);
-    else if (browsing == VOLGEN_BROWSES)
+    else if (reader == VOLGEN_OWN_CLIENT)
         browse_volgen(&gen);
     volgen_debug(&gen, "client");
     volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", volume->name);
     volgen_put_logging(&gen, "client");
     volgen_apply_table(&gen);
     share_listing_memory(&gen);
-    if (browsing == VOLGEN_NO_BROWSING) /* it is served to a client that is not of this release */
+    if (reader == VOLGEN_OLDER_CLIENT)
         search_everywhere(&gen);
     return volgen_text(&gen, ret_text);
 }

@@ -25,8 +25,13 @@ enum {
     OP_VERSION_REPLICATE_ID = 90000,
 };
 
-/* How a client shows snapshots: through GlusterFS's daemon, as stored files say; itself; or not. */
-enum volgen_browsing { VOLGEN_SNAPD, VOLGEN_BROWSES, VOLGEN_NO_BROWSING };
+/* Who reads a client's volfile. */
+enum volgen_reader {
+    VOLGEN_STORED,       /* anybody: it shows snapshots through GlusterFS's daemon */
+    VOLGEN_OWN_CLIENT,   /* of this release, which browses snapshots itself */
+    VOLGEN_OLDER_CLIENT, /* of GlusterFS or an earlier release */
+    VOLGEN_VIEW,         /* the part of our client that shows one snapshot */
+};
 
 /* What the volfile's id says about the transport: NAME, NAME.tcp or NAME.rdma. */
 enum volgen_route { VOLGEN_DEFAULT, VOLGEN_TCP, VOLGEN_RDMA };
@@ -74,7 +79,7 @@ void volgen_put_logging(struct volgen *gen, const char *side) nowait;
 void volgen_put_transport(struct volgen *gen) nowait;
 must_check int volgen_client_over(const struct config *config, const struct volume *volume,
                                   bool trusted, enum volgen_route route,
-                                  enum volgen_browsing browsing, char **ret_text);
+                                  enum volgen_reader reader, char **ret_text);
 /* Of a protocol/client or protocol/server; nothing until the volume's bricks have changed. */
 void volgen_put_epoch(struct volgen *gen) nowait;
 void volgen_put_tls(struct volgen *gen) nowait;

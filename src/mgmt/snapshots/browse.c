@@ -20,9 +20,9 @@ static void snapshot_put_volfile(struct volgen *gen, const json_t *record)
     AUTO_FREE char *key = volgen_format(gen, "snapshot.%s", field(record, "name"));
     AUTO_FREE char *text = NULL;
     char id[UUID_TEXT_SIZE];
-    int ret = volume && key ? volgen_client_over(gen->config, volume, false, gen->route,
-                                                 VOLGEN_NO_BROWSING, &text)
-                            : -ENOMEM;
+    int ret = volume && key
+                  ? volgen_client_over(gen->config, volume, false, gen->route, VOLGEN_VIEW, &text)
+                  : -ENOMEM;
     AUTO_FREE char *encoded = ret < 0 ? NULL : malloc(strlen(text) / 3 * 4 + 5);
 
     if (!encoded) {
