@@ -119,35 +119,42 @@ static int survey(struct rebalance *rebalance, uint32_t *ret_local)
     return 0;
 }
 
-static bool have_same_clients(struct dht *dht)
+struct client_counts {
+    int64_t least, most; /* most is -1 if no brick has replied */
+};
+
+/* Over the bricks of the first so many subvolumes. */
+static struct client_counts count_clients(struct dht *dht, uint32_t subvols, const char *key)
 {
     const struct ipc_args args = { .op = MIGRATION_CLIENTS };
+    struct client_counts counts = { INT64_MAX, -1 };
     struct call admin = dht_admin();
-    int64_t least = INT64_MAX, most = 0, count;
+    int64_t count;
 
-    for (uint32_t i = 0; i < dht->count; i++) {
+    for (uint32_t i = 0; i < subvols; i++) {
         AUTO(fanout) fan = subvol_bricks_call(dht->subvol[i], &admin, FOP_IPC, &args);
         for (uint32_t j = 0; fan && j < fan->count; j++) {
-            if (dict_get_int(fan->leg[j].reply.ipc.xdata, MIGRATION_USERS_KEY, &count) == 0) {
-                least = MIN(least, count);
-                most = MAX(most, count);
+            if (dict_get_int(fan->leg[j].reply.ipc.xdata, key, &count) == 0) {
+                counts.least = MIN(counts.least, count);
+                counts.most = MAX(counts.most, count);
             }
         }
     }
-    return least >= most;
+    return counts;
 }
 
-bool rebalance_has_foreign_clients(struct rebalance *rebalance)
+static bool have_same_clients(struct dht *dht)
 {
-    const struct ipc_args args = { .op = MIGRATION_CLIENTS };
-    struct rebalance_state *state = &rebalance->state;
-    struct call admin = dht_admin();
-    AUTO(fanout) fan = subvol_bricks_call(rebalance->dht->subvol[0], &admin, FOP_IPC, &args);
-    int64_t most = -1, count;
+    const struct client_counts counts = count_clients(dht, dht->count, MIGRATION_USERS_KEY);
 
-    for (uint32_t i = 0; fan && i < fan->count; i++)
-        if (dict_get_int(fan->leg[i].reply.ipc.xdata, MIGRATION_FOREIGN_KEY, &count) == 0)
-            most = MAX(most, count);
+    return counts.least >= counts.most;
+}
+
+bool rebalance_note_foreign_clients(struct rebalance *rebalance)
+{
+    struct rebalance_state *state = &rebalance->state;
+    const int64_t most = count_clients(rebalance->dht, 1, MIGRATION_FOREIGN_KEY).most;
+
     if (most > 0 && !state->note[0])
         snprintf(state->note, sizeof(state->note),
                  "clients of GlusterFS keep old layouts: mount them again after this task");

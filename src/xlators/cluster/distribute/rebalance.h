@@ -44,8 +44,9 @@ must_check int dht_rebalance_start(struct dht *dht);
 void dht_rebalance_free(struct rebalance *rebalance);
 /* Whether the pass may continue: the task is current, and the graph is not changing. */
 bool rebalance_goes_on(struct rebalance *rebalance) nowait;
-/* Whether a client of GlusterFS is connected, or no brick of the first subvolume can tell. */
-bool rebalance_has_foreign_clients(struct rebalance *rebalance);
+/* Puts clients of GlusterFS in the status. Returns whether there are any, or no brick of the first
+ * subvolume can tell. */
+bool rebalance_note_foreign_clients(struct rebalance *rebalance);
 /* Counts and logs what kept a name from being processed. name is NULL for the directory itself. */
 void rebalance_report(struct rebalance *rebalance, struct inode *dir, const char *name, int error);
 

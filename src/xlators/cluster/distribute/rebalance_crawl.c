@@ -246,7 +246,7 @@ static int visit_dir(struct crawl *crawl, struct inode *dir)
     struct finish finish = {
         .linked = linked,
         .may_settle = !gfid_is(&dir->gfid, SHARD_DIR_GFID) &&
-                      (linked->is_settled || !rebalance_has_foreign_clients(rebalance)),
+                      (linked->is_settled || !rebalance_note_foreign_clients(rebalance)),
     };
     return edit_layout(crawl, mark_done, &finish);
 }
