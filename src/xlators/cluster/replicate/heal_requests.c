@@ -106,17 +106,12 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
 
 static int serve_accept(struct heal *root, const json_t *request, json_t *answer)
 {
-    enum {
-        ATTEMPTS = 5
-    };
     brick_set brick = heal_brick_by_id(root, heal_request_text(request, "brick"));
-    int ret = -ESTALE;
 
     if (!brick)
         return 0;
-    for (unsigned i = 0; i < ATTEMPTS && ret == -ESTALE; i++)
-        ret = standings_accept(replicate_of(root->cluster), bricks_first(brick),
-                               json_is_true(json_object_get(request, "needs-data")));
+    const int ret = standings_accept(replicate_of(root->cluster), bricks_first(brick),
+                                     json_is_true(json_object_get(request, "needs-data")));
     healer_wake(root->healer);
     return json_object_set_new(answer, "error", json_integer(-ret)) < 0 ? -ENOMEM : 0;
 }

@@ -217,7 +217,8 @@ static int accept_loss(struct standings *standings)
     return ret;
 }
 
-int standings_accept(struct replicate *rep, unsigned brick, bool needs_data)
+/* -ESTALE: another daemon has changed a standing meanwhile. */
+static int accept_once(struct replicate *rep, unsigned brick, bool needs_data, bool *has_begun)
 {
     struct standings standings;
 
@@ -235,8 +236,10 @@ int standings_accept(struct replicate *rep, unsigned brick, bool needs_data)
     if (!(rep->cluster.data_bricks & BRICK_BIT(brick)) || own->state == STANDING_FILLING ||
         (is_suspect && own->stamp == 0))
         return -ENODATA;
-    if (is_suspect ? standings_have_majority(&standings) && !own->is_needed : !outcasts)
+    if (is_suspect ? standings_have_majority(&standings) && !own->is_needed
+                   : !outcasts && !*has_begun)
         return -EALREADY;
+    *has_begun = true;
     /* An arbiter cannot supply what it blames the last data brick for. */
     if ((rep->cluster.data_bricks & ~outcasts & ~standings.filling) == BRICK_BIT(brick))
         outcasts |= rep->cluster.all & ~rep->cluster.data_bricks;
@@ -249,5 +252,18 @@ int standings_accept(struct replicate *rep, unsigned brick, bool needs_data)
     for_each_brick(i, standings_filled(&standings) & standings.stored)
         ret = ret < 0 ? ret : peers_record(&standings, i, outcasts);
     standings_refresh(rep);
+    return ret;
+}
+
+int standings_accept(struct replicate *rep, unsigned brick, bool needs_data)
+{
+    enum {
+        ATTEMPTS = 5
+    };
+    bool has_begun = false;
+    int ret = -ESTALE;
+
+    for (unsigned i = 0; i < ATTEMPTS && ret == -ESTALE; i++)
+        ret = accept_once(rep, brick, needs_data, &has_begun);
     return ret;
 }
