@@ -438,8 +438,20 @@ static int serve_admitted(void *arg)
                          &serving->reply);
 }
 
+/* GlusterFS's disperse opens without O_APPEND and chooses the offsets itself, yet passes on the
+ * application's flags. So only Mortar's clients can switch O_APPEND on with a WRITE. */
+static void append_flag_correct(struct serving *serving)
+{
+    struct writev_args *write = &serving->args.writev;
+
+    if (serving->op == FOP_WRITEV && !serving->session->client->session &&
+        !(write->fd->flags & O_APPEND))
+        write->flags &= ~(uint32_t)O_APPEND;
+}
+
 static int serving_call(struct serving *serving)
 {
+    append_flag_correct(serving);
     if (serving->op == FOP_IPC && serving->args.ipc.op == STANDING_GET)
         return serve_admitted(serving); /* in any epoch */
     return epoch_call(serving->session, &serving->call, serving->op, &serving->args,

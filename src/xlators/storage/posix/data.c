@@ -460,17 +460,11 @@ static int write_file(struct posix *posix, struct call *call, const struct write
     return answer < 0 ? answer : ret;
 }
 
-/* GlusterFS's disperse opens without O_APPEND and chooses the offsets itself, yet passes on the
- * application's flags. So only Mortar's clients can switch O_APPEND on with a WRITE. */
 int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
                  struct writev_reply *out)
 {
     older_writers_note(xl->state, in->xdata);
-    if (!(in->flags & ~in->fd->flags & O_APPEND) || !call->client || call->client->session)
-        return write_file(xl->state, call, in, out);
-    struct writev_args at_offset = *in;
-    at_offset.flags &= ~(uint32_t)O_APPEND;
-    return write_file(xl->state, call, &at_offset, out);
+    return write_file(xl->state, call, in, out);
 }
 
 /* --- FSYNC ------------------------------------------------------------------------------------ */
