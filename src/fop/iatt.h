@@ -14,6 +14,7 @@ enum iatt_flags {
     IATT_MTIME = 0x40, IATT_CTIME = 0x80, IATT_INO = 0x100, IATT_SIZE = 0x200, IATT_BLOCKS = 0x400,
     IATT_BTIME = 0x800, IATT_GFID = 0x1000,
     IATT_BRICK = 0x17ff, /* what a genuine brick sends */
+    IATT_DISPUTED = 0x40000000, /* only if graph->copies_volume: the data is in split-brain */
 };
 
 struct iatt_time {

@@ -465,6 +465,26 @@ def a_brick_that_clients_have_emptied_can_be_accepted(test, pool):
     volume.stop()
 
 
+def a_deleted_file_is_not_read_from_a_brick_that_missed_a_write(test, pool):
+    volume = volume_with(pool, "deleted", {}, "replica 2")
+    with open(volume.dir + "/file", "w+b", buffering=0) as file:
+        file.write(b"old")
+        os.fsync(file.fileno())
+        os.unlink(file.name)
+        with volume.outage(0):
+            os.pwrite(file.fileno(), b"new", 0)
+            os.fsync(file.fileno())
+        volume.await_daemon()
+        spare, = pool.new_bricks(1)
+        volume.command("replace-brick", volume.bricks[1].name, spare.name, "commit", "force")
+        volume.bricks[1] = spare
+        volume.await_healed()
+        volume.await_clients()
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        test.check(harness.errno_of(os.pread, file.fileno(), 3, 0), "the read fails")
+    volume.stop()
+
+
 def a_set_shrinks_only_to_current_bricks(test, pool):
     volume = volume_with(pool, "shrunk", OLD)
     removal = f"remove-brick replica 2 {volume.bricks[2].name} force"
@@ -573,6 +593,7 @@ CASES = (two_new_disks_do_not_outvote_the_old_one, a_backup_is_noticed_without_a
          a_reset_keeps_a_copy_that_only_the_arbiter_vouches_for,
          a_second_reset_waits_until_the_rest_is_current,
          a_brick_that_clients_have_emptied_can_be_accepted,
+         a_deleted_file_is_not_read_from_a_brick_that_missed_a_write,
          a_reset_does_not_discard_the_only_current_copy, a_set_shrinks_only_to_current_bricks,
          a_copy_of_the_only_current_brick_waits_for_a_decision,
          a_brick_that_holds_the_quorum_is_not_replaced,

@@ -38,6 +38,8 @@ struct replica_inode {
     /* sources.c */
     brick_set readable[MARK_KINDS];
     _Atomic brick_set lagging; /* of a dirty inode: they have an older mtime than other sources */
+    brick_set missed;   /* they lacked data when last seen, or this client has blamed them since */
+    uint64_t missed_ns; /* of its latest blame */
     unsigned dirty_kinds;
     uint64_t epoch, checked_ns, invalidated_ns;
     uint64_t lease_until_ns; /* see struct sources_stamp */
@@ -91,6 +93,10 @@ static inline struct replica_burst *claim_burst(const struct claim *claim)
 }
 
 /* Creates the state on first use. NULL: no memory. */
+/* sources.c: after this client has blamed these bricks for data. */
+void sources_note_blame(struct replicate *rep, struct replica_inode *state, brick_set blamed)
+    nowait;
+
 static inline struct replica_inode *replica_inode_of(struct replicate *rep, struct inode *inode)
 {
     return (struct replica_inode *)cluster_inode_of(&rep->cluster, inode);

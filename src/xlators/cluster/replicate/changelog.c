@@ -98,6 +98,8 @@ static int blame_all_but(struct replica_burst *burst, brick_set survivors)
 
     FLOCK(&burst->blaming);
     while (changelog_is_viable(burst, survivors)) {
+        if (missing && burst->kind == MARK_DATA)
+            sources_note_blame(burst->rep, burst->state, missing);
         burst->blamed |= missing;
         burst->active &= survivors;
         missing = burst->rep->cluster.all & ~burst->active & ~burst->blamed;

@@ -206,6 +206,32 @@ static uint64_t lease_end(const struct replicate *rep, const struct fanout *fan,
     return do_all_recall || until_ns == 0 ? until_ns : CACHE_UNLEASED;
 }
 
+void sources_note_blame(struct replicate *rep, struct replica_inode *state, brick_set blamed)
+{
+    HOLD(&rep->cluster.mutex);
+
+    state->missed |= blamed;
+    state->missed_ns = env_now_ns();
+}
+
+/* A file without a name is not healed, so its blame is lost when a brick is replaced. */
+static brick_set without_missed(struct replicate *rep, const struct fanout *fan, brick_set holders,
+                                struct sources_stamp stamp, brick_set readable)
+{
+    const struct iatt *stat = stat_of(fan, bricks_first(holders));
+    const bool may_lack_blame = stat->nlink == 0 && holders != rep->cluster.all;
+    AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &stat->gfid);
+    struct replica_inode *state = inode ? replica_inode_of(rep, inode) : NULL;
+
+    if (!state)
+        return readable;
+    HOLD(&rep->cluster.mutex);
+    if (!may_lack_blame && stamp.ns > state->missed_ns)
+        state->missed &= ~readable;
+    state->missed |= holders & ~readable;
+    return may_lack_blame && legs_absent(fan) ? readable & ~state->missed : readable;
+}
+
 int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set holders,
                        struct sources_stamp stamp, void *reply)
 {
@@ -214,6 +240,8 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set hold
     brick_set readable[MARK_KINDS];
 
     unsigned dirty_kinds = find_readable(rep, fan, holders, readable);
+    if (S_ISREG(any.mode))
+        readable[MARK_DATA] = without_missed(rep, fan, holders, stamp, readable[MARK_DATA]);
     stamp.lease_until_ns = lease_end(rep, fan, holders);
     const brick_set contents = readable[MARK_DATA];
     if (holders == rep->cluster.all && (!contents || !readable[MARK_METADATA]))
@@ -240,6 +268,8 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set hold
     const struct iatt current = *stat_of(fan, sources_choose(rep, &any.gfid, content));
     int ret = fanout_take(fan, sources_choose(rep, &any.gfid, metadata), reply);
     struct iatt *stat = fop_reply_stat(op, reply);
+    if (!contents && S_ISREG(any.mode) && rep->cluster.xl->graph->copies_volume)
+        stat->flags |= IATT_DISPUTED;
     stat->mode &= mode_mask;
     stat->size = current.size;
     stat->blocks = current.blocks;
