@@ -41,10 +41,10 @@ int standing_update(const struct cluster_view *view, unsigned brick, struct stan
     return standing_send(view, brick, own, next, false);
 }
 
-int standing_announce_acceptance(const struct cluster_view *view, unsigned brick,
-                                 struct standing *own)
+int standing_update_after_loss(const struct cluster_view *view, unsigned brick,
+                               struct standing *own, struct standing next)
 {
-    return standing_send(view, brick, own, *own, true);
+    return standing_send(view, brick, own, next, true);
 }
 
 /* A brick that was rolled back may serve while the only witness is away. It must not count through

@@ -10,9 +10,9 @@ struct fanout *standings_ask(const struct cluster_view *view, brick_set *ret_ask
 /* Stores `next` on the brick and then in *own. -ESTALE: *own is out of date. */
 must_check int standing_update(const struct cluster_view *view, unsigned brick,
                                struct standing *own, struct standing next);
-/* Tells the brick, before it is accepted, that its set may go back to an earlier state. */
-must_check int standing_announce_acceptance(const struct cluster_view *view, unsigned brick,
-                                            struct standing *own);
+/* The same, and first tells the brick that its set may go back to an earlier state. */
+must_check int standing_update_after_loss(const struct cluster_view *view, unsigned brick,
+                                          struct standing *own, struct standing next);
 /* Call it before the first raise of a stamp after the brick has started. */
 void standing_skip_stamps(struct standing *standing) nowait;
 /* Call it for a brick that was rolled back, before its stamp is raised above that floor. */

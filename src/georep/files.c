@@ -2,6 +2,7 @@
 #include "georep/files.h"
 
 #include "core/sync.h"
+#include "fop/standing.h"
 #include "fop/topology_wire.h"
 #include "graph/gate.h"
 #include "graph/graph.h"
@@ -125,4 +126,30 @@ int geo_root_xattr_each(struct graph *graph, const char *name, geo_value_fn *fn,
         ret = set_ask(xl->children[i], name, fn, arg);
     graph_leave(graph);
     return ret;
+}
+
+static bool is_filled(struct xlator *brick)
+{
+    struct call call = { .pid = PID_GSYNCD, .fail_fast = true };
+    struct ipc_reply out = { 0 };
+    struct standing standing;
+    const bool has_standing = fop_ipc(brick, &call, &(struct ipc_args){ .op = STANDING_GET },
+                                      &out) >= 0 &&
+                              standing_from_dict(out.xdata, &standing) == 0;
+
+    ipc_reply_fini(&out);
+    return has_standing && standing.state == STANDING_FILLED;
+}
+
+void geo_root_xattr_of_replicas(struct graph *graph, const char *name, geo_value_fn *fn, void *arg)
+{
+    graph_enter(graph);
+    for (uint32_t i = 0; i < graph->count; i++) {
+        const struct xlator *set = graph->xlators[i];
+        for (uint32_t j = 0;
+             set->type->children_hold == CHILDREN_HOLD_COPIES && j < set->child_count; j++)
+            if (is_filled(set->children[j]))
+                (void)!set_ask(set->children[j], name, fn, arg);
+    }
+    graph_leave(graph);
 }

@@ -26,3 +26,5 @@ uint64_t geo_volume_epoch(struct graph *graph);
 typedef void geo_value_fn(void *arg, const struct dict_value *value);
 must_check int geo_root_xattr_each(struct graph *graph, const char *name, geo_value_fn *fn,
                                    void *arg);
+/* The same for each filled replica that replies. */
+void geo_root_xattr_of_replicas(struct graph *graph, const char *name, geo_value_fn *fn, void *arg);

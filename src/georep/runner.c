@@ -10,6 +10,7 @@
 #include "core/process.h"
 #include "fop/lock_commands.h"
 #include "rpc/georep.h"
+#include "rpc/json_name.h"
 
 enum {
     ROUND_MS = 1000,
@@ -18,7 +19,6 @@ enum {
     PING_MS = 10000,
     SILENCE_S = 180,
     PIPE_BYTES = 1 << 20,
-    FAILURES_SHOWN = 20,
 };
 
 static void pause_for(const struct runner *runner, unsigned ms)
@@ -330,20 +330,26 @@ void runner_fini(struct runner *runner)
     json_decref(runner->hosts);
 }
 
+static json_t *failure_show(const struct tree_entry *entry, const struct failure *failure)
+{
+    const char *why = strerror(-failure->error);
+    const char *slash = *entry->name && strcmp(failure->path, "/") != 0 ? "/" : "";
+    char gfid[UUID_TEXT_SIZE];
+
+    return *failure->path ? message_to_json("%s%s%s: %s", failure->path, slash, entry->name, why)
+                          : message_to_json("<gfid:%s>%s%s: %s", gfid_format(&entry->parent, gfid),
+                                            slash, entry->name, why);
+}
+
 static json_t *failures_show(const struct sync *sync)
 {
     json_t *lines = json_array();
     const struct failure *failure;
-    char text[UUID_TEXT_SIZE];
 
     map_each(&sync->failures, failure) {
-        const struct tree_entry *entry = map_key(&sync->failures, failure);
-        const char *gfid = gfid_format(&entry->parent, text), *why = strerror(-failure->error);
         if (json_array_size(lines) == FAILURES_SHOWN)
             break;
-        json_array_append_new(lines, json_sprintf("<gfid:%s>%s%s: %s", gfid,
-                                                  *entry->name ? "/" : "", entry->name, why)
-                                         ?: json_sprintf("in <gfid:%s>: %s", gfid, why));
+        json_array_append_new(lines, failure_show(map_key(&sync->failures, failure), failure));
     }
     return lines;
 }

@@ -197,6 +197,8 @@ int sync_round(struct sync *sync)
         round_run(sync);
     ret = ret ?: sync->error ?: round_commit(sync, feed, began_s);
     round_clear(sync);
+    if (ret >= 0)
+        sync_failures_name(sync);
     if (ret < 0) {
         round_abandon(sync, failures);
         return ret;

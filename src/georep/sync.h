@@ -45,11 +45,18 @@ enum gap {
 /* Its key is a struct tree_entry. With an empty name it is of the inode `parent`, and with this one
  * of that directory's comparison. */
 #define WALK_NAME "."
+enum {
+    FAILURES_SHOWN = 20,
+    FAILURE_PATH_SIZE = 256,
+};
+
 struct failure {
     int error;
     unsigned tries;
     uint64_t due_ns;
-    bool is_retried; /* in this round */
+    bool is_retried;              /* in this round */
+    unsigned named_tries;         /* `tries` when the path was last looked for */
+    char path[FAILURE_PATH_SIZE]; /* of the entry's gfid, with a leading slash; or "" */
 };
 
 /* The inodes that have lost a name, as far as the journals have been read. */
@@ -143,6 +150,8 @@ enum name_flags {
 must_check int sync_hold(struct sync *sync);
 
 /* sync_work.c */
+/* Finds the paths of the failures that are shown. No job may be running. */
+void sync_failures_name(struct sync *sync);
 /* Puts it on the list if ret is an error, and otherwise takes it off. name: "" for an inode. */
 void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int ret) nowait;
 /* Whether that inode is listed as a failure, or may not have fitted on the list. */

@@ -235,14 +235,17 @@ static void room_make(struct copy *copy, struct extents *extents)
 
 /* A disk that cuts a file short or adds to it damages the block in which the file ends, or in which
  * it should end. With bitrot detection a read there fails, before the secondary's size changes. */
-static int size_check(const struct copy *copy)
+static int size_check(const struct copy *copy, const struct extents *written)
 {
     const uint64_t size = copy->stat.size, former = copy->remote_size;
     const bool has_left_block = former % BITROT_BLOCK_BYTES != 0 &&
                                 size > former - former % BITROT_BLOCK_BYTES + BITROT_BLOCK_BYTES;
+    bool may_have_changed = size != former;
     uint8_t byte;
 
-    if (size == former || size == 0 || former == 0)
+    for (uint32_t i = 0; i < written->count; i++)
+        may_have_changed |= written->list[i].end > size;
+    if (!may_have_changed || size == 0 || former == 0)
         return 0;
     int ret = geo_file_read(copy->fd, copy->sync->graph, size - 1, &byte, 1);
     if (ret >= 0 && has_left_block)
@@ -257,7 +260,7 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
 
     copy->remote_size = remote->stat.size;
     copy->end = copy->stat.size;
-    copy->error = size_check(copy);
+    copy->error = size_check(copy, &work->extents);
     if (copy->error < 0)
         return copy->error;
     bool is_doubtful = work->is_doubtful || (remote->flags & GEO_IS_PARTIAL);
@@ -362,6 +365,8 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
     GEO_MESSAGE asked = { 0 };
     int ret = sync->error ?: tree_stat(sync->graph, gfid, &copy->stat);
 
+    if (ret == 0 && (copy->stat.flags & IATT_DISPUTED)) /* its size is that of any one copy */
+        return -EIO;
     if (ret == 0 && !remote)
         ret = remote_stat(sync, &copy->stat, &asked);
     remote = remote ?: &asked;

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The names and inodes that a round must copy, and those that have failed. */
+#include <stdio.h>
+
 #include "core/env.h"
 #include "core/log.h"
 #include "georep/sync.h"
@@ -73,6 +75,24 @@ void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int re
     sync->needs_comparison |= ret == -ENODATA && failure->tries >= TRIES_BEFORE_COMPARISON &&
                               (!sync->compared_ns ||
                                env_now_ns() - sync->compared_ns > COMPARISON_PAUSE_S * NS_PER_S);
+}
+
+void sync_failures_name(struct sync *sync)
+{
+    struct failure *failure;
+    unsigned count = 0;
+
+    map_each(&sync->failures, failure) {
+        const struct tree_entry *entry = map_key(&sync->failures, failure);
+        if (count++ == FAILURES_SHOWN)
+            return;
+        if (failure->named_tries == failure->tries)
+            continue;
+        AUTO_FREE char *path = tree_path(sync->graph, &entry->parent);
+        const bool fits = path && strlen(path) + 1 < sizeof(failure->path);
+        snprintf(failure->path, sizeof(failure->path), "%s%s", fits ? "/" : "", fits ? path : "");
+        failure->named_tries = failure->tries;
+    }
 }
 
 struct work *sync_touch(struct sync *sync, const gfid_t *gfid)

@@ -66,6 +66,7 @@ static int peers_record(struct standings *standings, unsigned brick, brick_set o
 {
     const struct replicate *rep = replicate_of(standings->view.cluster);
     struct standing next = standings->of[brick];
+    brick_set leaving = 0;
     bool has_changed = false;
 
     next.peer_count = 0;
@@ -81,8 +82,12 @@ static int peers_record(struct standings *standings, unsigned brick, brick_set o
             peer.is_excluded = standings->filling & BRICK_BIT(i);
         }
         has_changed |= peer.floor != before.floor || peer.is_excluded != before.is_excluded;
+        leaving |= peer.is_excluded && !before.is_excluded ? BRICK_BIT(i) : 0;
         next.peer[next.peer_count++] = peer;
     }
+    /* Beside an arbiter, either data brick may have been the only one with a write. */
+    if (rep->cluster.data_bricks != rep->cluster.all && (leaving & rep->cluster.data_bricks))
+        return standing_update_after_loss(&standings->view, brick, &standings->of[brick], next);
     return has_changed ? store(standings, brick, next) : 0;
 }
 
@@ -246,7 +251,7 @@ static int accept_once(struct replicate *rep, unsigned brick, bool needs_data, b
 
     log_warn(rep->cluster.xl, 0, "an administrator has accepted %s as complete",
              rep->cluster.xl->children[brick]->name);
-    int ret = standing_announce_acceptance(&standings.view, brick, &standings.of[brick]);
+    int ret = standing_update_after_loss(&standings.view, brick, &standings.of[brick], *own);
     if (ret == 0 && is_suspect)
         ret = standings_advance(&standings, brick, STANDING_FILLED);
     for_each_brick(i, standings_filled(&standings) & standings.stored)
