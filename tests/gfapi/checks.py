@@ -204,6 +204,8 @@ def holes_are_found(s):
     fd = s.api.creat(s.fs, "holes", os.O_RDWR, 0o644)
     s.api.ftruncate(fd, MIB, None, None)
     s.api.pwrite(fd, b"x" * 65536, 65536, 512 << 10, 0, None, None)
+    if not s.is_ours:  # its write-behind lets a seek overtake the write
+        s.api.fsync(fd, None, None)
     equal(s.api.lseek(fd, 0, os.SEEK_DATA), 512 << 10, "data")
     equal(s.api.lseek(fd, 512 << 10, os.SEEK_HOLE), 576 << 10, "hole")
     fails(errno.ENXIO, s.api.lseek, fd, MIB, os.SEEK_DATA)
