@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "fop/name_hash.h"
+#include "rpc/json_name.h"
 
 /* Returns whether the pattern is valid. */
 static bool rule_compile(struct hash_rule *rule, const char *pattern)
@@ -61,4 +62,9 @@ uint32_t hash_rules_apply(const struct hash_rules *rules, const char *name)
         return name_hash(name);
     snprintf(text, sizeof(text), "%.*s", (int)(part.rm_eo - part.rm_so), name + part.rm_so);
     return name_hash(text);
+}
+
+bool hash_rules_may_differ(const struct hash_rules *rules, const char *name)
+{
+    return !name_is_utf8(name) && hash_rules_apply(rules, name) != name_hash(name);
 }

@@ -23,3 +23,6 @@ struct hash_rules {
 const char *hash_rules_init(struct hash_rules *rules, const char *rsync, const char *extra) nowait;
 void hash_rules_fini(struct hash_rules *rules) nowait;
 uint32_t hash_rules_apply(const struct hash_rules *rules, const char *name) nowait;
+/* Whether GlusterFS may hash the whole name instead: in a UTF-8 locale, its patterns match no name
+ * in another encoding. */
+bool hash_rules_may_differ(const struct hash_rules *rules, const char *name) nowait;

@@ -14,6 +14,8 @@
 #define REPLACE_XATTR "trusted.glusterfs.dht.replace" /* a rename over this name is under way */
 #define NAME_DOMAIN "dht.entry.sync" /* of a name's lock, on its hashed subvolume */
 
+#define DHT_INTERNAL_KEY "glusterfs-internal-fop"
+
 /* The big-endian 32-bit words of LAYOUT_XATTR. */
 enum {
     LAYOUT_WORD_COMMIT,
@@ -63,7 +65,7 @@ enum migration_command {
 #define MIGRATION_LIMIT_KEY "limit"     /* CHANGES: slow writers down above so many changed bytes */
 #define MIGRATION_RANGES_KEY "ranges"   /* reply: struct migration_range[] */
 #define MIGRATION_USERS_KEY "users"     /* reply of CLIENTS; FREEZE, END: with the file open */
-#define MIGRATION_FOREIGN_KEY "foreign" /* reply of CLIENTS: those of GlusterFS among them */
+#define MIGRATION_FOREIGN_KEY "foreign" /* reply of CLIENTS, FREEZE: clients of GlusterFS */
 #define MIGRATION_LOCKS_KEY "locks"     /* reply of FGETXATTR: struct migration_lock[] */
 
 enum {

@@ -28,6 +28,15 @@ static size_t character_bytes(const unsigned char *text)
     return code < smallest[bytes] || code > 0x10ffff || is_surrogate ? 0 : bytes;
 }
 
+bool name_is_utf8(const char *name)
+{
+    const unsigned char *at = (const unsigned char *)name;
+
+    for (size_t bytes; *at && (bytes = character_bytes(at)) > 0;)
+        at += bytes;
+    return !*at;
+}
+
 static bool looks_escaped(const unsigned char *text)
 {
     return text[0] == '\\' && text[1] == 'x' && isxdigit(text[2]) && isxdigit(text[3]);

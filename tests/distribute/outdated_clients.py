@@ -5,6 +5,7 @@ import concurrent.futures
 import errno
 import os
 import threading
+import unittest.mock
 
 import tasks
 import cluster
@@ -155,12 +156,14 @@ def glusterfs_client_keeps_a_directory_open(test, pool, _threads, volume_type, s
     replaced = try_names(test, lambda number: replace(directory, number), "renames")
     links = try_names(test, lambda n: os.symlink("text", f"link{n}", dir_fd=directory), "symlinks")
     pipes = try_names(test, lambda n: os.mkfifo(f"pipe{n}", dir_fd=directory), "mkfifo")
+    hard = try_names(test, lambda n: os.link(f"f{n}", f"hard{n}", src_dir_fd=directory,
+                                             dst_dir_fd=directory), "hard links")
     os.close(directory)
     check_no_name_twice(test, volume, set_size)
     ours = pool.mount(volume.name)
     test.equal([number for number in range(3 * FILES)
                 if tasks.read(f"{ours.dir}/d/f{number}") == b"new"], replaced, "replaced files")
-    for name, created in ("link", links), ("pipe", pipes):
+    for name, created in ("link", links), ("pipe", pipes), ("hard", hard):
         test.equal([number for number in range(3 * FILES)
                     if os.path.lexists(f"{ours.dir}/d/{name}{number}")], created, name + "s")
 
@@ -171,6 +174,8 @@ def glusterfs_client_keeps_a_directory_open(test, pool, _threads, volume_type, s
         return errors == {0}
 
     test.check(harness.wait_for(can_rename_by_path, tasks.LIMIT_S)[0], "the remedy works")
+    test.equal({harness.errno_of(os.link, f"{theirs.dir}/d/f0", f"{theirs.dir}/d/second{number}")
+                for number in range(FILES)}, {0}, "hard links by path")
     check_no_name_twice(test, volume, set_size)
 
 
@@ -197,13 +202,35 @@ def bricks_know_the_hash_patterns(test, pool, _threads):
                {0}, "results")
 
 
+def names_in_another_encoding_are_found(test, pool, _threads):
+    """In a UTF-8 locale, GlusterFS's pattern for temporary names does not match them."""
+    volume = pool.create("latin", "distribute 3")
+    with unittest.mock.patch.dict(os.environ, LC_ALL="C.UTF-8"):
+        theirs = pool.mount("latin", "genuine")
+    ours = pool.mount("latin")
+    os.mkdir(ours.dir + "/ours")
+    os.mkdir(theirs.dir + "/theirs")
+    names = [os.fsdecode(b"/%s/.caf\xe9%d.txt" % (folder, number))
+             for folder in (b"ours", b"theirs") for number in range(FILES)]
+    for name in names:
+        harness.write_text(theirs.dir + name, "old ")
+        with open(ours.dir + name, "ab") as file:
+            file.write(b"new")
+    check_no_name_twice(test, volume, 1)
+    for number, name in enumerate(names):
+        os.rename(theirs.dir + name, f"{theirs.dir}/{number}")
+    test.equal({tasks.read(f"{ours.dir}/{number}") for number in range(len(names))}, {b"old new"},
+               "the files")
+
+
 def story(test):
     pool = cluster.Cluster(test, servers=1)
     steps = [(client_is_cut_off,), (local_volfile, "distribute 1", 1),
              (local_volfile, "replica 3", 3), (glusterfs_client_follows,),
              (glusterfs_client_keeps_a_directory_open, "distribute 2", 1),
              (glusterfs_client_keeps_a_directory_open, "2 x replica 3", 3),
-             (glusterfs_client_was_away_during_the_rebalance,), (bricks_know_the_hash_patterns,)]
+             (glusterfs_client_was_away_during_the_rebalance,), (bricks_know_the_hash_patterns,),
+             (names_in_another_encoding_are_found,)]
     threads = concurrent.futures.ThreadPoolExecutor(8)
     for step, *arguments in steps:
         with test.step(" ".join(map(str, [step.__name__, *arguments])), tasks.LIMIT_S):

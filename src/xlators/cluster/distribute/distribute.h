@@ -14,7 +14,6 @@
 #define MDS_XATTR "trusted.glusterfs.dht.mds"
 #define COMMIT_HASH_XATTR "trusted.glusterfs.dht.commithash"
 #define TIMES_XATTR "trusted.glusterfs.mdata"
-#define DHT_INTERNAL_KEY "glusterfs-internal-fop"
 #define ONLY_LINKTO_KEY "unlink-only-if-dht-linkto-file"
 #define DHT_GFID_KEY "gfid-req"
 
@@ -127,6 +126,7 @@ static inline bool dht_is_dot(const char *name)
 extern const struct option dht_options[];
 must_check int dht_configure(struct xlator *xl, const struct option_set *set);
 uint32_t dht_hash(struct dht *dht, const char *name) nowait;
+bool dht_hash_may_differ(struct dht *dht, const char *name) nowait;
 
 /* --- cache.c: hints kept with an inode --- */
 struct subvol *dht_cached_subvol(struct dht *dht, struct inode *inode) nowait; /* or NULL */

@@ -30,6 +30,19 @@ struct dict *dht_lookup_request(const struct dict *xdata)
     return TAKE(request);
 }
 
+/* For this name only, which a GlusterFS client may have put elsewhere. */
+static int unsettle(struct dht_entry *entry)
+{
+    struct layout *copy = layout_copy(entry->layout);
+
+    if (!copy)
+        return -ENOMEM;
+    copy->is_settled = false;
+    layout_unref(entry->layout);
+    entry->layout = copy;
+    return 0;
+}
+
 int dht_entry_hash(struct dht *dht, struct dht_entry *entry, bool refresh)
 {
     layout_unref(TAKE(entry->layout));
@@ -40,7 +53,7 @@ int dht_entry_hash(struct dht *dht, struct dht_entry *entry, bool refresh)
     if (index < 0 && !refresh)
         return dht_entry_hash(dht, entry, true);
     entry->hashed = index < 0 ? NULL : dht->subvol[index];
-    return 0;
+    return entry->layout->is_settled && dht_hash_may_differ(dht, entry->name) ? unsettle(entry) : 0;
 }
 
 /* For GlusterFS bricks, which do not check the layout as part of a lookup. Also for replicas that

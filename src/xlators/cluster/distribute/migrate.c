@@ -33,10 +33,10 @@ static int track(struct migration *migration)
     return dht_first_error(fan);
 }
 
-static bool mentions_users(const struct fanout *fan)
+static bool mentions(const struct fanout *fan, const char *key)
 {
     for (uint32_t i = 0; fan && i < fan->count; i++)
-        if (dict_get(fan->leg[i].reply.ipc.xdata, MIGRATION_USERS_KEY))
+        if (dict_get(fan->leg[i].reply.ipc.xdata, key))
             return true;
     return false;
 }
@@ -48,7 +48,7 @@ static void end_tracking(struct migration *migration)
     fan = migration->is_tracked ? migration_command(migration, MIGRATION_END, 0) : NULL;
 
     migration->is_tracked = false;
-    migration->has_users |= mentions_users(fan);
+    migration->has_users |= mentions(fan, MIGRATION_USERS_KEY);
 }
 
 /* Only a linkto file may be overwritten, and no heal of it may run beside the copy. */
@@ -160,6 +160,9 @@ static int finish_frozen(struct migration *migration)
     DHT_REPLY(lookup) source = { 0 };
 
     int ret = dht_first_error(changes);
+    migration->has_foreign_clients = mentions(changes, MIGRATION_FOREIGN_KEY);
+    if (ret == 0 && migration->has_foreign_clients)
+        ret = migration_check_names(migration);
     if (ret == 0)
         ret = migration_read_attributes(migration, &source);
     if (ret < 0)
@@ -168,7 +171,7 @@ static int finish_frozen(struct migration *migration)
     ret = copied < 0 ? (int)copied : migration_finish_fragments(migration);
     if (ret == 0)
         ret = migration_copy_attributes(migration, &source);
-    if (ret == 0 && mentions_users(changes))
+    if (ret == 0 && mentions(changes, MIGRATION_USERS_KEY))
         ret = migration_copy_locks(migration);
     return ret < 0 ? ret : commit(migration);
 }

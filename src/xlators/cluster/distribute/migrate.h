@@ -39,6 +39,7 @@ struct migration {
     bool is_tracked;
     bool is_decisive; /* the target's copy may be needed, or in use */
     bool has_users;
+    bool has_foreign_clients; /* of GlusterFS, when the file was frozen */
 };
 
 /* On failure the file stays where it is.
@@ -58,6 +59,9 @@ must_check int migration_lock_names(struct migration *migration, struct lockset 
 void migration_unlock_names(struct migration *migration, struct lockset *locks);
 /* Gives the target's copy exactly the locked names. */
 must_check int migration_name_target(struct migration *migration, bool is_thorough);
+/* Of a frozen file, which can only lose names. -EAGAIN: GlusterFS's client, which takes no lock for
+ * that, has exchanged one for another. */
+must_check int migration_check_names(struct migration *migration);
 /* Points the linkto files to the target, and removes the names from the source. */
 must_check int migration_leave_source(struct migration *migration);
 

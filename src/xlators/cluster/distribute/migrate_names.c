@@ -130,6 +130,20 @@ void migration_unlock_names(struct migration *migration, struct lockset *locks)
     free(TAKE(migration->entries));
 }
 
+int migration_check_names(struct migration *migration)
+{
+    for (uint32_t i = 0; i < migration->names.count; i++) {
+        const struct lookup_args args = { .parent = migration->entries[i].parent,
+                                          .name = migration->entries[i].name };
+        DHT_REPLY(lookup) found = { 0 };
+        const int ret = fop_lookup(subvol_first_brick(migration->source), &migration->call, &args,
+                                   &found);
+        if (ret < 0 || !gfid_equal(&found.stat.gfid, &migration->stat.gfid))
+            return ret < 0 && !dht_is_absent(ret) ? ret : -EAGAIN;
+    }
+    return 0;
+}
+
 /* Under the name's lock: a rename may be replacing it by the linkto file of another file. */
 static int remove_name(struct migration *migration, const struct file_name *name)
 {
@@ -149,7 +163,8 @@ static int remove_name(struct migration *migration, const struct file_name *name
     return ret;
 }
 
-/* Stale linkto files of the file would turn into names of it. */
+/* Stale linkto files of the file would turn into names of it. GlusterFS's client makes the linkto
+ * file of a hard link without a lock, and relies on it if the file then moves there. */
 static int remove_other_names(struct migration *migration)
 {
     FILE_NAMES names = { 0 };
@@ -157,7 +172,7 @@ static int remove_other_names(struct migration *migration)
     int ret = read_names(migration, migration->target, migration->target_fd, &names);
     for (uint32_t i = 0; i < names.count && ret == 0; i++)
         if (!names_have(&migration->names, &names.list[i].parent, names.list[i].name))
-            ret = remove_name(migration, &names.list[i]);
+            ret = migration->has_foreign_clients ? -EAGAIN : remove_name(migration, &names.list[i]);
     return ret;
 }
 

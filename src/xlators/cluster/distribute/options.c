@@ -90,6 +90,12 @@ uint32_t dht_hash(struct dht *dht, const char *name)
     return hash_rules_apply(&dht->rules, name);
 }
 
+bool dht_hash_may_differ(struct dht *dht, const char *name)
+{
+    HOLD(&dht->mutex);
+    return hash_rules_may_differ(&dht->rules, name);
+}
+
 static bool list_has(const char *list, const char *name)
 {
     while (list && *list) {

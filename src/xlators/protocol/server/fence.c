@@ -184,11 +184,16 @@ int fence_check_data(struct session *session, struct inode *inode, bool only_sea
     return ret == -ESTALE || ret == -ENOENT ? 0 : MIN(ret, 0);
 }
 
+bool fence_is_upkeep(const struct call *call)
+{
+    return call->pid == PID_REBALANCE || call->pid == PID_SELF_HEAL || call->pid == PID_GLFS_HEAL;
+}
+
 /* GlusterFS clients recognise linkto files by themselves, and change their owner. */
 static int admit(struct session *session, const struct call *call, struct inode *inode)
 {
-    if ((inode->fence & FENCE_IS_DATA) || S_ISDIR(inode->type) || call->pid == PID_REBALANCE ||
-        call->pid == PID_SELF_HEAL || call->pid == PID_GLFS_HEAL || !is_distributed(session))
+    if ((inode->fence & FENCE_IS_DATA) || S_ISDIR(inode->type) || fence_is_upkeep(call) ||
+        !is_distributed(session))
         return 0;
     return fence_check_data(session, inode, !session->client->session);
 }
@@ -298,7 +303,7 @@ static int call_fenced(struct session *session, struct call *call, struct inode 
     struct fences *fences = fences_of(session);
 
     enter(fences, call, op, inode);
-    int ret = placement_check(session, op, args) ?: admit(session, call, inode);
+    int ret = placement_check(session, call, op, args) ?: admit(session, call, inode);
     if (ret == 0)
         ret = pass_on(session, call, op, args, reply);
     else if (is_unlock(op, args)) /* a sealed copy may come back into use */
@@ -340,8 +345,7 @@ static int set_layout(struct session *session, struct call *call, const struct s
     ret = fence_freeze(fences, fence);
     if (ret == 0)
         ret = pass_on(session, call, FOP_SETXATTR, in, reply);
-    if (strcmp(session->client->kind, "rebalance") == 0)
-        fences->rebalanced_ns = env_now_ns();
+    placement_note_layout_set(session);
     fence_unpin(fences, fence, true);
     return ret;
 }
@@ -352,6 +356,7 @@ static int unlink_migrated(struct session *session, struct call *call, const voi
     struct fences *fences = fences_of(session);
 
     fences->leaving++;
+    placement_note_departure(session, args);
     int ret = pass_on(session, call, FOP_UNLINK, args, reply);
     fences->migrated_ns = env_now_ns();
     fences->leaving--;
@@ -400,8 +405,19 @@ static bool always_passes(enum fop op, const void *args)
     return op == FOP_LOOKUP || op == FOP_FLUSH || op == FOP_ENTRYLK || op == FOP_FENTRYLK;
 }
 
-int fence_call(struct session *session, struct call *call, enum fop op, const void *args,
-               void *reply)
+/* GlusterFS's client would find two linkto files, and take the file for missing. */
+static void await_switch(struct session *session, const struct call *call, const struct iatt *stat)
+{
+    AUTO(inode) inode = inode_get(session->server->graph->inodes, &stat->gfid);
+
+    if (!inode)
+        return;
+    enter(fences_of(session), call, FOP_LOOKUP, inode);
+    leave(fences_of(session), inode);
+}
+
+static int dispatch(struct session *session, struct call *call, enum fop op, const void *args,
+                    void *reply)
 {
     const struct ipc_args *ipc = args;
     const struct setxattr_args *setxattr = args;
@@ -421,6 +437,18 @@ int fence_call(struct session *session, struct call *call, enum fop op, const vo
     if (op == FOP_COPY_FILE_RANGE)
         return copy_fenced(session, call, args, reply);
     if (!inode || always_passes(op, args))
-        return placement_check(session, op, args) ?: pass_on(session, call, op, args, reply);
+        return placement_check(session, call, op, args) ?: pass_on(session, call, op, args, reply);
     return call_fenced(session, call, inode, op, args, reply);
+}
+
+int fence_call(struct session *session, struct call *call, enum fop op, const void *args,
+               void *reply)
+{
+    const int ret = dispatch(session, call, op, args, reply);
+    const struct lookup_reply *found = reply;
+
+    if (op == FOP_LOOKUP && ret >= 0 && !session->client->session &&
+        found->stat.mode == LINKTO_MODE)
+        await_switch(session, call, &found->stat);
+    return placement_finish(session, op, args, reply, ret);
 }

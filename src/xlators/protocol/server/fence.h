@@ -38,7 +38,6 @@ struct fences {
     _Atomic bool knows_kind, is_distributed; /* else there are no linkto files to look for */
     _Atomic uint32_t leaving;                /* migrated files that are being unlinked */
     _Atomic uint64_t migrated_ns;            /* when a file last left; 0: never */
-    _Atomic uint64_t rebalanced_ns;          /* when a rebalance last set a layout; 0: never */
 };
 
 void fences_init(struct fences *fences) nowait;
@@ -49,6 +48,8 @@ must_check int fence_call(struct session *session, struct call *call, enum fop o
 
 /* --- for fence_commands.c and placement.c --- */
 struct fences *fences_of(const struct session *session) nowait;
+/* Rebalance and heal work on copies and names wherever they are. */
+bool fence_is_upkeep(const struct call *call) nowait;
 /* Asks the storage directly, so that statistics and fault injection do not see it. */
 must_check int fence_storage_stat(struct session *session, struct inode *inode, const char *xattr,
                                   struct stat_reply *out);

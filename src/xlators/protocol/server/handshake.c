@@ -223,7 +223,8 @@ static int make_session(struct handshake *shake, struct xlator *export_, const c
             return -ENOMEM;
     }
     read_identity(shake, shake->session);
-    return login_keep(shake, &shake->session->login);
+    ret = client->session ? 0 : placement_join(shake->session);
+    return ret < 0 ? ret : login_keep(shake, &shake->session->login);
 }
 
 /* --- who was here before ---------------------------------------------------------------------- */

@@ -27,7 +27,6 @@ struct session *session_new(struct xlator *server, struct xlator *export_, struc
     session->export_ = export_;
     session->client = client;
     session->subdir = subdir;
-    session->began_ns = env_now_ns();
     fdtable_init(&session->fds);
     fdtable_set_host(&session->fds, client->address);
     struct sessions *all = sessions_of(session);
@@ -75,6 +74,7 @@ void session_unref(struct session *session)
     free(session->login.user);
     free(session->login.password);
     free(session->brick);
+    free(session->placement);
     client_unref(session->client);
     free(session);
 }

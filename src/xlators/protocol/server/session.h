@@ -12,6 +12,7 @@
 #include "xlators/protocol/server/fdtable.h"
 #include "xlators/protocol/server/fence.h"
 #include "xlators/protocol/server/later.h"
+#include "xlators/protocol/server/placement.h"
 #include "xlators/protocol/server/sessions.h"
 #include "xlators/protocol/server/standing.h"
 #include "xlators/protocol/server/tidings.h"
@@ -39,6 +40,7 @@ struct server {
     struct later_lane later[LANES_MAX]; /* those who wait for locks */
     struct tidings tidings;
     struct fences fences;
+    struct placement placement;
     struct epochs epochs;
     struct stamp_clock stamp;
     struct cache_holders cache;
@@ -58,7 +60,7 @@ struct session {
     struct inode *subdir;          /* what the client takes for the root, or NULL */
     char *subdir_path;             /* as it asked for it, or NULL */
     _Atomic uint32_t rules;        /* server->rules by which it was accepted */
-    uint64_t began_ns;
+    struct session_placement *placement; /* of a GlusterFS client, or NULL */
     struct fdtable fds;
     struct session_epoch epoch;
     struct session_login {         /* as presented; checked again when the rules change */

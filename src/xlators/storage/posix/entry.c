@@ -313,7 +313,8 @@ static void victim_gone(struct victim *victim)
 }
 
 /* --- UNLINK ----------------------------------------------------------------------------------- */
-static int is_kept_by_request(const struct victim *victim, const struct dict *xdata)
+static int is_kept_by_request(const struct victim *victim, const struct call *call,
+                              const struct dict *xdata)
 {
     bool is_linkto = object_is_linkto(&victim->object, &victim->st);
 
@@ -327,6 +328,10 @@ static int is_kept_by_request(const struct victim *victim, const struct dict *xd
     if (dict_get(xdata, "dont-unlink-for-open-fd") &&
         (victim->node->opens > 0 || object_getxattr(&victim->object, MIGRATION_XATTR, NULL, 0) > 0))
         return -EBUSY;
+    /* It unlinks without a lock, and the other copy would keep the name. */
+    if (is_linkto && call->client && !call->client->session &&
+        object_getxattr(&victim->object, MIGRATION_XATTR, NULL, 0) > 0)
+        return -ESTALE;
     return 0;
 }
 
@@ -338,7 +343,7 @@ static int unlink_labelled(struct victim *victim, const struct call *call, struc
 
     int ret = victim_settle(victim);
     if (ret == 0)
-        ret = is_kept_by_request(victim, xdata);
+        ret = is_kept_by_request(victim, call, xdata);
     if (ret < 0)
         return ret;
     const struct quarantine_place place = victim_place(victim);
