@@ -213,7 +213,7 @@ static void failures_excuse(void *ret_are_excused)
 {
     const struct failure *failure;
     struct map gfids = map_of(0), here, there;
-    bool are_excused = tree_has(primary, "features/shard");
+    bool are_excused = tree_is_sharded(primary);
     void *gfid;
 
     map_each(&session.failures, failure) {
