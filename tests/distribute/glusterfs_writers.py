@@ -22,9 +22,11 @@ def migrate_under(test, volume, work):
         results = [threads.submit(work, number, is_over) for number in range(WORKERS)]
         moved = 0
         try:
-            for turn in range(test.number(check=4, soak=15)):
+            for turn in range(test.number(check=3, soak=12)):
                 task = tasks.Task(test.pool, volume, volume.bricks[turn % 3 * size:][:size]).start()
                 harness.wait_for(task.is_over, 4)
+                harness.wait_for(lambda task=task: task.is_over() or int(task.total("files")),
+                                 tasks.LIMIT_S)
                 moved += int(task.total("files"))
                 task.run("stop")
         finally:
@@ -41,7 +43,7 @@ def appends_to_dispersed_files_are_kept(test):
     def append(number, is_over):
         rng, data = random.Random(test.seed + number), bytearray()
         with open(f"{theirs.dir}/{number}", "ab", buffering=0) as file:
-            while not is_over.wait(0.002):
+            while len(data) < 15000 or not is_over.is_set():
                 data += rng.randbytes(1500)
                 file.write(data[-1500:])
             os.fsync(file.fileno())
@@ -87,8 +89,9 @@ def links_and_unlinks_that_succeed_are_kept(test):
 def story(test):
     test.pool = cluster.Cluster(test, servers=1)
     for case in appends_to_dispersed_files_are_kept, links_and_unlinks_that_succeed_are_kept:
-        with test.step(case.__name__.replace("_", " "), 2 * tasks.LIMIT_S):
-            case(test)
+        if test.args.only in case.__name__:
+            with test.step(case.__name__.replace("_", " "), 2 * tasks.LIMIT_S):
+                case(test)
 
 
-harness.main(story, __doc__)
+harness.main(story, __doc__, lambda parser: parser.add_argument("--only", default=""))

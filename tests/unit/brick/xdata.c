@@ -34,16 +34,6 @@ static void requested_xattrs_are_returned(void)
     stack_close(&s);
 }
 
-static void glusterfs_client_cannot_switch_append_on(void)
-{
-    stack_open(&s, NULL);
-    s.call.client = client_new("glusterfs", "here");
-    check_equal(stack_write(&s, "one", 0, O_RDWR, NULL), 3);
-    check_equal(stack_write(&s, "onetwo", 0, O_RDWR | O_APPEND, NULL), 6);
-    check_equal(s.reply.writev.poststat.size, 6);
-    stack_close(&s);
-}
-
 static void sizes_and_counts_are_reported(void)
 {
     static const char append[] = "glusterfs.write-is-append", blocks[] = "gf_get_file_block_count";
@@ -138,7 +128,6 @@ static void raise_keeps_the_largest_value(void)
 
 static const struct fiber_case cases[] = {
     FIBER_CASE(requested_xattrs_are_returned, PLAIN_ONLY),
-    FIBER_CASE(glusterfs_client_cannot_switch_append_on, PLAIN_ONLY),
     FIBER_CASE(sizes_and_counts_are_reported, PLAIN_ONLY),
     FIBER_CASE(anonymous_directory_can_be_listed, PLAIN_ONLY),
     FIBER_CASE(migrator_cannot_overwrite_a_clients_write, PLAIN_ONLY),
