@@ -41,18 +41,23 @@ def appends_to_dispersed_files_are_kept(test):
     theirs = test.pool.mount(volume.name, "genuine")
 
     def append(number, is_over):
-        rng, data = random.Random(test.seed + number), bytearray()
-        with open(f"{theirs.dir}/{number}", "ab", buffering=0) as file:
-            while len(data) < 15000 or not is_over.is_set():
-                data += rng.randbytes(1500)
-                file.write(data[-1500:])
-            os.fsync(file.fileno())
-        return data
+        rng = random.Random(test.seed + number)
+        written = {f"/{number}-{count}": bytearray() for count in range(4)}
+        with contextlib.ExitStack() as stack:
+            files = {name: stack.enter_context(open(theirs.dir + name, "ab", buffering=0))
+                     for name in written}
+            while not all(written.values()) or not is_over.is_set():
+                for name, data in written.items():
+                    data += rng.randbytes(1500)
+                    files[name].write(data[-1500:])
+            for file in files.values():
+                os.fsync(file.fileno())
+        return written
 
-    written = migrate_under(test, volume, append)
+    results = migrate_under(test, volume, append)
     ours = test.pool.mount(volume.name)
-    test.equal([number for number, data in enumerate(written)
-                if tasks.read(f"{ours.dir}/{number}") != data], [], "damaged files")
+    test.equal([name for written in results for name, data in written.items()
+                if tasks.read(ours.dir + name) != data], [], "damaged files")
 
 
 def links_and_unlinks_that_succeed_are_kept(test):
