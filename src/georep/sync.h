@@ -42,14 +42,14 @@ enum gap {
     GAP_MEANWHILE, /* during this round */
 };
 
-/* Its key is a struct tree_entry. With an empty name it is of the inode `parent`, and with this one
- * of that directory's comparison. */
-#define WALK_NAME "."
 enum {
     FAILURES_SHOWN = 20,
     FAILURE_PATH_SIZE = 256,
 };
 
+/* Its key is a struct tree_entry. With an empty name it is of the inode `parent`, and with this one
+ * of that directory's comparison. */
+#define WALK_NAME "."
 struct failure {
     int error;
     unsigned tries;

@@ -92,11 +92,11 @@ static inline struct replica_burst *claim_burst(const struct claim *claim)
     return (struct replica_burst *)claim->burst;
 }
 
-/* Creates the state on first use. NULL: no memory. */
 /* sources.c: after this client has blamed these bricks for data. */
 void sources_note_blame(struct replicate *rep, struct replica_inode *state, brick_set blamed)
     nowait;
 
+/* Creates the state on first use. NULL: no memory. */
 static inline struct replica_inode *replica_inode_of(struct replicate *rep, struct inode *inode)
 {
     return (struct replica_inode *)cluster_inode_of(&rep->cluster, inode);
