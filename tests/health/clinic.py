@@ -174,9 +174,10 @@ class Clinic:
         self.await_gone(finding)
 
     def run_cases(self, cases):
+        limit = (20 if self.test.rounds == "soak" else 5) * LIMIT_S
         for case in cases:
             if re.search(self.test.args.only, case.__name__) and not self.test.failed:
-                with self.test.step(case.__name__.replace("_", " "), limit=5 * LIMIT_S):
+                with self.test.step(case.__name__.replace("_", " "), limit=limit):
                     case(self.test, self)
         with self.test.step("the reports follow the schema", limit=LIMIT_S):
             self.test.equal(schema_errors("health", *self.reports), [], "violations")
