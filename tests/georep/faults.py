@@ -143,7 +143,7 @@ def story(test):
         test.skip("needs openssh-server")
     clinic = clinics.Clinic(test)
     clinic.site = sites.Site(clinic.pool)
-    with test.step("faults in pairs", limit=1200):
+    with test.step("faults in pairs", limit=3600 if test.rounds == "soak" else 1200):
         withstand(test, clinic)
 
 
