@@ -29,6 +29,7 @@ struct node {
     bool is_relisted;        /* all below it has been listed as NEW */
     bool has_moved_since;    /* the feed's end, so `place` may not be where the copy has it */
     struct tree_entry *place;
+    uint64_t visit; /* the latest path that led through it */
 };
 
 struct changes {
@@ -37,6 +38,7 @@ struct changes {
     struct map names, nodes;
     change_line_fn *fn;
     void *arg;
+    uint64_t visits;
     bool has_relisted, lacks_names;
     bool doubts_places; /* any directory may have moved since the feed's end */
 };
@@ -119,11 +121,17 @@ static int path_of(struct changes *changes, const struct tree_entry *entry, enum
                    char **ret_path, unsigned *ret_depth)
 {
     AUTO_FREE char *path = strdup(entry->name);
+    const uint64_t visit = ++changes->visits;
 
     for (*ret_depth = 0; path && !gfid_is_root(&entry->parent); ++*ret_depth) {
         struct node *node = node_of(changes, &entry->parent);
         if (!node || *ret_depth == TREE_DEPTH_MAX)
             return node ? -ELOOP : -ENOMEM;
+        /* A returning brick's records are from another time, so former names can form a circle.
+         * Its directories have all moved, and the deletion of the topmost covers the rest. */
+        if (node->visit == visit)
+            return view == IN_VOLUME ? -ELOOP : -ENOENT;
+        node->visit = visit;
         /* After a doubtful move, the copy has it in place already, or loses it as a whole. */
         const bool follows_copy = view != IN_VOLUME && !node->is_doubtful;
         if ((view == IN_VOLUME && node->is_relisted) || (follows_copy && node->is_deleted) ||
