@@ -171,6 +171,28 @@ def full(test, kind, mib, reserve):
     finish(test, disk, brick, mount, {"kept": kept, "after": bytes(4 * MIB)})
 
 
+def times_wait_for_room(test):
+    """The root's first times need a block for xattrs, and others have taken the last one."""
+    disk = Disk(test, "ext4", 64, "-b", "4096", "-I", "256")
+    brick = disk.brick(reserve="0")
+    mount = test.mount("ours", brick, stack="ctime")
+
+    def has_times():
+        return "trusted.glusterfs.mdata" in os.listxattr(disk.brick_dir)
+
+    with open(disk.dir + "/ballast", "wb") as out:
+        for step in MIB, 4096:
+            while not error_of(os.posix_fallocate, out.fileno(), out.seek(0, os.SEEK_END), step):
+                pass
+    os.chmod(mount.dir, 0o750)
+    time.sleep(1.5)                         # the brick tries again meanwhile
+    test.require(not has_times(), "the disk has no room for the times")
+    os.unlink(disk.dir + "/ballast")
+    test.check(harness.wait_for(has_times, BACK_LIMIT_S)[0], "they are stored once there is room")
+    test.equal(loud(brick), [], "warnings of the brick")
+    finish(test, disk, brick, mount, {})
+
+
 def full_and_slow(test):
     """Before XFS says that there is no room, it writes out all that is dirty: who asked waits for
     that, and nobody else does."""
@@ -502,6 +524,8 @@ def story(test):
         full(test, "xfs", 320, "0")
     with test.step("down to the reserve", limit=120):
         full(test, "ext4", 128, "10")
+    with test.step("times wait for room", limit=120):
+        times_wait_for_room(test)
     with test.step("full and slow", limit=120):
         full_and_slow(test)
     with test.step("full below a mapping", limit=120):

@@ -182,7 +182,7 @@ static bool is_outdated(struct node *node, uint8_t bytes[MDATA_BYTES])
     return is_other;
 }
 
-static void store_one(struct posix *posix, struct node *node)
+static int store_one(struct posix *posix, struct node *node)
 {
     uint8_t bytes[MDATA_BYTES];
     LOCATED located = {};
@@ -190,36 +190,76 @@ static void store_one(struct posix *posix, struct node *node)
     {
         HOLD(&node->mutex);
         if (!node->is_dirty)
-            return;
+            return 0;
         /* before reading the times: a later touch lists it again */
         __atomic_store_n(&node->is_dirty, false, __ATOMIC_RELEASE);
         mdata_encode(&node->mdata, bytes);
     }
     if (locate_now(posix, node->inode, &located) < 0)
-        return; /* deleted meanwhile */
+        return 0; /* deleted meanwhile */
     int ret;
     do
         ret = object_setxattr(&located.object, XATTR_MDATA, bytes, sizeof(bytes), 0);
     while (ret == 0 && is_outdated(node, bytes));
-    if (ret < 0 && ret != -ENOENT) {
-        char text[UUID_TEXT_SIZE];
-        log_warn(posix->xl, ret, "cannot store times of gfid %s: a restart will show older ones",
-                 gfid_format(&node->inode->gfid, text));
+    return ret == -ENOENT ? 0 : ret;
+}
+
+static bool may_wait_for_room(struct posix *posix, int error)
+{
+    if (error != -ENOSPC && error != -EDQUOT)
+        return false;
+    HOLD(&posix->mutex);
+    return !posix->stopping;
+}
+
+static void store_later(struct posix *posix, struct node *node)
+{
+    {
+        HOLD(&node->mutex);
+        if (node->mdata_state != MDATA_PRESENT)
+            return;
+        __atomic_store_n(&node->is_dirty, true, __ATOMIC_RELEASE);
     }
+    dirty_list(posix, node);
+}
+
+static void warn_unstored(struct posix *posix, const struct node *node, int error)
+{
+    char text[UUID_TEXT_SIZE];
+
+    log_warn(posix->xl, error, "cannot store times of gfid %s: a restart will show older ones",
+             gfid_format(&node->inode->gfid, text));
 }
 
 void mdata_store_all(struct posix *posix)
 {
-    struct node *node;
+    struct node *node, *waiting[MDATA_WAITING_MAX];
+    size_t count = 0;
+
     while ((node = dirty_take(posix))) {
-        store_one(posix, node);
+        int ret = store_one(posix, node);
+        if (count < ARRAY_SIZE(waiting) && may_wait_for_room(posix, ret)) {
+            waiting[count++] = node;
+            continue;
+        }
+        if (ret < 0)
+            warn_unstored(posix, node, ret);
         inode_unref(node->inode); /* may free node */
+    }
+    for (size_t i = 0; i < count; i++) {
+        store_later(posix, waiting[i]);
+        inode_unref(waiting[i]->inode);
     }
 }
 
 void mdata_store(struct posix *posix, struct node *node)
 {
-    store_one(posix, node); /* stays listed: the flusher finds nothing to do */
+    int ret = store_one(posix, node); /* stays listed: the flusher finds nothing to do */
+
+    if (may_wait_for_room(posix, ret))
+        store_later(posix, node);
+    else if (ret < 0)
+        warn_unstored(posix, node, ret);
 }
 
 bool mdata_is_dirty(struct node *node)

@@ -11,6 +11,8 @@
 
 enum { MDATA_BYTES = 57 };
 #define MDATA_DELAY_NS NS_PER_S
+/* On a full disk, the times of this many objects stay in memory until there is room. */
+enum { MDATA_WAITING_MAX = 1024 };
 
 void mdata_encode(const struct mdata *mdata, uint8_t bytes[MDATA_BYTES]) nowait;
 /* -EINVAL: not such a value. */
