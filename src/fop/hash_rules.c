@@ -43,7 +43,7 @@ static bool rule_matches(const struct hash_rule *rule, const char *name, regmatc
     return true;
 }
 
-/* The default rule, ^\.(.+)\.[^.]+$, without the cost of a regex. */
+/* RSYNC_RULE_DEFAULT without the cost of a regex. */
 static bool is_rsync_name(const char *name, regmatch_t *ret_part)
 {
     const char *dot = name[0] == '.' ? strrchr(name, '.') : name;

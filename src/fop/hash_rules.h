@@ -8,6 +8,7 @@
 
 #define RSYNC_RULE_OPTION "rsync-hash-regex"
 #define EXTRA_RULE_OPTION "extra-hash-regex"
+#define RSYNC_RULE_DEFAULT "^\\.(.+)\\.[^.]+$"
 
 struct hash_rule {
     bool is_set;

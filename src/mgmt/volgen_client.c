@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/hash_rules.h"
 #include "mgmt/data/journal.h"
 #include "mgmt/quota/limits.h"
 #include "mgmt/snapshots/browse.h"
@@ -291,7 +292,7 @@ static void share_listing_memory(struct volgen *gen)
 
 /* GlusterFS's client keeps a directory's layout until it looks that up again, which it never does
  * for /.shard. After a rebalance it would take a moved file for a missing one. */
-static void search_everywhere(struct volgen *gen)
+static void guide_older_client(struct volgen *gen)
 {
     static const char *const types[] = { "cluster/distribute", "cluster/nufa", "cluster/switch" };
 
@@ -301,6 +302,11 @@ static void search_everywhere(struct volgen *gen)
     for (unsigned i = 0; i < ARRAY_SIZE(types); i++) {
         volgen_put_each(gen, types[i], "lookup-optimize", "off");
         volgen_put_each(gen, types[i], "lookup-unhashed", "on");
+        /* It also keeps a pattern whose option disappears, so the defaults are spelled out. */
+        if (!volume_option(gen->volume, "cluster." RSYNC_RULE_OPTION))
+            volgen_put_each(gen, types[i], RSYNC_RULE_OPTION, RSYNC_RULE_DEFAULT);
+        if (!volume_option(gen->volume, "cluster." EXTRA_RULE_OPTION))
+            volgen_put_each(gen, types[i], EXTRA_RULE_OPTION, "none");
     }
 }
 
@@ -332,7 +338,7 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
     volgen_apply_table(&gen);
     share_listing_memory(&gen);
     if (reader == VOLGEN_OLDER_CLIENT)
-        search_everywhere(&gen);
+        guide_older_client(&gen);
     return volgen_text(&gen, ret_text);
 }
 

@@ -3,6 +3,7 @@
 """Clients that miss a change of the volume's bricks change nothing until they have followed it."""
 import concurrent.futures
 import errno
+import itertools
 import os
 import threading
 import unittest.mock
@@ -202,6 +203,32 @@ def bricks_know_the_hash_patterns(test, pool, _threads):
                {0}, "results")
 
 
+def glusterfs_client_follows_a_reset_of_the_patterns(test, pool, _threads):
+    patterns = {"cluster.extra-hash-regex": r"^(.+)\.part$", "cluster.rsync-hash-regex": "none"}
+    volume = pool.create("reset", "distribute 3", patterns)
+    theirs, ours = pool.mount("reset", "genuine"), pool.mount("reset")
+    for option in patterns:
+        pool[0].gluster("volume", "reset", "reset", option)
+    rounds = itertools.count()
+
+    def is_placed_alike():
+        """By the patterns, each of these names hashes as another string does."""
+        top = f"/d{next(rounds)}"
+        os.mkdir(ours.dir + top)
+        places = []
+        for mount in theirs, ours:
+            paths = [f"{top}/{form % number}" for number in range(FILES)
+                     for form in ("%d.part", ".%d.tmp")]
+            for path in paths:
+                harness.write_text(mount.dir + path, "text")
+            places.append([sorted(os.listdir(brick.dir + top)) for brick in volume.bricks])
+            for path in paths:
+                os.unlink(mount.dir + path)
+        return places[0] == places[1]
+
+    test.check(harness.wait_for(is_placed_alike, 60)[0], "both clients use the same bricks")
+
+
 def names_in_another_encoding_are_found(test, pool, _threads):
     """In a UTF-8 locale, GlusterFS's pattern for temporary names does not match them."""
     volume = pool.create("latin", "distribute 3")
@@ -230,6 +257,7 @@ def story(test):
              (glusterfs_client_keeps_a_directory_open, "distribute 2", 1),
              (glusterfs_client_keeps_a_directory_open, "2 x replica 3", 3),
              (glusterfs_client_was_away_during_the_rebalance,), (bricks_know_the_hash_patterns,),
+             (glusterfs_client_follows_a_reset_of_the_patterns,),
              (names_in_another_encoding_are_found,)]
     threads = concurrent.futures.ThreadPoolExecutor(8)
     for step, *arguments in steps:
