@@ -16,15 +16,6 @@
 
 #define DHT_INTERNAL_KEY "glusterfs-internal-fop"
 
-/* The big-endian 32-bit words of LAYOUT_XATTR. */
-enum {
-    LAYOUT_WORD_COMMIT,
-    LAYOUT_WORD_TYPE,
-    LAYOUT_WORD_START,
-    LAYOUT_WORD_STOP,
-    LAYOUT_WORDS
-};
-
 /* Values of the commit word other than the volume's commit hash, which marks a settled layout. */
 enum layout_commit {
     COMMIT_UNSETTLED = 1, /* this subvolume may hold names that their hashed subvolume lacks */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/cluster/distribute/layout.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct layout *layout_new(uint32_t count)
 {
@@ -41,45 +41,12 @@ void layout_unref(struct layout *layout)
         free(layout);
 }
 
-struct range range_decode(const struct dict_value *value)
-{
-    const struct range unset = { .state = RANGE_UNSET };
-    uint32_t words[4];
-
-    if (!value || !value->data || value->bytes != LAYOUT_BYTES)
-        return unset;
-    memcpy(words, value->data, sizeof(words));
-    struct range range = { be32toh(words[0]), be32toh(words[1]), be32toh(words[2]),
-                           be32toh(words[3]), RANGE_SET };
-    return range.type > LAYOUT_TYPE_FIXED || range.start > range.stop ? unset : range;
-}
-
-int range_put(struct dict *dict, const char *key, const struct range *range)
-{
-    const uint32_t words[] = { htobe32(range->commit), htobe32(range->type), htobe32(range->start),
-                               htobe32(range->stop) };
-
-    return dict_set_bytes(dict, key, words, sizeof(words));
-}
-
-uint64_t range_size(const struct range *range)
-{
-    return range->stop ? (uint64_t)range->stop - range->start + 1 : 0;
-}
-
-bool range_equal(const struct range *a, const struct range *b)
-{
-    return a->commit == b->commit && a->type == b->type && a->start == b->start &&
-           a->stop == b->stop;
-}
-
 int layout_search(const struct layout *layout, uint32_t hash)
 {
     int owner = -1;
 
     for (uint32_t i = 0; i < layout->count; i++) {
-        const struct range *range = &layout->range[i];
-        if (!range->stop || hash < range->start || hash > range->stop)
+        if (!range_has(&layout->range[i], hash))
             continue;
         if (owner >= 0)
             return -1;

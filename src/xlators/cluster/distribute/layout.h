@@ -6,25 +6,11 @@
  * A layout is immutable once it is shared. */
 #pragma once
 
-#include "core/dict.h"
+#include "fop/layout_range.h"
 #include "fop/migration.h"
 
 enum {
-    LAYOUT_BYTES = 16,
-    LAYOUT_TYPE_FIXED = 1,
     ORDER_GAIN_MIN = UINT32_MAX / 100, /* hashes; a smaller gain leaves GlusterFS's order */
-};
-
-enum range_state {
-    RANGE_UNKNOWN, /* the subvolume did not reply */
-    RANGE_MISSING, /* it does not have the directory */
-    RANGE_UNSET,   /* the directory has no layout there */
-    RANGE_SET,
-};
-
-struct range {
-    uint32_t commit, type, start, stop; /* stop is inclusive; 0-0 owns nothing */
-    uint8_t state;
 };
 
 struct layout {
@@ -41,12 +27,6 @@ struct layout *layout_copy(const struct layout *layout) nowait;
 struct layout *layout_ref(struct layout *layout) nowait;
 void layout_unref(struct layout *layout) nowait;
 AUTO_DEFINE(layout, layout_unref)
-
-/* An absent or malformed value gives RANGE_UNSET. */
-struct range range_decode(const struct dict_value *value) nowait;
-must_check int range_put(struct dict *dict, const char *key, const struct range *range) nowait;
-uint64_t range_size(const struct range *range) nowait;
-bool range_equal(const struct range *a, const struct range *b) nowait;
 
 int layout_search(const struct layout *layout, uint32_t hash) nowait;
 uint32_t layout_count(const struct layout *layout, enum range_state state) nowait;

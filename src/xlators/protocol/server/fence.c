@@ -356,7 +356,7 @@ static int unlink_migrated(struct session *session, struct call *call, const voi
     struct fences *fences = fences_of(session);
 
     fences->leaving++;
-    placement_note_departure(session, args);
+    placement_note_migrated(session, args);
     int ret = pass_on(session, call, FOP_UNLINK, args, reply);
     fences->migrated_ns = env_now_ns();
     fences->leaving--;

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/protocol/server/placement.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "fop/cache_lease.h"
 #include "fop/hash_rules.h"
+#include "fop/layout_range.h"
 #include "fop/lock_commands.h"
 #include "fop/name_hash.h"
 #include "rpc/flood.h"
@@ -48,58 +47,41 @@ void placement_note_layout_set(struct session *session)
         server_of(session)->placement.rebalanced_ns = env_now_ns();
 }
 
-static _Atomic uint32_t *departure_of(struct session *session, const struct unlink_args *in,
-                                      uint32_t *ret_digest)
-{
-    const uint32_t hash = cache_name_hash(&in->parent->gfid, in->name);
+/* A set of hashes that forgets: each replaces an earlier one with the same index. */
+#define SLOT_OF(table, hash) (table)[(hash) % ARRAY_SIZE(table)]
+#define REMEMBER(table, hash) (SLOT_OF(table, hash) = digest_of(hash))
+#define REMEMBERS(table, hash) (SLOT_OF(table, hash) == digest_of(hash))
 
-    *ret_digest = hash | 1;
-    return &server_of(session)->placement.departed[hash % PLACEMENT_DEPARTED];
+/* Never 0, which is an empty slot. */
+static uint32_t digest_of(uint64_t hash)
+{
+    return (uint32_t)(hash >> 32) | 1;
 }
 
-void placement_note_departure(struct session *session, const struct unlink_args *in)
+static uint64_t hash_of_name(const struct unlink_args *in)
 {
-    uint32_t digest;
-    _Atomic uint32_t *slot = departure_of(session, in, &digest);
-
-    *slot = digest;
+    return XXH3_64bits_withSeed(in->name, strlen(in->name),
+                                XXH3_64bits(&in->parent->gfid, sizeof(gfid_t)));
 }
 
-static bool has_departed(struct session *session, const struct unlink_args *in)
+static uint64_t hash_of_range(const gfid_t *dir, const struct range *range)
 {
-    uint32_t digest;
-    const _Atomic uint32_t *slot = departure_of(session, in, &digest);
-
-    return *slot == digest;
+    assert(range->state == RANGE_SET);
+    return XXH3_64bits_withSeed(dir, sizeof(*dir), (uint64_t)range->start << 32 | range->stop);
 }
 
-struct dir_range {
-    gfid_t dir;
-    uint32_t commit, start, stop;
-};
-
-static bool range_read(const struct dict *xattrs, const gfid_t *dir, struct dir_range *ret_range)
+void placement_note_migrated(struct session *session, const struct unlink_args *in)
 {
-    const struct dict_value *value = dict_get(xattrs, LAYOUT_XATTR);
-    uint32_t words[LAYOUT_WORDS];
+    const uint64_t hash = hash_of_name(in);
 
-    if (!value || !value->data || value->bytes != sizeof(words))
-        return false;
-    memcpy(words, value->data, sizeof(words));
-    *ret_range = (struct dir_range){ *dir, be32toh(words[LAYOUT_WORD_COMMIT]),
-                                     be32toh(words[LAYOUT_WORD_START]),
-                                     be32toh(words[LAYOUT_WORD_STOP]) };
-    return true;
+    REMEMBER(server_of(session)->placement.migrated, hash);
 }
 
-static _Atomic uint32_t *sighting_of(struct session *session, const struct dir_range *range,
-                                     uint32_t *ret_digest)
+static bool was_migrated(struct session *session, const struct unlink_args *in)
 {
-    const uint64_t hash = XXH3_64bits_withSeed(&range->dir, sizeof(range->dir),
-                                               (uint64_t)range->start << 32 | range->stop);
+    const uint64_t hash = hash_of_name(in);
 
-    *ret_digest = (uint32_t)(hash >> 32) | 1;
-    return &session->placement->layouts[hash % PLACEMENT_LAYOUTS];
+    return REMEMBERS(server_of(session)->placement.migrated, hash);
 }
 
 /* The client keeps the layout from a lookup by name, but not from one that precedes a retry. */
@@ -108,21 +90,19 @@ static void note_lookup(struct session *session, const struct lookup_args *in,
 {
     const bool is_root = gfid_equal(&out->stat.gfid, &gfid_root) ||
                          (session->subdir && gfid_equal(&out->stat.gfid, &session->subdir->gfid));
-    struct dir_range range;
-    uint32_t digest;
+    const struct range range = range_decode(dict_get(out->xdata, LAYOUT_XATTR));
 
-    if (((in->name && in->name[0]) || is_root) && range_read(out->xdata, &out->stat.gfid, &range)) {
-        _Atomic uint32_t *slot = sighting_of(session, &range, &digest);
-        *slot = digest;
+    if (((in->name && in->name[0]) || is_root) && range.state == RANGE_SET) {
+        const uint64_t hash = hash_of_range(&out->stat.gfid, &range);
+        REMEMBER(session->placement->layouts, hash);
     }
 }
 
-static bool has_looked_up(struct session *session, const struct dir_range *range)
+static bool has_looked_up(struct session *session, const gfid_t *dir, const struct range *range)
 {
-    uint32_t digest;
-    const _Atomic uint32_t *slot = sighting_of(session, range, &digest);
+    const uint64_t hash = hash_of_range(dir, range);
 
-    return *slot == digest;
+    return REMEMBERS(session->placement->layouts, hash);
 }
 
 /* --- checks --- */
@@ -158,13 +138,7 @@ static const char *placed_name(const struct session *session, enum fop op, const
     }
 }
 
-static bool range_has(const struct dir_range *range, uint32_t hash)
-{
-    return range->stop != 0 && range->start <= hash && hash <= range->stop;
-}
-
-static bool range_has_name(const struct xlator *server, const struct dir_range *range,
-                           const char *name)
+static bool range_has_name(const struct xlator *server, const struct range *range, const char *name)
 {
     struct hash_rules rules;
     HOLD(&server->graph->shown);
@@ -179,7 +153,7 @@ static bool range_has_name(const struct xlator *server, const struct dir_range *
 }
 
 /* A rebalance settles no directory while a GlusterFS client is connected, but one may be away. */
-static bool may_have_changed(const struct session *session, const struct dir_range *range)
+static bool may_have_changed(const struct session *session, const struct range *range)
 {
     return range->commit == COMMIT_UNSETTLED || range->commit == COMMIT_DONE ||
            server_of(session)->placement.rebalanced_ns;
@@ -189,15 +163,14 @@ static bool may_have_changed(const struct session *session, const struct dir_ran
 static bool is_misplaced(struct session *session, enum fop op, struct inode *dir, const char *name)
 {
     struct stat_reply reply = { 0 };
-    struct dir_range range;
-    const bool has_layout = fence_storage_stat(session, dir, LAYOUT_XATTR, &reply) >= 0 &&
-                            range_read(reply.xdata, &dir->gfid, &range);
+    const int ret = fence_storage_stat(session, dir, LAYOUT_XATTR, &reply);
+    const struct range range = range_decode(ret < 0 ? NULL : dict_get(reply.xdata, LAYOUT_XATTR));
 
     stat_reply_fini(&reply);
-    if (!has_layout || !may_have_changed(session, &range) ||
+    if (range.state != RANGE_SET || !may_have_changed(session, &range) ||
         range_has_name(session->server, &range, name))
         return false;
-    return (op != FOP_LINK && op != FOP_MKNOD) || !has_looked_up(session, &range);
+    return (op != FOP_LINK && op != FOP_MKNOD) || !has_looked_up(session, &dir->gfid, &range);
 }
 
 int placement_check(struct session *session, const struct call *call, enum fop op,
@@ -228,7 +201,7 @@ int placement_finish(struct session *session, enum fop op, const union fop_args 
     if (op == FOP_LOOKUP && ret >= 0)
         note_lookup(session, &in->lookup, &out->lookup);
     /* The client would report success, although the name now is on another subvolume. */
-    if (op == FOP_UNLINK && ret == -ENOENT && has_departed(session, &in->unlink))
+    if (op == FOP_UNLINK && ret == -ENOENT && was_migrated(session, &in->unlink))
         return -ESTALE;
     return ret;
 }

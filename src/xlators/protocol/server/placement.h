@@ -14,7 +14,7 @@ struct session;
 
 enum {
     PLACEMENT_CLIENTS = 1024,
-    PLACEMENT_DEPARTED = 16384,
+    PLACEMENT_MIGRATED = 16384,
     PLACEMENT_LAYOUTS = 1024,
 };
 
@@ -24,7 +24,7 @@ struct placement {
     struct {
         uint64_t id, first_ns;
     } clients[PLACEMENT_CLIENTS];                  /* under the mutex of the server's sessions */
-    _Atomic uint32_t departed[PLACEMENT_DEPARTED]; /* digests of names that have been migrated */
+    _Atomic uint32_t migrated[PLACEMENT_MIGRATED]; /* digests of names that have been migrated */
 };
 
 struct session_placement {
@@ -35,7 +35,7 @@ struct session_placement {
 /* After the handshake of a client without a session of Mortar's kind. */
 must_check int placement_join(struct session *session) nowait;
 void placement_note_layout_set(struct session *session) nowait;
-void placement_note_departure(struct session *session, const struct unlink_args *in) nowait;
+void placement_note_migrated(struct session *session, const struct unlink_args *in) nowait;
 /* -ESTALE: the request places a name here that belongs to another subvolume. */
 must_check int placement_check(struct session *session, const struct call *call, enum fop op,
                                const union fop_args *in);
