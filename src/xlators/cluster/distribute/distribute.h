@@ -126,7 +126,8 @@ static inline bool dht_is_dot(const char *name)
 extern const struct option dht_options[];
 must_check int dht_configure(struct xlator *xl, const struct option_set *set);
 uint32_t dht_hash(struct dht *dht, const char *name) nowait;
-bool dht_hash_may_differ(struct dht *dht, const char *name) nowait;
+/* Also tells whether a GlusterFS client may hash the name differently. */
+uint32_t dht_hash_checked(struct dht *dht, const char *name, bool *ret_may_differ) nowait;
 
 /* --- cache.c: hints kept with an inode --- */
 struct subvol *dht_cached_subvol(struct dht *dht, struct inode *inode) nowait; /* or NULL */

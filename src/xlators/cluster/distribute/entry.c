@@ -49,11 +49,12 @@ int dht_entry_hash(struct dht *dht, struct dht_entry *entry, bool refresh)
     int ret = dht_layout_get(dht, entry->parent, refresh, &entry->layout);
     if (ret < 0)
         return ret;
-    int index = layout_search(entry->layout, dht_hash(dht, entry->name));
+    bool may_differ;
+    int index = layout_search(entry->layout, dht_hash_checked(dht, entry->name, &may_differ));
     if (index < 0 && !refresh)
         return dht_entry_hash(dht, entry, true);
     entry->hashed = index < 0 ? NULL : dht->subvol[index];
-    return entry->layout->is_settled && dht_hash_may_differ(dht, entry->name) ? unsettle(entry) : 0;
+    return entry->layout->is_settled && may_differ ? unsettle(entry) : 0;
 }
 
 /* For GlusterFS bricks, which do not check the layout as part of a lookup. Also for replicas that

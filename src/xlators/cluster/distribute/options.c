@@ -90,10 +90,11 @@ uint32_t dht_hash(struct dht *dht, const char *name)
     return hash_rules_apply(&dht->rules, name);
 }
 
-bool dht_hash_may_differ(struct dht *dht, const char *name)
+uint32_t dht_hash_checked(struct dht *dht, const char *name, bool *ret_may_differ)
 {
     HOLD(&dht->mutex);
-    return hash_rules_may_differ(&dht->rules, name);
+    *ret_may_differ = hash_rules_may_differ(&dht->rules, name);
+    return hash_rules_apply(&dht->rules, name);
 }
 
 static bool list_has(const char *list, const char *name)

@@ -120,12 +120,10 @@ static brick_set find_lagging(const struct replicate *rep, const struct fanout *
     return dirty_kinds & KIND(MARK_ENTRY) ? lagging_of(fan, sources, 1) : 0;
 }
 
-static void store(struct replicate *rep, const struct iatt *stat, struct sources_stamp stamp,
-                  const brick_set readable[MARK_KINDS], unsigned dirty_kinds, brick_set lagging)
+static void store(struct replicate *rep, struct replica_inode *state, const struct iatt *stat,
+                  struct sources_stamp stamp, const brick_set readable[MARK_KINDS],
+                  unsigned dirty_kinds, brick_set lagging)
 {
-    AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &stat->gfid);
-    struct replica_inode *state = inode ? replica_inode_of(rep, inode) : NULL;
-
     HOLD(&rep->cluster.mutex);
     if (!state || !stamp.epoch || stamp.ns < state->checked_ns)
         return;
@@ -215,16 +213,13 @@ void sources_note_blame(struct replicate *rep, struct replica_inode *state, bric
 }
 
 /* A file without a name is not healed, so its blame is lost when a brick is replaced. */
-static brick_set without_missed(struct replicate *rep, const struct fanout *fan, brick_set holders,
+static brick_set without_missed(struct replicate *rep, struct replica_inode *state,
+                                const struct fanout *fan, brick_set holders,
                                 struct sources_stamp stamp, brick_set readable)
 {
     const struct iatt *stat = stat_of(fan, bricks_first(holders));
     const bool may_lack_blame = stat->nlink == 0 && holders != rep->cluster.all;
-    AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &stat->gfid);
-    struct replica_inode *state = inode ? replica_inode_of(rep, inode) : NULL;
 
-    if (!state)
-        return readable;
     HOLD(&rep->cluster.mutex);
     if (!may_lack_blame && stamp.ns > state->missed_ns)
         state->missed &= ~readable;
@@ -237,18 +232,20 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set hold
 {
     enum fop op = fan->leg[bricks_first(holders)].op;
     const struct iatt any = *stat_of(fan, bricks_first(holders));
+    AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &any.gfid);
+    struct replica_inode *state = inode ? replica_inode_of(rep, inode) : NULL;
     brick_set readable[MARK_KINDS];
 
     unsigned dirty_kinds = find_readable(rep, fan, holders, readable);
-    if (S_ISREG(any.mode))
-        readable[MARK_DATA] = without_missed(rep, fan, holders, stamp, readable[MARK_DATA]);
+    if (state && S_ISREG(any.mode))
+        readable[MARK_DATA] = without_missed(rep, state, fan, holders, stamp, readable[MARK_DATA]);
     stamp.lease_until_ns = lease_end(rep, fan, holders);
     const brick_set contents = readable[MARK_DATA];
     if (holders == rep->cluster.all && (!contents || !readable[MARK_METADATA]))
         apply_split_brain(rep, fan, &any, readable);
     const brick_set lagging = find_lagging(rep, fan, readable[MARK_DATA] & holders, dirty_kinds,
                                            any.mode);
-    store(rep, &any, stamp, readable, dirty_kinds, lagging);
+    store(rep, state, &any, stamp, readable, dirty_kinds, lagging);
     brick_set content = contents ? contents : readable[MARK_DATA];
     brick_set metadata = readable[MARK_METADATA];
     /* Paths must resolve despite split-brain, so that it can be inspected and repaired. */
