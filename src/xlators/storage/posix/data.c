@@ -439,11 +439,13 @@ static int write_partial_sector(struct posix *posix, struct call *call,
     return ret < 0 ? ret : write_in_turn(posix, call, &io, in, true, out);
 }
 
-static int write_file(struct posix *posix, struct call *call, const struct writev_args *in,
-                      struct writev_reply *out)
+int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
+                 struct writev_reply *out)
 {
+    struct posix *posix = xl->state;
     IO io = {};
 
+    older_writers_note(posix, in->xdata);
     int ret = io_begin_write(posix, in->fd, in->flags, &io);
     if (ret < 0)
         return ret;
@@ -458,13 +460,6 @@ static int write_file(struct posix *posix, struct call *call, const struct write
         return ret;
     int answer = answer_write(posix, call, &io, in, out);
     return answer < 0 ? answer : ret;
-}
-
-int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
-                 struct writev_reply *out)
-{
-    older_writers_note(xl->state, in->xdata);
-    return write_file(xl->state, call, in, out);
 }
 
 /* --- FSYNC ------------------------------------------------------------------------------------ */
