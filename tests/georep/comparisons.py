@@ -6,7 +6,7 @@ import pathlib
 import struct
 import threading
 
-from sessions import backups, clinics, harness, sites
+from sessions import backups, clinics, harness, two_sites
 from unseen_losses import MIB, ONE_BRICK, bare_pair, compare_all, disk_copy, is_held, small_disk
 
 TIMES = "trusted.glusterfs.mdata"
@@ -96,10 +96,7 @@ def a_sparse_file_that_grows_by_terabytes_delays_nothing(test, clinic):
 
 
 def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
-    clinic = clinics.Clinic(test)
-    clinic.site = sites.Site(clinic.pool)
+    clinic = two_sites(test)
     clinic.run_cases([a_rollback_is_followed_though_no_time_shows_it,
                       a_power_cut_undoes_no_deletion_that_has_arrived,
                       an_image_that_is_rewritten_during_a_comparison_holds_nothing,

@@ -342,10 +342,7 @@ def a_position_that_barely_fits_outlasts_a_power_cut(test, clinic):
 
 
 def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
-    clinic = clinics.Clinic(test)
-    clinic.site = sites.Site(clinic.pool)
+    clinic = sessions.two_sites(test)
     clinic.run_cases([
         a_failback_keeps_what_was_never_sent,
         a_failback_keeps_a_file_that_was_staged,

@@ -15,7 +15,6 @@ import backups
 import clinic as clinics
 import cluster
 import harness
-import sites
 import trees
 
 IMAGE_BYTES = 48 << 20
@@ -139,10 +138,7 @@ def withstand(test, clinic):
 
 
 def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
-    clinic = clinics.Clinic(test)
-    clinic.site = sites.Site(clinic.pool)
+    clinic = sessions.two_sites(test)
     with test.step("faults in pairs", limit=3600 if test.rounds == "soak" else 1200):
         withstand(test, clinic)
 

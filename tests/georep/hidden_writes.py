@@ -7,7 +7,8 @@ import signal
 import struct
 import time
 
-from sessions import backup, backups, clinics, harness, lose_positions, sites, wrap_journal
+from sessions import backup, backups, clinics, harness, lose_positions, sites, two_sites
+from sessions import wrap_journal
 from unseen_losses import MIB, ONE_BRICK, bare_pair, disk_copy, name_on, small_disk
 
 SEQUENCE_OFFSET, CLEAN_TIME_OFFSET, CLOCK_MARGIN_S = 56, 64, 600
@@ -246,10 +247,7 @@ def a_file_that_a_session_creates_again_is_compared(test, clinic):
 
 
 def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
-    clinic = clinics.Clinic(test)
-    clinic.site = sites.Site(clinic.pool)
+    clinic = two_sites(test)
     clinic.run_cases([a_write_arrives_without_a_position, a_write_arrives_after_an_overflow,
                       a_write_arrives_after_its_brick_has_left,
                       a_block_without_a_recorded_name_is_followed,

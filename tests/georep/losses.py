@@ -10,7 +10,7 @@ import shutil
 import uuid
 
 import sessions
-from sessions import Pair, backups, clinics, harness, sites, trees
+from sessions import Pair, backups, clinics, harness, trees
 
 
 def a_set_of_the_secondary_that_goes_back_is_filled_again(test, clinic):
@@ -385,10 +385,7 @@ def xattrs_follow_once_they_are_wanted(test, clinic):
 
 
 def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
-    clinic = clinics.Clinic(test)
-    clinic.site = sites.Site(clinic.pool)
+    clinic = sessions.two_sites(test)
     clinic.run_cases([a_set_of_the_secondary_that_goes_back_is_filled_again,
                       a_secondary_that_changes_inside_its_directories_is_filled_again,
                       a_secondary_that_is_left_with_a_stale_replica_is_filled_again,

@@ -4,7 +4,7 @@
 import pathlib
 
 from failback import await_round, fail_over, failback_pair
-from sessions import clinics, harness, sites
+from sessions import clinics, harness, two_sites
 
 
 def changes_arrive_beside_more_conflicts_than_fit_on_the_list(test, clinic):
@@ -25,10 +25,7 @@ def changes_arrive_beside_more_conflicts_than_fit_on_the_list(test, clinic):
 
 
 def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
-    clinic = clinics.Clinic(test)
-    clinic.site = sites.Site(clinic.pool)
+    clinic = two_sites(test)
     with test.step("a failback with 10,050 conflicts", limit=900):
         changes_arrive_beside_more_conflicts_than_fit_on_the_list(test, clinic)
 

@@ -5,7 +5,7 @@ import os
 import pathlib
 import shutil
 
-from sessions import Pair, clinics, harness, sites
+from sessions import Pair, clinics, harness, two_sites
 
 
 def a_file_with_the_most_links_can_be_replaced(_test, clinic):
@@ -85,10 +85,7 @@ def an_idle_session_notices_that_the_secondary_has_stopped(_test, clinic):
 
 
 def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
-    clinic = clinics.Clinic(test)
-    clinic.site = sites.Site(clinic.pool)
+    clinic = two_sites(test)
     clinic.run_cases([a_file_with_the_most_links_can_be_replaced,
                       a_secondary_that_is_cut_to_one_set_is_filled_again,
                       a_primary_that_is_cut_to_one_set_shows_no_lost_file,

@@ -63,10 +63,7 @@ def fail_bricks(pair):
 
 
 def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
-    clinic = clinics.Clinic(test)
-    clinic.site = sites.Site(clinic.pool)
+    clinic = sessions.two_sites(test)
     for number, types in enumerate(PAIRS):
         with test.step(" to ".join(types), limit=900):
             pair = sessions.Pair(clinic, f"n{number}x", types)

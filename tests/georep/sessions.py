@@ -852,11 +852,15 @@ def another_server_takes_over(test, clinic):
     pair.check("without that server")
 
 
-def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
+def two_sites(test):
+    """A pool, whose `site` is a second pool with an sshd."""
     clinic = clinics.Clinic(test)
     clinic.site = sites.Site(clinic.pool)
+    return clinic
+
+
+def story(test):
+    clinic = two_sites(test)
     clinic.run_cases([commands_say_what_is_wrong, a_key_reaches_only_its_volume,
                       an_account_reaches_only_its_volumes, the_bandwidth_is_limited,
                       failover_and_failback, failures_are_retried, the_secondary_follows,

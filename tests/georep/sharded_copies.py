@@ -8,7 +8,7 @@ import shutil
 import time
 import uuid
 
-from sessions import backups, clinics, harness, sites
+from sessions import backups, clinics, harness, two_sites
 from unseen_losses import MIB, ONE_BRICK, bare_pair, compare_all, gfid_of, remove_from_brick
 
 import power
@@ -141,10 +141,7 @@ def an_older_writer_does_not_stop_the_secondary(test, clinic):
 
 
 def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
-    clinic = clinics.Clinic(test)
-    clinic.site = sites.Site(clinic.pool)
+    clinic = two_sites(test)
     clinic.run_cases([a_file_that_is_created_again_gets_no_old_block,
                       a_vast_sparse_image_delays_nothing, a_change_inside_a_bad_block_replaces_it,
                       an_incomplete_file_makes_room_for_its_successor,

@@ -4,7 +4,7 @@
 import os
 import pathlib
 
-from sessions import clinics, harness, sites
+from sessions import clinics, harness, two_sites
 from unseen_losses import bare_pair
 
 ARBITER = "replica 3 arbiter 1"
@@ -66,10 +66,7 @@ def an_append_that_the_disk_has_cut_off_is_listed(test, clinic):
 
 
 def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
-    clinic = clinics.Clinic(test)
-    clinic.site = sites.Site(clinic.pool)
+    clinic = two_sites(test)
     clinic.run_cases([a_split_brain_of_the_primary_is_listed_and_empties_nothing,
                       a_secondary_that_goes_on_with_a_stale_copy_is_compared,
                       an_append_that_the_disk_has_cut_off_is_listed])

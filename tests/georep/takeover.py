@@ -30,8 +30,6 @@ def migrate(test, server):
 
 
 def main(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
     choice = random.Random(test.seed)
     pool = cluster.Cluster(test, 1, kind="genuine")
     site, here = sites.Site(pool), pool[0]

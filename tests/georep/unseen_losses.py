@@ -11,7 +11,7 @@ import signal
 import uuid
 
 import failback
-from sessions import Pair, backups, clinics, harness, sites
+from sessions import Pair, backups, clinics, harness, two_sites
 
 import cluster
 import power
@@ -530,10 +530,7 @@ def a_copy_on_the_primary_replaces_a_damaged_file(test, clinic):
 
 
 def story(test):
-    if not sites.is_possible():
-        test.skip("needs openssh-server")
-    clinic = clinics.Clinic(test)
-    clinic.site = sites.Site(clinic.pool)
+    clinic = two_sites(test)
     clinic.run_cases([
         a_release_does_not_cover_a_loss_in_its_own_round,
         lost_blocks_hold_deletes_by_themselves,

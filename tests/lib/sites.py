@@ -27,6 +27,7 @@ def is_possible():
 class Site:
     def __init__(self, pool, number=None):
         self.pool, self.test, self.sshds = pool, pool.test, {}
+        self.test.require(is_possible(), "openssh-server is installed")
         self.server = cluster.Server(pool, number or len(pool.servers) + 1, pool.kind).start()
         self.dir = self.test.fresh_dir("ssh")
         for name in "host", "admin":
