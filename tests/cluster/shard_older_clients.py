@@ -294,8 +294,7 @@ def glusterfs_finds_blocks_after_a_rebalance_that_it_has_missed(test, clinic):
     for name in [*names, "/first"]:
         rot.write(ours.dir + name, b"a", BLOCK)
     tasks.add_bricks(clinic.pool, volume, 1)
-    test.require(clinics.await_true(lambda: not error_of(os.listdir, older.dir) and b"client-2" in
-                                    tasks.read(older.dir + "/.meta/graphs/active/volfile")),
+    test.require(clinics.await_true(lambda: b"client-2" in tasks.active_volfile(older)),
                  "it has the new brick")
     tasks.read(older.dir + "/first")
     with tasks.disconnected(clinic.pool, volume, older):

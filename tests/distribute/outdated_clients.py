@@ -122,8 +122,8 @@ def outdated_directory(test, pool, volume, added):
     populate(theirs.dir)
     tasks.add_bricks(pool, volume, added)
     last = b"client-%d" % (len(volume.bricks) - 1)
-    test.require(harness.wait_for(lambda: os.listdir(theirs.dir) and last in tasks.read(
-        theirs.dir + "/.meta/graphs/active/volfile"), tasks.LIMIT_S)[0], "it has the new brick")
+    test.require(harness.wait_for(lambda: last in tasks.active_volfile(theirs), tasks.LIMIT_S)[0],
+                 "it has the new brick")
     return theirs, os.open(theirs.dir + "/d", os.O_RDONLY)
 
 

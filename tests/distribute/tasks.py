@@ -58,6 +58,15 @@ def add_bricks(pool, volume, count, bricks=None):
     return bricks
 
 
+def active_volfile(mount):
+    """Empty while a GlusterFS client switches graphs, which a request makes it do."""
+    try:
+        os.listdir(mount.dir)
+        return read(mount.dir + "/.meta/graphs/active/volfile")
+    except OSError:
+        return b""
+
+
 def await_bricks(test, mount, volume):
     """Waits until the mount's graph has exactly the volume's bricks."""
     def has_them():
