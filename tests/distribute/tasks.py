@@ -70,8 +70,7 @@ def active_volfile(mount):
 def await_bricks(test, mount, volume):
     """Waits until the mount's graph has exactly the volume's bricks."""
     def has_them():
-        text = read(mount.dir + "/.meta/graphs/active/volfile")
-        return text.count(b"protocol/client") == len(volume.bricks)
+        return active_volfile(mount).count(b"protocol/client") == len(volume.bricks)
 
     test.require(harness.wait_for(has_them, LIMIT_S)[0], "the mount follows the change")
 
