@@ -132,6 +132,8 @@ static int index_entry_visit(struct walk *walk, const char *name)
     if (crawl->expects_busy && is_busy_here(crawl, heal))
         return 0;
     ret = heal_inspect(heal, NULL);
+    if (ret == 0 && !heal->present && !crawl->only && heal->healer->ops->heals_nameless)
+        ret = heal_inspect_nameless(heal);
     if (ret == 0 &&
         (!(heal->present & BRICK_BIT(crawl->brick)) || !heal->healer->ops->is_needed(heal))) {
         if (crawl->prunes)

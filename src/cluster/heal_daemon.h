@@ -58,6 +58,7 @@ struct heal_request {
 struct heal_ops {
     size_t job_bytes;      /* of its struct that begins with struct heal */
     bool lists_lost_locks; /* a burst whose lock is missing on a brick counts as pending */
+    bool heals_nameless;   /* it can heal a deleted file that is still open */
     /* Optional: fills in the rest of a new job. parent may be NULL. */
     void (*job_init)(struct heal *heal, const struct heal *parent);
     /* For heal_inspect: a copy of xdata that asks for the marks too, and their evaluation. */

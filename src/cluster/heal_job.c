@@ -3,10 +3,12 @@
 #include "cluster/heal_job.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "cluster/heal_daemon.h"
+#include "fop/cluster_keys.h"
 #include "fop/lock_keys.h"
 #include "fop/migration.h"
 #include "graph/gate.h"
@@ -28,6 +30,7 @@ void heal_free(struct heal *heal)
     fanout_free(heal->fan);
     fanout_free(heal->lookups);
     fd_unref(heal->fd);
+    fd_unref(heal->nameless);
     inode_unref(heal->inode);
     free(heal);
 }
@@ -312,6 +315,8 @@ static struct dict *lookup_request(const struct heal *heal, bool is_named)
     /* Other translators' locks may be held for ever, and explain no mark. */
     if (ret == 0 && !is_named)
         ret = dict_set_str(xdata, COUNTED_DOMAINS_KEY, heal->xl->name);
+    if (ret == 0 && heal->nameless)
+        ret = dict_set_int(xdata, UNLINKED_KEY, 1);
     if (ret == 0 && is_named)
         ret = dict_set_uint(xdata, LINKTO_XATTR, MIGRATION_NAME_SIZE);
     return ret < 0 ? NULL : heal->healer->ops->request_marks(heal, xdata);
@@ -344,6 +349,24 @@ int heal_inspect(struct heal *heal, const char *name)
     }
     heal->healer->ops->read_marks(heal);
     return ret;
+}
+
+int heal_inspect_nameless(struct heal *heal)
+{
+    AUTO(dict) xdata = dict_new();
+
+    assert(!heal->present && !heal->nameless);
+    if (!heal->up || (heal->up & ~heal->mortar))
+        return 0;
+    if (!xdata || dict_set_int(xdata, OPEN_AGAIN_KEY, 1) < 0 ||
+        !(heal->nameless = fd_new(heal->inode, O_RDONLY, PID_SELF_HEAL)))
+        return -ENOMEM;
+    int ret = heal_send(heal, heal->up, FOP_OPEN, open, .inode = heal->inode, .flags = O_RDONLY,
+                        .fd = heal->nameless, .xdata = xdata);
+    if (ret == 0)
+        return heal_inspect(heal, NULL);
+    fd_unref(TAKE(heal->nameless));
+    return error_is_absent(ret) ? 0 : ret;
 }
 
 int heal_inspect_all(struct heal *heal)

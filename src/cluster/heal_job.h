@@ -33,7 +33,8 @@ struct heal {
     struct cluster *cluster;
     struct heal_settings settings;
     struct inode *inode;
-    struct fd *fd; /* anonymous */
+    struct fd *fd;       /* anonymous */
+    struct fd *nameless; /* of a deleted file; bricks serve that only to clients that hold it */
     struct call call;
     uint32_t connection[CLUSTER_BRICKS_MAX];
     brick_set up, local, mortar;
@@ -108,6 +109,9 @@ must_check int heal_walk(struct heal *heal, unsigned brick, const char *path, si
 
 /* Looks up the inode, or a name in it, on the connected bricks. It may be absent from any. */
 must_check int heal_inspect(struct heal *heal, const char *name);
+/* After an inspection that has found the inode nowhere. If it is a deleted file that is open on
+ * every connected brick, the job opens it too, and its inspections find it from now on. */
+must_check int heal_inspect_nameless(struct heal *heal);
 /* The inode must be on every brick: -ENOTCONN, -ENOENT. */
 must_check int heal_inspect_all(struct heal *heal);
 static inline const struct iatt *heal_stat(const struct heal *heal, unsigned brick)

@@ -44,6 +44,9 @@ enum {
 #define UNLINKED_KEY "unlinked-lookup"
 #define QUORUM_SUFFICES_KEY "mortar.quorum-suffices"
 
+/* OPEN: the client has had the file open before, and it may have lost its name meanwhile. */
+#define OPEN_AGAIN_KEY "mortar.again"
+
 /* The directory in a brick's root in which self-heal parks inodes, followed by the volume's id. */
 #define PARKING_PREFIX ".glusterfs-anonymous-inode"
 

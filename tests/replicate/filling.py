@@ -471,17 +471,46 @@ def a_deleted_file_is_not_read_from_a_brick_that_missed_a_write(test, pool):
         file.write(b"old")
         os.fsync(file.fileno())
         os.unlink(file.name)
+        volume.command("heal", "disable")
         with volume.outage(0):
             os.pwrite(file.fileno(), b"new", 0)
             os.fsync(file.fileno())
         volume.await_daemon()
         spare, = pool.new_bricks(1)
-        volume.command("replace-brick", volume.bricks[1].name, spare.name, "commit", "force")
+        replacement = f"replace-brick {volume.bricks[1].name} {spare.name} commit force"
+        volume.refuses(replacement, "The remaining bricks lack changes")
+        os.rename(volume.bricks[1].dir, volume.bricks[1].dir + ".dead")
+        volume.bricks[1].kill()
+        volume.command("heal", "accept-brick", volume.bricks[0].name)
+        volume.command(*replacement.split())
+        volume.command("heal", "enable")
         volume.bricks[1] = spare
         volume.await_healed()
         volume.await_clients()
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         test.check(harness.errno_of(os.pread, file.fileno(), 3, 0), "the read fails")
+    volume.stop()
+
+
+def a_deleted_file_is_healed_while_it_is_open(test, pool):
+    volume = volume_with(pool, "nameless", {}, "replica 2")
+    second = pool.mount("nameless")
+    with open(volume.dir + "/file", "w+b", buffering=0) as file:
+        file.write(b"old" * 100000)
+        os.fsync(file.fileno())
+        with open(second.dir + "/file", "rb", buffering=0) as idle:
+            os.unlink(file.name)
+            with volume.outage(0):
+                os.pwrite(file.fileno(), b"new", 0)
+                os.fsync(file.fileno())
+            volume.await_healed()
+            spare, = pool.new_bricks(1)
+            volume.command("replace-brick", volume.bricks[1].name, spare.name, "commit", "force")
+            volume.bricks[1] = spare
+            volume.await_healed()
+            volume.await_clients()
+            test.equal(os.pread(idle.fileno(), 6, 0), b"newold", "what another client reads")
+    second.umount()
     volume.stop()
 
 
@@ -594,6 +623,7 @@ CASES = (two_new_disks_do_not_outvote_the_old_one, a_backup_is_noticed_without_a
          a_second_reset_waits_until_the_rest_is_current,
          a_brick_that_clients_have_emptied_can_be_accepted,
          a_deleted_file_is_not_read_from_a_brick_that_missed_a_write,
+         a_deleted_file_is_healed_while_it_is_open,
          a_reset_does_not_discard_the_only_current_copy, a_set_shrinks_only_to_current_bricks,
          a_copy_of_the_only_current_brick_waits_for_a_decision,
          a_brick_that_holds_the_quorum_is_not_replaced,

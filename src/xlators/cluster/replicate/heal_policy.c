@@ -94,6 +94,7 @@ static void conflict_add(struct heal *heal, unsigned brick, json_t *file)
 
 const struct heal_ops replicate_heal_ops = {
     .job_bytes = sizeof(struct replica_heal),
+    .heals_nameless = true,
     .job_init = heal_settings_init,
     .request_marks = request_marks,
     .read_marks = heal_marks_read,

@@ -2,6 +2,7 @@
 /* Operations that change nothing: reads from one up-to-date brick, and opens on all. */
 #include <fcntl.h>
 
+#include "fop/cluster_keys.h"
 #include "graph/bypass.h"
 #include "xlators/cluster/replicate/operations.h"
 
@@ -84,7 +85,7 @@ static int truncate_opened(struct replicate *rep, struct call *call, const struc
                                &(struct truncate_args){ .inode = in->inode }, &out);
 
     truncate_reply_fini(&out);
-    if (!error_is_absent(ret) || !dict_get(in->xdata, "mortar.again"))
+    if (!error_is_absent(ret) || !dict_get(in->xdata, OPEN_AGAIN_KEY))
         return ret;
 
     /* The file has no name any more, so only its descriptor leads to it. */

@@ -6,6 +6,7 @@
 
 #include "core/env.h"
 #include "fop/cache_lease.h"
+#include "fop/cluster_keys.h"
 
 enum {
     TRIES_MAX = 100,
@@ -275,7 +276,7 @@ int replaced_open_unlinked(struct request *req, uint32_t flags, struct fd **ret_
         return -ESTALE;
     AUTO(fd) fd = fd_new(holder->inode, flags, req->call.pid);
     AUTO(dict) xdata = dict_new();
-    if (!fd || !xdata || dict_set_int(xdata, "mortar.again", 1) < 0)
+    if (!fd || !xdata || dict_set_int(xdata, OPEN_AGAIN_KEY, 1) < 0)
         return -ENOMEM;
     struct open_args args = { .inode = fd->inode, .fd = fd, .flags = flags, .xdata = xdata };
     struct open_reply out = {};

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/cluster_keys.h"
 #include "xlators/protocol/client/remote.h"
 
-#define AGAIN_KEY "mortar.again" /* to our bricks: it may have lost its name meanwhile */
 enum {
     REOPENS_AT_ONCE = 32,
     OFFERED_MAX = 64 * 1024 * 8, /* numbers from here on do not fit into a handshake */
@@ -150,7 +150,7 @@ static int rfd_open_as(struct remote *remote, struct remote_fd *rfd, struct call
     } else if (inode) {
         AUTO(dict) xdata = dict_new();
         const struct open_args in = { .inode = inode, .flags = rfd->flags, .xdata = xdata };
-        if (!xdata || dict_set_int(xdata, AGAIN_KEY, 1) < 0)
+        if (!xdata || dict_set_int(xdata, OPEN_AGAIN_KEY, 1) < 0)
             return -ENOMEM;
         struct open_reply out = { 0 };
         ret = remote_insist(remote, &call, FOP_OPEN, &in, NULL, generation, &out);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "fop/cluster_keys.h"
 #include "fop/write_flags.h"
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/handle.h"
@@ -338,7 +339,7 @@ void io_end(struct io *io)
  * ones are known by the call's pid. */
 static bool is_again(const struct call *call, const struct dict *xdata)
 {
-    return !call->client || dict_get(xdata, "mortar.again") ||
+    return !call->client || dict_get(xdata, OPEN_AGAIN_KEY) ||
            (!call->client->session && call->pid == 0);
 }
 
