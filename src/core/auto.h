@@ -72,8 +72,15 @@ void hold_end(pthread_mutex_t **mutex) nowait;
 #define container_of(ptr, type, member)                                                            \
     ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
 #define add_overflows(a, b, sum) __builtin_add_overflow(a, b, sum)
-#define MIN(a, b) ((a) < (b) ? (a) : (b))
-#define MAX(a, b) ((a) > (b) ? (a) : (b))
+/* Each argument is evaluated once, so these are no constant expressions. */
+#define MIN(a, b) CHOOSE(a, <, b, __COUNTER__)
+#define MAX(a, b) CHOOSE(a, >, b, __COUNTER__)
+#define CHOOSE(a, op, b, id) CHOOSE_AS(a, op, b, HOLD_CAT(left_, id), HOLD_CAT(right_, id))
+#define CHOOSE_AS(a, op, b, left, right)                                                           \
+    __extension__({                                                                                \
+        const __typeof__(1 ? (a) : (b)) left = (a), right = (b);                                   \
+        left op right ? left : right;                                                              \
+    })
 
 /* Relaxed counters: a reader may lag, nothing is lost. */
 static inline void count_add(_Atomic uint64_t *counter, uint64_t n)

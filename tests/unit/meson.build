@@ -15,8 +15,8 @@ fake_store = declare_dependency(link_with: static_library('fake-store', 'mgmt' /
 unit_tests = {
     'api': [['layout', 'place', 'runtime'], [api_parts, fop, core]],
     'cli': [['names'], [cli_names]],
-    'core': [['fiber', 'sync', 'env', 'sim', 'buf', 'dict', 'log', 'option', 'poll', 'uuid'],
-             [core]],
+    'core': [['auto', 'fiber', 'sync', 'env', 'sim', 'buf', 'dict', 'log', 'option', 'poll',
+              'uuid'], [core]],
     'debug': [['delay-gen', 'error-gen', 'io-stats', 'sink', 'trace'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
     'disperse': [['code'], [xlators]],
