@@ -11,6 +11,7 @@
 
 #include "core/env.h"
 #include "graph/set_id.h"
+#include "xlators/mount/fuse/caller_syscall.h"
 #include "xlators/mount/fuse/coherence.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/page_cache.h"
@@ -464,10 +465,21 @@ static int setattr_answer(struct request *req)
     return ret < 0 ? ret : attr_reply(req, &stat);
 }
 
+/* The kernel's own truncation after a failed write (write_failed). It ignores the result. */
+static bool is_rollback(const struct request *req)
+{
+    const struct fuse_setattr_in *in = request_in(req);
+
+    return (in->valid & FATTR_SIZE) && (in->valid & FATTR_FH) &&
+           atomic_exchange(&handle_of(in->fh)->has_failed, false) && caller_is_writing(req);
+}
+
 int setattr_run(struct request *req)
 {
     const struct fuse_setattr_in *in = request_in(req);
 
+    if (is_rollback(req))
+        return -EBUSY;
     return in->valid & FATTR_SIZE ? short_read_exclude(req, setattr_answer) : setattr_answer(req);
 }
 

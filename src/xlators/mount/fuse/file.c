@@ -390,6 +390,20 @@ static bool may_leave_old_pages(const struct request *req)
            !handle->inode_state->backing_id;
 }
 
+/* When a direct write has failed at the end of the file, Linux truncates the file to the size it
+ * knows: others may have written beyond. It is told the size in case is_rollback cannot tell. */
+static void write_failed(struct request *req, struct handle *handle)
+{
+    const struct fuse_write_in *in = request_in(req);
+
+    if (!is_direct(req) && ((in->write_flags & FUSE_WRITE_CACHE) || !(in->flags & O_DIRECT))) {
+        page_cache_note_failed_write(req->fuse, handle);
+        return;
+    }
+    handle->has_failed = true;
+    kernel_tell_size(req, handle->fd);
+}
+
 int write_run(struct request *req)
 {
     const struct fuse_write_in *in = request_in(req);
@@ -403,12 +417,8 @@ int write_run(struct request *req)
     int ret = write_do(req, handle);
     handle->changes++;
     watch_note_write(handle, ret > 0 ? in->offset + (uint64_t)ret : 0);
-    /* When an asynchronous write has failed at the end of the file, Linux truncates the file to the
-     * size it knows: others may have written beyond. */
-    if (ret < (int)in->size && is_direct(req))
-        kernel_tell_size(req, handle->fd);
-    if (ret < (int)in->size && !is_direct(req))
-        page_cache_note_failed_write(req->fuse, handle);
+    if (ret < (int)in->size)
+        write_failed(req, handle);
     if (ret > 0 && may_leave_old_pages(req))
         kernel_forget_range(req->fuse, handle->fd->inode, in->offset, (uint64_t)ret);
     struct fuse_write_out out = { .size = (uint32_t)ret };

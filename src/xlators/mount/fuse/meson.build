@@ -2,6 +2,7 @@
 xlator_sources += files(
     'alias.c',
     'attr.c',
+    'caller_syscall.c',
     'coherence.c',
     'device.c',
     'dir.c',
