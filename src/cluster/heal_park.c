@@ -11,8 +11,7 @@
 bool heal_name_is_private(const struct heal *dir, const char *name)
 {
     return gfid_is_root(&dir->inode->gfid) &&
-           (strcmp(name, ".glusterfs") == 0 ||
-            strncmp(name, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0);
+           (strcmp(name, ".glusterfs") == 0 || is_parking_name(name));
 }
 
 static gfid_t parking_gfid(const struct heal *heal)

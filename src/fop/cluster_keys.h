@@ -2,6 +2,10 @@
 /* xdata keys that cluster translators send to bricks. GlusterFS bricks ignore "mortar." keys. */
 #pragma once
 
+#include <string.h>
+
+#include "core/uuid.h"
+
 /* The xattrs with which replicas blame each other, and the one that blames nobody. */
 #define MARKS_PREFIX "trusted.afr."
 #define MARKS_DIRTY_XATTR MARKS_PREFIX "dirty"
@@ -49,6 +53,15 @@ enum {
 
 /* The directory in a brick's root in which self-heal parks inodes, followed by the volume's id. */
 #define PARKING_PREFIX ".glusterfs-anonymous-inode"
+
+/* Replica sets reserve the whole prefix. On other volumes it can begin a user's name. */
+static inline bool is_parking_name(const char *name)
+{
+    gfid_t volume;
+
+    return strncmp(name, PARKING_PREFIX "-", sizeof(PARKING_PREFIX)) == 0 &&
+           gfid_parse(name + sizeof(PARKING_PREFIX), &volume) == 0;
+}
 
 /* Virtual xattrs that concern one replica set. For a directory, every set must be asked. */
 #define SPLIT_BRAIN_PREFIX "replica.split-brain-"

@@ -30,7 +30,7 @@ bool tree_is_private(const gfid_t *parent, const char *name)
     if (!gfid_is_root(parent))
         return gfid_is(parent, SHARD_DIR_GFID) || gfid_is(parent, SHARD_MARKERS_GFID);
     return strcmp(name, SHARD_DIR_NAME) == 0 || strcmp(name, ".glusterfs") == 0 ||
-           strncmp(name, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0;
+           is_parking_name(name);
 }
 
 bool tree_is_hidden(const gfid_t *parent, const char *name, const gfid_t *gfid)
@@ -146,7 +146,7 @@ static int is_parked(struct graph *graph, const gfid_t *parent, const char *name
         ret = names_gather(graph, parent, &names);
     return ret
                ?: names.count > 0 && gfid_is_root(&names.list[0].parent) &&
-                      strncmp(names.list[0].name, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0;
+                      is_parking_name(names.list[0].name);
 }
 
 /* --- lookups ---------------------------------------------------------------------------------- */

@@ -279,8 +279,7 @@ static int directory_read(struct posix *posix, const char *handle, struct census
         !directory_exists(posix, &record->gfid, &object))
         return 0;
     record->type = S_IFDIR;
-    if (gfid_is_root(&parent) && (strcmp(name, SHARD_DIR_NAME) == 0 ||
-                                  strncmp(name, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0))
+    if (gfid_is_root(&parent) && (strcmp(name, SHARD_DIR_NAME) == 0 || is_parking_name(name)))
         return 0;
     return directory_blames_read(&object, record) ?: name_add(record, &parent, name);
 }

@@ -239,8 +239,7 @@ static bool is_hidden(const struct reading *reading, const struct dirent64 *entr
         return false;
     /* Self-heal's directory stays when a volume ceases to be replicated. */
     return strcmp(entry->d_name, HANDLE_DIR) == 0 ||
-           (reading->call->pid != PID_SELF_HEAL &&
-            strncmp(entry->d_name, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0);
+           (reading->call->pid != PID_SELF_HEAL && is_parking_name(entry->d_name));
 }
 
 /* About what the entry will take on the wire. */
