@@ -10,6 +10,8 @@
 #include "journal/client.h"
 #include "rpc/json_fields.h"
 
+#define UNSUPERVISED_NS (3 * NS_PER_S) /* enough for a restart of glusterd */
+
 enum {
     REFRESH_MS = 1000
 };
@@ -20,7 +22,8 @@ struct worker {
     int signals;
     bool is_open;
     struct fmutex refreshing;
-    struct map runners; /* by the session's name */
+    uint64_t answered_ns; /* when glusterd last listed the sessions */
+    struct map runners;   /* by the session's name */
 };
 
 static void runner_renew(struct worker *worker, const char *name, json_t *session)
@@ -36,7 +39,7 @@ static void runner_renew(struct worker *worker, const char *name, json_t *sessio
         runner_set_checkpoint(runner, field_number(session, "checkpoint"));
 }
 
-/* While glusterd is down, the sessions go on as they were. */
+/* While glusterd is down the pool may stop a session, so all are left to the other servers. */
 static void refresh(struct worker *worker)
 {
     FLOCK(&worker->refreshing);
@@ -45,7 +48,9 @@ static void refresh(struct worker *worker)
                                                 worker->client.volume));
     json_t *sessions = json_object_get(reply, "sessions");
 
-    if (!sessions || !worker->is_open)
+    if (sessions)
+        worker->answered_ns = env_now_ns();
+    if (!worker->is_open || (!sessions && env_now_ns() < worker->answered_ns + UNSUPERVISED_NS))
         return;
     for (struct runner *runner = map_next(&worker->runners, NULL), *next; runner; runner = next) {
         const json_t *session = json_object_get(sessions, map_key(&worker->runners, runner));

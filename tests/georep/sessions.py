@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Geo-replication between two pools, over a real sshd."""
+import concurrent.futures
 import contextlib
 import errno
 import glob
@@ -502,6 +503,34 @@ def reserved_names_are_listed(test, clinic):
     pair.end()
 
 
+def a_name_like_that_of_heal_is_copied(test, clinic):
+    pair = Pair(clinic, "pk")
+    name = ".glusterfs-anonymous-inode-notes"
+    harness.write_text(f"{pair.near}/{name}", "x")
+    pair.session.start()
+    pair.check("the sites")
+    test.check(name in os.listdir(pair.far), "it is listed on the secondary")
+    pair.end()
+
+
+def a_sparse_file_is_truncated_while_it_is_copied(test, clinic):
+    def rewrite(fd):
+        for _ in range(test.number(300, 3000)):
+            os.ftruncate(fd, 0)
+            for number in range(20, 0, -1):
+                os.pwrite(fd, b"x" * 4096, number << 18)
+            time.sleep(test.random.random() / 250)
+        os.close(fd)
+
+    pair = Pair(clinic, "sp")
+    pair.session.start()
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        list(threads.map(rewrite, [os.open(f"{pair.near}/sparse{number}", os.O_CREAT | os.O_RDWR)
+                                   for number in range(4)]))
+    pair.check("afterwards")
+    pair.end()
+
+
 def a_short_mark_is_read(test, clinic):
     pair = Pair(clinic, "i")
     pair.session.start()
@@ -837,15 +866,41 @@ def a_long_lag_is_reported(_test, clinic):
     pair.end()
 
 
-def another_server_takes_over(test, clinic):
-    pair = Pair(clinic, "t", ("replica 3", "replica 3"))
-    pair.session.start()
-    pair.check("at first")
+def turn_from_active_server(test, clinic, pair):
+    """Returns that server. The session's commands then run on another."""
     rows = [row.split() for row in pair.session.command("status").splitlines()[3:]]
     test.equal(sorted(row[6] for row in rows), ["Active", "Passive", "Passive"], "one works")
     active = next(server for server in clinic.pool.servers for row in rows
                   if row[0] == server.name and row[6] == "Active")
     pair.session.server = next(server for server in clinic.pool.servers if server is not active)
+    return active
+
+
+def a_stop_holds_for_a_server_without_glusterd(test, clinic):
+    pair = Pair(clinic, "sg", ("replica 3", "distribute 1"))
+    harness.write_text(pair.near + "/kept", "x")
+    pair.session.start()
+    pair.check("at first")
+    active = turn_from_active_server(test, clinic, pair)
+    active.glusterd.stop()
+    result = pair.session.attempt("stop")
+    test.check(result.status == 0 and f"{active.name} was not reached" in result.text, result.text)
+    test.require(clinics.await_true(lambda: not pair.site.server.pids("agent")), "the agent ends")
+    os.unlink(pair.near + "/kept")
+    active.start()
+    clinic.await_report(lambda report: all(one["state"] == "up" for one in report["servers"]),
+                        "the server is back")
+    test.check(os.path.exists(pair.far + "/kept"), "the secondary keeps the file")
+    pair.session.command("start")
+    pair.check("after a start")
+    pair.end()
+
+
+def another_server_takes_over(test, clinic):
+    pair = Pair(clinic, "t", ("replica 3", "replica 3"))
+    pair.session.start()
+    pair.check("at first")
+    active = turn_from_active_server(test, clinic, pair)
     pair.change()
     active.kill()
     pair.change()
@@ -875,7 +930,9 @@ def story(test):
                       a_secondary_gets_lost_files_again, lost_files_stay_until_released,
                       new_directories_leave_nothing_to_heal,
                       another_host_of_the_secondary_serves, either_side_may_be_dispersed,
-                      another_server_takes_over])
+                      a_name_like_that_of_heal_is_copied,
+                      a_sparse_file_is_truncated_while_it_is_copied,
+                      a_stop_holds_for_a_server_without_glusterd, another_server_takes_over])
 
 
 if __name__ == "__main__":

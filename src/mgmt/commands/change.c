@@ -206,7 +206,7 @@ static bool concerns_started_volume(const struct change *change)
     return false;
 }
 
-void change_note_unreached(const struct change *change, const char *kept, json_t *answer)
+void change_note_unreached(const struct change *change, const char *effect, json_t *answer)
 {
     for (size_t i = 0; i < json_array_size(change->settled); i++) {
         const json_t *reply = json_array_get(change->settled, i);
@@ -214,9 +214,9 @@ void change_note_unreached(const struct change *change, const char *kept, json_t
         if (command_truth(reply, "unreachable") && concerns_started_volume(change))
             json_object_set_new(
                 answer, "notes",
-                json_sprintf("%s%sWarning: %s was not reached. Bricks and NFS servers that still "
-                             "run there keep %s until its glusterd is connected again.",
-                             notes, *notes ? "\n" : "", command_text(reply, "host", ""), kept));
+                json_sprintf("%s%sWarning: %s was not reached. %s until its glusterd is connected "
+                             "again.",
+                             notes, *notes ? "\n" : "", command_text(reply, "host", ""), effect));
     }
 }
 

@@ -62,8 +62,9 @@ must_check int refuse(struct change *change, const char *format, ...) printf_lik
 must_check int refuse_unknown_volume(struct change *change) nowait;
 /* What change_run came to, as an answer; scripts hear of a success. */
 json_t *change_answer(struct change *change, int ret);
-/* Adds a note to a successful answer for each server that has not got the change. `kept` names what
- * its processes keep meanwhile. */
-void change_note_unreached(const struct change *change, const char *kept, json_t *answer) nowait;
+/* Adds a note to a successful answer for each server that has not got the change. `effect` is a
+ * clause that says what happens there meanwhile. */
+void change_note_unreached(const struct change *change, const char *effect, json_t *answer) nowait;
+#define SERVICES_KEEP "Bricks and NFS servers that still run there keep "
 /* The options that every volume has (options.c). */
 must_check int volume_set_always(struct volume *volume) nowait;

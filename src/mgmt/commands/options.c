@@ -226,7 +226,7 @@ static int set_prepare(struct change *change)
 }
 
 enum { SERVICES_WAIT_S = 10 };
-#define OLD_OPTIONS "the old options and access rules"
+#define OLD_OPTIONS SERVICES_KEEP "the old options and access rules"
 
 json_t *volume_set(const json_t *request, void *arg)
 {

@@ -267,7 +267,8 @@ json_t *peer_detach(const json_t *request, void *arg)
                      host);
     json_t *reply = change_answer(&detaching.change, ret);
     if (ret == 0)
-        change_note_unreached(&detaching.change, "accepting the detached server", reply);
+        change_note_unreached(&detaching.change, SERVICES_KEEP "accepting the detached server",
+                              reply);
     change_fini(&detaching.change);
     return reply;
 }

@@ -321,6 +321,10 @@ static json_t *errand_run(struct errand *errand)
     json_t *answer = change_answer(change, ret);
     if (ret == 0 && errand->note)
         field_put(answer, "notes", TAKE(errand->note));
+    if (ret == 0 && !is_verb(change, "create") && !is_verb(change, "start") &&
+        !is_verb(change, "resume"))
+        change_note_unreached(change, "If it is only cut off, it may run the session as before",
+                              answer);
     return answer;
 }
 
