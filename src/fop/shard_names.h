@@ -8,6 +8,7 @@
 #define SHARD_DIR_GFID "be318638-e8a0-4c6d-977d-7a937aa84806"
 #define SHARD_MARKERS_NAME ".remove_me"
 #define SHARD_MARKERS_GFID "77dd5a45-dbf5-4592-b31b-b440382302e9"
+#define SHARD_BLOCK_SIZE_KEY "trusted.glusterfs.shard.block-size"
 #define SHARD_FILE_SIZE_KEY "trusted.glusterfs.shard.file-size"
 /* In the xdata of a MKNOD: its gfid may have belonged to a file before. */
 #define SHARD_REUSES_GFID_KEY "mortar.reuses-gfid"

@@ -15,6 +15,7 @@ struct client {
     _Atomic bool is_away;       /* it is between two connections: nobody hears an answer */
     bool trusted;               /* authenticated with the volume's own user name */
     bool has_version;           /* it has named its release, as Mortar does since 0.3 */
+    uint64_t glusterfs_process; /* the same in all graphs of a GlusterFS client; else 0 */
     struct slots slots;         /* ended by xlator_type.client_free */
     LIST_ENTRY(client) link;    /* among the process's */
     char address[64];           /* peer, for dumps */

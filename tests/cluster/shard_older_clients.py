@@ -257,16 +257,17 @@ def an_earlier_release_cannot_sync_data_that_a_truncate_will_remove(test, clinic
 
 
 def two_truncates_leave_no_negative_size(test, clinic):
-    """GlusterFS subtracts the size that it has cached."""
+    """GlusterFS subtracts the size that it has cached. The first truncate is made on the brick,
+    which would refuse it while the file is open."""
     bricks = clinic.create("v", "distribute 1", SHARDED).bricks
-    older, ours = clinic.pool.mount("v", "genuine"), clinic.pool.mount("v")
+    older = clinic.pool.mount("v", "genuine")
     with open(older.dir + "/file", "wb", buffering=0) as file:
         file.write(b"o" * PAGE)
-        os.truncate(ours.dir + "/file", 0)
+        os.setxattr(bricks[0].dir + "/file", SIZE_XATTR, bytes(32))
         file.truncate(0)
     test.equal(os.getxattr(bricks[0].dir + "/file", SIZE_XATTR)[:8], bytes(8), "the stored size")
     check_contents(test, clinic, b"")
-    clinic.delete("v", older, ours)
+    clinic.delete("v", older)
 
 
 def no_task_starts_while_glusterfs_uses_a_sharded_volume(test, clinic):

@@ -11,7 +11,6 @@
 #include "graph/fanout.h"
 
 #define SHARD_XATTR_PREFIX "trusted.glusterfs.shard."
-#define SHARD_BLOCK_SIZE_KEY SHARD_XATTR_PREFIX "block-size"
 #define SHARD_CHECK_NS NS_PER_S /* how long a writer trusts the base file's state */
 
 enum {

@@ -13,6 +13,7 @@
 #include "xlators/protocol/server/session.h"
 
 #define CONNECTION_COUNT "-RECON_NO:-" /* ends the client's id */
+#define GRAPH_NUMBER "-GRAPH_ID:"      /* ends the part of it that names the process */
 
 static struct server *server_of(const struct session *session)
 {
@@ -21,13 +22,19 @@ static struct server *server_of(const struct session *session)
 
 /* --- what the brick remembers --- */
 
+static uint64_t hash_up_to(const char *uid, const char *end)
+{
+    return XXH3_64bits(uid, end ? (size_t)(end - uid) : strlen(uid)) ?: 1;
+}
+
 int placement_join(struct session *session)
 {
     const char *uid = session->client->uid, *count = strstr(uid, CONNECTION_COUNT);
-    const uint64_t id = XXH3_64bits(uid, count ? (size_t)(count - uid) : strlen(uid));
+    const uint64_t id = hash_up_to(uid, count);
     struct server *server = server_of(session);
 
     assert(!session->client->session && !session->placement);
+    session->client->glusterfs_process = hash_up_to(uid, strstr(uid, GRAPH_NUMBER) ?: count);
     session->placement = calloc(1, sizeof(*session->placement));
     if (!session->placement)
         return -ENOMEM;

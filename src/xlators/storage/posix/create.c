@@ -25,6 +25,7 @@
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration.h"
 #include "xlators/storage/posix/seal.h"
+#include "xlators/storage/posix/size_guard.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
 
@@ -645,6 +646,8 @@ int brick_create(struct xlator *xl, struct call *call, const struct create_args 
                  struct create_reply *out)
 {
     int ret = create_hopped(xl->state, call, in, out);
+    if (ret >= 0)
+        size_guard_open(xl->state, call, in->fd);
     if (ret < 0 || !(in->flags & O_TRUNC) || out->stat.size == 0)
         return ret;
     return truncate_existing(xl, call, in, out);

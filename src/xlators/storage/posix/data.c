@@ -18,6 +18,7 @@
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration.h"
 #include "xlators/storage/posix/quarantine.h"
+#include "xlators/storage/posix/size_guard.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/writeback.h"
 #include "xlators/storage/posix/xattr.h"
@@ -280,7 +281,8 @@ static int write_and_stat(struct posix *posix, struct call *call, const struct i
 {
     int ret = appends_sound(posix);
     if (ret == 0)
-        ret = stat_before(posix, io, &out->prestat);
+        ret = stat_before(posix, io, &out->prestat)
+                  ?: size_guard_check_append(posix, io, in, out->prestat.size);
     if (ret < 0)
         return ret;
     ssize_t bytes = write_bytes(posix, io, in);
@@ -492,6 +494,8 @@ int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *i
                   ?: io_begin(posix, in->fd, 0, &io);
     if (ret < 0)
         return ret;
+    if (io.file && io.file->was_refused && !posix_is_internal(in->xdata))
+        return -ETXTBSY;
     ret = stat_before(posix, &io, &out->prestat); /* also notices leased writes */
     if (!in->datasync)
         store_times(posix, io.node);
@@ -585,6 +589,15 @@ static int space_change(struct space *space)
     return ret;
 }
 
+/* GlusterFS's client cuts the blocks of a sharded file before it changes the size. */
+static int check_cut(struct posix *posix, const struct call *call, struct inode *inode,
+                     uint64_t size)
+{
+    return inode && size_guard_applies_to(call)
+               ? size_guard_check(posix, call, inode, SIZE_SET, size)
+               : 0;
+}
+
 int brick_ftruncate(struct xlator *xl, struct call *call, const struct ftruncate_args *in,
                     struct ftruncate_reply *out)
 {
@@ -593,7 +606,7 @@ int brick_ftruncate(struct xlator *xl, struct call *call, const struct ftruncate
         .offset = in->offset, .times = TIMES_CTIME | TIMES_MTIME,
         .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
     };
-    return space_change(&space);
+    return check_cut(xl->state, call, in->fd->inode, in->offset) ?: space_change(&space);
 }
 
 int brick_fallocate(struct xlator *xl, struct call *call, const struct fallocate_args *in,
@@ -665,6 +678,9 @@ int brick_truncate(struct xlator *xl, struct call *call, const struct truncate_a
     struct node *node = node_get(posix, in->inode);
     if (!node)
         return -ENOMEM;
+    int ret = check_cut(posix, call, in->inode, in->offset);
+    if (ret < 0)
+        return ret;
     CHANGES(node);
     return truncate_hopped(posix, call, in, out);
 }

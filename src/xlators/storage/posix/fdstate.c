@@ -10,6 +10,7 @@
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/size_guard.h"
 #include "xlators/storage/posix/unlinked.h"
 
 enum { CLOSING_MAX = 64 }; /* more have to be waited for */
@@ -110,6 +111,7 @@ void open_file_release(struct posix *posix, struct fd *fd, struct open_file *fil
     (void)fd;
     struct node *node = file->node;
 
+    size_guard_close(file);
     if (posix->xl->graph->is_stopping || posix->is_leaving)
         node->is_awaited = true; /* its client will open it again from the next process */
     else
@@ -375,6 +377,7 @@ static int open_work(struct posix *posix, struct call *call, const struct open_a
     mdata_touch(posix, node, call, in->xdata,
                 in->flags & O_TRUNC ? TIMES_CTIME | TIMES_MTIME : 0);
     node_keep(posix, node);
+    size_guard_open(posix, call, in->fd);
     return 0;
 }
 POSIX_HOPPED(open)

@@ -22,6 +22,10 @@ struct open_file {
     struct node *node;         /* of the fd's inode, which the fd holds */
     struct posix *posix;
     struct listing *listing;   /* directories */
+
+    uint64_t glusterfs_process; /* size_guard.c: not 0 while it is in node->glusterfs_writers */
+    LIST_ENTRY(open_file) writer_link;
+    _Atomic bool was_refused;
 };
 
 struct io {

@@ -38,6 +38,7 @@ xlator_sources += files(
     'quarantine_keep.c',
     'seal.c',
     'simple.c',
+    'size_guard.c',
     'standing.c',
     'sync_all.c',
     'unlinked.c',

@@ -55,6 +55,7 @@ struct node {
     bool last_valid;
     struct iatt last;               /* as the latest write or read of this inode left it */
     uint64_t last_turn;             /* fiber_turn() then */
+    LIST_HEAD(, open_file) glusterfs_writers; /* size_guard.c */
 
     bool is_kept, is_listed;        /* in posix->kept, posix->dirty: under posix->mutex */
     TAILQ_ENTRY(node) kept_link, dirty_link;

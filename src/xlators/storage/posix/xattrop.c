@@ -11,6 +11,7 @@
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/size_guard.h"
 #include "xlators/storage/posix/writeback.h"
 #include "xlators/storage/posix/xattr.h"
 #include "xlators/storage/posix/xattr_room.h"
@@ -220,6 +221,23 @@ static int operate_and_reply(struct operation *operation, struct dict **ret_dict
     return dict_set(*ret_xdata, "dht-get-iatt-in-xattr", DICT_IATT, wire, sizeof(wire));
 }
 
+static int guard_size(struct posix *posix, const struct call *call, struct inode *inode,
+                      enum xattrop_type type, const struct dict *dict)
+{
+    const struct dict_value *words = dict_get(dict, SHARD_FILE_SIZE_KEY);
+    uint64_t value;
+
+    if (!inode || !words || !words->data || words->bytes < sizeof(value))
+        return 0;
+    memcpy(&value, words->data, sizeof(value));
+    if (type == ADD_ARRAY64)
+        return size_guard_check(posix, call, inode, SIZE_ADD, be64toh(value));
+    if (type == GET_AND_SET || type == RAISE_AND_ADD)
+        return size_guard_check(posix, call, inode, type == GET_AND_SET ? SIZE_SET : SIZE_RAISE,
+                                be64toh(value));
+    return 0;
+}
+
 static int xattrop_work(struct posix *posix, struct call *call, const struct xattrop_args *in,
                         struct xattrop_reply *out)
 {
@@ -234,7 +252,14 @@ static int xattrop_work(struct posix *posix, struct call *call, const struct xat
     };
     return operate_and_reply(&operation, &out->dict, &out->xdata, &out->poststat);
 }
-POSIX_HOP(xattrop)
+POSIX_HOPPED(xattrop)
+
+int brick_xattrop(struct xlator *xl, struct call *call, const struct xattrop_args *in,
+                  struct xattrop_reply *out)
+{
+    return guard_size(xl->state, call, in->inode, in->op, in->dict)
+               ?: xattrop_hopped(xl->state, call, in, out);
+}
 
 static int fxattrop_work(struct posix *posix, struct call *call, const struct fxattrop_args *in,
                          struct fxattrop_reply *out)
@@ -251,4 +276,14 @@ static int fxattrop_work(struct posix *posix, struct call *call, const struct fx
     };
     return operate_and_reply(&operation, &out->dict, &out->xdata, &out->poststat);
 }
-POSIX_HOP(fxattrop)
+POSIX_HOPPED(fxattrop)
+
+int brick_fxattrop(struct xlator *xl, struct call *call, const struct fxattrop_args *in,
+                   struct fxattrop_reply *out)
+{
+    const int ret = guard_size(xl->state, call, in->fd->inode, in->op, in->dict);
+
+    if (ret < 0)
+        size_guard_note_refused(xl->state, in->fd);
+    return ret ?: fxattrop_hopped(xl->state, call, in, out);
+}
