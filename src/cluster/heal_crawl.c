@@ -6,6 +6,7 @@
 
 #include "cluster/heal_daemon.h"
 #include "core/env.h"
+#include "fop/cluster_keys.h"
 #include "graph/gate.h"
 
 enum {
@@ -118,6 +119,16 @@ static int index_entry_prune(const struct walk *walk, struct heal *heal, const c
                  : -ENOMEM;
 }
 
+static bool has_nameless_copy(struct heal *heal, unsigned brick)
+{
+    AUTO(dict) xdata = dict_new();
+
+    return (heal->mortar & BRICK_BIT(brick)) && xdata &&
+           dict_set_int(xdata, UNLINKED_KEY, 1) == 0 &&
+           heal_send(heal, BRICK_BIT(brick), FOP_LOOKUP, lookup, .inode = heal->inode, .name = "",
+                     .xdata = xdata) == 0;
+}
+
 static int index_entry_visit(struct walk *walk, const char *name)
 {
     const struct crawl *crawl = walk->crawl;
@@ -132,8 +143,13 @@ static int index_entry_visit(struct walk *walk, const char *name)
     if (crawl->expects_busy && is_busy_here(crawl, heal))
         return 0;
     ret = heal_inspect(heal, NULL);
-    if (ret == 0 && !heal->present && !crawl->only && heal->healer->ops->heals_nameless)
-        ret = heal_inspect_nameless(heal);
+    if (ret == 0 && !(heal->present & BRICK_BIT(crawl->brick)) && !crawl->only &&
+        heal->healer->ops->heals_nameless) {
+        if (!heal->present)
+            ret = heal_inspect_nameless(heal);
+        else if (has_nameless_copy(heal, crawl->brick))
+            return 0; /* it stays in the index until the other bricks have lost the name too */
+    }
     if (ret == 0 &&
         (!(heal->present & BRICK_BIT(crawl->brick)) || !heal->healer->ops->is_needed(heal))) {
         if (crawl->prunes)

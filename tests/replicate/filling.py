@@ -493,23 +493,28 @@ def a_deleted_file_is_not_read_from_a_brick_that_missed_a_write(test, pool):
 
 
 def a_deleted_file_is_healed_while_it_is_open(test, pool):
-    volume = volume_with(pool, "nameless", {}, "replica 2")
+    """Half of the files are deleted during the outage, so that brick still has their names."""
+    names = [f"file{number}" for number in range(8)]
+    volume = volume_with(pool, "nameless", dict.fromkeys(names, b"old" * 100000), "replica 2")
     second = pool.mount("nameless")
-    with open(volume.dir + "/file", "w+b", buffering=0) as file:
-        file.write(b"old" * 100000)
-        os.fsync(file.fileno())
-        with open(second.dir + "/file", "rb", buffering=0) as idle:
-            os.unlink(file.name)
-            with volume.outage(0):
-                os.pwrite(file.fileno(), b"new", 0)
-                os.fsync(file.fileno())
-            volume.await_healed()
-            spare, = pool.new_bricks(1)
-            volume.command("replace-brick", volume.bricks[1].name, spare.name, "commit", "force")
-            volume.bricks[1] = spare
-            volume.await_healed()
-            volume.await_clients()
-            test.equal(os.pread(idle.fileno(), 6, 0), b"newold", "what another client reads")
+    writers = [os.open(f"{volume.dir}/a/b/{name}", os.O_RDWR) for name in names]
+    readers = [os.open(f"{second.dir}/a/b/{name}", os.O_RDONLY) for name in names]
+    for name in names[:4]:
+        os.unlink(f"{volume.dir}/a/b/{name}")
+    with volume.outage(0):
+        store(volume.dir, {})
+        for fd in writers:
+            os.pwrite(fd, b"new", 0)
+            os.fsync(fd)
+    volume.await_healed()
+    spare, = pool.new_bricks(1)
+    volume.command("replace-brick", volume.bricks[1].name, spare.name, "commit", "force")
+    volume.bricks[1] = spare
+    volume.await_healed()
+    volume.await_clients()
+    test.equal([os.pread(fd, 6, 0) for fd in readers], [b"newold"] * 8, "what another client reads")
+    for fd in writers + readers:
+        os.close(fd)
     second.umount()
     volume.stop()
 
