@@ -38,10 +38,9 @@ void size_guard_open(struct posix *posix, const struct call *call, struct fd *fd
 {
     struct open_file *file = size_guard_applies_to(call) ? file_of(posix, fd) : NULL;
 
-    if (!file || (file->flags & O_ACCMODE) == O_RDONLY)
+    if (!file || file->glusterfs_process || (file->flags & O_ACCMODE) == O_RDONLY)
         return;
     HOLD(&file->node->mutex);
-    assert(!file->glusterfs_process);
     file->glusterfs_process = process_of(call);
     LIST_INSERT_HEAD(&file->node->glusterfs_writers, file, writer_link);
 }
@@ -51,6 +50,7 @@ void size_guard_close(struct open_file *file)
     if (!file->glusterfs_process)
         return;
     HOLD(&file->node->mutex);
+    assert(!LIST_EMPTY(&file->node->glusterfs_writers));
     LIST_REMOVE(file, writer_link);
 }
 
