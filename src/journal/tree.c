@@ -9,7 +9,6 @@
 #include "fop/shard_names.h"
 #include "graph/gate.h"
 
-#define BLOCK_SIZE_XATTR "trusted.glusterfs.shard.block-size"
 
 enum {
     LISTING_BYTES = 128 << 10,
@@ -457,7 +456,7 @@ int tree_block_size(struct graph *graph, const gfid_t *file, uint64_t *ret_bytes
     const struct lookup_args in = { .inode = inode, .name = "" };
     struct lookup_reply out = { 0 };
     int ret = inode ? tree_call(graph, FOP_LOOKUP, &in, &out) : -ENOMEM;
-    const struct dict_value *value = dict_get(out.xdata, BLOCK_SIZE_XATTR);
+    const struct dict_value *value = dict_get(out.xdata, SHARD_BLOCK_SIZE_KEY);
 
     *ret_bytes = 0;
     if (value && value->data && value->bytes == sizeof(*ret_bytes))

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "fop/rename_flags.h"
+#include "fop/shard_names.h"
 #include "xlators/storage/posix/claim.h"
 #include "xlators/storage/posix/evict.h"
 #include "xlators/storage/posix/handle.h"
@@ -246,7 +247,7 @@ static int victim_settle(struct victim *victim)
 static bool has_shards(const struct victim *victim)
 {
     return S_ISREG(victim->st.st_mode) &&
-           object_getxattr(&victim->object, "trusted.glusterfs.shard.block-size", NULL, 0) > 0;
+           object_getxattr(&victim->object, SHARD_BLOCK_SIZE_KEY, NULL, 0) > 0;
 }
 
 /* While it is wanted without a name: a link in unlink/ beside the handle, which goes after the
