@@ -9,7 +9,6 @@ import functools
 import mmap
 import multiprocessing
 import os
-import pathlib
 import re
 import sys
 import time
@@ -170,27 +169,6 @@ def a_failed_write_takes_nothing_with_it(test):
     os.close(fd)
     for mount in mounts:
         mount.umount()
-
-
-def a_failed_write_without_direct_io_mode_takes_nothing_with_it(test):
-    """There Linux also truncates after write(2). A program's own truncate still works."""
-    brick = test.brick("ours")
-    one = test.mount("ours", brick, name="uncached", extra_args=["--direct-io-mode=disable"])
-    other = test.mount("ours", brick, name="appending")
-    page, others = mmap.mmap(-1, 4096), os.urandom(100 << 10)
-    fd = os.open(one.dir + "/f", os.O_RDWR | os.O_CREAT | os.O_DIRECT)
-    os.pwrite(fd, page, 0)
-    with open(other.dir + "/f", "ab") as file:
-        file.write(others)
-    test.equal(harness.errno_of(os.pwrite, fd, page, (1 << 20) + 1), errno.EINVAL, "the write")
-    test.check(pathlib.Path(brick.dir, "f").read_bytes() == bytes(4096) + others,
-               "what another mount wrote is there")
-    test.equal(harness.errno_of(os.pwrite, fd, page, 1), errno.EINVAL, "a write inside the file")
-    os.ftruncate(fd, 100)
-    test.equal(os.path.getsize(brick.dir + "/f"), 100, "the size after the program's truncate")
-    os.close(fd)
-    one.umount()
-    other.umount()
 
 
 def failed_writes_are_not_read_back(test):
@@ -402,7 +380,6 @@ def story(test):
         the_kernel_is_left_alone(test)
     with test.step("a failed write takes nothing with it", limit=120):
         a_failed_write_takes_nothing_with_it(test)
-        a_failed_write_without_direct_io_mode_takes_nothing_with_it(test)
     with test.step("appends of who may not read", limit=120):
         appends_of_who_may_not_read(test)
     with test.step("set-id files are overwritten", limit=120):

@@ -465,22 +465,57 @@ static int setattr_answer(struct request *req)
     return ret < 0 ? ret : attr_reply(req, &stat);
 }
 
-/* The kernel's own truncation after a failed write (write_failed). It ignores the result. */
-static bool is_rollback(const struct request *req)
+/* After a failed direct write Linux truncates the file to the size that it knows, although others
+ * may have written beyond. That looks like ftruncate(2). Some writes fail before they reach us. */
+static enum caller_syscall truncation_origin(const struct request *req)
 {
     const struct fuse_setattr_in *in = request_in(req);
+    struct handle *handle = in->valid & FATTR_FH ? handle_of(in->fh) : NULL;
 
-    return (in->valid & FATTR_SIZE) && (in->valid & FATTR_FH) &&
-           atomic_exchange(&handle_of(in->fh)->has_failed, false) && caller_is_writing(req);
+    if (!handle || !handle->inode_state)
+        return CALLER_TRUNCATES;
+    const bool has_failed = atomic_exchange(&handle->has_failed, false);
+    if (!has_failed && !(handle->fd->flags & O_DIRECT))
+        return CALLER_TRUNCATES;
+    const enum caller_syscall origin = caller_syscall(req);
+    return origin == CALLER_UNKNOWN && !has_failed && in->size != handle->inode_state->watch.size
+               ? CALLER_TRUNCATES
+               : origin;
+}
+
+/* It may be the kernel's, so it must cut nothing. A program can repeat it after the error. */
+static int doubtful_truncation_run(struct request *req)
+{
+    const struct fuse_setattr_in *in = request_in(req);
+    struct handle *handle = handle_of(in->fh);
+    struct iatt stat;
+
+    const int ret = stat_get(req, handle->fd, &stat);
+    if (ret < 0)
+        return ret;
+    if (in->size == stat.size)
+        return attr_reply(req, &stat);
+    if (in->size > stat.size)
+        return short_read_exclude(req, setattr_answer);
+    kernel_tell_size(req, handle->fd);
+    watch_note_size(req->fuse, &stat);
+    return -EBUSY;
 }
 
 int setattr_run(struct request *req)
 {
     const struct fuse_setattr_in *in = request_in(req);
 
-    if (is_rollback(req))
-        return -EBUSY;
-    return in->valid & FATTR_SIZE ? short_read_exclude(req, setattr_answer) : setattr_answer(req);
+    if (!(in->valid & FATTR_SIZE))
+        return setattr_answer(req);
+    switch (truncation_origin(req)) {
+    case CALLER_WRITES:
+        return -EBUSY; /* the kernel ignores the result */
+    case CALLER_UNKNOWN:
+        return doubtful_truncation_run(req);
+    default:
+        return short_read_exclude(req, setattr_answer);
+    }
 }
 
 /* --- ACCESS, STATFS --------------------------------------------------------------------------- */

@@ -45,25 +45,27 @@ static long syscall_of(const struct request *req)
     return end != caller.text ? number : -1;
 }
 
-bool caller_is_renaming(const struct request *req)
+enum caller_syscall caller_syscall(const struct request *req)
 {
-    const long number = syscall_of(req);
-
+    switch (syscall_of(req)) {
 #ifdef SYS_rename
-    if (number == SYS_rename)
-        return true;
+    case SYS_rename:
 #endif
 #ifdef SYS_renameat
-    if (number == SYS_renameat)
-        return true;
+    case SYS_renameat:
 #endif
-    return number == SYS_renameat2;
-}
-
-bool caller_is_writing(const struct request *req)
-{
-    const long number = syscall_of(req);
-
-    return number == SYS_write || number == SYS_pwrite64 || number == SYS_writev ||
-           number == SYS_pwritev || number == SYS_pwritev2 || number == SYS_io_submit;
+    case SYS_renameat2:
+        return CALLER_RENAMES;
+    case SYS_ftruncate:
+        return CALLER_TRUNCATES;
+    case SYS_write:
+    case SYS_pwrite64:
+    case SYS_writev:
+    case SYS_pwritev:
+    case SYS_pwritev2:
+    case SYS_io_submit:
+        return CALLER_WRITES;
+    default:
+        return CALLER_UNKNOWN;
+    }
 }

@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The system call that has caused a request, from /proc/PID/syscall. Each answer is false if that
- * cannot be read, and for work of io_uring. */
+/* The system call that has caused a request, from /proc/PID/syscall. */
 #pragma once
 
 #include "xlators/mount/fuse/request.h"
 
-bool caller_is_renaming(const struct request *req);
-bool caller_is_writing(const struct request *req);
+enum caller_syscall {
+    CALLER_UNKNOWN, /* another call, work of io_uring, or a process that cannot be examined */
+    CALLER_RENAMES,
+    CALLER_TRUNCATES,
+    CALLER_WRITES,
+};
+
+enum caller_syscall caller_syscall(const struct request *req);

@@ -391,7 +391,7 @@ static bool may_leave_old_pages(const struct request *req)
 }
 
 /* When a direct write has failed at the end of the file, Linux truncates the file to the size it
- * knows: others may have written beyond. It is told the size in case is_rollback cannot tell. */
+ * knows: others may have written beyond. See truncation_origin. */
 static void write_failed(struct request *req, struct handle *handle)
 {
     const struct fuse_write_in *in = request_in(req);

@@ -29,7 +29,8 @@ void moved_lookup(struct request *req, const struct iatt *stat)
 
     if (state && dir->lookups > 0 && state->parent_key &&
         state->parent_epoch == req->fuse->parents_epoch &&
-        state->parent_key != gfid_key(&request_inode(req)->gfid) && caller_is_renaming(req))
+        state->parent_key != gfid_key(&request_inode(req)->gfid) &&
+        caller_syscall(req) == CALLER_RENAMES)
         req->way = WAY_MOVED;
 }
 

@@ -31,6 +31,8 @@ void watch_open(const struct fuse *fuse, struct handle *handle, uint64_t version
 {
     struct watch *watch = &handle->inode_state->watch;
 
+    if (handle->inode_state->opens == 1)
+        watch->size = size;
     if (!(fuse->flags & FUSE_AUTO_INVAL_DATA) || (fuse->flags & FUSE_WRITEBACK_CACHE) ||
         (handle->fd->flags & O_ACCMODE) == O_WRONLY || (handle->fd->flags & O_DIRECT))
         return;

@@ -1,0 +1,77 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""After a failed direct write, Linux truncates the file to the size that it has cached. That must
+not take another client's data."""
+import errno
+import mmap
+import os
+import pathlib
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import harness
+
+PAGE = 4096
+
+
+def append(fd):
+    os.write(fd, b"y" * PAGE)
+    os.fsync(fd)
+
+
+def a_write_that_never_arrives_takes_nothing(test, path, other, stored):
+    fd = os.open(path, os.O_RDWR | os.O_DIRECT)
+    append(other)
+    unreadable = mmap.mmap(-1, PAGE, prot=0)
+    test.equal(harness.errno_of(os.pwrite, fd, unreadable, 1 << 20), errno.EFAULT, "the write")
+    test.equal(stored.stat().st_size, 2 * PAGE, "the size")
+    os.close(fd)
+
+
+def a_program_can_truncate_after_a_failed_write(test, path, other, stored):
+    fd = os.open(path, os.O_RDWR | os.O_DIRECT)
+    append(other)
+    test.equal(harness.errno_of(os.pwrite, fd, mmap.mmap(-1, PAGE), (1 << 20) + 1), errno.EINVAL,
+               "the write")
+    test.equal(stored.read_bytes(), b"y" * 2 * PAGE, "the contents")
+    test.equal(harness.errno_of(os.pwrite, fd, mmap.mmap(-1, PAGE), 1), errno.EINVAL, "another")
+    os.ftruncate(fd, 100)
+    test.equal(stored.stat().st_size, 100, "the size after the program's truncate")
+    os.close(fd)
+
+
+def failing_rings_take_nothing_from_an_appender(test, path, other, stored):
+    """The disk refuses these unaligned writes."""
+    count = 1
+    for _ in range(test.number(5, 50)):
+        with subprocess.Popen(["fio", "--name=ring", "--ioengine=io_uring", "--direct=1",
+                               "--rw=write", "--bs=100", "--offset=1g", "--size=1000", "--iodepth=4",
+                               "--create_on_open=1", "--fallocate=none", "--continue_on_error=all",
+                               "--loops=50", "--filename=" + path], stdout=subprocess.PIPE,
+                              stderr=subprocess.DEVNULL) as fio:
+            while fio.poll() is None:
+                append(other)
+                count += 1
+            test.check(b"Invalid argument" in fio.stdout.read(), "the writes fail")
+    test.equal(stored.stat().st_size, count * PAGE, "the size")
+
+
+def story(test):
+    brick = test.brick("ours")
+    appending = test.mount("ours", brick, name="appending")
+    for name, args in ("default", []), ("uncached", ["--direct-io-mode=disable"]):
+        mount = test.mount("ours", brick, name=name, extra_args=args)
+        for case in (a_write_that_never_arrives_takes_nothing,
+                     a_program_can_truncate_after_a_failed_write,
+                     failing_rings_take_nothing_from_an_appender):
+            with test.step(f"{name}: {case.__name__.replace('_', ' ')}", limit=300):
+                file = f"{name}-{case.__name__}"
+                other = os.open(f"{appending.dir}/{file}", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+                append(other)
+                case(test, f"{mount.dir}/{file}", other, pathlib.Path(brick.dir, file))
+                os.close(other)
+
+
+if __name__ == "__main__":
+    harness.main(story, __doc__)
