@@ -129,6 +129,13 @@ def appends_in_the_first_block_are_kept(site):
     site.check_contents(b"o" * PAGE + b"a" * 10 + b"b" * 10 + b"c" * rest)
 
 
+def a_refused_append_leaves_the_first_block_alone(site):
+    older = site.new_file(BLOCK - PAGE, APPENDING)
+    site.check([site.open(site.ours, APPENDING).write(b"a" * 2 * PAGE), older.write(b"b")],
+               [errno.ETXTBSY, 0], "our append across the boundary, and GlusterFS's")
+    site.check_contents(b"o" * (BLOCK - PAGE) + b"b")
+
+
 def an_append_in_a_later_block_overwrites_nothing(site):
     older = site.new_file(BLOCK + PAGE, APPENDING)
     ours, second = site.open(site.ours, APPENDING), site.open(site.second)
@@ -145,6 +152,7 @@ def check_volume_type(test, clinic, volume_type):
     direct_writers_take_turns(site)
     if "disperse" not in volume_type:  # its bricks do not see O_APPEND
         appends_in_the_first_block_are_kept(site)
+        a_refused_append_leaves_the_first_block_alone(site)
         an_append_in_a_later_block_overwrites_nothing(site)
     site.delete()
 

@@ -441,6 +441,19 @@ static int write_partial_sector(struct posix *posix, struct call *call,
     return ret < 0 ? ret : write_in_turn(posix, call, &io, in, true, out);
 }
 
+/* If only the size were refused, the appender's next write would land behind this data. */
+static int check_extension(struct posix *posix, const struct call *call,
+                           const struct writev_args *in)
+{
+    if (!in->fd->inode || !dict_get(in->xdata, SHARD_WRITE_KEY))
+        return 0;
+    const int ret = size_guard_check(posix, call, in->fd->inode, SIZE_RAISE,
+                                     in->offset + in->payload.bytes);
+    if (ret < 0)
+        size_guard_note_refused(posix, in->fd);
+    return ret;
+}
+
 int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
                  struct writev_reply *out)
 {
@@ -448,7 +461,7 @@ int brick_writev(struct xlator *xl, struct call *call, const struct writev_args 
     IO io = {};
 
     older_writers_note(posix, in->xdata);
-    int ret = io_begin_write(posix, in->fd, in->flags, &io);
+    int ret = check_extension(posix, call, in) ?: io_begin_write(posix, in->fd, in->flags, &io);
     if (ret < 0)
         return ret;
     if (!may_write(&io))

@@ -147,8 +147,9 @@ int size_guard_check_append(const struct posix *posix, const struct io *io,
         length + in->payload.bytes <= be64toh(block_size))
         return 0;
     log_error(posix->xl, -ETXTBSY,
-              "a GlusterFS client has missed an extension of gfid %s, and its append does not fit "
-              "into the first block. Open the file again there, or upgrade the client",
+              "an append of a GlusterFS client does not fit into the first block of gfid %s. Open "
+              "the file again there. If that does not help, a failed write has left data past its "
+              "end: run 'truncate -s +0 FILE' on a mount of this release",
               gfid_format(&io->node->inode->gfid, gfid));
     return -ETXTBSY;
 }
