@@ -9,7 +9,6 @@
 #include "fop/shard_names.h"
 #include "graph/gate.h"
 
-
 enum {
     LISTING_BYTES = 128 << 10,
     TRIES_MAX = 5,

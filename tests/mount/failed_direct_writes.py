@@ -46,10 +46,10 @@ def failing_rings_take_nothing_from_an_appender(test, path, other, stored):
     count = 1
     for _ in range(test.number(5, 50)):
         with subprocess.Popen(["fio", "--name=ring", "--ioengine=io_uring", "--direct=1",
-                               "--rw=write", "--bs=100", "--offset=1g", "--size=1000", "--iodepth=4",
-                               "--create_on_open=1", "--fallocate=none", "--continue_on_error=all",
-                               "--loops=50", "--filename=" + path], stdout=subprocess.PIPE,
-                              stderr=subprocess.DEVNULL) as fio:
+                               "--rw=write", "--bs=100", "--offset=1g", "--size=1000",
+                               "--iodepth=4", "--create_on_open=1", "--fallocate=none",
+                               "--continue_on_error=all", "--loops=50", "--filename=" + path],
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as fio:
             while fio.poll() is None:
                 append(other)
                 count += 1
