@@ -400,7 +400,8 @@ static void write_failed(struct request *req, struct handle *handle)
         page_cache_note_failed_write(req->fuse, handle);
         return;
     }
-    handle->has_failed = true;
+    if (in->flags & O_DIRECT)
+        handle->has_failed = true;
     kernel_tell_size(req, handle->fd);
 }
 
