@@ -3,6 +3,7 @@
 """Clients that miss a change of the volume's bricks change nothing until they have followed it."""
 import concurrent.futures
 import errno
+import fcntl
 import itertools
 import os
 import threading
@@ -74,6 +75,27 @@ def client_is_cut_off(test, pool, threads):
     harness.wait_for(lambda: not harness.errno_of(append, mount.dir + names[0], b""), tasks.LIMIT_S)
     list(threads.map(lambda name: append(mount.dir + name, b"new"), names))
     check_appended(test, near, names)
+
+
+def a_lost_lock_of_an_absent_client_delays_no_removal(test, pool, _threads):
+    """When that client returns, it must not write under the lock that it has lost."""
+    volume = pool.create("absent", "distribute 2")
+    mount, near = pool.mount("absent"), pool.mount("absent", on=pool[0])
+    name = next(name for name in populate(mount.dir) if os.path.exists(volume.bricks[1].dir + name))
+    holder = os.open(mount.dir + name, os.O_RDWR)
+    fcntl.lockf(holder, fcntl.LOCK_EX)
+    pool.cut(pool.client)
+    with open(near.dir + name, "r+b") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        file.write(b"new")
+    removal = tasks.Task(pool, volume, volume.bricks[1:]).start().wait()
+    pool.reconnect()
+    harness.wait_for(lambda: not harness.errno_of(os.mkdir, mount.dir + "/back"), tasks.LIMIT_S)
+    test.check(harness.errno_of(os.pwrite, holder, b"old", 0) or harness.errno_of(os.fsync, holder),
+               "the former holder cannot write")
+    harness.errno_of(os.close, holder)
+    removal.commit()
+    test.equal(tasks.read(near.dir + name), b"new ", "the file")
 
 
 def local_volfile(test, pool, threads, volume_type, added):
@@ -252,7 +274,8 @@ def names_in_another_encoding_are_found(test, pool, _threads):
 
 def story(test):
     pool = cluster.Cluster(test, servers=1)
-    steps = [(client_is_cut_off,), (local_volfile, "distribute 1", 1),
+    steps = [(client_is_cut_off,), (a_lost_lock_of_an_absent_client_delays_no_removal,),
+             (local_volfile, "distribute 1", 1),
              (local_volfile, "replica 3", 3), (glusterfs_client_follows,),
              (glusterfs_client_keeps_a_directory_open, "distribute 2", 1),
              (glusterfs_client_keeps_a_directory_open, "2 x replica 3", 3),

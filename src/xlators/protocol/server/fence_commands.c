@@ -36,6 +36,13 @@ static bool has_void_descriptor(struct inode *inode)
     return false;
 }
 
+/* A dead client's descriptor would otherwise keep the file here for as long as its session. */
+static void void_holder_end(struct fd *fd, void *server)
+{
+    if (fd->is_void)
+        sessions_end_silent(server, fd->client);
+}
+
 /* Leases do not move, and a descriptor that has lost its lock must not work again elsewhere.
  * features/locks decides about the locks. */
 static int check_movable(struct session *session, struct call *call, struct inode *inode,
@@ -51,7 +58,10 @@ static int check_movable(struct session *session, struct call *call, struct inod
         ret = -EBUSY;
     lease_reply_fini(&lease);
     ipc_reply_fini(&locks);
-    return ret == 0 && has_void_descriptor(inode) ? -EBUSY : ret;
+    if (ret != 0 || !has_void_descriptor(inode))
+        return ret;
+    inode_fds_each(inode, void_holder_end, session->server);
+    return -EBUSY;
 }
 
 /* The other clients that have the file open; *ret_clients is to be freed. */

@@ -239,6 +239,18 @@ void sessions_watch_internal(struct xlator *xl, struct session *session)
     fcond_wake_all(&all->changed);
 }
 
+void sessions_end_silent(struct xlator *xl, const struct client *client)
+{
+    struct sessions *all = sessions_of(xl);
+    struct session *session;
+
+    HOLD(&all->mutex);
+    TAILQ_FOREACH (session, &all->list, link)
+        if (session->client == client && !session->conn && session->silence == SILENT)
+            session->due_ns = env_now_ns();
+    fcond_wake_all(&all->changed);
+}
+
 /* --- the keeper ------------------------------------------------------------------------------- */
 enum task { NOTHING, CLOSE, RELEASE, TELL, END };
 

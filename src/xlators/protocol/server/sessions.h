@@ -20,6 +20,7 @@
 #include "core/uuid.h"
 #include "xlators/protocol/server/answers.h"
 
+struct client;
 struct session;
 struct xlator;
 struct rpc_conn;
@@ -82,4 +83,6 @@ void sessions_ended_locked(struct sessions *all, struct session *session) nowait
 /* It has asked for a lock: from now on its silence is noticed. */
 void sessions_watch(struct xlator *xl, struct session *session) nowait;
 void sessions_watch_internal(struct xlator *xl, struct session *session) nowait;
+/* If that client's locks have yielded and it is still away, its session ends without more delay. */
+void sessions_end_silent(struct xlator *xl, const struct client *client) nowait;
 unsigned sessions_away(struct xlator *xl) nowait;
