@@ -3,8 +3,10 @@
 """What another client has changed, in the places where a mount's kernel does not ask for it."""
 import mmap
 import os
+import pathlib
 import socket
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cache"))
 import support
@@ -108,10 +110,33 @@ def overlays_stack_twice_without_passthrough(test, volume):
     test.equal(test.run(["cat", lower + "/f"]).text, "data", "the file, through both")
 
 
+def pages_are_dropped_after_a_power_cut(test, volume):
+    """It can take back an overwrite and keep the new mtime. A new mount of a brick's directory
+    counts as a reboot."""
+    mine, theirs = volume.mount().path, volume.mount().path
+    for name in "open", "closed":
+        (theirs / name).write_bytes(b"lost")
+    harness.wait_for(lambda: time.time() > (theirs / "closed").stat().st_ctime + 0.1, 20)
+    with open(mine / "open", "rb", buffering=0) as file:
+        test.equal([file.read(), (mine / "closed").read_bytes()], [b"lost"] * 2, "before the cut")
+        volume.server.gluster("volume", "stop", volume.name)
+        for brick in volume.bricks:
+            for path in pathlib.Path(brick.dir).glob("[oc]*"):
+                with open(path, "r+b") as stored:
+                    stored.write(b"kept"[:path.stat().st_size])
+            brick.server.run(["mount", "--bind", brick.dir, brick.dir])
+            volume.cleanup.callback(brick.server.run, ["umount", "-l", brick.dir])
+        volume.server.gluster("volume", "start", volume.name)
+        harness.wait_for(lambda: not harness.errno_of(os.fsync, file.fileno()), 60)
+        test.equal([os.pread(file.fileno(), 4, 0), (mine / "closed").read_bytes()], [b"kept"] * 2,
+                   "after a sync, and after an open")
+
+
 support.main([
     sendfile_and_mappings_follow_changes,
     they_do_so_without_leases,
     sendfile_finds_the_end_after_a_truncation,
     a_moved_directory_can_be_renamed,
+    pages_are_dropped_after_a_power_cut,
     overlays_stack_twice_without_passthrough,
 ], __doc__)

@@ -463,6 +463,8 @@ int fsync_run(struct request *req)
     fsync_reply_fini(&out);
     if (ret < 0)
         page_cache_note_failed_write(req->fuse, handle_of(in->fh));
+    else
+        page_cache_drop_after_reboot(req->fuse, args.fd->inode);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 

@@ -9,6 +9,7 @@ struct inode_state {
     _Atomic bool was_locked;
     _Atomic uint64_t cached_version; /* see page_cache.h */
     _Atomic bool has_unstored_pages; /* likewise */
+    _Atomic uint32_t brick_reboots;  /* the graph's, when the pages were last dropped for one */
     _Atomic uint64_t parent_key;     /* see moved.h; valid while the next is fuse->parents_epoch */
     _Atomic uint32_t parent_epoch;
     struct watch watch;

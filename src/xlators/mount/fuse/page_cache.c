@@ -23,12 +23,30 @@ uint64_t page_cache_version(const struct stat_reply *reply)
     return attr_digest(&reply->stat);
 }
 
+/* A power cut can take back an overwrite and keep its mtime, so no attribute shows it. */
+static bool take_reboot(const struct fuse *fuse, struct inode_state *state)
+{
+    const uint32_t reboots = fuse->xl->graph->brick_reboots;
+
+    return atomic_exchange(&state->brick_reboots, reboots) != reboots;
+}
+
+void page_cache_drop_after_reboot(struct fuse *fuse, struct inode *inode)
+{
+    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+
+    if (state && take_reboot(fuse, state))
+        kernel_forget_file(fuse, inode, 0);
+}
+
 uint32_t page_cache_open(const struct fuse *fuse, struct handle *handle, uint64_t version)
 {
+    const bool has_rebooted = take_reboot(fuse, handle->inode_state);
+
     if (!fuse->options.keep_cache)
         return 0;
     handle->version = version;
-    if (handle->inode_state->has_unstored_pages) {
+    if (has_rebooted || handle->inode_state->has_unstored_pages) {
         handle->inode_state->cached_version = 0;
         return 0;
     }
@@ -62,4 +80,5 @@ void page_cache_drop_unstored(struct fuse *fuse, struct inode *inode)
 
     if (state && atomic_exchange(&state->has_unstored_pages, false))
         kernel_forget_file(fuse, inode, 0);
+    page_cache_drop_after_reboot(fuse, inode);
 }

@@ -17,3 +17,5 @@ void page_cache_note_read(struct handle *handle) nowait;
 void page_cache_note_failed_write(struct fuse *fuse, const struct handle *handle);
 /* Before the reply to a GETATTR. */
 void page_cache_drop_unstored(struct fuse *fuse, struct inode *inode);
+/* Drops the file's pages if a server has rebooted since they were last dropped. */
+void page_cache_drop_after_reboot(struct fuse *fuse, struct inode *inode);

@@ -234,6 +234,8 @@ static void note_boot(struct remote *remote, const struct dict *answer)
     remote->mount_id = mount_id;
     if (gfid_equal(&boot, &remote->boot_id) && !is_remounted)
         return;
+    if (!gfid_is_null(&remote->boot_id))
+        remote->xl->graph->brick_reboots++;
     remote->boot_id = boot;
     remote->boot_end_ns[remote->boot % BOOTS_KNOWN] = remote->left_ns;
     remote->boot++;
