@@ -4,6 +4,7 @@
 process without an error for clients, waits when it must, and can be resumed."""
 import json
 import os
+import pathlib
 import subprocess
 import time
 
@@ -112,6 +113,15 @@ def read_until(test, process, text):
     raise harness.Failed(f"the restart ended without '{text}'")
 
 
+def disable_heal(test, volume, pool):
+    """A heal daemon hears of it up to 3 s later if its glusterd has just restarted."""
+    logs = [pathlib.Path(server.logs, "glustershd.log") for server in pool.servers]
+    line = f"{volume.name}-replicate-1: option self-heal-daemon becomes disable".encode()
+    volume.command("heal", "disable")
+    test.require(clinics.await_true(lambda: all(line in log.read_bytes() for log in logs)),
+                 "every heal daemon has stopped healing")
+
+
 def an_upgrade_is_interrupted_and_resumed(test, clinic):
     pool = clinic.pool
     volume = healing.Replicas(pool, "up", "2 x replica 3 arbiter 1", clinics.ANY_DISK)
@@ -127,7 +137,7 @@ def an_upgrade_is_interrupted_and_resumed(test, clinic):
     old = processes(clinic)
     logged = [os.path.getsize(server.glusterd.log) for server in pool.servers]
 
-    volume.command("heal", "disable")
+    disable_heal(test, volume, pool)
     with volume.outage(0):
         healing.write(volume.dir + "/missed", b"")
         os.mkdir(volume.dir + "/missed too")
