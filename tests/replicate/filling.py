@@ -3,6 +3,7 @@
 """A brick that is empty, partial or old has no vote until it is filled, whatever the cause."""
 import contextlib
 import errno
+import glob
 import itertools
 import os
 import shutil
@@ -507,11 +508,8 @@ def a_deleted_file_is_healed_while_it_is_open(test, pool):
             os.pwrite(fd, b"new", 0)
             os.fsync(fd)
     volume.await_healed()
-    spare, = pool.new_bricks(1)
-    volume.command("replace-brick", volume.bricks[1].name, spare.name, "commit", "force")
-    volume.bricks[1] = spare
-    volume.await_healed()
-    volume.await_clients()
+    kept = glob.glob(volume.bricks[0].dir + "/.glusterfs/unlink/*-*-*-*-*")
+    test.equal([read(path)[:6] for path in kept], [b"newold"] * 8, "the returned brick's copies")
     test.equal([os.pread(fd, 6, 0) for fd in readers], [b"newold"] * 8, "what another client reads")
     for fd in writers + readers:
         os.close(fd)
