@@ -29,6 +29,7 @@
 /* Bricks keep replicate's metadata inodelk, which starts at 2^63 - 2, in a domain with this suffix,
  * so that it does not conflict with a data lock on the whole file. Contention notices show it. */
 #define METADATA_DOMAIN_SUFFIX ":metadata"
+#define METADATA_LOCK_START ((uint64_t)INT64_MAX - 1)
 
 /* An XATTROP type on 64-bit words: the first becomes the larger of the stored and the given value,
  * the others are added. Bricks that do not know it reply EINVAL and change nothing. */

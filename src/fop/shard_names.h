@@ -10,6 +10,8 @@
 #define SHARD_MARKERS_GFID "77dd5a45-dbf5-4592-b31b-b440382302e9"
 #define SHARD_BLOCK_SIZE_KEY "trusted.glusterfs.shard.block-size"
 #define SHARD_FILE_SIZE_KEY "trusted.glusterfs.shard.file-size"
+/* In the xdata of a STAT within a brick: the reply has it too if the file is in /.shard. */
+#define SHARD_IS_BLOCK_KEY "mortar.is-block"
 /* In the xdata of a MKNOD: its gfid may have belonged to a file before. */
 #define SHARD_REUSES_GFID_KEY "mortar.reuses-gfid"
 

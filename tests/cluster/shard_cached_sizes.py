@@ -43,9 +43,9 @@ class Handle:
 class Site:
     """A volume with one mount of ours and two of GlusterFS."""
 
-    def __init__(self, test, clinic, volume_type):
+    def __init__(self, test, clinic, volume_type, options=None):
         self.test, self.clinic, self.type = test, clinic, volume_type
-        self.bricks = clinic.create("v", volume_type, SHARDED).bricks
+        self.bricks = clinic.create("v", volume_type, SHARDED | (options or {})).bricks
         self.ours = clinic.pool.mount("v")
         self.older, self.second = (clinic.pool.mount("v", "genuine") for _ in range(2))
         self.handles, self.files = [], 0

@@ -8,8 +8,6 @@
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/replicate.h"
 
-#define METADATA_LOCK_START ((uint64_t)INT64_MAX - 1)
-
 enum {
     MARK_BYTES = MARK_KINDS * sizeof(uint32_t)
 };

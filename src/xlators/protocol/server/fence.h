@@ -46,7 +46,7 @@ void fences_clear(struct fences *fences) nowait;
 must_check int fence_call(struct session *session, struct call *call, enum fop op, const void *args,
                           void *reply);
 
-/* --- for fence_commands.c and placement.c --- */
+/* --- for fence_commands.c, placement.c and block_cuts.c --- */
 struct fences *fences_of(const struct session *session) nowait;
 /* Rebalance and heal work on copies and names wherever they are. */
 bool fence_is_upkeep(const struct call *call) nowait;

@@ -14,7 +14,6 @@
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/compound.h"
-#include "xlators/protocol/server/cache_grant.h"
 #include "xlators/protocol/server/internal_work.h"
 #include "xlators/protocol/server/lease_grant.h"
 #include "xlators/protocol/server/session.h"
@@ -434,7 +433,7 @@ static int serve_admitted(void *arg)
 
     if (standing_takes(session, serving->op, &serving->args))
         return standing_serve(session, &serving->call, &serving->args.ipc, &serving->reply.ipc);
-    return compound_call(cache_grant_call, session, &serving->call, serving->op, &serving->args,
+    return compound_call(block_cuts_call, session, &serving->call, serving->op, &serving->args,
                          &serving->reply);
 }
 

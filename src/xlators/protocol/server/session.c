@@ -23,6 +23,7 @@ struct session *session_new(struct xlator *server, struct xlator *export_, struc
         return NULL;
     }
     session->refs = 1;
+    block_cuts_init(&session->cuts);
     session->server = server;
     session->export_ = export_;
     session->client = client;
@@ -75,6 +76,7 @@ void session_unref(struct session *session)
     free(session->login.password);
     free(session->brick);
     free(session->placement);
+    block_cuts_fini(&session->cuts);
     client_unref(session->client);
     free(session);
 }

@@ -7,6 +7,7 @@
 #include "graph/fop_call.h"
 #include "rpc/server.h"
 #include "xlators/protocol/server/answers.h"
+#include "xlators/protocol/server/block_cuts.h"
 #include "xlators/protocol/server/cache_holders.h"
 #include "xlators/protocol/server/epoch.h"
 #include "xlators/protocol/server/fdtable.h"
@@ -61,6 +62,7 @@ struct session {
     char *subdir_path;             /* as it asked for it, or NULL */
     _Atomic uint32_t rules;        /* server->rules by which it was accepted */
     struct session_placement *placement; /* of a GlusterFS client, or NULL */
+    struct block_cuts cuts;
     struct fdtable fds;
     struct session_epoch epoch;
     struct session_login {         /* as presented; checked again when the rules change */

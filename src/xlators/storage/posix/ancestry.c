@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "xlators/storage/posix/handle.h"
+#include "xlators/storage/posix/xattr.h"
 
 static int path_append(char **paths, const char *dir, const char *name)
 {
@@ -70,4 +71,31 @@ int ancestry_paths(struct posix *posix, const struct object *object, ino_t ino, 
         return ret;
     *ret_paths = TAKE(paths);
     return *ret_paths ? 0 : -ENODATA;
+}
+
+int ancestry_has_parent(struct posix *posix, const struct object *object, const gfid_t *parent)
+{
+    char text[UUID_TEXT_SIZE], value[GFID2PATH_VALUE_SIZE];
+    AUTO_FREE char *names = NULL;
+    AUTO_FREE char *paths = NULL;
+    bool has_record = false;
+    size_t bytes = 0;
+    struct stat st;
+
+    int ret = object_listxattr_all(object, &names, &bytes);
+    if (ret < 0 && ret != -E2BIG)
+        return ret;
+    gfid_format(parent, text);
+    for (size_t at = 0; at < bytes; at += strlen(names + at) + 1) {
+        if (strncmp(names + at, XATTR_GFID2PATH, strlen(XATTR_GFID2PATH)) != 0 ||
+            object_getxattr(object, names + at, value, sizeof(value)) <= UUID_TEXT_SIZE)
+            continue;
+        if (memcmp(value, text, strlen(text)) == 0)
+            return 1;
+        has_record = true;
+    }
+    if (has_record)
+        return 0;
+    ret = object_stat(object, &st) ?: parent_search(posix, parent, st.st_ino, &paths);
+    return ret < 0 ? ret : paths != NULL;
 }

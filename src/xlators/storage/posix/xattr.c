@@ -9,7 +9,9 @@
 #include <sys/xattr.h>
 #include <xxhash.h>
 
+#include "fop/shard_names.h"
 #include "graph/xattr.h"
+#include "xlators/storage/posix/ancestry.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
@@ -247,8 +249,19 @@ static int answer_attribute(struct answer *answer, const char *key)
     return dict_set_int(*answer->dict, key, st.st_mode);
 }
 
+static int answer_is_block(struct answer *answer, const char *key)
+{
+    gfid_t dir;
+    const int ret = gfid_parse(SHARD_DIR_GFID, &dir)
+                        ?: ancestry_has_parent(answer->posix, answer->object, &dir);
+
+    return ret <= 0 ? ret : dict_set_uint(*answer->dict, key, 1);
+}
+
 static int answer_key(struct answer *answer, const char *key)
 {
+    if (!answer->call->client && strcmp(key, SHARD_IS_BLOCK_KEY) == 0)
+        return answer_is_block(answer, key);
     if (strcmp(key, MIGRATION_SUPPORT_KEY) == 0)
         return answer_room(answer) < 0 ? -ENOMEM : dict_set_uint(*answer->dict, key, 1);
     if (strcmp(key, "list-xattr") == 0)

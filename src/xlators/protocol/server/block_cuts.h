@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* When GlusterFS's client shrinks a sharded file to a multiple of the block size, it truncates the
+ * last block that should remain to 0. The brick keeps that data (docs/spec/mortar-xattrop.md).
+ *
+ * A later block is never rightly truncated to 0. For the first block, only the change of the size
+ * that follows tells what was meant, so the cut is postponed until then. */
+#pragma once
+
+#include "core/sync.h"
+#include "graph/fop_call.h"
+
+struct session;
+
+/* Those of one client. */
+struct block_cuts {
+    pthread_mutex_t mutex;
+    struct fcond changed;
+    LIST_HEAD(, block_cut) list;
+};
+
+void block_cuts_init(struct block_cuts *cuts) nowait;
+void block_cuts_fini(struct block_cuts *cuts) nowait;
+/* Serves one request, like cache_grant_call. */
+must_check int block_cuts_call(struct session *session, struct call *call, enum fop op,
+                               const void *args, void *reply);

@@ -1,0 +1,124 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""GlusterFS's client empties the last block when it shrinks a sharded file to a multiple of the
+block size. The bricks keep that block, or refuse the truncate on a dispersed volume."""
+import concurrent.futures
+import errno
+import os
+import pathlib
+
+from shard_cached_sizes import BLOCK, PAGE, Site, clinics, connections, harness
+
+
+def first_blocks(site):
+    paths = [pathlib.Path(brick.dir, f"file{site.files}") for brick in site.bricks]
+    return [path for path in paths if path.exists()]
+
+
+def the_last_block_remains(site):
+    for size, blocks in (3 * BLOCK, 2), (2 * BLOCK + 1, 2), (3 * BLOCK, 1), (BLOCK + 1, 1):
+        older = site.new_file(size)
+        site.check([older.truncate(blocks * BLOCK), older.write(b"a", 1),
+                    older.write(b"b", blocks * BLOCK + 1)], [0, 0, 0], "a truncate and two writes")
+        site.check_contents(b"oa" + b"o" * (blocks * BLOCK - 2) + b"\0b")
+
+
+def the_truncate_is_refused(site):
+    for blocks in 2, 1:
+        older = site.new_file(3 * BLOCK)
+        site.check(older.truncate(blocks * BLOCK), errno.EOPNOTSUPP, "the truncate")
+        older.write(b"a")  # it may fail, but must not cut the block
+        older.close()
+        path = f"{site.ours.dir}/file{site.files}"
+        site.check(harness.errno_of(os.truncate, path, blocks * BLOCK), 0, "ours")
+        site.check(site.contents()[1:] == b"o" * (blocks * BLOCK - 1), True, "what remains")
+        site.check(pathlib.Path(site.older.dir, f"file{site.files}").read_bytes()[:BLOCK]
+                   == site.contents()[:BLOCK], True, "what GlusterFS's client reads")
+
+
+def an_emptied_file_keeps_no_data(site):
+    for size in BLOCK + 1, 2 * BLOCK + PAGE, BLOCK, PAGE:
+        older = site.new_file(size)
+        site.check(older.truncate(0), 0, "the truncate")
+        site.check({path.stat().st_size for path in first_blocks(site)}, {0}, "the first block")
+        site.check(os.fstat(site.open(site.ours, os.O_RDONLY).fd).st_blocks, 0, "the disk usage")
+        site.check(older.write(b"a", size), 0, "a write after a hole")
+        site.check_contents(b"\0" * size + b"a")
+
+
+def a_file_is_overwritten(site):
+    site.new_file(2 * BLOCK).close()
+    pathlib.Path(site.older.dir, f"file{site.files}").write_bytes(b"new")
+    site.check_contents(b"new")
+
+
+def check_volume_type(test, clinic, volume_type):
+    site = Site(test, clinic, volume_type)
+    if "disperse" in volume_type:
+        the_truncate_is_refused(site)
+    else:
+        the_last_block_remains(site)
+    an_emptied_file_keeps_no_data(site)
+    a_file_is_overwritten(site)
+    site.delete()
+
+
+def cuts_on_plain_bricks(test, clinic):
+    check_volume_type(test, clinic, "distribute 2")
+
+
+def cuts_on_replicas(test, clinic):
+    check_volume_type(test, clinic, "replica 3")
+
+
+def cuts_with_an_arbiter(test, clinic):
+    check_volume_type(test, clinic, "replica 3 arbiter 1")
+
+
+def cuts_on_fragments(test, clinic):
+    check_volume_type(test, clinic, "disperse 3")
+
+
+def blocks_without_a_record_of_their_name_remain(test, clinic):
+    site = Site(test, clinic, "distribute 2")
+    clinic.here.gluster("volume", "set", "v", "storage.gfid2path", "off")
+    the_last_block_remains(site)
+    blocks = [path for brick in site.bricks for path in pathlib.Path(brick.dir).glob(".shard/*.1")]
+    test.check(any(not any("gfid2path" in name for name in os.listxattr(path)) for path in blocks),
+               "some blocks have no record")
+    site.delete()
+
+
+def a_replica_that_misses_the_size_is_cut_by_the_heal(test, clinic):
+    site = Site(test, clinic, "replica 3 arbiter 1", {
+        "debug.delay-gen": "locks", "delay-gen.enable": "inodelk",
+        "delay-gen.delay-percentage": "100", "delay-gen.delay-duration": "1000000"})
+    older = site.new_file(PAGE)
+    site.check(older.write(b"o", BLOCK + 1), 0, "a write to the second block")
+    site.await_heal()
+    missing = first_blocks(site)[0]
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        truncating = threads.submit(older.truncate, 0)
+        test.require(harness.wait_for(lambda: missing.stat().st_size != PAGE, 60)[0], "it begins")
+        site.bricks[0].kill()
+        site.check(truncating.result(), 0, "the truncate")
+    if missing.stat().st_size == 0:
+        test.skip("the brick was killed too late")
+    site.check(older.truncate(BLOCK + PAGE), 0, "an extension")
+    clinic.here.gluster("volume", "reset", "v", "debug.delay-gen")
+    clinic.here.gluster("volume", "start", "v", "force")
+    test.require(clinics.await_true(lambda: connections(site.older) == 3), "it reconnects")
+    site.await_heal()
+    site.check([any(path.read_bytes()) for path in first_blocks(site)], [False] * 3, "old data")
+    site.delete()
+
+
+def story(test):
+    clinics.Clinic(test).run_cases([
+        cuts_on_plain_bricks, cuts_on_replicas, cuts_with_an_arbiter, cuts_on_fragments,
+        blocks_without_a_record_of_their_name_remain,
+        a_replica_that_misses_the_size_is_cut_by_the_heal])
+
+
+if __name__ == "__main__":
+    harness.main(story, __doc__, clinics.add_arguments)
