@@ -493,6 +493,12 @@ def a_deleted_file_is_not_read_from_a_brick_that_missed_a_write(test, pool):
     volume.stop()
 
 
+def starts_of(fds):
+    for fd in fds:
+        os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+    return [harness.errno_of(os.pread, fd, 6, 0) or os.pread(fd, 6, 0) for fd in fds]
+
+
 def a_deleted_file_is_healed_while_it_is_open(test, pool):
     """Half of the files are deleted during the outage, so that brick still has their names."""
     names = [f"file{number}" for number in range(8)]
@@ -502,15 +508,29 @@ def a_deleted_file_is_healed_while_it_is_open(test, pool):
     readers = [os.open(f"{second.dir}/a/b/{name}", os.O_RDONLY) for name in names]
     for name in names[:4]:
         os.unlink(f"{volume.dir}/a/b/{name}")
+    volume.command("heal", "disable")
     with volume.outage(0):
         store(volume.dir, {})
         for fd in writers:
             os.pwrite(fd, b"new", 0)
             os.fsync(fd)
+    volume.await_clients()
+    test.equal(starts_of(readers), [b"newold"] * 8, "what another client reads before the heal")
+    volume.command("heal", "enable")
     volume.await_healed()
     kept = glob.glob(volume.bricks[0].dir + "/.glusterfs/unlink/*-*-*-*-*")
     test.equal([read(path)[:6] for path in kept], [b"newold"] * 8, "the returned brick's copies")
-    test.equal([os.pread(fd, 6, 0) for fd in readers], [b"newold"] * 8, "what another client reads")
+    for fd in writers[::2]:
+        os.pwrite(fd, b"new", 0)
+        os.fsync(fd)
+    volume.await_healed()
+    spare, = pool.new_bricks(1)
+    volume.command("replace-brick", volume.bricks[1].name, spare.name, "commit", "force")
+    volume.bricks[1] = spare
+    volume.await_healed()
+    volume.await_clients()
+    test.equal(starts_of(readers), [b"newold"] * 8, "what another client reads")
+    test.equal(starts_of(writers), [b"newold"] * 8, "what the writer reads")
     for fd in writers + readers:
         os.close(fd)
     second.umount()

@@ -40,6 +40,8 @@ struct replica_inode {
     _Atomic brick_set lagging; /* of a dirty inode: they have an older mtime than other sources */
     brick_set missed;   /* they lacked data when last seen, or this client has blamed them since */
     uint64_t missed_ns; /* of its latest blame */
+    uint64_t
+        missed_ctime_ns; /* they are healed once they have the data of this ctime; 0: unknown */
     unsigned dirty_kinds;
     uint64_t epoch, checked_ns, invalidated_ns;
     uint64_t lease_until_ns; /* see struct sources_stamp */

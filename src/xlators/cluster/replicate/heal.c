@@ -6,15 +6,17 @@
  * Keeps:    nothing between heals. heal_daemon.c has the state of the crawls.
  * Locks:    see heal_job.h. */
 #include "xlators/cluster/replicate/heal.h"
-#include "fop/bitrot.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/bitrot.h"
+#include "fop/fragments.h"
 #include "fop/standing.h"
 #include "graph/gate.h"
 #include "xlators/cluster/replicate/heal_job.h"
 #include "xlators/cluster/replicate/sizes.h"
+#include "xlators/cluster/replicate/times.h"
 
 bool heal_is_needed(const struct heal *heal)
 {
@@ -163,6 +165,19 @@ static int inode_sync(struct heal *heal, brick_set set)
     return heal_refresh_index(heal, set, true);
 }
 
+/* For clients that have seen the blame (sources.c). Without it they only refuse these copies. */
+static void nameless_note_healed(struct heal *heal, const struct heal_verdict *data)
+{
+    const struct iatt *stat = heal_stat(heal, data->source);
+    const uint64_t ctime_ns = ns_of(stat->ctime);
+    AUTO(dict) xattrs = NULL;
+
+    if (stat->nlink == 0 &&
+        words_put(&xattrs, HEALED_CTIME_XATTR, &ctime_ns, sizeof(ctime_ns)) == 0)
+        (void)!heal_send(heal, data->sinks, FOP_FSETXATTR, fsetxattr, .fd = heal->fd,
+                         .dict = xattrs);
+}
+
 static int contents_commit(struct heal *heal, const struct heal_verdict *data,
                            const struct heal_verdict *metadata)
 {
@@ -175,6 +190,8 @@ static int contents_commit(struct heal *heal, const struct heal_verdict *data,
     int ret = heal_times(heal, source, sinks & ~BRICK_BIT(source));
     if (ret == 0)
         ret = inode_sync(heal, is_dirty ? heal->present : sinks);
+    if (ret == 0 && data->sinks)
+        nameless_note_healed(heal, data);
     if (ret == 0)
         ret = heal_unmark(heal,
                           (const struct heal_marks *[]){ &data->marks, &metadata->marks, NULL });

@@ -4,9 +4,11 @@
  * cache lease is recalled. It is not cached if the lease was refused. */
 #include "fop/cache_lease.h"
 #include "fop/fop_codec.h"
+#include "fop/fragments.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/sizes.h"
+#include "xlators/cluster/replicate/times.h"
 
 #define CACHE_NS NS_PER_S
 
@@ -212,7 +214,21 @@ void sources_note_blame(struct replicate *rep, struct replica_inode *state, bric
     state->missed_ns = env_now_ns();
 }
 
-/* A file without a name is not healed, so its blame is lost when a brick is replaced. */
+static brick_set healed_since(const struct fanout *fan, brick_set holders, uint64_t ctime_ns)
+{
+    brick_set healed = 0;
+    uint64_t stored_ns;
+
+    for_each_brick(i, ctime_ns ? holders : 0)
+        if (words_get(*fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply), HEALED_CTIME_XATTR,
+                      &stored_ns, sizeof(stored_ns)) == 0 &&
+            stored_ns >= ctime_ns)
+            healed |= BRICK_BIT(i);
+    return healed;
+}
+
+/* A new brick gets no copy of a file without a name, so the blame on the brick that it replaces is
+ * lost. The client remembers that blame until it sees that the copy has been healed. */
 static brick_set without_missed(struct replicate *rep, struct replica_inode *state,
                                 const struct fanout *fan, brick_set holders,
                                 struct sources_stamp stamp, brick_set readable)
@@ -221,9 +237,13 @@ static brick_set without_missed(struct replicate *rep, struct replica_inode *sta
     const bool may_lack_blame = stat->nlink == 0 && holders != rep->cluster.all;
 
     HOLD(&rep->cluster.mutex);
-    if (!may_lack_blame && stamp.ns > state->missed_ns)
-        state->missed &= ~readable;
+    if (stamp.ns > state->missed_ns)
+        state->missed &= ~(may_lack_blame ? healed_since(fan, readable, state->missed_ctime_ns)
+                                          : readable);
     state->missed |= holders & ~readable;
+    if (readable && (holders & ~readable))
+        state->missed_ctime_ns = MAX(state->missed_ctime_ns,
+                                     ns_of(stat_of(fan, bricks_first(readable))->ctime));
     return may_lack_blame && legs_absent(fan) ? readable & ~state->missed : readable;
 }
 

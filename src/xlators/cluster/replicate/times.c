@@ -11,11 +11,6 @@ struct sighting {
     struct burst_times *times;
 };
 
-static uint64_t ns_of(struct iatt_time time)
-{
-    return (uint64_t)time.sec * NS_PER_S + time.nsec;
-}
-
 /* The latest state is the one with the latest ctime. */
 static void note_stat(struct iatt *stat, void *arg)
 {
@@ -35,6 +30,9 @@ void times_note(const struct txn *txn, struct fanout *fan, brick_set survivors)
         for_each_brick(i, survivors)
             fop_reply_each_iatt(fan->leg[i].op, &fan->leg[i].reply, note_stat,
                                 &(struct sighting){ &burst->inode->gfid, &burst->times[i] });
+        if (burst->kind == MARK_DATA && survivors && survivors != txn->rep->cluster.all)
+            burst->state->missed_ctime_ns = MAX(burst->state->missed_ctime_ns,
+                                                burst->times[bricks_first(survivors)].ctime_ns);
     }
 }
 

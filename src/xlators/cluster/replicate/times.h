@@ -4,7 +4,16 @@
  * set to the times of the copy that is read, which this client's programs have seen. */
 #pragma once
 
+#include "fop/cluster_keys.h"
 #include "xlators/cluster/replicate/txn.h"
+
+/* On a healed copy of a file without a name: the source's ctime, as a big-endian count of ns. */
+#define HEALED_CTIME_XATTR MARKS_PREFIX "healed-ctime"
+
+static inline uint64_t ns_of(struct iatt_time time)
+{
+    return (uint64_t)time.sec * NS_PER_S + time.nsec;
+}
 
 /* After a change has succeeded on `survivors`. */
 void times_note(const struct txn *txn, struct fanout *fan, brick_set survivors) nowait;
