@@ -57,6 +57,7 @@ xlator_sources = files(
     'protocol/server/fdtable.c',
     'protocol/server/fence.c',
     'protocol/server/fence_commands.c',
+    'protocol/server/open_retries.c',
     'protocol/server/placement.c',
     'protocol/server/handshake.c',
     'protocol/server/internal_work.c',

@@ -13,8 +13,7 @@ import harness
 
 TRIES = 8
 # A matter of moments, which may not come.
-LUCK = ["renamed_over_name_is_never_missing_*", "one_name_made_and_removed_*",
-        "*_is_free_at_once_after_*", "user-link"]
+LUCK = ["renamed_over_name_is_never_missing_*", "*_is_free_at_once_after_*", "user-link"]
 OPS = 10000
 CASE_LIMIT_S = 15       # of those in which locks wait for ever
 # What is rare among all kinds of operations.

@@ -102,7 +102,6 @@ CASES_OF_GENUINE = [
     ("read_moves_neither_mtime_nor_ctime", "either", "ctime moves with atime"),
     ("trusted_xattr_is_not_listed_to_a_user", "client", "it is listed"),
     ("renamed_over_name_is_never_missing_*", "client", "ESTALE when it was replaced twice"),
-    ("one_name_made_and_removed_*", "client", "ESTALE when it was removed twice during one open"),
     ("*_is_free_at_once_after_*", "client", "a lock ends a moment after the last close"),
     ("lock_moves_nothing", "brick", "the ctime in link's answer is older than the file's"),
 ]

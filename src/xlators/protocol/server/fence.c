@@ -444,9 +444,11 @@ static int dispatch(struct session *session, struct call *call, enum fop op, con
 int fence_call(struct session *session, struct call *call, enum fop op, const void *args,
                void *reply)
 {
-    const int ret = dispatch(session, call, op, args, reply);
     const struct lookup_reply *found = reply;
 
+    open_retries_begin(session, call, op, args);
+    const int ret = dispatch(session, call, op, args, reply);
+    open_retries_end(session, call, op, args, ret);
     if (op == FOP_LOOKUP && ret >= 0 && !session->client->session &&
         found->stat.mode == LINKTO_MODE)
         await_switch(session, call, &found->stat);

@@ -219,6 +219,7 @@ static int server_init(struct xlator *xl)
         return ret;
     sessions_init(&server->kept);
     fences_init(&server->fences);
+    open_retries_init(&server->open_retries);
     epochs_start(xl);
     cache_holders_init(&server->cache);
     tidings_init(&server->tidings);

@@ -13,6 +13,7 @@
 #include "xlators/protocol/server/fdtable.h"
 #include "xlators/protocol/server/fence.h"
 #include "xlators/protocol/server/later.h"
+#include "xlators/protocol/server/open_retries.h"
 #include "xlators/protocol/server/placement.h"
 #include "xlators/protocol/server/sessions.h"
 #include "xlators/protocol/server/standing.h"
@@ -42,6 +43,7 @@ struct server {
     struct tidings tidings;
     struct fences fences;
     struct placement placement;
+    struct open_retries open_retries;
     struct epochs epochs;
     struct stamp_clock stamp;
     struct cache_holders cache;
