@@ -12,7 +12,8 @@
 #include "xlators/protocol/server/cache_grant.h"
 #include "xlators/protocol/server/session.h"
 
-#define SIZE_WAIT_NS (3 * NS_PER_S) /* of a data lock, for the change of the size */
+#define SIZE_WAIT_NS (3 * NS_PER_S)    /* of a data lock, for the change of the size */
+#define BLAME_WAIT_NS (600 * NS_PER_S) /* a brick that once was a replica gets no unlock */
 
 enum phase {
     NO_CUT,
@@ -26,6 +27,7 @@ struct block_cut {
     LIST_ENTRY(block_cut) link;
     gfid_t gfid;
     enum phase phase;
+    uint64_t begun_ns;
 };
 
 struct request {
@@ -71,9 +73,21 @@ static enum phase phase_of(const struct request *request)
     return cut ? cut->phase : NO_CUT;
 }
 
+static void expire_locked(struct block_cuts *cuts)
+{
+    for (struct block_cut *cut = LIST_FIRST(&cuts->list), *next; cut; cut = next) {
+        next = LIST_NEXT(cut, link);
+        if (cut->phase == REPLICA_CUT && env_now_ns() > cut->begun_ns + BLAME_WAIT_NS) {
+            LIST_REMOVE(cut, link);
+            free(cut);
+        }
+    }
+}
+
 static int begin(const struct request *request, enum phase phase)
 {
     HOLD(&request->session->cuts.mutex);
+    expire_locked(&request->session->cuts);
     struct block_cut *cut = find_locked(request);
 
     if (!cut) {
@@ -84,6 +98,8 @@ static int begin(const struct request *request, enum phase phase)
         LIST_INSERT_HEAD(&request->session->cuts.list, cut, link);
     }
     cut->phase = phase;
+    cut->begun_ns = env_now_ns();
+    fcond_wake_all(&request->session->cuts.changed);
     return 0;
 }
 
@@ -223,7 +239,9 @@ static int finish_cut(const struct request *request, enum phase phase, uint64_t 
     else if (is_due)
         ret = cut_first_block(request, &stored, size);
     advance(request, FRAGMENT_POSTPONED, ret < 0 ? FRAGMENT_KEPT : NO_CUT);
-    advance(request, REPLICA_POSTPONED, ret == 0 && is_due ? REPLICA_CUT : NO_CUT);
+    if (ret == 0 && is_due && stored.is_replica)
+        return begin(request, REPLICA_CUT);
+    advance(request, REPLICA_POSTPONED, NO_CUT);
     return ret;
 }
 
