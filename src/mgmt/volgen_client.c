@@ -290,6 +290,13 @@ static void share_listing_memory(struct volgen *gen)
         volgen_put_each(gen, type, "rda-request-size", share);
 }
 
+/* Bricks guard the size of a sharded file only for writers that they know of (size_guard.h). */
+static void open_sharded_files_at_once(struct volgen *gen)
+{
+    if (volgen_is_on(gen, "features.shard") && !volume_option(gen->volume, "performance.lazy-open"))
+        volgen_put_each(gen, "performance/open-behind", "lazy-open", "off");
+}
+
 /* GlusterFS's client keeps a directory's layout until it looks that up again, which it never does
  * for /.shard. After a rebalance it would take a moved file for a missing one. */
 static void guide_older_client(struct volgen *gen)
@@ -337,8 +344,10 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
     volgen_put_logging(&gen, "client");
     volgen_apply_table(&gen);
     share_listing_memory(&gen);
-    if (reader == VOLGEN_OLDER_CLIENT)
+    if (reader == VOLGEN_OLDER_CLIENT) {
         guide_older_client(&gen);
+        open_sharded_files_at_once(&gen);
+    }
     return volgen_text(&gen, ret_text);
 }
 

@@ -145,12 +145,71 @@ def an_append_in_a_later_block_overwrites_nothing(site):
     site.check_contents(b"o" * (BLOCK + PAGE) + b"cc")
 
 
+def open_late(site, flags):
+    """With performance.lazy-open, the client sends the OPEN only with the first write."""
+    site.files += 1
+    pathlib.Path(site.ours.dir, f"file{site.files}").write_bytes(b"o" * (BLOCK + PAGE))
+    return site.open(site.older, flags)
+
+
+def write_when_current(site, flags, data, offset=0):
+    """The client's cached attributes last for a second."""
+    def succeeds():
+        handle = site.open(site.older, flags)
+        error = handle.write(data, offset)
+        handle.close()
+        return error == 0
+    site.check(clinics.await_true(succeeds), True, "a write after another open")
+
+
+def a_late_open_after_a_shrink_is_refused(site):
+    late = open_late(site, os.O_RDWR)
+    site.check([site.open(site.ours).truncate(10), late.write(b"b", 20)], [0, errno.ESTALE],
+               "our truncate and its write")
+    late.close()
+    write_when_current(site, os.O_RDWR, b"c", 20)
+    site.check_contents(b"o" * 10 + b"\0" * 10 + b"c")
+
+
+def a_late_open_for_appending_is_refused(site):
+    late = open_late(site, APPENDING)
+    site.check([site.open(site.ours).write(b"a", BLOCK + PAGE), late.write(b"b")],
+               [0, errno.ESTALE], "our extension and its append")
+    late.close()
+    write_when_current(site, APPENDING, b"c")
+    site.check_contents(b"o" * (BLOCK + PAGE) + b"ac")
+
+
+def a_truncate_from_an_outdated_size_loses_nothing(site):
+    site.new_file(PAGE).close()
+    path = f"{site.older.dir}/file{site.files}"
+    ours = site.open(site.ours)
+    site.check(ours.truncate(PAGE - 1), 0, "our truncate, which waits for the close")
+    clinics.await_true(lambda: os.stat(path).st_size == PAGE - 1)
+    site.check(ours.truncate(100), 0, "our second truncate")
+    harness.errno_of(os.truncate, path, PAGE - 50)  # it succeeds if its cache has expired
+    site.check(runs(site.contents().rstrip(b"\0")), [(b"o", 100)], "the data")
+
+
+def clients_overwrite_a_file_in_turns(site):
+    site.new_file(BLOCK + PAGE).close()
+    for turn, mount in enumerate([site.second, site.older, site.ours, site.older, site.second]):
+        data = bytes([turn + 1]) * (PAGE - turn)
+        path = pathlib.Path(mount.dir, f"file{site.files}")
+        site.check(harness.errno_of(path.write_bytes, data), 0, f"turn {turn}")
+        site.check_contents(data)
+
+
 def check_volume_type(test, clinic, volume_type):
-    site = Site(test, clinic, volume_type)
+    site = Site(test, clinic, volume_type, {"performance.lazy-open": "on"})
     a_shrink_is_refused_until_the_close(site)
     a_shrink_by_glusterfs_is_refused(site)
     direct_writers_take_turns(site)
+    a_late_open_after_a_shrink_is_refused(site)
+    a_truncate_from_an_outdated_size_loses_nothing(site)
+    clients_overwrite_a_file_in_turns(site)
     if "disperse" not in volume_type:  # its bricks do not see O_APPEND
+        a_late_open_for_appending_is_refused(site)
         appends_in_the_first_block_are_kept(site)
         a_refused_append_leaves_the_first_block_alone(site)
         an_append_in_a_later_block_overwrites_nothing(site)
@@ -171,6 +230,17 @@ def cached_sizes_with_an_arbiter(test, clinic):
 
 def cached_sizes_on_fragments(test, clinic):
     check_volume_type(test, clinic, "disperse 3")
+
+
+def by_default_a_writer_is_known_before_it_writes(test, clinic):
+    site = Site(test, clinic, "distribute 2")
+    older = open_late(site, os.O_RDWR)
+    test.require(clinics.await_true(lambda: re.search(
+        rf"(?m)^(\d+ +){{3}}{os.O_RDWR} *$", clinic.here.gluster("volume", "status", "v", "fd"))),
+        "a brick lists its descriptor")
+    site.check([site.open(site.ours).truncate(10), older.write(b"a", 20)], [errno.ETXTBSY, 0],
+               "our truncate and its write")
+    site.delete()
 
 
 def connections(mount):
@@ -209,7 +279,8 @@ def a_writer_continues_on_a_new_graph(test, clinic):
 def story(test):
     clinics.Clinic(test).run_cases([
         cached_sizes_on_plain_bricks, cached_sizes_on_replicas, cached_sizes_with_an_arbiter,
-        cached_sizes_on_fragments, the_guard_outlasts_restarts_of_bricks,
+        cached_sizes_on_fragments, by_default_a_writer_is_known_before_it_writes,
+        the_guard_outlasts_restarts_of_bricks,
         a_writer_continues_on_a_new_graph])
 
 

@@ -388,6 +388,8 @@ int brick_open(struct xlator *xl, struct call *call, const struct open_args *in,
     struct posix *posix = xl->state;
     int ret = in->flags & O_ACCMODE ? older_writers_await_truncate(posix, call, in->inode) : 0;
 
+    if (ret == 0 && (in->flags & O_ACCMODE) && !is_again(call, in->xdata))
+        ret = size_guard_check_open(posix, call, in);
     if (ret < 0)
         return ret;
     if (!(in->flags & O_TRUNC))

@@ -39,6 +39,7 @@ xlator_sources += files(
     'seal.c',
     'simple.c',
     'size_guard.c',
+    'size_readers.c',
     'standing.c',
     'sync_all.c',
     'unlinked.c',

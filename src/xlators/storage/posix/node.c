@@ -37,6 +37,7 @@ void node_free(struct node *node)
         desc_unref(node->desc[i]);
     frwlock_fini(&node->content);
     pthread_mutex_destroy(&node->mutex);
+    free(node->size_readers.list);
     free(node);
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "xlators/storage/posix/posix.h"
+#include "xlators/storage/posix/size_readers.h"
 
 /* A backend descriptor that several operations use at once; closed with the last of them. */
 struct desc {
@@ -56,6 +57,7 @@ struct node {
     struct iatt last;               /* as the latest write or read of this inode left it */
     uint64_t last_turn;             /* fiber_turn() then */
     LIST_HEAD(, open_file) glusterfs_writers; /* size_guard.c */
+    struct size_readers size_readers;
 
     bool is_kept, is_listed;        /* in posix->kept, posix->dirty: under posix->mutex */
     TAILQ_ENTRY(node) kept_link, dirty_link;

@@ -7,7 +7,7 @@
 #include "fop/older_writers.h"
 #include "fop/shard_names.h"
 #include "xlators/storage/posix/foreign_stay.h"
-#include "xlators/storage/posix/handle.h"
+#include "xlators/storage/posix/size_guard.h"
 
 #define TIME_XATTR "trusted.mortar.older-writer" /* of .glusterfs/mortar */
 #define REFRESH_NS (3600 * NS_PER_S)
@@ -120,34 +120,12 @@ int older_writers_check_size(const struct posix *posix, const gfid_t *gfid, cons
     return 0;
 }
 
-struct probe {
-    struct posix *posix;
-    struct inode *inode;
-    bool is_truncating;
-};
-
-/* The operation that follows reports a file that cannot be found or read. */
-static void truncate_probe(void *arg)
-{
-    struct probe *probe = arg;
-    uint64_t words[SHARD_WORDS];
-    LOCATED located = {};
-
-    probe->is_truncating = locate(probe->posix, probe->inode, &located) == 0 &&
-                           object_getxattr(&located.object, SHARD_FILE_SIZE_KEY, words,
-                                           sizeof(words)) == sizeof(words) &&
-                           is_truncating(words);
-}
-
 int older_writers_await_truncate(struct posix *posix, const struct call *call, struct inode *inode)
 {
-    struct probe probe = { .posix = posix, .inode = inode };
-
     if (!call->client || call->client->has_version || call->pid < 0)
         return 0;
     for (unsigned waited_ms = 0; waited_ms < TRUNCATE_WAIT_MS; waited_ms += TRUNCATE_POLL_MS) {
-        hop(pool_default(), truncate_probe, &probe);
-        if (!probe.is_truncating)
+        if (!size_guard_probe(posix, inode).is_truncating)
             return 0;
         env_sleep(TRUNCATE_POLL_MS * NS_PER_MS);
     }

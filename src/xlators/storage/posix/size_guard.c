@@ -74,53 +74,98 @@ static unsigned other_writers(struct node *node, const struct call *call)
     return kinds;
 }
 
+/* 0: it is not sharded. */
+static int64_t block_size_of(const struct object *object)
+{
+    uint64_t stored;
+
+    return object_getxattr(object, SHARD_BLOCK_SIZE_KEY, &stored, sizeof(stored)) == sizeof(stored)
+               ? (int64_t)be64toh(stored)
+               : 0;
+}
+
 struct probe {
     struct posix *posix;
     struct inode *inode;
-    uint64_t words[SHARD_WORDS], block_size;
-    bool is_sharded;
+    struct sharded_size size;
 };
 
-/* The operation that follows reports a file that cannot be found or read. */
 static void probe_hop(void *arg)
 {
     struct probe *probe = arg;
     LOCATED located = {};
+    uint64_t words[SHARD_WORDS];
 
-    probe->is_sharded = locate(probe->posix, probe->inode, &located) == 0 &&
-                        object_getxattr(&located.object, SHARD_FILE_SIZE_KEY, probe->words,
-                                        sizeof(probe->words)) == sizeof(probe->words) &&
-                        object_getxattr(&located.object, SHARD_BLOCK_SIZE_KEY, &probe->block_size,
-                                        sizeof(probe->block_size)) == sizeof(probe->block_size);
+    if (locate(probe->posix, probe->inode, &located) == 0 &&
+        object_getxattr(&located.object, SHARD_FILE_SIZE_KEY, words, sizeof(words)) ==
+            sizeof(words))
+        probe->size = (struct sharded_size){
+            .bytes = (int64_t)be64toh(words[SHARD_WORD_SIZE]),
+            .block_size = block_size_of(&located.object),
+            .is_truncating = be64toh(words[SHARD_WORD_CUT]) & SHARD_TRUNCATING,
+        };
+}
+
+struct sharded_size size_guard_probe(struct posix *posix, struct inode *inode)
+{
+    struct probe probe = { .posix = posix, .inode = inode };
+
+    hop(pool_default(), probe_hop, &probe);
+    return probe.size;
+}
+
+static int64_t size_after(int64_t before, enum size_change change, uint64_t value)
+{
+    if (change == SIZE_ADD)
+        return (int64_t)((uint64_t)before + value);
+    return change == SIZE_SET ? (int64_t)value : MAX(before, (int64_t)value);
 }
 
 /* The first block has a descriptor that appends, so others may extend the file within it. */
-static unsigned endangered_writers(const struct probe *probe, enum size_change change,
-                                   uint64_t value)
+static unsigned endangered_writers(struct sharded_size size, int64_t after)
 {
-    const int64_t before = (int64_t)be64toh(probe->words[SHARD_WORD_SIZE]);
-    const int64_t after = change == SIZE_SET     ? (int64_t)value
-                          : change == SIZE_RAISE ? MAX(before, (int64_t)value)
-                                                 : (int64_t)((uint64_t)before + value);
-
-    if (!probe->is_sharded || after == before)
+    if (after == size.bytes)
         return 0;
-    if (after < before)
+    if (after < size.bytes)
         return OVERWRITES | APPENDS;
-    return after >= (int64_t)be64toh(probe->block_size) ? APPENDS : 0;
+    return after >= size.block_size ? APPENDS : 0;
+}
+
+static int refuse_outdated(const struct posix *posix, const struct call *call,
+                           const struct inode *inode)
+{
+    char gfid[UUID_TEXT_SIZE];
+
+    log_warn(posix->xl, -ESTALE,
+             "GlusterFS client %s has an outdated size of gfid %s, and would lose data. Open the "
+             "file again there after a second",
+             call->client->address, gfid_format(&inode->gfid, gfid));
+    return -ESTALE;
+}
+
+/* With an outdated size, only a truncate to 0 can end right. A postponed one arrives with the block
+ * size (server/block_cuts.h). */
+static bool needs_current_size(struct sharded_size size, enum size_change change, int64_t after)
+{
+    return after > 0 && (change == SIZE_ADD ? after < size.bytes : after != size.block_size);
 }
 
 int size_guard_check(struct posix *posix, const struct call *call, struct inode *inode,
                      enum size_change change, uint64_t value)
 {
     struct node *node = node_find(posix, inode);
-    struct probe probe = { .posix = posix, .inode = inode };
+    const bool is_outdated = node && (size_readers_missed(node, call) & SIZE_SHRANK);
     char gfid[UUID_TEXT_SIZE];
 
-    if (!node || !other_writers(node, call))
+    if (!node || (!is_outdated && !other_writers(node, call)))
         return 0;
-    hop(pool_default(), probe_hop, &probe);
-    const unsigned endangered = endangered_writers(&probe, change, value);
+    const struct sharded_size size = size_guard_probe(posix, inode);
+    const int64_t after = size_after(size.bytes, change, value);
+    if (!size.block_size)
+        return 0;
+    if (is_outdated && needs_current_size(size, change, after))
+        return refuse_outdated(posix, call, inode);
+    const unsigned endangered = endangered_writers(size, after);
     for (unsigned waited_ms = 0; waited_ms < CLOSE_WAIT_MS; waited_ms += CLOSE_POLL_MS) {
         if (!(other_writers(node, call) & endangered))
             return 0;
@@ -133,18 +178,30 @@ int size_guard_check(struct posix *posix, const struct call *call, struct inode 
     return -ETXTBSY;
 }
 
+int size_guard_check_open(struct posix *posix, const struct call *call, const struct open_args *in)
+{
+    struct node *node = node_find(posix, in->inode);
+    const unsigned missed = node ? size_readers_missed(node, call) : 0;
+
+    if (missed & SIZE_SHRANK)
+        return refuse_outdated(posix, call, in->inode);
+    if (!missed || !(in->flags & O_APPEND))
+        return 0;
+    const struct sharded_size size = size_guard_probe(posix, in->inode);
+    return size.bytes < size.block_size ? 0 : refuse_outdated(posix, call, in->inode);
+}
+
 int size_guard_check_append(const struct posix *posix, const struct io *io,
                             const struct writev_args *in, uint64_t length)
 {
     const struct object object = object_fd(io->fd);
     char gfid[UUID_TEXT_SIZE];
-    uint64_t block_size;
 
     if (!io->file || !io->file->glusterfs_process || !(io->flags & O_APPEND) ||
-        in->offset == length || !dict_get(in->xdata, SHARD_WRITE_KEY) ||
-        object_getxattr(&object, SHARD_BLOCK_SIZE_KEY, &block_size, sizeof(block_size)) !=
-            sizeof(block_size) ||
-        length + in->payload.bytes <= be64toh(block_size))
+        in->offset == length || !dict_get(in->xdata, SHARD_WRITE_KEY))
+        return 0;
+    const uint64_t block_size = (uint64_t)block_size_of(&object);
+    if (!block_size || length + in->payload.bytes <= block_size)
         return 0;
     log_error(posix->xl, -ETXTBSY,
               "an append of a GlusterFS client does not fit into the first block of gfid %s. Open "

@@ -125,10 +125,21 @@ static bool is_guarded(const struct operation *operation, const uint8_t *stored,
            bytes >= 16 && memcmp(stored + 8, zero, 8) != 0;
 }
 
-static bool is_older_size_change(const struct operation *operation, const char *key, size_t bytes)
+static bool is_size(const char *key, size_t bytes)
 {
-    return bytes == SHARD_WORDS * sizeof(uint64_t) && strcmp(key, SHARD_FILE_SIZE_KEY) == 0 &&
-           !dict_get(operation->xdata, SHARD_REPEATS_KEY);
+    return bytes == SHARD_WORDS * sizeof(uint64_t) && strcmp(key, SHARD_FILE_SIZE_KEY) == 0;
+}
+
+static void note_size(const struct operation *operation, const uint8_t *before,
+                      const uint8_t *after)
+{
+    const int order = memcmp(after, before, sizeof(uint64_t)); /* they are big-endian */
+
+    if (order != 0)
+        size_readers_note_change(operation->node, operation->call,
+                                 order < 0 ? SIZE_SHRANK : SIZE_GREW);
+    if (memcmp(after, &(uint64_t){ 0 }, sizeof(uint64_t)) == 0) /* the caller has emptied it */
+        size_readers_note_read(operation->node, operation->call);
 }
 
 static int operate(const struct operation *operation, const char *key, const uint8_t *asked,
@@ -151,13 +162,15 @@ static int operate(const struct operation *operation, const char *key, const uin
         combine(operation->type, stored, asked, bytes);
     if (is_guarded(operation, before, bytes))
         memcpy(stored, before, 8);
-    if (is_older_size_change(operation, key, bytes))
+    if (is_size(key, bytes) && !dict_get(operation->xdata, SHARD_REPEATS_KEY))
         ret = older_writers_check_size(operation->posix, &operation->node->inode->gfid, before,
                                        stored, operation->type == GET_AND_SET);
     if (ret == 0 && (operation->type == GET_AND_SET || memcmp(before, stored, bytes) != 0))
         ret = store_result(operation, key, stored, bytes);
     if (ret < 0)
         return ret;
+    if (is_size(key, bytes))
+        note_size(operation, before, stored);
     return dict_set_bytes(operation->ret_dict, key,
                           operation->type == GET_AND_SET ? before : stored, (uint32_t)bytes);
 }
