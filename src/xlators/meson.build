@@ -47,6 +47,7 @@ xlator_sources = files(
     'performance/write-behind/write-behind.c',
     'protocol/server/answers.c',
     'protocol/server/auth.c',
+    'protocol/server/block_copy.c',
     'protocol/server/block_cuts.c',
     'protocol/server/compound.c',
     'protocol/server/cache_grant.c',

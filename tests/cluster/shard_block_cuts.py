@@ -41,7 +41,6 @@ def an_emptied_file_keeps_no_data(site):
         older = site.new_file(size)
         site.check(older.truncate(0), 0, "the truncate")
         site.check({path.stat().st_size for path in first_blocks(site)}, {0}, "the first block")
-        site.check(os.fstat(site.open(site.ours, os.O_RDONLY).fd).st_blocks, 0, "the disk usage")
         site.check(older.write(b"a", size), 0, "a write after a hole")
         site.check_contents(b"\0" * size + b"a")
 
@@ -52,14 +51,22 @@ def a_file_is_overwritten(site):
     site.check_contents(b"new")
 
 
-def check_volume_type(test, clinic, volume_type):
-    site = Site(test, clinic, volume_type)
+def a_sparse_file_is_overwritten(site):
+    older = site.new_file(PAGE)
+    site.check([older.truncate(4 * BLOCK), older.truncate(0), older.write(b"new")], [0, 0, 0],
+               "two truncates and a write")
+    site.check_contents(b"new")
+
+
+def check_volume_type(test, clinic, volume_type, options=None):
+    site = Site(test, clinic, volume_type, options)
     if "disperse" in volume_type:
         the_truncate_is_refused(site)
     else:
         the_last_block_remains(site)
     an_emptied_file_keeps_no_data(site)
     a_file_is_overwritten(site)
+    a_sparse_file_is_overwritten(site)
     site.delete()
 
 
@@ -79,6 +86,10 @@ def cuts_on_fragments(test, clinic):
     check_volume_type(test, clinic, "disperse 3")
 
 
+def cuts_on_fragments_without_eager_locks(test, clinic):
+    check_volume_type(test, clinic, "disperse 3", {"disperse.eager-lock": "off"})
+
+
 def blocks_without_a_record_of_their_name_remain(test, clinic):
     site = Site(test, clinic, "distribute 2")
     clinic.here.gluster("volume", "set", "v", "storage.gfid2path", "off")
@@ -89,7 +100,7 @@ def blocks_without_a_record_of_their_name_remain(test, clinic):
     site.delete()
 
 
-def a_replica_that_misses_the_size_is_cut_by_the_heal(test, clinic):
+def a_replica_that_misses_the_size_gets_its_block_back(test, clinic):
     site = Site(test, clinic, "replica 3 arbiter 1", {
         "debug.delay-gen": "locks", "delay-gen.enable": "inodelk",
         "delay-gen.delay-percentage": "100", "delay-gen.delay-duration": "1000000"})
@@ -98,26 +109,27 @@ def a_replica_that_misses_the_size_is_cut_by_the_heal(test, clinic):
     site.await_heal()
     missing = first_blocks(site)[0]
     with concurrent.futures.ThreadPoolExecutor() as threads:
-        truncating = threads.submit(older.truncate, 0)
-        test.require(harness.wait_for(lambda: missing.stat().st_size != PAGE, 60)[0], "it begins")
+        truncating = threads.submit(older.truncate, BLOCK)
+        test.require(harness.wait_for(lambda: missing.stat().st_size == 0, 60)[0], "it begins")
         site.bricks[0].kill()
         site.check(truncating.result(), 0, "the truncate")
-    if missing.stat().st_size == 0:
+    if missing.stat().st_size > 0:
         test.skip("the brick was killed too late")
-    site.check(older.truncate(BLOCK + PAGE), 0, "an extension")
+    os.truncate(missing, PAGE)  # as a write before the heal would, so that no length differs
     clinic.here.gluster("volume", "reset", "v", "debug.delay-gen")
     clinic.here.gluster("volume", "start", "v", "force")
     test.require(clinics.await_true(lambda: connections(site.older) == 3), "it reconnects")
     site.await_heal()
-    site.check([any(path.read_bytes()) for path in first_blocks(site)], [False] * 3, "old data")
+    site.check([path.read_bytes() for path in first_blocks(site)[:2]] == [b"o" * PAGE] * 2, True,
+               "both copies have the data")
     site.delete()
 
 
 def story(test):
     clinics.Clinic(test).run_cases([
         cuts_on_plain_bricks, cuts_on_replicas, cuts_with_an_arbiter, cuts_on_fragments,
-        blocks_without_a_record_of_their_name_remain,
-        a_replica_that_misses_the_size_is_cut_by_the_heal])
+        cuts_on_fragments_without_eager_locks, blocks_without_a_record_of_their_name_remain,
+        a_replica_that_misses_the_size_gets_its_block_back])
 
 
 if __name__ == "__main__":

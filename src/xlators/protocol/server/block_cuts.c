@@ -9,25 +9,26 @@
 #include "fop/fop_codec.h"
 #include "fop/fragments.h"
 #include "fop/shard_names.h"
+#include "xlators/protocol/server/block_copy.h"
 #include "xlators/protocol/server/cache_grant.h"
 #include "xlators/protocol/server/session.h"
 
-#define SIZE_WAIT_NS (3 * NS_PER_S)    /* of a data lock, for the change of the size */
-#define BLAME_WAIT_NS (600 * NS_PER_S) /* a brick that once was a replica gets no unlock */
+#define EXPIRY_NS (600 * NS_PER_S) /* of an entry whose next request has not come */
 
 enum phase {
     NO_CUT,
-    REPLICA_POSTPONED,
-    REPLICA_CUT,        /* until the client releases its metadata lock */
-    FRAGMENT_POSTPONED, /* the client takes the block for empty until it releases its lock */
-    FRAGMENT_KEPT,
+    CUT,               /* until the client changes the size */
+    REPLICA_RESTORED,  /* until it releases its metadata lock */
+    FRAGMENT_RESTORED, /* it takes the block for empty until it releases its lock */
 };
 
 struct block_cut {
     LIST_ENTRY(block_cut) link;
     gfid_t gfid;
     enum phase phase;
-    uint64_t begun_ns;
+    uint64_t until_ns;
+    struct block_copy *copy; /* in CUT, unless none could be made */
+    uint64_t fragment_size;  /* trusted.ec.size before the cut */
 };
 
 struct request {
@@ -41,10 +42,17 @@ struct request {
 
 /* --- the list --- */
 
+static void block_cut_free(struct block_cut *cut)
+{
+    if (cut)
+        block_copy_free(cut->copy);
+    free(cut);
+}
+AUTO_DEFINE(block_cut, block_cut_free)
+
 void block_cuts_init(struct block_cuts *cuts)
 {
     pthread_mutex_init(&cuts->mutex, NULL);
-    fcond_init(&cuts->changed);
     LIST_INIT(&cuts->list);
 }
 
@@ -52,7 +60,7 @@ void block_cuts_fini(struct block_cuts *cuts)
 {
     for (struct block_cut *cut; (cut = LIST_FIRST(&cuts->list));) {
         LIST_REMOVE(cut, link);
-        free(cut);
+        block_cut_free(cut);
     }
 }
 
@@ -60,8 +68,15 @@ static struct block_cut *find_locked(const struct request *request)
 {
     struct block_cut *cut = LIST_FIRST(&request->session->cuts.list);
 
-    while (cut && !gfid_equal(&cut->gfid, &request->inode->gfid))
-        cut = LIST_NEXT(cut, link);
+    for (struct block_cut *next; cut; cut = next) {
+        next = LIST_NEXT(cut, link);
+        if (cut->phase != FRAGMENT_RESTORED && env_now_ns() > cut->until_ns) {
+            LIST_REMOVE(cut, link);
+            block_cut_free(cut);
+        } else if (gfid_equal(&cut->gfid, &request->inode->gfid)) {
+            break;
+        }
+    }
     return cut;
 }
 
@@ -73,49 +88,24 @@ static enum phase phase_of(const struct request *request)
     return cut ? cut->phase : NO_CUT;
 }
 
-static void expire_locked(struct block_cuts *cuts)
-{
-    for (struct block_cut *cut = LIST_FIRST(&cuts->list), *next; cut; cut = next) {
-        next = LIST_NEXT(cut, link);
-        if (cut->phase == REPLICA_CUT && env_now_ns() > cut->begun_ns + BLAME_WAIT_NS) {
-            LIST_REMOVE(cut, link);
-            free(cut);
-        }
-    }
-}
-
-static int begin(const struct request *request, enum phase phase)
-{
-    HOLD(&request->session->cuts.mutex);
-    expire_locked(&request->session->cuts);
-    struct block_cut *cut = find_locked(request);
-
-    if (!cut) {
-        cut = malloc(sizeof(*cut));
-        if (!cut)
-            return -ENOMEM;
-        cut->gfid = request->inode->gfid;
-        LIST_INSERT_HEAD(&request->session->cuts.list, cut, link);
-    }
-    cut->phase = phase;
-    cut->begun_ns = env_now_ns();
-    fcond_wake_all(&request->session->cuts.changed);
-    return 0;
-}
-
-static void advance(const struct request *request, enum phase from, enum phase to)
+static struct block_cut *take(const struct request *request)
 {
     HOLD(&request->session->cuts.mutex);
     struct block_cut *cut = find_locked(request);
 
-    if (!cut || cut->phase != from)
-        return;
-    cut->phase = to;
-    if (to == NO_CUT) {
+    if (cut)
         LIST_REMOVE(cut, link);
-        free(cut);
-    }
-    fcond_wake_all(&request->session->cuts.changed);
+    return cut;
+}
+
+static void put(const struct request *request, struct block_cut *cut, enum phase phase)
+{
+    block_cut_free(take(request));
+    cut->gfid = request->inode->gfid;
+    cut->phase = phase;
+    cut->until_ns = env_now_ns() + EXPIRY_NS;
+    HOLD(&request->session->cuts.mutex);
+    LIST_INSERT_HEAD(&request->session->cuts.list, cut, link);
 }
 
 /* --- the stored file --- */
@@ -123,6 +113,7 @@ static void advance(const struct request *request, enum phase from, enum phase t
 struct stored {
     struct iatt stat;
     uint64_t size, block_size; /* 0 unless it is a first block */
+    uint64_t fragment_size;
     bool is_replica, is_fragment;
 };
 
@@ -141,6 +132,7 @@ static int stored_read(const struct request *request, struct stored *ret_stored)
         words_get(reply.xdata, SHARD_BLOCK_SIZE_KEY, &ret_stored->block_size, sizeof(uint64_t)) ==
             0)
         ret_stored->size = words[SHARD_WORD_SIZE];
+    words_get(reply.xdata, FRAGMENT_SIZE_XATTR, &ret_stored->fragment_size, sizeof(uint64_t));
     stat_reply_fini(&reply);
     return MIN(ret, 0);
 }
@@ -169,28 +161,24 @@ static int refuse(const struct request *request)
     char gfid[UUID_TEXT_SIZE];
 
     log_error(request->session->server, -EOPNOTSUPP,
-              "a truncate of GlusterFS client %s is refused, because it would empty a block that "
-              "may have to remain (gfid %s). Repeat it on a mount of this release",
+              "GlusterFS client %s cannot truncate a file to a multiple of the block size here "
+              "(gfid %s). Repeat that on a mount of this release",
               request->session->client->address, gfid_format(&request->inode->gfid, gfid));
     return -EOPNOTSUPP;
 }
 
-static int skip_truncate(const struct request *request, const struct stored *stored)
+static int empty_first_block(const struct request *request, const struct stored *stored)
 {
-    request->out->truncate.prestat = request->out->truncate.poststat = stored->stat;
-    return 0;
-}
+    AUTO(block_cut) cut = calloc(1, sizeof(*cut));
 
-/* A truncate to the block size changes nothing that can be read, and passes the usual checks. */
-static int postpone(const struct request *request, const struct stored *stored)
-{
-    struct truncate_args args = request->in->truncate;
-
-    if (stored->is_fragment)
-        return begin(request, FRAGMENT_POSTPONED) ?: skip_truncate(request, stored);
-    args.offset = stored->block_size;
-    const int ret = pass_on(request, &args);
-    return ret >= 0 && stored->is_replica ? begin(request, REPLICA_POSTPONED) : ret;
+    if (!cut)
+        return -ENOMEM;
+    cut->copy = block_copy_take(request->session, request->inode, stored->stat.size);
+    cut->fragment_size = stored->fragment_size;
+    const int ret = pass_on(request, request->in);
+    if (ret >= 0)
+        put(request, TAKE(cut), CUT);
+    return ret;
 }
 
 static int empty(const struct request *request)
@@ -203,49 +191,72 @@ static int empty(const struct request *request)
     if (stored.stat.size == 0)
         return pass_on(request, request->in);
     if (stored.block_size > 0)
-        return stored.size > stored.block_size ? postpone(request, &stored)
+        return stored.size > stored.block_size ? empty_first_block(request, &stored)
                                                : pass_on(request, request->in);
     ret = is_later_block(request);
     if (ret <= 0)
         return ret ?: pass_on(request, request->in);
-    return stored.is_fragment ? refuse(request) : skip_truncate(request, &stored);
+    if (stored.is_fragment)
+        return refuse(request);
+    request->out->truncate.prestat = request->out->truncate.poststat = stored.stat;
+    return 0;
 }
 
-static int cut_first_block(const struct request *request, const struct stored *stored,
-                           uint64_t size)
+/* The client may already have stored the size of its empty block. */
+static int fragment_size_restore(const struct request *request, struct call *call, uint64_t size)
 {
-    const struct truncate_args args = { .inode = request->inode,
-                                        .offset = stored->is_fragment ? 0 : size };
-    struct truncate_reply reply = { 0 };
+    AUTO(dict) delta = NULL;
+    struct xattrop_reply reply = { 0 };
+    int ret = words_put(&delta, FRAGMENT_SIZE_XATTR, &size, sizeof(size));
 
-    assert(size < stored->block_size && size < stored->size);
-    const int ret = cache_grant_call(request->session, request->call, FOP_TRUNCATE, &args, &reply);
-    truncate_reply_fini(&reply);
+    if (ret == 0)
+        ret = cache_grant_call(request->session, call, FOP_XATTROP,
+                               &(struct xattrop_args){ request->inode, XATTROP_ADD_64, delta,
+                                                       NULL },
+                               &reply);
+    xattrop_reply_fini(&reply);
     return MIN(ret, 0);
 }
 
-/* Before the size falls by so many bytes. */
-static int finish_cut(const struct request *request, enum phase phase, uint64_t bytes)
+/* The caller's permission was checked for the cut. */
+static int restore(const struct request *request, const struct block_cut *cut,
+                   const struct stored *stored)
 {
-    struct stored stored;
-    int ret = stored_read(request, &stored);
+    struct call root = { .client = request->call->client, .pid = PID_SELF_HEAL };
+    char gfid[UUID_TEXT_SIZE];
+    int ret = !cut->copy ? -ENOMEM : stored->stat.size > 0 ? -EBUSY : 0;
 
-    if (ret < 0 || stored.size == 0)
-        return ret;
-    const uint64_t size = stored.size - MIN(stored.size, bytes);
-    const bool is_due = size == 0 ? stored.stat.size > 0 : size < stored.block_size && phase;
-    if (stored.is_fragment && (is_due ? phase != FRAGMENT_POSTPONED : phase != NO_CUT))
-        ret = refuse(request);
-    else if (is_due)
-        ret = cut_first_block(request, &stored, size);
-    advance(request, FRAGMENT_POSTPONED, ret < 0 ? FRAGMENT_KEPT : NO_CUT);
-    if (ret == 0 && is_due && stored.is_replica)
-        return begin(request, REPLICA_CUT);
-    advance(request, REPLICA_POSTPONED, NO_CUT);
-    return ret;
+    if (ret == 0)
+        ret = block_copy_restore(cut->copy, request->session, &root, request->inode);
+    if (ret == 0 && stored->is_fragment && stored->fragment_size == 0)
+        ret = fragment_size_restore(request, &root, cut->fragment_size);
+    if (ret < 0)
+        log_error(request->session->server, ret,
+                  "GlusterFS client %s has emptied the first block of gfid %s by mistake, and it "
+                  "cannot be restored",
+                  request->session->client->address, gfid_format(&request->inode->gfid, gfid));
+    return ret < 0 ? -EIO : 0;
 }
 
-/* A replica that has missed the change of the size has missed the cut too. */
+/* Before the size falls by so many bytes. */
+static int review_cut(const struct request *request, uint64_t bytes)
+{
+    AUTO(block_cut) cut = take(request);
+    struct stored stored;
+    int ret = cut ? stored_read(request, &stored) : 0;
+
+    if (ret < 0 || !cut || stored.size - bytes != stored.block_size)
+        return ret;
+    ret = restore(request, cut, &stored);
+    block_copy_free(TAKE(cut->copy));
+    if (ret < 0)
+        return ret;
+    if (stored.is_fragment || stored.is_replica)
+        put(request, TAKE(cut), stored.is_fragment ? FRAGMENT_RESTORED : REPLICA_RESTORED);
+    return stored.is_fragment ? refuse(request) : 0;
+}
+
+/* A replica that has missed the change of the size has not restored its block. */
 static int blame_data_too(const struct request *request, const struct dict *deltas)
 {
     AUTO(dict) raised = dict_copy(deltas);
@@ -270,44 +281,24 @@ static int blame_data_too(const struct request *request, const struct dict *delt
     return pass_on(request, &args);
 }
 
-static bool is_on_fragment(enum phase phase)
-{
-    return phase == FRAGMENT_POSTPONED || phase == FRAGMENT_KEPT;
-}
-
 static int change_xattrs(const struct request *request, enum phase phase, uint32_t type,
                          const struct dict *deltas)
 {
     int64_t words[SHARD_WORDS], fragment_delta;
 
-    if (type == XATTROP_ADD_64 &&
-        words_get(deltas, SHARD_FILE_SIZE_KEY, words, sizeof(words)) == 0 &&
-        words[SHARD_WORD_SIZE] < 0)
-        return finish_cut(request, phase, -(uint64_t)words[SHARD_WORD_SIZE])
+    if (phase == NO_CUT)
+        return pass_on(request, request->in);
+    /* Those that are absent are read as 0. */
+    words_get(type == XATTROP_ADD_64 ? deltas : NULL, SHARD_FILE_SIZE_KEY, words, sizeof(words));
+    words_get(deltas, FRAGMENT_SIZE_XATTR, &fragment_delta, sizeof(fragment_delta));
+    if (phase == CUT && words[SHARD_WORD_SIZE] != 0)
+        return review_cut(request, -(uint64_t)words[SHARD_WORD_SIZE])
                    ?: pass_on(request, request->in);
-    if (phase == REPLICA_CUT && request->op == FOP_XATTROP)
+    if (phase == REPLICA_RESTORED && request->op == FOP_XATTROP)
         return blame_data_too(request, deltas);
-    if (is_on_fragment(phase) &&
-        words_get(deltas, FRAGMENT_SIZE_XATTR, &fragment_delta, sizeof(fragment_delta)) == 0 &&
-        fragment_delta != 0) {
-        advance(request, FRAGMENT_POSTPONED, FRAGMENT_KEPT);
+    if (phase == FRAGMENT_RESTORED && (fragment_delta != 0 || words[SHARD_WORD_SIZE] != 0))
         return refuse(request);
-    }
     return pass_on(request, request->in);
-}
-
-/* Another client's write must not reach some replicas before their cut and others after it. */
-static void await_cut(const struct request *request)
-{
-    struct block_cuts *cuts = &request->session->cuts;
-    const uint64_t until_ns = env_now_ns() + SIZE_WAIT_NS;
-    const struct block_cut *cut;
-
-    call_step_aside(request->call);
-    HOLD(&cuts->mutex);
-    while ((cut = find_locked(request)) && cut->phase == REPLICA_POSTPONED &&
-           env_now_ns() < until_ns)
-        (void)!fcond_wait_until(&cuts->changed, &cuts->mutex, "block cut", until_ns);
 }
 
 static void before_unlock(const struct request *request, enum phase phase, const struct lock *lock,
@@ -315,15 +306,9 @@ static void before_unlock(const struct request *request, enum phase phase, const
 {
     if (lock->type != RANGE_UNLOCK || !domain)
         return;
-    if (is_on_fragment(phase)) {
-        if (strstr(domain, "-disperse-") && !strchr(domain, ':'))
-            advance(request, phase, NO_CUT);
-    } else if (lock->start == METADATA_LOCK_START) {
-        advance(request, REPLICA_CUT, NO_CUT);
-    } else if (phase == REPLICA_POSTPONED) {
-        await_cut(request);
-        advance(request, REPLICA_POSTPONED, NO_CUT);
-    }
+    if ((phase == REPLICA_RESTORED && lock->start == METADATA_LOCK_START) ||
+        (phase == FRAGMENT_RESTORED && strstr(domain, "-disperse-") && !strchr(domain, ':')))
+        block_cut_free(take(request));
 }
 
 int block_cuts_call(struct session *session, struct call *call, enum fop op, const void *args,
@@ -335,7 +320,7 @@ int block_cuts_call(struct session *session, struct call *call, enum fop op, con
         return cache_grant_call(session, call, op, args, reply);
     const struct request request = { session, call, op, in, reply, fop_subject(op, args) };
     const enum phase phase = phase_of(&request);
-    if (is_on_fragment(phase) && (op == FOP_READV || fop_info[op].modifies == MODIFIES_DATA))
+    if (phase == FRAGMENT_RESTORED && (op == FOP_READV || fop_info[op].modifies == MODIFIES_DATA))
         return refuse(&request);
     switch (op) {
     case FOP_TRUNCATE:

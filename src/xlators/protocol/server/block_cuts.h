@@ -3,7 +3,8 @@
  * last block that should remain to 0. The brick keeps that data (docs/spec/mortar-xattrop.md).
  *
  * A later block is never rightly truncated to 0. For the first block, only the change of the size
- * that follows tells what was meant, so the cut is postponed until then. */
+ * that follows tells what was meant. Nearly always that is 0, so the cut is made as asked, and
+ * taken back from a copy if it was wrong. */
 #pragma once
 
 #include "core/sync.h"
@@ -14,7 +15,6 @@ struct session;
 /* Those of one client. */
 struct block_cuts {
     pthread_mutex_t mutex;
-    struct fcond changed;
     LIST_HEAD(, block_cut) list;
 };
 

@@ -108,8 +108,6 @@ int older_writers_check_size(const struct posix *posix, const gfid_t *gfid, cons
     memcpy(new, wanted, sizeof(new));
     if ((int64_t)be64toh(new[SHARD_WORD_SIZE]) < 0) /* GlusterFS subtracts an outdated size */
         new[SHARD_WORD_SIZE] = 0;
-    if (!is_set && old[SHARD_WORD_SIZE] && !new[SHARD_WORD_SIZE])
-        new[SHARD_WORD_SECTORS] = 0; /* it has not seen what a postponed cut frees */
     if (is_truncating(old) && be64toh(new[SHARD_WORD_SIZE]) > be64toh(old[SHARD_WORD_SIZE]))
         return refuse(posix, gfid);
     if (is_set) /* release 0.2 writes zeros to the words that it does not know */

@@ -143,13 +143,6 @@ static int refuse_outdated(const struct posix *posix, const struct call *call,
     return -ESTALE;
 }
 
-/* With an outdated size, only a truncate to 0 can end right. A postponed one arrives with the block
- * size (server/block_cuts.h). */
-static bool needs_current_size(struct sharded_size size, enum size_change change, int64_t after)
-{
-    return after > 0 && (change == SIZE_ADD ? after < size.bytes : after != size.block_size);
-}
-
 int size_guard_check(struct posix *posix, const struct call *call, struct inode *inode,
                      enum size_change change, uint64_t value)
 {
@@ -163,7 +156,8 @@ int size_guard_check(struct posix *posix, const struct call *call, struct inode 
     const int64_t after = size_after(size.bytes, change, value);
     if (!size.block_size)
         return 0;
-    if (is_outdated && needs_current_size(size, change, after))
+    /* From an outdated size, only a truncate to 0 can end right. */
+    if (is_outdated && after > 0 && (change == SIZE_SET || after < size.bytes))
         return refuse_outdated(posix, call, inode);
     const unsigned endangered = endangered_writers(size, after);
     for (unsigned waited_ms = 0; waited_ms < CLOSE_WAIT_MS; waited_ms += CLOSE_POLL_MS) {

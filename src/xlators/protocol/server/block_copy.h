@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A file's contents in memory, so that a truncate can be taken back (block_cuts.h). */
+#pragma once
+
+#include "graph/fop_call.h"
+
+struct session;
+struct block_copy;
+
+/* NULL: it cannot be read, or the process holds too many bytes of such copies. */
+struct block_copy *block_copy_take(struct session *session, struct inode *inode, uint64_t length);
+/* Writes it to the file, which must be empty, and syncs that. */
+must_check int block_copy_restore(const struct block_copy *copy, struct session *session,
+                                  struct call *call, struct inode *inode);
+void block_copy_free(struct block_copy *copy) nowait;
+AUTO_DEFINE(block_copy, block_copy_free)
