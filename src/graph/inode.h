@@ -47,6 +47,9 @@ struct inode {
     _Atomic uint32_t type;      /* S_IFMT bits when known, 0 before */
     _Atomic uint32_t fence;     /* on a brick: requests in flight and flags (server/fence.h) */
     _Atomic uint64_t lookups; /* a front door's count (FUSE nlookup); it holds one ref while > 0 */
+    struct {
+        _Atomic uint64_t not_least, most;
+    } kernel_size;              /* see mount/fuse/kernel_size.h */
     struct slots slots;         /* ended by xlator_type.forget */
     bool owns_key;              /* fixed: inode_by_key finds it */
     _Atomic bool was_locked;       /* a brick has granted this client a lock on it */

@@ -3,6 +3,7 @@
 """After a failed direct write, Linux truncates the file to the size that it has cached. That must
 not take another client's data."""
 import errno
+import fcntl
 import mmap
 import os
 import pathlib
@@ -26,6 +27,18 @@ def a_write_that_never_arrives_takes_nothing(test, path, other, stored):
     unreadable = mmap.mmap(-1, PAGE, prot=0)
     test.equal(harness.errno_of(os.pwrite, fd, unreadable, 1 << 20), errno.EFAULT, "the write")
     test.equal(stored.stat().st_size, 2 * PAGE, "the size")
+    os.close(fd)
+
+
+def a_descriptor_that_is_made_direct_later_takes_nothing(test, path, other, stored):
+    fd = os.open(path, os.O_RDWR)
+    fcntl.fcntl(fd, fcntl.F_SETFL, os.O_DIRECT)
+    unreadable = mmap.mmap(-1, PAGE, prot=0)
+    rounds = test.number(50, 500)
+    for _ in range(rounds):
+        append(other)
+        harness.errno_of(os.pwrite, fd, unreadable, 1 << 30)
+    test.equal(stored.stat().st_size, (1 + rounds) * PAGE, "the size")
     os.close(fd)
 
 
@@ -63,6 +76,7 @@ def story(test):
     for name, args in ("default", []), ("uncached", ["--direct-io-mode=disable"]):
         mount = test.mount("ours", brick, name=name, extra_args=args)
         for case in (a_write_that_never_arrives_takes_nothing,
+                     a_descriptor_that_is_made_direct_later_takes_nothing,
                      a_program_can_truncate_after_a_failed_write,
                      failing_rings_take_nothing_from_an_appender):
             with test.step(f"{name}: {case.__name__.replace('_', ' ')}", limit=300):

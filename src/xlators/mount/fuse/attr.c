@@ -13,6 +13,7 @@
 #include "graph/set_id.h"
 #include "xlators/mount/fuse/caller_syscall.h"
 #include "xlators/mount/fuse/coherence.h"
+#include "xlators/mount/fuse/kernel_size.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/page_cache.h"
 #include "xlators/mount/fuse/passthrough.h"
@@ -73,6 +74,7 @@ static uint32_t rdev_encode(const struct iatt *stat)
 static void attr_fill(struct fuse *fuse, const struct iatt *stat, struct fuse_attr *ret_attr)
 {
     *told_of(fuse, stat) = attr_digest(stat);
+    kernel_size_offer_stat(fuse, stat);
     *ret_attr = (struct fuse_attr){
         .ino = attr_ino(fuse, stat),
         .size = stat->size,
@@ -195,6 +197,7 @@ static struct wire_sx_time sx_time(const struct iatt_time *time)
 static void statx_fill(struct fuse *fuse, const struct iatt *stat, struct wire_statx_out *out)
 {
     *told_of(fuse, stat) = attr_digest(stat);
+    kernel_size_offer_stat(fuse, stat);
     out->mask = STATX_BASIC_BITS | (stat->flags & IATT_BTIME ? STATX_BTIME_BIT : 0);
     out->blksize = BLOCK_BYTES;
     out->attributes = stat->attributes;
@@ -462,25 +465,40 @@ static int setattr_answer(struct request *req)
         ret = nothing_set(req, fd, &stat);
     if (ret == -ESTALE && is_afterthought(req->fuse, in))
         ret = 0;
+    if (ret == 0 && (in->valid & FATTR_SIZE))
+        kernel_size_set(request_inode(req), in->size);
     return ret < 0 ? ret : attr_reply(req, &stat);
 }
 
+enum truncation_origin {
+    BY_PROGRAM,
+    BY_KERNEL,
+    BY_EITHER,
+};
+
 /* After a failed direct write Linux truncates the file to the size that it knows, although others
- * may have written beyond. That looks like ftruncate(2). Some writes fail before they reach us. */
-static enum caller_syscall truncation_origin(const struct request *req)
+ * may have written beyond. That looks like ftruncate(2). Some writes fail before they reach us, and
+ * fcntl(2) sets O_DIRECT without a request. */
+static enum truncation_origin truncation_origin(const struct request *req)
 {
     const struct fuse_setattr_in *in = request_in(req);
     struct handle *handle = in->valid & FATTR_FH ? handle_of(in->fh) : NULL;
 
     if (!handle || !handle->inode_state)
-        return CALLER_TRUNCATES;
-    const bool has_failed = atomic_exchange(&handle->has_failed, false);
-    if (!has_failed && !(handle->fd->flags & O_DIRECT))
-        return CALLER_TRUNCATES;
-    const enum caller_syscall origin = caller_syscall(req);
-    return origin == CALLER_UNKNOWN && !has_failed && in->size != handle->inode_state->watch.size
-               ? CALLER_TRUNCATES
-               : origin;
+        return BY_PROGRAM;
+    if (!atomic_exchange(&handle->has_failed, false) &&
+        (handle->inode_state->backing_id || !kernel_size_may_be(handle->fd->inode, in->size)))
+        return BY_PROGRAM;
+    switch (caller_syscall(req)) {
+    case CALLER_TRUNCATES:
+        return BY_PROGRAM;
+    case CALLER_WRITES:
+        return BY_KERNEL;
+    case CALLER_HIDDEN:
+        return (handle->fd->flags & O_DIRECT) || handle->was_direct ? BY_EITHER : BY_PROGRAM;
+    default:
+        return BY_EITHER;
+    }
 }
 
 /* It may be the kernel's, so it must cut nothing. A program can repeat it after the error. */
@@ -497,7 +515,7 @@ static int doubtful_truncation_run(struct request *req)
         return attr_reply(req, &stat);
     if (in->size > stat.size)
         return short_read_exclude(req, setattr_answer);
-    kernel_tell_size(req, handle->fd);
+    kernel_size_raise(handle->fd->inode, kernel_tell_size(req, handle->fd));
     watch_note_size(req->fuse, &stat);
     return -EBUSY;
 }
@@ -509,9 +527,9 @@ int setattr_run(struct request *req)
     if (!(in->valid & FATTR_SIZE))
         return setattr_answer(req);
     switch (truncation_origin(req)) {
-    case CALLER_WRITES:
+    case BY_KERNEL:
         return -EBUSY; /* the kernel ignores the result */
-    case CALLER_UNKNOWN:
+    case BY_EITHER:
         return doubtful_truncation_run(req);
     default:
         return short_read_exclude(req, setattr_answer);

@@ -9,7 +9,8 @@
 #define ASLEEP_POLL_NS NS_PER_MS
 
 enum {
-    ASLEEP_POLLS_MAX = 1000
+    ASLEEP_POLLS_MAX = 1000,
+    NOT_READ = -2, /* -1 is a thread outside any call */
 };
 
 struct caller_state {
@@ -29,7 +30,7 @@ static void caller_read_hop(void *arg)
     caller->text[MAX(bytes, 0)] = '\0';
 }
 
-/* -1: unknown. The caller may not have gone to sleep yet. */
+/* The caller may not have gone to sleep yet. */
 static long syscall_of(const struct request *req)
 {
     struct caller_state caller = { .pid = req->in.pid };
@@ -42,7 +43,7 @@ static long syscall_of(const struct request *req)
     }
     char *end;
     long number = strtol(caller.text, &end, 10);
-    return end != caller.text ? number : -1;
+    return end != caller.text ? number : NOT_READ;
 }
 
 enum caller_syscall caller_syscall(const struct request *req)
@@ -65,7 +66,9 @@ enum caller_syscall caller_syscall(const struct request *req)
     case SYS_pwritev2:
     case SYS_io_submit:
         return CALLER_WRITES;
+    case NOT_READ:
+        return CALLER_HIDDEN;
     default:
-        return CALLER_UNKNOWN;
+        return CALLER_OTHER;
     }
 }

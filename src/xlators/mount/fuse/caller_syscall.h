@@ -5,7 +5,8 @@
 #include "xlators/mount/fuse/request.h"
 
 enum caller_syscall {
-    CALLER_UNKNOWN, /* another call, work of io_uring, or a process that cannot be examined */
+    CALLER_HIDDEN, /* the process cannot be examined */
+    CALLER_OTHER,  /* another call, or work of io_uring */
     CALLER_RENAMES,
     CALLER_TRUNCATES,
     CALLER_WRITES,

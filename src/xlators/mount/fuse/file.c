@@ -10,6 +10,7 @@
 #include "core/env.h"
 #include "fop/write_flags.h"
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/kernel_size.h"
 #include "xlators/mount/fuse/lock.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/page_cache.h"
@@ -243,7 +244,10 @@ int open_run(struct request *req)
 {
     const struct fuse_open_in *in = request_in(req);
 
-    return in->flags & O_TRUNC ? short_read_exclude(req, open_answer) : open_answer(req);
+    if (!(in->flags & O_TRUNC))
+        return open_answer(req);
+    kernel_size_lower(request_inode(req), 0);
+    return short_read_exclude(req, open_answer);
 }
 
 int release_run(struct request *req)
@@ -290,6 +294,8 @@ int read_run(struct request *req)
     if (ret >= 0) {
         payload_truncate(&out.payload, MIN(out.payload.bytes, args.size));
         count_add(&req->fuse->bytes_read, out.payload.bytes);
+        if (out.payload.bytes < args.size && !(in->read_flags & FUSE_READ_LOCKOWNER))
+            kernel_size_lower(fd->inode, in->offset + out.payload.bytes);
         if (out.payload.bytes == 0) /* the check waits for the pages of this READ */
             watch_note_empty_read(req->fuse, handle_of(in->fh));
         ret = request_reply_iov(req, out.payload.iov, (int)out.payload.segs);
@@ -418,6 +424,10 @@ int write_run(struct request *req)
     int ret = write_do(req, handle);
     handle->changes++;
     watch_note_write(handle, ret > 0 ? in->offset + (uint64_t)ret : 0);
+    if (ret > 0)
+        kernel_size_raise(handle->fd->inode, in->offset + (uint64_t)ret);
+    if ((in->flags & O_DIRECT) && !handle->was_direct)
+        handle->was_direct = true;
     if (ret < (int)in->size)
         write_failed(req, handle);
     if (ret > 0 && may_leave_old_pages(req))
@@ -555,6 +565,8 @@ int fallocate_run(struct request *req)
     int ret = fallocate_mode(req, handle->fd, &stat);
     if (ret >= 0)
         watch_note_write(handle, stat.size);
+    if (ret >= 0 && !(in->mode & FALLOC_FL_KEEP_SIZE))
+        kernel_size_raise(handle->fd->inode, end);
     if (ret >= 0) /* no flag tells whether the caller might keep them */
         ret = privileges_settle(req, handle->fd, req->in.uid == 0, &stat);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
@@ -644,6 +656,8 @@ static int copy_range(struct request *req)
     struct iatt stat = out.postparent; /* the destination's, afterwards (spec/wire.md 4) */
     copy_file_range_reply_fini(&out);
     watch_note_write(to, stat.size);
+    if (ret > 0)
+        kernel_size_raise(to->fd->inode, in->off_out + (uint64_t)ret);
     if (ret > 0) { /* no flag tells whether the caller might keep them */
         int dropped = privileges_settle(req, to->fd, req->in.uid == 0, &stat);
         ret = dropped < 0 ? dropped : ret;

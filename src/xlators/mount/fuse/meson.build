@@ -31,6 +31,7 @@ xlator_sources += files(
     'traffic.c',
     'tree.c',
     'watch.c',
+    'kernel_size.c',
     'whiteout.c',
     'xattr.c',
 )

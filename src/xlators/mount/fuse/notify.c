@@ -6,6 +6,7 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/device.h"
+#include "xlators/mount/fuse/kernel_size.h"
 #include "xlators/mount/fuse/mount.h"
 
 enum {
@@ -206,23 +207,26 @@ static void tell_hop(void *arg)
 }
 
 /* There is no notification of a size: data does it that is stored beyond the one it knows. */
-void kernel_raise_size(struct fuse *fuse, const struct inode *inode, uint64_t size, char last_byte)
+void kernel_raise_size(struct fuse *fuse, struct inode *inode, uint64_t size, char last_byte)
 {
     struct telling frame = { fuse,
                              { .nodeid = inode_nodeid(inode), .offset = size - 1, .size = 1 },
                              last_byte };
 
+    kernel_size_offer(inode, size);
     hop(forgetters_get(), tell_hop, &frame);
 }
 
-void kernel_tell_size(struct request *req, struct fd *fd)
+uint64_t kernel_tell_size(struct request *req, struct fd *fd)
 {
     uint64_t size;
     char byte;
 
     if (size_get(req, fd, &size) < 0 || size == 0)
-        return;
+        return 0;
     kernel_forget_file(req->fuse, fd->inode, size - 1); /* a mapping may have changed that byte */
-    if (file_byte_read(req->fuse, &req->call, fd->inode, size - 1, &byte) >= 0)
-        kernel_raise_size(req->fuse, fd->inode, size, byte);
+    if (file_byte_read(req->fuse, &req->call, fd->inode, size - 1, &byte) < 0)
+        return 0;
+    kernel_raise_size(req->fuse, fd->inode, size, byte);
+    return size;
 }

@@ -22,8 +22,8 @@ void kernel_forget_inodes(struct fuse *fuse, const uint64_t *nodeids, uint64_t c
 /* All that nobody uses: older kernels cannot be asked for less. */
 must_check int kernel_forget_unused(struct fuse *fuse);
 /* It takes this size if it knows a smaller one. */
-void kernel_raise_size(struct fuse *fuse, const struct inode *inode, uint64_t size, char last_byte);
+void kernel_raise_size(struct fuse *fuse, struct inode *inode, uint64_t size, char last_byte);
 must_check int file_byte_read(struct fuse *fuse, struct call *call, struct inode *inode,
                               uint64_t offset, char *ret_byte);
 /* And learns how large the file is now, if that is more than it knows. */
-void kernel_tell_size(struct request *req, struct fd *fd);
+uint64_t kernel_tell_size(struct request *req, struct fd *fd); /* returns that size, or 0 */

@@ -77,8 +77,8 @@ void page_cache_note_failed_write(struct fuse *fuse, const struct handle *handle
 void page_cache_drop_unstored(struct fuse *fuse, struct inode *inode)
 {
     struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+    const bool has_rebooted = state && take_reboot(fuse, state);
 
-    if (state && atomic_exchange(&state->has_unstored_pages, false))
+    if (state && (atomic_exchange(&state->has_unstored_pages, false) || has_rebooted))
         kernel_forget_file(fuse, inode, 0);
-    page_cache_drop_after_reboot(fuse, inode);
 }
