@@ -12,6 +12,8 @@
 #define SHARD_FILE_SIZE_KEY "trusted.glusterfs.shard.file-size"
 /* In the xdata of a STAT within a brick: the reply has it too if the file is in /.shard. */
 #define SHARD_IS_BLOCK_KEY "mortar.is-block"
+/* Likewise, of an XATTROP: a GlusterFS client has just truncated the first block to 0. */
+#define SHARD_EMPTIED_KEY "mortar.emptied"
 /* In the xdata of a MKNOD: its gfid may have belonged to a file before. */
 #define SHARD_REUSES_GFID_KEY "mortar.reuses-gfid"
 

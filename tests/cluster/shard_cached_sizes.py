@@ -191,6 +191,16 @@ def a_truncate_from_an_outdated_size_loses_nothing(site):
     site.check(runs(site.contents().rstrip(b"\0")), [(b"o", 100)], "the data")
 
 
+def two_shrinks_do_not_add_up(site):
+    site.files += 1
+    pathlib.Path(site.ours.dir, f"file{site.files}").write_bytes(b"o" * 3 * BLOCK)
+    paths = [f"{mount.dir}/file{site.files}" for mount in (site.older, site.second)]
+    site.check([os.stat(path).st_size for path in paths], [3 * BLOCK] * 2, "the cached sizes")
+    for path in paths:
+        harness.errno_of(os.truncate, path, BLOCK + 100)
+    site.check_contents(b"o" * (BLOCK + 100))
+
+
 def clients_overwrite_a_file_in_turns(site):
     site.new_file(BLOCK + PAGE).close()
     for turn, mount in enumerate([site.second, site.older, site.ours, site.older, site.second]):
@@ -207,6 +217,7 @@ def check_volume_type(test, clinic, volume_type):
     direct_writers_take_turns(site)
     a_late_open_after_a_shrink_is_refused(site)
     a_truncate_from_an_outdated_size_loses_nothing(site)
+    two_shrinks_do_not_add_up(site)
     clients_overwrite_a_file_in_turns(site)
     if "disperse" not in volume_type:  # its bricks do not see O_APPEND
         a_late_open_for_appending_is_refused(site)

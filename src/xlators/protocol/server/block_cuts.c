@@ -27,7 +27,8 @@ struct block_cut {
     gfid_t gfid;
     enum phase phase;
     uint64_t until_ns;
-    struct block_copy *copy; /* in CUT, unless none could be made */
+    bool had_data;
+    struct block_copy *copy; /* in CUT, if the file was larger and one could be made */
     uint64_t fragment_size;  /* trusted.ec.size before the cut */
 };
 
@@ -173,10 +174,12 @@ static int empty_first_block(const struct request *request, const struct stored 
 
     if (!cut)
         return -ENOMEM;
-    cut->copy = block_copy_take(request->session, request->inode, stored->stat.size);
+    cut->had_data = stored->stat.size > 0;
     cut->fragment_size = stored->fragment_size;
+    if (cut->had_data && stored->size > stored->block_size)
+        cut->copy = block_copy_take(request->session, request->inode, stored->stat.size);
     const int ret = pass_on(request, request->in);
-    if (ret >= 0)
+    if (ret >= 0 && (cut->had_data || phase_of(request) != CUT)) /* else it is a repetition */
         put(request, TAKE(cut), CUT);
     return ret;
 }
@@ -188,11 +191,10 @@ static int empty(const struct request *request)
 
     if (ret < 0)
         return ret;
+    if (stored.block_size > 0)
+        return empty_first_block(request, &stored);
     if (stored.stat.size == 0)
         return pass_on(request, request->in);
-    if (stored.block_size > 0)
-        return stored.size > stored.block_size ? empty_first_block(request, &stored)
-                                               : pass_on(request, request->in);
     ret = is_later_block(request);
     if (ret <= 0)
         return ret ?: pass_on(request, request->in);
@@ -243,9 +245,9 @@ static int review_cut(const struct request *request, uint64_t bytes)
 {
     AUTO(block_cut) cut = take(request);
     struct stored stored;
-    int ret = cut ? stored_read(request, &stored) : 0;
+    int ret = stored_read(request, &stored);
 
-    if (ret < 0 || !cut || stored.size - bytes != stored.block_size)
+    if (ret < 0 || !cut || !cut->had_data || stored.size - bytes != stored.block_size)
         return ret;
     ret = restore(request, cut, &stored);
     block_copy_free(TAKE(cut->copy));
@@ -281,6 +283,18 @@ static int blame_data_too(const struct request *request, const struct dict *delt
     return pass_on(request, &args);
 }
 
+static int pass_on_emptied(const struct request *request)
+{
+    AUTO(dict) xdata = dict_copy(*fop_args_xdata(request->op, request->in));
+    union fop_args args;
+
+    if (!xdata || dict_set_int(xdata, SHARD_EMPTIED_KEY, 1) < 0)
+        return -ENOMEM;
+    memcpy(&args, request->in, fop_info[request->op].args_size);
+    *fop_args_xdata(request->op, &args) = xdata;
+    return pass_on(request, &args);
+}
+
 static int change_xattrs(const struct request *request, enum phase phase, uint32_t type,
                          const struct dict *deltas)
 {
@@ -292,8 +306,7 @@ static int change_xattrs(const struct request *request, enum phase phase, uint32
     words_get(type == XATTROP_ADD_64 ? deltas : NULL, SHARD_FILE_SIZE_KEY, words, sizeof(words));
     words_get(deltas, FRAGMENT_SIZE_XATTR, &fragment_delta, sizeof(fragment_delta));
     if (phase == CUT && words[SHARD_WORD_SIZE] != 0)
-        return review_cut(request, -(uint64_t)words[SHARD_WORD_SIZE])
-                   ?: pass_on(request, request->in);
+        return review_cut(request, -(uint64_t)words[SHARD_WORD_SIZE]) ?: pass_on_emptied(request);
     if (phase == REPLICA_RESTORED && request->op == FOP_XATTROP)
         return blame_data_too(request, deltas);
     if (phase == FRAGMENT_RESTORED && (fragment_delta != 0 || words[SHARD_WORD_SIZE] != 0))

@@ -147,7 +147,8 @@ int size_guard_check(struct posix *posix, const struct call *call, struct inode 
                      enum size_change change, uint64_t value)
 {
     struct node *node = node_find(posix, inode);
-    const bool is_outdated = node && (size_readers_missed(node, call) & SIZE_SHRANK);
+    const bool is_outdated = node && change == SIZE_SET && value > 0 &&
+                             (size_readers_missed(node, call) & SIZE_SHRANK);
     char gfid[UUID_TEXT_SIZE];
 
     if (!node || (!is_outdated && !other_writers(node, call)))
@@ -156,8 +157,7 @@ int size_guard_check(struct posix *posix, const struct call *call, struct inode 
     const int64_t after = size_after(size.bytes, change, value);
     if (!size.block_size)
         return 0;
-    /* From an outdated size, only a truncate to 0 can end right. */
-    if (is_outdated && after > 0 && (change == SIZE_SET || after < size.bytes))
+    if (is_outdated)
         return refuse_outdated(posix, call, inode);
     const unsigned endangered = endangered_writers(size, after);
     for (unsigned waited_ms = 0; waited_ms < CLOSE_WAIT_MS; waited_ms += CLOSE_POLL_MS) {
@@ -170,6 +170,18 @@ int size_guard_check(struct posix *posix, const struct call *call, struct inode 
               "writing, because that client would lose data. Close it there, or upgrade the client",
               gfid_format(&inode->gfid, gfid));
     return -ETXTBSY;
+}
+
+/* From an outdated size, only a truncate to 0 can end right. */
+int size_guard_check_shrink(const struct posix *posix, const struct call *call, struct node *node,
+                            const struct dict *xdata, int64_t after)
+{
+    if (after <= 0 && dict_get(xdata, SHARD_EMPTIED_KEY)) {
+        size_readers_note_read(node, call);
+        return 0;
+    }
+    return size_readers_missed(node, call) & SIZE_SHRANK ? refuse_outdated(posix, call, node->inode)
+                                                         : 0;
 }
 
 int size_guard_check_open(struct posix *posix, const struct call *call, const struct open_args *in)

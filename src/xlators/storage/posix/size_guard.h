@@ -30,6 +30,9 @@ void size_guard_close(struct open_file *file) nowait;
  * -ESTALE: the caller's own size is outdated. */
 must_check int size_guard_check(struct posix *posix, const struct call *call, struct inode *inode,
                                 enum size_change change, uint64_t value);
+/* While an XATTROP computes a smaller size. -ESTALE likewise. */
+must_check int size_guard_check_shrink(const struct posix *posix, const struct call *call,
+                                       struct node *node, const struct dict *xdata, int64_t after);
 /* Before a program's OPEN for writing. -ESTALE: its client has missed such a change. */
 must_check int size_guard_check_open(struct posix *posix, const struct call *call,
                                      const struct open_args *in);

@@ -130,16 +130,25 @@ static bool is_size(const char *key, size_t bytes)
     return bytes == SHARD_WORDS * sizeof(uint64_t) && strcmp(key, SHARD_FILE_SIZE_KEY) == 0;
 }
 
-static void note_size(const struct operation *operation, const uint8_t *before,
-                      const uint8_t *after)
+static int64_t size_in(const uint8_t *words)
 {
-    const int order = memcmp(after, before, sizeof(uint64_t)); /* they are big-endian */
+    uint64_t word;
 
-    if (order != 0)
-        size_readers_note_change(operation->node, operation->call,
-                                 order < 0 ? SIZE_SHRANK : SIZE_GREW);
-    if (memcmp(after, &(uint64_t){ 0 }, sizeof(uint64_t)) == 0) /* the caller has emptied it */
-        size_readers_note_read(operation->node, operation->call);
+    memcpy(&word, words, sizeof(word));
+    return (int64_t)be64toh(word);
+}
+
+static int check_older_size(const struct operation *operation, const uint8_t *before,
+                            uint8_t *wanted)
+{
+    const int ret = size_in(wanted) < size_in(before)
+                        ? size_guard_check_shrink(operation->posix, operation->call,
+                                                  operation->node, operation->xdata,
+                                                  size_in(wanted))
+                        : 0;
+
+    return ret ?: older_writers_check_size(operation->posix, &operation->node->inode->gfid, before,
+                                           wanted, operation->type == GET_AND_SET);
 }
 
 static int operate(const struct operation *operation, const char *key, const uint8_t *asked,
@@ -163,14 +172,14 @@ static int operate(const struct operation *operation, const char *key, const uin
     if (is_guarded(operation, before, bytes))
         memcpy(stored, before, 8);
     if (is_size(key, bytes) && !dict_get(operation->xdata, SHARD_REPEATS_KEY))
-        ret = older_writers_check_size(operation->posix, &operation->node->inode->gfid, before,
-                                       stored, operation->type == GET_AND_SET);
+        ret = check_older_size(operation, before, stored);
     if (ret == 0 && (operation->type == GET_AND_SET || memcmp(before, stored, bytes) != 0))
         ret = store_result(operation, key, stored, bytes);
     if (ret < 0)
         return ret;
-    if (is_size(key, bytes))
-        note_size(operation, before, stored);
+    if (is_size(key, bytes) && size_in(stored) != size_in(before))
+        size_readers_note_change(operation->node, operation->call,
+                                 size_in(stored) < size_in(before) ? SIZE_SHRANK : SIZE_GREW);
     return dict_set_bytes(operation->ret_dict, key,
                           operation->type == GET_AND_SET ? before : stored, (uint32_t)bytes);
 }
