@@ -6,7 +6,8 @@
 
 #include "xlators/protocol/server/session.h"
 
-#define RETRY_NS (2 * NS_PER_S)
+#define RETRY_NS NS_PER_S
+#define UNPROTECTED_NS (3600 * NS_PER_S)
 
 enum {
     NO_NAME = -1
@@ -65,6 +66,8 @@ static void add_locked(const struct session *session, const struct call *call)
     struct open_retries *retries = retries_of(session);
     const uint64_t now_ns = env_now_ns();
 
+    if (find_locked(session, &(struct call){ .pid = 0 }))
+        return;
     for (unsigned i = 0; i < OPEN_RETRIES_MAX; i++)
         if (retries->retry[i].until_ns <= now_ns) {
             retries->until_ns = now_ns + RETRY_NS;
@@ -74,17 +77,17 @@ static void add_locked(const struct session *session, const struct call *call)
         }
 }
 
-/* When the last retry of another caller ends that needs this name, or 0. */
-static uint64_t held_until_locked(const struct session *session, const struct call *call,
-                                  int32_t name)
+/* A retry of another caller that needs this name, or NULL. */
+static struct open_retry *holder_locked(const struct session *session, const struct call *call,
+                                        int32_t name)
 {
-    const struct open_retry *all = retries_of(session)->retry;
-    uint64_t until_ns = 0;
+    struct open_retry *all = retries_of(session)->retry;
 
-    for (const struct open_retry *retry = all; retry < all + OPEN_RETRIES_MAX; retry++)
-        if (retry->name == name && !is_callers(retry, session, call))
-            until_ns = MAX(until_ns, retry->until_ns);
-    return until_ns > env_now_ns() ? until_ns : 0;
+    for (struct open_retry *retry = all; retry < all + OPEN_RETRIES_MAX; retry++)
+        if (retry->name == name && env_now_ns() < retry->until_ns &&
+            !is_callers(retry, session, call))
+            return retry;
+    return NULL;
 }
 
 /* The caller checks its condition again, whether woken or not. */
@@ -105,9 +108,14 @@ static void begin_removal(const struct session *session, const struct call *call
     HOLD(&retries->mutex);
     retries->removals[name]--;
     fcond_wake_all(&retries->changed);
-    for (uint64_t until_ns;
-         (until_ns = held_until_locked(session, call, name)) && env_now_ns() < start_ns + RETRY_NS;)
-        wait_locked(retries, call, MIN(until_ns, start_ns + RETRY_NS));
+    for (struct open_retry *holder;
+         env_now_ns() < start_ns + RETRY_NS && (holder = holder_locked(session, call, name));) {
+        const uint64_t until_ns = holder->until_ns;
+        wait_locked(retries, call, until_ns);
+        /* With open-behind, a program's open may send no OPEN at all. */
+        if (holder->until_ns == until_ns && holder->name == name && env_now_ns() >= until_ns)
+            *holder = (struct open_retry){ holder->process, until_ns + UNPROTECTED_NS, 0, NO_NAME };
+    }
     retries->removals[name]++;
 }
 
@@ -156,10 +164,10 @@ void open_retries_end(struct session *session, const struct call *call, enum fop
     if (!begins_retry && env_now_ns() >= retries->until_ns)
         return;
     HOLD(&retries->mutex);
-    struct open_retry *retry = find_locked(session, call);
+    struct open_retry *retry = may_retry(session, call) ? find_locked(session, call) : NULL;
     if (retry && ends_retry)
         retry->until_ns = 0;
-    else if (retry) /* Linux may look the name up once more */
+    else if (retry) /* Linux looks the name up once more, under the lock that a removal holds */
         retry->name = NO_NAME;
     if (begins_retry)
         add_locked(session, call);

@@ -25,7 +25,7 @@ struct open_retries {
     _Atomic uint64_t until_ns; /* the latest of those below */
     struct open_retry {
         uint64_t process, until_ns;
-        int32_t pid;
+        int32_t pid;  /* 0: the whole process gets no protection, because it has let a name wait */
         int32_t name; /* an index of `removals`; -1 before the LOOKUP */
     } retry[OPEN_RETRIES_MAX];
     _Atomic uint32_t removals[OPEN_RETRY_NAMES]; /* requests in flight, by the hash of the name */
