@@ -238,9 +238,13 @@ int dht_lock_call(struct dht *dht, struct call *call, struct subvol *subvol, enu
 static void reopen(struct fd *fd, void *arg)
 {
     struct dht *dht = arg;
-    const struct fstat_args args = { .fd = fd };
+    AUTO(dict) xdata = dict_new();
+    const struct fstat_args args = { .fd = fd, .xdata = xdata };
     struct call call = { 0 };
 
+    /* Only a brick can answer this. The recall of a cached reply may still be on its way. */
+    if (!xdata || dict_set_int(xdata, "glusterfs.open-fd-count", 0) < 0)
+        return;
     dht_run(dht->xl, &call, FOP_FSTAT, &args); /* after a failure the next use tries again */
     struct subvol *subvol = dht_cached_subvol(dht, fd->inode);
     if (subvol && subvol_replicas(subvol))
