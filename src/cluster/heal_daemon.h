@@ -58,7 +58,9 @@ struct heal_request {
 struct heal_ops {
     size_t job_bytes;      /* of its struct that begins with struct heal */
     bool lists_lost_locks; /* a burst whose lock is missing on a brick counts as pending */
-    bool heals_nameless;   /* it can heal a deleted file that is still open */
+    /* Optional: it can heal a deleted file that is still open. This is called in place of that if
+     * some bricks lack the file. */
+    int (*abandon_nameless)(struct heal *heal);
     /* Optional: fills in the rest of a new job. parent may be NULL. */
     void (*job_init)(struct heal *heal, const struct heal *parent);
     /* For heal_inspect: a copy of xdata that asks for the marks too, and their evaluation. */

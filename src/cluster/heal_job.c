@@ -365,8 +365,12 @@ int heal_inspect_nameless(struct heal *heal)
                         .fd = heal->nameless, .xdata = xdata);
     if (ret == 0)
         return heal_inspect(heal, NULL);
+    if (error_is_absent(ret))
+        ret = heal_inspect(heal, NULL)
+                  ?: heal->present ? heal->healer->ops->abandon_nameless(heal)
+                                   : 0;
     fd_unref(TAKE(heal->nameless));
-    return error_is_absent(ret) ? 0 : ret;
+    return ret < 0 ? ret : heal->present ? heal_inspect(heal, NULL) : 0;
 }
 
 int heal_inspect_all(struct heal *heal)

@@ -5,6 +5,7 @@ import contextlib
 import errno
 import glob
 import itertools
+import mmap
 import os
 import shutil
 import subprocess
@@ -493,6 +494,30 @@ def a_deleted_file_is_not_read_from_a_brick_that_missed_a_write(test, pool):
     volume.stop()
 
 
+def a_stale_copy_of_a_deleted_file_stays_unread_after_two_replacements(test, pool):
+    volume = volume_with(pool, "abandoned", {"file": b"old"}, "replica 3")
+    second = pool.mount("abandoned")
+    writer = os.open(volume.dir + "/a/b/file", os.O_RDWR)
+    reader = os.open(second.dir + "/a/b/file", os.O_RDONLY | os.O_DIRECT)
+    os.unlink(volume.dir + "/a/b/file")
+    volume.command("heal", "disable")
+    with volume.outage(2):
+        os.pwrite(writer, b"new", 0)
+        os.fsync(writer)
+    for index, spare in enumerate(pool.new_bricks(2)):
+        volume.command("replace-brick", volume.bricks[index].name, spare.name, "commit", "force")
+        volume.bricks[index] = spare
+        volume.command("heal", "enable")
+        volume.await_healed()
+        volume.await_clients()
+    page = mmap.mmap(-1, mmap.PAGESIZE)
+    test.check(harness.errno_of(os.preadv, reader, [page], 0), "the read fails")
+    os.close(writer)
+    os.close(reader)
+    second.umount()
+    volume.stop()
+
+
 def starts_of(fds):
     for fd in fds:
         os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
@@ -647,6 +672,7 @@ CASES = (two_new_disks_do_not_outvote_the_old_one, a_backup_is_noticed_without_a
          a_brick_that_clients_have_emptied_can_be_accepted,
          a_deleted_file_is_not_read_from_a_brick_that_missed_a_write,
          a_deleted_file_is_healed_while_it_is_open,
+         a_stale_copy_of_a_deleted_file_stays_unread_after_two_replacements,
          a_reset_does_not_discard_the_only_current_copy, a_set_shrinks_only_to_current_bricks,
          a_copy_of_the_only_current_brick_waits_for_a_decision,
          a_brick_that_holds_the_quorum_is_not_replaced,

@@ -92,9 +92,18 @@ static void conflict_add(struct heal *heal, unsigned brick, json_t *file)
                                          name));
 }
 
+/* It leaves the index, so the bricks that blame a stale copy can be replaced without a warning. */
+static int abandon_nameless(struct heal *heal)
+{
+    const brick_set sources = heal_sources(heal, MARK_DATA);
+    const brick_set losers[MARK_KINDS] = { [MARK_DATA] = heal->present & ~sources };
+
+    return sources && losers[MARK_DATA] ? heal_demote(heal, losers) : 0;
+}
+
 const struct heal_ops replicate_heal_ops = {
     .job_bytes = sizeof(struct replica_heal),
-    .heals_nameless = true,
+    .abandon_nameless = abandon_nameless,
     .job_init = heal_settings_init,
     .request_marks = request_marks,
     .read_marks = heal_marks_read,
