@@ -26,6 +26,8 @@
 
 /* In a request's xdata, a struct undo_request; in the reply, a struct undo_report. */
 #define UNDO_KEY "mortar.undo"
+/* In the reply to a change with that key: a GlusterFS client is connected, which reads no logs. */
+#define FOREIGN_READERS_KEY "mortar.foreign-readers"
 
 enum {
     XATTROP_ADD_64 = 1,

@@ -161,6 +161,8 @@ static int take_reply(struct disperse_burst *burst, const struct ticket *ticket,
     const enum fop op = fan->leg[brick].op;
 
     fanout_take(fan, brick, reply);
+    burst->disperse->has_foreign_readers = dict_get(*fop_reply_xdata(op, reply),
+                                                    FOREIGN_READERS_KEY);
     marks_scale(burst->disperse, fop_reply_prestat(op, reply), ticket->size_before);
     marks_scale(burst->disperse, fop_reply_poststat(op, reply), ticket->request.size);
     if (ticket->request.number >= CHANGES_DUE || burst->logged_bytes >= LOGGED_BYTES_DUE)

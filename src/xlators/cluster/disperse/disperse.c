@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "cluster/heal_daemon.h"
+#include "fop/cluster_keys.h"
 #include "graph/dump.h"
 #include "graph/upcall.h"
 #include "xlators/cluster/disperse/operations.h"
@@ -25,12 +26,28 @@ enum {
 
 /* --- operations ------------------------------------------------------------------------------- */
 
+/* GlusterFS's client takes a file's size from the last checkpoint, and must see what was closed.
+ * A failure remains for the next fsync to report. */
+static void checkpoint_for_foreign_readers(struct disperse *disperse, struct call *call,
+                                           struct fd *fd)
+{
+    if (!disperse->has_foreign_readers || !burst_is_open(&disperse->cluster, fd->inode, 0))
+        return;
+    AUTO(dict) xdata = dict_new();
+    struct fsync_reply reply = { 0 };
+    if (xdata && dict_set_int(xdata, ORDERING_KEY, 1) == 0)
+        (void)!disperse_sync(disperse, call, FOP_FSYNC,
+                             &(struct fsync_args){ .fd = fd, .xdata = xdata }, &reply);
+    fsync_reply_fini(&reply);
+}
+
 static int disperse_lock(struct disperse *disperse, struct call *call, enum fop op,
                          const void *args, void *reply)
 {
-    if (op == FOP_FLUSH)
-        return cluster_flush(&disperse->cluster, call, args, reply);
-    return cluster_forward_lock(&disperse->cluster, call, op, args, reply);
+    if (op != FOP_FLUSH)
+        return cluster_forward_lock(&disperse->cluster, call, op, args, reply);
+    checkpoint_for_foreign_readers(disperse, call, fop_subject_fd(op, args));
+    return cluster_flush(&disperse->cluster, call, args, reply);
 }
 
 static int disperse_opendir(struct disperse *disperse, struct call *call, enum fop op,

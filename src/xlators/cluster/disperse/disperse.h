@@ -18,6 +18,7 @@ struct disperse {
     uint64_t config; /* the value of FRAGMENT_CONFIG_XATTR */
     const struct code_kernel *kernel;
     _Atomic uint64_t recoveries, exclusions;
+    _Atomic bool has_foreign_readers; /* according to the latest change */
 
     /* restored.c */
     struct fmutex reading_stamps;

@@ -5,6 +5,8 @@
 #include <linux/falloc.h>
 #include <stdlib.h>
 
+#include "fop/fop_codec.h"
+#include "fop/fragments.h"
 #include "fop/write_flags.h"
 #include "graph/gate.h"
 #include "xlators/protocol/server/placement.h"
@@ -441,6 +443,20 @@ static int dispatch(struct session *session, struct call *call, enum fop op, con
     return call_fenced(session, call, inode, op, args, reply);
 }
 
+/* Without memory the client is told by a later reply. */
+static void announce_foreign_readers(const struct session *session, enum fop op, const void *args,
+                                     void *reply)
+{
+    const struct server *server = session->server->state;
+
+    if (fop_info[op].modifies != MODIFIES_DATA || server->placement.sessions == 0 ||
+        !dict_get(*fop_args_xdata(op, args), UNDO_KEY))
+        return;
+    struct dict **xdata = fop_reply_xdata(op, reply);
+    if (*xdata || (*xdata = dict_new()))
+        (void)!dict_set_int(*xdata, FOREIGN_READERS_KEY, 1);
+}
+
 int fence_call(struct session *session, struct call *call, enum fop op, const void *args,
                void *reply)
 {
@@ -449,6 +465,7 @@ int fence_call(struct session *session, struct call *call, enum fop op, const vo
     open_retries_begin(session, call, op, args);
     const int ret = dispatch(session, call, op, args, reply);
     open_retries_end(session, call, op, args, ret);
+    announce_foreign_readers(session, op, args, reply);
     if (op == FOP_LOOKUP && ret >= 0 && !session->client->session &&
         found->stat.mode == LINKTO_MODE)
         await_switch(session, call, &found->stat);

@@ -38,6 +38,7 @@ int placement_join(struct session *session)
     session->placement = calloc(1, sizeof(*session->placement));
     if (!session->placement)
         return -ENOMEM;
+    server->placement.sessions++;
     HOLD(&server->kept.mutex);
     __auto_type known = &server->placement.clients[id % PLACEMENT_CLIENTS];
     if (known->id != id) {
@@ -46,6 +47,15 @@ int placement_join(struct session *session)
     }
     session->placement->first_ns = known->first_ns;
     return 0;
+}
+
+void placement_leave(struct session *session)
+{
+    if (!session->placement)
+        return;
+    assert(server_of(session)->placement.sessions > 0);
+    server_of(session)->placement.sessions--;
+    free(TAKE(session->placement));
 }
 
 void placement_note_layout_set(struct session *session)

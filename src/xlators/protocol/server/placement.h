@@ -20,6 +20,7 @@ enum {
 
 /* In each table an entry replaces another with the same index. */
 struct placement {
+    _Atomic uint32_t sessions;      /* of GlusterFS's clients */
     _Atomic uint64_t rebalanced_ns; /* when a rebalance last set a layout; 0: never */
     struct {
         uint64_t id, first_ns;
@@ -34,6 +35,7 @@ struct session_placement {
 
 /* After the handshake of a client without a session of Mortar's kind. */
 must_check int placement_join(struct session *session) nowait;
+void placement_leave(struct session *session) nowait;
 void placement_note_layout_set(struct session *session) nowait;
 void placement_note_migrated(struct session *session, const struct unlink_args *in) nowait;
 /* -ESTALE: the request places a name here that belongs to another subvolume. */

@@ -62,6 +62,7 @@ void session_unref(struct session *session)
             tell_drained(all);
         return;
     }
+    placement_leave(session);
     {
         HOLD(&all->mutex);
         LIST_REMOVE(session, of_server);
@@ -75,7 +76,6 @@ void session_unref(struct session *session)
     free(session->login.user);
     free(session->login.password);
     free(session->brick);
-    free(session->placement);
     block_cuts_fini(&session->cuts);
     client_unref(session->client);
     free(session);
