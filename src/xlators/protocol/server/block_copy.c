@@ -2,6 +2,7 @@
 #include "xlators/protocol/server/block_copy.h"
 
 #include <errno.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "graph/gate.h"
@@ -34,9 +35,8 @@ static struct block_copy *block_copy_new(uint64_t length)
 {
     if (length > HELD_BYTES_MAX)
         return NULL;
-    struct block_copy *copy = (held_bytes += length) <= HELD_BYTES_MAX
-                                  ? malloc(sizeof(*copy) + length)
-                                  : NULL;
+    const bool fits = atomic_fetch_add(&held_bytes, length) + length <= HELD_BYTES_MAX;
+    struct block_copy *copy = fits ? malloc(sizeof(*copy) + length) : NULL;
     if (copy)
         copy->length = length;
     else
