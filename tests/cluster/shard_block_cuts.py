@@ -125,11 +125,36 @@ def a_replica_that_misses_the_size_gets_its_block_back(test, clinic):
     site.delete()
 
 
+def replicas_with_an_outdated_size_end_equal(test, clinic):
+    """Nothing is synced, because that would blame the brick for the first block's data."""
+    site = Site(test, clinic, "replica 3", {"cluster.self-heal-daemon": "off"})
+    paths = [pathlib.Path(site.older.dir, f"file{number}") for number in range(6)]
+    for path in paths:
+        pathlib.Path(site.ours.dir, path.name).write_bytes(b"o" * (2 * BLOCK + 2))
+    site.await_heal()
+    site.bricks[1].kill()
+    for path in paths:
+        with path.open("ab") as file:
+            file.write(b"more")
+    clinic.here.gluster("volume", "start", "v", "force")
+    test.require(clinics.await_true(lambda: connections(site.older) == 3), "it reconnects")
+    for path in paths:
+        os.truncate(path, BLOCK)
+        with path.open("r+b") as file:
+            os.pwrite(file.fileno(), b"o", BLOCK - 1)
+    clinic.here.gluster("volume", "set", "v", "cluster.self-heal-daemon", "on")
+    site.await_heal()
+    site.check([pathlib.Path(brick.dir, path.name).read_bytes() == b"o" * BLOCK
+                for path in paths for brick in site.bricks], [True] * 18, "the copies")
+    site.delete()
+
+
 def story(test):
     clinics.Clinic(test).run_cases([
         cuts_on_plain_bricks, cuts_on_replicas, cuts_with_an_arbiter, cuts_on_fragments,
         cuts_on_fragments_without_eager_locks, blocks_without_a_record_of_their_name_remain,
-        a_replica_that_misses_the_size_gets_its_block_back])
+        a_replica_that_misses_the_size_gets_its_block_back,
+        replicas_with_an_outdated_size_end_equal])
 
 
 if __name__ == "__main__":

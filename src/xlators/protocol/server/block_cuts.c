@@ -32,6 +32,10 @@ struct block_cut {
     uint64_t fragment_size;  /* trusted.ec.size before the cut */
 };
 
+struct blame { /* big-endian */
+    uint32_t data, metadata, entry;
+};
+
 struct request {
     struct session *session;
     struct call *call;
@@ -240,14 +244,65 @@ static int restore(const struct request *request, const struct block_cut *cut,
     return ret < 0 ? -EIO : 0;
 }
 
-/* Before the size falls by so many bytes. */
+static bool is_blame(const char *key, const struct dict_value *value)
+{
+    return strncmp(key, MARKS_PREFIX, strlen(MARKS_PREFIX)) == 0 && value->data &&
+           value->bytes == sizeof(struct blame) && strcmp(key, MARKS_DIRTY_XATTR) != 0;
+}
+
+/* Puts a count for data into `deltas` for each replica that `marks` blame for metadata only. */
+static int blame_for_data(const struct dict *marks, bool keeps_counts, struct dict *deltas)
+{
+    const struct dict_value *value;
+    const char *key;
+    int ret = 0;
+
+    for (uint32_t i = 0; ret == 0 && (key = dict_at(marks, i, &value)); i++) {
+        struct blame blame = { 0 };
+        if (is_blame(key, value))
+            memcpy(&blame, value->data, sizeof(blame));
+        if (blame.data != 0 || (int32_t)be32toh(blame.metadata) <= 0)
+            continue;
+        blame = keeps_counts ? blame : (struct blame){ 0 };
+        blame.data = htobe32(1);
+        ret = dict_set_bytes(deltas, key, &blame, sizeof(blame));
+    }
+    return ret;
+}
+
+/* A replica with an outdated size cannot tell whether to restore its block. */
+static int blame_outdated_replicas(const struct request *request)
+{
+    struct call root = { .client = request->call->client, .pid = PID_SELF_HEAL };
+    AUTO(dict) deltas = dict_new();
+    const struct xattrop_args args = { .inode = request->inode, .dict = deltas };
+    struct stat_reply marks = { 0 };
+    struct xattrop_reply reply = { 0 };
+
+    int ret = deltas
+                  ? fence_storage_stat(request->session, request->inode, MARKS_PREFIX "*", &marks)
+                  : -ENOMEM;
+    if (ret >= 0)
+        ret = blame_for_data(marks.xdata, false, deltas);
+    if (ret == 0 && dict_count(deltas) > 0)
+        ret = cache_grant_call(request->session, &root, FOP_XATTROP, &args, &reply);
+    stat_reply_fini(&marks);
+    xattrop_reply_fini(&reply);
+    return MIN(ret, 0);
+}
+
+/* Before the size falls by so many bytes. More than a block remains if the client's size was
+ * outdated; then the data is kept too. */
 static int review_cut(const struct request *request, uint64_t bytes)
 {
     AUTO(block_cut) cut = take(request);
     struct stored stored;
     int ret = stored_read(request, &stored);
 
-    if (ret < 0 || !cut || !cut->had_data || stored.size - bytes != stored.block_size)
+    if (ret == 0 && stored.is_replica)
+        ret = blame_outdated_replicas(request);
+    if (ret < 0 || !cut || !cut->had_data || stored.size < bytes ||
+        stored.size - bytes < stored.block_size)
         return ret;
     ret = restore(request, cut, &stored);
     block_copy_free(TAKE(cut->copy));
@@ -262,20 +317,8 @@ static int review_cut(const struct request *request, uint64_t bytes)
 static int blame_data_too(const struct request *request, const struct dict *deltas)
 {
     AUTO(dict) raised = dict_copy(deltas);
-    const struct dict_value *value;
-    const char *key;
-    uint32_t counts[3]; /* data, metadata, entry */
-    int ret = raised ? 0 : -ENOMEM;
+    const int ret = raised ? blame_for_data(deltas, true, raised) : -ENOMEM;
 
-    for (uint32_t i = 0; ret == 0 && (key = dict_at(deltas, i, &value)); i++) {
-        if (strncmp(key, MARKS_PREFIX, strlen(MARKS_PREFIX)) != 0 || !value->data ||
-            value->bytes != sizeof(counts) || strcmp(key, MARKS_DIRTY_XATTR) == 0)
-            continue;
-        memcpy(counts, value->data, sizeof(counts));
-        if (counts[0] == 0 && (int32_t)be32toh(counts[1]) > 0)
-            counts[0] = counts[1];
-        ret = dict_set_bytes(raised, key, counts, sizeof(counts));
-    }
     if (ret < 0)
         return ret;
     struct xattrop_args args = request->in->xattrop;
