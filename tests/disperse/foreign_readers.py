@@ -18,6 +18,11 @@ def run(test):
             data = test.random.randbytes(test.random.randrange(1, 300000))
             pathlib.Path(volume.dir, str(number)).write_bytes(data)
             test.check(pathlib.Path(older.dir, str(number)).read_bytes() == data, "the contents")
+    with test.step("truncate, close and read", LIMIT_S):
+        for size in range(1000, 1005):
+            with open(f"{volume.dir}/sized{size}", "wb") as file:
+                file.truncate(size)
+            test.equal(len(pathlib.Path(older.dir, f"sized{size}").read_bytes()), size, "the size")
 
 
 if __name__ == "__main__":

@@ -70,6 +70,28 @@ def failing_rings_take_nothing_from_an_appender(test, path, other, stored):
     test.equal(stored.stat().st_size, count * PAGE, "the size")
 
 
+class ContainedMount(harness.Mount):
+    """It cannot see the processes that use it."""
+
+    def spawn(self, argv):
+        program, self.program = self.program, "unshare"
+        super().spawn(["--pid", "--fork", "--kill-child", program, *argv])
+        self.program = program
+
+
+def a_hidden_caller_takes_nothing(test, path, other, stored):
+    fd = os.open(path, os.O_RDWR)
+    fcntl.fcntl(fd, fcntl.F_SETFL, os.O_DIRECT)
+    unreadable = mmap.mmap(-1, PAGE, prot=0)
+    for _ in range(3):
+        append(other)
+        test.equal(harness.errno_of(os.pwrite, fd, unreadable, 1 << 20), errno.EFAULT, "the write")
+    test.equal(stored.stat().st_size, 4 * PAGE, "the size")
+    os.ftruncate(fd, 100)
+    test.equal(stored.stat().st_size, 100, "the size after the program's truncate")
+    os.close(fd)
+
+
 def story(test):
     brick = test.brick("ours")
     appending = test.mount("ours", brick, name="appending")
@@ -85,6 +107,14 @@ def story(test):
                 append(other)
                 case(test, f"{mount.dir}/{file}", other, pathlib.Path(brick.dir, file))
                 os.close(other)
+    with test.step("a hidden caller takes nothing", limit=300):
+        mount = ContainedMount(test, "ours", brick, name="contained").mount()
+        other = os.open(appending.dir + "/hidden", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+        append(other)
+        a_hidden_caller_takes_nothing(test, mount.dir + "/hidden", other,
+                                      pathlib.Path(brick.dir, "hidden"))
+        os.close(other)
+        mount.umount()
 
 
 if __name__ == "__main__":

@@ -455,6 +455,8 @@ static int setattr_answer(struct request *req)
     int ret = 0;
 
     if (in->valid & FATTR_SIZE) {
+        if (fd)
+            handle_of(in->fh)->changes++;
         ret = setattr_size(req, in, fd, &stat);
         if (in->valid & FATTR_MTIME_NOW) /* the truncation has set it */
             valid &= ~VALID_MTIME;
@@ -494,8 +496,11 @@ static enum truncation_origin truncation_origin(const struct request *req)
         return BY_PROGRAM;
     case CALLER_WRITES:
         return BY_KERNEL;
-    case CALLER_HIDDEN:
-        return (handle->fd->flags & O_DIRECT) || handle->was_direct ? BY_EITHER : BY_PROGRAM;
+    case CALLER_HIDDEN: /* programs have little reason to ask for the size that they have seen */
+        return (handle->fd->flags & O_DIRECT) || handle->was_direct ||
+                       (in->size > 0 && in->size == handle->inode_state->watch.size)
+                   ? BY_EITHER
+                   : BY_PROGRAM;
     default:
         return BY_EITHER;
     }
