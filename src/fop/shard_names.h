@@ -20,6 +20,7 @@
 enum {
     SHARD_DIR_MODE = 0711, /* GlusterFS clients look blocks up as the user */
     SHARD_BLOCK_MODE = 0600,
+    SHARD_BLOCK_BYTES_MIN = 4 << 20,
 };
 
 /* The big-endian 64-bit words of SHARD_FILE_SIZE_KEY. */

@@ -7,13 +7,13 @@
 #include "georep/sync.h"
 
 enum {
-    BLOCK_BYTES_MIN = 4 << 20,
     PAGE_BYTES = 4096,
 };
 
 bool may_have_blocks(const struct sync *sync, const struct iatt *stat, uint64_t remote_size)
 {
-    return S_ISREG(stat->mode) && remote_size > BLOCK_BYTES_MIN && tree_is_sharded(sync->graph);
+    return S_ISREG(stat->mode) && remote_size > SHARD_BLOCK_BYTES_MIN &&
+           tree_is_sharded(sync->graph);
 }
 
 int block_exists(struct sync *sync, const gfid_t *file, uint64_t number)
@@ -70,9 +70,10 @@ static int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t
                                                          : MIN(stat->size, remote_size);
     uint64_t block_bytes = 0;
     bool has_found = false;
-    int ret = end > BLOCK_BYTES_MIN ? tree_block_size(sync->graph, &stat->gfid, &block_bytes) : 0;
+    int ret = end > SHARD_BLOCK_BYTES_MIN ? tree_block_size(sync->graph, &stat->gfid, &block_bytes)
+                                          : 0;
 
-    if (ret < 0 || block_bytes < BLOCK_BYTES_MIN || block_bytes >= end)
+    if (ret < 0 || block_bytes < SHARD_BLOCK_BYTES_MIN || block_bytes >= end)
         return ret;
     AUTO(fd) fd = geo_file_of(sync->graph, &stat->gfid);
     uint64_t from = block_bytes; /* the first block is the file itself */

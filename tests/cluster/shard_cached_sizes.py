@@ -8,6 +8,7 @@ import os
 import pathlib
 import re
 import sys
+import time
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
                  for folder in ("lib", "health", "distribute")]
@@ -254,6 +255,20 @@ def by_default_a_writer_is_known_before_it_writes(test, clinic):
     site.delete()
 
 
+def a_size_from_a_listing_counts_on_every_replica(test, clinic):
+    site = Site(test, clinic, "replica 3")
+    path, ours = (pathlib.Path(mount.dir, "dir/file") for mount in (site.older, site.ours))
+    path.parent.mkdir()
+    ours.write_bytes(b"o" * PAGE)
+    site.check(len(path.read_bytes()), PAGE, "the size at first")
+    ours.write_bytes(b"short")
+    time.sleep(3)  # until the client's caches have expired
+    site.check(os.listdir(path.parent), ["file"], "the listing")
+    site.check(harness.errno_of(path.write_bytes, b"new"), 0, "it overwrites the file")
+    site.check(ours.read_bytes(), b"new", "the contents")
+    site.delete()
+
+
 def connections(mount):
     return sum(b"connected = 1" in private.read_bytes() for private in
                pathlib.Path(mount.dir, ".meta/graphs/active").glob("v-client-*/private"))
@@ -291,7 +306,7 @@ def story(test):
     clinics.Clinic(test).run_cases([
         cached_sizes_on_plain_bricks, cached_sizes_on_replicas, cached_sizes_with_an_arbiter,
         cached_sizes_on_fragments, by_default_a_writer_is_known_before_it_writes,
-        the_guard_outlasts_restarts_of_bricks,
+        a_size_from_a_listing_counts_on_every_replica, the_guard_outlasts_restarts_of_bricks,
         a_writer_continues_on_a_new_graph])
 
 

@@ -14,7 +14,6 @@
 #define SHARD_CHECK_NS NS_PER_S /* how long a writer trusts the base file's state */
 
 enum {
-    SHARD_BLOCK_BYTES_MIN = 4 << 20,
     SHARD_NAME_SIZE = UUID_TEXT_SIZE + 21, /* "<gfid>.<index>" */
     SHARD_REACH_UNIT = 4096,  /* the remainder of a reach counts the removals of leftovers */
     SHARD_TRIES_MAX = 4,      /* after a stale block or a lost connection */

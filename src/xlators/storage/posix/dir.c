@@ -354,6 +354,7 @@ static int opendir_work(struct posix *posix, struct call *call, const struct ope
 {
     LOCATED located = {};
 
+    size_readers_note_listing(call);
     int ret = locate(posix, in->inode, &located);
     if (ret < 0)
         return ret;

@@ -189,7 +189,8 @@ int size_guard_check_open(struct posix *posix, const struct call *call, const st
     struct node *node = node_find(posix, in->inode);
     const unsigned missed = node ? size_readers_missed(node, call) : 0;
 
-    if (missed & SIZE_SHRANK)
+    /* In the first block an append finds the end by itself. */
+    if (missed & (in->flags & O_APPEND ? SIZE_WAS_LARGE : SIZE_SHRANK))
         return refuse_outdated(posix, call, in->inode);
     if (!missed || !(in->flags & O_APPEND))
         return 0;

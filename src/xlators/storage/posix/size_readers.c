@@ -5,6 +5,8 @@
 
 #include "xlators/storage/posix/size_guard.h"
 
+#define CLIENT_CACHE_NS (1500 * NS_PER_MS) /* by default, and a margin */
+
 enum {
     READERS_MAX = 1024 /* beyond it the oldest is forgotten, which has usually ended */
 };
@@ -50,7 +52,7 @@ void size_readers_note_read(struct node *node, const struct call *call)
         reader->missed = 0;
 }
 
-void size_readers_note_change(struct node *node, const struct call *call, enum size_news news)
+void size_readers_note_change(struct node *node, const struct call *call, unsigned news)
 {
     HOLD(&node->mutex);
     struct size_readers *readers = &node->size_readers;
@@ -58,6 +60,7 @@ void size_readers_note_change(struct node *node, const struct call *call, enum s
     unsigned kept = 0;
 
     readers->others_missed |= news;
+    *(news & SIZE_GREW ? &readers->grew_ns : &readers->shrank_ns) = env_now_ns();
     for (unsigned i = 0; i < readers->count; i++) {
         struct size_reader reader = readers->list[i];
         reader.missed |= &readers->list[i] == own ? 0 : news;
@@ -68,12 +71,28 @@ void size_readers_note_change(struct node *node, const struct call *call, enum s
     readers->count = kept;
 }
 
+void size_readers_note_listing(const struct call *call)
+{
+    if (size_guard_applies_to(call))
+        call->client->listed_ns = env_now_ns();
+}
+
+/* Once its cache has expired, a client that has sent no LOOKUP knows the size from a listing. */
+static bool has_listed_since(const struct call *call, uint64_t changed_ns)
+{
+    return call->client->listed_ns > changed_ns && env_now_ns() > changed_ns + CLIENT_CACHE_NS;
+}
+
 unsigned size_readers_missed(struct node *node, const struct call *call)
 {
     if (!size_guard_applies_to(call))
         return 0;
     HOLD(&node->mutex);
-    const struct size_reader *reader = find_locked(&node->size_readers, call);
+    const struct size_readers *readers = &node->size_readers;
+    const struct size_reader *reader = find_locked(readers, call);
+    unsigned missed = reader ? reader->missed : readers->others_missed;
 
-    return reader ? reader->missed : node->size_readers.others_missed;
+    if (has_listed_since(call, readers->shrank_ns))
+        missed &= SIZE_GREW;
+    return has_listed_since(call, readers->grew_ns) ? missed & ~(unsigned)SIZE_GREW : missed;
 }

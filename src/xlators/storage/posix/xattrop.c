@@ -138,6 +138,13 @@ static int64_t size_in(const uint8_t *words)
     return (int64_t)be64toh(word);
 }
 
+static unsigned news_of(const uint8_t *before, const uint8_t *after)
+{
+    if (size_in(after) > size_in(before))
+        return SIZE_GREW;
+    return size_in(before) < SHARD_BLOCK_BYTES_MIN ? SIZE_SHRANK : SIZE_SHRANK | SIZE_WAS_LARGE;
+}
+
 static int check_older_size(const struct operation *operation, const uint8_t *before,
                             uint8_t *wanted)
 {
@@ -178,8 +185,7 @@ static int operate(const struct operation *operation, const char *key, const uin
     if (ret < 0)
         return ret;
     if (is_size(key, bytes) && size_in(stored) != size_in(before))
-        size_readers_note_change(operation->node, operation->call,
-                                 size_in(stored) < size_in(before) ? SIZE_SHRANK : SIZE_GREW);
+        size_readers_note_change(operation->node, operation->call, news_of(before, stored));
     return dict_set_bytes(operation->ret_dict, key,
                           operation->type == GET_AND_SET ? before : stored, (uint32_t)bytes);
 }
