@@ -64,6 +64,12 @@ def has_request(brick):
     return any(f"pid={pid}," in line and int(line.split()[1]) >= PAGE for line in sockets)
 
 
+def has_stopped(mount):
+    """SIGSTOP reaches the threads one by one."""
+    return all("\nState:\tT" in path.read_text()
+               for path in pathlib.Path(f"/proc/{mount.process.pid}/task").glob("*/status"))
+
+
 def check_stalled_write(test, clinic, mount_older):
     bricks = clinic.create("v", "distribute 2", SHARDED).bricks
     older, ours = mount_older("v"), clinic.pool.mount("v")
@@ -77,6 +83,7 @@ def check_stalled_write(test, clinic, mount_older):
         written = pool.submit(os.pwrite, fd, b"A" * PAGE, BLOCK + 2 * PAGE)
         has_sent = clinics.await_true(lambda: has_request(bricks[1]))
         older.signal(signal.SIGSTOP)
+        has_sent = has_sent and clinics.await_true(lambda: has_stopped(older))
         os.kill(pid, signal.SIGCONT)
         has_landed = clinics.await_true(lambda: os.path.getsize(block) == 3 * PAGE)
         error = extension_error(f"{ours.dir}/{name}")
