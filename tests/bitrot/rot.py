@@ -7,8 +7,7 @@ import subprocess
 import sys
 import tempfile
 
-sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
-                 for folder in ("lib", "health")]
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
 
 BLOCK = 128 << 10

@@ -19,7 +19,7 @@ import sys
 import time
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
-                 for folder in ("lib", "health", "journal")]
+                 for folder in ("lib", "journal")]
 import backup
 import backups
 import clinic as clinics

@@ -8,7 +8,7 @@ import shutil
 import sys
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
-                 for folder in ("lib", "health", "bitrot")]
+                 for folder in ("lib", "bitrot")]
 import clinic as clinics
 import cluster
 import harness

@@ -6,8 +6,10 @@ import json
 import os
 import pathlib
 import subprocess
+import sys
 import time
 
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
 import cluster
 import crew as crews

@@ -7,9 +7,11 @@ looking them up and removing them while the command is timed.
 """
 import os
 import statistics
+import sys
 import time
 import uuid
 
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
 import harness
 

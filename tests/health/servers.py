@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
 import cluster
 import harness

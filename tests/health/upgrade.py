@@ -6,6 +6,7 @@ import errno
 import os
 import sys
 
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
 import crew as crews
 import harness

@@ -4,7 +4,9 @@
 import contextlib
 import os
 import signal
+import sys
 
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
 import cluster
 import harness

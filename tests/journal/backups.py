@@ -8,8 +8,7 @@ import shutil
 import sys
 import time
 
-sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
-                 for folder in ("lib", "health")]
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import backup
 import clinic as clinics
 import harness

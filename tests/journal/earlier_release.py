@@ -6,7 +6,7 @@ import os
 import sys
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
-                 for folder in ("lib", "health", "safety")]
+                 for folder in ("lib", "safety")]
 import backup
 import clinic as clinics
 import harness

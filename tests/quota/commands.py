@@ -4,12 +4,10 @@
 import json
 import os
 import re
-import sys
 
 import quotas
 from quotas import KIB, write
 
-sys.path.insert(1, os.path.join(quotas.HERE, "..", "health"))
 import clinic as clinics
 import harness
 from schema import schema_errors

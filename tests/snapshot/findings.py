@@ -1,12 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What `gluster health` says about snapshots."""
-import sys
 
-import support
 import harness
 
-sys.path.insert(1, support.SOURCE + "/tests/health")
 import clinic as clinics
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""What the tests of `gluster health` and of maintenance share.
+"""A pool that is observed through `gluster health`, and runs a list of cases.
 
     finding = clinic.see("BRICK_DOWN", "degraded")      # waits for it; checks the exit status
     clinic.cure(finding)                                # runs its command; waits until it is gone
@@ -15,7 +15,6 @@ import shutil
 import sys
 import time
 
-sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cluster
 import harness
 from schema import schema_errors

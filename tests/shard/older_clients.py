@@ -15,7 +15,7 @@ import time
 import uuid
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
-                 for folder in ("lib", "health", "safety", "bitrot", "distribute")]
+                 for folder in ("lib", "safety", "bitrot", "distribute")]
 import clinic as clinics
 import harness
 import healing

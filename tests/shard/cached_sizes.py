@@ -11,7 +11,7 @@ import sys
 import time
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
-                 for folder in ("lib", "health", "distribute")]
+                 for folder in ("lib", "distribute")]
 import clinic as clinics
 import harness
 import healing

@@ -7,7 +7,7 @@ import errno
 import os
 import pathlib
 
-from shard_cached_sizes import BLOCK, PAGE, Site, clinics, connections, harness
+from cached_sizes import BLOCK, PAGE, Site, clinics, connections, harness
 
 
 def first_blocks(site):
