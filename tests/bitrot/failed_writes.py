@@ -68,9 +68,9 @@ def writes_into_different_bad_blocks_at_once_lose_neither(test, clinic):
         os.pwrite(fd, new, 0)
         with nlm.stopped(arbiter.server.pids(arbiter.dir)):
             writes = [threads.submit(harness.errno_of, os.pwrite, fd, new, at) for at in offsets]
-            test.require(harness.wait_for(lambda: all(
+            test.await_true(lambda: all(
                 read(brick.dir + "/file", offset, 1) == b"n"
-                for brick, offset in zip(volume.bricks[1::-1], offsets)), 20)[0], "applied")
+                for brick, offset in zip(volume.bricks[1::-1], offsets)), "applied", 20)
         test.equal(sorted(one.result() for one in writes), [0, errno.EIO], "the writes")
     os.close(fd)
     for offset in 0, *offsets:
@@ -112,8 +112,8 @@ def a_fragment_that_dies_in_a_refused_write_still_repairs(test, clinic):
         with nlm.stopped(pids):
             refused = threads.submit(harness.errno_of, os.pwrite, file.fileno(), b"n" * 4096,
                                      2 * BLOCK)
-            test.require(harness.wait_for(lambda: read(dying.dir + "/file", BLOCK, BLOCK) != old,
-                                          20)[0], "one brick has applied the write")
+            test.await_true(lambda: read(dying.dir + "/file", BLOCK, BLOCK) != old,
+                            "one brick has applied the write", 20)
             clinics.unplug_disk(dying)
         test.equal(refused.result(), errno.EIO, "the write")
     write(path, b"n" * 4096)

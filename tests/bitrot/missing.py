@@ -131,7 +131,7 @@ def a_damaged_size_moves_no_append(test, clinic):
         volume.scrub()
         stored = {f"{brick.dir}/{file}": data + line for file, data in files.items()
                   for brick in volume.bricks[:copies]}
-        clinics.await_true(lambda stored=stored: all(read(p) == stored[p] for p in stored))
+        harness.comes_true(lambda stored=stored: all(read(p) == stored[p] for p in stored))
         test.equal([path for path, data in stored.items() if read(path) != data], [], "unrepaired")
         volume.delete()
 

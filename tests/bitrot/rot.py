@@ -9,6 +9,7 @@ import tempfile
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
+import harness
 
 BLOCK = 128 << 10
 ANCHOR = "trusted.bit-rot.mortar"
@@ -91,7 +92,7 @@ class Volume:
         return sum(map(int, re.findall(label + r": (\d+)", self.status())))
 
     def await_true(self, is_true, what):
-        self.test.require(clinics.await_true(is_true), what)
+        self.test.await_true(is_true, what)
 
     def await_signed(self):
         self.await_true(lambda: not re.search("Signing:|Note:", self.status()), "all is signed")
@@ -127,7 +128,7 @@ class Volume:
             return [name for name, data in files.items()
                     if contents_or_errno(f"{self.root}/{name}") != data]
 
-        clinics.await_true(lambda: not wrong())
+        harness.comes_true(lambda: not wrong())
         self.test.equal(wrong(), [], self.name + ": files that are wrong or unreadable")
         self.await_repaired()
 

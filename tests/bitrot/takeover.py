@@ -7,7 +7,6 @@ import shutil
 
 import rot
 
-import clinic as clinics
 import cluster
 import harness
 
@@ -45,8 +44,7 @@ def main(test):
         return pool.mount("v", args=rot.UNCACHED)
 
     def await_signed():
-        test.require(clinics.await_true(lambda: "Signing" not in bitrot("scrub", "status")),
-                     "signed")
+        test.await_true(lambda: "Signing" not in bitrot("scrub", "status"), "signed")
 
     def is_signed(name):
         path = f"{brick.dir}/{name}"

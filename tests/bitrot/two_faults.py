@@ -330,7 +330,7 @@ def a_cut_loses_no_unsigned_end(test, clinic):
         write(f"{volume.root}/{name}", b"line", SIZE)
         os.truncate(f"{short}/{name}", size)
     volume.scrub()
-    clinics.await_true(lambda: all(read(f"{short}/{name}") == data + b"line"
+    harness.comes_true(lambda: all(read(f"{short}/{name}") == data + b"line"
                                    for name, data in files.items()))
     test.equal([len(read(f"{short}/{name}")) for name in files], [SIZE + 4] * 2, "the sizes")
     volume.delete()

@@ -199,7 +199,7 @@ def expired_entries_are_freed(test, volume):
         os.statvfs(mount.dir)
         return support.counter(mount, "cache-bytes") < full / 10
 
-    test.check(harness.wait_for(has_shrunk, support.LIMIT_S)[0], f"the cache frees {full} bytes")
+    test.await_true(has_shrunk, f"the cache frees {full} bytes", support.LIMIT_S)
 
 
 def peak_bytes(pid):

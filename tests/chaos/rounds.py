@@ -197,11 +197,7 @@ class Round:
                     client.kill()
 
     def await_true(self, is_true, complaint):
-        due = time.monotonic() + LIMIT_S
-        while not is_true():
-            if time.monotonic() > due:
-                raise harness.Failed(complaint())
-            time.sleep(0.5)
+        self.test.await_true(is_true, complaint, LIMIT_S, pause_s=0.5)
 
     def start_bricks(self):
         """Returns whether all run. The command passes over servers that are not connected yet."""

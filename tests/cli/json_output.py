@@ -57,7 +57,7 @@ class Session:
         return ElementTree.fromstring(self.server.gluster("--xml", *line.split()))
 
     def until(self, kind, line, is_true):
-        self.test.require(harness.wait_for(lambda: is_true(self.run(kind, line)), 120)[0], line)
+        self.test.await_true(lambda: is_true(self.run(kind, line)), line)
         return self.documents[-1]
 
 

@@ -8,7 +8,6 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import cluster
 import harness
 import netns
-from monitoring import await_value
 
 BLOCK, BLOCKS = 64 << 10, 100
 
@@ -28,11 +27,11 @@ def story(test):
     pool.create("idle")
     mount = pool.mount("v")
     server.gluster("console", "start")
-    await_value(test, lambda: chart(server, "volume=v")["series"]["written"][-1] == 0, "a sample")
+    test.await_true(lambda: chart(server, "volume=v")["series"]["written"][-1] == 0, "a sample")
     test.run(["dd", "if=/dev/zero", "of=f", f"bs={BLOCK}", f"count={BLOCKS}", "oflag=sync"],
              cwd=mount.dir)
-    await_value(test, lambda: total(server, "volume=v", "written") and
-                chart(server, "volume=v")["series"]["written"][-1] == 0, "the writes are over")
+    test.await_true(lambda: total(server, "volume=v", "written") and
+                    chart(server, "volume=v")["series"]["written"][-1] == 0, "the writes are over")
     for query, step in ("volume=v", 5), ("range=1h", 30), ("volume=v&range=24h", 720):
         test.equal(chart(server, query)["step"], step, "the step of " + query)
         test.equal(round(total(server, query, "written") / total(server, query, "writes")), BLOCK,
@@ -46,8 +45,8 @@ def story(test):
     disk = os.statvfs(brick.dir)
     test.equal(series["size"][-1], disk.f_blocks * disk.f_frsize, "the capacity")
     brick.kill()
-    await_value(test, lambda: chart(server, "volume=v")["series"]["written"][-1] is None,
-                "a brick's restart leaves a gap")
+    test.await_true(lambda: chart(server, "volume=v")["series"]["written"][-1] is None,
+                    "a brick's restart leaves a gap")
 
 
 harness.main(story, __doc__)

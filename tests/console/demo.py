@@ -11,7 +11,6 @@ import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import harness
-import monitoring
 
 DEMO = os.path.join(os.path.dirname(__file__), "..", "..", "bench", "demo_cluster.py")
 
@@ -29,7 +28,7 @@ def story(test):
             url += "api/pool"
             test.require(any("Press Enter" in line for line in demo.stdout), "it keeps running")
             for expected in "healthy", "degraded", "healthy":
-                monitoring.await_value(test, lambda: status() == expected, "it is " + expected)
+                test.await_true(lambda: status() == expected, "it is " + expected)
                 demo.stdin.write("\n")
         finally:
             os.killpg(demo.pid, signal.SIGINT)

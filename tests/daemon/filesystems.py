@@ -57,8 +57,8 @@ def frozen_brick_serves_readers(test, kind, env):
         writes = [threads.submit(os.write, fd, page) for fd in fds]
         threads.submit(os.close, large)
         log = pathlib.Path(brick.log)
-        test.require(harness.wait_for(lambda: "is frozen" in log.read_text(), LIMIT_S)[0],
-                     "the health check recognises the freeze")
+        test.await_true(lambda: "is frozen" in log.read_text(),
+                        "the health check recognises the freeze", LIMIT_S)
         for mount in reader, writer:
             read = threads.submit(pathlib.Path(mount.dir, "old").read_text)
             test.equal(read.result(LIMIT_S), "contents", "a read during the freeze")

@@ -72,7 +72,7 @@ def quota_counts_whole_files(volume):
         return None if row["provisional"] else (row["used"], row["files"] + row["directories"])
 
     def check_usage(what):
-        quotas.await_true(lambda: usage() == quotas.du(root))
+        harness.comes_true(lambda: usage() == quotas.du(root))
         test.equal(usage(), quotas.du(root), what)
 
     os.mkdir(root)

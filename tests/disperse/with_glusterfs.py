@@ -72,8 +72,8 @@ def await_healed(volume, may_restart=False):
             return all(support.marks(brick) == first for brick in volume.bricks[1:])
         return False
 
-    volume.test.require(harness.wait_for(is_healed, HEAL_S_PER_BRICK * len(volume.bricks))[0],
-                        "the bricks get the same names, versions and sizes")
+    volume.test.await_true(is_healed, "the bricks get the same names, versions and sizes",
+                           HEAL_S_PER_BRICK * len(volume.bricks))
 
 
 def miss_changes(volume, server, client, folder):

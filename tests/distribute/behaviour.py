@@ -151,7 +151,7 @@ def idle_connections_close_and_reopen(test, pool, _volume, _mounts):
             sockets = test.run(["ss", "-Htnp", "state", "established", "dport != :24007"]).text
             return sockets.count(f"pid={mount.pid},") == count
 
-        test.check(harness.wait_for(has_count, 60)[0], f"{count} connections remain")
+        test.await_true(has_count, f"{count} connections remain", 60)
 
     volume = pool.create("idle", "2 x replica 3", {"cluster.self-heal-daemon": "off"})
     mount = pool.mount("idle", args=FRESH)
@@ -190,9 +190,8 @@ def stopped_brick_affects_only_its_files(test, pool, volume, mounts):
         os.close(handle)
     os.setxattr(top, "user.missed", b"1")
     brick.server.start()
-    test.check(harness.wait_for(lambda: os.stat(top + made) and os.path.exists(brick.dir + made)
-                                and "user.missed" in os.listxattr(brick.dir), 60)[0],
-               "the brick catches up")
+    test.await_true(lambda: os.stat(top + made) and os.path.exists(brick.dir + made)
+                    and "user.missed" in os.listxattr(brick.dir), "the brick catches up", 60)
     test.equal(os.stat(brick.dir + made).st_mode & 0o777, 0o751, "mode of the missed directory")
     check_filled(test, top + "/down", "all files are back")
 

@@ -62,8 +62,8 @@ def grow(test, pool, volume, mount):
         root = os.stat(top)
         test.equal((root.st_uid, root.st_mode & 0o7777, os.getxattr(top, "user.root")),
                    (36, 0o2750, b"kept"), "a new brick gets the root's attributes")
-    test.check(harness.wait_for(lambda: abs(os.statvfs(mount.dir).f_blocks - size) < 4, 60)[0],
-               "df counts a shared file system once")
+    test.await_true(lambda: abs(os.statvfs(mount.dir).f_blocks - size) < 4,
+                    "df counts a shared file system once", 60)
     task = tasks.Task(pool, volume)
     refused(test, pool, [*task.words, "status"], "Rebalance not started")
     task.run("fix-layout", "start")
@@ -73,7 +73,7 @@ def grow(test, pool, volume, mount):
     check_xml(test, task.wait(), "status")
     moved = [len(tasks.data_files(brick)) for brick in added]
     test.check(all(moved) and sum(moved) == int(task.total("files")), f"files moved: {moved}")
-    test.check(harness.wait_for(lambda: not task.pids(), 60)[0], "the process ends by itself")
+    test.await_true(lambda: not task.pids(), "the process ends by itself", 60)
 
 
 def immovable_locks_are_kept(test, pool, task, mount):
@@ -83,8 +83,8 @@ def immovable_locks_are_kept(test, pool, task, mount):
         for number in range(MOVABLE_LOCKS):
             fcntl.lockf(file, fcntl.LOCK_EX, 1, 2 * number)
         task.start()
-        test.check(harness.wait_for(lambda: "cannot move" in task.run("status"), 120)[0],
-                   "the status names the locked file")
+        test.await_true(lambda: "cannot move" in task.run("status"),
+                        "the status names the locked file")
         refused(test, pool, [*task.words, "commit"], "migration is in progress")
         refused(test, pool, ["volume", "stop", "v"], "in progress")
         refused(test, pool, ["volume", "rebalance", "v", "start"], "not yet committed")

@@ -26,8 +26,8 @@ def story(test):
             os.write(fd, b"data")
             os.fsync(fd)
         tasks.Task(pool, volume, volume.bricks[:1]).start().wait()
-        test.check(harness.wait_for(lambda: descriptors(pool, volume.bricks[1]) >= FILES, 60)[0],
-                   "all are open on the remaining brick")
+        test.await_true(lambda: descriptors(pool, volume.bricks[1]) >= FILES,
+                        "all are open on the remaining brick", 60)
         for number in range(FILES):
             os.unlink(f"{remover.dir}/{number}")
         for fd in fds:

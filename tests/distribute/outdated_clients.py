@@ -110,8 +110,8 @@ def local_volfile(test, pool, threads, volume_type, added):
     tasks.add_bricks(pool, volume, added)
     tasks.Task(pool, volume).start().wait()
     appends = [threads.submit(append, mount.dir + name, b"new") for name in names[:4]]
-    test.require(harness.wait_for(lambda: "graph-is-outdated=1" in mount.statedump(), 60)[0],
-                 "the bricks refuse the client")
+    test.await_true(lambda: "graph-is-outdated=1" in mount.statedump(),
+                    "the bricks refuse the client", 60)
     test.equal({tasks.read(current.dir + name) for name in names}, {b"old "}, "nothing is appended")
     harness.write_text(mount.home + "/new.vol", tasks.read(served).decode())
     os.rename(mount.home + "/new.vol", mount.home + "/client.vol")
@@ -144,8 +144,8 @@ def outdated_directory(test, pool, volume, added):
     populate(theirs.dir)
     tasks.add_bricks(pool, volume, added)
     last = b"client-%d" % (len(volume.bricks) - 1)
-    test.require(harness.wait_for(lambda: last in tasks.active_volfile(theirs), tasks.LIMIT_S)[0],
-                 "it has the new brick")
+    test.await_true(lambda: last in tasks.active_volfile(theirs), "it has the new brick",
+                    tasks.LIMIT_S)
     return theirs, os.open(theirs.dir + "/d", os.O_RDONLY)
 
 
@@ -196,7 +196,7 @@ def glusterfs_client_keeps_a_directory_open(test, pool, _threads, volume_type, s
         os.close(directory)
         return errors == {0}
 
-    test.check(harness.wait_for(can_rename_by_path, tasks.LIMIT_S)[0], "the remedy works")
+    test.await_true(can_rename_by_path, "the remedy works", tasks.LIMIT_S)
     test.equal({harness.errno_of(os.link, f"{theirs.dir}/d/f0", f"{theirs.dir}/d/second{number}")
                 for number in range(FILES)}, {0}, "hard links by path")
     check_no_name_twice(test, volume, set_size)
@@ -248,7 +248,7 @@ def glusterfs_client_follows_a_reset_of_the_patterns(test, pool, _threads):
                 os.unlink(mount.dir + path)
         return places[0] == places[1]
 
-    test.check(harness.wait_for(is_placed_alike, 60)[0], "both clients use the same bricks")
+    test.await_true(is_placed_alike, "both clients use the same bricks", 60)
 
 
 def names_in_another_encoding_are_found(test, pool, _threads):

@@ -21,7 +21,7 @@ def survive_a_server(test, pool, guest):
     pool[-1].kill()
     migration.goes_on(test, guest)
     pool[-1].start()
-    test.require(harness.wait_for(is_healed, tasks.LIMIT_S)[0], "the disk is healed while in use")
+    test.await_true(is_healed, "the disk is healed while in use", tasks.LIMIT_S)
 
 
 def story(test):

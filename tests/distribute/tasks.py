@@ -72,7 +72,7 @@ def await_bricks(test, mount, volume):
     def has_them():
         return active_volfile(mount).count(b"protocol/client") == len(volume.bricks)
 
-    test.require(harness.wait_for(has_them, LIMIT_S)[0], "the mount follows the change")
+    test.await_true(has_them, "the mount follows the change", LIMIT_S)
 
 
 @contextlib.contextmanager
@@ -90,7 +90,7 @@ def disconnected(pool, volume, mount):
         yield
     finally:
         os.kill(mount.pid, signal.SIGCONT)
-    pool.test.require(harness.wait_for(reaches_all, LIMIT_S)[0], "the client reconnects")
+    pool.test.await_true(reaches_all, "the client reconnects", LIMIT_S)
 
 
 def entries(top):

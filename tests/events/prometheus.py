@@ -13,7 +13,6 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import cluster
 import harness
 import netns
-from monitoring import await_value
 
 HERE = pathlib.Path(__file__).resolve().parent
 SHIPPED = HERE.parent.parent / "packaging" / "monitoring"
@@ -33,7 +32,7 @@ def start_prometheus(test, pool):
             [*pool[0].prefix, "prometheus", f"--config.file={home}/config.yml",
              f"--storage.tsdb.path={home}/data",
              f"--web.listen-address=127.0.0.1:{PROMETHEUS_PORT}"], stderr=log)
-    await_value(test, lambda: "Server is ready" in (home / "log").read_text(), "Prometheus starts")
+    test.await_true(lambda: "Server is ready" in (home / "log").read_text(), "Prometheus starts")
     return process
 
 
@@ -79,19 +78,19 @@ def story(test):
     mount = pool.mount("v")
     prometheus = start_prometheus(test, pool)
     with test.step("a healthy pool", 300):
-        await_value(test, lambda: len(query(pool, "mortar_health_status == 0")) == 3, "healthy")
-        await_value(test, lambda: has_data("mortar_brick_fop_seconds_count"), "latencies")
+        test.await_true(lambda: len(query(pool, "mortar_health_status == 0")) == 3, "healthy")
+        test.await_true(lambda: has_data("mortar_brick_fop_seconds_count"), "latencies")
         test.equal(alerts(pool) - {"MortarBrickSpaceLow", "MortarBrickFillingUp"}, set(), "alerts")
     with test.step("promtool", 120):
         check_files(test, pool)
     with test.step("a server is cut off", 600):
         pool.cut(pool[2])
-        await_value(test, lambda: {"MortarGlusterdDown", "MortarPeerDisconnected"} <= alerts(pool),
-                    "its alerts are pending")
+        test.await_true(lambda: {"MortarGlusterdDown", "MortarPeerDisconnected"} <= alerts(pool),
+                        "its alerts are pending")
         test.check(not {"MortarVolumeUnavailable", "MortarNoQuorum"} & alerts(pool), "no others")
         for panel in json.loads((SHIPPED / "grafana-dashboard.json").read_text())["panels"]:
             for target in panel["targets"]:
-                await_value(test, lambda: has_data(target["expr"]), f"data for {panel['title']}")
+                test.await_true(lambda: has_data(target["expr"]), f"data for {panel['title']}")
         pool.reconnect()
     prometheus.terminate()
     prometheus.wait()

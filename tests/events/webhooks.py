@@ -17,7 +17,7 @@ import cluster
 import harness
 import monitoring
 import netns
-from monitoring import await_value, refused
+from monitoring import refused
 from schema import schema_errors
 
 GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/guide/events.md"
@@ -71,8 +71,8 @@ def hooks(server):
 
 
 def await_delivery(test, server, receiver):
-    await_value(test, lambda: monitoring.events(server)[-1] in receiver.accepted() and
-                hooks(server)[0]["backlog"] == 0, "the latest event is delivered")
+    test.await_true(lambda: monitoring.events(server)[-1] in receiver.accepted() and
+                    hooks(server)[0]["backlog"] == 0, "the latest event is delivered")
 
 
 def signed(test, server, receiver):
@@ -101,7 +101,7 @@ def retried(test, server, receiver, url):
     receiver.requests.clear()
     for number in range(5):
         server.gluster("volume", "set", "v", "user.count", str(number))
-    await_value(test, lambda: len(receiver.requests) >= 2, "a failed delivery is tried again")
+    test.await_true(lambda: len(receiver.requests) >= 2, "a failed delivery is tried again")
     test.equal(len({headers["webhook-id"] for _, headers, _, _ in receiver.requests}), 1,
                "with the same id, and nothing overtakes it")
     test.check(hooks(server)[0]["backlog"] >= 5 and "500" in hooks(server)[0]["error"], "the list")
@@ -118,10 +118,10 @@ def hanging(test, server, receiver, url):
     receiver.requests.clear()
     receiver.may_reply.clear()
     server.gluster("volume", "set", "v", "user.count", "hangs")
-    await_value(test, lambda: receiver.requests, "the receiver has the request")
+    test.await_true(lambda: receiver.requests, "the receiver has the request")
     other = Receiver(server)
     server.gluster("webhook", "add", other.url)
-    await_value(test, other.accepted, "a receiver that hangs holds up no other")
+    test.await_true(other.accepted, "a receiver that hangs holds up no other")
     for one in url, other.url:
         server.gluster("webhook", "remove", one)
     test.equal((hooks(server), server.pids("--config")), ([], []), "removal ends the delivery")
@@ -139,7 +139,7 @@ def over_tls(test, server):
     server.gluster("volume", "create", "two", "replica", "2", f"s1:{server.dir}/a",
                    f"s1:{server.dir}/b", "force")
     server.gluster("volume", "start", "two")
-    await_value(test, receiver.accepted, "a finding arrives over TLS")
+    test.await_true(receiver.accepted, "a finding arrives over TLS")
     test.check(all(event["severity"] != "info" for event in receiver.accepted()), "and no less")
     return receiver
 

@@ -44,8 +44,8 @@ def a_power_cut_undoes_no_deletion_that_has_arrived(test, clinic):
     pair.session.start().checkpoint()
     test.run(["sync", "-f", disk.dir])
     os.unlink(pair.near + "/file")
-    test.require(clinics.await_true(lambda: not os.path.exists(pair.far_bricks[0].dir + "/file")),
-                 "the deletion arrives")
+    test.await_true(lambda: not os.path.exists(pair.far_bricks[0].dir + "/file"),
+                    "the deletion arrives")
     disk.shut_down(commits_journal=False)
     pair.bricks[0].kill()
     disk.remount()

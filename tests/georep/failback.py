@@ -29,9 +29,9 @@ def a_failback_keeps_what_was_never_sent(test, clinic):
         (far / name).write_text("second site")
     (far / "deleted").unlink()
     back.start("force")
-    test.require(clinics.await_true(
-        lambda: back.command("status", "detail").count("not permitted") == 2
-        and (near / "only there").read_text() == "second site"), "the conflicts are listed")
+    test.await_true(lambda: back.command("status", "detail").count("not permitted") == 2
+                    and (near / "only there").read_text() == "second site",
+                    "the conflicts are listed")
     test.equal([(near / name).read_text() for name in names], ["never sent"] * 3, "and kept")
     back.command("config", "allow-deletes", "now")
     back.checkpoint()
@@ -50,12 +50,12 @@ def a_failback_keeps_a_file_that_was_staged(test, clinic):
     pair.session.command("config", "bandwidth-limit", "16")
     pair.session.command("start")
     staged = pair.far_bricks[0].dir + "/.gsyncd-staging/*"
-    test.require(clinics.await_true(lambda: glob.glob(staged)), "the new file is on its way")
+    test.await_true(lambda: glob.glob(staged), "the new file is on its way")
     fail_over(pair)
     test.require(glob.glob(staged) and (far / "file").read_text() == "sent", "and never arrives")
     back.start("force")
-    test.require(clinics.await_true(
-        lambda: re.search(r"Changelog Crawl +\d", back.command("status"))), "a round ends")
+    test.await_true(lambda: re.search(r"Changelog Crawl +\d", back.command("status")),
+                    "a round ends")
     pair.remount()
     near = pathlib.Path(pair.near)
     test.equal([path.read_bytes() == data for path in near.glob("file.held-*")], [True],
@@ -241,9 +241,8 @@ def a_failback_without_journals_keeps_what_differs(test, clinic):
     test.equal(back.command("status", "detail").count("not permitted"), 1, "conflicts")
     for name in "same", "new":
         (far / name).write_text("later")
-    test.require(clinics.await_true(
-        lambda: all((near / name).read_text() == "later" for name in ("same", "new"))),
-        "files that both sites had alike go on following")
+    test.await_true(lambda: all((near / name).read_text() == "later" for name in ("same", "new")),
+                    "files that both sites had alike go on following")
     back.command("config", "allow-deletes", "now")
     back.checkpoint()
     pair.remount()
@@ -305,9 +304,8 @@ def the_position_leaves_room_for_other_xattrs(test, clinic):
     os.removexattr(root, "trusted.filler")
     pair.session.command("start")
     pair.session.checkpoint()
-    test.check(clinics.await_true(lambda: POSITION in os.listxattr(root) and
-                                  os.getxattr(root, POSITION).endswith(b"}")),
-               "with room it is stored")
+    test.await_true(lambda: POSITION in os.listxattr(root) and
+                    os.getxattr(root, POSITION).endswith(b"}"), "with room it is stored")
     pair.end()
 
 

@@ -12,7 +12,6 @@ import time
 import sessions
 
 import backups
-import clinic as clinics
 import cluster
 import harness
 import trees
@@ -77,7 +76,7 @@ def await_whole(pair):
         return " N  " not in status and set(re.findall(
             r"entries: (.*)", here.gluster("volume", "heal", pair.name, "info"))) == {"0"}
 
-    pair.test.require(clinics.await_true(is_whole), "all bricks run, and are healed")
+    pair.test.await_true(is_whole, "all bricks run, and are healed")
 
 
 def hold_far_files(pair, stack):

@@ -17,7 +17,7 @@ SEQUENCE_OFFSET, CLEAN_TIME_OFFSET, CLOCK_MARGIN_S = 56, 64, 600
 def stop_and_age(pair):
     """Everything so far becomes older than the margin."""
     pair.session.command("stop")
-    pair.test.require(clinics.await_true(lambda: not pair.site.server.pids("agent")), "it ends")
+    pair.test.await_true(lambda: not pair.site.server.pids("agent"), "it ends")
     time.sleep(2)
     mark = bytearray(os.getxattr(*pair.mark))
     struct.pack_into(">Q", mark, CLEAN_TIME_OFFSET, int(time.time()) + CLOCK_MARGIN_S - 1)
@@ -66,8 +66,8 @@ def a_write_arrives_after_its_brick_has_left(test, clinic):
     def remove(pair):
         words = "volume", "remove-brick", pair.name, pair.bricks[-1].name
         clinic.here.gluster(*words, "start")
-        test.require(clinics.await_true(
-            lambda: "completed" in clinic.here.gluster(*words, "status")), "the file migrates")
+        test.await_true(lambda: "completed" in clinic.here.gluster(*words, "status"),
+                        "the file migrates")
         clinic.here.gluster(*words, "commit")
 
     check_hidden_write(bare_pair(clinic, "shrunk", ("distribute 2", "distribute 1")), remove)
@@ -105,7 +105,7 @@ def a_rollback_behind_an_interrupted_round_is_followed(test, clinic):
     pathlib.Path(pair.near, "large").write_bytes(pair.random.randbytes(4 * MIB))
     pair.session.command("config", "bandwidth-limit", "64")
     pair.session.command("start")
-    test.require(clinics.await_true(lambda: not (far / "deleted").exists()), "the round begins")
+    test.await_true(lambda: not (far / "deleted").exists(), "the round begins")
     pair.session.command("stop")
     disk_copy(pair, disk, disk.image + ".old", disk.image)
     pair.session.command("config", "bandwidth-limit", "0")
@@ -198,8 +198,8 @@ def a_set_that_returns_within_a_round_gets_the_times(test, clinic):
         os.utime(f"{pair.near}/{name}", (1, 1))
     clinics.unplug_disk(absent)
     os.kill(agent, signal.SIGCONT)
-    test.require(clinics.await_true(lambda: any(
-        os.stat(f"{present.dir}/{name}").st_mtime == 1 for name in names)), "one set gets a time")
+    test.await_true(lambda: any(os.stat(f"{present.dir}/{name}").st_mtime == 1 for name in names),
+                    "one set gets a time")
     clinics.plug_disk(absent)   # glusterd starts it again; `start force` would compare all files
     pair.check("after the set has returned")
     pair.end()

@@ -96,9 +96,8 @@ def a_secondary_that_is_left_with_a_stale_replica_is_filled_again(test, clinic):
             os.mkdir(brick.dir)
         there.gluster("volume", "start", volume, "force")
         there.gluster("volume", "heal", volume, "enable")
-        test.require(clinics.await_true(
-            lambda words=("volume", "heal", volume, "info"), there=there:
-            "Not filled" not in there.gluster(*words)), "the new disks are filled")
+        test.await_true(lambda words=("volume", "heal", volume, "info"), there=there:
+                        "Not filled" not in there.gluster(*words), "the new disks are filled")
         pair.remount()
         pair.check(layout)
         pair.end()
@@ -112,8 +111,8 @@ def a_bad_block_of_the_secondary_is_replaced(test, clinic):
     for name in changes:
         pathlib.Path(pair.near, name).write_bytes(test.random.randbytes(size))
     pair.session.start().checkpoint()
-    test.require(clinics.await_true(lambda: "Signing" not in there.gluster(
-        "volume", "bitrot", "rot2", "scrub", "status")), "all is signed")
+    test.await_true(lambda: "Signing" not in there.gluster(
+        "volume", "bitrot", "rot2", "scrub", "status"), "all is signed")
     for name, offset in changes.items():
         with open(f"{pair.far_bricks[0].dir}/{name}", "r+b") as file:
             os.pwrite(file.fileno(), b"rot", (offset or size) - 3000)
@@ -162,9 +161,8 @@ def lost_files_stay_whatever_their_history(test, clinic):
     new, = clinic.pool.new_bricks(1)
     here.gluster("volume", "add-brick", "h", new.name, "force")
     here.gluster("volume", "rebalance", "h", "start", "force")
-    test.require(clinics.await_true(
-        lambda: "in progress" not in here.gluster("volume", "rebalance", "h", "status")
-        and glob.glob(new.dir + "/f*")), "files have moved")
+    test.await_true(lambda: "in progress" not in here.gluster("volume", "rebalance", "h", "status")
+                    and glob.glob(new.dir + "/f*"), "files have moved")
     pair.session.checkpoint()
     before = sorted(os.listdir(pair.far))
     here.gluster("volume", "remove-brick", "h", new.name, "force")
@@ -188,8 +186,8 @@ def lost_files_stay_whatever_their_history(test, clinic):
 
 def rebalance(clinic, volume):
     clinic.here.gluster("volume", "rebalance", volume, "start", "force")
-    clinic.test.require(clinics.await_true(lambda: "in progress" not in clinic.here.gluster(
-        "volume", "rebalance", volume, "status")), "the rebalance ends")
+    clinic.test.await_true(lambda: "in progress" not in clinic.here.gluster(
+        "volume", "rebalance", volume, "status"), "the rebalance ends")
 
 
 def write_files(pair):
@@ -328,11 +326,11 @@ def lost_blocks_of_a_sharded_file_stay(test, clinic):
     sessions.replace_disk(clinic.here, "k", pair.bricks[1])
     clinic.see("GEOREP_DELETES_HELD", "critical")
     clinic.here.gluster("volume", "reset", "k", "features.shard-lost-blocks", "force")
-    test.require(clinics.await_true(
-        lambda: "not permitted" in pair.session.command("status", "detail")), "the image is listed")
+    test.await_true(lambda: "not permitted" in pair.session.command("status", "detail"),
+                    "the image is listed")
     test.check(pathlib.Path(pair.far, name).read_bytes() == data, "the secondary keeps its blocks")
-    test.require(clinics.await_true(
-        lambda: re.search(r"Changelog Crawl +\d", pair.session.command("status"))), "a round ends")
+    test.await_true(lambda: re.search(r"Changelog Crawl +\d", pair.session.command("status")),
+                    "a round ends")
     pair.session.command("config", "allow-deletes", "now")
     pair.session.checkpoint()
     pair.remount()
@@ -351,15 +349,15 @@ def a_damaged_size_stays_on_the_primary(test, clinic):
         clinic.here.gluster("volume", "bitrot", "z", *words)
     pair.session.start()
     pair.check("at first")
-    test.require(clinics.await_true(lambda: not re.search("Signing:|Note:", clinic.here.gluster(
-        "volume", "bitrot", "z", "scrub", "status"))), "all is signed")
+    test.await_true(lambda: not re.search("Signing:|Note:", clinic.here.gluster(
+        "volume", "bitrot", "z", "scrub", "status")), "all is signed")
     pair.session.checkpoint()
     for name, size in sizes.items():
         with open(f"{pair.bricks[0].dir}/{name}", "ab") as file:
             file.write(b"x" * (size - len(data)))
             file.truncate(size)
         os.chmod(f"{pair.near}/{name}", 0o600)
-    clinics.await_true(lambda: pair.session.command("status", "detail").count(
+    harness.comes_true(lambda: pair.session.command("status", "detail").count(
         "Input/output error") == len(sizes))
     test.equal(pair.session.command("status", "detail").count("Input/output error"), len(sizes),
                "failures")

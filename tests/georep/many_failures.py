@@ -16,7 +16,7 @@ def changes_arrive_beside_more_conflicts_than_fit_on_the_list(test, clinic):
         pathlib.Path(pair.near, name).write_text("never sent")
     await_round(back.start("force"))
     harness.write_text(pair.far + "/later", "")
-    test.require(clinics.await_true((near / "later").exists), "a later file arrives")
+    test.await_true((near / "later").exists, "a later file arrives")
     test.equal({(near / name).read_text() for name in names}, {"never sent"}, "all are kept")
     back.command("config", "allow-deletes", "now")
     back.checkpoint()

@@ -35,8 +35,8 @@ def churning(pair):
 
 
 def await_healed(pair):
-    pair.test.require(clinics.await_true(lambda: time.sleep(0.5) or pair.clinic.here.gluster(
-        "volume", "heal", pair.name, "info").count("entries: 0") == 3), "it heals")
+    pair.test.await_true(lambda: time.sleep(0.5) or pair.clinic.here.gluster(
+        "volume", "heal", pair.name, "info").count("entries: 0") == 3, "it heals")
 
 
 def compare(pair):

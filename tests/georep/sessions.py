@@ -269,7 +269,7 @@ def a_secondary_may_have_replicas(test, clinic):
     pair.check("at first")
     os.unlink(pair.near + "/image")
     blocks = pair.far_bricks[1].dir + "/.shard/*.[0-9]"
-    test.check(clinics.await_true(lambda: not glob.glob(blocks)), "a deleted file's blocks go")
+    test.await_true(lambda: not glob.glob(blocks), "a deleted file's blocks go")
     pair.far_bricks[0].kill()
     pair.change()
     pair.check("without a replica")
@@ -320,10 +320,10 @@ def a_round_does_not_go_on_with_a_stale_replica(test, clinic):
     pair.session.command("config", "bandwidth-limit", "512")
     pair.session.command("pause")
     pathlib.Path(pair.near, "large").write_bytes(test.random.randbytes(4 << 20))
-    test.require(clinics.await_true(reaches_stale_brick), "both bricks take a write")
+    test.await_true(reaches_stale_brick, "both bricks take a write")
     pair.session.command("resume")
-    test.require(clinics.await_true(
-        lambda: (far / "large").exists() and (far / "large").stat().st_blocks), "the copy begins")
+    test.await_true(lambda: (far / "large").exists() and (far / "large").stat().st_blocks,
+                    "the copy begins")
     clinics.unplug_disk(current)
     pair.session.await_status("(?s)Faulty.*cannot read the journal", "with the stale replica")
     test.equal((far / "ledger").read_text("ascii").lower(), "much longer", "the secondary's copy")
@@ -382,7 +382,7 @@ def hide_write(pair, name, lose):
     pair.session.start()
     pair.check("at first")
     pair.session.command("stop")
-    pair.test.require(clinics.await_true(lambda: not pair.site.server.pids("agent")), "it ends")
+    pair.test.await_true(lambda: not pair.site.server.pids("agent"), "it ends")
     stored = f"{pair.bricks[0].dir}/{name}", "trusted.glusterfs.mdata"
     times, mark = bytearray(os.getxattr(*stored)), bytearray(os.getxattr(*pair.mark))
     struct.pack_into(">Q", times, 9, int(time.time()) - 3600)
@@ -496,7 +496,7 @@ def reserved_names_are_listed(test, clinic):
     listed = pathlib.Path(pair.site.dir, "list").read_text("latin-1")
     test.check(re.search(r"\.shard(/|%2F)file", listed), "glusterfind lists it")
     os.rename(pair.near + "/.shard/dir", pair.near + "/dir")
-    test.check(clinics.await_true(lambda: os.path.exists(pair.far + "/dir/below")), "moved out")
+    test.await_true(lambda: os.path.exists(pair.far + "/dir/below"), "moved out")
     for name in "shard", "gsyncd-staging":
         os.rename(f"{pair.near}/.{name}", f"{pair.near}/{name}")
     pair.check("under other names")
@@ -536,7 +536,7 @@ def a_short_mark_is_read(test, clinic):
     pair.session.start()
     pair.check("at first")
     pair.session.command("stop")
-    test.require(clinics.await_true(lambda: not pair.site.server.pids("agent")), "the agent ends")
+    test.await_true(lambda: not pair.site.server.pids("agent"), "the agent ends")
     before = os.getxattr(*pair.mark)
     os.setxattr(*pair.mark, before[:88])
     pair.change()
@@ -752,13 +752,13 @@ def failures_are_retried(test, clinic):
     finding = clinic.see("GEOREP_FAILURES", "degraded")
     pair.session.await_status("Not copied: .*link", "they are listed")
     harness.write_text(pair.near + "/later", "x")
-    test.check(clinics.await_true(lambda: os.path.exists(pair.far + "/later")), "others go on")
+    test.await_true(lambda: os.path.exists(pair.far + "/later"), "others go on")
     clinic.here.glusterd.stop()
     clinic.here.start(args=["--metrics-port=0.0.0.0:9713"])
     labels = '{volume="r",secondary="s4::r2"}'
     for pattern in [f"georep_failures{labels} [1-9]", f"georep_synced_seconds{labels} [1-9]",
                     'journal_bytes{volume="r",.*} [1-9]']:
-        test.check(clinics.await_true(lambda: re.search(pattern, metrics(clinic.here))), pattern)
+        test.await_true(lambda: re.search(pattern, metrics(clinic.here)), pattern)
     pair.site.server.gluster("volume", "set", "r2", "storage.max-hardlinks", "100")
     clinic.await_gone(finding)
     pair.check("afterwards")
@@ -852,7 +852,7 @@ def a_long_lag_is_reported(_test, clinic):
     pair.session.start()
     pair.check("at first")
     pair.session.command("stop")
-    pair.test.require(clinics.await_true(lambda: not clinic.here.pids("gsyncd/j")), "it ends")
+    pair.test.await_true(lambda: not clinic.here.pids("gsyncd/j"), "it ends")
     path, = pathlib.Path(clinic.here.work).glob("geo-replication/j_*/state-*")
     state = {**json.loads(path.read_bytes()), "synced": int(time.time()) - 3600}
     harness.write_text(path, json.dumps(state))
@@ -885,7 +885,7 @@ def a_stop_holds_for_a_server_without_glusterd(test, clinic):
     active.glusterd.stop()
     result = pair.session.attempt("stop")
     test.check(result.status == 0 and f"{active.name} was not reached" in result.text, result.text)
-    test.require(clinics.await_true(lambda: not pair.site.server.pids("agent")), "the agent ends")
+    test.await_true(lambda: not pair.site.server.pids("agent"), "the agent ends")
     os.unlink(pair.near + "/kept")
     active.start()
     clinic.await_report(lambda report: all(one["state"] == "up" for one in report["servers"]),

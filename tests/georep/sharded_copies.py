@@ -52,7 +52,7 @@ def a_file_that_is_created_again_gets_no_old_block(test, clinic):
     pair.site.server.gluster("volume", "start", "again2")
     pair.session.command("start")
     compare_all(pair)
-    test.require(clinics.await_true(lambda: not harness.errno_of(os.listdir, pair.far)), "it is up")
+    test.await_true(lambda: not harness.errno_of(os.listdir, pair.far), "it is up")
     pair.check("the copies")
     test.equal(glob.glob(brick.dir + "/.shard/.remove_me/*"), [], "markers")
     pair.end()
@@ -86,8 +86,8 @@ def a_change_inside_a_bad_block_replaces_it(test, clinic):
         pathlib.Path(pair.near, "sparse").write_bytes(pair.random.randbytes(100000))
         os.truncate(pair.near + "/sparse", 3 * MIB)
         pair.session.start().checkpoint()
-        test.require(clinics.await_true(lambda: "Signing:" not in pair.site.server.gluster(
-            "volume", "bitrot", name + "2", "scrub", "status")), "the copies are signed")
+        test.await_true(lambda: "Signing:" not in pair.site.server.gluster(
+            "volume", "bitrot", name + "2", "scrub", "status"), "the copies are signed")
         for brick in pair.far_bricks[:data_bricks]:
             for file, offset in ("cut", 1500000), ("sparse", 1000):
                 with open(f"{brick.dir}/{file}", "r+b", buffering=0) as copy:
@@ -115,7 +115,7 @@ def an_incomplete_file_makes_room_for_its_successor(test, clinic):
     harness.write_text(pair.near + "/new", "new")
     os.rename(pair.near + "/new", pair.near + "/large")
     copy = pathlib.Path(disk.dir, "b", "large")
-    test.check(any(clinics.await_true(lambda: copy.exists() and copy.stat().st_size == 3)
+    test.check(any(harness.comes_true(lambda: copy.exists() and copy.stat().st_size == 3)
                    for _ in range(3)), "the successor arrives")
     pair.end()
 
@@ -135,7 +135,7 @@ def an_older_writer_does_not_stop_the_secondary(test, clinic):
     os.truncate(pair.near + "/image", 3 * BLOCK)
     pair.session.command("start")
     pair.session.checkpoint()
-    test.require(clinics.await_true(lambda: not harness.errno_of(os.listdir, pair.far)), "it is up")
+    test.await_true(lambda: not harness.errno_of(os.listdir, pair.far), "it is up")
     pair.check("the copy")
     pair.end()
 

@@ -22,8 +22,8 @@ def lose_only_current_brick(pair, server, volume, bricks, change):
     os.mkdir(bricks[1].dir)
     server.gluster("volume", "start", volume, "force")
     server.gluster("volume", "heal", volume, "enable")
-    pair.test.require(clinics.await_true(lambda: "/file - Is in split-brain" in server.gluster(
-        "volume", "heal", volume, "info")), "the file is in split-brain")
+    pair.test.await_true(lambda: "/file - Is in split-brain" in server.gluster(
+        "volume", "heal", volume, "info"), "the file is in split-brain")
 
 
 def a_split_brain_of_the_primary_is_listed_and_empties_nothing(test, clinic):
@@ -57,8 +57,8 @@ def an_append_that_the_disk_has_cut_off_is_listed(test, clinic):
     with open(pair.near + "/file", "ab", buffering=0) as file:
         file.write(b"y" * 5000)
         os.fsync(file.fileno())
-    test.require(clinics.await_true(lambda: not any(word in clinic.here.gluster(
-        "volume", "bitrot", "c", "scrub", "status") for word in ("Signing:", "Note:"))), "signed")
+    test.await_true(lambda: not any(word in clinic.here.gluster(
+        "volume", "bitrot", "c", "scrub", "status") for word in ("Signing:", "Note:")), "signed")
     os.truncate(pair.bricks[0].dir + "/file", 400000)
     pair.session.command("resume")
     pair.session.await_status("Not copied: /file: Input/output error", "it is listed")

@@ -9,7 +9,6 @@ import sys
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
                  for folder in ("lib", "bitrot")]
-import clinic as clinics
 import cluster
 import harness
 import rot
@@ -54,8 +53,8 @@ def main(test):
         for server in here, site.server:
             migrate(test, server)
         site.listen(site.server)
-        test.require(clinics.await_true(lambda: " N  " not in here.gluster("volume", "status") +
-                                        site.server.gluster("volume", "status")), "the bricks run")
+        test.await_true(lambda: " N  " not in here.gluster("volume", "status") +
+                        site.server.gluster("volume", "status"), "the bricks run")
         near = pool.mount("v", args=UNCACHED).dir
         trees.change(near + "/tree", choice, 10)
         os.unlink(near + "/removed")

@@ -151,7 +151,7 @@ def a_held_image_outlasts_any_change_until_it_is_copied_back(test, clinic):
     os.truncate(emptied, 0)
     for name in "later", "still later":  # the second comes in another round than the changes
         harness.write_text(f"{pair.near}/{name}", "")
-        test.require(clinics.await_true(pathlib.Path(pair.far_bricks[0].dir, name).exists), name)
+        test.await_true(pathlib.Path(pair.far_bricks[0].dir, name).exists, name)
     pair.remount()
     test.equal([name for name, data in images.items()
                 if pathlib.Path(pair.far, name).read_bytes() != data], [], "changed images")
@@ -218,7 +218,7 @@ def a_brick_that_is_restored_during_a_copy_erases_nothing(test, clinic):
     pair.session.command("config", "bandwidth-limit", "1024")
     pair.session.command("start")
     copy = pathlib.Path(pair.far_bricks[0].dir, name)
-    test.require(clinics.await_true(lambda: copy.read_bytes()[:99] == new[:99]), "it is copied")
+    test.await_true(lambda: copy.read_bytes()[:99] == new[:99], "it is copied")
     clinics.unplug_disk(second)
     os.rename(second.dir + ".old", second.dir)
     clinic.here.gluster("volume", "start", "p", "force")
@@ -506,7 +506,7 @@ def a_release_that_does_not_count_overwrites_nothing(test, clinic):
     harness.write_text(pair.far + "/later", "")
     back.command("resume")
     near = pathlib.Path(pair.bricks[0].dir)
-    test.require(clinics.await_true((near / "later").exists), "the session runs")
+    test.await_true((near / "later").exists, "the session runs")
     failback.await_round(back)
     test.equal((near / "file").read_text("ascii"), "never sent", "the first site's file")
     back.command("stop")
@@ -519,8 +519,8 @@ def a_copy_on_the_primary_replaces_a_damaged_file(test, clinic):
         there.gluster("volume", "bitrot", "i2", *words)
     file.write_bytes(pair.random.randbytes(MIB + 5000))
     pair.session.start().checkpoint()
-    test.require(clinics.await_true(lambda: "Signing" not in there.gluster(
-        "volume", "bitrot", "i2", "scrub", "status")), "all is signed")
+    test.await_true(lambda: "Signing" not in there.gluster(
+        "volume", "bitrot", "i2", "scrub", "status"), "all is signed")
     os.truncate(pair.far_bricks[0].dir + "/file", 2 * MIB + 9)
     file.write_bytes(pair.random.randbytes(MIB + 5000))
     pair.session.await_status("Input/output error", "the file is listed")

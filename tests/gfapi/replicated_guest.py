@@ -23,7 +23,7 @@ def await_heal(test, server):
         listing = server.try_gluster("volume", "heal", "vms", "info").text
         return re.findall(r"Number of entries: (\S+)", listing) == ["0"] * 3
 
-    test.require(harness.wait_for(is_healed, LIMIT_S)[0], "the volume heals")
+    test.await_true(is_healed, "the volume heals", LIMIT_S)
 
 
 def tour(test, pool, stack):

@@ -27,7 +27,7 @@ def answers(clinic, status, text, *hosts):
         return result.status == status and text in " ".join(result.text.split())
 
     seen = []
-    is_right = clinics.await_true(is_given)
+    is_right = harness.comes_true(is_given)
     clinic.test.require(is_right, f"can-stop {' '.join(hosts)}: {status}, '{text}'\n{seen[0]}")
     if clinic.test.args.verbose:
         print(seen[0])
@@ -120,8 +120,8 @@ def disable_heal(test, volume, pool):
     logs = [pathlib.Path(server.logs, "glustershd.log") for server in pool.servers]
     line = f"{volume.name}-replicate-1: option self-heal-daemon becomes disable".encode()
     volume.command("heal", "disable")
-    test.require(clinics.await_true(lambda: all(line in log.read_bytes() for log in logs)),
-                 "every heal daemon has stopped healing")
+    test.await_true(lambda: all(line in log.read_bytes() for log in logs),
+                    "every heal daemon has stopped healing")
 
 
 def an_upgrade_is_interrupted_and_resumed(test, clinic):

@@ -54,8 +54,8 @@ READERS = {"sets": [(RetryingReader, 1)], "arbiter": [(load.Reader, 1)]}
 
 def await_work(crew):
     goals = [count + 3 for count in crew.counts(load.Synced)]
-    crew.test.require(clinics.await_true(lambda: crew.watch() or all(
-        count >= goal for count, goal in zip(crew.counts(load.Synced), goals))), "the writers work")
+    crew.test.await_true(lambda: crew.watch() or all(
+        count >= goal for count, goal in zip(crew.counts(load.Synced), goals)), "the writers work")
 
 
 def install_packages(test, clinic, installation):
@@ -64,8 +64,8 @@ def install_packages(test, clinic, installation):
     for server in clinic.pool.servers[1:]:
         finding = clinic.see("SERVER_OUTDATED", "healthy", server.name, "before 0.3")
         test.equal(clinic.reports[-1]["volumes"][0]["redundancy"], 1, "a mixed pool is whole")
-        test.check(clinics.await_true(
-            lambda: clinic.here.try_gluster("pool", "can-stop", server.name).status == 0),
+        test.await_true(
+            lambda: clinic.here.try_gluster("pool", "can-stop", server.name).status == 0,
             "a server of the earlier release may stop")
         result = clinic.here.try_gluster("pool", "restart")
         test.check(result.status == 1 and "too old" in result.text, result.text)
@@ -106,7 +106,7 @@ def main(test):
             crew.end()
         lock.check_and_release()
         bricks = [brick for volume in volumes for brick in volume.bricks]
-        test.require(clinics.await_true(lambda: not any(map(healing.unfinished, bricks))), "healed")
+        test.await_true(lambda: not any(map(healing.unfinished, bricks)), "healed")
         for first in range(0, len(bricks), 3):
             has_data = first < len(volumes[0].bricks)
             copies = {frozenset(healing.snapshot(one, has_data)) for one in bricks[first:first + 3]}

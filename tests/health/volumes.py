@@ -102,8 +102,8 @@ def the_only_current_copy_is_down(test, clinic):
     clinics.plug_disk(stale)
     finding = clinic.see("ONLY_COPY_DOWN", "critical", text=current.name)
     test.check("reset-brick" not in str(clinic.reports[-1]["findings"]), "no advice to give it up")
-    test.check(clinics.await_true(lambda: "only current copy" in clinic.here.try_gluster(
-        "pool", "can-stop", current.server.name, ok=(1,)).text), "its server must not stop")
+    test.await_true(lambda: "only current copy" in clinic.here.try_gluster(
+        "pool", "can-stop", current.server.name, ok=(1,)).text, "its server must not stop")
     clinics.plug_disk(current)
     clinic.cure(finding)
     clinic.await_healthy()

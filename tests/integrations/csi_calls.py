@@ -157,10 +157,10 @@ def claim_is_shared_and_limited(test, site):
     for size in 32 * MIB, 8 * MIB:
         test.equal(site.twice("ControllerExpandVolume", volume_id=key, capacity_range={
             "required_bytes": size}).capacity_bytes, 32 * MIB, "it grows and never shrinks")
-    support.eventually(test, lambda: site.stats(key, other).usage[0].total == 32 * MIB, "its size")
+    test.await_true(lambda: site.stats(key, other).usage[0].total == 32 * MIB, "its size")
     test.equal(fill(other + "/f", 16 * MIB), 0, "the same write after expansion")
-    support.eventually(test, lambda: 16 * MIB <= site.stats(key, other).usage[0].used < 18 * MIB,
-                       "its usage")
+    test.await_true(lambda: 16 * MIB <= site.stats(key, other).usage[0].used < 18 * MIB,
+                    "its usage")
     test.check(not site.stats(key, one).volume_condition.abnormal, "its condition")
     site.detach(key, one, other, reader)
     site.twice("DeleteVolume", volume_id=key)

@@ -40,7 +40,7 @@ def start_cluster(test):
         time.sleep(1)
         return kubectl(test, "get", "--raw=/readyz", ok=None).status == 0
 
-    support.eventually(test, is_ready, "the API server is ready")
+    test.await_true(is_ready, "the API server is ready")
 
 
 def pods_are_admitted(test):

@@ -46,7 +46,7 @@ class Storage:
         """On a busy machine the first attempt may exceed the plug-in's time limits."""
         at_once = self.is_active()
         self.test.timed(at_once, "the first activation succeeds")
-        support.eventually(self.test, lambda: at_once or self.is_active(), "the storage is active")
+        self.test.await_true(lambda: at_once or self.is_active(), "the storage is active")
 
 
 def settings_of_the_glusterfs_type_work(test):
@@ -106,7 +106,7 @@ def client_is_replaced_only_when_dead(test, storage):
     storage.fails("activate_storage", "no answer within 8 s", limit_s=10)
     test.equal(support.mount_ids(storage.path), before, "the mount of a stopped client")
     cluster.kill(clients)
-    support.eventually(test, storage.is_active, "it mounts again")
+    test.await_true(storage.is_active, "it mounts again")
     test.equal(len(support.mount_ids(storage.path)), 1, "mounts")
     test.check("base.qcow2" in os.listdir(storage.path + "/images"), "the images are there")
 
@@ -154,7 +154,7 @@ def story(test):
         test.equal(one.call("status"), [], "the status")
         for server in pool.servers:
             server.start()
-        support.eventually(test, one.is_active, "the storage comes back")
+        test.await_true(one.is_active, "the storage comes back")
         test.equal(support.mount_ids(one.path), before, "on the same mount")
         one.call("deactivate_storage")
 

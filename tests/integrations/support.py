@@ -7,7 +7,6 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path.insert(0, ROOT + "/tests/lib")
 import cluster
-import harness
 
 SBIN = os.path.realpath("/sbin")
 
@@ -41,7 +40,3 @@ def clients_of(path):
             return False
 
     return [int(pid) for pid in os.listdir("/proc") if pid.isdigit() and serves(pid)]
-
-
-def eventually(test, is_true, message):
-    test.require(harness.wait_for(is_true, cluster.LIMIT_S)[0], message)

@@ -45,7 +45,7 @@ class Volume:
         return genuine.gluster(self.test, "volume", *line.split())
 
     def wait(self, condition, what):
-        self.test.require(harness.wait_for(condition, LIMIT_S)[0], what)
+        self.test.await_true(condition, what)
 
     def new_bricks(self, count):
         paths = [f"{self.root}/b{len(self.bricks) + index}" for index in range(count)]

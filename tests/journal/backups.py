@@ -75,13 +75,12 @@ class Subject:
         self.test.check(result.status == 1 and text in result.text, result.text)
 
     def await_bricks(self):
-        self.test.require(clinics.await_true(lambda: not harness.errno_of(os.listdir, self.root)
-                                             and self.gluster("status").count(" N  ") == 0),
-                          "the bricks run")
+        self.test.await_true(lambda: not harness.errno_of(os.listdir, self.root)
+                             and self.gluster("status").count(" N  ") == 0, "the bricks run")
 
     def await_task(self, *words):
-        self.test.require(clinics.await_true(lambda: "in progress" not in self.gluster(*words)
-                                             and "completed" in self.gluster(*words)), "it ends")
+        self.test.await_true(lambda: "in progress" not in self.gluster(*words)
+                             and "completed" in self.gluster(*words), "it ends")
 
 
 def follow_random_changes(clinic, name, volume_type, rounds=25):
@@ -123,8 +122,7 @@ def one_replica_may_be_down(test, clinic):
     subject.change()
     clinics.plug_disk(subject.bricks[1])
     subject.gluster("start", "force")
-    test.require(clinics.await_true(
-        lambda: subject.gluster("heal", "info").count("entries: 0") == 3), "it heals")
+    test.await_true(lambda: subject.gluster("heal", "info").count("entries: 0") == 3, "it heals")
     subject.check("after the heal")
     clinic.delete(subject.name, subject.mount)
 
@@ -140,13 +138,13 @@ def an_accepted_brick_takes_changes_back(test, clinic):
         clinics.unplug_disk(brick)
     clinics.plug_disk(old)
     clinic.here.try_gluster("volume", "start", "accepted", "force")
-    test.require(clinics.await_true(lambda: clinic.here.try_gluster(
-        "volume", "heal", "accepted", "accept-brick", old.name).status == 0), "it is accepted")
+    test.await_true(lambda: clinic.here.try_gluster(
+        "volume", "heal", "accepted", "accept-brick", old.name).status == 0, "it is accepted")
     for brick in others:
         clinics.plug_disk(brick)
     subject.gluster("start", "force")
-    test.require(clinics.await_true(
-        lambda: subject.gluster("heal", "info").count("Not filled") == 2), "the others wait")
+    test.await_true(lambda: subject.gluster("heal", "info").count("Not filled") == 2,
+                    "the others wait")
     subject.check_refusal("does not reach back far enough")
     clinic.delete(subject.name, subject.mount)
 
@@ -165,8 +163,8 @@ def a_move_is_healed_after_it_was_listed(test, clinic):
     subject.await_bricks()
     subject.check("before the heal")
     subject.gluster("heal", "enable")
-    test.require(clinics.await_true(
-        lambda: subject.gluster("heal", "info").count("Number of entries: 0") == 3), "heal ends")
+    test.await_true(lambda: subject.gluster("heal", "info").count("Number of entries: 0") == 3,
+                    "heal ends")
     os.rename(root + "/new/inner", root + "/moved")
     os.mkdir(root + "/new/inner")
     subject.check("after the heal")
@@ -243,9 +241,9 @@ def lost_records_are_reported(test, clinic):
     def switch_off_and_on():
         subject.gluster("set", "changelog.changelog", "off")
         subject.check_refusal("changelog.changelog is off")
-        test.check(clinics.await_true(lambda: not any(
-            name.startswith("journal") for name in os.listdir(disk.dir + "/b/.glusterfs/mortar"))),
-                   "its files are removed")
+        test.await_true(lambda: not any(
+            name.startswith("journal") for name in os.listdir(disk.dir + "/b/.glusterfs/mortar")),
+                        "its files are removed")
         subject.gluster("set", "changelog.changelog", "on")
 
     def cut_power():

@@ -46,9 +46,8 @@ class Volume:
 def a_file_whose_blocks_are_deleted_stays_removed(test, clinic):
     volume = Volume(clinic, "sharded", {"features.shard": "on", "features.shard-block-size": "4MB"})
     os.unlink(volume.mount.dir + "/dir/file")
-    test.require(clinics.await_true(lambda: not glob.glob(volume.brick.dir + "/.shard/*") +
-                                    glob.glob(volume.brick.dir + "/.shard/.remove_me/*")),
-                 "the blocks are deleted")
+    test.await_true(lambda: not glob.glob(volume.brick.dir + "/.shard/*") +
+                    glob.glob(volume.brick.dir + "/.shard/.remove_me/*"), "the blocks are deleted")
     volume.check_removal_after_a_power_cut()
 
 

@@ -196,9 +196,9 @@ def new_replicas_do_not_vouch_for_the_time_before_them(test, site):
     (root / "gone").unlink()
     new = site.pool.new_bricks(2)
     server.gluster("volume", "add-brick", "grown", "replica", "3", *(b.name for b in new), "force")
-    test.require(harness.wait_for(lambda: server.try_gluster(
-        "volume", "reset-brick", "grown", old.name, "start").status == 0, 100)[0],
-        "the old brick is taken out once the others are filled")
+    test.await_true(
+        lambda: server.try_gluster("volume", "reset-brick", "grown", old.name, "start").status == 0,
+        "the old brick is taken out once the others are filled", 100)
     for words in f"pre s grown {site.out}", f"query grown {site.out} --since-time {since}":
         result = backup.glusterfind(server, *words.split(), ok=None)
         test.check(result.status == 1 and "incomplete" in result.text, words + ": " + result.text)

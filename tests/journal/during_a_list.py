@@ -26,7 +26,7 @@ def pre_around(subject, event, *flags):
     with concurrent.futures.ThreadPoolExecutor() as threads:
         result = threads.submit(backup.glusterfind, copy.server, "pre", *copy.words, pipe, *flags,
                                 ok=None)
-        has_paused = clinics.await_true(lambda: is_at_the_pipe(copy.server))
+        has_paused = harness.comes_true(lambda: is_at_the_pipe(copy.server))
         event()
         pathlib.Path(copy.outfile).write_bytes(pathlib.Path(pipe).read_bytes())
     subject.test.require(has_paused, "it waits for the pipe")

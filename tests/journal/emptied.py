@@ -148,9 +148,8 @@ def lose_journal(server, volume, brick):
 
 
 def await_filled(test, server, volume):
-    test.require(harness.wait_for(
-        lambda: "Not filled" not in server.gluster("volume", "heal", volume, "info"), 60)[0],
-                 "the new replicas are filled")
+    test.await_true(lambda: "Not filled" not in server.gluster("volume", "heal", volume, "info"),
+                    "the new replicas are filled", 60)
 
 
 def new_replicas_do_not_stand_in_for_the_filled_one(test, site):

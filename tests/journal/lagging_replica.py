@@ -34,8 +34,8 @@ def check_listed_again(test, pool, name, change, has_arrived):
         change(file, b"mid")    # it takes the lock on all bricks
         pool.drop(pool.client, lagging.server)
         pending = threads.submit(change, file, b"new")
-        test.require(harness.wait_for(lambda: has_arrived(current.dir + "/file"), 60)[0],
-                     "the change reaches the other bricks")
+        test.await_true(lambda: has_arrived(current.dir + "/file"),
+                        "the change reaches the other bricks", 60)
         copy.pre()
         backup.glusterfind(current.server, "post", *copy.words)
         test.require(not has_arrived(lagging.dir + "/file") and not pending.done(), "it lags")
@@ -69,8 +69,8 @@ def a_full_list_has_a_name_that_a_replica_still_lacks(test, pool):
         harness.errno_of(os.stat, root + "/new")
         pool.drop(pool.client, lagging.server)
         pending = threads.submit(os.rename, root + "/old", root + "/new")
-        test.require(harness.wait_for(lambda: os.path.exists(current.dir + "/new"), 60)[0],
-                     "the rename reaches the other bricks")
+        test.await_true(lambda: os.path.exists(current.dir + "/new"),
+                        "the rename reaches the other bricks", 60)
         copy.pre("--full")
         lagging.kill()
         pool.reconnect()
@@ -83,7 +83,7 @@ def an_outage_does_not_record_whole_files(test, pool):
     root = pool.mount("outage").dir
     copy = backup.Backup(current.server, "s", "outage", root)
     harness.write_text(root + "/file", "x" * 8192)
-    test.require(harness.wait_for(lambda: is_clean(current.dir + "/file"), 60)[0], "it is clean")
+    test.await_true(lambda: is_clean(current.dir + "/file"), "it is clean", 60)
     absent.kill()
     copy.update()   # it also begins a new interval, which the write and its blame share
     with open(root + "/file", "r+b", buffering=0) as file:

@@ -75,8 +75,8 @@ def outage(subject, before, during, after):
     subject.await_bricks()
     subject.check("with the brick's old records")
     subject.gluster("heal", "enable")
-    subject.test.require(clinics.await_true(
-        lambda: subject.gluster("heal", "info").count("entries: 0") == 3), "it heals")
+    subject.test.await_true(lambda: subject.gluster("heal", "info").count("entries: 0") == 3,
+                            "it heals")
     subject.check("after the heal")
 
 

@@ -107,7 +107,7 @@ class Volume:
         return [dict(pair.split("=") for pair in line.split(", ")) for line in found]
 
     def expect(self, is_true, message):
-        self.test.require(harness.wait_for(is_true, LIMIT_S)[0], message)
+        self.test.await_true(is_true, message, LIMIT_S)
 
 
 def read(path, count=-1):

@@ -11,7 +11,6 @@ import os
 import pathlib
 import shutil
 import subprocess
-import time
 
 import harness
 
@@ -87,12 +86,9 @@ class Browser:
         return [text.replace("\u00a0", " ") for text in found]
 
     def await_true(self, is_true, what):
-        due = time.monotonic() + LIMIT_S
-        while not is_true():
-            if time.monotonic() > due:
-                raise harness.Failed(f"{what}; the page says {self.texts('main')} {self.errors}")
-            time.sleep(0.25)
-        self.test.ok(what)
+        self.test.await_true(
+            is_true, lambda: f"{what}; the page says {self.texts('main')} {self.errors}",
+            pause_s=0.25)
 
     def await_text(self, selector, *parts):
         """Waits until one element has all the parts in its text."""

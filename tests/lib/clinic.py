@@ -78,11 +78,6 @@ def plug_disk(brick):
     os.rename(brick.dir + ".away", brick.dir)
 
 
-def await_true(is_true):
-    """Like harness.wait_for, but slowly: the conditions here start programs."""
-    return harness.wait_for(lambda: is_true() or time.sleep(POLL_S), LIMIT_S)[0]
-
-
 def codes_of(report):
     return [finding["code"] for finding in report.get("findings", [])]
 

@@ -217,7 +217,7 @@ class Cluster:
             return set(states) == {"Peer in Cluster (Connected)"}
 
         self[0].gluster("peer", "probe", server.name)
-        self.test.require(harness.wait_for(is_member, LIMIT_S)[0], f"{server.name} joins the pool")
+        self.test.await_true(is_member, f"{server.name} joins the pool")
 
     def restart_as(self, kind):
         """Makes a new, empty pool of the same servers, for a comparison of two systems."""

@@ -49,7 +49,8 @@ ADDRESS = "10.77.0.1"           # on lo, and not a loopback address: genuine dae
 BIG_BRICK_LIMIT_S = 30          # until a port answers or a mount is there
 STOP_LIMIT_S = 30
 CHANCE_PORTS = "39000 48999"    # of outgoing connections: above NFS's ports, and below the bricks'
-POLL_MAX_S = 0.2
+POLL_MIN_S, POLL_MAX_S = 0.01, 0.2
+AWAIT_LIMIT_S = 120
 TAIL_LINES = 25
 UNSHARE = ["unshare", "-n", "-m", "-p", "--fork", "--mount-proc", "--kill-child"]
 PRIVATE_DIRS = ["/var/lib/glusterd", "/var/log/glusterfs"]
@@ -396,6 +397,15 @@ class Test:
             raise Failed(message)
         self.ok(message)
 
+    def await_true(self, is_true, what, limit_s=AWAIT_LIMIT_S, pause_s=POLL_MIN_S):
+        """Returns the first true value of `is_true`, or ends the step. `what` names the condition,
+        or is a function that describes the failure."""
+        value = comes_true(is_true, limit_s, pause_s)
+        if not value:
+            raise Failed("not within %d s: %s" % (limit_s, what() if callable(what) else what))
+        self.ok("a wait ends" if callable(what) else what)
+        return value
+
     @contextlib.contextmanager
     def step(self, name, limit):
         """Names what happens, and bounds it: after `limit` seconds the whole test is over."""
@@ -550,6 +560,18 @@ def wait_for(is_true, limit_s):
         if value or waited_s > limit_s:
             return bool(value), value
         time.sleep(max(0.01, min(20 * (cpu_spent_s() - spent_s), waited_s / 5, POLL_MAX_S)))
+
+
+def comes_true(is_true, limit_s=AWAIT_LIMIT_S / 2, pause_s=POLL_MIN_S):
+    """The last value of `is_true`, for a caller that has its own check; see Test.await_true.
+    A costly condition, such as a command, is tried less often than every `pause_s`."""
+    due = time.monotonic() + limit_s
+    while True:
+        spent_s = cpu_spent_s()
+        value = is_true()
+        if value or time.monotonic() > due:
+            return value
+        time.sleep(max(pause_s, min(20 * (cpu_spent_s() - spent_s), POLL_MAX_S)))
 
 
 def opened(pid):

@@ -100,7 +100,7 @@ class Replicas:
                         f"'{words}' is refused with '{text}': {result.text.strip()}")
 
     def await_true(self, is_true, what):
-        self.test.require(harness.wait_for(is_true, LIMIT_S)[0], what)
+        self.test.await_true(is_true, what)
 
     def await_clients(self):
         def reaches_all(mount):

@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What the tests of events and of the console share."""
 import json
-import time
 
-import harness
 
 LIMIT_S = 120
 
@@ -25,20 +23,9 @@ def events(server, *words):
     return ask(server, "events", *(words or ("since", "1d")))["events"]
 
 
-def await_value(test, get, what):
-    """Like harness.wait_for, but at a pace that suits a question to a daemon."""
-    due = time.monotonic() + LIMIT_S
-    while not (value := get()):
-        if time.monotonic() > due:
-            raise harness.Failed(f"{what}: not within {LIMIT_S} s")
-        time.sleep(0.3)
-    test.ok(what)
-    return value
-
-
 def await_event(test, server, **fields):
-    return await_value(
-        test, lambda: [event for event in events(server) if fields.items() <= event.items()],
+    return test.await_true(
+        lambda: [event for event in events(server) if fields.items() <= event.items()],
         f"{server.name} records {fields}")[-1]
 
 

@@ -165,9 +165,8 @@ def eventually(test, function, expected, message):
 
 
 def await_program(host, name):
-    host.test.require(harness.wait_for(
-        lambda: name in host.run(["rpcinfo", "-p", "127.0.0.1"], ok=None).text, LIMIT_S)[0],
-        f"{name} is registered on {host.name}")
+    host.test.await_true(lambda: name in host.run(["rpcinfo", "-p", "127.0.0.1"], ok=None).text,
+                         f"{name} is registered on {host.name}")
 
 
 def start_rpcbind(host):
@@ -202,8 +201,8 @@ def kill_server(server):
     old = server_pid(server)
     server.test.require(old, "the NFS server is online")
     cluster.kill([old])
-    server.test.require(harness.wait_for(lambda: server_pid(server) not in (0, old), LIMIT_S)[0],
-                        "glusterd restarts the NFS server")
+    server.test.await_true(lambda: server_pid(server) not in (0, old),
+                           "glusterd restarts the NFS server")
 
 
 def server_log(server):

@@ -76,8 +76,7 @@ class Site:
         self.sshds[server] = subprocess.Popen(
             [*server.prefix, SSHD, "-D", "-f", "/dev/null", "-h", self.dir + "/host", "-E",
              f"{self.dir}/{server.name}.log", *("-o" + option for option in options)])
-        self.test.require(harness.wait_for(
-            lambda: ":0016 " in server.run(["cat", "/proc/net/tcp"]).text, LIMIT_S)[0], "sshd")
+        self.test.await_true(lambda: ":0016 " in server.run(["cat", "/proc/net/tcp"]).text, "sshd")
 
     def stop_listening(self, server):
         """The connections that there are stay."""

@@ -18,8 +18,7 @@ def everything_works(test, pool, name, host, option):
     server = pool[0]
 
     def eventually(words, is_true, what):
-        test.require(harness.wait_for(
-            lambda: is_true(server.try_gluster("volume", *words).text), cluster.LIMIT_S)[0], what)
+        test.await_true(lambda: is_true(server.try_gluster("volume", *words).text), what)
 
     server.kill()
     server.start(args=["--xlator-option=management." + option])

@@ -37,7 +37,7 @@ class Scene:
         self.changes = 0
 
     def eventually(self, is_true, what):
-        self.test.require(harness.wait_for(is_true, LIMIT_S)[0], what)
+        self.test.await_true(is_true, what)
 
     def change_graph(self):
         def has_switched():

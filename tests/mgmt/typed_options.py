@@ -92,8 +92,8 @@ def acl_off_ends_permission_checks(test, pool):
     root = pool.mount("squashed").dir
     test.equal(harness.errno_of(os.mkdir, root + "/d"), errno.EACCES, "mkdir by default")
     pool[0].gluster("volume", "set", "squashed", "features.acl", "off")
-    test.require(harness.wait_for(lambda: not harness.errno_of(os.mkdir, root + "/d"), 60)[0],
-                 "mkdir with features.acl off")
+    test.await_true(lambda: not harness.errno_of(os.mkdir, root + "/d"),
+                    "mkdir with features.acl off", 60)
     harness.write_text(root + "/f", "")
     os.symlink("f", root + "/l")
     test.equal({os.lstat(f"{root}/{name}").st_uid for name in "dfl"}, {65534}, "the owner")

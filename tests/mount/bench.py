@@ -73,7 +73,7 @@ def refuses_bad_input(test, local, mounted, brick):
 
 def stops_on_a_signal(test, mounted):
     with subprocess.Popen([*BENCH, "--seconds=600", mounted], stderr=subprocess.DEVNULL) as bench:
-        test.check(harness.wait_for(lambda: glob.glob(mounted + "/*/aio-16"), 120)[0], "it runs")
+        test.await_true(lambda: glob.glob(mounted + "/*/aio-16"), "it runs")
         bench.send_signal(signal.SIGTERM)
     test.equal(bench.returncode, 130, "exit status")
 

@@ -55,7 +55,7 @@ def users_get_errors(test, brick, number):
                 fcntl.lockf(fd, fcntl.LOCK_UN)
 
         calls.append(threads.submit(lock_until_stuck))
-        test.check(harness.wait_for(lambda: is_invalidating(mount), LIMIT_S)[0], "a thread waits")
+        test.await_true(lambda: is_invalidating(mount), "a thread waits", LIMIT_S)
         mount.expected = {-number}
         mount.signal(number)
         test.check(not wait(calls, LIMIT_S).not_done, "the calls return")
@@ -66,7 +66,7 @@ def users_get_errors(test, brick, number):
     with contextlib.suppress(OSError):
         os.close(fd)
     mount.await_end()
-    test.check(harness.wait_for(lambda: not guards(), LIMIT_S)[0], "no process is left")
+    test.await_true(lambda: not guards(), "no process is left", LIMIT_S)
 
 
 def story(test):

@@ -21,15 +21,14 @@ def listings_outlive_a_change_of_replicas(test, volume):
         with os.scandir(mount.dir) as entries:
             names = [next(entries).name]
             volume.server.gluster("volume", words[0], volume.name, *words[1:], added, "force")
-            test.require(harness.wait_for(
+            test.await_true(
                 lambda: ("[cluster/replicate." in mount.statedump()) == (words[0] == "add-brick"),
-                support.LIMIT_S)[0], "the mount follows")
+                "the mount follows", support.LIMIT_S)
             return harness.errno_of(names.extend, (one.name for one in entries)) or sorted(names)
 
     test.equal(listed_across("add-brick", "replica", "2"), NAMES, "across add-brick")
-    test.require(harness.wait_for(
-        lambda: volume.server.gluster("volume", "heal", volume.name, "info").count(
-            "Number of entries: 0") == 2, support.LIMIT_S)[0], "the new brick is healed")
+    test.await_true(lambda: volume.server.gluster("volume", "heal", volume.name, "info").count(
+        "Number of entries: 0") == 2, "the new brick is healed", support.LIMIT_S)
     test.equal(listed_across("remove-brick", "replica", "1"), errno.ESTALE, "across remove-brick")
     test.equal(sorted(os.listdir(mount.dir)), NAMES, "a new listing")
 

@@ -104,8 +104,7 @@ def finished_change_is_not_repeated(test, pool, root):
         debug.trace client  debug.log-file yes  debug.include-ops FSYNCDIR""".split())
     with concurrent.futures.ThreadPoolExecutor() as executor:
         removal = executor.submit(nfs.status, client.run, nfs.RMDIR, root, "removed")
-        test.check(harness.wait_for(lambda: "FSYNCDIR" in nfs.server_log(pool[0]), nfs.LIMIT_S)[0],
-                   "the sync begins")
+        test.await_true(lambda: "FSYNCDIR" in nfs.server_log(pool[0]), "the sync begins")
         for server in pool[1:]:
             server.kill()
         concurrent.futures.wait([removal], timeout=3)   # longer than a request waits for quorum

@@ -53,8 +53,8 @@ class Client(machine.Guest):
     def finish(self):
         """Returns whether the typed command succeeded, and its output."""
         self.commands += 1
-        self.test.require(harness.wait_for(lambda: len(self.said()) >= self.commands and
-                                           self.text().endswith("\n"), LIMIT_S)[0], "it returns")
+        self.test.await_true(lambda: len(self.said()) >= self.commands and
+                             self.text().endswith("\n"), "it returns", LIMIT_S)
         output = self.text()[self.seen:]
         self.seen += len(output)
         return self.said()[-1] == "0", output
@@ -126,7 +126,7 @@ def locks_conflict_and_recover(test, guest, mount, volume):
         guest.run("/bin/flock /mnt/after-grace true")
         test.check(is_held(), "the guest has reclaimed it")
         guest.run("exec 9>&-")
-        test.check(harness.wait_for(lambda: not is_held(), nfs.LIMIT_S)[0], "and releases it")
+        test.await_true(lambda: not is_held(), "and releases it")
 
 
 def an_overtaken_lock_fences_the_guest(test, guest, mount, volume):
@@ -154,7 +154,7 @@ def writes_survive_kills(test, guest, mount, volume):
     for fault in [lambda: nfs.kill_server(volume.bricks[0].server), volume.bricks[0].kill] * 3:
         fault()
         goal = len(copies()) + 3
-        test.require(harness.wait_for(lambda: len(copies()) >= goal, 200)[0], "writing goes on")
+        test.await_true(lambda: len(copies()) >= goal, "writing goes on", 200)
     guest.run("touch /stop; wait $! && umount /mnt")
     for name in copies():
         with open(f"{mount.dir}/{name}", "rb") as copy:

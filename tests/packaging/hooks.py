@@ -20,10 +20,6 @@ SMB_CONF = """[global]
 """
 
 
-def eventually(test, is_true, what):
-    test.require(harness.wait_for(is_true, cluster.LIMIT_S)[0], what)
-
-
 def install(test, server):
     """Gives the server an /etc of its own, and returns its path."""
     etc, work = test.fresh_dir("etc"), test.fresh_dir("work")
@@ -52,7 +48,7 @@ def share_follows_the_volume(test, pool, etc):
 
     def after(command, available):
         server.gluster("volume", *command.split())
-        eventually(test, lambda: f"\n   available = {available}\n" in config.read_text(), command)
+        test.await_true(lambda: f"\n   available = {available}\n" in config.read_text(), command)
         test.equal(parameter("available").lower(), available, "what Samba reads")
 
     pool.create("manual")
@@ -71,7 +67,7 @@ def share_follows_the_volume(test, pool, etc):
 def lock_volume_is_mounted_while_it_runs(test, pool, etc):
     target = pool[0].dir + "/m"
     pool.create("lock")
-    eventually(test, lambda: harness.is_mount_point(target), "it is mounted")
+    test.await_true(lambda: harness.is_mount_point(target), "it is mounted")
     test.equal(pool[0].run(["findmnt", "--fstab", "-no", "SOURCE", target]).text,
                "localhost:/lock\n", "its line in fstab")
     pool[0].gluster("volume", "stop", "lock")
@@ -97,7 +93,7 @@ def daemons_can_be_restarted_and_stopped(test, pool, _):
     test.check({"shd/r", "gluster/nfs"} < set(before), f"the daemons are among {before}")
     server.run([script, "stop"], ok=(1,))
     server.run([script, "restart"])
-    eventually(test, lambda: listed().keys() == before.keys(), "all are back")
+    test.await_true(lambda: listed().keys() == before.keys(), "all are back")
     test.check(set(listed().values()).isdisjoint(before.values()), "each is a new process")
     mount.umount()
     server.gluster("volume", "start", "r", "force")

@@ -121,9 +121,9 @@ class Writer(threading.Thread):
 
 
 def await_brick(test, pool):
-    test.require(harness.wait_for(
+    test.await_true(
         lambda: pool[0].try_gluster("volume", "heal", "v", "info").text.count(": Connected") == 3,
-        LIMIT_S)[0], "all three bricks serve")
+        "all three bricks serve", LIMIT_S)
 
 
 def upgrade_leaves_bricks_running(test, pool, server):
@@ -133,8 +133,8 @@ def upgrade_leaves_bricks_running(test, pool, server):
                "the same processes")
     test.check("gluster-daemons restart" in text, "the installation says so\n" + text)
     server.run("gluster-daemons", "restart")
-    test.require(harness.wait_for(lambda: server.daemons()[1::3] == ["current"] * 2, LIMIT_S)[0],
-                 "the brick and the heal daemon run the new program")
+    test.await_true(lambda: server.daemons()[1::3] == ["current"] * 2,
+                    "the brick and the heal daemon run the new program", LIMIT_S)
     await_brick(test, pool)
     test.check("unset environment" not in server.run("journalctl", "-u", "glusterd").lower(),
                "the unit's variables are set")
@@ -146,11 +146,11 @@ def shutdown_ends_bricks_first(test, pool, server):
     writer = Writer(pool.mount("v", "genuine").dir + "/f")
     writer.start()
     copy = server.disk + "/srv/brick/f"
-    test.require(harness.wait_for(lambda: os.path.exists(copy) and os.path.getsize(copy),
-                                  LIMIT_S)[0], "the client writes to the container's brick")
+    test.await_true(lambda: os.path.exists(copy) and os.path.getsize(copy),
+                    "the client writes to the container's brick", LIMIT_S)
     server.power_off()
     count = writer.count
-    test.check(harness.wait_for(lambda: writer.count > count + 1, LIMIT_S)[0], "writes go on")
+    test.await_true(lambda: writer.count > count + 1, "writes go on", LIMIT_S)
     writer.must_stop = True
     writer.join()
     print(f"  the longest write took {writer.longest_s:.2f} s", flush=True)

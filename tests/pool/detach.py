@@ -48,8 +48,8 @@ def mount_keeps_its_login_while_its_glusterd_is_down(test, pool):
     s1.glusterd.stop()
     s2.gluster("volume", "set", "kept", "network.ping-timeout", "41")
     log = pathlib.Path(mount.log)
-    test.require(harness.wait_for(lambda: "ping-timeout becomes 41" in log.read_text(), 120)[0],
-                 "the mount has the volfile of another server")
+    test.await_true(lambda: "ping-timeout becomes 41" in log.read_text(),
+                    "the mount has the volfile of another server")
     test.equal(harness.errno_of(os.mkdir, mount.dir + "/d"), 0, "it can still write")
     test.check("settings have changed" not in log.read_text(), "on the same connections")
     mount.umount()
@@ -108,11 +108,11 @@ def renewal_continues_after_a_crash(test, pool):
     pools.write_script(s1.dir + "/detach", f"""
         {cluster.program("ours", "gluster")} --mode=script peer detach s2 >/dev/null 2>&1 &""")
     s1.run([s1.dir + "/detach"])
-    test.require(harness.wait_for(lambda: "mortar-handle-key=" in info(s1, "v"), pools.LIMIT_S)[0],
-                 "the detach is committed")
+    test.await_true(lambda: "mortar-handle-key=" in info(s1, "v"), "the detach is committed",
+                    pools.LIMIT_S)
     s1.glusterd.kill9()
     s1.start()
-    pools.eventually(test, lambda: "mortar-login=" not in info(s1, "v"), "the renewal ends")
+    test.await_true(lambda: "mortar-login=" not in info(s1, "v"), "the renewal ends")
     test.check(password(s1, "v") != old, "the password is new")
 
 
@@ -139,7 +139,7 @@ def member_that_was_down_rejects_the_old_password(test, pool):
     absent.start()
     for member in members:
         member.signal(signal.SIGCONT)
-    pools.eventually(test, lambda: absent.pids(brick.dir), "its brick starts")
+    test.await_true(lambda: absent.pids(brick.dir), "its brick starts")
     test.check(old != password(absent, "away") == password(s1, "away"), "with the new password")
     test.check(harness.errno_of(os.mkdir, mount + "/after"), "the detached server is refused")
     os.mkdir(local_mount(pool, "away", s1) + "/member")

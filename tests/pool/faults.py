@@ -53,7 +53,7 @@ class Writers:
 
     def await_progress(self, test, what):
         before = len(self.acknowledged)
-        pools.eventually(test, lambda: len(self.acknowledged) >= before + 4, "progress: " + what)
+        test.await_true(lambda: len(self.acknowledged) >= before + 4, "progress: " + what)
 
 
 def inject(test, pool, writers, fault):
@@ -107,12 +107,12 @@ def dead_originator_leaves_no_brick(test, pool):
     with concurrent.futures.ThreadPoolExecutor() as threads:
         threads.submit(s1.try_gluster, "volume", "create", "w", "replica", "2", first.name,
                        f"s1:{disk.dir}/b", "force")
-        pools.eventually(test, lambda: os.path.exists(first.dir), "s2 prepares its brick")
+        test.await_true(lambda: os.path.exists(first.dir), "s2 prepares its brick")
         s1.glusterd.expected = {-signal.SIGKILL}
         s1.glusterd.signal(signal.SIGKILL)
         disk.signal(signal.SIGCONT)
     began = time.monotonic()
-    pools.eventually(test, lambda: not os.path.exists(first.dir), "s2 removes it again")
+    test.await_true(lambda: not os.path.exists(first.dir), "s2 removes it again")
     test.timed(time.monotonic() - began < 10, "within 10 s")
 
 

@@ -40,7 +40,7 @@ def commands_reach_all_servers(test, pool):
     bricks = pool.new_bricks(3)
     s3.gluster("volume", "create", "v", "replica", "3", *(one.name for one in bricks), "force")
     s2.gluster("volume", "start", "v")
-    pools.eventually(test, lambda: {"pre", "post"} <= set(os.listdir(s3.dir)), "s3 ran its hooks")
+    test.await_true(lambda: {"pre", "post"} <= set(os.listdir(s3.dir)), "s3 ran its hooks")
     test.equal([pools.online(server) for server in pool.servers], [3] * 3, "bricks online")
     s1.gluster("volume", "profile", "v", "start")
     for command, line in (("status v detail", "Total Disk Space"), ("status v mem", "Arena"),
@@ -96,7 +96,7 @@ def detached_server_forgets_the_pool(test, pool):
     s2.gluster("peer", "detach", "s3")
     s1.gluster("peer", "detach", "s2")
     s3.start(args=["--witness", f"--metrics-port={s3.address}:9000"])
-    pools.eventually(test, lambda: not pools.states(s3), "s3 learns that it was detached")
+    test.await_true(lambda: not pools.states(s3), "s3 learns that it was detached")
     s1.gluster("volume", "set", "old", "user.alone", "1")
     test.equal(os.listdir(s1.work + "/peers"), [], "peer files of s1")
 
@@ -112,8 +112,8 @@ def witness_keeps_the_majority(test, pool):
     s2.kill()
     s1.gluster("volume", "set", "old", "network.ping-timeout", "37")
     volfile = mount.dir + "/.meta/graphs/active/volfile"
-    pools.eventually(test, lambda: "ping-timeout 37" in test.run(["cat", volfile]).text,
-                     "a client that was given only s2 follows the change")
+    test.await_true(lambda: "ping-timeout 37" in test.run(["cat", volfile]).text,
+                    "a client that was given only s2 follows the change")
     page = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
         f"http://{s3.address}:9000/metrics").read().decode()
     test.check('mortar_peer_connected{peer="s2"} 0' in page and "mortar_pool_quorum 1" in page,

@@ -53,8 +53,8 @@ def await_healed(test, server, volume, writer):
         return len(re.findall(r"child_up\[\d\] = 1", test.run(["cat", path]).text)) == 3
 
     before = writer.count
-    pools.eventually(test, client_uses_all_bricks, "the client is connected to all bricks")
-    pools.eventually(test, is_healed, f"all bricks have all files after the move of {server.name}")
+    test.await_true(client_uses_all_bricks, "the client is connected to all bricks")
+    test.await_true(is_healed, f"all bricks have all files after the move of {server.name}")
 
 
 def drop_unknown_lines(server):
@@ -86,14 +86,14 @@ def move_all(test, pool, kind, volume, writer):
 
 
 def await_glusterfs_pool(test, pool):
-    pools.eventually(test, lambda: all(
+    test.await_true(lambda: all(
         list(pools.states(server).values()) == [pools.MEMBER] * 2 for server in pool.servers),
-        "the GlusterFS servers accept one another")
+                    "the GlusterFS servers accept one another")
 
 
 def there_and_back(test, pool):
     volume = pool.create("v", "replica 3", {"user.first": "glusterfs"})
-    pools.eventually(test, lambda: pools.online(pool[0]) == 3, "the bricks are online")
+    test.await_true(lambda: pools.online(pool[0]) == 3, "the bricks are online")
     writer = Writer(pool.mount("v", "genuine"))
     with concurrent.futures.ThreadPoolExecutor() as threads:
         writing = threads.submit(writer.run)

@@ -5,20 +5,12 @@ import glob
 import os
 import re
 import shutil
-import time
 
 import harness
 
 LIMIT_S = 90
 MEMBER = "Peer in Cluster (Connected)"
 REJECTED = "Peer Rejected (Connected)"
-
-
-def eventually(test, is_true, what):
-    until = time.monotonic() + LIMIT_S
-    while not (result := is_true()) and time.monotonic() < until:
-        time.sleep(0.2)
-    test.require(result, what)
 
 
 def refused(server, command, reason):
@@ -60,7 +52,7 @@ def await_whole(servers):
         return all(list(states(server).values()) == [MEMBER] * (len(servers) - 1)
                    for server in servers) and agree(servers)
 
-    eventually(servers[0].test, is_whole, "all servers are connected and agree")
+    servers[0].test.await_true(is_whole, "all servers are connected and agree")
 
 
 def reinstall(server):

@@ -36,7 +36,7 @@ def two_survivors_need_a_decision(test, pool):
         server.gluster("pool", "survive", "without", other.name)
         server.gluster("volume", "set", "v", "user.a", server.name)
     pool.reconnect()
-    pools.eventually(test, lambda: pools.states(s2) == {"s1": pools.REJECTED}, "a conflict")
+    test.await_true(lambda: pools.states(s2) == {"s1": pools.REJECTED}, "a conflict")
     test.equal([pools.options(one)["user.a"] for one in pool.servers], ["s1", "s2"], "both kept")
     pools.refused(s2, "pool survive without s1", "add 'force'")
     s2.gluster("pool", "survive", "without", "s1", "force")
@@ -48,10 +48,10 @@ def new_installation_replaces_a_dead_server(test, pool):
     s1, s2 = pool.servers
     pool.probe(pool.add_server())
     pools.reinstall(s2)
-    pools.eventually(test, lambda: pools.states(s1)["s2"] == pools.REJECTED, "s2 is not trusted")
+    test.await_true(lambda: pools.states(s1)["s2"] == pools.REJECTED, "s2 is not trusted")
     s1.gluster("peer", "probe", "s2")
     pools.await_whole(pool.servers)
-    pools.eventually(test, lambda: pools.online(s1) == 2, "s2 serves its old brick")
+    test.await_true(lambda: pools.online(s1) == 2, "s2 serves its old brick")
 
 
 def server_with_a_damaged_log_serves_and_rejoins(test, pool):
@@ -60,7 +60,7 @@ def server_with_a_damaged_log_serves_and_rejoins(test, pool):
     harness.write_text(s2.work + "/mortar/raft/journal", "damage\n")
     s1.gluster("volume", "set", "v", "user.b", "1")
     s2.start()
-    pools.eventually(test, lambda: pools.online(s2) == 1, "s2 serves from its files")
+    test.await_true(lambda: pools.online(s2) == 1, "s2 serves from its files")
     pools.refused(s2, "volume set v user.refused 1", "probe it from")
     s1.gluster("peer", "probe", "s2")
     pools.await_whole(pool.servers)
@@ -134,9 +134,9 @@ def lost_disks_are_refilled(test, pool):
     harness.write_text(pool.mount("v").dir + "/f", "data")
 
     def await_refilled(brick):
-        pools.eventually(test, lambda: test.run(["cat", brick.dir + "/f"], ok=None).text == "data",
-                         f"the brick on {brick.server.name} is refilled")
-        pools.eventually(test, lambda: healing.standing_of(brick) == "filled", "it has its vote")
+        test.await_true(lambda: test.run(["cat", brick.dir + "/f"], ok=None).text == "data",
+                        f"the brick on {brick.server.name} is refilled")
+        test.await_true(lambda: healing.standing_of(brick) == "filled", "it has its vote")
 
     pools.reinstall(s2)
     shutil.rmtree(second.dir)

@@ -18,7 +18,7 @@ def pids(volume):
 
 
 def await_running(test, expected, what):
-    pools.eventually(test, lambda: [bool(one) for one in pids("v")] == expected, what)
+    test.await_true(lambda: [bool(one) for one in pids("v")] == expected, what)
 
 
 def minority_stops_its_bricks(test, pool):
@@ -44,7 +44,7 @@ def bricks_wait_for_quorum_after_a_boot(test, pool):
     s3 = pool[2]
     s3.kill()
     s3.start()
-    pools.eventually(test, lambda: pools.online(s3, "plain") == 1, "other volumes start")
+    test.await_true(lambda: pools.online(s3, "plain") == 1, "other volumes start")
     test.equal(pids("v")[2], [], "the brick's processes")
     pool.reconnect()
     await_running(test, [True] * 3, "the brick starts by itself")

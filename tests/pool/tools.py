@@ -35,7 +35,7 @@ def hooks_get_their_arguments(test, pool):
     for hook, words in expected.items():
         for phase in "pre", "post":
             path = pathlib.Path(f"{s2.dir}/{hook}.{phase}")
-            pools.eventually(test, lambda: path.exists() and path.read_text(), path.name + " runs")
+            test.await_true(lambda: path.exists() and path.read_text(), path.name + " runs")
             test.equal(path.read_text().split(), ["--volname=v", *words.split()], path.name)
 
 

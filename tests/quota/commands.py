@@ -79,7 +79,7 @@ def monitoring_shows_the_limits(test, clinic, volume):
     server = clinic.here
     server.glusterd.stop()
     server.start(args=["--metrics-port=9101"])
-    quotas.await_true(lambda: volume.usage("/d"))
+    harness.comes_true(lambda: volume.usage("/d"))
     metrics = server.run(["curl", "-s", "http://localhost:9101/metrics"]).text
     for line in ('mortar_quota_used_bytes{volume="v",path="/d"} 900096',
                  'mortar_quota_limit_objects{volume="v",path="/d"} 3'):
@@ -116,8 +116,8 @@ def a_long_recount_is_provisional(test, clinic, volume):
 
 def a_failed_import_is_reported(test, clinic, volume):
     folder = clinic.here.work + "/vols/v/"
-    test.check(quotas.await_true(lambda: os.path.getsize(folder + "quota.conf") == 37 + 17),
-               "GlusterFS's list of directories is kept")
+    test.await_true(lambda: os.path.getsize(folder + "quota.conf") == 37 + 17,
+                    "GlusterFS's list of directories is kept")
     clinic.here.glusterd.stop()
     with open(folder + "info", encoding="utf-8") as info:
         lines = [line for line in info if not line.startswith("mortar-quota")]

@@ -42,7 +42,7 @@ def every_frontend_stops_at_the_limit(test, volume):
     directory = volume.limited("/full", "12MB")
     ways = {"fuse": access.Fuse(volume.root), "nfs": access.Nfs(volume.name, "s1"),
             "gfapi": access.Gfapi(volume.name, test.fresh_dir("gfapi") + "/log", "s1")}
-    quotas.await_true(lambda: harness.errno_of(ways["nfs"].list, "full") == 0)
+    harness.comes_true(lambda: harness.errno_of(ways["nfs"].list, "full") == 0)
     for name, way in ways.items():
         error, synced = fill(way, way.open("full/" + name, NEW))
         test.equal(error, errno.EDQUOT, name + " is refused")
@@ -212,8 +212,7 @@ def users_cannot_get_around(test, volume):
         hidden.write(b"q" * MIB)
         os.fsync(hidden.fileno())
         test.check(refuses(write, directory + "/more", MIB), "an open, deleted file still counts")
-    test.check(quotas.await_true(lambda: not refuses(write, directory + "/more", 2 * MIB)),
-               "until it is closed")
+    test.await_true(lambda: not refuses(write, directory + "/more", 2 * MIB), "until it is closed")
     os.truncate(directory + "/more", 0)
     for option in ([], ["--keep-size"]):
         result = test.run(["fallocate", *option, "-l", "3M", directory + "/more"], ok=None)
@@ -266,7 +265,7 @@ def main(test):
             test.check(du(volume.root)[0] > 0, "the volume has data")
             volume.check_no_drift()
             if "replica" in volume_type:
-                quotas.await_true(lambda volume=volume: not volume.blames())
+                harness.comes_true(lambda volume=volume: not volume.blames())
                 test.equal(volume.blames(), [], "nothing is left to heal")
         with test.step(volume_type + ": clients of GlusterFS", limit=180):
             old_clients_stay_within_the_limit(test, volume, bool(options) or "2" in volume_type)

@@ -5,7 +5,6 @@ import json
 import os
 import stat
 import sys
-import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[1:1] = [os.path.join(HERE, "..", name) for name in ("lib", "gfapi", "chaos")]
@@ -42,11 +41,6 @@ def write(path, size, flags=os.O_TRUNC):
 
 def refuses(function, *args):
     return harness.errno_of(function, *args) == errno.EDQUOT
-
-
-def await_true(is_true):
-    """Like harness.wait_for, but slowly: the conditions here start programs."""
-    return harness.wait_for(lambda: is_true() or time.sleep(0.2), LIMIT_S)[0]
 
 
 class Volume:
@@ -104,12 +98,12 @@ class Volume:
                                      abs(usage[0] - seen[0]) <= self.spread(path))
 
         for path in paths:
-            self.test.check(await_true(lambda path=path: matches(path)),
+            self.test.check(harness.comes_true(lambda path=path: matches(path)),
                             f"usage of {path} is du's: {self.usage(path)}, {du(self.root + path)}")
 
     def check_no_drift(self):
         """No brick's running total differs from its recount."""
-        await_true(lambda: not any(row["provisional"] for row in self.json("list")["limits"]))
+        harness.comes_true(lambda: not any(row["provisional"] for row in self.json("list")["limits"]))
         drift = [row for row in self.json("verify")["verified"]
                  if row["bytesCorrected"] or row["objectsCorrected"]]
         self.test.equal(drift, [], "corrections by a recount")
@@ -121,7 +115,7 @@ class Volume:
                 return False
             return all(brick.dir in os.getxattr(self.root, PATHINFO).decode() for brick in bricks)
 
-        self.test.require(await_true(is_connected), "the mount reaches the bricks")
+        self.test.await_true(is_connected, "the mount reaches the bricks")
 
     def is_healed(self):
         return self.gluster("heal", "info").count("Number of entries: 0\n") == len(self.bricks)

@@ -62,12 +62,12 @@ def limits_hold_while_a_server_is_down(test, volume):
     os.rename(volume.root + "/a/in", volume.root + "/b/in")
     volume.quota("limit-usage", "/outage", "1KB")
     volume.pool[2].start()
-    quotas.await_true(lambda: volume.gluster("heal", "info").count("Status: Connected") == 3)
-    test.check(quotas.await_true(lambda: volume.usage("/emptied") == (0, 1)),
-               "a replica that has missed a deletion is outvoted")
+    harness.comes_true(lambda: volume.gluster("heal", "info").count("Status: Connected") == 3)
+    test.await_true(lambda: volume.usage("/emptied") == (0, 1),
+                    "a replica that has missed a deletion is outvoted")
     volume.gluster("heal", "enable")
-    test.check(quotas.await_true(lambda: volume.pool[0].try_gluster("volume", "heal", volume.name)
-                                 and volume.is_healed()), "heal fills a directory that is full")
+    test.await_true(lambda: volume.pool[0].try_gluster("volume", "heal", volume.name)
+                    and volume.is_healed(), "heal fills a directory that is full")
     volume.check_usage("/", "/a", "/b", "/b/in", "/outage")
     volume.check_no_drift()
 
@@ -102,7 +102,7 @@ def ordinary_work_starts_no_recount(test, volume):
 def restart(volume, bricks):
     old = {pid for brick in bricks for pid in brick.server.pids(brick.dir)}
     cluster.kill(old)
-    quotas.await_true(lambda: all(set(brick.server.pids(brick.dir)) - old for brick in bricks))
+    harness.comes_true(lambda: all(set(brick.server.pids(brick.dir)) - old for brick in bricks))
     volume.await_bricks(volume.bricks)
 
 
@@ -119,7 +119,7 @@ def limits_hold_during_long_recounts(test, volume):
             write(directory + "/first", MIB, os.O_APPEND)       # the other two know the usage
             restart(volume, volume.bricks[1:])
             writer = threads.submit(refuses, write, directory + "/first", 4 * MIB, os.O_APPEND)
-            test.check(quotas.await_true(is_reported), "health reports the recount")
+            test.await_true(is_reported, "health reports the recount")
             os.unlink(directory + "/doomed")
             test.check(not concurrent.futures.wait([writer], 1).done, "a writer waits")
         test.check(writer.result(), "and then stops at the limit")
@@ -132,16 +132,16 @@ def limits_hold_with_unhealed_replicas(test, volume):
     directory = volume.limited("/unhealed", "5MB")
     for name in "abc":
         write(f"{directory}/{name}", 0)
-    test.require(quotas.await_true(lambda: volume.gluster("heal") and not any(
-        map(healing.unfinished, volume.bricks))), "no heal is pending")
+    test.await_true(lambda: volume.gluster("heal") and not any(
+        map(healing.unfinished, volume.bricks)), "no heal is pending")
     volume.gluster("heal", "disable")
     for brick, name in zip(volume.bricks, "ab"):
         volume.gluster("reset-brick", brick.name, "start")
         write(f"{directory}/{name}", 2 * MIB, os.O_SYNC)
         volume.gluster("start", "force")
         volume.await_bricks(volume.bricks)
-    test.check(quotas.await_true(lambda: volume.usage("/unhealed") == (4 * MIB, 4)),
-               "the replica that nobody blames counts")
+    test.await_true(lambda: volume.usage("/unhealed") == (4 * MIB, 4),
+                    "the replica that nobody blames counts")
     test.check(refuses(write, directory + "/c", 3 * MIB), "the limit holds")
     os.truncate(directory + "/c", 0)
     if test.number(0, 1):       # the refusal comes after 12 s
@@ -149,8 +149,8 @@ def limits_hold_with_unhealed_replicas(test, volume):
         test.check(refuses(write, directory + "/c", 3 * MIB), "also without that replica")
         volume.gluster("start", "force")
     volume.gluster("heal", "enable")
-    quotas.await_true(lambda: volume.pool[0].try_gluster("volume", "heal", volume.name) and
-                      volume.is_healed())
+    harness.comes_true(lambda: volume.pool[0].try_gluster("volume", "heal", volume.name) and
+                       volume.is_healed())
     volume.check_usage("/unhealed")
     test.check(volume.usage("/unhealed")[0] <= 5 * MIB, "it is not exceeded")
 
@@ -164,7 +164,7 @@ def rebalance_moves_the_charge(test, volume):
     volume.gluster("add-brick", *(brick.name for brick in bricks), "force")
     volume.bricks += bricks
     volume.gluster("rebalance", "start", "force")
-    quotas.await_true(lambda: "in progress" not in volume.gluster("rebalance", "status"))
+    harness.comes_true(lambda: "in progress" not in volume.gluster("rebalance", "status"))
     test.check(any(os.path.getsize(f"{bricks[0].dir}/full/{name}")
                    for name in os.listdir(bricks[0].dir + "/full")), "a full directory migrates")
     test.check(refuses(write, full + "/more", 1), "and stays full")
@@ -187,7 +187,7 @@ def soft_limits_are_logged_again(test, volume):
             return sum("used by /claim on" in line for line in log)
 
     volume.quota("alert-time", "1")
-    test.check(quotas.await_true(lambda: alerts() >= 2), "after alert-time")
+    test.await_true(lambda: alerts() >= 2, "after alert-time")
 
 
 def enable_needs_every_server(test, volume):

@@ -19,7 +19,7 @@ def switch(volume, kind):
     volume.pool[0].start(kind)
     if kind == "genuine":
         volume.gluster("start")
-    quotas.await_true(lambda: volume.gluster("status", "--xml").count("<status>1<") >= 2)
+    harness.comes_true(lambda: volume.gluster("status", "--xml").count("<status>1<") >= 2)
     volume.mount = volume.pool.mount(volume.name, kind=kind)
     volume.root = volume.mount.dir
 
@@ -34,12 +34,12 @@ def main(test):
         os.rmdir(volume.limited("/removed", "1GB"))
         lines = [["list", "/bytes"], ["list", "/bytes", "--xml"], ["list-objects", "/objects"],
                  ["list-objects", "/objects", "--xml"]]
-        quotas.await_true(lambda: "1.0MB   1.0MB" in volume.quota(*lines[0]))
+        harness.comes_true(lambda: "1.0MB   1.0MB" in volume.quota(*lines[0]))
         before = [volume.quota(*line) for line in lines]
     with test.step("Mortar imports them", limit=180):
         switch(volume, "ours")
-        test.check(quotas.await_true(lambda: '"imported": true' in
-                                     pool[0].try_gluster("health", "--json").text), "by itself")
+        test.await_true(lambda: '"imported": true' in pool[0].try_gluster("health", "--json").text,
+                        "by itself")
         test.equal([volume.quota(*line) for line in lines], before, "the same text and XML")
         test.check(refuses(write, volume.root + "/bytes/more", 2 * MIB), "the limit holds")
         os.unlink(volume.root + "/bytes/more")
@@ -52,11 +52,11 @@ def main(test):
         theirs.umount()
     with test.step("GlusterFS takes over again", limit=180):
         conf = pool[0].work + "/vols/v/quota.conf"
-        test.check(quotas.await_true(lambda: os.path.getsize(conf) == 37 + 3 * 17), "quota.conf")
+        test.await_true(lambda: os.path.getsize(conf) == 37 + 3 * 17, "quota.conf")
         switch(volume, "genuine")
         test.run(["find", pool.mount("v", kind="genuine", args=["--use-readdirp=no"]).dir, "-ls"])
-        quotas.await_true(lambda: pool[0].try_gluster("volume", "quota", "v", *lines[0]).text ==
-                          before[0])
+        harness.comes_true(lambda: pool[0].try_gluster("volume", "quota", "v", *lines[0]).text ==
+                           before[0])
         test.equal(volume.quota(*lines[0]), before[0], "it rebuilds its sums")
         test.check("1.0MB" in volume.quota("list", "/theirs"), "and has Mortar's limit")
 

@@ -622,8 +622,8 @@ def a_dead_disk_does_not_fail_commands_on_other_bricks(test, pool):
     test.check(bricks[3].server.pids(bricks[3].dir), "the brick that was reset runs")
     spare = pool.new_bricks(1)[0]
     replace = f"volume replace-brick dead {bricks[3].name} {spare.name} commit force".split()
-    test.check(harness.wait_for(lambda: pool[0].try_gluster(*replace).status == 0, 60)[0],
-               "a brick of the other set is replaced")
+    test.await_true(lambda: pool[0].try_gluster(*replace).status == 0,
+                    "a brick of the other set is replaced", 60)
     pool[0].gluster("volume", "stop", "dead")
 
 

@@ -67,11 +67,11 @@ def run(test):
         test.check(not blames_nobody(arbiter), "the thin arbiter has recorded it")
         pool[0].start()
         pool[1].kill()
-        test.check(harness.wait_for(lambda: is_refused(test, path), LIMIT_S // 2)[0], "reads fail")
+        test.await_true(lambda: is_refused(test, path), "reads fail", LIMIT_S // 2)
     with test.step("once healed, it serves alone", LIMIT_S):
         pool[1].start()
         pool[2].gluster("volume", "heal", "v", "enable")
-        test.require(harness.wait_for(lambda: blames_nobody(arbiter), LIMIT_S // 2)[0], "it heals")
+        test.await_true(lambda: blames_nobody(arbiter), "it heals", LIMIT_S // 2)
         pool[1].kill()
         healing.write(path, b"er", 3)
         test.equal(healing.read(path), b"newer", "the file")

@@ -92,10 +92,10 @@ def an_empty_set_waits_for_its_disks_or_a_decision(test, clinic):
     mount.umount()
 
     give_new_disks(clinic, "set", second, has_note=True)
-    test.check(clinics.await_true(lambda: OPTION in clinic.here.try_gluster(*accept).text),
-               "disks with a stray file wait too")
+    test.await_true(lambda: OPTION in clinic.here.try_gluster(*accept).text,
+                    "disks with a stray file wait too")
     clinic.here.gluster("volume", "set", "set", OPTION, "on")
-    test.check(clinics.await_true(lambda: clinic.here.try_gluster(*accept).status == 0), "accepted")
+    test.await_true(lambda: clinic.here.try_gluster(*accept).status == 0, "accepted")
     clinic.await_report(lambda report: report["volumes"][0]["sets"][1]["available"],
                         "the set serves")
     check_errors_and_recover(test, clinic, "set")
@@ -169,8 +169,7 @@ def bricks_that_never_ran_need_no_decision(test, clinic):
         shutil.rmtree(brick.dir + "/.glusterfs/mortar")
     clinic.here.gluster("volume", "start", "unused")
     mount = clinic.pool.mount("unused")
-    test.check(clinics.await_true(lambda: not harness.errno_of(os.mkdir, mount.dir + "/d")),
-               "the volume serves")
+    test.await_true(lambda: not harness.errno_of(os.mkdir, mount.dir + "/d"), "the volume serves")
     clinic.delete("unused", mount)
 
 

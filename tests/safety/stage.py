@@ -4,7 +4,6 @@ import contextlib
 import os
 import re
 import sys
-import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cluster
@@ -54,11 +53,7 @@ class Stage:
         return self.pool.mount("v", on=on).dir
 
     def await_true(self, is_true, what):
-        due = time.monotonic() + LIMIT_S
-        while not is_true():
-            if time.monotonic() > due:
-                raise harness.Failed(f"not within {LIMIT_S} s: {what}")
-            time.sleep(0.1)
+        self.test.await_true(is_true, what, LIMIT_S, pause_s=0.1)
 
     def await_reach(self, mount, bricks):
         """Until the mount is connected to just these bricks."""

@@ -22,9 +22,8 @@ def in_shard_dir(volume, pattern="*"):
 
 
 def await_freed(test, volume, what):
-    test.check(harness.wait_for(
-        lambda: not in_shard_dir(volume) and not in_shard_dir(volume, ".remove_me/*"), LIMIT_S)[0],
-        what)
+    test.await_true(lambda: not in_shard_dir(volume) and not in_shard_dir(volume, ".remove_me/*"),
+                    what)
 
 
 def write_block(test, path, index, prefix=()):
@@ -69,8 +68,7 @@ def blocks_are_private(test, pool, volume):
     for path in in_shard_dir(volume) + in_shard_dir(volume, ""):  # as earlier versions left them
         os.chmod(path, 0o755)
     mount = pool.mount("v")
-    test.check(harness.wait_for(lambda: modes() == {0o711, 0o600}, LIMIT_S)[0],
-               "a new client makes older blocks private")
+    test.await_true(lambda: modes() == {0o711, 0o600}, "a new client makes older blocks private")
     theirs = pool.mount("v", "genuine")
     test.equal(len(test.run([*USER, "cat", theirs.dir + "/secret"]).output), BLOCK + 4096,
                "a user of a GlusterFS client reads the file")

@@ -110,7 +110,7 @@ def a_replica_that_misses_the_size_gets_its_block_back(test, clinic):
     missing = first_blocks(site)[0]
     with concurrent.futures.ThreadPoolExecutor() as threads:
         truncating = threads.submit(older.truncate, BLOCK)
-        test.require(harness.wait_for(lambda: missing.stat().st_size == 0, 60)[0], "it begins")
+        test.await_true(lambda: missing.stat().st_size == 0, "it begins", 60)
         site.bricks[0].kill()
         site.check(truncating.result(), 0, "the truncate")
     if missing.stat().st_size > 0:
@@ -118,7 +118,7 @@ def a_replica_that_misses_the_size_gets_its_block_back(test, clinic):
     os.truncate(missing, PAGE)  # as a write before the heal would, so that no length differs
     clinic.here.gluster("volume", "reset", "v", "debug.delay-gen")
     clinic.here.gluster("volume", "start", "v", "force")
-    test.require(clinics.await_true(lambda: connections(site.older) == 3), "it reconnects")
+    test.await_true(lambda: connections(site.older) == 3, "it reconnects")
     site.await_heal()
     site.check([path.read_bytes() for path in first_blocks(site)[:2]] == [b"o" * PAGE] * 2, True,
                "both copies have the data")
@@ -137,7 +137,7 @@ def replicas_with_an_outdated_size_end_equal(test, clinic):
         with path.open("ab") as file:
             file.write(b"more")
     clinic.here.gluster("volume", "start", "v", "force")
-    test.require(clinics.await_true(lambda: connections(site.older) == 3), "it reconnects")
+    test.await_true(lambda: connections(site.older) == 3, "it reconnects")
     for path in paths:
         os.truncate(path, BLOCK)
         with path.open("r+b") as file:

@@ -70,12 +70,12 @@ class Site:
         self.test.equal(found, expected, f"{self.type}, file{self.files}: {what}")
 
     def check_contents(self, expected):
-        clinics.await_true(lambda: self.contents() == expected)
+        harness.comes_true(lambda: self.contents() == expected)
         self.check(runs(self.contents()), runs(expected), "the contents")
 
     def await_heal(self):
-        self.test.check(clinics.await_true(lambda: not any(map(healing.unfinished, self.bricks))),
-                        "nothing is left to heal")
+        self.test.await_true(lambda: not any(map(healing.unfinished, self.bricks)),
+                             "nothing is left to heal")
 
     def delete(self):
         for handle in self.handles:
@@ -160,7 +160,7 @@ def write_when_current(site, flags, data, offset=0):
         error = handle.write(data, offset)
         handle.close()
         return error == 0
-    site.check(clinics.await_true(succeeds), True, "a write after another open")
+    site.check(harness.comes_true(succeeds), True, "a write after another open")
 
 
 def a_late_open_after_a_shrink_is_refused(site):
@@ -186,7 +186,7 @@ def a_truncate_from_an_outdated_size_loses_nothing(site):
     path = f"{site.older.dir}/file{site.files}"
     ours = site.open(site.ours)
     site.check(ours.truncate(PAGE - 1), 0, "our truncate, which waits for the close")
-    clinics.await_true(lambda: os.stat(path).st_size == PAGE - 1)
+    harness.comes_true(lambda: os.stat(path).st_size == PAGE - 1)
     site.check(ours.truncate(100), 0, "our second truncate")
     harness.errno_of(os.truncate, path, PAGE - 50)  # it succeeds if its cache has expired
     site.check(runs(site.contents().rstrip(b"\0")), [(b"o", 100)], "the data")
@@ -247,9 +247,9 @@ def cached_sizes_on_fragments(test, clinic):
 def by_default_a_writer_is_known_before_it_writes(test, clinic):
     site = Site(test, clinic, "distribute 2")
     older = open_late(site, os.O_RDWR)
-    test.require(clinics.await_true(lambda: re.search(
-        rf"(?m)^(\d+ +){{3}}{os.O_RDWR} *$", clinic.here.gluster("volume", "status", "v", "fd"))),
-        "a brick lists its descriptor")
+    test.await_true(lambda: re.search(
+        rf"(?m)^(\d+ +){{3}}{os.O_RDWR} *$", clinic.here.gluster("volume", "status", "v", "fd")),
+                    "a brick lists its descriptor")
     site.check([site.open(site.ours).truncate(10), older.write(b"a", 20)], [errno.ETXTBSY, 0],
                "our truncate and its write")
     site.delete()
@@ -280,7 +280,7 @@ def the_guard_outlasts_restarts_of_bricks(test, clinic):
     for brick in site.bricks:
         brick.kill()
         clinic.here.gluster("volume", "start", "v", "force")
-        test.require(clinics.await_true(lambda: connections(site.older) == 3), "it reconnects")
+        test.await_true(lambda: connections(site.older) == 3, "it reconnects")
         site.await_heal()
     site.check([site.open(site.ours).truncate(10), older.write(b"a", 20)], [errno.ETXTBSY, 0],
                "our truncate and its write")
@@ -295,8 +295,8 @@ def a_writer_continues_on_a_new_graph(test, clinic):
         older = site.new_file(BLOCK, flags)
         site.check(older.write(b"a", BLOCK), 0, "the write before")
         clinic.here.gluster("volume", "set", "v", "performance.io-cache", value)
-        test.require(clinics.await_true(lambda value=value: (value == "on") == (
-            b"performance/io-cache" in tasks.active_volfile(site.older))), "it switches")
+        test.await_true(lambda value=value: (value == "on") == (
+            b"performance/io-cache" in tasks.active_volfile(site.older)), "it switches")
         site.check([older.write(b"b", BLOCK + 1), older.write(b"c", BLOCK + 2)], [0, 0], "after")
         site.check_contents(b"o" * BLOCK + b"abc")
     site.delete()

@@ -59,7 +59,7 @@ class Scene:
         return self.pool[0].gluster("volume", "set", "v", *words)
 
     def wait(self, condition, what):
-        self.test.require(harness.wait_for(condition, LIMIT_S)[0], what)
+        self.test.await_true(condition, what, LIMIT_S)
 
     def blocks(self, pattern="*"):
         return {os.path.basename(path) for brick in self.volume.bricks

@@ -81,11 +81,11 @@ def check_stalled_write(test, clinic, mount_older):
     os.kill(pid, signal.SIGSTOP)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         written = pool.submit(os.pwrite, fd, b"A" * PAGE, BLOCK + 2 * PAGE)
-        has_sent = clinics.await_true(lambda: has_request(bricks[1]))
+        has_sent = harness.comes_true(lambda: has_request(bricks[1]))
         older.signal(signal.SIGSTOP)
-        has_sent = has_sent and clinics.await_true(lambda: has_stopped(older))
+        has_sent = has_sent and harness.comes_true(lambda: has_stopped(older))
         os.kill(pid, signal.SIGCONT)
-        has_landed = clinics.await_true(lambda: os.path.getsize(block) == 3 * PAGE)
+        has_landed = harness.comes_true(lambda: os.path.getsize(block) == 3 * PAGE)
         error = extension_error(f"{ours.dir}/{name}")
         older.signal(signal.SIGCONT)
     test.require(has_sent and has_landed, "the older client stalls between the data and the size")
@@ -226,13 +226,13 @@ def check_interrupted_truncate(test, clinic, volume_type, mount_older):
     older.umount()
     check_contents(test, clinic, b"kept")
     logs = pathlib.Path(bricks[0].server.logs, "bricks")
-    test.check(clinics.await_true(lambda: any(b"truncate -s +0 FILE" in log.read_bytes()
-                                              for log in logs.iterdir())), "the log has the remedy")
+    test.await_true(lambda: any(b"truncate -s +0 FILE" in log.read_bytes()
+                                for log in logs.iterdir()), "the log has the remedy")
 
     ours, older = clinic.pool.mount("v"), mount_older("v")
     test.run(["truncate", "-s", "+0", ours.dir + "/file"])
     check_extension_gives_zeros(test, older)
-    test.check(clinics.await_true(lambda: not any(map(healing.unfinished, bricks))), "heal ends")
+    test.await_true(lambda: not any(map(healing.unfinished, bricks)), "heal ends")
     clinic.delete("v", older, ours)
 
 
@@ -288,8 +288,8 @@ def no_task_starts_while_glusterfs_uses_a_sharded_volume(test, clinic):
         test.check(result.status != 0 and "runs GlusterFS" in result.text, result.text)
     test.equal(clinic.here.gluster("volume", "info", "v"), before, "the volume")
     older.umount()
-    test.check(clinics.await_true(lambda: clinic.here.try_gluster(*removal.words, "start").status
-                                  == 0), "it starts without that client")
+    test.await_true(lambda: clinic.here.try_gluster(*removal.words, "start").status == 0,
+                    "it starts without that client")
     removal.wait().commit()
     clinic.delete("v")
 
@@ -302,8 +302,7 @@ def glusterfs_finds_blocks_after_a_rebalance_that_it_has_missed(test, clinic):
     for name in [*names, "/first"]:
         rot.write(ours.dir + name, b"a", BLOCK)
     tasks.add_bricks(clinic.pool, volume, 1)
-    test.require(clinics.await_true(lambda: b"client-2" in tasks.active_volfile(older)),
-                 "it has the new brick")
+    test.await_true(lambda: b"client-2" in tasks.active_volfile(older), "it has the new brick")
     tasks.read(older.dir + "/first")
     with tasks.disconnected(clinic.pool, volume, older):
         tasks.Task(clinic.pool, volume).start().wait()

@@ -62,8 +62,8 @@ def story(test):
         create_in_parallel(f"{top}/dir{number}")
     for name in [".", *os.listdir(top)]:
         sync(f"{top}/{name}")
-        test.check(harness.wait_for(lambda name=name: len(stored(volume, name)) == 1, 30)[0],
-                   f"the replicas agree on the times of {name}")
+        test.await_true(lambda name=name: len(stored(volume, name)) == 1,
+                        f"the replicas agree on the times of {name}", 30)
 
 
 harness.main(story, __doc__)

@@ -7,7 +7,6 @@ import sys
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cluster
-import harness
 import power
 import trees
 
@@ -78,7 +77,7 @@ class Site:
                         f"'{line}' is refused with '{text}': {result.text.strip()}")
 
     def await_true(self, is_true, what):
-        self.test.require(harness.wait_for(is_true, LIMIT_S)[0], what)
+        self.test.await_true(is_true, what)
 
     def await_pool(self):
         def is_whole(server):

@@ -207,7 +207,7 @@ def a_small_file_costs_one_create_and_one_write(scene):
         with contextlib.suppress(FileNotFoundError):
             return not any("/small/" in os.readlink(fd) for fd in fds.iterdir())
 
-    scene.test.check(harness.wait_for(holds_none, 60)[0], "the brick frees the deleted files")
+    scene.test.await_true(holds_none, "the brick frees the deleted files", 60)
 
 
 def the_options_act(scene):
@@ -217,8 +217,8 @@ def the_options_act(scene):
                        ("resync-failed-syncs-after-fsync", "on"), ("read-ahead", "on")):
         scene.set(key, value)
     wanted = {"window_size=4194304", "aggregate_size=1048576", "page_count=8"}
-    scene.test.check(harness.wait_for(lambda: wanted <= set(scene.mounts[0].statedump().split()),
-                                      60)[0], "the running mount has the new values")
+    scene.test.await_true(lambda: wanted <= set(scene.mounts[0].statedump().split()),
+                          "the running mount has the new values", 60)
 
 
 def story(test):
