@@ -15,6 +15,7 @@ import cluster      # noqa: E402
 import glfs         # noqa: E402
 import harness      # noqa: E402
 import nfs          # noqa: E402
+import selection
 import volumes      # noqa: E402
 
 LIMIT_S = 120
@@ -124,7 +125,7 @@ def counter(mount, key):
 def main(cases, description, leases=False):
     def story(test):
         pool = cluster.Cluster(test, test.args.servers, test.args.brick)
-        wanted = [one for one in cases if re.search(test.args.only, one.__name__)]
+        wanted = [one for one in cases if test.args.only.takes(one.__name__)]
         for number, case in enumerate(wanted):
             with test.step(case.__name__, limit=test.args.limit):
                 volume = Volume(pool, f"v{number}")
@@ -134,6 +135,6 @@ def main(cases, description, leases=False):
 
     def add_arguments(parser):
         cluster.add_arguments(parser, "distribute 1")
-        parser.add_argument("--only", default="", help="a pattern for the names of the cases")
+        selection.add_argument(parser)
 
     harness.main(story, description, add_arguments, leases)

@@ -11,6 +11,7 @@ import threading
 import tasks
 import cluster
 import harness
+import selection
 
 WORKERS, NAMES = 6, 10
 
@@ -94,9 +95,9 @@ def links_and_unlinks_that_succeed_are_kept(test):
 def story(test):
     test.pool = cluster.Cluster(test, servers=1)
     for case in appends_to_dispersed_files_are_kept, links_and_unlinks_that_succeed_are_kept:
-        if test.args.only in case.__name__:
+        if test.args.only.takes(case.__name__):
             with test.step(case.__name__.replace("_", " "), 2 * tasks.LIMIT_S):
                 case(test)
 
 
-harness.main(story, __doc__, lambda parser: parser.add_argument("--only", default=""))
+harness.main(story, __doc__, selection.add_argument)

@@ -19,6 +19,7 @@ import urllib.request
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import harness
 import machine
+import selection
 import volumes
 from genuine import read
 
@@ -347,7 +348,7 @@ def story(test):
     for run, programs in ((samba, ("smbd", "smbclient")), (ganesha, ("ganesha.nfsd", "nfs-ls")),
                           (tgt, ("tgtd", "tgtadm")), (uwsgi, ("uwsgi",)),
                           (libvirt, ("libvirtd", "virsh"))):
-        if test.args.only not in run.__name__:
+        if not test.args.only.takes(run.__name__):
             continue
         if all(map(shutil.which, programs)):
             with test.step(run.__name__, limit=900):
@@ -358,7 +359,7 @@ def story(test):
 
 def add_arguments(parser):
     parser.add_argument("--library", choices=harness.KINDS, default="ours")
-    parser.add_argument("--only", default="", help="a part of the name of what is run")
+    selection.add_argument(parser)
 
 
 harness.main(story, __doc__, add_arguments)

@@ -16,6 +16,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import harness
 import idler
+import selection
 import volumes
 
 LIMIT_S = 300
@@ -247,7 +248,7 @@ def story(test):
     with test.step("a volume", limit=120):
         scene = Scene(test)
     for name, program, few, parts in PARTS:
-        if test.args.only not in name:
+        if not test.args.only.takes(name):
             continue
         if not shutil.which(program):
             test.skip("no " + program)
@@ -259,7 +260,7 @@ def story(test):
 
 def add_arguments(parser):
     parser.add_argument("--library", choices=harness.KINDS, default="ours")
-    parser.add_argument("--only", default="", help="a part of the name of what is run")
+    selection.add_argument(parser)
 
 
 harness.main(story, __doc__, add_arguments)

@@ -14,6 +14,7 @@ import time
 
 import common
 import harness
+import selection
 
 # The others of its file stressors ask for what a FUSE file system is not asked for: ioctls (chattr,
 # fiemap, inode-flags, verity), leases of the kernel; or test the kernel alone (inotify and the like).
@@ -44,7 +45,7 @@ def story(test):
     mount = test.mount(test.args.client, brick, stack=test.args.client_stack)
     limit = 600 if test.rounds == "soak" else 180
     for piece in (sqlite_wal, sqlite_rollback, dbench, bonnie, fs_mark, stress):
-        if test.args.only in piece.__name__:
+        if test.args.only.takes(piece.__name__):
             with test.step("%s, %s" % (piece.__name__, common.pair(test)), limit):
                 directory = os.path.join(mount.dir, piece.__name__)
                 os.mkdir(directory)
@@ -141,7 +142,7 @@ def stress(test, directory):
 
 
 def add_arguments(parser):
-    parser.add_argument("--only", default="", help="part of a name of what is run")
+    selection.add_argument(parser)
     parser.add_argument("--stack", default="brick", help="server stack of volfiles.py")
     parser.add_argument("--client-stack", default="plain", help="client stack of volfiles.py")
 

@@ -12,6 +12,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "lib"))
 import cluster      # noqa: E402
 import harness      # noqa: E402
+import selection
 import volumes      # noqa: E402
 
 LIMIT_S = 60
@@ -150,7 +151,8 @@ def main(cases, description):
     def story(test):
         pool = cluster.Cluster(test, servers=1)
         has_passthrough = kernel_has_passthrough()
-        for number, case in enumerate(one for one in cases if test.args.only in one.__name__):
+        wanted = [one for one in cases if test.args.only.takes(one.__name__)]
+        for number, case in enumerate(wanted):
             if hasattr(case, "needs_passthrough") and not has_passthrough:
                 test.skip(case.__name__ + ": this kernel has no FUSE passthrough")
                 continue
@@ -160,7 +162,4 @@ def main(cases, description):
                     case(test, volume)
                 volume.command("stop", "force")
 
-    def add_arguments(parser):
-        parser.add_argument("--only", default="", help="run the cases whose name contains this")
-
-    harness.main(story, description, add_arguments, leases=True)
+    harness.main(story, description, selection.add_argument, leases=True)

@@ -17,6 +17,7 @@ import time
 
 import cluster
 import harness
+import selection
 from schema import schema_errors
 
 LIMIT_S, POLL_S = 45, 0.2
@@ -170,7 +171,7 @@ class Clinic:
     def run_cases(self, cases):
         limit = (20 if self.test.rounds == "soak" else 5) * LIMIT_S
         for case in cases:
-            if re.search(self.test.args.only, case.__name__) and not self.test.failed:
+            if self.test.args.only.takes(case.__name__) and not self.test.failed:
                 with self.test.step(case.__name__.replace("_", " "), limit=limit):
                     case(self.test, self)
         with self.test.step("the reports follow the schema", limit=LIMIT_S):
@@ -178,4 +179,4 @@ class Clinic:
 
 
 def add_arguments(parser):
-    parser.add_argument("--only", default="", help="a pattern for the names of the cases")
+    selection.add_argument(parser)

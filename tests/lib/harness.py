@@ -43,6 +43,7 @@ import time
 import traceback
 import zlib
 
+import selection
 import volfiles
 
 ADDRESS = "10.77.0.1"           # on lo, and not a loopback address: genuine daemons insist on one
@@ -781,6 +782,9 @@ def tell(story, args, scratch, pipe):
         test = Test(args, scratch, notify)
         try:
             story(test)
+            only = getattr(args, "only", None)
+            if isinstance(only, selection.Selection) and only.unmatched and not test.failed:
+                test.fail("--only: no case matches " + ", ".join(sorted(only.unmatched)))
         except Failed as failure:
             test.fail(str(failure))
         except Exception:

@@ -103,7 +103,8 @@ class Volume:
 
     def check_no_drift(self):
         """No brick's running total differs from its recount."""
-        harness.comes_true(lambda: not any(row["provisional"] for row in self.json("list")["limits"]))
+        harness.comes_true(
+            lambda: not any(row["provisional"] for row in self.json("list")["limits"]))
         drift = [row for row in self.json("verify")["verified"]
                  if row["bytesCorrected"] or row["objectsCorrected"]]
         self.test.equal(drift, [], "corrections by a recount")

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Managed volumes over soft-RoCE in a virtual machine: the choice of transport, libgfapi, access
 rules, bricks killed under load, and the messages for TLS and a low memlock limit."""
-import fnmatch
 import os
 import re
 import sys
@@ -10,6 +9,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import harness
 import roce
+import selection
 
 MIB = 1 << 20
 HOST = harness.ADDRESS
@@ -242,7 +242,7 @@ def story(test):
         for name, transport in VOLUMES.items():
             create(host, name, transport)
         for case in CASES:
-            if not fnmatch.fnmatch(case.__name__, test.args.only):
+            if not test.args.only.takes(case.__name__):
                 continue
             with test.step(case.__name__, 3 * roce.LIMIT_S):
                 case(test, host)
@@ -250,7 +250,7 @@ def story(test):
 
 
 def add_arguments(parser):
-    parser.add_argument("--only", default="*", help="a pattern for the names of cases")
+    selection.add_argument(parser)
 
 
 harness.main(story, __doc__, add_arguments)

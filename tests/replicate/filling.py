@@ -16,6 +16,7 @@ import cluster  # noqa: E402
 import disks  # noqa: E402
 import harness  # noqa: E402
 import healing  # noqa: E402
+import selection
 from healing import read, standing_of  # noqa: E402
 
 SCHEMA = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs", "gluster.rng")
@@ -685,9 +686,9 @@ def main(test):
     with test.step("start", limit=120):
         pool = cluster.Cluster(test, servers=3)
     for case in CASES:
-        if test.args.only in case.__name__:
+        if test.args.only.takes(case.__name__):
             with test.step(case.__name__, limit=300):
                 case(test, pool)
 
 
-harness.main(main, __doc__, lambda parser: parser.add_argument("--only", default=""))
+harness.main(main, __doc__, selection.add_argument)
