@@ -218,8 +218,8 @@ def every_finding_is_documented_and_tested(test, clinic):
     kinds = {(code, severity.lower())
              for code, severity in found(r'\{ "(\w+)", SEVERITY_(\w+)', "src/mgmt/*/*.c")}
     test.check(kinds, "the tables are found")
-    test.equal(found(r"(?m)^\| `([A-Z0-9_]+)` \| (\w+) \|", "docs/guide/health.md") ^ kinds, set(),
-               "findings that differ between the guide and the tables")
+    test.equal(found(r"(?m)^\| `([A-Z0-9_]+)` \| (\w+) \|", "docs/reference/findings.md") ^ kinds,
+               set(), "findings that differ between the guide and the tables")
     tested = (found(r'\.see\("(\w+)"', "tests/*/*.py") |
               found(r'check\("(\w+)" in .*"health", "--json"', "tests/*/*.py"))
     test.equal({code for code, _ in kinds} - tested, set(), "findings without a test")

@@ -12,7 +12,7 @@
  *     }
  *     { "HEAL_DISABLED", SEVERITY_WARNING, SCOPE_VOLUME, heal_disabled, NULL },
  *
- * Add its code to docs/guide/health.md and a case to tests/health/, which checks that list. */
+ * Add its code to docs/reference/findings.md and a case to tests/health/, which checks that list. */
 #pragma once
 
 #include "mgmt/config.h"
