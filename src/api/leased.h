@@ -7,7 +7,7 @@
 #pragma once
 
 #include "api/data.h"
-#include "graph/lease_io.h"
+#include "graph/leases/lease_io.h"
 
 /* Inside the gate: a reference to the lease on which the transfer can run as it is, or NULL. */
 struct held_lease *leased_begin(const struct file *file, const struct call *call,

@@ -11,7 +11,7 @@
 #include "api/api.h"
 #include "api/place.h"
 #include "api/ring.h"
-#include "graph/held_lease.h"
+#include "graph/leases/held_lease.h"
 
 enum {
     CALLBACK_THREADS_MAX = 64,

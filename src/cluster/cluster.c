@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "cluster/burst.h"
-#include "cluster/heal_daemon.h"
+#include "cluster/heal/heal_daemon.h"
 #include "cluster/listing.h"
 #include "graph/dump.h"
 

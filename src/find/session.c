@@ -7,7 +7,7 @@
 #include <sys/file.h>
 #include <time.h>
 
-#include "graph/own_files.h"
+#include "brick/own_files.h"
 #include "rpc/command.h"
 
 #define SESSIONS_DIR "/var/lib/glusterd/glusterfind"

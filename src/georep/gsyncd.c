@@ -8,8 +8,8 @@
 #include "core/env.h"
 #include "core/paths.h"
 #include "core/process.h"
-#include "georep/agent.h"
-#include "georep/keys.h"
+#include "georep/secondary/agent.h"
+#include "georep/secondary/keys.h"
 #include "journal/client.h"
 #include "rpc/georep.h"
 

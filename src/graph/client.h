@@ -16,7 +16,7 @@ struct client {
     bool trusted;               /* authenticated with the volume's own user name */
     bool has_version;           /* it has named its release, as Mortar does since 0.3 */
     uint64_t glusterfs_process; /* the same in all graphs of a GlusterFS client; else 0 */
-    _Atomic uint64_t listed_ns; /* when it last opened a directory (posix/size_readers.h) */
+    _Atomic uint64_t listed_ns; /* when it last opened a directory (posix/compat/size_readers.h) */
     struct slots slots;         /* ended by xlator_type.client_free */
     LIST_ENTRY(client) link;    /* among the process's */
     char address[64];           /* peer, for dumps */

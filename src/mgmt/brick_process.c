@@ -17,9 +17,9 @@
 #include <xxhash.h>
 
 #include "core/log.h"
-#include "mgmt/brick_standing.h"
 #include "core/pidfd.h"
 #include "core/process.h"
+#include "mgmt/bricks/brick_standing.h"
 #include "mgmt/snapshots/snapshots.h"
 #include "mgmt/unsupported.h"
 #include "mgmt/volume_option.h"

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mgmt/brick_keeper.h"
+#include "mgmt/bricks/brick_keeper.h"
 
 enum {
     MOUNTS_REST_S = 5,      /* between looks, where much is mounted */

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "mgmt/config.h"
-#include "mgmt/server_quorum.h"
+#include "mgmt/pool/server_quorum.h"
 
 struct bricks;
 struct paths;

@@ -18,7 +18,7 @@
 
 #include "core/option.h"
 #include "core/uuid.h"
-#include "mgmt/members.h"
+#include "mgmt/pool/members.h"
 
 enum volume_type { VOLUME_DISTRIBUTE = 0, VOLUME_REPLICATE = 2, VOLUME_DISPERSE = 4 };
 enum volume_status { VOLUME_CREATED, VOLUME_STARTED, VOLUME_STOPPED };

@@ -6,7 +6,7 @@
 #include "core/sync.h"
 #include "mgmt/bricks.h"
 #include "mgmt/pool.h"
-#include "mgmt/services.h"
+#include "mgmt/services/services.h"
 #include "rpc/command.h"
 
 struct console;

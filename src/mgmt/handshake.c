@@ -12,7 +12,7 @@
 #include <xxhash.h>
 
 #include "core/log.h"
-#include "mgmt/data/georep_broker.h"
+#include "mgmt/data/georep/georep_broker.h"
 #include "mgmt/handshake_request.h"
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
-#include "mgmt/log_engine.h"
+#include "mgmt/pool/log_engine.h"
 #include "rpc/command.h"
 
 enum {

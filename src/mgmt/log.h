@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "mgmt/members.h"
+#include "mgmt/pool/members.h"
 
 struct pool_log;
 

@@ -4,11 +4,11 @@
 #include "core/metrics.h"
 #include "graph/page.h"
 #include "mgmt/daemon.h"
-#include "mgmt/heal_service.h"
-#include "mgmt/health_metrics.h"
-#include "mgmt/peers.h"
 #include "mgmt/data/monitoring.h"
+#include "mgmt/health_metrics.h"
+#include "mgmt/pool/peers.h"
 #include "mgmt/quota/monitoring.h"
+#include "mgmt/services/heal_service.h"
 
 enum {
     SILENT_LIMIT_S = 1, /* of one brick */

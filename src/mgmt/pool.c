@@ -8,7 +8,7 @@
 
 #include "core/log.h"
 #include "mgmt/change.h"
-#include "mgmt/pool_parts.h"
+#include "mgmt/pool/pool_parts.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */
 

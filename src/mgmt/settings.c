@@ -11,7 +11,7 @@
 
 #include "core/paths.h"
 #include "graph/volfile.h"
-#include "mgmt/data/georep_broker.h"
+#include "mgmt/data/georep/georep_broker.h"
 
 #define MANAGEMENT_TYPE "mgmt/glusterd"
 #define DEFAULT_RUN_DIR "/var/run/gluster"

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "mgmt/nfs_service.h"
+#include "mgmt/services/nfs_service.h"
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/volgen_graph.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "fop/hash_rules.h"
-#include "mgmt/data/bitrot.h"
-#include "mgmt/data/journal.h"
+#include "mgmt/data/bitrot/bitrot.h"
+#include "mgmt/data/journal/journal.h"
 #include "mgmt/quota/limits.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/volgen.h"

@@ -7,14 +7,14 @@
 #include <string.h>
 
 #include "fop/hash_rules.h"
-#include "mgmt/data/journal.h"
+#include "mgmt/data/journal/journal.h"
 #include "mgmt/quota/limits.h"
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
+#include "mgmt/task.h"
 #include "mgmt/topology.h"
 #include "mgmt/volgen.h"
 #include "mgmt/volgen_graph.h"
-#include "mgmt/task.h"
 
 enum { LISTING_BYTES_MIN = 4096 };
 

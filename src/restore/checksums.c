@@ -6,8 +6,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "brick/sums_format.h"
 #include "fop/bitrot.h"
-#include "graph/sums_format.h"
 
 static int block_verify(int fd, uint64_t block, uint64_t slot)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Messages, xattrs, positions and saved state are refused, or survive being written again. */
-#include "georep/sync.h"
+#include "georep/primary/sync.h"
 #include "rpc/command.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

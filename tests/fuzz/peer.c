@@ -3,8 +3,8 @@
  * consistent. One JSON text goes to each decoder. */
 #include <stdlib.h>
 
-#include "mgmt/log_message.h"
-#include "mgmt/peer_parts.h"
+#include "mgmt/pool/log_message.h"
+#include "mgmt/pool/peer_parts.h"
 #include "mgmt/store_peers.h"
 #include "small_stack.h"
 

@@ -6,7 +6,7 @@
 #include "mgmt/change.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
-#include "mgmt/peers.h"
+#include "mgmt/pool/peers.h"
 
 /* In the words of a log: "volume a: options". Empty: they are the same. */
 static void files_describe(struct pool *pool, char what[CHANGE_TEXT_SIZE])

@@ -11,7 +11,7 @@
 #include "fop/journal.h"
 #include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/change.h"
-#include "mgmt/data/journal.h"
+#include "mgmt/data/journal/journal.h"
 #include "mgmt/snapshots/snapshots.h"
 
 enum {

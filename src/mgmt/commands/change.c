@@ -13,9 +13,9 @@
 #include "mgmt/commands/hooks.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/topology_change.h"
-#include "mgmt/heal_service.h"
-#include "mgmt/nfs_service.h"
-#include "mgmt/peers.h"
+#include "mgmt/pool/peers.h"
+#include "mgmt/services/heal_service.h"
+#include "mgmt/services/nfs_service.h"
 
 enum { SETTLE_LIMIT_S = 10, RETRY_LIMIT_S = 90, BACKOFF_MS_MAX = 100 };
 

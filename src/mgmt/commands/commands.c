@@ -3,7 +3,7 @@
 
 #include "mgmt/commands/history.h"
 #include "mgmt/console/console.h"
-#include "mgmt/data/georep.h"
+#include "mgmt/data/georep/georep.h"
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "graph/undo_dir.h"
+#include "brick/undo_dir.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/servers.h"

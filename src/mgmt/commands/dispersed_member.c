@@ -5,12 +5,12 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "brick/contents.h"
+#include "brick/own_files.h"
 #include "fop/fragments.h"
-#include "graph/brick_contents.h"
-#include "graph/own_files.h"
+#include "mgmt/bricks/fragment_place.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/fragment_place.h"
 
 enum {
     LEAVING_TRIES = 3 /* a file that is being closed or synced differs for a moment */

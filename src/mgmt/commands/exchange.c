@@ -19,7 +19,7 @@
 #include "mgmt/commands/replica_member.h"
 #include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/heal_service.h"
+#include "mgmt/services/heal_service.h"
 
 enum {
     EXCHANGE_LIMIT_S = 60

@@ -12,9 +12,9 @@
 #include "mgmt/commands/quarantine.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/data/support.h"
-#include "mgmt/heal_service.h"
 #include "mgmt/lost_blocks.h"
-#include "mgmt/peers.h"
+#include "mgmt/pool/peers.h"
+#include "mgmt/services/heal_service.h"
 
 enum {
     LISTING_LIMIT_S = 570,

@@ -16,7 +16,7 @@
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/data/georep.h"
+#include "mgmt/data/georep/georep.h"
 #include "mgmt/snapshots/snapshots.h"
 
 enum {

@@ -3,11 +3,11 @@
  * means and which values it takes, the table of volume_option.h says. All pairs of a `volume set`
  * are set, or none. */
 #include "mgmt/commands/recall.h"
-#include "mgmt/data/georep.h"
-#include "mgmt/data/journal.h"
-#include "mgmt/services.h"
-#include "mgmt/snapshots/browse.h"
+#include "mgmt/data/georep/georep.h"
+#include "mgmt/data/journal/journal.h"
 #include "mgmt/quota/limits.h"
+#include "mgmt/services/services.h"
+#include "mgmt/snapshots/browse.h"
 #include "mgmt/volume_option.h"
 
 #include <errno.h>

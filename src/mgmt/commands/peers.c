@@ -5,7 +5,7 @@
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/peers.h"
+#include "mgmt/pool/peers.h"
 
 enum { STATE_IN_CLUSTER = 3, STATE_ACCEPTED = 4, STATE_REJECTED = 6 }; /* as --xml shows them */
 

@@ -7,7 +7,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/logins.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/peers.h"
+#include "mgmt/pool/peers.h"
 #include "mgmt/snapshots/snapshots.h"
 
 enum {

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "brick/lease_record.h"
 #include "core/env.h"
 #include "core/env_local.h"
 #include "graph/bypass.h"
-#include "graph/lease_record.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/servers.h"
 

@@ -13,7 +13,7 @@
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/replica_member.h"
 #include "mgmt/commands/replica_standing.h"
-#include "mgmt/heal_service.h"
+#include "mgmt/services/heal_service.h"
 
 bool replica_count_changes(const json_t *request, void *arg)
 {

@@ -11,8 +11,8 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/data/bitrot.h"
-#include "mgmt/heal_service.h"
+#include "mgmt/data/bitrot/bitrot.h"
+#include "mgmt/services/heal_service.h"
 
 enum {
     MEMBER_LIMIT_S = 60,

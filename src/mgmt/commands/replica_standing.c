@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <string.h>
 
-#include "graph/standing_file.h"
+#include "brick/standing_file.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/heal_service.h"
+#include "mgmt/services/heal_service.h"
 
 enum {
     STATUS_LIMIT_S = 1

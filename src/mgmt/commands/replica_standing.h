@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Gives the bricks of replica sets their first standing (graph/standing_file.h). The first three
+/* Gives the bricks of replica sets their first standing (brick/standing_file.h). The first three
  * functions are for a prepare function, and refuse the change when they fail. */
 #pragma once
 

@@ -13,7 +13,7 @@
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/topology_change.h"
 #include "mgmt/console/traffic.h"
-#include "mgmt/data/georep.h"
+#include "mgmt/data/georep/georep.h"
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "mgmt/peers.h"
+#include "mgmt/pool/peers.h"
 
 enum {
     APPLY_LIMIT_S = 8,

@@ -17,7 +17,7 @@
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/view.h"
 #include "mgmt/data/support.h"
-#include "mgmt/heal_service.h"
+#include "mgmt/services/heal_service.h"
 
 enum {
     VIEWED_AT_ONCE_MAX = 32

@@ -6,7 +6,7 @@
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/peers.h"
+#include "mgmt/pool/peers.h"
 
 struct surviving {
     struct change change; /* its `next` has the missing servers suspended */

@@ -6,8 +6,8 @@
 #include "fop/topology_wire.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/data/georep.h"
-#include "mgmt/data/journal.h"
+#include "mgmt/data/georep/georep.h"
+#include "mgmt/data/journal/journal.h"
 #include "mgmt/lost_blocks.h"
 #include "mgmt/topology.h"
 

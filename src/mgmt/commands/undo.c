@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "brick/standing_file.h"
 #include "core/env.h"
 #include "core/log.h"
 #include "fop/journal.h"
-#include "graph/standing_file.h"
 #include "rpc/command.h"
 
 #define JOURNAL "mortar/new-bricks" /* in the working directory */

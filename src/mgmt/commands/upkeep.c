@@ -11,8 +11,8 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/nfs_service.h"
-#include "mgmt/services.h"
+#include "mgmt/services/nfs_service.h"
+#include "mgmt/services/services.h"
 
 enum {
     DUMP_LIMIT_S = 60

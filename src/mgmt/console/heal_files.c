@@ -5,7 +5,7 @@
 
 #include "mgmt/commands/servers.h"
 #include "mgmt/events/health_events.h"
-#include "mgmt/heal_service.h"
+#include "mgmt/services/heal_service.h"
 #include "rpc/json_fields.h"
 
 enum {

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "core/metrics.h"
-#include "mgmt/data/bitrot.h"
-#include "mgmt/data/georep.h"
-#include "mgmt/data/journal.h"
+#include "mgmt/data/bitrot/bitrot.h"
+#include "mgmt/data/georep/georep.h"
+#include "mgmt/data/journal/journal.h"
 #include "rpc/json_fields.h"
 
 struct question {

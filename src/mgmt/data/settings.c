@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The journal's and bitrot's settings, and their translators in a brick's volfile. Nothing here
  * needs a command, so the volfile generator links without them. */
-#include "mgmt/data/bitrot.h"
-#include "mgmt/data/journal.h"
+#include "mgmt/data/bitrot/bitrot.h"
+#include "mgmt/data/journal/journal.h"
 #include "mgmt/topology.h"
 
 bool volume_has(const struct volume *volume, const char *option)

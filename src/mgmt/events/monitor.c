@@ -12,7 +12,7 @@
 #include "mgmt/events/journal.h"
 #include "mgmt/health/health.h"
 #include "mgmt/local_file.h"
-#include "mgmt/peers.h"
+#include "mgmt/pool/peers.h"
 #include "mgmt/task.h"
 #include "rpc/json_fields.h"
 

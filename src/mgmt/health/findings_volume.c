@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "core/version.h"
-#include "mgmt/heal_service.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/lost_blocks.h"
+#include "mgmt/services/heal_service.h"
 #include "mgmt/volume_option.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"

@@ -6,7 +6,7 @@
 #include "mgmt/health/health.h"
 #include "mgmt/health/report_volume.h"
 #include "mgmt/health/survey.h"
-#include "mgmt/peers.h"
+#include "mgmt/pool/peers.h"
 #include "mgmt/quota/monitoring.h"
 #include "rpc/json_fields.h"
 

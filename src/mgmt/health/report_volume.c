@@ -5,9 +5,9 @@
 
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/view.h"
-#include "mgmt/heal_service.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/health/survey.h"
+#include "mgmt/services/heal_service.h"
 #include "mgmt/snapshots/health.h"
 #include "mgmt/store_text.h"
 #include "mgmt/task.h"

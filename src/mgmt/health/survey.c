@@ -10,10 +10,10 @@
 #include "mgmt/commands/fs_detail.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/heal_service.h"
 #include "mgmt/health/certificates.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/restart_state.h"
+#include "mgmt/services/heal_service.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"
 

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "mgmt/commands/servers.h"
-#include "mgmt/heal_service.h"
 #include "mgmt/health/health.h"
 #include "mgmt/health/survey.h"
-#include "mgmt/peers.h"
+#include "mgmt/pool/peers.h"
+#include "mgmt/services/heal_service.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"
 

@@ -3,9 +3,9 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "mgmt/heal_service.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/maintenance/maintenance.h"
+#include "mgmt/services/heal_service.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 

@@ -5,8 +5,8 @@
 
 #include "fop/quarantine.h"
 #include "mgmt/commands/ask.h"
-#include "mgmt/heal_service.h"
 #include "mgmt/quota/quota.h"
+#include "mgmt/services/heal_service.h"
 #include "rpc/json_name.h"
 
 json_t *quota_bricks_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,

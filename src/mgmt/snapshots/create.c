@@ -11,7 +11,7 @@
 #include "core/log.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
-#include "mgmt/data/bitrot.h"
+#include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/marks.h"
 #include "mgmt/snapshots/served.h"

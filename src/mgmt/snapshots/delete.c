@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "brick/contents.h"
 #include "core/log.h"
-#include "graph/brick_contents.h"
 #include "mgmt/commands/undo.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/snapshots.h"

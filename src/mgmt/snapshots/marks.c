@@ -8,11 +8,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "brick/contents.h"
 #include "core/env.h"
 #include "core/uuid.h"
 #include "fop/cluster_keys.h"
 #include "fop/standing.h"
-#include "graph/brick_contents.h"
 #include "mgmt/store_dir.h"
 
 #define INFIX "-client-"

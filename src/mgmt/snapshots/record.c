@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "core/env.h"
-#include "mgmt/data/bitrot.h"
-#include "mgmt/heal_service.h"
+#include "mgmt/data/bitrot/bitrot.h"
+#include "mgmt/services/heal_service.h"
 
 #define LINE_PREFIX "mortar-snapshot-"
 

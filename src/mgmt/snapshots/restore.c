@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "mgmt/data/bitrot.h"
+#include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/script.h"
 #include "mgmt/snapshots/served.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mgmt/data/bitrot.h"
+#include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/store_text.h"
 
 #define ORIGIN_LINE "snapshot-origin"

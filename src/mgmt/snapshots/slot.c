@@ -10,11 +10,11 @@
 #include <stdlib.h>
 #include <sys/file.h>
 
+#include "brick/contents.h"
+#include "brick/standing_file.h"
+#include "brick/sums_format.h"
+#include "brick/undo_dir.h"
 #include "core/env_clone.h"
-#include "graph/brick_contents.h"
-#include "graph/standing_file.h"
-#include "graph/sums_format.h"
-#include "graph/undo_dir.h"
 #include "mgmt/commands/undo.h"
 #include "mgmt/snapshots/marks.h"
 #include "mgmt/snapshots/steps.h"

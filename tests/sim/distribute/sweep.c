@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "writers.h"
-#include "xlators/cluster/replicate/heal.h"
+#include "xlators/cluster/replicate/heal/heal.h"
 
 enum fault {
     KILL,       /* the migrator dies */

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "../world.h"
-#include "xlators/cluster/distribute/rebalance.h"
+#include "xlators/cluster/distribute/rebalance/rebalance.h"
 
 enum {
     BRICKS_MAX = 6,

@@ -6,7 +6,7 @@
 
 #include "graph/bypass.h"
 #include "graph/registry.h"
-#include "xlators/cluster/replicate/heal.h"
+#include "xlators/cluster/replicate/heal/heal.h"
 
 enum {
     VOLFILE_BYTES = 4096,

@@ -3,11 +3,11 @@
 
 #include <sys/stat.h>
 
+#include "brick/own_files.h"
 #include "disks.h"
-#include "georep/agent.h"
 #include "georep/files.h"
-#include "georep/sync.h"
-#include "graph/own_files.h"
+#include "georep/primary/sync.h"
+#include "georep/secondary/agent.h"
 #include "survey.h"
 
 enum {

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 
 #include "disks.h"
-#include "mgmt/brick_standing.h"
+#include "mgmt/bricks/brick_standing.h"
 #include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/servers.h"
-#include "mgmt/heal_service.h"
-#include "mgmt/peers.h"
+#include "mgmt/pool/peers.h"
+#include "mgmt/services/heal_service.h"
 #include "mgmt/task.h"
 
 #define BRICK_PORT "49152"

@@ -11,7 +11,7 @@
 
 #include "fop/name_hash.h"
 #include "xlators/cluster/distribute/layout.h"
-#include "xlators/protocol/server/dirty_ranges.h"
+#include "xlators/protocol/server/migration/dirty_ranges.h"
 
 static const uint32_t order[] = { 0, 1, 2, 3, 4 };
 

@@ -18,7 +18,7 @@
 #include "graph/registry.h"
 #include "graph/volfile.h"
 #include "graph/xlator.h"
-#include "mgmt/nfs_service.h"
+#include "mgmt/services/nfs_service.h"
 #include "mgmt/volgen.h"
 #include "mgmt/volume_option.h"
 

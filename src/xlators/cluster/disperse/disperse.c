@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-#include "cluster/heal_daemon.h"
+#include "cluster/heal/heal_daemon.h"
 #include "fop/cluster_keys.h"
 #include "graph/dump.h"
 #include "graph/upcall.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Self-heal of one inode. It works in bursts like any client, so opening one has already decided
  * what was interrupted. What remains is to bring the stale bricks up to date. */
-#include "cluster/heal_blocks.h"
+#include "cluster/heal/heal_blocks.h"
 #include "fop/cluster_keys.h"
 #include "fop/migration.h"
 #include "graph/gate.h"

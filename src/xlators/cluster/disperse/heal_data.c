@@ -7,7 +7,7 @@
 #include <endian.h>
 #include <stdlib.h>
 
-#include "cluster/heal_daemon.h"
+#include "cluster/heal/heal_daemon.h"
 #include "fop/cluster_keys.h"
 #include "fop/holes.h"
 #include "xlators/cluster/disperse/stripes.h"

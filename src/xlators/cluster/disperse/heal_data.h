@@ -2,8 +2,8 @@
 /* Rebuilds a file's fragments while clients go on using it. */
 #pragma once
 
-#include "cluster/heal_blocks.h"
-#include "cluster/heal_daemon.h"
+#include "cluster/heal/heal_blocks.h"
+#include "cluster/heal/heal_daemon.h"
 #include "xlators/cluster/disperse/burst.h"
 
 /* Starts and, on success, ends with the claim joined for writing, and the sinks current. In between

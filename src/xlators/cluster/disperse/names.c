@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "cluster/heal_daemon.h"
+#include "cluster/heal/heal_daemon.h"
 #include "xlators/cluster/disperse/burst.h"
 
 enum {

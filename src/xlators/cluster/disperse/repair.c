@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Makes bricks agree on an inode's metadata and a directory's names, under a burst's lock. Clients
  * do it after an interrupted burst, and the heal daemon for stale bricks. */
-#include "cluster/heal_daemon.h"
+#include "cluster/heal/heal_daemon.h"
 #include "xlators/cluster/disperse/burst.h"
 
 /* Of the bricks with the newest version, one that most others match. */

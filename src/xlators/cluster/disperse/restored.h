@@ -3,7 +3,7 @@
  * stale fragments are in no index, and look clean (docs/spec/mortar-disperse.md). */
 #pragma once
 
-#include "cluster/heal_daemon.h"
+#include "cluster/heal/heal_daemon.h"
 #include "xlators/cluster/disperse/disperse.h"
 
 /* --- restored.c ------------------------------------------------------------------------------- */

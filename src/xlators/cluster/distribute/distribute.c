@@ -19,7 +19,7 @@
 #include "graph/bypass.h"
 #include "graph/upcall.h"
 #include "xlators/cluster/distribute/listing.h"
-#include "xlators/cluster/distribute/rebalance.h"
+#include "xlators/cluster/distribute/rebalance/rebalance.h"
 
 enum {
     DIR_BYTES = 4096

@@ -5,7 +5,7 @@
 
 #include "fop/cache_lease.h"
 #include "xlators/cluster/replicate/burst.h"
-#include "xlators/cluster/replicate/heal.h"
+#include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 
 #define MINUTE_NS (60 * NS_PER_S)

@@ -6,7 +6,7 @@
 #include "fop/fop_codec.h"
 #include "fop/name_hash.h"
 #include "xlators/cluster/replicate/compound.h"
-#include "xlators/cluster/replicate/heal.h"
+#include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/txn.h"
 

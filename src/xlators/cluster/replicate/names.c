@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "fop/cluster_keys.h"
-#include "xlators/cluster/replicate/heal.h"
+#include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 
 #define PATH_KEY "glusterfs.gfid2path"

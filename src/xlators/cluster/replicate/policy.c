@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The decisions that the cluster layer leaves to cluster/replicate. */
 #include "xlators/cluster/replicate/burst.h"
-#include "xlators/cluster/replicate/heal.h"
+#include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/standing.h"
 

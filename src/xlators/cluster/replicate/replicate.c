@@ -20,7 +20,7 @@
 #include "graph/dump.h"
 #include "graph/upcall.h"
 #include "xlators/cluster/replicate/burst.h"
-#include "xlators/cluster/replicate/heal.h"
+#include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/standing.h"
 

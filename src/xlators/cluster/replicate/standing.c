@@ -4,7 +4,7 @@
 #include "cluster/standings.h"
 #include "graph/gate.h"
 #include "xlators/cluster/replicate/burst.h"
-#include "xlators/cluster/replicate/heal.h"
+#include "xlators/cluster/replicate/heal/heal.h"
 
 #define POLL_NS (500 * NS_PER_MS)
 #define RETRY_NS (50 * NS_PER_MS)

@@ -3,7 +3,7 @@
  * the values of all bricks. */
 
 #include "fop/cluster_keys.h"
-#include "xlators/cluster/replicate/heal.h"
+#include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 
 #define CHOICE_KEY SPLIT_BRAIN_PREFIX "choice"

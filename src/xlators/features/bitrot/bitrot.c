@@ -10,9 +10,9 @@
 #include <inttypes.h>
 #include <jansson.h>
 
+#include "brick/own_files.h"
 #include "fop/fop_codec.h"
 #include "graph/bypass.h"
-#include "graph/own_files.h"
 
 #define PATH_XATTR "glusterfs.gfid2path"
 

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 
-#include "graph/own_files.h"
+#include "brick/own_files.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {

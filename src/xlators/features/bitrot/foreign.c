@@ -5,8 +5,8 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
-#include "graph/continuity.h"
-#include "graph/own_files.h"
+#include "brick/continuity.h"
+#include "brick/own_files.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 #define VERSION_XATTR "trusted.bit-rot.version"

@@ -4,8 +4,8 @@
 #include <fcntl.h>
 #include <inttypes.h>
 
+#include "brick/own_files.h"
 #include "fop/cache_lease.h"
-#include "graph/own_files.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 #define CAPABILITY_XATTR "security.capability"

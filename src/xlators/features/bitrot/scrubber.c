@@ -4,8 +4,8 @@
 #include <endian.h>
 #include <errno.h>
 
-#include "graph/continuity.h"
-#include "graph/own_files.h"
+#include "brick/continuity.h"
+#include "brick/own_files.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {

@@ -4,7 +4,7 @@
  * what the other lacks. */
 #include <stdlib.h>
 
-#include "graph/own_files.h"
+#include "brick/own_files.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {

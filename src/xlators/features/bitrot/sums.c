@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "brick/own_files.h"
 #include "core/env_fs.h"
-#include "graph/own_files.h"
 
 #define FOREIGN_XATTR "trusted.bit-rot.version"
 

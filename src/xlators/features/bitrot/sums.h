@@ -6,9 +6,9 @@
  * the slots are synced before their data changes. */
 #pragma once
 
+#include "brick/sums_format.h"
 #include "core/env.h"
 #include "fop/bitrot.h"
-#include "graph/sums_format.h"
 
 enum {
     CHUNK_BLOCKS = 32,  /* are read, hashed and looked up together */

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "graph/own_files.h"
+#include "brick/own_files.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 #define CONTENT_KEY "glusterfs.content"

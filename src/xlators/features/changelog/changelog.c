@@ -9,11 +9,11 @@
 
 #include <jansson.h>
 
+#include "brick/own_files.h"
 #include "core/env.h"
 #include "core/env_fs.h"
 #include "graph/bypass.h"
 #include "graph/fop_call.h"
-#include "graph/own_files.h"
 
 struct job {
     struct changelog *log;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Records are collected in memory and appended to the store once a second. Until then, intents in a
  * scratch file stand in for them: the next process turns those into records if this one dies. */
+#include "brick/own_files.h"
 #include "core/env.h"
-#include "graph/own_files.h"
 #include "xlators/features/changelog/changelog.h"
 
 enum {

@@ -4,10 +4,10 @@
 #include <inttypes.h>
 #include <limits.h>
 
+#include "brick/contents.h"
+#include "brick/continuity.h"
+#include "brick/own_files.h"
 #include "core/env.h"
-#include "graph/brick_contents.h"
-#include "graph/continuity.h"
-#include "graph/own_files.h"
 
 #define DIR_PREFIX "journal."
 

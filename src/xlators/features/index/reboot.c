@@ -6,10 +6,10 @@
 #include <errno.h>
 #include <string.h>
 
+#include "brick/standing_file.h"
 #include "core/env.h"
 #include "fop/cluster_keys.h"
 #include "fop/standing.h"
-#include "graph/standing_file.h"
 #include "xlators/features/index/index.h"
 
 #define BOOT_XATTR "trusted.mortar.boot" /* of the index base: struct boot of the latest start */

@@ -7,9 +7,9 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "brick/own_files.h"
 #include "core/env.h"
 #include "fop/fragments.h"
-#include "graph/own_files.h"
 
 enum {
     FIELDS = sizeof(struct undo_record) / sizeof(uint64_t),

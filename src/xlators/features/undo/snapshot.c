@@ -8,9 +8,9 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "brick/own_files.h"
+#include "brick/undo_dir.h"
 #include "core/env_clone.h"
-#include "graph/own_files.h"
-#include "graph/undo_dir.h"
 #include "xlators/features/undo/undo.h"
 
 #define HOLD_LIMIT_NS (11 * NS_PER_S) /* storage/posix gives the snapshot up before that */

@@ -8,10 +8,10 @@
 #include <errno.h>
 #include <xxhash.h>
 
+#include "brick/standing_file.h"
+#include "brick/undo_dir.h"
 #include "core/env.h"
 #include "fop/cluster_keys.h"
-#include "graph/standing_file.h"
-#include "graph/undo_dir.h"
 #include "xlators/features/undo/undo.h"
 
 enum {

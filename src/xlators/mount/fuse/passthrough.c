@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "core/env_local.h"
-#include "graph/held_lease.h"
+#include "graph/leases/held_lease.h"
 
 /* Of <linux/fuse.h> 7.40, which is newer than the oldest header that we build with. */
 struct backing_map {

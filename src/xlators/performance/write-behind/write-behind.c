@@ -12,7 +12,7 @@
 #include "fop/fop_codec.h"
 #include "fop/write_flags.h"
 #include "graph/bypass.h"
-#include "graph/held_lease.h"
+#include "graph/leases/held_lease.h"
 #include "xlators/performance/write-behind/queue.h"
 
 static struct queue *find_queue(struct write_behind *wb, struct inode *inode)

@@ -12,7 +12,7 @@
  *   call.c       an operation's way to the brick and back       remote_fd.c  open files
  *   connect.c    getting a connection, and another one          locks.c      locks
  *   judge.c      was it done before the answer was lost?        left_lock.c  waits for locks
- *   names.c      what names meant                               cache*.c     the cache */
+ *   names.c      what names meant                               cache/       the cache */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,12 +23,12 @@
 #include "core/env.h"
 #include "core/uuid.h"
 #include "graph/dump.h"
-#include "xlators/protocol/client/cache.h"
+#include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/epoch.h"
 #include "xlators/protocol/client/idle.h"
+#include "xlators/protocol/client/known_locks.h"
 #include "xlators/protocol/client/leased_io.h"
 #include "xlators/protocol/client/rdma.h"
-#include "xlators/protocol/client/known_locks.h"
 #include "xlators/protocol/client/remote.h"
 
 enum { HOST_NAME_BYTES = 256 };

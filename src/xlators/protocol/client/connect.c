@@ -22,11 +22,11 @@
 
 #include "core/env.h"
 #include "core/version.h"
-#include "fop/caller.h"
 #include "fop/cache_lease.h"
+#include "fop/caller.h"
 #include "fop/standing.h"
 #include "rpc/dict_wire.h"
-#include "xlators/protocol/client/cache.h"
+#include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/epoch.h"
 #include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/rdma.h"

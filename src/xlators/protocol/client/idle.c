@@ -6,7 +6,7 @@
 #include "core/env.h"
 #include "fop/compound.h"
 #include "fop/lock_commands.h"
-#include "xlators/protocol/client/cache.h"
+#include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/known_locks.h"
 
 /* Only clients of several subvolumes gain anything. Rebalance and heal need all bricks. */

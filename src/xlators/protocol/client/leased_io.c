@@ -4,8 +4,8 @@
 #include <errno.h>
 
 #include "core/env_local.h"
-#include "graph/lease_io.h"
-#include "xlators/protocol/client/cache.h"
+#include "graph/leases/lease_io.h"
+#include "xlators/protocol/client/cache/cache.h"
 
 #define RETRY_NS NS_PER_S
 

@@ -6,7 +6,7 @@
  *         return bytes; */
 #pragma once
 
-#include "graph/held_lease.h"
+#include "graph/leases/held_lease.h"
 #include "xlators/protocol/client/remote.h"
 
 extern const struct lease_ops client_lease_ops;

@@ -32,7 +32,7 @@ struct remote_fd {
     struct unsynced *_Atomic written; /* its inode's, once it was written through this one */
     uint32_t losses_before; /* of those, what was lost before that */
     uint32_t losses;        /* what its program has heard of */
-    struct held_lease *lease;       /* a cache pointer of graph/held_lease.h */
+    struct held_lease *lease;       /* a cache pointer of graph/leases/held_lease.h */
     _Atomic unsigned unleased_uses; /* reads and writes that found no lease */
     _Atomic uint64_t lease_due_ns;  /* no lease is requested before then */
     uint32_t uid, gid;      /* who opened it */

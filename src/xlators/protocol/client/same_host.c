@@ -5,7 +5,7 @@
 #include <poll.h>
 
 #include "core/env_local.h"
-#include "graph/held_lease.h"
+#include "graph/leases/held_lease.h"
 
 #define WELCOME_TIMEOUT_NS (3 * NS_PER_S)
 

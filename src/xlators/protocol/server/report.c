@@ -8,7 +8,7 @@
 
 #include "rpc/json_name.h"
 #include "rpc/rdma.h"
-#include "xlators/protocol/server/lease_admin.h"
+#include "xlators/protocol/server/leases/lease_admin.h"
 #include "xlators/protocol/server/session.h"
 
 enum { FDS_MAX = 100000 }; /* that are told one by one */

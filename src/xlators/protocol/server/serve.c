@@ -15,7 +15,7 @@
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/compound.h"
 #include "xlators/protocol/server/internal_work.h"
-#include "xlators/protocol/server/lease_grant.h"
+#include "xlators/protocol/server/leases/lease_grant.h"
 #include "xlators/protocol/server/session.h"
 
 enum { FD_ANONYMOUS = -2, PROC_NULL = 0, PROC_RELEASE = 41, PROC_RELEASEDIR = 42 };

@@ -24,9 +24,9 @@
 #include "rpc/flood.h"
 #include "rpc/rdma.h"
 #include "xlators/protocol/server/auth.h"
-#include "xlators/protocol/server/lease_admin.h"
+#include "xlators/protocol/server/leases/lease_admin.h"
+#include "xlators/protocol/server/leases/same_host.h"
 #include "xlators/protocol/server/rdma.h"
-#include "xlators/protocol/server/same_host.h"
 #include "xlators/protocol/server/session.h"
 
 enum { DEFAULT_PORT = 24007, CALLBACK_CHILD_UP = 6, CALLBACK_CHILD_DOWN = 7, ADDRESSES_MAX = 8 };

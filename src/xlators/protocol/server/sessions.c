@@ -8,7 +8,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "xlators/protocol/server/lease_grant.h"
+#include "xlators/protocol/server/leases/lease_grant.h"
 #include "xlators/protocol/server/session.h"
 
 #define KEEPER_TICK_NS (250 * NS_PER_MS) /* while there is something to look at */

@@ -21,7 +21,7 @@
 #include <sys/file.h>
 
 #include "xlators/storage/posix/handle.h"
-#include "xlators/storage/posix/lease_journal.h"
+#include "xlators/storage/posix/leases/lease_journal.h"
 #include "xlators/storage/posix/unlinked.h"
 
 enum {

@@ -19,13 +19,13 @@
 #include <sys/sysmacros.h>
 
 #include "xlators/storage/posix/claim.h"
+#include "xlators/storage/posix/compat/size_guard.h"
 #include "xlators/storage/posix/entry.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
-#include "xlators/storage/posix/migration.h"
-#include "xlators/storage/posix/seal.h"
-#include "xlators/storage/posix/size_guard.h"
+#include "xlators/storage/posix/migration/migration.h"
+#include "xlators/storage/posix/migration/seal.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
 

@@ -14,9 +14,9 @@
 #include "xlators/storage/posix/evict.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
-#include "xlators/storage/posix/migration.h"
-#include "xlators/storage/posix/quarantine.h"
-#include "xlators/storage/posix/seal.h"
+#include "xlators/storage/posix/migration/migration.h"
+#include "xlators/storage/posix/migration/seal.h"
+#include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
 

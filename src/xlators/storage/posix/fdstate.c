@@ -8,9 +8,9 @@
 #include "fop/cluster_keys.h"
 #include "fop/write_flags.h"
 #include "xlators/storage/posix/appends.h"
+#include "xlators/storage/posix/compat/size_guard.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
-#include "xlators/storage/posix/size_guard.h"
 #include "xlators/storage/posix/unlinked.h"
 
 enum { CLOSING_MAX = 64 }; /* more have to be waited for */

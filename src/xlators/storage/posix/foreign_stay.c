@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "graph/continuity.h"
+#include "brick/continuity.h"
 #include "xlators/storage/posix/appends.h"
 
 static bool has_seal(const struct posix *posix, const char *name)

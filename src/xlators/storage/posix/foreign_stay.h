@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Notices that GlusterFS has served the brick since our last start. It changes files behind the
- * journal and the checksums, which learn of that through graph/continuity.h. */
+ * journal and the checksums, which learn of that through brick/continuity.h. */
 #pragma once
 
 #include "xlators/storage/posix/posix.h"

@@ -3,8 +3,8 @@
 
 #include <errno.h>
 
+#include "brick/contents.h"
 #include "fop/geo_mark.h"
-#include "graph/brick_contents.h"
 #include "xlators/storage/posix/foreign_stay.h"
 
 static bool was_emptied_or_restored(const struct posix *posix)

@@ -10,7 +10,7 @@
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/entry.h"
 #include "xlators/storage/posix/handle.h"
-#include "xlators/storage/posix/quarantine.h"
+#include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/xattr.h"
 
 enum { RESERVE_PERIOD_S = 5, HEALTH_TEXT_SIZE = 64, HEALTH_GRACE_S = 30, PROBES_MAX = 256 };

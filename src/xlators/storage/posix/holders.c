@@ -12,8 +12,8 @@
 #include "fop/older_writers.h"
 #include "fop/sync_all.h"
 #include "graph/ipc.h"
+#include "xlators/storage/posix/migration/seal.h"
 #include "xlators/storage/posix/posix.h"
-#include "xlators/storage/posix/seal.h"
 #include "xlators/storage/posix/standing.h"
 
 enum { DIR_MODE = 0700, FILE_MODE = 0600 };

@@ -13,8 +13,8 @@
 #include "xlators/storage/posix/entry.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
-#include "xlators/storage/posix/migration.h"
-#include "xlators/storage/posix/seal.h"
+#include "xlators/storage/posix/migration/migration.h"
+#include "xlators/storage/posix/migration/seal.h"
 #include "xlators/storage/posix/xattr.h"
 
 /* What is answered from caches on the lane must not wait: -EAGAIN then means "ask a worker".

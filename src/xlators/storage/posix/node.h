@@ -5,8 +5,8 @@
  */
 #pragma once
 
+#include "xlators/storage/posix/compat/size_readers.h"
 #include "xlators/storage/posix/posix.h"
-#include "xlators/storage/posix/size_readers.h"
 
 /* A backend descriptor that several operations use at once; closed with the last of them. */
 struct desc {

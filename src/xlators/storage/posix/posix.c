@@ -27,7 +27,7 @@
  *   fdstate.c  open files               unlinked.c without a name        appends.c  ... done once
  *   health.c   disk, reserve, landfill  holders.c  who may lock again
  *   owner.c    one process a brick      simple.c   the rest
- *   quarantine*.c  what self-heal discards                  capture*.c  snapshots */
+ *   quarantine/    what self-heal discards                  snapshot/   snapshots */
 #include "xlators/storage/posix/posix.h"
 
 #include <errno.h>
@@ -36,13 +36,13 @@
 
 #include "graph/footprint.h"
 #include "xlators/storage/posix/brick.h"
-#include "xlators/storage/posix/capture.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/health.h"
-#include "xlators/storage/posix/lend.h"
+#include "xlators/storage/posix/leases/lend.h"
 #include "xlators/storage/posix/mdata.h"
-#include "xlators/storage/posix/quarantine.h"
+#include "xlators/storage/posix/quarantine/quarantine.h"
+#include "xlators/storage/posix/snapshot/capture.h"
 #include "xlators/storage/posix/unlinked.h"
 
 enum { STOP_WAIT_S = 15 };

@@ -12,7 +12,7 @@
 #include "core/sync.h"
 #include "fop/standing.h"
 #include "graph/xlator.h"
-#include "xlators/storage/posix/older_writers.h"
+#include "xlators/storage/posix/compat/older_writers.h"
 #include "xlators/storage/posix/sync_all.h"
 
 #define HANDLE_DIR ".glusterfs"

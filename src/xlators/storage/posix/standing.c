@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "graph/standing_file.h"
+#include "brick/standing_file.h"
 #include "xlators/storage/posix/geo_void.h"
 
 int brick_standing_load(struct posix *posix)

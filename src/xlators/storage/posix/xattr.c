@@ -15,8 +15,8 @@
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
-#include "xlators/storage/posix/quarantine.h"
-#include "xlators/storage/posix/seal.h"
+#include "xlators/storage/posix/migration/seal.h"
+#include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/xattr_room.h"
 
 static bool begins(const char *text, const char *with)

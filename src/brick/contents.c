@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "brick/contents.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "brick/own_files.h"
+#include "core/env.h"
+#include "core/uuid.h"
+#include "fop/shard_names.h"
+
+#define STORE ".glusterfs"
+#define LANDFILL STORE "/landfill"
+#define ROOT_HANDLE "00000000-0000-0000-0000-000000000001"
+#define NAME_XATTR_PREFIX "trusted.gfid2path."
+
+enum {
+    DENTS_BYTES = 4096,
+    HANDLE_FOLDERS = 256,
+    SAMPLE_FILES = 1024,        /* that each start looks at */
+    SAMPLE_DIRECTORY_COST = 32, /* in files; this also bounds the recursion */
+};
+
+int brick_folder_open(int dir, const char *path)
+{
+    return env_openat(dir, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+}
+
+typedef int name_fn(int dir, const char *name);
+
+/* The first result of fn that is not 0. A directory that does not exist is empty. */
+static int names_search(int parent, const char *path, name_fn *fn)
+{
+    _Alignas(struct dirent64) char dents[DENTS_BYTES];
+    AUTO_FD dir = brick_folder_open(parent, path);
+    ssize_t bytes = 0;
+    int ret = 0;
+
+    if (dir < 0)
+        return dir == -ENOENT || dir == -ENOTDIR ? 0 : dir;
+    while (ret == 0 && (bytes = env_getdents(dir, dents, sizeof(dents))) > 0) {
+        for (ssize_t at = 0; at < bytes && ret == 0;) {
+            const struct dirent64 *entry = (const void *)(dents + at);
+            at += entry->d_reclen;
+            if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+                ret = fn(dir, entry->d_name);
+        }
+    }
+    return ret != 0 ? ret : (int)bytes;
+}
+
+static int is_of_volume(int dir, const char *name)
+{
+    (void)dir;
+    return strcmp(name, STORE) != 0 && strcmp(name, "lost+found") != 0;
+}
+
+static int is_handle(int dir, const char *name)
+{
+    (void)dir;
+    return strcmp(name, ROOT_HANDLE) != 0;
+}
+
+static int has_handles_in(int dir, const char *name)
+{
+    return names_search(dir, name, is_handle);
+}
+
+static int handles_search(int root, name_fn *fn)
+{
+    char path[sizeof(STORE "/00")];
+    int ret = 0;
+
+    for (unsigned i = 0; i < HANDLE_FOLDERS && ret == 0; i++) {
+        snprintf(path, sizeof(path), STORE "/%02x", i);
+        ret = names_search(root, path, fn);
+    }
+    return ret;
+}
+
+int brick_has_names(int root)
+{
+    return names_search(root, ".", is_of_volume);
+}
+
+int brick_has_contents(int root)
+{
+    int ret = brick_has_names(root);
+
+    return ret != 0 ? ret : handles_search(root, has_handles_in);
+}
+
+static int exists(int root, const char *path)
+{
+    struct stat st;
+    int ret = env_fstatat(root, path, &st, AT_SYMLINK_NOFOLLOW);
+
+    return ret == -ENOENT ? 0 : ret < 0 ? ret : 1;
+}
+
+/* A brick makes the handle of its root at its first start. */
+static int has_run(int root)
+{
+    return exists(root, STORE "/00");
+}
+
+int brick_is_unused(int root)
+{
+    int ret = exists(root, STORE);
+
+    if (ret <= 0)
+        return ret;
+    ret = has_run(root);
+    return ret != 0 ? MIN(ret, 0) : env_fgetxattr(root, "trusted.gfid", NULL, 0) == -ENODATA;
+}
+
+int brick_has_only_root(int root)
+{
+    const int ret = brick_has_contents(root);
+
+    return ret != 0 ? MIN(ret, 0) : exists(root, STORE "/00/00/" ROOT_HANDLE);
+}
+
+int brick_has_lost_blocks(int root)
+{
+    int ret = exists(root, SHARD_DIR_NAME);
+
+    if (ret != 0)
+        return MIN(ret, 0);
+    ret = has_run(root);
+    if (ret != 0)
+        return ret < 0 ? ret : exists(root, STORE "/be/31/" SHARD_DIR_GFID);
+    ret = brick_is_unused(root);
+    return ret < 0 ? ret : !ret;
+}
+
+static int is_visible(int dir, const char *name)
+{
+    return name[0] != '.' && is_of_volume(dir, name);
+}
+
+/* A directory's handle is a symlink with one link. Any other shares its inode with a name. */
+static int is_orphan(int dir, const char *name)
+{
+    struct stat st;
+    int ret = env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW);
+
+    if (ret < 0 || st.st_nlink != 1)
+        return ret;
+    return !S_ISLNK(st.st_mode) || env_fstatat(dir, name, &st, 0) == -ENOENT;
+}
+
+static int has_orphans_in(int dir, const char *name)
+{
+    return names_search(dir, name, is_orphan);
+}
+
+/* The shell's wildcard spares names that begin with a dot, such as .shard. */
+int brick_was_emptied(int root)
+{
+    int ret = names_search(root, ".", is_visible);
+
+    if (ret != 0)
+        return MIN(ret, 0);
+    ret = names_search(root, ".", is_of_volume);
+    return ret < 0 ? ret : handles_search(root, ret ? has_orphans_in : has_handles_in);
+}
+
+struct sample {
+    int root;
+    gfid_t gfid;
+};
+
+static int sample_take(const char *name, void *arg)
+{
+    struct sample *sample = arg;
+    struct stat st;
+
+    if (!is_visible(sample->root, name) ||
+        env_fstatat(sample->root, name, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+        !(S_ISREG(st.st_mode) || S_ISDIR(st.st_mode)))
+        return 0;
+    AUTO_FD fd = env_openat(sample->root, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
+    const ssize_t bytes = fd < 0 ? fd
+                                 : env_fgetxattr(fd, "trusted.gfid", &sample->gfid, sizeof(gfid_t));
+    return bytes == sizeof(gfid_t) ? -ECANCELED : 0;
+}
+
+gfid_t brick_sample_gfid(int root)
+{
+    struct sample sample = { .root = root };
+
+    return dir_names_each(root, sample_take, &sample) == -ECANCELED ? sample.gfid : gfid_null;
+}
+
+bool brick_has_orphan(int root, const gfid_t *gfid)
+{
+    char path[sizeof(STORE "/00/00/") + UUID_TEXT_SIZE], text[UUID_TEXT_SIZE];
+
+    gfid_format(gfid, text);
+    snprintf(path, sizeof(path), STORE "/%.2s/%.2s/%s", text, text + 2, text);
+    return is_orphan(root, path) > 0;
+}
+
+/* Whether one of the first few files lacks the link that is its handle. */
+static bool has_unlinked_file(int parent, const char *path, unsigned *budget)
+{
+    _Alignas(struct dirent64) char dents[DENTS_BYTES / 4];
+    AUTO_FD dir = brick_folder_open(parent, path);
+    ssize_t bytes;
+    struct stat st;
+
+    while (dir >= 0 && *budget > 0 && (bytes = env_getdents(dir, dents, sizeof(dents))) > 0) {
+        for (ssize_t at = 0; at<bytes && * budget> 0;) {
+            const struct dirent64 *entry = (const void *)(dents + at);
+            at += entry->d_reclen;
+            if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
+                !is_of_volume(dir, entry->d_name) ||
+                env_fstatat(dir, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+                continue;
+            *budget -= MIN(*budget, S_ISDIR(st.st_mode) ? SAMPLE_DIRECTORY_COST : 1u);
+            if (S_ISDIR(st.st_mode) ? has_unlinked_file(dir, entry->d_name, budget)
+                                    : S_ISREG(st.st_mode) && st.st_nlink == 1)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the name that a handle has recorded, as "PARENT/NAME", is a file that claims to be it. */
+static bool is_impostor(int dir, const char *handle, const char *record)
+{
+    char path[sizeof("../../00/00/") + UUID_TEXT_SIZE + NAME_MAX];
+    gfid_t gfid, carried;
+    struct stat st;
+
+    snprintf(path, sizeof(path), "../../%.2s/%.2s/%s", record, record + 2, record);
+    if (gfid_parse(handle, &gfid) < 0 || env_fstatat(dir, path, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+        !S_ISREG(st.st_mode))
+        return false;
+    AUTO_FD fd = env_openat(dir, path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+    ssize_t bytes = fd < 0 ? fd : env_fgetxattr(fd, "trusted.gfid", &carried, sizeof(carried));
+    return bytes == -ENODATA || (bytes == sizeof(carried) && gfid_equal(&carried, &gfid));
+}
+
+static int is_replaced(int dir, const char *name)
+{
+    char keys[DENTS_BYTES], record[UUID_TEXT_SIZE + NAME_MAX + 1];
+    struct stat st;
+
+    if (env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISREG(st.st_mode) ||
+        st.st_nlink != 1)
+        return 0;
+    AUTO_FD fd = env_openat(dir, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+    const ssize_t bytes = fd < 0 ? fd : env_flistxattr(fd, keys, sizeof(keys));
+    for (ssize_t at = 0; at < bytes; at += (ssize_t)strlen(keys + at) + 1) {
+        memset(record, 0, sizeof(record));
+        if (strncmp(keys + at, NAME_XATTR_PREFIX, strlen(NAME_XATTR_PREFIX)) == 0 &&
+            env_fgetxattr(fd, keys + at, record, sizeof(record) - 1) > UUID_TEXT_SIZE &&
+            is_impostor(dir, name, record))
+            return 1;
+    }
+    return 0;
+}
+
+static int has_replaced_in(int dir, const char *name)
+{
+    return names_search(dir, name, is_replaced);
+}
+
+/* A backup without .glusterfs leaves the standing alone, but puts new inodes under the names. */
+int brick_was_unpacked_over(int root)
+{
+    unsigned budget = SAMPLE_FILES;
+
+    return has_unlinked_file(root, ".", &budget) ? handles_search(root, has_replaced_in) : 0;
+}
+
+bool brick_file_was_restored(const struct stat *st)
+{
+    return st->st_mtim.tv_sec != st->st_ctim.tv_sec || st->st_mtim.tv_nsec != st->st_ctim.tv_nsec;
+}
+
+enum {
+    HANDLE_LABELLED = 1,
+    HANDLE_UNLABELLED
+};
+
+/* Only the handle of a regular file is the file itself. */
+static int handle_classify(int dir, const char *name)
+{
+    struct stat st;
+    int ret = env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW);
+
+    if (ret < 0 || !S_ISREG(st.st_mode))
+        return ret;
+    AUTO_FD fd = env_openat(dir, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+    ssize_t bytes = fd < 0 ? fd : env_fgetxattr(fd, "trusted.gfid", NULL, 0);
+    if (bytes == -ENODATA)
+        return HANDLE_UNLABELLED;
+    return bytes < 0 ? (int)bytes : HANDLE_LABELLED;
+}
+
+static int handles_classify_in(int dir, const char *name)
+{
+    return names_search(dir, name, handle_classify);
+}
+
+/* In a backup without xattrs the files get new gfids, and their old handles would lead to them
+ * still. The brick empties its landfill, and makes a new handle for each name that is looked up. */
+int brick_discard_unlabelled_handles(int root)
+{
+    char path[sizeof(STORE "/00")], target[sizeof(LANDFILL "/") + UUID_TEXT_SIZE];
+    char text[UUID_TEXT_SIZE];
+    int ret = handles_search(root, handles_classify_in);
+
+    if (ret != HANDLE_UNLABELLED)
+        return MIN(ret, 0);
+    ret = env_mkdirat(root, LANDFILL, 0755);
+    for (unsigned i = HANDLE_FOLDERS; i-- > 0 && (ret == 0 || ret == -EEXIST || ret == -ENOENT);) {
+        gfid_t unique;
+        gfid_generate(&unique);
+        snprintf(path, sizeof(path), STORE "/%02x", (uint8_t)i);
+        snprintf(target, sizeof(target), LANDFILL "/%s", gfid_format(&unique, text));
+        ret = env_renameat2(root, path, root, target, 0);
+    }
+    return ret == -ENOENT ? 0 : ret;
+}

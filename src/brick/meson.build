@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+brick_lib = static_library('brick',
+    'contents.c',
+    'continuity.c',
+    'lease_record.c',
+    'own_files.c',
+    'standing_file.c',
+    'sums_format.c',
+    'undo_dir.c',
+    include_directories: src,
+    dependencies: fop)
+brick = declare_dependency(link_with: brick_lib, dependencies: fop)

@@ -1,0 +1,392 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "brick/standing_file.h"
+
+#include <dirent.h>
+#include <endian.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "brick/contents.h"
+#include "core/env.h"
+#include "fop/cluster_keys.h"
+
+#define STORE ".glusterfs"
+#define FOLDER STORE "/mortar"
+#define FILE_PATH FOLDER "/standing"
+#define DRAFT_PATH FOLDER "/standing.new"
+#define PLACE_PATH FOLDER "/place"
+#define HISTORY_PATH FOLDER "/history"
+
+enum {
+    FILE_BYTES = 256, /* fixed, so that it can be overwritten on a full disk */
+    DENTS_BYTES = 4096,
+};
+
+struct identity {
+    uint64_t inode, birth_ns; /* birth_ns is 0 where the file system does not record it */
+};
+
+static_assert(STANDING_BYTES_MAX + sizeof(struct identity) <= FILE_BYTES, "the file's size");
+
+static int identity_of(int fd, struct identity *ret_identity)
+{
+    struct statx statx;
+    int ret = env_statx(fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &statx);
+
+    if (ret < 0)
+        return ret;
+    *ret_identity = (struct identity){ .inode = statx.stx_ino };
+    if (statx.stx_mask & STATX_BTIME)
+        ret_identity->birth_ns = (uint64_t)statx.stx_btime.tv_sec * NS_PER_S +
+                                 statx.stx_btime.tv_nsec;
+    return 0;
+}
+
+uint64_t standing_mount_id(int fd)
+{
+    const unsigned unique_mount = 0x4000; /* Linux 6.8; earlier ones may reuse the ID */
+    struct statx statx;
+
+    return env_statx(fd, "", AT_EMPTY_PATH, unique_mount, &statx) < 0 ? 0 : statx.stx_mnt_id;
+}
+
+/* --- reading and writing ---------------------------------------------------------------------- */
+
+/* -ENOENT: there is no file. -EBADMSG: it is damaged. */
+static int file_read(int root, struct standing *ret_standing, bool *ret_is_copy)
+{
+    uint8_t bytes[FILE_BYTES];
+    struct identity stored, actual;
+    AUTO_FD fd = env_openat(root, FILE_PATH, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+    int ret = fd < 0 ? fd : identity_of(fd, &actual);
+
+    if (ret < 0)
+        return ret;
+    ssize_t count = env_preadv(fd, &(struct iovec){ bytes, sizeof(bytes) }, 1, 0);
+    if (count < 0)
+        return (int)count;
+    struct reader r = reader_of(bytes, (size_t)count);
+    if (reader_u64(&r, &stored.inode) < 0 || reader_u64(&r, &stored.birth_ns) < 0)
+        return -EBADMSG;
+    *ret_is_copy = stored.inode != actual.inode ||
+                   (stored.birth_ns && actual.birth_ns && stored.birth_ns != actual.birth_ns);
+    return standing_read(&r, ret_standing);
+}
+
+int standing_load(int root, struct standing *ret_standing)
+{
+    bool is_copy;
+    int ret = file_read(root, ret_standing, &is_copy);
+
+    if (ret == -ENOENT)
+        *ret_standing = (struct standing){ 0 };
+    else if (ret == -EBADMSG)
+        *ret_standing = (struct standing){ .state = STANDING_SUSPECT, .stamp = 1 };
+    else
+        return ret;
+    return 0;
+}
+
+static int file_write(int root, const char *path, int flags, const struct standing *standing)
+{
+    uint8_t bytes[FILE_BYTES] = { 0 };
+    struct writer w = writer_into(bytes, sizeof(bytes));
+    struct identity identity;
+    AUTO_FD fd = env_openat(root, path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
+    int ret = fd < 0 ? fd : identity_of(fd, &identity);
+
+    if (ret < 0)
+        return ret;
+    writer_u64(&w, identity.inode);
+    writer_u64(&w, identity.birth_ns);
+    standing_write(&w, standing);
+    assert(!w.on_heap);
+    ssize_t count = env_pwritev(fd, &(struct iovec){ bytes, sizeof(bytes) }, 1, 0, 0);
+    if (count != sizeof(bytes))
+        return count < 0 ? (int)count : -ENOSPC;
+    return env_fsync(fd, false);
+}
+
+static int folder_sync(int root, const char *path)
+{
+    AUTO_FD fd = brick_folder_open(root, path);
+
+    return fd < 0 ? fd : env_fsync(fd, false);
+}
+
+/* Each version is a new inode, so a backup that is restored over the brick shows as a copy too. */
+int standing_store(int root, const struct standing *standing)
+{
+    int ret = env_unlinkat(root, DRAFT_PATH, 0);
+
+    if (ret == 0 || ret == -ENOENT)
+        ret = file_write(root, DRAFT_PATH, O_CREAT | O_EXCL, standing);
+    if (ret == -ENOSPC || ret == -EDQUOT)
+        return file_write(root, FILE_PATH, 0, standing) < 0 ? ret : 0;
+    if (ret == 0)
+        ret = env_renameat2(root, DRAFT_PATH, root, FILE_PATH, 0);
+    return ret < 0 ? ret : folder_sync(root, FOLDER);
+}
+
+/* --- what glusterd does ----------------------------------------------------------------------- */
+
+static int folders_make(int root)
+{
+    int ret = env_mkdirat(root, STORE, 0600);
+
+    if (ret == 0 || ret == -EEXIST)
+        ret = env_mkdirat(root, FOLDER, 0700);
+    return ret == -EEXIST ? 0 : ret;
+}
+
+/* The next start records the brick's place anew. */
+static int place_forget(int root)
+{
+    int ret = env_unlinkat(root, PLACE_PATH, 0);
+
+    return ret == -ENOENT || ret == -ENOTDIR ? 0 : ret;
+}
+
+int standing_check_place(int root, const char *brick_id)
+{
+    char found[NAME_MAX + 1] = "";
+    ssize_t bytes = env_readlinkat(root, PLACE_PATH, found, sizeof(found) - 1);
+
+    if (bytes >= 0)
+        return strncmp(found, brick_id, sizeof(found) - 1) == 0 ? 0 : -EXDEV;
+    /* A full or read-only disk must still start. */
+    if (bytes == -ENOENT && folders_make(root) == 0 &&
+        env_symlinkat(brick_id, root, PLACE_PATH) == 0)
+        (void)!folder_sync(root, FOLDER);
+    return 0;
+}
+
+int standing_found(int root)
+{
+    int ret = folders_make(root);
+
+    if (ret == 0)
+        ret = place_forget(root);
+    if (ret < 0)
+        return ret;
+    ret = file_write(root, FILE_PATH, O_CREAT, &(struct standing){ .stamp = 1 });
+    if (ret == 0)
+        ret = folder_sync(root, FOLDER);
+    return ret < 0 ? ret : brick_has_names(root);
+}
+
+static int has_foreign_blame(int fd, const char *prefix)
+{
+    static const uint8_t zeros[3 * sizeof(uint32_t)];
+    char names[DENTS_BYTES];
+    const ssize_t bytes = env_flistxattr(fd, names, sizeof(names));
+    uint8_t value[sizeof(zeros)];
+
+    for (ssize_t at = 0; at < bytes; at += (ssize_t)strlen(names + at) + 1)
+        if (strncmp(names + at, MARKS_PREFIX, strlen(MARKS_PREFIX)) == 0 &&
+            strstr(names + at, "-client-") && strncmp(names + at, prefix, strlen(prefix)) != 0 &&
+            env_fgetxattr(fd, names + at, value, sizeof(value)) == sizeof(value) &&
+            memcmp(value, zeros, sizeof(value)) != 0)
+            return 1;
+    return 0;
+}
+
+/* A user's symlink or device is not opened: its directory is in the index too. */
+static int entry_has_foreign_blame(int root, const char *name, const char *prefix)
+{
+    char path[sizeof(STORE "/00/00/") + UUID_TEXT_SIZE];
+    struct stat st;
+    gfid_t gfid;
+
+    if (gfid_parse(name, &gfid) < 0)
+        return 0;
+    snprintf(path, sizeof(path), STORE "/%02x/%02x/%.36s", gfid.bytes[0], gfid.bytes[1], name);
+    if (env_fstatat(root, path, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+        !(S_ISREG(st.st_mode) || (S_ISLNK(st.st_mode) && st.st_nlink == 1)))
+        return 0;
+    AUTO_FD fd = env_openat(root, path,
+                            O_RDONLY | O_CLOEXEC | (S_ISLNK(st.st_mode) ? O_DIRECTORY : 0), 0);
+    return fd < 0 ? 0 : has_foreign_blame(fd, prefix);
+}
+
+int standing_check_blame(int root, const char *volume_name)
+{
+    _Alignas(struct dirent64) char dents[DENTS_BYTES];
+    char prefix[XATTR_NAME_MAX + 1];
+    AUTO_FD index = brick_folder_open(root, STORE "/indices/xattrop");
+    ssize_t bytes = 0;
+
+    snprintf(prefix, sizeof(prefix), "trusted.afr.%s-client-", volume_name);
+    while (index >= 0 && (bytes = env_getdents(index, dents, sizeof(dents))) > 0) {
+        for (ssize_t at = 0; at < bytes;) {
+            const struct dirent64 *entry = (const void *)(dents + at);
+            at += entry->d_reclen;
+            if (entry_has_foreign_blame(root, entry->d_name, prefix))
+                return -EUCLEAN;
+        }
+    }
+    return (int)bytes;
+}
+
+static int root_demote(int root)
+{
+    const uint32_t counters[] = { 0, htobe32(DIRTY_DEMOTED), htobe32(DIRTY_DEMOTED) };
+    int ret = env_fsetxattr(root, MARKS_DIRTY_XATTR, counters, sizeof(counters), 0);
+
+    return ret < 0 ? ret : env_fsync(root, false);
+}
+
+static int is_changelog_set(int root)
+{
+    char names[DENTS_BYTES];
+    ssize_t bytes = env_flistxattr(root, names, sizeof(names));
+
+    if (bytes < 0)
+        return bytes == -ERANGE ? 1 : (int)bytes;
+    for (ssize_t at = 0; at < bytes; at += (ssize_t)strlen(names + at) + 1)
+        if (strncmp(names + at, MARKS_PREFIX, strlen(MARKS_PREFIX)) == 0 &&
+            strcmp(names + at, MARKS_DIRTY_XATTR) != 0)
+            return 1;
+    return 0;
+}
+
+/* Its standing as a brick with contents. Stamp 0 says that it is certainly incomplete. */
+static int suspect_of(int root, struct standing *ret_standing)
+{
+    struct standing standing = { 0 };
+    bool is_copy = false;
+    int has_names = brick_has_names(root);
+    int ret = has_names < 0 ? has_names : file_read(root, &standing, &is_copy);
+
+    if (ret < 0 && ret != -ENOENT && ret != -EBADMSG)
+        return ret;
+    if (standing.state == STANDING_FILLED) {
+        /* Clients may have removed every name. Only an administrator can tell. */
+        const bool may_be_complete = has_names ||
+                                     (ret == 0 && !is_copy && brick_has_only_root(root) > 0);
+        standing.stamp = may_be_complete ? MAX(standing.stamp, 1) : 0;
+        standing.is_intact = has_names && ret == 0 && brick_was_emptied(root) == 0 &&
+                             brick_was_unpacked_over(root) == 0;
+    } else if (standing.state == STANDING_FILLING) {
+        standing.stamp = 0;
+    }
+    standing.is_intact &= !is_copy;
+    standing.state = STANDING_SUSPECT;
+    *ret_standing = standing;
+    return 0;
+}
+
+/* A brick that is blank starts to fill at once. The heal daemon prepares any other. */
+static int enlist(int root, bool is_unused)
+{
+    struct standing standing = { .state = STANDING_FILLING, .is_intact = is_unused };
+    int ret = brick_has_contents(root);
+
+    if (ret == 0)
+        ret = is_changelog_set(root);
+    if (ret >= 0)
+        ret = ret ? suspect_of(root, &standing) : root_demote(root);
+    if (ret == 0)
+        ret = folders_make(root);
+    if (ret == 0)
+        ret = standing_store(root, &standing);
+    if (ret == 0)
+        ret = place_forget(root);
+    if (ret == 0 && !standing.is_intact)
+        ret = brick_discard_unlabelled_handles(root);
+    return ret < 0 ? ret : folder_sync(root, STORE);
+}
+
+int standing_enlist(int root)
+{
+    return enlist(root, false);
+}
+
+static int has_lost_contents(int root, bool has_file)
+{
+    struct stat st;
+
+    /* Without a file, only a brick of an earlier release or of GlusterFS has been in service. */
+    int ret = has_file ? 0 : env_fstatat(root, STORE "/00", &st, AT_SYMLINK_NOFOLLOW);
+    if (ret < 0)
+        return ret == -ENOENT ? 1 : ret;
+    ret = brick_was_emptied(root);
+    return ret != 0 ? ret : brick_was_unpacked_over(root);
+}
+
+int standing_check(int root)
+{
+    struct standing standing = { 0 };
+    bool is_copy = false;
+    int ret = file_read(root, &standing, &is_copy);
+
+    if (ret == -EBADMSG ||
+        (ret == 0 && standing.state == STANDING_SUSPECT && !(standing.is_intact && is_copy)))
+        return 0;
+    if (ret < 0 && ret != -ENOENT)
+        return ret;
+    const bool is_unused = ret == -ENOENT && brick_is_unused(root) > 0;
+    ret = is_copy ? 1 : has_lost_contents(root, ret == 0);
+    if (ret <= 0)
+        return ret;
+    ret = enlist(root, is_unused);
+    return ret < 0 ? ret : 1;
+}
+
+int standing_note_loss(int root)
+{
+    struct standing standing;
+    int ret = standing_load(root, &standing);
+
+    if (ret < 0 || standing.state == STANDING_FILLING)
+        return ret;
+    standing.state = STANDING_SUSPECT;
+    standing.stamp = 0;
+    standing.is_intact = false;
+    standing.is_needed = true;
+    ret = folders_make(root);
+    return ret < 0 ? ret : standing_store(root, &standing);
+}
+
+int standing_keep_stamps(int root)
+{
+    struct standing standing;
+    int ret = standing_load(root, &standing);
+
+    if (ret == 0 && standing.state != STANDING_FILLED)
+        ret = standing_discard(root);
+    if (ret == 0)
+        ret = folders_make(root);
+    return ret == -ENOSPC || ret == -EDQUOT ? 0 : ret; /* a full disk must still start */
+}
+
+int standing_check_history(int root, const char *volume_id, int64_t restored_epoch)
+{
+    char found[NAME_MAX + 1] = "", wanted[NAME_MAX + 1];
+    const ssize_t bytes = env_readlinkat(root, HISTORY_PATH, found, sizeof(found) - 1);
+
+    snprintf(wanted, sizeof(wanted), "%s.%lld", volume_id, (long long)restored_epoch);
+    if (bytes >= 0 && strcmp(found, wanted) == 0)
+        return 0;
+    if (bytes >= 0 && strncmp(found, volume_id, strlen(volume_id)) == 0 &&
+        brick_has_contents(root) != 0)
+        return -ESTALE;
+    (void)!env_unlinkat(root, HISTORY_PATH, 0); /* a full or read-only disk must still start */
+    if (env_symlinkat(wanted, root, HISTORY_PATH) == 0)
+        (void)!folder_sync(root, FOLDER);
+    return 0;
+}
+
+int standing_discard(int root)
+{
+    (void)!place_forget(root); /* joining a set again does it too */
+    int ret = env_unlinkat(root, FILE_PATH, 0);
+
+    if (ret < 0)
+        return ret == -ENOENT || ret == -ENOTDIR ? 0 : ret;
+    if (env_unlinkat(root, FOLDER, AT_REMOVEDIR) == 0) /* the brick has never run */
+        (void)!env_fremovexattr(root, MARKS_DIRTY_XATTR);
+    return 0;
+}

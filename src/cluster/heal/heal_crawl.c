@@ -1,0 +1,314 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Finds what needs healing: in a brick's indexes, or by walking its whole tree. A crawl is inside
+ * the graph's gate only for one listing or one inode at a time, so graph edits can proceed. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "cluster/heal/heal_daemon.h"
+#include "core/env.h"
+#include "fop/cluster_keys.h"
+#include "graph/gate.h"
+
+enum {
+    PARALLEL_INODES = 32,
+    PARALLEL_DIRECTORIES = 4,
+    LOCK_LOOKS = 4,
+    LOCK_LOOK_PAUSE_MS = 30,
+};
+
+struct directory {
+    SLIST_ENTRY(directory) link;
+    gfid_t gfid;
+};
+
+/* The fibers of one walk all run on one lane. */
+struct walk {
+    struct crawl *crawl;
+    const char *index; /* the key of the index that is listed; NULL: a directory of the volume */
+    gfid_t listed;
+    struct fgroup group;
+    struct fmutex directory_turns[PARALLEL_DIRECTORIES]; /* a directory's heal takes many fibers */
+    SLIST_HEAD(, directory) unvisited;
+    int error;
+};
+
+struct item {
+    struct walk *walk;
+    char name[];
+};
+
+static int job_new(const struct crawl *crawl, const gfid_t *gfid, struct heal **ret_heal)
+{
+    if (crawl->only)
+        return heal_new_in_view(crawl->only, gfid, ret_heal);
+    return heal_new(crawl->healer, gfid, ret_heal);
+}
+
+static int directory_push(struct walk *walk, const gfid_t *gfid)
+{
+    struct directory *directory = malloc(sizeof(*directory));
+    if (!directory)
+        return -ENOMEM;
+
+    directory->gfid = *gfid;
+    SLIST_INSERT_HEAD(&walk->unvisited, directory, link);
+    return 0;
+}
+
+static bool is_directory(const struct heal *heal)
+{
+    return heal->present && S_ISDIR(heal_stat(heal, bricks_first(heal->present))->mode);
+}
+
+static void inode_visit(struct walk *walk, struct heal *heal, int inspected)
+{
+    struct fmutex *turn = &walk->directory_turns[heal->inode->gfid.bytes[0] % PARALLEL_DIRECTORIES];
+    bool takes_turn = is_directory(heal);
+
+    heal->origin = walk->crawl->brick;
+    if (takes_turn)
+        fmutex_lock(turn);
+    walk->crawl->visit(walk->crawl, heal, inspected);
+    if (takes_turn)
+        fmutex_unlock(turn);
+}
+
+/* Whether its marks are only those of a transaction that is still running. */
+static bool is_left_alone(const struct crawl *crawl, const struct heal *heal)
+{
+    return crawl->healer->ops->may_be_running(heal) && !crawl->visits_busy &&
+           heal_locked_bricks(heal);
+}
+
+/* A server that reboots loses a burst's lock and its unsynced changes, and no mark shows that until
+ * the client notices. An inspection is not atomic, so one missing lock proves nothing. */
+static bool has_lost_lock(const struct crawl *crawl, struct heal *heal)
+{
+    brick_set unlocked = heal->present & ~heal_locked_bricks(heal);
+
+    if (!crawl->is_listing || !crawl->healer->ops->lists_lost_locks)
+        return false;
+    for (unsigned look = 1; unlocked && look < LOCK_LOOKS; look++) {
+        env_sleep(LOCK_LOOK_PAUSE_MS * NS_PER_MS);
+        if (heal_inspect(heal, NULL) < 0)
+            return true;
+        unlocked &= crawl->healer->ops->is_needed(heal) ? ~heal_locked_bricks(heal) : 0;
+    }
+    return unlocked;
+}
+
+/* Asks only the crawled brick. Whatever else the others know is in their own indexes. */
+static bool is_busy_here(const struct crawl *crawl, struct heal *heal)
+{
+    const brick_set up = heal->up;
+
+    heal->up = BRICK_BIT(crawl->brick);
+    const bool is_busy = heal_inspect(heal, NULL) == 0 && is_left_alone(crawl, heal);
+    heal->up = up;
+    return is_busy;
+}
+
+static int index_entry_prune(const struct walk *walk, struct heal *heal, const char *name)
+{
+    brick_set brick = BRICK_BIT(walk->crawl->brick);
+
+    if (heal->present & brick)
+        return heal->healer->ops->refresh_index(heal, brick);
+    AUTO(inode) index = inode_get(heal->xl->graph->inodes, &walk->listed);
+    return index ? heal_send(heal, brick, FOP_UNLINK, unlink, .parent = index, .name = name)
+                 : -ENOMEM;
+}
+
+static bool has_nameless_copy(struct heal *heal, unsigned brick)
+{
+    AUTO(dict) xdata = dict_new();
+
+    return (heal->mortar & BRICK_BIT(brick)) && xdata &&
+           dict_set_int(xdata, UNLINKED_KEY, 1) == 0 &&
+           heal_send(heal, BRICK_BIT(brick), FOP_LOOKUP, lookup, .inode = heal->inode, .name = "",
+                     .xdata = xdata) == 0;
+}
+
+static int index_entry_visit(struct walk *walk, const char *name)
+{
+    const struct crawl *crawl = walk->crawl;
+    AUTO(heal) heal = NULL;
+    gfid_t gfid;
+
+    if (gfid_parse(name, &gfid) < 0)
+        return 0;
+    int ret = job_new(crawl, &gfid, &heal);
+    if (ret < 0 || !(heal->up & BRICK_BIT(crawl->brick)))
+        return ret < 0 ? ret : -ENOTCONN;
+    if (crawl->expects_busy && is_busy_here(crawl, heal))
+        return 0;
+    ret = heal_inspect(heal, NULL);
+    if (ret == 0 && !(heal->present & BRICK_BIT(crawl->brick)) && !crawl->only &&
+        heal->healer->ops->abandon_nameless) {
+        if (!heal->present)
+            ret = heal_inspect_nameless(heal);
+        else if (has_nameless_copy(heal, crawl->brick))
+            return 0; /* it stays in the index until the other bricks have lost the name too */
+    }
+    if (ret == 0 &&
+        (!(heal->present & BRICK_BIT(crawl->brick)) || !heal->healer->ops->is_needed(heal))) {
+        if (crawl->prunes)
+            (void)index_entry_prune(walk, heal, name); /* otherwise the next crawl does */
+        return 0;
+    }
+    bool was_visited = gfid_is_root(&gfid) || (strcmp(walk->index, INDEX_DIRTY) == 0 &&
+                                               heal->healer->ops->accuses(heal, crawl->brick));
+    if (!was_visited && (!is_left_alone(crawl, heal) || has_lost_lock(crawl, heal)))
+        inode_visit(walk, heal, ret);
+    return 0;
+}
+
+/* The root is looked at whether or not it is in an index: glusterd marks it directly. */
+static int unindexed_visit(struct walk *walk, const gfid_t *gfid, bool is_full, bool descends)
+{
+    AUTO(heal) heal = NULL;
+    int ret = job_new(walk->crawl, gfid, &heal);
+    if (ret < 0)
+        return ret;
+
+    ret = heal_inspect(heal, NULL);
+    bool has_children = is_directory(heal);
+    bool is_marked = heal->healer->ops->accuses(heal, walk->crawl->brick);
+    is_marked |= heal->healer->ops->is_dirty(heal, walk->crawl->brick) &&
+                 (!is_left_alone(walk->crawl, heal) || has_lost_lock(walk->crawl, heal));
+    heal->is_full = is_full && heal->up == heal->settings.all;
+    heal->is_sample = !descends;
+    if (is_marked || heal->is_full || ret < 0 || (descends && walk->crawl->only))
+        inode_visit(walk, heal, ret);
+    return descends && has_children ? directory_push(walk, gfid) : 0;
+}
+
+static int tree_entry_visit(struct walk *walk, const char *name)
+{
+    AUTO(heal) dir = NULL;
+    gfid_t gfid;
+    int ret = job_new(walk->crawl, &walk->listed, &dir);
+
+    if (ret == 0 && dir->up != dir->settings.all && !walk->crawl->only)
+        ret = -ENOTCONN;
+    if (ret < 0)
+        return ret;
+    ret = heal_find(dir, walk->crawl->brick, &walk->listed, name, &gfid);
+    /* Otherwise it could later take the gfid of the other copies, and pass for one of them. */
+    if (ret == -ENODATA && walk->crawl->only) {
+        ret = heal_inspect(dir, name);
+        if (ret == 0)
+            ret = heal_find(dir, walk->crawl->brick, &walk->listed, name, &gfid);
+    }
+    if (ret < 0) /* the heal of the directory deals with it */
+        return walk->crawl->only && !error_is_absent(ret) ? ret : 0;
+    return unindexed_visit(walk, &gfid, true, true);
+}
+
+static void item_run(void *arg)
+{
+    AUTO_FREE struct item *item = arg;
+    struct walk *walk = item->walk;
+    struct healer *healer = walk->crawl->healer;
+
+    graph_enter(healer->xl->graph);
+    int ret = healer->is_stopping  ? -ECANCELED
+              : walk->crawl->error ? walk->crawl->error
+              : walk->index        ? index_entry_visit(walk, item->name)
+                                   : tree_entry_visit(walk, item->name);
+    graph_leave(healer->xl->graph);
+    if (ret < 0)
+        walk->error = ret;
+}
+
+static void item_start(struct walk *walk, const char *name)
+{
+    struct item *item = malloc(sizeof(*item) + strlen(name) + 1);
+
+    if (!item) {
+        walk->error = -ENOMEM;
+        return;
+    }
+    item->walk = walk;
+    memcpy(item->name, name, strlen(name) + 1);
+    if (fgroup_start(&walk->group, "heal", item_run, item) < 0)
+        item_run(item);
+}
+
+static int page_read(struct walk *walk, uint64_t *offset, struct dirents *page)
+{
+    AUTO(heal) heal = NULL;
+    AUTO(heal) index = NULL;
+    int ret = job_new(walk->crawl, &walk->listed, &heal);
+
+    if (ret == 0 && walk->index && *offset == 0)
+        ret = heal_open_index(heal, walk->crawl->brick, walk->index, &index);
+    if (index)
+        walk->listed = index->inode->gfid;
+    return ret < 0 ? ret : heal_list(index ? index : heal, walk->crawl->brick, offset, page);
+}
+
+static void listing_visit(struct walk *walk)
+{
+    struct graph *graph = walk->crawl->healer->xl->graph;
+    DIRENTS page = { 0 };
+    uint64_t offset = 0;
+    int ret = 1;
+
+    while (ret > 0 && walk->error == 0 && walk->crawl->error == 0) {
+        graph_enter(graph);
+        ret = page_read(walk, &offset, &page);
+        graph_leave(graph);
+        for (const struct dirent_entry *entry = page.first; ret > 0 && entry; entry = entry->next)
+            item_start(walk, entry->name);
+    }
+    fgroup_wait(&walk->group, NULL, NULL);
+    if (ret < 0 && (walk->index || !error_is_absent(ret)))
+        walk->error = ret;
+}
+
+static void walk_begin(struct walk *walk, struct crawl *crawl, bool is_tree)
+{
+    *walk = (struct walk){ .crawl = crawl, .listed = gfid_root };
+    fgroup_init(&walk->group, PARALLEL_INODES);
+    for (unsigned i = 0; i < PARALLEL_DIRECTORIES; i++)
+        fmutex_init(&walk->directory_turns[i]);
+    graph_enter(crawl->healer->xl->graph);
+    walk->error = unindexed_visit(walk, &gfid_root, is_tree || crawl->compares_root, is_tree);
+    graph_leave(crawl->healer->xl->graph);
+}
+
+static int walk_end(struct walk *walk)
+{
+    for (unsigned i = 0; i < PARALLEL_DIRECTORIES; i++)
+        fmutex_fini(&walk->directory_turns[i]);
+    fgroup_fini(&walk->group);
+    return walk->crawl->error ? walk->crawl->error : walk->error;
+}
+
+int crawl_index(struct crawl *crawl)
+{
+    struct walk walk;
+
+    walk_begin(&walk, crawl, false);
+    walk.index = INDEX_PENDING;
+    listing_visit(&walk);
+    walk.index = INDEX_DIRTY;
+    listing_visit(&walk);
+    return walk_end(&walk);
+}
+
+int crawl_tree(struct crawl *crawl)
+{
+    struct walk walk;
+
+    walk_begin(&walk, crawl, true);
+    while (!SLIST_EMPTY(&walk.unvisited)) {
+        struct directory *directory = SLIST_FIRST(&walk.unvisited);
+        SLIST_REMOVE_HEAD(&walk.unvisited, link);
+        walk.listed = directory->gfid;
+        free(directory);
+        listing_visit(&walk);
+    }
+    return walk_end(&walk);
+}

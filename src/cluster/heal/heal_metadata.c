@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Copies owner, mode, times and extended attributes from one replica to others. */
+#include <errno.h>
+#include <fnmatch.h>
+
+#include "cluster/heal/heal_daemon.h"
+
+static bool is_replicated(const struct heal *heal, const char *key)
+{
+    static const char *const namespaces[] = { "user.", "trusted.", "security.",
+                                              "system.posix_acl" };
+    static const char *const per_brick[] = {
+        "trusted.afr.*",
+        "trusted.glusterfs.mdata",
+        "trusted.gfid",
+        "trusted.gfid2path.*",
+        "trusted.pgfid.*",
+        "trusted.glusterfs.volume-id",
+        "trusted.glusterfs.quota*",
+        "trusted.glusterfs.*time",
+        "trusted.bit-rot.*",
+        "trusted.SGI_ACL_*",
+        "security.selinux",
+    };
+    bool is_xattr = false;
+
+    for (unsigned i = 0; i < ARRAY_SIZE(namespaces); i++)
+        is_xattr |= strncmp(key, namespaces[i], strlen(namespaces[i])) == 0;
+    for (unsigned i = 0; i < ARRAY_SIZE(per_brick) && is_xattr; i++)
+        if (fnmatch(per_brick[i], key, 0) == 0)
+            return false;
+    return is_xattr && !heal->healer->ops->is_mark(heal, key);
+}
+
+static bool has_xattrs_of(const struct heal *heal, unsigned brick, unsigned other)
+{
+    const struct dict_value *wanted;
+    const char *key;
+
+    for (uint32_t i = 0; (key = dict_at(heal_xattrs(heal, other), i, &wanted)); i++) {
+        if (!wanted->data || !is_replicated(heal, key))
+            continue;
+        const struct dict_value *found = dict_get(heal_xattrs(heal, brick), key);
+        if (!found || !found->data || found->bytes != wanted->bytes ||
+            memcmp(found->data, wanted->data, found->bytes) != 0)
+            return false;
+    }
+    return true;
+}
+
+bool heal_metadata_matches(const struct heal *heal, unsigned a, unsigned b)
+{
+    const struct iatt *of_a = heal_stat(heal, a), *of_b = heal_stat(heal, b);
+
+    return a == b ||
+           (of_a->mode == of_b->mode && of_a->uid == of_b->uid && of_a->gid == of_b->gid &&
+            has_xattrs_of(heal, a, b) && has_xattrs_of(heal, b, a));
+}
+
+int heal_times(struct heal *heal, unsigned source, brick_set sinks)
+{
+    const struct iatt *stat = heal_stat(heal, source);
+
+    if (S_ISREG(stat->mode) && !(heal->cluster->data_bricks & BRICK_BIT(source)))
+        return 0; /* writes do not update an arbiter's times */
+    return heal_send(heal, sinks, FOP_SETATTR, setattr, .inode = heal->inode, .stat = *stat,
+                     .valid = VALID_ATIME | VALID_MTIME | VALID_CTIME);
+}
+
+static int xattrs_remove_extra(struct heal *heal, unsigned source, unsigned sink)
+{
+    const struct dict_value *value;
+    const char *key;
+
+    for (uint32_t i = 0; (key = dict_at(heal_xattrs(heal, sink), i, &value)); i++) {
+        if (!is_replicated(heal, key) || dict_get(heal_xattrs(heal, source), key))
+            continue;
+        int ret = heal_send(heal, BRICK_BIT(sink), FOP_REMOVEXATTR, removexattr,
+                            .inode = heal->inode, .name = key);
+        if (ret < 0 && ret != -ENODATA)
+            return ret;
+    }
+    return 0;
+}
+
+static int xattrs_copy(struct heal *heal, unsigned source, unsigned sink)
+{
+    AUTO(dict) xattrs = dict_new();
+    const struct dict_value *value;
+    const char *key;
+    int ret = xattrs ? 0 : -ENOMEM;
+
+    for (uint32_t i = 0; ret == 0 && (key = dict_at(heal_xattrs(heal, source), i, &value)); i++)
+        if (value->data && is_replicated(heal, key))
+            ret = dict_set_bytes(xattrs, key, value->data, value->bytes);
+    if (ret < 0 || dict_count(xattrs) == 0)
+        return ret;
+    return heal_send(heal, BRICK_BIT(sink), FOP_SETXATTR, setxattr, .inode = heal->inode,
+                     .dict = xattrs);
+}
+
+int heal_metadata(struct heal *heal, unsigned source, brick_set sinks)
+{
+    const struct iatt *stat = heal_stat(heal, source);
+    int32_t valid = VALID_UID | VALID_GID | (S_ISLNK(stat->mode) ? 0 : VALID_MODE);
+
+    for_each_brick(sink, sinks) {
+        if (heal_metadata_matches(heal, source, sink))
+            continue;
+        int ret = xattrs_remove_extra(heal, source, sink);
+        if (ret == 0) /* before the xattrs: a change of owner clears security.capability */
+            ret = heal_send(heal, BRICK_BIT(sink), FOP_SETATTR, setattr, .inode = heal->inode,
+                            .stat = *stat, .valid = valid);
+        if (ret == 0)
+            ret = xattrs_copy(heal, source, sink);
+        if (ret < 0)
+            return ret;
+    }
+    return 0;
+}

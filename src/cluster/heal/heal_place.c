@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Adds and removes names for self-heal, once the translator has decided what a name should be. */
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/sysmacros.h>
+
+#include "cluster/heal/heal_daemon.h"
+#include "fop/migration.h"
+
+brick_set heal_holders(const struct heal *entry, const gfid_t *gfid)
+{
+    brick_set set = 0;
+
+    for_each_brick(i, entry->present)
+        set |= gfid_equal(&heal_stat(entry, i)->gfid, gfid) ? BRICK_BIT(i) : 0;
+    return set;
+}
+
+int heal_lock_placement(struct heal *entry, const char *name, struct heal_lock *lock)
+{
+    const gfid_t *gfid = &lock->heal->inode->gfid;
+    brick_set holders = heal_holders(entry, gfid);
+    int ret = heal_lock(lock);
+
+    if (ret == 0)
+        ret = heal_inspect(entry, name);
+    if (ret == 0 && heal_holders(entry, gfid) != holders)
+        return -EAGAIN;
+    return ret < 0 ? ret : heal_inspect(lock->heal, NULL);
+}
+
+int heal_drop_name(struct heal *entry, const char *name, unsigned brick)
+{
+    AUTO(heal) object = NULL;
+    int ret = heal_fork(entry, &heal_stat(entry, brick)->gfid, &object);
+    if (ret < 0)
+        return ret;
+
+    HEAL_LOCK lock = { .heal = object, .domain = DOMAIN_PLACEMENT };
+    ret = heal_lock_placement(entry, name, &lock);
+    return ret < 0 ? ret : heal_remove_name(object, brick, entry->inode, name);
+}
+
+static int symlink_create(struct heal *object, unsigned winner, brick_set sinks,
+                          struct symlink_args args)
+{
+    int ret = heal_send(object, BRICK_BIT(winner), FOP_READLINK, readlink, .inode = object->inode,
+                        .size = PATH_MAX);
+    if (ret < 0)
+        return ret;
+    args.target = heal_reply(object, winner)->readlink.path;
+    return heal_call(object, sinks, FOP_SYMLINK, &args);
+}
+
+int heal_make(struct heal *object, const struct heal *entry, const char *name, unsigned winner,
+              brick_set sinks, struct dict *xdata)
+{
+    const struct iatt *stat = heal_stat(entry, winner);
+    const char *linkto = dict_get_str(heal_xattrs(entry, winner), LINKTO_XATTR);
+    int ret = dict_set_gfid(xdata, "gfid-req", &stat->gfid);
+
+    if (ret == 0)
+        ret = dict_set_int(xdata, "glusterfs-internal-fop", 1);
+    if (ret == 0 && linkto && stat->mode == LINKTO_MODE) /* else it would pass for the data */
+        ret = dict_set_str(xdata, LINKTO_XATTR, linkto);
+
+    if (ret < 0)
+        return ret;
+    object->call.times = TIMES_CTIME | TIMES_MTIME | TIMES_ATIME;
+    object->call.ctime_sec = (uint64_t)stat->ctime.sec;
+    object->call.ctime_nsec = stat->ctime.nsec;
+    if (S_ISDIR(stat->mode))
+        return heal_send(object, sinks, FOP_MKDIR, mkdir, .parent = entry->inode, .name = name,
+                         .mode = stat->mode & 07777, .xdata = xdata);
+    if (S_ISLNK(stat->mode))
+        return symlink_create(object, winner, sinks,
+                              (struct symlink_args){
+                                  .parent = entry->inode, .name = name, .xdata = xdata });
+    /* It belongs to root until its metadata is healed, so it must not be set-id. */
+    return heal_send(object, sinks, FOP_MKNOD, mknod, .parent = entry->inode, .name = name,
+                     .mode = stat->mode & ~(uint32_t)(S_ISUID | S_ISGID), .xdata = xdata,
+                     .dev = makedev((unsigned)(stat->rdev >> 32), (unsigned)stat->rdev));
+}
+
+/* The brick has the directory elsewhere: it missed a rename. */
+static int directory_move(struct heal *object, unsigned brick, struct heal *entry, const char *name)
+{
+    AUTO_FREE char *path = heal_path(object, brick);
+    AUTO_FREE char *target = heal_path(entry, brick);
+    gfid_t from, found;
+
+    if (!path || !target)
+        return -ENODATA;
+    /* The new parent may still be inside it. GlusterFS loses the handle when such a move fails. */
+    size_t bytes = strlen(path);
+    if (strncmp(target, path, bytes) == 0 && target[bytes] == '/')
+        return -ESTALE;
+    const char *old_name = strrchr(path, '/') + 1;
+    int ret = heal_walk(object, brick, path, (size_t)(old_name - path), &from);
+    if (ret == 0)
+        ret = heal_find(object, brick, &from, old_name, &found);
+    if (ret < 0 || !gfid_equal(&found, &object->inode->gfid))
+        return ret < 0 ? ret : -EAGAIN;
+    AUTO(inode) old_parent = inode_get(object->xl->graph->inodes, &from);
+    if (!old_parent)
+        return -ENOMEM;
+    return heal_send(object, BRICK_BIT(brick), FOP_RENAME, rename, .oldparent = old_parent,
+                     .oldname = old_name, .newparent = entry->inode, .newname = name);
+}
+
+int heal_add_name(struct heal *object, struct heal *entry, const char *name, unsigned brick)
+{
+    if (S_ISDIR(heal_stat(object, brick)->mode))
+        return directory_move(object, brick, entry, name);
+    const int ret = heal_send(object, BRICK_BIT(brick), FOP_LINK, link, .inode = object->inode,
+                              .newparent = entry->inode, .newname = name);
+    if (ret == 0)
+        heal_unpark(object, brick);
+    return ret;
+}
+
+int heal_ancestry(struct heal *heal, unsigned brick)
+{
+    AUTO_FREE char *path = heal_path(heal, brick);
+    char *rest = path;
+    gfid_t at = gfid_root;
+    int ret = path ? 0 : -ENOENT;
+
+    while (ret >= 0 && rest) {
+        AUTO(heal) dir = NULL;
+        const char *name = strsep(&rest, "/");
+        if (!*name)
+            continue;
+        ret = heal_fork(heal, &at, &dir);
+        if (ret == 0)
+            ret = heal->healer->ops->run_name(dir, name);
+        if (ret >= 0 && rest)
+            ret = heal_find(heal, brick, &at, name, &at);
+    }
+    return ret;
+}
+
+int heal_run_with_ancestry(struct heal *heal)
+{
+    int ret = heal->healer->ops->run(heal);
+    if (ret != -ENOENT || !heal->present)
+        return ret;
+
+    ret = heal_ancestry(heal, bricks_first(heal->present));
+    if (ret >= 0)
+        ret = heal_inspect(heal, NULL);
+    if (ret < 0)
+        return ret;
+    return heal->present ? heal->healer->ops->run(heal) : 1;
+}

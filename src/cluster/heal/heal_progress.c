@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Counts what self-heal does, and reports progress, time left and why entries are stuck. */
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+
+#include "cluster/heal/heal_daemon.h"
+#include "core/env.h"
+
+const char *heal_reason(int error)
+{
+    switch (-error) {
+    case EIO:
+        return "split-brain: choose a source with 'volume heal VOLUME split-brain'";
+    case ENOTCONN:
+        return "a brick of the replica set is not connected";
+    case ENOENT:
+    case ESTALE:
+        return "missing on a brick until its parent directory is healed";
+    case ENOTRECOVERABLE:
+        return "too few bricks have fragments of one version: restore the file from a backup";
+    case EAGAIN:
+        return "another heal is in progress";
+    case ENOSPC:
+    case EDQUOT:
+        return "a brick has no space left";
+    case EROFS:
+        return "a brick is read-only";
+    case EREMOTEIO:
+        return "a brick reports an I/O error";
+    default:
+        return strerror(-error);
+    }
+}
+
+void heal_progress_begin(struct healer *healer, unsigned brick, bool is_full)
+{
+    struct heal_progress *progress = &healer->progress[brick];
+    HOLD(&healer->mutex);
+
+    progress->running = (struct crawl_record){ .start_s = env_wallclock().tv_sec,
+                                               .is_full = is_full };
+    progress->failing.count = 0;
+    if (progress->latest.healed == 0) {
+        progress->streak_start_ns = env_now_ns();
+        progress->streak_healed = 0;
+    }
+}
+
+static void failure_add_locked(const struct heal *heal, struct heal_progress *progress, int error)
+{
+    const struct heal_failure failure = { heal->inode->gfid, error };
+    bool is_news = error != -ENOTCONN && !error_is_absent(error);
+    unsigned slot = progress->failing.count;
+    char gfid[UUID_TEXT_SIZE];
+
+    /* In a full list, a cause takes the place of one of its consequences. */
+    for (unsigned i = 0; slot == FAILURES_KEPT && is_news && i < FAILURES_KEPT; i++)
+        if (error_is_absent(progress->failing.list[i].error))
+            slot = i;
+    if (slot == FAILURES_KEPT)
+        return;
+    progress->failing.list[slot] = failure;
+    progress->failing.count = MAX(progress->failing.count, slot + 1);
+    for (unsigned i = 0; i < progress->failed.count; i++)
+        is_news &= memcmp(&progress->failed.list[i], &failure, sizeof(failure)) != 0;
+    if (is_news)
+        log_warn(heal->xl, 0, "cannot heal gfid %s: %s", gfid_format(&failure.gfid, gfid),
+                 heal_reason(error));
+}
+
+void heal_progress_count(const struct heal *heal, int result)
+{
+    struct heal_progress *progress = &heal->healer->progress[heal->origin];
+    struct crawl_record *record = &progress->running;
+    HOLD(&heal->healer->mutex);
+
+    record->found++;
+    if (result > 0) {
+        record->healed++;
+        progress->streak_healed++;
+        progress->healed++;
+    } else if (result == -EAGAIN || result == -ECANCELED) {
+        record->busy++;
+    } else if (result < 0) {
+        record->split += result == -EIO;
+        record->failed += result != -EIO;
+        record->missing += error_is_absent(result);
+        failure_add_locked(heal, progress, result);
+    }
+}
+
+void heal_progress_lack_source(struct healer *healer, unsigned brick)
+{
+    HOLD(&healer->mutex);
+
+    healer->progress[brick].running.lacks_source = true;
+}
+
+struct crawl_record heal_progress_end(struct healer *healer, unsigned brick, bool is_routine)
+{
+    struct heal_progress *progress = &healer->progress[brick];
+    HOLD(&healer->mutex);
+
+    progress->running.end_s = env_wallclock().tv_sec;
+    progress->latest = progress->running;
+    progress->failed = progress->failing;
+    if (!is_routine || progress->latest.healed)
+        progress->history[progress->history_count++ % CRAWLS_KEPT] = progress->latest;
+    if (progress->latest.healed)
+        log_info(healer->xl, 0, "healed %llu entries found on brick %u",
+                 (unsigned long long)progress->latest.healed, brick);
+    return progress->latest;
+}
+
+void heal_transfer_begin(struct heal_transfer *transfer)
+{
+    struct healer *healer = transfer->heal->healer;
+    HOLD(&healer->mutex);
+
+    while (healer->transfer_count >= transfer->heal->settings.large_files_max)
+        fcond_wait(&healer->changed, &healer->mutex, "turn to copy");
+    healer->transfer_count++;
+    transfer->start_ns = env_now_ns();
+    LIST_INSERT_HEAD(&healer->transfers, transfer, link);
+}
+
+void heal_transfer_end(struct heal_transfer *transfer)
+{
+    struct healer *healer = transfer->heal->healer;
+    HOLD(&healer->mutex);
+
+    healer->transfer_count--;
+    LIST_REMOVE(transfer, link);
+    fcond_wake_all(&healer->changed);
+}
+
+/* --- reports ---------------------------------------------------------------------------------- */
+
+json_t *heal_describe(struct heal *heal, unsigned brick)
+{
+    AUTO_FREE char *path = heal_path(heal, brick);
+    json_t *shown = path ? json_string(path) : NULL; /* also NULL unless it is UTF-8 */
+    char gfid[UUID_TEXT_SIZE];
+
+    gfid_format(&heal->inode->gfid, gfid);
+    return json_pack("{s:s, s:o}", "gfid", gfid, "path",
+                     shown ? shown : json_sprintf("<gfid:%s>", gfid));
+}
+
+static void paths_add(const struct heal *root, unsigned brick, json_t *files)
+{
+    for (size_t i = 0; i < json_array_size(files); i++) {
+        json_t *file = json_array_get(files, i);
+        AUTO(heal) heal = NULL;
+        gfid_t gfid;
+        if (gfid_parse(json_string_value(json_object_get(file, "gfid")), &gfid) == 0 &&
+            heal_fork(root, &gfid, &heal) == 0) {
+            json_object_update_new(file, heal_describe(heal, brick));
+            if (root->healer->ops->explain)
+                root->healer->ops->explain(heal, brick, file);
+        }
+    }
+}
+
+/* At the rate so far. -1: unknown. */
+static json_int_t seconds_left(uint64_t start_ns, uint64_t done, uint64_t left)
+{
+    double elapsed_s = (double)(env_now_ns() - start_ns) / NS_PER_S;
+
+    return done ? (json_int_t)(elapsed_s * (double)left / (double)done) + 1 : -1;
+}
+
+static json_t *record_report(const struct crawl_record *record)
+{
+    return json_pack("{s:I, s:I, s:b, s:I, s:I, s:I}", "start", (json_int_t)record->start_s, "end",
+                     (json_int_t)record->end_s, "full", record->is_full, "healed",
+                     (json_int_t)record->healed, "split-brain", (json_int_t)record->split, "failed",
+                     (json_int_t)record->failed);
+}
+
+static json_t *crawls_report_locked(const struct heal_progress *progress)
+{
+    json_t *crawls = json_array();
+    unsigned count = progress->history_count;
+
+    for (unsigned i = count - MIN(count, CRAWLS_KEPT); i < count; i++)
+        json_array_append_new(crawls, record_report(&progress->history[i % CRAWLS_KEPT]));
+    if (progress->running.start_s && !progress->running.end_s)
+        json_array_append_new(crawls, record_report(&progress->running));
+    return crawls;
+}
+
+static json_t *failures_report_locked(const struct heal_progress *progress)
+{
+    /* Once healing has resumed, the reasons of the previous crawl are out of date. */
+    const struct heal_failures *failures = progress->running.healed ? &progress->failing
+                                                                    : &progress->failed;
+    json_t *stuck = json_array();
+    char gfid[UUID_TEXT_SIZE];
+
+    for (unsigned i = 0; i < failures->count; i++)
+        json_array_append_new(stuck, json_pack("{s:s, s:s}", "gfid",
+                                               gfid_format(&failures->list[i].gfid, gfid), "reason",
+                                               heal_reason(failures->list[i].error)));
+    return stuck;
+}
+
+/* Raises *left_s to the time that the slowest transfer needs. */
+static json_t *transfers_report_locked(const struct healer *healer, unsigned brick,
+                                       json_int_t *left_s)
+{
+    json_t *active = json_array();
+    const struct heal_transfer *transfer;
+    char gfid[UUID_TEXT_SIZE];
+
+    LIST_FOREACH(transfer, &healer->transfers, link)
+    {
+        if (transfer->heal->origin != brick)
+            continue;
+        uint64_t done = transfer->done;
+        json_int_t own_s = seconds_left(transfer->start_ns, done, transfer->size - done);
+        *left_s = MAX(*left_s, own_s);
+        json_array_append_new(active, json_pack("{s:s, s:I, s:I, s:I}", "gfid",
+                                                gfid_format(&transfer->heal->inode->gfid, gfid),
+                                                "size", (json_int_t)transfer->size, "done",
+                                                (json_int_t)done, "seconds-left", own_s));
+    }
+    return active;
+}
+
+static json_t *figures_report(struct healer *healer, unsigned brick, int64_t pending)
+{
+    const struct heal_progress *progress = &healer->progress[brick];
+    HOLD(&healer->mutex);
+    json_int_t left_s = pending == 0 ? 0
+                                     : seconds_left(progress->streak_start_ns,
+                                                    progress->streak_healed, (uint64_t)pending);
+    json_t *active = transfers_report_locked(healer, brick, &left_s);
+
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:o}", "pending",
+                     (json_int_t)pending, "healed", (json_int_t)progress->healed, "bytes",
+                     (json_int_t)progress->bytes, "split-brain", (json_int_t)progress->latest.split,
+                     "failed", (json_int_t)progress->latest.failed, "seconds-left", left_s,
+                     "active", active, "stuck", failures_report_locked(progress), "crawls",
+                     crawls_report_locked(progress));
+}
+
+json_t *heal_progress_report(struct heal *root, unsigned brick, bool with_paths)
+{
+    static const char key[] = "glusterfs.xattrop_index_count";
+    int64_t pending;
+
+    if (heal_send(root, BRICK_BIT(brick), FOP_GETXATTR, getxattr, .inode = root->inode,
+                  .name = key) < 0 ||
+        dict_get_int(heal_reply(root, brick)->getxattr.dict, key, &pending) < 0)
+        return NULL;
+    json_t *report = figures_report(root->healer, brick, pending);
+    if (with_paths) {
+        paths_add(root, brick, json_object_get(report, "active"));
+        paths_add(root, brick, json_object_get(report, "stuck"));
+    }
+    return report;
+}
+
+static json_t *rates_report(struct healer *healer, unsigned brick)
+{
+    const struct heal_progress *progress = &healer->progress[brick];
+    HOLD(&healer->mutex);
+    const uint64_t streak_ns = MAX(env_now_ns() - progress->streak_start_ns, 1);
+    json_auto_t *stuck = failures_report_locked(progress);
+    json_int_t left_s = -1;
+
+    json_decref(transfers_report_locked(healer, brick, &left_s));
+    return json_pack("{s:f, s:I, s:b, s:I, s:[O*]}", "rate",
+                     (double)progress->streak_healed * NS_PER_S / (double)streak_ns, "split-brain",
+                     (json_int_t)progress->latest.split, "lacks-source",
+                     progress->latest.lacks_source || progress->running.lacks_source,
+                     "seconds-left", left_s, "stuck", json_array_get(stuck, 0));
+}
+
+int healer_report_rates(struct healer *healer, json_t *answer)
+{
+    const struct cluster *cluster = healer->cluster;
+    const brick_set bricks = cluster_standings_are_current(cluster) ? cluster_connected(cluster)
+                                                                    : 0;
+
+    if (!json_object_get(answer, "bricks"))
+        json_object_set_new(answer, "bricks", json_object());
+    for_each_brick(i, bricks)
+        if (json_object_set_new(json_object_get(answer, "bricks"), healer->xl->children[i]->name,
+                                rates_report(healer, i)) < 0)
+            return -ENOMEM;
+    return 0;
+}

@@ -1,0 +1,376 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "georep/primary/runner.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+
+#include "core/env.h"
+#include "core/process.h"
+#include "fop/lock_commands.h"
+#include "rpc/georep.h"
+#include "rpc/json_name.h"
+
+enum {
+    ROUND_MS = 1000,
+    POLL_MS = 50,
+    RETRY_MS = 3000,
+    PING_MS = 10000,
+    SILENCE_S = 180,
+    PIPE_BYTES = 1 << 20,
+};
+
+static void pause_for(const struct runner *runner, unsigned ms)
+{
+    for (unsigned i = 0; i < ms / POLL_MS && !runner->is_ending; i++)
+        env_sleep(POLL_MS * NS_PER_MS);
+}
+
+static const char *setting(const struct runner *runner, const char *key)
+{
+    return field_text(json_object_get(runner->session, "config"), key);
+}
+
+static bool is_set(const struct runner *runner, const char *key)
+{
+    return strcmp(setting(runner, key), "true") == 0;
+}
+
+/* --- the position on disk --------------------------------------------------------------------- */
+
+struct state_file {
+    const char *path;
+    json_t *value;
+    int ret;
+};
+
+static void load_job(void *arg)
+{
+    struct state_file *file = arg;
+
+    file->value = json_load_file(file->path, 0, NULL);
+}
+
+static void store_job(void *arg)
+{
+    struct state_file *file = arg;
+    AUTO_FREE char *text = json_dumps(file->value, JSON_COMPACT);
+
+    file->ret = text ? process_text_write(file->path, text, strlen(text)) : -ENOMEM;
+}
+
+/* An older position is as good, only slower. */
+static void state_store(struct runner *runner)
+{
+    json_auto_t *value = sync_save(&runner->sync);
+    struct state_file file = { field_text(runner->session, "state-file"), value, 0 };
+
+    hop(pool_default(), store_job, &file);
+    if (file.ret < 0)
+        log_warn("gsyncd", file.ret, "cannot write %s", file.path);
+}
+
+/* --- ssh -------------------------------------------------------------------------------------- */
+
+static const char *host_of(const struct runner *runner)
+{
+    return json_string_value(json_array_get(runner->hosts, 0)) ?: "";
+}
+
+static void host_skip(struct runner *runner)
+{
+    if (json_array_append(runner->hosts, json_array_get(runner->hosts, 0)) == 0)
+        json_array_remove(runner->hosts, 0);
+}
+
+static int ssh_spawn(struct runner *runner, struct process_program program)
+{
+    json_auto_t *words = geo_ssh_words(runner->session, host_of(runner), GSYNCD_VERB);
+    AUTO_FREE char **argv = geo_argv(words);
+
+    program.words = argv;
+    return argv ? process_spawn(&program, &runner->ssh) : -ENOMEM;
+}
+
+static int ssh_open(struct runner *runner, int errors)
+{
+    int down[2] = { -1, -1 }, up[2] = { -1, -1 };
+    int ret = pipe2(down, O_CLOEXEC) < 0 || pipe2(up, O_CLOEXEC) < 0 ||
+                      fcntl(down[1], F_SETFL, O_NONBLOCK) < 0 ||
+                      fcntl(up[0], F_SETFL, O_NONBLOCK) < 0
+                  ? -errno
+                  : 0;
+    AUTO_FD input = down[0];
+    AUTO_FD output = up[1];
+
+    link_init(&runner->link, up[0], down[1]);
+    runner->link.bytes_per_s = strtoull(setting(runner, "bandwidth_limit"), NULL, 10) << 10;
+    if (runner->link.bytes_per_s) /* a chunk must pass before the link counts as silent */
+        runner->link.bytes_per_s = MAX(runner->link.bytes_per_s, 16u << 10);
+    if (ret < 0)
+        return ret;
+    (void)fcntl(down[1], F_SETPIPE_SZ, PIPE_BYTES); /* a small one is only slower */
+    return ssh_spawn(runner, (struct process_program){ .input = input,
+                                                       .output = output,
+                                                       .errors = errors,
+                                                       .leads_session = true })
+               ?: link_start(&runner->link);
+}
+
+static void ssh_kill(const struct runner *runner)
+{
+    if (runner->ssh > 0)
+        kill(-runner->ssh, SIGKILL);
+}
+
+static void ssh_close(struct runner *runner)
+{
+    ssh_kill(runner);
+    while (runner->ssh > 0 && waitpid(runner->ssh, NULL, WNOHANG) == 0)
+        env_sleep(NS_PER_MS);
+    runner->ssh = 0;
+    link_fini(&runner->link);
+    env_close(runner->link.in);
+    env_close(runner->link.out);
+}
+
+static void ping_send(void *arg)
+{
+    (void)!link_call(arg, GEO_PING, &(struct geo_message){ 0 }, NULL); /* the round notices */
+}
+
+static void link_watch(void *arg)
+{
+    struct runner *runner = arg;
+    struct fgroup pings;
+
+    fgroup_init(&pings, 0);
+    for (unsigned ms = 1; !runner->link.is_broken; ms += POLL_MS) {
+        env_sleep(POLL_MS * NS_PER_MS);
+        if (runner->is_ending || env_now_ns() - runner->link.heard_ns > SILENCE_S * NS_PER_S)
+            ssh_kill(runner);
+        else if (ms > PING_MS && fgroup_start(&pings, "ping", ping_send, &runner->link) == 0)
+            ms = 0;
+    }
+    fgroup_wait(&pings, NULL, NULL);
+    fgroup_fini(&pings);
+}
+
+/* --- working ---------------------------------------------------------------------------------- */
+
+/* The last line of ssh or the agent, or else what the error means. */
+static void error_note(struct runner *runner, int errors, int ret)
+{
+    char text[RUNNER_ERROR_SIZE] = "";
+    const off_t size = lseek(errors, 0, SEEK_END);
+    ssize_t length = pread(errors, text, sizeof(text) - 1, MAX(size - (off_t)sizeof(text) + 1, 0));
+
+    while (length > 0 && strchr("\r\n", text[length - 1]))
+        text[--length] = '\0';
+    const char *line = strrchr(text, '\n') ? strrchr(text, '\n') + 1 : text;
+    snprintf(runner->error, sizeof(runner->error), "%s",
+             ret == -ECONNRESET && *line ? line
+             : ret == -ESHUTDOWN         ? "The secondary no longer accepts changes"
+             : ret == -ENOTEMPTY         ? "The secondary is not empty: use `create force`"
+             : ret == -EHOSTDOWN         ? runner->sync.why
+                                         : strerror(-ret));
+    for (char *at = runner->error; *at; at++)
+        *at = *at < ' ' || *at > '~' ? '?' : *at;
+}
+
+/* Only a round that began after the checkpoint was seen completes it, whatever the clocks say. */
+static int rounds_run(struct runner *runner)
+{
+    struct sync *sync = &runner->sync;
+
+    *runner->error = '\0'; /* the first round can be a long crawl */
+    if (!sync->position)   /* the secondary may have lost what it had */
+        runner->checkpoint_done_s = 0;
+    while (!runner->is_ending) {
+        const uint64_t began_ns = env_now_ns();
+        const int64_t clean_s = sync->clean_s;
+        runner->status = "Active";
+        sync->must_commit = runner->checkpoint_s && !runner->checkpoint_done_s;
+        int ret = runner->link.is_broken ? -ECONNRESET : sync_round(sync);
+        if (sync->lacks_records)
+            runner->checkpoint_done_s = 0;
+        if (ret < 0)
+            return ret;
+        if (ret > 0)
+            state_store(runner);
+        if (!runner->checkpoint_done_s && sync->clean_s != clean_s &&
+            sync->clean_s > MAX(runner->checkpoint_s, runner->checkpoint_seen_s))
+            runner->checkpoint_done_s = env_wallclock().tv_sec;
+        if (sync->phase == SYNC_CURRENT)
+            pause_for(runner,
+                      ROUND_MS - (unsigned)MIN((env_now_ns() - began_ns) / NS_PER_MS, ROUND_MS));
+    }
+    return 0;
+}
+
+static void work(struct runner *runner)
+{
+    AUTO_FD errors = memfd_create("ssh-errors", MFD_CLOEXEC);
+    struct fgroup watcher;
+
+    fgroup_init(&watcher, 0);
+    int ret = ssh_open(runner, MAX(errors, 0))
+                  ?: fgroup_start(&watcher, "watch", link_watch, runner)
+                  ?: sync_connect(&runner->sync) ?: rounds_run(runner);
+    if (ret == -ECONNRESET)
+        pause_for(runner, 4 * POLL_MS); /* for ssh to say why */
+    if (!runner->is_ending) {
+        error_note(runner, errors, ret);
+        log_warn("gsyncd", 0, "session %s: %s", field_text(runner->session, "name"), runner->error);
+    }
+    runner->status = "Faulty";
+    runner->link.is_broken = true;
+    ssh_kill(runner);
+    fgroup_wait(&watcher, NULL, NULL);
+    fgroup_fini(&watcher);
+    ssh_close(runner);
+    if (ret != -EHOSTDOWN) /* that is the primary's trouble */
+        host_skip(runner);
+}
+
+static int election_lock(struct runner *runner, uint32_t type)
+{
+    AUTO(inode) root = inode_get(runner->graph->inodes, &gfid_root);
+    const struct inodelk_args in = { .inode = root,
+                                     .cmd = LOCK_CMD_TRY,
+                                     .type = type,
+                                     .lock.type = type,
+                                     .domain = field_text(runner->session, "lock") };
+
+    return root ? MIN(tree_call(runner->graph, FOP_INODELK, &in, NULL), 0) : -ENOMEM;
+}
+
+static void absence_explain(struct runner *runner)
+{
+    AUTO(feed) feed = NULL;
+    char why[FEED_WHY_SIZE];
+    const bool knows_brick = feed_open(runner->graph, NULL, &feed) == 0 &&
+                             feed_judge_presence(feed, why) == FEED_UNREACHABLE;
+
+    snprintf(runner->error, sizeof(runner->error), "The primary's bricks are not reachable%s%.400s",
+             knows_brick ? ": " : "", knows_brick ? why : "");
+}
+
+static void runner_run(void *arg)
+{
+    struct runner *runner = arg;
+    struct state_file file = { .path = field_text(runner->session, "state-file") };
+
+    hop(pool_default(), load_job, &file);
+    sync_load(&runner->sync, file.value);
+    json_decref(file.value);
+    while (!runner->is_ending) {
+        int ret = election_lock(runner, RANGE_WRITE);
+        if (ret == 0)
+            work(runner);
+        else if (ret == -EAGAIN)
+            runner->error[0] = '\0';
+        else
+            absence_explain(runner);
+        if (ret == 0)
+            (void)!election_lock(runner, RANGE_UNLOCK); /* a lost connection has released it */
+        runner->status = ret == -EAGAIN ? "Passive" : "Faulty";
+        pause_for(runner, ret == -EAGAIN ? ROUND_MS : RETRY_MS);
+    }
+    runner->is_over = true;
+}
+
+int runner_start(struct runner *runner)
+{
+    struct sync *sync = &runner->sync;
+
+    runner->status = "Initializing...";
+    runner->hosts = geo_hosts(runner->session);
+    sync->graph = runner->graph;
+    sync->link = &runner->link;
+    sync->settings = (struct sync_settings){
+        .keeps = (is_set(runner, "sync_acls") ? 0 : GEO_KEEPS_ACLS) |
+                 (is_set(runner, "sync_xattrs") ? 0 : GEO_KEEPS_XATTRS),
+        .ignores_deletes = is_set(runner, "ignore_deletes"),
+        .may_adopt = command_truth(runner->session, "force"),
+        .was_promoted = command_truth(runner->session, "promoted"),
+        .created_s = field_number(runner->session, "created"),
+        .adopted_s = field_number(runner->session, "alike"),
+        .allows_deletes_s = strtoll(setting(runner, "allow_deletes"), NULL, 10),
+        .restored_epoch = field_number(runner->session, "epoch"),
+    };
+    sync_init(sync, NULL);
+    fgroup_init(&runner->fibers, 0);
+    return gfid_parse(field_text(runner->session, "primary"), &sync->volume)
+               ?: fgroup_start(&runner->fibers, "session", runner_run, runner);
+}
+
+void runner_set_checkpoint(struct runner *runner, int64_t checkpoint_s)
+{
+    if (checkpoint_s == runner->checkpoint_s)
+        return;
+    runner->checkpoint_s = checkpoint_s;
+    runner->checkpoint_seen_s = env_wallclock().tv_sec;
+    runner->checkpoint_done_s = 0;
+}
+
+void runner_end(struct runner *runner)
+{
+    runner->is_ending = true;
+    ssh_kill(runner);
+}
+
+void runner_fini(struct runner *runner)
+{
+    fgroup_wait(&runner->fibers, NULL, NULL);
+    fgroup_fini(&runner->fibers);
+    sync_fini(&runner->sync);
+    json_decref(runner->session);
+    json_decref(runner->hosts);
+}
+
+static json_t *failure_show(const struct tree_entry *entry, const struct failure *failure)
+{
+    const char *why = strerror(-failure->error);
+    const char *slash = *entry->name && strcmp(failure->path, "/") != 0 ? "/" : "";
+    char gfid[UUID_TEXT_SIZE];
+
+    return *failure->path ? message_to_json("%s%s%s: %s", failure->path, slash, entry->name, why)
+                          : message_to_json("<gfid:%s>%s%s: %s", gfid_format(&entry->parent, gfid),
+                                            slash, entry->name, why);
+}
+
+static json_t *failures_show(const struct sync *sync)
+{
+    json_t *lines = json_array();
+    const struct failure *failure;
+
+    map_each(&sync->failures, failure) {
+        if (json_array_size(lines) == FAILURES_SHOWN)
+            break;
+        json_array_append_new(lines, failure_show(map_key(&sync->failures, failure), failure));
+    }
+    return lines;
+}
+
+json_t *runner_state(struct runner *runner)
+{
+    static const char *const crawls[] = { [SYNC_CURRENT] = "Changelog Crawl",
+                                          [SYNC_BACKLOG] = "History Crawl",
+                                          [SYNC_COMPARING] = "Hybrid Crawl" };
+    const struct sync *sync = &runner->sync;
+    const bool is_active = strcmp(runner->status, "Active") == 0;
+
+    return json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:o, s:b, s:I}", "status",
+                     runner->status, "reaches", host_of(runner), "error",
+                     is_active && !*runner->error ? sync->why : runner->error, "crawl",
+                     crawls[sync->phase], "synced", (json_int_t)sync->synced_s, "entries",
+                     (json_int_t)sync->names.count + (json_int_t)sync->walk.count, "data",
+                     (json_int_t)sync->work.count + (json_int_t)sync->busy.count, "failures",
+                     (json_int_t)sync->failures.count, "failed", failures_show(sync),
+                     "holds-deletes", sync->holds_deletes, "checkpoint-done",
+                     (json_int_t)(runner->checkpoint_s && !sync->lacks_records
+                                      ? runner->checkpoint_done_s
+                                      : 0));
+}

@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "georep/primary/sync.h"
+
+#include "core/env.h"
+#include "core/log.h"
+#include "georep/secondary/agent.h"
+
+enum {
+    JOBS_MAX = 256,
+    BYTES_MAX = 12 << 20,
+    BACKLOG_REMOVALS_MAX = 1000000, /* that are kept for the next round */
+    IDLE_COMMIT_S = 60,
+};
+
+static void work_fini(void *work)
+{
+    extents_clear(&((struct work *)work)->extents);
+}
+
+static void round_clear(struct sync *sync)
+{
+    map_clear(&sync->names, NULL);
+    map_clear(&sync->work, work_fini);
+    map_clear(&sync->walk, NULL);
+    map_clear(&sync->doomed, NULL);
+    if (sync->phase != SYNC_BACKLOG || sync->removals.count > BACKLOG_REMOVALS_MAX)
+        removals_clear(&sync->removals);
+}
+
+static void names_run(struct sync *sync)
+{
+    struct jobs jobs;
+
+    jobs_init(&jobs, sync);
+    for (unsigned *flags; !sync->error && (flags = map_next(&sync->names, NULL)) != NULL;) {
+        const struct tree_entry *entry = map_key(&sync->names, flags);
+        jobs_add(&jobs, &entry->parent, entry->name, *flags);
+        map_remove(&sync->names, flags);
+    }
+    jobs_finish(&jobs);
+}
+
+static void inodes_run(struct sync *sync)
+{
+    AUTO_FREE gfid_t *gfids = calloc(sync->work.count + 1, sizeof(*gfids));
+    size_t count = 0;
+    struct work *work;
+    struct jobs jobs;
+
+    if (!gfids) {
+        sync->error = -ENOMEM;
+        return;
+    }
+    map_each(&sync->work, work)
+        gfids[count++] = *(const gfid_t *)map_key(&sync->work, work);
+    jobs_init(&jobs, sync);
+    for (size_t i = 0; i < count; i++)
+        jobs_add(&jobs, &gfids[i], "", 0);
+    jobs_finish(&jobs);
+}
+
+/* Names first, because they change the times of directories. Any step can make work for another. */
+static void round_run(struct sync *sync)
+{
+    if (tree_is_sharded(sync->graph))
+        blocks_resolve(sync);
+    names_run(sync);
+    walk_run(sync);
+    for (unsigned turn = 0; !sync->error && (sync->has_staged || sync->work.count > 0); turn++) {
+        if (sync->has_staged)
+            sync->error = staging_clear(sync) ?: sync->error;
+        inodes_run(sync);
+        if (turn == TREE_DEPTH_MAX)
+            sync->error = -ELOOP;
+    }
+}
+
+/* Too few bricks of a set answer to know that they have its latest changes. */
+static bool may_read_stale(const struct feed *feed)
+{
+    for (unsigned i = 0, read = 0; i < feed->count; i++) {
+        const struct feed_brick *brick = &feed->bricks[i];
+        read = (brick->set == i ? 0 : read) + !brick->error;
+        if ((i + 1 == feed->count || brick[1].set != brick->set) && read && read < brick->needed)
+            return true;
+    }
+    return false;
+}
+
+/* position: the secondary has every change up to it, which a failback needs to know; or NULL. */
+static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoch,
+                       const json_t *position)
+{
+    AUTO_FREE char *text = position ? geo_position_encode(position) : NULL;
+    const bool doubts_data = sync->doubts_data && clean_s == sync->clean_s;
+    const struct geo_message request = { .flags = (sync->holds_deletes ? GEO_HOLDS_DELETES : 0) |
+                                                  (doubts_data ? GEO_DOUBTS_DATA : 0) |
+                                                  sync->omitted,
+                                         .stat.uid = sync->held_loss,
+                                         .stat.rdev = primary_epoch,
+                                         .stat.size = (uint64_t)sync->settings.allows_deletes_s,
+                                         .offset = sync->sequence + 1,
+                                         .count = (uint64_t)clean_s,
+                                         .data = (const uint8_t *)text,
+                                         .bytes = text ? (uint32_t)strlen(text) : 0 };
+    int ret = link_call(sync->link, GEO_COMMIT, &request, NULL);
+
+    if (ret == 0) {
+        sync->sequence++;
+        sync->doubts_data = doubts_data;
+        sync->primary_epoch = primary_epoch;
+        release_spend(sync);
+        sync->committed_s = env_wallclock().tv_sec;
+    }
+    return ret;
+}
+
+int sync_hold(struct sync *sync)
+{
+    log_error("gsyncd", 0, "the primary may have lost files, so the secondary keeps what it has");
+    sync->holds_deletes = true;
+    return commit_send(sync, sync->clean_s, sync->primary_epoch, NULL);
+}
+
+static int round_prepare(struct sync *sync, struct feed *feed)
+{
+    int ret = sync->position ? records_read(sync, feed) : 0;
+
+    if (ret < 0)
+        return ret;
+    sync->epoch = (uint64_t)feed->epoch;
+    sync->may_be_ahead = feed->has_restarted_set;
+    const bool compares = comparison_is_due(sync, feed);
+    failures_retry(sync, compares);
+    if (compares)
+        return comparison_begin(sync, feed);
+    if (may_read_stale(feed) && feed_judge(feed, sync->why) != FEED_COMPLETE)
+        return -EHOSTDOWN;
+    sync->phase = feed_has_more(feed) ? SYNC_BACKLOG : SYNC_CURRENT;
+    return 0;
+}
+
+static int round_commit(struct sync *sync, const struct feed *feed, int64_t began_s)
+{
+    const bool is_complete = feed_judge(feed, sync->why) == FEED_COMPLETE && !feed_has_more(feed);
+    const bool is_catching_up = sync->has_walked || (sync->is_catching_up && !is_complete);
+    const bool is_synced = is_complete && !is_catching_up;
+    const bool is_clean = is_synced && sync->failures.count == 0;
+    const int64_t clean_s = is_clean ? began_s : sync->clean_s;
+    json_auto_t *position = feed_position(feed);
+    const bool saves = sync->has_worked || sync->released_s != sync->settings.allows_deletes_s ||
+                       is_catching_up != sync->is_catching_up ||
+                       !json_equal(position, sync->position) ||
+                       began_s - sync->committed_s >= IDLE_COMMIT_S ||
+                       (sync->must_commit && clean_s != sync->clean_s);
+    const uint64_t primary_epoch = is_complete ? sync->epoch + 1 : sync->primary_epoch;
+    sync->omitted = sync->settings.keeps | (sync->phase == SYNC_COMPARING ? 0 : sync->omitted);
+    int ret = !position ? -ENOMEM
+              : saves   ? commit_send(sync, clean_s, primary_epoch, is_clean ? position : NULL)
+                        : link_call(sync->link, GEO_PING, &(struct geo_message){ 0 }, NULL);
+
+    if (ret < 0)
+        return ret;
+    json_decref(sync->position);
+    sync->position = TAKE(position);
+    sync->position_sequence = sync->sequence;
+    sync->is_catching_up = is_catching_up;
+    sync->clean_s = clean_s;
+    sync->synced_s = is_synced ? began_s : sync->synced_s;
+    return saves;
+}
+
+/* After a failure the records come again, but the failures that a retry has cleared do not. */
+static void round_abandon(struct sync *sync, const json_t *saved_failures)
+{
+    sync_failures_load(sync, saved_failures);
+    sync->has_staged = true;
+    sync->is_catching_up |= sync->has_walked;
+}
+
+int sync_round(struct sync *sync)
+{
+    const int64_t began_s = env_wallclock().tv_sec;
+    json_auto_t *failures = sync_failures_save(sync);
+    AUTO(feed) feed = NULL;
+
+    sync->error = 0;
+    sync->has_worked = sync->has_walked = false;
+    sync->may_delete_unrecorded = sync->lacks_records = sync->may_be_ahead = false;
+    sync->gap = GAP_NONE;
+    int ret = failures ? feed_open(sync->graph, sync->position, &feed) : -ENOMEM;
+    ret = ret ?: round_prepare(sync, feed);
+    const bool compares = sync->phase == SYNC_COMPARING;
+    if (ret == 0 && !sync->removals.position)
+        sync->removals.position = feed_position(feed);
+    if (ret == 0)
+        round_run(sync);
+    ret = ret ?: sync->error ?: round_commit(sync, feed, began_s);
+    round_clear(sync);
+    if (ret >= 0)
+        sync_failures_name(sync);
+    if (ret < 0) {
+        round_abandon(sync, failures);
+        return ret;
+    }
+    if (compares) {
+        sync->needs_comparison = false;
+        sync->compared_ns = env_now_ns();
+        sync->phase = SYNC_BACKLOG;
+    }
+    return ret;
+}
+
+/* A promoted volume returns the position that it was given as a secondary. */
+static int hello_send(struct sync *sync, struct geo_message *reply)
+{
+    const struct sync_settings *settings = &sync->settings;
+    AUTO_FREE char *text = NULL;
+    const int ret = settings->was_promoted ? agent_position_load(sync->graph, &text) : 0;
+    const struct geo_message request = {
+        .flags = (settings->may_adopt ? GEO_MAY_ADOPT : 0) |
+                 (settings->was_promoted ? GEO_MAY_FAIL_BACK : 0),
+        .stat.gfid = sync->volume,
+        .count = GEO_VERSION,
+        .data = (const uint8_t *)text,
+        .bytes = text ? (uint32_t)strlen(text) : 0,
+    };
+
+    return ret ?: link_call(sync->link, GEO_HELLO, &request, reply);
+}
+
+/* A position counts only for the secondary that has seen it, and has not gone back since. */
+int sync_connect(struct sync *sync)
+{
+    GEO_MESSAGE reply = { 0 };
+    const int ret = hello_send(sync, &reply);
+
+    if (ret < 0)
+        return ret;
+    if (!gfid_equal(&reply.parent, &sync->lineage) || reply.offset < sync->sequence) {
+        json_decref(TAKE(sync->position));
+        sync->synced_s = 0;
+    }
+    sync->released_s = (int64_t)reply.stat.size;
+    sync->held_loss = reply.stat.uid;
+    if (reply.flags & GEO_MAY_BE_RESTORED)
+        release_spend(sync);
+    sync->lineage = reply.parent;
+    sync->sequence = reply.offset;
+    sync->clean_s = (int64_t)MIN(reply.count, (uint64_t)INT64_MAX);
+    sync->holds_deletes = reply.flags & GEO_HOLDS_DELETES;
+    sync->omitted = reply.flags & (GEO_KEEPS_ACLS | GEO_KEEPS_XATTRS);
+    sync->doubts_data = reply.flags & GEO_DOUBTS_DATA;
+    sync->primary_epoch = MIN(reply.stat.rdev, (uint64_t)INT64_MAX);
+    sync->has_staged = true;
+    return 0;
+}
+
+void sync_init(struct sync *sync, const json_t *saved)
+{
+    sync->failures = map_of(sizeof(struct failure));
+    sync->names = map_of(sizeof(unsigned));
+    sync->work = map_of(sizeof(struct work));
+    sync->busy = sync->walk = sync->doomed = map_of(0);
+    pthread_mutex_init(&sync->busy_mutex, NULL);
+    fcond_init(&sync->idle);
+    fmutex_init(&sync->removals.reading);
+    budget_init(&sync->jobs, JOBS_MAX);
+    budget_init(&sync->bytes, BYTES_MAX);
+    sync_load(sync, saved);
+}
+
+void sync_fini(struct sync *sync)
+{
+    json_decref(TAKE(sync->position));
+    map_clear(&sync->failures, NULL);
+    map_clear(&sync->busy, NULL);
+    removals_clear(&sync->removals);
+    fmutex_fini(&sync->removals.reading);
+    pthread_mutex_destroy(&sync->busy_mutex);
+}

@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Each server has its own key for each session. Private keys never leave their server. */
+#include "mgmt/data/georep/georep.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+
+#include "core/pidfd.h"
+#include "core/process.h"
+#include "mgmt/commands/servers.h"
+#include "rpc/georep.h"
+#include "rpc/json_fields.h"
+
+enum {
+    KEYS_LIMIT_S = 20,
+    PUSH_LIMIT_S = 80,
+    REVOKE_LIMIT_S = 10,
+    OUTPUT_SIZE = 1024,
+};
+
+static void last_line_read(int fd, char line[OUTPUT_SIZE])
+{
+    ssize_t length = pread(fd, line, OUTPUT_SIZE - 1,
+                           MAX(lseek(fd, 0, SEEK_END) - OUTPUT_SIZE + 1, 0));
+
+    for (line[MAX(length, 0)] = '\0'; length > 0 && strchr("\r\n", line[length - 1]);)
+        line[--length] = '\0';
+    const char *last = strrchr(line, '\n');
+    if (last)
+        memmove(line, last + 1, strlen(last));
+    for (char *at = line; *at; at++)
+        *at = *at < ' ' || *at > '~' ? '?' : *at;
+}
+
+/* Returns the exit status, and the last line of the output, or after a failure of the errors. ssh
+ * keeps no order between the two. */
+static int program_run(const json_t *words, const char *input, unsigned limit_s,
+                       char line[OUTPUT_SIZE])
+{
+    AUTO_FREE char **argv = geo_argv(words);
+    AUTO_FD in = memfd_create("input", MFD_CLOEXEC);
+    AUTO_FD out = memfd_create("output", MFD_CLOEXEC);
+    AUTO_FD errors = memfd_create("errors", MFD_CLOEXEC);
+    struct process_program program = {
+        .words = argv, .input = in, .output = out, .errors = errors, .leads_session = true
+    };
+    int status = 0;
+    pid_t pid;
+
+    *line = '\0';
+    if (!argv || in < 0 || out < 0 || errors < 0 ||
+        pwrite(in, input, strlen(input), 0) != (ssize_t)strlen(input))
+        return -ENOMEM;
+    int ret = process_spawn(&program, &pid);
+    if (ret < 0)
+        return ret;
+    AUTO_FD pidfd = pidfd_open(pid, 0);
+    if (pidfd < 0 || env_poll(pidfd, POLLIN, env_now_ns() + limit_s * NS_PER_S) < 0)
+        kill(-pid, SIGKILL);
+    ret = waitpid(pid, &status, 0) == pid ? status : -ECHILD;
+    last_line_read(ret == 0 || lseek(errors, 0, SEEK_END) == 0 ? out : errors, line);
+    return ret;
+}
+
+/* --- steps ------------------------------------------------------------------------------------ */
+
+static char *file_of(struct glusterd *glusterd, const json_t *request, const char *prefix,
+                     const char *suffix)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, field_text(request, "volume"));
+    const char *name = field_text(request, "name");
+
+    return volume && *name && *name != '.' && !strchr(name, '/')
+               ? geo_session_file(&glusterd->paths, volume, request, prefix, suffix)
+               : NULL;
+}
+
+/* Takes the reply, and adds what this server has of GlusterFS's session. */
+static json_t *import_describe(struct glusterd *glusterd, const json_t *request, json_t *reply)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, field_text(request, "volume"));
+    AUTO_FREE char *path = file_of(glusterd, request, "", "gsyncd.conf");
+    json_auto_t *taken = reply;
+    json_t *values = NULL;
+    int ret = volume && path ? geo_import_read(path, &values) : -ENOMEM;
+
+    if (ret != 0)
+        return command_error(-1, -ret, "cannot read gsyncd.conf: %s", strerror(-ret));
+    field_put(reply, "config", values);
+    field_put(reply, "synced",
+              json_integer(geo_import_synced_s(config, volume, field_text(request, "imports"))));
+    return TAKE(taken);
+}
+
+json_t *geo_key_here(const json_t *request, void *arg)
+{
+    static const char script[] =
+        "umask 077; mkdir -p \"${1%/*}\" && { [ -s \"$1\" ] || { rm -f \"$1\" && "
+        "ssh-keygen -q -t ed25519 -N '' -C '' -f \"$1\" && sync \"$1\" \"${1%/*}\"; }; } && "
+        "ssh-keygen -y -f \"$1\"";
+    AUTO_FREE char *path = file_of(arg, request, GEO_KEY_PREFIX, "");
+    json_auto_t *words = json_pack("[sssss]", "/bin/sh", "-c", script, "sh", path);
+    char line[OUTPUT_SIZE] = "no such session";
+
+    if (!words || program_run(words, "", KEYS_LIMIT_S, line) != 0)
+        return command_error(-1, EIO, "ssh-keygen failed: %s", line);
+    json_t *reply = json_pack("{s:i, s:s}", "ret", 0, "key", line);
+    return reply && json_object_get(request, "imports") ? import_describe(arg, request, reply)
+                                                        : reply;
+}
+
+/* The session's own key may do that, so the administrator needs no access to the secondary. */
+json_t *geo_revoke_here(const json_t *request, void *arg)
+{
+    struct glusterd *glusterd = arg;
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, field_text(request, "volume"));
+    json_auto_t *settings = volume ? geo_worker_settings(&glusterd->paths, volume,
+                                                         json_object_get(request, "session"))
+                                   : NULL;
+    json_auto_t *words = settings ? geo_ssh_words(settings, field_text(request, "at"), GEO_REVOKE)
+                                  : NULL;
+    char line[OUTPUT_SIZE];
+
+    if (program_run(words, "", REVOKE_LIMIT_S, line) != 0 || strcmp(line, GEO_REVOKED) != 0)
+        return command_error(-1, EIO, "%s", *line ? line : "ssh failed");
+    return command_ok();
+}
+
+json_t *geo_forget_here(const json_t *request, void *arg)
+{
+    AUTO_FREE char *key = file_of(arg, request, GEO_KEY_PREFIX, "");
+    AUTO_FREE char *public = file_of(arg, request, GEO_KEY_PREFIX, ".pub");
+    AUTO_FREE char *state = file_of(arg, request, GEO_STATE_PREFIX, "");
+    const char *const paths[] = { key, public, command_truth(request, "reset") ? state : NULL };
+
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+        int ret = paths[i] ? env_unlinkat(AT_FDCWD, paths[i], 0) : 0;
+        if (ret < 0 && ret != -ENOENT)
+            log_warn("mgmt", ret, "cannot remove %s", paths[i]);
+    }
+    return command_ok();
+}
+
+/* --- create ----------------------------------------------------------------------------------- */
+
+static int keys_gather(struct change *change, const struct volume *volume, json_t *session,
+                       json_t **note, json_t **ret_keys)
+{
+    const char *imports = field_is_known(session, "imported") ? field_text(session, "id") : NULL;
+    json_auto_t *replies = servers_call(change->glusterd, volume,
+                                        json_pack("{s:s, s:s, s:s, s:s*}", "command", "geo-key",
+                                                  "volume", volume->name, "name",
+                                                  field_text(session, "name"), "imports", imports),
+                                        env_now_ns() + KEYS_LIMIT_S * NS_PER_S);
+    json_auto_t *imported = json_object();
+    json_auto_t *keys = replies ? json_string("") : NULL;
+
+    for (size_t i = 0; keys && i < json_array_size(replies); i++) {
+        const json_t *reply = json_array_get(replies, i);
+        if (command_number(reply, "ret", -1) < 0)
+            return refuse(change, "Server %s cannot make its key: %s", field_text(reply, "host"),
+                          field_text(reply, "message"));
+        json_object_update_missing(imported, json_object_get(reply, "config"));
+        if (imports &&
+            field_number(reply, "synced") < command_number(session, "adopted", INT64_MAX))
+            field_put(session, "adopted", json_integer(MAX(field_number(reply, "synced"), 1)));
+        json_auto_t *earlier = keys;
+        keys = json_sprintf("%s%s\n", json_string_value(earlier), field_text(reply, "key"));
+    }
+    *ret_keys = TAKE(keys);
+    return *ret_keys && imported ? geo_import_apply(change, session, imported, note) : -ENOMEM;
+}
+
+/* With the administrator's own ssh access, which is needed only for this. */
+static int keys_push(struct change *change, json_t *session, const char *host, const char *command,
+                     const char *keys)
+{
+    json_auto_t *config = geo_config(session);
+    json_auto_t *words = json_pack("[ssssss ssss sso]", "/usr/bin/env", "ssh", "-T",
+                                   "-oBatchMode=yes", "-oStrictHostKeyChecking=accept-new",
+                                   "-oConnectTimeout=20", "-p", field_text(config, "ssh_port"),
+                                   "-l", geo_user(session), "--", host,
+                                   json_sprintf("env PATH=\"$PATH\":/usr/sbin:/usr/local/sbin %s",
+                                                command));
+    char line[OUTPUT_SIZE];
+
+    if (program_run(words, keys, PUSH_LIMIT_S, line) != 0 ||
+        strncmp(line, GEO_AUTHORIZED, strlen(GEO_AUTHORIZED)) != 0)
+        return refuse(change, "Unable to set up the secondary %s::%s: %s", host,
+                      field_text(session, "secondary"), *line ? line : "ssh failed");
+    field_put(session, "id", json_string(line + strlen(GEO_AUTHORIZED)));
+    return 0;
+}
+
+/* What a host may do to the volume. Only the first host makes it a secondary. */
+static json_t *mandate_of(const struct change *change, const json_t *session, bool is_first)
+{
+    if (!is_first)
+        return json_string(" again");
+    /* A script that runs again after a failover must not overwrite the promoted volume at once. */
+    if (command_truth(change->request, "force") && !field_is(session, "state", "Started"))
+        return json_string(" force");
+    return field_is_known(session, "imported") && *field_text(session, "id")
+               ? json_sprintf(" adopt %s", field_text(session, "id"))
+               : json_string("");
+}
+
+int geo_keys_set_up(struct change *change, const struct volume *volume, json_t *session,
+                    json_t **note)
+{
+    const char *source = geo_primary_of(volume);
+    json_auto_t *keys = NULL, *hosts = geo_hosts(session);
+    int ret = hosts ? keys_gather(change, volume, session, note, &keys) : -ENOMEM;
+
+    for (size_t i = 0; ret == 0 && i < json_array_size(hosts); i++) {
+        const char *host = json_string_value(json_array_get(hosts, i));
+        json_auto_t *mandate = mandate_of(change, session, i == 0);
+        json_auto_t *command = json_sprintf("glusterfs " GSYNCD_VERB " authorize %s %s%s%s%s",
+                                            field_text(session, "secondary"),
+                                            field_text(session, "primary"), source ? " " : "",
+                                            source ?: "", json_string_value(mandate) ?: "");
+        if (!mandate || !command)
+            return -ENOMEM;
+        if (command_truth(change->request, "push-pem"))
+            ret = keys_push(change, session, host, json_string_value(command),
+                            json_string_value(keys));
+        else
+            geo_note_add(note, json_sprintf("Note: run this as %s on %s before starting the "
+                                            "session:\n%s <<EOF\n%sEOF",
+                                            geo_user(session), host, json_string_value(command),
+                                            json_string_value(keys)));
+    }
+    return ret;
+}
+
+/* --- delete ----------------------------------------------------------------------------------- */
+
+/* The oldest brick's server is the likeliest to have a key. */
+static const gfid_t *key_holder(const struct change *change)
+{
+    const struct volume *volume = change->volume;
+
+    for (unsigned i = 0; i < volume->brick_count; i++)
+        if (server_is_connected(change->glusterd, &volume->bricks[i].node))
+            return &volume->bricks[i].node;
+    return &volume->bricks[0].node;
+}
+
+void geo_keys_revoke(const struct change *change, const json_t *session, json_t **note)
+{
+    json_auto_t *hosts = geo_hosts(session);
+
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const char *host = json_string_value(json_array_get(hosts, i));
+        json_auto_t *reply = server_call(change->glusterd, key_holder(change),
+                                         json_pack("{s:s, s:s, s:O, s:s}", "command", "geo-revoke",
+                                                   "volume", change->name, "session", session, "at",
+                                                   host),
+                                         env_now_ns() + KEYS_LIMIT_S * NS_PER_S);
+        if (command_number(reply, "ret", -1) < 0)
+            geo_note_add(note, json_sprintf("Note: %s may still accept the session's keys (%s). "
+                                            "Run this there as %s:\nglusterfs " GEO_REVOKE " %s %s",
+                                            host, field_text(reply, "message"), geo_user(session),
+                                            field_text(session, "secondary"),
+                                            field_text(session, "primary")));
+    }
+}

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A volume accepts geo-replication from its authorization until it becomes writable. Its grant is a
+ * random number, so that an agent can tell when the volume has had another role in between. */
+#include "mgmt/data/georep/georep.h"
+
+#include <errno.h>
+
+#include "mgmt/commands/recall.h"
+#include "mgmt/data/journal/journal.h"
+#include "rpc/json_fields.h"
+
+#define GRANT_LINE "mortar-geo-grant"
+#define PRIMARY_LINE "mortar-geo-primary"
+#define OWN_ID_LINE "mortar-geo-secondary"
+#define PROMOTED_LINE "mortar-geo-promoted"
+#define READ_ONLY_OPTION "features.read-only"
+
+enum {
+    AGENTS_END_MS = 4000 /* longer than their lease */
+};
+
+const char *geo_primary_of(const struct volume *volume)
+{
+    char id[UUID_TEXT_SIZE];
+
+    if (!volume_has(volume, READ_ONLY_OPTION) ||
+        strcmp(option_set_get(&volume->others, OWN_ID_LINE) ?: "", gfid_format(&volume->id, id)) !=
+            0)
+        return NULL;
+    return option_set_get(&volume->others, PRIMARY_LINE);
+}
+
+int64_t geo_grant(const struct volume *volume, const char *primary)
+{
+    const char *allowed = geo_primary_of(volume);
+
+    return allowed && strcmp(allowed, primary) == 0 ? (int64_t)generation_get(volume, GRANT_LINE)
+                                                    : 0;
+}
+
+int64_t geo_promoted_s(const struct volume *volume)
+{
+    return (int64_t)generation_get(volume, PROMOTED_LINE);
+}
+
+void geo_grant_drop(struct volume *volume)
+{
+    char now[24];
+
+    snprintf(now, sizeof(now), "%lld", (long long)env_wallclock().tv_sec);
+    if (option_set_get(&volume->others, GRANT_LINE) &&
+        option_set_put(&volume->others, PROMOTED_LINE, now) < 0)
+        option_set_drop(&volume->others, PROMOTED_LINE);
+    option_set_drop(&volume->others, GRANT_LINE);
+    option_set_drop(&volume->others, PRIMARY_LINE);
+    option_set_drop(&volume->others, OWN_ID_LINE);
+}
+
+static int fitness_check(struct change *change, const struct volume *volume)
+{
+    char id[UUID_TEXT_SIZE];
+    gfid_t primary;
+
+    if (!volume)
+        return refuse_unknown_volume(change);
+    if (volume->status != VOLUME_STARTED)
+        return refuse(change, "Volume %s is not started", change->name);
+    if (gfid_parse(field_text(change->request, "primary"), &primary) < 0 ||
+        gfid_equal(&primary, &volume->id))
+        return refuse(change, "The primary must be another volume");
+    if (field_is(change->request, "source", gfid_format(&volume->id, id)))
+        return refuse(change, "The primary is still a secondary of volume %s. Promote it first",
+                      change->name);
+    if (!geo_primary_of(volume) && geo_has_started_session(volume))
+        return refuse(change, "Volume %s has sessions of its own. Stop them first", change->name);
+    return 0;
+}
+
+static int allow_prepare(struct change *change)
+{
+    const char *primary = field_text(change->request, "primary");
+    struct volume *volume = change->volume;
+    char id[UUID_TEXT_SIZE];
+    int ret = fitness_check(change, volume);
+
+    if (ret < 0 || geo_grant(volume, primary))
+        return ret;
+    return data_support_check(change, "geo-replication") ?: leases_recall(change, RECALL_WRITERS)
+               ?: generation_renew(volume, GRANT_LINE)
+               ?: option_set_put(&volume->others, PRIMARY_LINE, primary)
+               ?: option_set_put(&volume->others, OWN_ID_LINE, gfid_format(&volume->id, id))
+               ?: volume_set_option(volume, READ_ONLY_OPTION, "on");
+}
+
+/* A server that misses the change would go on granting. The journal tells a failback which files
+ * have been deleted here, and which have never arrived. */
+static int fence_prepare(struct change *change)
+{
+    if (!change->volume)
+        return refuse_unknown_volume(change);
+    if (!volume_has(change->volume, READ_ONLY_OPTION) ||
+        (!geo_primary_of(change->volume) && !geo_promoted_s(change->volume)))
+        return refuse(change, "Volume %s is not a secondary", change->name);
+    geo_grant_drop(change->volume);
+    if (command_truth(change->request, "force"))
+        return 0;
+    return data_support_check(change, "promotion without force")
+               ?: volume_set_option(change->volume, JOURNAL_OPTION, "on")
+               ?: journal_options_check(change);
+}
+
+static int open_prepare(struct change *change)
+{
+    if (!change->volume || geo_primary_of(change->volume))
+        return refuse(change, "Volume %s has changed meanwhile. Try again", change->name);
+    return volume_set_option(change->volume, READ_ONLY_OPTION, "off");
+}
+
+static json_t *change_apply(struct change *change, change_fn *prepare)
+{
+    int ret = change_run(change, prepare);
+
+    if (ret == 0)
+        change_await_bricks(change);
+    return change_answer(change, ret);
+}
+
+static json_t *promote(struct change *change)
+{
+    json_auto_t *fenced = change_apply(change, fence_prepare);
+
+    if (command_number(fenced, "ret", -1) < 0)
+        return TAKE(fenced);
+    env_sleep(AGENTS_END_MS * NS_PER_MS);
+    CHANGE opening = change_of(change->glusterd, change->request, NULL);
+    return change_apply(&opening, open_prepare);
+}
+
+json_t *geo_secondary_command(struct change *change)
+{
+    char id[UUID_TEXT_SIZE];
+
+    if (field_is(change->request, "verb", "promote"))
+        return promote(change);
+    if (field_is(change->request, "verb", "allow"))
+        return change_apply(change, allow_prepare);
+    AUTO(config) config = pool_get(change->glusterd->pool);
+    const struct volume *volume = config_volume(config, change->name);
+    int ret = fitness_check(change, volume);
+    if (ret != 0)
+        return change_answer(change, ret);
+    return json_pack("{s:i, s:s, s:b, s:b}", "ret", 0, "id", gfid_format(&volume->id, id),
+                     "is-secondary", geo_primary_of(volume) != NULL, "is-read-only",
+                     volume_has(volume, READ_ONLY_OPTION));
+}
+
+bool geo_is_secondary(const struct volume *volume)
+{
+    return option_set_get(&volume->others, GRANT_LINE) != NULL;
+}

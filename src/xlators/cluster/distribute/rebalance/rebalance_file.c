@@ -1,0 +1,272 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What rebalance does with one directory entry. */
+#include <search.h>
+#include <stdlib.h>
+
+#include "xlators/cluster/distribute/rebalance/rebalance.h"
+#include "xlators/cluster/distribute/replace.h"
+
+enum {
+    FILE_WORK = 256 * 1024,  /* a file takes about as long as so many bytes */
+    LINK_NAMES_MAX = 100000, /* collected at once; the rest waits for the next pass */
+};
+
+struct file_job {
+    LIST_ENTRY(file_job) link;
+    struct rebalance *rebalance;
+    struct migration migration;
+    struct dht_entry entry;
+    bool is_linkto;
+    uint64_t work_left;
+    char name[];
+};
+
+struct link_set {
+    gfid_t gfid;
+    struct file_names names;
+};
+
+/* --- hard links whose names the brick has not recorded --- */
+
+static int compare_gfids(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(gfid_t));
+}
+
+static void link_set_free(void *set)
+{
+    file_names_fini(&((struct link_set *)set)->names);
+    free(set);
+}
+
+void rebalance_links_clear(struct rebalance *rebalance)
+{
+    tdestroy(TAKE(rebalance->link_sets), link_set_free);
+    rebalance->link_names = 0;
+}
+
+static struct link_set *link_set_of(struct rebalance *rebalance, const gfid_t *gfid)
+{
+    struct link_set **found = tfind(gfid, &rebalance->link_sets, compare_gfids);
+    struct link_set *set = found || rebalance->link_names >= LINK_NAMES_MAX
+                               ? NULL
+                               : calloc(1, sizeof(*set));
+
+    if (!set)
+        return found ? *found : NULL;
+    set->gfid = *gfid;
+    if (tsearch(set, &rebalance->link_sets, compare_gfids))
+        return set;
+    free(set);
+    return NULL;
+}
+
+/* Adds the job's name. Once all are known, they become the migration's. */
+static bool collect_name(struct file_job *job)
+{
+    struct rebalance *rebalance = job->rebalance;
+    struct migration *migration = &job->migration;
+    struct link_set *set = link_set_of(rebalance, &migration->stat.gfid);
+
+    if (!set || file_names_add(&set->names, &job->entry.parent->gfid, job->name) < 0)
+        return false;
+    rebalance->link_names++;
+    if (set->names.count < migration->stat.nlink)
+        return false;
+    rebalance->link_names -= set->names.count;
+    tdelete(set, &rebalance->link_sets, compare_gfids);
+    file_names_fini(&migration->names);
+    migration->names = set->names;
+    free(set);
+    return true;
+}
+
+/* --- jobs --- */
+
+/* Needs no lock: at worst it leaves a stale linkto file. Those must not outlast remove-brick,
+ * because a volume of one subvolume would show them. */
+static int create_linkto(struct file_job *job)
+{
+    struct migration *migration = &job->migration;
+    struct call admin = dht_admin();
+
+    int ret = dht_linkto_create(&admin, job->entry.hashed, &job->entry, &migration->stat,
+                                migration->source);
+    if (ret == 0 && job->rebalance->kind == REBALANCE_REMOVE)
+        ret = dht_entry_resolve(migration->dht, &admin, &job->entry);
+    return ret == -EEXIST ? 0 : ret;
+}
+
+/* Locking the name recovers a sealed file and repairs the linkto file that is in use. */
+static int tidy_linkto(struct file_job *job)
+{
+    struct migration *migration = &job->migration;
+    LOCKSET locks = lockset_init(migration->dht);
+    struct call admin = dht_admin();
+
+    int ret = dht_entries_lock(migration->dht, &admin, &locks, &job->entry, 1);
+    if (ret < 0 || job->entry.hashed == migration->source)
+        return ret;
+    ret = dht_recover(migration->dht, migration->source, &migration->stat.gfid);
+    if (ret >= 0)
+        ret = dht_linkto_remove(&admin, migration->source, &job->entry);
+    return ret == -EBUSY ? -EAGAIN : ret; /* it has the data again */
+}
+
+/* Under the new layout, lookups might not lead to the file that has the mark. */
+static int finish_rename(struct file_job *job)
+{
+    LOCKSET locks = lockset_init(job->migration.dht);
+    struct call admin = dht_admin();
+
+    return dht_entries_lock(job->migration.dht, &admin, &locks, &job->entry, 1);
+}
+
+static bool note_progress(struct migration *migration, uint64_t bytes)
+{
+    struct file_job *job = container_of(migration, struct file_job, migration);
+    uint64_t work = MIN(bytes, job->work_left);
+
+    job->work_left -= work;
+    job->rebalance->work_done += work;
+    return rebalance_goes_on(job->rebalance);
+}
+
+static double free_share(struct dht *dht, struct subvol *subvol, uint64_t less_bytes)
+{
+    struct fsstat space = dht_space(dht, subvol);
+
+    return ((double)(space.bavail * space.frsize) - (double)less_bytes) /
+           (double)MAX(space.blocks * space.frsize, 1u);
+}
+
+/* NULL: the file would make a nearly full subvolume fuller than the one that it is on. */
+static struct subvol *choose_target(const struct file_job *job)
+{
+    struct dht *dht = job->migration.dht;
+    struct subvol *source = job->migration.source, *hashed = job->entry.hashed;
+    uint64_t bytes = job->migration.stat.blocks * 512;
+
+    if (source->is_leaving)
+        return dht_place(dht, job->entry.layout, hashed, bytes);
+    if (job->rebalance->kind == REBALANCE_FORCE || dht_has_space(dht, hashed, bytes))
+        return hashed;
+    dht_spaces_refresh(dht, NS_PER_S);
+    return free_share(dht, hashed, bytes) >= 0.9 * free_share(dht, source, 0) ? hashed : NULL;
+}
+
+static int move(struct file_job *job)
+{
+    struct migration *migration = &job->migration;
+    struct rebalance *rebalance = job->rebalance;
+
+    migration->target = choose_target(job);
+    if (!migration->target)
+        return -EDQUOT;
+    if (migration->target->is_leaving || migration->target == migration->source)
+        return -EAGAIN;
+    int ret = file_names_add(&migration->names, &job->entry.parent->gfid, job->name);
+    if (ret == 0)
+        ret = dht_migrate(migration);
+    if (ret == -EMLINK && collect_name(job))
+        ret = dht_migrate(migration);
+    if (ret == 0) {
+        rebalance->moved++;
+        rebalance->state.files++;
+        rebalance->state.bytes += migration->stat.size;
+    }
+    return ret == -EMLINK ? 0 : ret;
+}
+
+static void job_run(void *arg)
+{
+    struct file_job *job = arg;
+    struct rebalance *rebalance = job->rebalance;
+
+    int ret = job->entry.searches_all        ? finish_rename(job)
+              : job->is_linkto               ? tidy_linkto(job)
+              : rebalance->pass == PASS_LINK ? create_linkto(job)
+                                             : move(job);
+    if (ret < 0)
+        rebalance_report(rebalance, job->entry.parent, job->name, ret);
+    rebalance->work_done += job->work_left;
+    rebalance->worker_count--;
+    LIST_REMOVE(job, link);
+    file_names_fini(&job->migration.names);
+    dht_entry_fini(&job->entry);
+    inode_unref(job->entry.parent);
+    free(job);
+}
+
+/* Two names of one file are never handled at once. */
+static bool may_start(void *arg)
+{
+    const struct file_job *job = arg;
+    const struct rebalance *rebalance = job->rebalance;
+
+    for (const struct file_job *other = LIST_FIRST(&rebalance->jobs); other;
+         other = LIST_NEXT(other, link))
+        if (gfid_equal(&other->migration.stat.gfid, &job->migration.stat.gfid))
+            return false;
+    return rebalance->worker_count < rebalance->dht->workers;
+}
+
+/* Only emptying a subvolume is worth moving what takes no space or has several hashed places. */
+static bool should_move(const struct rebalance *rebalance, const struct subvol *subvol,
+                        const struct iatt *stat)
+{
+    if (rebalance->kind == REBALANCE_REMOVE)
+        return subvol->is_leaving;
+    return rebalance->kind != REBALANCE_LAYOUT && S_ISREG(stat->mode) && stat->nlink == 1;
+}
+
+int rebalance_file(struct rebalance *rebalance, const struct dir_view *dir, struct subvol *subvol,
+                   const struct dirent_entry *entry)
+{
+    struct dht *dht = rebalance->dht;
+    int hashed = layout_search(dir->layout, dht_hash(dht, entry->name));
+    bool is_linkto = dht_is_linkto(entry->stat, entry->dict),
+         is_placed = hashed == (int)subvol->index;
+    bool moves = !is_linkto && (!is_placed || subvol->is_leaving) &&
+                 should_move(rebalance, subvol, entry->stat);
+    bool is_linking = rebalance->pass == PASS_LINK;
+    bool is_marked = is_linking && dht_replace_is_marked(entry->dict, dir->inode, entry->name);
+    uint64_t work = moves ? entry->stat->blocks * 512 + FILE_WORK : 0;
+
+    if (hashed < 0)
+        return -EAGAIN;
+    if (is_linking) {
+        rebalance->scanned += !is_linkto;
+        rebalance->state.scanned = MAX(rebalance->state.scanned, rebalance->scanned);
+        rebalance->misplaced += moves;
+        rebalance->work_total += work;
+    }
+    if (is_linking ? is_placed && !is_marked && !(is_linkto && rebalance->kind == REBALANCE_REMOVE)
+                   : !moves)
+        return 0;
+    size_t name_size = strlen(entry->name) + 1;
+    struct file_job *job = malloc(sizeof(*job) + name_size);
+    if (!job)
+        return -ENOMEM;
+    *job = (struct file_job){
+        .rebalance = rebalance,
+        .migration = { .dht = dht,
+                       .source = subvol,
+                       .stat = *entry->stat,
+                       .goes_on = note_progress },
+        .entry = { .parent = inode_ref(dir->inode),
+                   .name = job->name,
+                   .searches_all = is_marked,
+                   .layout = layout_ref(dir->layout),
+                   .hashed = dht->subvol[hashed] },
+        .is_linkto = is_linkto,
+        .work_left = is_linking ? 0 : work,
+    };
+    memcpy(job->name, entry->name, name_size);
+    fgroup_wait(&rebalance->workers, may_start, job);
+    LIST_INSERT_HEAD(&rebalance->jobs, job, link);
+    rebalance->worker_count++;
+    if (fgroup_start(&rebalance->workers, "rebalance-file", job_run, job) < 0)
+        job_run(job);
+    return 0;
+}

@@ -1,0 +1,414 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Copies the contents of a file from its source to its sinks, one window at a time.
+ *
+ * A window is compared without a lock. That is safe because a client's write either reaches the
+ * sink too or accuses it again, and the bytes that nobody writes do not change. Only a window that
+ * differs is locked, and only its differing pages are copied. Pages of zeros become holes. */
+#include <errno.h>
+#include <fcntl.h>
+
+#include "core/env.h"
+#include "fop/cluster_keys.h"
+#include "fop/holes.h"
+#include "fop/standing.h"
+#include "xlators/cluster/replicate/heal/heal_job.h"
+
+enum {
+    PAGE = 4096,
+    COARSE_BLOCK = 128 * 1024,
+    WINDOW = 4 << 20,
+    SMALL_FILE = 128 * 1024, /* copied whole, under one lock */
+    LARGE_FILE = 1 << 20,    /* above this, only a few files are copied at a time */
+};
+
+struct copy {
+    struct heal *heal;
+    const struct heal_verdict *verdict;
+    unsigned source;
+    brick_set sinks;  /* the sinks that hold data */
+    brick_set spares; /* the other bricks with the source's data */
+    uint64_t size;
+    uint32_t read_bytes;
+    bool is_sparse, sinks_were_empty;
+    uint64_t window; /* its offset */
+    unsigned pages;  /* in the window */
+    bool differs[WINDOW / PAGE];
+};
+
+/* Whether the brick's marks are still those on which the verdict rests. */
+static bool is_still_current(const struct copy *copy, unsigned brick)
+{
+    const struct heal_marks *then = &copy->verdict->marks,
+                            *now = &replica_job(copy->heal)->marks[MARK_DATA];
+
+    for_each_brick(i, copy->heal->present)
+        if (now->pending[i][brick] != then->pending[i][brick] || now->dirty[i] < then->dirty[i])
+            return false;
+    return now->dirty[brick] - then->dirty[brick] < DIRTY_DEMOTED;
+}
+
+/* Finds the next run of differing pages from *first on. Returns its length, 0 at the end. */
+static unsigned run_next(const struct copy *copy, unsigned *first, unsigned count_max)
+{
+    unsigned count = 0;
+
+    while (*first < copy->pages && !copy->differs[*first])
+        ++*first;
+    while (count < count_max && *first + count < copy->pages && copy->differs[*first + count])
+        count++;
+    return count;
+}
+
+/* --- comparing -------------------------------------------------------------------------------- */
+
+/* A brick that does not know BLOCK_SUMS_KEY returns one checksum for the whole request. */
+static bool sums_match(const struct rchecksum_reply *a, const struct rchecksum_reply *b,
+                       size_t block)
+{
+    const struct dict_value *of_a = dict_get(a->xdata, BLOCK_SUMS_KEY);
+    const struct dict_value *of_b = dict_get(b->xdata, BLOCK_SUMS_KEY);
+    size_t at = block * sizeof(uint64_t);
+
+    if (!of_a || !of_b)
+        return a->strong.bytes > 0 && a->strong.bytes == b->strong.bytes &&
+               memcmp(a->strong.data, b->strong.data, a->strong.bytes) == 0;
+    return of_a->data && of_b->data && at + sizeof(uint64_t) <= MIN(of_a->bytes, of_b->bytes) &&
+           memcmp((const char *)of_a->data + at, (const char *)of_b->data + at, sizeof(uint64_t)) ==
+               0;
+}
+
+/* Narrows copy->differs down to the blocks whose checksums differ. */
+static int window_narrow(struct copy *copy, unsigned block_bytes, struct dict *xdata)
+{
+    struct heal *heal = copy->heal;
+    unsigned block_pages = block_bytes / PAGE, count;
+    unsigned count_max = xdata ? copy->pages : block_pages;
+
+    if (xdata && dict_set_uint(xdata, BLOCK_SUMS_KEY, block_bytes) < 0)
+        return -ENOMEM;
+    for (unsigned first = 0; (count = run_next(copy, &first, count_max)); first += count) {
+        int ret = heal_send(heal, copy->sinks | BRICK_BIT(copy->source), FOP_RCHECKSUM, rchecksum,
+                            .fd = heal->fd, .offset = copy->window + (uint64_t)first * PAGE,
+                            .size = count * PAGE, .xdata = xdata);
+        if (ret == -EIO || ret == -EREMOTEIO) /* a bad block: reading the source tells whose */
+            continue;
+        if (ret < 0)
+            return ret;
+        for (unsigned page = 0; page < count; page += block_pages) {
+            bool differs = false;
+            for_each_brick(sink, copy->sinks)
+                differs |= !sums_match(&heal_reply(heal, copy->source)->rchecksum,
+                                       &heal_reply(heal, sink)->rchecksum, page / block_pages);
+            memset(&copy->differs[first + page], differs, MIN(block_pages, count - page));
+        }
+    }
+    return 0;
+}
+
+static int window_compare(struct copy *copy)
+{
+    const struct heal *heal = copy->heal;
+    uint32_t seed;
+
+    if (copy->sinks_were_empty)
+        return 0;
+    if ((copy->sinks | BRICK_BIT(copy->source)) & ~heal->mortar)
+        return replica_job(heal)->copies_in_full ? 0 : window_narrow(copy, COARSE_BLOCK, NULL);
+
+    AUTO(dict) xdata = dict_new();
+    env_random(&seed, sizeof(seed));
+    int ret = xdata ? dict_set_uint(xdata, BLOCK_SEED_KEY, seed) : -ENOMEM;
+    if (ret == 0)
+        ret = window_narrow(copy, COARSE_BLOCK, xdata);
+    return ret < 0 ? ret : window_narrow(copy, PAGE, xdata);
+}
+
+/* Skips what is a hole on the source and on all sinks. */
+static uint64_t next_data(const struct copy *copy, uint64_t offset)
+{
+    struct heal *heal = copy->heal;
+    brick_set set = copy->sinks | BRICK_BIT(copy->source);
+    uint64_t next = UINT64_MAX;
+
+    if (!copy->is_sparse || offset >= copy->size)
+        return offset;
+    (void)!heal_send(heal, set, FOP_SEEK, seek, .fd = heal->fd, .offset = offset,
+                     .what = SEEK_FOR_DATA); /* each result is looked at below */
+    for_each_brick(i, set) {
+        int ret = heal->fan->leg[i].ret;
+        if (ret >= 0)
+            next = MIN(next, heal_reply(heal, i)->seek.offset);
+        else if (ret != -ENXIO)
+            return offset;
+    }
+    return MAX(offset, next - next % PAGE);
+}
+
+/* --- copying ---------------------------------------------------------------------------------- */
+
+static int extent_write(const struct copy *copy, uint64_t offset, char *data, uint32_t bytes)
+{
+    struct heal *heal = copy->heal;
+    struct writev_args args = { .fd = heal->fd, .offset = offset };
+
+    payload_add_borrowed(&args.payload, data, bytes);
+    int ret = heal_call(heal, copy->sinks, FOP_WRITEV, &args);
+    if (ret < 0)
+        return ret;
+    for_each_brick(sink, copy->sinks)
+        if (heal->fan->leg[sink].ret != (int)bytes)
+            return -ENOSPC;
+    count_add(&heal->healer->progress[heal->origin].bytes, bytes);
+    return 0;
+}
+
+static int extent_punch(const struct copy *copy, uint64_t offset, char *zeros, uint32_t bytes)
+{
+    if (copy->sinks_were_empty)
+        return 0;
+    int ret = heal_send(copy->heal, copy->sinks, FOP_DISCARD, discard, .fd = copy->heal->fd,
+                        .offset = offset, .size = bytes);
+    return ret == -EOPNOTSUPP ? extent_write(copy, offset, zeros, bytes) : ret;
+}
+
+static int segment_store(const struct copy *copy, uint64_t offset, char *data, uint32_t bytes)
+{
+    int ret = 0;
+
+    if (!copy->is_sparse) /* a preallocated file stays so */
+        return extent_write(copy, offset, data, bytes);
+    for (uint32_t start = 0, end = 0; start < bytes && ret == 0; start = end) {
+        bool is_hole = is_zeros(data + start, MIN(PAGE, bytes - start));
+        while (end < bytes && is_zeros(data + end, MIN(PAGE, bytes - end)) == is_hole)
+            end = MIN(end + PAGE, bytes);
+        ret = (is_hole ? extent_punch : extent_write)(copy, offset + start, data + start,
+                                                      end - start);
+    }
+    return ret;
+}
+
+/* Under the lock. If the source's disk cannot read it, a brick that needs no heal may.
+ * *ret_brick has the reply. */
+static int range_read(const struct copy *copy, uint64_t offset, uint32_t bytes, unsigned *ret_brick)
+{
+    struct heal *heal = copy->heal;
+    const struct readv_args args = { .fd = heal->fd, .offset = offset, .size = bytes };
+    const int ret = heal_call(heal, BRICK_BIT(copy->source), FOP_READV, &args);
+
+    *ret_brick = copy->source;
+    for_each_brick(i, ret == -EREMOTEIO ? copy->spares : 0) {
+        if (is_still_current(copy, i) && heal_call(heal, BRICK_BIT(i), FOP_READV, &args) == 0 &&
+            heal_reply(heal, i)->readv.payload.bytes == bytes) {
+            *ret_brick = i;
+            return 0;
+        }
+    }
+    return ret;
+}
+
+static int range_copy(const struct copy *copy, uint64_t offset, uint64_t end)
+{
+    struct heal *heal = copy->heal;
+    uint32_t step = copy->read_bytes;
+    int ret = 0;
+
+    while (offset < end && ret == 0) {
+        unsigned brick;
+        ret = range_read(copy, offset, (uint32_t)MIN(end - offset, step), &brick);
+        if (ret == -EREMOTEIO && copy->spares && step > PAGE) { /* each may lack other sectors */
+            step = PAGE;
+            ret = 0;
+            continue;
+        }
+        const struct payload *data = &heal_reply(heal, brick)->readv.payload;
+        if (data->bytes == 0) /* a client has truncated the file */
+            break;
+        for (uint32_t i = 0; i < data->segs && ret == 0; i++) {
+            ret = segment_store(copy, offset, data->iov[i].iov_base,
+                                (uint32_t)data->iov[i].iov_len);
+            offset += data->iov[i].iov_len;
+        }
+    }
+    return ret;
+}
+
+/* A brick whose page most of the equally good copies share, if the source's page is another. */
+static int page_majority(const struct copy *copy, unsigned page)
+{
+    const struct heal *heal = copy->heal;
+    const brick_set equals = copy->verdict->equals;
+
+    for_each_brick(i, equals) {
+        const struct rchecksum_reply *sums = &heal_reply(heal, i)->rchecksum;
+        unsigned votes = 0;
+        if (sums_match(sums, &heal_reply(heal, copy->source)->rchecksum, page))
+            continue;
+        for_each_brick(j, equals)
+            votes += sums_match(sums, &heal_reply(heal, j)->rchecksum, page);
+        if (2 * votes > bricks_count(equals) + 1)
+            return (int)i;
+    }
+    return -1;
+}
+
+/* After an interrupted write, the source first takes the pages on which it is outvoted. */
+static int range_outvote(const struct copy *copy, uint64_t offset, uint64_t end)
+{
+    struct heal *heal = copy->heal;
+    const unsigned pages = (unsigned)((end - offset + PAGE - 1) / PAGE);
+    signed char winner[WINDOW / PAGE];
+    uint32_t seed;
+
+    assert(offset % PAGE == 0 && end - offset <= WINDOW);
+    if (bricks_count(copy->verdict->equals) < 2 || !(heal->mortar & BRICK_BIT(copy->source)) ||
+        pages == 0)
+        return 0;
+    AUTO(dict) xdata = dict_new();
+    env_random(&seed, sizeof(seed));
+    if (!xdata || dict_set_uint(xdata, BLOCK_SEED_KEY, seed) < 0 ||
+        dict_set_uint(xdata, BLOCK_SUMS_KEY, PAGE) < 0)
+        return -ENOMEM;
+    int ret = heal_send(heal, copy->verdict->equals | BRICK_BIT(copy->source), FOP_RCHECKSUM,
+                        rchecksum, .fd = heal->fd, .offset = offset, .size = pages * PAGE,
+                        .xdata = xdata);
+    if (ret == -EIO || ret == -EREMOTEIO) /* a copy with a bad block leaves no majority */
+        return 0;
+    for (unsigned page = 0; page < pages && ret == 0; page++)
+        winner[page] = (signed char)page_majority(copy, page);
+    for (unsigned page = 0; page < pages && ret == 0; page++, offset += PAGE) {
+        if (winner[page] < 0)
+            continue;
+        const struct copy back = { .heal = heal,
+                                   .source = (unsigned)winner[page],
+                                   .sinks = BRICK_BIT(copy->source),
+                                   .read_bytes = PAGE };
+        ret = range_copy(&back, offset, MIN(offset + PAGE, end));
+    }
+    return ret;
+}
+
+static int range_heal(const struct copy *copy, uint64_t offset, uint64_t end)
+{
+    int ret = range_outvote(copy, offset, end);
+
+    return ret < 0 ? ret : range_copy(copy, offset, end);
+}
+
+/* -EAGAIN: while the file was unlocked the source missed a write, or marks were taken back. */
+static int lock_and_recheck(const struct copy *copy, struct heal_lock *lock)
+{
+    struct heal *heal = copy->heal;
+    int ret = heal_lock(lock);
+
+    if (ret == 0)
+        ret = heal_inspect_all(heal);
+    if (ret < 0)
+        return ret;
+    return is_still_current(copy, copy->source) ? 0 : -EAGAIN;
+}
+
+static int window_heal(struct copy *copy)
+{
+    HEAL_LOCK lock = { .heal = copy->heal, .start = copy->window, .length = WINDOW };
+    unsigned first = 0, count;
+
+    copy->pages = (unsigned)((MIN(copy->size - copy->window, WINDOW) + PAGE - 1) / PAGE);
+    memset(copy->differs, true, sizeof(copy->differs));
+    int ret = window_compare(copy);
+    if (ret == 0 && run_next(copy, &first, 1))
+        ret = lock_and_recheck(copy, &lock);
+    for (; ret == 0 && (count = run_next(copy, &first, copy->pages)); first += count) {
+        uint64_t offset = copy->window + (uint64_t)first * PAGE;
+        ret = range_heal(copy, offset, MIN(offset + (uint64_t)count * PAGE, copy->size));
+    }
+    return ret;
+}
+
+static int windows_heal(struct copy *copy)
+{
+    struct heal *heal = copy->heal;
+    struct heal_transfer transfer = { .heal = heal, .size = copy->size };
+    int ret = 0;
+
+    if (copy->size > LARGE_FILE)
+        heal_transfer_begin(&transfer);
+    for (copy->window = next_data(copy, 0); copy->window < copy->size && ret == 0;
+         copy->window = next_data(copy, copy->window + WINDOW)) {
+        transfer.done = copy->window;
+        ret = heal_must_yield(heal) ? -ECANCELED : window_heal(copy);
+    }
+    if (ret == 0) /* now, so that little is left to sync once clients are locked out */
+        ret = heal_send(heal, copy->sinks, FOP_FSYNC, fsync, .fd = heal->fd);
+    if (copy->size > LARGE_FILE)
+        heal_transfer_end(&transfer);
+    return ret;
+}
+
+/* A disk must read a page to change a part of it, so a sink's last page cannot be overwritten if it
+ * is unreadable. Returns whether such a page was cut off. */
+static bool sinks_cut_unreadable_end(const struct copy *copy, struct heal_lock *whole)
+{
+    struct heal *heal = copy->heal;
+    bool has_cut = false;
+
+    heal_unlock(whole);
+    if (lock_and_recheck(copy, whole) < 0)
+        return false;
+    for_each_brick(sink, copy->sinks) {
+        const uint64_t end = MIN(heal_stat(heal, sink)->size, heal_stat(heal, copy->source)->size);
+        const uint64_t page = end - end % PAGE;
+        assert(sink != copy->source);
+        if (page < end &&
+            heal_send(heal, BRICK_BIT(sink), FOP_READV, readv, .fd = heal->fd, .offset = page,
+                      .size = PAGE) == -EREMOTEIO &&
+            heal_send(heal, BRICK_BIT(copy->source), FOP_READV, readv, .fd = heal->fd,
+                      .offset = page, .size = PAGE) == 0)
+            has_cut |= heal_send(heal, BRICK_BIT(sink), FOP_FTRUNCATE, ftruncate, .fd = heal->fd,
+                                 .offset = page) == 0;
+    }
+    return has_cut;
+}
+
+static int file_heal(struct copy *copy, brick_set resized, struct heal_lock *whole)
+{
+    int ret = heal_send(copy->heal, resized, FOP_FTRUNCATE, ftruncate, .fd = copy->heal->fd,
+                        .offset = copy->size);
+
+    if (ret < 0 || copy->size <= SMALL_FILE)
+        return ret < 0 ? ret : range_heal(copy, 0, copy->size);
+    heal_unlock(whole);
+    ret = windows_heal(copy);
+    return ret < 0 ? ret : lock_and_recheck(copy, whole);
+}
+
+int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal_lock *whole)
+{
+    const struct iatt *stat = heal_stat(heal, verdict->source);
+    struct copy copy = {
+        .heal = heal,
+        .verdict = verdict,
+        .source = verdict->source,
+        .sinks = verdict->sinks & ~replica_job(heal)->arbiter,
+        .spares = heal->cluster->data_bricks & ~verdict->sinks & ~BRICK_BIT(verdict->source),
+        .size = stat->size,
+        .read_bytes = stat->size > LARGE_FILE ? BUF_BYTES_MAX : SMALL_FILE,
+        .is_sparse = stat->blocks * 512 < stat->size,
+        .sinks_were_empty = true,
+    };
+    bool is_small = copy.size <= SMALL_FILE;
+    brick_set resized = 0;
+
+    if (!copy.sinks)
+        return 0;
+    for_each_brick(sink, copy.sinks) {
+        uint64_t size = heal_stat(heal, sink)->size;
+        copy.sinks_were_empty &= size == 0;
+        /* After a failed write, XFS has a larger size in memory than on its disk. */
+        if (!is_small || size > copy.size || (size < copy.size && copy.is_sparse))
+            resized |= BRICK_BIT(sink);
+    }
+    const int ret = file_heal(&copy, resized, whole);
+    /* ENOSPC also stands for a short write. */
+    const bool may_be_unreadable = ret == -EIO || ret == -EREMOTEIO || ret == -ENOSPC;
+    return may_be_unreadable && sinks_cut_unreadable_end(&copy, whole) ? -EAGAIN : ret;
+}

@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Heals the names of a directory: those that the bricks recorded as changed and, where the records
+ * may be incomplete, all of them. Names are healed in batches, each under one lock. */
+#include <errno.h>
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "core/env.h"
+#include "xlators/cluster/replicate/heal/heal_job.h"
+
+enum {
+    BATCH_NAMES = 64,
+    PARALLEL_NAMES = 16,
+    SEEN_SLOTS = 1 << 17
+};
+
+struct merge {
+    struct heal *dir;
+    struct heal *records[REPLICAS_MAX]; /* each brick's list of changed names, or NULL */
+    brick_set recorded;                 /* the bricks that have one */
+    brick_set sources;
+    uint64_t *seen, seed; /* a cache of the hashes of healed names, to visit most only once */
+    bool is_sample, has_changed;
+    int error; /* of a name; the others are healed regardless */
+};
+
+struct name_task {
+    struct merge *merge;
+    const char *name;
+    int ret;
+};
+
+static int records_open(struct heal *dir, unsigned brick, struct heal **ret_records)
+{
+    AUTO(heal) index = NULL;
+    char name[UUID_TEXT_SIZE];
+    gfid_t gfid;
+    int ret = heal_open_index(dir, brick, "glusterfs.xattrop_entry_changes_gfid", &index);
+
+    if (ret == 0)
+        ret = heal_find(dir, brick, &index->inode->gfid, gfid_format(&dir->inode->gfid, name),
+                        &gfid);
+    return ret < 0 ? ret : heal_fork(dir, &gfid, ret_records);
+}
+
+static void merge_fini(struct merge *merge)
+{
+    for_each_brick(i, merge->recorded)
+        heal_free(merge->records[i]);
+    free(merge->seen);
+}
+
+/* Returns whether the name is new. */
+static bool seen_add(struct merge *merge, const char *name)
+{
+    uint64_t hash = XXH3_64bits_withSeed(name, strlen(name), merge->seed);
+    bool is_new = merge->seen[hash % SEEN_SLOTS] != hash;
+
+    merge->seen[hash % SEEN_SLOTS] = hash;
+    return is_new;
+}
+
+static void task_heal(void *arg)
+{
+    struct name_task *task = arg;
+    const struct heal *dir = task->merge->dir;
+
+    if (!heal_name_is_private(dir, task->name))
+        task->ret = heal_locked_name(dir, task->name, task->merge->sources);
+}
+
+static void task_forget(void *arg)
+{
+    const struct name_task *task = arg;
+    const struct merge *merge = task->merge;
+    AUTO(heal) job = NULL;
+
+    if (task->ret < 0 || heal_fork(merge->dir, &gfid_root, &job) < 0)
+        return;
+    for_each_brick(i, merge->recorded) /* a record that stays costs one more lookup */
+        (void)!heal_send(job, BRICK_BIT(i), FOP_UNLINK, unlink, .parent = merge->records[i]->inode,
+                         .name = task->name);
+}
+
+static void tasks_run(struct name_task *tasks, unsigned count, fiber_fn *run)
+{
+    struct fgroup group;
+
+    fgroup_init(&group, PARALLEL_NAMES);
+    for (unsigned i = 0; i < count; i++)
+        if (fgroup_start(&group, "heal a name", run, &tasks[i]) < 0)
+            run(&tasks[i]);
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+}
+
+static int directory_lock(struct heal_lock *lock)
+{
+    int ret = heal_lock(lock);
+
+    return ret < 0 ? ret : heal_inspect_all(lock->heal);
+}
+
+static int batch_heal(struct merge *merge, struct name_task *tasks, unsigned count,
+                      bool is_recorded)
+{
+    struct heal *dir = merge->dir;
+    HEAL_LOCK lock = { .heal = dir, .is_entry = true };
+    int ret = directory_lock(&lock);
+    if (ret < 0)
+        return ret;
+
+    merge->sources = heal_name_sources(dir);
+    tasks_run(tasks, count, task_heal);
+    for (unsigned i = 0; i < count; i++) {
+        merge->has_changed |= tasks[i].ret > 0;
+        if (tasks[i].ret < 0 && merge->error != -EIO)
+            merge->error = tasks[i].ret;
+    }
+    if (!is_recorded)
+        return 0;
+    ret = heal_send(dir, dir->up, FOP_FSYNCDIR, fsyncdir, .fd = dir->fd);
+    if (ret == 0)
+        tasks_run(tasks, count, task_forget);
+    return ret;
+}
+
+/* listed: the directory itself, or its records on that brick. */
+static int listing_heal(struct merge *merge, struct heal *listed, unsigned brick)
+{
+    struct name_task tasks[BATCH_NAMES];
+    DIRENTS page = { 0 };
+    uint64_t offset = 0;
+    unsigned count = 0;
+    int ret;
+
+    while ((ret = heal_list(listed, brick, &offset, &page)) > 0) {
+        for (const struct dirent_entry *entry = page.first; entry; entry = entry->next) {
+            if (seen_add(merge, entry->name))
+                tasks[count++] = (struct name_task){ .merge = merge, .name = entry->name };
+            if (count == 0 || (count < BATCH_NAMES && entry->next))
+                continue;
+            ret = batch_heal(merge, tasks, count, listed != merge->dir);
+            if (ret < 0)
+                return ret;
+            count = 0;
+        }
+        if (merge->is_sample)
+            return 0;
+    }
+    return ret;
+}
+
+/* A directory's data count asks for a full comparison. */
+static bool records_suffice(const struct merge *merge)
+{
+    const struct heal *dir = merge->dir;
+    const struct heal_marks *marks = &replica_job(dir)->marks[MARK_ENTRY];
+
+    return replica_job(dir)->is_granular && !dir->is_full &&
+           heal_is_clean(&replica_job(dir)->marks[MARK_DATA]) && !heal_dirty(marks) &&
+           !marks_demoted(&replica_job(dir)->changelog, MARK_ENTRY) &&
+           !heal_accused(marks, dir->present & ~merge->recorded);
+}
+
+static int names_heal(struct merge *merge)
+{
+    struct heal *dir = merge->dir;
+    int ret = 0;
+
+    env_random(&merge->seed, sizeof(merge->seed));
+    merge->seen = calloc(SEEN_SLOTS, sizeof(*merge->seen));
+    if (!merge->seen)
+        return -ENOMEM;
+    for_each_brick(i, dir->up)
+        merge->recorded |= records_open(dir, i, &merge->records[i]) == 0 ? BRICK_BIT(i) : 0;
+    brick_set listed = records_suffice(merge) ? 0 : dir->up;
+    for_each_brick(i, merge->recorded)
+        ret = ret < 0 ? ret : listing_heal(merge, merge->records[i], i);
+    for_each_brick(i, listed)
+        ret = ret < 0 ? ret : listing_heal(merge, dir, i);
+    return ret < 0 ? ret : merge->error;
+}
+
+static bool is_marked(const struct heal *dir)
+{
+    return !heal_is_clean(&replica_job(dir)->marks[MARK_ENTRY]) ||
+           !heal_is_clean(&replica_job(dir)->marks[MARK_DATA]);
+}
+
+static int entries_commit(struct heal *dir, const struct heal_marks *const seen[MARK_KINDS])
+{
+    HEAL_LOCK lock = { .heal = dir, .is_entry = true };
+    int ret = directory_lock(&lock);
+    if (ret < 0)
+        return ret;
+
+    brick_set sources = heal_name_sources(dir);
+    int newest = heal_favorite(dir, POLICY_MTIME, sources);
+    unsigned source = newest < 0 ? bricks_first(sources) : (unsigned)newest;
+    ret = heal_times(dir, source, dir->up & ~BRICK_BIT(source));
+    if (ret == 0)
+        ret = heal_send(dir, dir->up, FOP_FSYNCDIR, fsyncdir, .fd = dir->fd);
+    return ret < 0 ? ret : heal_unmark(dir, seen);
+}
+
+int heal_schedule_merge(struct heal *dir)
+{
+    struct heal_marks dirty = { 0 };
+
+    for_each_brick(i, dir->up)
+        dirty.dirty[i] = 1;
+    return heal_mark(dir, (const struct heal_marks *[]){ NULL, NULL, &dirty });
+}
+
+int heal_entries(struct heal *dir)
+{
+    __attribute__((cleanup(merge_fini))) struct merge merge = { .dir = dir };
+    HEAL_LOCK healer = { .heal = dir, .domain = DOMAIN_HEALER, .is_entry = true };
+    HEAL_LOCK whole = { .heal = dir, .is_entry = true };
+
+    if (!is_marked(dir) && !dir->is_full)
+        return 0;
+    int ret = heal_lock(&healer);
+    if (ret == 0)
+        ret = directory_lock(&whole);
+    heal_unlock(&whole);
+    bool was_marked = is_marked(dir);
+    if (ret < 0 || (!was_marked && !dir->is_full))
+        return ret;
+
+    const struct heal_marks data = replica_job(dir)->marks[MARK_DATA],
+                            entry = replica_job(dir)->marks[MARK_ENTRY];
+    merge.is_sample = dir->is_sample && !was_marked;
+    ret = names_heal(&merge);
+    if (merge.is_sample && merge.has_changed)
+        return heal_schedule_merge(dir) ?: 1;
+    if (ret < 0 || (!was_marked && !merge.has_changed))
+        return ret;
+    ret = entries_commit(dir, (const struct heal_marks *[]){ &data, NULL, &entry });
+    return ret < 0 ? ret : 1;
+}
+
+int heal_check_names(struct heal *dir, unsigned brick, char *name, size_t size)
+{
+    DIRENTS page = { 0 };
+    uint64_t offset = 0;
+
+    if (dir->present != dir->settings.all || !S_ISDIR(heal_stat(dir, brick)->mode) ||
+        heal_sources(dir, MARK_ENTRY))
+        return 0;
+    while (heal_list(dir, brick, &offset, &page) > 0) {
+        for (const struct dirent_entry *entry = page.first; entry; entry = entry->next) {
+            if (heal_check_name(dir, entry->name, dir->present) != -EIO)
+                continue;
+            snprintf(name, size, "%s", entry->name);
+            return -EIO;
+        }
+    }
+    return 0;
+}

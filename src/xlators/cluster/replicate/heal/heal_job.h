@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What cluster/replicate keeps in a heal job (cluster/heal/heal_job.h), and its steps. Lock order:
+ * healer, transaction (data, then metadata), placement. */
+#pragma once
+
+#include "cluster/heal/heal_daemon.h"
+#include "xlators/cluster/replicate/heal/heal.h"
+
+enum heal_policy {
+    POLICY_NONE,
+    POLICY_SIZE,
+    POLICY_CTIME,
+    POLICY_MTIME,
+    POLICY_MAJORITY,
+    POLICY_BRICK,
+};
+
+/* The changelog of one type on all bricks. */
+struct heal_marks {
+    uint32_t pending[REPLICAS_MAX][REPLICAS_MAX]; /* [i][j]: i accuses j */
+    uint32_t dirty[REPLICAS_MAX];
+};
+
+struct heal_verdict {
+    unsigned source;
+    brick_set sinks;
+    brick_set outranked;     /* sinks that are sources too, but not preferred ones */
+    brick_set equals;        /* of dirty data: as good as the source, which they can outvote */
+    struct heal_marks marks; /* on which it rests, and which a finished heal subtracts */
+};
+
+struct replica_heal {
+    struct heal base;
+
+    /* A snapshot of the translator's options. */
+    brick_set arbiter; /* a set of one, or empty */
+    unsigned quorum;   /* 0 unless every acknowledged change has reached a majority */
+    bool has_thin_arbiter, is_granular, copies_in_full;
+    enum heal_policy policy;
+    unsigned favorite; /* for POLICY_BRICK */
+
+    bool skips_names;
+    brick_set fills; /* of a name's heal: bricks on which it is part of their filling */
+    bool is_dirty;   /* of heal_name, which reads no marks: the directory is dirty */
+
+    /* The results of heal_inspect. */
+    struct marks changelog;
+    struct heal_marks marks[MARK_KINDS]; /* the same, by kind */
+};
+
+static inline struct replica_heal *replica_job(const struct heal *heal)
+{
+    return (struct replica_heal *)(uintptr_t)heal;
+}
+
+/* The lock that excludes every transaction of that kind. */
+struct heal_lock heal_lock_of(struct heal *heal, enum mark_kind type) nowait;
+
+/* --- heal_settings.c -------------------------------------------------------------------------- */
+
+void heal_settings_init(struct heal *heal, const struct heal *parent) nowait;
+enum heal_policy heal_policy_parse(const char *name) nowait;
+
+/* --- heal_marks.c ----------------------------------------------------------------------------- */
+
+void heal_marks_read(struct heal *heal) nowait;
+/* The bricks that any of `accusers` accuse. */
+brick_set heal_accused(const struct heal_marks *marks, brick_set accusers) nowait;
+brick_set heal_dirty(const struct heal_marks *marks) nowait;
+bool heal_is_clean(const struct heal_marks *marks) nowait;
+/* Durably adds one delta per type (NULL: none) to the changelog, or subtracts it. */
+must_check int heal_mark(struct heal *heal, const struct heal_marks *const delta[MARK_KINDS]);
+must_check int heal_unmark(struct heal *heal, const struct heal_marks *const seen[MARK_KINDS]);
+/* Makes these bricks demote themselves, by type, unless they have. */
+must_check int heal_demote(struct heal *heal, const brick_set losers[MARK_KINDS]);
+/* Adds nothing, which makes the bricks drop index entries that are out of date. */
+must_check int heal_refresh_index(struct heal *heal, brick_set set, bool is_durable);
+
+/* --- heal_source.c: decisions from the latest inspection -------------------------------------- */
+
+/* The bricks that have missed no acknowledged change. Empty: split-brain. */
+brick_set heal_sources(const struct heal *heal, enum mark_kind type) nowait;
+bool heal_is_split(const struct heal *heal) nowait;
+/* The brick that a policy prefers, or -EIO. */
+int heal_favorite(const struct heal *heal, enum heal_policy policy, brick_set candidates) nowait;
+/* For data and metadata. -EIO: split-brain. */
+must_check int heal_decide(const struct heal *heal, enum mark_kind type,
+                           struct heal_verdict *verdict) nowait;
+/* The bricks whose names count in a directory. The others are made to match their union. */
+brick_set heal_name_sources(const struct heal *heal) nowait;
+
+/* --- heal_bitrot.c ---------------------------------------------------------------------------- */
+
+/* Repairs the brick's bad blocks, as far as it can. */
+void heal_bitrot(struct heal *root, unsigned brick);
+
+/* --- heal_data.c ------------------------------------------------------------------------------ */
+
+/* Starts and, on success, ends with the whole file locked and inspected. In between it releases
+ * the lock, unless the file is small. */
+must_check int heal_data(struct heal *heal, const struct heal_verdict *verdict,
+                         struct heal_lock *whole);
+
+/* --- heal_entry.c, heal_name.c ---------------------------------------------------------------- */
+
+/* Each returns 1 if it changed something. */
+must_check int heal_entries(struct heal *dir);
+/* Locks the name itself. */
+must_check int heal_one_name(struct heal *dir, const char *name);
+/* The caller has locked the name, and syncs the directory afterwards. */
+must_check int heal_locked_name(const struct heal *dir, const char *name, brick_set sources);
+/* -EIO if a name means different files and no brick can be preferred. Copies that name. */
+must_check int heal_check_names(struct heal *dir, unsigned brick, char *name, size_t size);
+must_check int heal_check_name(const struct heal *dir, const char *name, brick_set sources);
+/* Marks the directory dirty, so that the next sweep compares all names. */
+must_check int heal_schedule_merge(struct heal *dir);
+
+/* --- heal_orphan.c ---------------------------------------------------------------------------- */
+
+/* For an inspected inode: before a brick drops a name that it may need again, and after it has
+ * got one. */
+must_check int heal_note_name(struct heal *object, unsigned brick, const struct inode *parent,
+                              const char *name);
+void heal_forget_name(struct heal *object, unsigned brick);
+/* heal_ops.rescue */
+must_check int heal_rescue(struct heal_lock *placement);
+
+/* --- heal_resolve.c --------------------------------------------------------------------------- */
+
+/* heal_run, waiting a while for another healer to finish. */
+must_check int heal_run_patiently(struct heal *heal);
+/* Before a split-brain is resolved: has the other bricks put their copies in quarantine. */
+must_check int heal_keep_losers(struct heal *heal, unsigned winner);
+/* Applies the job's policy to a path or to "gfid:UUID". -EALREADY: it is not in split-brain.
+ * -EISDIR: only names in it are. -EIO: the policy prefers no brick. */
+must_check int heal_resolve_file(struct heal *root, const char *file);
+
+/* --- heal.c ----------------------------------------------------------------------------------- */
+
+/* Heals an inspected inode. -ENOENT if a brick lacks it. */
+must_check int heal_run(struct heal *heal);
+
+/* Whether the latest inspection found a changelog entry, or replicas that differ. */
+bool heal_is_needed(const struct heal *heal) nowait;
+
+/* --- heal_thin_arbiter.c ---------------------------------------------------------------------- */
+
+/* 0: the thin arbiter accuses nobody now. Called from outside the gate. */
+must_check int heal_thin_arbiter(struct healer *healer);
+
+/* --- heal_requests.c -------------------------------------------------------------------------- */
+
+extern const struct heal_request replicate_heal_requests[];

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/protocol/client/cache/cache.h"
+
+#include <unistd.h>
+
+#include "fop/fop_codec.h"
+#include "xlators/protocol/client/cache/cache_parts.h"
+
+int cache_new(struct remote *remote, struct cache **ret_cache)
+{
+    struct cache *cache = calloc(1, sizeof(*cache));
+
+    if (!cache)
+        return -ENOMEM;
+    cache->remote = remote;
+    fmutex_init(&cache->opening);
+    pthread_mutex_init(&cache->mutex, NULL);
+    fcond_init(&cache->changed);
+    cache_store_init(&cache->store);
+    *ret_cache = cache;
+    return 0;
+}
+
+void cache_free(struct cache *cache)
+{
+    if (!cache)
+        return;
+    assert(cache->fibers == 0);
+    cache_store_clear(&cache->store);
+    for (unsigned i = 0; i < cache->key_count; i++)
+        free(cache->key[i]);
+    pthread_mutex_destroy(&cache->mutex);
+    fmutex_fini(&cache->opening);
+    free(cache);
+}
+
+void cache_dump(struct cache *cache, struct dump *dump)
+{
+    HOLD(&cache->mutex);
+    dump_value(dump, "cache-leases", "%d", cache->is_wanted && (cache->flags & CACHE_GRANTS));
+    dump_value(dump, "cache-bytes", "%llu", (unsigned long long)cache->store.bytes);
+    dump_value(dump, "cache-limit", "%llu", (unsigned long long)cache->policy.bytes_max);
+    dump_value(dump, "cache-inodes", "%u", cache->store.nodes.count);
+    dump_value(dump, "cache-hits", "%llu", (unsigned long long)cache->hits);
+    dump_value(dump, "cache-misses", "%llu", (unsigned long long)cache->misses);
+    dump_value(dump, "cache-recalls", "%llu", (unsigned long long)cache->recalls);
+}
+
+struct cache_node *cache_find_locked(const struct cache_request *req, const gfid_t *gfid,
+                                     uint64_t age_ns)
+{
+    struct cache_node *node = cache_may_serve_locked(req)
+                                  ? cache_node_find(&req->cache->store, gfid)
+                                  : NULL;
+
+    return node && node->has_stat && cache_is_fresh(req, &node->object, age_ns) ? node : NULL;
+}
+
+/* Supplementary groups and ACLs are left to the brick, which may know other groups than we do. */
+bool cache_permits_locked(const struct cache_request *req, const struct cache_node *node,
+                          uint32_t access)
+{
+    struct cache *cache = req->cache;
+    const struct call *call = req->call;
+    bool is_squashed = cache->flags & CACHE_SQUASHES;
+    uint32_t owner = access << 6, group = access << 3;
+
+    if (call->uid == 0 && !is_squashed)
+        return true;
+    if (node && call->uid == node->stat.uid && !is_squashed)
+        return node->stat.mode & owner;
+    uint64_t acl_key = cache_key_bit_locked(cache, ACL_XATTR);
+    cache->common_keys |= acl_key;
+    if (!node || !(node->known_keys & acl_key) || dict_get(node->xattrs, ACL_XATTR))
+        return false;
+    uint32_t needed = is_squashed                   ? owner | group | access
+                      : call->gid == node->stat.gid ? group
+                                                    : group | access;
+    return (node->stat.mode & needed) == needed;
+}
+
+bool cache_must_ask_about(const struct cache_request *req, struct fd *fd)
+{
+    struct remote *remote = req->cache->remote;
+    const struct remote_fd *rfd = fd && remote->uses_locks ? slot_get(&fd->slots, remote->xl)
+                                                           : NULL;
+
+    if (!rfd)
+        return false;
+    HOLD(&remote->mutex);
+    return rfd->is_bad || remote_fd_has_locks_locked(remote, rfd);
+}
+
+static int serve(struct cache_request *req, enum fop op, const void *args, void *reply)
+{
+    switch (op) {
+    case FOP_LOOKUP:
+    case FOP_STAT:
+    case FOP_FSTAT:
+        return cache_stat(req, op, args, reply);
+    case FOP_GETXATTR:
+    case FOP_FGETXATTR:
+        return cache_getxattr(req, op, args, reply);
+    case FOP_READLINK:
+        return cache_readlink(req, args, reply);
+    case FOP_READDIRP:
+        return cache_readdirp(req, args, reply);
+    case FOP_OPEN:
+    case FOP_OPENDIR:
+        return cache_open(req, op, args, reply);
+    case FOP_READV:
+        return cache_readv(req, args, reply);
+    default:
+        return CACHE_MISS;
+    }
+}
+
+static int probe(struct cache_request *req, enum fop op, const void *args, void *reply)
+{
+    if (op == FOP_READDIRP)
+        return cache_fill_listing(req, args);
+    return op == FOP_LOOKUP ? cache_probe_name(req, args, reply) : -EAGAIN;
+}
+
+/* Heal and migration have to see what is on the brick. */
+static bool is_internal(const struct call *call)
+{
+    return call->pid < 0 && call->pid != PID_NO_ROOT_SQUASH;
+}
+
+int cache_call(struct cache *cache, struct call *call, enum fop op, const void *args, void *reply)
+{
+    struct cache_request req;
+    struct footprint footprint;
+    bool is_leased = cache_begin(cache, call, &req);
+    int ret = CACHE_MISS;
+
+    if (footprint_of(op, args, &footprint))
+        return cache_change(&req, &footprint, op, args, reply);
+    if (op == FOP_FLUSH && remote_fd_is_deferred(cache->remote, fop_subject_fd(op, args)))
+        return 0;
+    if (dict_get(*fop_args_xdata(op, args), CACHE_PROBE_KEY))
+        return is_leased && !is_internal(call) ? probe(&req, op, args, reply) : -EAGAIN;
+    if (is_leased && !is_internal(call))
+        ret = serve(&req, op, args, reply);
+    if (ret != CACHE_MISS)
+        return ret;
+    ret = cache_forward(&req, op, args, reply);
+    if ((call->times & TIMES_ATIME) && fop_subject(op, args))
+        cache_forget_inode(cache, &fop_subject(op, args)->gfid);
+    return ret;
+}

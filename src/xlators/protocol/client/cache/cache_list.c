@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Listings. Each entry is stored under the cookie that precedes it, so a request of any offset and
+ * size can be served. The attributes come from the entries' own nodes. */
+#include "fop/migration.h"
+#include "xlators/protocol/client/cache/cache_parts.h"
+
+enum {
+    ENTRY_WIRE_BYTES = 200, /* and its name */
+    MISSES_BEFORE_PREFETCH = 8,
+    PREFETCH_DOUBLINGS_MAX = 12,
+};
+
+/* --- storing ---------------------------------------------------------------------------------- */
+
+/* from NULL: the directory ends here. */
+static void store_entry_locked(struct cache *cache, struct cache_node *dir, uint64_t after,
+                               const struct dirent_entry *from)
+{
+    const char *name = from ? from->name : "";
+    size_t bytes = strlen(name) + 1;
+    struct cache_item *item = cache_item_put(&cache->store, dir, KIND_ENTRY, after,
+                                             sizeof(struct cache_entry) + bytes);
+
+    if (!item)
+        return;
+    struct cache_entry *entry = (struct cache_entry *)item->data;
+    *entry = from ? (struct cache_entry){ from->stat->gfid, from->off, from->ino, from->type, 0 }
+                  : (struct cache_entry){ 0 };
+    entry->listing_version = dir->listing_version;
+    memcpy(entry->name, name, bytes);
+}
+
+/* A file system may give colliding names the same cookie. Such a chain cannot be followed. */
+static bool has_distinct_cookies(uint64_t cookie, const struct dirents *entries)
+{
+    for (const struct dirent_entry *entry = entries->first; entry; entry = entry->next) {
+        if (entry->off == cookie)
+            return false;
+        cookie = entry->off;
+    }
+    return true;
+}
+
+static void store_names_locked(const struct cache_request *req, struct cache_node *dir,
+                               uint64_t offset, const struct readdirp_reply *out)
+{
+    struct cache *cache = req->cache;
+    bool is_end = out->eof || out->entries.count == 0;
+    uint64_t cookie = offset;
+
+    if (!has_distinct_cookies(offset, &out->entries))
+        return;
+    /* Names that vanished behind the brick's back expire with their own items. */
+    if (offset == 0 && !(dir->is_complete && req->now_ns < dir->scan_ns + CACHE_TERM_NS)) {
+        dir->is_complete = false;
+        dir->scan_cookie = 0;
+        dir->scan_ns = req->now_ns;
+    }
+    for (const struct dirent_entry *entry = out->entries.first; entry; entry = entry->next) {
+        cache_name_put(&cache->store, dir, entry->name, &entry->stat->gfid);
+        store_entry_locked(cache, dir, cookie, entry);
+        cookie = entry->off;
+    }
+    if (is_end)
+        store_entry_locked(cache, dir, cookie, NULL);
+    if (dir->scan_ns && !dir->is_complete && dir->scan_cookie == offset) {
+        dir->scan_cookie = cookie;
+        dir->is_complete = is_end;
+    }
+}
+
+/* The kernel gets one timeout for the whole reply. */
+static void store_listing(const struct cache_request *req, const struct readdirp_args *in,
+                          uint64_t keys, const struct readdirp_reply *out)
+{
+    struct cache *cache = req->cache;
+    struct cache_node *dir = NULL;
+    uint32_t index = 0;
+    int64_t ago_ms;
+
+    HOLD(&cache->mutex);
+    if (dict_get_int(out->xdata, MIGRATED_AGO_KEY, &ago_ms) == 0)
+        cache->migrated_ns = env_now_ns() - (uint64_t)ago_ms * NS_PER_MS;
+    if (cache_is_granted(out->xdata, index++))
+        dir = cache_store_dir_locked(req, &in->fd->inode->gfid, "");
+    cache_cover_name_locked(req, dir);
+    for (const struct dirent_entry *entry = out->entries.first; entry; entry = entry->next) {
+        bool is_granted = cache_is_granted(out->xdata, index++);
+        cache_cover_attr_locked(req, is_granted ? cache_store_stat_locked(req, entry->stat,
+                                                                          entry->dict, keys)
+                                                : NULL);
+    }
+    if (dir)
+        store_names_locked(req, dir, in->offset, out);
+    cache_store_trim(&cache->store, cache->policy.bytes_max);
+}
+
+/* --- asking the brick ------------------------------------------------------------------------- */
+
+static uint64_t keys_to_fetch(struct cache_request *req, uint64_t wanted)
+{
+    HOLD(&req->cache->mutex);
+    req->began = req->cache->clock.now;
+    req->cache->misses++;
+    return wanted | req->cache->common_keys;
+}
+
+/* Through an anonymous descriptor, because the brick reads ahead in an open directory, and what it
+ * has buffered may be older than the lease. */
+static int fetch(struct cache_request *req, struct inode *dir, const struct readdirp_args *args,
+                 uint64_t wanted, struct readdirp_reply *out)
+{
+    uint64_t keys = keys_to_fetch(req, wanted);
+    AUTO(dict) request = cache_keys_request(req->cache, args->xdata, keys);
+    AUTO(fd) fd = fd_anonymous(dir);
+    const struct readdirp_args in = { fd, args->offset, args->size, request };
+
+    if (!request || !fd)
+        return -ENOMEM;
+    int ret = cache_forward(req, FOP_READDIRP, &in, out);
+    if (ret < 0)
+        return ret;
+    store_listing(req, &in, keys, out);
+    if (out->xdata)
+        dict_remove(out->xdata, CACHE_GRANT_KEY);
+    for (struct dirent_entry *entry = out->entries.first; entry; entry = entry->next)
+        cache_keys_remove(req->cache, entry->dict, keys & ~wanted);
+    return ret;
+}
+
+/* Each pass over the directory that does not end the misses doubles the misses before the next. */
+static bool is_prefetch_due(const struct cache_request *req, const struct inode *inode,
+                            struct readdirp_args *ret_range)
+{
+    struct cache *cache = req->cache;
+
+    HOLD(&cache->mutex);
+    struct cache_node *dir = cache_node_find(&cache->store, &inode->gfid);
+    if (!dir || !req->generation || !cache->policy.metadata_age_ns)
+        return false;
+    if (dir->scan_ns && req->now_ns >= dir->scan_ns + cache->policy.metadata_age_ns)
+        dir->prefetches = 0;
+    if (++dir->misses < MISSES_BEFORE_PREFETCH << dir->prefetches)
+        return false;
+    dir->misses = 0;
+    ret_range->offset = dir->prefetch_cookie;
+    ret_range->size = cache->policy.listing_bytes;
+    return true;
+}
+
+bool cache_prefetch(struct cache_request *req, struct inode *inode)
+{
+    struct readdirp_args in = { 0 };
+    struct readdirp_reply out = { 0 };
+    uint64_t cookie = 0;
+
+    if (!is_prefetch_due(req, inode, &in))
+        return false;
+    struct cache_cover *cover = TAKE(req->call->cover);
+    int ret = fetch(req, inode, &in, 0, &out);
+    req->call->cover = cover;
+    for (const struct dirent_entry *entry = out.entries.first; entry && !out.eof;
+         entry = entry->next)
+        cookie = entry->off;
+    readdirp_reply_fini(&out);
+    HOLD(&req->cache->mutex);
+    struct cache_node *dir = cache_node_find(&req->cache->store, &inode->gfid);
+    if (dir) {
+        dir->prefetch_cookie = cookie;
+        dir->prefetches += cookie == 0 && dir->prefetches < PREFETCH_DOUBLINGS_MAX;
+    }
+    return ret >= 0;
+}
+
+static bool is_listing_wanted(const struct cache_request *req, const struct readdirp_args *in,
+                              uint64_t *ret_keys, uint32_t *ret_bytes)
+{
+    struct cache *cache = req->cache;
+
+    HOLD(&cache->mutex);
+    const struct cache_node *dir = cache_node_find(&cache->store, &in->fd->inode->gfid);
+    *ret_bytes = cache->policy.listing_bytes;
+    return req->generation && cache->policy.metadata_age_ns &&
+           cache_keys_of_locked(cache, in->xdata, ret_keys) &&
+           !(dir && dir->has_names_lease && dir->scan_ns &&
+             req->now_ns < dir->scan_ns + cache->policy.metadata_age_ns);
+}
+
+int cache_fill_listing(struct cache_request *req, const struct readdirp_args *args)
+{
+    struct readdirp_args in = { 0 };
+    struct readdirp_reply out = { 0 };
+    uint64_t keys = 0;
+
+    if (!is_listing_wanted(req, args, &keys, &in.size))
+        return 0;
+    int ret = fetch(req, args->fd->inode, &in, keys, &out);
+    readdirp_reply_fini(&out);
+    return MIN(ret, 0);
+}
+
+/* --- answering -------------------------------------------------------------------------------- */
+
+static const struct cache_entry *entry_after_locked(const struct cache_request *req,
+                                                    struct cache_node *dir, uint64_t cookie)
+{
+    const struct cache_item *item = cache_item_find(&req->cache->store, dir, KIND_ENTRY, cookie);
+
+    if (!item || !cache_is_fresh(req, &item->object, req->cache->policy.metadata_age_ns))
+        return NULL;
+    const struct cache_entry *entry = (const struct cache_entry *)item->data;
+    return entry->listing_version == dir->listing_version ? entry : NULL;
+}
+
+static bool add_entry_locked(const struct cache_request *req, const struct cache_entry *entry,
+                             uint64_t keys, struct dirents *entries)
+{
+    struct cache_node *node = cache_find_locked(req, &entry->gfid,
+                                                req->cache->policy.metadata_age_ns);
+    AUTO(dict) xattrs = NULL;
+    struct dirent_entry *added;
+
+    if (!node || (keys & ~node->known_keys) ||
+        cache_keys_copy(req->cache, node->xattrs, keys, &xattrs) < 0 ||
+        dirents_add(entries, entry->name, entry->ino, entry->cookie, entry->type, &node->stat,
+                    &added) < 0)
+        return false;
+    added->dict = TAKE(xattrs);
+    cache_cover_attr_locked(req, node);
+    return true;
+}
+
+static int add_migration_time_locked(const struct cache *cache, struct readdirp_reply *out)
+{
+    if (!cache->migrated_ns)
+        return 0;
+    out->xdata = dict_new();
+    return out->xdata ? dict_set_uint(out->xdata, MIGRATED_AGO_KEY,
+                                      (env_now_ns() - cache->migrated_ns) / NS_PER_MS)
+                      : -ENOMEM;
+}
+
+/* Returns the entries up to the first that is not cached. */
+static int answer_locked(const struct cache_request *req, const struct readdirp_args *in,
+                         uint64_t keys, struct readdirp_reply *out)
+{
+    struct cache *cache = req->cache;
+    struct cache_node *dir = cache_node_find(&cache->store, &in->fd->inode->gfid);
+    uint64_t bytes = 0;
+
+    if (!dir || !dir->has_names_lease || !cache_may_serve_locked(req))
+        return CACHE_MISS;
+    const struct cache_entry *entry = entry_after_locked(req, dir, in->offset);
+    for (; entry && entry->name[0]; entry = entry_after_locked(req, dir, entry->cookie)) {
+        bytes += ENTRY_WIRE_BYTES + strlen(entry->name);
+        if ((bytes > in->size && out->entries.count > 0) ||
+            !add_entry_locked(req, entry, keys, &out->entries))
+            break;
+    }
+    out->eof = entry && !entry->name[0];
+    if (!out->eof && out->entries.count == 0)
+        return CACHE_MISS;
+    cache_cover_name_locked(req, dir);
+    cache->hits++;
+    int ret = add_migration_time_locked(cache, out);
+    return ret < 0 ? ret : (int)out->entries.count;
+}
+
+/* Cuts the reply down to what the caller asked for. The rest is in the cache. */
+static int shorten(struct readdirp_reply *out, uint32_t size)
+{
+    struct dirents *entries = &out->entries;
+    struct dirent_entry **at = &entries->first;
+    uint64_t bytes = 0;
+    uint32_t count = 0;
+
+    for (; *at; at = &(*at)->next, count++) {
+        bytes += ENTRY_WIRE_BYTES + strlen((*at)->name);
+        if (bytes > size && count > 0)
+            break;
+    }
+    if (*at) {
+        for (struct dirent_entry *entry = TAKE(*at); entry; entry = entry->next)
+            dict_unref(entry->dict);
+        entries->last = at;
+        entries->count = count;
+        entries->bytes = bytes;
+        out->eof = false;
+    }
+    return (int)count;
+}
+
+/* rewinddir(3) asks for the directory as it is, which includes changes that bypassed the brick. */
+static bool is_rewind(const struct cache *cache, const struct readdirp_args *in)
+{
+    struct remote_fd *rfd = in->offset == 0 ? slot_get(&in->fd->slots, cache->remote->xl) : NULL;
+
+    return rfd && atomic_exchange(&rfd->was_listed, true);
+}
+
+int cache_readdirp(struct cache_request *req, const struct readdirp_args *in,
+                   struct readdirp_reply *out)
+{
+    struct cache *cache = req->cache;
+    struct readdirp_args larger = *in;
+    bool is_cacheable = !cache_must_ask_about(req, in->fd);
+    uint64_t keys = 0;
+    int ret = CACHE_MISS;
+
+    {
+        HOLD(&cache->mutex);
+        is_cacheable = is_cacheable && cache_keys_of_locked(cache, in->xdata, &keys);
+        if (is_cacheable && !is_rewind(cache, in))
+            ret = answer_locked(req, in, keys, out);
+        if (cache->policy.metadata_age_ns)
+            larger.size = MAX(in->size, cache->policy.listing_bytes);
+    }
+    if (ret != CACHE_MISS) {
+        if (ret > 0)
+            remote_note_names(cache->remote, FOP_READDIRP, in, out);
+        return ret;
+    }
+    ret = is_cacheable ? fetch(req, in->fd->inode, &larger, keys, out) : -ESTALE;
+    if (ret != -ESTALE && ret != -ENOENT)
+        return ret < 0 ? ret : shorten(out, in->size);
+    readdirp_reply_fini(out); /* a directory that was removed is still there while it is open */
+    HOLD(&cache->mutex);
+    cache_cover_name_locked(req, NULL);
+    cache_cover_attr_locked(req, NULL);
+    return CACHE_MISS;
+}

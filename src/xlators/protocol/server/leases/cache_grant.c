@@ -1,0 +1,326 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A change is applied first, then put on the clock, then recalled. A concurrent read is either
+ * granted before the change is on the clock, and so recalled, or refused by the clock. */
+#include "xlators/protocol/server/leases/cache_grant.h"
+
+#include "fop/fop_codec.h"
+#include "graph/footprint.h"
+#include "graph/gate.h"
+#include "graph/leases/lease_table.h"
+#include "xlators/protocol/server/session.h"
+
+struct moment { /* when a request began */
+    uint64_t clock, write_leases_ended;
+};
+
+/* The names of an entry operation in flight. No other may change them, so the inode that it is
+ * about to remove stays the same. */
+struct name_claim {
+    LIST_ENTRY(name_claim) link;
+    const struct footprint *footprint;
+    bool is_blind; /* its victim is not known, because there was no holder */
+    gfid_t victim;
+};
+
+static struct moment moment_now(struct cache_holders *holders)
+{
+    HOLD(&holders->mutex);
+    return (struct moment){ holders->clock.now, lease_table_writers_ended() };
+}
+
+/* Without memory the client takes nothing as granted. */
+static struct dict *reply_xdata(enum fop op, void *reply)
+{
+    struct dict **xdata = fop_reply_xdata(op, reply);
+
+    if (!*xdata)
+        *xdata = dict_new();
+    return *xdata;
+}
+
+static void put_grants(enum fop op, void *reply, const uint8_t *grants, uint32_t count)
+{
+    struct dict *xdata = reply_xdata(op, reply);
+
+    if (xdata)
+        (void)!dict_set_bytes(xdata, CACHE_GRANT_KEY, grants, count);
+}
+
+/* --- grants ----------------------------------------------------------------------------------- */
+
+static bool may_grant_locked(const struct session *session)
+{
+    return session->cache && (session->cache->flags & CACHE_GRANTS);
+}
+
+/* Writes on a leased descriptor do not pass through the brick. */
+static bool grant_inode_locked(struct session *session, const struct iatt *stat,
+                               const struct moment *began)
+{
+    struct cache_holders *holders = cache_holders_of(session);
+    const struct lease_filter writers = { .gfid = &stat->gfid, .rights = BYPASS_WRITE };
+
+    if (gfid_is_null(&stat->gfid) || stat->nlink == 0 || holders->blind_changes ||
+        !change_clock_is_quiet(&holders->clock, cache_inode_lease(&stat->gfid), began->clock))
+        return false;
+    if (S_ISREG(stat->mode) && (lease_table_count(&writers) > 0 ||
+                                lease_table_writers_ended() != began->write_leases_ended))
+        return false;
+    cache_holder_grant_locked(session->cache, &stat->gfid, false);
+    return true;
+}
+
+static bool grant_name_locked(struct session *session, const gfid_t *dir, const char *name,
+                              const struct moment *began)
+{
+    if (!change_clock_is_quiet(&cache_holders_of(session)->clock, cache_name_hash(dir, name),
+                               began->clock))
+        return false;
+    cache_holder_grant_locked(session->cache, dir, true);
+    return true;
+}
+
+static void grant_listing(struct session *session, const struct readdirp_args *in,
+                          struct readdirp_reply *out, const struct moment *began)
+{
+    AUTO_FREE uint8_t *grants = malloc(1 + out->entries.count);
+    uint32_t count = 0;
+
+    HOLD(&cache_holders_of(session)->mutex);
+    if (!grants || !may_grant_locked(session))
+        return;
+    grants[count++] = grant_name_locked(session, &in->fd->inode->gfid, "", began);
+    for (const struct dirent_entry *entry = out->entries.first; entry; entry = entry->next)
+        grants[count++] = grant_inode_locked(session, entry->stat, began);
+    put_grants(FOP_READDIRP, out, grants, count);
+}
+
+static void grant_stat(struct session *session, enum fop op, const void *args, void *reply, int ret,
+                       const struct moment *began)
+{
+    const struct lookup_args *lookup = args;
+    uint8_t grants[2] = { 0 };
+
+    HOLD(&cache_holders_of(session)->mutex);
+    if (!may_grant_locked(session))
+        return;
+    if (op == FOP_LOOKUP && lookup->name[0])
+        grants[0] = grant_name_locked(session, &lookup->parent->gfid, lookup->name, began);
+    if (ret >= 0)
+        grants[1] = grant_inode_locked(session, fop_reply_stat(op, reply), began);
+    put_grants(op, reply, grants, sizeof(grants));
+}
+
+static int read_leased(struct session *session, struct call *call, enum fop op, const void *args,
+                       void *reply)
+{
+    struct moment began = moment_now(cache_holders_of(session));
+    int ret = fence_call(session, call, op, args, reply);
+
+    if (op == FOP_READDIRP && ret >= 0)
+        grant_listing(session, args, reply, &began);
+    else if (op != FOP_READDIRP && (ret >= 0 || ret == -ENOENT))
+        grant_stat(session, op, args, reply, ret, &began);
+    return ret;
+}
+
+/* --- changes of names ------------------------------------------------------------------------- */
+
+static bool share_a_name(const struct footprint *a, const struct footprint *b)
+{
+    for (unsigned i = 0; i < a->name_count; i++)
+        for (unsigned j = 0; j < b->name_count; j++)
+            if (a->parent[i] == b->parent[j] && strcmp(a->name[i], b->name[j]) == 0)
+                return true;
+    return false;
+}
+
+static bool is_claimed_locked(const struct cache_holders *holders,
+                              const struct footprint *footprint)
+{
+    for (struct name_claim *one = LIST_FIRST(&holders->claims); one; one = LIST_NEXT(one, link))
+        if (share_a_name(one->footprint, footprint))
+            return true;
+    return false;
+}
+
+static void claim_names(struct cache_holders *holders, const struct call *call,
+                        struct name_claim *claim)
+{
+    HOLD(&holders->mutex);
+    while (is_claimed_locked(holders, claim->footprint)) {
+        call_step_aside(call);
+        fcond_wait(&holders->claim_ended, &holders->mutex, "change of the same name");
+    }
+    LIST_INSERT_HEAD(&holders->claims, claim, link);
+    claim->is_blind = claim->footprint->removes && LIST_EMPTY(&holders->list);
+    holders->blind_changes += claim->is_blind;
+}
+
+/* Asks the storage directly, so that statistics and fault injection do not see it. */
+static int find_victim(struct session *session, const struct footprint *footprint,
+                       gfid_t *ret_victim)
+{
+    unsigned last = footprint->name_count - 1;
+    const struct lookup_args in = { .parent = footprint->parent[last],
+                                    .name = footprint->name[last] };
+    struct lookup_reply out = { 0 };
+    struct call call = { .pid = PID_SELF_HEAL };
+    int ret = -ENOENT;
+
+    graph_enter(session->server->graph);
+    struct xlator *xl = session->export_;
+    while (xl->child_count == 1)
+        xl = first_child(xl);
+    if (strcmp(xl->type->name, "storage/posix") == 0)
+        ret = fop_lookup(xl, &call, &in, &out);
+    graph_leave(session->server->graph);
+    if (ret >= 0)
+        *ret_victim = out.stat.gfid;
+    lookup_reply_fini(&out);
+    /* Other errors mean that the name has no inode that a client could know. */
+    return ret == -ENOMEM || ret == -EMFILE || ret == -ENFILE ? ret : 0;
+}
+
+/* Before the removal, because a holder may have to open the file while it still exists. */
+static int recall_victim(struct session *session, const struct call *call, struct name_claim *claim)
+{
+    struct cache_holders *holders = cache_holders_of(session);
+    int ret = find_victim(session, claim->footprint, &claim->victim);
+
+    if (gfid_is_null(&claim->victim))
+        return ret;
+    {
+        HOLD(&holders->mutex);
+        change_clock_begin(&holders->clock, cache_inode_lease(&claim->victim));
+    }
+    cache_holders_recall_inode(session, call, &claim->victim);
+    return 0;
+}
+
+static void grant_changed_locked(struct session *session, const struct name_claim *claim,
+                                 enum fop op, void *reply, const struct moment *began)
+{
+    const struct footprint *footprint = claim->footprint;
+    const struct iatt *stat = fop_reply_stat(op, reply);
+    uint8_t grants[3] = { 1, 0, 0 };
+
+    if (!session->cache)
+        return;
+    for (unsigned i = 0; i < footprint->name_count; i++)
+        cache_holder_grant_locked(session->cache, &footprint->parent[i]->gfid, true);
+    if (stat && may_grant_locked(session))
+        grants[1] = grant_inode_locked(session, stat, began);
+    if (op == FOP_MKDIR && grants[1])
+        grants[2] = grant_name_locked(session, &stat->gfid, "", began);
+    put_grants(op, reply, grants, sizeof(grants));
+    /* The client drops its whole cache if a removal comes without this key. */
+    if (footprint->removes && !claim->is_blind && reply_xdata(op, reply))
+        (void)!dict_set_gfid(reply_xdata(op, reply), CACHE_VICTIM_KEY, &claim->victim);
+}
+
+static void add_change(struct cache_recall *changes, enum cache_change_kind kind,
+                       const gfid_t *gfid, const char *name)
+{
+    assert(changes->count < CACHE_CHANGES_MAX);
+    changes->change[changes->count++] = (struct cache_change){ kind, *gfid, name };
+}
+
+static void list_changes(const struct name_claim *claim, const struct iatt *stat,
+                         struct cache_recall *changes)
+{
+    const struct footprint *footprint = claim->footprint;
+
+    for (unsigned i = 0; i < footprint->name_count; i++) {
+        const gfid_t *parent = &footprint->parent[i]->gfid;
+        add_change(changes, footprint->removes ? CHANGE_NAME_REMOVED : CHANGE_NAME_ADDED, parent,
+                   footprint->name[i]);
+        if (i == 0 || footprint->parent[i] != footprint->parent[0])
+            add_change(changes, CHANGE_INODE, parent, NULL);
+    }
+    if (stat && !gfid_is_null(&stat->gfid))
+        add_change(changes, CHANGE_INODE, &stat->gfid, NULL);
+}
+
+static void unclaim_locked(struct cache_holders *holders, struct name_claim *claim)
+{
+    LIST_REMOVE(claim, link);
+    fcond_wake_all(&holders->claim_ended);
+    holders->blind_changes -= claim->is_blind;
+    if (claim->is_blind)
+        change_clock_tick_all(&holders->clock);
+    if (!gfid_is_null(&claim->victim))
+        change_clock_end(&holders->clock, cache_inode_lease(&claim->victim));
+}
+
+/* Errors that a brick finds before it changes anything. */
+static bool has_changed_nothing(int ret)
+{
+    return ret == -EEXIST || ret == -ENOENT || ret == -ENOTEMPTY || ret == -EACCES ||
+           ret == -EPERM || ret == -EROFS || ret == -EISDIR || ret == -ENOTDIR || ret == -EREMCHG;
+}
+
+static int change_names(struct session *session, struct call *call, enum fop op, const void *args,
+                        void *reply, const struct footprint *footprint)
+{
+    struct cache_holders *holders = cache_holders_of(session);
+    struct name_claim claim = { .footprint = footprint };
+    struct cache_recall changes = { 0 };
+
+    claim_names(holders, call, &claim);
+    int ret = footprint->removes && !claim.is_blind ? recall_victim(session, call, &claim) : 0;
+    struct moment began = moment_now(holders);
+    if (ret == 0)
+        ret = fence_call(session, call, op, args, reply);
+    if (!has_changed_nothing(ret))
+        list_changes(&claim, fop_reply_stat(op, reply), &changes);
+    {
+        HOLD(&holders->mutex);
+        if (ret >= 0)
+            grant_changed_locked(session, &claim, op, reply, &began);
+        for (uint32_t i = 0; i < changes.count; i++)
+            cache_change_tick(&holders->clock, &changes.change[i]);
+        unclaim_locked(holders, &claim);
+    }
+    cache_holders_recall(session, call, &changes);
+    return ret;
+}
+
+/* --- requests --------------------------------------------------------------------------------- */
+
+static bool asks_for_leases(enum fop op, const void *args)
+{
+    return (op == FOP_LOOKUP || op == FOP_STAT || op == FOP_FSTAT || op == FOP_READDIRP) &&
+           dict_get(*fop_args_xdata(op, args), CACHE_GRANT_KEY);
+}
+
+/* Only the translator that serves the request knows what it changes. */
+static int serve_ipc(struct session *session, struct call *call, const struct ipc_args *in,
+                     struct ipc_reply *out)
+{
+    const int ret = fence_call(session, call, FOP_IPC, in, out);
+    gfid_t gfid;
+
+    if (out->xdata && dict_get_gfid(out->xdata, CACHE_CHANGED_KEY, &gfid) == 0) {
+        dict_remove(out->xdata, CACHE_CHANGED_KEY);
+        cache_holders_recall_inode(session, call, &gfid);
+    }
+    return ret;
+}
+
+int cache_grant_call(struct session *session, struct call *call, enum fop op, const void *args,
+                     void *reply)
+{
+    struct footprint footprint;
+
+    if (asks_for_leases(op, args))
+        return read_leased(session, call, op, args, reply);
+    if (!footprint_of(op, args, &footprint))
+        return op == FOP_IPC ? serve_ipc(session, call, args, reply)
+                             : fence_call(session, call, op, args, reply);
+    if (footprint.name_count > 0)
+        return change_names(session, call, op, args, reply, &footprint);
+    int ret = fence_call(session, call, op, args, reply);
+    cache_holders_recall_inode(session, call, &footprint.gfid);
+    return ret;
+}

@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/protocol/server/leases/lease_grant.h"
+
+#include <errno.h>
+#include <poll.h>
+
+#include "core/env_local.h"
+#include "graph/gate.h"
+#include "graph/leases/lease_ops.h"
+
+#define REVIEW_INTERVAL_NS (100 * NS_PER_MS)
+#define IDLE_INTERVAL_NS NS_PER_S
+#define MIGRATION_RECALL_NS (3 * NS_PER_S)
+
+struct holder {
+    struct xlator *xl;
+    int socket;
+    struct rpc_conn *conn;
+    struct env_creds creds;
+};
+
+static _Atomic uint64_t set_ids_begun, set_ids_ended;
+
+/* --- policy ----------------------------------------------------------------------------------- */
+
+static bool is_being_migrated(struct inode *inode)
+{
+    const struct fd *fd;
+
+    HOLD(&inode->slots.mutex);
+    LIST_FOREACH(fd, &inode->fds, of_inode)
+    {
+        if (fd->pid == PID_REBALANCE)
+            return true;
+    }
+    return false;
+}
+
+static unsigned allowed_by_server(const struct server *server, const struct session *session)
+{
+    unsigned allowed = server->kernel_passthrough ? BYPASS_ALL : BYPASS_READ | BYPASS_WRITE;
+
+    /* On a descriptor the kernel checks the holder's real identity, not the squashed one. */
+    if (!server->direct_lease || server->root_squash || server->all_squash)
+        return 0;
+    /* After a change of the access rules, the client's next request authorises it again. */
+    if (server->dynamic_auth && session->rules != server->rules)
+        return 0;
+    if (env_now_ns() < server->suspended_until_ns)
+        allowed &= ~server->suspended_rights;
+    return allowed;
+}
+
+static unsigned allowed_now(const struct holder *holder, struct inode *inode)
+{
+    const struct session *session = rpc_conn_user(holder->conn);
+    struct xlator *leaf;
+
+    if (!session || !rpc_conn_is_open(holder->conn) || is_being_migrated(inode) ||
+        !epoch_is_latest(session))
+        return 0;
+    return allowed_by_server(holder->xl->state, session) &
+           bypass_allowed(session->export_, inode, &leaf);
+}
+
+static unsigned rights_to_grant(const struct holder *holder, const struct fd *fd, unsigned wanted)
+{
+    const struct lease_filter pinned = { .inode = fd->inode, .is_pinned = true };
+    unsigned opened = bypass_of_open(fd->flags);
+    unsigned allowed = fd->flags & O_APPEND ? 0 : allowed_now(holder, fd->inode);
+
+    if (fd->is_void || !(wanted & opened))
+        return 0;
+    if (!(wanted & BYPASS_PINNED))
+        return wanted & opened & allowed;
+    if (holder->creds.uid != 0) /* passthrough needs CAP_SYS_ADMIN anyway */
+        return 0;
+    /* The brick cannot prevent such a mapping, so it has to keep track of it. */
+    if ((wanted & RIGHT_MAPPED) && lease_table_count(&pinned) > 0)
+        allowed = RIGHTS_KNOWN;
+    return wanted & ~(allowed & (opened | BYPASS_PINNED | RIGHT_MAPPED)) ? 0 : wanted;
+}
+
+/* Through /proc a plain read-only descriptor can be reopened for writing. */
+static bool must_confine(const struct holder *holder, const struct lease_entry *lease)
+{
+    return !(lease->rights & (BYPASS_WRITE | BYPASS_PINNED)) &&
+           (holder->creds.uid != 0 || !(allowed_now(holder, lease->inode) & BYPASS_WRITE));
+}
+
+/* --- granting --------------------------------------------------------------------------------- */
+
+/* Returns the descriptor and completes the grant. */
+static int lend(struct holder *holder, const struct session *session, struct fd *fd,
+                unsigned wanted, struct lease_message *grant)
+{
+    const struct lease_entry lease = {
+        .inode = fd->inode,
+        .rights = rights_to_grant(holder, fd, wanted),
+        .holder_pid = holder->creds.pid,
+        .opener_pid = fd->pid,
+        .is_for_user = fd->is_for_user,
+        .id = grant->id,
+        .holder = holder,
+    };
+    const uint64_t ended = set_ids_ended;
+    const bool writes_unseen = (lease.rights & ~BYPASS_READ) == (BYPASS_WRITE | BYPASS_PINNED);
+    struct xlator *leaf;
+
+    bypass_allowed(session->export_, fd->inode, &leaf);
+    const struct lease_ops *ops = leaf->type->lease_ops;
+    if (!lease.rights || !ops || !ops->lend)
+        return -EPERM;
+    AUTO_FD lent = ops->lend(leaf, fd, &lease, must_confine(holder, &lease), &grant->times);
+    if (lent < 0)
+        return lent;
+    /* A recall or chmod that began before the lease was in the table has not waited for it. */
+    if (rights_to_grant(holder, fd, lease.rights) != lease.rights ||
+        (writes_unseen && set_ids_begun != ended)) {
+        lease_table_return(holder, lease.id);
+        return -EPERM;
+    }
+    grant->rights = lease.rights;
+    return TAKE_FD(lent);
+}
+
+static void session_note_local(const struct holder *holder)
+{
+    struct session *session = rpc_conn_user(holder->conn);
+
+    if (session) {
+        session->local_pid = holder->creds.pid;
+        session->is_local = true;
+    }
+}
+
+static int lend_requested(struct holder *holder, const struct lease_message *request,
+                          struct lease_message *grant)
+{
+    if (!rpc_conn_user(holder->conn))
+        return -EACCES;
+    AUTO(session) session = session_ref(rpc_conn_user(holder->conn));
+    AUTO(fd) fd = fdtable_get(&session->fds, request->fd_number);
+    if (!fd || fd->is_dir || !fd->inode || !gfid_equal(&fd->inode->gfid, &request->uuid))
+        return -EBADF;
+    session_note_local(holder);
+    graph_enter(holder->xl->graph);
+    int lent = lend(holder, session, fd, request->rights, grant);
+    graph_leave(holder->xl->graph);
+    if (lent >= 0 && (grant->rights & BYPASS_WRITE))
+        cache_holders_recall_inode(session, NULL, &fd->inode->gfid);
+    return lent;
+}
+
+static int serve_message(struct holder *holder)
+{
+    struct lease_message message;
+    int ret = lease_message_receive(holder->socket, &message, NULL);
+
+    if (ret < 0)
+        return ret == -EAGAIN ? 0 : ret;
+    if (message.type == MESSAGE_RETURN) {
+        lease_table_return(holder, message.id);
+        return 0;
+    }
+    if (message.type != MESSAGE_REQUEST)
+        return -EBADMSG;
+    struct lease_message grant = { .type = MESSAGE_GRANT, .id = message.id };
+    AUTO_FD lent = lend_requested(holder, &message, &grant);
+    return lease_message_send(holder->socket, &grant, lent);
+}
+
+/* --- recalling -------------------------------------------------------------------------------- */
+
+static bool is_allowed(void *holder, struct inode *inode, unsigned rights)
+{
+    return !(rights & ~allowed_now(holder, inode));
+}
+
+static bool send_recall(void *arg, uint64_t id)
+{
+    const struct holder *holder = arg;
+    const struct lease_message recall = { .type = MESSAGE_RECALL, .id = id };
+
+    return env_local_send(holder->socket, &recall, sizeof(recall), -1, 0) == 0;
+}
+
+/* Returns when the next review is due. It never waits, so the graph cannot be edited under it. */
+static uint64_t review(struct holder *holder)
+{
+    static const struct lease_review callbacks = { is_allowed, send_recall };
+
+    session_note_local(holder);
+    bool has_leases = lease_table_review(holder, &callbacks) > 0;
+    return env_now_ns() + (has_leases ? REVIEW_INTERVAL_NS : IDLE_INTERVAL_NS);
+}
+
+void lease_grant_serve(struct xlator *xl, int socket, struct rpc_conn *conn)
+{
+    struct holder holder = { .xl = xl, .socket = socket, .conn = conn };
+    uint64_t review_ns = 0;
+    int ret = env_peer_creds(socket, &holder.creds);
+
+    while ((ret == 0 || ret == -ETIMEDOUT) && rpc_conn_is_open(conn)) {
+        if (env_now_ns() >= review_ns)
+            review_ns = review(&holder);
+        ret = env_poll(socket, POLLIN, review_ns);
+        if (ret >= 0) {
+            uint64_t soon_ns = env_now_ns() + REVIEW_INTERVAL_NS;
+            review_ns = MIN(review_ns, soon_ns);
+            ret = serve_message(&holder);
+        }
+    }
+    lease_table_abandon(&holder);
+}
+
+int lease_grant_before_open(const struct call *call, const struct inode *inode)
+{
+    const struct lease_filter of_file = { .inode = inode };
+
+    if (call->pid != PID_REBALANCE)
+        return 0;
+    return lease_table_recall(&of_file, env_now_ns() + MIGRATION_RECALL_NS);
+}
+
+int lease_grant_set_id_begin(const struct session *session, const struct inode *inode)
+{
+    const int32_t pid = session->local_pid;
+    const struct lease_filter others = { .inode = inode,
+                                         .except_pid = session->is_local ? &pid : NULL,
+                                         .rights = BYPASS_WRITE,
+                                         .is_pinned = true,
+                                         .is_for_root = true };
+
+    assert(inode);
+    set_ids_begun++;
+    return lease_table_recall(&others, UINT64_MAX) < 0 ? -ETXTBSY : 0;
+}
+
+void lease_grant_set_id_end(void)
+{
+    set_ids_ended++;
+}
+
+bool lease_grant_has_writer(const struct session *session)
+{
+    const int32_t pid = session->local_pid;
+    const struct lease_filter writers = { .holder_pid = &pid, .rights = BYPASS_WRITE };
+
+    return session->is_local && lease_table_count(&writers) > 0;
+}

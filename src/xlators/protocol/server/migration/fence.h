@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The brick's part in migrating a file (docs/spec/mortar-migration.md). Every request passes here.
+ *
+ * A fence around a file records what other clients change, and holds them back while it is frozen.
+ * It ends with its owner's connection. Requests on a linkto file fail with -ESTALE, so no client
+ * can change a copy that is not the authoritative one. Without a fence a request costs two atomic
+ * additions on inode->fence. */
+#pragma once
+
+#include "core/sync.h"
+#include "graph/fop_call.h"
+#include "xlators/protocol/server/migration/dirty_ranges.h"
+
+struct session;
+
+enum fence_word { /* inode->fence */
+    FENCE_REQUESTS = (1 << 28) - 1,
+    FENCE_EXISTS = 1 << 28,
+    FENCE_IS_DATA = 1 << 29, /* known not to be a linkto file */
+};
+
+struct fence {
+    LIST_ENTRY(fence) link;
+    struct inode *inode;
+    struct client *owner;
+    bool is_frozen, is_sealed;
+    bool is_pinned;       /* a command is using it, so it does not end */
+    uint64_t until_ns;    /* when a freeze ends the fence, or the limit ceases to count */
+    uint64_t dirty_limit; /* writers are slowed down above so many bytes; 0: never */
+    struct dirty_ranges dirty;
+    char target[MIGRATION_NAME_SIZE]; /* where clients are to copy their locks; "": nowhere */
+};
+
+struct fences {
+    pthread_mutex_t mutex;
+    struct fcond changed;
+    LIST_HEAD(, fence) list;
+    _Atomic bool knows_kind, is_distributed; /* else there are no linkto files to look for */
+    _Atomic uint32_t leaving;                /* migrated files that are being unlinked */
+    _Atomic uint64_t migrated_ns;            /* when a file last left; 0: never */
+};
+
+void fences_init(struct fences *fences) nowait;
+void fences_clear(struct fences *fences) nowait;
+/* Serves one request, like graph_call on the session's export. */
+must_check int fence_call(struct session *session, struct call *call, enum fop op, const void *args,
+                          void *reply);
+
+/* --- for fence_commands.c, placement.c and block_cuts.c --- */
+struct fences *fences_of(const struct session *session) nowait;
+/* Rebalance and heal work on copies and names wherever they are. */
+bool fence_is_upkeep(const struct call *call) nowait;
+/* Asks the storage directly, so that statistics and fault injection do not see it. */
+must_check int fence_storage_stat(struct session *session, struct inode *inode, const char *xattr,
+                                  struct stat_reply *out);
+/* Replaces any other fence of the inode. -EBUSY: that one is pinned. */
+must_check int fence_add(struct fences *fences, struct inode *inode, struct client *owner) nowait;
+/* NULL: the client has no fence there, or it has ended. */
+struct fence *fence_pin(struct fences *fences, struct inode *inode, const struct client *owner)
+    nowait;
+void fence_unpin(struct fences *fences, struct fence *fence, bool remove) nowait;
+/* Waits for the requests in flight. -EBUSY: they take too long. */
+must_check int fence_freeze(struct fences *fences, struct fence *fence);
+/* -ESTALE for a linkto file; with only_sealed, for one that is a sealed copy. */
+must_check int fence_check_data(struct session *session, struct inode *inode, bool only_sealed);
+must_check int fence_command(struct session *session, struct call *call, const struct ipc_args *in,
+                             struct ipc_reply *out);

@@ -1,0 +1,626 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Copy before write. The first change to an inode copies it first, and the first change to a name
+ * records what the name meant. The walk therefore finds each name and inode either unchanged or
+ * saved. It checks for a record after it has read a name, because a change may come in between.
+ *
+ * Keeps:  a record of each directory, and of each name and inode that has changed.
+ * Locks:  an inode's stripe while it is copied, on workers only and before any lock of the brick;
+ *         `mutex` over the records. Preserving holds `running` shared, so that the end can wait. */
+#include "xlators/storage/posix/snapshot/capture_copy.h"
+
+#include <errno.h>
+#include <search.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "fop/fop_codec.h"
+#include "graph/footprint.h"
+#include "xlators/storage/posix/snapshot/capture_inode.h"
+
+enum {
+    DENTS_BYTES = 4096
+};
+
+struct record {
+    gfid_t gfid;      /* of the inode, or of the name's directory */
+    const char *name; /* "": a record of the inode, which is saved or did not exist */
+    struct record *next_of_all;
+    /* of an inode */
+    struct record *names;
+    bool is_dir, may_be_gone;
+    /* of a name */
+    struct record *next_name;
+    struct meaning {
+        gfid_t gfid; /* null: the name did not exist */
+        bool is_dir;
+    } was;
+    char text[];
+};
+
+struct directory {
+    gfid_t gfid, parent;
+    char *name;
+    struct timespec times[2];
+};
+
+struct copy {
+    _Atomic unsigned refs;
+    struct posix *posix;
+    struct new_brick to;
+    _Atomic int error;
+    _Atomic bool is_walked, is_finished;
+    struct frwlock running;
+    pthread_mutex_t stripes[STRIPES], mutex;
+    void *tree; /* of records, for tsearch */
+    struct record *records;
+    char stray[NAME_BYTES_MAX + 1];
+    struct directory *directories; /* the walk's own; parents come before their children */
+    size_t directory_count, directory_room;
+};
+
+/* --- records ---------------------------------------------------------------------------------- */
+
+static int record_compare(const void *one, const void *other)
+{
+    const struct record *a = one, *b = other;
+
+    return memcmp(&a->gfid, &b->gfid, sizeof(a->gfid)) ?: strcmp(a->name, b->name);
+}
+
+static struct record *record_find_locked(struct copy *copy, const gfid_t *gfid, const char *name)
+{
+    const struct record key = { .gfid = *gfid, .name = name };
+    struct record *const *found = tfind(&key, &copy->tree, record_compare);
+
+    return found ? *found : NULL;
+}
+
+static bool is_recorded(struct copy *copy, const gfid_t *gfid, const char *name)
+{
+    HOLD(&copy->mutex);
+    return record_find_locked(copy, gfid, name);
+}
+
+static struct record *record_add_locked(struct copy *copy, const gfid_t *gfid, const char *name)
+{
+    struct record *record = calloc(1, sizeof(*record) + strlen(name) + 1);
+
+    if (!record)
+        return NULL;
+    record->gfid = *gfid;
+    record->name = strcpy(record->text, name);
+    if (!tsearch(record, &copy->tree, record_compare)) {
+        free(record);
+        return NULL;
+    }
+    record->next_of_all = copy->records;
+    return copy->records = record;
+}
+
+/* Whoever records a name first has read it before any change. */
+static int name_record(struct copy *copy, const gfid_t *parent, const char *name,
+                       const struct meaning *was)
+{
+    HOLD(&copy->mutex);
+    struct record *directory = record_find_locked(copy, parent, "");
+
+    assert(directory);
+    if (record_find_locked(copy, parent, name))
+        return 0;
+    struct record *record = record_add_locked(copy, parent, name);
+    if (!record)
+        return -ENOMEM;
+    record->was = *was;
+    record->next_name = directory->names;
+    directory->names = record;
+    if (was->is_dir)
+        record_find_locked(copy, &was->gfid, "")->may_be_gone = true;
+    return 0;
+}
+
+static bool may_be_gone(struct copy *copy, const gfid_t *dir)
+{
+    HOLD(&copy->mutex);
+    return record_find_locked(copy, dir, "")->may_be_gone;
+}
+
+/* --- saving ----------------------------------------------------------------------------------- */
+
+void copy_fail(struct copy *copy, int error)
+{
+    int none = 0;
+
+    if (error < 0)
+        atomic_compare_exchange_strong(&copy->error, &none, error);
+}
+
+static int stray_note(struct copy *copy, const char *name)
+{
+    HOLD(&copy->mutex);
+
+    if (!copy->stray[0])
+        snprintf(copy->stray, sizeof(copy->stray), "%s", name);
+    return -EUCLEAN;
+}
+
+static pthread_mutex_t *stripe_of(struct copy *copy, const gfid_t *gfid)
+{
+    return &copy->stripes[gfid->bytes[15] % STRIPES];
+}
+
+static int inode_record(struct copy *copy, const gfid_t *gfid, bool is_dir)
+{
+    HOLD(&copy->mutex);
+    struct record *record = record_add_locked(copy, gfid, "");
+
+    if (record)
+        record->is_dir = is_dir;
+    return record ? 0 : -ENOMEM;
+}
+
+static struct stripes stripe_lock(struct copy *copy, const gfid_t *gfid)
+{
+    pthread_mutex_lock(stripe_of(copy, gfid));
+    return (struct stripes){ .mutex = { stripe_of(copy, gfid) } };
+}
+
+/* A gfid that does not exist is recorded too: what gets it later is no part of the copy. */
+static int inode_save(struct copy *copy, const gfid_t *gfid)
+{
+    STRIPES_HELD held = stripe_lock(copy, gfid);
+
+    if (is_recorded(copy, gfid, ""))
+        return 0;
+    AUTO(inode) inode = inode_get(copy->posix->xl->graph->inodes, gfid);
+    LOCATED located = {};
+    int ret = inode ? locate(copy->posix, inode, &located) : -ENOMEM;
+    if (ret == -ESTALE || (ret == 0 && located.is_unlinked))
+        return inode_record(copy, gfid, false);
+    if (ret == 0)
+        ret = new_inode_copy(&copy->to, gfid, &located.object);
+    return ret < 0 ? ret : inode_record(copy, gfid, S_ISDIR(located.st.st_mode));
+}
+
+/* -EUCLEAN: it has no gfid, or that of another file. */
+static int entry_read(struct copy *copy, int dir, const char *name, struct meaning *ret_entry)
+{
+    const struct object object = object_at(dir, name);
+    char path[HANDLE_PATH_SIZE];
+    struct stat st, handle;
+    int ret = object_stat(&object, &st);
+
+    *ret_entry = (struct meaning){ 0 };
+    if (ret == -ENOENT || ret == -ENAMETOOLONG)
+        return 0;
+    if (ret == 0)
+        ret = object_gfid(&object, &ret_entry->gfid);
+    if (ret < 0)
+        return ret == -ENODATA ? -EUCLEAN : ret;
+    ret_entry->is_dir = S_ISDIR(st.st_mode);
+    handle_path(&ret_entry->gfid, path);
+    if (!ret_entry->is_dir &&
+        env_fstatat(handle_dir_fd(copy->posix, &ret_entry->gfid), path, &handle,
+                    AT_SYMLINK_NOFOLLOW) == 0 &&
+        handle.st_ino != st.st_ino)
+        return -EUCLEAN;
+    return 0;
+}
+
+/* An inode without a record still has all its names, and keeps them while its stripe is held. The
+ * walk records only directories: for a file, the existing copy shows that it is saved. */
+static int entry_save(struct copy *copy, int dir, const char *name, const struct meaning *entry,
+                      bool will_change)
+{
+    const struct object object = object_at(dir, name);
+    STRIPES_HELD held = stripe_lock(copy, &entry->gfid);
+
+    if (is_recorded(copy, &entry->gfid, ""))
+        return 0;
+    int ret = new_inode_copy(&copy->to, &entry->gfid, &object);
+    if (ret < 0 || !(will_change || entry->is_dir))
+        return ret;
+    return inode_record(copy, &entry->gfid, entry->is_dir);
+}
+
+static bool is_store(const gfid_t *parent, const char *name)
+{
+    return gfid_is_root(parent) && strcmp(name, HANDLE_DIR) == 0;
+}
+
+static bool is_entry(const gfid_t *parent, const char *name)
+{
+    return name[0] && strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && !strchr(name, '/') &&
+           !is_store(parent, name);
+}
+
+static int name_save(struct copy *copy, const gfid_t *parent, int dir, const char *name)
+{
+    struct meaning was;
+
+    if (!is_entry(parent, name))
+        return 0;
+    int ret = entry_read(copy, dir, name, &was);
+    if (is_recorded(copy, parent, name))
+        return 0;
+    if (ret == 0 && !gfid_is_null(&was.gfid))
+        ret = entry_save(copy, dir, name, &was, true);
+    if (ret == -EUCLEAN)
+        return stray_note(copy, name);
+    return ret < 0 ? ret : name_record(copy, parent, name, &was);
+}
+
+/* For a listing of its own. -ESTALE: it is gone. */
+static int live_open(struct copy *copy, const gfid_t *gfid)
+{
+    AUTO(inode) inode = inode_get(copy->posix->xl->graph->inodes, gfid);
+    AUTO(desc) desc = NULL;
+    int ret = inode ? dir_get(copy->posix, inode, &desc) : -ENOMEM;
+
+    if (ret == 0)
+        ret = env_openat(desc->fd, ".", O_RDONLY | O_DIRECTORY | O_NOATIME | O_CLOEXEC, 0);
+    return ret == -ENOENT || ret == -ENOTDIR ? -ESTALE : ret;
+}
+
+static int directory_append(struct directory **list, size_t *count, size_t *room,
+                            const struct directory *directory)
+{
+    if (*count == *room) {
+        struct directory *larger = reallocarray(*list, 2 * *room + 16, sizeof(**list));
+        if (!larger)
+            return -ENOMEM;
+        *list = larger;
+        *room = 2 * *room + 16;
+    }
+    (*list)[(*count)++] = *directory;
+    return 0;
+}
+
+/* Before a directory is removed with all that is in it. */
+static int tree_save(struct copy *copy, const gfid_t *top)
+{
+    _Alignas(struct dirent64) char dents[DENTS_BYTES];
+    AUTO_FREE struct directory *todo = NULL;
+    size_t count = 0, room = 0;
+    int ret = directory_append(&todo, &count, &room, &(struct directory){ .gfid = *top });
+
+    while (ret == 0 && count > 0) {
+        const gfid_t gfid = todo[--count].gfid;
+        ret = inode_save(copy, &gfid);
+        AUTO_FD dir = ret < 0 ? ret : live_open(copy, &gfid);
+        ssize_t bytes = dir;
+        while (dir >= 0 && ret == 0 && (bytes = env_getdents(dir, dents, sizeof(dents))) > 0) {
+            for (ssize_t at = 0; at < bytes && ret == 0;) {
+                const struct dirent64 *dent = (const void *)(dents + at);
+                struct meaning now;
+                at += dent->d_reclen;
+                ret = name_save(copy, &gfid, dir, dent->d_name);
+                if (ret == 0 && is_entry(&gfid, dent->d_name) &&
+                    entry_read(copy, dir, dent->d_name, &now) == 0 && now.is_dir)
+                    ret = directory_append(&todo, &count, &room,
+                                           &(struct directory){ .gfid = now.gfid });
+            }
+        }
+        if (ret == 0 && bytes != -ESTALE && bytes != -ENOENT)
+            ret = (int)bytes;
+    }
+    return ret;
+}
+
+/* --- before a change -------------------------------------------------------------------------- */
+
+struct change {
+    struct copy *copy;
+    struct footprint footprint;
+    gfid_t inodes[2]; /* null: none */
+    bool removes_tree;
+};
+
+static int change_save_name(const struct change *change, const gfid_t *parent, const char *name)
+{
+    struct copy *copy = change->copy;
+    struct meaning now;
+    int ret = inode_save(copy, parent);
+    AUTO_FD dir = ret < 0 ? ret : live_open(copy, parent);
+
+    if (dir < 0)
+        return dir == -ESTALE ? 0 : dir; /* the operation will fail too */
+    ret = name_save(copy, parent, dir, name);
+    if (ret == 0 && change->removes_tree && is_entry(parent, name) &&
+        entry_read(copy, dir, name, &now) == 0 && now.is_dir)
+        ret = tree_save(copy, &now.gfid);
+    return ret;
+}
+
+static void change_save(void *arg)
+{
+    const struct change *change = arg;
+    const struct footprint *footprint = &change->footprint;
+    struct copy *copy = change->copy;
+
+    for (unsigned i = 0; i < ARRAY_SIZE(change->inodes) && !copy->error; i++)
+        if (!gfid_is_null(&change->inodes[i]))
+            copy_fail(copy, inode_save(copy, &change->inodes[i]));
+    for (unsigned i = 0; i < footprint->name_count && !copy->error; i++)
+        if (footprint->parent[i] && footprint->name[i])
+            copy_fail(copy,
+                      change_save_name(change, &footprint->parent[i]->gfid, footprint->name[i]));
+}
+
+void copy_preserve(struct copy *copy, enum fop op, const void *args)
+{
+    const union fop_args *in = args;
+    struct change change = { .copy = copy, .removes_tree = op == FOP_RMDIR && in->rmdir.flags };
+
+    if (copy->error || !footprint_of(op, args, &change.footprint))
+        return;
+    change.inodes[0] = op == FOP_LINK ? in->link.inode->gfid : change.footprint.gfid;
+    if (change.footprint.name_count == 0 && is_recorded(copy, &change.inodes[0], ""))
+        return;
+    if (dict_get_gfid(*fop_args_xdata(op, args), "gfid-req", &change.inodes[1]) < 0)
+        change.inodes[1] = gfid_null;
+    frwlock_read(&copy->running);
+    if (!copy->is_walked)
+        hop(pool_data(), change_save, &change);
+    frwlock_unlock(&copy->running);
+}
+
+/* --- the walk --------------------------------------------------------------------------------- */
+
+struct walk {
+    struct copy *copy;
+    size_t index; /* of the directory */
+    int live, target;
+    bool is_listed;
+};
+
+/* A name may come twice, from the listing and from a later record. */
+static int subdirectory_add(struct copy *copy, const gfid_t *parent, const char *name,
+                            const gfid_t *gfid)
+{
+    char text[HANDLE_TEXT_SIZE], found[HANDLE_TEXT_SIZE] = "", path[COPY_PATH_SIZE];
+
+    handle_text(parent, name, text);
+    new_handle_path(gfid, path);
+    int ret = new_handle_symlink(&copy->to, gfid, text);
+    if (ret == -EEXIST) {
+        const bool is_same = env_readlinkat(copy->to.store, path, found, sizeof(found) - 1) > 0 &&
+                             strcmp(found, text) == 0;
+        return is_same ? 0 : stray_note(copy, name);
+    }
+    AUTO_FREE char *kept = strdup(name);
+    if (ret == 0)
+        ret = !kept ? -ENOMEM
+                    : directory_append(&copy->directories, &copy->directory_count,
+                                       &copy->directory_room,
+                                       &(struct directory){ *gfid, *parent, kept, { { 0 } } });
+    if (ret == 0)
+        kept = NULL;
+    return ret;
+}
+
+static int entry_add(struct walk *walk, const char *name, const struct meaning *entry)
+{
+    struct copy *copy = walk->copy;
+    const gfid_t parent = copy->directories[walk->index].gfid;
+    char path[COPY_PATH_SIZE];
+
+    if (gfid_is_null(&entry->gfid))
+        return 0;
+    if (entry->is_dir)
+        return subdirectory_add(copy, &parent, name, &entry->gfid);
+    new_handle_path(&entry->gfid, path);
+    int ret = env_linkat(copy->to.store, path, walk->target, name, 0);
+    return ret == -ENOENT ? stray_note(copy, name) : ret == -EEXIST ? 0 : ret;
+}
+
+static int live_entry_add(struct walk *walk, const char *name)
+{
+    struct copy *copy = walk->copy;
+    const gfid_t parent = copy->directories[walk->index].gfid;
+    struct meaning entry;
+
+    if (!is_entry(&parent, name))
+        return 0;
+    int ret = entry_read(copy, walk->live, name, &entry);
+    if (is_recorded(copy, &parent, name))
+        return 0;
+    if (ret == 0 && !gfid_is_null(&entry.gfid))
+        ret = entry_save(copy, walk->live, name, &entry, false);
+    if (ret == -EUCLEAN)
+        return stray_note(copy, name);
+    return ret < 0 ? ret : entry_add(walk, name, &entry);
+}
+
+static int recorded_entries_add(struct walk *walk)
+{
+    struct copy *copy = walk->copy;
+    const struct record *record;
+    int ret = 0;
+    {
+        HOLD(&copy->mutex);
+        record = record_find_locked(copy, &copy->directories[walk->index].gfid, "")->names;
+    }
+    for (; record && ret == 0; record = record->next_name)
+        ret = entry_add(walk, record->name, &record->was);
+    return ret;
+}
+
+static int directory_begin(struct walk *walk)
+{
+    struct copy *copy = walk->copy;
+    struct directory *directory = &copy->directories[walk->index];
+    char path[COPY_PATH_SIZE];
+    struct stat st;
+    int ret = inode_save(copy, &directory->gfid);
+
+    new_directory_path(&directory->gfid, path);
+    walk->target = ret ?: env_openat(copy->to.store, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    ret = walk->target < 0 ? walk->target : env_fstat(walk->target, &st);
+    if (ret < 0)
+        return ret == -ENOENT ? stray_note(copy, directory->name ?: "/") : ret;
+    directory->times[0] = st.st_atim;
+    directory->times[1] = st.st_mtim;
+    walk->live = live_open(copy, &directory->gfid);
+    return walk->live == -ESTALE ? 0 : MIN(walk->live, 0);
+}
+
+/* One buffer of entries. A directory can be gone only after all its names were recorded. */
+static int directory_step(struct walk *walk)
+{
+    _Alignas(struct dirent64) char dents[DENTS_BYTES];
+    int ret = walk->target < 0 ? directory_begin(walk) : 0;
+
+    if (ret < 0)
+        return ret;
+    ssize_t bytes = walk->live < 0 ? -ENOENT : env_getdents(walk->live, dents, sizeof(dents));
+    if (bytes == -ENOENT) {
+        const struct directory *directory = &walk->copy->directories[walk->index];
+        if (!may_be_gone(walk->copy, &directory->gfid))
+            return stray_note(walk->copy, directory->name ?: "/");
+        bytes = 0;
+    }
+    for (ssize_t at = 0; at < bytes && ret == 0;) {
+        const struct dirent64 *dent = (const void *)(dents + at);
+        at += dent->d_reclen;
+        ret = live_entry_add(walk, dent->d_name);
+    }
+    walk->is_listed = bytes == 0;
+    return walk->is_listed ? recorded_entries_add(walk) : ret ?: (int)MIN(bytes, 0);
+}
+
+static void walk_step(void *arg)
+{
+    struct walk *walk = arg;
+
+    copy_fail(walk->copy, directory_step(walk));
+}
+
+static bool goes_on(struct copy *copy)
+{
+    HOLD(&copy->posix->mutex);
+
+    if (copy->posix->stopping)
+        copy_fail(copy, -ECANCELED);
+    return !copy->error;
+}
+
+void copy_walk(struct copy *copy)
+{
+    copy_fail(copy,
+              directory_append(&copy->directories, &copy->directory_count, &copy->directory_room,
+                               &(struct directory){ .gfid = gfid_root }));
+    for (size_t i = 0; i < copy->directory_count && !copy->error; i++) {
+        struct walk walk = { .copy = copy, .index = i, .live = -1, .target = -1 };
+        while (!walk.is_listed && goes_on(copy))
+            hop(pool_default(), walk_step, &walk);
+        close_auto(&walk.live);
+        close_auto(&walk.target);
+    }
+    frwlock_write(&copy->running);
+    copy->is_walked = true;
+    frwlock_unlock(&copy->running);
+}
+
+/* --- the end ---------------------------------------------------------------------------------- */
+
+static int directory_place(const struct new_brick *to, const struct directory *directory)
+{
+    char from[COPY_PATH_SIZE], parent[COPY_PATH_SIZE], path[COPY_PATH_SIZE + NAME_BYTES_MAX + 1];
+
+    new_directory_path(&directory->gfid, from);
+    if (!directory->name)
+        return env_utimensat(to->store, from, directory->times, 0);
+    new_directory_path(&directory->parent, parent);
+    snprintf(path, sizeof(path), "%s/%s", parent, directory->name);
+    int ret = env_renameat2(to->store, from, to->store, path, 0);
+    return ret < 0 ? ret : env_utimensat(to->store, path, directory->times, AT_SYMLINK_NOFOLLOW);
+}
+
+/* Children move first, while their parents are still found by gfid. A saved directory that no name
+ * leads to stays in STAGING and fails the copy. */
+static void finish_job(void *arg)
+{
+    struct copy *copy = arg;
+
+    for (size_t i = copy->directory_count; i-- > 0 && goes_on(copy);)
+        copy_fail(copy, directory_place(&copy->to, &copy->directories[i]));
+    for (const struct record *one = copy->records; one && !copy->error; one = one->next_of_all)
+        if (!one->name[0] && !one->is_dir)
+            copy_fail(copy, new_inode_prune(&copy->to, &one->gfid));
+    if (!copy->error)
+        copy_fail(copy, env_unlinkat(copy->to.store, STAGING, AT_REMOVEDIR));
+    new_brick_close(&copy->to);
+}
+
+void copy_finish(struct copy *copy)
+{
+    assert(copy->is_walked);
+    hop(pool_default(), finish_job, copy);
+    copy->is_finished = true;
+}
+
+int copy_result(struct copy *copy, const char **ret_stray)
+{
+    if (!copy->is_finished)
+        return -EINPROGRESS;
+    *ret_stray = copy->error == -EUCLEAN && copy->stray[0] ? copy->stray : NULL;
+    return copy->error;
+}
+
+/* --- life ------------------------------------------------------------------------------------- */
+
+struct opening {
+    struct copy *copy;
+    const char *target;
+};
+
+static void open_job(void *arg)
+{
+    const struct opening *opening = arg;
+
+    copy_fail(opening->copy, new_brick_open(&opening->copy->to, opening->target));
+}
+
+int copy_new(struct posix *posix, const char *target, bool is_full, struct copy **ret_copy)
+{
+    AUTO(copy) copy = calloc(1, sizeof(*copy));
+
+    if (!copy)
+        return -ENOMEM;
+    copy->refs = 1;
+    copy->posix = posix;
+    copy->to = (struct new_brick){ -1, -1, is_full, &copy->error, posix->root_fd };
+    frwlock_init(&copy->running);
+    pthread_mutex_init(&copy->mutex, NULL);
+    for (unsigned i = 0; i < STRIPES; i++)
+        pthread_mutex_init(&copy->stripes[i], NULL);
+    hop(pool_default(), open_job, &(struct opening){ copy, target });
+    if (copy->error)
+        return copy->error;
+    *ret_copy = TAKE(copy);
+    return 0;
+}
+
+struct copy *copy_ref(struct copy *copy)
+{
+    copy->refs++;
+    return copy;
+}
+
+void copy_unref(struct copy *copy)
+{
+    if (!copy || --copy->refs > 0)
+        return;
+    new_brick_close(&copy->to);
+    tdestroy(copy->tree, free);
+    for (size_t i = 0; i < copy->directory_count; i++)
+        free(copy->directories[i].name);
+    free(copy->directories);
+    frwlock_fini(&copy->running);
+    free(copy);
+}
+
+struct posix *copy_brick(const struct copy *copy)
+{
+    return copy->posix;
+}
