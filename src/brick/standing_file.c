@@ -11,13 +11,14 @@
 #include "brick/contents.h"
 #include "core/env.h"
 #include "fop/cluster_keys.h"
+#include "fop/keys.h"
 
 #define STORE ".glusterfs"
 #define FOLDER STORE "/mortar"
-#define FILE_PATH FOLDER "/standing"
-#define DRAFT_PATH FOLDER "/standing.new"
-#define PLACE_PATH FOLDER "/place"
-#define HISTORY_PATH FOLDER "/history"
+#define FILE_PATH FOLDER "/" STANDING_FILE
+#define DRAFT_PATH FILE_PATH ".new"
+#define PLACE_PATH FOLDER "/" BRICK_PLACE_FILE
+#define HISTORY_PATH FOLDER "/" HISTORY_FILE
 
 enum {
     FILE_BYTES = 256, /* fixed, so that it can be overwritten on a full disk */

@@ -12,10 +12,9 @@
 
 #include "brick/own_files.h"
 #include "core/uuid.h"
+#include "fop/keys.h"
 
-#define SUMS_XATTR "trusted.bit-rot.mortar"
-#define SUMS_DIR_PREFIX "bitrot." /* and the generation, in .glusterfs/mortar */
-#define SUMS_KEPT_SUFFIX ".sums"  /* a table in the quarantine; its anchor has the inode 0 */
+#define SUMS_KEPT_SUFFIX ".sums" /* a table in the quarantine; its anchor has the inode 0 */
 #define SUMS_BAD_DIR "bad"
 #define SUMS_SALT_FILE "salt"
 #define SUMS_PROGRESS_FILE "progress" /* begins with the run */

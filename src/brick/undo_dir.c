@@ -6,8 +6,7 @@
 #include <string.h>
 
 #include "brick/own_files.h"
-
-#define HOME_NAME "home"
+#include "fop/keys.h"
 
 static int home_of(int fd, struct undo_home *ret_home)
 {
@@ -25,7 +24,7 @@ static int home_of(int fd, struct undo_home *ret_home)
 
 int undo_home_check(int dir, struct undo_home *ret_home)
 {
-    AUTO_FD fd = env_openat(dir, HOME_NAME, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+    AUTO_FD fd = env_openat(dir, UNDO_HOME_NAME, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
     struct undo_home stored = { 0 };
 
     ssize_t ret = fd < 0 ? fd : file_read_at(fd, &stored, sizeof(stored), 0);
@@ -38,7 +37,7 @@ int undo_home_check(int dir, struct undo_home *ret_home)
 
 int undo_home_store(int dir)
 {
-    AUTO_FD fd = env_openat(dir, HOME_NAME, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    AUTO_FD fd = env_openat(dir, UNDO_HOME_NAME, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     struct undo_home home;
 
     int ret = fd < 0 ? fd : home_of(fd, &home);
@@ -62,7 +61,7 @@ int undo_dir_accept(int root)
 
     if (ret == 0 || ret == -ENODATA || ret == -ENOENT)
         return -EALREADY;
-    return ret != -EXDEV ? ret : env_unlinkat(dir, HOME_NAME, 0) ?: env_fsync(dir, false);
+    return ret != -EXDEV ? ret : env_unlinkat(dir, UNDO_HOME_NAME, 0) ?: env_fsync(dir, false);
 }
 
 int undo_dir_seal(int root)

@@ -4,11 +4,9 @@
 #pragma once
 
 #include "core/env.h"
+#include "fop/keys.h"
 
-#define UNDO_DIR ".glusterfs/undo"
-/* The boots whose logs will be exact in a snapshot, and in one, those that are. */
-#define UNDO_BOOTS_NAME "boots"
-#define UNDO_CAPTURED_NAME "captured"
+#define UNDO_DIR ".glusterfs/" UNDO_DIR_NAME
 
 /* The file "home" holds its own inode number and time of birth, so it shows a copy. */
 struct undo_home {

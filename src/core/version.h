@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #define MORTAR_VERSION "0.3"
-#define VERSION_KEY "mortar.version" /* by which a client tells a brick */
 
 /* Abbreviated; "unknown" without a git checkout. Only the programs that print it link commit.c,
  * so a new commit recompiles one line and leaves the libraries and tests alone. */

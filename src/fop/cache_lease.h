@@ -5,22 +5,8 @@
 #include <stdatomic.h>
 
 #include "core/env.h"
+#include "fop/keys.h"
 #include "rpc/xdr.h"
-
-/* SETVOLUME reply: the flags of the brick (enum cache_flags), and for how many milliseconds the
- * leases of its predecessor may still be in use. */
-#define CACHE_FLAGS_KEY "mortar.cache-flags"
-#define CACHE_GRACE_KEY "mortar.cache-grace"
-/* xdata. A request asks for leases. A reply has one byte for the directory's names and then one for
- * each inode that it describes; 1 means granted. */
-#define CACHE_GRANT_KEY "mortar.cache"
-/* xdata of a reply: the gfid that the removed or replaced name referred to. */
-#define CACHE_VICTIM_KEY "mortar.cache-victim"
-/* xdata of an IPC reply within a brick: the gfid of a file that the request may have changed. */
-#define CACHE_CHANGED_KEY "mortar.cache-changed"
-/* Within a client. LOOKUP: answer from the cache, or fail with -EAGAIN. READDIRP: bring the start
- * of the listing into the cache, and return nothing. */
-#define CACHE_PROBE_KEY "mortar.cache-probe"
 
 #define CACHE_TERM_NS (2 * NS_PER_S)
 #define CACHE_MARGIN_NS (200 * NS_PER_MS) /* for clock rates and the kernel's timer ticks */

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "core/dict.h"
+#include "fop/keys.h"
 
 #define FRAGMENT_PREFIX "trusted.ec."
 #define FRAGMENT_CONFIG_XATTR FRAGMENT_PREFIX "config"
@@ -23,11 +24,6 @@
 #define DIRTY_DEEP (UINT64_C(1) << 32)    /* of a directory: anything below it may be stale */
 #define DIRTY_OUTDATED DIRTY_DEEP /* of a file: its brick was restored, and another is ahead */
 #define DIRTY_RUNNING (UINT64_C(1) << 40) /* a burst is open, or was interrupted */
-
-/* In a request's xdata, a struct undo_request; in the reply, a struct undo_report. */
-#define UNDO_KEY "mortar.undo"
-/* In the reply to a change with that key: a GlusterFS client is connected, which reads no logs. */
-#define FOREIGN_READERS_KEY "mortar.foreign-readers"
 
 enum {
     XATTROP_ADD_64 = 1,

@@ -2,10 +2,7 @@
 /* What a brick knows of the mark on a secondary's root (docs/spec/mortar-geo-replication.md). */
 #pragma once
 
-#define GEO_MARK_XATTR "trusted.glusterfs.geo-mark"
-/* A lineage whose files the brick may no longer have. Only bricks set it, so that no mark which is
- * on its way can overwrite it. */
-#define GEO_VOID_XATTR GEO_MARK_XATTR "-void"
+#include "fop/keys.h"
 
 enum {
     GEO_MARK_BYTES = 112,

@@ -5,13 +5,10 @@
 
 #include "core/dict.h"
 #include "fop/extents.h"
+#include "fop/keys.h"
 #include "rpc/xdr.h"
 
-/* Operations of FOP_IPC, for trusted clients. */
-enum journal_command {
-    JOURNAL_TELL = 0x4d6f0701, /* closes the interval; replies FIRST to IS_UNFILLED */
-    JOURNAL_READ,              /* takes CURSOR and END; replies BATCHES and the next CURSOR */
-};
+/* The xdata of enum journal_command. */
 #define JOURNAL_CURSOR_KEY "cursor"
 #define JOURNAL_FIRST_KEY "first"
 #define JOURNAL_END_KEY "end"
@@ -25,10 +22,7 @@ enum journal_command {
 
 /* glusterd leaves this file in a brick that it adds, and the brick's first start removes it.
  * A brick that is empty without it may have been emptied. */
-#define JOURNAL_UNUSED_FILE ".glusterfs/unused"
-
-/* GETXATTR on any brick: the inode's recorded names, each a parent's gfid and an XDR string. */
-#define NAMES_XATTR "glusterfs.mortar.names"
+#define JOURNAL_UNUSED_FILE ".glusterfs/" UNUSED_FILE
 
 enum {
     JOURNAL_BATCH_HEADER_BYTES = 16,

@@ -7,6 +7,7 @@
 
 #include "core/auto.h"
 #include "core/uuid.h"
+#include "fop/keys.h"
 
 enum {
     SAME_HOST_PROGRAM = 1297044076,
@@ -14,9 +15,6 @@ enum {
     SAME_HOST_TICKET = 1, /* its procedure */
     LEASE_SOCKET_NAME_SIZE = 16 + UUID_TEXT_SIZE,
 };
-
-/* In the xdata of a STAT reply: the content can change without a change of the times. */
-#define WRITE_LEASED_KEY "mortar.write-leased"
 
 enum lease_message_type {
     MESSAGE_HELLO = 1, /* client: uuid is the ticket */

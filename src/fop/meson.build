@@ -5,6 +5,10 @@ fop_gen = custom_target('fop-gen',
     input: ['gen.py', 'fops.def'],
     output: ['fop_types.h', 'fop_types.c', 'fop_codec.h', 'fop_codec.c'],
     command: [python, '@INPUT0@', '@INPUT1@', '@OUTDIR@', 'fop'])
+keys_header = custom_target('keys-header', input: ['keys.py', 'keys.def'], output: 'keys.h',
+    capture: true, command: [python, '@INPUT@', 'header'])
+xattr_rules = custom_target('xattr-rules', input: ['keys.py', 'keys.def'],
+    output: 'xattr_rules_table.h', capture: true, command: [python, '@INPUT@', 'rules'])
 fop_lib = static_library('fop',
     'cache_lease.c', 'call.c',
     'caller.c',
@@ -21,8 +25,11 @@ fop_lib = static_library('fop',
     'quota.c',
     'rebalance_state.c',
     'standing.c',
+    'xattr_rules.c',
     fop_gen,
+    keys_header,
+    xattr_rules,
     include_directories: src,
     dependencies: [rpc, libxxhash])
-fop = declare_dependency(link_with: fop_lib, sources: [fop_gen[0], fop_gen[2]],
+fop = declare_dependency(link_with: fop_lib, sources: [fop_gen[0], fop_gen[2], keys_header],
     include_directories: src, dependencies: [rpc, libxxhash])

@@ -7,11 +7,10 @@
 
 #include "core/dict.h"
 #include "fop/iatt.h"
+#include "fop/keys.h"
 
 #define LAYOUT_XATTR "trusted.glusterfs.dht"
 #define LINKTO_XATTR "trusted.glusterfs.dht.linkto"
-#define MIGRATION_XATTR "trusted.mortar.migration"
-#define REPLACE_XATTR "trusted.glusterfs.dht.replace" /* a rename over this name is under way */
 #define NAME_DOMAIN "dht.entry.sync" /* of a name's lock, on its hashed subvolume */
 
 #define DHT_INTERNAL_KEY "glusterfs-internal-fop"
@@ -22,32 +21,7 @@ enum layout_commit {
     COMMIT_DONE = 2,      /* rebalance has finished this subvolume, but not all others */
 };
 
-/* LOOKUP: a brick that supports everything in this file returns the key. */
-#define MIGRATION_SUPPORT_KEY "mortar.distribute"
-/* LOOKUP, UNLINK: fail with -EREMCHG unless the parent has this layout. UNLINK also fails, with
- * -EBUSY, for a linkto file and for a file with several names or with REPLACE_XATTR. */
-#define PARENT_LAYOUT_KEY "mortar.parent-layout"
-/* UNLINK: the file has been migrated to another brick. */
-#define MIGRATED_KEY "mortar.migrated"
-/* READDIRP reply: milliseconds since a file last left this brick. */
-#define MIGRATED_AGO_KEY "mortar.migrated-ago"
-/* FGETXATTR: the fcntl and flock locks of the file, or those taken through this descriptor. */
-#define ALL_LOCKS_XATTR "mortar.locks.all"
-#define OWN_LOCKS_XATTR "mortar.locks.own"
-
-/* Operations of FOP_IPC. */
-enum migration_command {
-    MIGRATION_TRACK = 0x4d6f0201, /* start recording which ranges other clients change */
-    MIGRATION_CHANGES,            /* return and reset those ranges */
-    MIGRATION_FREEZE,             /* hold back other clients' requests, then like CHANGES */
-    MIGRATION_SEAL,               /* turn a copy into a linkto file that keeps its data */
-    MIGRATION_END,                /* stop tracking and release held requests */
-    MIGRATION_UNSEAL,             /* make a sealed copy the authoritative one */
-    MIGRATION_CANCEL,             /* make sure that a sealed copy is never unsealed */
-    MIGRATION_CLIENTS,            /* count the connected clients; takes no gfid */
-    MIGRATION_COPY_LOCKS,         /* ask the clients to take their locks on the target too */
-};
-
+/* The xdata of enum migration_command. */
 #define MIGRATION_GFID_KEY "gfid"
 #define MIGRATION_RECORD_KEY "record"   /* SEAL, UNSEAL, CANCEL */
 #define MIGRATION_LINKTO_KEY "linkto"   /* SEAL, COPY_LOCKS; reply of OWN_LOCKS_XATTR */

@@ -5,16 +5,9 @@
 #pragma once
 
 #include "core/env.h"
+#include "fop/keys.h"
 
 /* In the xdata of every change of a sharded file, from any client. */
 #define SHARD_WRITE_KEY "glusterfs.write-update-atomic"
-/* Beside it, and in an XATTROP that sets the size, unless the client is an older writer. */
-#define SHARD_REPEATS_KEY "mortar.repeats"
 /* From a check of a lock or of a hold to the last change that relies on it. */
 #define SHARD_FENCE_EXPIRY_NS (8 * NS_PER_S)
-
-/* IPC: after a successful reply, the brick delays older writers for SHARD_FENCE_EXPIRY_NS.
- * -EBUSY: one has written within a day. */
-enum {
-    OLDER_WRITERS_HOLD = 0x4d6f0a01
-};

@@ -8,13 +8,7 @@
 #include <string.h>
 
 #include "fop/iatt.h"
-
-/* In LK: grant the lock only if its owner has had it without interruption, else fail with -EBUSY.
- * Send RECLAIM_KEY too, so that a brick that does not know this key refuses. */
-#define PROXIED_RECLAIM_KEY "mortar.reclaim.proxied"
-/* In LK: the client itself unlocks the range, which also ends other sessions' copies. */
-#define PROXIED_UNLOCK_KEY "mortar.unlock.proxied"
-#define PROXIED_OWNER_MARK "mortar.proxied:"
+#include "fop/keys.h"
 
 enum {
     PROXIED_MARK_BYTES = sizeof(PROXIED_OWNER_MARK),

@@ -9,11 +9,10 @@
 #include <stdint.h>
 
 #include "core/auto.h"
+#include "fop/keys.h"
 
 /* Below the brick's root. */
-#define QUARANTINE_DIR ".glusterfs/mortar/quarantine"
-/* In the xdata of self-heal's FSYNC: keep a copy of this file, which loses a split-brain. */
-#define QUARANTINE_KEY "mortar.quarantine"
+#define QUARANTINE_DIR ".glusterfs/mortar/" QUARANTINE_DIR_NAME
 
 enum {
     QUARANTINE_ID_DIGITS = 16,

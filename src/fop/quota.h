@@ -3,15 +3,7 @@
 #pragma once
 
 #include "core/dict.h"
-
-/* GETXATTR: the limits that apply to an inode, as struct quota_bound[]. */
-#define QUOTA_BOUNDS_XATTR "mortar.quota.bounds"
-/* GETXATTR with a struct quota_bound under this key in xdata: replaces the client's reservation
- * under that limit. The value is a struct quota_report. */
-#define QUOTA_RESERVE_XATTR "mortar.quota.reserve"
-/* In the xdata of a write, from features/quota to features/shard: store the usage before the data,
- * and up to so many bytes more for later writes. */
-#define QUOTA_PREPAY_KEY "mortar.quota.prepay"
+#include "fop/keys.h"
 
 enum quota_kind {
     QUOTA_BYTES,

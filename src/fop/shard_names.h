@@ -3,6 +3,7 @@
 #pragma once
 
 #include "core/uuid.h"
+#include "fop/keys.h"
 
 #define SHARD_DIR_NAME ".shard"
 #define SHARD_DIR_GFID "be318638-e8a0-4c6d-977d-7a937aa84806"
@@ -10,12 +11,6 @@
 #define SHARD_MARKERS_GFID "77dd5a45-dbf5-4592-b31b-b440382302e9"
 #define SHARD_BLOCK_SIZE_KEY "trusted.glusterfs.shard.block-size"
 #define SHARD_FILE_SIZE_KEY "trusted.glusterfs.shard.file-size"
-/* In the xdata of a STAT within a brick: the reply has it too if the file is in /.shard. */
-#define SHARD_IS_BLOCK_KEY "mortar.is-block"
-/* Likewise, of an XATTROP: a GlusterFS client has just truncated the first block to 0. */
-#define SHARD_EMPTIED_KEY "mortar.emptied"
-/* In the xdata of a MKNOD: its gfid may have belonged to a file before. */
-#define SHARD_REUSES_GFID_KEY "mortar.reuses-gfid"
 
 enum {
     SHARD_DIR_MODE = 0711, /* GlusterFS clients look blocks up as the user */

@@ -5,24 +5,8 @@
 #pragma once
 
 #include "core/dict.h"
+#include "fop/keys.h"
 #include "rpc/xdr.h"
-
-/* In xdata: an encoded standing. In the handshake: the client obeys standings. */
-#define STANDING_KEY "mortar.standing"
-/* In the reply to STANDING_GET: the brick has been changed since its stamp was raised. */
-#define STANDING_STAMP_DUE_KEY "mortar.stamp-due"
-/* Likewise: the stamp has not been raised since the brick started. */
-#define STANDING_RESTARTED_KEY "mortar.restarted"
-/* Likewise, and in the reply to the handshake: the ID of the mount that holds the brick. */
-#define STANDING_MOUNT_KEY "mortar.mount"
-
-/* In a STANDING_SET: an administrator accepts the brick, so its set may lose later changes. */
-#define STANDING_ACCEPTED_KEY "mortar.accepted"
-
-enum standing_command {
-    STANDING_GET = 0x4d6f0401,
-    STANDING_SET, /* -ESTALE unless the serial number is the next one. Durable. */
-};
 
 enum standing_state {
     STANDING_FILLED,  /* it votes */

@@ -5,7 +5,6 @@
 #include <errno.h>
 
 #define TOPOLOGY_OPTION "topology-epoch" /* of protocol/client and protocol/server */
-#define TOPOLOGY_KEY "mortar.topology"   /* SETVOLUME, both ways: the sender implements this file */
 
 enum {
     TOPOLOGY_PROGRAM = 1297044084,

@@ -8,10 +8,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "fop/keys.h"
+
 /* In a WRITE's flags: write-behind must not hold it. The bit means nothing to a write otherwise. */
 #define WRITE_THROUGH O_NOCTTY
-/* In SETATTR's xdata: reply when the change is on disk. For what cannot be opened and synced. */
-#define SETATTR_SYNC_KEY "mortar.sync"
 
 static inline bool write_appends(uint32_t opened, uint32_t said)
 {

@@ -5,6 +5,8 @@
 #include <xxhash.h>
 
 #include "fop/bitrot.h"
+#include "fop/keys.h"
+#include "fop/xattr_rules.h"
 #include "rpc/command.h"
 
 const gfid_t geo_staging = { { 0x67, 0x73, 0x79, 0x6e, 0x63, 0x64, 0x40, 0x00, 0x80, 0x00, 0x73,
@@ -87,20 +89,10 @@ static bool begins(const char *text, const char *prefix)
 
 bool geo_xattr_is_copied(const char *name, uint32_t flags)
 {
-    static const char *const own[] = {
-        "trusted.glusterfs.",  "trusted.afr.",     "trusted.ec.",       "trusted.gfid",
-        "trusted.pgfid.",      "trusted.mortar.",  "trusted.bit-rot.",  "trusted.SGI_",
-        "trusted.distribute.", "trusted.io-stats", "trusted.add-brick", "trusted.replace-brick",
-        "trusted.tier.",       "security.selinux",
-    };
-
     if (strcmp(name, "system.posix_acl_access") == 0 ||
         strcmp(name, "system.posix_acl_default") == 0)
         return !(flags & GEO_KEEPS_ACLS);
-    for (size_t i = 0; i < ARRAY_SIZE(own); i++)
-        if (begins(name, own[i]))
-            return false;
-    return !(flags & GEO_KEEPS_XATTRS) &&
+    return !(flags & GEO_KEEPS_XATTRS) && !xattr_is_excluded(name, COPIER_GEOREP) &&
            (begins(name, "user.") || begins(name, "trusted.") || begins(name, "security."));
 }
 
@@ -126,8 +118,11 @@ int geo_xattrs_decode(const struct geo_message *message, struct dict *xattrs)
         uint32_t bytes;
         char *name;
         if (reader_str(&r, XATTR_NAME_MAX, &name) < 0 ||
-            reader_opaque(&r, XATTR_SIZE_MAX, &value, &bytes) < 0 ||
-            !geo_xattr_is_copied(name, message->flags))
+            reader_opaque(&r, XATTR_SIZE_MAX, &value, &bytes) < 0)
+            return -EBADMSG;
+        if (begins(name, CLAIMS_XATTR)) /* a primary of release 0.3 sends them */
+            continue;
+        if (!geo_xattr_is_copied(name, message->flags))
             return -EBADMSG;
         ret = dict_set_bytes(xattrs, name, value, bytes);
     }

@@ -11,14 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum ipc_op {
-    IPC_HOLDER_ADD = 0x4d6f0001,  /* one that is there already is fine */
-    IPC_HOLDER_DROP = 0x4d6f0002, /* one that is not there is fine */
-    IPC_HOLDER_LIST = 0x4d6f0003, /* all of them, as keys of the answer's xdata */
-    IPC_PROXIED_ADD = 0x4d6f0004,
-    IPC_PROXIED_DROP = 0x4d6f0005,
-    IPC_PROXIED_LIST = 0x4d6f0006,
-};
+#include "fop/keys.h"
 
 enum { IPC_HOLDERS_MAX = 4096 }; /* in the journal, and in one request */
 

@@ -8,10 +8,8 @@
  */
 #pragma once
 
+#include "fop/keys.h"
 #include "graph/xlator.h"
-
-/* In ACCESS: a brick that squashes the caller fails with -EACCES. GlusterFS's ignore it. */
-#define UNSQUASHED_KEY "mortar.unsquashed"
 
 /* Acts on the mode in *stat, and updates it. Root's changes keep the bits, unless the bricks squash
  * it. fd may be NULL. */

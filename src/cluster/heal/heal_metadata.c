@@ -1,35 +1,20 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Copies owner, mode, times and extended attributes from one replica to others. */
 #include <errno.h>
-#include <fnmatch.h>
 
 #include "cluster/heal/heal_daemon.h"
+#include "fop/xattr_rules.h"
 
 static bool is_replicated(const struct heal *heal, const char *key)
 {
     static const char *const namespaces[] = { "user.", "trusted.", "security.",
                                               "system.posix_acl" };
-    static const char *const per_brick[] = {
-        "trusted.afr.*",
-        "trusted.glusterfs.mdata",
-        "trusted.gfid",
-        "trusted.gfid2path.*",
-        "trusted.pgfid.*",
-        "trusted.glusterfs.volume-id",
-        "trusted.glusterfs.quota*",
-        "trusted.glusterfs.*time",
-        "trusted.bit-rot.*",
-        "trusted.SGI_ACL_*",
-        "security.selinux",
-    };
     bool is_xattr = false;
 
     for (unsigned i = 0; i < ARRAY_SIZE(namespaces); i++)
         is_xattr |= strncmp(key, namespaces[i], strlen(namespaces[i])) == 0;
-    for (unsigned i = 0; i < ARRAY_SIZE(per_brick) && is_xattr; i++)
-        if (fnmatch(per_brick[i], key, 0) == 0)
-            return false;
-    return is_xattr && !heal->healer->ops->is_mark(heal, key);
+    return is_xattr && !xattr_is_excluded(key, COPIER_HEAL) &&
+           !heal->healer->ops->is_mark(heal, key);
 }
 
 static bool has_xattrs_of(const struct heal *heal, unsigned brick, unsigned other)

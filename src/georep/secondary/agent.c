@@ -4,11 +4,10 @@
 #include "core/env.h"
 #include "core/log.h"
 #include "fop/geo_mark.h"
+#include "fop/keys.h"
 #include "fop/write_flags.h"
 #include "georep/files.h"
 #include "graph/gate.h"
-
-#define POSITION_XATTR "trusted.glusterfs.geo-position" /* the lineage, and the text */
 
 enum {
     SHORT_MARK_BYTES = 88, /* without the last three words */

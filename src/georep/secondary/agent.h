@@ -5,6 +5,7 @@
  *           GEO_MAY_DESTROY. No request reaches a translator's own names or xattrs. */
 #pragma once
 
+#include "fop/keys.h"
 #include "georep/link.h"
 #include "journal/feed.h"
 #include "journal/tree.h"
@@ -69,7 +70,6 @@ typedef int agent_fn(struct agent *agent, const struct geo_message *in, struct g
 agent_fn agent_stat, agent_list, agent_place, agent_remove;  /* agent_names.c */
 agent_fn agent_sums, agent_write, agent_begin, agent_finish; /* agent_data.c */
 
-#define PARTIAL_XATTR "trusted.glusterfs.geo-partial"
 /* tree_call, unless the lease has run out. */
 must_check int agent_change(struct agent *agent, enum fop op, const void *args);
 must_check int agent_set_xattr(struct agent *agent, const gfid_t *gfid, const char *name,

@@ -6,12 +6,9 @@
  *           found equal to the other site's file, or created by this session. */
 #include "georep/secondary/agent.h"
 
+#include "fop/keys.h"
 #include "georep/files.h"
 #include "journal/feed.h"
-
-/* The value of each is the grant for which it holds. The second overrides the first. */
-#define UNSENT_XATTR "trusted.glusterfs.geo-unsent"
-#define RECEIVED_XATTR "trusted.glusterfs.geo-received"
 
 enum {
     SEEN_MAX = 100000 /* beyond it, a file may be marked twice */

@@ -3,9 +3,10 @@
  * brick of a dispersed volume records its place (docs/spec/mortar-disperse.md). */
 #pragma once
 
+#include "fop/keys.h"
 #include "mgmt/config.h"
 
-#define FRAGMENT_PLACE_PATH ".glusterfs/fragment"
+#define FRAGMENT_PLACE_PATH ".glusterfs/" FRAGMENT_FILE
 
 enum {
     FRAGMENT_PLACE_SIZE = 64

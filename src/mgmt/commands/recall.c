@@ -8,6 +8,7 @@
 #include "brick/lease_record.h"
 #include "core/env.h"
 #include "core/env_local.h"
+#include "fop/keys.h"
 #include "graph/bypass.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/servers.h"
@@ -44,7 +45,7 @@ static void inspect_hop(void *arg)
     const struct inspection *inspection = arg;
     AUTO_FREE struct lease_record *records = NULL;
     AUTO_FD root = env_openat(AT_FDCWD, inspection->brick_path, O_PATH | O_CLOEXEC, 0);
-    int count = root < 0 ? 0 : lease_records_read(root, ".glusterfs/mortar/leases", &records);
+    int count = root < 0 ? 0 : lease_records_read(root, ".glusterfs/mortar/" LEASES_FILE, &records);
 
     for (int slot = 0; slot < count; slot++)
         if ((records[slot].rights & BYPASS_PINNED) && (records[slot].rights & inspection->rights))

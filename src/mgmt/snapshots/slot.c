@@ -15,6 +15,7 @@
 #include "brick/sums_format.h"
 #include "brick/undo_dir.h"
 #include "core/env_clone.h"
+#include "fop/keys.h"
 #include "mgmt/commands/undo.h"
 #include "mgmt/snapshots/marks.h"
 #include "mgmt/snapshots/steps.h"
@@ -221,7 +222,7 @@ static int bookkeeping_drop(int root)
 {
     AUTO_FD store = brick_folder_open(root, BRICK_STORE);
     AUTO_FD index = store < 0 ? store : brick_folder_open(store, "indices");
-    int ret = index < 0 ? index : env_fremovexattr(index, "trusted.mortar.boot");
+    int ret = index < 0 ? index : env_fremovexattr(index, BOOT_XATTR);
 
     if (ret < 0 && ret != -ENODATA && ret != -ENOENT)
         return ret;

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 
 #include "fop/cluster_keys.h"
-#include "fop/sync_all.h"
+#include "fop/keys.h"
 #include "replicas.h"
 
 #define expect(condition) ((condition) ? (void)0 : wrong("line %d: not so: " #condition, __LINE__))

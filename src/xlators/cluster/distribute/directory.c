@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "fop/ctime_digest.h"
+#include "fop/keys.h"
 
 #define PATH_XATTR "glusterfs.ancestry.path"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/cluster/distribute/fence.h"
 
-#include "fop/name_fence.h"
+#include "fop/keys.h"
 
 struct lockset dht_guards_init(const struct dht_entry *entry)
 {

@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
+#include "fop/keys.h"
+
 #define LAYOUT_DOMAIN "dht.layout.heal"
-#define GUARD_DOMAIN "mortar.dht.guard"
-#define ATTRIBUTE_DOMAIN "mortar.dht.attributes"
 
 enum action {
     TRY,

@@ -9,9 +9,8 @@
  * which is also that of GlusterFS clients. Inodes and names are borrowed. */
 #pragma once
 
+#include "fop/keys.h"
 #include "xlators/cluster/distribute/distribute.h"
-
-#define LINK_DOMAIN "mortar.dht.links"
 
 struct lockset {
     struct call call;

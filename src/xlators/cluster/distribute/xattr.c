@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fop/cluster_keys.h"
+#include "fop/xattr_rules.h"
 #include "xlators/cluster/distribute/directory.h"
 
 #define HASHED_SUBVOL_PREFIX "dht.file.hashed-subvol."
@@ -21,23 +22,7 @@ static bool is_ours(const char *name)
 
 bool dht_xattr_is_local(const char *name)
 {
-    static const char *const local[] = {
-        "trusted.afr.",
-        "trusted.ec.",
-        "trusted.gfid2path.",
-        "trusted.pgfid.",
-        "trusted.mortar.",
-        "trusted.bit-rot.",
-        "trusted.SGI_",
-        "trusted.glusterfs.geo-mark", /* a subvolume that lacks it has lost its files */
-        "trusted.glusterfs.quota.",
-        "trusted.glusterfs.volume-id",
-    };
-
-    for (size_t i = 0; i < ARRAY_SIZE(local); i++)
-        if (starts_with(name, local[i]))
-            return true;
-    return is_ours(name) ||
+    return xattr_is_excluded(name, COPIER_MIGRATE) ||
            !(starts_with(name, "user.") || starts_with(name, "trusted.") ||
              starts_with(name, "security.") || starts_with(name, "system.posix_acl_"));
 }

@@ -2,7 +2,7 @@
 /* One sync of each brick's file system in place of one for each burst. It counts for a burst as an
  * application's fsync does: for the changes that were complete before it was sent, and only if it
  * succeeded on the burst's connection to each brick that it has not blamed. */
-#include "fop/sync_all.h"
+#include "fop/keys.h"
 #include "xlators/cluster/replicate/burst.h"
 
 bool changelog_needs_sync(const struct burst *base)

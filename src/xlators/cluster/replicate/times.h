@@ -5,10 +5,8 @@
 #pragma once
 
 #include "fop/cluster_keys.h"
+#include "fop/keys.h"
 #include "xlators/cluster/replicate/txn.h"
-
-/* On a healed copy of a file without a name: the source's ctime, as a big-endian count of ns. */
-#define HEALED_CTIME_XATTR MARKS_PREFIX "healed-ctime"
 
 static inline uint64_t ns_of(struct iatt_time time)
 {

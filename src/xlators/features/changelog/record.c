@@ -9,6 +9,7 @@
 #include "fop/rename_flags.h"
 #include "fop/shard_names.h"
 #include "fop/standing.h"
+#include "fop/xattr_rules.h"
 #include "graph/footprint.h"
 #include "graph/written.h"
 #include "xlators/features/changelog/changelog.h"
@@ -39,19 +40,7 @@ static bool is_daemon(const struct call *call, const char *kind)
     return call->client && call->client->trusted && strcmp(call->client->kind, kind) == 0;
 }
 
-static bool begins(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* --- inodes ----------------------------------------------------------------------------------- */
-
-static bool is_bookkeeping(const char *key)
-{
-    return begins(key, "trusted.afr.") || begins(key, "trusted.ec.") ||
-           begins(key, "trusted.mortar.") || begins(key, "trusted.glusterfs.") ||
-           begins(key, "trusted.bit-rot.") || begins(key, "mortar.") || begins(key, "link-count");
-}
 
 static bool is_size(const char *key)
 {
@@ -67,7 +56,7 @@ static enum journal_kind kind_of_keys(const struct dict *dict)
     const char *key;
 
     for (uint32_t i = 0; (key = dict_at(dict, i, &value)); i++)
-        if (!is_bookkeeping(key))
+        if (!xattr_is_excluded(key, COPIER_JOURNAL))
             return JOURNAL_ATTRIBUTES;
         else if (is_size(key))
             kind = JOURNAL_DATA;
@@ -88,7 +77,7 @@ static enum journal_kind kind_of_metadata(enum fop op, const union fop_args *in)
     case FOP_FSETXATTR:
         return kind_of_keys(in->fsetxattr.dict);
     default:
-        return name && is_bookkeeping(name) ? 0 : JOURNAL_ATTRIBUTES;
+        return name && xattr_is_excluded(name, COPIER_JOURNAL) ? 0 : JOURNAL_ATTRIBUTES;
     }
 }
 

@@ -8,8 +8,7 @@
 #include "brick/continuity.h"
 #include "brick/own_files.h"
 #include "core/env.h"
-
-#define DIR_PREFIX "journal."
+#include "fop/keys.h"
 
 enum {
     SEGMENT_MAGIC = 0x4d4a5331, /* "MJS1" */
@@ -173,7 +172,7 @@ static size_t whole_batches(void *data, size_t bytes)
 
 static const char *dir_name(const struct journal_store *store, char name[NAME_SIZE])
 {
-    snprintf(name, NAME_SIZE, DIR_PREFIX "%" PRIu64, store->generation);
+    snprintf(name, NAME_SIZE, JOURNAL_DIR_PREFIX "%" PRIu64, store->generation);
     return name;
 }
 
@@ -344,7 +343,7 @@ void journal_store_open(struct journal_store *store, bool is_late, bool is_empty
     const uint32_t flags = SEGMENT_WAS_EMPTY | (unused_take(store) ? SEGMENT_WAS_UNUSED : 0);
 
     if (ret == 0) {
-        own_dirs_remove(store->root, DIR_PREFIX, dir_name(store, name));
+        own_dirs_remove(store->root, JOURNAL_DIR_PREFIX, dir_name(store, name));
         const bool existed = env_faccessat(store->dir, CONTINUITY_FILE, F_OK, 0) == 0;
         store->is_sound = !is_late && store_resume(store) == 0;
         store->restarts += existed && !store->is_sound && !is_late;
@@ -368,7 +367,7 @@ void journal_store_close(struct journal_store *store, bool is_final)
     int ret = 0;
 
     if (is_final && store->root >= 0)
-        own_dirs_remove(store->root, DIR_PREFIX, "");
+        own_dirs_remove(store->root, JOURNAL_DIR_PREFIX, "");
     else if (store->is_sound)
         ret = continuity_end(store->root, store->dir);
     if (ret < 0)

@@ -9,10 +9,9 @@
 #include "brick/standing_file.h"
 #include "core/env.h"
 #include "fop/cluster_keys.h"
+#include "fop/keys.h"
 #include "fop/standing.h"
 #include "xlators/features/index/index.h"
-
-#define BOOT_XATTR "trusted.mortar.boot" /* of the index base: struct boot of the latest start */
 
 enum {
     COUNTERS = 3,

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Refuses a request whose entry lock has been lost (fop/name_fence.h). */
+/* Refuses a request whose entry lock has been lost (fop/keys.def). */
 #include <errno.h>
 #include <string.h>
 
-#include "fop/name_fence.h"
+#include "fop/keys.h"
 #include "xlators/features/locks/locks.h"
 
 static bool holds_entry_lock(struct xlator *xl, const struct client *client, const gfid_t *dir,

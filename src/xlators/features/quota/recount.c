@@ -4,10 +4,8 @@
 #include <errno.h>
 
 #include "core/env.h"
+#include "fop/keys.h"
 #include "xlators/features/quota/ledger.h"
-
-/* Three big-endian words: bytes, files, directories. The estimate after a restart. */
-#define USAGE_XATTR "trusted.glusterfs.quota.mortar-usage"
 
 #define TICK_NS (5 * NS_PER_S)
 #define SAVE_NS (60 * NS_PER_S)

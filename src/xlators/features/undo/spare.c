@@ -4,9 +4,9 @@
 #include <errno.h>
 
 #include "core/env.h"
+#include "fop/keys.h"
 #include "xlators/features/undo/undo.h"
 
-#define SPARE_NAME "spare"
 #define SPARE_BYTES (UINT64_C(1) << 20)
 
 bool error_is_no_space(int ret)
@@ -20,7 +20,7 @@ int spare_take(struct undo *undo)
     if (undo->has_spare)
         return 0;
     HOLD(&undo->sparing);
-    AUTO_FD fd = env_openat(undo->dir, SPARE_NAME, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
+    AUTO_FD fd = env_openat(undo->dir, UNDO_SPARE_NAME, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
                             0600);
     const int ret = fd < 0 ? fd : env_fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, SPARE_BYTES);
 
@@ -31,11 +31,13 @@ int spare_take(struct undo *undo)
 /* Some file systems free an unlinked file's blocks only later. */
 void spare_release_locked(struct undo *undo)
 {
-    AUTO_FD fd = env_openat(undo->dir, SPARE_NAME, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0);
+    AUTO_FD fd = env_openat(undo->dir, UNDO_SPARE_NAME, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_CLOEXEC,
+                            0);
 
     undo->has_spare = false;
     if (fd >= 0)
-        (void)!env_unlinkat(undo->dir, SPARE_NAME, 0); /* for its inode; the caller tries anyway */
+        (void)!env_unlinkat(undo->dir, UNDO_SPARE_NAME,
+                            0); /* for its inode; the caller tries anyway */
 }
 
 static void release_work(void *arg)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Attributes: their wire form, GETATTR, SETATTR, ACCESS and READLINK. */
-#include "fop/ctime_digest.h"
+#include "fop/keys.h"
 #include "fop/write_flags.h"
 #include "xlators/nfs/server/files.h"
 #include "xlators/nfs/server/nfs3.h"

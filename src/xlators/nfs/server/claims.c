@@ -5,9 +5,8 @@
 #include <inttypes.h>
 #include <xxhash.h>
 
+#include "fop/keys.h"
 #include "xlators/nfs/server/transport.h"
-
-#define CLAIMS_XATTR "trusted.nlm-claims."
 
 enum {
     EXACT_RANGES_MAX = 4, /* of one owner; more are stored as their span */

@@ -24,6 +24,7 @@
 #include "core/version.h"
 #include "fop/cache_lease.h"
 #include "fop/caller.h"
+#include "fop/keys.h"
 #include "fop/standing.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/cache/cache.h"

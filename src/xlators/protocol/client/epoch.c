@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/protocol/client/epoch.h"
 
+#include "fop/keys.h"
+
 static int64_t epoch_parse(const char *text)
 {
     int64_t epoch = 0;

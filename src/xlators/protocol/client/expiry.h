@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Changes that must not reach the brick late (SEND_BEFORE_KEY in fop/lock_keys.h). */
+/* Changes that must not reach the brick late (SEND_BEFORE_KEY in fop/keys.def). */
 #pragma once
 
 #include "xlators/protocol/client/remote.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Answers KNOWN_LOCKS_XATTR (fop/lock_keys.h) from the client's own table, without the brick. */
+/* Answers KNOWN_LOCKS_XATTR (fop/keys.def) from the client's own table, without the brick. */
 #pragma once
 
 #include "xlators/protocol/client/remote.h"

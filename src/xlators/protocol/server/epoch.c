@@ -8,8 +8,8 @@
 #include <endian.h>
 #include <fcntl.h>
 
+#include "fop/keys.h"
 #include "fop/lock_commands.h"
-#include "fop/sync_all.h"
 #include "xlators/protocol/server/session.h"
 
 #define QUIET_NS (2 * NS_PER_S)        /* with no change: an older client is between operations */

@@ -8,6 +8,7 @@
 
 #include "core/env.h"
 #include "core/version.h"
+#include "fop/keys.h"
 #include "graph/gate.h"
 #include "rpc/dict_wire.h"
 #include "rpc/flood.h"

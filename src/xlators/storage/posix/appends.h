@@ -11,9 +11,9 @@
  */
 #pragma once
 
+#include "fop/keys.h"
 #include "xlators/storage/posix/posix.h"
 
-#define APPENDS_FILE "appends" /* in .glusterfs/mortar */
 /* The second name of the journal, in unlink/: see appends.c. */
 #define APPENDS_SEAL "mortar-appends"
 

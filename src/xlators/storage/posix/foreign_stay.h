@@ -3,10 +3,8 @@
  * journal and the checksums, which learn of that through brick/continuity.h. */
 #pragma once
 
+#include "fop/keys.h"
 #include "xlators/storage/posix/posix.h"
-
-/* An empty file in unlink/, which every start of GlusterFS empties. */
-#define FOREIGN_STAY_SEAL "mortar-served"
 
 /* Before foreign_stay_note: GlusterFS or a release without the seal may have served it last. */
 bool foreign_stay_may_have_ended(const struct posix *posix);

@@ -9,8 +9,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "fop/keys.h"
 #include "fop/older_writers.h"
-#include "fop/sync_all.h"
 #include "graph/ipc.h"
 #include "xlators/storage/posix/migration/seal.h"
 #include "xlators/storage/posix/posix.h"
@@ -138,17 +138,17 @@ static int ipc_work(struct posix *posix, struct call *call, const struct ipc_arg
     case MIGRATION_CANCEL:
         return seal_command(posix, in);
     case IPC_HOLDER_ADD:
-        return add(posix, "holders", in->xdata);
+        return add(posix, HOLDERS_DIR, in->xdata);
     case IPC_HOLDER_DROP:
-        return drop(posix, "holders", in->xdata);
+        return drop(posix, HOLDERS_DIR, in->xdata);
     case IPC_HOLDER_LIST:
-        return list(posix, "holders", &out->xdata);
+        return list(posix, HOLDERS_DIR, &out->xdata);
     case IPC_PROXIED_ADD:
-        return add(posix, "proxied", in->xdata);
+        return add(posix, PROXIED_DIR, in->xdata);
     case IPC_PROXIED_DROP:
-        return drop(posix, "proxied", in->xdata);
+        return drop(posix, PROXIED_DIR, in->xdata);
     case IPC_PROXIED_LIST:
-        return list(posix, "proxied", &out->xdata);
+        return list(posix, PROXIED_DIR, &out->xdata);
     default:
         return -EOPNOTSUPP;
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* NAMES_XATTR (fop/journal.h). Inside hop. */
+/* NAMES_XATTR (fop/keys.def). Inside hop. */
 #pragma once
 
 #include "xlators/storage/posix/object.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* SYNC_ALL (fop/sync_all.h): one syncfs for many small files. */
+/* SYNC_ALL (fop/keys.def): one syncfs for many small files. */
 #pragma once
 
 #include "core/sync.h"

@@ -9,6 +9,7 @@
 #include <sys/xattr.h>
 #include <xxhash.h>
 
+#include "fop/keys.h"
 #include "fop/shard_names.h"
 #include "graph/xattr.h"
 #include "xlators/storage/posix/ancestry.h"
@@ -44,7 +45,7 @@ static bool is_brick_only(const char *name)
     return is_identity(name) || begins(name, XATTR_GFID2PATH) || begins(name, XATTR_PGFID) ||
            begins(name, "trusted.glusterfs.quota.") || strcmp(name, XATTR_ORIGIN) == 0 ||
            strcmp(name, "trusted.bit-rot.bad-file") == 0 ||
-           strcmp(name, "trusted.bit-rot.mortar") == 0;
+           strcmp(name, SUMS_XATTR) == 0;
 }
 
 bool xattr_is_visible(const char *name, const struct call *call)

@@ -4,9 +4,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/keys.h"
 #include "xlators/storage/posix/xattr.h"
-
-#define RESERVE_XATTR "trusted.afr.reserve" /* self-heal does not copy such names */
 
 enum {
     RESERVE_BYTES = 384,

@@ -9,10 +9,8 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "fop/keys.h"
 #include "xlators/cluster/replicate/heal/heal_job.h"
-
-/* No release copies or shows an xattr with this prefix. */
-#define FORMER_NAME_XATTR "trusted.afr.former-name"
 
 /* The xattr's value, without the name's NUL. */
 struct former_name {

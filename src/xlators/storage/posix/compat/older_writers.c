@@ -4,12 +4,12 @@
 #include <endian.h>
 #include <errno.h>
 
+#include "fop/keys.h"
 #include "fop/older_writers.h"
 #include "fop/shard_names.h"
 #include "xlators/storage/posix/compat/size_guard.h"
 #include "xlators/storage/posix/foreign_stay.h"
 
-#define TIME_XATTR "trusted.mortar.older-writer" /* of .glusterfs/mortar */
 #define REFRESH_NS (3600 * NS_PER_S)
 #define MEMORY_NS (25 * REFRESH_NS) /* the stored time may be an hour behind */
 
@@ -22,7 +22,8 @@ static void time_store(void *arg)
 {
     struct posix *posix = arg;
     const uint64_t seconds = htobe64((uint64_t)env_wallclock().tv_sec);
-    const int ret = env_fsetxattr(posix->mortar_fd, TIME_XATTR, &seconds, sizeof(seconds), 0)
+    const int ret = env_fsetxattr(posix->mortar_fd, OLDER_WRITER_XATTR, &seconds, sizeof(seconds),
+                                  0)
                         ?: env_fsync(posix->mortar_fd, false);
 
     if (ret < 0 && ret != -EROFS)
@@ -40,7 +41,8 @@ void older_writers_load(struct posix *posix)
         time_store(posix);
         return;
     }
-    if (env_fgetxattr(posix->mortar_fd, TIME_XATTR, &seconds, sizeof(seconds)) != sizeof(seconds))
+    if (env_fgetxattr(posix->mortar_fd, OLDER_WRITER_XATTR, &seconds, sizeof(seconds)) !=
+        sizeof(seconds))
         return;
     const uint64_t age_s = now_s - MIN(now_s, be64toh(seconds));
     if (age_s < MEMORY_NS / NS_PER_S)

@@ -4,9 +4,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/keys.h"
 #include "graph/bypass.h"
 
-static const char name[] = "leases";
+static const char name[] = LEASES_FILE;
 
 /* Opened for each use: a writable descriptor would prevent a read-only remount of an idle brick. */
 int lease_journal_write(const struct posix *posix, uint32_t slot, const struct lease_record *record)

@@ -10,6 +10,7 @@
 
 #include "brick/sums_format.h"
 #include "core/env_fs.h"
+#include "fop/keys.h"
 #include "xlators/storage/posix/snapshot/capture_inode.h"
 
 enum {
@@ -17,7 +18,7 @@ enum {
     ENTRY_BYTES_MIN = 4096,
     MARGIN_PERCENT = 2 /* of blocks and of inodes stay free, beyond storage.reserve */
 };
-static const char dir_name[] = "quarantine";
+static const char dir_name[] = QUARANTINE_DIR_NAME;
 
 struct quarantine *quarantine_new(void)
 {

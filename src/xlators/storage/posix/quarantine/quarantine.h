@@ -8,11 +8,9 @@
  */
 #pragma once
 
+#include "fop/keys.h"
 #include "fop/quarantine.h"
 #include "xlators/storage/posix/posix.h"
-
-/* The path that an object had when self-heal took its name. Clients never see it. */
-#define XATTR_ORIGIN "trusted.mortar.origin"
 
 struct quarantine_entry {
     struct quarantine_name name;
