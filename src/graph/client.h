@@ -6,6 +6,7 @@
 #include <sys/queue.h>
 
 #include "core/auto.h"
+#include "graph/abilities.h"
 #include "graph/inode.h"
 
 struct client {
@@ -14,7 +15,7 @@ struct client {
     _Atomic bool gone;          /* its connection ended: new locks are refused */
     _Atomic bool is_away;       /* it is between two connections: nobody hears an answer */
     bool trusted;               /* authenticated with the volume's own user name */
-    bool has_version;           /* it has named its release, as Mortar does since 0.3 */
+    struct abilities can;
     uint64_t glusterfs_process; /* the same in all graphs of a GlusterFS client; else 0 */
     _Atomic uint64_t listed_ns; /* when it last opened a directory (posix/compat/size_readers.h) */
     struct slots slots;         /* ended by xlator_type.client_free */
@@ -30,3 +31,9 @@ struct client *client_new(const char *uid, const char *address) nowait;
 struct client *client_ref(struct client *client) nowait;
 void client_unref(struct client *client) nowait;
 AUTO_DEFINE(client, client_unref)
+
+/* client may be NULL, for the brick's own requests. */
+static inline bool client_is_glusterfs(const struct client *client)
+{
+    return client && !client->can.resume;
+}

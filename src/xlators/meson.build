@@ -52,6 +52,7 @@ xlator_sources = files(
     'protocol/server/compat/open_retries.c',
     'protocol/server/compat/placement.c',
     'protocol/server/compound.c',
+    'protocol/server/describe.c',
     'protocol/server/epoch.c',
     'protocol/server/exports.c',
     'protocol/server/fdtable.c',

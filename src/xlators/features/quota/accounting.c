@@ -178,7 +178,7 @@ static bool is_repair(const struct request *request)
 
     return dict_get(xdata_of(request), LINKTO_XATTR) ||
            dict_get(xdata_of(request), "glusterfs-internal-fop") || request->call->pid < 0 ||
-           (client && client->has_version && request->op != FOP_CREATE);
+           (client && client->can.reserve_quota && request->op != FOP_CREATE);
 }
 
 /* With O_EXCL, nobody has to look whether the name exists. -EEXIST: the long way must decide. */

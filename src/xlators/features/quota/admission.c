@@ -23,7 +23,7 @@ static bool is_exempt(const struct admission *admission)
 /* Any other one may have a grant from before its connection. */
 static bool is_old(const struct admission *admission)
 {
-    return !admission->call->client->has_version;
+    return !admission->call->client->can.reserve_quota;
 }
 
 static int old_refuse_locked(const struct admission *admission)

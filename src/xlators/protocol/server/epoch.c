@@ -65,7 +65,7 @@ static bool notify_locked(struct session *session, int64_t epoch, uint64_t now_n
 {
     uint64_t wire = htobe64((uint64_t)epoch), noticed_ns = session->epoch.noticed_ns;
 
-    if (!session->epoch.can_retry || !session->conn)
+    if (!session->client->can.follow_topology || !session->conn)
         return true;
     if (noticed_ns && now_ns < noticed_ns + NS_PER_S)
         return now_ns >= noticed_ns + NOTICE_NS;
@@ -229,8 +229,7 @@ int epoch_join(struct session *session, bool is_resumed, const struct dict *requ
     HOLD(&server_of(session)->kept.mutex);
 
     take_locked(session, epoch_of(request));
-    session->epoch.can_retry = dict_get(request, TOPOLOGY_KEY) != NULL;
-    if (!session->epoch.can_retry)
+    if (!session->client->can.follow_topology)
         return session->epoch.is_outdated ? -EAGAIN : 0;
     if (!is_resumed)
         session->epoch.is_reclaiming = true;
@@ -316,7 +315,8 @@ static int refuse(struct session *session)
     HOLD(&server_of(session)->kept.mutex);
 
     forget_unconfirmed_locked(server_of(session));
-    return session->epoch.can_retry || session->identity.uuid[0] ? -FOP_OUTDATED : -ENOTCONN;
+    return session->client->can.follow_topology || session->client->can.resume ? -FOP_OUTDATED
+                                                                               : -ENOTCONN;
 }
 
 /* On success the change is counted. The count rises before is_outdated is read, and that is set
@@ -345,7 +345,7 @@ int epoch_call(struct session *session, struct call *call, enum fop op, const vo
 
     if (!epoch_is_latest(session))
         end_grace(server_of(session));
-    if (kind == READS && session->epoch.is_outdated && session->epoch.can_retry)
+    if (kind == READS && session->epoch.is_outdated && session->client->can.follow_topology)
         return refuse(session);
     if (kind != CHANGES)
         return serve(arg);

@@ -27,7 +27,6 @@ struct session_epoch {
     _Atomic int64_t value;
     _Atomic bool is_outdated;
     _Atomic bool is_reclaiming;  /* it is restoring its locks after a restart of the brick */
-    _Atomic bool can_retry;      /* it understands -FOP_OUTDATED */
     _Atomic uint32_t changes;    /* that are running */
     uint64_t noticed_ns;         /* when it was last sent a NOTICE; 0: not in this epoch */
     _Atomic uint64_t changed_ns; /* of the latest change while a newer epoch was known */

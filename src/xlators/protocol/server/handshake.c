@@ -13,6 +13,7 @@
 #include "rpc/dict_wire.h"
 #include "rpc/flood.h"
 #include "xlators/protocol/server/auth.h"
+#include "xlators/protocol/server/describe.h"
 #include "xlators/protocol/server/session.h"
 
 enum { SETVOLUME_BYTES_MAX = 1 << 20, SPEC_BYTES_MAX = 1 << 20 };
@@ -179,7 +180,6 @@ static void note_client(const struct handshake *shake, struct client *client)
     const char *version = dict_get_str(shake->in, "opversion");
 
     client->op_version = version ? atoi(version) : 0;
-    client->has_version = dict_get_str(shake->in, VERSION_KEY) != NULL;
     word_copy(client->kind, sizeof(client->kind), dict_get_str(shake->in, "process-name"));
     word_copy(shake->session->version, sizeof(shake->session->version),
               dict_get_str(shake->in, VERSION_KEY));
@@ -217,14 +217,14 @@ static int make_session(struct handshake *shake, struct xlator *export_, const c
     client->trusted = trusted;
     note_client(shake, client);
     shake->session->rules = shake->rules;
-    shake->session->obeys_standing = dict_get(shake->in, STANDING_KEY) != NULL;
     if (subdir) {
         shake->session->subdir_path = strdup(dict_get_str(shake->in, "subdir-mount"));
         if (!shake->session->subdir_path)
             return -ENOMEM;
     }
     read_identity(shake, shake->session);
-    ret = client->session ? 0 : placement_join(shake->session);
+    client_describe(client, shake->in);
+    ret = client_is_glusterfs(client) ? placement_join(shake->session) : 0;
     return ret < 0 ? ret : login_keep(shake, &shake->session->login);
 }
 
@@ -262,7 +262,7 @@ static void begin_anew(struct session *session, struct session *fresh)
 static int find_former(struct handshake *shake)
 {
     struct session *fresh = shake->session;
-    if (!fresh->identity.uuid[0])
+    if (!fresh->client->can.resume)
         return 0;
     graph_leave(shake->xl->graph); /* what the former connection has in flight may have to enter */
     struct session *session = sessions_claim(shake->xl, fresh);
@@ -272,6 +272,7 @@ static int find_former(struct handshake *shake)
     if (session != fresh) {
         shake->is_resumed = resume(shake, session, fresh);
         session->client->trusted = fresh->client->trusted;
+        session->client->can.follow_topology = fresh->client->can.follow_topology;
         session->rules = fresh->rules;
         struct session_login former = session->login;
         session->login = fresh->login;
@@ -378,7 +379,7 @@ static void begin_serving(struct handshake *shake)
     if (flood_admits(rpc_conn_peer(conn)))
         log_info(shake->xl, 0, "accepted client from %s (%s)%s", rpc_conn_peer(conn),
                  session->client->uid, shake->is_resumed ? ": session resumed" : "");
-    if (session->identity.uuid[0])
+    if (session->client->can.resume)
         sessions_settle(shake->xl, session, conn);
     rpc_conn_set_user(conn, session);
 }
@@ -493,7 +494,7 @@ static void serve_set_lk_ver(struct rpc_request *req)
         rpc_reply_error(req, RPC_GARBAGE_ARGS);
         return;
     }
-    if (session && session->identity.uuid[0]) {
+    if (session && session->client->can.resume) {
         AUTO(session) held = session_ref(session);
         held->epoch.is_reclaiming = false;
         xlator_client_reclaimed(held->export_, held->client);

@@ -30,7 +30,7 @@ static const char *version_of(const struct session *session)
 {
     if (session->version[0])
         return session->version;
-    return session->client->session ? "earlier" : "glusterfs";
+    return client_is_glusterfs(session->client) ? "glusterfs" : "earlier";
 }
 
 /* On the client's host, as its process-uuid says. 0: unknown. */
@@ -54,7 +54,8 @@ static void client_add(struct rpc_conn *conn, void *arg)
                               "read", (json_int_t)received, "written", (json_int_t)sent,
                               "op-version", session->client->op_version, "kind",
                               session->client->kind, "obeys-standing",
-                              (int)session->obeys_standing, "version", version_of(session), "pid",
+                              (int)session->client->can.obey_standing,
+                              "version", version_of(session), "pid",
                               pid_of(session->client)));
 }
 

@@ -443,7 +443,7 @@ static void append_flag_correct(struct serving *serving)
 {
     struct writev_args *write = &serving->args.writev;
 
-    if (serving->op == FOP_WRITEV && !serving->session->client->session &&
+    if (serving->op == FOP_WRITEV && client_is_glusterfs(serving->session->client) &&
         !(write->fd->flags & O_APPEND))
         write->flags &= ~(uint32_t)O_APPEND;
 }
@@ -555,7 +555,7 @@ static void serve_fop(struct rpc_request *req)
 
     if (!serving_init(&serving, req, &ret))
         return;
-    bool is_kept = serving.session->identity.uuid[0] && is_remembered(serving.op, &serving.args);
+    bool is_kept = serving.session->client->can.resume && is_remembered(serving.op, &serving.args);
     if (ret >= 0 && serving.op == FOP_OPEN)
         ret = lease_grant_before_open(&serving.call, serving.args.open.inode);
     const bool is_set_id = ret >= 0 && sets_id(&serving);

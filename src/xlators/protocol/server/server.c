@@ -51,7 +51,7 @@ static void disconnected(struct rpc_conn *conn)
     cache_holder_disconnect(session);
     later_take_back(((struct server *)xl->state)->later, conn);
     session->client->is_away = true;
-    if (session->identity.uuid[0]) {
+    if (session->client->can.resume) {
         sessions_leave(xl, session);
         return;
     }

@@ -74,7 +74,6 @@ struct session {
     } login;
     struct cache_holder *cache;    /* of its connection, or NULL; under server->cache.mutex */
     _Atomic bool is_local;         /* it has had a lease channel */
-    _Atomic bool obeys_standing;   /* it said so in its handshake */
     char version[16];              /* of Mortar, as it said at first; or "" */
     _Atomic int32_t local_pid;     /* of the process at its other end */
 

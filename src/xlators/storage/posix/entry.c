@@ -330,7 +330,7 @@ static int is_kept_by_request(const struct victim *victim, const struct call *ca
         (victim->node->opens > 0 || object_getxattr(&victim->object, MIGRATION_XATTR, NULL, 0) > 0))
         return -EBUSY;
     /* It unlinks without a lock, and the other copy would keep the name. */
-    if (is_linkto && call->client && !call->client->session &&
+    if (is_linkto && client_is_glusterfs(call->client) &&
         object_getxattr(&victim->object, MIGRATION_XATTR, NULL, 0) > 0)
         return -ESTALE;
     return 0;

@@ -342,7 +342,7 @@ void io_end(struct io *io)
 static bool is_again(const struct call *call, const struct dict *xdata)
 {
     return !call->client || dict_get(xdata, OPEN_AGAIN_KEY) ||
-           (!call->client->session && call->pid == 0);
+           (client_is_glusterfs(call->client) && call->pid == 0);
 }
 
 /* Who opens a name has looked it up before, and may still believe in it when it has gone or stands

@@ -341,7 +341,7 @@ struct stamp {
  * bricks disagree. For its clients, times depend neither on our clock nor on the order of calls. */
 static bool must_match_peers(const struct posix *posix, const struct call *call)
 {
-    return posix->has_peers && call->client && !call->client->session;
+    return posix->has_peers && client_is_glusterfs(call->client);
 }
 
 static struct stamp stamp_of(const struct posix *posix, const struct call *call,

@@ -41,7 +41,7 @@ static int32_t removed_name(enum fop op, const union fop_args *in)
 
 static bool may_retry(const struct session *session, const struct call *call)
 {
-    return session->client->glusterfs_process && call->pid > 0;
+    return client_is_glusterfs(session->client) && call->pid > 0;
 }
 
 static bool is_callers(const struct open_retry *retry, const struct session *session,

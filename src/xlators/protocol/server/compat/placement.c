@@ -10,10 +10,8 @@
 #include "fop/lock_commands.h"
 #include "fop/name_hash.h"
 #include "rpc/flood.h"
+#include "xlators/protocol/server/describe.h"
 #include "xlators/protocol/server/session.h"
-
-#define CONNECTION_COUNT "-RECON_NO:-" /* ends the client's id */
-#define GRAPH_NUMBER "-GRAPH_ID:"      /* ends the part of it that names the process */
 
 static struct server *server_of(const struct session *session)
 {
@@ -22,19 +20,12 @@ static struct server *server_of(const struct session *session)
 
 /* --- what the brick remembers --- */
 
-static uint64_t hash_up_to(const char *uid, const char *end)
-{
-    return XXH3_64bits(uid, end ? (size_t)(end - uid) : strlen(uid)) ?: 1;
-}
-
 int placement_join(struct session *session)
 {
-    const char *uid = session->client->uid, *count = strstr(uid, CONNECTION_COUNT);
-    const uint64_t id = hash_up_to(uid, count);
+    const uint64_t id = client_graph_id(session->client);
     struct server *server = server_of(session);
 
-    assert(!session->client->session && !session->placement);
-    session->client->glusterfs_process = hash_up_to(uid, strstr(uid, GRAPH_NUMBER) ?: count);
+    assert(client_is_glusterfs(session->client) && !session->placement);
     session->placement = calloc(1, sizeof(*session->placement));
     if (!session->placement)
         return -ENOMEM;
@@ -43,7 +34,7 @@ int placement_join(struct session *session)
     __auto_type known = &server->placement.clients[id % PLACEMENT_CLIENTS];
     if (known->id != id) {
         known->id = id;
-        known->first_ns = count && strcmp(count, CONNECTION_COUNT "0") == 0 ? env_now_ns() : 0;
+        known->first_ns = client_is_first_connection(session->client) ? env_now_ns() : 0;
     }
     session->placement->first_ns = known->first_ns;
     return 0;

@@ -401,7 +401,7 @@ static void serve_cache(struct rpc_request *req)
     struct session *session = rpc_conn_user(req->conn);
     int ret = -EBADMSG;
 
-    if (session && session->identity.uuid[0])
+    if (session && session->client->can.resume)
         ret = req->procedure == CACHE_RENEW    ? renew(session, req)
               : req->procedure == CACHE_RECALL ? acknowledge(session, req)
                                                : give_back(session);

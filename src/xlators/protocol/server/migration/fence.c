@@ -197,7 +197,7 @@ static int admit(struct session *session, const struct call *call, struct inode 
     if ((inode->fence & FENCE_IS_DATA) || S_ISDIR(inode->type) || fence_is_upkeep(call) ||
         !is_distributed(session))
         return 0;
-    return fence_check_data(session, inode, !session->client->session);
+    return fence_check_data(session, inode, client_is_glusterfs(session->client));
 }
 
 /* --- requests --- */
@@ -466,7 +466,7 @@ int fence_call(struct session *session, struct call *call, enum fop op, const vo
     const int ret = dispatch(session, call, op, args, reply);
     open_retries_end(session, call, op, args, ret);
     announce_foreign_readers(session, op, args, reply);
-    if (op == FOP_LOOKUP && ret >= 0 && !session->client->session &&
+    if (op == FOP_LOOKUP && ret >= 0 && client_is_glusterfs(session->client) &&
         found->stat.mode == LINKTO_MODE)
         await_switch(session, call, &found->stat);
     return placement_finish(session, op, args, reply, ret);

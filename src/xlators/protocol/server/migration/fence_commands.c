@@ -147,7 +147,7 @@ static struct client_count clients_of(struct server *server)
     for (const struct session *one = LIST_FIRST(&server->kept.every); one;
          one = LIST_NEXT(one, of_server)) {
         count.connected += !one->client->gone && !one->client->is_away;
-        count.foreign += !one->client->gone && !one->client->session;
+        count.foreign += !one->client->gone && client_is_glusterfs(one->client);
     }
     return count;
 }

@@ -122,7 +122,7 @@ int older_writers_check_size(const struct posix *posix, const gfid_t *gfid, cons
 
 int older_writers_await_truncate(struct posix *posix, const struct call *call, struct inode *inode)
 {
-    if (!call->client || call->client->has_version || call->pid < 0)
+    if (!call->client || call->client->can.finish_truncate || call->pid < 0)
         return 0;
     for (unsigned waited_ms = 0; waited_ms < TRUNCATE_WAIT_MS; waited_ms += TRUNCATE_POLL_MS) {
         if (!size_guard_probe(posix, inode).is_truncating)
