@@ -29,7 +29,7 @@ unit_tests = {
     'georep': [['xattrs'], [georep]],
     'graph': [['edit', 'fanout', 'graph', 'inode', 'layers', 'volfile'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
-    'server': [['auth', 'fdtable', 'gids', 'serve', 'sessions'],
+    'server': [['auth', 'fdtable', 'gids', 'serve', 'sessions', 'stages'],
                [fixture, sample, xlators, graph, fop, rpc, core]],
     'mgmt': [['log', 'pool'], [fake_store, mgmt, rpc, core]],
     'nfs': [['server'], [nfs]],

@@ -11,7 +11,7 @@
 #include "xlators/protocol/server/session.h"
 
 struct compound {
-    compound_step_fn *step;
+    stage_fn *step;
     struct session *session;
     struct call call;
     struct inode *inode;
@@ -192,7 +192,7 @@ static int lock_mark_and_write(struct compound *compound, struct call *call,
     return ret;
 }
 
-int compound_call(compound_step_fn *step, struct session *session, struct call *call, enum fop op,
+int compound_call(stage_fn *step, struct session *session, struct call *call, enum fop op,
                   const void *args, void *reply)
 {
     if (op != FOP_XATTROP && op != FOP_CREATE && op != FOP_WRITEV)
@@ -220,4 +220,16 @@ int compound_call(compound_step_fn *step, struct session *session, struct call *
     if (ret >= 0 && (compound.inode = ((const struct create_args *)args)->fd->inode))
         lock_and_mark_created(&compound, reply);
     return ret;
+}
+
+static int pass_on(struct session *session, struct call *call, enum fop op, const void *args,
+                   void *reply)
+{
+    return stage_next(STAGE_COMPOUND, session, call, op, args, reply);
+}
+
+int compound_stage(struct session *session, struct call *call, enum fop op, const void *args,
+                   void *reply)
+{
+    return compound_call(pass_on, session, call, op, args, reply);
 }

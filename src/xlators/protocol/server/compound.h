@@ -2,13 +2,9 @@
 /* Runs the steps of a compound request (fop/compound.h) as ordinary operations, in order. */
 #pragma once
 
-#include "graph/fop_call.h"
+#include "xlators/protocol/server/stages.h"
 
-struct session;
-
-typedef int compound_step_fn(struct session *session, struct call *call, enum fop op,
-                             const void *args, void *reply);
-
-/* Any other request is a single step. */
-must_check int compound_call(compound_step_fn *step, struct session *session, struct call *call,
+stage_fn compound_stage;
+/* The same with the steps going to `step`. Any other request is a single step. */
+must_check int compound_call(stage_fn *step, struct session *session, struct call *call,
                              enum fop op, const void *args, void *reply);

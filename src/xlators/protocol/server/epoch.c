@@ -338,21 +338,23 @@ static int begin_change(struct session *session, struct call *call)
     }
 }
 
-int epoch_call(struct session *session, struct call *call, enum fop op, const void *args,
-               epoch_serve_fn *serve, void *arg)
+int epoch_stage(struct session *session, struct call *call, enum fop op, const void *args,
+                void *reply)
 {
     enum request_kind kind = kind_of(session, op, args);
 
+    if (op == FOP_IPC && ((const struct ipc_args *)args)->op == STANDING_GET) /* in any epoch */
+        return stage_next(STAGE_EPOCH, session, call, op, args, reply);
     if (!epoch_is_latest(session))
         end_grace(server_of(session));
     if (kind == READS && session->epoch.is_outdated && session->client->can.follow_topology)
         return refuse(session);
     if (kind != CHANGES)
-        return serve(arg);
+        return stage_next(STAGE_EPOCH, session, call, op, args, reply);
     int ret = begin_change(session, call);
     if (ret < 0)
         return ret;
-    ret = serve(arg);
+    ret = stage_next(STAGE_EPOCH, session, call, op, args, reply);
     if (!epoch_is_latest(session))
         session->epoch.changed_ns = env_now_ns();
     session->epoch.changes--;

@@ -1,16 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A brick accepts changes from clients of one topology epoch at a time, so that clients with
- * different lists of bricks never work side by side (docs/spec/mortar-topology.md).
- *
- *     ret = epoch_join(session, request, reply);           // in the handshake
- *     ret = epoch_call(serve, session, call, op, args, reply);
- */
+ * different lists of bricks never work side by side (docs/spec/mortar-topology.md). */
 #pragma once
 
-#include "graph/fop_call.h"
 #include "rpc/server.h"
-
-struct session;
+#include "xlators/protocol/server/stages.h"
 
 /* Changed under the mutex of the server's sessions. active <= floor <= known. */
 struct epochs {
@@ -32,8 +26,6 @@ struct session_epoch {
     _Atomic uint64_t changed_ns; /* of the latest change while a newer epoch was known */
 };
 
-typedef int epoch_serve_fn(void *arg);
-
 /* At the start, and when the options have changed. */
 void epochs_start(struct xlator *xl) nowait;
 void epochs_configure(struct xlator *xl) nowait;
@@ -44,10 +36,9 @@ must_check int epoch_check(struct xlator *xl, const struct dict *request, int64_
 /* The same when the session is settled: records the client's epoch. */
 must_check int epoch_join(struct session *session, bool is_resumed, const struct dict *request,
                           struct dict *reply) nowait;
-/* Runs serve(arg) for a request if the client's epoch permits it, which may take seconds to decide.
+/* Passes a request on if the client's epoch permits it, which may take seconds to decide.
  * Otherwise returns -FOP_OUTDATED, or -ENOTCONN to a client that does not know that error. */
-must_check int epoch_call(struct session *session, struct call *call, enum fop op, const void *args,
-                          epoch_serve_fn *serve, void *arg);
+stage_fn epoch_stage;
 /* Whether the client has the latest epoch that the brick knows of. */
 bool epoch_is_latest(const struct session *session) nowait;
 

@@ -224,6 +224,7 @@ static int make_session(struct handshake *shake, struct xlator *export_, const c
     }
     read_identity(shake, shake->session);
     client_describe(client, shake->in);
+    routes_init(&shake->session->routes, client);
     ret = client_is_glusterfs(client) ? placement_join(shake->session) : 0;
     return ret < 0 ? ret : login_keep(shake, &shake->session->login);
 }

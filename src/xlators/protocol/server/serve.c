@@ -13,9 +13,7 @@
 #include "graph/set_id.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/server/auth.h"
-#include "xlators/protocol/server/compound.h"
 #include "xlators/protocol/server/internal_work.h"
-#include "xlators/protocol/server/leases/lease_grant.h"
 #include "xlators/protocol/server/session.h"
 
 enum { FD_ANONYMOUS = -2, PROC_NULL = 0, PROC_RELEASE = 41, PROC_RELEASEDIR = 42 };
@@ -426,35 +424,10 @@ static bool serving_init(struct serving *serving, struct rpc_request *req, int *
     return true;
 }
 
-static int serve_admitted(void *arg)
-{
-    struct serving *serving = arg;
-    struct session *session = serving->session;
-
-    if (standing_takes(session, serving->op, &serving->args))
-        return standing_serve(session, &serving->call, &serving->args.ipc, &serving->reply.ipc);
-    return compound_call(block_cuts_call, session, &serving->call, serving->op, &serving->args,
-                         &serving->reply);
-}
-
-/* GlusterFS's disperse opens without O_APPEND and chooses the offsets itself, yet passes on the
- * application's flags. So only Mortar's clients can switch O_APPEND on with a WRITE. */
-static void append_flag_correct(struct serving *serving)
-{
-    struct writev_args *write = &serving->args.writev;
-
-    if (serving->op == FOP_WRITEV && client_is_glusterfs(serving->session->client) &&
-        !(write->fd->flags & O_APPEND))
-        write->flags &= ~(uint32_t)O_APPEND;
-}
-
 static int serving_call(struct serving *serving)
 {
-    append_flag_correct(serving);
-    if (serving->op == FOP_IPC && serving->args.ipc.op == STANDING_GET)
-        return serve_admitted(serving); /* in any epoch */
-    return epoch_call(serving->session, &serving->call, serving->op, &serving->args,
-                      serve_admitted, serving);
+    return stages_call(serving->session, &serving->call, serving->op, &serving->args,
+                       &serving->reply);
 }
 
 /* --- what was done and is asked for again ----------------------------------------------------- */
@@ -529,23 +502,21 @@ static int serving_call_once(struct serving *serving, uint32_t xid)
         if (result >= 0)
             keep_contents(serving);
     }
-    result = serving_call(serving);
+    result = stage_next(STAGE_REPLY_CACHE, serving->session, &serving->call, serving->op,
+                        &serving->args, &serving->reply);
     if (result != -FOP_OUTDATED)
         answers_add(answers, (uint32_t)first, result);
     return result;
 }
 
-/* Without group execute, the set-group-ID bit gives no privilege. */
-static bool sets_id(const struct serving *serving)
+int reply_cache_stage(struct session *session, struct call *call, enum fop op, const void *args,
+                      void *reply)
 {
-    const union fop_args *args = &serving->args;
-    uint32_t mode = 0;
+    struct serving *serving = container_of(call, struct serving, call);
 
-    if (serving->op == FOP_SETATTR && (args->setattr.valid & VALID_MODE))
-        mode = args->setattr.stat.mode;
-    else if (serving->op == FOP_FSETATTR && (args->fsetattr.valid & VALID_MODE))
-        mode = args->fsetattr.stat.mode;
-    return (mode & S_ISUID) || ((mode & S_ISGID) && (mode & S_IXGRP));
+    assert(args == &serving->args); /* no earlier stage issues operations of its own */
+    return is_remembered(op, args) ? serving_call_once(serving, serving->req->xid)
+                                   : stage_next(STAGE_REPLY_CACHE, session, call, op, args, reply);
 }
 
 static void serve_fop(struct rpc_request *req)
@@ -555,16 +526,8 @@ static void serve_fop(struct rpc_request *req)
 
     if (!serving_init(&serving, req, &ret))
         return;
-    bool is_kept = serving.session->client->can.resume && is_remembered(serving.op, &serving.args);
-    if (ret >= 0 && serving.op == FOP_OPEN)
-        ret = lease_grant_before_open(&serving.call, serving.args.open.inode);
-    const bool is_set_id = ret >= 0 && sets_id(&serving);
-    if (is_set_id)
-        ret = lease_grant_set_id_begin(serving.session, fop_subject(serving.op, &serving.args));
     if (ret >= 0)
-        ret = is_kept ? serving_call_once(&serving, req->xid) : serving_call(&serving);
-    if (is_set_id)
-        lease_grant_set_id_end();
+        ret = serving_call(&serving);
     if (ret >= 0 && serving.opened) {
         int kept = keep_fd(&serving);
         ret = kept < 0 ? kept : ret;

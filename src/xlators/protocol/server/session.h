@@ -16,6 +16,7 @@
 #include "xlators/protocol/server/leases/cache_holders.h"
 #include "xlators/protocol/server/migration/fence.h"
 #include "xlators/protocol/server/sessions.h"
+#include "xlators/protocol/server/stages.h"
 #include "xlators/protocol/server/standing.h"
 #include "xlators/protocol/server/tidings.h"
 
@@ -42,6 +43,7 @@ struct server {
     struct later_lane later[LANES_MAX]; /* those who wait for locks */
     struct tidings tidings;
     struct fences fences;
+    _Atomic uint32_t glusterfs_sessions; /* until the last request of each has ended */
     struct placement placement;
     struct open_retries open_retries;
     struct epochs epochs;
@@ -64,6 +66,7 @@ struct session {
     char *subdir_path;             /* as it asked for it, or NULL */
     _Atomic uint32_t rules;        /* server->rules by which it was accepted */
     struct session_placement *placement; /* of a GlusterFS client, or NULL */
+    struct routes routes;
     struct block_cuts cuts;
     struct fdtable fds;
     struct session_epoch epoch;
@@ -113,6 +116,7 @@ int server_ask(struct xlator *xl, const char *what, const struct json_t *request
 
 extern const struct rpc_program server_fop_program;       /* serve.c */
 void serve_refused(struct rpc_request *req) nowait;       /* rpc_server_config.refuse */
+stage_fn reply_cache_stage;
 extern const struct rpc_program server_handshake_program; /* handshake.c */
 
 /* Fills call from the request's credential. true: it was squashed, as the options say, and is in no

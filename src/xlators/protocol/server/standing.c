@@ -37,18 +37,6 @@ int standing_announce_mount(struct xlator *export_, struct dict *answer)
     return ret == -ENOMEM ? ret : 0;
 }
 
-bool standing_takes(struct session *session, enum fop op, const void *args)
-{
-    struct stamp_clock *clock = &((struct server *)session->server->state)->stamp;
-    const struct ipc_args *ipc = args;
-
-    if (op == FOP_IPC)
-        return ipc->op == STANDING_GET || ipc->op == STANDING_SET;
-    if (fop_info[op].modifies != MODIFIES_NOTHING && !clock->has_changed)
-        clock->has_changed = true;
-    return false;
-}
-
 static void disconnect_other(struct rpc_conn *conn, void *arg)
 {
     if (rpc_conn_user(conn) != arg)
@@ -81,8 +69,8 @@ static int set(struct session *session, struct call *call, const struct ipc_args
     return 0;
 }
 
-int standing_serve(struct session *session, struct call *call, const struct ipc_args *in,
-                   struct ipc_reply *out)
+static int serve_command(struct session *session, struct call *call, const struct ipc_args *in,
+                         struct ipc_reply *out)
 {
     const struct stamp_clock *clock = &((struct server *)session->server->state)->stamp;
     const struct ipc_args get = { .op = STANDING_GET };
@@ -98,4 +86,17 @@ int standing_serve(struct session *session, struct call *call, const struct ipc_
     if (clock->has_changed && env_now_ns() >= clock->raised_ns + STAMP_PAUSE_NS)
         return dict_set_int(out->xdata, STANDING_STAMP_DUE_KEY, 1);
     return 0;
+}
+
+int standing_stage(struct session *session, struct call *call, enum fop op, const void *args,
+                   void *reply)
+{
+    struct stamp_clock *clock = &((struct server *)session->server->state)->stamp;
+    const struct ipc_args *ipc = args;
+
+    if (op == FOP_IPC && (ipc->op == STANDING_GET || ipc->op == STANDING_SET))
+        return serve_command(session, call, ipc, reply);
+    if (fop_info[op].modifies != MODIFIES_NOTHING && !clock->has_changed)
+        clock->has_changed = true;
+    return stage_next(STAGE_STANDING, session, call, op, args, reply);
 }

@@ -4,9 +4,7 @@
 #pragma once
 
 #include "fop/standing.h"
-#include "graph/fop_call.h"
-
-struct session;
+#include "xlators/protocol/server/stages.h"
 
 struct stamp_clock {
     _Atomic bool has_changed; /* since the stamp was raised */
@@ -15,9 +13,7 @@ struct stamp_clock {
 
 /* -EAGAIN: the export is not filled, and the client that sent this handshake would not notice. */
 must_check int standing_admit(struct xlator *export_, const struct dict *handshake);
-/* Notes a request, for the stamp. Returns whether it is one for standing_serve. */
-must_check bool standing_takes(struct session *session, enum fop op, const void *args) nowait;
-must_check int standing_serve(struct session *session, struct call *call, const struct ipc_args *in,
-                              struct ipc_reply *out);
+/* Serves the standing commands, and notes changes for the stamp. */
+stage_fn standing_stage;
 /* Tells a client which mount holds the brick, if the export knows it. */
 must_check int standing_announce_mount(struct xlator *export_, struct dict *answer);

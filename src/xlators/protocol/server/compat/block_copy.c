@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "graph/gate.h"
-#include "xlators/protocol/server/leases/cache_grant.h"
 #include "xlators/protocol/server/session.h"
 
 #define HELD_BYTES_MAX (UINT64_C(1) << 30)
@@ -94,14 +93,15 @@ int block_copy_restore(const struct block_copy *copy, struct session *session, s
             continue;
         payload_add_borrowed(&args.payload, (void *)(uintptr_t)(copy->data + offset),
                              chunk_at(copy, offset));
-        ret = cache_grant_call(session, call, FOP_WRITEV, &args, &reply);
+        ret = stage_next(STAGE_BLOCK_CUTS, session, call, FOP_WRITEV, &args, &reply);
         if (ret >= 0 && (uint32_t)ret < chunk_at(copy, offset))
             ret = -ENOSPC;
         payload_fini(&args.payload);
         writev_reply_fini(&reply);
     }
     if (ret >= 0)
-        ret = cache_grant_call(session, call, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, &synced);
+        ret = stage_next(STAGE_BLOCK_CUTS, session, call, FOP_FSYNC,
+                         &(struct fsync_args){ .fd = fd }, &synced);
     fsync_reply_fini(&synced);
     return MIN(ret, 0);
 }

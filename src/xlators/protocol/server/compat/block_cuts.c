@@ -10,7 +10,6 @@
 #include "fop/fragments.h"
 #include "fop/shard_names.h"
 #include "xlators/protocol/server/compat/block_copy.h"
-#include "xlators/protocol/server/leases/cache_grant.h"
 #include "xlators/protocol/server/session.h"
 
 #define EXPIRY_NS (600 * NS_PER_S) /* of an entry whose next request has not come */
@@ -158,7 +157,8 @@ static int is_later_block(const struct request *request)
 
 static int pass_on(const struct request *request, const void *args)
 {
-    return cache_grant_call(request->session, request->call, request->op, args, request->out);
+    return stage_next(STAGE_BLOCK_CUTS, request->session, request->call, request->op, args,
+                      request->out);
 }
 
 static int refuse(const struct request *request)
@@ -216,10 +216,9 @@ static int fragment_size_restore(const struct request *request, struct call *cal
     int ret = words_put(&delta, FRAGMENT_SIZE_XATTR, &size, sizeof(size));
 
     if (ret == 0)
-        ret = cache_grant_call(request->session, call, FOP_XATTROP,
-                               &(struct xattrop_args){ request->inode, XATTROP_ADD_64, delta,
-                                                       NULL },
-                               &reply);
+        ret = stage_next(STAGE_BLOCK_CUTS, request->session, call, FOP_XATTROP,
+                         &(struct xattrop_args){ request->inode, XATTROP_ADD_64, delta, NULL },
+                         &reply);
     xattrop_reply_fini(&reply);
     return MIN(ret, 0);
 }
@@ -285,7 +284,7 @@ static int blame_outdated_replicas(const struct request *request)
     if (ret >= 0)
         ret = blame_for_data(marks.xdata, false, deltas);
     if (ret == 0 && dict_count(deltas) > 0)
-        ret = cache_grant_call(request->session, &root, FOP_XATTROP, &args, &reply);
+        ret = stage_next(STAGE_BLOCK_CUTS, request->session, &root, FOP_XATTROP, &args, &reply);
     stat_reply_fini(&marks);
     xattrop_reply_fini(&reply);
     return MIN(ret, 0);
@@ -367,13 +366,13 @@ static void before_unlock(const struct request *request, enum phase phase, const
         block_cut_free(take(request));
 }
 
-int block_cuts_call(struct session *session, struct call *call, enum fop op, const void *args,
-                    void *reply)
+int block_cuts_stage(struct session *session, struct call *call, enum fop op, const void *args,
+                     void *reply)
 {
     const union fop_args *in = args;
 
-    if (!session->placement || fence_is_upkeep(call) || !fop_subject(op, args))
-        return cache_grant_call(session, call, op, args, reply);
+    if (fence_is_upkeep(call) || !fop_subject(op, args))
+        return stage_next(STAGE_BLOCK_CUTS, session, call, op, args, reply);
     const struct request request = { session, call, op, in, reply, fop_subject(op, args) };
     const enum phase phase = phase_of(&request);
     if (phase == FRAGMENT_RESTORED && (op == FOP_READV || fop_info[op].modifies == MODIFIES_DATA))

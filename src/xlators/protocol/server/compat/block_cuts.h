@@ -8,9 +8,7 @@
 #pragma once
 
 #include "core/sync.h"
-#include "graph/fop_call.h"
-
-struct session;
+#include "xlators/protocol/server/stages.h"
 
 /* Those of one client. */
 struct block_cuts {
@@ -20,6 +18,4 @@ struct block_cuts {
 
 void block_cuts_init(struct block_cuts *cuts) nowait;
 void block_cuts_fini(struct block_cuts *cuts) nowait;
-/* Serves one request, like cache_grant_call. */
-must_check int block_cuts_call(struct session *session, struct call *call, enum fop op,
-                               const void *args, void *reply);
+stage_fn block_cuts_stage;

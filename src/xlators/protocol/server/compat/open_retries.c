@@ -134,23 +134,11 @@ static void begin_lookup(const struct session *session, const struct call *call,
         wait_locked(retries, call, until_ns);
 }
 
-void open_retries_begin(struct session *session, const struct call *call, enum fop op,
-                        const union fop_args *in)
-{
-    const int32_t name = removed_name(op, in);
-
-    if (name != NO_NAME)
-        begin_removal(session, call, name);
-    else if (op == FOP_LOOKUP && may_retry(session, call) &&
-             env_now_ns() < retries_of(session)->until_ns)
-        begin_lookup(session, call, name_index(in->lookup.parent, in->lookup.name));
-}
-
-void open_retries_end(struct session *session, const struct call *call, enum fop op,
-                      const union fop_args *in, int ret)
+/* name: the one that the request has removed. */
+static void end_request(const struct session *session, const struct call *call, enum fop op,
+                        int32_t name, int ret)
 {
     struct open_retries *retries = retries_of(session);
-    const int32_t name = removed_name(op, in);
     const bool is_absent = ret == -ESTALE || ret == -ENOENT;
     const bool ends_retry = name != NO_NAME || op == FOP_OPEN || op == FOP_CREATE;
     const bool begins_retry = op == FOP_OPEN && is_absent && may_retry(session, call);
@@ -172,4 +160,20 @@ void open_retries_end(struct session *session, const struct call *call, enum fop
     if (begins_retry)
         add_locked(session, call);
     fcond_wake_all(&retries->changed);
+}
+
+int open_retries_stage(struct session *session, struct call *call, enum fop op, const void *args,
+                       void *reply)
+{
+    const struct lookup_args *lookup = args;
+    const int32_t name = removed_name(op, args);
+
+    if (name != NO_NAME)
+        begin_removal(session, call, name);
+    else if (op == FOP_LOOKUP && may_retry(session, call) &&
+             env_now_ns() < retries_of(session)->until_ns)
+        begin_lookup(session, call, name_index(lookup->parent, lookup->name));
+    const int ret = stage_next(STAGE_OPEN_RETRIES, session, call, op, args, reply);
+    end_request(session, call, op, name, ret);
+    return ret;
 }

@@ -1,18 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* An OPEN of a file that has lost its name since the LOOKUP fails with ESTALE. Linux then repeats
  * both, but only once, and GlusterFS's client has no retry of its own. So the name that the second
- * LOOKUP has found is not removed or replaced until the second OPEN has been served.
- *
- *     open_retries_begin(session, call, op, args);
- *     ret = run(...);
- *     open_retries_end(session, call, op, args, ret);
- */
+ * LOOKUP has found is not removed or replaced until the second OPEN has been served. */
 #pragma once
 
 #include "core/sync.h"
-#include "graph/fop_call.h"
-
-struct session;
+#include "xlators/protocol/server/stages.h"
 
 enum {
     OPEN_RETRIES_MAX = 32, /* further ones are not protected */
@@ -32,7 +25,4 @@ struct open_retries {
 };
 
 void open_retries_init(struct open_retries *retries) nowait;
-void open_retries_begin(struct session *session, const struct call *call, enum fop op,
-                        const union fop_args *in);
-void open_retries_end(struct session *session, const struct call *call, enum fop op,
-                      const union fop_args *in, int ret) nowait;
+stage_fn open_retries_stage;

@@ -29,7 +29,7 @@ int placement_join(struct session *session)
     session->placement = calloc(1, sizeof(*session->placement));
     if (!session->placement)
         return -ENOMEM;
-    server->placement.sessions++;
+    server->glusterfs_sessions++;
     HOLD(&server->kept.mutex);
     __auto_type known = &server->placement.clients[id % PLACEMENT_CLIENTS];
     if (known->id != id) {
@@ -44,8 +44,8 @@ void placement_leave(struct session *session)
 {
     if (!session->placement)
         return;
-    assert(server_of(session)->placement.sessions > 0);
-    server_of(session)->placement.sessions--;
+    assert(server_of(session)->glusterfs_sessions > 0);
+    server_of(session)->glusterfs_sessions--;
     free(TAKE(session->placement));
 }
 
@@ -181,11 +181,10 @@ static bool is_misplaced(struct session *session, enum fop op, struct inode *dir
     return (op != FOP_LINK && op != FOP_MKNOD) || !has_looked_up(session, &dir->gfid, &range);
 }
 
-int placement_check(struct session *session, const struct call *call, enum fop op,
-                    const union fop_args *in)
+static int check_name(struct session *session, const struct call *call, enum fop op,
+                      const union fop_args *in)
 {
-    const char *name = session->placement && !fence_is_upkeep(call) ? placed_name(session, op, in)
-                                                                    : NULL;
+    const char *name = fence_is_upkeep(call) ? NULL : placed_name(session, op, in);
     char gfid[UUID_TEXT_SIZE];
 
     if (!name || !name[0])
@@ -201,15 +200,17 @@ int placement_check(struct session *session, const struct call *call, enum fop o
     return -ESTALE;
 }
 
-int placement_finish(struct session *session, enum fop op, const union fop_args *in,
-                     const union fop_reply *out, int ret)
+int placement_stage(struct session *session, struct call *call, enum fop op, const void *args,
+                    void *reply)
 {
-    if (!session->placement)
-        return ret;
+    assert(session->placement);
+    const int ret = check_name(session, call, op, args)
+                        ?: stage_next(STAGE_PLACEMENT, session, call, op, args, reply);
+
     if (op == FOP_LOOKUP && ret >= 0)
-        note_lookup(session, &in->lookup, &out->lookup);
+        note_lookup(session, args, reply);
     /* The client would report success, although the name now is on another subvolume. */
-    if (op == FOP_UNLINK && ret == -ENOENT && was_migrated(session, &in->unlink))
+    if (op == FOP_UNLINK && ret == -ENOENT && was_migrated(session, args))
         return -ESTALE;
     return ret;
 }

@@ -1,16 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* GlusterFS's clients keep a directory's layout, and a file's subvolume, until they look them up
  * again. With outdated ones they would leave two files of one name, or a name that they have
- * removed. The brick refuses such requests (docs/spec/mortar-migration.md).
- *
- *     ret = placement_check(session, call, op, args) ?: run(...);
- *     ret = placement_finish(session, op, args, reply, ret);
- */
+ * removed. The brick refuses such requests (docs/spec/mortar-migration.md). */
 #pragma once
 
-#include "graph/fop_call.h"
-
-struct session;
+#include "xlators/protocol/server/stages.h"
 
 enum {
     PLACEMENT_CLIENTS = 1024,
@@ -20,7 +14,6 @@ enum {
 
 /* In each table an entry replaces another with the same index. */
 struct placement {
-    _Atomic uint32_t sessions;      /* of GlusterFS's clients */
     _Atomic uint64_t rebalanced_ns; /* when a rebalance last set a layout; 0: never */
     struct {
         uint64_t id, first_ns;
@@ -39,8 +32,4 @@ void placement_leave(struct session *session) nowait;
 void placement_note_layout_set(struct session *session) nowait;
 void placement_note_migrated(struct session *session, const struct unlink_args *in) nowait;
 /* -ESTALE: the request places a name here that belongs to another subvolume. */
-must_check int placement_check(struct session *session, const struct call *call, enum fop op,
-                               const union fop_args *in);
-/* Returns the result that the client is to get. */
-must_check int placement_finish(struct session *session, enum fop op, const union fop_args *in,
-                                const union fop_reply *out, int ret) nowait;
+stage_fn placement_stage;

@@ -115,7 +115,7 @@ static int read_leased(struct session *session, struct call *call, enum fop op, 
                        void *reply)
 {
     struct moment began = moment_now(cache_holders_of(session));
-    int ret = fence_call(session, call, op, args, reply);
+    int ret = stage_next(STAGE_CACHE_GRANT, session, call, op, args, reply);
 
     if (op == FOP_READDIRP && ret >= 0)
         grant_listing(session, args, reply, &began);
@@ -271,7 +271,7 @@ static int change_names(struct session *session, struct call *call, enum fop op,
     int ret = footprint->removes && !claim.is_blind ? recall_victim(session, call, &claim) : 0;
     struct moment began = moment_now(holders);
     if (ret == 0)
-        ret = fence_call(session, call, op, args, reply);
+        ret = stage_next(STAGE_CACHE_GRANT, session, call, op, args, reply);
     if (!has_changed_nothing(ret))
         list_changes(&claim, fop_reply_stat(op, reply), &changes);
     {
@@ -298,7 +298,7 @@ static bool asks_for_leases(enum fop op, const void *args)
 static int serve_ipc(struct session *session, struct call *call, const struct ipc_args *in,
                      struct ipc_reply *out)
 {
-    const int ret = fence_call(session, call, FOP_IPC, in, out);
+    const int ret = stage_next(STAGE_CACHE_GRANT, session, call, FOP_IPC, in, out);
     gfid_t gfid;
 
     if (out->xdata && dict_get_gfid(out->xdata, CACHE_CHANGED_KEY, &gfid) == 0) {
@@ -308,8 +308,8 @@ static int serve_ipc(struct session *session, struct call *call, const struct ip
     return ret;
 }
 
-int cache_grant_call(struct session *session, struct call *call, enum fop op, const void *args,
-                     void *reply)
+int cache_grant_stage(struct session *session, struct call *call, enum fop op, const void *args,
+                      void *reply)
 {
     struct footprint footprint;
 
@@ -317,10 +317,10 @@ int cache_grant_call(struct session *session, struct call *call, enum fop op, co
         return read_leased(session, call, op, args, reply);
     if (!footprint_of(op, args, &footprint))
         return op == FOP_IPC ? serve_ipc(session, call, args, reply)
-                             : fence_call(session, call, op, args, reply);
+                             : stage_next(STAGE_CACHE_GRANT, session, call, op, args, reply);
     if (footprint.name_count > 0)
         return change_names(session, call, op, args, reply, &footprint);
-    int ret = fence_call(session, call, op, args, reply);
+    int ret = stage_next(STAGE_CACHE_GRANT, session, call, op, args, reply);
     cache_holders_recall_inode(session, call, &footprint.gfid);
     return ret;
 }

@@ -2,10 +2,6 @@
 /* Grants cache leases with the replies to reads, and recalls them before a change is answered. */
 #pragma once
 
-#include "graph/fop_call.h"
+#include "xlators/protocol/server/stages.h"
 
-struct session;
-
-/* Serves one request, like fence_call. */
-must_check int cache_grant_call(struct session *session, struct call *call, enum fop op,
-                                const void *args, void *reply);
+stage_fn cache_grant_stage;

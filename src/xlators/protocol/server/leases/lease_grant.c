@@ -5,6 +5,7 @@
 #include <poll.h>
 
 #include "core/env_local.h"
+#include "fop/fop_codec.h"
 #include "graph/gate.h"
 #include "graph/leases/lease_ops.h"
 
@@ -214,7 +215,8 @@ void lease_grant_serve(struct xlator *xl, int socket, struct rpc_conn *conn)
     lease_table_abandon(&holder);
 }
 
-int lease_grant_before_open(const struct call *call, const struct inode *inode)
+/* Rebalance opens a file that it is about to move. -EBUSY: a lease is still out. */
+static int recall_for_open(const struct call *call, const struct inode *inode)
 {
     const struct lease_filter of_file = { .inode = inode };
 
@@ -223,7 +225,9 @@ int lease_grant_before_open(const struct call *call, const struct inode *inode)
     return lease_table_recall(&of_file, env_now_ns() + MIGRATION_RECALL_NS);
 }
 
-int lease_grant_set_id_begin(const struct session *session, const struct inode *inode)
+/* The kernel of a mount that writes in passthrough would not learn of new set-ID bits, and so would
+ * not clear them. -ETXTBSY: another client has the file open that way. */
+static int recall_for_set_id(const struct session *session, const struct inode *inode)
 {
     const int32_t pid = session->local_pid;
     const struct lease_filter others = { .inode = inode,
@@ -233,13 +237,35 @@ int lease_grant_set_id_begin(const struct session *session, const struct inode *
                                          .is_for_root = true };
 
     assert(inode);
-    set_ids_begun++;
     return lease_table_recall(&others, UINT64_MAX) < 0 ? -ETXTBSY : 0;
 }
 
-void lease_grant_set_id_end(void)
+/* Without group execute, the set-group-ID bit gives no privilege. */
+static bool sets_id(enum fop op, const union fop_args *args)
 {
+    uint32_t mode = 0;
+
+    if (op == FOP_SETATTR && (args->setattr.valid & VALID_MODE))
+        mode = args->setattr.stat.mode;
+    else if (op == FOP_FSETATTR && (args->fsetattr.valid & VALID_MODE))
+        mode = args->fsetattr.stat.mode;
+    return (mode & S_ISUID) || ((mode & S_ISGID) && (mode & S_IXGRP));
+}
+
+int lease_recall_stage(struct session *session, struct call *call, enum fop op, const void *args,
+                       void *reply)
+{
+    if (op == FOP_OPEN) {
+        const int ret = recall_for_open(call, fop_subject(op, args));
+        return ret < 0 ? ret : stage_next(STAGE_LEASE_RECALL, session, call, op, args, reply);
+    }
+    if (!sets_id(op, args))
+        return stage_next(STAGE_LEASE_RECALL, session, call, op, args, reply);
+    set_ids_begun++;
+    const int ret = recall_for_set_id(session, fop_subject(op, args))
+                        ?: stage_next(STAGE_LEASE_RECALL, session, call, op, args, reply);
     set_ids_ended++;
+    return ret;
 }
 
 bool lease_grant_has_writer(const struct session *session)

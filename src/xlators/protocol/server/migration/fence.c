@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "fop/fop_codec.h"
-#include "fop/fragments.h"
 #include "fop/write_flags.h"
 #include "graph/gate.h"
 #include "xlators/protocol/server/compat/placement.h"
@@ -291,7 +290,7 @@ static void leave(struct fences *fences, struct inode *inode)
 static int pass_on(struct session *session, struct call *call, enum fop op, const void *args,
                    void *reply)
 {
-    return graph_call(session->server->graph, &session->export_, call, op, args, reply);
+    return stage_next(STAGE_FENCE, session, call, op, args, reply);
 }
 
 static bool is_unlock(enum fop op, const struct lk_args *in)
@@ -305,7 +304,7 @@ static int call_fenced(struct session *session, struct call *call, struct inode 
     struct fences *fences = fences_of(session);
 
     enter(fences, call, op, inode);
-    int ret = placement_check(session, call, op, args) ?: admit(session, call, inode);
+    int ret = admit(session, call, inode);
     if (ret == 0)
         ret = pass_on(session, call, op, args, reply);
     else if (is_unlock(op, args)) /* a sealed copy may come back into use */
@@ -407,19 +406,14 @@ static bool always_passes(enum fop op, const void *args)
     return op == FOP_LOOKUP || op == FOP_FLUSH || op == FOP_ENTRYLK || op == FOP_FENTRYLK;
 }
 
-/* GlusterFS's client would find two linkto files, and take the file for missing. */
-static void await_switch(struct session *session, const struct call *call, const struct iatt *stat)
+void fence_await(struct session *session, const struct call *call, struct inode *inode)
 {
-    AUTO(inode) inode = inode_get(session->server->graph->inodes, &stat->gfid);
-
-    if (!inode)
-        return;
     enter(fences_of(session), call, FOP_LOOKUP, inode);
     leave(fences_of(session), inode);
 }
 
-static int dispatch(struct session *session, struct call *call, enum fop op, const void *args,
-                    void *reply)
+int fence_stage(struct session *session, struct call *call, enum fop op, const void *args,
+                void *reply)
 {
     const struct ipc_args *ipc = args;
     const struct setxattr_args *setxattr = args;
@@ -439,35 +433,6 @@ static int dispatch(struct session *session, struct call *call, enum fop op, con
     if (op == FOP_COPY_FILE_RANGE)
         return copy_fenced(session, call, args, reply);
     if (!inode || always_passes(op, args))
-        return placement_check(session, call, op, args) ?: pass_on(session, call, op, args, reply);
+        return pass_on(session, call, op, args, reply);
     return call_fenced(session, call, inode, op, args, reply);
-}
-
-/* Without memory the client is told by a later reply. */
-static void announce_foreign_readers(const struct session *session, enum fop op, const void *args,
-                                     void *reply)
-{
-    const struct server *server = session->server->state;
-
-    if (fop_info[op].modifies != MODIFIES_DATA || server->placement.sessions == 0 ||
-        !dict_get(*fop_args_xdata(op, args), UNDO_KEY))
-        return;
-    struct dict **xdata = fop_reply_xdata(op, reply);
-    if (*xdata || (*xdata = dict_new()))
-        (void)!dict_set_int(*xdata, FOREIGN_READERS_KEY, 1);
-}
-
-int fence_call(struct session *session, struct call *call, enum fop op, const void *args,
-               void *reply)
-{
-    const struct lookup_reply *found = reply;
-
-    open_retries_begin(session, call, op, args);
-    const int ret = dispatch(session, call, op, args, reply);
-    open_retries_end(session, call, op, args, ret);
-    announce_foreign_readers(session, op, args, reply);
-    if (op == FOP_LOOKUP && ret >= 0 && client_is_glusterfs(session->client) &&
-        found->stat.mode == LINKTO_MODE)
-        await_switch(session, call, &found->stat);
-    return placement_finish(session, op, args, reply, ret);
 }

@@ -8,10 +8,8 @@
 #pragma once
 
 #include "core/sync.h"
-#include "graph/fop_call.h"
 #include "xlators/protocol/server/migration/dirty_ranges.h"
-
-struct session;
+#include "xlators/protocol/server/stages.h"
 
 enum fence_word { /* inode->fence */
     FENCE_REQUESTS = (1 << 28) - 1,
@@ -42,17 +40,17 @@ struct fences {
 
 void fences_init(struct fences *fences) nowait;
 void fences_clear(struct fences *fences) nowait;
-/* Serves one request, like graph_call on the session's export. */
-must_check int fence_call(struct session *session, struct call *call, enum fop op, const void *args,
-                          void *reply);
+stage_fn fence_stage;
 
-/* --- for fence_commands.c, placement.c and block_cuts.c --- */
+/* --- for fence_commands.c and compat/ --- */
 struct fences *fences_of(const struct session *session) nowait;
 /* Rebalance and heal work on copies and names wherever they are. */
 bool fence_is_upkeep(const struct call *call) nowait;
 /* Asks the storage directly, so that statistics and fault injection do not see it. */
 must_check int fence_storage_stat(struct session *session, struct inode *inode, const char *xattr,
                                   struct stat_reply *out);
+/* Returns when the inode is not frozen. */
+void fence_await(struct session *session, const struct call *call, struct inode *inode);
 /* Replaces any other fence of the inode. -EBUSY: that one is pinned. */
 must_check int fence_add(struct fences *fences, struct inode *inode, struct client *owner) nowait;
 /* NULL: the client has no fence there, or it has ended. */

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Which stages a request passes, and in which order. */
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "fop/first_try.h"
+#include "xlators/protocol/server/describe.h"
+#include "xlators/protocol/server/stages.h"
+
+static const struct client glusterfs, mortar = { .can.resume = true };
+
+static const char *route(const struct client *client, enum fop op)
+{
+    static char text[256];
+    struct routes routes;
+    size_t used = 0;
+
+    routes_init(&routes, client);
+    for (enum stage stage = 0; stage < STAGE_COUNT; stage++)
+        if (routes.stages[op] >> stage & 1)
+            used += snprintf(text + used, sizeof(text) - used, " %s", stage_name(stage));
+    return used ? text + 1 : "";
+}
+
+static void mortar_passes_only_what_it_needs(void **state)
+{
+    (void)state;
+    assert_string_equal(route(&mortar, FOP_READV), "epoch fence");
+    assert_string_equal(route(&mortar, FOP_FSYNC), "epoch fence");
+    assert_string_equal(route(&mortar, FOP_ENTRYLK), "epoch fence");
+    assert_string_equal(route(&mortar, FOP_LOOKUP), "epoch cache-grant fence");
+    assert_string_equal(route(&mortar, FOP_IPC), "epoch standing cache-grant fence");
+    assert_string_equal(route(&mortar, FOP_OPEN),
+                        "lease-recall reply-cache epoch cache-grant fence");
+    assert_string_equal(route(&mortar, FOP_FSETATTR),
+                        "lease-recall reply-cache epoch standing cache-grant fence");
+    assert_string_equal(route(&mortar, FOP_WRITEV),
+                        "reply-cache epoch standing compound cache-grant foreign-readers fence");
+    assert_string_equal(route(&mortar, FOP_RENAME),
+                        "reply-cache epoch standing cache-grant open-retries fence");
+}
+
+static void glusterfs_passes_its_workarounds(void **state)
+{
+    (void)state;
+    assert_string_equal(route(&glusterfs, FOP_READV), "epoch block-cuts fence");
+    assert_string_equal(route(&glusterfs, FOP_ENTRYLK), "epoch block-cuts fence placement");
+    assert_string_equal(route(&glusterfs, FOP_LOOKUP),
+                        "epoch block-cuts cache-grant switch-wait open-retries fence placement");
+    assert_string_equal(route(&glusterfs, FOP_OPEN),
+                        "lease-recall epoch block-cuts cache-grant open-retries fence");
+    assert_string_equal(route(&glusterfs, FOP_WRITEV),
+                        "append-flag epoch standing compound block-cuts cache-grant fence");
+    assert_string_equal(route(&glusterfs, FOP_UNLINK),
+                        "epoch standing block-cuts cache-grant open-retries fence placement");
+}
+
+static void every_repeatable_change_passes_the_reply_cache(void **state)
+{
+    const union fop_args opening = { .open.flags = O_TRUNC };
+    const union fop_args creation = { .create.flags = O_TRUNC };
+
+    (void)state;
+    for (enum fop op = 0; op < FOP_COUNT; op++)
+        if (is_remembered(op, op == FOP_OPEN ? &opening : &creation))
+            assert_non_null(strstr(route(&mortar, op), "reply-cache"));
+}
+
+static void abilities_follow_the_handshake(void **state)
+{
+    struct client client = { .uid = "uid", .session = "session" };
+    AUTO(dict) handshake = dict_new();
+
+    (void)state;
+    client_describe(&client, handshake);
+    assert_false(client_is_glusterfs(&client) || client.glusterfs_process);
+    assert_false(client.can.obey_standing || client.can.follow_topology);
+    assert_int_equal(dict_set_str(handshake, "mortar.standing", "1"), 0);
+    assert_int_equal(dict_set_str(handshake, "mortar.topology", "1"), 0);
+    client_describe(&client, handshake);
+    assert_true(client.can.obey_standing && client.can.follow_topology);
+    assert_false(client.can.reserve_quota || client.can.finish_truncate);
+    assert_int_equal(dict_set_str(handshake, "mortar.version", "0.3"), 0);
+    client_describe(&client, handshake);
+    assert_true(client.can.reserve_quota && client.can.finish_truncate);
+}
+
+static void graphs_of_one_glusterfs_process_are_recognized(void **state)
+{
+    struct client first = { .uid = "CTX_ID:a-GRAPH_ID:0-PC_NAME:c-RECON_NO:-0" };
+    struct client later = { .uid = "CTX_ID:a-GRAPH_ID:1-PC_NAME:c-RECON_NO:-2" };
+    AUTO(dict) handshake = dict_new();
+
+    (void)state;
+    client_describe(&first, handshake);
+    client_describe(&later, handshake);
+    assert_true(client_is_glusterfs(&first) && first.glusterfs_process);
+    assert_int_equal(first.glusterfs_process, later.glusterfs_process);
+    assert_int_not_equal(client_graph_id(&first), client_graph_id(&later));
+    assert_true(client_is_first_connection(&first) && !client_is_first_connection(&later));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(mortar_passes_only_what_it_needs),
+        cmocka_unit_test(glusterfs_passes_its_workarounds),
+        cmocka_unit_test(every_repeatable_change_passes_the_reply_cache),
+        cmocka_unit_test(abilities_follow_the_handshake),
+        cmocka_unit_test(graphs_of_one_glusterfs_process_are_recognized),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
