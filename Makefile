@@ -6,7 +6,7 @@ DESTDIR ?=
 REPO    ?= $(BUILD)/repo
 CHAOS_SECONDS ?= 3600
 
-.PHONY: all build deb repo rpm demo demo-cluster quick check soak soak-all soak-summary chaos bench \
+.PHONY: all build docs deb repo rpm demo demo-cluster quick check soak soak-all soak-summary chaos bench \
     install clean
 
 all: build
@@ -20,6 +20,10 @@ $(BUILD)/build.ninja:
 # Debian packages for the level asked for: build < deb, demo < check < soak.
 deps-%:
 	./scripts/install-packages $*
+
+# The manual as an offline site, in $(BUILD)/site.
+docs: deps-docs
+	packaging/site/make-site $(BUILD)/site
 
 # A package manager removes GlusterFS even if our packages then refuse to replace it, so building
 # them ends with their check.

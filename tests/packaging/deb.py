@@ -19,7 +19,7 @@ MAKE = os.path.join(HERE, "..", "..", "packaging", "debian", "make-packages")
 GENUINE = ["glusterfs-server", "glusterfs-client", "glusterfs-common", "glusterfs-cli"]
 OURS = ["mortar-server", "mortar-client"]
 LIBRARY = ["mortar-gfapi", "mortar-gfapi-dev"]      # which other packages here need
-INTEGRATIONS = ["mortar-proxmox", "mortar-csi"]
+INTEGRATIONS = ["mortar-proxmox", "mortar-csi", "mortar-doc"]
 DAEMONS = ("glusterd", "glusterfsd", "glusterfs")
 APT = ["apt-get", "-y", "-q", "-o", "Dpkg::Use-Pty=0", "-o", "Dpkg::Options::=--force-unsafe-io"]
 VOLUME, HOST = "old", harness.ADDRESS
