@@ -5,5 +5,6 @@ install_man('man/gluster-migration-check.8', 'man/gluster-restore.8', 'man/glust
 install_data('gluster.rng', install_dir: get_option('datadir') / 'glusterfs')
 install_subdir('schema', install_dir: get_option('datadir') / 'glusterfs')
 install_subdir('guide', install_dir: get_option('datadir') / 'doc' / 'mortar')
+install_subdir('reference', install_dir: get_option('datadir') / 'doc' / 'mortar')
 install_data('bench.md', install_dir: get_option('datadir') / 'doc' / 'mortar')
 install_man('man/gluster-daemons.8')

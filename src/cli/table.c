@@ -728,7 +728,7 @@ void help_general(void)
     } rows[] = {
         { "peer help", "commands for the servers of the pool; see also pool help" },
         { "volume help", "commands for volumes" },
-        { "volume bitrot help", "commands for bitrot detection (not in this version)" },
+        { "volume bitrot help", "commands for bitrot detection" },
         { "volume quota help", "commands for directory quotas" },
         { "snapshot help", "commands for snapshots; see also snapshot schedule" },
         { "global help", "other commands; see also health and console help" },

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What a client caches. There is one cache, in protocol/client. The translators md-cache, nl-cache,
  * quick-read, io-cache, open-behind and readdir-ahead have no operations: they configure the cache
- * of the connections below them (docs/guide/caching.md). */
+ * of the connections below them (docs/reference/caching.md). */
 #pragma once
 
 #include "graph/xlator.h"

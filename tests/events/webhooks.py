@@ -20,7 +20,7 @@ import netns
 from monitoring import refused
 from schema import schema_errors
 
-GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/guide/events.md"
+GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/events.md"
 LIMIT_S = 300
 
 

@@ -59,7 +59,7 @@ def await_healed(test, server, volume, writer):
 
 def drop_unknown_lines(server):
     """The commands of the guide's way back."""
-    with open(os.path.join(os.path.dirname(__file__), "../../docs/guide/pools.md"),
+    with open(os.path.join(os.path.dirname(__file__), "../../docs/guide/going-back.md"),
               encoding="utf-8") as guide:
         any_version, only_11 = re.findall(r"(?m)^ *(sed -i .*)", guide.read())
     version = server.run([cluster.program("genuine", "gluster"), "--version"]).text

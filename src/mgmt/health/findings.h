@@ -12,7 +12,7 @@
  *     }
  *     { "HEAL_DISABLED", SEVERITY_WARNING, SCOPE_VOLUME, heal_disabled, NULL },
  *
- * Add its code to docs/reference/findings.md and a case to tests/health/, which checks that list. */
+ * Add its code to docs/reference/findings.md and a case to tests/health/, which checks them. */
 #pragma once
 
 #include "mgmt/config.h"
