@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""The guide's procedures work as written, one after the other on the pool of its first volume."""
+import os
+import pathlib
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import harness
+import volumes
+from reader import ROOT, Reader, blocks
+
+DATA = pathlib.Path("/mnt/data")
+HELLO = DATA / "hello.txt"
+NAMES = {f"file{number}" for number in range(40)}
+LIMIT_S = 600
+
+
+def files_on(reader, server, disk="disk1"):
+    """The NAMES whose data is on that brick. Each file contains its name."""
+    return set(reader.hosts[server].run(["sh", "-c", f"cat /srv/{disk}/brick/file*"]).text.split())
+
+
+def prepare_disk(reader, where, disk="disk1"):
+    code = blocks("first-volume.md", "Prepare the disks")
+    reader.run(code.replace("every server", where).replace("disk1", disk))
+
+
+def first_volume(test, reader):
+    reader.follow("first-volume.md")
+    for name in NAMES:
+        (DATA / name).write_text(name + "\n")
+    test.await_true(lambda: files_on(reader, "server3") == NAMES, "the files are replicated")
+
+
+def replace_disk(test, reader):
+    reader.follow("replacing.md", "Before you start", "Replace a disk", "Check")
+    test.equal(files_on(reader, "server2"), NAMES, "files on the new disk")
+
+
+def replace_server_with_same_name(test, reader):
+    server = reader.hosts["server2"]
+    server.kill()
+    server.run(["find", server.work, "-mindepth", "1", "-delete"])
+    reader.run("umount /srv/disk1; : >/etc/fstab", "server2")
+    prepare_disk(reader, "server2")
+    server.start()
+    reader.follow("replacing.md", "With the same name")
+    test.equal(files_on(reader, "server2"), NAMES, "files on the new server")
+
+
+def grow_and_shrink(test, reader):
+    prepare_disk(reader, "every server", "disk2")
+    reader.follow("growing.md")
+    moved = files_on(reader, "server1", "disk2")
+    test.check(moved, "files have moved to the new bricks")
+    test.equal(files_on(reader, "server1"), NAMES - moved, "files on the old bricks")
+    reader.follow("shrinking.md")
+    test.equal(files_on(reader, "server1"), NAMES, "files on the remaining bricks")
+
+
+def back_up_and_restore(test, reader):
+    reader.follow("backup.md", "Back up")
+    HELLO.unlink()
+    reader.follow("backup.md", "Restore")
+    test.equal(HELLO.read_text(), "hello\n", "the file from the backup")
+
+
+def replace_server_with_other_name(test, reader):
+    reader.hosts["server2"].kill()
+    prepare_disk(reader, "server4")
+    reader.follow("replacing.md", "With another name")
+    test.equal(files_on(reader, "server4"), NAMES, "files on the new server")
+
+
+def snapshots(test, reader):
+    reader.follow("snapshots.md", "Take a snapshot")
+    HELLO.unlink()
+    reader.follow("snapshots.md", "Restore a file")
+    for path in HELLO, DATA / "hello-monday.txt":
+        test.equal(path.read_text(), "hello\n", f"{path} from the snapshot")
+    reader.follow("snapshots.md", "Clone a volume", "Restore the volume", "Schedules")
+    test.equal(set(os.listdir(DATA)), NAMES | {HELLO.name}, "files of the restored volume")
+
+
+def shadow_copies(test, reader):
+    reader.follow("samba.md", "Shadow copies")
+    name = reader.pool[0].gluster("snapshot", "create", "manual", "data").split("manual_")[1]
+    version = "@" + name.split()[0]
+    HELLO.write_text("changed\n")
+    home = test.fresh_dir("samba")
+    places = ["private dir", "lock directory", "state directory", "cache directory",
+              "pid directory", "ncalrpc dir"]
+    harness.write_text(home + "/smb.conf", "\n".join([
+        "[global]", *(f"{place} = {home}" for place in places), f"log file = {home}/log",
+        "map to guest = Bad User", "guest account = root", "load printers = no",
+        "[data]", "path = /", "guest ok = yes", "kernel share modes = no",
+        "glusterfs:volume = data", "glusterfs:volfile_server = server1",
+        blocks("samba.md", "Shadow copies", "ini")]))
+    smbd = subprocess.Popen(["smbd", "-F", "--no-process-group", "-s", home + "/smb.conf"],
+                            env={**os.environ, **volumes.environment()}, stdin=subprocess.DEVNULL,
+                            start_new_session=True)
+
+    def smbclient(command):
+        return test.run(["smbclient", "//127.0.0.1/data", "-N", "-c", command]).text
+
+    test.await_true(lambda: harness.port_answers(445), "smbd listens")
+    test.await_true(lambda: version in smbclient("allinfo hello.txt"),
+                    version + " is a previous version")
+    smbclient(f"get {version}/hello.txt {home}/old")
+    test.equal(pathlib.Path(home, "old").read_text(), "hello\n", "the previous version")
+    smbd.terminate()
+    smbd.wait()
+
+
+def main(test):
+    if any(path.startswith(("/mnt/", "/srv/"))
+           for path in (str(ROOT), harness.build_dir(), test.fresh_dir("any"))):
+        test.skip("the guide's /mnt and /srv would hide this test's own files")
+        return
+    reader = Reader(test)
+    for procedure in (first_volume, replace_disk, replace_server_with_same_name, grow_and_shrink,
+                      back_up_and_restore, replace_server_with_other_name, snapshots,
+                      shadow_copies):
+        with test.step(procedure.__name__, LIMIT_S):
+            procedure(test, reader)
+    test.run(["umount", str(DATA)])
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__, leases=True)
