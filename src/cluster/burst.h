@@ -29,8 +29,9 @@ struct claim {
 struct cluster_inode {
     struct burst *burst[BURST_KINDS]; /* under cluster.mutex */
     struct fcond changed;
-    uint64_t owner;           /* shared by its bursts */
-    _Atomic unsigned locking; /* application locks that are being taken */
+    uint64_t owner;                        /* shared by its bursts */
+    LIST_HEAD(, lock_change) lock_changes; /* under cluster.mutex; see held_locks.h */
+    _Atomic uint64_t lock_changes_ended;
 };
 
 /* The start of the translator's state of a burst. The rest begins as zeros. */

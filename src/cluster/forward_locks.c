@@ -218,13 +218,15 @@ static int take_application_lock(struct cluster_view *view, const struct lk_args
                                  const struct lk_args *unlock, struct lk_reply *out)
 {
     struct cluster *cluster = view->cluster;
-    struct cluster_inode *state = cluster_inode_of(cluster, in->fd->inode);
     AUTO(fanout) before = held_locks_list(cluster, in->fd, &in->lock);
     brick_set granted = 0;
+    struct lock_change change;
 
-    if (!state || !before)
+    if (!before)
         return -ENOMEM;
-    state->locking++;
+    lock_change_begin(&change, view, in->fd->inode, &in->lock);
+    if (!change.state)
+        return -ENOMEM;
     int ret = take(view, FOP_LK, in, out, &granted);
     view->call.cancel = NULL;
     if (ret == 0 && cluster->ops->confirm_lock)
@@ -233,9 +235,22 @@ static int take_application_lock(struct cluster_view *view, const struct lk_args
         forget_write_locks(*view, cluster->all & ~granted, before, unlock);
     for_each_brick(i, ret < 0 ? granted : 0)
         restore(view, i, in, dict_get(in->xdata, FLOCK_KEY) ? NULL : held_locks_of(before, i));
-    state->locking--;
+    lock_change_end(&change, cluster);
     if (ret == 0 && (cluster_connected(cluster) & ~granted))
         relock_request(cluster);
+    return ret;
+}
+
+static int release_application_locks(struct cluster_view *view, const struct lock *range,
+                                     enum fop op, const void *args, void *reply)
+{
+    struct inode *inode = fop_subject(op, args);
+    struct lock_change change = { 0 };
+
+    if (inode->was_locked)
+        lock_change_begin(&change, view, inode, range);
+    const int ret = release(view, op, args, reply);
+    lock_change_end(&change, view->cluster);
     return ret;
 }
 
@@ -250,6 +265,8 @@ int cluster_forward_lock(struct cluster *cluster, struct call *call, enum fop op
 
     memcpy(&unlock, args, fop_info[op].args_size);
     enum action action = to_unlock(op, &unlock);
+    if (action == ACTION_RELEASE && op == FOP_LK)
+        return release_application_locks(&view, &unlock.lk.lock, op, args, reply);
     if (action == ACTION_RELEASE)
         return release(&view, op, args, reply);
     if (!cluster_is_quorum(cluster, view.members))
@@ -275,5 +292,5 @@ int cluster_flush(struct cluster *cluster, struct call *call, const void *args, 
 {
     struct cluster_view view = view_connected(cluster, call);
 
-    return release(&view, FOP_FLUSH, args, reply);
+    return release_application_locks(&view, &(struct lock){ 0 }, FOP_FLUSH, args, reply);
 }

@@ -3,6 +3,7 @@
  * therefore needs checking once for each combination of connections. Its slot holds the last. */
 #include "cluster/held_locks.h"
 
+#include <endian.h>
 #include <stdlib.h>
 
 #include "cluster/burst.h"
@@ -43,12 +44,96 @@ brick_set held_locks_holders(const struct fanout *lists, const struct migration_
     return holders;
 }
 
+/* --- changes in flight ------------------------------------------------------------------------ */
+
+void lock_change_begin(struct lock_change *change, const struct cluster_view *view,
+                       struct inode *inode, const struct lock *range)
+{
+    *change = (struct lock_change){
+        .owner = view->call.owner,
+        .start = range->start,
+        .end = range->len ? range->start + range->len - 1 : UINT64_MAX,
+        .state = cluster_inode_of(view->cluster, inode),
+    };
+    if (!change->state)
+        return;
+    HOLD(&view->cluster->mutex);
+    LIST_INSERT_HEAD(&change->state->lock_changes, change, link);
+}
+
+void lock_change_end(struct lock_change *change, struct cluster *cluster)
+{
+    if (!change->state)
+        return;
+    HOLD(&cluster->mutex);
+    LIST_REMOVE(change, link);
+    change->state->lock_changes_ended++;
+}
+
+static struct lock_snapshot *changes_copy(struct cluster *cluster,
+                                          const struct cluster_inode *state)
+{
+    const struct lock_change *change;
+    size_t count = 0;
+
+    HOLD(&cluster->mutex);
+    LIST_FOREACH(change, &state->lock_changes, link)
+    count++;
+    struct lock_snapshot *snapshot = calloc(1, sizeof(*snapshot) + count * sizeof(*change));
+    if (!snapshot)
+        return NULL;
+    LIST_FOREACH(change, &state->lock_changes, link)
+    snapshot->changes[snapshot->change_count++] = *change;
+    return snapshot;
+}
+
+struct lock_snapshot *lock_snapshot_new(struct cluster *cluster, struct fd *fd,
+                                        const struct lock *range)
+{
+    const struct cluster_inode *state = cluster_inode_of(cluster, fd->inode);
+
+    while (state) { /* repeats only if another thread ends a change meanwhile */
+        const uint64_t ended = state->lock_changes_ended;
+        AUTO(fanout) lists = held_locks_list(cluster, fd, range);
+        AUTO(lock_snapshot) snapshot = lists ? changes_copy(cluster, state) : NULL;
+        if (!snapshot)
+            break;
+        snapshot->lists = TAKE(lists);
+        if (state->lock_changes_ended == ended)
+            return TAKE(snapshot);
+    }
+    return NULL;
+}
+
+void lock_snapshot_free(struct lock_snapshot *snapshot)
+{
+    if (snapshot)
+        fanout_free(snapshot->lists);
+    free(snapshot);
+}
+
+/* Whether the owner's byte at `start` is being changed. Lowers *end to where that stays so. */
+static bool is_changing(const struct lock_snapshot *snapshot, const struct lkowner *owner,
+                        uint64_t start, uint64_t *end)
+{
+    for (size_t i = 0; i < snapshot->change_count; i++) {
+        const struct lock_change *change = &snapshot->changes[i];
+        if (!lkowner_equal(&change->owner, owner) || change->end < start)
+            continue;
+        *end = MIN(*end, change->start <= start ? change->end : change->start - 1);
+        if (change->start <= start)
+            return true;
+    }
+    return false;
+}
+
+/* --- the verdict ------------------------------------------------------------------------------ */
+
 /* Any request through the descriptor would do that no cache answers. */
 struct lock_survey held_locks_survey(const struct cluster_view *view, struct fd *fd)
 {
     const struct fgetxattr_args args = { .fd = fd, .name = OWN_LOCKS_XATTR };
     AUTO(fanout) fan = view_fanout(view, view->members, FOP_FGETXATTR, &args);
-    const struct cluster_inode *state = slot_get(&fd->inode->slots, view->cluster->xl);
     brick_set silent = legs_failed_with(fan, -ENOTCONN) | legs_failed_with(fan, -ENOMEM) |
                        legs_failed_with(fan, -ERESTART);
     brick_set answered = fan ? view->members & ~silent : 0;
@@ -56,7 +141,6 @@ struct lock_survey held_locks_survey(const struct cluster_view *view, struct fd 
 
     survey.serving = answered & ~survey.refusing & ~legs_absent(fan);
     survey.is_complete = answered == view->cluster->all;
-    survey.is_locking = state && state->locking;
     return survey;
 }
 
@@ -74,18 +158,37 @@ static bool lost_locks_stand(struct cluster *cluster, struct fd *fd,
     return lists != NULL;
 }
 
-bool held_locks_stand(struct cluster *cluster, struct fd *fd, const struct fanout *lists,
+/* Whether a quorum has every part of the lock that is not being changed. */
+static bool lock_stands(const struct cluster *cluster, const struct lock_snapshot *snapshot,
+                        struct migration_lock lock, brick_set serving)
+{
+    const struct lkowner owner = migration_lock_decode(&lock).owner;
+    const uint64_t last = be64toh(lock.end);
+
+    for (;;) {
+        uint64_t end = last;
+        const bool is_exempt = is_changing(snapshot, &owner, be64toh(lock.start), &end);
+        lock.end = htobe64(end);
+        if (!is_exempt &&
+            !cluster_is_quorum(cluster, held_locks_holders(snapshot->lists, &lock) & serving))
+            return false;
+        if (end == last)
+            return true;
+        lock.start = htobe64(end + 1);
+    }
+}
+
+/* That no brick refuses proves nothing: bricks that got their vote without a lock may have given it
+ * to somebody else. */
+bool held_locks_stand(struct cluster *cluster, struct fd *fd, const struct lock_snapshot *snapshot,
                       const struct lock_survey *survey)
 {
+    const struct fanout *lists = snapshot->lists;
     struct migration_lock lock;
 
-    /* That no brick refuses proves nothing: bricks that got their vote without a lock may have
-     * given it to somebody else. But a lock that is being taken is on too few for a moment. */
-    if (survey->is_complete && !survey->refusing && survey->is_locking)
-        return true;
     for_each_brick(i, legs_succeeded(lists))
         for (size_t at = 0; migration_lock_at(held_locks_of(lists, i), at, &lock); at++)
-            if (!cluster_is_quorum(cluster, held_locks_holders(lists, &lock) & survey->serving))
+            if (!lock_stands(cluster, snapshot, lock, survey->serving))
                 return false;
     return cluster_is_quorum(cluster, survey->serving) &&
            (!legs_failed_with(lists, -EBADFD) || lost_locks_stand(cluster, fd, survey));
@@ -138,23 +241,40 @@ bool fence_is_clear(const struct cluster_view *view, struct fd *fd)
     return true;
 }
 
+static int fence_examine(const struct cluster_view *view, struct fd *fd, bool *ret_is_refused)
+{
+    struct cluster *cluster = view->cluster;
+    AUTO(lock_snapshot) snapshot = lock_snapshot_new(cluster, fd, &(struct lock){ 0 });
+
+    if (!snapshot)
+        return -ENOMEM;
+    const struct lock_survey survey = held_locks_survey(view, fd);
+    if (held_locks_stand(cluster, fd, snapshot, &survey)) {
+        snapshot->change_count = 0; /* a verdict that depends on an exemption is not remembered */
+        if (held_locks_stand(cluster, fd, snapshot, &survey))
+            fence_clear(view, fd);
+        return 0;
+    }
+    *ret_is_refused = survey.refusing;
+    if (!survey.refusing && !(survey.is_complete && cluster_is_quorum(cluster, survey.serving)))
+        return -ENOTCONN;
+    return -EBADFD;
+}
+
 int fence_check(struct cluster *cluster, struct fd *fd)
 {
     const struct cluster_view view = view_internal(cluster, PID_REBALANCE);
     char gfid[UUID_TEXT_SIZE];
+    bool is_refused = false;
 
     if (fence_is_clear(&view, fd))
         return 0;
-    AUTO(fanout) lists = held_locks_list(cluster, fd, &(struct lock){ 0 });
-    if (!lists)
-        return -ENOMEM;
-    const struct lock_survey survey = held_locks_survey(&view, fd);
-    if (held_locks_stand(cluster, fd, lists, &survey)) {
-        fence_clear(&view, fd);
-        return 0;
-    }
-    if (!survey.refusing && !(survey.is_complete && cluster_is_quorum(cluster, survey.serving)))
-        return -ENOTCONN;
+    int ret = fence_examine(&view, fd, &is_refused);
+    /* Another thread may have been releasing a descriptor, whose locks go without a request. */
+    if (ret == -EBADFD && !is_refused)
+        ret = fence_examine(&view, fd, &is_refused);
+    if (ret != -EBADFD)
+        return ret;
     log_error(cluster->xl, -EBADFD,
               "no quorum has the locks on gfid %s any more: changes are refused",
               gfid_format(fd_gfid(fd), gfid));

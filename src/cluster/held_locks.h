@@ -19,17 +19,43 @@ static inline const struct dict *held_locks_of(const struct fanout *lists, unsig
 /* The children that list the lock. */
 brick_set held_locks_holders(const struct fanout *lists, const struct migration_lock *lock) nowait;
 
+/* A lock, unlock or flush in flight. It reaches the bricks one after another, so until it ends they
+ * differ about that owner's locks in that range, and this is no sign of a lost lock. */
+struct lock_change {
+    struct lkowner owner;
+    uint64_t start, end; /* inclusive */
+    struct cluster_inode *state;
+    LIST_ENTRY(lock_change) link;
+};
+
+/* Without memory, change->state is NULL. */
+void lock_change_begin(struct lock_change *change, const struct cluster_view *view,
+                       struct inode *inode, const struct lock *range);
+void lock_change_end(struct lock_change *change, struct cluster *cluster);
+
+/* The result of held_locks_list, and the changes that were in flight at that moment. */
+struct lock_snapshot {
+    struct fanout *lists;
+    size_t change_count;
+    struct lock_change changes[];
+};
+
+/* NULL: no memory. */
+struct lock_snapshot *lock_snapshot_new(struct cluster *cluster, struct fd *fd,
+                                        const struct lock *range);
+void lock_snapshot_free(struct lock_snapshot *snapshot);
+AUTO_DEFINE(lock_snapshot, lock_snapshot_free)
+
 /* What the bricks say about a descriptor. */
 struct lock_survey {
     brick_set serving;  /* they accept it */
     brick_set refusing; /* they gave one of its locks to somebody else */
     bool is_complete;   /* every brick has replied */
-    bool is_locking;    /* a lock on the file is being taken */
 };
 
 struct lock_survey held_locks_survey(const struct cluster_view *view, struct fd *fd);
 /* Whether nobody else can have been granted any of the listed locks. */
-bool held_locks_stand(struct cluster *cluster, struct fd *fd, const struct fanout *lists,
+bool held_locks_stand(struct cluster *cluster, struct fd *fd, const struct lock_snapshot *snapshot,
                       const struct lock_survey *survey);
 
 /* Whether fd is known, without a request, not to have lost a lock on the view's connections. */

@@ -90,20 +90,20 @@ static void relock_descriptor(struct fd *fd, void *arg)
 {
     struct pass *pass = arg;
     const struct cluster_view *view = &pass->view;
-    const struct cluster_inode *state = slot_get(&fd->inode->slots, view->cluster->xl);
 
     if (fd->anonymous || fd->is_dir)
         return;
     AUTO(fanout) lists = held_locks_list(view->cluster, fd, NULL);
     if (lists && !locked_of(lists) && !legs_failed_with(lists, -EBADFD))
         return;
-    /* Locks are taken in the order of the bricks, and a copy must not overtake one. */
-    if (!lists || gate_is_shut(view->cluster->xl->graph) || (state && state->locking)) {
+    /* A copy must not overtake a lock or unlock that is in flight. */
+    AUTO(lock_snapshot) snapshot = lists ? lock_snapshot_new(view->cluster, fd, NULL) : NULL;
+    if (!snapshot || gate_is_shut(view->cluster->xl->graph) || snapshot->change_count > 0) {
         pass->is_incomplete = true;
         return;
     }
     const struct lock_survey survey = held_locks_survey(view, fd);
-    if (!held_locks_stand(view->cluster, fd, lists, &survey))
+    if (!held_locks_stand(view->cluster, fd, snapshot, &survey))
         return; /* lost, or a brick must return first */
     brick_set targets = survey.serving;
     for_each_brick(i, survey.refusing)
