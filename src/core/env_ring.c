@@ -10,6 +10,8 @@
 #include <sys/eventfd.h>
 #include <sys/syscall.h>
 
+#include "core/env_uring_wait.h"
+
 struct env_ring {
     struct io_uring uring;
     int wake_fd;
@@ -120,7 +122,7 @@ unsigned env_ring_run(struct env_ring *ring, bool may_wait,
 
     if (!ring->is_wake_armed)
         arm_wake(ring);
-    int ret = io_uring_submit_and_wait(&ring->uring, may_wait ? 1 : 0);
+    int ret = may_wait ? uring_submit_and_idle(&ring->uring, NULL) : io_uring_submit(&ring->uring);
     if (ret < 0 && ret != -EINTR)
         env_sleep(NS_PER_MS); /* the kernel is short of memory; the next run submits again */
     while (io_uring_peek_cqe(&ring->uring, &cqe) == 0) {

@@ -14,6 +14,7 @@
 #include <sys/eventfd.h>
 
 #include "core/env_internal.h"
+#include "core/env_uring_wait.h"
 #include "core/log.h"
 
 /* newer than liburing 2.3's headers may be */
@@ -79,6 +80,8 @@ static bool uring_has_commands(void)
     return answer;
 }
 
+static _Atomic bool is_polled; /* see env_uring_wait.h; the probe finds it out */
+
 /* The sizes are halved up to SHIFT_MAX times where memory is short. */
 static int ring_open(struct io_uring *ring, unsigned shift, bool *ret_has_taskrun_flag)
 {
@@ -87,7 +90,7 @@ static int ring_open(struct io_uring *ring, unsigned shift, bool *ret_has_taskru
         IORING_SETUP_COOP_TASKRUN | IORING_SETUP_TASKRUN_FLAG,
         0,
     };
-    unsigned i = 0;
+    unsigned i = is_polled ? 1 : 0;
     int ret;
     do { /* older kernels lack flags; newer ones count the ring against RLIMIT_MEMLOCK */
         unsigned flags = tries[i] | (uring_has_commands() ? IORING_SETUP_SQE128 : 0);
@@ -115,6 +118,7 @@ static int uring_probe(uint64_t seed)
     int ret = ring_open(&ring, SHIFT_MAX, &has_flag); /* small: its memory is freed only later */
     if (ret < 0)
         return ret;
+    is_polled = !uring_has_idle_wait(&ring);
     io_uring_prep_nop(io_uring_get_sqe(&ring));
     ret = io_uring_submit(&ring);
     if (ret == 1)
@@ -218,13 +222,12 @@ static bool uring_must_enter(struct uring *uring)
 
 static int uring_wait(struct uring *uring, uint64_t until_ns)
 {
-    struct io_uring_cqe *cqe;
     if (until_ns == UINT64_MAX)
-        return io_uring_submit_and_wait(&uring->ring, 1);
+        return uring_submit_and_idle(&uring->ring, NULL);
     uint64_t now_ns = env_real_now_ns(), left_ns = until_ns > now_ns ? until_ns - now_ns : 0;
-    struct __kernel_timespec left = { .tv_sec = (long long)(left_ns / NS_PER_S),
-                                      .tv_nsec = (long long)(left_ns % NS_PER_S) };
-    return io_uring_submit_and_wait_timeout(&uring->ring, &cqe, 1, &left, NULL);
+    struct timespec left = { .tv_sec = (time_t)(left_ns / NS_PER_S),
+                             .tv_nsec = (long)(left_ns % NS_PER_S) };
+    return uring_submit_and_idle(&uring->ring, &left);
 }
 
 static void uring_lane_turn(struct lane *lane, uint64_t until_ns)
