@@ -15,6 +15,7 @@ xlator_sources = files(
     'features/access-control/acl.c',
     'features/arbiter/arbiter.c',
     'features/barrier/barrier.c',
+    'features/index/backlog.c',
     'features/index/changes.c',
     'features/index/index.c',
     'features/index/kind.c',

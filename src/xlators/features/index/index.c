@@ -20,18 +20,21 @@
 /* --- what others ask ------------------------------------------------------------------------- */
 struct counting {
     struct kind *kind;
+    struct xlator *backlog_of; /* NULL: files in use count too */
     int64_t count;
 };
 
 static void count_links(void *arg)
 {
     struct counting *counting = arg;
-    counting->count = kind_count(counting->kind);
+    counting->count = counting->backlog_of ? backlog_count(counting->backlog_of)
+                                           : kind_count(counting->kind);
 }
 
-static int put_count(struct kind *kind, const char *key, struct dict *dict)
+static int put_count(struct kind *kind, struct xlator *backlog_of, const char *key,
+                     struct dict *dict)
 {
-    struct counting counting = { .kind = kind };
+    struct counting counting = { .kind = kind, .backlog_of = backlog_of };
     if (kind->base_count > 0)
         hop(pool_default(), count_links, &counting);
     return counting.count < 0 ? (int)counting.count : dict_set_int(dict, key, counting.count);
@@ -40,7 +43,7 @@ static int put_count(struct kind *kind, const char *key, struct dict *dict)
 static int index_ask(struct xlator *xl, const char *what, const json_t *request, json_t *answer)
 {
     struct index *index = xl->state;
-    struct counting counting = { .kind = &index->kinds[KIND_PENDING] };
+    struct counting counting = { .kind = &index->kinds[KIND_PENDING], .backlog_of = xl };
 
     if (strcmp(what, "pending-count") != 0)
         return leaving_ask(xl, what, request, answer);
@@ -65,8 +68,9 @@ static struct kind *kind_of_key(struct index *index, const char *key, bool *ret_
 static int index_getxattr(struct xlator *xl, struct call *call, const struct getxattr_args *in,
                           struct getxattr_reply *out)
 {
+    struct index *index = xl->state;
     bool is_count;
-    struct kind *kind = kind_of_key(xl->state, in->name, &is_count);
+    struct kind *kind = kind_of_key(index, in->name, &is_count);
 
     if (!kind)
         return fop_getxattr(first_child(xl), call, in, out);
@@ -74,7 +78,8 @@ static int index_getxattr(struct xlator *xl, struct call *call, const struct get
     if (!out->dict)
         return -ENOMEM;
     if (is_count)
-        return put_count(kind, in->name, out->dict);
+        return put_count(kind, kind == &index->kinds[KIND_PENDING] ? xl : NULL, in->name,
+                         out->dict);
     int ret = dict_set_bytes(out->dict, in->name, &kind->gfid, sizeof(kind->gfid));
     return ret < 0 ? ret : (int)sizeof(kind->gfid);
 }
@@ -86,7 +91,7 @@ static void reply_link_count(struct xlator *xl, const struct dict *request, stru
     struct kind *kind = kind_of_key(xl->state, dict_get_str(request, "link-count"), &is_count);
 
     if (kind && is_count && (*xdata || (*xdata = dict_new())))
-        (void)!put_count(kind, "link-count", *xdata);
+        (void)!put_count(kind, NULL, "link-count", *xdata);
 }
 
 static int index_lookup(struct xlator *xl, struct call *call, const struct lookup_args *in,

@@ -44,6 +44,9 @@ must_check int kind_unlink(struct xlator *xl, struct kind *kind, const gfid_t *g
 /* Links to base files, all of them; -errno. */
 must_check int64_t kind_count(struct kind *kind);
 
+/* backlog.c: how many entries wait for self-heal, or -errno. On a worker. */
+must_check int64_t backlog_count(struct xlator *xl);
+
 /* changes.c: the changed names of a directory. Changes need the directory's order lock. */
 bool changes_name_is_valid(const char *name) nowait;
 must_check int changes_open(const struct kind *kind, const gfid_t *directory); /* a descriptor */
