@@ -22,6 +22,7 @@ graph_sources = files(
     'oplist.c',
     'set_id.c',
     'statedump.c',
+    'subdir.c',
     'topology.c',
     'volfile.c',
     'written.c',

@@ -12,6 +12,7 @@
 #include "fop/lock_keys.h"
 #include "fop/migration.h"
 #include "graph/gate.h"
+#include "graph/subdir.h"
 
 enum {
     PAGE_BYTES = 16 * 1024,
@@ -289,10 +290,9 @@ int heal_find(struct heal *heal, unsigned brick, const gfid_t *parent, const cha
 int heal_walk(struct heal *heal, unsigned brick, const char *path, size_t bytes, gfid_t *ret_gfid)
 {
     AUTO_FREE char *copy = strndup(path, bytes);
-    char *rest = copy;
-    int ret = copy ? 0 : -ENOMEM;
+    char *rest = subdir_walk_begin(heal->xl, copy, ret_gfid);
+    int ret = rest ? 0 : copy ? -EXDEV : -ENOMEM;
 
-    *ret_gfid = gfid_root;
     while (ret == 0 && rest) {
         const char *name = strsep(&rest, "/");
         if (*name)

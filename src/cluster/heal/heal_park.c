@@ -7,6 +7,7 @@
 
 #include "cluster/heal/heal_daemon.h"
 #include "fop/cluster_keys.h"
+#include "graph/subdir.h"
 
 bool heal_name_is_private(const struct heal *dir, const char *name)
 {
@@ -41,6 +42,10 @@ static void parking_name(const struct heal *heal, char name[PARKING_NAME_SIZE])
 
 static int parking_create(struct heal *heal, unsigned brick, const gfid_t *gfid)
 {
+    if (subdir_is_mounted(heal->xl)) { /* it belongs at the top, where the heal daemon creates it */
+        gfid_t found;
+        return heal_find(heal, brick, gfid, ".", &found) < 0 ? -EAGAIN : 0;
+    }
     char name[PARKING_NAME_SIZE];
     AUTO(dict) xdata = dict_new();
     int ret = xdata ? dict_set_gfid(xdata, "gfid-req", gfid) : -ENOMEM;

@@ -6,6 +6,7 @@
 
 #include "cluster/heal/heal_daemon.h"
 #include "fop/migration.h"
+#include "graph/subdir.h"
 
 brick_set heal_holders(const struct heal *entry, const gfid_t *gfid)
 {
@@ -122,9 +123,9 @@ int heal_add_name(struct heal *object, struct heal *entry, const char *name, uns
 int heal_ancestry(struct heal *heal, unsigned brick)
 {
     AUTO_FREE char *path = heal_path(heal, brick);
-    char *rest = path;
-    gfid_t at = gfid_root;
-    int ret = path ? 0 : -ENOENT;
+    gfid_t at;
+    char *rest = subdir_walk_begin(heal->xl, path, &at);
+    int ret = rest ? 0 : -ENOENT;
 
     while (ret >= 0 && rest) {
         AUTO(heal) dir = NULL;

@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <stdlib.h>
 
+#include "graph/subdir.h"
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
 
@@ -356,10 +357,12 @@ static void complete_replacement(struct dht *dht, const struct dir_view *view)
 static void repair_path(struct dht *dht, const struct dir_view *view)
 {
     AUTO_FREE char *path = dht_dir_path(dht->subvol[view->best], view->inode);
-    AUTO(inode) dir = inode_get(view->inode->table, &gfid_root);
+    gfid_t start;
+    char *rest = subdir_walk_begin(dht->xl, path, &start);
+    AUTO(inode) dir = inode_get(view->inode->table, &start);
     struct call admin = dht_admin();
 
-    for (char *rest = path ? path + 1 : NULL; rest && dir;) {
+    while (rest && dir) {
         const struct lookup_args args = { .parent = dir, .name = strsep(&rest, "/") };
         DIR_VIEW step = { 0 };
         if (!args.name[0] || dht_dir_view(dht, &admin, &args, NULL, &step) < 0 ||

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fop/cluster_keys.h"
+#include "graph/subdir.h"
 #include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 
@@ -136,8 +137,11 @@ static char *path_of_partial(struct replicate *rep, struct inode *inode, bool *r
 static int path_follow(struct replicate *rep, char *path, struct inode *inode)
 {
     struct call call = { .pid = PID_SELF_HEAL };
-    gfid_t gfid = gfid_root;
+    gfid_t gfid;
 
+    path = subdir_walk_begin(rep->cluster.xl, path, &gfid);
+    if (!path)
+        return -ESTALE;
     for (const char *name; (name = strtok_r(path, "/", &path));) {
         AUTO(inode) parent = inode_get(inode->table, &gfid);
         const struct lookup_args in = { .parent = parent, .name = name };

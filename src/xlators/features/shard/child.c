@@ -6,6 +6,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/lock_commands.h"
 #include "fop/lock_keys.h"
+#include "graph/subdir.h"
 #include "xlators/features/shard/shard.h"
 
 enum {
@@ -131,7 +132,7 @@ static int dir_remember(struct shard_op *op, enum shard_dir dir, const struct ia
     return 0;
 }
 
-int shard_dir_lookup(struct shard_op *op, enum shard_dir dir)
+static int dir_lookup_by_name(struct shard_op *op, enum shard_dir dir)
 {
     AUTO(inode) parent = dir_parent(op, dir);
     AUTO(dict) xdata = dir_request(dir);
@@ -145,8 +146,36 @@ int shard_dir_lookup(struct shard_op *op, enum shard_dir dir)
     return ret;
 }
 
+static int blocks_lookup_by_gfid(struct shard_op *op)
+{
+    const gfid_t gfid = dir_gfid(SHARD_BLOCKS);
+    AUTO(inode) inode = inode_get(op->xl->graph->inodes, &gfid);
+    const struct lookup_args in = { .inode = inode, .name = "" };
+    struct lookup_reply out = { 0 };
+    int ret = inode ? shard_call(op, FOP_LOOKUP, &in, &out) : -ENOMEM;
+
+    if (ret >= 0)
+        ret = dir_remember(op, SHARD_BLOCKS, &out.stat);
+    lookup_reply_fini(&out);
+    return shard_is_gone(ret) ? -ENOENT : ret;
+}
+
+/* A subdirectory mount cannot name /.shard. Older ones created it in their own directory. */
+int shard_dir_lookup(struct shard_op *op, enum shard_dir dir)
+{
+    const int ret = dir_lookup_by_name(op, dir);
+
+    return ret == -ENOENT && dir == SHARD_BLOCKS ? blocks_lookup_by_gfid(op) : ret;
+}
+
 static int dir_create(struct shard_op *op, enum shard_dir dir)
 {
+    if (dir == SHARD_BLOCKS && subdir_is_mounted(op->xl)) {
+        log_error(op->xl, -EPERM,
+                  "a subdirectory mount cannot create /.shard: create any directory through a "
+                  "mount of the whole volume");
+        return -EPERM;
+    }
     AUTO(inode) parent = dir_parent(op, dir);
     AUTO(dict) xdata = dir_request(dir);
     const struct mkdir_args in = {

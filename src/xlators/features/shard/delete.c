@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "fop/write_flags.h"
+#include "graph/subdir.h"
 #include "xlators/features/shard/shard.h"
 
 #define PATH_KEY "glusterfs.gfid2path"
@@ -238,11 +239,11 @@ static bool is_reachable(struct shard_op *op, const gfid_t *gfid)
     struct getxattr_reply out = { 0 };
     int ret = inode ? shard_call(op, FOP_GETXATTR, &in, &out) : -ENOMEM;
     const char *text = ret < 0 ? NULL : dict_get_str(out.dict, PATH_KEY);
-    AUTO_FREE char *path = text && text[0] == '/' ? strdup(text + 1) : NULL;
-    struct found at = { .gfid = gfid_root };
+    AUTO_FREE char *path = text && text[0] == '/' ? strdup(text) : NULL;
+    struct found at = { 0 };
 
     getxattr_reply_fini(&out);
-    for (char *rest = path; rest && ret >= 0;) {
+    for (char *rest = subdir_walk_begin(op->xl, path, &at.gfid); rest && ret >= 0;) {
         AUTO(inode) parent = inode_get(op->xl->graph->inodes, &at.gfid);
         ret = parent ? find_name(op, parent, strsep(&rest, "/"), &at) : -ENOMEM;
     }

@@ -4,11 +4,17 @@
 #include <fcntl.h>
 
 #include "fop/rename_flags.h"
+#include "graph/subdir.h"
 #include "xlators/features/shard/shard.h"
 
 static bool is_reserved(const struct inode *parent, const char *name)
 {
     return parent && name && gfid_is_root(&parent->gfid) && strcmp(name, SHARD_DIR_NAME) == 0;
+}
+
+static bool is_block_directory(const char *name, const struct iatt *stat)
+{
+    return name && strcmp(name, SHARD_DIR_NAME) == 0 && gfid_is(&stat->gfid, SHARD_DIR_GFID);
 }
 
 static bool names_reserved(enum fop fop, const void *args)
@@ -44,7 +50,8 @@ static int open_existing(struct shard_op *op, const struct create_args *in, stru
     return ret < 0 ? ret : stat_complete(op, stat);
 }
 
-static int file_create(struct shard_op *op, enum fop fop, const void *args, void *reply)
+static int file_create_as(struct shard_op *op, bool is_sharded, enum fop fop, const void *args,
+                          void *reply)
 {
     const struct shard_layout layout = { .block_size = op->shard->block_size };
     AUTO(dict) xdata = dict_copy(*fop_args_xdata(fop, args));
@@ -52,7 +59,7 @@ static int file_create(struct shard_op *op, enum fop fop, const void *args, void
     uint64_t began = op->shard->clock;
     union fop_args copy;
     gfid_t wanted;
-    int ret = shard_layout_write(xdata, &layout);
+    int ret = !xdata ? -ENOMEM : is_sharded ? shard_layout_write(xdata, &layout) : 0;
 
     if (ret == 0 && dict_get(xdata, SHARD_REUSES_GFID_KEY) &&
         dict_get_gfid(xdata, "gfid-req", &wanted) == 0)
@@ -70,6 +77,36 @@ static int file_create(struct shard_op *op, enum fop fop, const void *args, void
         stat->size == 0)
         return shard_learn(op->xl, xdata, began, stat);
     return fop == FOP_CREATE ? open_existing(op, args, stat) : stat_complete(op, stat);
+}
+
+/* Any directory may be mounted by itself, and such a mount cannot create /.shard. If this fails,
+ * the next call tries again. */
+static void prepare_for_subdirectory_mounts(struct shard_op *op)
+{
+    struct inode *dir;
+
+    if (!op->shard->dirs[SHARD_BLOCKS] && !subdir_is_mounted(op->xl))
+        (void)!shard_dir_get(op, SHARD_BLOCKS, true, &dir);
+}
+
+/* Until /.shard exists, a subdirectory mount creates files that are not sharded. */
+static int file_create(struct shard_op *op, enum fop fop, const void *args, void *reply)
+{
+    struct inode *dir;
+
+    if (!gfid_is_root(&fop_subject(fop, args)->gfid))
+        prepare_for_subdirectory_mounts(op);
+    const bool is_plain = !op->shard->dirs[SHARD_BLOCKS] && subdir_is_mounted(op->xl) &&
+                          shard_dir_get(op, SHARD_BLOCKS, false, &dir) == -ENOENT;
+    return file_create_as(op, !is_plain, fop, args, reply);
+}
+
+/* Wherever an older subdirectory mount has put the blocks, `rm -r` must not reach them. */
+static int name_lookup(struct shard_op *op, const struct lookup_args *in, struct lookup_reply *out)
+{
+    const int ret = shard_with_stat(op, FOP_LOOKUP, in, out);
+
+    return ret >= 0 && is_block_directory(in->name, &out->stat) ? -EPERM : ret;
 }
 
 static int file_rename(struct shard_op *op, const struct rename_args *in, struct rename_reply *out)
@@ -109,7 +146,10 @@ int shard_entry(struct shard_op *op, enum fop fop, const void *args, void *reply
         return -EPERM;
     switch (fop) {
     case FOP_LOOKUP:
-        return shard_with_stat(op, fop, args, reply);
+        return name_lookup(op, args, reply);
+    case FOP_MKDIR:
+        prepare_for_subdirectory_mounts(op);
+        return shard_forward(op, fop, args, reply);
     case FOP_CREATE:
         return file_create(op, fop, args, reply);
     case FOP_MKNOD:
@@ -176,7 +216,8 @@ int shard_readdirp(struct xlator *xl, struct call *call, const struct readdirp_a
     if (ret < 0)
         return ret;
     for (struct dirent_entry *entry = out->entries.first; entry; entry = entry->next)
-        if (shard_learn(xl, entry->dict, began, entry->stat) < 0)
+        if (is_block_directory(entry->name, entry->stat) ||
+            shard_learn(xl, entry->dict, began, entry->stat) < 0)
             *entry->stat = (struct iatt){ 0 }; /* its lookup reports the error */
     return (int)out->entries.count;
 }

@@ -8,6 +8,7 @@
 
 #include "fop/first_try.h"
 #include "fop/fop_codec.h"
+#include "fop/name_fence.h"
 #include "graph/gate.h"
 #include "graph/ipc.h"
 #include "graph/set_id.h"
@@ -226,6 +227,21 @@ static void stay_inside(struct serving *serving)
     }
 }
 
+/* A name fence carries a directory's gfid in the request's xdata. */
+static int map_name_fence(struct serving *serving)
+{
+    struct dict *xdata = *fop_args_xdata(serving->op, &serving->args);
+    const struct dict_value *fence = dict_get(xdata, NAME_FENCE_KEY);
+    uint8_t value[sizeof(gfid_t) + sizeof(serving->call.owner.data)];
+
+    if (!fence || !fence->data || fence->bytes < sizeof(gfid_t) || fence->bytes > sizeof(value) ||
+        memcmp(fence->data, &gfid_root, sizeof(gfid_t)) != 0)
+        return 0;
+    memcpy(value, fence->data, fence->bytes);
+    memcpy(value, &serving->session->subdir->gfid, sizeof(gfid_t));
+    return dict_set_bytes(xdata, NAME_FENCE_KEY, value, fence->bytes);
+}
+
 static int resolve(struct serving *serving)
 {
     struct fd **at = fop_new_fd(serving->op, &serving->args);
@@ -240,6 +256,8 @@ static int resolve(struct serving *serving)
         ret = check(serving);
     if (ret == 0)
         stay_inside(serving);
+    if (ret == 0 && serving->session->subdir)
+        ret = map_name_fence(serving);
     return ret;
 }
 

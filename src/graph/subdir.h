@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* In a subdirectory mount, the root gfid means that subdirectory. Paths that bricks report still
+ * begin at the top of the volume, and the volume's own directories are outside the mount. */
+#pragma once
+
+#include "graph/xlator.h"
+
+/* Whether xl is part of a client that has mounted a subdirectory. */
+bool subdir_is_mounted(const struct xlator *xl) nowait;
+/* Prepares a walk along a path from a brick. Returns the rest of the path, without a leading slash,
+ * and the directory at which it begins. NULL: this client cannot reach it. */
+char *subdir_walk_begin(const struct xlator *xl, char *path, gfid_t *ret_start) nowait;
