@@ -228,6 +228,9 @@ def a_glusterfs_client_is_outdated(test, clinic):
     clinic.create("mixed", "distribute 1")
     mount = clinic.pool.mount("mixed", "genuine")
     finding = clinic.see("CLIENT_OUTDATED", "healthy", text=f"pid {mount.pid} on")
+    test.check("SHARD_CLIENT_UNSAFE" not in clinic.screen(), "no warning without sharding")
+    clinic.here.gluster("volume", "set", "mixed", "features.shard", "on")
+    clinic.see("SHARD_CLIENT_UNSAFE", "healthy", text=f"pid {mount.pid} on")
     remounted = []
     clinic.cure(finding, instead=(
         "umount <DIRECTORY> && mount <DIRECTORY>", clinic.pool.client.address,

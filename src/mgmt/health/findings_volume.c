@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "core/version.h"
+#include "mgmt/data/support.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/lost_blocks.h"
@@ -347,6 +348,29 @@ static void quarantine_used(struct finding *f)
 
 /* --- clients ---------------------------------------------------------------------------------- */
 
+static void sharded_glusterfs_client(struct finding *f)
+{
+    char names[200] = "";
+    const json_t *first = NULL;
+    long long count = 0;
+
+    for_each_in(client, f->volume, "clients") {
+        if (!field_is(client, "version", "glusterfs"))
+            continue;
+        first = first ? first : client;
+        if (++count <= 3)
+            snprintf(names + strlen(names), sizeof(names) - strlen(names), "%spid %lld on %s",
+                     count > 1 ? ", " : "", field_number(client, "pid"),
+                     field_text(client, "address"));
+    }
+    if (count == 0 || !volume_has(f->configured, "features.shard"))
+        return;
+    finding_text(f, "Sharded volume %s has %s, which can damage files: %s%s.", f->name,
+                 human_count(count, "GlusterFS client", "GlusterFS clients").text, names,
+                 count > 3 ? " and others" : "");
+    finding_fix(f, field_text(first, "address"), "umount <DIRECTORY> && mount <DIRECTORY>");
+}
+
 static void client_outdated(struct finding *f)
 {
     const json_t *first = NULL;
@@ -397,6 +421,8 @@ const struct finding_kind volume_findings[] = {
     { "REBALANCE_FAILED", SEVERITY_WARNING, SCOPE_VOLUME, rebalance_failed,
       "Remove the cause first. Files that were not moved stay where they are." },
     { "QUARANTINE_USED", SEVERITY_NOTICE, SCOPE_VOLUME, quarantine_used, NULL },
+    { "SHARD_CLIENT_UNSAFE", SEVERITY_NOTICE, SCOPE_VOLUME, sharded_glusterfs_client,
+      "Install Mortar's client there first. The guide's clients.md lists the faults." },
     { "CLIENT_OUTDATED", SEVERITY_NOTICE, SCOPE_VOLUME, client_outdated,
       "Install the current packages first. Restart programs that use libgfapi." },
     { 0 },
