@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "cluster/burst.h"
+#include "core/guards.h"
 #include "fop/lock_keys.h"
 
 struct fence {
@@ -275,6 +276,7 @@ int fence_check(struct cluster *cluster, struct fd *fd)
         ret = fence_examine(&view, fd, &is_refused);
     if (ret != -EBADFD)
         return ret;
+    guards_count(GUARD_LOCK_WITHOUT_QUORUM);
     log_error(cluster->xl, -EBADFD,
               "no quorum has the locks on gfid %s any more: changes are refused",
               gfid_format(fd_gfid(fd), gfid));

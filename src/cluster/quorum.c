@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Client quorum: which bricks may speak for the set, and what happens without enough. */
 #include "cluster/relock.h"
+#include "core/guards.h"
 
 #define RETRY_PAUSE_NS (100 * NS_PER_MS)
 #define RETRY_MIN_NS (2 * NS_PER_S)
@@ -152,6 +153,8 @@ static void announce(void *arg)
         log_error(cluster->xl, ret, "bricks that return will not get the locks of open files");
     for (int event; (event = next_announcement(cluster));) {
         unsigned count = bricks_count(cluster_connected(cluster));
+        if (event != EVENT_CHILD_UP)
+            guards_count(GUARD_QUORUM_LOST);
         if (event == EVENT_CHILD_UP)
             log_info(cluster->xl, 0, "quorum is met: %u of %u bricks are connected", count,
                      cluster->count);

@@ -5,6 +5,7 @@
 
 #include "cluster/agreement.h"
 #include "cluster/listing.h"
+#include "core/guards.h"
 #include "fop/bitrot.h"
 #include "fop/cluster_keys.h"
 #include "fop/migration.h"
@@ -141,6 +142,7 @@ static int cannot_continue(const struct cluster *cluster, const struct fd *fd)
 {
     char text[UUID_TEXT_SIZE];
 
+    guards_count(GUARD_LISTING_LOST);
     log_warn(cluster->xl, 0, "the brick of a listing of gfid %s is not usable: list it again",
              gfid_format(&fd->inode->gfid, text));
     return -EIO;

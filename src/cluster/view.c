@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cluster/cluster.h"
+#include "core/guards.h"
 #include "fop/older_writers.h"
 
 /* A brick may take this many times as long as the quorum did, plus slow-brick-timeout. */
@@ -167,6 +168,7 @@ static void disconnect_stragglers(const struct cluster_view *view, struct fanout
         until_ns = env_now_ns() + SLOW_CHECK_NS;
     }
     for_each_brick(i, slow) {
+        guards_count(GUARD_BRICK_SLOW);
         log_warn(cluster->xl, 0, "%s is far behind the other bricks with %s: continuing without it",
                  cluster->xl->children[i]->name, fop_info[fan->leg[i].op].title);
         count_add(&cluster->slow_disconnects, 1);

@@ -5,12 +5,23 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "core/guards.h"
 #include "core/metrics.h"
 #include "core/paths.h"
 #include "core/process.h"
 #include "daemon/service.h"
 #include "graph/graph.h"
 #include "graph/page.h"
+
+static json_t *guard_figures(void)
+{
+    json_t *counts = json_object();
+
+    for (enum guard_id guard = 0; guard < GUARD_COUNT; guard++)
+        json_object_set_new(counts, guards_name(guard),
+                            json_integer((json_int_t)guards_total(guard)));
+    return counts;
+}
 
 int service_figures(struct service *service, json_t *figures)
 {
@@ -20,7 +31,8 @@ int service_figures(struct service *service, json_t *figures)
         return -EAGAIN;
     json_t *part = json_pack("{s:I}", "inodes",
                              (json_int_t)inode_table_count(service->graph->inodes));
-    if (json_object_set_new(figures, "graph", part) < 0)
+    if (json_object_set_new(figures, "graph", part) < 0 ||
+        json_object_set_new(figures, "guards", guard_figures()) < 0)
         return -ENOMEM;
     int ret = graph_ask(service->graph, "leases", NULL, part);
     if (ret == 0 || ret == -EOPNOTSUPP)

@@ -19,6 +19,7 @@ struct page {
 /* Whose value it is: the last ones may be NULL. */
 struct owner {
     const json_t *source, *statistics, *fop;
+    const char *guard;
 };
 
 static json_int_t integer(const json_t *object, const char *key)
@@ -65,6 +66,8 @@ static void line_begin(const struct page *page, const char *name, const struct o
               json_string_value(json_object_get(owner->statistics, "name")));
     if (owner->fop)
         label(page->out, &separator, "fop", json_string_value(json_object_get(owner->fop, "name")));
+    if (owner->guard)
+        label(page->out, &separator, "guard", owner->guard);
     if (below)
         label(page->out, &separator, "le", below);
     fputs(separator == ',' ? "} " : " ", page->out);
@@ -179,10 +182,26 @@ static void page_numbers(const struct page *page)
     }
 }
 
+static void page_guards(const struct page *page)
+{
+    struct owner owner = { 0 };
+    json_t *count;
+    size_t n;
+
+    family(page, "guards_fired_total", "counter",
+           "Times that something was refused, fenced or disconnected on suspicion.");
+    json_array_foreach(page->sources, n, owner.source)
+        json_object_foreach((json_t *)figures_of(owner.source, "guards"), owner.guard, count) {
+            line_begin(page, "guards_fired_total", &owner, NULL);
+            fprintf(page->out, "%lld\n", (long long)json_integer_value(count));
+        }
+}
+
 void graph_page(FILE *out, const char *prefix, const json_t *sources)
 {
     const struct page page = { .out = out, .prefix = prefix, .sources = sources };
 
     page_operations(&page);
     page_numbers(&page);
+    page_guards(&page);
 }

@@ -5,6 +5,7 @@
  * supply names or metadata, so for those the highest version among k bricks wins. */
 #include <stdlib.h>
 
+#include "core/guards.h"
 #include "fop/cluster_keys.h"
 #include "fop/compound.h"
 #include "xlators/cluster/disperse/burst.h"
@@ -27,6 +28,7 @@ void burst_keep(struct disperse_burst *burst, brick_set survivors)
         burst->dropped[part] = burst->is_fenced[part] ? 0 : burst->dropped[part];
         burst->dropped[part] |= burst->current & ~survivors;
     }
+    guards_count(GUARD_COPY_BLAMED);
     burst->current &= survivors;
     burst->healing &= survivors;
     burst->is_fenced[PART_CONTENTS] = burst->is_fenced[PART_METADATA] = false;
@@ -239,6 +241,7 @@ static void report_loss(const struct disperse_burst *burst, int error)
 {
     char gfid[UUID_TEXT_SIZE];
 
+    guards_count(GUARD_UNSYNCED_LOST);
     log_error(burst->base.cluster->xl, error,
               "unsynced changes to gfid %s may be lost: its next fsync fails",
               gfid_format(&burst->base.inode->gfid, gfid));

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/guards.h"
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
 #include "xlators/cluster/disperse/burst.h"
@@ -188,6 +189,7 @@ static int too_few(const struct disperse_burst *burst)
     if (cluster_connected(cluster) != cluster->all || burst->has_leaving ||
         view_alive(&burst->view) != burst->view.members)
         return -ENOTCONN;
+    guards_count(GUARD_NO_CURRENT_COPY);
     log_error(cluster->xl, -EIO, "fewer than %u bricks have the current state of gfid %s",
               burst->disperse->data_count, gfid_format(&burst->base.inode->gfid, gfid));
     return -EIO;

@@ -3,6 +3,7 @@
  * fails, until the right disks are back or an administrator chooses the old state. */
 #include <string.h>
 
+#include "core/guards.h"
 #include "fop/cluster_keys.h"
 #include "xlators/cluster/disperse/restored.h"
 
@@ -25,6 +26,7 @@ void outdated_mark(const struct cluster_view *view, brick_set bricks, struct ino
     const uint64_t mark[PARTS] = { DIRTY_OUTDATED };
     char gfid[UUID_TEXT_SIZE];
 
+    guards_count(GUARD_NO_CURRENT_COPY);
     log_error(view->cluster->xl, -EIO,
               "bricks were restored to an old state of gfid %s, and too few have the new one",
               gfid_format(&inode->gfid, gfid));

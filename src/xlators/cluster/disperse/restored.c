@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "cluster/standings.h"
+#include "core/guards.h"
 #include "graph/gate.h"
 
 #define POLL_NS (500 * NS_PER_MS)
@@ -157,6 +158,7 @@ static int comparison_start(struct stamps *stamps, unsigned brick)
     if (ret < 0)
         return ret;
     stamps->flagged |= BRICK_BIT(brick);
+    guards_count(GUARD_BRICK_OUTDATED);
     log_warn(cluster->xl, 0,
              "%s is older than the other bricks remember it: self-heal checks all its files",
              cluster->xl->children[brick]->name);

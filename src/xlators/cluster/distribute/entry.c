@@ -3,6 +3,7 @@
  * that fails or the directory is not settled. -EREMCHG means that the layout in use is stale. */
 #include "xlators/cluster/distribute/entry.h"
 
+#include "core/guards.h"
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
 #include "xlators/cluster/distribute/fence.h"
@@ -148,6 +149,7 @@ static int note_conflict(struct dht *dht, struct dht_entry *entry, const struct 
     entry->needs_repair = true;
     if (!entry->is_locked || is_marked(entry))
         return 0;
+    guards_count(GUARD_NO_CURRENT_COPY);
     log_error(dht->xl, 0,
               "%s in directory %s is a different file on %s and on %s: rename one on its brick",
               entry->name, gfid_format(&entry->parent->gfid, parent), entry->cached->xl->name,

@@ -3,6 +3,7 @@
  * those locks, so it has no reason to refuse the descriptors that they protected. Before a locked
  * file is first used on a subvolume, this client therefore looks for locks on the other ones.
  * protocol/client answers from its own records, and does the same for bricks that leave. */
+#include "core/guards.h"
 #include "fop/lock_keys.h"
 #include "xlators/cluster/distribute/distribute.h"
 
@@ -76,11 +77,13 @@ void dht_void_descriptor(struct dht *dht, struct fd *fd)
     char gfid[UUID_TEXT_SIZE];
 
     assert(!fd->anonymous);
-    if (!atomic_exchange(&fd->is_void, true))
+    if (!atomic_exchange(&fd->is_void, true)) {
+        guards_count(GUARD_LOCK_LEFT_BEHIND);
         log_error(dht->xl, -EBADFD,
                   "the file with gfid %s migrates without its lock: a descriptor that the lock "
                   "protected fails until it is opened again",
                   gfid_format(fd_gfid(fd), gfid));
+    }
 }
 
 int dht_check_locks(struct dht *dht, struct subvol *subvol, enum fop op, const void *args)

@@ -6,6 +6,7 @@
  * power loss of any brick. Blame means that a brick has missed changes. Only a quorum that includes
  * an up-to-date brick may blame, which is why some brick always stays free of it. */
 #include "cluster/held_locks.h"
+#include "core/guards.h"
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/compound.h"
@@ -114,6 +115,7 @@ int changelog_settle(struct replica_burst *burst, brick_set survivors)
 {
     if ((survivors | burst->blamed) == burst->rep->cluster.all)
         return 0;
+    guards_count(GUARD_COPY_BLAMED);
     int ret = blame_all_but(burst, survivors);
     if (ret < 0)
         burst_retire(&burst->base);
@@ -149,6 +151,7 @@ int changelog_demote(struct replica_burst *burst, brick_set losers)
     if (burst->sources & burst->active & ~losers)
         ret = write_demotion(burst, losers & burst->active, &recorded);
     fmutex_unlock(&burst->blaming);
+    guards_count(GUARD_COPY_DEMOTED);
     return ret == 0 ? 0 : changelog_settle(burst, recorded);
 }
 
@@ -158,6 +161,7 @@ static void report_loss(struct replica_burst *burst, int error)
 {
     char gfid[UUID_TEXT_SIZE];
 
+    guards_count(GUARD_UNSYNCED_LOST);
     log_error(burst->rep->cluster.xl, error,
               "unsynced changes to gfid %s may be lost: its next fsync fails",
               gfid_format(&burst->inode->gfid, gfid));

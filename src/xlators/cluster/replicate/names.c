@@ -3,6 +3,7 @@
  * disagree among themselves, the change was never synced, and a name that exists is kept. */
 #include <stdlib.h>
 
+#include "core/guards.h"
 #include "fop/cluster_keys.h"
 #include "graph/subdir.h"
 #include "xlators/cluster/replicate/heal/heal.h"
@@ -100,9 +101,11 @@ int names_reconcile(const struct locked_dir *dir, const char *name, brick_set *r
     int ret = fan ? find_authority(dir, fan) : -ENOMEM;
     char gfid[UUID_TEXT_SIZE];
 
-    if (ret == -EIO)
+    if (ret == -EIO) {
+        guards_count(GUARD_NO_CURRENT_COPY);
         log_error(dir->view->cluster->xl, ret, "cannot decide which file '%s' in gfid %s is", name,
                   gfid_format(&dir->inode->gfid, gfid));
+    }
     if (ret < 0)
         return ret;
     unsigned source = (unsigned)ret;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The decisions that the cluster layer leaves to cluster/replicate. */
+#include "core/guards.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
@@ -45,6 +46,7 @@ static int confirm_quorum(struct cluster *cluster, brick_set set)
         return -ENOTCONN;
     if (!(blamed & set))
         return 0;
+    guards_count(GUARD_NO_CURRENT_COPY);
     log_error(rep->cluster.xl, 0,
               "the thin arbiter says that %s is out of date: start the other brick",
               rep->cluster.xl->children[bricks_first(set)]->name);

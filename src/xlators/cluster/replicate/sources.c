@@ -2,6 +2,7 @@
 /* Which bricks may be read. The marks of a quorum decide. The result is cached for a second, and
  * dropped when a brick comes or goes, when this client blames one, on open and lock, and when a
  * cache lease is recalled. It is not cached if the lease was refused. */
+#include "core/guards.h"
 #include "fop/cache_lease.h"
 #include "fop/fop_codec.h"
 #include "fop/fragments.h"
@@ -31,10 +32,12 @@ int sources_missing(const struct replicate *rep, const gfid_t *gfid, brick_set k
 
     gfid_format(gfid, text);
     if (known == rep->cluster.all) {
+        guards_count(GUARD_NO_CURRENT_COPY);
         log_error(rep->cluster.xl, 0, "gfid %s is in split-brain: see 'volume heal VOLUME info'",
                   text);
         return -EIO;
     }
+    guards_count(GUARD_NO_CURRENT_COPY);
     log_error(rep->cluster.xl, 0, "no connected brick has an up-to-date copy of gfid %s", text);
     return -ENOTCONN;
 }

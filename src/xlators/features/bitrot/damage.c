@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "brick/own_files.h"
+#include "core/guards.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
@@ -111,6 +112,7 @@ int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
                              slot == slot_of_data("", 0);
     const uint64_t judged = with_state(doubts_slot ? 0 : slot, is_good ? SLOT_SIGNED : SLOT_BAD);
     if (judged != slot && !is_good && !is_known) {
+        guards_count(GUARD_CHECKSUM_MISMATCH);
         log_error(bitrot->xl, 0, "block %" PRIu64 " of gfid %s does not match its checksum", block,
                   gfid_format(&backing->gfid, gfid));
         count_add(&bitrot->detected, 1);
@@ -148,6 +150,7 @@ int file_condemn(struct bitrot *bitrot, struct backing *backing)
     int ret = 0;
 
     damage_note(bitrot, &backing->gfid);
+    guards_count(GUARD_CHECKSUM_MISMATCH);
     log_error(bitrot->xl, 0, "gfid %s does not match the signature that GlusterFS gave it",
               gfid_format(&backing->gfid, gfid));
     count_add(&bitrot->detected, count);

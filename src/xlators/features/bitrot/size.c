@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "core/guards.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
@@ -111,6 +112,7 @@ int size_judge(struct bitrot *bitrot, struct backing *backing)
                   ?: edge_condemn(backing, wrong.last, &has_changed)
                   ?: between_condemn(backing, wrong.first + 1, wrong.marked_end, &has_changed);
     if (has_changed) {
+        guards_count(GUARD_CHECKSUM_MISMATCH);
         log_error(bitrot->xl, 0, "gfid %s has %" PRIu64 " bytes instead of %" PRIu64,
                   gfid_format(&backing->gfid, gfid), (uint64_t)backing->st.st_size,
                   backing->sums->size);

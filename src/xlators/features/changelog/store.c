@@ -8,6 +8,7 @@
 #include "brick/continuity.h"
 #include "brick/own_files.h"
 #include "core/env.h"
+#include "core/guards.h"
 #include "fop/keys.h"
 
 enum {
@@ -348,10 +349,12 @@ void journal_store_open(struct journal_store *store, bool is_late, bool is_empty
         store->is_sound = !is_late && store_resume(store) == 0;
         store->restarts += existed && !store->is_sound && !is_late;
     }
-    if (store->restarts)
+    if (store->restarts) {
+        guards_count(GUARD_JOURNAL_DISTRUSTED);
         log_warn(store->xl, 0,
                  "the change journal may lack changes (the host crashed, the brick was copied, "
                  "emptied or restored, or GlusterFS served it) and starts again");
+    }
     if (!store->is_sound)
         ret = store_restart(store, is_empty && !is_late ? flags : 0);
     if (ret == 0)

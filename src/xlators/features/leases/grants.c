@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/guards.h"
 #include "graph/gate.h"
 #include "graph/upcall.h"
 
@@ -146,6 +147,7 @@ static void revoke_locked(struct xlator *xl, struct grant *grant)
     struct leases *leases = xl->state;
     char gfid[UUID_TEXT_SIZE];
 
+    guards_count(GUARD_LEASE_EXPIRED);
     log_warn(xl, 0, "client %s did not return its lease on gfid %s in time: revoking it",
              grant->holder.client ? grant->holder.client->uid : "(none)",
              gfid_format(&grant->of->inode->gfid, gfid));

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "core/guards.h"
 #include "fop/keys.h"
 #include "xlators/features/locks/locks.h"
 
@@ -38,5 +39,8 @@ int locks_check_fence(struct xlator *xl, const struct call *call, const struct d
     memcpy(&dir, value->data, sizeof(dir));
     owner.bytes = (uint32_t)(value->bytes - sizeof(dir));
     memcpy(owner.data, (const uint8_t *)value->data + sizeof(dir), owner.bytes);
-    return holds_entry_lock(xl, call->client, &dir, &owner) ? 0 : -ENOTCONN;
+    if (holds_entry_lock(xl, call->client, &dir, &owner))
+        return 0;
+    guards_count(GUARD_NAME_LOCK_LOST);
+    return -ENOTCONN;
 }

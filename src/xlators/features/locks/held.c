@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/guards.h"
+
 struct held *held_new(enum held_kind kind, const struct call *call)
 {
     struct held *held = calloc(1, sizeof(*held));
@@ -467,10 +469,12 @@ static bool take_from_silent_locked(struct locks *locks, struct locks_inode *li,
         next = TAILQ_NEXT(held, in_inode);
         if (!conflict(held, want))
             continue;
-        if (held_lose_locked(held, locks->losses))
+        if (held_lose_locked(held, locks->losses)) {
+            guards_count(GUARD_LOCK_REVOKED);
             log_warn(locks->xl, 0,
                      "client %s is not responding: its lock on gfid %s goes to client %s",
                      held->client->uid, gfid_format(&li->inode->gfid, gfid), want->client->uid);
+        }
         count_add(&locks->lost, 1);
         held_drop_locked(held);
         any = true;

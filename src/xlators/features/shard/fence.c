@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "core/guards.h"
 #include "fop/lock_keys.h"
 #include "xlators/features/shard/shard.h"
 
@@ -152,5 +153,6 @@ int shard_fenced(struct shard_op *op, shard_send_fn *sender, enum fop fop, const
             return ret;
         fop_reply_fini(fop, reply);
     }
+    guards_count(GUARD_LOCK_CHECK_EXPIRED);
     return op->locked_ns ? -ETIME : -ENOTCONN;
 }

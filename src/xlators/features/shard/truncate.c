@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "core/guards.h"
 #include "fop/bitrot.h"
 #include "xlators/features/shard/shard.h"
 
@@ -144,6 +145,7 @@ static int gap_clear(struct shard_op *op, uint64_t end, struct iatt *stat)
     op->held_ns = 0;
     if (ret < 0)
         return ret;
+    guards_count(GUARD_DATA_PAST_END);
     log_warn(op->xl, 0, "removing data that an unfinished write has left past the end of gfid %s",
              gfid_format(&op->file->inode->gfid, gfid));
     op->file->check_due_ns = 0;
@@ -155,6 +157,7 @@ static int gap_refuse(struct shard_op *op)
 {
     char gfid[UUID_TEXT_SIZE];
 
+    guards_count(GUARD_DATA_PAST_END);
     log_error(op->xl, -EBUSY,
               "cannot extend gfid %s: the data past its end may belong to a running write of "
               "GlusterFS or of an earlier release. If a crash has left it, stop all programs that "

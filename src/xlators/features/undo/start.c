@@ -11,6 +11,7 @@
 #include "brick/standing_file.h"
 #include "brick/undo_dir.h"
 #include "core/env.h"
+#include "core/guards.h"
 #include "fop/cluster_keys.h"
 #include "xlators/features/undo/undo.h"
 
@@ -82,11 +83,13 @@ static int request_deep_heal(struct xlator *xl)
 static int check_home(struct xlator *xl, struct opening *opening)
 {
     hop(pool_default(), check_home_work, opening);
-    if (opening->ret == -EXDEV)
+    if (opening->ret == -EXDEV) {
+        guards_count(GUARD_BRICK_OUTDATED);
         log_error(xl, 0,
                   "this brick is a copy: if the original was stopped while it was copied, run "
                   "'gluster volume heal VOLUME accept-brick BRICK'; otherwise empty the brick, and "
                   "self-heal rebuilds it");
+    }
     if (opening->ret != -ENODATA)
         return (int)opening->ret;
     const int ret = opening->is_new ? 0 : request_deep_heal(xl);

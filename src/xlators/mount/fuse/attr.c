@@ -10,6 +10,7 @@
 #include <xxhash.h>
 
 #include "core/env.h"
+#include "core/guards.h"
 #include "graph/set_id.h"
 #include "xlators/mount/fuse/caller_syscall.h"
 #include "xlators/mount/fuse/coherence.h"
@@ -522,6 +523,7 @@ static int doubtful_truncation_run(struct request *req)
         return short_read_exclude(req, setattr_answer);
     kernel_size_raise(handle->fd->inode, kernel_tell_size(req, handle->fd));
     watch_note_size(req->fuse, &stat);
+    guards_count(GUARD_KERNEL_TRUNCATE);
     return -EBUSY;
 }
 
@@ -533,6 +535,7 @@ int setattr_run(struct request *req)
         return setattr_answer(req);
     switch (truncation_origin(req)) {
     case BY_KERNEL:
+        guards_count(GUARD_KERNEL_TRUNCATE);
         return -EBUSY; /* the kernel ignores the result */
     case BY_EITHER:
         return doubtful_truncation_run(req);

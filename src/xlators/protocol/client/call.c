@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/guards.h"
 #include "fop/cluster_keys.h"
 #include "fop/first_try.h"
 #include "fop/fop_codec.h"
@@ -166,6 +167,7 @@ static int check_answer(struct remote *remote, const struct call *call, enum fop
     if (result < 0)
         return result;
     if (!is_answer_sane(call, op, args, reply, result)) {
+        guards_count(GUARD_INVALID_REPLY);
         log_error(remote->xl, 0, "%s sent an invalid %s reply: disconnecting",
                   rpc_client_peer(remote->rpc), fop_info[op].title);
         rpc_client_disconnect(remote->rpc);
@@ -174,6 +176,7 @@ static int check_answer(struct remote *remote, const struct call *call, enum fop
     }
     const struct iatt *stat = answer_stat(op, reply);
     if (stat && (gfid_is_null(&stat->gfid) || (stat->mode & S_IFMT) == 0)) {
+        guards_count(GUARD_INVALID_REPLY);
         log_warn(remote->xl, 0, "%s sent a %s reply without a gfid or type: the call fails",
                  rpc_client_peer(remote->rpc), fop_info[op].title);
         fop_reply_fini(op, reply);
@@ -204,6 +207,7 @@ static int decode_answer(struct remote *remote, const struct call *call, enum fo
     int result = -EIO;
     int ret = fop_decode_reply(op, &rpc_call->body, &rpc_call->bulk, reply, &result);
     if (ret < 0) {
+        guards_count(GUARD_INVALID_REPLY);
         log_error(remote->xl, ret, "cannot decode the reply of %s to %s: disconnecting",
                   rpc_client_peer(remote->rpc), fop_info[op].title);
         rpc_client_disconnect(remote->rpc);

@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "core/env.h"
+#include "core/guards.h"
 #include "core/version.h"
 #include "fop/cache_lease.h"
 #include "fop/caller.h"
@@ -626,9 +627,11 @@ static uint64_t live(struct remote *remote, unsigned *failures)
         serve(remote, generation);
         if (idle_sleep(remote))
             return 0;
-        if (!is_stopping(remote))
+        if (!is_stopping(remote)) {
+            guards_count(GUARD_BRICK_DISCONNECTED);
             log_warn(remote->xl, 0, "disconnected from %s: reconnecting",
                      rpc_client_peer(remote->rpc));
+        }
         if (env_now_ns() - begin_ns >= LASTING_NS)
             *failures = 0;
     } else if (*failures == 0) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/protocol/client/epoch.h"
 
+#include "core/guards.h"
 #include "fop/keys.h"
 
 static int64_t epoch_parse(const char *text)
@@ -50,6 +51,7 @@ void remote_epoch_note_restore(struct remote *remote, const struct option_set *s
 {
     if (!is_behind(remote, epoch_parse(option_set_get(set, "restored-epoch"))))
         return;
+    guards_count(GUARD_DESCRIPTOR_LOST);
     log_warn(remote->xl, 0, "a snapshot was restored: open files fail until they are opened again");
     inode_table_each(remote->xl->graph->inodes, inode_fds_void, NULL);
 }

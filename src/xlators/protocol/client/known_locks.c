@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/guards.h"
 #include "fop/lock_keys.h"
 #include "fop/migration.h"
 
@@ -84,6 +85,7 @@ static void void_if_forgotten(struct fd *fd, void *arg)
             return;
     }
     fd->is_void = true;
+    guards_count(GUARD_LOCK_LEFT_BEHIND);
     log_error(leaver->xl, -EBADFD,
               "the last brick that knew of a lock on gfid %s leaves: a descriptor that the lock "
               "protected fails until it is opened again",

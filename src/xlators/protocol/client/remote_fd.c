@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/guards.h"
 #include "fop/cluster_keys.h"
 #include "xlators/protocol/client/remote.h"
 
@@ -280,10 +281,12 @@ static void fail_locked(struct remote *remote, const struct remote_fd *lost,
         if (rfd->lost)
             *rfd->lost = *lock;
     }
-    if (is_news)
+    if (is_news) {
+        guards_count(GUARD_LOCK_LOST);
         log_error(remote->xl, why, "a lock of the file with gfid %s is lost: descriptors that it "
                   "may have protected fail until they are opened again",
                   gfid_format(&lost->gfid, gfid));
+    }
 }
 
 void remote_lock_lost(struct remote *remote, const struct remote_lock *lock, int why)
@@ -385,6 +388,7 @@ static void reopen_leg(void *arg)
     int ret = rfd_open(reopen->remote, reopen->rfd, reopen->generation);
     if (ret < 0 && ret != -ENOTCONN) {
         char gfid[UUID_TEXT_SIZE];
+        guards_count(GUARD_DESCRIPTOR_LOST);
         log_warn(reopen->remote->xl, ret,
                  "cannot reopen gfid %s: operations on its descriptor fail",
                  gfid_format(&reopen->rfd->gfid, gfid));

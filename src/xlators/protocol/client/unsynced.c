@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "core/guards.h"
 #include "xlators/protocol/client/remote.h"
 
 enum { NAMED_MAX = 16 }; /* files in the log, for each loss */
@@ -234,11 +235,13 @@ void unsynced_report(struct remote *remote)
     HOLD(&remote->mutex);
     LIST_FOREACH(rfd, &remote->fds, link) {
         const struct unsynced *unsynced = rfd->written;
-        if (unsynced && went(remote, unsynced, unsynced->since) && count++ < NAMED_MAX)
+        if (unsynced && went(remote, unsynced, unsynced->since) && count++ < NAMED_MAX) {
+            guards_count(GUARD_UNSYNCED_LOST);
             log_error(remote->xl, -EIO,
                       "the brick's host has rebooted: unsynced writes to gfid %s may be lost; its "
                       "next fsync fails",
                       gfid_format(&rfd->gfid, gfid));
+        }
     }
     if (count > NAMED_MAX)
         log_error(remote->xl, -EIO,

@@ -8,6 +8,7 @@
 #include <endian.h>
 #include <fcntl.h>
 
+#include "core/guards.h"
 #include "fop/keys.h"
 #include "fop/lock_commands.h"
 #include "xlators/protocol/server/session.h"
@@ -101,6 +102,7 @@ static void expel_older_locked(struct server *server, int64_t epoch)
         if (!is_older(session, epoch) || session->epoch.is_outdated)
             continue;
         if (session->conn) {
+            guards_count(GUARD_TOPOLOGY_OUTDATED);
             log_info(session->server, 0,
                      "client %s has topology epoch %lld, not %lld: disconnecting it",
                      session->client->address, (long long)session->epoch.value, (long long)epoch);
@@ -233,11 +235,13 @@ int epoch_join(struct session *session, bool is_resumed, const struct dict *requ
         return session->epoch.is_outdated ? -EAGAIN : 0;
     if (!is_resumed)
         session->epoch.is_reclaiming = true;
-    if (session->epoch.is_outdated)
+    if (session->epoch.is_outdated) {
+        guards_count(GUARD_TOPOLOGY_OUTDATED);
         log_info(session->server, 0,
                  "client %s has topology epoch %lld: refusing its requests until it has %lld",
                  session->client->address, (long long)session->epoch.value,
                  (long long)server_of(session)->epochs.floor);
+    }
     return dict_set_str(reply, TOPOLOGY_KEY, "1");
 }
 
@@ -315,6 +319,7 @@ static int refuse(struct session *session)
     HOLD(&server_of(session)->kept.mutex);
 
     forget_unconfirmed_locked(server_of(session));
+    guards_count(GUARD_TOPOLOGY_OUTDATED);
     return session->client->can.follow_topology || session->client->can.resume ? -FOP_OUTDATED
                                                                                : -ENOTCONN;
 }

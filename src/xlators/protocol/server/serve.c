@@ -8,7 +8,7 @@
 
 #include "fop/first_try.h"
 #include "fop/fop_codec.h"
-#include "fop/name_fence.h"
+#include "fop/keys.h"
 #include "graph/gate.h"
 #include "graph/ipc.h"
 #include "graph/set_id.h"

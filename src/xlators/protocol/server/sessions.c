@@ -8,6 +8,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
+#include "core/guards.h"
 #include "xlators/protocol/server/leases/lease_grant.h"
 #include "xlators/protocol/server/session.h"
 
@@ -293,6 +294,7 @@ static void end_claimed(struct sessions *all, struct session *session)
 static void tell_claimed(struct sessions *all, struct session *session)
 {
     unhold(all);
+    guards_count(GUARD_CLIENT_UNRESPONSIVE);
     log_warn(session->server, 0,
              "client %s is not responding: other clients may take its locks",
              session->client->uid);

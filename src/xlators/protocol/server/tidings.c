@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/guards.h"
 #include "fop/codec_parts.h"
 #include "graph/upcall.h"
 #include "xlators/protocol/server/session.h"
@@ -120,6 +121,7 @@ void client_tell(struct rpc_conn *conn, uint32_t procedure, const void *body, ui
     if (procedure == CONTENTION_INODELK || procedure == CONTENTION_ENTRYLK)
         return; /* only a hint */
     bool can_miss = procedure == CALLBACK_INVALIDATION; /* it may have old data for a while */
+    guards_count(GUARD_CLIENT_UNRESPONSIVE);
     log_warn(xl, ret, "client %s is not reading its change notifications%s", rpc_conn_peer(conn),
              can_miss ? ": its caches may be stale" : ": closing its connection");
     if (!can_miss)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cluster/standings.h"
+#include "core/guards.h"
 #include "xlators/cluster/replicate/heal/heal_fill.h"
 
 /* More than the stamp of a brick that is away can rise in a lifetime. */
@@ -140,6 +141,7 @@ static void rollbacks_record(struct standings *standings)
         struct standing next = standings->of[i];
         if (next.state == STANDING_SUSPECT)
             continue;
+        guards_count(GUARD_BRICK_OUTDATED);
         log_warn(xl, 0, "%s is older than the other bricks remember it: it will be filled again",
                  xl->children[i]->name);
         next.stamp = next.state == STANDING_FILLED ? next.stamp : 0;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The client's side of the lease protocol. Leases lapse while the client is idle, but the brick
  * goes on sending recalls, so one renewal brings the whole cache back into force. */
+#include "core/guards.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
 
 #define RENEW_NS (CACHE_TERM_NS / 4)
@@ -340,6 +341,7 @@ void cache_callback(struct cache *cache, uint32_t procedure, struct reader *body
 
     if (ret == 0)
         return;
+    guards_count(GUARD_INVALID_REPLY);
     log_warn(cache->remote->xl, ret, "cannot process a cache lease message: discarding the cache");
     HOLD(&cache->mutex);
     cache_clear_locked(cache);

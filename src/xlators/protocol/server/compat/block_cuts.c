@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "core/guards.h"
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "fop/fragments.h"
@@ -165,6 +166,7 @@ static int refuse(const struct request *request)
 {
     char gfid[UUID_TEXT_SIZE];
 
+    guards_count(GUARD_OLDER_CLIENT);
     log_error(request->session->server, -EOPNOTSUPP,
               "GlusterFS client %s cannot truncate a file to a multiple of the block size here "
               "(gfid %s). Repeat that on a mount of this release",

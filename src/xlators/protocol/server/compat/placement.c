@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "core/guards.h"
 #include "fop/hash_rules.h"
 #include "fop/layout_range.h"
 #include "fop/lock_commands.h"
@@ -197,6 +198,7 @@ static int check_name(struct session *session, const struct call *call, enum fop
                  "GlusterFS client %s has an old layout of directory %s, so it cannot change some "
                  "names there. Open the directory again by its path, or mount the volume again",
                  session->client->address, gfid_format(&dir->gfid, gfid));
+    guards_count(GUARD_OLDER_CLIENT);
     return -ESTALE;
 }
 
@@ -210,7 +212,9 @@ int placement_stage(struct session *session, struct call *call, enum fop op, con
     if (op == FOP_LOOKUP && ret >= 0)
         note_lookup(session, args, reply);
     /* The client would report success, although the name now is on another subvolume. */
-    if (op == FOP_UNLINK && ret == -ENOENT && was_migrated(session, args))
+    if (op == FOP_UNLINK && ret == -ENOENT && was_migrated(session, args)) {
+        guards_count(GUARD_OLDER_CLIENT);
         return -ESTALE;
+    }
     return ret;
 }

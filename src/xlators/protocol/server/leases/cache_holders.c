@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/protocol/server/leases/cache_holders.h"
 
+#include "core/guards.h"
 #include "graph/bypass.h"
 #include "xlators/protocol/server/session.h"
 
@@ -244,8 +245,10 @@ static void waiter_wait(struct cache_holders *holders, struct recall_waiter *wai
 {
     HOLD(&holders->mutex);
     for (uint64_t until_ns; (until_ns = deadline_locked(waiter)) > env_now_ns();)
-        holders->expiries += fcond_wait_until(&waiter->changed, &holders->mutex, "cache recall",
-                                              until_ns) < 0;
+        if (fcond_wait_until(&waiter->changed, &holders->mutex, "cache recall", until_ns) < 0) {
+            holders->expiries++;
+            guards_count(GUARD_LEASE_EXPIRED);
+        }
     for (struct recall_wait *wait = SLIST_FIRST(&waiter->waits), *next; wait; wait = next) {
         next = SLIST_NEXT(wait, of_waiter);
         LIST_REMOVE(wait, of_holder);

@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <errno.h>
 
+#include "core/guards.h"
 #include "fop/keys.h"
 #include "fop/older_writers.h"
 #include "fop/shard_names.h"
@@ -93,6 +94,7 @@ static int refuse(const struct posix *posix, const gfid_t *gfid)
 {
     char text[UUID_TEXT_SIZE];
 
+    guards_count(GUARD_OLDER_CLIENT);
     log_error(posix->xl, -EBUSY,
               "a client of GlusterFS or of an earlier release cannot change gfid %s before its "
               "truncate is finished. If that was interrupted, run 'truncate -s +0 FILE' on a "

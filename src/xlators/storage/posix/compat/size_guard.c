@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <errno.h>
 
+#include "core/guards.h"
 #include "fop/older_writers.h"
 #include "fop/shard_names.h"
 #include "xlators/storage/posix/handle.h"
@@ -136,6 +137,7 @@ static int refuse_outdated(const struct posix *posix, const struct call *call,
 {
     char gfid[UUID_TEXT_SIZE];
 
+    guards_count(GUARD_OLDER_CLIENT);
     log_warn(posix->xl, -ESTALE,
              "GlusterFS client %s has an outdated size of gfid %s, and would lose data. Open the "
              "file again there after a second",
@@ -165,6 +167,7 @@ int size_guard_check(struct posix *posix, const struct call *call, struct inode 
             return 0;
         env_sleep(CLOSE_POLL_MS * NS_PER_MS);
     }
+    guards_count(GUARD_OLDER_CLIENT);
     log_error(posix->xl, -ETXTBSY,
               "the size of gfid %s cannot be changed while a GlusterFS client has it open for "
               "writing, because that client would lose data. Close it there, or upgrade the client",
@@ -210,6 +213,7 @@ int size_guard_check_append(const struct posix *posix, const struct io *io,
     const uint64_t block_size = (uint64_t)block_size_of(&object);
     if (!block_size || length + in->payload.bytes <= block_size)
         return 0;
+    guards_count(GUARD_OLDER_CLIENT);
     log_error(posix->xl, -ETXTBSY,
               "an append of a GlusterFS client does not fit into the first block of gfid %s. Open "
               "the file again there. If that does not help, a failed write has left data past its "
