@@ -291,6 +291,8 @@ int read_run(struct request *req)
     if (in->read_flags & FUSE_READ_LOCKOWNER)
         request_owner(req, in->lock_owner);
     int ret = read_current(req, &args, &out);
+    if (ret >= 0)
+        ret = lost_pages_check(req->fuse, handle_of(in->fh));
     if (ret >= 0) {
         payload_truncate(&out.payload, MIN(out.payload.bytes, args.size));
         count_add(&req->fuse->bytes_read, out.payload.bytes);
@@ -421,7 +423,11 @@ int write_run(struct request *req)
     if (in->write_flags & FUSE_WRITE_LOCKOWNER)
         request_owner(req, in->lock_owner);
     short_read_note_write(handle->inode_state);
+    if (in->write_flags & FUSE_WRITE_CACHE)
+        lost_pages_write_begin(req->fuse, handle);
     int ret = write_do(req, handle);
+    if (ret < 0 && (in->write_flags & FUSE_WRITE_CACHE))
+        lost_pages_write_failed(req->fuse, handle);
     handle->changes++;
     watch_note_write(handle, ret > 0 ? in->offset + (uint64_t)ret : 0);
     if (ret > 0)
@@ -468,7 +474,8 @@ int fsync_run(struct request *req)
     struct fsync_args args = { .fd = handle_of(in->fh)->fd,
                                .datasync = in->fsync_flags & FUSE_FSYNC_FDATASYNC };
     struct fsync_reply out = {};
-    int ret = fop_fsync(fuse_child(req->fuse), &req->call, &args, &out);
+    int ret = lost_pages_check(req->fuse, handle_of(in->fh))
+                  ?: fop_fsync(fuse_child(req->fuse), &req->call, &args, &out);
 
     fsync_reply_fini(&out);
     if (ret < 0)

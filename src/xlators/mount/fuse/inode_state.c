@@ -13,6 +13,7 @@ struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode
     if (!fresh)
         return NULL;
     fmutex_init(&fresh->mutex);
+    fmutex_init(&fresh->lost.verifying);
     state = slot_add(&inode->slots, fuse->xl, fresh);
     if (state != fresh)
         inode_state_forget(fuse->xl, inode, fresh);
@@ -26,5 +27,6 @@ void inode_state_forget(struct xlator *xl, struct inode *inode, void *slot)
     (void)xl, (void)inode;
     assert(state->opens == 0);
     fmutex_fini(&state->mutex);
+    fmutex_fini(&state->lost.verifying);
     free(state);
 }

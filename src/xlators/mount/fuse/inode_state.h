@@ -3,6 +3,7 @@
  * inode. */
 #pragma once
 
+#include "xlators/mount/fuse/lost_pages.h"
 #include "xlators/mount/fuse/watch.h"
 
 struct inode_state {
@@ -13,6 +14,7 @@ struct inode_state {
     _Atomic uint64_t parent_key;     /* see moved.h; valid while the next is fuse->parents_epoch */
     _Atomic uint32_t parent_epoch;
     struct watch watch;
+    struct lost_pages lost;
     _Atomic unsigned truncations;  /* that are running; see short_read.h */
     _Atomic uint64_t truncated_ns; /* when the latest one ended */
     /* It was just created or truncated, so it has no security.capability. Ends with a close. */

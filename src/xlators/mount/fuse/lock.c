@@ -224,7 +224,7 @@ static int lock_set(struct request *req, uint32_t cmd)
     lock_read(in, &lock);
     request_owner(req, in->owner);
     if (lock.type != F_UNLCK)
-        ret = lock_announce(req, handle);
+        ret = lost_pages_check_file(req->fuse, handle) ?: lock_announce(req, handle);
     if (ret == 0)
         ret = lock_do(req->fuse, &req->call, handle->fd, cmd, in->lk_flags & FUSE_LK_FLOCK, &lock,
                       &unused);

@@ -18,6 +18,7 @@ xlator_sources += files(
     'inode_state.c',
     'limit.c',
     'lock.c',
+    'lost_pages.c',
     'mount.c',
     'moved.c',
     'notify.c',
