@@ -40,6 +40,9 @@ def mounted(test):
         return test.fresh_dir("local"), "a local directory"
     if test.args.volume:
         pool, volume = cluster.from_arguments(test)
+        if test.args.subdirectory:
+            os.mkdir(pool.mount(volume.name).dir + "/part")
+            test.args.flags += " --subdir-mount=/part"
         mount = pool.mount(volume.name, test.args.client, pool[0] if test.args.same_host else None,
                            test.args.flags.split())
         if test.args.one_down:
@@ -72,6 +75,7 @@ def cases(test):
     argv = [test.tool("posix-cases"), "--timeout", str(60 + entries // 200), "--control",
             test.fresh_dir("control")]
     argv += ["--only", test.args.only] if test.args.only else []
+    argv += ["--in-place"] if test.args.subdirectory else []
     for glob in test.args.skip.split():
         argv += ["--skip", glob]
     for glob, reason in [] if test.args.local else common.cases_left_out(test.args):
@@ -101,6 +105,8 @@ def count(test, result):
 def add_arguments(parser):
     cluster.add_arguments(parser)
     parser.add_argument("--same-host", action="store_true", help="with --volume: mount on a server")
+    parser.add_argument("--subdirectory", action="store_true",
+                        help="with --volume: work at the top of a subdirectory mount")
     parser.add_argument("--one-down", action="store_true", help="with --volume: kill one server")
     parser.add_argument("--only", help="cases, as posix-cases takes them")
     parser.add_argument("--skip", default="", help="cases, separated by spaces")

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* posix-cases [--list] [--only GLOB]... [--skip GLOB]... [--jobs N] [--timeout S] [--control DIR]
- *             [--verbose] DIR
+ *             [--in-place] [--verbose] DIR
  *
  * Runs the POSIX cases on the file system that holds DIR, and leaves DIR as it was. Prints a line
  * for each case that fails or is skipped, and last "N passed, N failed, N skipped"; exits with 0
  * when none failed, 1 when some did, 2 when it could not run. The O_DIRECT cases compare with what
  * the file system of --control does; $POSIX_CASES_ENTRIES is the size of the large directories.
+ * With --in-place the cases run one at a time in DIR itself, which must be empty.
  *
  * A case has two processes, one after the other: the case itself, in its fresh directory, and a
  * cleaner that removes the directory. Both are watched by the clock. One that is killed and still
@@ -17,6 +18,7 @@
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <sys/xattr.h>
 
 enum {
     JOBS_MAX = 64,
@@ -34,7 +36,7 @@ struct globs {
 static struct {
     struct globs only, skip;
     int jobs, timeout_s;
-    bool list, verbose;
+    bool list, verbose, in_place;
     const char *dir, *control;
     char base[BASE_BYTES_MAX], control_base[BASE_BYTES_MAX];
 } run = { .jobs = 1, .timeout_s = 30 };
@@ -123,6 +125,14 @@ static void enter_case_dir(const struct posix_case *one)
         OK(mkdir(control, 0777));
         control_dir = control;
     }
+    if (run.in_place) {
+        OK(chdir(run.dir));
+        OK(chown(".", 0, 0));
+        (void)removexattr(".", "system.posix_acl_default"); /* of an earlier case */
+        (void)removexattr(".", "system.posix_acl_access");
+        OK(chmod(".", 0777));
+        return;
+    }
     OK(chdir(run.base));
     OK(mkdir(one->name, 0777));
     OK(chdir(one->name));
@@ -148,12 +158,13 @@ static _Noreturn void case_process(struct slot *slot)
 
 static _Noreturn void cleaner_process(struct slot *slot)
 {
-    const char *base[] = { run.base, run.control ? run.control_base : NULL };
+    const char *base[] = { run.in_place ? run.dir : run.base,
+                           run.control ? run.control_base : NULL };
 
     child_prepare(slot);
     for (int i = 0; i < 2 && base[i]; i++) {
         int fd = (int)OK(open(base[i], O_RDONLY | O_DIRECTORY));
-        int ret = remove_entry(fd, slot->one->name);
+        int ret = i == 0 && run.in_place ? remove_contents(fd) : remove_entry(fd, slot->one->name);
         if (ret < 0 && ret != -ENOENT)
             FAIL("its directory cannot be removed: %s", strerrorname_np(-ret));
     }
@@ -360,7 +371,7 @@ static int list_all(void)
 static _Noreturn void usage(void)
 {
     fputs("usage: posix-cases [--list] [--only GLOB]... [--skip GLOB]... [--jobs N]\n"
-          "                   [--timeout SECONDS] [--control DIR] [--verbose] DIR\n",
+          "                   [--timeout SECONDS] [--control DIR] [--in-place] [--verbose] DIR\n",
           stderr);
     exit(2);
 }
@@ -388,7 +399,8 @@ static void parse_options(int argc, char **argv)
         { "list", no_argument, NULL, 'l' },          { "only", required_argument, NULL, 'o' },
         { "skip", required_argument, NULL, 's' },    { "jobs", required_argument, NULL, 'j' },
         { "timeout", required_argument, NULL, 't' }, { "control", required_argument, NULL, 'c' },
-        { "verbose", no_argument, NULL, 'v' },       { 0 },
+        { "verbose", no_argument, NULL, 'v' },       { "in-place", no_argument, NULL, 'p' },
+        { 0 },
     };
 
     for (int key; (key = getopt_long(argc, argv, "", options, NULL)) != -1;)
@@ -411,13 +423,16 @@ static void parse_options(int argc, char **argv)
         case 'c':
             run.control = optarg;
             break;
+        case 'p':
+            run.in_place = true;
+            break;
         case 'v':
             run.verbose = true;
             break;
         default:
             usage();
         }
-    if (optind + !run.list != argc)
+    if (optind + !run.list != argc || (run.in_place && run.jobs > 1))
         usage();
     run.dir = argv[optind];
 }
@@ -434,6 +449,20 @@ static void make_base(const char *dir, char base[BASE_BYTES_MAX])
                 strerror(bytes >= BASE_BYTES_MAX ? ENAMETOOLONG : errno));
         exit(2);
     }
+}
+
+static void require_empty(const char *path)
+{
+    DIR *dir = opendir(path);
+    int entries = 0;
+
+    while (dir && readdir(dir))
+        entries++;
+    if (!dir || entries > 2) {
+        fprintf(stderr, "posix-cases: %s is not an empty directory\n", path);
+        exit(2);
+    }
+    closedir(dir);
 }
 
 static void remove_base(const char *base)
@@ -478,11 +507,15 @@ int main(int argc, char **argv)
         return 2;
     }
     catch_interrupts();
-    make_base(run.dir, run.base);
+    if (run.in_place)
+        require_empty(run.dir);
+    else
+        make_base(run.dir, run.base);
     if (run.control)
         make_base(run.control, run.control_base);
     run_all();
-    remove_base(run.base);
+    if (!run.in_place)
+        remove_base(run.base);
     if (run.control)
         remove_base(run.control_base);
     printf("%d passed, %d failed, %d skipped\n", total.passed, total.failed, total.skipped);
