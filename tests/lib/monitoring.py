@@ -11,7 +11,7 @@ def certificate(test, name):
     home = test.fresh_dir("tls")
     test.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
               "-nodes", "-subj", "/CN=test", "-addext", "subjectAltName=" + name, "-keyout", "key",
-              "-out", "cert"], cwd=home)
+              "-out", "cert", "-days", "365"], cwd=home)
     return home + "/cert", home + "/key"
 
 
