@@ -267,6 +267,8 @@ static void show_as_root(struct iatt *iatt, void *arg)
     if (gfid_equal(&iatt->gfid, &session->subdir->gfid)) {
         iatt->gfid = gfid_root;
         iatt->ino = 1;
+    } else if (gfid_is_root(&iatt->gfid)) { /* ".." of /.shard would pass for the mount's root */
+        *iatt = (struct iatt){ 0 };
     }
 }
 
