@@ -4,18 +4,23 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/syscall.h>
 
 #define ASLEEP_POLL_NS NS_PER_MS
 
 enum {
     ASLEEP_POLLS_MAX = 1000,
-    NOT_READ = -2, /* -1 is a thread outside any call */
+    PROGRESS_POLLS_MAX = 10000,
+    PROGRESS_TICKS = 3,   /* of user and system time, which are rounded separately */
+    USER_TIME_FIELD = 12, /* after the name, in /proc/PID/stat */
+    NOT_READ = -2,        /* -1 is a thread outside any call */
 };
 
 struct caller_state {
     uint32_t pid;
-    char text[16]; /* the number of its system call, or "running" */
+    const char *file;
+    char text[256];
 };
 
 static void caller_read_hop(void *arg)
@@ -24,7 +29,7 @@ static void caller_read_hop(void *arg)
     const struct iovec iov = { caller->text, sizeof(caller->text) - 1 };
     char path[64];
 
-    snprintf(path, sizeof(path), "/proc/%u/syscall", caller->pid);
+    snprintf(path, sizeof(path), "/proc/%u/task/%u/%s", caller->pid, caller->pid, caller->file);
     AUTO_FD fd = env_openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
     ssize_t bytes = fd < 0 ? fd : env_preadv(fd, &iov, 1, 0);
     caller->text[MAX(bytes, 0)] = '\0';
@@ -33,7 +38,7 @@ static void caller_read_hop(void *arg)
 /* The caller may not have gone to sleep yet. */
 static long syscall_of(const struct request *req)
 {
-    struct caller_state caller = { .pid = req->in.pid };
+    struct caller_state caller = { .pid = req->in.pid, .file = "syscall" };
 
     for (unsigned i = 0; i < ASLEEP_POLLS_MAX; i++) {
         hop(pool_default(), caller_read_hop, &caller);
@@ -44,6 +49,35 @@ static long syscall_of(const struct request *req)
     char *end;
     long number = strtol(caller.text, &end, 10);
     return end != caller.text ? number : NOT_READ;
+}
+
+/* The CPU time of a thread that runs or waits for a CPU; otherwise -1. */
+static long ticks_if_runnable(uint32_t pid)
+{
+    struct caller_state caller = { .pid = pid, .file = "stat" };
+
+    hop(pool_default(), caller_read_hop, &caller);
+    char *field = strrchr(caller.text, ')');
+    if (!field || strncmp(field, ") R", strlen(") R")) != 0)
+        return -1;
+    for (unsigned i = 0; field && i < USER_TIME_FIELD; i++)
+        field = strchr(field + 1, ' ');
+    if (!field)
+        return -1;
+    const long user = strtol(field, &field, 10);
+    return user + strtol(field, NULL, 10);
+}
+
+void caller_await_progress(uint32_t pid)
+{
+    const long first = ticks_if_runnable(pid);
+    long ticks = first;
+
+    for (unsigned i = 0; i < PROGRESS_POLLS_MAX && ticks >= 0 && ticks < first + PROGRESS_TICKS;
+         i++) {
+        env_sleep(ASLEEP_POLL_NS);
+        ticks = ticks_if_runnable(pid);
+    }
 }
 
 enum caller_syscall caller_syscall(const struct request *req)

@@ -16,7 +16,8 @@ struct inode_state {
     struct watch watch;
     struct lost_pages lost;
     _Atomic unsigned truncations;  /* that are running; see short_read.h */
-    _Atomic uint64_t truncated_ns; /* when the latest one ended */
+    _Atomic uint64_t truncated_ns; /* when the latest one ended; 0: the kernel has completed it */
+    _Atomic uint32_t truncator;    /* its thread */
     /* It was just created or truncated, so it has no security.capability. Ends with a close. */
     _Atomic uint64_t no_capability_until_ns;
 

@@ -2,8 +2,10 @@
 #include "xlators/mount/fuse/short_read.h"
 
 #include "core/env.h"
+#include "xlators/mount/fuse/caller_syscall.h"
 
-/* The truncating thread needs some time after the reply to lower the size, and gives no sign. */
+/* The truncating thread lowers the size after the reply, and gives no sign. This is the time for
+ * the reply to reach it, and all that a thread gets which /proc does not show. */
 #define GRACE_NS (5 * NS_PER_MS)
 /* The truncation may wait for a change of the graph, which waits for the READ. */
 #define WAIT_LIMIT_NS NS_PER_S
@@ -17,6 +19,7 @@ int short_read_exclude(struct request *req, int (*handler)(struct request *req))
         return handler(req);
     state->truncations++;
     const int ret = handler(req);
+    state->truncator = req->in.pid;
     state->truncated_ns = env_now_ns();
     state->truncations--;
     return ret;
@@ -32,9 +35,15 @@ bool short_read_is_outdated(struct inode_state *state, uint64_t end, uint64_t si
 {
     const uint64_t limit_ns = env_now_ns() + WAIT_LIMIT_NS;
 
-    while ((state->truncations > 0 || env_now_ns() < state->truncated_ns + GRACE_NS) &&
-           env_now_ns() < limit_ns)
-        env_sleep(NS_PER_MS);
+    while ((state->truncations > 0 || state->truncated_ns) && env_now_ns() < limit_ns) {
+        uint64_t truncated_ns = state->truncated_ns;
+        if (state->truncations > 0 || env_now_ns() < truncated_ns + GRACE_NS) {
+            env_sleep(NS_PER_MS);
+            continue;
+        }
+        caller_await_progress(state->truncator);
+        atomic_compare_exchange_strong(&state->truncated_ns, &truncated_ns, 0);
+    }
     const uint64_t size = state->watch.size;
     return size != size_before && size > end;
 }
