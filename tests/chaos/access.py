@@ -21,6 +21,7 @@ NFS3ERR_DQUOT = 69
 
 class Access:
     lacks = ()
+    can_map = False
 
     @contextlib.contextmanager
     def opened(self, path, flags=os.O_RDWR):
@@ -32,6 +33,8 @@ class Access:
 
 
 class Fuse(Access):
+    can_map = True
+
     def __init__(self, mount_point):
         os.chdir(mount_point)
 

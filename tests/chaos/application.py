@@ -20,11 +20,13 @@ import access
 import appends
 import fillers
 import history
+import mapped
 import names
 import registers
 
 WORKLOADS = [registers.Blocks, registers.Sizes, registers.Xattrs, registers.Replacements,
-             registers.Locks, appends.Appends, names.Names, fillers.Fillers]
+             registers.Locks, appends.Appends, names.Names, fillers.Fillers, mapped.Mappings,
+             mapped.Databases]
 NUMBERS_MAX = 100       # of applications in one round
 RECOVERY_S = 60
 
@@ -68,9 +70,11 @@ class Application:
 
     def contend(self):
         """A dead client keeps its lock until another wants it, and its file cannot migrate."""
-        locks, = (workload for workload in self.workloads if workload.name == "locks")
-        for key in () if locks.needs in self.access.lacks else locks.keys:
-            with contextlib.suppress(OSError), self.access.opened(locks.path(key)) as file:
+        paths = ["locks/f0", "locks/f1", "mappings/f0"]
+        with contextlib.suppress(OSError):
+            paths += ["sqlite/" + name for name in self.access.list("sqlite")]
+        for path in () if "lock" in self.access.lacks else paths:
+            with contextlib.suppress(OSError), self.access.opened(path) as file:
                 self.access.lock(file, waits=False)
 
     def survey(self):

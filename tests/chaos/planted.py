@@ -33,6 +33,11 @@ def flip_bytes(folder):
         healing.write(path, b"?", 100)
 
 
+def remove_databases(folder):
+    for path in glob.glob(folder + "/*.db"):
+        os.rename(path, path + ".removed")
+
+
 def remove_xattrs(folder):
     for path in glob.glob(folder + "/f?"):
         for name in healing.xattrs_of(path, "user."):
@@ -48,6 +53,8 @@ def remove_directories(folder):
 # workload: what is done to its directory on every brick, and what its checker must say
 PLANTS = {
     "blocks": (empty_files, "synced data is lost"),
+    "mappings": (empty_files, "synced data is lost"),
+    "sqlite": (remove_databases, "a committed row is lost"),
     "sizes": (empty_files, "synced data is lost"),
     "xattrs": (remove_xattrs, "synced data is lost"),
     "replacements": (flip_bytes, "a value that nobody wrote"),
