@@ -7,7 +7,7 @@ REPO    ?= $(BUILD)/repo
 CHAOS_SECONDS ?= 3600
 
 .PHONY: all build docs deb repo rpm demo demo-cluster quick check soak soak-all soak-summary chaos bench \
-    install clean
+    applications install clean
 
 all: build
 
@@ -77,6 +77,11 @@ chaos: deps-check
 	$(MAKE) build
 	MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_ROUNDS=soak \
 	    python3 tests/chaos/chaos.py --seconds $(CHAOS_SECONDS)
+
+# Real programs on every pair of the choices that sites make.
+applications: deps-check
+	$(MAKE) build
+	MORTAR_BUILD=$(abspath $(BUILD)) python3 tests/applications/healthy_pool.py
 
 bench: deps-soak
 	$(MAKE) build

@@ -1,0 +1,55 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A database keeps shared memory in a locked file that it never syncs. One server's power cut does
+not disturb it. When all lose power and the memory with it, it gets errors until it has closed."""
+import errno
+import fcntl
+import mmap
+import os
+
+import stage
+import harness
+import power
+
+
+def lock(fd):
+    """A grant writes the mapping back."""
+    return harness.errno_of(fcntl.lockf, fd, fcntl.LOCK_SH)
+
+
+def scenario(test, site):
+    disks = [power.Disk(server) for server in site.pool.servers]
+    bricks = site.pool.create("v", "replica 3", {"cluster.post-op-delay-secs": "60"},
+                              [disk.brick("b") for disk in disks]).bricks
+    root = site.mount()
+    stage.write_synced(root + "/shm", bytes(4096))
+    stage.sync(root)
+    site.await_healed()
+    old = os.open(root + "/shm", os.O_RDWR)
+    memory = mmap.mmap(old, 4096)
+
+    def store_and_cut(value, lost):
+        lock(old)
+        memory[0] = value
+        test.equal(lock(old), 0, "a lock before the power cut")
+        power.cut(lost)
+        power.restore(lost)
+        site.await_reach(root, bricks)
+
+    store_and_cut(1, disks[:1])
+    test.equal((lock(old), memory[0]), (0, 1), "the lock and the memory after one server's cut")
+    site.await_healed()
+    store_and_cut(2, disks)
+    error, new = lock(old), os.open(root + "/shm", os.O_RDWR)
+    if error:
+        test.equal([error, lock(new), harness.errno_of(os.fsync, old)], [errno.EIO] * 3,
+                   "locks through an old and a new descriptor, and fsync")
+    else:   # a delayed sync came before the cut
+        test.equal(memory[0], 2, "the memory, since no error was reported")
+    memory.close()
+    harness.errno_of(os.close, old)
+    test.await_true(lambda: lock(new) == 0, "a lock is granted once the old users are gone")
+    os.close(new)
+
+
+stage.main(scenario, __doc__, servers=3)
