@@ -187,7 +187,16 @@ static int order_send(struct order *order)
 
     if (order->kind->flags & ORDER_IS_LONG)
         limit_s = LONG_TIMEOUT_S;
+    order_set(order, "can-ask", json_true());
     int ret = server_ask(order->cli, order->request, limit_s ? limit_s : TIMEOUT_S, &reply);
+    if (ret == 0 && *command_text(reply, "question", "")) { /* glusterd has done nothing yet */
+        complain("%s", command_text(reply, "question", ""));
+        json_decref(TAKE(reply));
+        if (!ask(order->cli, "Do you want to continue?"))
+            return STATUS_FAILED;
+        json_object_del(order->request, "can-ask");
+        ret = server_ask(order->cli, order->request, limit_s ? limit_s : TIMEOUT_S, &reply);
+    }
     if (ret < 0)
         return silence_show(order, ret);
     order->reply = reply;

@@ -456,6 +456,12 @@ static const struct order_kind kinds[] = {
     SNAPSHOT("status [(snapname | volume <volname>)]", "Snapshot Status ",
              "show the bricks of snapshots", snapshot_status_show, snapshot_status_xml,
              snapshots_json),
+    { .pattern = "snapshot repair [(all | snapname | volume <volname>) "
+                 "[plan | status | stop | force]]",
+      .list = HELP_NONE,
+      .help = "rebuild the copies that snapshots have lost with a disk",
+      .command = "snapshot",
+      .run = snapshot_repair_run },
     { .pattern = "snapshot schedule [<volname> [<name> (every <interval> keep <count> | off)]]",
       .list = HELP_NONE,
       .help = "show or set the schedules of snapshots",
@@ -730,7 +736,7 @@ void help_general(void)
         { "volume help", "commands for volumes" },
         { "volume bitrot help", "commands for bitrot detection" },
         { "volume quota help", "commands for directory quotas" },
-        { "snapshot help", "commands for snapshots; see also snapshot schedule" },
+        { "snapshot help", "commands for snapshots; see also snapshot schedule and repair" },
         { "global help", "other commands; see also health and console help" },
     };
 

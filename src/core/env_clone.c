@@ -42,6 +42,23 @@ int env_clone_file(int from, int to)
     return ret == -ENOTTY ? -EOPNOTSUPP : ret;
 }
 
+int env_share_range(int from, int to, uint64_t offset, uint64_t bytes)
+{
+    union {
+        char space[sizeof(struct file_dedupe_range) + sizeof(struct file_dedupe_range_info)];
+        struct file_dedupe_range range;
+    } args = { { 0 } };
+
+    if (env_kind() == ENV_SIM)
+        return -EOPNOTSUPP;
+    args.range.src_offset = args.range.info[0].dest_offset = offset;
+    args.range.src_length = bytes;
+    args.range.dest_count = 1;
+    args.range.info[0].dest_fd = to;
+    const int ret = control(from, FIDEDUPERANGE, &args) ?: MIN(args.range.info[0].status, 0);
+    return ret == -ENOTTY ? -EOPNOTSUPP : ret;
+}
+
 int env_syncfs(int fd)
 {
     if (env_kind() != ENV_SIM)

@@ -7,6 +7,8 @@
 
 /* Gives the empty file `to` all blocks of `from`. -EOPNOTSUPP, -EXDEV: not on this file system. */
 must_check int env_clone_file(int from, int to);
+/* If the range has the same bytes in both files, `to` takes the blocks of `from`. */
+must_check int env_share_range(int from, int to, uint64_t offset, uint64_t bytes);
 /* Writes out the whole file system. */
 must_check int env_syncfs(int fd);
 

@@ -205,7 +205,14 @@ def changes_reach_a_mount(test, site, root):
     site.refuses("volume set v features.snapshot-directory plain", "must be a dot")
     site.here.gluster("volume", "set", "v", "features.snapshot-directory", ".old")
     site.here.gluster("volume", "set", "v", "features.show-snapshot-directory", "on")
-    site.await_true(lambda: os.listdir(root).count(".old") == 1, "it is renamed and shown")
+    site.await_true(lambda: os.path.isdir(root + "/.old"), "it is renamed")
+    test.check(".old" not in os.listdir(root), "a mount does not list it")
+    for share in "/", "/tree":
+        samba = site.pool.mount("v", args=[
+            "--xlator-option=*-snapview-client.snapdir-entry-path=" + share])
+        test.equal([path for path in ("/", "/tree") if ".old" in os.listdir(samba.dir + path)],
+                   [share], "where a client with Samba's option lists it")
+        samba.umount()
     with open(root + "/.old/two/tree/note", "rb"):
         site.here.gluster("volume", "set", "v", "features.uss", "off")
         site.await_true(lambda: not os.path.exists(root + "/.old"), "it is turned off")

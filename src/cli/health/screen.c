@@ -209,6 +209,20 @@ static void bricks_print(const json_t *volume)
     grid_end(&grid);
 }
 
+static void snapshots_print(const json_t *volume)
+{
+    struct grid grid = grid_begin("SNAPSHOT|STATE*|COPIES>|CAN LOSE");
+
+    for_each_in(row, json_object_get(volume, "snapshots"), "all")
+        grid_row(
+            &grid,
+            (const char *[]){
+                field_text(row, "name"), field_text(row, "state"),
+                cell("%lld/%lld", field_number(row, "copies"), field_number(row, "bricks")).text,
+                redundancy_cell(row).text });
+    grid_end(&grid);
+}
+
 static void clients_print(const json_t *volume)
 {
     struct grid grid = grid_begin("CLIENT|PID>|KIND|VERSION|READ>|WRITTEN>");
@@ -293,6 +307,7 @@ void health_screen_print(const json_t *report, bool is_detailed)
     for_each_in(volume, report, "volumes") {
         if (is_detailed) {
             bricks_print(volume);
+            snapshots_print(volume);
             clients_print(volume);
         }
     }

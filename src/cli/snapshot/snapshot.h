@@ -7,6 +7,8 @@
 
 /* parse.c */
 parse_fn snapshot_parse;
+/* repair.c */
+int snapshot_repair_run(struct order *order);
 /* text.c */
 show_fn snapshot_done_show, snapshot_delete_show, snapshot_list_show, snapshot_info_show,
     snapshot_status_show, snapshot_schedule_show, snapshot_configure_show;

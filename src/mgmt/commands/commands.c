@@ -50,6 +50,17 @@ NOTED(uuid_get)
 NOTED(uuid_reset)
 NOTED(get_state)
 
+/* NAME_guarded: the same, for a command that takes a disk with snapshots out of a volume. */
+#define GUARDED(name)                                                                              \
+    static json_t *name##_guarded(const json_t *request, void *arg)                                \
+    {                                                                                              \
+        return snapshots_guard_departure(name##_noted, request, arg);                              \
+    }
+
+GUARDED(volume_remove_bricks)
+GUARDED(volume_replace_brick)
+GUARDED(volume_reset_brick)
+
 const struct command glusterd_commands[] = {
     { "volume-create", volume_create_noted, 0 },
     { "volume-start", volume_start_noted, 0 },
@@ -63,9 +74,9 @@ const struct command glusterd_commands[] = {
     { "volume-get", volume_get, COMMAND_READS },
     { "volume-options", volume_options, COMMAND_READS },
     { "volume-add-brick", volume_add_bricks_noted, 0 },
-    { "volume-remove-brick", volume_remove_bricks_noted, 0 },
-    { "volume-replace-brick", volume_replace_brick_noted, 0 },
-    { "volume-reset-brick", volume_reset_brick_noted, 0 },
+    { "volume-remove-brick", volume_remove_bricks_guarded, 0 },
+    { "volume-replace-brick", volume_replace_brick_guarded, 0 },
+    { "volume-reset-brick", volume_reset_brick_guarded, 0 },
     { "volume-log-rotate", volume_log_rotate_noted, 0 },
     { "volume-statedump", volume_statedump_noted, 0 },
     { "volume-clear-locks", volume_clear_locks_noted, 0 },

@@ -23,8 +23,9 @@ struct looking { /* shared by who waits and who looks: the last one frees it */
     struct fcond done;
     _Atomic unsigned refs;
     bool is_done;
-    char *path;
-    json_t *detail;
+    char *key;
+    fs_look_fn *look;
+    json_t *input, *detail;
 };
 
 static LIST_HEAD(, looking) unfinished; /* glusterd has one lane */
@@ -35,7 +36,8 @@ static void looking_unref(struct looking *looking)
         return;
     pthread_mutex_destroy(&looking->mutex);
     json_decref(looking->detail);
-    free(looking->path);
+    json_decref(looking->input);
+    free(looking->key);
     free(looking);
 }
 
@@ -62,8 +64,9 @@ static void mount_find(const char *path, json_t *detail)
         endmntent(mounts);
 }
 
-static json_t *detail_make(const char *path)
+static json_t *detail_make(const json_t *input)
 {
+    const char *path = json_string_value(input);
     struct statvfs fs;
     AUTO_FD fd = env_openat(AT_FDCWD, path, O_PATH | O_CLOEXEC, 0);
 
@@ -81,7 +84,7 @@ static json_t *detail_make(const char *path)
 static void look_job(void *arg)
 {
     struct looking *looking = arg;
-    json_t *detail = detail_make(looking->path);
+    json_t *detail = looking->look(looking->input);
 
     HOLD(&looking->mutex);
     looking->detail = detail;
@@ -109,13 +112,13 @@ static json_t *look_wait(struct looking *looking, uint64_t until_ns)
 }
 
 /* Returns a reference; NULL: no memory. */
-static struct looking *look_begin(const char *path)
+static struct looking *look_begin(const char *key, fs_look_fn *look, json_t *input)
 {
     struct looking *looking;
 
     LIST_FOREACH(looking, &unfinished, link)
     {
-        if (strcmp(looking->path, path) == 0) {
+        if (looking->look == look && strcmp(looking->key, key) == 0) {
             looking->refs++;
             return looking;
         }
@@ -126,8 +129,10 @@ static struct looking *look_begin(const char *path)
     pthread_mutex_init(&looking->mutex, NULL);
     fcond_init(&looking->done);
     looking->refs = 2;
-    looking->path = strdup(path);
-    if (!looking->path || fiber_start("look at a disk", look_fiber, looking) < 0) {
+    looking->key = strdup(key);
+    looking->look = look;
+    looking->input = json_incref(input);
+    if (!looking->key || fiber_start("look at a disk", look_fiber, looking) < 0) {
         looking->refs = 1;
         looking_unref(looking);
         return NULL;
@@ -136,13 +141,21 @@ static struct looking *look_begin(const char *path)
     return looking;
 }
 
-json_t *fs_detail(const char *path, uint64_t until_ns)
+json_t *fs_look(const char *key, fs_look_fn *look, json_t *input, uint64_t until_ns)
 {
-    struct looking *looking = look_begin(path);
+    json_auto_t *owned = input;
 
+    if (owned && env_kind() == ENV_SIM) /* its servers would share the list */
+        return look(owned);
+    struct looking *looking = owned ? look_begin(key, look, owned) : NULL;
     if (!looking)
         return json_object();
     json_t *detail = look_wait(looking, until_ns);
     looking_unref(looking);
     return detail ? detail : json_object();
+}
+
+json_t *fs_detail(const char *path, uint64_t until_ns)
+{
+    return fs_look(path, detail_make, json_string_nocheck(path), until_ns);
 }

@@ -9,3 +9,8 @@
 
 /* The `detail` of docs/management.md; {} when the file system has not answered until then. */
 json_t *fs_detail(const char *path, uint64_t until_ns);
+
+/* Runs another such function on a worker, and takes `input`. While it runs, callers with the same
+ * key share its result. */
+typedef json_t *fs_look_fn(const json_t *input);
+json_t *fs_look(const char *key, fs_look_fn *look, json_t *input, uint64_t until_ns);

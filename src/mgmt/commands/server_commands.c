@@ -46,6 +46,7 @@ const struct command server_commands[] = {
     { "quota-supported", quota_supported_here, COMMAND_READS },
     { "restart-coordinate", restart_coordinate_here, 0 },
     { "restart-processes", restart_processes_here, 0 },
+    { "snapshot-copies", snapshot_copies_here, COMMAND_READS },
     { "snapshot-running", snapshot_running_here, COMMAND_READS },
     { "snapshot-step", snapshot_step_here, 0 },
     { "topology-supported", topology_supported_here, COMMAND_READS },

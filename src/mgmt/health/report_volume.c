@@ -389,6 +389,6 @@ void report_add_volume(json_t *report, const struct config *config, const struct
     capacity_add(volume, row);
     if (volume->type != VOLUME_DISTRIBUTE)
         field_put(row, "heal", heal_sum(row));
-    field_put(row, "snapshots", snapshots_summary(config, volume));
+    field_put(row, "snapshots", snapshots_summary(config, volume, surveys));
     field_append(report, "volumes", row);
 }

@@ -14,6 +14,7 @@
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/restart_state.h"
 #include "mgmt/services/heal_service.h"
+#include "mgmt/snapshots/copies.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"
 
@@ -261,6 +262,13 @@ static void ask_task(const struct question *question)
     field_put(question->result, "task", task_progress_here(request, question->survey->glusterd));
 }
 
+static void ask_copies(const struct question *question)
+{
+    field_put(question->result, question->volume->name,
+              copies_find(question->volume, &question->survey->config->node,
+                          question->survey->until_ns));
+}
+
 static void volume_survey(struct survey *survey, const struct volume *volume, json_t *volumes)
 {
     struct question question = { .survey = survey, .volume = volume };
@@ -318,12 +326,19 @@ json_t *health_survey_here(const json_t *request, void *arg)
                               json_integer(survey_clock_ms()), "version", MORTAR_VERSION, "commit",
                               version_commit, "outdated", is_own_program_replaced(), "volumes");
 
+    field_put(reply, "copies", json_object());
     program_find(&survey);
     fgroup_init(&survey.questions, QUESTIONS_AT_ONCE_MAX);
     for (unsigned i = 0; i < config->volume_count; i++) {
         const struct volume *volume = config->volumes[i];
-        if ((!only || strcmp(only, volume->name) == 0) &&
-            (gfid_equal(&origin, &config->node) || server_has_brick(&config->node, volume)))
+        if (only && strcmp(only, volume->name) != 0)
+            continue;
+        if (snapshots_exist(volume))
+            question_start(&(struct question){ .survey = &survey,
+                                               .volume = volume,
+                                               .result = json_object_get(reply, "copies") },
+                           ask_copies);
+        if (gfid_equal(&origin, &config->node) || server_has_brick(&config->node, volume))
             volume_survey(&survey, volume, json_object_get(reply, "volumes"));
     }
     daemons_add(&survey, only, reply);

@@ -8,6 +8,7 @@
 #include "mgmt/health/survey.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/services/heal_service.h"
+#include "mgmt/snapshots/copies.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"
 
@@ -134,7 +135,8 @@ json_t *surveys_collect(struct glusterd *glusterd, const struct config *config,
         visits[count++] = like;
     for (unsigned i = 0; i < config->members.count; i++) {
         const gfid_t *node = &config->members.list[i].node;
-        if (only && !server_has_brick(node, only) && !gfid_equal(node, &config->node))
+        if (only && !server_has_brick(node, only) && !gfid_equal(node, &config->node) &&
+            !copies_are_on(only, node))
             continue;
         visits[count] = like;
         visits[count++].node = *node;

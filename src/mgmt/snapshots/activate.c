@@ -5,6 +5,7 @@
 
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/snapshots/commands.h"
+#include "mgmt/snapshots/inventory.h"
 #include "mgmt/snapshots/served.h"
 
 enum {
@@ -18,6 +19,52 @@ static int active_set(struct operation *operation, bool is_active)
     return snapshot_put(operation->change.next, operation->record);
 }
 
+struct activation {
+    struct operation operation;
+    bool has_offline_disk;
+};
+
+/* `force` serves the sets that are left, and one of two replicas whatever its age. */
+static bool has_readable_set(const struct inventory *inventory)
+{
+    for (size_t first = 0; first < inventory->width; first += inventory->set)
+        if (inventory_set_spare(inventory, first, COPIES_POSSIBLE) >= 0 ||
+            (inventory->set == 2 && inventory_set_holders(inventory, first, COPIES_POSSIBLE) > 0))
+            return true;
+    return false;
+}
+
+static int copies_check(struct activation *activation)
+{
+    struct operation *operation = &activation->operation;
+    struct change *change = &operation->change;
+    const struct volume *volume = config_volume(change->next, field(operation->record, "volume"));
+    json_auto_t *found = copies_survey(change->glusterd, volume, field(operation->record, "id"));
+    AUTO(inventory) inventory = inventory_take(volume, operation->record, found);
+
+    if (!inventory)
+        return -ENOMEM;
+    inventory_note_losses(inventory);
+    quorum_reinstate(change->glusterd, inventory);
+    activation->has_offline_disk = false;
+    for_each_in(entry, operation->record, "bricks") {
+        if (inventory->copies[entry_index].state != COPY_OFFLINE)
+            continue;
+        activation->has_offline_disk = true;
+        /* Otherwise its process would be awaited for a majority. */
+        if (inventory->set > 1 &&
+            2 * inventory_set_holders(inventory, entry_index, COPIES_LIKELY) <= inventory->set &&
+            inventory_set_spare(inventory, entry_index, COPIES_LIKELY) >= 0)
+            field_put(entry, "lost", json_true());
+    }
+    if (command_truth(operation->request, "force") ? has_readable_set(inventory)
+                                                   : inventory_spare(inventory, COPIES_LIKELY) >= 0)
+        return 0;
+    json_auto_t *why = inventory_explain(inventory);
+    return refuse(change, "%s%s", json_string_value(why) ?: "",
+                  has_readable_set(inventory) ? ". Add 'force' to activate the other bricks" : "");
+}
+
 static int activate_prepare(struct change *change)
 {
     struct operation *operation = operation_in(change);
@@ -28,7 +75,9 @@ static int activate_prepare(struct change *change)
     if (command_truth(operation->record, "active") && !command_truth(operation->request, "force"))
         return refuse(change, "Snapshot %s is already activated.",
                       field(operation->record, "name"));
-    return steps_check_support(change) ?: active_set(operation, true);
+    ret = steps_check_support(change)
+              ?: copies_check(container_of(operation, struct activation, operation));
+    return ret ?: active_set(operation, true);
 }
 
 static int deactivate_prepare(struct change *change)
@@ -74,21 +123,30 @@ json_t *snapshot_deactivate(const json_t *request, void *arg)
 }
 
 /* With `force`, the bricks that can start serve, and the others are tried again and again. */
-json_t *snapshot_activate(const json_t *request, void *arg)
+static json_t *activation_run(struct activation *activation)
 {
+    struct operation *operation = &activation->operation;
     char error[BRICKS_ERROR_SIZE] = "";
-    OPERATION operation = operation_of(arg, request);
-    int ret = change_run(&operation.change, activate_prepare);
+    int ret = change_run(&operation->change, activate_prepare);
 
-    if (ret < 0 || bricks_await(&operation, error) == 0)
-        return operation_answer(&operation, ret);
-    if (command_truth(request, "force")) {
-        json_t *reply = operation_answer(&operation, 0);
+    if (ret < 0 || bricks_await(operation, error) == 0)
+        return operation_answer(operation, ret);
+    if (command_truth(operation->request, "force") || activation->has_offline_disk) {
+        json_t *reply = operation_answer(operation, 0);
         json_object_set_new(reply, "notes", json_sprintf("Not all bricks have started: %s", error));
         return reply;
     }
-    json_decref(snapshot_deactivate(request, arg));
-    return operation_answer(&operation,
-                            refuse(&operation.change,
+    json_decref(snapshot_deactivate(operation->request, operation->change.glusterd));
+    return operation_answer(operation,
+                            refuse(&operation->change,
                                    "%s. Add 'force' to activate the other bricks", error));
+}
+
+json_t *snapshot_activate(const json_t *request, void *arg)
+{
+    struct activation activation = { .operation = operation_of(arg, request) };
+    json_t *reply = activation_run(&activation);
+
+    operation_fini(&activation.operation);
+    return reply;
 }

@@ -40,8 +40,8 @@ void browse_volgen(struct volgen *gen)
     if (!volgen_is_on(gen, BROWSE_OPTION))
         return;
     json_auto_t *records = snapshots_of(gen->volume, SNAPSHOT_READY);
-    volgen_layer(gen, "features/snapshots", "snapshots");
-    for (size_t i = json_array_size(records); i-- > 0;) /* the text reverses them */
+    volgen_layer(gen, "features/snapshots", "snapview-client"); /* Samba sets options by name */
+    for (size_t i = json_array_size(records); i-- > 0;)         /* the text reverses them */
         if (command_truth(json_array_get(records, i), "active"))
             snapshot_put_volfile(gen, json_array_get(records, i));
     if (browse_name_is_valid(directory)) /* earlier releases stored any value */

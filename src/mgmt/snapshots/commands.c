@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/snapshots.h"
 
 struct operation operation_of(struct glusterd *glusterd, const json_t *request)
@@ -72,6 +73,7 @@ json_t *snapshot(const json_t *request, void *arg)
         { "delete", snapshot_delete, 0 },
         { "info", snapshot_info, 0 },
         { "list", snapshot_list, 0 },
+        { "repair", snapshot_repair, 0 },
         { "restore", snapshot_restore, 0 },
         { "schedule", snapshot_schedule, 0 },
         { "status", snapshot_status, 0 },

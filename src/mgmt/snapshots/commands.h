@@ -43,6 +43,14 @@ command_fn snapshot_schedule;                             /* schedule.c */
 
 /* quorum.c: refuses unless the entries with a copy hold every acknowledged change. */
 must_check int quorum_check(struct change *change, const json_t *record) nowait;
+/* Whether no copy of the set knows that entry to lack something: true, false, or NULL if a server
+ * has not looked. `findings` has the "stale" and "root-version" of each entry. */
+json_t *quorum_is_whole(const json_t *record, const json_t *findings, size_t index) nowait;
+/* Self-heal demotes the other copies of a file that was being written, and makes them equal to one.
+ * If that one is lost meanwhile, the whole copies must count again: they have all that was
+ * synced. */
+struct inventory;
+void quorum_reinstate(struct glusterd *glusterd, const struct inventory *inventory);
 /* After the copies are finished. */
 must_check int quorum_check_sources(struct change *change, const json_t *record);
 /* If entries are "dropped", drops as many from each set, and lowers the record's replica count. */

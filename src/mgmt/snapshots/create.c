@@ -13,6 +13,7 @@
 #include "mgmt/commands/recall.h"
 #include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/snapshots/commands.h"
+#include "mgmt/snapshots/inventory.h"
 #include "mgmt/snapshots/marks.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/snapshots/slot.h"
@@ -37,6 +38,7 @@ struct creation {
     int64_t epoch;
     struct volume_task task;
     int64_t pause_us;
+    json_t *finished; /* the entries, with what their servers found in the copies */
     bool may_repeat, must_repeat;
 };
 
@@ -49,26 +51,32 @@ static bool is_down(const json_t *reply)
     return command_number(reply, "errno", 0) == ENOTCONN;
 }
 
-/* For a clone: an empty brick beside the one that has replaced this one in the volume, or none. */
-static int entry_succeed(struct change *change, json_t *record, size_t index, const json_t *reply)
+/* For a clone: an empty brick beside the volume's present one. Without one the clone has fewer
+ * replicas, like the volume, or else uses the old disk. */
+static int entry_blank(struct change *change, json_t *record, const json_t *source, size_t index,
+                       const json_t *reply)
 {
     const struct volume *volume = config_volume(change->next, field(record, "volume"));
-    json_t *entry = snapshot_entry(record, index);
-    const int present = brick_with_id(volume, entry);
-    const gfid_t node = uuid_field(entry, "node");
+    AUTO(inventory) inventory = inventory_take(volume, source, NULL);
+    const bool is_unreachable = command_truth(reply, "unreachable");
 
-    if (present >= 0 && gfid_equal(&volume->bricks[present].node, &node))
-        return step_refuse(change, entry, reply);
-    if (present >= 0 && json_array_set_new(json_object_get(record, "bricks"), index,
-                                           snapshot_entry_new(&volume->bricks[present],
-                                                              field(record, "id"), index + 1)) < 0)
+    if (!inventory)
         return -ENOMEM;
-    return json_object_update_new(snapshot_entry(record, index),
-                                  json_pack("{s:s, s:s, s:b}", "method", METHOD_BLANK, "absence",
-                                            "its copy is on a server that does not respond",
-                                            "dropped", present < 0)) < 0
-               ? -ENOMEM
-               : 0;
+    const struct copy *copy = &inventory->copies[index];
+    if (is_unreachable && !copy->is_stranded)
+        return step_refuse(change, snapshot_entry(record, index), reply);
+    if (copy->home &&
+        json_array_set_new(json_object_get(record, "bricks"), index,
+                           inventory_entry_at_home(inventory, index, field(record, "id"),
+                                                   index + 1)) < 0)
+        return -ENOMEM;
+    json_t *fields = json_pack("{s:s, s:s, s:b}", "method", METHOD_BLANK, "absence",
+                               is_unreachable ? "its copy is on a server that does not respond"
+                                              : "its copy is missing or not running",
+                               "dropped",
+                               !copy->home &&
+                                   (is_unreachable || volume_set_size(volume) < inventory->set));
+    return json_object_update_new(snapshot_entry(record, index), fields) < 0 ? -ENOMEM : 0;
 }
 
 static int entry_fill(struct change *change, json_t *record, const json_t *replies, size_t index)
@@ -76,7 +84,13 @@ static int entry_fill(struct change *change, json_t *record, const json_t *repli
     const json_t *reply = json_array_get(replies, index);
     json_t *entry = snapshot_entry(record, index);
     const int64_t error = command_number(reply, "errno", 0);
+    json_auto_t *source = snapshot_get(change->next, field(record, "source"));
+    const json_t *original = snapshot_entry(source, index);
 
+    if (command_truth(original, "filling"))
+        return entry_blank(change, record, source, index, reply);
+    if (command_truth(original, "whole"))
+        field_put(entry, "whole", json_true());
     if (!step_succeeded(reply) && !is_down(reply))
         return refuse_as(change,
                          error == EMEDIUMTYPE || error == EXDEV ? ERROR_NO_METHOD
@@ -84,10 +98,8 @@ static int entry_fill(struct change *change, json_t *record, const json_t *repli
                          step_refuse(change, entry, reply));
     if (quorum_has_vote(record, replies, index))
         return json_object_update(entry, json_object_get(reply, "entry")) < 0 ? -ENOMEM : 0;
-    if (*field(record, "source") && command_truth(reply, "unreachable"))
-        return entry_succeed(change, record, index, reply);
-    if (*field(record, "source"))
-        json_object_set_new(entry, "method", json_string(METHOD_BLANK));
+    if (source)
+        return entry_blank(change, record, source, index, reply);
     json_object_set_new(entry, "absence",
                         json_string(is_down(reply) ? "it is not running"
                                                    : "self-heal has not filled it yet"));
@@ -303,9 +315,10 @@ static int copies_finish(struct operation *operation)
             json_t *entry = snapshot_entry(operation->record, i);
             const json_t *reply = json_array_get(replies, i);
             if (command_truth(reply, "done") &&
-                json_object_update_new(entry, json_pack("{s:b, s:I}", "finished", true, "stale",
-                                                        (json_int_t)command_number(reply, "stale",
-                                                                                   0))) < 0)
+                json_object_update_new(entry,
+                                       json_pack("{s:b, s:I, s:O*}", "finished", true, "stale",
+                                                 field_number(reply, "stale"), "root-version",
+                                                 json_object_get(reply, "root-version"))) < 0)
                 ret = -ENOMEM;
             is_done &= !is_unfinished(entry);
         }
@@ -341,6 +354,11 @@ static int ready_prepare(struct change *change)
         (task_get(volume, &task) && !gfid_equal(&task.id, &creation->task.id)))
         return refuse(change, "The volume's bricks were changed or rebalanced meanwhile");
     json_object_del(record, "owner");
+    for_each_in(entry, record, "bricks") {
+        json_t *is_whole = quorum_is_whole(record, creation->finished, entry_index);
+        if (is_whole && entry_has_copy(entry))
+            field_put(entry, "whole", is_whole);
+    }
     if (json_object_set_new(record, "state", json_string(SNAPSHOT_READY)) < 0 ||
         json_object_set_new(record, "pause-us", json_integer(creation->pause_us)) < 0)
         return -ENOMEM;
@@ -362,8 +380,10 @@ static int attempt_run(struct creation *creation, change_fn *begin, change_fn *e
         ret = phase_run(operation, "prepare", entry_has_copy, SYNC_LIMIT_S, &replies);
     if (ret == 0)
         ret = writers_recall(operation) ?: capture(creation) ?: copies_finish(operation);
+    creation->finished = json_incref(json_object_get(operation->record, "bricks"));
     if (ret == 0)
         ret = change_run(&operation->change, end);
+    json_decref(TAKE(creation->finished));
     running_end(&running);
     if (ret < 0 && has_begun && snapshot_abort(glusterd, running.id) == 0) {
         AUTO_FREE char *problem = NULL; /* the leader goes on with what is left */
@@ -478,7 +498,8 @@ static int clone_prepare(struct change *change)
         return ret ?: -ENOMEM;
     return record_begin(creation, volume, field(source, "volume"),
                         json_pack("{s:s, s:b}", "source", field(source, "id"), "force",
-                                  command_truth(source, "force")));
+                                  command_truth(source, "force") ||
+                                      field_is_known(source, "slots")));
 }
 
 static char *secret_make(void)

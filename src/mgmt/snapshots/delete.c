@@ -9,6 +9,7 @@
 #include "core/log.h"
 #include "mgmt/commands/undo.h"
 #include "mgmt/snapshots/commands.h"
+#include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/snapshots.h"
 #include "mgmt/topology.h"
 
@@ -114,7 +115,7 @@ static int deleting_set(struct change *change, json_t *record)
     for (size_t i = 0; i < snapshot_width(record); i++)
         if (!entry_has_copy(snapshot_entry(record, i)))
             json_object_set_new(snapshot_entry(record, i), "done", json_true());
-    return snapshot_put(change->next, record);
+    return repair_forget(change->next, record) ?: snapshot_put(change->next, record);
 }
 
 static int abort_prepare(struct change *change)
@@ -240,6 +241,15 @@ static bool copies_forget(json_t *record, const gfid_t *node)
     return had_any;
 }
 
+static bool has_enough_copies(struct change *change, const json_t *record)
+{
+    const struct volume *volume = config_volume(change->next, field(record, "volume"));
+    json_auto_t *found = copies_survey(change->glusterd, volume, field(record, "id"));
+    AUTO(inventory) inventory = inventory_take(volume, record, found);
+
+    return inventory && inventory_spare(inventory, COPIES_LIKELY) >= 0;
+}
+
 int snapshots_detach(struct change *change, const gfid_t *node, const char *host)
 {
     json_auto_t *records = snapshots_all(change->next, SNAPSHOT_READY);
@@ -252,10 +262,12 @@ int snapshots_detach(struct change *change, const gfid_t *node, const char *host
         if (!command_truth(change->request, "force"))
             return refuse(change,
                           "%s is part of existing snapshot. Remove those snapshots before "
-                          "proceeding ",
+                          "proceeding, or move their copies with 'gluster snapshot repair'",
                           host);
-        if (quorum_check(change, record) < 0)
-            return refuse(change, "Snapshot %s cannot do without its copy on %s. Delete it first",
+        if (!has_enough_copies(change, record))
+            return refuse(change,
+                          "Snapshot %s cannot do without its copy on %s. Move that with "
+                          "'gluster snapshot repair', or delete the snapshot",
                           field(record, "name"), host);
         ret = snapshot_put(change->next, record);
     }

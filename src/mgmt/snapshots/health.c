@@ -2,15 +2,77 @@
 #include "mgmt/snapshots/health.h"
 
 #include "mgmt/snapshots/commands.h"
+#include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/schedule.h"
 
 enum {
     RECENT_MAX = 10,
+    NAMED_MAX = 5,
     CLEANUP_S = 600, /* that a server which is up gets for its work */
     LATE_S = 5,      /* added to a schedule's interval */
 };
 
-json_t *snapshots_summary(const struct config *config, const struct volume *volume)
+/* In the form of copies_survey. */
+static json_t *copies_in(json_t *surveys, const struct volume *volume)
+{
+    json_t *found = json_object();
+
+    for (void *at = json_object_iter(surveys); at; at = json_object_iter_next(surveys, at)) {
+        const json_t *survey = json_object_iter_value(at);
+        json_t *copies = json_object_get(json_object_get(survey, "copies"), volume->name);
+        if (copies || field_is(survey, "state", "unreachable"))
+            field_put(found, json_object_iter_key(at), json_incref(copies));
+    }
+    return found;
+}
+
+/* A server or disk that is down has a finding of its own. */
+static const char *state_of(const struct inventory *inventory)
+{
+    bool is_degraded = false, is_stranded = false, is_partial = false, is_unknown = false;
+
+    if (inventory_spare(inventory, COPIES_POSSIBLE) < 0 &&
+        !field_is_known(inventory->record, "repair"))
+        return inventory_has_data(inventory, COPIES_POSSIBLE) ? "doubtful" : "lost";
+    for_each_in(entry, inventory->record, "bricks") {
+        const struct copy *copy = &inventory->copies[entry_index];
+        const bool is_rebuilt = plan_rebuilds(inventory, entry_index);
+        is_degraded |= (is_rebuilt && entry_has_copy(entry)) || copy->state == COPY_FILLING;
+        is_partial |= is_rebuilt || json_is_false(json_object_get(entry, "whole"));
+        is_stranded |= copy->is_stranded;
+        is_unknown |= copy->state != COPY_PRESENT;
+    }
+    if (field_is_known(inventory->record, "repair"))
+        return "repairing";
+    if (is_degraded || plan_surplus(inventory) > 0)
+        return "degraded";
+    if (is_partial && plan_has_work(inventory))
+        return "partial";
+    return is_stranded ? "stranded" : is_unknown ? "unknown" : "healthy";
+}
+
+static json_t *redundancy_rows(const struct volume *volume, const json_t *records, json_t *surveys)
+{
+    json_auto_t *found = copies_in(surveys, volume);
+    json_t *rows = json_array();
+
+    for (size_t i = json_array_size(records); i-- > 0;) {
+        AUTO(inventory) inventory = inventory_take(volume, json_array_get(records, i), found);
+        int present = 0;
+        if (!inventory)
+            continue;
+        for (size_t j = 0; j < inventory->width; j++)
+            present += inventory->copies[j].state == COPY_PRESENT;
+        json_array_append_new(rows, json_pack("{s:s, s:s, s:i, s:i, s:i}", "name",
+                                              field(inventory->record, "name"), "state",
+                                              state_of(inventory), "copies", present, "bricks",
+                                              (int)inventory->width, "redundancy",
+                                              inventory_spare(inventory, COPIES_CERTAIN)));
+    }
+    return rows;
+}
+
+json_t *snapshots_summary(const struct config *config, const struct volume *volume, json_t *surveys)
 {
     json_auto_t *records = snapshots_of(volume, SNAPSHOT_READY);
     const size_t count = json_array_size(records);
@@ -23,9 +85,55 @@ json_t *snapshots_summary(const struct config *config, const struct volume *volu
                                         (json_int_t)command_number(record, "time", 0), "active",
                                         command_truth(record, "active")));
     }
-    return json_pack("{s:I, s:I, s:O?, s:o}", "count", (json_int_t)count, "limit",
+    return json_pack("{s:I, s:I, s:O?, s:o, s:o}", "count", (json_int_t)count, "limit",
                      (json_int_t)limit_hard(config, volume), "latest",
-                     json_object_get(json_array_get(recent, 0), "time"), "recent", recent);
+                     json_object_get(json_array_get(recent, 0), "time"), "recent", recent, "all",
+                     redundancy_rows(volume, records, surveys));
+}
+
+/* Reports the snapshots in that state, if there are any. */
+static bool state_report(struct finding *f, const char *state, const char *what)
+{
+    json_auto_t *names = json_array();
+
+    for_each_in(row, json_object_get(f->volume, "snapshots"), "all")
+        if (field_is(row, "state", state))
+            json_array_append(names, json_object_get(row, "name"));
+    json_auto_t *list = snapshot_names_join(names, NAMED_MAX);
+    if (json_array_size(names) > 0)
+        finding_text(f, "Snapshots of volume %s %s: %s.", f->name, what,
+                     json_string_value(list) ?: "");
+    return json_array_size(names) > 0;
+}
+
+static void copies_lost(struct finding *f)
+{
+    if (state_report(f, "lost", "have too few copies left to be read")) {
+        finding_fix(f, NULL, "gluster snapshot delete <SNAPSHOT>");
+    } else if (state_report(f, "doubtful", "have only a copy left that may be out of date")) {
+        finding_fix(f, NULL, "gluster snapshot repair volume %s force", f->name);
+        finding_advice(f, "Files that waited for self-heal when the snapshot was taken then "
+                          "keep their older state. To avoid that, put an old disk back.");
+    }
+}
+
+static void copies_missing(struct finding *f)
+{
+    if (state_report(f, "degraded", "have lost copies to disks that were replaced or removed") ||
+        state_report(f, "repairing", "are being repaired"))
+        finding_fix(f, NULL, "gluster snapshot repair volume %s", f->name);
+}
+
+static void copies_partial(struct finding *f)
+{
+    if (state_report(f, "partial", "have less redundancy, because a brick was down or behind"))
+        finding_fix(f, NULL, "gluster snapshot repair volume %s", f->name);
+}
+
+static void copies_stranded(struct finding *f)
+{
+    if (state_report(f, "stranded", "depend on disks that have left the volume"))
+        finding_fix(f, NULL, "gluster snapshot delete <SNAPSHOT>");
 }
 
 static void schedule_overdue(struct finding *f)
@@ -90,6 +198,15 @@ static void cleanup_pending(struct finding *f)
 }
 
 const struct finding_kind snapshot_findings[] = {
+    { "SNAPSHOT_LOST", SEVERITY_CRITICAL, SCOPE_VOLUME, copies_lost,
+      "If you still have the old disks or servers, put them back instead." },
+    { "SNAPSHOT_DEGRADED", SEVERITY_WARNING, SCOPE_VOLUME, copies_missing,
+      "Self-heal does not rebuild snapshots. Let the repair finish before"
+      " you replace another disk." },
+    { "SNAPSHOT_PARTIAL", SEVERITY_NOTICE, SCOPE_VOLUME, copies_partial, NULL },
+    { "SNAPSHOT_STRANDED", SEVERITY_NOTICE, SCOPE_VOLUME, copies_stranded,
+      "Keep those disks for as long as you need the snapshots. 'gluster "
+      "snapshot status' names them." },
     { "SNAPSHOT_OVERDUE", SEVERITY_WARNING, SCOPE_VOLUME, schedule_overdue,
       "Taking one by hand shows the reason. The schedule tries again each minute." },
     { "SNAPSHOT_LIMIT", SEVERITY_NOTICE, SCOPE_VOLUME, limit_reached,

@@ -7,4 +7,5 @@
 extern const struct finding_kind snapshot_findings[];
 
 /* The volume's field "snapshots". */
-json_t *snapshots_summary(const struct config *config, const struct volume *volume) nowait;
+json_t *snapshots_summary(const struct config *config, const struct volume *volume, json_t *surveys)
+    nowait;

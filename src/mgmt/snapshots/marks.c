@@ -10,8 +10,10 @@
 
 #include "brick/contents.h"
 #include "core/env.h"
+#include "core/env_clone.h"
 #include "core/uuid.h"
 #include "fop/cluster_keys.h"
+#include "fop/fragments.h"
 #include "fop/standing.h"
 #include "mgmt/store_dir.h"
 
@@ -126,6 +128,16 @@ static int mark_has(const char *path, const char *id, uint32_t bits)
     return (be32toh(counters[0] | counters[1] | counters[2]) & bits) != 0;
 }
 
+static int fragment_search(const char *path, struct search *search)
+{
+    uint64_t dirty[2] = { 0 };
+    const ssize_t bytes = env_getxattr(path, FRAGMENT_DIRTY_XATTR, dirty, sizeof(dirty), true);
+
+    if (be64toh(dirty[0] | dirty[1]) & (DIRTY_RUNNING - DIRTY_PENDING))
+        search->stale = UINT32_MAX;
+    return bytes == -ENODATA ? 0 : (int)MIN(bytes, 0);
+}
+
 static int entry_search(int index, const char *name, bool is_directory, void *arg)
 {
     struct search *search = arg;
@@ -139,6 +151,8 @@ static int entry_search(int index, const char *name, bool is_directory, void *ar
     if (fd < 0)
         return fd == -ENOENT || fd == -ENOTDIR ? 0 : fd;
     snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    if (!search->ids)
+        return fragment_search(path, search);
     for (size_t i = 0; i < search->count; i++) {
         const int ret = i == search->own ? mark_has(path, "dirty", ~((uint32_t)DIRTY_DEMOTED - 1))
                                          : mark_has(path, search->ids[i], UINT32_MAX);
@@ -157,7 +171,7 @@ int marks_find_stale(int root, const char *const *ids, size_t count, size_t own,
     struct search search = { .root = root, .ids = ids, .count = count, .own = own };
     int ret = 0;
 
-    assert(own < count && count <= MARKS_SET_MAX);
+    assert(!ids || (own < count && count <= MARKS_SET_MAX));
     for (size_t i = 0; i < ARRAY_SIZE(indexes) && ret == 0; i++) {
         AUTO_FD index = brick_folder_open(root, indexes[i]);
         if (index != -ENOENT)
@@ -165,4 +179,32 @@ int marks_find_stale(int root, const char *const *ids, size_t count, size_t own,
     }
     *ret_stale = search.stale;
     return ret;
+}
+
+static int entry_reinstate(int index, const char *name, bool is_directory, void *root)
+{
+    uint32_t counters[3];
+    char path[32];
+    gfid_t gfid;
+
+    (void)index, (void)is_directory;
+    AUTO_FD fd = gfid_parse(name, &gfid) < 0 ? -ENOENT : handle_open(*(int *)root, name, 0);
+    if (fd < 0)
+        return fd == -ENOENT || fd == -ENOTDIR ? 0 : fd;
+    snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    if (env_getxattr(path, MARKS_DIRTY_XATTR, counters, sizeof(counters), true) != sizeof(counters))
+        return 0;
+    const uint32_t data = be32toh(counters[0]);
+    if (data < DIRTY_DEMOTED || !(data & DIRTY_INTERRUPTED))
+        return 0;
+    counters[0] = htobe32(data % DIRTY_DEMOTED);
+    return env_setxattr(path, MARKS_DIRTY_XATTR, counters, sizeof(counters), 0, true)
+               ?: env_syncfs(index);
+}
+
+int marks_reinstate(int root)
+{
+    AUTO_FD index = brick_folder_open(root, ".glusterfs/indices/dirty");
+
+    return index == -ENOENT ? 0 : index < 0 ? index : dir_each(index, entry_reinstate, &root);
 }

@@ -13,8 +13,11 @@
 /* Renames trusted.afr.*-client-N to trusted.afr.VOLUME-client-N on everything in the heal index of
  * a brick that is not running. Call it inside hop. */
 must_check int marks_rename(int root, const char *volume);
-/* A bit for each replica that such a brick blames, and its own if it has a demoted copy. */
+/* A bit for each replica that such a brick blames, and its own if it has a demoted copy. For
+ * fragments, ids is NULL: all bits are set if any brick is stale. */
 must_check int marks_find_stale(int root, const char *const *ids, size_t count, size_t own,
                                 uint32_t *ret_stale);
+/* Takes back the demotion of files that were being written when the copy was taken. */
+must_check int marks_reinstate(int root);
 /* "-client-N" at the end of a brick's ID or a mark's name, or NULL. */
 const char *marks_suffix(const char *name) nowait;

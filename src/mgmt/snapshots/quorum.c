@@ -8,6 +8,8 @@
 
 #include "fop/standing.h"
 #include "mgmt/snapshots/commands.h"
+#include "mgmt/snapshots/inventory.h"
+#include "mgmt/snapshots/marks.h"
 #include "mgmt/snapshots/slot.h"
 
 static int standing_of(const json_t *reply, struct standing *ret_standing)
@@ -52,35 +54,53 @@ bool quorum_has_vote(const json_t *record, const json_t *replies, size_t index)
     return own.state == STANDING_FILLED;
 }
 
-/* With an arbiter, one data brick may lack what the other has, so both are needed. */
-static bool set_may_lack(const json_t *record, size_t position, size_t missing)
+static bool is_usable(const json_t *entry)
 {
-    const size_t set = (size_t)command_number(record, "set", 1);
-
-    if (command_number(record, "type", 0) != VOLUME_REPLICATE)
-        return false;
-    return command_number(record, "arbiter", 0) ? position == set - 1 : 2 * missing < set;
+    return entry_has_copy(entry) && !field_is(entry, "method", METHOD_BLANK) &&
+           !command_truth(entry, "dropped");
 }
 
+/* A new snapshot has no whole copies yet, so it needs a majority of data bricks, or all fragments.
+ * A set of fragments cannot be narrowed. */
 int quorum_check(struct change *change, const json_t *record)
 {
-    const size_t set = (size_t)command_number(record, "set", 1);
-    size_t missing = 0;
+    const bool is_new = field_is(record, "state", SNAPSHOT_CREATING) && !*field(record, "source");
+    const bool is_dispersed = field_number(record, "type") == VOLUME_DISPERSE;
+    AUTO(inventory)
+    inventory = inventory_take(config_volume(change->next, field(record, "volume")), record, NULL);
 
-    for (size_t i = 0; i < snapshot_width(record); i++) {
-        const json_t *entry = snapshot_entry(record, i);
-        if (i % set == 0)
-            missing = 0;
-        if (entry_has_copy(entry) && !field_is(entry, "method", METHOD_BLANK) &&
-            !command_truth(entry, "dropped"))
-            continue;
-        if (!set_may_lack(record, i % set, ++missing))
+    if (!inventory)
+        return -ENOMEM;
+    for_each_in(entry, record, "bricks")
+        inventory->copies[entry_index].state = is_usable(entry) ? COPY_PRESENT : COPY_MISSING;
+    for_each_in(entry, record, "bricks") {
+        const bool is_needed = inventory_set_spare(inventory, entry_index, COPIES_CERTAIN) < 0 ||
+                               (is_dispersed && (is_new || command_truth(entry, "dropped")));
+        if (is_needed && !is_usable(entry))
             return refuse_as(change, ERROR_BRICK_DOWN,
                              refuse(change, "quorum is not met: brick %s:%s is needed, but %s",
                                     field(entry, "host"), field(entry, "path"),
                                     command_text(entry, "absence", "it has no copy")));
     }
     return 0;
+}
+
+/* A new brick of a dispersed set is blamed by nobody, but its root has no version. */
+json_t *quorum_is_whole(const json_t *record, const json_t *findings, size_t index)
+{
+    const size_t set = (size_t)command_number(record, "set", 1), first = index - index % set;
+    bool is_stale = false, has_old_root = false, has_new_root = false;
+
+    for (size_t i = first; i < first + set; i++) {
+        const json_t *found = json_array_get(findings, i);
+        if (!field_is_known(found, "stale"))
+            continue;
+        if (!field_is_known(found, "root-version"))
+            return NULL;
+        is_stale |= field_number(found, "stale") >> (index % set % MARKS_SET_MAX) & 1;
+        *(field_number(found, "root-version") ? &has_old_root : &has_new_root) = true;
+    }
+    return json_boolean(!is_stale && !(has_old_root && has_new_root));
 }
 
 /* A brick without a copy may have the only current version of a file, unless another has all. */
@@ -108,6 +128,30 @@ int quorum_check_sources(struct change *change, const json_t *record)
                                     command_text(absent, "absence", "it has no copy")));
     }
     return 0;
+}
+
+static bool is_whole(const json_t *entry)
+{
+    return command_truth(entry, "whole");
+}
+
+/* No heal runs in a set that lacks a brick. After a failure such files give errors. */
+void quorum_reinstate(struct glusterd *glusterd, const struct inventory *inventory)
+{
+    enum {
+        LIMIT_S = 30
+    };
+    const unsigned absent = STATE_BIT(COPY_MISSING) | STATE_BIT(COPY_OFFLINE);
+
+    if (field_number(inventory->record, "type") != VOLUME_REPLICATE ||
+        !field_is_known(inventory->record, "active"))
+        return;
+    json_auto_t *record = json_deep_copy(inventory->record);
+    for_each_in(entry, record, "bricks")
+        if (inventory->copies[entry_index].state != COPY_PRESENT ||
+            inventory_set_holders(inventory, entry_index, absent) == 0)
+            json_object_del(entry, "whole");
+    json_decref(steps_run(glusterd, record, "reinstate", is_whole, LIMIT_S));
 }
 
 int brick_with_id(const struct volume *volume, const json_t *entry)
@@ -148,10 +192,5 @@ int quorum_narrow(struct change *change, json_t *record)
             return refuse(change, "A brick without a copy has left the volume, and the other "
                                   "replica sets cannot do without one");
     }
-    int ret = quorum_check(change, record);
-    if (ret == 0 &&
-        json_object_update_new(record, json_pack("{s:I, s:i}", "set", (json_int_t)(set - count),
-                                                 "arbiter", 0)) < 0)
-        return -ENOMEM;
-    return ret;
+    return quorum_check(change, record) ?: snapshot_set_replicas(record, set - count);
 }

@@ -79,19 +79,54 @@ json_t *snapshot_parse(const char *text)
     if (command_parse(text, strlen(text), &record) < 0 || !is_id(field(record, "id")) ||
         !snapshot_name_is_valid(field(record, "name")) || !layout_is_valid(record))
         return NULL;
-    for (size_t i = 0; i < snapshot_width(record); i++)
-        if (!entry_is_valid(snapshot_entry(record, i)))
+    for_each_in(entry, record, "bricks")
+        if (!entry_is_valid(entry) ||
+            (command_truth(entry, "filling") && field_is(record, "state", SNAPSHOT_READY) &&
+             !entry_is_valid(json_object_get(entry, "former"))))
             return NULL;
     return TAKE(record);
 }
 
 /* Copies lie beside the brick. Those of a brick that is a copy itself share its directory. */
+static size_t store_offset(const char *brick)
+{
+    return (size_t)((strstr(brick, "/" SNAPSHOT_STORE "/") ?: strrchr(brick, '/')) - brick);
+}
+
 static json_t *copy_path(const char *brick, const char *id, size_t number)
 {
-    const char *end = strstr(brick, "/" SNAPSHOT_STORE "/") ?: strrchr(brick, '/');
-
-    return json_sprintf("%.*s/" SNAPSHOT_STORE "/%s-%zu/brick", (int)(end - brick), brick, id,
+    return json_sprintf("%.*s/" SNAPSHOT_STORE "/%s-%zu/brick", (int)store_offset(brick), brick, id,
                         number);
+}
+
+bool snapshot_share_store(const char *brick, const char *other)
+{
+    return store_offset(brick) == store_offset(other) &&
+           strncmp(brick, other, store_offset(brick)) == 0;
+}
+
+int snapshot_set_replicas(json_t *record, size_t count)
+{
+    json_t *layout = json_pack("{s:i, s:I, s:i}", "type",
+                               count > 1 ? VOLUME_REPLICATE : VOLUME_DISTRIBUTE, "set",
+                               (json_int_t)count, "arbiter", 0);
+
+    assert(count > 0 && field_number(record, "type") == VOLUME_REPLICATE);
+    return json_object_update_new(record, layout) < 0 ? -ENOMEM : 0;
+}
+
+json_t *snapshot_names_join(const json_t *names, size_t most)
+{
+    json_t *text = json_string("");
+
+    for (size_t i = 0; text && i < json_array_size(names) && i <= most; i++) {
+        json_auto_t *before = text;
+        text = i == most ? json_sprintf("%s and %zu more", json_string_value(before),
+                                        json_array_size(names) - most)
+                         : json_sprintf("%s%s%s", json_string_value(before), i ? ", " : "",
+                                        json_string_value(json_array_get(names, i)));
+    }
+    return text;
 }
 
 json_t *snapshot_entry_new(const struct brick *brick, const char *id, size_t number)

@@ -10,7 +10,7 @@
 #pragma once
 
 #include "mgmt/config.h"
-#include "rpc/command.h"
+#include "rpc/json_fields.h"
 
 #define SNAPSHOT_STORE ".mortar-snapshots"
 #define SNAPSHOT_CREATING "creating"
@@ -33,6 +33,12 @@ json_t *snapshot_entry_new(const struct brick *brick, const char *id, size_t num
 char *snapshot_id_format(const gfid_t *id, char text[SNAPSHOT_ID_SIZE]) nowait;
 gfid_t snapshot_volume_id(const json_t *record) nowait;
 bool snapshot_name_is_valid(const char *name) nowait;
+/* "a, b and 3 more", as a JSON string. */
+json_t *snapshot_names_join(const json_t *names, size_t most) nowait;
+/* Whether these bricks keep their copies in one directory. */
+bool snapshot_share_store(const char *brick, const char *other) nowait;
+/* Lowers the replica count, which drops an arbiter. The entries are left alone. */
+must_check int snapshot_set_replicas(json_t *record, size_t count) nowait;
 
 /* Oldest first. state NULL: all. */
 json_t *snapshots_of(const struct volume *volume, const char *state) nowait;
@@ -54,9 +60,15 @@ static inline const char *field(const json_t *object, const char *key)
     return command_text(object, key, "");
 }
 
-static inline bool field_is(const json_t *object, const char *key, const char *value)
+static inline bool snapshot_is_arbiter(const json_t *record, size_t index)
 {
-    return strcmp(field(object, key), value) == 0;
+    return field_number(record, "arbiter") &&
+           (index + 1) % (size_t)command_number(record, "set", 1) == 0;
+}
+
+static inline bool snapshot_is_in_repair(const json_t *record)
+{
+    return command_truth(json_object_get(record, "repair"), "running");
 }
 
 static inline size_t snapshot_width(const json_t *record)

@@ -10,6 +10,7 @@
 
 #include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/snapshots/commands.h"
+#include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/script.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/snapshots/slot.h"
@@ -65,18 +66,20 @@ static int volume_check(struct change *change, const struct volume *volume, cons
 
 /* Where the copy cannot be used, the volume's present brick is emptied and then healed. If
  * there is none, the volume does without that replica. */
-static int target_blank(struct plan *plan, size_t index, const json_t *reply)
+static int target_blank(struct plan *plan, const struct inventory *inventory, size_t index,
+                        const json_t *reply)
 {
-    json_t *entry = snapshot_entry(plan->targets, index);
-    const int present = brick_with_id(plan->volume, entry);
-    const size_t number = snapshot_width(plan->record) + index + 1;
-    json_t *blank = present < 0 ? json_copy(entry)
-                                : snapshot_entry_new(&plan->volume->bricks[present],
-                                                     field(plan->record, "id"), number);
+    const bool has_home = inventory->copies[index].home;
+    const size_t number = MAX(snapshot_width(plan->record),
+                              (size_t)field_number(plan->record, "slots")) +
+                          index + 1;
+    json_t *blank = has_home ? inventory_entry_at_home(inventory, index, field(plan->record, "id"),
+                                                       number)
+                             : json_copy(snapshot_entry(plan->targets, index));
 
     if (json_array_set_new(json_object_get(plan->targets, "bricks"), index, blank) < 0 ||
         json_object_set_new(blank, "method", json_string(METHOD_BLANK)) < 0 ||
-        json_object_set_new(blank, "dropped", json_boolean(present < 0)) < 0 ||
+        json_object_set_new(blank, "dropped", json_boolean(!has_home)) < 0 ||
         json_object_set_new(blank, "absence",
                             json_string(command_text(reply, "message", "it has no copy"))) < 0)
         return -ENOMEM;
@@ -99,18 +102,52 @@ static int blanks_check(struct change *change, struct plan *plan)
     return steps_check(change, plan->targets, replies);
 }
 
+/* Marks on such copies are from a repair, and concern only the copy that it was filling. */
+static bool set_was_whole(const json_t *record, size_t index)
+{
+    const size_t set = (size_t)command_number(record, "set", 1), first = index - index % set;
+
+    for (size_t i = first; i < first + set; i++)
+        if (command_truth(snapshot_entry(record, i), "whole"))
+            return true;
+    return false;
+}
+
+/* Some file may need the fragment that is missing. Only self-heal can tell. */
+static int fragments_check(struct change *change, const struct plan *plan, const json_t *replies)
+{
+    const char *name = field(plan->record, "name");
+
+    for_each_in(target, plan->targets, "bricks")
+        if (field_number(plan->record, "type") == VOLUME_DISPERSE && is_blank(target) &&
+            !set_was_whole(plan->record, target_index) &&
+            !json_is_true(quorum_is_whole(plan->record, replies, target_index)))
+            return refuse(change,
+                          "Snapshot %s has no copy for brick %s:%s, and the others wait for "
+                          "self-heal. Run 'gluster snapshot repair %s' first",
+                          name, field(target, "host"), field(target, "path"), name);
+    return 0;
+}
+
 static int plan_make(struct change *change, struct plan *plan)
 {
     json_auto_t *replies = steps_run(change->glusterd, plan->record, "check-copy", entry_has_copy,
                                      CHECK_LIMIT_S);
-    int ret = replies && plan->targets ? 0 : -ENOMEM;
+    AUTO(inventory) inventory = inventory_take(plan->volume, plan->record, NULL);
+    int ret = replies && inventory && plan->targets ? 0 : -ENOMEM;
 
     stamps_note(plan, replies);
-    for (size_t i = 0; i < snapshot_width(plan->record) && ret == 0; i++)
-        if (!step_succeeded(json_array_get(replies, i)))
-            ret = target_blank(plan, i, json_array_get(replies, i));
-    ret = ret ?: quorum_check(change, plan->targets) ?: blanks_check(change, plan);
-    return ret ?: quorum_narrow(change, plan->targets);
+    for (size_t i = 0; i < snapshot_width(plan->record) && ret == 0; i++) {
+        const json_t *reply = json_array_get(replies, i);
+        inventory->copies[i].state = step_succeeded(reply) ? COPY_PRESENT : COPY_MISSING;
+        if (!step_succeeded(reply))
+            ret = target_blank(plan, inventory, i, reply);
+    }
+    ret = ret ?: quorum_check(change, plan->targets) ?: fragments_check(change, plan, replies);
+    ret = ret ?: blanks_check(change, plan) ?: quorum_narrow(change, plan->targets);
+    if (ret == 0)
+        quorum_reinstate(change->glusterd, inventory);
+    return ret;
 }
 
 /* A brick that was itself restored onto a device goes with that device. */
@@ -215,6 +252,7 @@ static int restore_prepare(struct change *change)
     ret = volume_check(change, volume, plan.record) ?: steps_check_support(change);
     if (ret == 0)
         ret = plan_make(change, &plan) ?: volume_restore(change->next, &plan);
+    ret = ret ?: repair_forget(change->next, plan.record);
     return ret ?: work_list_make(&plan) ?: snapshot_put(change->next, plan.record);
 }
 

@@ -139,6 +139,48 @@ static bool is_active(const json_t *record)
     return field_is(record, "state", SNAPSHOT_READY) && command_truth(record, "active");
 }
 
+bool snapshot_is_served(const json_t *record)
+{
+    return is_active(record) ||
+           (field_is(record, "state", SNAPSHOT_READY) && snapshot_is_in_repair(record));
+}
+
+static bool is_absent(const json_t *entry)
+{
+    return !*field(entry, "method") || command_truth(entry, "lost");
+}
+
+/* reset-brick must leave no process on the disk. */
+static bool is_being_reset(const struct volume *origin, const json_t *entry)
+{
+    const gfid_t node = uuid_field(entry, "node");
+
+    for (unsigned i = 0; i < origin->brick_count; i++)
+        if (origin->bricks[i].is_out && gfid_equal(&origin->bricks[i].node, &node) &&
+            field_is(entry, "path", origin->bricks[i].path))
+            return true;
+    return false;
+}
+
+/* Whole copies of a snapshot need no majority. An arbiter always enforces one. */
+static int quorum_waive(struct volume *volume, const json_t *record)
+{
+    bool lacks_majority = false;
+    unsigned absent = 0;
+
+    for_each_in(entry, record, "bricks") {
+        const bool is_out = volume->bricks[entry_index].is_out;
+        absent = (entry_index % volume->replica ? absent : 0) + is_out;
+        lacks_majority |= 2 * absent >= volume->replica;
+        if (!is_out && (!command_truth(entry, "whole") || snapshot_is_arbiter(record, entry_index)))
+            return 0;
+    }
+    if (!lacks_majority)
+        return 0;
+    volume->arbiter = 0;
+    return volume_set_option(volume, "cluster.quorum-type", "none");
+}
+
 struct volume *snapshot_volume(const struct config *config, const json_t *record)
 {
     const struct volume *origin = config_volume(config, field(record, "volume"));
@@ -148,12 +190,15 @@ struct volume *snapshot_volume(const struct config *config, const json_t *record
         bitrot_inherit(volume, json_object_get(record, "bitrot"), "pause") < 0)
         return NULL;
     volume->id = snapshot_volume_id(record);
-    volume->status = is_active(record) ? VOLUME_STARTED : VOLUME_STOPPED;
+    volume->status = snapshot_is_served(record) ? VOLUME_STARTED : VOLUME_STOPPED;
     for (size_t i = 0; i < snapshot_width(record); i++) {
         if (volume_take_brick(volume, snapshot_entry(record, i), true) < 0)
             return NULL;
-        volume->bricks[i].is_out = !*field(snapshot_entry(record, i), "method");
+        volume->bricks[i].is_out = is_absent(snapshot_entry(record, i)) ||
+                                   is_being_reset(origin, snapshot_entry(record, i));
     }
+    if (volume->type == VOLUME_REPLICATE && quorum_waive(volume, record) < 0)
+        return NULL;
     return TAKE(volume);
 }
 
@@ -215,7 +260,8 @@ struct config *served_config_for(const struct config *config, const char *id, ch
     snprintf(name, sizeof(name), "%.*s", (int)strcspn(rest, "."), rest);
     json_auto_t *record = is_mount ? record_of_mount(config, id + strlen(MOUNT_PREFIX), &rest)
                                    : snapshot_get(config, name);
-    AUTO(config) served = is_active(record) ? config_copy(config) : NULL;
+    AUTO(config)
+    served = (is_mount ? is_active : snapshot_is_served)(record) ? config_copy(config) : NULL;
     if (!served || served_add(served, record) < 0 ||
         asprintf(ret_id, "%s%s", is_mount ? field(record, "id") : "", is_mount ? rest : id) < 0)
         return NULL;

@@ -19,6 +19,8 @@ struct config *served_config(const struct config *config) nowait;
  * ID in there (free it). Otherwise NULL. */
 struct config *served_config_for(const struct config *config, const char *id, char **ret_id) nowait;
 
+/* Whether its processes run: it is activated, or being repaired. */
+bool snapshot_is_served(const json_t *record) nowait;
 bool volume_is_snapshot(const struct volume *volume) nowait;
 /* The name that marks and linkto files on its bricks use. */
 const char *volume_origin_name(const struct volume *volume) nowait;

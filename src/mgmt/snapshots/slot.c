@@ -4,6 +4,7 @@
 #include "mgmt/snapshots/slot.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -15,6 +16,7 @@
 #include "brick/sums_format.h"
 #include "brick/undo_dir.h"
 #include "core/env_clone.h"
+#include "fop/fragments.h"
 #include "fop/keys.h"
 #include "mgmt/commands/undo.h"
 #include "mgmt/snapshots/marks.h"
@@ -61,7 +63,8 @@ static int folder_lock(int fd)
 /* -EINVAL: the entry's copy is not in a slot of this snapshot. */
 static int slot_name(const struct slot *slot, char parent[PATH_MAX], char name[NAME_MAX + 1])
 {
-    const char *copy = field(slot->entry, "copy"), *id = field(slot->record, "id");
+    const char *copy = field(slot->entry, "copy");
+    const char *id = command_text(slot->record, "part-of", field(slot->record, "id"));
     const char *store = strstr(copy, "/" SNAPSHOT_STORE "/");
     const char *start = store ? store + strlen("/" SNAPSHOT_STORE "/") : "";
     const size_t bytes = strcspn(start, "/");
@@ -135,6 +138,27 @@ static bool is_replica(const struct slot *slot)
     return command_number(slot->record, "type", 0) == VOLUME_REPLICATE;
 }
 
+static bool has_redundancy(const struct slot *slot)
+{
+    return command_number(slot->record, "type", 0) != VOLUME_DISTRIBUTE;
+}
+
+static uint64_t root_version_of(int root)
+{
+    uint64_t versions[2];
+
+    if (env_fgetxattr(root, FRAGMENT_VERSION_XATTR, versions, sizeof(versions)) != sizeof(versions))
+        return 0;
+    return (be64toh(versions[0]) + be64toh(versions[1])) & INT64_MAX;
+}
+
+int slot_check_disk(struct slot *slot)
+{
+    AUTO_FD brick = folder_open(field(slot->entry, "path"));
+
+    return has_label(brick, &slot->origin) ? env_fstatvfs(brick, &slot->space) : -ENODEV;
+}
+
 /* --- taking a copy ---------------------------------------------------------------------------- */
 
 static int reflink_try(int brick, int parent)
@@ -172,23 +196,34 @@ int slot_probe(struct slot *slot)
     return ret == -ENOSPC || ret == -EDQUOT || ret == -EROFS ? ret : 0;
 }
 
+/* Fragments need no standing: a root without a version has no vote. */
+static int blank_enlist(const struct slot *slot, int root)
+{
+    const int ret = is_replica(slot) ? standing_enlist(root) : env_mkdirat(root, BRICK_STORE, 0600);
+
+    assert(has_redundancy(slot));
+    return ret < 0 && ret != -EEXIST ? ret : marker_set(root, slot);
+}
+
 static int blank_make(const struct slot *slot, int place, const gfid_t *label)
 {
     int ret = tree_remove(place, COPY_NAME, UINT64_MAX) ?: env_mkdirat(place, COPY_NAME, 0755);
     AUTO_FD root = ret ?: brick_folder_open(place, COPY_NAME);
 
-    assert(is_replica(slot));
     if (root < 0)
         return root;
-    return label_set(root, label) ?: standing_enlist(root) ?: marker_set(root, slot)
-                                                                  ?: env_syncfs(root);
+    ret = blank_enlist(slot, root) ?: env_syncfs(root);
+    return ret ?: label_set(root, label); /* last, because it lets a brick start */
 }
 
 int slot_prepare(struct slot *slot)
 {
     const gfid_t id = snapshot_volume_id(slot->record);
-    AUTO_FD place = *field(slot->entry, "device") ? -1 : slot_open(slot, true);
 
+    if (field_is(slot->entry, "method", METHOD_BLANK) && slot->is_configured &&
+        slot_check_disk(slot) < 0)
+        return -ENODEV;
+    AUTO_FD place = *field(slot->entry, "device") ? -1 : slot_open(slot, true);
     if (place < 0 && !*field(slot->entry, "device"))
         return place;
     if (field_is(slot->entry, "method", METHOD_BLANK))
@@ -251,24 +286,24 @@ int slot_find_stale(struct slot *slot)
 {
     const size_t set = (size_t)command_number(slot->record, "set", 1);
     const char *ids[MARKS_SET_MAX];
-    bool is_complete = true;
     size_t own = 0;
 
     while (own < snapshot_width(slot->record) && snapshot_entry(slot->record, own) != slot->entry)
         own++;
     assert(own < snapshot_width(slot->record));
-    for (size_t i = 0; i < set; i++) {
-        const json_t *entry = snapshot_entry(slot->record, own - own % set + i);
-        is_complete &= entry_has_copy(entry);
-        if (i < MARKS_SET_MAX)
-            ids[i] = field(entry, "id");
-    }
-    if (is_complete || *field(slot->record, "source"))
+    if (!has_redundancy(slot) || *field(slot->record, "source"))
         return 0;
+    AUTO_FD root = folder_open(field(slot->entry, "copy"));
+    if (root < 0)
+        return root;
+    slot->root_version = root_version_of(root);
+    if (!is_replica(slot))
+        return marks_find_stale(root, NULL, 0, 0, &slot->stale);
     if (set > MARKS_SET_MAX)
         return -E2BIG;
-    AUTO_FD root = folder_open(field(slot->entry, "copy"));
-    return root < 0 ? root : marks_find_stale(root, ids, set, own % set, &slot->stale);
+    for (size_t i = 0; i < set; i++)
+        ids[i] = field(snapshot_entry(slot->record, own - own % set + i), "id");
+    return marks_find_stale(root, ids, set, own % set, &slot->stale);
 }
 
 int slot_seal(struct slot *slot)
@@ -293,6 +328,62 @@ int slot_measure(struct slot *slot)
     return root < 0 ? root : env_fstatvfs(root, &slot->space);
 }
 
+/* --- rebuilding ------------------------------------------------------------------------------- */
+
+int slot_measure_contents(struct slot *slot)
+{
+    AUTO_FD root = folder_open(field(slot->entry, "copy"));
+
+    return root < 0 ? root : space_measure(root, slot->until_ns, &slot->size);
+}
+
+int slot_make_blank(struct slot *slot)
+{
+    const gfid_t id = snapshot_volume_id(slot->record);
+    AUTO_FD place = slot_open(slot, true);
+    const int ret = folder_lock(place);
+    AUTO_FD root = ret ?: brick_folder_open(place, COPY_NAME);
+
+    assert(command_truth(slot->entry, "filling"));
+    return ret < 0 || has_label(root, &id) ? ret : blank_make(slot, place, &id);
+}
+
+int slot_check_filled(struct slot *slot)
+{
+    AUTO_FD root = folder_open(field(slot->entry, "copy"));
+    struct standing standing = { 0 };
+    const int ret = root < 0 || !is_replica(slot) ? MIN(root, 0) : standing_load(root, &standing);
+
+    if (ret < 0)
+        return ret;
+    slot->root_version = root_version_of(root);
+    return standing.state == STANDING_FILLING ||
+                   (standing.state == STANDING_SUSPECT && standing.stamp == 0)
+               ? -EINPROGRESS
+               : 0;
+}
+
+int slot_reinstate(struct slot *slot)
+{
+    AUTO_FD root = slot_check_copy(slot) ?: folder_open(field(slot->entry, "copy"));
+
+    assert(command_truth(slot->entry, "whole"));
+    return root < 0 ? root : marks_reinstate(root);
+}
+
+int slot_share(struct slot *slot)
+{
+    AUTO_FD place = slot_open(slot, false);
+    AUTO_FD root = place < 0 ? place : brick_folder_open(place, COPY_NAME);
+    AUTO_FD brick = root < 0 ? root : folder_open(field(slot->entry, "path"));
+    AUTO_FD neighbour = slot->neighbour ? folder_open(slot->neighbour) : -ENOENT;
+
+    if (brick < 0)
+        return brick;
+    return space_share(place, root, (int[]){ brick, neighbour }, neighbour < 0 ? 1 : 2,
+                       slot->until_ns);
+}
+
 /* --- restoring -------------------------------------------------------------------------------- */
 
 int slot_check_copy(struct slot *slot)
@@ -304,7 +395,9 @@ int slot_check_copy(struct slot *slot)
     if (root < 0 || !has_label(root, &id))
         return root < 0 ? root : -ENOENT;
     (void)!env_fgetxattr(root, "trusted.gfid", &top, sizeof(top)); /* a start adds a missing one */
-    return gfid_is_root(&top) ? 0 : -EUCLEAN;
+    if (!gfid_is_root(&top))
+        return -EUCLEAN;
+    return command_truth(slot->entry, "filling") ? -EINPROGRESS : slot_check_filled(slot);
 }
 
 /* Only the volume's own brick is ever replaced, or a directory with nothing in it. */
@@ -373,7 +466,8 @@ static int device_restore(const struct slot *slot)
 /* A disk that was replaced after the restore began has no copy, and nothing to be replaced. */
 static bool is_new_disk(const struct slot *slot, int brick)
 {
-    return is_replica(slot) && has_label(brick, &slot->origin) && brick_has_contents(brick) == 0;
+    return has_redundancy(slot) && has_label(brick, &slot->origin) &&
+           brick_has_contents(brick) == 0;
 }
 
 static int exchange(const struct slot *slot, int place, int brick)
@@ -409,7 +503,7 @@ int slot_restore(struct slot *slot)
     if (has_marker(brick, slot))
         return env_syncfs(brick);
     if (place == -ENOENT && is_new_disk(slot, brick))
-        return standing_enlist(brick) ?: marker_set(brick, slot) ?: env_syncfs(brick);
+        return blank_enlist(slot, brick) ?: env_syncfs(brick);
     if (ret == 0)
         ret = brick_check(slot, brick);
     if (ret == 0 && is_blank)

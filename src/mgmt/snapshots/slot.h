@@ -9,22 +9,26 @@
 #pragma once
 
 #include "mgmt/snapshots/record.h"
+#include "mgmt/snapshots/repair/space.h"
 
 #define METHOD_REFLINK "reflink"
 #define METHOD_FULL "copy"
 #define METHOD_BTRFS "btrfs"
-#define METHOD_BLANK "blank" /* an empty replica, which self-heal fills */
+#define METHOD_BLANK "blank" /* an empty brick, which self-heal fills */
 
 struct slot {
     const json_t *record, *entry;
     gfid_t origin;      /* the volume's ID */
     bool is_configured; /* the entry's brick is a brick of the volume now */
     uint64_t until_ns;
+    const char *neighbour; /* for slot_share: a similar copy on this disk, or NULL */
     /* results */
     const char *method;
     uint64_t stamp;
     uint32_t stale; /* replicas that the copy knows to lack something, by position in the set */
+    uint64_t root_version; /* of fragments; 0 on a new brick */
     struct statvfs space;
+    struct copy_size size;
 };
 
 typedef int slot_fn(struct slot *slot);
@@ -35,12 +39,23 @@ slot_fn slot_probe;
 /* Syncs the brick's file system, and makes what the entry's method needs before the hold. */
 slot_fn slot_prepare;
 slot_fn slot_snapshot_subvolume;
-/* Sets `stale`, if a replica of the entry's set has no copy. */
+/* Sets `stale` and `root_version`. Fragments do not say which brick is stale, so all count. */
 slot_fn slot_find_stale;
 /* Turns the finished copy into a brick of the snapshot's volume, durably. */
 slot_fn slot_seal;
 slot_fn slot_measure;
-/* 0: the copy can be read, and is this snapshot's. */
+slot_fn slot_measure_contents; /* sets `size` */
+/* Sets `space`. -ENODEV: the entry's brick is not there. */
+slot_fn slot_check_disk;
+/* Makes an empty copy for self-heal to fill, unless it is there. */
+slot_fn slot_make_blank;
+/* Sets `root_version`. -EINPROGRESS: it is a replica that is certainly incomplete. */
+slot_fn slot_check_filled;
+/* See quorum_reinstate. */
+slot_fn slot_reinstate;
+/* Shares equal blocks with the brick and `neighbour`. -EAGAIN: call it again. */
+slot_fn slot_share;
+/* 0: the copy can be read, and is this snapshot's. -EINPROGRESS: it is being filled. */
 slot_fn slot_check_copy;
 /* Whether the brick may be replaced; sets `stamp`. -EAGAIN: it is running. -EEXIST: the directory
  * holds something else. -ENODEV: one that is to be emptied is not there.

@@ -7,7 +7,11 @@
 /* `gluster snapshot` */
 command_fn snapshot;
 /* Steps: see server_commands.c. */
-command_fn snapshot_step_here, snapshot_running_here;
+command_fn snapshot_step_here, snapshot_running_here, snapshot_copies_here;
+/* Runs reset-brick, replace-brick or remove-brick. If a snapshot needs the disk and the request has
+ * "can-ask", the reply is a "question" instead. */
+json_t *snapshots_guard_departure(command_fn *command, const json_t *request,
+                                  struct glusterd *glusterd);
 
 /* Before a brick starts: mounts its device if it came from a snapshot, and completes a restore. */
 must_check int snapshot_brick_prepare(const struct paths *paths, const struct volume *volume,
@@ -18,7 +22,7 @@ void snapshot_bricks_prepare(struct glusterd *glusterd, const char *volume);
 must_check int snapshots_check_volume_delete(struct change *change) nowait;
 must_check int snapshots_check_none_taken(struct change *change);
 /* With `force`, snapshots give up their copies on that server if they can. Otherwise it refuses. */
-must_check int snapshots_detach(struct change *change, const gfid_t *node, const char *host) nowait;
+must_check int snapshots_detach(struct change *change, const gfid_t *node, const char *host);
 /* Refuses a new brick of this server that lies among copies or above them, or has files that a
  * restore has undone. `real` is its resolved path. Reads the disk. */
 must_check int snapshots_check_brick(struct change *change, const struct brick *brick,

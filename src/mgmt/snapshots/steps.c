@@ -7,12 +7,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "brick/undo_dir.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/snapshots/script.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/snapshots/slot.h"
 #include "mgmt/snapshots/snapshots.h"
+#include "mgmt/snapshots/step.h"
 #include "mgmt/store_text.h"
 #include "rpc/json_name.h"
 
@@ -24,18 +26,9 @@ enum {
     NAME_MARGIN = 40, /* for what the names of volfiles, logs and pid files add to a path */
 };
 
-struct step {
-    struct glusterd *glusterd;
-    const struct config *config;
-    struct slot slot;
-    size_t index;
-    json_t *reply;                    /* of a success */
-    char message[SCRIPT_OUTPUT_SIZE]; /* of a failure; empty: the errno says it */
-};
-
 /* --- helpers ---------------------------------------------------------------------------------- */
 
-static int fail(struct step *step, int ret, const char *message)
+int step_fail(struct step *step, int ret, const char *message)
 {
     snprintf(step->message, sizeof(step->message), "%s", message);
     return ret;
@@ -81,16 +74,16 @@ static int brick_ask(struct step *step, const char *verb)
 
     if (index < 0 || bricks_ask(step->glusterd->bricks, volume, (unsigned)index, request,
                                 env_now_ns() + limit_s * NS_PER_S, &reply) < 0)
-        return fail(step, -ENOTCONN, "it is not running");
+        return step_fail(step, -ENOTCONN, "it is not running");
     if (step_succeeded(reply))
         return json_object_update(step->reply, reply) < 0 ? -ENOMEM : 0;
     const int error = (uint8_t)command_number(reply, "errno", 0) ?: EIO;
     if (error == EOPNOTSUPP)
-        return fail(step, -EPROTO, "it still runs an earlier version of Mortar: restart it");
+        return step_fail(step, -EPROTO, "it still runs an earlier version of Mortar: restart it");
     if (error == EAGAIN || error == ESTALE || error == ECANCELED)
-        return fail(step, -ENOTCONN, "it has been stopped or restarted");
+        return step_fail(step, -ENOTCONN, "it has been stopped or restarted");
     if (error == ETIMEDOUT)
-        return fail(step, -error, "changes would have been held for too long");
+        return step_fail(step, -error, "changes would have been held for too long");
     return -error;
 }
 
@@ -99,7 +92,7 @@ static bool has_device(const struct step *step)
     return *field(step->slot.entry, "device");
 }
 
-static int device_mount(struct step *step, bool is_wanted)
+int step_mount(struct step *step, bool is_wanted)
 {
     const json_t *entry = step->slot.entry;
     AUTO_FREE char *point = script_mount_point(field(entry, "copy"), field(entry, "subdir"));
@@ -129,14 +122,15 @@ static int method_choose(struct step *step)
                         : script_probe(&step->glusterd->paths, field(entry, "path"),
                                        field(record, "id"), step->index + 1);
     if (!found && ret == -EXDEV)
-        return fail(step, -EXDEV,
-                    "it is the top directory of its file system, so there is no place for a copy "
-                    "beside it. Use a subdirectory as the brick, or thin LVM or ZFS");
+        return step_fail(
+            step, -EXDEV,
+            "it is the top directory of its file system, so there is no place for a copy "
+            "beside it. Use a subdirectory as the brick, or thin LVM or ZFS");
     if (!found && !is_native && !command_truth(record, "force"))
-        return fail(step, -EMEDIUMTYPE,
-                    "its file system cannot share blocks. Snapshots need XFS with reflink=1, "
-                    "btrfs, ZFS or a thinly provisioned LV. Move the brick there with "
-                    "replace-brick, or add 'force' to make a full copy");
+        return step_fail(step, -EMEDIUMTYPE,
+                         "its file system cannot share blocks. Snapshots need XFS with reflink=1, "
+                         "btrfs, ZFS or a thinly provisioned LV. Move the brick there with "
+                         "replace-brick, or add 'force' to make a full copy");
     found = found ?: json_pack("{s:s}", "method", step->slot.method);
     return json_object_set_new(step->reply, "entry", found) < 0 ? -ENOMEM : 0;
 }
@@ -146,7 +140,7 @@ static int step_probe(struct step *step)
     const json_t *entry = step->slot.entry;
 
     if (strlen(field(entry, "host")) + strlen(field(entry, "copy")) > STORE_NAME_MAX - NAME_MARGIN)
-        return fail(step, -ENAMETOOLONG, "its path is too long for the paths of copies");
+        return step_fail(step, -ENAMETOOLONG, "its path is too long for the paths of copies");
     return brick_ask(step, "probe") ?: method_choose(step);
 }
 
@@ -154,8 +148,11 @@ static int step_prepare(struct step *step)
 {
     int ret = slot_run(slot_prepare, &step->slot);
 
+    if (ret == -ENODEV)
+        return step_fail(step, ret, "its disk is not mounted. Mount it, or replace the brick");
     if (ret == -EPERM)
-        return fail(step, ret, "the directory " SNAPSHOT_STORE " beside it must be root's alone");
+        return step_fail(step, ret,
+                         "the directory " SNAPSHOT_STORE " beside it must be root's alone");
     if (ret < 0 || field_is(step->slot.entry, "method", METHOD_BLANK))
         return ret;
     return brick_ask(step, "prepare");
@@ -196,6 +193,16 @@ static int copy_await(struct step *step)
     }
 }
 
+/* Earlier releases reply without "root-version", and look only if a replica has no copy. */
+static int staleness_add(struct step *step)
+{
+    const int ret = slot_run(slot_find_stale, &step->slot);
+    json_t *fields = json_pack("{s:I, s:I}", "stale", (json_int_t)step->slot.stale, "root-version",
+                               (json_int_t)step->slot.root_version);
+
+    return json_object_update_new(step->reply, fields) < 0 ? -ENOMEM : ret;
+}
+
 /* Replies without "done" if the brick is still copying. */
 static int step_finish(struct step *step)
 {
@@ -205,17 +212,22 @@ static int step_finish(struct step *step)
             return ret;
     }
     json_object_set_new(step->reply, "done", json_true());
-    int ret = device_mount(step, true) ?: slot_run(slot_find_stale, &step->slot);
-    if (ret == 0 && json_object_set_new(step->reply, "stale", json_integer(step->slot.stale)) < 0)
-        ret = -ENOMEM;
-    return ret ?: slot_run(slot_seal, &step->slot) ?: device_mount(step, false);
+    int ret = step_mount(step, true) ?: staleness_add(step);
+    return ret ?: slot_run(slot_seal, &step->slot) ?: step_mount(step, false);
 }
 
 /* --- use -------------------------------------------------------------------------------------- */
 
 static int step_unmount(struct step *step)
 {
-    return command_truth(step->slot.record, "active") ? 0 : device_mount(step, false);
+    return snapshot_is_served(step->slot.record) ? 0 : step_mount(step, false);
+}
+
+static int step_reinstate(struct step *step)
+{
+    if (!command_truth(step->slot.entry, "whole"))
+        return -ECANCELED;
+    return step_mount(step, true) ?: slot_run(slot_reinstate, &step->slot);
 }
 
 static int usage_add(struct step *step)
@@ -285,22 +297,29 @@ static int step_check_brick(struct step *step)
 
     json_object_set_new(step->reply, "stamp", json_integer((json_int_t)step->slot.stamp));
     if (ret == -EAGAIN)
-        return fail(step, ret, "its process is still running");
+        return step_fail(step, ret, "its process is still running");
     if (ret == -EXDEV)
-        return fail(step, ret, "it is a mount point now, so it cannot be exchanged with a copy");
+        return step_fail(step, ret,
+                         "it is a mount point now, so it cannot be exchanged with a copy");
     if (ret == -ENODEV)
-        return fail(step, ret, "its disk is not mounted. Mount it, or replace or remove the brick");
-    return ret == -EEXIST ? fail(step, ret, "its directory is in use for something else") : ret;
+        return step_fail(step, ret,
+                         "its disk is not mounted. Mount it, or replace or remove the brick");
+    return ret == -EEXIST ? step_fail(step, ret, "its directory is in use for something else")
+                          : ret;
 }
 
 static int step_check_copy(struct step *step)
 {
-    int ret = device_mount(step, true) ?: slot_run(slot_check_copy, &step->slot);
+    int ret = step_mount(step, true) ?: slot_run(slot_check_copy, &step->slot);
 
     if (ret == -ENOENT)
-        return fail(step, ret, "its copy is missing: is the disk mounted?");
+        return step_fail(step, ret, "its copy is missing: is the disk mounted?");
     if (ret == -EUCLEAN)
-        return fail(step, ret, "its copy has been changed, and cannot serve as a brick");
+        return step_fail(step, ret, "its copy has been changed, and cannot serve as a brick");
+    if (ret == -EINPROGRESS)
+        return step_fail(step, ret, "its copy is still being rebuilt");
+    if (ret == 0 && field_number(step->slot.record, "type") == VOLUME_DISPERSE)
+        ret = staleness_add(step);
     return ret < 0 || has_device(step) ? ret : step_check_brick(step);
 }
 
@@ -339,7 +358,7 @@ static int entry_restore(struct step *step)
 
     if (brick_find(volume, place) < 0)
         return 0;
-    return device_mount(step, true) ?: slot_run(slot_restore, &step->slot);
+    return step_mount(step, true) ?: slot_run(slot_restore, &step->slot);
 }
 
 static int step_settle(struct step *step)
@@ -351,17 +370,17 @@ static int step_settle(struct step *step)
     if (command_truth(entry, "done"))
         return 0;
     if (is_in_use(step))
-        return fail(step, -EBUSY, "a volume or another snapshot uses its copy");
+        return step_fail(step, -EBUSY, "a volume or another snapshot uses its copy");
     if (command_truth(step->slot.record, "aborted"))
         (void)brick_ask(step, "cancel"); /* a brick that is down copies nothing */
     step->message[0] = '\0';
     if (!has_device(step)) {
         int ret = slot_run(slot_remove, &step->slot);
-        return ret == -ENODEV      ? fail(step, ret, "its disk is not mounted")
+        return ret == -ENODEV      ? step_fail(step, ret, "its disk is not mounted")
                : ret == -ENOTEMPTY ? -EAGAIN
                                    : ret;
     }
-    if (device_mount(step, false) < 0)
+    if (step_mount(step, false) < 0)
         return -EAGAIN; /* its brick process is still ending */
     return script_run(&step->glusterd->paths, field(entry, "method"), "delete",
                       field(entry, "device"), NULL, step->message);
@@ -383,6 +402,12 @@ static const struct verb {
     { "status", step_status, SNAPSHOT_READY },
     { "check-copy", step_check_copy, SNAPSHOT_READY },
     { "check-brick", step_check_brick, NULL },
+    { "reinstate", step_reinstate, SNAPSHOT_READY },
+    { "measure", step_measure, SNAPSHOT_READY },
+    { "check-space", step_check_space, NULL },
+    { "make-blank", step_make_blank, SNAPSHOT_READY },
+    { "heal-state", step_heal_state, SNAPSHOT_READY },
+    { "share", step_share, SNAPSHOT_READY },
     { "settle", step_settle, SNAPSHOT_DELETING },
 };
 
@@ -402,7 +427,7 @@ static int step_run(struct step *step, const struct verb *verb, const json_t *re
 
     if (!volume || !entry || !gfid_equal(&node, &step->config->node) ||
         (verb->state && !field_is(record, "state", verb->state)))
-        return fail(step, -ECANCELED, "the snapshot has been changed by another command");
+        return step_fail(step, -ECANCELED, "the snapshot has been changed by another command");
     step->slot = (struct slot){ .record = record,
                                 .entry = entry,
                                 .origin = volume->id,
@@ -452,6 +477,16 @@ static int restores_finish(const struct volume *volume, unsigned index)
     return ret;
 }
 
+/* A snapshot does not change, so a copy that was moved to another disk is as good as the original.
+ * If this fails, the brick says why it does not start. */
+static void moved_copy_accept(void *path)
+{
+    AUTO_FD root = brick_dir_open(path);
+
+    if (root >= 0)
+        (void)!undo_dir_accept(root);
+}
+
 int snapshot_brick_prepare(const struct paths *paths, const struct volume *volume, unsigned index,
                            char error[BRICKS_ERROR_SIZE])
 {
@@ -470,6 +505,8 @@ int snapshot_brick_prepare(const struct paths *paths, const struct volume *volum
             return ret;
         }
     }
+    if (volume_is_snapshot(volume) && volume->type == VOLUME_DISPERSE)
+        hop(pool_default(), moved_copy_accept, brick->path);
     int ret = restores_finish(volume, index);
     if (ret < 0)
         snprintf(error, BRICKS_ERROR_SIZE, "it is not restored from the snapshot yet: %s",

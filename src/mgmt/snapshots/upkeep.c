@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The leader's part: it gives up snapshots whose command has died, has servers do the work that
- * they missed, and runs the schedules. In a pool without such work the fiber sleeps.
+ * they missed, and runs repairs and schedules. In a pool without such work the fiber sleeps.
  * Locks: `mutex` over the rest of `upkeep`, never across a wait. */
 #include <errno.h>
 #include <stdlib.h>
@@ -9,6 +9,7 @@
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/snapshots/commands.h"
+#include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/schedule.h"
 #include "mgmt/snapshots/snapshots.h"
 
@@ -80,6 +81,11 @@ static void orphan_abort(struct glusterd *glusterd, const json_t *record)
         log_debug("snapshot", ret, "cannot give up %s yet", field(record, "name"));
 }
 
+static bool needs_leader(const json_t *record)
+{
+    return !field_is(record, "state", SNAPSHOT_READY) || field_is_known(record, "repair");
+}
+
 bool snapshots_upkeep(struct glusterd *glusterd)
 {
     AUTO(config) config = pool_get(glusterd->pool);
@@ -89,13 +95,15 @@ bool snapshots_upkeep(struct glusterd *glusterd)
     for (size_t i = 0; i < json_array_size(records) && !upkeep.is_ending; i++) {
         const json_t *record = json_array_get(records, i);
         AUTO_FREE char *problem = NULL;
-        has_work |= !field_is(record, "state", SNAPSHOT_READY);
+        has_work |= needs_leader(record);
         if (field_is(record, "state", SNAPSHOT_CREATING))
             orphan_abort(glusterd, record);
         else if (field_is(record, "state", SNAPSHOT_DELETING) &&
                  snapshot_settle(glusterd, field(record, "id"), 0, &problem) < 0 && problem)
             log_debug("snapshot", 0, "%s is not removed yet. %s", field(record, "name"), problem);
     }
+    for (unsigned i = 0; has_work && i < config->volume_count; i++)
+        repairs_run(glusterd, config->volumes[i]);
     return schedules_run(glusterd) || has_work;
 }
 
@@ -109,9 +117,11 @@ static bool round_run(struct glusterd *glusterd)
     for (unsigned i = 0; i < config->volume_count; i++) {
         json_auto_t *records = snapshots_of(config->volumes[i], NULL);
         json_auto_t *schedules = schedules_of(config->volumes[i]);
-        if (json_array_size(schedules) > 0 ||
-            json_array_size(records) > snapshot_count(config->volumes[i]))
+        if (json_array_size(schedules) > 0)
             return true;
+        for (size_t j = 0; j < json_array_size(records); j++)
+            if (needs_leader(json_array_get(records, j)))
+                return true;
     }
     return false;
 }

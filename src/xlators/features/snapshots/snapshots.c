@@ -159,9 +159,47 @@ static int directory_find(struct xlator *xl, struct call *call, const struct loo
     return 0;
 }
 
-/* Once the root's own entries have run out. */
-static int root_list(struct xlator *xl, struct call *call, enum fop op, const void *args,
-                     void *reply)
+static gfid_t share_find(struct xlator *xl)
+{
+    AUTO_FREE char *path = strdup(((struct snapshots *)xl->state)->share_path);
+    gfid_t found = path ? gfid_root : gfid_null;
+
+    for (char *rest = path, *name; !gfid_is_null(&found) && (name = strsep(&rest, "/"));) {
+        if (!*name || strcmp(name, ".") == 0)
+            continue;
+        AUTO(inode) parent = inode_get(xl->graph->inodes, &found);
+        struct lookup_reply reply = { 0 };
+        const bool exists = parent &&
+                            fop_lookup(first_child(xl), &(struct call){ .pid = PID_NO_ROOT_SQUASH },
+                                       &(struct lookup_args){ .parent = parent, .name = name },
+                                       &reply) >= 0;
+        found = exists ? reply.stat.gfid : gfid_null;
+        lookup_reply_fini(&reply);
+    }
+    return found;
+}
+
+/* Only Samba names a share. Other programs, such as rsync, would descend into every snapshot. */
+static bool is_share(struct xlator *xl, const gfid_t *dir)
+{
+    struct snapshots *snapshots = xl->state;
+
+    if (!snapshots->share_path || !*snapshots->share_path)
+        return false;
+    {
+        HOLD(&snapshots->views.mutex);
+        if (!gfid_is_null(&snapshots->share))
+            return gfid_equal(&snapshots->share, dir);
+    }
+    const gfid_t share = share_find(xl);
+    HOLD(&snapshots->views.mutex);
+    snapshots->share = share;
+    return gfid_equal(&share, dir);
+}
+
+/* Once the share's own entries have run out. */
+static int share_list(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                      void *reply)
 {
     const union fop_args *in = args;
     union fop_reply *out = reply;
@@ -179,7 +217,7 @@ static int root_list(struct xlator *xl, struct call *call, enum fop op, const vo
     *eof = ret == 0;
     if (ret != 0)
         return ret;
-    directory_stat(xl, &gfid_root, &stat);
+    directory_stat(xl, &fop_subject(op, args)->gfid, &stat);
     {
         HOLD(&snapshots->views.mutex);
         strcpy(name, snapshots->directory);
@@ -208,8 +246,8 @@ static int volume_call(struct xlator *xl, struct call *call, struct inode *subje
         op != FOP_LINK && is_hidden_entry(xl, subject, fop_subject_name(op, args)))
         return op == FOP_UNLINK || op == FOP_RMDIR ? -EROFS : -EEXIST;
     if ((op == FOP_READDIR || op == FOP_READDIRP) && snapshots->shows_directory &&
-        gfid_is_root(&subject->gfid))
-        return root_list(xl, call, op, args, reply);
+        is_share(xl, &subject->gfid))
+        return share_list(xl, call, op, args, reply);
     return fop_call(first_child(xl), call, op, args, reply);
 }
 
@@ -324,7 +362,10 @@ static const struct option snapshots_options[] = {
     OPTION_STR(struct snapshots, directory_option, "snapshot-directory", .fallback = ".snaps",
                .flags = OPTION_BY_HOOK, .help = "The name of the hidden directory."),
     OPTION_BOOL(struct snapshots, shows_directory, "show-snapshot-directory", .fallback = "off",
-                .flags = OPTION_LIVE, .help = "List it in the root."),
+                .flags = OPTION_LIVE, .help = "List it in snapdir-entry-path."),
+    OPTION_STR(struct snapshots, share_path, "snapdir-entry-path",
+               .fixed_because = "the program sets it",
+               .help = "The top directory of a Samba share."),
     { .name = VIEW_OPTION_PREFIX "*",
       .type = OPT_ANY,
       .flags = OPTION_PATTERN | OPTION_BY_HOOK,

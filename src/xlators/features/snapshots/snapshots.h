@@ -5,10 +5,11 @@
 #include "xlators/features/snapshots/view.h"
 
 struct snapshots {
-    char *directory_option;
+    char *directory_option, *share_path;
     _Atomic bool shows_directory;
     struct views views;
     char directory[256]; /* its name; under views.mutex */
+    gfid_t share;        /* null until share_path is found; under views.mutex */
 };
 
 /* --- identity.c: the gfids of what is not in the volume --- */

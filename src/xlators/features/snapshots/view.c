@@ -12,6 +12,7 @@
 
 enum {
     CONNECT_LIMIT_S = 20,
+    RECONNECT_LIMIT_S = 2,
     CONNECT_POLL_MS = 5,
     FIRST_GRAPH_ID = 1 << 16, /* above those of the process's other graphs */
 };
@@ -223,6 +224,25 @@ static int graph_begin(struct view *view, struct volfile *volfile)
     return 0;
 }
 
+static bool is_connected(struct xlator *xl)
+{
+    for (unsigned i = 0; i < xl->child_count; i++)
+        if (!is_connected(xl->children[i]))
+            return false;
+    return xl->told == EVENT_CHILD_UP;
+}
+
+/* A repair may have moved every copy since the view was last used. */
+static int graph_follow(struct view *view, struct volfile *volfile)
+{
+    const int ret = graph_edit(view->graph, volfile, &(struct graph_config){ 0 });
+    const uint64_t until_ns = env_now_ns() + RECONNECT_LIMIT_S * NS_PER_S;
+
+    while (ret >= 0 && !is_connected(view->graph->top) && env_now_ns() < until_ns)
+        env_sleep(CONNECT_POLL_MS * NS_PER_MS);
+    return ret;
+}
+
 static int graph_update(struct views *views, struct view *view)
 {
     FLOCK(&view->opening);
@@ -234,7 +254,7 @@ static int graph_update(struct views *views, struct view *view)
     int ret = volfile_of(view, &volfile);
     if (ret == 0 && !view->graph)
         ret = graph_begin(view, volfile);
-    else if (ret == 0 && graph_edit(view->graph, volfile, &(struct graph_config){ 0 }) < 0)
+    else if (ret == 0 && graph_follow(view, volfile) < 0)
         return 0; /* it runs on as it was, and the next use tries again */
     if (ret == 0)
         view->version = version;
