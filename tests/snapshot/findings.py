@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What `gluster health` says about snapshots."""
-
-import harness
-
+import support  # noqa: F401 (it extends sys.path)
 import clinic as clinics
+import harness
 
 
 def a_full_volume(_, clinic):
