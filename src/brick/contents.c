@@ -128,6 +128,8 @@ int brick_has_lost_blocks(int root)
 {
     int ret = exists(root, SHARD_DIR_NAME);
 
+    if (ret == 0) /* an older client's subdirectory mount has created it there */
+        ret = exists(root, STORE "/be/31/" SHARD_DIR_GFID "/.") > 0;
     if (ret != 0)
         return MIN(ret, 0);
     ret = has_run(root);
