@@ -19,7 +19,7 @@
 #include <sys/sysmacros.h>
 
 #include "xlators/storage/posix/claim.h"
-#include "xlators/storage/posix/compat/size_guard.h"
+#include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/entry.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
@@ -647,7 +647,7 @@ int brick_create(struct xlator *xl, struct call *call, const struct create_args 
 {
     int ret = create_hopped(xl->state, call, in, out);
     if (ret >= 0)
-        size_guard_open(xl->state, call, in->fd);
+        compat_after_open(xl->state, call, in->fd);
     if (ret < 0 || !(in->flags & O_TRUNC) || out->stat.size == 0)
         return ret;
     return truncate_existing(xl, call, in, out);

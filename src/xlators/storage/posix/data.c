@@ -13,7 +13,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/older_writers.h"
 #include "xlators/storage/posix/appends.h"
-#include "xlators/storage/posix/compat/size_guard.h"
+#include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
@@ -282,7 +282,7 @@ static int write_and_stat(struct posix *posix, struct call *call, const struct i
     int ret = appends_sound(posix);
     if (ret == 0)
         ret = stat_before(posix, io, &out->prestat)
-                  ?: size_guard_check_append(posix, io, in, out->prestat.size);
+                  ?: compat_check_write(posix, io, in, out->prestat.size);
     if (ret < 0)
         return ret;
     ssize_t bytes = write_bytes(posix, io, in);
@@ -441,27 +441,13 @@ static int write_partial_sector(struct posix *posix, struct call *call,
     return ret < 0 ? ret : write_in_turn(posix, call, &io, in, true, out);
 }
 
-/* If only the size were refused, the appender's next write would land behind this data. */
-static int check_extension(struct posix *posix, const struct call *call,
-                           const struct writev_args *in)
-{
-    if (!in->fd->inode || !dict_get(in->xdata, SHARD_WRITE_KEY))
-        return 0;
-    const int ret = size_guard_check(posix, call, in->fd->inode, SIZE_RAISE,
-                                     in->offset + in->payload.bytes);
-    if (ret < 0)
-        size_guard_note_refused(posix, in->fd);
-    return ret;
-}
-
 int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
                  struct writev_reply *out)
 {
     struct posix *posix = xl->state;
     IO io = {};
 
-    older_writers_note(posix, in->xdata);
-    int ret = check_extension(posix, call, in) ?: io_begin_write(posix, in->fd, in->flags, &io);
+    int ret = compat_before_write(posix, call, in) ?: io_begin_write(posix, in->fd, in->flags, &io);
     if (ret < 0)
         return ret;
     if (!may_write(&io))
@@ -503,12 +489,9 @@ int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *i
     IO io = {};
 
     quarantine_copy(posix, call, in->xdata, in->fd->inode);
-    int ret = older_writers_await_truncate(posix, call, in->fd->inode)
-                  ?: io_begin(posix, in->fd, 0, &io);
+    int ret = compat_before_sync(posix, call, in) ?: io_begin(posix, in->fd, 0, &io);
     if (ret < 0)
         return ret;
-    if (io.file && io.file->was_refused && !posix_is_internal(in->xdata))
-        return -ETXTBSY;
     ret = stat_before(posix, &io, &out->prestat); /* also notices leased writes */
     if (!in->datasync)
         store_times(posix, io.node);
@@ -593,22 +576,13 @@ static int space_change_open(struct space *space)
 
 static int space_change(struct space *space)
 {
-    older_writers_note(space->posix, space->xdata);
+    compat_before_space_change(space->posix, space->xdata);
     int ret = io_begin_write(space->posix, space->fd, 0, &space->io);
     if (ret < 0)
         return ret;
     ret = space_change_open(space);
     io_end(&space->io);
     return ret;
-}
-
-/* GlusterFS's client cuts the blocks of a sharded file before it changes the size. */
-static int check_cut(struct posix *posix, const struct call *call, struct inode *inode,
-                     uint64_t size)
-{
-    return inode && size_guard_applies_to(call)
-               ? size_guard_check(posix, call, inode, SIZE_SET, size)
-               : 0;
 }
 
 int brick_ftruncate(struct xlator *xl, struct call *call, const struct ftruncate_args *in,
@@ -619,7 +593,8 @@ int brick_ftruncate(struct xlator *xl, struct call *call, const struct ftruncate
         .offset = in->offset, .times = TIMES_CTIME | TIMES_MTIME,
         .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
     };
-    return check_cut(xl->state, call, in->fd->inode, in->offset) ?: space_change(&space);
+    return compat_before_truncate(xl->state, call, in->fd->inode, in->offset)
+               ?: space_change(&space);
 }
 
 int brick_fallocate(struct xlator *xl, struct call *call, const struct fallocate_args *in,
@@ -691,7 +666,7 @@ int brick_truncate(struct xlator *xl, struct call *call, const struct truncate_a
     struct node *node = node_get(posix, in->inode);
     if (!node)
         return -ENOMEM;
-    int ret = check_cut(posix, call, in->inode, in->offset);
+    int ret = compat_before_truncate(posix, call, in->inode, in->offset);
     if (ret < 0)
         return ret;
     CHANGES(node);

@@ -7,6 +7,7 @@
 
 #include "fop/cluster_keys.h"
 #include "xlators/storage/posix/claim.h"
+#include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
@@ -354,7 +355,7 @@ static int opendir_work(struct posix *posix, struct call *call, const struct ope
 {
     LOCATED located = {};
 
-    size_readers_note_listing(call);
+    compat_note_listing(call);
     int ret = locate(posix, in->inode, &located);
     if (ret < 0)
         return ret;

@@ -11,6 +11,7 @@
 #include "fop/rename_flags.h"
 #include "fop/shard_names.h"
 #include "xlators/storage/posix/claim.h"
+#include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/evict.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
@@ -329,11 +330,7 @@ static int is_kept_by_request(const struct victim *victim, const struct call *ca
     if (dict_get(xdata, "dont-unlink-for-open-fd") &&
         (victim->node->opens > 0 || object_getxattr(&victim->object, MIGRATION_XATTR, NULL, 0) > 0))
         return -EBUSY;
-    /* It unlinks without a lock, and the other copy would keep the name. */
-    if (is_linkto && client_is_glusterfs(call->client) &&
-        object_getxattr(&victim->object, MIGRATION_XATTR, NULL, 0) > 0)
-        return -ESTALE;
-    return 0;
+    return is_linkto ? compat_check_linkto_unlink(call, &victim->object) : 0;
 }
 
 static int unlink_labelled(struct victim *victim, const struct call *call, struct dict *xdata)

@@ -8,7 +8,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/write_flags.h"
 #include "xlators/storage/posix/appends.h"
-#include "xlators/storage/posix/compat/size_guard.h"
+#include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/unlinked.h"
@@ -111,7 +111,7 @@ void open_file_release(struct posix *posix, struct fd *fd, struct open_file *fil
     (void)fd;
     struct node *node = file->node;
 
-    size_guard_close(file);
+    compat_close(file);
     if (posix->xl->graph->is_stopping || posix->is_leaving)
         node->is_awaited = true; /* its client will open it again from the next process */
     else
@@ -377,7 +377,7 @@ static int open_work(struct posix *posix, struct call *call, const struct open_a
     mdata_touch(posix, node, call, in->xdata,
                 in->flags & O_TRUNC ? TIMES_CTIME | TIMES_MTIME : 0);
     node_keep(posix, node);
-    size_guard_open(posix, call, in->fd);
+    compat_after_open(posix, call, in->fd);
     return 0;
 }
 POSIX_HOPPED(open)
@@ -386,10 +386,8 @@ int brick_open(struct xlator *xl, struct call *call, const struct open_args *in,
                struct open_reply *out)
 {
     struct posix *posix = xl->state;
-    int ret = in->flags & O_ACCMODE ? older_writers_await_truncate(posix, call, in->inode) : 0;
+    int ret = compat_before_open(posix, call, in, is_again(call, in->xdata));
 
-    if (ret == 0 && (in->flags & O_ACCMODE) && !is_again(call, in->xdata))
-        ret = size_guard_check_open(posix, call, in);
     if (ret < 0)
         return ret;
     if (!(in->flags & O_TRUNC))

@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "fop/cluster_keys.h"
+#include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/handle.h"
 
 struct mdata_wire { /* all big-endian */
@@ -337,20 +338,13 @@ struct stamp {
     struct iatt_time now;
 };
 
-/* GlusterFS's heal compares stored times between bricks, and disperse never heals a file whose good
- * bricks disagree. For its clients, times depend neither on our clock nor on the order of calls. */
-static bool must_match_peers(const struct posix *posix, const struct call *call)
-{
-    return posix->has_peers && client_is_glusterfs(call->client);
-}
-
 static struct stamp stamp_of(const struct posix *posix, const struct call *call,
                              const struct dict *xdata, uint32_t said, uint32_t usual)
 {
     bool is_stamped = said || call->times || call->ctime_sec;
     uint32_t unsaid = usual & (TIMES_CTIME | TIMES_MTIME) & ~said;
 
-    if (must_match_peers(posix, call))
+    if (compat_times_match_peers(posix, call))
         return (struct stamp){ .times = call->ctime_sec ? said : 0, .may_create = true,
                                .only_raises = true, .now = call_now(call) };
     if ((is_stamped && !unsaid) || call->pid < 0 || posix_is_internal(xdata))
@@ -432,7 +426,7 @@ void mdata_set(struct posix *posix, struct node *node, const struct call *call,
             node->mdata.mtime = stat->mtime;
         if (node->mdata_state == MDATA_ABSENT)
             return; /* the object's own say the same */
-        if (!must_match_peers(posix, call) && call->pid != PID_SELF_HEAL)
+        if (!compat_times_match_peers(posix, call) && call->pid != PID_SELF_HEAL)
             change_to(&node->mdata.ctime, now);
         else if (call->ctime_sec || (valid & VALID_CTIME))
             raise_to(&node->mdata.ctime, call->ctime_sec ? now : stat->ctime);

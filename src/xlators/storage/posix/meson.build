@@ -7,6 +7,7 @@ xlator_sources += files(
     'census/census.c',
     'census/census_walk.c',
     'claim.c',
+    'compat/hooks.c',
     'compat/older_writers.c',
     'compat/size_guard.c',
     'compat/size_readers.c',

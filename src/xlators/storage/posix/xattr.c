@@ -13,6 +13,7 @@
 #include "fop/shard_names.h"
 #include "graph/xattr.h"
 #include "xlators/storage/posix/ancestry.h"
+#include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
@@ -294,8 +295,7 @@ int xattr_answer(struct posix *posix, struct call *call, struct node *node,
     const char *key;
     int ret = asked ? answer_room(&answer) : 0; /* disperse needs a dict, even an empty one */
 
-    if (node && dict_get(asked, SHARD_FILE_SIZE_KEY))
-        size_readers_note_read(node, call);
+    compat_note_xattr_read(call, node, asked);
     for (uint32_t i = 0; ret == 0 && (key = dict_at(asked, i, &value)); i++)
         ret = answer_key(&answer, key);
     free(answer.names);

@@ -6,9 +6,8 @@
 #include <stdlib.h>
 
 #include "fop/cluster_keys.h"
-#include "fop/older_writers.h"
 #include "fop/shard_names.h"
-#include "xlators/storage/posix/compat/size_guard.h"
+#include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
@@ -130,34 +129,6 @@ static bool is_size(const char *key, size_t bytes)
     return bytes == SHARD_WORDS * sizeof(uint64_t) && strcmp(key, SHARD_FILE_SIZE_KEY) == 0;
 }
 
-static int64_t size_in(const uint8_t *words)
-{
-    uint64_t word;
-
-    memcpy(&word, words, sizeof(word));
-    return (int64_t)be64toh(word);
-}
-
-static unsigned news_of(const uint8_t *before, const uint8_t *after)
-{
-    if (size_in(after) > size_in(before))
-        return SIZE_GREW;
-    return size_in(before) < SHARD_BLOCK_BYTES_MIN ? SIZE_SHRANK : SIZE_SHRANK | SIZE_WAS_LARGE;
-}
-
-static int check_older_size(const struct operation *operation, const uint8_t *before,
-                            uint8_t *wanted)
-{
-    const int ret = size_in(wanted) < size_in(before)
-                        ? size_guard_check_shrink(operation->posix, operation->call,
-                                                  operation->node, operation->xdata,
-                                                  size_in(wanted))
-                        : 0;
-
-    return ret ?: older_writers_check_size(operation->posix, &operation->node->inode->gfid, before,
-                                           wanted, operation->type == GET_AND_SET);
-}
-
 static int operate(const struct operation *operation, const char *key, const uint8_t *asked,
                    size_t asked_bytes)
 {
@@ -178,14 +149,15 @@ static int operate(const struct operation *operation, const char *key, const uin
         combine(operation->type, stored, asked, bytes);
     if (is_guarded(operation, before, bytes))
         memcpy(stored, before, 8);
-    if (is_size(key, bytes) && !dict_get(operation->xdata, SHARD_REPEATS_KEY))
-        ret = check_older_size(operation, before, stored);
+    if (is_size(key, bytes))
+        ret = compat_check_size(operation->posix, operation->call, operation->node, operation->type,
+                                operation->xdata, before, stored);
     if (ret == 0 && (operation->type == GET_AND_SET || memcmp(before, stored, bytes) != 0))
         ret = store_result(operation, key, stored, bytes);
     if (ret < 0)
         return ret;
-    if (is_size(key, bytes) && size_in(stored) != size_in(before))
-        size_readers_note_change(operation->node, operation->call, news_of(before, stored));
+    if (is_size(key, bytes))
+        compat_after_size_change(operation->call, operation->node, before, stored);
     return dict_set_bytes(operation->ret_dict, key,
                           operation->type == GET_AND_SET ? before : stored, (uint32_t)bytes);
 }
@@ -249,23 +221,6 @@ static int operate_and_reply(struct operation *operation, struct dict **ret_dict
     return dict_set(*ret_xdata, "dht-get-iatt-in-xattr", DICT_IATT, wire, sizeof(wire));
 }
 
-static int guard_size(struct posix *posix, const struct call *call, struct inode *inode,
-                      enum xattrop_type type, const struct dict *dict)
-{
-    const struct dict_value *words = dict_get(dict, SHARD_FILE_SIZE_KEY);
-    uint64_t value;
-
-    if (!inode || !words || !words->data || words->bytes < sizeof(value))
-        return 0;
-    memcpy(&value, words->data, sizeof(value));
-    if (type == ADD_ARRAY64)
-        return size_guard_check(posix, call, inode, SIZE_ADD, be64toh(value));
-    if (type == GET_AND_SET || type == RAISE_AND_ADD)
-        return size_guard_check(posix, call, inode, type == GET_AND_SET ? SIZE_SET : SIZE_RAISE,
-                                be64toh(value));
-    return 0;
-}
-
 static int xattrop_work(struct posix *posix, struct call *call, const struct xattrop_args *in,
                         struct xattrop_reply *out)
 {
@@ -285,7 +240,7 @@ POSIX_HOPPED(xattrop)
 int brick_xattrop(struct xlator *xl, struct call *call, const struct xattrop_args *in,
                   struct xattrop_reply *out)
 {
-    return guard_size(xl->state, call, in->inode, in->op, in->dict)
+    return compat_before_xattrop(xl->state, call, in->inode, NULL, in->op, in->dict)
                ?: xattrop_hopped(xl->state, call, in, out);
 }
 
@@ -309,9 +264,6 @@ POSIX_HOPPED(fxattrop)
 int brick_fxattrop(struct xlator *xl, struct call *call, const struct fxattrop_args *in,
                    struct fxattrop_reply *out)
 {
-    const int ret = guard_size(xl->state, call, in->fd->inode, in->op, in->dict);
-
-    if (ret < 0)
-        size_guard_note_refused(xl->state, in->fd);
-    return ret ?: fxattrop_hopped(xl->state, call, in, out);
+    return compat_before_xattrop(xl->state, call, in->fd->inode, in->fd, in->op, in->dict)
+               ?: fxattrop_hopped(xl->state, call, in, out);
 }

@@ -63,6 +63,13 @@ void size_guard_note_refused(struct posix *posix, struct fd *fd)
         file->was_refused = true;
 }
 
+int size_guard_check_sync(const struct posix *posix, struct fd *fd)
+{
+    const struct open_file *file = file_of(posix, fd);
+
+    return file && file->was_refused ? -ETXTBSY : 0;
+}
+
 static unsigned other_writers(struct node *node, const struct call *call)
 {
     const struct open_file *file;

@@ -41,3 +41,4 @@ must_check int size_guard_check_append(const struct posix *posix, const struct i
                                        const struct writev_args *in, uint64_t length);
 /* The client has extended its cached size although it was refused, so no sync of fd succeeds. */
 void size_guard_note_refused(struct posix *posix, struct fd *fd) nowait;
+must_check int size_guard_check_sync(const struct posix *posix, struct fd *fd) nowait;
