@@ -220,6 +220,7 @@ static int server_init(struct xlator *xl)
     sessions_init(&server->kept);
     fences_init(&server->fences);
     open_retries_init(&server->open_retries);
+    placement_configure(xl);
     epochs_start(xl);
     cache_holders_init(&server->cache);
     tidings_init(&server->tidings);
@@ -322,6 +323,7 @@ static void server_fini(struct xlator *xl)
     later_lanes_fini(server->later);
     sessions_fini(&server->kept);
     fences_clear(&server->fences);
+    placement_fini(&server->placement);
     cache_holders_fini(&server->cache);
     gids_cache_fini(&server->gids);
 }
@@ -332,6 +334,7 @@ static int server_reconfigure(struct xlator *xl, const struct option_set *set)
 
     int ret = tls_take(xl, set);
     epochs_configure(xl);
+    placement_configure(xl);
     server->rules++;
     xl->graph->cache_epoch++;
     lru_limit_apply(xl);

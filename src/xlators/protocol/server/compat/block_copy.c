@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "fop/holes.h"
 #include "graph/gate.h"
 #include "xlators/protocol/server/session.h"
 
@@ -73,10 +74,9 @@ struct block_copy *block_copy_take(struct session *session, struct inode *inode,
 /* Holes stay holes. The last chunk sets the length. */
 static bool needs_write(const struct block_copy *copy, uint64_t offset)
 {
-    const char *data = copy->data + offset;
     const uint32_t bytes = chunk_at(copy, offset);
 
-    return offset + bytes == copy->length || data[0] || memcmp(data, data + 1, bytes - 1) != 0;
+    return offset + bytes == copy->length || !is_zeros(copy->data + offset, bytes);
 }
 
 int block_copy_restore(const struct block_copy *copy, struct session *session, struct call *call,

@@ -120,7 +120,14 @@ struct stored {
     uint64_t size, block_size; /* 0 unless it is a first block */
     uint64_t fragment_size;
     bool is_replica, is_fragment;
+    struct dict *xattrs;
 };
+
+static void stored_fini(struct stored *stored)
+{
+    dict_unref(stored->xattrs);
+}
+#define STORED __attribute__((cleanup(stored_fini))) struct stored
 
 static int stored_read(const struct request *request, struct stored *ret_stored)
 {
@@ -138,6 +145,7 @@ static int stored_read(const struct request *request, struct stored *ret_stored)
             0)
         ret_stored->size = words[SHARD_WORD_SIZE];
     words_get(reply.xdata, FRAGMENT_SIZE_XATTR, &ret_stored->fragment_size, sizeof(uint64_t));
+    ret_stored->xattrs = TAKE(reply.xdata);
     stat_reply_fini(&reply);
     return MIN(ret, 0);
 }
@@ -192,7 +200,7 @@ static int empty_first_block(const struct request *request, const struct stored 
 
 static int empty(const struct request *request)
 {
-    struct stored stored;
+    STORED stored = { 0 };
     int ret = stored_read(request, &stored);
 
     if (ret < 0)
@@ -272,22 +280,16 @@ static int blame_for_data(const struct dict *marks, bool keeps_counts, struct di
 }
 
 /* A replica with an outdated size cannot tell whether to restore its block. */
-static int blame_outdated_replicas(const struct request *request)
+static int blame_outdated_replicas(const struct request *request, const struct dict *marks)
 {
     struct call root = { .client = request->call->client, .pid = PID_SELF_HEAL };
     AUTO(dict) deltas = dict_new();
     const struct xattrop_args args = { .inode = request->inode, .dict = deltas };
-    struct stat_reply marks = { 0 };
     struct xattrop_reply reply = { 0 };
 
-    int ret = deltas
-                  ? fence_storage_stat(request->session, request->inode, MARKS_PREFIX "*", &marks)
-                  : -ENOMEM;
-    if (ret >= 0)
-        ret = blame_for_data(marks.xdata, false, deltas);
+    int ret = deltas ? blame_for_data(marks, false, deltas) : -ENOMEM;
     if (ret == 0 && dict_count(deltas) > 0)
         ret = stage_next(STAGE_BLOCK_CUTS, request->session, &root, FOP_XATTROP, &args, &reply);
-    stat_reply_fini(&marks);
     xattrop_reply_fini(&reply);
     return MIN(ret, 0);
 }
@@ -297,11 +299,11 @@ static int blame_outdated_replicas(const struct request *request)
 static int review_cut(const struct request *request, uint64_t bytes)
 {
     AUTO(block_cut) cut = take(request);
-    struct stored stored;
+    STORED stored = { 0 };
     int ret = stored_read(request, &stored);
 
     if (ret == 0 && stored.is_replica)
-        ret = blame_outdated_replicas(request);
+        ret = blame_outdated_replicas(request, stored.xattrs);
     if (ret < 0 || !cut || !cut->had_data || stored.size < bytes ||
         stored.size - bytes < stored.block_size)
         return ret;

@@ -6,7 +6,6 @@
 #include <xxhash.h>
 
 #include "core/guards.h"
-#include "fop/hash_rules.h"
 #include "fop/layout_range.h"
 #include "fop/lock_commands.h"
 #include "fop/name_hash.h"
@@ -20,6 +19,21 @@ static struct server *server_of(const struct session *session)
 }
 
 /* --- what the brick remembers --- */
+
+void placement_configure(struct xlator *xl)
+{
+    struct hash_rules *rules = &((struct server *)xl->state)->placement.rules;
+    HOLD(&xl->graph->shown);
+
+    hash_rules_fini(rules);
+    hash_rules_init(rules, option_set_get(&xl->options, RSYNC_RULE_OPTION),
+                    option_set_get(&xl->options, EXTRA_RULE_OPTION));
+}
+
+void placement_fini(struct placement *placement)
+{
+    hash_rules_fini(&placement->rules);
+}
 
 int placement_join(struct session *session)
 {
@@ -147,18 +161,14 @@ static const char *placed_name(const struct session *session, enum fop op, const
     }
 }
 
-static bool range_has_name(const struct xlator *server, const struct range *range, const char *name)
+static bool range_has_name(const struct session *session, const struct range *range,
+                           const char *name)
 {
-    struct hash_rules rules;
-    HOLD(&server->graph->shown);
+    const struct hash_rules *rules = &server_of(session)->placement.rules;
+    HOLD(&session->server->graph->shown);
 
-    hash_rules_init(&rules, option_set_get(&server->options, RSYNC_RULE_OPTION),
-                    option_set_get(&server->options, EXTRA_RULE_OPTION));
-    const bool has_name = range_has(range, hash_rules_apply(&rules, name)) ||
-                          (hash_rules_may_differ(&rules, name) &&
-                           range_has(range, name_hash(name)));
-    hash_rules_fini(&rules);
-    return has_name;
+    return range_has(range, hash_rules_apply(rules, name)) ||
+           (hash_rules_may_differ(rules, name) && range_has(range, name_hash(name)));
 }
 
 /* A rebalance settles no directory while a GlusterFS client is connected, but one may be away. */
@@ -177,7 +187,7 @@ static bool is_misplaced(struct session *session, enum fop op, struct inode *dir
 
     stat_reply_fini(&reply);
     if (range.state != RANGE_SET || !may_have_changed(session, &range) ||
-        range_has_name(session->server, &range, name))
+        range_has_name(session, &range, name))
         return false;
     return (op != FOP_LINK && op != FOP_MKNOD) || !has_looked_up(session, &dir->gfid, &range);
 }

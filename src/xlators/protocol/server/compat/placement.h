@@ -4,6 +4,7 @@
  * removed. The brick refuses such requests (docs/spec/mortar-migration.md). */
 #pragma once
 
+#include "fop/hash_rules.h"
 #include "xlators/protocol/server/stages.h"
 
 enum {
@@ -14,6 +15,7 @@ enum {
 
 /* In each table an entry replaces another with the same index. */
 struct placement {
+    struct hash_rules rules;        /* the clients'; under graph->shown */
     _Atomic uint64_t rebalanced_ns; /* when a rebalance last set a layout; 0: never */
     struct {
         uint64_t id, first_ns;
@@ -26,6 +28,9 @@ struct session_placement {
     _Atomic uint32_t layouts[PLACEMENT_LAYOUTS]; /* digests of those that it has looked up */
 };
 
+/* At the start, and when the options have changed. */
+void placement_configure(struct xlator *xl) nowait;
+void placement_fini(struct placement *placement) nowait;
 /* After the handshake of a client without a session of Mortar's kind. */
 must_check int placement_join(struct session *session) nowait;
 void placement_leave(struct session *session) nowait;

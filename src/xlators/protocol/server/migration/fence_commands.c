@@ -135,20 +135,14 @@ static int take_changes(struct fences *fences, struct fence *fence, const struct
     return dirty_ranges_take(&fence->dirty, reply);
 }
 
-struct client_count {
-    int64_t connected, foreign;
-};
-
-static struct client_count clients_of(struct server *server)
+static int64_t connected_clients(struct server *server)
 {
-    struct client_count count = { 0 };
+    int64_t count = 0;
 
     HOLD(&server->kept.mutex);
     for (const struct session *one = LIST_FIRST(&server->kept.every); one;
-         one = LIST_NEXT(one, of_server)) {
-        count.connected += !one->client->gone && !one->client->is_away;
-        count.foreign += !one->client->gone && client_is_glusterfs(one->client);
-    }
+         one = LIST_NEXT(one, of_server))
+        count += !one->client->gone && !one->client->is_away;
     return count;
 }
 
@@ -174,7 +168,7 @@ static int run_pinned(struct session *session, struct call *call, struct fence *
         ret = fence_freeze(fences, fence);
         ret = ret < 0 ? ret : check_movable(session, call, fence->inode, in);
         ret = ret < 0 ? ret : notify_users(session, fence, 0, out->xdata);
-        if (ret == 0 && clients_of(session->server->state).foreign > 0)
+        if (ret == 0 && ((struct server *)session->server->state)->glusterfs_sessions > 0)
             ret = dict_set_int(out->xdata, MIGRATION_FOREIGN_KEY, 1);
     }
     return ret < 0 ? ret : take_changes(fences, fence, in->xdata, out->xdata);
@@ -194,13 +188,11 @@ static int track(struct session *session, struct call *call, struct inode *inode
 
 static int count_clients(struct server *server, struct ipc_reply *out)
 {
-    const struct client_count count = clients_of(server);
-
     out->xdata = dict_new();
     if (!out->xdata)
         return -ENOMEM;
-    return dict_set_int(out->xdata, MIGRATION_USERS_KEY, count.connected)
-               ?: dict_set_int(out->xdata, MIGRATION_FOREIGN_KEY, count.foreign);
+    return dict_set_int(out->xdata, MIGRATION_USERS_KEY, connected_clients(server))
+               ?: dict_set_int(out->xdata, MIGRATION_FOREIGN_KEY, server->glusterfs_sessions);
 }
 
 int fence_command(struct session *session, struct call *call, const struct ipc_args *in,
