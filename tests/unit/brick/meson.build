@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 # Translators over a real storage/posix.
 brick_stack = static_library('brick-stack', 'stack.c', dependencies: [cmocka, xlators])
-foreach name : ['arbiters', 'indices', 'landfill', 'notices', 'shard', 'xdata']
+foreach name : ['arbiters', 'indices', 'landfill', 'notices', 'restores', 'shard', 'xdata']
     test('brick/' + name, executable('unit-brick-' + name, name + '.c', link_with: brick_stack,
             dependencies: [cmocka, xlators]),
         suite: 'unit', timeout: 300)
