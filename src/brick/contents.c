@@ -7,13 +7,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "brick/dir_reader.h"
+#include "brick/layout.h"
 #include "brick/own_files.h"
 #include "core/env.h"
 #include "core/uuid.h"
 #include "fop/shard_names.h"
 
-#define STORE ".glusterfs"
-#define LANDFILL STORE "/landfill"
+#define LANDFILL BRICK_STORE "/landfill"
 #define ROOT_HANDLE "00000000-0000-0000-0000-000000000001"
 #define NAME_XATTR_PREFIX "trusted.gfid2path."
 
@@ -34,28 +35,21 @@ typedef int name_fn(int dir, const char *name);
 /* The first result of fn that is not 0. A directory that does not exist is empty. */
 static int names_search(int parent, const char *path, name_fn *fn)
 {
-    _Alignas(struct dirent64) char dents[DENTS_BYTES];
     AUTO_FD dir = brick_folder_open(parent, path);
-    ssize_t bytes = 0;
+    struct dir_reader reader = { .fd = dir };
     int ret = 0;
 
-    if (dir < 0)
-        return dir == -ENOENT || dir == -ENOTDIR ? 0 : dir;
-    while (ret == 0 && (bytes = env_getdents(dir, dents, sizeof(dents))) > 0) {
-        for (ssize_t at = 0; at < bytes && ret == 0;) {
-            const struct dirent64 *entry = (const void *)(dents + at);
-            at += entry->d_reclen;
-            if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-                ret = fn(dir, entry->d_name);
-        }
-    }
-    return ret != 0 ? ret : (int)bytes;
+    if (dir == -ENOENT || dir == -ENOTDIR)
+        return 0;
+    for (const struct dirent64 *entry; ret == 0 && (entry = dir_reader_next(&reader));)
+        ret = fn(dir, entry->d_name);
+    return ret ?: reader.error;
 }
 
 static int is_of_volume(int dir, const char *name)
 {
     (void)dir;
-    return strcmp(name, STORE) != 0 && strcmp(name, "lost+found") != 0;
+    return strcmp(name, BRICK_STORE) != 0 && strcmp(name, "lost+found") != 0;
 }
 
 static int is_handle(int dir, const char *name)
@@ -71,11 +65,11 @@ static int has_handles_in(int dir, const char *name)
 
 static int handles_search(int root, name_fn *fn)
 {
-    char path[sizeof(STORE "/00")];
+    char path[sizeof(BRICK_STORE "/00")];
     int ret = 0;
 
     for (unsigned i = 0; i < HANDLE_FOLDERS && ret == 0; i++) {
-        snprintf(path, sizeof(path), STORE "/%02x", i);
+        snprintf(path, sizeof(path), BRICK_STORE "/%02x", i);
         ret = names_search(root, path, fn);
     }
     return ret;
@@ -104,12 +98,12 @@ static int exists(int root, const char *path)
 /* A brick makes the handle of its root at its first start. */
 static int has_run(int root)
 {
-    return exists(root, STORE "/00");
+    return exists(root, BRICK_STORE "/00");
 }
 
 int brick_is_unused(int root)
 {
-    int ret = exists(root, STORE);
+    int ret = exists(root, BRICK_STORE);
 
     if (ret <= 0)
         return ret;
@@ -121,7 +115,7 @@ int brick_has_only_root(int root)
 {
     const int ret = brick_has_contents(root);
 
-    return ret != 0 ? MIN(ret, 0) : exists(root, STORE "/00/00/" ROOT_HANDLE);
+    return ret != 0 ? MIN(ret, 0) : exists(root, BRICK_STORE "/00/00/" ROOT_HANDLE);
 }
 
 int brick_has_lost_blocks(int root)
@@ -129,12 +123,12 @@ int brick_has_lost_blocks(int root)
     int ret = exists(root, SHARD_DIR_NAME);
 
     if (ret == 0) /* an older client's subdirectory mount has created it there */
-        ret = exists(root, STORE "/be/31/" SHARD_DIR_GFID "/.") > 0;
+        ret = exists(root, BRICK_STORE "/be/31/" SHARD_DIR_GFID "/.") > 0;
     if (ret != 0)
         return MIN(ret, 0);
     ret = has_run(root);
     if (ret != 0)
-        return ret < 0 ? ret : exists(root, STORE "/be/31/" SHARD_DIR_GFID);
+        return ret < 0 ? ret : exists(root, BRICK_STORE "/be/31/" SHARD_DIR_GFID);
     ret = brick_is_unused(root);
     return ret < 0 ? ret : !ret;
 }
@@ -200,10 +194,10 @@ gfid_t brick_sample_gfid(int root)
 
 bool brick_has_orphan(int root, const gfid_t *gfid)
 {
-    char path[sizeof(STORE "/00/00/") + UUID_TEXT_SIZE], text[UUID_TEXT_SIZE];
+    char path[BRICK_HANDLE_PATH_SIZE], text[UUID_TEXT_SIZE];
 
     gfid_format(gfid, text);
-    snprintf(path, sizeof(path), STORE "/%.2s/%.2s/%s", text, text + 2, text);
+    brick_handle_path(text, path);
     return is_orphan(root, path) > 0;
 }
 
@@ -315,7 +309,7 @@ static int handles_classify_in(int dir, const char *name)
  * still. The brick empties its landfill, and makes a new handle for each name that is looked up. */
 int brick_discard_unlabelled_handles(int root)
 {
-    char path[sizeof(STORE "/00")], target[sizeof(LANDFILL "/") + UUID_TEXT_SIZE];
+    char path[sizeof(BRICK_STORE "/00")], target[sizeof(LANDFILL "/") + UUID_TEXT_SIZE];
     char text[UUID_TEXT_SIZE];
     int ret = handles_search(root, handles_classify_in);
 
@@ -325,7 +319,7 @@ int brick_discard_unlabelled_handles(int root)
     for (unsigned i = HANDLE_FOLDERS; i-- > 0 && (ret == 0 || ret == -EEXIST || ret == -ENOENT);) {
         gfid_t unique;
         gfid_generate(&unique);
-        snprintf(path, sizeof(path), STORE "/%02x", (uint8_t)i);
+        snprintf(path, sizeof(path), BRICK_STORE "/%02x", (uint8_t)i);
         snprintf(target, sizeof(target), LANDFILL "/%s", gfid_format(&unique, text));
         ret = env_renameat2(root, path, root, target, 0);
     }

@@ -2,6 +2,7 @@
 brick_lib = static_library('brick',
     'contents.c',
     'continuity.c',
+    'dir_reader.c',
     'lease_record.c',
     'own_files.c',
     'standing_file.c',

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define OWN_DIR ".glusterfs/mortar"
+#include "brick/dir_reader.h"
+#include "brick/layout.h"
+
 #define DIR_FLAGS (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 
 static int dir_make(int parent, const char *name)
@@ -18,35 +20,29 @@ static int dir_make(int parent, const char *name)
 
 int own_dir_open(int root, const char *name)
 {
-    AUTO_FD own = dir_make(root, OWN_DIR);
+    AUTO_FD own = dir_make(root, BRICK_OWN_DIR);
 
     return own < 0 ? own : dir_make(own, name);
 }
 
 int own_dir_find(int root, const char *name)
 {
-    AUTO_FD own = env_openat(root, OWN_DIR, DIR_FLAGS, 0);
+    AUTO_FD own = env_openat(root, BRICK_OWN_DIR, DIR_FLAGS, 0);
 
     return own < 0 ? own : env_openat(own, name, DIR_FLAGS, 0);
 }
 
 int dir_names_each(int dir, int (*fn)(const char *name, void *arg), void *arg)
 {
-    _Alignas(struct dirent64) char buffer[4096];
     AUTO_FD fd = env_openat(dir, ".", DIR_FLAGS, 0);
-    ssize_t bytes = fd;
+    struct dir_reader reader = { .fd = fd };
 
-    while (fd >= 0 && (bytes = env_getdents(fd, buffer, sizeof(buffer))) > 0)
-        for (ssize_t at = 0; at < bytes;) {
-            const struct dirent64 *entry = (const void *)(buffer + at);
-            const bool is_dots = strcmp(entry->d_name, ".") == 0 ||
-                                 strcmp(entry->d_name, "..") == 0;
-            int ret = is_dots ? 0 : fn(entry->d_name, arg);
-            if (ret < 0)
-                return ret;
-            at += entry->d_reclen;
-        }
-    return (int)bytes;
+    for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));) {
+        const int ret = fn(entry->d_name, arg);
+        if (ret < 0)
+            return ret;
+    }
+    return reader.error;
 }
 
 struct removal {
@@ -69,7 +65,7 @@ static int entry_remove(const char *name, void *arg)
 
 void own_dirs_remove(int root, const char *prefix, const char *except)
 {
-    AUTO_FD own = env_openat(root, OWN_DIR, DIR_FLAGS, 0);
+    AUTO_FD own = env_openat(root, BRICK_OWN_DIR, DIR_FLAGS, 0);
 
     assert(*prefix);
     if (own >= 0)

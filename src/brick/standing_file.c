@@ -9,20 +9,20 @@
 #include <string.h>
 
 #include "brick/contents.h"
+#include "brick/dir_reader.h"
+#include "brick/layout.h"
 #include "core/env.h"
 #include "fop/cluster_keys.h"
 #include "fop/keys.h"
 
-#define STORE ".glusterfs"
-#define FOLDER STORE "/mortar"
-#define FILE_PATH FOLDER "/" STANDING_FILE
+#define FILE_PATH BRICK_OWN_DIR "/" STANDING_FILE
 #define DRAFT_PATH FILE_PATH ".new"
-#define PLACE_PATH FOLDER "/" BRICK_PLACE_FILE
-#define HISTORY_PATH FOLDER "/" HISTORY_FILE
+#define PLACE_PATH BRICK_OWN_DIR "/" BRICK_PLACE_FILE
+#define HISTORY_PATH BRICK_OWN_DIR "/" HISTORY_FILE
 
 enum {
     FILE_BYTES = 256, /* fixed, so that it can be overwritten on a full disk */
-    DENTS_BYTES = 4096,
+    XATTR_LIST_BYTES = 4096,
 };
 
 struct identity {
@@ -128,17 +128,17 @@ int standing_store(int root, const struct standing *standing)
         return file_write(root, FILE_PATH, 0, standing) < 0 ? ret : 0;
     if (ret == 0)
         ret = env_renameat2(root, DRAFT_PATH, root, FILE_PATH, 0);
-    return ret < 0 ? ret : folder_sync(root, FOLDER);
+    return ret < 0 ? ret : folder_sync(root, BRICK_OWN_DIR);
 }
 
 /* --- what glusterd does ----------------------------------------------------------------------- */
 
 static int folders_make(int root)
 {
-    int ret = env_mkdirat(root, STORE, 0600);
+    int ret = env_mkdirat(root, BRICK_STORE, 0600);
 
     if (ret == 0 || ret == -EEXIST)
-        ret = env_mkdirat(root, FOLDER, 0700);
+        ret = env_mkdirat(root, BRICK_OWN_DIR, 0700);
     return ret == -EEXIST ? 0 : ret;
 }
 
@@ -160,7 +160,7 @@ int standing_check_place(int root, const char *brick_id)
     /* A full or read-only disk must still start. */
     if (bytes == -ENOENT && folders_make(root) == 0 &&
         env_symlinkat(brick_id, root, PLACE_PATH) == 0)
-        (void)!folder_sync(root, FOLDER);
+        (void)!folder_sync(root, BRICK_OWN_DIR);
     return 0;
 }
 
@@ -174,14 +174,14 @@ int standing_found(int root)
         return ret;
     ret = file_write(root, FILE_PATH, O_CREAT, &(struct standing){ .stamp = 1 });
     if (ret == 0)
-        ret = folder_sync(root, FOLDER);
+        ret = folder_sync(root, BRICK_OWN_DIR);
     return ret < 0 ? ret : brick_has_names(root);
 }
 
 static int has_foreign_blame(int fd, const char *prefix)
 {
     static const uint8_t zeros[3 * sizeof(uint32_t)];
-    char names[DENTS_BYTES];
+    char names[XATTR_LIST_BYTES];
     const ssize_t bytes = env_flistxattr(fd, names, sizeof(names));
     uint8_t value[sizeof(zeros)];
 
@@ -197,13 +197,13 @@ static int has_foreign_blame(int fd, const char *prefix)
 /* A user's symlink or device is not opened: its directory is in the index too. */
 static int entry_has_foreign_blame(int root, const char *name, const char *prefix)
 {
-    char path[sizeof(STORE "/00/00/") + UUID_TEXT_SIZE];
+    char path[BRICK_HANDLE_PATH_SIZE];
     struct stat st;
     gfid_t gfid;
 
     if (gfid_parse(name, &gfid) < 0)
         return 0;
-    snprintf(path, sizeof(path), STORE "/%02x/%02x/%.36s", gfid.bytes[0], gfid.bytes[1], name);
+    brick_handle_path(name, path);
     if (env_fstatat(root, path, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
         !(S_ISREG(st.st_mode) || (S_ISLNK(st.st_mode) && st.st_nlink == 1)))
         return 0;
@@ -214,21 +214,17 @@ static int entry_has_foreign_blame(int root, const char *name, const char *prefi
 
 int standing_check_blame(int root, const char *volume_name)
 {
-    _Alignas(struct dirent64) char dents[DENTS_BYTES];
     char prefix[XATTR_NAME_MAX + 1];
-    AUTO_FD index = brick_folder_open(root, STORE "/indices/xattrop");
-    ssize_t bytes = 0;
+    AUTO_FD index = brick_folder_open(root, BRICK_STORE "/indices/xattrop");
+    struct dir_reader reader = { .fd = index };
 
+    if (index < 0)
+        return 0;
     snprintf(prefix, sizeof(prefix), "trusted.afr.%s-client-", volume_name);
-    while (index >= 0 && (bytes = env_getdents(index, dents, sizeof(dents))) > 0) {
-        for (ssize_t at = 0; at < bytes;) {
-            const struct dirent64 *entry = (const void *)(dents + at);
-            at += entry->d_reclen;
-            if (entry_has_foreign_blame(root, entry->d_name, prefix))
-                return -EUCLEAN;
-        }
-    }
-    return (int)bytes;
+    for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));)
+        if (entry_has_foreign_blame(root, entry->d_name, prefix))
+            return -EUCLEAN;
+    return reader.error;
 }
 
 static int root_demote(int root)
@@ -241,7 +237,7 @@ static int root_demote(int root)
 
 static int is_changelog_set(int root)
 {
-    char names[DENTS_BYTES];
+    char names[XATTR_LIST_BYTES];
     ssize_t bytes = env_flistxattr(root, names, sizeof(names));
 
     if (bytes < 0)
@@ -297,7 +293,7 @@ static int enlist(int root, bool is_unused)
         ret = place_forget(root);
     if (ret == 0 && !standing.is_intact)
         ret = brick_discard_unlabelled_handles(root);
-    return ret < 0 ? ret : folder_sync(root, STORE);
+    return ret < 0 ? ret : folder_sync(root, BRICK_STORE);
 }
 
 int standing_enlist(int root)
@@ -310,7 +306,7 @@ static int has_lost_contents(int root, bool has_file)
     struct stat st;
 
     /* Without a file, only a brick of an earlier release or of GlusterFS has been in service. */
-    int ret = has_file ? 0 : env_fstatat(root, STORE "/00", &st, AT_SYMLINK_NOFOLLOW);
+    int ret = has_file ? 0 : env_fstatat(root, BRICK_STORE "/00", &st, AT_SYMLINK_NOFOLLOW);
     if (ret < 0)
         return ret == -ENOENT ? 1 : ret;
     ret = brick_was_emptied(root);
@@ -376,7 +372,7 @@ int standing_check_history(int root, const char *volume_id, int64_t restored_epo
         return -ESTALE;
     (void)!env_unlinkat(root, HISTORY_PATH, 0); /* a full or read-only disk must still start */
     if (env_symlinkat(wanted, root, HISTORY_PATH) == 0)
-        (void)!folder_sync(root, FOLDER);
+        (void)!folder_sync(root, BRICK_OWN_DIR);
     return 0;
 }
 
@@ -387,7 +383,7 @@ int standing_discard(int root)
 
     if (ret < 0)
         return ret == -ENOENT || ret == -ENOTDIR ? 0 : ret;
-    if (env_unlinkat(root, FOLDER, AT_REMOVEDIR) == 0) /* the brick has never run */
+    if (env_unlinkat(root, BRICK_OWN_DIR, AT_REMOVEDIR) == 0) /* the brick has never run */
         (void)!env_fremovexattr(root, MARKS_DIRTY_XATTR);
     return 0;
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "brick/layout.h"
 #include "brick/lease_record.h"
 #include "core/env.h"
 #include "core/env_local.h"
@@ -25,10 +26,10 @@ static void add_if_in_use(json_t *leases, int root, uint32_t slot,
                           const struct lease_record *record)
 {
     char gfid[UUID_TEXT_SIZE];
-    char path[32 + UUID_TEXT_SIZE];
+    char path[BRICK_HANDLE_PATH_SIZE];
 
     gfid_format(&record->gfid, gfid);
-    snprintf(path, sizeof(path), ".glusterfs/%.2s/%.2s/%s", gfid, gfid + 2, gfid);
+    brick_handle_path(gfid, path);
     AUTO_FD fd = env_openat(root, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (fd < 0 || !(record->rights & BYPASS_WRITE ? env_file_has_writers(fd)
                                                   : lease_slot_is_locked(fd, slot)))
@@ -45,7 +46,7 @@ static void inspect_hop(void *arg)
     const struct inspection *inspection = arg;
     AUTO_FREE struct lease_record *records = NULL;
     AUTO_FD root = env_openat(AT_FDCWD, inspection->brick_path, O_PATH | O_CLOEXEC, 0);
-    int count = root < 0 ? 0 : lease_records_read(root, ".glusterfs/mortar/" LEASES_FILE, &records);
+    int count = root < 0 ? 0 : lease_records_read(root, BRICK_OWN_DIR "/" LEASES_FILE, &records);
 
     for (int slot = 0; slot < count; slot++)
         if ((records[slot].rights & BYPASS_PINNED) && (records[slot].rights & inspection->rights))

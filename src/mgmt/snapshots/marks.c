@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "brick/contents.h"
+#include "brick/layout.h"
 #include "core/env.h"
 #include "core/env_clone.h"
 #include "core/uuid.h"
@@ -60,11 +61,11 @@ static int mark_rename(const char *path, const char *name, const char *volume)
  * so the parents are opened one by one. */
 static int handle_open(int root, const char *gfid, unsigned depth)
 {
-    char path[sizeof(".glusterfs/00/00/") + UUID_TEXT_SIZE], text[PATH_MAX] = "";
+    char path[BRICK_HANDLE_PATH_SIZE], text[PATH_MAX] = "";
     const size_t parent_at = strlen("../../00/00/");
     struct stat st;
 
-    snprintf(path, sizeof(path), ".glusterfs/%.2s/%.2s/%.36s", gfid, gfid + 2, gfid);
+    brick_handle_path(gfid, path);
     int ret = env_fstatat(root, path, &st, AT_SYMLINK_NOFOLLOW);
     if (ret < 0)
         return ret;

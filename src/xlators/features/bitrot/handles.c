@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "brick/layout.h"
 #include "xlators/features/bitrot/sums.h"
 
 /* Its last name may just be going, which moves it to unlink/; or it may be coming back. */
@@ -15,9 +16,9 @@ int handle_open(const struct sums_home *home, const gfid_t *gfid, int flags)
     gfid_format(gfid, text);
     for (unsigned tries = 0; tries < 3 && ret == -ENOENT; tries++) {
         if (tries == 1)
-            snprintf(path, sizeof(path), ".glusterfs/unlink/%s", text);
+            snprintf(path, sizeof(path), BRICK_UNLINK_DIR "/%s", text);
         else
-            snprintf(path, sizeof(path), ".glusterfs/%.2s/%.2s/%s", text, text + 2, text);
+            brick_handle_path(text, path);
         ret = env_fstatat(home->root, path, &st, AT_SYMLINK_NOFOLLOW);
         if (ret == 0 && !S_ISREG(st.st_mode))
             return -ENOENT;

@@ -5,12 +5,9 @@
 #include <limits.h>
 #include <string.h>
 
+#include "brick/dir_reader.h"
 #include "core/env.h"
 #include "xlators/features/index/index.h"
-
-enum {
-    DENTS_BYTES = 4096
-};
 
 bool changes_name_is_valid(const char *name)
 {
@@ -58,21 +55,12 @@ int changes_sync(const struct kind *kind, const gfid_t *directory)
 
 static int remove_names(int dir)
 {
-    _Alignas(struct dirent64) char dents[DENTS_BYTES];
-    ssize_t bytes;
+    struct dir_reader reader = { .fd = dir };
+    int ret = 0;
 
-    while ((bytes = env_getdents(dir, dents, sizeof(dents))) > 0) {
-        for (ssize_t at = 0; at < bytes;) {
-            const struct dirent64 *entry = (struct dirent64 *)(void *)(dents + at);
-            at += entry->d_reclen;
-            if (!changes_name_is_valid(entry->d_name))
-                continue;
-            int ret = env_unlinkat(dir, entry->d_name, 0);
-            if (ret < 0)
-                return ret;
-        }
-    }
-    return (int)bytes;
+    for (const struct dirent64 *entry; ret == 0 && (entry = dir_reader_next(&reader));)
+        ret = env_unlinkat(dir, entry->d_name, 0);
+    return ret ?: reader.error;
 }
 
 int changes_purge(const struct kind *kind, const gfid_t *directory)

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "brick/dir_reader.h"
 #include "brick/standing_file.h"
 #include "core/env.h"
 #include "fop/cluster_keys.h"
@@ -14,8 +15,7 @@
 #include "xlators/features/index/index.h"
 
 enum {
-    COUNTERS = 3,
-    DENTS_BYTES = 4096
+    COUNTERS = 3
 };
 
 struct boot {
@@ -64,22 +64,17 @@ static int entry_flag(struct xlator *xl, const gfid_t *gfid)
 static int entries_flag(struct xlator *xl)
 {
     const struct index *index = xl->state;
-    _Alignas(struct dirent64) char dents[DENTS_BYTES];
     AUTO_FD dir = env_openat(index->kinds[KIND_DIRTY].dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC,
                              0);
-    ssize_t bytes = dir;
+    struct dir_reader reader = { .fd = dir };
     int error = 0;
     gfid_t gfid;
 
-    while (dir >= 0 && (bytes = env_getdents(dir, dents, sizeof(dents))) > 0) {
-        for (ssize_t at = 0; at < bytes;) {
-            const struct dirent64 *entry = (const void *)(dents + at);
-            at += entry->d_reclen;
-            int ret = gfid_parse(entry->d_name, &gfid) == 0 ? entry_flag(xl, &gfid) : 0;
-            error = error < 0 ? error : ret;
-        }
+    for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));) {
+        const int ret = gfid_parse(entry->d_name, &gfid) == 0 ? entry_flag(xl, &gfid) : 0;
+        error = error ?: ret;
     }
-    return error < 0 ? error : (int)bytes;
+    return error ?: reader.error;
 }
 
 /* A failure does not stop the brick: the flags choose among copies that have all synced data. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "brick/dir_reader.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/xattr.h"
 
@@ -22,21 +23,14 @@ static int path_append(char **paths, const char *dir, const char *name)
 
 static int directory_search(int fd, const char *dir, ino_t ino, char **paths)
 {
-    union {
-        struct dirent64 alignment;
-        char bytes[8192];
-    } buffer;
-    ssize_t bytes;
+    struct dir_reader reader = { .fd = fd };
 
-    while ((bytes = env_getdents(fd, buffer.bytes, sizeof(buffer.bytes))) > 0)
-        for (ssize_t at = 0; at < bytes;) {
-            const struct dirent64 *entry = (const void *)(buffer.bytes + at);
-            int ret = entry->d_ino == ino ? path_append(paths, dir, entry->d_name) : 0;
-            if (ret < 0)
-                return ret;
-            at += entry->d_reclen;
-        }
-    return (int)bytes;
+    for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));) {
+        const int ret = entry->d_ino == ino ? path_append(paths, dir, entry->d_name) : 0;
+        if (ret < 0)
+            return ret;
+    }
+    return reader.error;
 }
 
 static int parent_search(struct posix *posix, const gfid_t *parent, ino_t ino, char **paths)

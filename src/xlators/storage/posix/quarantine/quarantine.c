@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "brick/dir_reader.h"
 #include "brick/sums_format.h"
 #include "core/env_fs.h"
 #include "fop/keys.h"
@@ -114,25 +115,17 @@ static int index_sort(struct quarantine *quarantine)
 
 static int index_load(struct posix *posix)
 {
-    union {
-        struct dirent64 alignment;
-        char bytes[8192];
-    } buffer;
-    ssize_t got;
-    int dir = env_openat(posix->mortar_fd, dir_name,
-                         O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+    const int dir = env_openat(posix->mortar_fd, dir_name,
+                               O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+    struct dir_reader reader = { .fd = dir };
 
     if (dir < 0)
         return dir == -ENOENT ? 0 : dir;
     posix->quarantine->dir = dir;
-    while ((got = env_getdents(dir, buffer.bytes, sizeof(buffer.bytes))) > 0)
-        for (ssize_t at = 0; at < got;) {
-            const struct dirent64 *entry = (struct dirent64 *)(void *)(buffer.bytes + at);
-            if (entry_load(posix, entry->d_name) < 0)
-                return -ENOMEM;
-            at += entry->d_reclen;
-        }
-    return got < 0 ? (int)got : index_sort(posix->quarantine);
+    for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));)
+        if (entry_load(posix, entry->d_name) < 0)
+            return -ENOMEM;
+    return reader.error ?: index_sort(posix->quarantine);
 }
 
 static void index_ensure(struct posix *posix)

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "brick/dir_reader.h"
 #include "fop/fop_codec.h"
 #include "graph/footprint.h"
 #include "xlators/storage/posix/snapshot/capture_inode.h"
@@ -278,7 +279,6 @@ static int directory_append(struct directory **list, size_t *count, size_t *room
 /* Before a directory is removed with all that is in it. */
 static int tree_save(struct copy *copy, const gfid_t *top)
 {
-    _Alignas(struct dirent64) char dents[DENTS_BYTES];
     AUTO_FREE struct directory *todo = NULL;
     size_t count = 0, room = 0;
     int ret = directory_append(&todo, &count, &room, &(struct directory){ .gfid = *top });
@@ -287,21 +287,17 @@ static int tree_save(struct copy *copy, const gfid_t *top)
         const gfid_t gfid = todo[--count].gfid;
         ret = inode_save(copy, &gfid);
         AUTO_FD dir = ret < 0 ? ret : live_open(copy, &gfid);
-        ssize_t bytes = dir;
-        while (dir >= 0 && ret == 0 && (bytes = env_getdents(dir, dents, sizeof(dents))) > 0) {
-            for (ssize_t at = 0; at < bytes && ret == 0;) {
-                const struct dirent64 *dent = (const void *)(dents + at);
-                struct meaning now;
-                at += dent->d_reclen;
-                ret = name_save(copy, &gfid, dir, dent->d_name);
-                if (ret == 0 && is_entry(&gfid, dent->d_name) &&
-                    entry_read(copy, dir, dent->d_name, &now) == 0 && now.is_dir)
-                    ret = directory_append(&todo, &count, &room,
-                                           &(struct directory){ .gfid = now.gfid });
-            }
+        struct dir_reader reader = { .fd = dir };
+        for (const struct dirent64 *entry; ret == 0 && (entry = dir_reader_next(&reader));) {
+            struct meaning now;
+            ret = name_save(copy, &gfid, dir, entry->d_name);
+            if (ret == 0 && is_entry(&gfid, entry->d_name) &&
+                entry_read(copy, dir, entry->d_name, &now) == 0 && now.is_dir)
+                ret = directory_append(&todo, &count, &room,
+                                       &(struct directory){ .gfid = now.gfid });
         }
-        if (ret == 0 && bytes != -ESTALE && bytes != -ENOENT)
-            ret = (int)bytes;
+        if (ret == 0 && reader.error != -ESTALE && reader.error != -ENOENT)
+            ret = reader.error;
     }
     return ret;
 }
