@@ -275,11 +275,6 @@ int brick_was_unpacked_over(int root)
     return has_unlinked_file(root, ".", &budget) ? handles_search(root, has_replaced_in) : 0;
 }
 
-bool brick_file_was_restored(const struct stat *st)
-{
-    return st->st_mtim.tv_sec != st->st_ctim.tv_sec || st->st_mtim.tv_nsec != st->st_ctim.tv_nsec;
-}
-
 enum {
     HANDLE_LABELLED = 1,
     HANDLE_UNLABELLED

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <stdbool.h>
-#include <sys/stat.h>
 
 #include "core/auto.h"
 #include "core/uuid.h"
@@ -27,7 +26,4 @@ gfid_t brick_sample_gfid(int root);
 bool brick_has_orphan(int root, const gfid_t *gfid);
 /* Its files were replaced by copies, but not its handles. Only a sample is looked at. */
 must_check int brick_was_unpacked_over(int root);
-/* For a file that the brick only ever writes, which sets both times alike. A copy sets the mtime
- * back, also if it keeps the inode. */
-bool brick_file_was_restored(const struct stat *st) nowait;
 must_check int brick_discard_unlabelled_handles(int root);

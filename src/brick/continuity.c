@@ -3,8 +3,8 @@
 
 #include <endian.h>
 
+#include "brick/evidence.h"
 #include "brick/own_files.h"
-#include "brick/standing_file.h"
 #include "core/env_clone.h"
 #include "fop/journal.h"
 
@@ -30,7 +30,7 @@ static int state_encode(int root, int fd, bool is_clean, struct writer *w)
     writer_u64(w, (uint64_t)theirs.st_mtim.tv_sec);
     writer_u64(w, (uint64_t)theirs.st_mtim.tv_nsec);
     writer_gfid(w, &boot);
-    writer_u64(w, standing_mount_id(fd));
+    writer_u64(w, brick_mount_id(fd));
     writer_u64(w, own.st_dev);
     return 0;
 }

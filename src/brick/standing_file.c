@@ -10,6 +10,7 @@
 
 #include "brick/contents.h"
 #include "brick/dir_reader.h"
+#include "brick/evidence.h"
 #include "brick/layout.h"
 #include "core/env.h"
 #include "fop/cluster_keys.h"
@@ -25,33 +26,7 @@ enum {
     XATTR_LIST_BYTES = 4096,
 };
 
-struct identity {
-    uint64_t inode, birth_ns; /* birth_ns is 0 where the file system does not record it */
-};
-
-static_assert(STANDING_BYTES_MAX + sizeof(struct identity) <= FILE_BYTES, "the file's size");
-
-static int identity_of(int fd, struct identity *ret_identity)
-{
-    struct statx statx;
-    int ret = env_statx(fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &statx);
-
-    if (ret < 0)
-        return ret;
-    *ret_identity = (struct identity){ .inode = statx.stx_ino };
-    if (statx.stx_mask & STATX_BTIME)
-        ret_identity->birth_ns = (uint64_t)statx.stx_btime.tv_sec * NS_PER_S +
-                                 statx.stx_btime.tv_nsec;
-    return 0;
-}
-
-uint64_t standing_mount_id(int fd)
-{
-    const unsigned unique_mount = 0x4000; /* Linux 6.8; earlier ones may reuse the ID */
-    struct statx statx;
-
-    return env_statx(fd, "", AT_EMPTY_PATH, unique_mount, &statx) < 0 ? 0 : statx.stx_mnt_id;
-}
+static_assert(STANDING_BYTES_MAX + sizeof(struct file_identity) <= FILE_BYTES, "the file's size");
 
 /* --- reading and writing ---------------------------------------------------------------------- */
 
@@ -59,9 +34,9 @@ uint64_t standing_mount_id(int fd)
 static int file_read(int root, struct standing *ret_standing, bool *ret_is_copy)
 {
     uint8_t bytes[FILE_BYTES];
-    struct identity stored, actual;
+    struct file_identity stored, actual;
     AUTO_FD fd = env_openat(root, FILE_PATH, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
-    int ret = fd < 0 ? fd : identity_of(fd, &actual);
+    int ret = fd < 0 ? fd : file_identity_of(fd, &actual);
 
     if (ret < 0)
         return ret;
@@ -94,9 +69,9 @@ static int file_write(int root, const char *path, int flags, const struct standi
 {
     uint8_t bytes[FILE_BYTES] = { 0 };
     struct writer w = writer_into(bytes, sizeof(bytes));
-    struct identity identity;
+    struct file_identity identity;
     AUTO_FD fd = env_openat(root, path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
-    int ret = fd < 0 ? fd : identity_of(fd, &identity);
+    int ret = fd < 0 ? fd : file_identity_of(fd, &identity);
 
     if (ret < 0)
         return ret;
@@ -264,8 +239,7 @@ static int suspect_of(int root, struct standing *ret_standing)
         const bool may_be_complete = has_names ||
                                      (ret == 0 && !is_copy && brick_has_only_root(root) > 0);
         standing.stamp = may_be_complete ? MAX(standing.stamp, 1) : 0;
-        standing.is_intact = has_names && ret == 0 && brick_was_emptied(root) == 0 &&
-                             brick_was_unpacked_over(root) == 0;
+        standing.is_intact = has_names && ret == 0 && brick_has_lost_files(root) == 0;
     } else if (standing.state == STANDING_FILLING) {
         standing.stamp = 0;
     }
@@ -309,8 +283,7 @@ static int has_lost_contents(int root, bool has_file)
     int ret = has_file ? 0 : env_fstatat(root, BRICK_STORE "/00", &st, AT_SYMLINK_NOFOLLOW);
     if (ret < 0)
         return ret == -ENOENT ? 1 : ret;
-    ret = brick_was_emptied(root);
-    return ret != 0 ? ret : brick_was_unpacked_over(root);
+    return brick_has_lost_files(root);
 }
 
 int standing_check(int root)

@@ -11,8 +11,6 @@
 /* A missing file gives the standing of zeros, and a damaged one STANDING_SUSPECT. */
 must_check int standing_load(int root, struct standing *ret_standing);
 must_check int standing_store(int root, const struct standing *standing);
-/* Changes when the disk is mounted again, which may have lost what was not synced. 0: unknown. */
-uint64_t standing_mount_id(int fd);
 
 /* What glusterd does to a brick that is not running. */
 

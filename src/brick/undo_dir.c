@@ -5,21 +5,18 @@
 #include <errno.h>
 #include <string.h>
 
+#include "brick/evidence.h"
 #include "brick/own_files.h"
 #include "fop/keys.h"
 
 static int home_of(int fd, struct undo_home *ret_home)
 {
-    struct statx found;
-    const int ret = env_statx(fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &found);
+    struct file_identity found;
+    const int ret = file_identity_of(fd, &found);
 
-    if (ret < 0)
-        return ret;
-    ret_home->ino = htobe64(found.stx_ino);
-    ret_home->birth_ns = found.stx_mask & STATX_BTIME
-                             ? htobe64(found.stx_btime.tv_sec * NS_PER_S + found.stx_btime.tv_nsec)
-                             : 0;
-    return 0;
+    if (ret == 0)
+        *ret_home = (struct undo_home){ htobe64(found.inode), htobe64(found.birth_ns) };
+    return ret;
 }
 
 int undo_home_check(int dir, struct undo_home *ret_home)

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <limits.h>
 
-#include "brick/contents.h"
 #include "brick/continuity.h"
+#include "brick/evidence.h"
 #include "brick/own_files.h"
 #include "core/env.h"
 #include "core/guards.h"
@@ -251,10 +251,11 @@ static int restored_find(const char *name, void *arg)
     return brick_file_was_restored(&st) ? -ESTALE : 0;
 }
 
+/* Only now, after storage/posix has removed the handles that a crash left without a name. */
 static bool was_changed_by_hand(struct journal_store *store)
 {
     return dir_names_each(store->dir, restored_find, store) != 0 ||
-           brick_was_emptied(store->root) > 0 || brick_was_unpacked_over(store->root) > 0;
+           brick_has_lost_files(store->root) > 0;
 }
 
 static int store_resume(struct journal_store *store)

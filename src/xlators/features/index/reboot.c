@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "brick/dir_reader.h"
-#include "brick/standing_file.h"
+#include "brick/evidence.h"
 #include "core/env.h"
 #include "fop/cluster_keys.h"
 #include "fop/keys.h"
@@ -86,7 +86,7 @@ void index_note_reboot(struct xlator *xl)
     if (!index->watch_dirty || strcmp(index->watch_dirty, "trusted.afr.dirty") != 0 ||
         boot_id_get(&boot.host) < 0)
         return;
-    boot.mount = standing_mount_id(index->base_dir);
+    boot.mount = brick_mount_id(index->base_dir);
     ssize_t bytes = env_fgetxattr(index->base_dir, BOOT_XATTR, &stored, sizeof(stored));
     if (bytes == sizeof(stored) && memcmp(&stored, &boot, sizeof(boot)) == 0)
         return;

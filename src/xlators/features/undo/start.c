@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <xxhash.h>
 
-#include "brick/standing_file.h"
+#include "brick/evidence.h"
 #include "brick/undo_dir.h"
 #include "core/env.h"
 #include "core/guards.h"
@@ -52,7 +52,7 @@ static void check_home_work(void *arg)
     opening->ret = undo_home_check(undo->dir, &now.home);
     if (boot_id_get(&now.boot) < 0)
         gfid_generate(&now.boot); /* every start then counts as a reboot */
-    undo->boots[0] = XXH3_64bits_withSeed(&now, sizeof(now), standing_mount_id(undo->dir));
+    undo->boots[0] = XXH3_64bits_withSeed(&now, sizeof(now), brick_mount_id(undo->dir));
     if (opening->ret == 0)
         opening->ret = snapshot_read_boots(undo);
 }

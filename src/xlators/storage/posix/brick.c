@@ -271,10 +271,12 @@ int brick_attach(struct posix *posix)
                                                    "inodes", posix->root_path);
         return ret;
     }
-    older_writers_load(posix);
+    const struct brick_evidence evidence = brick_evidence_gather(posix->root_fd);
+    posix->mount_id = evidence.mount_id;
+    older_writers_load(posix, &evidence);
     ret = brick_standing_load(posix);
     if (ret == 0)
-        ret = geo_void_check(posix) ?: foreign_stay_note(posix);
+        ret = geo_void_check(posix, &evidence) ?: foreign_stay_note(posix, &evidence);
     if (ret == 0)
         ret = appends_open(posix);
     if (ret < 0)

@@ -4,30 +4,6 @@
 #include <errno.h>
 
 #include "brick/continuity.h"
-#include "xlators/storage/posix/appends.h"
-
-static bool has_seal(const struct posix *posix, const char *name)
-{
-    return env_faccessat(posix->unlink_fd, name, F_OK, 0) == 0;
-}
-
-static bool was_ever_served(const struct posix *posix)
-{
-    return env_faccessat(posix->root_fd, CONTINUITY_GLUSTERFS_DIR, F_OK, 0) == 0 ||
-           env_faccessat(posix->mortar_fd, APPENDS_FILE, F_OK, 0) == 0;
-}
-
-bool foreign_stay_may_have_ended(const struct posix *posix)
-{
-    return !has_seal(posix, FOREIGN_STAY_SEAL) && was_ever_served(posix);
-}
-
-/* The append journal's seal stands in on a full disk, and after a release without our own. It is
- * not enough, because we also remove that one ourselves. */
-static bool has_been_away(const struct posix *posix)
-{
-    return !has_seal(posix, APPENDS_SEAL) && was_ever_served(posix);
-}
 
 /* An administrator may have deleted GlusterFS's directory. */
 static int stay_record(const struct posix *posix)
@@ -41,11 +17,11 @@ static int stay_record(const struct posix *posix)
     return theirs < 0 ? theirs : env_utimensat(theirs, NULL, NULL, 0) ?: env_fsync(theirs, false);
 }
 
-int foreign_stay_note(struct posix *posix)
+int foreign_stay_note(struct posix *posix, const struct brick_evidence *evidence)
 {
-    if (has_seal(posix, FOREIGN_STAY_SEAL))
+    if (evidence->has_seal)
         return 0;
-    const int ret = has_been_away(posix) ? stay_record(posix) : 0;
+    const int ret = evidence->had_glusterfs ? stay_record(posix) : 0;
     if (ret == -EROFS)
         return 0;
     if (ret < 0) {

@@ -3,10 +3,10 @@
  * journal and the checksums, which learn of that through brick/continuity.h. */
 #pragma once
 
+#include "brick/evidence.h"
 #include "fop/keys.h"
 #include "xlators/storage/posix/posix.h"
 
-/* Before foreign_stay_note: GlusterFS or a release without the seal may have served it last. */
-bool foreign_stay_may_have_ended(const struct posix *posix);
-/* At the start, inside hop, and before appends_open. */
-must_check int foreign_stay_note(struct posix *posix);
+/* At the start, inside hop. It renews the seal, so other conclusions must be on disk before it, and
+ * appends_open, which renews the second seal, follows it. */
+must_check int foreign_stay_note(struct posix *posix, const struct brick_evidence *evidence);

@@ -5,16 +5,6 @@
 
 #include "brick/contents.h"
 #include "fop/geo_mark.h"
-#include "xlators/storage/posix/foreign_stay.h"
-
-static bool was_emptied_or_restored(const struct posix *posix)
-{
-    struct stat seal;
-
-    return env_fstatat(posix->unlink_fd, FOREIGN_STAY_SEAL, &seal, 0) < 0 ||
-           brick_file_was_restored(&seal) || brick_was_emptied(posix->root_fd) > 0 ||
-           brick_was_unpacked_over(posix->root_fd) > 0;
-}
 
 int geo_void_record(struct posix *posix)
 {
@@ -53,13 +43,10 @@ int geo_void_recheck(struct posix *posix)
     return 0;
 }
 
-int geo_void_check(struct posix *posix)
+int geo_void_check(struct posix *posix, const struct brick_evidence *evidence)
 {
     posix->sample = brick_sample_gfid(posix->root_fd);
-    return env_fgetxattr(posix->root_fd, GEO_MARK_XATTR, NULL, 0) > 0 &&
-                   was_emptied_or_restored(posix)
-               ? geo_void_record(posix)
-               : 0;
+    return evidence->geo_mark_is_doubtful ? geo_void_record(posix) : 0;
 }
 
 /* New times also make a restore that skips unchanged files replace the seal. */

@@ -10,7 +10,6 @@ int brick_standing_load(struct posix *posix)
 {
     int ret = standing_load(posix->root_fd, &posix->standing);
 
-    posix->mount_id = standing_mount_id(posix->root_fd);
     if (ret < 0)
         log_error(posix->xl, ret, "cannot read %s/.glusterfs/mortar/standing", posix->root_path);
     else if (posix->standing.state != STANDING_FILLED)

@@ -9,7 +9,6 @@
 #include "fop/older_writers.h"
 #include "fop/shard_names.h"
 #include "xlators/storage/posix/compat/size_guard.h"
-#include "xlators/storage/posix/foreign_stay.h"
 
 #define REFRESH_NS (3600 * NS_PER_S)
 #define MEMORY_NS (25 * REFRESH_NS) /* the stored time may be an hour behind */
@@ -33,12 +32,12 @@ static void time_store(void *arg)
     posix->older_writers.known_until_ns = env_now_ns() + MEMORY_NS;
 }
 
-void older_writers_load(struct posix *posix)
+void older_writers_load(struct posix *posix, const struct brick_evidence *evidence)
 {
     const uint64_t now_s = (uint64_t)env_wallclock().tv_sec;
     uint64_t seconds;
 
-    if (foreign_stay_may_have_ended(posix)) { /* that program has recorded nothing */
+    if (evidence->had_older_server) { /* that program has recorded nothing */
         time_store(posix);
         return;
     }

@@ -3,6 +3,7 @@
  * protects the words of a file's size that those clients do not know. */
 #pragma once
 
+#include "brick/evidence.h"
 #include "core/sync.h"
 #include "core/uuid.h"
 
@@ -18,7 +19,7 @@ struct older_writers {
 };
 
 /* At the start, inside hop, and before foreign_stay_note. */
-void older_writers_load(struct posix *posix);
+void older_writers_load(struct posix *posix, const struct brick_evidence *evidence);
 /* Before a change of a file's data. It may wait. */
 void older_writers_note(struct posix *posix, const struct dict *xdata);
 must_check int older_writers_hold(struct posix *posix);
