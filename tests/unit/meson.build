@@ -46,6 +46,10 @@ foreach folder, tests : unit_tests
     endforeach
 endforeach
 
+test('server/open_retries', executable('unit-server-open_retries', 'server' / 'open_retries.c',
+        link_args: '-Wl,--wrap=stage_next', dependencies: [cmocka, xlators]),
+    suite: 'unit', timeout: 120)
+
 # Records captured from genuine programs; and a genuine brick, where there is one (else skipped: 77).
 test('rpc/vectors', executable('unit-rpc-vectors', 'rpc' / 'vectors.c',
         dependencies: [cmocka, xlators, graph, fop, rpc, core]),

@@ -3,8 +3,11 @@
  * the end is what was said last. */
 #include "support.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+
+#include "xlators/storage/posix/mdata.h"
 
 enum { LONG_AGO = 1546300800 }; /* the first second of 2019 */
 
@@ -92,6 +95,7 @@ static void only_what_a_call_changes_gets_a_new_time(void)
 
 /* --- two that store at once ------------------------------------------------------------------- */
 static void (*meanwhile)(void); /* done before the next times reach the disk */
+static _Atomic bool is_full;
 
 int __real_env_setxattr(const char *path, const char *name, const void *value, size_t size,
                         int flags, bool follow);
@@ -102,6 +106,8 @@ int __wrap_env_setxattr(const char *path, const char *name, const void *value, s
 {
     if (meanwhile && strcmp(name, "trusted.glusterfs.mdata") == 0)
         TAKE(meanwhile)();
+    if (is_full)
+        return -ENOSPC;
     return __real_env_setxattr(path, name, value, size, flags, follow);
 }
 
@@ -114,6 +120,8 @@ int __wrap_env_setxattr_at(int dir, const char *path, const char *name, const vo
 {
     if (meanwhile && strcmp(name, "trusted.glusterfs.mdata") == 0)
         TAKE(meanwhile)();
+    if (is_full)
+        return -ENOSPC;
     return __real_env_setxattr_at(dir, path, name, value, size, flags);
 }
 
@@ -148,11 +156,48 @@ static void an_explicit_time_comes_last(void)
     brick_end(&brick);
 }
 
+/* --- a full disk ------------------------------------------------------------------------------ */
+static void a_bounded_number_of_times_wait_for_free_space(void)
+{
+    static struct inode *files[MDATA_WAITING_MAX + 3];
+    BRICK(brick);
+    struct iatt stat;
+    unsigned kept = 0;
+    char name[16];
+
+    brick.call.times = TIMES_CTIME | TIMES_MTIME;
+    brick.call.ctime_sec = LONG_AGO;
+    for (unsigned i = 0; i < ARRAY_SIZE(files); i++) {
+        snprintf(name, sizeof(name), "%u", i);
+        check_equal(do_mknod(&brick, brick.root, name, 0100644, &stat), 0);
+        files[i] = inode_of(&brick, &stat);
+    }
+    env_sleep(3 * NS_PER_S);
+    is_full = true;
+    brick.call.ctime_sec = LONG_AGO + 1;
+    for (unsigned i = 0; i < ARRAY_SIZE(files); i++) {
+        AUTO(inode) file = files[i];
+        AUTO(fd) fd = fd_anonymous(file);
+        check_equal(do_write(&brick, fd, "x", 1, 0), 1);
+    }
+    env_sleep(10 * NS_PER_S);
+    is_full = false;
+    brick_stop(&brick);
+    check_equal(brick_start(&brick, NULL), 0);
+    for (unsigned i = 0; i < ARRAY_SIZE(files); i++) {
+        snprintf(name, sizeof(name), "%u", i);
+        kept += mtime_of(&brick, name) == LONG_AGO + 1;
+    }
+    check_equal(kept, MDATA_WAITING_MAX);
+    brick_end(&brick);
+}
+
 int main(void)
 {
     static const struct fiber_case cases[] = {
         FIBER_CASE(only_what_a_call_changes_gets_a_new_time, ALL),
         FIBER_CASE(an_explicit_time_comes_last, REAL),
+        FIBER_CASE(a_bounded_number_of_times_wait_for_free_space, SIM_ONLY),
     };
     return on_backends(cases, ARRAY_SIZE(cases));
 }
