@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The source takes its private keys, xattrs and IPC numbers from src/fop/keys.def."""
+"""The source takes its private keys, xattrs and IPC numbers from src/fop/keys.def, and the
+specification lists them and every workaround for older clients."""
 import os
 import re
 import sys
@@ -63,12 +64,22 @@ def mistakes_in_the_registry_are_refused(tree, _):
         yield f"keys.py accepts {addition!r}"
 
 
+def every_workaround_names_its_test(tree, _):
+    page = "docs/spec/mortar-compat.md"
+    for path in tree.c_files("src"):
+        name = re.search(r"/compat/(\w+\.c)$", path)
+        if name and not re.search(f"`{name[1]}`.*`tests/", tree.text(page)):
+            yield f"{path}: add its fault and its test to {page}"
+    for test in set(re.findall(r"`(tests/\S+)`", tree.text(page))) - set(tree.paths):
+        yield f"{page}: there is no {test}"
+
+
 def main():
     tree = style.Tree(ROOT, [], [])
     sections = keys.parse(tree.text(REGISTRY))
     results = [list(check(tree, sections)) for check in (
         private_names_come_from_the_registry, every_trusted_xattr_has_a_rule, every_row_is_used,
-        the_page_is_current, mistakes_in_the_registry_are_refused)]
+        the_page_is_current, mistakes_in_the_registry_are_refused, every_workaround_names_its_test)]
     failed = sum(map(bool, results))
     print(*sum(results, []), f"{len(results) - failed} passed, {failed} failed", sep="\n")
     return bool(failed)

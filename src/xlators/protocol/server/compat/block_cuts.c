@@ -360,13 +360,20 @@ static int change_xattrs(const struct request *request, enum phase phase, uint32
     return pass_on(request, request->in);
 }
 
+/* GlusterFS's disperse locks in a domain that is its translator's name. Nothing else in the request
+ * tells that lock from others. */
+static bool is_disperse_domain(const char *domain)
+{
+    return strstr(domain, "-disperse-") && !strchr(domain, ':');
+}
+
 static void before_unlock(const struct request *request, enum phase phase, const struct lock *lock,
                           const char *domain)
 {
     if (lock->type != RANGE_UNLOCK || !domain)
         return;
     if ((phase == REPLICA_RESTORED && lock->start == METADATA_LOCK_START) ||
-        (phase == FRAGMENT_RESTORED && strstr(domain, "-disperse-") && !strchr(domain, ':')))
+        (phase == FRAGMENT_RESTORED && is_disperse_domain(domain)))
         block_cut_free(take(request));
 }
 
