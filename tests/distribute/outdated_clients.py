@@ -143,9 +143,7 @@ def outdated_directory(test, pool, volume, added):
     theirs = pool.mount(volume.name, "genuine")
     populate(theirs.dir)
     tasks.add_bricks(pool, volume, added)
-    last = b"client-%d" % (len(volume.bricks) - 1)
-    test.await_true(lambda: last in tasks.active_volfile(theirs), "it has the new brick",
-                    tasks.LIMIT_S)
+    tasks.await_all_reached(test, theirs, volume)
     return theirs, os.open(theirs.dir + "/d", os.O_RDONLY)
 
 

@@ -75,14 +75,19 @@ def await_bricks(test, mount, volume):
     test.await_true(has_them, "the mount follows the change", LIMIT_S)
 
 
-@contextlib.contextmanager
-def disconnected(pool, volume, mount):
-    """The client is stopped and has no connection. Afterwards it reaches every brick again."""
+def await_all_reached(test, mount, volume):
+    """A GlusterFS client shows a new volfile before its requests use that graph."""
     def reaches_all():
         with contextlib.suppress(OSError):
             found = os.getxattr(mount.dir, "trusted.glusterfs.pathinfo")
             return found.count(b"POSIX(") == len(volume.bricks)
 
+    test.await_true(reaches_all, "the client reaches every brick", LIMIT_S)
+
+
+@contextlib.contextmanager
+def disconnected(pool, volume, mount):
+    """The client is stopped and has no connection. Afterwards it reaches every brick again."""
     os.kill(mount.pid, signal.SIGSTOP)
     try:
         for verb in "stop", "start":
@@ -90,7 +95,7 @@ def disconnected(pool, volume, mount):
         yield
     finally:
         os.kill(mount.pid, signal.SIGCONT)
-    pool.test.await_true(reaches_all, "the client reconnects", LIMIT_S)
+    await_all_reached(pool.test, mount, volume)
 
 
 def entries(top):
