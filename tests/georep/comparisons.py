@@ -6,7 +6,10 @@ import pathlib
 import struct
 import threading
 
-from sessions import backups, clinics, harness, two_sites
+from pairs import two_sites
+import backups
+import clinic as clinics
+import harness
 from unseen_losses import MIB, ONE_BRICK, bare_pair, compare_all, disk_copy, is_held, small_disk
 
 TIMES = "trusted.glusterfs.mdata"

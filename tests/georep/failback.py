@@ -9,8 +9,12 @@ import re
 import shutil
 import time
 
-import sessions
-from sessions import Pair, backups, clinics, harness, sites
+import pairs
+from pairs import Pair
+import backups
+import clinic as clinics
+import harness
+import sites
 
 import cluster
 import power
@@ -147,7 +151,7 @@ def a_failback_keeps_writes_until_its_start(test, clinic):
     time.sleep(1)  # times are compared in seconds
     pathlib.Path(pair.near, "file").write_text("late", "ascii")
     words, keys = re.search(r"glusterfs (gsyncd authorize .*?) <<EOF\n(.*)EOF", note, re.S).groups()
-    clinic.here.run([sessions.cluster.program("ours", "glusterfs"), *words.split()],
+    clinic.here.run([cluster.program("ours", "glusterfs"), *words.split()],
                     input=keys.encode())
     back.command("start")
     await_round(back)
@@ -340,7 +344,7 @@ def a_position_that_barely_fits_outlasts_a_power_cut(test, clinic):
 
 
 def story(test):
-    clinic = sessions.two_sites(test)
+    clinic = pairs.two_sites(test)
     clinic.run_cases([
         a_failback_keeps_what_was_never_sent,
         a_failback_keeps_a_file_that_was_staged,

@@ -9,7 +9,7 @@ import re
 import stat
 import time
 
-import sessions
+import pairs
 
 import backups
 import cluster
@@ -35,7 +35,7 @@ def kill_the_workers(pair):
 
 def lose_the_positions(pair):
     pair.session.command("pause")
-    sessions.lose_positions(pair)
+    pairs.lose_positions(pair)
     change(pair)
     pair.session.command("resume")
 
@@ -118,7 +118,7 @@ def grow(pair):
 
 
 def withstand(test, clinic):
-    pair = sessions.Pair(clinic, "s", ("replica 3", "distribute 2"), backups.SHARDED)
+    pair = pairs.Pair(clinic, "s", ("replica 3", "distribute 2"), backups.SHARDED)
     trees.fill_named(pair.near + "/tree", "more", pair.random, 60, with_acls=True)
     with open(pair.near + "/image", "wb") as image:
         image.truncate(IMAGE_BYTES)
@@ -137,7 +137,7 @@ def withstand(test, clinic):
 
 
 def story(test):
-    clinic = sessions.two_sites(test)
+    clinic = pairs.two_sites(test)
     with test.step("faults in pairs", limit=3600 if test.rounds == "soak" else 1200):
         withstand(test, clinic)
 

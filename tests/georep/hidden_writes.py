@@ -7,8 +7,12 @@ import signal
 import struct
 import time
 
-from sessions import backup, backups, clinics, harness, lose_positions, sites, two_sites
-from sessions import wrap_journal
+from pairs import lose_positions, two_sites, wrap_journal
+import backup
+import backups
+import clinic as clinics
+import harness
+import sites
 from unseen_losses import MIB, ONE_BRICK, bare_pair, disk_copy, name_on, small_disk
 
 SEQUENCE_OFFSET, CLEAN_TIME_OFFSET, CLOCK_MARGIN_S = 56, 64, 600

@@ -9,8 +9,12 @@ import re
 import shutil
 import uuid
 
-import sessions
-from sessions import Pair, backups, clinics, harness, trees
+import pairs
+from pairs import Pair
+import backups
+import clinic as clinics
+import harness
+import trees
 
 
 def a_set_of_the_secondary_that_goes_back_is_filled_again(test, clinic):
@@ -282,7 +286,7 @@ def a_release_holds_for_a_worker_with_an_old_position(test, clinic):
         pair.session.checkpoint()
 
     before = trees.walk(pair.far)
-    sessions.replace_disk(clinic.here, "w", pair.bricks[1])
+    pairs.replace_disk(clinic.here, "w", pair.bricks[1])
     finding = clinic.see("GEOREP_DELETES_HELD", "degraded")
     pair.session.checkpoint()
     restart_from_old_position()
@@ -323,7 +327,7 @@ def lost_blocks_of_a_sharded_file_stay(test, clinic):
     pair.session.start()
     pair.check("at first")
     clinic.here.gluster("volume", "set", "k", "features.shard-lost-blocks", "on")
-    sessions.replace_disk(clinic.here, "k", pair.bricks[1])
+    pairs.replace_disk(clinic.here, "k", pair.bricks[1])
     clinic.see("GEOREP_DELETES_HELD", "critical")
     clinic.here.gluster("volume", "reset", "k", "features.shard-lost-blocks", "force")
     test.await_true(lambda: "not permitted" in pair.session.command("status", "detail"),
@@ -383,7 +387,7 @@ def xattrs_follow_once_they_are_wanted(test, clinic):
 
 
 def story(test):
-    clinic = sessions.two_sites(test)
+    clinic = pairs.two_sites(test)
     clinic.run_cases([a_set_of_the_secondary_that_goes_back_is_filled_again,
                       a_secondary_that_changes_inside_its_directories_is_filled_again,
                       a_secondary_that_is_left_with_a_stale_replica_is_filled_again,

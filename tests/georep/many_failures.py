@@ -4,7 +4,9 @@
 import pathlib
 
 from failback import await_round, fail_over, failback_pair
-from sessions import clinics, harness, two_sites
+from pairs import two_sites
+import clinic as clinics
+import harness
 
 
 def changes_arrive_beside_more_conflicts_than_fit_on_the_list(test, clinic):

@@ -5,7 +5,9 @@ import os
 import pathlib
 import shutil
 
-from sessions import Pair, clinics, harness, two_sites
+from pairs import Pair, two_sites
+import clinic as clinics
+import harness
 
 
 def a_file_with_the_most_links_can_be_replaced(_test, clinic):

@@ -7,7 +7,7 @@ import random
 import threading
 import time
 
-import sessions
+import pairs
 
 import backups
 import clinic as clinics
@@ -41,7 +41,7 @@ def await_healed(pair):
 
 def compare(pair):
     pair.session.command("stop")
-    sessions.lose_positions(pair)
+    pairs.lose_positions(pair)
     began = time.monotonic()
     with churning(pair):
         pair.session.command("start")
@@ -63,10 +63,10 @@ def fail_bricks(pair):
 
 
 def story(test):
-    clinic = sessions.two_sites(test)
+    clinic = pairs.two_sites(test)
     for number, types in enumerate(PAIRS):
         with test.step(" to ".join(types), limit=900):
-            pair = sessions.Pair(clinic, f"n{number}x", types)
+            pair = pairs.Pair(clinic, f"n{number}x", types)
             pair.session.start()
             for _ in range(test.number(1, 2)):
                 compare(pair)

@@ -8,7 +8,10 @@ import shutil
 import time
 import uuid
 
-from sessions import backups, clinics, harness, two_sites
+from pairs import two_sites
+import backups
+import clinic as clinics
+import harness
 from unseen_losses import MIB, ONE_BRICK, bare_pair, compare_all, gfid_of, remove_from_brick
 
 import power

@@ -4,7 +4,9 @@
 import os
 import pathlib
 
-from sessions import clinics, harness, two_sites
+from pairs import two_sites
+import clinic as clinics
+import harness
 from unseen_losses import bare_pair
 
 ARBITER = "replica 3 arbiter 1"

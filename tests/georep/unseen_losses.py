@@ -11,7 +11,10 @@ import signal
 import uuid
 
 import failback
-from sessions import Pair, backups, clinics, harness, two_sites
+from pairs import Pair, two_sites
+import backups
+import clinic as clinics
+import harness
 
 import cluster
 import power
