@@ -57,7 +57,7 @@ demo-cluster: deps-demo
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/demo_cluster.py $(if $(CONSOLE),--console $(CONSOLE))
 
 quick: deps-check
-	python3 tests/run.py quick --build $(BUILD)
+	python3 tests/run.py quick --build $(BUILD) $(if $(AREA),--area $(AREA))
 
 check: deps-check
 	python3 tests/run.py check --build $(BUILD)

@@ -3,6 +3,7 @@
 """Builds and runs the tests of one level.
 
     tests/run.py quick|check|soak [--build DIR] [--only PART]... [--list]
+    tests/run.py quick --area NAME
     tests/run.py soak [--minutes N] [--all] [--summary]
 
 The parts are listed in tests/parts/*.toml; docs/testing.md describes the levels and the format.
@@ -35,6 +36,7 @@ REASON = re.compile(r"FAIL|TIMEOUT|ERROR: |[a-z]\.c:\d+: |not done after|Sanitiz
 PART_KEYS = {"run", "soak_run", "level", "seconds", "cpu", "env", "build", "targets", "alone",
              "glusterfs", "control"}
 CHECK_LIMIT_S, SOAK_LIMIT_S = 1200, 10800       # a part that takes longer is hung
+AREA_PART_MAX_S = 120                           # so that an area answers within three minutes
 
 # Decoders on the data path are fuzzed for longer.
 DATA_TARGETS = ["dict", "dict_legacy", "fop_args", "fop_reply", "rpc_record", "volfile"]
@@ -88,17 +90,50 @@ def fuzz_parts():
                                     "build": "fuzz", "targets": [target]}
 
 
-def chosen_parts(args, only):
+def all_parts():
     parts = dict(fuzz_parts())
     for path in sorted(glob.glob("tests/parts/*.toml")):
         with open(path, "rb") as table:
             for name, part in tomllib.load(table).items():
                 if name in parts or set(part) - PART_KEYS:
                     sys.exit("%s: %s is listed twice or has an unknown key" % (path, name))
-                parts[name] = part
+                parts[name] = {**part, "area": os.path.basename(path)[:-len(".toml")]}
+    return parts
+
+
+def parts_up_to(level):
+    return {name: part for name, part in all_parts().items()
+            if LEVELS.index(part["level"]) <= LEVELS.index(level)}
+
+
+def unit_parts():
+    """Each folder of tests/unit is a suite."""
+    for folder in sorted(glob.glob("tests/unit/*/")):
+        area = folder.split("/")[2]
+        yield area + "/unit", {
+            "run": "meson test -C {build} --no-rebuild --print-errorlogs -t 5 --suite " + area,
+            "seconds": 20, "cpu": 15, "area": area}
+
+
+def parts_of_area(area):
+    """What a check runs of it, without sanitizers and the longest parts."""
+    parts = {name: part for name, part in [*parts_up_to("check").items(), *unit_parts()]
+             if "build" not in part and part["seconds"] <= AREA_PART_MAX_S}
+    chosen = {name: part for name, part in parts.items()
+              if part["area"] == area or name.startswith(area + "/")}
+    if not chosen:
+        sys.exit("no tests in the area '%s'; the areas are: %s"
+                 % (area, " ".join(sorted({part["area"] for part in parts.values()}))))
+    return chosen
+
+
+def chosen_parts(args):
+    parts = parts_up_to(args.rounds) if args.area is None else parts_of_area(args.area)
+    for word in args.only or []:
+        if not any(word in name for name in parts):
+            sys.exit("--only '%s' matches no part of %s" % (word, args.area or args.rounds))
     return {name: part for name, part in parts.items()
-            if LEVELS.index(part["level"]) <= LEVELS.index(args.rounds)
-            and any(word in name for word in only or [""])}
+            if any(word in name for word in args.only or [""])}
 
 
 def build_dir(args, build):
@@ -216,7 +251,7 @@ def soak_sitting(args, record, parts):
 def run_soak(args, chosen):
     """Runs what has no result for this commit yet; with --only, what is named."""
     record = soak.Record(os.path.join(build_dir(args, ""), "soak"), soak.version(ROOT))
-    names, done = list(chosen_parts(args, None)), set()
+    names, done = list(all_parts()), set()
     left = [] if args.summary else list(chosen) if args.only else record.pending(names)
     while left and done is not None:
         done = soak_sitting(args, record, {name: chosen[name] for name in left})
@@ -230,6 +265,7 @@ def main():
     parser.add_argument("rounds", choices=LEVELS)
     parser.add_argument("--build", default="build")
     parser.add_argument("--only", action="append", help="parts whose name contains this (or that)")
+    parser.add_argument("--area", help="with quick: the tests of one area instead")
     parser.add_argument("--list", action="store_true")
     parser.add_argument("--verbose", action="store_true")
     parser.add_argument("--minutes", type=float, default=soak.SITTING_MINUTES,
@@ -240,9 +276,11 @@ def main():
     args = parser.parse_args()
     if args.minutes <= 0:
         parser.error("--minutes must be above 0")
+    if args.area is not None and args.rounds != "quick":
+        parser.error("--area goes with quick")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     os.chdir(ROOT)
-    parts = chosen_parts(args, args.only)
+    parts = chosen_parts(args)
     if args.list:
         print("\n".join(parts))
         return

@@ -491,11 +491,25 @@ static void check_names(void)
             }
 }
 
+static void check_selection(void)
+{
+    for (int i = 0; i < run.only.count; i++) {
+        const struct posix_case *one = posix_cases;
+        while (one && fnmatch(run.only.pattern[i], one->name, 0) != 0)
+            one = one->next;
+        if (!one) {
+            fprintf(stderr, "posix-cases: no case matches %s\n", run.only.pattern[i]);
+            exit(2);
+        }
+    }
+}
+
 int main(int argc, char **argv)
 {
     setvbuf(stdout, NULL, _IOLBF, 0);
     parse_options(argc, argv);
     check_names();
+    check_selection();
     if (run.list)
         return list_all();
     if (!next_wanted(posix_cases)) {

@@ -35,6 +35,16 @@ def story(test):
     test.equal([0] * 200 + [eval(test.args.result)], test.scratch, "a long result")
 harness.main(story, "", lambda parser: parser.add_argument("result"))
 """
+CASES = f"""
+import sys
+sys.path.insert(0, {TESTS + "/lib"!r})
+import harness, selection
+def story(test):
+    test.ok("the set-up")
+    for name in filter(test.args.only.takes, ["first", "second"]):
+        test.ok(name)
+harness.main(story, "", selection.add_argument)
+"""
 
 
 class Tree:
@@ -130,11 +140,33 @@ def a_wrong_result_is_glusterfs_s_only_if_it_gives_the_same_alone(test):
         test.equal("failed in GlusterFS: a" in tree.result.text, state == "green", "its report")
 
 
+def an_area_has_the_short_parts_of_a_check(test):
+    tree = Tree(test, a=(PASS, {"level": "check"}), b=PASS,
+                c=(PASS, {"level": "check", "seconds": 200}))
+    test.run([*tree.argv[:-1], "quick", "--area", "all"])
+    test.equal(tree.started(), ["a"], "the parts")
+
+
+def a_selection_that_matches_nothing_fails(test):
+    tree = Tree(test, a=(PASS, {"level": "quick"}))
+    harness.write_text(tree.dir + "/cases.py", CASES)
+    runner, cases = tree.argv[:-1], [sys.executable, tree.dir + "/cases.py", "--only"]
+    env = {"MORTAR_TEST_DIR": tree.dir}
+    test.check("2 passed" in test.run([*cases, "first"], env=env).text, "one case is selected")
+    for argv in ([*runner, "check", "--only", "a", "--only", "typo"],
+                 [*runner, "soak", "--only", "typo"], [*runner, "quick", "--area", "typo"],
+                 [*cases, "typo"], [*cases, "first|typo"],
+                 [test.tool("posix-cases"), "--list", "--only", "*", "--only", "typo"]):
+        result = test.run(argv, ok=None, env=env)
+        test.check(result.status > 0 and "typo" in result.text, f"{argv}: {result.text}")
+
+
 def scenario(test):
     for check in (sittings_add_up_to_one_summary, a_killed_sitting_is_resumed,
                   a_part_that_outlasts_two_sittings_fails, failures_stay_in_the_summary,
                   a_crash_counts_against_whoever_crashed,
-                  a_wrong_result_is_glusterfs_s_only_if_it_gives_the_same_alone):
+                  a_wrong_result_is_glusterfs_s_only_if_it_gives_the_same_alone,
+                  an_area_has_the_short_parts_of_a_check, a_selection_that_matches_nothing_fails):
         with test.step(check.__name__, limit=600):
             check(test)
 

@@ -41,7 +41,7 @@ foreach folder, tests : unit_tests
     foreach name : tests[0]
         program = executable('unit-' + folder + '-' + name, folder / name + '.c',
             dependencies: [cmocka] + tests[1])
-        test(folder + '/' + name, program, suite: 'unit', timeout: 120,
+        test(folder + '/' + name, program, suite: ['unit', folder], timeout: 120,
             priority: name == 'rpc' ? 1 : 0)  # tests that mostly wait start first
     endforeach
 endforeach
@@ -53,23 +53,23 @@ test('server/open_retries', executable('unit-server-open_retries', 'server' / 'o
 # Records captured from genuine programs; and a genuine brick, where there is one (else skipped: 77).
 test('rpc/vectors', executable('unit-rpc-vectors', 'rpc' / 'vectors.c',
         dependencies: [cmocka, xlators, graph, fop, rpc, core]),
-    args: meson.current_source_dir() / '..' / 'wire-vectors', suite: 'unit', timeout: 120)
+    args: meson.current_source_dir() / '..' / 'wire-vectors', suite: ['unit', 'rpc'], timeout: 120)
 test('rpc/genuine', executable('unit-rpc-genuine', 'rpc' / 'genuine.c',
         dependencies: [cmocka, xlators, graph, fop, rpc, core]),
-    suite: 'unit', timeout: 180, priority: 1)
+    suite: ['unit', 'rpc'], timeout: 180, priority: 1)
 test('rpc/client', executable('unit-rpc-client', 'rpc' / 'client.c',
         dependencies: [cmocka, xlators, graph, fop, rpc, core]),
-    suite: 'unit', timeout: 120, priority: 1)
+    suite: ['unit', 'rpc'], timeout: 120, priority: 1)
 # Kills a process that commits, 100 times; more with MORTAR_ROUNDS=soak.
 test('mgmt/crash', executable('unit-mgmt-crash', 'mgmt' / 'crash.c',
         dependencies: [cmocka, mgmt, rpc, core]),
-    suite: 'unit', timeout: 1200)
+    suite: ['unit', 'mgmt'], timeout: 1200)
 
 # The management daemon's parts.
 foreach name : ['brick_process', 'handshake_request', 'health_events', 'settings']
     test('mgmt/' + name, executable('unit-mgmt-' + name, 'mgmt' / name + '.c',
             dependencies: [cmocka, mgmt]),
-        suite: 'unit', timeout: 120)
+        suite: ['unit', 'mgmt'], timeout: 120)
 endforeach
 
 # glusterd's commands, over doubles of what they use.
@@ -77,16 +77,16 @@ test('mgmt/commands', executable('unit-mgmt-commands', 'mgmt' / 'commands.c',
         'mgmt' / 'commands_doubles.c',
         link_args: '-Wl,--allow-multiple-definition',  # the doubles come first, and win
         dependencies: [cmocka, mgmt, graph, fop, rpc, core]),
-    suite: 'unit', timeout: 300)
+    suite: ['unit', 'mgmt'], timeout: 300)
 
 # As it is, without the double that others use for it.
 test('mgmt/store', executable('unit-mgmt-store', 'mgmt' / 'store.c',
         dependencies: [cmocka, mgmt, rpc, core]),
-    suite: 'unit', timeout: 400)
+    suite: ['unit', 'mgmt'], timeout: 400)
 
 # What glusterd takes, the translators take.
 foreach name : ['option_effects', 'option_values', 'volgen', 'volume_option']
     test('mgmt/' + name, executable('unit-mgmt-' + name, 'mgmt' / name + '.c',
             dependencies: [cmocka, mgmt, xlators, graph, fop, rpc, core]),
-        suite: 'unit', timeout: 120)
+        suite: ['unit', 'mgmt'], timeout: 120)
 endforeach

@@ -4,5 +4,5 @@ brick_stack = static_library('brick-stack', 'stack.c', dependencies: [cmocka, xl
 foreach name : ['arbiters', 'indices', 'landfill', 'notices', 'restores', 'shard', 'xdata']
     test('brick/' + name, executable('unit-brick-' + name, name + '.c', link_with: brick_stack,
             dependencies: [cmocka, xlators]),
-        suite: 'unit', timeout: 300)
+        suite: ['unit', 'brick'], timeout: 300)
 endforeach

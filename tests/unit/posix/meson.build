@@ -14,6 +14,6 @@ foreach name, link_args : {'operations': ['-Wl,--wrap=env_project', '-Wl,--wrap=
     program = executable('unit-posix-' + name, name + '.c', 'support.c',
         dependencies: [cmocka, xlators, graph, fop, rpc, core, libxxhash],
         link_args: link_args)
-    test('posix/' + name, program, suite: 'unit', timeout: 300,
+    test('posix/' + name, program, suite: ['unit', 'posix'], timeout: 300,
         priority: name == 'operations' ? 1 : 0)
 endforeach
