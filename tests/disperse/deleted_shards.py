@@ -16,6 +16,16 @@ def blocks(volume):
     return [name for name in os.listdir(volume.bricks[0].dir + "/.shard") if name[0] != "."]
 
 
+def await_sweep(volume, mount):
+    """Until that mount has examined every deleted file. Each deletion starts such a pass, and the
+    first pass is over when the second has freed a block."""
+    for _ in range(2):
+        before = set(blocks(volume))
+        healing.write(mount + "/probe", b"p" * (4 * MIB + 1))
+        os.unlink(mount + "/probe")
+        volume.await_true(lambda: set(blocks(volume)) <= before, "a closed file is freed")
+
+
 def check_survives(volume, meanwhile):
     data = volume.test.random.randbytes(5 * MIB)
     healing.write(volume.dir + "/file", data)
@@ -44,7 +54,7 @@ def run(test):
         os.unlink(other + "/file")
         volume.bricks[2].server.start()
         volume.await_clients()
-        time.sleep(3)
+        await_sweep(volume, other)
 
     volume = support.Dispersed(cluster.Cluster(test), "v", 2, 1,
                                {"features.shard": "on", "features.shard-block-size": "4MB"})
