@@ -69,7 +69,7 @@ int64_t backlog_count(struct xlator *xl)
     int64_t links = kind_count(kind), waiting = 0;
     ssize_t bytes;
 
-    if (links <= 0 || !index->watch64)
+    if (links <= 0 || !index->watch64 || index->watch_pending) /* not a dispersed brick */
         return links;
     AUTO(dict) request = dict_new();
     if (!request || dict_set_int(request, FRAGMENT_DIRTY_XATTR, 0) < 0 ||
