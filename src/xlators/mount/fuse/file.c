@@ -15,6 +15,7 @@
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/page_cache.h"
 #include "xlators/mount/fuse/passthrough.h"
+#include "xlators/mount/fuse/refilled_pages.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/short_read.h"
 #include "xlators/mount/fuse/tree.h"
@@ -266,6 +267,8 @@ static int read_current(struct request *req, const struct readv_args *args, stru
     struct inode_state *state = handle_of(in->fh)->inode_state;
     const bool fills_pages = !(in->read_flags & FUSE_READ_LOCKOWNER);
 
+    if (fills_pages)
+        state->was_filled = true;
     for (unsigned tries = 1;; tries++) {
         const uint64_t size_before = state->watch.size;
         const int ret = fop_readv(fuse_child(req->fuse), &req->call, args, out);
@@ -436,6 +439,8 @@ int write_run(struct request *req)
         handle->was_direct = true;
     if (ret < (int)in->size)
         write_failed(req, handle);
+    if (ret > 0 && !(in->write_flags & (FUSE_WRITE_CACHE | FUSE_WRITE_LOCKOWNER)))
+        refilled_pages_drop(req->fuse, handle, in->offset, (uint64_t)ret);
     if (ret > 0 && may_leave_old_pages(req))
         kernel_forget_range(req->fuse, handle->fd->inode, in->offset, (uint64_t)ret);
     struct fuse_write_out out = { .size = (uint32_t)ret };

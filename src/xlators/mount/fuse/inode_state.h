@@ -8,6 +8,7 @@
 
 struct inode_state {
     _Atomic bool was_locked;
+    _Atomic bool was_filled; /* by a READ, since the last cached write; see refilled_pages.h */
     _Atomic uint64_t cached_version; /* see page_cache.h */
     _Atomic bool has_unstored_pages; /* likewise */
     _Atomic uint32_t brick_reboots;  /* the graph's, when the pages were last dropped for one */

@@ -24,6 +24,7 @@ xlator_sources += files(
     'notify.c',
     'page_cache.c',
     'passthrough.c',
+    'refilled_pages.c',
     'replaced.c',
     'request.c',
     'ring.c',
