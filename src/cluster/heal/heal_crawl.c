@@ -112,6 +112,7 @@ static int index_entry_prune(const struct walk *walk, struct heal *heal, const c
 {
     brick_set brick = BRICK_BIT(walk->crawl->brick);
 
+    assert(walk->crawl->prunes && (heal->up & brick));
     if (heal->present & brick)
         return heal->healer->ops->refresh_index(heal, brick);
     AUTO(inode) index = inode_get(heal->xl->graph->inodes, &walk->listed);

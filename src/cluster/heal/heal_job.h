@@ -157,9 +157,9 @@ must_check int heal_run_with_ancestry(struct heal *heal);
 /* Names in the root directory that belong to one brick and are not replicated. */
 bool heal_name_is_private(const struct heal *dir, const char *name) nowait;
 bool heal_is_parking(const struct heal *heal) nowait;
-/* Removes a name of `object` from one brick. The caller holds the object's placement lock. */
-must_check int heal_remove_name(struct heal *object, unsigned brick, struct inode *parent,
-                                const char *name);
+/* Removes a name of the locked and inspected inode from one brick. */
+must_check int heal_remove_name(const struct heal_lock *placement, unsigned brick,
+                                struct inode *parent, const char *name);
 /* For a file that has got a name again. Its parked link would outlive a deletion. */
 void heal_unpark(struct heal *object, unsigned brick);
 /* The bricks on which the inspected inode has a name outside the parking directory. */

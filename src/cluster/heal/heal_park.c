@@ -76,13 +76,16 @@ static int name_delete(struct heal *object, unsigned brick, struct inode *parent
     return heal_send(object, BRICK_BIT(brick), FOP_UNLINK, unlink, .parent = parent, .name = name);
 }
 
-int heal_remove_name(struct heal *object, unsigned brick, struct inode *parent, const char *name)
+int heal_remove_name(const struct heal_lock *placement, unsigned brick, struct inode *parent,
+                     const char *name)
 {
+    struct heal *object = placement->heal;
     const struct iatt *stat = heal_stat(object, brick);
     bool is_only_here = object->present == BRICK_BIT(brick) && object->up == object->settings.all;
     gfid_t gfid = parking_gfid(object);
     char text[UUID_TEXT_SIZE];
 
+    assert(placement->domain == DOMAIN_PLACEMENT && placement->held);
     if (!(object->present & BRICK_BIT(brick)))
         return -EAGAIN;
     if (!S_ISDIR(stat->mode) && (is_only_here || stat->nlink > 1))
@@ -160,7 +163,7 @@ static int children_visit(struct heal *dir, unsigned brick, child_fn *visit)
 static int child_remove(struct heal_lock *lock, unsigned brick, struct inode *parent,
                         const char *name)
 {
-    return heal_remove_name(lock->heal, brick, parent, name) == 0;
+    return heal_remove_name(lock, brick, parent, name) == 0;
 }
 
 static int parked_dispose(struct heal_lock *lock, unsigned brick, struct inode *parking,
@@ -171,6 +174,8 @@ static int parked_dispose(struct heal_lock *lock, unsigned brick, struct inode *
     brick_set named = heal_named_on(object);
     char gfid[UUID_TEXT_SIZE];
 
+    assert(lock->domain == DOMAIN_PLACEMENT && lock->held);
+    assert(object->up == object->settings.all);
     /* GlusterFS's heal of a dispersed volume makes a parked directory anew under its new name. The
      * brick then gives the parked one another gfid. */
     if (is_directory && strcmp(name, gfid_format(&object->inode->gfid, gfid)) != 0)

@@ -39,7 +39,7 @@ int heal_drop_name(struct heal *entry, const char *name, unsigned brick)
 
     HEAL_LOCK lock = { .heal = object, .domain = DOMAIN_PLACEMENT };
     ret = heal_lock_placement(entry, name, &lock);
-    return ret < 0 ? ret : heal_remove_name(object, brick, entry->inode, name);
+    return ret < 0 ? ret : heal_remove_name(&lock, brick, entry->inode, name);
 }
 
 static int symlink_create(struct heal *object, unsigned winner, brick_set sinks,

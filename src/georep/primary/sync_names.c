@@ -247,6 +247,10 @@ static int remove_send(struct sync *sync, const struct tree_entry *entry, const 
                                          .name = entry->name,
                                          .stat.gfid = *gfid };
 
+    if (may_destroy && !gfid_equal(gfid, &geo_staging)) {
+        assert(!sync->holds_deletes);
+        assert(!sync->settings.ignores_deletes || gfid_equal(&entry->parent, &geo_staging));
+    }
     sync->has_worked = true;
     sync_touch(sync, &entry->parent);
     return link_call(sync->link, GEO_REMOVE, &request, NULL);

@@ -221,6 +221,7 @@ static int name_unlink(struct agent *agent, const struct tree_entry *entry)
     AUTO(inode) parent = inode_get(agent->graph->inodes, &entry->parent);
     const struct unlink_args in = { .parent = parent, .name = entry->name };
 
+    assert(gfid_equal(&entry->parent, &geo_staging));
     return parent ? MIN(agent_change(agent, FOP_UNLINK, &in), 0) : -ENOMEM;
 }
 
@@ -230,8 +231,10 @@ static int occupant_replace(const struct placing *placing)
 {
     struct agent *agent = placing->agent;
     struct tree_entry parked, staged;
-    int ret = staging_entry(agent, &parked);
 
+    assert(placing->in->flags & GEO_MAY_REPLACE);
+    assert(!gfid_equal(&placing->occupant.gfid, &placing->in->stat.gfid));
+    int ret = staging_entry(agent, &parked);
     if (ret < 0)
         return ret;
     if (S_ISDIR(placing->occupant.mode) || S_ISDIR(placing->in->stat.mode))
@@ -373,6 +376,7 @@ static int remove_locked(struct agent *agent, const struct geo_message *in, stru
         return ret == -ENOENT ? 0 : ret;
     if (!(in->flags & GEO_MAY_DESTROY) && (S_ISDIR(stat.mode) || stat.nlink < 2))
         return -EBUSY;
+    assert(agent->lease_until_ns && !tree_is_private(&in->parent, in->name));
     out->flags = GEO_HAS_CHANGED;
     if (S_ISDIR(stat.mode))
         return agent_change(agent, FOP_RMDIR,

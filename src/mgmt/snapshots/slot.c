@@ -70,7 +70,7 @@ static int slot_name(const struct slot *slot, char parent[PATH_MAX], char name[N
     const size_t bytes = strcspn(start, "/");
 
     if (strncmp(start, id, strlen(id)) != 0 || strcmp(start + bytes, "/" COPY_NAME) != 0 ||
-        bytes > NAME_MAX || strlen(copy) >= PATH_MAX)
+        start[0] == '.' || bytes > NAME_MAX || strlen(copy) >= PATH_MAX)
         return -EINVAL;
     snprintf(parent, PATH_MAX, "%.*s/", (int)(store - copy), copy);
     snprintf(name, NAME_MAX + 1, "%.*s", (int)bytes, start);
@@ -207,6 +207,7 @@ static int blank_enlist(const struct slot *slot, int root)
 
 static int blank_make(const struct slot *slot, int place, const gfid_t *label)
 {
+    assert(field_is(slot->entry, "method", METHOD_BLANK) || command_truth(slot->entry, "filling"));
     int ret = tree_remove(place, COPY_NAME, UINT64_MAX) ?: env_mkdirat(place, COPY_NAME, 0755);
     AUTO_FD root = ret ?: brick_folder_open(place, COPY_NAME);
 

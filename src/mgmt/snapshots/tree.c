@@ -2,6 +2,7 @@
 #include "mgmt/snapshots/tree.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include "core/env.h"
 #include "core/env_clone.h"
@@ -68,6 +69,8 @@ int tree_remove(int at, const char *name, uint64_t until_ns)
     struct removal removal = { top, mount_of(at), until_ns, 0, true };
     int ret = 0;
 
+    assert(at != AT_FDCWD && !strchr(name, '/'));
+    assert(strcmp(name, ".") != 0 && strcmp(name, "..") != 0);
     if (top < 0 || mount_of(top) != removal.mount)
         return top == -ENOENT ? 0 : top < 0 ? top : -EBUSY;
     while (ret == 0 && removal.has_moved) {

@@ -74,6 +74,7 @@ static int restore(const struct fragment *fragment, struct fd *fd, const struct 
     AUTO(buf) buf = buf_get(MAX(record->bytes, 1));
     struct reading reading = { fragment, change, buf->data, 0 };
 
+    assert(fragment->is_sealed);
     if (!xdata || dict_set_int(xdata, BITROT_ROLLS_BACK_KEY, 1) < 0)
         return -ENOMEM;
     if (record->kept > 0)
@@ -96,6 +97,8 @@ static int roll_back(struct fragment *fragment, const struct undo_request *reque
     const struct undo_record limit = { .kind = RECORD_LIMIT, .number = request->number };
     bool is_needed = false;
 
+    assert(fragment->lock.writer && fragment->is_loaded);
+    assert(request->step == UNDO_PREPARE);
     *ret_size = log->end ? log->begin.size : request->base_size;
     for (size_t i = 0; i < log->count; i++) {
         is_needed |= log->changes[i].record.number > request->number;
@@ -247,6 +250,7 @@ static int trim(const struct fragment *fragment, uint64_t length)
     AUTO(fd) fd = fd_anonymous(fragment->inode);
     const struct fsync_args sync = { .fd = fd };
 
+    assert(fragment->lock.writer && fragment->end == 0);
     int ret = fd ? fragment_run(fragment, FOP_FSYNC, &sync) : -ENOMEM;
     if (ret >= 0)
         ret = fragment_run(fragment, FOP_FTRUNCATE,

@@ -139,6 +139,7 @@ int fragment_drop_log(struct fragment *fragment)
 {
     struct job job = { .fragment = fragment };
 
+    assert(fragment->lock.writer);
     hop(pool_default(), drop_work, &job);
     take_log(fragment, &(struct undo_log){ 0 });
     fragment->is_loaded = job.ret == 0;
@@ -164,6 +165,7 @@ int fragment_load(struct fragment *fragment, struct undo_log *ret_log)
     struct job job = { .fragment = fragment, .log = ret_log };
     uint64_t version = 0, size;
 
+    assert(fragment->lock.writer);
     *ret_log = (struct undo_log){ 0 };
     fragment->is_loaded = false;
     hop(pool_default(), load_work, &job);

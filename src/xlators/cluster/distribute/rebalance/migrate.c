@@ -215,6 +215,7 @@ static void discard_copy(struct migration *migration, struct subvol *subvol)
 {
     AUTO(fd) fd = fd_anonymous(migration->inode);
 
+    assert(subvol == (migration->is_decisive ? migration->source : migration->target));
     if (fd && migration->has_fragments)
         migration_discard_fragments(migration, subvol, fd);
     else if (fd)

@@ -60,6 +60,7 @@ static struct fanout *copy_call(struct migration *migration, enum fop op, const 
 
 static int discard(struct migration *migration, const struct discard_args *hole)
 {
+    assert(migration->is_tracked && hole->fd == migration->target_fd);
     AUTO(fanout) fan = copy_call(migration, FOP_DISCARD, hole);
 
     return dht_first_error(fan);
@@ -67,6 +68,7 @@ static int discard(struct migration *migration, const struct discard_args *hole)
 
 static int resize_target(struct migration *migration, uint64_t size)
 {
+    assert(migration->is_tracked && migration->target_fd);
     const struct ftruncate_args args = { .fd = migration->target_fd, .offset = size };
     int ret = size == migration->target_size && !migration->has_fragments
                   ? 0

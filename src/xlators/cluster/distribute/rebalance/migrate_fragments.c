@@ -62,6 +62,7 @@ void migration_discard_fragments(struct migration *migration, const struct subvo
     const struct fsync_args sync = { .fd = fd };
     AUTO(dict) dict = NULL;
 
+    assert(migration->has_fragments);
     int ret = size_store(migration, subvol, 0);
     if (ret == 0)
         ret = subvol_bricks_run(subvol, &migration->call, FOP_FTRUNCATE, &cut);

@@ -194,6 +194,8 @@ int migration_leave_source(struct migration *migration)
     AUTO(dict) xdata = dict_new();
     int ret = 0;
 
+    assert(migration->entries);
+    assert(migration->is_decisive || !migration->source_fd); /* only regular files are sealed */
     if (!xdata || dict_set_int(xdata, MIGRATED_KEY, 1) < 0 ||
         (S_ISREG(migration->stat.mode) && dict_set_int(xdata, ONLY_LINKTO_KEY, 1) < 0))
         return -ENOMEM;

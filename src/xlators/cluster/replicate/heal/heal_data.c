@@ -166,6 +166,7 @@ static int extent_punch(const struct copy *copy, uint64_t offset, char *zeros, u
 {
     if (copy->sinks_were_empty)
         return 0;
+    assert(!(copy->sinks & BRICK_BIT(copy->source)));
     int ret = heal_send(copy->heal, copy->sinks, FOP_DISCARD, discard, .fd = copy->heal->fd,
                         .offset = offset, .size = bytes);
     return ret == -EOPNOTSUPP ? extent_write(copy, offset, zeros, bytes) : ret;
@@ -371,6 +372,8 @@ static bool sinks_cut_unreadable_end(const struct copy *copy, struct heal_lock *
 
 static int file_heal(struct copy *copy, brick_set resized, struct heal_lock *whole)
 {
+    assert(whole->held);
+    assert(!(resized & ~copy->sinks) && !(copy->sinks & BRICK_BIT(copy->source)));
     int ret = heal_send(copy->heal, resized, FOP_FTRUNCATE, ftruncate, .fd = copy->heal->fd,
                         .offset = copy->size);
 

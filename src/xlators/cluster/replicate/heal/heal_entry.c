@@ -119,6 +119,7 @@ static int batch_heal(struct merge *merge, struct name_task *tasks, unsigned cou
     }
     if (!is_recorded)
         return 0;
+    assert(lock.held && dir->up == dir->settings.all);
     ret = heal_send(dir, dir->up, FOP_FSYNCDIR, fsyncdir, .fd = dir->fd);
     if (ret == 0)
         tasks_run(tasks, count, task_forget);

@@ -63,7 +63,7 @@ static int name_drop(const struct heal *dir, struct heal *entry, const char *nam
     ret = heal_lock_placement(entry, name, &lock);
     if (ret == 0 && !((sources | BRICK_BIT(brick)) & ~object->present))
         ret = heal_note_name(object, brick, entry->inode, name);
-    return ret < 0 ? ret : heal_remove_name(object, brick, entry->inode, name);
+    return ret < 0 ? ret : heal_remove_name(&lock, brick, entry->inode, name);
 }
 
 /* --- creating --------------------------------------------------------------------------------- */
@@ -135,7 +135,7 @@ static int name_place(struct heal *object, struct heal *entry, const char *name,
     if (S_ISDIR(mode) && 2 * bricks_count(elsewhere & sources) > entry->settings.count &&
         2 * bricks_count(elsewhere & heal_named_on(object)) > entry->settings.count) {
         for_each_brick(i, holders)
-            ret = ret < 0 ? ret : heal_remove_name(object, i, entry->inode, name);
+            ret = ret < 0 ? ret : heal_remove_name(&lock, i, entry->inode, name);
         return ret;
     }
     for_each_brick(i, elsewhere) {
