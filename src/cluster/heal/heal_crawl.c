@@ -145,7 +145,7 @@ static int index_entry_visit(struct walk *walk, const char *name)
         return 0;
     ret = heal_inspect(heal, NULL);
     if (ret == 0 && !(heal->present & BRICK_BIT(crawl->brick)) && !crawl->only &&
-        heal->healer->ops->abandon_nameless) {
+        heal->healer->ops->heals_nameless) {
         if (!heal->present)
             ret = heal_inspect_nameless(heal);
         else if (has_nameless_copy(heal, crawl->brick))

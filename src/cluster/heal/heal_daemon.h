@@ -58,8 +58,8 @@ struct heal_request {
 struct heal_ops {
     size_t job_bytes;      /* of its struct that begins with struct heal */
     bool lists_lost_locks; /* a burst whose lock is missing on a brick counts as pending */
-    /* Optional: it can heal a deleted file that is still open. This is called in place of that if
-     * some bricks lack the file. */
+    bool heals_nameless;   /* deleted files that are still open */
+    /* With heals_nameless: called instead of a heal if some bricks lack such a file. */
     int (*abandon_nameless)(struct heal *heal);
     /* Optional: fills in the rest of a new job. parent may be NULL. */
     void (*job_init)(struct heal *heal, const struct heal *parent);

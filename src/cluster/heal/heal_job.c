@@ -366,11 +366,13 @@ int heal_inspect_nameless(struct heal *heal)
     if (ret == 0)
         return heal_inspect(heal, NULL);
     if (error_is_absent(ret))
-        ret = heal_inspect(heal, NULL)
-                  ?: heal->present ? heal->healer->ops->abandon_nameless(heal)
-                                   : 0;
+        ret = heal_inspect(heal, NULL);
+    if (ret == 0 && heal->present)
+        ret = heal->healer->ops->abandon_nameless(heal);
     fd_unref(TAKE(heal->nameless));
-    return ret < 0 ? ret : heal->present ? heal_inspect(heal, NULL) : 0;
+    if (ret < 0)
+        return ret;
+    return heal->present ? heal_inspect(heal, NULL) : 0;
 }
 
 int heal_inspect_all(struct heal *heal)
