@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "journal/blocks.h"
 
+#include "fop/shard_block_name.h"
 #include "fop/shard_names.h"
 
 struct block_finder block_finder_of(struct graph *graph)
@@ -13,21 +14,11 @@ void block_finder_fini(struct block_finder *finder)
     map_clear(&finder->listed, NULL);
 }
 
-static gfid_t shard_dir(void)
-{
-    gfid_t dir;
-    const int ret = gfid_parse(SHARD_DIR_GFID, &dir);
-
-    assert(ret == 0);
-    return dir;
-}
-
 static int block_note(void *listed, const char *name, const struct iatt *stat)
 {
-    const gfid_t dir = shard_dir();
     struct block_place place;
 
-    if (!tree_entry_is_block(&dir, name, &place.file, &place.number))
+    if (!shard_block_name_parse(name, &place.file, &place.number))
         return 0;
     struct block_place *stored = map_put(listed, &stat->gfid, sizeof(stat->gfid));
     if (stored)
@@ -37,10 +28,12 @@ static int block_note(void *listed, const char *name, const struct iatt *stat)
 
 static int blocks_list(struct block_finder *finder)
 {
-    const gfid_t dir = shard_dir();
     struct tree_listing listing;
-    int ret = tree_listing_open(finder->graph, &dir, &listing) ?: 1;
+    gfid_t dir;
+    int ret = gfid_parse(SHARD_DIR_GFID, &dir);
 
+    assert(ret == 0);
+    ret = tree_listing_open(finder->graph, &dir, &listing) ?: 1;
     listing.shows_hidden = true;
     while (ret > 0)
         ret = tree_listing_next(&listing, block_note, &finder->listed);

@@ -6,6 +6,7 @@
 
 #include "core/env.h"
 #include "fop/cluster_keys.h"
+#include "fop/shard_block_name.h"
 #include "fop/shard_names.h"
 #include "graph/gate.h"
 
@@ -430,13 +431,7 @@ int tree_walk(struct graph *graph, const gfid_t *dir, const char *path, tree_ent
 bool tree_entry_is_block(const gfid_t *parent, const char *name, gfid_t *ret_file,
                          uint64_t *ret_number)
 {
-    char text[UUID_TEXT_SIZE];
-
-    if (!gfid_is(parent, SHARD_DIR_GFID) || strlen(name) <= UUID_TEXT_SIZE)
-        return false;
-    snprintf(text, sizeof(text), "%.*s", UUID_TEXT_SIZE - 1, name);
-    *ret_number = strtoull(name + UUID_TEXT_SIZE, NULL, 10);
-    return gfid_parse(text, ret_file) == 0;
+    return gfid_is(parent, SHARD_DIR_GFID) && shard_block_name_parse(name, ret_file, ret_number);
 }
 
 int tree_is_block(struct graph *graph, const gfid_t *gfid, gfid_t *ret_file, uint64_t *ret_number)

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "fop/cluster_keys.h"
 #include "fop/keys.h"
 
 #define LAYOUT_DOMAIN "dht.layout.heal"
@@ -135,7 +136,8 @@ static const void *args_for(struct brick_lock *lock, enum action action)
     static const uint32_t entrylk_commands[] = { [WAIT] = 0, [UNLOCK] = 1, [TRY] = 2 };
     static const uint32_t inodelk_commands[] = { [TRY] = 1, [UNLOCK] = 1, [WAIT] = 2 };
     uint32_t type = action == UNLOCK ? RANGE_UNLOCK : RANGE_WRITE;
-    const struct lock range = { .type = type, .start = lock->is_metadata ? INT64_MAX - 1 : 0 };
+    const struct lock range = { .type = type,
+                                .start = lock->is_metadata ? METADATA_LOCK_START : 0 };
 
     if (lock->op == FOP_ENTRYLK)
         lock->args.entrylk = (struct entrylk_args){ .inode = lock->inode,

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "brick/dir_reader.h"
 #include "core/env.h"
 #include "fop/fragments.h"
 #include "xlators/features/index/index.h"
@@ -13,7 +14,6 @@
 
 enum {
     EXACT_MAX = 100, /* in a longer backlog, the files in use hardly matter */
-    LISTING_BYTES = 4096,
 };
 
 /* GlusterFS's clients mark with 1. */
@@ -65,9 +65,7 @@ int64_t backlog_count(struct xlator *xl)
 {
     struct index *index = xl->state;
     struct kind *kind = &index->kinds[KIND_PENDING];
-    _Alignas(struct dirent64) char entries[LISTING_BYTES];
     int64_t links = kind_count(kind), waiting = 0;
-    ssize_t bytes;
 
     if (links <= 0 || !index->watch64 || index->watch_pending) /* not a dispersed brick */
         return links;
@@ -76,19 +74,15 @@ int64_t backlog_count(struct xlator *xl)
         dict_set_int(request, LOCK_COUNT_KEY, 0) < 0)
         return -ENOMEM;
     AUTO_FD dir = env_openat(kind->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    if (dir < 0)
-        return dir;
-    while ((bytes = env_getdents(dir, entries, sizeof(entries))) > 0)
-        for (ssize_t at = 0; at < bytes;) {
-            const struct dirent64 *entry = (void *)(entries + at);
-            gfid_t gfid;
-            at += entry->d_reclen;
-            if (gfid_parse(entry->d_name, &gfid) < 0)
-                continue;
-            if (!waits_for_heal(xl, dir, entry->d_name, &gfid, request))
-                links--;
-            else if (++waiting > EXACT_MAX)
-                return MAX(links, waiting);
-        }
-    return bytes < 0 ? bytes : waiting;
+    struct dir_reader reader = { .fd = dir };
+    for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));) {
+        gfid_t gfid;
+        if (gfid_parse(entry->d_name, &gfid) < 0)
+            continue;
+        if (!waits_for_heal(xl, dir, entry->d_name, &gfid, request))
+            links--;
+        else if (++waiting > EXACT_MAX)
+            return MAX(links, waiting);
+    }
+    return reader.error ?: waiting;
 }

@@ -284,7 +284,7 @@ static int inode_lock(struct xlator *xl, struct call *call, struct inode *inode,
 {
     char metadata[DOMAIN_BYTES_MAX + sizeof(METADATA_DOMAIN_SUFFIX)];
 
-    if (domain && lock->start == INT64_MAX - 1 && lock->len == 0) {
+    if (domain && lock->start == METADATA_LOCK_START && lock->len == 0) {
         snprintf(metadata, sizeof(metadata), "%.*s" METADATA_DOMAIN_SUFFIX, DOMAIN_BYTES_MAX,
                  domain);
         domain = metadata;

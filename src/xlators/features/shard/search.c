@@ -2,6 +2,7 @@
 /* Finds blocks by listing /.shard, where a lookup for each would take too long. */
 #include <errno.h>
 
+#include "fop/shard_block_name.h"
 #include "xlators/features/shard/shard.h"
 
 enum {
@@ -77,12 +78,13 @@ int shard_skip_missing(struct shard_op *op, uint64_t *offset, uint64_t end)
 
 static int owner_note(struct shard_op *op, const char *name, void *owners)
 {
-    char text[UUID_TEXT_SIZE];
+    uint64_t index;
     gfid_t gfid;
 
     (void)op;
-    snprintf(text, sizeof(text), "%.*s", UUID_TEXT_SIZE - 1, name);
-    return gfid_parse(text, &gfid) < 0 || map_put(owners, &gfid, sizeof(gfid)) ? 0 : -ENOMEM;
+    if (!shard_block_name_parse(name, &gfid, &index))
+        return 0;
+    return map_put(owners, &gfid, sizeof(gfid)) ? 0 : -ENOMEM;
 }
 
 static uint64_t connections_digest(const struct graph *graph)
