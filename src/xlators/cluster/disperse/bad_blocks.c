@@ -17,25 +17,22 @@ static int block_rewrite(struct disperse_burst *burst, const struct data_change 
     const uint64_t offset = block * BITROT_BLOCK_BYTES;
     const uint32_t bytes = (uint32_t)MIN(length - offset, BITROT_BLOCK_BYTES);
     const struct cluster_view view = burst_view(burst, change->call);
-    AUTO_FREE uint8_t *data = malloc((size_t)bytes * disperse->data_count);
+    const struct stripe_read read = { .offset = offset * disperse->data_count };
     AUTO(fd) anonymous = fd_anonymous(burst->base.inode);
     AUTO(dict) xdata = dict_new();
     FRAGMENTS fragments = { 0 };
 
     assert(offset < length && burst->is_settling && burst->sent == 0);
-    if (!data || !anonymous || !xdata ||
+    if (!anonymous || !xdata ||
         (offset + bytes == length && dict_set_int(xdata, BITROT_ENDS_FILE_KEY, 1) < 0))
         return -ENOMEM;
-    const int ret = stripes_fetch(burst, change->call, offset * disperse->data_count, data,
-                                  bytes * disperse->data_count);
+    const int ret = stripes_rebuild(burst, change->call, &read, brick, bytes, &fragments);
     if (ret < 0)
         return ret;
     struct writev_args in = { .fd = fop_subject_fd(change->op, change->args[brick]) ?: anonymous,
                               .offset = offset,
                               .flags = O_WRONLY | FLAGS_GIVEN,
                               .xdata = xdata };
-    fragments_alloc(&fragments, BRICK_BIT(brick), bytes);
-    fragments_encode(disperse, &fragments, BRICK_BIT(brick), 0, data, bytes / CHUNK_BYTES);
     fragments_lend(&fragments, brick, &in.payload);
     AUTO(fanout) fan = view_fanout(&view, BRICK_BIT(brick), FOP_WRITEV, &in);
     return legs_succeeded(fan) ? 0 : legs_error(fan, BRICK_BIT(brick));

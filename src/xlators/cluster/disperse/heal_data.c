@@ -300,24 +300,16 @@ static int rebuild_block(struct heal *heal, struct disperse_burst *burst,
         length = MIN(length, stale_lengths[i] / CHUNK_BYTES * CHUNK_BYTES);
     const uint64_t offset = be64toh(block->number) * BITROT_BLOCK_BYTES;
     const uint32_t bytes = (uint32_t)MIN(length - MIN(length, offset), BITROT_BLOCK_BYTES);
-    AUTO_FREE uint8_t *data = malloc((size_t)BITROT_BLOCK_BYTES * disperse->data_count);
-    struct payload payload = { 0 };
-    struct stripe_read read = { .offset = offset * disperse->data_count,
-                                .to = &payload,
-                                .stale = stale,
-                                .skips_logs = skips_logs };
+    const struct stripe_read read = { .offset = offset * disperse->data_count,
+                                      .stale = stale,
+                                      .skips_logs = skips_logs };
     const enum block_source source = stale ? BLOCK_FROM_ANY : BLOCK_FROM_CURRENT;
     FRAGMENTS fragments = { 0 };
 
-    if (!data || bytes == 0)
-        return data ? heal_send_block(heal, sink, block, NULL, 0, source) : -ENOMEM;
-    payload_add_borrowed(&payload, data, bytes * disperse->data_count);
-    const int ret = stripes_read(burst, &read);
-    if (ret < 0)
-        return ret;
-    fragments_alloc(&fragments, BRICK_BIT(sink), bytes);
-    fragments_encode(disperse, &fragments, BRICK_BIT(sink), 0, data, bytes / CHUNK_BYTES);
-    return heal_send_block(heal, sink, block, fragments.of[sink], bytes, source);
+    if (bytes == 0)
+        return heal_send_block(heal, sink, block, NULL, 0, source);
+    const int ret = stripes_rebuild(burst, NULL, &read, sink, bytes, &fragments);
+    return ret < 0 ? ret : heal_send_block(heal, sink, block, fragments.of[sink], bytes, source);
 }
 
 /* A brick that has died in a change may have one in its log that the others have undone. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/cluster/disperse/stripes.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 void fragments_alloc(struct fragments *fragments, brick_set bricks, uint32_t bytes)
@@ -173,13 +174,13 @@ int stripes_read(struct disperse_burst *burst, struct stripe_read *read)
     return 0;
 }
 
-int stripes_fetch(struct disperse_burst *burst, struct call *caller, uint64_t offset, uint8_t *to,
-                  uint32_t bytes)
+static int fetch(struct disperse_burst *burst, struct call *caller, struct stripe_read read,
+                 uint8_t *to, uint32_t bytes)
 {
     struct payload payload = { 0 };
-    struct stripe_read read = { .offset = offset, .to = &payload };
 
     payload_add_borrowed(&payload, to, bytes);
+    read.to = &payload;
     const int ret = stripes_read(burst, &read);
     if (ret != -EACCES || !caller)
         return ret;
@@ -187,6 +188,28 @@ int stripes_fetch(struct disperse_burst *burst, struct call *caller, uint64_t of
     reader.times = 0;
     read.call = &reader;
     return stripes_read(burst, &read);
+}
+
+int stripes_fetch(struct disperse_burst *burst, struct call *caller, uint64_t offset, uint8_t *to,
+                  uint32_t bytes)
+{
+    return fetch(burst, caller, (struct stripe_read){ .offset = offset }, to, bytes);
+}
+
+int stripes_rebuild(struct disperse_burst *burst, struct call *caller,
+                    const struct stripe_read *read, unsigned brick, uint32_t bytes,
+                    struct fragments *ret_fragments)
+{
+    const struct disperse *disperse = burst->disperse;
+    AUTO_FREE uint8_t *data = malloc((size_t)bytes * disperse->data_count);
+    const int ret = data ? fetch(burst, caller, *read, data, bytes * disperse->data_count)
+                         : -ENOMEM;
+
+    if (ret < 0)
+        return ret;
+    fragments_alloc(ret_fragments, BRICK_BIT(brick), bytes);
+    fragments_encode(disperse, ret_fragments, BRICK_BIT(brick), 0, data, bytes / CHUNK_BYTES);
+    return 0;
 }
 
 /* A stripe is a hole if k fragments are. Asking all of them errs on the side of data. */

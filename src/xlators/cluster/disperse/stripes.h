@@ -46,6 +46,10 @@ must_check int stripes_read(struct disperse_burst *burst, struct stripe_read *re
 /* The same into memory, for this translator's own use. caller is tried if bricks refuse root. */
 must_check int stripes_fetch(struct disperse_burst *burst, struct call *caller, uint64_t offset,
                              uint8_t *to, uint32_t bytes);
+/* Fetches stripes and computes `bytes` of one brick's fragment from them. read->to is not used. */
+must_check int stripes_rebuild(struct disperse_burst *burst, struct call *caller,
+                               const struct stripe_read *read, unsigned brick, uint32_t bytes,
+                               struct fragments *ret_fragments);
 /* The first stripe at or after `offset` in which some fragment has data, or all have a hole. It
  * may lie beyond the end of the file. */
 must_check int stripes_seek(struct disperse_burst *burst, bool wants_hole, uint64_t offset,
