@@ -4,14 +4,37 @@
 #include <string.h>
 #include <xxhash.h>
 
-struct fanout *standings_ask(const struct cluster_view *view, brick_set *ret_asked)
+struct standing_replies standings_ask(const struct cluster_view *view, struct standing *ret_of)
 {
     const struct ipc_args args = { .op = STANDING_GET };
+    struct standing_replies replies = { 0 };
+    brick_set asked = 0;
 
-    *ret_asked = 0;
     for_each_brick(i, view->members)
-        *ret_asked |= view->link[i].is_mortar ? BRICK_BIT(i) : 0;
-    return *ret_asked ? view_fanout(view, *ret_asked, FOP_IPC, &args) : NULL;
+        asked |= view->link[i].is_mortar ? BRICK_BIT(i) : 0;
+    AUTO(fanout) fan = asked ? view_fanout(view, asked, FOP_IPC, &args) : NULL;
+    replies.failed = asked & ~legs_succeeded(fan) & ~legs_failed_with(fan, -EOPNOTSUPP);
+    for_each_brick(i, legs_succeeded(fan)) {
+        const struct dict *xdata = fan->leg[i].reply.ipc.xdata;
+        const int ret = standing_from_dict(xdata, &ret_of[i]);
+        if (ret < 0) {
+            replies.malformed |= ret == -ENODATA ? 0 : BRICK_BIT(i);
+            continue;
+        }
+        replies.stored |= BRICK_BIT(i);
+        replies.stamp_due |= dict_get(xdata, STANDING_STAMP_DUE_KEY) ? BRICK_BIT(i) : 0;
+        replies.restarted |= dict_get(xdata, STANDING_RESTARTED_KEY) ? BRICK_BIT(i) : 0;
+    }
+    return replies;
+}
+
+bool standing_is_behind(const struct standing *own, const char *name, const struct standing *of,
+                        brick_set witnesses)
+{
+    for_each_brick(i, witnesses)
+        if (standing_lacks(own, standing_peer_named(&of[i], name).floor))
+            return true;
+    return false;
 }
 
 static int standing_send(const struct cluster_view *view, unsigned brick, struct standing *own,

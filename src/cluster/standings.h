@@ -5,8 +5,17 @@
 #include "cluster/cluster.h"
 #include "fop/standing.h"
 
-/* Asks the members that run Mortar. NULL: none does, or no memory. */
-struct fanout *standings_ask(const struct cluster_view *view, brick_set *ret_asked);
+/* A brick that keeps no standing is in none of these sets. */
+struct standing_replies {
+    brick_set stored, failed, malformed;
+    brick_set stamp_due, restarted;
+};
+
+/* Asks the members that run Mortar. ret_of has an element for each brick. */
+struct standing_replies standings_ask(const struct cluster_view *view, struct standing *ret_of);
+/* Whether the brick with that name lacks a stamp that one of the witnesses has recorded. */
+bool standing_is_behind(const struct standing *own, const char *name, const struct standing *of,
+                        brick_set witnesses) nowait;
 /* Stores `next` on the brick and then in *own. -ESTALE: *own is out of date. */
 must_check int standing_update(const struct cluster_view *view, unsigned brick,
                                struct standing *own, struct standing next);

@@ -35,22 +35,17 @@ static struct standing_peer peer_of(const struct stamps *stamps, unsigned witnes
 static struct stamps *read_once(const struct cluster_view *view)
 {
     struct stamps *stamps = calloc(1, sizeof(*stamps));
-    brick_set asked = 0;
 
     if (!stamps)
         return NULL;
     stamps->view = *view;
-    AUTO(fanout) fan = standings_ask(view, &asked);
-    stamps->failed = asked & ~legs_succeeded(fan) & ~legs_failed_with(fan, -EOPNOTSUPP);
-    for_each_brick(i, legs_succeeded(fan)) {
-        const struct dict *xdata = fan->leg[i].reply.ipc.xdata;
-        if (standing_from_dict(xdata, &stamps->of[i]) < 0)
-            continue;
-        stamps->stored |= BRICK_BIT(i);
-        stamps->due |= dict_get(xdata, STANDING_STAMP_DUE_KEY) ? BRICK_BIT(i) : 0;
-        stamps->restarted |= dict_get(xdata, STANDING_RESTARTED_KEY) ? BRICK_BIT(i) : 0;
+    const struct standing_replies replies = standings_ask(view, stamps->of);
+    stamps->stored = replies.stored;
+    stamps->failed = replies.failed;
+    stamps->due = replies.stamp_due;
+    stamps->restarted = replies.restarted;
+    for_each_brick(i, replies.stored)
         stamps->flagged |= stamps->of[i].is_restored ? BRICK_BIT(i) : 0;
-    }
     return stamps;
 }
 
@@ -59,9 +54,9 @@ static brick_set behind_of(const struct stamps *stamps, const struct stamps *wit
     brick_set behind = 0;
 
     for_each_brick(i, stamps->stored)
-        for_each_brick(j, witnesses->stored & ~BRICK_BIT(i))
-            if (standing_lacks(&stamps->of[i], peer_of(witnesses, j, i).floor))
-                behind |= BRICK_BIT(i);
+        if (standing_is_behind(&stamps->of[i], stamps->view.cluster->xl->children[i]->name,
+                               witnesses->of, witnesses->stored & ~BRICK_BIT(i)))
+            behind |= BRICK_BIT(i);
     return behind;
 }
 

@@ -28,37 +28,19 @@ uint64_t standings_floor(const struct standings *standings, unsigned brick)
     return floor;
 }
 
-static void take_reply(struct standings *standings, unsigned brick, const struct fanout *fan)
-{
-    int ret = fan ? fan->leg[brick].ret : -ENOMEM;
-
-    if (ret >= 0)
-        ret = standing_from_dict(fan->leg[brick].reply.ipc.xdata, &standings->of[brick]);
-    if (ret == -EOPNOTSUPP || ret == -ENODATA)
-        return;
-    if (ret < 0) {
-        standings->view.members &= ~BRICK_BIT(brick);
-        return;
-    }
-    standings->stored |= BRICK_BIT(brick);
-    if (standings->of[brick].state == STANDING_FILLING)
-        standings->filling |= BRICK_BIT(brick);
-    if (standings->of[brick].state == STANDING_SUSPECT)
-        standings->suspect |= BRICK_BIT(brick);
-    if (dict_get(fan->leg[brick].reply.ipc.xdata, STANDING_STAMP_DUE_KEY))
-        standings->stamp_due |= BRICK_BIT(brick);
-    if (dict_get(fan->leg[brick].reply.ipc.xdata, STANDING_RESTARTED_KEY))
-        standings->restarted |= BRICK_BIT(brick);
-}
-
 static void read_once(struct replicate *rep, struct standings *standings)
 {
-    brick_set asked;
-
     *standings = (struct standings){ .view = view_reachable(&rep->cluster) };
-    AUTO(fanout) fan = standings_ask(&standings->view, &asked);
-    for_each_brick(i, asked)
-        take_reply(standings, i, fan);
+    const struct standing_replies replies = standings_ask(&standings->view, standings->of);
+
+    standings->view.members &= ~(replies.failed | replies.malformed);
+    standings->stored = replies.stored;
+    standings->stamp_due = replies.stamp_due;
+    standings->restarted = replies.restarted;
+    for_each_brick(i, replies.stored) {
+        standings->filling |= standings->of[i].state == STANDING_FILLING ? BRICK_BIT(i) : 0;
+        standings->suspect |= standings->of[i].state == STANDING_SUSPECT ? BRICK_BIT(i) : 0;
+    }
 }
 
 /* A new brick has stamp 0 and inherits the floors of the one that it replaces. */
@@ -69,10 +51,10 @@ static brick_set rollbacks_of(const struct standings *standings, const struct st
 
     for_each_brick(i, standings->stored) {
         const struct standing *own = &standings->of[i];
-        for_each_brick(j, witnesses->stored & ~BRICK_BIT(i))
-            if (standing_lacks(own, standing_peer_of(rep, &witnesses->of[j], i).floor) &&
-                (own->stamp > 0 || own->state == STANDING_FILLED))
-                set |= BRICK_BIT(i);
+        if (standing_is_behind(own, rep->pending_key[i], witnesses->of,
+                               witnesses->stored & ~BRICK_BIT(i)) &&
+            (own->stamp > 0 || own->state == STANDING_FILLED))
+            set |= BRICK_BIT(i);
     }
     return set;
 }
