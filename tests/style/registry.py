@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """The source takes its private keys, xattrs and IPC numbers from src/fop/keys.def, and the
-specification lists them and every workaround for older clients."""
+docs list them, every workaround for older clients and every guard."""
 import os
 import re
 import sys
@@ -74,12 +74,24 @@ def every_workaround_names_its_test(tree, _):
         yield f"{page}: there is no {test}"
 
 
+def guards_have_one_name_everywhere(tree, _):
+    declared = re.findall(r"(?m)^ +GUARD_(\w+),", tree.text("src/core/guards.h"))
+    named = dict(re.findall(r'\[GUARD_(\w+)\] = "(\w+)"', tree.text("src/core/guards.c")))
+    page = "docs/reference/guards.md"
+    for guard in declared:
+        if named.get(guard) != guard.lower():
+            yield f"src/core/guards.c: GUARD_{guard} must be named {guard.lower()}"
+    for name in set(re.findall(r"(?m)^\| `(\w+)`", tree.text(page))) ^ {*map(str.lower, declared)}:
+        yield f"{name} is in only one of src/core/guards.h and {page}"
+
+
 def main():
     tree = style.Tree(ROOT, [], [])
     sections = keys.parse(tree.text(REGISTRY))
     results = [list(check(tree, sections)) for check in (
         private_names_come_from_the_registry, every_trusted_xattr_has_a_rule, every_row_is_used,
-        the_page_is_current, mistakes_in_the_registry_are_refused, every_workaround_names_its_test)]
+        the_page_is_current, mistakes_in_the_registry_are_refused, every_workaround_names_its_test,
+        guards_have_one_name_everywhere)]
     failed = sum(map(bool, results))
     print(*sum(results, []), f"{len(results) - failed} passed, {failed} failed", sep="\n")
     return bool(failed)
