@@ -15,23 +15,34 @@ import healing
 SIZE = 1 << 16
 
 
-def lock_and_read(path):
-    """Each lock drops the file's pages."""
+def lock(path, fd):
+    fcntl.lockf(fd, fcntl.LOCK_SH, 1, SIZE)
+
+
+def reopen(path, fd):
+    os.close(os.open(path, os.O_RDONLY))
+
+
+def stat(path, fd):
+    os.fstat(fd)
+
+
+def drop_and_read(path, drop):
     if pid := os.fork():
         return pid
     fd = os.open(path, os.O_RDWR)
     mapping = mmap.mmap(fd, SIZE)
     while True:
-        fcntl.lockf(fd, fcntl.LOCK_SH, 1, SIZE)
+        drop(path, fd)
         mapping[:]
+        os.sched_yield()
 
 
-def main(test):
-    pool, volume = cluster.from_arguments(test)
-    healing.write(path := pool.mount(volume.name).dir + "/file", bytes(SIZE))
-    others, stale = [lock_and_read(path) for _ in range(3)], {"read": 0, "load": 0}
+def race(test, path, drop):
+    healing.write(path, bytes(SIZE))
+    others, stale = [drop_and_read(path, drop) for _ in range(3)], {"read": 0, "load": 0}
     with open(path, "r+b", buffering=0) as file, mmap.mmap(file.fileno(), SIZE) as mapping:
-        for _ in range(test.number(1000, 6000)):
+        for _ in range(test.number(300, 6000)):
             data = test.random.randbytes(test.random.randrange(1, SIZE))
             os.pwrite(file.fileno(), data, 0)
             if test.random.random() < 0.5:
@@ -42,6 +53,14 @@ def main(test):
         os.kill(pid, signal.SIGKILL)
         os.waitpid(pid, 0)
     test.equal(stale, {"read": 0, "load": 0}, "stale results")
+
+
+def main(test):
+    pool, volume = cluster.from_arguments(test)
+    mount = pool.mount(volume.name)
+    for drop in (lock, reopen, stat):
+        with test.step(drop.__name__, 900):
+            race(test, f"{mount.dir}/{drop.__name__}", drop)
 
 
 harness.main(main, __doc__, lambda parser: cluster.add_arguments(parser, "replica 3"))

@@ -20,6 +20,7 @@
 #include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/short_read.h"
+#include "xlators/mount/fuse/tree.h"
 #include "xlators/mount/fuse/watch.h"
 
 enum {
@@ -123,7 +124,8 @@ int attr_reply(struct request *req, const struct iatt *stat)
 
     timeout_fill(coherence_attr_timeout(req), &out.attr_valid, &out.attr_valid_nsec);
     attr_fill(req->fuse, stat, &out.attr);
-    watch_note_size(req->fuse, stat);
+    if (S_ISREG(stat->mode) && !nodeid_is_tree(req->in.nodeid))
+        watch_note_size(req->fuse, request_inode(req), stat->size);
     return request_reply(req, &out, sizeof(out));
 }
 
@@ -499,7 +501,8 @@ static enum truncation_origin truncation_origin(const struct request *req)
         return BY_KERNEL;
     case CALLER_HIDDEN: /* programs have little reason to ask for the size that they have seen */
         return (handle->fd->flags & O_DIRECT) || handle->was_direct ||
-                       (in->size > 0 && in->size == handle->inode_state->watch.size)
+                       (in->size > 0 && (in->size == handle->inode_state->watch.size ||
+                                         in->size >= handle->inode_state->watch.seen_size))
                    ? BY_EITHER
                    : BY_PROGRAM;
     default:
@@ -522,7 +525,7 @@ static int doubtful_truncation_run(struct request *req)
     if (in->size > stat.size)
         return short_read_exclude(req, setattr_answer);
     kernel_size_raise(handle->fd->inode, kernel_tell_size(req, handle->fd));
-    watch_note_size(req->fuse, &stat);
+    watch_note_size(req->fuse, handle->fd->inode, stat.size);
     guards_count(GUARD_KERNEL_TRUNCATE);
     return -EBUSY;
 }

@@ -68,6 +68,11 @@ static long ticks_if_runnable(uint32_t pid)
     return user + strtol(field, NULL, 10);
 }
 
+bool thread_is_runnable(uint32_t pid)
+{
+    return ticks_if_runnable(pid) >= 0;
+}
+
 void caller_await_progress(uint32_t pid)
 {
     const long first = ticks_if_runnable(pid);

@@ -15,3 +15,5 @@ enum caller_syscall {
 enum caller_syscall caller_syscall(const struct request *req);
 /* Waits until a thread that a reply has woken sleeps again, or has had some CPU time. */
 void caller_await_progress(uint32_t pid);
+/* Whether it runs or waits for a CPU, as far as /proc shows. */
+bool thread_is_runnable(uint32_t pid);

@@ -265,19 +265,24 @@ static int read_current(struct request *req, const struct readv_args *args, stru
 {
     const struct fuse_read_in *in = request_in(req);
     struct inode_state *state = handle_of(in->fh)->inode_state;
-    const bool fills_pages = !(in->read_flags & FUSE_READ_LOCKOWNER);
+    struct fill fill = { .range = { in->offset, in->offset + in->size }, .pid = req->in.pid };
+    int ret;
 
-    if (fills_pages)
-        state->was_filled = true;
+    if (in->read_flags & FUSE_READ_LOCKOWNER) /* it fills no pages */
+        return fop_readv(fuse_child(req->fuse), &req->call, args, out);
+    refilled_pages_read_begin(&state->fills, &fill);
     for (unsigned tries = 1;; tries++) {
         const uint64_t size_before = state->watch.size;
-        const int ret = fop_readv(fuse_child(req->fuse), &req->call, args, out);
+        ret = fop_readv(fuse_child(req->fuse), &req->call, args, out);
         const bool is_short = ret >= 0 && out->payload.bytes < args->size;
-        if (!is_short || !fills_pages || tries == READ_TRIES_MAX ||
-            !short_read_is_outdated(state, args->offset + out->payload.bytes, size_before))
-            return ret;
+        if (!is_short ||
+            !short_read_is_outdated(state, args->offset + out->payload.bytes, size_before) ||
+            tries == READ_TRIES_MAX)
+            break;
         readv_reply_fini(out);
     }
+    refilled_pages_read_end(&state->fills, &fill);
+    return ret;
 }
 
 int read_run(struct request *req)
@@ -390,15 +395,10 @@ static int write_do(struct request *req, struct handle *handle)
     return dropped < 0 ? dropped : ret;
 }
 
-/* The kernel drops the range before a direct write. A mapping that another open file has made since
- * can fault the old bytes in again meanwhile. */
-static bool may_leave_old_pages(const struct request *req)
+/* Write-backs keep their pages, and O_DIRECT promises nothing to concurrent cached readers. */
+static bool may_leave_old_pages(const struct fuse_write_in *in)
 {
-    const struct handle *handle = handle_of(((const struct fuse_write_in *)request_in(req))->fh);
-
-    return is_direct(req) && req->fuse->direct == DIRECT_AUTO && handle->inode_state->opens > 1 &&
-           (handle->fd->flags & (O_ACCMODE | O_APPEND | O_DIRECT)) == O_WRONLY &&
-           !handle->inode_state->backing_id;
+    return in->size > 0 && !(in->write_flags & FUSE_WRITE_CACHE) && !(in->flags & O_DIRECT);
 }
 
 /* When a direct write has failed at the end of the file, Linux truncates the file to the size it
@@ -420,6 +420,9 @@ int write_run(struct request *req)
 {
     const struct fuse_write_in *in = request_in(req);
     struct handle *handle = handle_of(in->fh);
+    struct guarded_write guarded = { .handle = handle,
+                                     .range = { in->offset, in->offset + in->size },
+                                     .pid = req->in.pid };
 
     if ((!req->landed && !req->landed_data) || in->size != req->landed_bytes)
         return -EINVAL;
@@ -428,6 +431,8 @@ int write_run(struct request *req)
     short_read_note_write(handle->inode_state);
     if (in->write_flags & FUSE_WRITE_CACHE)
         lost_pages_write_begin(req->fuse, handle);
+    if (may_leave_old_pages(in))
+        refilled_pages_write_begin(&guarded);
     int ret = write_do(req, handle);
     if (ret < 0 && (in->write_flags & FUSE_WRITE_CACHE))
         lost_pages_write_failed(req->fuse, handle);
@@ -439,10 +444,8 @@ int write_run(struct request *req)
         handle->was_direct = true;
     if (ret < (int)in->size)
         write_failed(req, handle);
-    if (ret > 0 && !(in->write_flags & (FUSE_WRITE_CACHE | FUSE_WRITE_LOCKOWNER)))
-        refilled_pages_drop(req->fuse, handle, in->offset, (uint64_t)ret);
-    if (ret > 0 && may_leave_old_pages(req))
-        kernel_forget_range(req->fuse, handle->fd->inode, in->offset, (uint64_t)ret);
+    if (ret > 0 && may_leave_old_pages(in))
+        refilled_pages_write_end(req->fuse, &guarded);
     struct fuse_write_out out = { .size = (uint32_t)ret };
     return ret < 0 ? ret : request_reply(req, &out, sizeof(out));
 }

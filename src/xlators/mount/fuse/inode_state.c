@@ -13,6 +13,7 @@ struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode
     if (!fresh)
         return NULL;
     fmutex_init(&fresh->mutex);
+    pthread_mutex_init(&fresh->fills.mutex, NULL);
     fmutex_init(&fresh->lost.verifying);
     state = slot_add(&inode->slots, fuse->xl, fresh);
     if (state != fresh)
@@ -28,5 +29,6 @@ void inode_state_forget(struct xlator *xl, struct inode *inode, void *slot)
     assert(state->opens == 0);
     fmutex_fini(&state->mutex);
     fmutex_fini(&state->lost.verifying);
+    pthread_mutex_destroy(&state->fills.mutex);
     free(state);
 }

@@ -4,11 +4,11 @@
 #pragma once
 
 #include "xlators/mount/fuse/lost_pages.h"
+#include "xlators/mount/fuse/refilled_pages.h"
 #include "xlators/mount/fuse/watch.h"
 
 struct inode_state {
     _Atomic bool was_locked;
-    _Atomic bool was_filled; /* by a READ, since the last cached write; see refilled_pages.h */
     _Atomic uint64_t cached_version; /* see page_cache.h */
     _Atomic bool has_unstored_pages; /* likewise */
     _Atomic uint32_t brick_reboots;  /* the graph's, when the pages were last dropped for one */
@@ -16,6 +16,8 @@ struct inode_state {
     _Atomic uint32_t parent_epoch;
     struct watch watch;
     struct lost_pages lost;
+    struct fills fills;
+    _Atomic unsigned truncations_begun, truncations_ended, size_stores; /* see short_read.h */
     _Atomic unsigned truncations;  /* that are running; see short_read.h */
     _Atomic uint64_t truncated_ns; /* when the latest one ended; 0: the kernel has completed it */
     _Atomic uint32_t truncator;    /* its thread */

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "core/env.h"
 #include "xlators/mount/fuse/device.h"
@@ -83,18 +84,27 @@ struct forgetting {
     struct fuse *fuse;
     const struct inode *inode;
     uint64_t offset, bytes;
+    _Atomic uint32_t *thread;
 };
 
 static void forget_hop(void *arg)
 {
     struct forgetting *frame = arg;
+    if (frame->thread)
+        *frame->thread = (uint32_t)gettid();
     invalidate(frame->fuse, frame->inode, (int64_t)frame->offset, (int64_t)frame->bytes);
 }
 
 void kernel_forget_range(struct fuse *fuse, const struct inode *inode, uint64_t offset,
                          uint64_t bytes)
 {
-    struct forgetting frame = { fuse, inode, offset, bytes };
+    kernel_forget_range_observed(fuse, inode, offset, bytes, NULL);
+}
+
+void kernel_forget_range_observed(struct fuse *fuse, const struct inode *inode, uint64_t offset,
+                                  uint64_t bytes, _Atomic uint32_t *ret_thread)
+{
+    struct forgetting frame = { fuse, inode, offset, bytes, ret_thread };
     hop(forgetters_get(), forget_hop, &frame); /* it waits for pages that are read or written */
 }
 

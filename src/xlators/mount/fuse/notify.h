@@ -17,6 +17,9 @@ void kernel_forget_file(struct fuse *fuse, const struct inode *inode, uint64_t o
 /* Of so many bytes; 0: of all that follow. */
 void kernel_forget_range(struct fuse *fuse, const struct inode *inode, uint64_t offset,
                          uint64_t bytes);
+/* Stores the id of the thread that does it, before that thread can block. */
+void kernel_forget_range_observed(struct fuse *fuse, const struct inode *inode, uint64_t offset,
+                                  uint64_t bytes, _Atomic uint32_t *ret_thread);
 /* It forgets these inodes as a whole, but for those that somebody uses. They may be gone. */
 void kernel_forget_inodes(struct fuse *fuse, const uint64_t *nodeids, uint64_t count);
 /* All that nobody uses: older kernels cannot be asked for less. */

@@ -1,10 +1,43 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Linux unlocks the pages of a cached write before it sends the WRITE. Another process's lock can
- * drop them meanwhile, and a READ then fills them with the old data, which would stay. */
+/* Linux copies a write into its pages and unlocks them before it sends the WRITE. An open, a lock
+ * or new attributes may drop those pages meanwhile, and a READ then fills them with the old data.
+ * So a write ends by dropping those of its pages that have been read since the previous write. */
 #pragma once
 
 #include "xlators/mount/fuse/state.h"
 
-/* Before the reply to a program's cached WRITE: drops its pages if that may have happened. */
-void refilled_pages_drop(struct fuse *fuse, const struct handle *handle, uint64_t offset,
-                         uint64_t bytes);
+enum {
+    FILLED_RANGES_MAX = 6 /* more are merged */
+};
+
+struct byte_range {
+    uint64_t start, end;
+};
+
+struct fill { /* a READ for the page cache */
+    struct byte_range range;
+    uint32_t pid;
+    LIST_ENTRY(fill) link;
+};
+
+struct fills { /* in an inode_state */
+    pthread_mutex_t mutex;
+    LIST_HEAD(, fill) running;
+    struct byte_range ended[FILLED_RANGES_MAX];
+    unsigned ended_count;
+    uint32_t only_reader; /* the thread behind all ended ones, or 0 */
+};
+
+struct guarded_write {
+    struct handle *handle;
+    struct byte_range range;
+    uint32_t pid;
+    bool were_pages_read, was_last_page_read; /* before the WRITE arrived */
+};
+
+void refilled_pages_read_begin(struct fills *fills, struct fill *fill) nowait;
+/* Before the reply. */
+void refilled_pages_read_end(struct fills *fills, struct fill *fill) nowait;
+void refilled_pages_write_begin(struct guarded_write *write) nowait;
+/* Before the reply. */
+void refilled_pages_write_end(struct fuse *fuse, const struct guarded_write *write);

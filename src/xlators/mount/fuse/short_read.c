@@ -17,12 +17,31 @@ int short_read_exclude(struct request *req, int (*handler)(struct request *req))
 
     if (!state) /* it was never opened */
         return handler(req);
+    const uint64_t limit_ns = env_now_ns() + WAIT_LIMIT_NS;
+    state->truncations_begun++;
+    while (state->size_stores > 0 && env_now_ns() < limit_ns)
+        env_sleep(NS_PER_MS);
     state->truncations++;
     const int ret = handler(req);
     state->truncator = req->in.pid;
     state->truncated_ns = env_now_ns();
     state->truncations--;
+    state->truncations_ended++;
     return ret;
+}
+
+bool short_read_store_begin(struct inode_state *state, unsigned truncations_ended)
+{
+    state->size_stores++;
+    if (state->truncations_begun == truncations_ended)
+        return true;
+    state->size_stores--;
+    return false;
+}
+
+void short_read_store_end(struct inode_state *state)
+{
+    state->size_stores--;
 }
 
 void short_read_note_write(struct inode_state *state)

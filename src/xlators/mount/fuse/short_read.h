@@ -9,6 +9,10 @@
 
 /* Runs the handler of a request that truncates its file. */
 int short_read_exclude(struct request *req, int (*handler)(struct request *req));
+/* Around a message that raises the kernel's size, which must not undo a truncation. The number is
+ * the state's from before the size was read. false: that size may be too large now. */
+bool short_read_store_begin(struct inode_state *state, unsigned truncations_ended) nowait;
+void short_read_store_end(struct inode_state *state) nowait;
 /* A WRITE shows that the kernel has completed the truncations before it. */
 void short_read_note_write(struct inode_state *state) nowait;
 /* Before the reply to a READ that has met the file's end. Waits for truncations. Returns whether to

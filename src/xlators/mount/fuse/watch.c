@@ -9,6 +9,7 @@
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/page_cache.h"
+#include "xlators/mount/fuse/short_read.h"
 
 #define POLL_NS NS_PER_S
 #define LEASED_POLL_NS (30 * NS_PER_S) /* a lease can end without a recall */
@@ -32,7 +33,7 @@ void watch_open(const struct fuse *fuse, struct handle *handle, uint64_t version
     struct watch *watch = &handle->inode_state->watch;
 
     if (handle->inode_state->opens == 1)
-        watch->size = size;
+        watch->seen_size = watch->size = size;
     if (!(fuse->flags & FUSE_AUTO_INVAL_DATA) || (fuse->flags & FUSE_WRITEBACK_CACHE) ||
         (handle->fd->flags & O_ACCMODE) == O_WRONLY || (handle->fd->flags & O_DIRECT))
         return;
@@ -59,59 +60,55 @@ void watch_note_write(struct handle *handle, uint64_t size)
     watch->was_written = true;
     if (size > watch->size)
         watch->size = size;
+    if (size > watch->seen_size)
+        watch->seen_size = size;
 }
 
-void watch_note_size(const struct fuse *fuse, const struct iatt *stat)
+void watch_note_size(const struct fuse *fuse, struct inode *inode, uint64_t size)
 {
-    AUTO(inode) inode = S_ISREG(stat->mode) ? inode_find(fuse->root->table, &stat->gfid) : NULL;
-    struct inode_state *state = inode ? slot_get(&inode->slots, fuse->xl) : NULL;
+    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
 
     if (state)
-        state->watch.size = stat->size;
+        state->watch.seen_size = state->watch.size = size;
 }
 
 /* The stored byte would overwrite what a mapping has put there. So a file that may be mapped gets
- * it only if the kernel does not have that byte yet. */
-static bool may_raise_size(const struct check *check, uint64_t size)
+ * it only if the kernel does not have that byte yet. A new handle cannot be mapped yet. */
+static bool may_raise_size(const struct check *check, const struct handle *opening, uint64_t size)
 {
-    return size > check->watch->size || (size > 0 && !may_be_mapped(check->inode));
+    const bool is_only_open = opening && opening->inode_state->opens == 1;
+
+    return size > check->watch->size ||
+           (size > 0 && (is_only_open || !may_be_mapped(check->inode)));
 }
 
-static void size_store(const struct check *check, uint64_t size, char last_byte)
+static int size_raise(const struct check *check, struct call *call, const struct handle *opening,
+                      uint64_t size)
 {
-    kernel_raise_size(check->fuse, check->inode, size, last_byte);
+    struct inode_state *state = slot_get(&check->inode->slots, check->fuse->xl);
+    const unsigned truncations = state->truncations_ended;
+    char byte;
+
+    if (!may_raise_size(check, opening, size))
+        return 0;
+    int ret = file_byte_read(check->fuse, call, check->inode, size - 1, &byte);
+    if (ret < 0 || !may_raise_size(check, opening, size))
+        return ret;
+    if (!short_read_store_begin(state, truncations))
+        return -EAGAIN;
+    kernel_raise_size(check->fuse, check->inode, size, byte);
+    short_read_store_end(state);
     kernel_forget_file(check->fuse, check->inode, size - 1); /* a write may have overtaken it */
-}
-
-/* The new handle cannot be mapped yet. */
-static bool may_raise_at_open(const struct check *check, const struct handle *handle, uint64_t size)
-{
-    return size > 0 && (handle->inode_state->opens == 1 || may_raise_size(check, size));
+    return 0;
 }
 
 void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle *handle,
                       uint64_t size)
 {
     const struct check check = { fuse, handle->fd->inode, &handle->inode_state->watch };
-    char byte;
 
-    if (handle->is_watched && !handle->is_direct && may_raise_at_open(&check, handle, size) &&
-        file_byte_read(fuse, call, check.inode, size - 1, &byte) >= 0 &&
-        may_raise_at_open(&check, handle, size))
-        size_store(&check, size, byte);
-}
-
-static int size_raise(const struct check *check, struct call *call, uint64_t size)
-{
-    char byte;
-
-    if (!may_raise_size(check, size))
-        return 0;
-    int ret = file_byte_read(check->fuse, call, check->inode, size - 1, &byte);
-    if (ret < 0 || !may_raise_size(check, size))
-        return ret;
-    size_store(check, size, byte);
-    return 0;
+    if (handle->is_watched && !handle->is_direct)
+        (void)size_raise(&check, call, handle, size); /* the next attributes have it too */
 }
 
 /* The wait is limited, because a lock can be lost while the bricks are out of reach, and the
@@ -128,7 +125,7 @@ void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const str
     const uint64_t size = out.stat.size;
 
     fstat_reply_fini(&out);
-    if (ret < 0 || size_raise(&check, &call, size) < 0)
+    if (ret < 0 || size_raise(&check, &call, NULL, size) < 0)
         check.watch->owes_size = true;
 }
 
@@ -139,7 +136,7 @@ void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_
     const struct check check = { fuse, handle->fd->inode, &handle->inode_state->watch };
     struct call call = { 0 };
 
-    if (size_raise(&check, &call, size) < 0)
+    if (size_raise(&check, &call, NULL, size) < 0)
         check.watch->owes_size = true;
 }
 
@@ -170,7 +167,7 @@ void watch_catch_up(struct fuse *fuse, struct inode *inode, unsigned notices_bef
         (watch->notices == notices_before && (watch->wanted == 0 || stat->size < watch->size)))
         return;
     kernel_forget_file(fuse, inode, 0);
-    if (size_raise(&check, &call, stat->size) < 0)
+    if (size_raise(&check, &call, NULL, stat->size) < 0)
         watch->owes_size = true;
 }
 
@@ -214,7 +211,7 @@ static void check_once(const struct check *check)
     kernel_forget_file(fuse, check->inode, 0);
     call = (struct call){ .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     graph_enter(fuse->xl->graph);
-    ret = size_raise(check, &call, size);
+    ret = size_raise(check, &call, NULL, size);
     graph_leave(fuse->xl->graph);
     if (ret < 0) {
         check->watch->due_ns = env_now_ns() + POLL_NS;

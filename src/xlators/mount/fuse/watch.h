@@ -11,6 +11,7 @@
 struct watch {                    /* in an inode_state */
     _Atomic uint64_t version;     /* of the pages (page_cache.h); 0: unknown */
     _Atomic uint64_t size;        /* that the kernel was last given */
+    _Atomic uint64_t seen_size;   /* the same without the checks, which run at any time */
     _Atomic uint64_t due_ns;      /* of the next periodic check */
     _Atomic unsigned readers;     /* handles that may use the pages */
     _Atomic unsigned wanted;      /* checks; while nonzero, a fiber is making them */
@@ -25,8 +26,8 @@ void watch_open(const struct fuse *fuse, struct handle *handle, uint64_t version
     nowait;
 /* This mount has changed the file, which now has at least that size. */
 void watch_note_write(struct handle *handle, uint64_t size) nowait;
-/* The kernel is being given these attributes. */
-void watch_note_size(const struct fuse *fuse, const struct iatt *stat) nowait;
+/* The kernel is being given attributes with this size. */
+void watch_note_size(const struct fuse *fuse, struct inode *inode, uint64_t size) nowait;
 /* Before the reply to an OPEN of a file that others are changing. The kernel ignores attributes
  * that an invalidation has overtaken, and would then end reads at the size that it had before. */
 void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle *handle,
