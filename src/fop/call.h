@@ -22,7 +22,9 @@ enum call_times { /* which times the brick sets from ctime (v3 credential flags)
 struct cache_cover;
 struct client;
 struct call_later;
+struct call_mark;
 struct call_place;
+struct call_victim;
 struct payload;
 
 struct call {
@@ -58,6 +60,9 @@ struct call {
     /* Collects how long cache leases cover the reply (fop/cache_lease.h), or NULL. A copy of the
      * call that outlives the operation must clear it. */
     struct cache_cover *cover;
+    /* On a brick, work for the operation's own worker (fop/call_mark.h, call_victim.h), or NULL. */
+    struct call_mark *mark;
+    struct call_victim *victim;
 };
 
 /* How a call is answered that waits for somebody's unlock and holds no fiber meanwhile. Where
@@ -73,6 +78,7 @@ struct call {
 enum { /* no errnos, nor anything that a peer's errno can become */
     FOP_LATER = 4095,
     FOP_AGAIN = 4094, /* it waited, and an edit of the graph with it: graph_call asks again */
+    FOP_DECLINED = 4093, /* nothing has changed, because of call->mark or call->victim */
 };
 struct call_later {
     /* Never waits. It may be called under call->cancel's guard. */

@@ -2,6 +2,7 @@
 /* Compound requests: how many round trips they take, and what a step that fails leaves behind. */
 #include <fcntl.h>
 
+#include "fop/call_mark.h"
 #include "fop/compound.h"
 #include "replicas.h"
 #include "xlators/cluster/replicate/replicate.h"
@@ -19,6 +20,8 @@ static unsigned writes;
 static int refuse_once(struct call *call, enum fop op, const void *args, void *reply)
 {
     writes += op == FOP_WRITEV;
+    if (refusal && refused_op == FOP_XATTROP && call->mark)
+        call->mark->carrier = NULL; /* so that it comes as an XATTROP */
     if (op != refused_op || sim_self() != FIRST_BRICK + 1 || !refusal)
         return brick_call(call, op, args, reply);
     int ret = refusal;

@@ -25,6 +25,8 @@ void tally_count(struct tally *tally, enum fop op, int ret, uint64_t ns)
 {
     struct fop_tally *fop = &tally->fops[op];
 
+    if (ret == -FOP_DECLINED) /* the server calls it again */
+        return;
     fop->calls++;
     if (ret == -FOP_LATER || ret == -FOP_AGAIN)
         return;

@@ -100,7 +100,7 @@ static int trace_any(struct xlator *xl, struct call *call, enum fop op, const vo
     trace_line(xl, line);
     uint64_t start_ns = env_now_ns();
     int ret = fop_call(first_child(xl), call, op, args, reply);
-    if (ret == -FOP_LATER || ret == -FOP_AGAIN)
+    if (ret == -FOP_LATER || ret == -FOP_AGAIN || ret == -FOP_DECLINED)
         snprintf(line, sizeof(line), "%s pid=%d waits", fop_info[op].title, call->pid);
     else
         snprintf(line, sizeof(line), "%s pid=%d -> %d%s%s in %lu us", fop_info[op].title, call->pid,

@@ -256,7 +256,8 @@ static void names_plan(struct request *request, const struct footprint *footprin
 static bool is_refusal(int ret)
 {
     return ret == -EEXIST || ret == -ENOENT || ret == -ENOTEMPTY || ret == -EBUSY ||
-           ret == -EREMCHG || ret == -EISDIR || ret == -ENOTDIR || ret == -ESTALE;
+           ret == -EREMCHG || ret == -EISDIR || ret == -ENOTDIR || ret == -ESTALE ||
+           ret == -FOP_DECLINED;
 }
 
 /* CREATE and PUT may have opened, and emptied, a file that was there. A reader may still have the

@@ -72,6 +72,9 @@ void index_forget(struct xlator *xl, struct inode *inode, void *state) nowait;
 must_check int index_drop(struct xlator *xl, enum kind_id id, const gfid_t *gfid, const char *name);
 fop_xattrop_fn index_xattrop;
 fop_fxattrop_fn index_fxattrop;
+fop_create_fn index_create;
+fop_setattr_fn index_setattr;
+fop_fsetattr_fn index_fsetattr;
 
 /* leaving.c */
 must_check int leaving_ask(struct xlator *xl, const char *what, const struct json_t *request,

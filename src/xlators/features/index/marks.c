@@ -4,12 +4,17 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "fop/call_mark.h"
 #include "fop/cluster_keys.h"
 #include "xlators/features/index/index.h"
 
 #define ENTRY_CREATE_KEY "glusterfs.xattrop-entry-create"
 #define ENTRY_DELETE_KEY "glusterfs.xattrop-entry-delete"
 #define PURGE_KEY "glusterfs.xattrop-purge-index"
+
+enum {
+    XATTROP_ADD_32 = 0
+};
 
 void index_forget(struct xlator *xl, struct inode *inode, void *state)
 {
@@ -44,6 +49,7 @@ struct update {
     enum membership wanted[MARK_KINDS]; /* MEMBER_UNKNOWN: leave it */
     const char *name_added, *name_removed;
     bool purges_names, syncs_names;
+    bool is_only_dirty; /* a client begins or ends a change, and blames nobody */
     int ret;
 };
 
@@ -122,7 +128,10 @@ static int update_after(struct update update, const struct dict *values, const s
         enum watch_says says = watch_values(update.xl->state, id, values);
         if (says == WATCH_NONZERO && member[id] < listed)
             update.wanted[id] = listed;
-        if (says == WATCH_ZERO && member[id] != MEMBER_ABSENT)
+        /* No blame was removed, so an entry could only be a surplus one, which heal drops. */
+        const bool is_futile = id == KIND_PENDING && update.is_only_dirty &&
+                               member[id] == MEMBER_UNKNOWN;
+        if (says == WATCH_ZERO && member[id] != MEMBER_ABSENT && !is_futile)
             update.wanted[id] = MEMBER_ABSENT;
         if (says == WATCH_ZERO && id == KIND_PENDING)
             update.purges_names = dict_get(xdata, PURGE_KEY) != NULL;
@@ -147,7 +156,14 @@ struct request {
     struct inode *inode;
     const struct dict *deltas, *xdata;
     struct dict *const *values; /* in the reply */
+    uint32_t type;
 };
+
+static bool changes_only_dirty(const struct index *index, const struct dict *deltas)
+{
+    return watch_values(index, KIND_DIRTY, deltas) == WATCH_NONZERO &&
+           watch_values(index, KIND_PENDING, deltas) != WATCH_NONZERO;
+}
 
 static bool is_watched(const struct index *index, const struct request *request)
 {
@@ -186,6 +202,8 @@ static int mark(struct xlator *xl, struct call *call, const struct request *requ
         .xl = xl,
         .gfid = &request->inode->gfid,
         .cached = index_inode_get(xl, request->inode),
+        .is_only_dirty = request->type == XATTROP_ADD_32 && call->pid >= 0 &&
+                         changes_only_dirty(xl->state, request->deltas),
     };
     if (!update.cached)
         return -ENOMEM;
@@ -205,7 +223,7 @@ int index_xattrop(struct xlator *xl, struct call *call, const struct xattrop_arg
                   struct xattrop_reply *out)
 {
     const struct request request = {
-        FOP_XATTROP, in, out, in->inode, in->dict, in->xdata, &out->dict,
+        FOP_XATTROP, in, out, in->inode, in->dict, in->xdata, &out->dict, in->op,
     };
 
     return mark(xl, call, &request);
@@ -215,10 +233,69 @@ int index_fxattrop(struct xlator *xl, struct call *call, const struct fxattrop_a
                    struct fxattrop_reply *out)
 {
     const struct request request = {
-        FOP_FXATTROP, in, out, in->fd->inode, in->dict, in->xdata, &out->dict,
+        FOP_FXATTROP, in, out, in->fd->inode, in->dict, in->xdata, &out->dict, in->op,
     };
 
     return mark(xl, call, &request);
+}
+
+/* On the worker of another operation. It must not wait: the order's holder may need a worker. */
+static void carried_mark_run(struct call_mark *mark, call_mark_store_fn *store, void *target)
+{
+    const struct update update = {
+        .xl = mark->index,
+        .gfid = &mark->inode->gfid,
+        .cached = index_inode_get(mark->index, mark->inode),
+        .is_only_dirty = true,
+    };
+
+    assert(!mark->has_run);
+    if (!update.cached || !fmutex_trylock(&update.cached->order))
+        return;
+    mark->has_run = true;
+    mark->ret = update_before(update, mark->deltas, NULL) ?: store(mark, target);
+    if (mark->ret == -ESTALE || mark->ret == -ENOENT)
+        update_removed(update);
+    if (mark->ret == 0)
+        mark->ret = update_after(update, mark->sums, NULL);
+    fmutex_unlock(&update.cached->order);
+}
+
+/* The translators below do not see a carried mark, and they must see blame and other counters. */
+static void carried_mark_accept(struct xlator *xl, const struct call *call)
+{
+    struct call_mark *mark = call->mark;
+    const struct dict_value *value;
+    const char *key;
+
+    if (!mark || mark->carrier != call || !changes_only_dirty(xl->state, mark->deltas))
+        return;
+    for (uint32_t i = 0; (key = dict_at(mark->deltas, i, &value)); i++)
+        if (strncmp(key, MARKS_PREFIX, strlen(MARKS_PREFIX)) != 0)
+            return;
+    mark->index = xl;
+    mark->run = carried_mark_run;
+}
+
+int index_create(struct xlator *xl, struct call *call, const struct create_args *in,
+                 struct create_reply *out)
+{
+    carried_mark_accept(xl, call);
+    return fop_create(first_child(xl), call, in, out);
+}
+
+int index_setattr(struct xlator *xl, struct call *call, const struct setattr_args *in,
+                  struct setattr_reply *out)
+{
+    carried_mark_accept(xl, call);
+    return fop_setattr(first_child(xl), call, in, out);
+}
+
+int index_fsetattr(struct xlator *xl, struct call *call, const struct fsetattr_args *in,
+                   struct fsetattr_reply *out)
+{
+    carried_mark_accept(xl, call);
+    return fop_fsetattr(first_child(xl), call, in, out);
 }
 
 int index_drop(struct xlator *xl, enum kind_id id, const gfid_t *gfid, const char *name)

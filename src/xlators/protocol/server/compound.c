@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "fop/call_mark.h"
 #include "fop/cluster_keys.h"
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
@@ -114,34 +115,79 @@ static int copy_pairs(struct dict *to, const struct dict *from, const char *pref
     return ret;
 }
 
-/* Takes the lock and sets the marks that a CREATE or WRITE carries in its xdata. */
-static int lock_and_mark_embedded(struct compound *compound, struct xattrop_reply *out)
+static void mark_fini(struct call_mark *mark)
+{
+    dict_unref(mark->deltas);
+    dict_unref(mark->sums);
+}
+#define MARK __attribute__((cleanup(mark_fini))) struct call_mark
+
+/* Takes the lock that a request other than XATTROP carries in its xdata, and reads its marks. */
+static int lock_embedded(struct compound *compound, struct call_mark *mark)
 {
     const struct dict_value *owner = dict_get(compound->xdata, COMPOUND_OWNER_KEY);
-    AUTO(dict) deltas = dict_new();
-    AUTO(dict) xdata = dict_new();
-    const struct xattrop_args in = { .inode = compound->inode, .dict = deltas, .xdata = xdata };
 
-    if (!deltas || !xdata)
-        return -ENOMEM;
     if (!owner || owner->type != DICT_PTR || owner->bytes > sizeof(compound->call.owner.data))
         return -EINVAL;
+    mark->inode = compound->inode;
+    mark->deltas = dict_new();
+    if (!mark->deltas)
+        return -ENOMEM;
     compound->call.times = 0;
     compound->call.pid = 0;
     compound->call.owner.bytes = owner->bytes;
     memcpy(compound->call.owner.data, owner->data, owner->bytes);
-    int ret = copy_pairs(deltas, compound->xdata, COMPOUND_MARK_PREFIX);
-    if (ret == 0 && dict_get(compound->xdata, DURABLE_KEY))
-        ret = dict_set_int(xdata, DURABLE_KEY, 1);
-    return ret < 0 ? ret : lock_and_mark(compound, &in, out);
+    compound->call.mark = mark; /* tells the fence whether the file exists */
+    int ret = copy_pairs(mark->deltas, compound->xdata, COMPOUND_MARK_PREFIX)
+                  ?: set_lock(compound, RANGE_WRITE);
+    compound->call.mark = NULL;
+    return ret;
+}
+
+static void mark_separately(struct compound *compound, struct call_mark *mark)
+{
+    AUTO(dict) xdata = dict_new();
+    const struct xattrop_args in = { .inode = mark->inode, .dict = mark->deltas, .xdata = xdata };
+    struct xattrop_reply out = { 0 };
+
+    assert(!mark->has_run);
+    mark->has_run = true;
+    mark->ret = xdata ? 0 : -ENOMEM;
+    if (xdata && dict_get(compound->xdata, DURABLE_KEY))
+        mark->ret = dict_set_int(xdata, DURABLE_KEY, 1);
+    if (mark->ret == 0)
+        mark->ret = compound->step(compound->session, &compound->call, FOP_XATTROP, &in, &out);
+    mark->sums = TAKE(out.dict);
+    xattrop_reply_fini(&out);
+}
+
+static bool may_carry_mark(const struct compound *compound, enum fop op)
+{
+    return (op == FOP_CREATE || op == FOP_SETATTR || op == FOP_FSETATTR) &&
+           dict_get(compound->xdata, COMPOUND_MARK_PREFIX MARKS_DIRTY_XATTR) &&
+           !dict_get(compound->xdata, DURABLE_KEY);
+}
+
+static int step_with_mark(struct compound *compound, struct call_mark *mark, struct call *call,
+                          enum fop op, const void *args, void *reply)
+{
+    mark->carrier = call;
+    call->mark = mark;
+    int ret = compound->step(compound->session, call, op, args, reply);
+    call->mark = NULL;
+    return ret;
 }
 
 /* Puts the resulting marks and the acknowledgement into the reply, or else unlocks. */
-static int report_marks(struct compound *compound, const struct dict *marks, struct dict **xdata)
+static int report_marks(struct compound *compound, const struct call_mark *mark,
+                        struct dict **xdata)
 {
+    assert(mark->has_run);
+    if (mark->ret < 0)
+        return unlock_on_failure(compound, mark->ret);
     if (!*xdata)
         *xdata = dict_new();
-    int ret = *xdata ? copy_pairs(*xdata, marks, "") : -ENOMEM;
+    int ret = *xdata ? copy_pairs(*xdata, mark->sums, "") : -ENOMEM;
 
     return unlock_on_failure(compound, ret < 0 ? ret : acknowledge(xdata));
 }
@@ -149,47 +195,64 @@ static int report_marks(struct compound *compound, const struct dict *marks, str
 /* The file exists either way; without the acknowledgement the client locks it itself. */
 static void lock_and_mark_created(struct compound *compound, struct create_reply *out)
 {
-    struct xattrop_reply marked = { 0 };
+    MARK mark = { 0 };
 
-    if (lock_and_mark_embedded(compound, &marked) >= 0)
-        (void)report_marks(compound, marked.dict, &out->xdata);
-    xattrop_reply_fini(&marked);
+    if (lock_embedded(compound, &mark) < 0)
+        return;
+    mark_separately(compound, &mark);
+    (void)report_marks(compound, &mark, &out->xdata);
 }
 
-/* Whether each mark now has the value that was added to it, so that all were zero before. */
-static bool were_marks_clear(const struct dict *request, const struct dict *marks)
+static struct inode *requested_inode(const struct create_args *in)
 {
-    const size_t prefix_bytes = strlen(COMPOUND_MARK_PREFIX);
-    const struct dict_value *added;
-    const char *key;
+    gfid_t gfid;
 
-    for (uint32_t i = 0; (key = dict_at(request, i, &added)); i++) {
-        if (added->type != DICT_PTR || strncmp(key, COMPOUND_MARK_PREFIX, prefix_bytes) != 0)
-            continue;
-        const struct dict_value *sum = dict_get(marks, key + prefix_bytes);
-        if (!sum || sum->type != DICT_PTR || sum->bytes != added->bytes ||
-            (sum->bytes && memcmp(sum->data, added->data, sum->bytes) != 0))
-            return false;
-    }
-    return true;
+    if (!in->parent || dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0 || gfid_is_null(&gfid))
+        return NULL;
+    return inode_get(in->parent->table, &gfid);
 }
 
-/* A file with marks may be in split-brain, which only the client can tell, so skip the write. */
-static int lock_mark_and_write(struct compound *compound, struct call *call,
-                               const struct writev_args *in, struct writev_reply *out)
+/* The requested gfid is locked before the file exists, so nobody finds a mark without its lock. */
+static int lock_create_and_mark(struct compound *compound, struct call *call,
+                                const struct create_args *in, struct create_reply *out)
 {
-    struct xattrop_reply marked = { 0 };
-    int ret = lock_and_mark_embedded(compound, &marked);
+    AUTO(inode) requested = may_carry_mark(compound, FOP_CREATE) ? requested_inode(in) : NULL;
+    MARK mark = { .is_for_new_file = true };
 
-    if (ret >= 0) {
-        ret = were_marks_clear(compound->xdata, marked.dict)
-                  ? compound->step(compound->session, call, FOP_WRITEV, in, out)
-                  : -EAGAIN;
-        if (report_marks(compound, marked.dict, &out->xdata) < 0)
-            ret = -ENOMEM;
+    compound->inode = requested;
+    const bool is_locked = requested && lock_embedded(compound, &mark) >= 0;
+    const int ret = is_locked ? step_with_mark(compound, &mark, call, FOP_CREATE, in, out)
+                              : compound->step(compound->session, call, FOP_CREATE, in, out);
+    if (ret >= 0 && mark.has_run) {
+        (void)report_marks(compound, &mark, &out->xdata); /* else the client locks it itself */
+        return ret;
     }
-    xattrop_reply_fini(&marked);
+    if (is_locked)
+        (void)set_lock(compound, RANGE_UNLOCK); /* else it ends with the connection */
+    if (ret >= 0 && (compound->inode = in->fd->inode))
+        lock_and_mark_created(compound, out);
     return ret;
+}
+
+/* A file with marks may be in split-brain, which only the client can tell, so skip the change. If
+ * the change fails, lock and marks stay. */
+static int lock_mark_and_change(struct compound *compound, struct call *call, enum fop op,
+                                const void *args, void *reply)
+{
+    MARK mark = { 0 };
+    int ret = lock_embedded(compound, &mark);
+
+    if (ret < 0)
+        return ret;
+    ret = may_carry_mark(compound, op) ? step_with_mark(compound, &mark, call, op, args, reply)
+                                       : -FOP_DECLINED;
+    if (!mark.has_run)
+        mark_separately(compound, &mark);
+    if (ret < 0 && (mark.ret < 0 || !call_mark_was_clear(&mark)))
+        ret = -EAGAIN;
+    if (ret == -FOP_DECLINED)
+        ret = compound->step(compound->session, call, op, args, reply);
+    return report_marks(compound, &mark, fop_reply_xdata(op, reply)) ?: ret;
 }
 
 int compound_call(stage_fn *step, struct session *session, struct call *call, enum fop op,
@@ -211,15 +274,12 @@ int compound_call(stage_fn *step, struct session *session, struct call *call, en
         .xdata = xdata,
         .domain = lock ? lock : unlock,
     };
-    if (op == FOP_WRITEV)
-        return lock_mark_and_write(&compound, call, args, reply);
+    if (op == FOP_CREATE)
+        return lock_create_and_mark(&compound, call, args, reply);
     if (op == FOP_XATTROP)
         return lock ? lock_and_mark(&compound, args, reply)
                     : mark_and_unlock(&compound, args, reply);
-    int ret = step(session, call, op, args, reply);
-    if (ret >= 0 && (compound.inode = ((const struct create_args *)args)->fd->inode))
-        lock_and_mark_created(&compound, reply);
-    return ret;
+    return lock_mark_and_change(&compound, call, op, args, reply);
 }
 
 static int pass_on(struct session *session, struct call *call, enum fop op, const void *args,

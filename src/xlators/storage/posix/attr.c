@@ -12,6 +12,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/xattr.h"
+#include "xlators/storage/posix/xattrop.h"
 
 /* --- STAT, FSTAT ------------------------------------------------------------------------------ */
 /* On the lane, when the kernel has it in its caches: -EAGAIN asks for a worker. */
@@ -167,6 +168,8 @@ static void change_times(const struct change *change)
 static int change_attributes(struct change *change, struct iatt *ret_pre, struct iatt *ret_post,
                              struct dict **ret_xdata)
 {
+    if (!xattrop_run_carried(change->posix, change->call, change->node, change->object))
+        return -FOP_DECLINED;
     iatt_fill(change->posix, change->node, &change->before, ret_pre);
     int ret = apply_change(change);
     if (ret < 0)

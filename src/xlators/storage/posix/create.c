@@ -28,6 +28,7 @@
 #include "xlators/storage/posix/migration/seal.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
+#include "xlators/storage/posix/xattrop.h"
 
 struct birth {
     struct posix *posix;
@@ -599,8 +600,11 @@ static int create_new(struct birth *birth, const struct create_args *in, struct 
     if (ret < 0)
         return ret;
     fd_bind(in->fd, inode);
-    return open_file_bind(birth->posix, in->fd, node_find(birth->posix, inode),
-                          TAKE_FD(birth->fd), in->flags);
+    struct node *node = node_find(birth->posix, inode);
+    ret = open_file_bind(birth->posix, in->fd, node, TAKE_FD(birth->fd), in->flags);
+    if (ret == 0) /* the file stays, with or without its mark */
+        (void)xattrop_run_carried(birth->posix, birth->call, node, &birth->object);
+    return ret;
 }
 
 static int create_work(struct posix *posix, struct call *call, const struct create_args *in,

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* XATTROP, FXATTROP: arithmetic on arrays in extended attributes, one operation at a time per inode
  * (spec/disk.md 1.8, wire.md 4.1). */
+#include "xlators/storage/posix/xattrop.h"
+
 #include <endian.h>
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/call_mark.h"
 #include "fop/cluster_keys.h"
 #include "fop/shard_names.h"
 #include "xlators/storage/posix/compat/hooks.h"
@@ -20,6 +23,8 @@ enum xattrop_type {
     ADD_ARRAY64_WITH_DEFAULT, XATTROP_TYPES, RAISE_AND_ADD = XATTROP_RAISE_AND_ADD,
 };
 
+enum { LISTED_KEYS_MIN = 3, LIST_BYTES = 1024 };
+
 struct operation {
     struct posix *posix;
     struct call *call;
@@ -27,6 +32,10 @@ struct operation {
     const struct object *object;
     enum xattrop_type type;
     struct dict *dict, *xdata, *ret_dict;
+    const struct stat *before; /* or NULL */
+    const char *names;         /* of the object's xattrs, under the inode's lock; NULL: not known */
+    size_t names_bytes;
+    bool may_have_grown;       /* an xattr was added or resized, which can take a block */
 };
 
 static bool is_64(enum xattrop_type type)
@@ -89,16 +98,26 @@ static void combine(enum xattrop_type type, uint8_t *stored, const uint8_t *aske
         add_32(stored, asked, fallback, bytes);
 }
 
+static bool may_exist(const struct operation *operation, const char *key)
+{
+    for (size_t at = 0; at < operation->names_bytes; at += strlen(operation->names + at) + 1)
+        if (strcmp(operation->names + at, key) == 0)
+            return true;
+    return !operation->names;
+}
+
 /* The stored value in a buffer of the request's size: what is missing is zero. */
 static int read_stored(const struct operation *operation, const char *key, uint8_t *stored,
-                       size_t bytes, bool *ret_exists)
+                       size_t bytes, bool *ret_fits)
 {
     AUTO_FREE char *value = NULL;
     size_t count;
 
     memset(stored, 0, bytes);
-    int ret = object_getxattr_all(operation->object, key, &value, &count);
-    *ret_exists = ret == 0;
+    int ret = may_exist(operation, key)
+                  ? object_getxattr_all(operation->object, key, &value, &count)
+                  : -ENODATA;
+    *ret_fits = ret == 0 && count == bytes;
     if (ret == -ENODATA)
         return 0;
     if (ret < 0)
@@ -129,16 +148,16 @@ static bool is_size(const char *key, size_t bytes)
     return bytes == SHARD_WORDS * sizeof(uint64_t) && strcmp(key, SHARD_FILE_SIZE_KEY) == 0;
 }
 
-static int operate(const struct operation *operation, const char *key, const uint8_t *asked,
+static int operate(struct operation *operation, const char *key, const uint8_t *asked,
                    size_t asked_bytes)
 {
     size_t bytes = has_default(operation->type) ? asked_bytes / 2 : asked_bytes;
     AUTO_FREE uint8_t *stored = malloc(MAX(bytes, (size_t)1) * 2);
-    bool exists;
+    bool fits;
 
     if (!stored)
         return -ENOMEM;
-    int ret = read_stored(operation, key, stored, bytes, &exists);
+    int ret = read_stored(operation, key, stored, bytes, &fits);
     if (ret < 0)
         return ret;
     uint8_t *before = stored + bytes;
@@ -152,8 +171,10 @@ static int operate(const struct operation *operation, const char *key, const uin
     if (is_size(key, bytes))
         ret = compat_check_size(operation->posix, operation->call, operation->node, operation->type,
                                 operation->xdata, before, stored);
-    if (ret == 0 && (operation->type == GET_AND_SET || memcmp(before, stored, bytes) != 0))
+    if (ret == 0 && (operation->type == GET_AND_SET || memcmp(before, stored, bytes) != 0)) {
+        operation->may_have_grown |= !fits;
         ret = store_result(operation, key, stored, bytes);
+    }
     if (ret < 0)
         return ret;
     if (is_size(key, bytes))
@@ -162,9 +183,21 @@ static int operate(const struct operation *operation, const char *key, const uin
                           operation->type == GET_AND_SET ? before : stored, (uint32_t)bytes);
 }
 
+/* A replica's request names the marks for all bricks, and a healthy file has none of those. */
+static void list_names(struct operation *operation, char names[LIST_BYTES])
+{
+    if (dict_count(operation->dict) < LISTED_KEYS_MIN ||
+        !dict_get(operation->dict, MARKS_DIRTY_XATTR))
+        return;
+    const ssize_t bytes = object_listxattr(operation->object, names, LIST_BYTES);
+    operation->names = bytes > 0 ? names : NULL;
+    operation->names_bytes = (size_t)MAX(bytes, 0);
+}
+
 static int operate_all(struct operation *operation, struct dict **ret_dict)
 {
     const struct dict_value *value;
+    char names[LIST_BYTES];
     const char *key;
     int ret = 0;
 
@@ -174,6 +207,7 @@ static int operate_all(struct operation *operation, struct dict **ret_dict)
     if (!*ret_dict)
         return -ENOMEM;
     STRIPES_HELD held = inodes_lock(operation->posix, &operation->node->inode->gfid, NULL);
+    list_names(operation, names);
     for (uint32_t i = 0; ret == 0 && (key = dict_at(operation->dict, i, &value)); i++) {
         if (!value->data || !xattr_is_storable(key) || value->bytes > XATTR_VALUE_BYTES_MAX)
             continue;
@@ -183,7 +217,42 @@ static int operate_all(struct operation *operation, struct dict **ret_dict)
                   ? operate(operation, key, value->data, value->bytes)
                   : -EPERM;
     }
+    operation->names = NULL;
     return ret;
+}
+
+static int store_carried(struct call_mark *mark, void *operation)
+{
+    return operate_all(operation, &mark->sums);
+}
+
+bool xattrop_run_carried(struct posix *posix, struct call *call, struct node *node,
+                         const struct object *object)
+{
+    struct call_mark *mark = call->mark;
+
+    if (!mark || mark->inode != node->inode)
+        return true;
+    struct operation operation = {
+        .posix = posix, .call = call, .node = node, .object = object, .type = ADD_ARRAY,
+        .dict = mark->deltas,
+    };
+    if (mark->run && !mark->has_run)
+        mark->run(mark, store_carried, &operation);
+    return mark->has_run && mark->ret == 0 && call_mark_was_clear(mark);
+}
+
+/* Rewriting a mark changes only the object's own ctime, which stored times hide. */
+static int stat_afterwards(const struct operation *operation, struct iatt *ret_stat)
+{
+    struct mdata times;
+
+    if (!operation->before || operation->may_have_grown || operation->node->write_leases ||
+        !dict_get(operation->dict, MARKS_DIRTY_XATTR) ||
+        !mdata_get(operation->posix, operation->node, &times))
+        return stat_iatt(operation->posix, operation->node, operation->object, ret_stat);
+    iatt_fill(operation->posix, operation->node, operation->before, ret_stat);
+    return 0;
 }
 
 /* Symlinks and devices cannot be opened for an fsync. */
@@ -209,7 +278,7 @@ static int operate_and_reply(struct operation *operation, struct dict **ret_dict
     if (ret == 0)
         mdata_align(operation->posix, operation->node, operation->xdata);
     if (ret == 0)
-        ret = stat_iatt(operation->posix, operation->node, operation->object, ret_stat);
+        ret = stat_afterwards(operation, ret_stat);
     if (ret == 0 && dict_get(operation->xdata, DURABLE_KEY))
         ret = sync_values(operation->posix, operation->node, operation->object, ret_stat->mode);
     if (ret == 0)
@@ -231,7 +300,7 @@ static int xattrop_work(struct posix *posix, struct call *call, const struct xat
         return ret;
     struct operation operation = {
         .posix = posix, .call = call, .node = located.node, .object = &located.object,
-        .type = in->op, .dict = in->dict, .xdata = in->xdata,
+        .type = in->op, .dict = in->dict, .xdata = in->xdata, .before = &located.st,
     };
     return operate_and_reply(&operation, &out->dict, &out->xdata, &out->poststat);
 }

@@ -5,6 +5,7 @@
 #include <linux/falloc.h>
 #include <stdlib.h>
 
+#include "fop/call_mark.h"
 #include "fop/fop_codec.h"
 #include "fop/write_flags.h"
 #include "graph/gate.h"
@@ -194,7 +195,7 @@ bool fence_is_upkeep(const struct call *call)
 static int admit(struct session *session, const struct call *call, struct inode *inode)
 {
     if ((inode->fence & FENCE_IS_DATA) || S_ISDIR(inode->type) || fence_is_upkeep(call) ||
-        !is_distributed(session))
+        (call->mark && call->mark->is_for_new_file) || !is_distributed(session))
         return 0;
     return fence_check_data(session, inode, client_is_glusterfs(session->client));
 }
