@@ -6,7 +6,7 @@
  *     storage/posix     calls `run` after it has created the file, or before it changes attributes
  *
  * Either translator may decline, and the server then sends an ordinary XATTROP. A SETATTR changes
- * nothing and returns -FOP_DECLINED unless the mark is set and all its counters were zero before. */
+ * nothing and returns -FOP_DECLINED unless the mark is set and its counters were zero before. */
 #pragma once
 
 #include <string.h>

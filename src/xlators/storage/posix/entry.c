@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "fop/call_victim.h"
 #include "fop/rename_flags.h"
 #include "fop/shard_names.h"
 #include "xlators/storage/posix/claim.h"
@@ -227,6 +228,16 @@ static int victim_find(struct victim *victim)
     return 0;
 }
 
+static int victim_announce(const struct victim *victim, const struct call *call)
+{
+    struct call_victim *hook = call->victim;
+
+    if (!hook || !victim->is_labelled || !gfid_equal(hook->parent, victim->parent_gfid) ||
+        strcmp(hook->name, victim->name) != 0)
+        return 0;
+    return hook->may_remove(hook, &victim->gfid) ? 0 : -FOP_DECLINED;
+}
+
 /* The inode's lock is held too: link counts stay. */
 static int victim_settle(struct victim *victim)
 {
@@ -410,7 +421,7 @@ static int unlink_work(struct posix *posix, struct call *call, const struct unli
     STRIPES_HELD held = names_lock(posix, &in->parent->gfid, in->name);
     ret = parent_layout_check(parent.dir->fd, in->xdata);
     if (ret == 0)
-        ret = victim_find(&victim);
+        ret = victim_find(&victim) ?: victim_announce(&victim, call);
     if (ret < 0)
         return ret;
     if (S_ISDIR(victim.st.st_mode))
@@ -482,7 +493,7 @@ static int rmdir_work(struct posix *posix, struct call *call, const struct rmdir
         .name = in->name, .keeper = -1,
     };
     STRIPES_HELD held = names_lock(posix, &in->parent->gfid, in->name);
-    ret = victim_find(&victim);
+    ret = victim_find(&victim) ?: victim_announce(&victim, call);
     if (ret < 0)
         return ret;
     if (!S_ISDIR(victim.st.st_mode))
@@ -593,7 +604,7 @@ static int move_check(struct move *move)
     int ret = victim_find(&move->old);
     if (ret < 0)
         return ret;
-    ret = victim_find(&move->new);
+    ret = victim_find(&move->new) ?: victim_announce(&move->new, move->call);
     if (ret == 0 && !move->new.is_labelled) {
         ret = entry_clear(move->posix, move->to.dir->fd, move->in->newname, false);
         move->new.exists = ret != 0;

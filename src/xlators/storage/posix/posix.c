@@ -483,6 +483,7 @@ static bool may_change(enum fop op, const void *args)
         if (!may_change(FOP_##OP, in))                                                             \
             return brick_##op(xl, call, in, out);                                                  \
         int ret = capture_enter(xl->state, call, FOP_##OP, in) ?: brick_##op(xl, call, in, out);   \
+        capture_note(xl->state, call, FOP_##OP, in, ret);                                          \
         capture_leave(xl->state);                                                                  \
         return ret;                                                                                \
     }

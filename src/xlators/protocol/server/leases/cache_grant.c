@@ -3,9 +3,9 @@
  * granted before the change is on the clock, and so recalled, or refused by the clock. */
 #include "xlators/protocol/server/leases/cache_grant.h"
 
+#include "fop/call_victim.h"
 #include "fop/fop_codec.h"
 #include "graph/footprint.h"
-#include "graph/gate.h"
 #include "graph/leases/lease_table.h"
 #include "xlators/protocol/server/session.h"
 
@@ -20,6 +20,8 @@ struct name_claim {
     const struct footprint *footprint;
     bool is_blind; /* its victim is not known, because there was no holder */
     gfid_t victim;
+    struct session *session;
+    struct call_victim hook;
 };
 
 static struct moment moment_now(struct cache_holders *holders)
@@ -157,45 +159,38 @@ static void claim_names(struct cache_holders *holders, const struct call *call,
     holders->blind_changes += claim->is_blind;
 }
 
-/* Asks the storage directly, so that statistics and fault injection do not see it. */
-static int find_victim(struct session *session, const struct footprint *footprint,
-                       gfid_t *ret_victim)
+/* From here until the claim ends, the clock refuses new leases on the victim. */
+static bool is_victim_unleased(struct call_victim *hook, const gfid_t *gfid)
 {
-    unsigned last = footprint->name_count - 1;
-    const struct lookup_args in = { .parent = footprint->parent[last],
-                                    .name = footprint->name[last] };
-    struct lookup_reply out = { 0 };
-    struct call call = { .pid = PID_SELF_HEAL };
-    int ret = -ENOENT;
+    struct name_claim *claim = container_of(hook, struct name_claim, hook);
+    struct cache_holders *holders = cache_holders_of(claim->session);
 
-    graph_enter(session->server->graph);
-    struct xlator *xl = session->export_;
-    while (xl->child_count == 1)
-        xl = first_child(xl);
-    if (strcmp(xl->type->name, "storage/posix") == 0)
-        ret = fop_lookup(xl, &call, &in, &out);
-    graph_leave(session->server->graph);
-    if (ret >= 0)
-        *ret_victim = out.stat.gfid;
-    lookup_reply_fini(&out);
-    /* Other errors mean that the name has no inode that a client could know. */
-    return ret == -ENOMEM || ret == -EMFILE || ret == -ENFILE ? ret : 0;
+    HOLD(&holders->mutex);
+    if (!gfid_is_null(&claim->victim))
+        change_clock_end(&holders->clock, cache_inode_lease(&claim->victim));
+    claim->victim = *gfid;
+    change_clock_begin(&holders->clock, cache_inode_lease(gfid));
+    return !cache_holders_have_inode_locked(claim->session, gfid);
 }
 
-/* Before the removal, because a holder may have to open the file while it still exists. */
-static int recall_victim(struct session *session, const struct call *call, struct name_claim *claim)
+/* The recall precedes the removal, because a holder may have to open the file while it exists. */
+static int remove_recalled(struct name_claim *claim, struct call *call, enum fop op,
+                           const void *args, void *reply)
 {
-    struct cache_holders *holders = cache_holders_of(session);
-    int ret = find_victim(session, claim->footprint, &claim->victim);
+    const struct footprint *footprint = claim->footprint;
+    const unsigned last = footprint->name_count - 1;
 
-    if (gfid_is_null(&claim->victim))
+    claim->hook = (struct call_victim){ &footprint->parent[last]->gfid, footprint->name[last],
+                                        is_victim_unleased };
+    call->victim = &claim->hook;
+    const int ret = stage_next(STAGE_CACHE_GRANT, claim->session, call, op, args, reply);
+    call->victim = NULL;
+    if (ret != -FOP_DECLINED)
         return ret;
-    {
-        HOLD(&holders->mutex);
-        change_clock_begin(&holders->clock, cache_inode_lease(&claim->victim));
-    }
-    cache_holders_recall_inode(session, call, &claim->victim);
-    return 0;
+    assert(!gfid_is_null(&claim->victim));
+    fop_reply_fini(op, reply);
+    cache_holders_recall_inode(claim->session, call, &claim->victim);
+    return stage_next(STAGE_CACHE_GRANT, claim->session, call, op, args, reply);
 }
 
 static void grant_changed_locked(struct session *session, const struct name_claim *claim,
@@ -264,14 +259,14 @@ static int change_names(struct session *session, struct call *call, enum fop op,
                         void *reply, const struct footprint *footprint)
 {
     struct cache_holders *holders = cache_holders_of(session);
-    struct name_claim claim = { .footprint = footprint };
+    struct name_claim claim = { .footprint = footprint, .session = session };
     struct cache_recall changes = { 0 };
 
     claim_names(holders, call, &claim);
-    int ret = footprint->removes && !claim.is_blind ? recall_victim(session, call, &claim) : 0;
     struct moment began = moment_now(holders);
-    if (ret == 0)
-        ret = stage_next(STAGE_CACHE_GRANT, session, call, op, args, reply);
+    int ret = footprint->removes && !claim.is_blind
+                  ? remove_recalled(&claim, call, op, args, reply)
+                  : stage_next(STAGE_CACHE_GRANT, session, call, op, args, reply);
     if (!has_changed_nothing(ret))
         list_changes(&claim, fop_reply_stat(op, reply), &changes);
     {

@@ -182,6 +182,20 @@ static void select_held(const struct cache_holder *holder, const struct cache_re
     }
 }
 
+bool cache_holders_have_inode_locked(const struct session *session, const gfid_t *gfid)
+{
+    const struct cache_holders *holders = cache_holders_of(session);
+    const struct cache_recall changes = { .count = 1, .change[0].gfid = *gfid };
+    struct cache_recall held;
+
+    for (struct cache_holder *one = LIST_FIRST(&holders->list); one; one = LIST_NEXT(one, link)) {
+        select_held(one, &changes, &held);
+        if (held.count > 0 && strcmp(one->session_id, session->identity.uuid) != 0)
+            return true;
+    }
+    return false;
+}
+
 /* A holder that cannot be told learns at its next renewal that it has to drop everything. */
 static void notify_locked(struct cache_holder *holder, struct cache_recall *recall)
 {

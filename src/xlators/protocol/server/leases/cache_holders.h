@@ -53,6 +53,8 @@ void cache_holder_disconnect(struct session *session) nowait;
 
 void cache_holder_grant_locked(struct cache_holder *holder, const gfid_t *gfid, bool is_names)
     nowait;
+/* Whether a recall of the inode would reach any holder. */
+bool cache_holders_have_inode_locked(const struct session *session, const gfid_t *gfid) nowait;
 /* Tells every holder but the session's own, and waits until each has acknowledged or expired. The
  * changes must be on the clock already. call may be NULL. Call outside the graph's gate. */
 void cache_holders_recall(struct session *session, const struct call *call,

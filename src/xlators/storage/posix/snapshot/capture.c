@@ -110,7 +110,7 @@ static void rename_note(struct capture *capture, const struct rename_args *in)
     capture->renames[at].at_ns = env_now_ns();
 }
 
-static int change_admit(struct posix *posix, struct call *call, enum fop op, const void *args)
+int capture_enter(struct posix *posix, struct call *call, enum fop op, const void *args)
 {
     posix->capture.changing++;
     if (posix->capture.phase < CAPTURE_HELD || call->is_admitted)
@@ -125,14 +125,13 @@ static int change_admit(struct posix *posix, struct call *call, enum fop op, con
     return 0;
 }
 
-int capture_enter(struct posix *posix, struct call *call, enum fop op, const void *args)
+void capture_note(struct posix *posix, const struct call *call, enum fop op, const void *args,
+                  int ret)
 {
-    int ret = change_admit(posix, call, op, args);
-
     /* Self-heal renames only on a brick that is blamed until the heal ends. */
-    if (ret == 0 && op == FOP_RENAME && call->pid != PID_SELF_HEAL)
+    if (op == FOP_RENAME && ret != -FOP_DECLINED && ret != -EINPROGRESS &&
+        call->pid != PID_SELF_HEAL)
         rename_note(&posix->capture, args);
-    return ret;
 }
 
 void capture_leave(struct posix *posix)

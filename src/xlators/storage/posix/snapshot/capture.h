@@ -16,6 +16,9 @@ void capture_fini(struct posix *posix);
  * must not wait, because running changes need it: it gets -EINPROGRESS, and the caller repeats the
  * change on its fiber. */
 must_check int capture_enter(struct posix *posix, struct call *call, enum fop op, const void *args);
+/* Between the two, with the operation's result. */
+void capture_note(struct posix *posix, const struct call *call, enum fop op, const void *args,
+                  int ret) nowait;
 void capture_leave(struct posix *posix) nowait;
 /* Whether writes must pass through the brick. */
 bool capture_needs_writes(const struct posix *posix) nowait;
