@@ -57,6 +57,7 @@ def main(test):
         part.remount()
         whole.remount()
         check_files("theirs", "ours")
+        test.equal(sorted(os.listdir(whole.dir + "/app")), ["early", "ours", "theirs"], "names")
         healing.write(whole.dir + "/outside", data)
         test.run(["rm", "-rf", whole.dir + "/app"], ok=(1,))
         test.check(healing.read(whole.remount().dir + "/outside") == data, "rm -r spares them")

@@ -17,6 +17,19 @@ static bool is_block_directory(const char *name, const struct iatt *stat)
     return name && strcmp(name, SHARD_DIR_NAME) == 0 && gfid_is(&stat->gfid, SHARD_DIR_GFID);
 }
 
+static bool is_hidden(struct xlator *xl, struct inode *dir, const char *name)
+{
+    struct lookup_reply out = { 0 };
+
+    if (strcmp(name, SHARD_DIR_NAME) != 0 || is_reserved(dir, name))
+        return is_reserved(dir, name);
+    const int ret = fop_lookup(first_child(xl), &(struct call){ 0 },
+                               &(struct lookup_args){ .parent = dir, .name = name }, &out);
+    const bool has_blocks = ret >= 0 && is_block_directory(name, &out.stat);
+    lookup_reply_fini(&out);
+    return has_blocks;
+}
+
 static bool names_reserved(enum fop fop, const void *args)
 {
     const struct lookup_args *lookup = args;
@@ -170,11 +183,12 @@ int shard_entry(struct shard_op *op, enum fop fop, const void *args, void *reply
 
 /* Returns true if /.shard was the only entry. An empty reply would end the listing, so the caller
  * continues at *offset. */
-static bool entries_hide(const struct inode *dir, struct dirents *entries, uint64_t *offset)
+static bool entries_hide(struct xlator *xl, struct inode *dir, struct dirents *entries,
+                         uint64_t *offset)
 {
     for (struct dirent_entry **at = &entries->first; *at; at = &(*at)->next) {
         struct dirent_entry *entry = *at;
-        if (!is_reserved(dir, entry->name))
+        if (!is_hidden(xl, dir, entry->name))
             continue;
         *offset = entry->off;
         *at = entry->next;
@@ -192,7 +206,7 @@ int shard_readdir(struct xlator *xl, struct call *call, const struct readdir_arg
     struct readdir_args args = *in;
     int ret = fop_readdir(first_child(xl), call, &args, out);
 
-    if (ret >= 0 && entries_hide(in->fd->inode, &out->entries, &args.offset)) {
+    if (ret >= 0 && entries_hide(xl, in->fd->inode, &out->entries, &args.offset)) {
         readdir_reply_fini(out);
         ret = fop_readdir(first_child(xl), call, &args, out);
     }
@@ -209,7 +223,7 @@ int shard_readdirp(struct xlator *xl, struct call *call, const struct readdirp_a
 
     args.xdata = xdata;
     int ret = xdata ? fop_readdirp(first_child(xl), call, &args, out) : -ENOMEM;
-    if (ret >= 0 && entries_hide(in->fd->inode, &out->entries, &args.offset)) {
+    if (ret >= 0 && entries_hide(xl, in->fd->inode, &out->entries, &args.offset)) {
         readdirp_reply_fini(out);
         ret = fop_readdirp(first_child(xl), call, &args, out);
     }
