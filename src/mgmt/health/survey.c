@@ -167,6 +167,28 @@ static json_t *brick_reply(const struct question *question, json_t *request)
     return ret == 0 && command_number(reply, "ret", -1) == 0 ? TAKE(reply) : NULL;
 }
 
+/* Dispersed bricks of release 0.3 count the files in use too. The heal daemon's listing does not,
+ * but it is slow while the index is long. */
+static long long without_files_in_use(const struct question *question, long long count)
+{
+    enum {
+        LISTED_MAX = 1000
+    };
+
+    if (count == 0 || count > LISTED_MAX || question->volume->type != VOLUME_DISPERSE ||
+        !command_truth(question->brick, "outdated"))
+        return count;
+    json_auto_t *reply = NULL;
+    json_auto_t *request = json_pack("{s:s, s:s, s:o}", "command", "ask", "what", "heal-info",
+                                     "brick", heal_brick_id(question->volume, question->index));
+    if (services_ask(question->survey->glusterd->services, "shd", question->volume, request,
+                     question->survey->until_ns, &reply) < 0 ||
+        command_number(reply, "error", -1) != 0)
+        return count;
+    return field_number(reply, "pending") + field_number(reply, "healing") +
+           field_number(reply, "split-brain");
+}
+
 static void ask_brick(const struct question *question)
 {
     json_auto_t *status = brick_reply(question, json_pack("{s:s, s:s}", "command", "status", "view",
@@ -187,7 +209,8 @@ static void ask_brick(const struct question *question)
         index = brick_reply(question,
                             json_pack("{s:s, s:s}", "command", "ask", "what", "pending-count"));
     if (index)
-        field_put(question->brick, "pending", json_integer(field_number(index, "count")));
+        field_put(question->brick, "pending",
+                  json_integer(without_files_in_use(question, field_number(index, "count"))));
     json_auto_t *kept = brick_reply(question, json_pack("{s:s, s:s, s:s}", "command", "ask", "what",
                                                         "quarantine-list", "which", "/"));
     if (kept)

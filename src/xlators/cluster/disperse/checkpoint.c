@@ -29,6 +29,8 @@ void burst_keep(struct disperse_burst *burst, brick_set survivors)
         burst->dropped[part] |= burst->current & ~survivors;
     }
     guards_count(GUARD_COPY_BLAMED);
+    if (burst->current & ~survivors) /* the mark of a running burst is no pending heal */
+        burst_retire(&burst->base);
     burst->current &= survivors;
     burst->healing &= survivors;
     burst->is_fenced[PART_CONTENTS] = burst->is_fenced[PART_METADATA] = false;
