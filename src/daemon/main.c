@@ -9,6 +9,7 @@
 #include "core/env.h"
 #include "core/process.h"
 #include "daemon/args.h"
+#include "daemon/look_up.h"
 #include "daemon/service.h"
 #include "georep/gsyncd.h"
 #include "rpc/georep.h"
@@ -38,7 +39,10 @@ int main(int argc, char **argv)
     mallopt(M_ARENA_MAX, HEAPS_MAX);
     if (argc > 1 && strcmp(argv[1], GSYNCD_VERB) == 0)
         return gsyncd_main(argc - 1, argv + 1);
+    if (argc > 1 && strcmp(argv[1], LOOK_UP_VERB) == 0)
+        return look_up_main(argc - 1, argv + 1);
     args_parse(&args, argc, argv);
+    look_up_enable(&args);
     log_begin(&args);
     process_prepare(args.name);
     if (args.has_oom_score)

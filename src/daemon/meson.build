@@ -3,6 +3,7 @@
 daemon_sources = files(
     'args.c',
     'control.c',
+    'look_up.c',
     'main.c',
     'metrics.c',
     'service.c',

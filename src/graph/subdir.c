@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "graph/subdir.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "fop/shard_names.h"
@@ -43,4 +44,16 @@ char *subdir_walk_begin(const struct xlator *xl, char *path, gfid_t *ret_start)
         return rest;
     rest = path_below(path, SHARD_DIR_NAME);
     return rest && gfid_parse(SHARD_DIR_GFID, ret_start) == 0 ? rest : NULL;
+}
+
+static subdir_fetch_fn *fetcher;
+
+void subdir_set_fetcher(subdir_fetch_fn *fetch)
+{
+    fetcher = fetch;
+}
+
+int subdir_fetch(const char *path)
+{
+    return fetcher ? fetcher(path) : -ENOENT;
 }

@@ -10,3 +10,10 @@ bool subdir_is_mounted(const struct xlator *xl) nowait;
 /* Prepares a walk along a path from a brick. Returns the rest of the path, without a leading slash,
  * and the directory at which it begins. NULL: this client cannot reach it. */
 char *subdir_walk_begin(const struct xlator *xl, char *path, gfid_t *ret_start) nowait;
+
+/* A brick that was added to a volume has no directories until a client of the whole volume looks
+ * them up. A subdirectory mount cannot do that, so the brick's process supplies such a client. */
+typedef int subdir_fetch_fn(const char *path);
+void subdir_set_fetcher(subdir_fetch_fn *fetch) nowait;
+/* 0: the volume has the path, and this brick should have it now. */
+must_check int subdir_fetch(const char *path);

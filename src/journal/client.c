@@ -92,7 +92,8 @@ int volume_client_open(struct volume_client *client, char error[CLIENT_ERROR_SIZ
     follow_init(&client->follow, client->kind, renew, client);
     int ret = manager_new(&manager, &client->manager);
     if (ret == 0) {
-        manager_add_server(client->manager, client->socket, 0);
+        manager_add_server(client->manager, client->server ?: client->socket,
+                           client->server ? GLUSTERD_PORT : 0);
         ret = volfile_fetch(client, &client->volfile, &volfile, error)
                   ?: graph_begin(client, volfile);
     }

@@ -15,6 +15,7 @@ enum {
 
 struct volume_client {
     const char *volume, *kind, *socket; /* given; they outlive it */
+    const char *server;                 /* given: HOST:PORT in place of the socket, or NULL */
     bool copies_volume;                 /* given; see struct graph */
     struct graph *graph;
     struct manager *manager;

@@ -43,7 +43,7 @@ KNOWS = {
     "journal": ("core", "rpc", "fop", "graph", "volume"),
     "find": ("core", "rpc", "fop", "graph", "brick", "journal"),
     "georep": ("core", "rpc", "fop", "graph", "journal"),
-    "daemon": ("core", "rpc", "fop", "graph", "xlators", "volume", "georep"),
+    "daemon": ("core", "rpc", "fop", "graph", "xlators", "volume", "journal", "georep"),
     "mgmt": ("core", "rpc", "fop", "graph", "brick"),
     "cli": ("core", "rpc"),
 }

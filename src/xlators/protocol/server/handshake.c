@@ -10,6 +10,7 @@
 #include "core/version.h"
 #include "fop/keys.h"
 #include "graph/gate.h"
+#include "graph/subdir.h"
 #include "rpc/dict_wire.h"
 #include "rpc/flood.h"
 #include "xlators/protocol/server/auth.h"
@@ -132,6 +133,8 @@ static int bind_subdir(struct handshake *shake, struct xlator *export_, struct i
     const char *subdir = dict_get_str(shake->in, "subdir-mount");
     int ret = subdir ? walk_subdir(export_, subdir, ret_inode) : 0;
 
+    if (ret == -ENOENT && subdir_fetch(subdir) == 0)
+        ret = walk_subdir(export_, subdir, ret_inode);
     if (ret < 0)
         return refuse(shake, ret == -ENOTDIR ? -ENOENT : ret,
                       "subdirectory for mount \"%s\" is not found", subdir);
