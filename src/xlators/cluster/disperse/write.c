@@ -334,6 +334,8 @@ static int change_space(struct update *update, enum fop op, const void *args)
     if (ret == 0 && op != FOP_DISCARD)
         ret = allocate(update, start, start + bytes);
     const uint64_t size = update->burst->size;
+    if (ret == -ENOSPC && op != FOP_DISCARD && start + bytes > size)
+        (void)!resize(update, size, false); /* frees it on the bricks that had the space */
     if (ret == 0 && !keeps_size && start + bytes > size)
         return resize(update, start + bytes, false);
     return ret < 0 || update->has_run ? ret : resize(update, size, false); /* for the reply */

@@ -574,6 +574,25 @@ static int space_change_open(struct space *space)
     return space->ret;
 }
 
+static void excess_release_hop(void *arg)
+{
+    const struct space *space = arg;
+    struct stat st;
+
+    if (env_fstat(space->io.fd, &st) == 0 && space->offset + space->size > (uint64_t)st.st_size &&
+        (uint64_t)st.st_blocks > space->ret_pre->blocks)
+        best_effort(env_ftruncate(space->io.fd, (uint64_t)st.st_size));
+}
+
+/* An allocation that does not fit keeps what it got. Beyond the end of the file, du would not show
+ * that. Only a truncate frees it, and nobody may extend the file meanwhile. */
+static void excess_release(struct space *space)
+{
+    CHANGES_ALONE(space->io.node);
+    if (space->io.node->write_leases == 0)
+        hop(pool_default(), excess_release_hop, space);
+}
+
 static int space_change(struct space *space)
 {
     compat_before_space_change(space->posix, space->xdata);
@@ -581,6 +600,9 @@ static int space_change(struct space *space)
     if (ret < 0)
         return ret;
     ret = space_change_open(space);
+    if ((ret == -ENOSPC || ret == -EDQUOT) && space->mode >= 0 &&
+        !(space->mode & FALLOC_FL_PUNCH_HOLE))
+        excess_release(space);
     io_end(&space->io);
     return ret;
 }

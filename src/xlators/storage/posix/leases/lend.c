@@ -278,7 +278,10 @@ static int posix_lend(struct xlator *xl, struct fd *fd, const struct lease_entry
     if (slot < 0)
         return slot;
     struct lending lending = { posix, &io, wanted, is_confined, (uint32_t)slot, ret_times, 0 };
-    hop(pool_default(), lend_hop, &lending);
+    {
+        CHANGES(io.node); /* a change that runs alone relies on the number of write leases */
+        hop(pool_default(), lend_hop, &lending);
+    }
     if (lending.ret < 0)
         slot_release(posix, lending.slot);
     reaper_start(posix);
