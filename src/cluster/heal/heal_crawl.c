@@ -108,16 +108,35 @@ static bool is_busy_here(const struct crawl *crawl, struct heal *heal)
     return is_busy;
 }
 
-static int index_entry_prune(const struct walk *walk, struct heal *heal, const char *name)
+static int index_entry_remove(const struct walk *walk, struct heal *heal, const char *name)
 {
-    brick_set brick = BRICK_BIT(walk->crawl->brick);
+    const brick_set brick = BRICK_BIT(walk->crawl->brick);
+    AUTO(inode) index = inode_get(heal->xl->graph->inodes, &walk->listed);
 
     assert(walk->crawl->prunes && (heal->up & brick));
-    if (heal->present & brick)
-        return heal->healer->ops->refresh_index(heal, brick);
-    AUTO(inode) index = inode_get(heal->xl->graph->inodes, &walk->listed);
     return index ? heal_send(heal, brick, FOP_UNLINK, unlink, .parent = index, .name = name)
                  : -ENOMEM;
+}
+
+static int index_entry_prune(const struct walk *walk, struct heal *heal, const char *name)
+{
+    const brick_set brick = BRICK_BIT(walk->crawl->brick);
+
+    return heal->present & brick ? heal->healer->ops->refresh_index(heal, brick)
+                                 : index_entry_remove(walk, heal, name);
+}
+
+/* A deleted file that survives on one brick through a link outside the volume, as xfs_repair or
+ * `cp -al` leaves one. If it has an unrecorded name after all, its directory's heal finds it. */
+static bool is_stray(const struct crawl *crawl, struct heal *heal)
+{
+    const brick_set brick = BRICK_BIT(crawl->brick);
+
+    return heal->up == heal->settings.all && heal->present == brick && (heal->mortar & brick) &&
+           !is_directory(heal) && heal_stat(heal, crawl->brick)->nlink > 0 &&
+           !heal->healer->ops->accuses(heal, crawl->brick) && !heal_locked_bricks(heal) &&
+           heal_send(heal, brick, FOP_GETXATTR, getxattr, .inode = heal->inode,
+                     .name = "glusterfs.gfid2path") == -ENODATA;
 }
 
 static bool has_nameless_copy(struct heal *heal, unsigned brick)
@@ -155,6 +174,12 @@ static int index_entry_visit(struct walk *walk, const char *name)
         (!(heal->present & BRICK_BIT(crawl->brick)) || !heal->healer->ops->is_needed(heal))) {
         if (crawl->prunes)
             (void)index_entry_prune(walk, heal, name); /* otherwise the next crawl does */
+        return 0;
+    }
+    if (ret == 0 && crawl->prunes && is_stray(crawl, heal) &&
+        index_entry_remove(walk, heal, name) >= 0) {
+        log_warn(heal->xl, 0, "gfid %s is only on %s, and has no known name: it is not healed",
+                 name, heal->xl->children[crawl->brick]->name);
         return 0;
     }
     bool was_visited = gfid_is_root(&gfid) || (strcmp(walk->index, INDEX_DIRTY) == 0 &&
