@@ -112,19 +112,20 @@ def a_directory_is_inspected_in_every_replica_set(test, pool):
     volume = healing.Replicas(pool, "d", "2 x replica 2", {"cluster.self-heal-daemon": "off"})
     os.mkdir(volume.dir + "/d")
     volume.await_healed()
-    for first in (0, 2):
+    for split in (0, 1), (2, 3), (0, 1, 2, 3):
         volume.stop()
-        for own, other in ((first, first + 1), (first + 1, first)):
+        for own in split:
             os.chmod(volume.bricks[own].dir + "/d", 0o750 + own)
-            os.setxattr(volume.bricks[own].dir + "/d", f"trusted.afr.d-client-{other}",
+            os.setxattr(volume.bricks[own].dir + "/d", f"trusted.afr.d-client-{own ^ 1}",
                         bytes(7) + b"\1" + bytes(4))
         volume.command("start")
         volume.mounts.clear()
         path = volume.mount("ours") + "/d"
         test.equal(os.getxattr(path, "replica.split-brain-status").decode(),
-                   "data-split-brain:no    metadata-split-brain:yes    "
-                   f"Choices:d-client-{first},d-client-{first + 1}", "the status")
-        os.setxattr(path, "replica.split-brain-heal-finalize", b"d-client-%d" % first)
+                   "data-split-brain:no    metadata-split-brain:yes    Choices:"
+                   + ",".join(f"d-client-{own}" for own in split), "the status")
+        for first in split[::2]:
+            os.setxattr(path, "replica.split-brain-heal-finalize", b"d-client-%d" % first)
         test.check(b"not under" in os.getxattr(path, "replica.split-brain-status"), "resolved")
 
 

@@ -130,20 +130,31 @@ static int get_real_name(struct dht *dht, struct call *call, const struct getxat
     return dht_first_error(fan);
 }
 
-/* A directory is in split-brain if it is so in any replica set. */
+/* A directory is in split-brain if it is so in any replica set. A set's status ends with its
+ * choices, after the last colon. */
 static int get_split_brain(struct dht *dht, struct call *call, const struct getxattr_args *in,
                            struct dict **ret_dict)
 {
     AUTO(fanout) fan = dht_broadcast(dht, call, FOP_GETXATTR, in);
+    AUTO_FREE char *status = NULL;
     int error = fan ? 0 : -ENOMEM;
 
     for (uint32_t i = 0; fan && i < dht->count; i++) {
         const struct fanout_leg *leg = &fan->leg[i];
-        if (leg->ret >= 0 && strcmp(only_text(leg->reply.getxattr.dict), NO_SPLIT_BRAIN_TEXT) != 0)
-            return reply_text(ret_dict, in->name, only_text(leg->reply.getxattr.dict));
+        const char *text = leg->ret < 0 ? "" : only_text(leg->reply.getxattr.dict);
+        const char *choices = strrchr(text, ':');
+        char *longer;
         error = MIN(error, leg->ret);
+        if (!choices)
+            continue;
+        if ((status ? asprintf(&longer, "%s,%s", status, choices + 1)
+                    : asprintf(&longer, "%s", text)) < 0)
+            return -ENOMEM;
+        free(status);
+        status = longer;
     }
-    return error < 0 ? error : reply_text(ret_dict, in->name, NO_SPLIT_BRAIN_TEXT);
+    return error < 0 && !status ? error
+                                : reply_text(ret_dict, in->name, status ?: NO_SPLIT_BRAIN_TEXT);
 }
 
 /* The other sets say -EINVAL, since the value names none of their bricks. */
