@@ -183,8 +183,9 @@ static json_t *accept_run(const struct heal_command *command)
         return command_error(
             -1, EINVAL,
             "%s: a copy has no valid checksums, so its damage would go unnoticed. Empty it, "
-            "and self-heal rebuilds it. If the set needs it, disable bitrot first",
-            name);
+            "and self-heal rebuilds it. If the set needs it, first run 'gluster volume bitrot %s "
+            "disable'",
+            name, command->volume->name);
     if (command->volume->type == VOLUME_DISPERSE)
         return copied_brick_accept(command->glusterd, command->volume,
                                    &command->volume->bricks[brick]);

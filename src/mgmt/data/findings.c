@@ -3,6 +3,7 @@
 #include "mgmt/health/findings.h"
 
 #include "core/env.h"
+#include "mgmt/services/heal_service.h"
 #include "rpc/command.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
@@ -29,6 +30,13 @@ static void bitrot_damage(struct finding *f)
     finding_text(f, "The bricks of volume %s have %s with bad blocks.", f->name,
                  human_count(count, "file", "files").text);
     finding_fix(f, NULL, "gluster volume bitrot %s scrub status", f->name);
+    if (f->configured->type == VOLUME_DISTRIBUTE)
+        finding_advice(f, "The volume has no other copy. Restore the files that this lists from a "
+                          "backup, and check the disk.");
+    else if (!heal_service_is_enabled(f->config, f->configured))
+        finding_advice(f,
+                       "They are repaired after 'gluster volume heal %s enable'. Check the disk.",
+                       f->name);
 }
 
 static void georep_faulty(struct finding *f)

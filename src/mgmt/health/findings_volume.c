@@ -54,8 +54,8 @@ static void set_unavailable(struct finding *f)
         finding_text(f, "The files of volume %s on %s are unavailable%s.", f->name,
                      field_text(first, "name"), verb);
     else
-        finding_text(f, "Set %u of volume %s has no quorum%s: %u of %zu bricks are up%s.",
-                     f->set_index + 1, f->name, verb, up, size,
+        finding_text(f, "Set %u of volume %s has no quorum%s: %u of %zu bricks %s up%s.",
+                     f->set_index + 1, f->name, verb, up, size, up == 1 ? "is" : "are",
                      up == size ? ", but too few are filled" : "");
     start_advise(f);
     if (f->configured->type == VOLUME_DISPERSE)

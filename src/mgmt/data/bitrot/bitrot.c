@@ -75,7 +75,9 @@ static int volume_check(struct change *change, const struct volume *volume)
 {
     if (!volume)
         return refuse_unknown_volume(change);
-    if (volume->status != VOLUME_STARTED)
+    /* Copied bricks of a dispersed volume cannot start until it is disabled. */
+    if (volume->status != VOLUME_STARTED &&
+        !(is(change->request, "disable", NULL) && volume_has(volume, BITROT_OPTION)))
         return refuse(change, "Volume is stopped, start volume before executing bit rot command.");
     if (!volume_has(volume, BITROT_OPTION) && !is(change->request, "enable", NULL))
         return refuse(change, "Bitrot is not enabled on volume %s", change->name);

@@ -25,8 +25,8 @@ static int open_directory(struct posix *posix)
     posix->root_fd = env_openat(AT_FDCWD, posix->directory, O_RDONLY | O_CLOEXEC, 0);
     int ret = posix->root_fd < 0 ? posix->root_fd : env_fstat(posix->root_fd, &st);
     if (ret == -ENOENT) {
-        log_error(posix->xl, ret, "brick directory %s does not exist: create it, or mount the disk "
-                  "that holds it, and start again", posix->directory);
+        log_error(posix->xl, ret, "brick directory %s does not exist: mount its disk, or check "
+                  "the path", posix->directory);
         return ret;
     }
     if (ret < 0) {
