@@ -48,16 +48,16 @@ class Round(rounds.Round):
         return ops
 
 
-def build_release(test):
+def build_release(test, commit=RELEASE):
     """Returns its build directory, or None without the history."""
-    source = f"{harness.build_dir()}/release-{RELEASE}"
-    if test.run([*GIT, "cat-file", "-e", RELEASE + "^{commit}"], ok=None).status != 0:
+    source = f"{harness.build_dir()}/release-{commit}"
+    if test.run([*GIT, "cat-file", "-e", commit + "^{commit}"], ok=None).status != 0:
         return None
     with open(source + ".lock", "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # other parts use it too
         if not os.path.exists(source + "/build/build.ninja"):
             os.makedirs(source, exist_ok=True)
-            test.run([*GIT, "archive", "-o", source + "/source.tar", RELEASE])
+            test.run([*GIT, "archive", "-o", source + "/source.tar", commit])
             test.run(["tar", "-xf", "source.tar"], cwd=source)
             test.run(["meson", "setup", "build", "--prefix=/usr"], cwd=source, limit=BUILD_LIMIT_S)
         test.run(["ninja", "-C", source + "/build", "demo"], limit=BUILD_LIMIT_S)

@@ -7,6 +7,7 @@ import itertools
 import os
 import struct
 import subprocess
+import sys
 import uuid
 
 import support
@@ -16,6 +17,9 @@ import harness
 import power
 import trees
 
+sys.path.append(os.path.join(support.SOURCE, "tests", "bitrot"))
+import rot
+
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
 LARGE = 9 * support.MIB
 
@@ -24,12 +28,13 @@ class Site(support.Site, clinics.Clinic):
     def __init__(self, test):
         clinics.Clinic.__init__(self, test)
         self.disks = [power.Disk(server) for server in self.pool.servers]
-        self.numbers = itertools.count()
+        self.numbers, self.make_brick = itertools.count(), os.mkdir
 
     def new_brick(self, index):
         """Its parent directory stands for a disk of its own."""
         brick = self.disks[index % len(self.disks)].brick(f"d{next(self.numbers)}/brick")
         os.mkdir(os.path.dirname(brick.dir))
+        self.make_brick(brick.dir)
         return brick
 
 
@@ -78,7 +83,8 @@ class Volume:
         self.test.equal([pid for slot in slots_of(brick)
                          for pid in brick.server.pids(slot + "/brick")], [], "users of the disk")
         erase(self.test, brick)
-        os.makedirs(brick.dir)
+        os.mkdir(os.path.dirname(brick.dir))
+        self.site.make_brick(brick.dir)
         said += self.command("reset-brick", brick, brick, "commit")
         self.await_heal()
         return said
@@ -336,6 +342,80 @@ def all_disks_are_copied(test, site):
             volume.check_restore()
 
 
+def four_of_six_fragments_are_enough(_, site):
+    with Volume(site, "disperse 6 redundancy 2") as volume:
+        for pair in (0, 1), (2, 3), (4, 5):
+            site.snapshot("repair", "s")
+            volume.see("healthy", 6, 2)
+            for index in pair:
+                volume.swap_disk(index)
+            volume.see("degraded", 4, 0)
+        site.snapshot("activate", "s")
+        volume.check_snapshot()
+        volume.check_clone()
+        volume.check_restore()
+
+
+def renew_all_disks(site, volume):
+    for index in range(len(volume.bricks)):
+        volume.swap_disk(index)
+        site.snapshot("repair", "s")
+    site.snapshot("activate", "s")
+    volume.check_snapshot()
+
+
+def subvolumes_are_rebuilt(test, site):
+    disks, site.disks = site.disks, [support.OtherDisk(one, "btrfs") for one in site.pool.servers]
+    site.make_brick = lambda path: test.run(["btrfs", "subvolume", "create", path])
+    for layout in "replica 3", "disperse 3 redundancy 1":
+        with Volume(site, layout) as volume:
+            test.equal({entry["method"] for entry in site.records("v")[0]["bricks"]}, {"btrfs"},
+                       "the method")
+            renew_all_disks(site, volume)
+            volume.check_clone()
+            volume.check_restore()
+    site.disks, site.make_brick = disks, os.mkdir
+
+
+def plant_rot(brick, offset):
+    """The snapshot must be inactive, so that no cache hides it."""
+    slot, = slots_of(brick)
+    rot.flip(slot + "/brick/large", offset)
+
+
+def rot_is_not_copied(test, site):
+    for layout in "replica 3", "disperse 6 redundancy 2":
+        with Volume(site, layout) as volume:
+            site.snapshot("delete", "s")
+            volume.command("bitrot", "enable")
+            volume.command("bitrot", "signing-time", "1")
+            test.await_true(lambda: "Signing:" not in volume.command("bitrot", "scrub", "status"),
+                            "all is signed")
+            live = site.mount("v")
+            volume.expected = support.describe(live.dir)
+            live.umount()
+            site.take("s", "v")
+            for index in 1, 2:
+                plant_rot(volume.bricks[index], index * support.MIB)
+            renew_all_disks(site, volume)
+            site.snapshot("deactivate", "s")
+            for index, brick in enumerate(volume.bricks):  # the new copies have checksums too
+                plant_rot(brick, index * support.MIB // 4)
+            site.snapshot("activate", "s")
+            volume.check_snapshot()
+            volume.check_restore()
+
+
+def a_reinstalled_server_keeps_its_copies(test, site):
+    with Volume(site, "distribute 3") as volume:
+        site.pool[1].kill()
+        test.run(["find", site.pool[1].work, "-mindepth", "1", "-delete"])
+        site.pool.probe(site.pool[1].start())
+        volume.see("healthy", 3, 0)
+        site.restore("s", "v")
+        site.check_mounted("v", volume.expected, "the restored volume")
+
+
 def a_server_is_replaced(_, site):
     with Volume(site, "replica 3") as volume:
         site.take("t", "v")
@@ -354,7 +434,8 @@ CASES = [every_replica_gets_a_new_disk, fragments_are_rebuilt, one_copy_is_enoug
          copies_follow_replaced_bricks, copies_follow_the_replica_count,
          a_removed_set_keeps_its_copies, a_stale_replica_does_not_count,
          stale_fragments_do_not_count, a_repair_is_interrupted, a_copy_does_not_fit,
-         all_disks_are_copied, a_server_is_replaced]
+         all_disks_are_copied, four_of_six_fragments_are_enough, subvolumes_are_rebuilt,
+         rot_is_not_copied, a_reinstalled_server_keeps_its_copies, a_server_is_replaced]
 
 if __name__ == "__main__":
     harness.main(lambda test: Site(test).run_cases(CASES), __doc__, clinics.add_arguments)

@@ -8,6 +8,7 @@
 #include "mgmt/commands/logins.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/pool/peers.h"
+#include "mgmt/snapshots/record.h"
 #include "mgmt/snapshots/snapshots.h"
 
 enum {
@@ -44,7 +45,20 @@ static int self_add(struct probing *probing)
     return 0;
 }
 
-/* A new installation under a member's name takes over that member's bricks. */
+struct succession {
+    gfid_t from, to;
+};
+
+static void entry_hand_over(json_t *entry, const void *arg)
+{
+    const struct succession *succession = arg;
+    const gfid_t node = uuid_field(entry, "node");
+
+    if (gfid_equal(&node, &succession->from))
+        field_put(entry, "node", uuid_to_json(&succession->to));
+}
+
+/* A new installation under a member's name takes over its bricks, and the snapshots beside them. */
 static int member_replace(struct config *next, struct member *member, const gfid_t *node)
 {
     for (unsigned i = 0; i < next->volume_count; i++) {
@@ -55,8 +69,9 @@ static int member_replace(struct config *next, struct member *member, const gfid
             if (gfid_equal(&volume->bricks[j].node, &member->node))
                 volume->bricks[j].node = *node;
     }
+    const struct succession succession = { member->node, *node };
     member->node = *node;
-    return 0;
+    return snapshots_edit_entries(next, entry_hand_over, &succession);
 }
 
 /* member: the one with the server's UUID, else the one with its name, else NULL. The server gets

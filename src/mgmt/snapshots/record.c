@@ -297,3 +297,19 @@ int snapshot_drop(struct config *next, const json_t *record)
     option_set_drop(&volume->others, key_of(field(record, "id"), key));
     return 0;
 }
+
+int snapshots_edit_entries(struct config *next, entry_edit_fn *edit, const void *arg)
+{
+    json_auto_t *records = snapshots_all(next, NULL);
+    int ret = records ? 0 : -ENOMEM;
+
+    for (size_t i = 0; i < json_array_size(records) && ret == 0; i++) {
+        for_each_in(entry, json_array_get(records, i), "bricks") {
+            edit(entry, arg);
+            if (field_is_known(entry, "former"))
+                edit(json_object_get(entry, "former"), arg);
+        }
+        ret = snapshot_put(next, json_array_get(records, i));
+    }
+    return ret;
+}

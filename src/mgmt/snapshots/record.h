@@ -52,6 +52,10 @@ json_t *snapshot_get(const struct config *config, const char *id) nowait;
 /* These replace the record's volume in `next` by a changed copy. -E2BIG: too many bricks. */
 must_check int snapshot_put(struct config *next, const json_t *record) nowait;
 must_check int snapshot_drop(struct config *next, const json_t *record) nowait;
+/* Edits each entry of each record, also those that a repair is replacing. */
+typedef void entry_edit_fn(json_t *entry, const void *arg);
+must_check int snapshots_edit_entries(struct config *next, entry_edit_fn *edit, const void *arg)
+    nowait;
 /* Returns the volume in `next`, as a copy that may be changed. NULL: none, or no memory. */
 struct volume *config_edit_volume(struct config *next, const char *name) nowait;
 
