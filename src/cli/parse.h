@@ -23,7 +23,7 @@ parse_fn volume_start_parse, volume_stop_parse, volume_delete_parse, volume_info
 /* parse_later.c: features that answer with what they need */
 parse_fn volume_rebalance_parse, nfs_ganesha_parse;
 /* parse_other.c */
-parse_fn pool_survive_parse;
+parse_fn pool_survive_parse, pool_rename_parse;
 parse_fn nothing_parse, peer_probe_parse, peer_detach_parse, pool_adopt_parse, getspec_parse,
     portmap_parse, uuid_reset_parse, get_state_parse, help_parse, help_list_parse, pool_help_parse,
     options_help_parse, absent_parse;

@@ -38,6 +38,7 @@ enum order_next pool_help_parse(struct order *order)
         "pool can-stop [<HOSTNAME>...] - say whether these servers, or this one, may stop now\n"
         "pool help - show these commands\n"
         "pool list - show all servers of the pool\n"
+        "pool rename <OLD-HOSTNAME>=<NEW-HOSTNAME>... - record new names or addresses of servers\n"
         "pool restart [status|cancel] - restart all bricks and daemons, one server at a time\n"
         "pool survive without <HOSTNAME>... [force] - continue without a majority\n");
     return ORDER_OVER;
@@ -105,6 +106,24 @@ enum order_next pool_survive_parse(struct order *order)
                            "servers have. Do you want to continue?")
                ? ORDER_SEND
                : ORDER_OVER;
+}
+
+enum order_next pool_rename_parse(struct order *order)
+{
+    json_t *names = json_array();
+
+    order_set(order, "names", names);
+    for (unsigned i = 0; i < order->count; i++) {
+        const char *old = order->args[i], *sign = strchr(old, '=');
+        if (!sign || sign == old)
+            return WRONG("%s is not of the form OLD=NEW", old);
+        const char *new = sign + 1;
+        if (!host_is_standard(new, strlen(new)) || host_is_loopback(new, strlen(new)))
+            return WRONG("'%s' is not a name or address at which clients can reach a server", new);
+        json_array_append_new(names, json_pack("{s:s%, s:s}", "old", old, (size_t)(sign - old),
+                                               "new", new));
+    }
+    return order->count > 0 ? ORDER_SEND : ORDER_USAGE;
 }
 
 /* Without a word nothing changes: it tells what differs. */

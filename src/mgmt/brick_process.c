@@ -21,6 +21,7 @@
 #include "core/process.h"
 #include "mgmt/bricks/brick_standing.h"
 #include "mgmt/snapshots/snapshots.h"
+#include "mgmt/store_dir.h"
 #include "mgmt/unsupported.h"
 #include "mgmt/volume_option.h"
 #include "rpc/mgmt.h"
@@ -328,12 +329,37 @@ struct find_job {
     int ret;
 };
 
+static int other_pid_file_try(int dir, const char *name, bool is_directory, void *arg)
+{
+    struct find_job *job = arg;
+    const char *own = job->files->pid_file;
+    AUTO_FREE char *path = text_of("%.*s/%s", (int)(strrchr(own, '/') - own), own, name);
+    const pid_t pid = path && !is_directory ? pid_read(path) : -ESRCH;
+
+    (void)dir;
+    job->ret = pid < 0 ? -ESRCH : process_read(pid, job->brick_path, path, &job->process);
+    return job->ret == 0 ? -EEXIST : 0;
+}
+
+/* The pid file of a process from before `pool rename` has the old host name. */
+static void renamed_find(struct find_job *job)
+{
+    const char *own = job->files->pid_file;
+    AUTO_FREE char *folder = strndup(own, (size_t)(strrchr(own, '/') - own));
+    AUTO_FD dir = folder ? env_openat(AT_FDCWD, folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0) : -1;
+
+    if (dir >= 0)
+        (void)!dir_each(dir, other_pid_file_try, job); /* the result is in the job */
+}
+
 static void find_job(void *arg)
 {
     struct find_job *job = arg;
     pid_t pid = pid_read(job->files->pid_file);
 
     job->ret = pid < 0 ? -ESRCH : process_read(pid, job->brick_path, NULL, &job->process);
+    if (job->ret == -ESRCH)
+        renamed_find(job);
 }
 
 int brick_process_find(const struct brick_files *files, const char *brick_path,

@@ -143,6 +143,27 @@ static int find_brick(const struct volume *volume, const char *text)
     return -ENOENT;
 }
 
+/* A brick process that was started before `pool rename` still asks under the old host name. One
+ * path may end like another, so the longest counts. */
+static int find_renamed_brick(const struct config *config, const struct volume *volume,
+                              const char *text)
+{
+    size_t longest = 0;
+    int found = -ENOENT;
+
+    for (unsigned i = 0; i < volume->brick_count; i++) {
+        char dashes[ID_BYTES_MAX];
+        brick_dashes(&volume->bricks[i], dashes, sizeof(dashes));
+        const size_t bytes = strlen(dashes), start = strlen(text) - MIN(bytes, strlen(text));
+        if (gfid_equal(&volume->bricks[i].node, &config->node) && bytes > longest && start > 1 &&
+            text[start - 1] == '.' && strcmp(text + start, dashes) == 0) {
+            longest = bytes;
+            found = (int)i;
+        }
+    }
+    return found;
+}
+
 /* "shd/NAME" and its like: -ENOENT when id is none of them. */
 static int by_prefix(const struct config *config, const char *id, bool trusted, char **ret_text)
 {
@@ -184,6 +205,10 @@ static int by_id(const struct config *config, const char *id, bool trusted,
         return volgen_client_over(config, volume, trusted, *rest == 't' ? VOLGEN_TCP : VOLGEN_RDMA,
                                   reader, ret_text);
     int brick = find_brick(volume, rest);
+    if (brick < 0 || !gfid_equal(&volume->bricks[brick].node, &config->node)) {
+        const int own = find_renamed_brick(config, volume, rest); /* names can be exchanged */
+        brick = own < 0 ? brick : own;
+    }
     if (brick < 0)
         return brick;
     return trusted ? volgen_brick_served(config, volume, (unsigned)brick, ret_text) : -EPERM;

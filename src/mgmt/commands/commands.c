@@ -45,6 +45,7 @@ NOTED(peer_probe)
 NOTED(peer_detach)
 NOTED(pool_adopt)
 NOTED(pool_survive)
+NOTED(pool_rename)
 NOTED(pool_restart)
 NOTED(uuid_get)
 NOTED(uuid_reset)
@@ -97,6 +98,7 @@ const struct command glusterd_commands[] = {
     { "peer-detach", peer_detach_noted, 0 },
     { "pool-adopt", pool_adopt_noted, 0 },
     { "pool-survive", pool_survive_noted, 0 },
+    { "pool-rename", pool_rename_noted, 0 },
     { "pool-can-stop", pool_can_stop, COMMAND_READS },
     { "pool-restart", pool_restart_noted, 0 },
     { "health", health_command, COMMAND_READS },

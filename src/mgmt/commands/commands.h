@@ -36,6 +36,8 @@ command_fn peer_status, uuid_get, uuid_reset, volume_sync;
 command_fn peer_probe, peer_detach, peers_refresh_here;
 /* survive.c */
 command_fn pool_survive;
+/* rename.c */
+command_fn pool_rename, peers_redirect_here;
 /* adopt.c */
 command_fn pool_adopt;
 /* lookups.c */

@@ -42,6 +42,7 @@ const struct command server_commands[] = {
     { "nfs-refresh", nfs_refresh_here, 0 },
     { "heal-refresh", heal_refresh_here, 0 },
     { "nfs-statedump", nfs_statedump_here, COMMAND_READS },
+    { "peers-redirect", peers_redirect_here, COMMAND_READS },
     { "peers-refresh", peers_refresh_here, 0 },
     { "quota-supported", quota_supported_here, COMMAND_READS },
     { "restart-coordinate", restart_coordinate_here, 0 },

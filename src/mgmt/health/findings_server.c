@@ -207,7 +207,8 @@ static void certificate_expiring(struct finding *f)
 
 const struct finding_kind server_findings[] = {
     { "SERVER_UNREACHABLE", SEVERITY_WARNING, SCOPE_SERVER, server_unreachable,
-      "If glusterd is running, check the network and TCP port 24008." },
+      "If glusterd is running, check the network and TCP port 24008. If its address has changed, "
+      "see 'gluster pool rename'." },
     { "SERVER_REJECTED", SEVERITY_WARNING, SCOPE_SERVER, server_rejected,
       "The probed server takes the configuration of the one that probes it." },
     { "SERVER_DIVERGED", SEVERITY_WARNING, SCOPE_SERVER, server_diverged, NULL },

@@ -13,6 +13,7 @@
 enum {
     ROUND_MS = 1000,
     REFRESH_LIMIT_S = 5,
+    REDIRECT_S = 180,
     SENT_UNANSWERED_MAX = 64
 };
 
@@ -27,6 +28,8 @@ struct peer_link {
     uint64_t round_began_ns; /* of the latest round that has ended */
     bool is_unresponsive;    /* that round got no reply, not even a refusal */
     bool is_due, is_ending;
+    char redirect[MEMBER_NAME_SIZE]; /* tried before the member's names, until: */
+    uint64_t redirect_until_ns;
 };
 
 static void peers_wake(struct peers *peers)
@@ -92,6 +95,10 @@ static int link_connect(struct peer_link *link)
     if (link->state != PEER_GLUSTERFS)
         link->state = PEER_DOWN; /* nothing is sent before the new connection's key is checked */
     rpc_client_disconnect_wait(link->client);
+    AUTO_FREE char *redirect = env_now_ns() < link->redirect_until_ns ? strdup(link->redirect)
+                                                                      : NULL;
+    if (redirect && peer_connect(link->peers, link->client, redirect) == 0)
+        return 0;
     for (unsigned i = 0; member && i < member->name_count; i++) {
         ret = peer_connect(link->peers, link->client, member->names[i]);
         if (ret == 0 || ret == -EPROTONOSUPPORT)
@@ -103,7 +110,10 @@ static int link_connect(struct peer_link *link)
 /* Returns whether the peer was sent our epoch, so that its state may have changed. */
 static bool link_greet(struct peer_link *link)
 {
-    int ret = rpc_client_is_connected(link->client) ? 0 : link_connect(link);
+    /* Another member may have taken over the address, until `pool rename` puts that right. */
+    const bool is_misdirected = link->state == PEER_REJECTED && link->hello.accepts_us &&
+                                !gfid_equal(&link->hello.node, &link->node);
+    int ret = rpc_client_is_connected(link->client) && !is_misdirected ? 0 : link_connect(link);
 
     if (ret == 0)
         ret = peer_greet(link->peers, link->client, false, &link->hello);
@@ -242,6 +252,18 @@ void peers_heard_from(struct peers *peers, const gfid_t *node)
         link->is_unresponsive = false;
         peers_wake(peers);
     }
+}
+
+void peers_redirect(struct peers *peers, const gfid_t *node, const char *host)
+{
+    struct peer_link *link = link_find(peers, node);
+
+    if (!link || (env_now_ns() < link->redirect_until_ns && strcmp(link->redirect, host) == 0))
+        return;
+    snprintf(link->redirect, sizeof(link->redirect), "%s", host);
+    link->redirect_until_ns = env_now_ns() + REDIRECT_S * NS_PER_S;
+    link->is_unresponsive = false;
+    rpc_client_disconnect(link->client);
 }
 
 /* A server that is powered off delays only those commands that would fail without it. */

@@ -56,6 +56,8 @@ static inline bool peer_is_usable(enum peer_state state)
 }
 /* Greets the peers again and waits for the results, for a few seconds at most. */
 void peers_refresh(struct peers *peers);
+/* For a few minutes, that peer is looked for at `host` first. */
+void peers_redirect(struct peers *peers, const gfid_t *node, const char *host) nowait;
 /* -ENOTCONN: the peer is not usable. */
 must_check int peers_call(struct peers *peers, const gfid_t *node, const json_t *request,
                           uint64_t until_ns, json_t **ret_reply);
