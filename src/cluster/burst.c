@@ -10,9 +10,7 @@ enum {
     BURSTS_MAX = BURSTS_IDLE_MAX + 2 * CLOSING_MAX, /* at this a new one waits */
     EVICTION_CHECK_EVERY = 32,                      /* new bursts */
 };
-/* A contended lock is kept for a time slice, because each handover costs a sync. The slice is
- * longer for a holder that never pauses. */
-#define SLICE_NS (10 * NS_PER_MS)
+/* A contended lock is kept until its holder pauses, or for a time slice. */
 #define BUSY_SLICE_NS (50 * NS_PER_MS)
 #define PAUSE_NS (2 * NS_PER_MS)
 #define SYNC_RETRY_NS (10 * NS_PER_S)
@@ -118,8 +116,7 @@ static uint64_t expiry_locked(const struct burst *burst)
     if (!burst->cluster->eager_lock || delay_ns == 0)
         return 0;
     if (burst->is_contended)
-        return MIN(MAX(burst->opened_ns + SLICE_NS, used_ns + PAUSE_NS),
-                   burst->opened_ns + BUSY_SLICE_NS);
+        return MIN(used_ns + PAUSE_NS, burst->opened_ns + BUSY_SLICE_NS);
     if (burst->polls)
         return used_ns + delay_ns;
     return MIN(used_ns + (delay_ns << burst->lingers), burst->opened_ns + AGE_MAX_NS);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Locks and leases of applications and of translators above. One is granted when a quorum grants it
  * and no brick reports a conflict. Bricks are asked one by one in child order, so that the first
- * settles every race and clients cannot deadlock. */
+ * settles every race and clients cannot deadlock. A translator's lock is first tried on all. */
 #include <endian.h>
 
 #include "cluster/burst.h"
@@ -144,6 +144,34 @@ static int take(const struct cluster_view *view, enum fop op, const void *args, 
     return 0;
 }
 
+/* Returns false if the request is not for a translator's lock. */
+static bool to_try(enum fop op, union fop_args *in)
+{
+    if (op == FOP_INODELK)
+        in->inodelk.cmd = LOCK_CMD_TRY;
+    else if (op == FOP_ENTRYLK)
+        in->entrylk.cmd = ENTRY_CMD_TRY;
+    return op == FOP_INODELK || op == FOP_ENTRYLK;
+}
+
+/* One round trip for a lock that is free on every brick. Otherwise it holds nothing. */
+static bool take_at_once(const struct cluster_view *view, enum fop op, const void *args,
+                         const union fop_args *unlock, void *reply)
+{
+    union fop_args attempt;
+
+    memcpy(&attempt, args, fop_info[op].args_size);
+    if (!to_try(op, &attempt))
+        return false;
+    AUTO(fanout) fan = view_fanout(view, view->members, op, &attempt);
+    const brick_set granted = legs_succeeded(fan);
+    if (granted == view->members && cluster_confirm_quorum(view->cluster, granted) == 0)
+        return fanout_take(fan, bricks_first(granted), reply) >= 0;
+    if (granted)
+        fanout_free(view_fanout(view, granted, op, unlock));
+    return false;
+}
+
 /* --- fcntl locks that replace others ---------------------------------------------------------- */
 
 static void set_range(const struct cluster_view *view, unsigned child, struct lk_args args,
@@ -274,9 +302,12 @@ int cluster_forward_lock(struct cluster *cluster, struct call *call, enum fop op
     if (action == ACTION_TEST)
         return test(&view, op, args, reply);
 
-    view.call.cancel = call->cancel;
-    int ret = op == FOP_LK ? take_application_lock(&view, args, &unlock.lk, reply)
+    int ret = 0;
+    if (!take_at_once(&view, op, args, &unlock, reply)) {
+        view.call.cancel = call->cancel;
+        ret = op == FOP_LK ? take_application_lock(&view, args, &unlock.lk, reply)
                            : take(&view, op, args, reply, &granted);
+    }
     if (ret == 0 && cluster->ops->invalidate)
         cluster->ops->invalidate(cluster, fop_subject(op, args)); /* see the last holder's writes */
     if (ret != 0 && granted)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Internal locks. All bricks are tried in parallel first. If anybody else holds the lock, it is
- * taken brick by brick in child order, as GlusterFS does, so that clients cannot deadlock. */
+/* Internal locks. All bricks are tried in parallel first. If anybody else holds the lock, the client
+ * waits on the first brick and then tries the others. Like GlusterFS, it never waits on a brick
+ * while it holds a later one, so clients cannot deadlock. */
 #include "cluster/cluster.h"
 
 enum lock_step {
@@ -76,23 +77,50 @@ int view_trylock(struct cluster_view *view, struct cluster_lock *lock)
     return -EAGAIN;
 }
 
-int view_lock(struct cluster_view *view, struct cluster_lock *lock)
+static int wait_on(const struct cluster_view *view, struct cluster_lock *lock, unsigned brick)
 {
     union fop_args args;
+    union fop_reply reply;
     enum fop op = make_request(lock, STEP_WAIT, &args);
+
+    assert(lock->held < BRICK_BIT(brick));
+    memset(&reply, 0, fop_info[op].reply_size);
+    const int ret = view_send(view, brick, op, &args, &reply);
+    fop_reply_fini(op, &reply);
+    lock->held |= ret >= 0 ? BRICK_BIT(brick) : 0;
+    return ret;
+}
+
+/* Keeps what it gets before the first brick that fails. Returns the bricks that are left. */
+static brick_set try_rest(const struct cluster_view *view, struct cluster_lock *lock,
+                          brick_set rest)
+{
+    union fop_args args;
+    enum fop op = make_request(lock, STEP_TRY, &args);
+    AUTO(fanout) fan = view_fanout(view, rest, op, &args);
+    const brick_set granted = legs_succeeded(fan), failed = rest & ~granted;
+    const brick_set left = failed ? rest & ~(BRICK_BIT(bricks_first(failed)) - 1) : 0;
+    struct cluster_lock surplus = *lock;
+
+    lock->held |= granted & ~left;
+    surplus.held = granted & left;
+    view_unlock(view, &surplus);
+    return left;
+}
+
+int view_lock(struct cluster_view *view, struct cluster_lock *lock)
+{
     int ret = view_trylock(view, lock), error = -ENOTCONN;
 
     if (ret != -EAGAIN)
         return ret;
-    for_each_brick(i, view->members) {
-        union fop_reply reply;
-        memset(&reply, 0, fop_info[op].reply_size);
-        ret = view_send(view, i, op, &args, &reply);
-        fop_reply_fini(op, &reply);
-        if (ret >= 0)
-            lock->held |= BRICK_BIT(i);
-        else if (ret != -ENOTCONN)
+    for (brick_set left = view->members; left;) {
+        ret = wait_on(view, lock, bricks_first(left));
+        if (ret < 0 && ret != -ENOTCONN)
             error = ret;
+        left &= left - 1;
+        if (ret >= 0 && bricks_count(left) > 1)
+            left = try_rest(view, lock, left);
     }
     return keep_if_quorum(view, lock, error);
 }

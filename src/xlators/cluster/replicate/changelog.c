@@ -459,14 +459,22 @@ void changelog_adopt(struct claim *data, struct claim *metadata, const struct fa
 
 /* --- post-op ---------------------------------------------------------------------------------- */
 
+/* A durable XATTROP also syncs the index entry, which only a mark that stays needs. */
 static struct fanout *sync_active(struct replica_burst *burst)
 {
-    if (burst->kind != MARK_DATA)
+    const bool is_plain_dir = burst->kind == MARK_ENTRY && !burst->has_glusterfs_brick &&
+                              !burst->may_differ && !burst->was_dirty;
+
+    if (burst->kind != MARK_DATA && !is_plain_dir)
         return marks_fanout(&burst->view, burst->active, burst->inode,
                             &(struct mark_delta){ .is_durable = true });
     AUTO(fd) fd = fd_anonymous(burst->inode);
-    const struct fsync_args in = { .fd = fd, .datasync = 1 };
-    return fd ? view_fanout(&burst->view, burst->active, FOP_FSYNC, &in) : NULL;
+    const struct fsync_args file = { .fd = fd, .datasync = 1 };
+    const struct fsyncdir_args dir = { .fd = fd };
+    if (!fd)
+        return NULL;
+    return is_plain_dir ? view_fanout(&burst->view, burst->active, FOP_FSYNCDIR, &dir)
+                        : view_fanout(&burst->view, burst->active, FOP_FSYNC, &file);
 }
 
 static void sync_changes(struct replica_burst *burst)
