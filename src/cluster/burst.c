@@ -1,15 +1,22 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* When bursts begin and end, and the order of the operations in one. */
+/* When bursts begin and end, and the order of the operations in one.
+ *
+ * An idle burst has no fiber. One sweeper for the set ends those that are due, in waves, so that
+ * their requests share packets and the bricks' workers. A burst gets a fiber of its own, its
+ * closer, once it is contended or ends. */
 #include "cluster/burst.h"
 
 #include <stdlib.h>
 
 enum {
-    BURSTS_IDLE_MAX = 1024, /* above this the oldest is ended early */
-    CLOSING_MAX = 16,       /* post-ops of idle bursts at a time: they compete with applications */
-    BURSTS_MAX = BURSTS_IDLE_MAX + 2 * CLOSING_MAX, /* at this a new one waits */
-    EVICTION_CHECK_EVERY = 32,                      /* new bursts */
+    BURSTS_IDLE_MAX = 1024, /* in place of cluster.bursts_idle_max, without a shared sync */
+    WAVE = 32,              /* post-ops of idle bursts at a time, which compete with applications */
+    WAVE_TAIL = WAVE / 4,   /* the next wave does not wait for so many */
+    SYNC_WEIGHT = 2,        /* a post-op with a sync counts as so many */
+    EVICTION_CHECK_EVERY = 256, /* new bursts */
 };
+#define WAVE_WINDOW_NS (250 * NS_PER_MS) /* of many bursts, one may end so early to join a wave */
+#define SWEEP_NS NS_PER_S                /* the shortest delay of a post-op */
 /* A contended lock is kept until its holder pauses, or for a time slice. */
 #define BUSY_SLICE_NS (50 * NS_PER_MS)
 #define PAUSE_NS (2 * NS_PER_MS)
@@ -48,16 +55,14 @@ static void sync_run(void *arg)
 {
     struct cluster *cluster = arg;
     const int ret = cluster->ops->sync_all(cluster);
-    struct burst *burst;
 
     HOLD(&cluster->mutex);
     if (ret < 0)
         cluster->no_sync_until_ns = env_now_ns() + SYNC_RETRY_NS;
+    cluster->lacks_sync_all = ret == -EOPNOTSUPP;
     cluster->syncs_ended++;
     assert(cluster->syncs_ended == cluster->syncs_begun);
-    TAILQ_FOREACH(burst, &cluster->bursts, link)
-    if (burst->awaited_sync)
-        fcond_wake_all(&burst->closer);
+    fcond_wake_all(&cluster->sweep);
     fcond_wake_all(&cluster->burst_ended);
 }
 
@@ -82,12 +87,12 @@ static bool sync_start_locked(struct cluster *cluster)
 }
 
 /* For a burst that is due. It stays open meanwhile, so nobody who wants it waits for that sync. */
-static bool awaits_sync_locked(struct burst *burst)
+static bool awaits_sync_locked(struct burst *burst, uint64_t horizon_ns)
 {
     struct cluster *cluster = burst->cluster;
 
-    if (burst->is_contended || !needs_sync_locked(burst) ||
-        env_now_ns() < burst->used_ns + (uint64_t)cluster->post_op_delay_s * NS_PER_S)
+    const uint64_t idle_ns = burst->used_ns + (uint64_t)cluster->post_op_delay_s * NS_PER_S;
+    if (!needs_sync_locked(burst) || (horizon_ns < idle_ns && !burst->is_outdated))
         return false;
     if (!burst->awaited_sync)
         burst->awaited_sync = cluster->syncs_begun + 1;
@@ -96,16 +101,10 @@ static bool awaits_sync_locked(struct burst *burst)
 
 /* --- ending ----------------------------------------------------------------------------------- */
 
-static void retire_locked(struct burst *burst)
+static bool is_urgent_locked(const struct burst *burst)
 {
-    burst->is_closing = true;
-    fcond_wake_all(&burst->closer);
-}
-
-void burst_retire(struct burst *burst)
-{
-    HOLD(&burst->cluster->mutex);
-    retire_locked(burst);
+    return burst->is_closing || burst->is_contended || !burst->cluster->eager_lock ||
+           burst->cluster->post_op_delay_s == 0;
 }
 
 static uint64_t expiry_locked(const struct burst *burst)
@@ -122,56 +121,19 @@ static uint64_t expiry_locked(const struct burst *burst)
     return MIN(used_ns + (delay_ns << burst->lingers), burst->opened_ns + AGE_MAX_NS);
 }
 
-static void set_deferred_locked(struct burst *burst, bool is_deferred)
-{
-    burst->cluster->deferred_count += (unsigned)is_deferred - burst->is_deferred;
-    burst->is_deferred = is_deferred;
-}
-
 static void await_end(struct burst *burst)
 {
-    struct cluster *cluster = burst->cluster;
-    pthread_mutex_t *mutex = &cluster->mutex;
+    pthread_mutex_t *mutex = &burst->cluster->mutex;
 
     HOLD(mutex);
     while (!burst->is_closing || !TAILQ_EMPTY(&burst->claims)) {
-        const uint64_t expiry_ns = expiry_locked(burst), now_ns = env_now_ns();
-        const bool is_due = burst->is_open && now_ns >= expiry_ns;
-        if (is_due && now_ns < expiry_ns + AGE_MAX_NS && awaits_sync_locked(burst)) {
-            set_deferred_locked(burst, false);
-            (void)!fcond_wait_until(&burst->closer, mutex, "a shared sync", expiry_ns + AGE_MAX_NS);
-            continue;
-        }
-        burst->awaited_sync = is_due ? burst->awaited_sync : 0;
-        set_deferred_locked(burst, is_due && !burst->is_contended &&
-                                       cluster->closing_count >= CLOSING_MAX);
-        if (burst->is_closing || !burst->is_open || burst->is_deferred)
+        const uint64_t expiry_ns = expiry_locked(burst);
+        if (burst->is_closing || !burst->is_open)
             fcond_wait(&burst->closer, mutex, "a burst's operations");
-        else if (is_due)
+        else if (env_now_ns() >= expiry_ns)
             burst->is_closing = true;
         else
-            (void)!fcond_wait_until(&burst->closer, mutex, "delayed post-op", expiry_ns);
-    }
-    set_deferred_locked(burst, false);
-    cluster->closing_count++;
-}
-
-/* Wakes deferred bursts up to the first that is still due, which will do the same in its turn. */
-static void wake_deferred_locked(struct cluster *cluster)
-{
-    uint64_t now_ns = env_now_ns();
-    struct burst *burst;
-
-    TAILQ_FOREACH(burst, &cluster->bursts, link)
-    {
-        if (!burst->is_deferred)
-            continue;
-        set_deferred_locked(burst, false);
-        fcond_wake_all(&burst->closer);
-        if (now_ns >= expiry_locked(burst)) {
-            burst->is_closing = true;
-            return;
-        }
+            (void)!fcond_wait_until(&burst->closer, mutex, "a pause", expiry_ns);
     }
 }
 
@@ -181,8 +143,6 @@ static void detach(struct burst *burst)
     TAILQ_REMOVE(&burst->cluster->bursts, burst, link);
     burst->state->burst[burst->kind] = NULL;
     fcond_wake_all(&burst->state->changed);
-    if (--burst->cluster->closing_count < CLOSING_MAX && burst->cluster->deferred_count)
-        wake_deferred_locked(burst->cluster);
 }
 
 static void close_when_due(void *arg)
@@ -194,18 +154,43 @@ static void close_when_due(void *arg)
     cluster->ops->burst_close(burst);
     detach(burst);
     inode_unref(burst->inode);
-
+    const unsigned weight = burst->weight;
     free(burst);
 
     HOLD(&cluster->mutex);
+    const bool was_wave_running = cluster->wave_weight > WAVE_TAIL;
+    cluster->wave_weight -= weight;
     cluster->burst_count--; /* last, since the graph may be freed once it is 0 */
+    if (cluster->burst_count == 0 || (was_wave_running && cluster->wave_weight <= WAVE_TAIL))
+        fcond_wake_all(&cluster->sweep);
     fcond_wake_all(&cluster->burst_ended);
+}
+
+/* Without memory for a fiber, the sweeper tries again. */
+static void wake_closer_locked(struct burst *burst)
+{
+    if (burst->has_closer)
+        fcond_wake_all(&burst->closer);
+    else if (is_urgent_locked(burst))
+        burst->has_closer = fiber_start("post-op", close_when_due, burst) == 0;
+}
+
+static void retire_locked(struct burst *burst)
+{
+    burst->is_closing = true;
+    wake_closer_locked(burst);
+}
+
+void burst_retire(struct burst *burst)
+{
+    HOLD(&burst->cluster->mutex);
+    retire_locked(burst);
 }
 
 static void yield_locked(struct burst *burst)
 {
     burst->is_contended = true;
-    fcond_wake_all(&burst->closer);
+    wake_closer_locked(burst);
 }
 
 void burst_yield(struct cluster *cluster, struct inode *inode, unsigned kind)
@@ -224,68 +209,160 @@ void burst_note_lock_count(struct burst *burst, int64_t count)
         yield_locked(burst);
 }
 
-void bursts_yield_all(struct cluster *cluster)
+/* If there are thousands, the idle ones are left to a shared sync and the sweeper's waves. */
+static void end_all_locked(struct cluster *cluster, void (*end)(struct burst *burst))
 {
     struct burst *burst;
 
-    HOLD(&cluster->mutex);
     TAILQ_FOREACH(burst, &cluster->bursts, link)
-    yield_locked(burst);
+    {
+        if (cluster->burst_count > 2 * BURSTS_IDLE_MAX && TAILQ_EMPTY(&burst->claims))
+            burst->is_outdated = true;
+        else
+            end(burst);
+    }
+    fcond_wake_all(&cluster->sweep);
+}
+
+void bursts_yield_all(struct cluster *cluster)
+{
+    HOLD(&cluster->mutex);
+    end_all_locked(cluster, yield_locked);
 }
 
 void bursts_drain(struct cluster *cluster)
 {
+    HOLD(&cluster->mutex);
+    end_all_locked(cluster, retire_locked);
+    while (cluster->is_sweeping || cluster->syncs_begun != cluster->syncs_ended)
+        fcond_wait(&cluster->burst_ended, &cluster->mutex, "delayed post-ops");
+    assert(cluster->burst_count == 0);
+}
+
+/* --- the sweeper ------------------------------------------------------------------------------ */
+
+/* Where each burst needs a sync of its own, a long backlog would only delay an unmount. */
+static unsigned idle_max_locked(const struct cluster *cluster)
+{
+    return cluster->ops->sync_all && cluster->shared_sync_threshold > 0 && !cluster->lacks_sync_all
+               ? cluster->bursts_idle_max
+               : BURSTS_IDLE_MAX;
+}
+
+/* At this a new one waits. */
+static unsigned count_max_locked(const struct cluster *cluster)
+{
+    return idle_max_locked(cluster) + 2 * WAVE;
+}
+
+static void add_to_wave_locked(struct burst *burst)
+{
+    const bool may_sync = !burst->cluster->ops->sync_all || needs_sync_locked(burst);
+
+    if (TAILQ_EMPTY(&burst->claims)) /* an operation may take any time */
+        burst->weight = may_sync ? SYNC_WEIGHT : 1;
+    burst->cluster->wave_weight += burst->weight;
+    retire_locked(burst);
+}
+
+/* When the sweeper is to end an open burst; 0: now. What expires before the horizon is due. */
+static uint64_t due_locked(struct burst *burst, uint64_t horizon_ns)
+{
+    const uint64_t expiry_ns = expiry_locked(burst);
+
+    if (expiry_ns > horizon_ns && !burst->is_outdated) {
+        burst->awaited_sync = 0;
+        return expiry_ns;
+    }
+    return horizon_ns < expiry_ns + AGE_MAX_NS && awaits_sync_locked(burst, horizon_ns)
+               ? expiry_ns + AGE_MAX_NS
+               : 0;
+}
+
+/* Whether another burst of its inode is ending, and will probably end this one too. */
+static bool awaits_seizure_locked(const struct burst *burst)
+{
+    for (unsigned kind = 0; kind < BURST_KINDS && burst->lingers; kind++)
+        if (burst->state->burst[kind] && burst->state->burst[kind]->weight)
+            return !needs_sync_locked(burst);
+    return false;
+}
+
+/* Starts a wave, unless one is running. Returns when to look again. */
+static uint64_t sweep_locked(struct cluster *cluster)
+{
+    const uint64_t now_ns = env_now_ns();
+    const uint64_t horizon_ns = now_ns + (cluster->burst_count >= WAVE ? WAVE_WINDOW_NS : 0);
+    const unsigned weight_max = cluster->wave_weight > WAVE_TAIL ? 0 : WAVE;
+    const bool is_crowded = cluster->burst_count > idle_max_locked(cluster);
+    uint64_t next_ns = now_ns + SWEEP_NS;
     struct burst *burst;
 
-    HOLD(&cluster->mutex);
     TAILQ_FOREACH(burst, &cluster->bursts, link)
-    retire_locked(burst);
-    while (cluster->burst_count > 0 || cluster->syncs_begun != cluster->syncs_ended)
-        fcond_wait(&cluster->burst_ended, &cluster->mutex, "delayed post-ops");
+    {
+        if (!burst->has_closer)
+            wake_closer_locked(burst);
+        if (is_urgent_locked(burst) || !burst->is_open)
+            continue;
+        if (weight_max && cluster->wave_weight >= weight_max)
+            break;
+        const uint64_t due_ns = is_crowded ? 0 : due_locked(burst, horizon_ns);
+        if (due_ns)
+            next_ns = MIN(next_ns, due_ns);
+        else if (awaits_seizure_locked(burst))
+            next_ns = MIN(next_ns, now_ns + BUSY_SLICE_NS);
+        else if (cluster->wave_weight < weight_max)
+            add_to_wave_locked(burst);
+    }
+    return next_ns;
+}
+
+static void sweep(void *arg)
+{
+    struct cluster *cluster = arg;
+
+    HOLD(&cluster->mutex);
+    while (cluster->burst_count > 0) {
+        const uint64_t next_ns = sweep_locked(cluster);
+        (void)!fcond_wait_until(&cluster->sweep, &cluster->mutex, "delayed post-op", next_ns);
+    }
+    cluster->is_sweeping = false;
+    fcond_wake_all(&cluster->burst_ended);
 }
 
 /* --- joining ---------------------------------------------------------------------------------- */
 
-static void retire_oldest_locked(struct cluster *cluster)
-{
-    struct burst *burst = TAILQ_FIRST(&cluster->bursts);
-
-    while (burst && burst->is_closing)
-        burst = TAILQ_NEXT(burst, link);
-    if (burst)
-        retire_locked(burst);
-}
-
-/* Whether the burst that a few hundred more would evict still needs a sync. */
+/* Whether a burst that is halfway to its eviction still needs a sync. */
 static bool is_near_eviction_unsynced_locked(const struct cluster *cluster)
 {
     const struct burst *burst = TAILQ_FIRST(&cluster->bursts);
+    const unsigned half = idle_max_locked(cluster) / 2;
 
-    if (cluster->burst_count < BURSTS_IDLE_MAX * 3 / 4)
+    if (cluster->burst_count < half)
         return false;
-    for (unsigned i = BURSTS_IDLE_MAX * 3 / 4; i < cluster->burst_count && burst; i++)
+    for (unsigned i = half; i < cluster->burst_count && burst; i++)
         burst = TAILQ_NEXT(burst, link);
-    return burst && needs_sync_locked(burst);
+    for (unsigned i = 0; i < BURST_KINDS && burst; i++, burst = TAILQ_NEXT(burst, link))
+        if (needs_sync_locked(burst))
+            return true;
+    return false;
 }
 
 static struct burst *burst_new_locked(struct cluster *cluster, struct cluster_inode *state,
                                       const struct claim *claim)
 {
-    struct burst *burst = calloc(1, cluster->ops->burst_bytes);
-
+    if (!cluster->is_sweeping)
+        cluster->is_sweeping = fiber_start("burst sweeper", sweep, cluster) == 0;
+    struct burst *burst = cluster->is_sweeping ? calloc(1, cluster->ops->burst_bytes) : NULL;
     if (!burst)
         return NULL;
     *burst = (struct burst){ .cluster = cluster, .state = state, .kind = claim->kind };
-    if (fiber_start("post-op", close_when_due, burst) < 0) {
-        free(burst);
-        return NULL;
-    }
     burst->inode = inode_ref(claim->inode);
 
     fcond_init(&burst->closer);
     TAILQ_INIT(&burst->claims);
-    if (++cluster->burst_count > BURSTS_IDLE_MAX)
-        retire_oldest_locked(cluster);
+    if (++cluster->burst_count > idle_max_locked(cluster) && cluster->wave_weight <= WAVE_TAIL)
+        fcond_wake_all(&cluster->sweep);
     if (cluster->bursts_opened % EVICTION_CHECK_EVERY == 0 &&
         is_near_eviction_unsynced_locked(cluster))
         (void)sync_start_locked(cluster);
@@ -301,11 +378,13 @@ static struct burst *find_locked(struct cluster *cluster, struct cluster_inode *
 {
     for (;;) {
         struct burst *burst = state->burst[claim->kind];
+        if (burst && burst->is_outdated && !burst->is_closing)
+            retire_locked(burst);
         if (burst && burst->is_open && !burst->is_closing)
             return burst;
         if (burst)
             fcond_wait(&state->changed, &cluster->mutex, "a pre-op or post-op");
-        else if (cluster->burst_count >= BURSTS_MAX)
+        else if (cluster->burst_count >= count_max_locked(cluster))
             fcond_wait(&cluster->burst_ended, &cluster->mutex, "room for a burst");
         else
             return burst_new_locked(cluster, state, claim);
@@ -343,7 +422,7 @@ static void publish(struct burst *burst)
     burst->opened_ns = env_now_ns();
 
     fcond_wake_all(&burst->state->changed);
-    fcond_wake_all(&burst->closer);
+    wake_closer_locked(burst);
 }
 
 int burst_join(struct cluster *cluster, struct claim *claim)
@@ -376,7 +455,7 @@ bool burst_reserve(struct cluster *cluster, struct claim *claim)
 bool bursts_have_room(struct cluster *cluster)
 {
     HOLD(&cluster->mutex);
-    return cluster->burst_count + 1 < BURSTS_MAX;
+    return cluster->burst_count + 1 < count_max_locked(cluster);
 }
 
 static struct burst *find_open_locked(struct cluster *cluster, const struct claim *claim)
@@ -432,7 +511,7 @@ void burst_leave(struct claim *claim)
     if (!TAILQ_EMPTY(&burst->claims))
         fcond_wake_all(&burst->state->changed);
     else if (burst->is_closing)
-        fcond_wake_all(&burst->closer);
+        wake_closer_locked(burst);
 }
 
 bool burst_is_open(struct cluster *cluster, struct inode *inode, unsigned kind)

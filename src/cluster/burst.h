@@ -48,7 +48,9 @@ struct burst {
     TAILQ_HEAD(, claim) claims;
     struct fcond closer;
     bool is_open, is_closing, is_contended;
-    bool is_deferred; /* due to end, but too many others are ending */
+    bool has_closer;
+    bool is_outdated; /* it ends with the next wave, or before its next use */
+    unsigned weight;  /* its part of cluster.wave_weight */
     uint64_t opened_ns, used_ns;
     uint64_t awaited_sync; /* it is due, and waits until cluster.syncs_ended is this; or 0 */
 };

@@ -17,9 +17,11 @@ int cluster_init(struct cluster *cluster, struct xlator *xl, const struct cluste
     cluster->xl = xl;
     cluster->ops = ops;
     cluster->epoch = 1;
+    cluster->bursts_idle_max = CLUSTER_BURSTS_IDLE_MAX;
     pthread_mutex_init(&cluster->mutex, NULL);
     fcond_init(&cluster->changed);
     fcond_init(&cluster->burst_ended);
+    fcond_init(&cluster->sweep);
     TAILQ_INIT(&cluster->bursts);
     TAILQ_INIT(&cluster->parked);
     return healer_new(cluster, &cluster->heal);

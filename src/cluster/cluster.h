@@ -17,7 +17,8 @@
 #include "graph/fanout.h"
 
 enum {
-    CLUSTER_BRICKS_MAX = 31
+    CLUSTER_BRICKS_MAX = 31,
+    CLUSTER_BURSTS_IDLE_MAX = 8192
 };
 
 /* Bit i stands for child i. A thin arbiter is in no set. */
@@ -131,9 +132,13 @@ struct cluster {
     uint64_t quorum_changed_ns;
     struct fcond burst_ended;
     TAILQ_HEAD(, burst) bursts; /* oldest first */
-    unsigned burst_count, closing_count, deferred_count;
+    unsigned burst_count, wave_weight;
+    unsigned bursts_idle_max; /* above this the oldest are ended early */
+    struct fcond sweep;       /* wakes the sweeper, which runs while there are bursts */
+    bool is_sweeping;
     uint64_t syncs_begun, syncs_ended; /* of ops->sync_all, one at a time */
     uint64_t no_sync_until_ns;
+    bool lacks_sync_all;                  /* a brick has said that it cannot do it */
     TAILQ_HEAD(, cluster_listing) parked; /* listing.c */
 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Internal locks. All bricks are tried in parallel first. If anybody else holds the lock, the client
- * waits on the first brick and then tries the others. Like GlusterFS, it never waits on a brick
- * while it holds a later one, so clients cannot deadlock. */
+/* Internal locks. All bricks are tried in parallel first. If anybody else holds the lock, the
+ * client waits on the first brick and then tries the others. Like GlusterFS, it never waits on a
+ * brick while it holds a later one, so clients cannot deadlock. */
 #include "cluster/cluster.h"
 
 enum lock_step {

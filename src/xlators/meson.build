@@ -16,6 +16,7 @@ xlator_sources = files(
     'features/arbiter/arbiter.c',
     'features/barrier/barrier.c',
     'features/index/backlog.c',
+    'features/index/batch.c',
     'features/index/changes.c',
     'features/index/index.c',
     'features/index/kind.c',

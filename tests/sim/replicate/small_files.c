@@ -5,6 +5,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/keys.h"
 #include "replicas.h"
+#include "xlators/cluster/replicate/replicate.h"
 
 #define expect(condition) ((condition) ? (void)0 : wrong("line %d: not so: " #condition, __LINE__))
 #define SETTLE_NS (6 * NS_PER_S)
@@ -12,9 +13,10 @@
 
 enum {
     FILES = 100,
-    MANY_FILES = 700, /* more than a client keeps bursts for */
-    CALLS_MAX = 30,   /* on files, for one XATTROP */
-    FEW = 10          /* requests for the directory */
+    MANY_FILES = 700, /* each takes two bursts */
+    BURSTS_KEPT = 1024,
+    CALLS_MAX = 30, /* on files, for one XATTROP */
+    FEW = 10        /* requests for the directory */
 };
 
 static struct mount mine, other;
@@ -119,6 +121,7 @@ static void a_long_copy_syncs_before_it_runs_out_of_bursts(void)
 {
     if (layout == ARBITER)
         return;
+    ((struct replicate *)replicas_translator(&mine)->state)->cluster.bursts_idle_max = BURSTS_KEPT;
     copy_files(MANY_FILES);
     env_sleep(SETTLE_NS);
     expect(second.single_syncs < MANY_FILES / 10);

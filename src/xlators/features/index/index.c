@@ -148,6 +148,7 @@ static int index_init(struct xlator *xl)
     struct index *index = xl->state;
 
     memcpy(index->kinds, kinds, sizeof(kinds));
+    pthread_mutex_init(&index->post_ops.mutex, NULL);
     pthread_mutex_init(&index->leaving_mutex, NULL);
     index->base_dir = -1;
     for (int i = 0; i < KINDS; i++)
@@ -193,6 +194,7 @@ static void index_fini(struct xlator *xl)
     }
     if (index->base_dir >= 0)
         env_close(index->base_dir);
+    pthread_mutex_destroy(&index->post_ops.mutex);
     leaving_fini(index);
 }
 

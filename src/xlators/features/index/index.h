@@ -9,6 +9,7 @@
 
 #include "core/sync.h"
 #include "graph/fop_call.h"
+#include "xlators/features/index/batch.h"
 
 enum kind_id { KIND_PENDING, KIND_DIRTY, KIND_CHANGES, KINDS };
 enum { BASES_MAX = 256 }; /* each takes 65,000 links or more; what is beyond is not counted */
@@ -30,6 +31,7 @@ struct index {
     char *watch64, *watch_dirty, *watch_pending;
     int base_dir;
     struct kind kinds[KINDS];
+    struct batcher post_ops;
     pthread_mutex_t leaving_mutex;
     struct json_t *leaving; /* ids of the bricks that are about to leave, this one among them */
     _Atomic uint64_t leaving_until_ns;

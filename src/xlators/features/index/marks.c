@@ -194,6 +194,13 @@ static void mark_work(void *arg)
     marking->ret = ret < 0 ? ret : update_after(marking->update, *request->values, request->xdata);
 }
 
+/* Replicate sends these in waves. Disperse's may sync in features/undo. */
+static bool is_post_op(const struct request *request)
+{
+    return request->op == FOP_XATTROP && dict_get(request->xdata, COMPOUND_UNLOCK_KEY) &&
+           !dict_get(request->xdata, DURABLE_KEY) && dict_get(request->deltas, MARKS_DIRTY_XATTR);
+}
+
 static int mark(struct xlator *xl, struct call *call, const struct request *request)
 {
     if (!is_watched(xl->state, request))
@@ -211,7 +218,9 @@ static int mark(struct xlator *xl, struct call *call, const struct request *requ
     FLOCK(&update.cached->order);
     if (leaving_refuses(xl->state, request->deltas))
         return -EIO;
-    if (request->op == FOP_XATTROP)
+    if (is_post_op(request))
+        batcher_hop(&((struct index *)xl->state)->post_ops, mark_work, &marking);
+    else if (request->op == FOP_XATTROP)
         hop(pool_default(), mark_work, &marking);
     /* storage/posix prepares an fd on its fiber, and waits there for a snapshot. */
     if (request->op != FOP_XATTROP || marking.ret == -EINPROGRESS)

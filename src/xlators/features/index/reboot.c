@@ -9,6 +9,7 @@
 #include "brick/dir_reader.h"
 #include "brick/evidence.h"
 #include "core/env.h"
+#include "core/env_fs.h"
 #include "fop/cluster_keys.h"
 #include "fop/keys.h"
 #include "fop/standing.h"
@@ -24,17 +25,14 @@ struct boot {
 };
 
 /* Adds to the counters, and replaces them by the sums. */
-static int counters_add(struct xlator *xl, struct inode *inode, uint32_t counters[COUNTERS],
-                        bool is_durable)
+static int counters_add(struct xlator *xl, struct inode *inode, uint32_t counters[COUNTERS])
 {
     const char *key = ((const struct index *)xl->state)->watch_dirty;
     AUTO(dict) dict = dict_new();
-    AUTO(dict) xdata = dict_new();
-    const struct xattrop_args in = { .inode = inode, .dict = dict, .xdata = xdata };
+    const struct xattrop_args in = { .inode = inode, .dict = dict };
     struct xattrop_reply out = { 0 };
 
-    if (!dict || !xdata || dict_set_bytes(dict, key, counters, COUNTERS * sizeof(*counters)) < 0 ||
-        (is_durable && dict_set_int(xdata, DURABLE_KEY, 1) < 0))
+    if (!dict || dict_set_bytes(dict, key, counters, COUNTERS * sizeof(*counters)) < 0)
         return -ENOMEM;
     int ret = fop_xattrop(first_child(xl), &(struct call){ .pid = PID_SELF_HEAL }, &in, &out);
     const struct dict_value *sums = ret < 0 ? NULL : dict_get(out.dict, key);
@@ -49,7 +47,7 @@ static int entry_flag(struct xlator *xl, const gfid_t *gfid)
     AUTO(inode) inode = inode_get(xl->graph->inodes, gfid);
     uint32_t counters[COUNTERS] = { 0 };
     bool is_needed = false;
-    int ret = inode ? counters_add(xl, inode, counters, false) : -ENOMEM;
+    int ret = inode ? counters_add(xl, inode, counters) : -ENOMEM;
 
     for (unsigned i = 0; i < COUNTERS; i++) {
         const uint32_t count = be32toh(counters[i]) % DIRTY_DEMOTED;
@@ -57,7 +55,7 @@ static int entry_flag(struct xlator *xl, const gfid_t *gfid)
         is_needed |= counters[i] != 0;
     }
     if (ret == 0 && is_needed)
-        ret = counters_add(xl, inode, counters, true);
+        ret = counters_add(xl, inode, counters);
     return ret == -ENOENT || ret == -ESTALE ? 0 : ret;
 }
 
@@ -74,7 +72,8 @@ static int entries_flag(struct xlator *xl)
         const int ret = gfid_parse(entry->d_name, &gfid) == 0 ? entry_flag(xl, &gfid) : 0;
         error = error ?: ret;
     }
-    return error ?: reader.error;
+    const int synced = env_commit_metadata(index->base_dir);
+    return error ?: reader.error ?: synced;
 }
 
 /* A failure does not stop the brick: the flags choose among copies that have all synced data. */
