@@ -19,6 +19,7 @@
 #include "graph/gate.h"
 #include "graph/halt.h"
 #include "graph/parts.h"
+#include "graph/subdir.h"
 
 enum {
     BRICKS_WAIT_S = 10, /* for new ones to answer */
@@ -204,6 +205,39 @@ static bool bricks_are_up(const struct edit *edit)
     return true;
 }
 
+/* New bricks admit a subdirectory mount once another client has created its directory (subdir.h),
+ * and that client waits for this one to switch. So the switch comes first, and operations wait. */
+static bool joins_after_switch(struct graph *graph)
+{
+    if (!topology_is_outdated(graph) || !subdir_is_mounted(graph->top))
+        return false;
+    graph->topology.is_joining = true;
+    graph->topology.held_until_ns = env_now_ns() + BRICKS_WAIT_S * NS_PER_S;
+    return true;
+}
+
+/* A set with a quorum is enough. */
+static bool subvolumes_are_up(const struct graph *graph)
+{
+    const struct xlator *xl = graph->top;
+
+    while (xl->child_count == 1)
+        xl = xl->children[0];
+    for (uint32_t i = 0; i < xl->child_count; i++)
+        if (xl->children[i]->told != EVENT_CHILD_UP)
+            return false;
+    return true;
+}
+
+static void join_end(struct graph *graph, bool has_switched)
+{
+    while (has_switched && !subvolumes_are_up(graph) && !graph->is_ending &&
+           env_now_ns() < graph->topology.held_until_ns)
+        env_sleep(LOOK_MS * NS_PER_MS);
+    graph->topology.is_joining = false;
+    graph->topology.held_until_ns = 0;
+}
+
 static int bricks_wait(const struct edit *edit)
 {
     uint64_t until_ns = env_now_ns() + BRICKS_WAIT_S * NS_PER_S;
@@ -212,6 +246,8 @@ static int bricks_wait(const struct edit *edit)
     while (!bricks_are_up(edit)) {
         if (edit->graph->is_ending)
             return -ECANCELED;
+        if (joins_after_switch(edit->graph))
+            return 0;
         if (topology_is_outdated(edit->graph) && env_now_ns() >= outdated_until_ns)
             return 0;
         if (env_now_ns() >= until_ns)
@@ -534,6 +570,8 @@ int graph_edit(struct graph *graph, struct volfile *volfile, const struct graph_
         volfile_replace(&edit);
         ret = all_options_take(&edit);
     }
+    if (graph->topology.is_joining)
+        join_end(graph, ret == 0);
     edit_fini(&edit);
     return ret;
 }

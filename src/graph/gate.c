@@ -78,19 +78,29 @@ static void wait_until_open(struct gate *gate)
         fcond_wait(&gate->opened, &gate->mutex, "edit of the graph");
 }
 
-void graph_enter(struct graph *graph)
+static void enter(struct graph *graph, bool may_be_held)
 {
     struct gate *gate = graph->gate;
 
     if (!gate)
         return;
-    if (graph->topology.held_until_ns)
+    if (may_be_held && graph->topology.held_until_ns)
         topology_await_release(graph);
     for (own_lane(gate)->inside++; gate->is_shut; own_lane(gate)->inside++) {
         step_out(gate);
         wait_until_open(gate);
     }
     *fiber_local_gate() = gate;
+}
+
+void graph_enter(struct graph *graph)
+{
+    enter(graph, true);
+}
+
+void graph_enter_to_connect(struct graph *graph)
+{
+    enter(graph, !graph->topology.is_joining);
 }
 
 void graph_leave(struct graph *graph)

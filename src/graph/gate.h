@@ -31,6 +31,8 @@ void gate_free(struct gate *gate) nowait;
 /* Waits while the gate is shut. A graph without a gate is always open. */
 void graph_enter(struct graph *graph);
 /* On the fiber, or thread, that entered. */
+/* For work that brings a set of bricks up, which held operations may be waiting for. */
+void graph_enter_to_connect(struct graph *graph);
 void graph_leave(struct graph *graph) nowait;
 
 struct gate_wait {

@@ -32,12 +32,14 @@ void topology_refused(struct graph *graph)
 
 void topology_switched(struct graph *graph)
 {
-    graph->topology.first_refusal_ns = graph->topology.held_until_ns = 0;
+    graph->topology.first_refusal_ns = 0;
+    if (!graph->topology.is_joining)
+        graph->topology.held_until_ns = 0;
 }
 
 void topology_hold(struct graph *graph)
 {
-    graph->topology.held_until_ns = env_now_ns() + HOLD_NS;
+    graph->topology.held_until_ns = MAX(graph->topology.held_until_ns, env_now_ns() + HOLD_NS);
     topology_refused(graph);
 }
 

@@ -23,6 +23,7 @@ struct topology {
     _Atomic uint64_t first_refusal_ns; /* 0: there was none since the epoch last changed */
     _Atomic uint64_t refresh_ns;       /* when refresh was last called */
     _Atomic uint64_t held_until_ns;    /* new operations wait at the gate until then; or 0 */
+    _Atomic bool is_joining;           /* the hold outlasts the switch; see edit.c */
     _Atomic uint32_t waiting;          /* operations that have stepped out of the gate */
 };
 

@@ -30,8 +30,8 @@ def grow(test, pool, name, volume_type):
     part = pool.mount(name, args=["--subdir-mount=/claims/mounted"])
     added = pool.new_bricks(count)
     pool[0].gluster("volume", "add-brick", name, *(one.name for one in added), "force")
-    test.await_true(lambda: all(os.path.isdir(one.dir + "/claims/mounted") for one in added),
-                    "the new bricks have the directory")
+    test.await_true(lambda: work(test, part.dir) or all(
+        os.path.isdir(one.dir + "/claims/mounted") for one in added), "the new bricks are used")
     work(test, part.dir)
     work(test, pool.mount(name, args=["--subdir-mount=/claims/later"]).dir)
 

@@ -196,7 +196,7 @@ void standings_watch(void *arg)
     struct replicate *rep = replicate_of(arg);
 
     for (unsigned misses = 0; await_need(rep);) {
-        graph_enter(rep->cluster.xl->graph);
+        graph_enter_to_connect(rep->cluster.xl->graph);
         if (standings_are_current(rep))
             standings_refresh(rep);
         else
