@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Subdirectory mounts keep working after add-brick, without a rebalance or any other client."""
+"""Subdirectory mounts find their files, also after add-brick without a rebalance."""
 import os
 import sys
 
@@ -36,11 +36,27 @@ def grow(test, pool, name, volume_type):
     work(test, pool.mount(name, args=["--subdir-mount=/claims/later"]).dir)
 
 
+def a_listing_hides_no_file(test, pool):
+    """It includes "..", whose layout and other xattrs must not pass for the top directory's."""
+    pool.create("listed", "distribute 3")
+    whole, names = pool.mount("listed").dir, [f"f{number}" for number in range(12)]
+    for top in "abc":
+        os.mkdir(f"{whole}/{top}")
+        for name in names:
+            healing.write(f"{whole}/{top}/{name}", b"")
+        part = pool.mount("listed", args=["--subdir-mount=/" + top, "--entry-timeout=0",
+                                          "--attribute-timeout=0"]).dir
+        test.equal([name for name in names * 2 if name not in os.listdir(part)
+                    or not os.path.exists(f"{part}/{name}")], [], "missing files")
+
+
 def main(test):
     pool = cluster.Cluster(test, 1)
+    with test.step("a listing hides no file", 300):
+        a_listing_hides_no_file(test, pool)
     for number, volume_type in enumerate(["distribute 1", "replica 3", "disperse 3 redundancy 1"]):
         with test.step(volume_type, 300):
             grow(test, pool, f"v{number}", volume_type)
 
 
-harness.main(main, __doc__)
+harness.main(main, __doc__, leases=True)

@@ -275,14 +275,15 @@ static void show_as_root(struct iatt *iatt, void *arg)
 /* What the disk says of ".." is outside; an entry without attributes is looked up. */
 static void hide_parent(struct dirents *entries)
 {
-    static const struct iatt unknown;
-    const struct iatt *self = &unknown;
+    const struct dirent_entry *self = NULL;
 
     for (struct dirent_entry *e = entries->first; e; e = e->next) {
         if (strcmp(e->name, ".") == 0)
-            self = e->stat;
+            self = e;
         if (strcmp(e->name, "..") == 0) {
-            *e->stat = *self;
+            *e->stat = self ? *self->stat : (struct iatt){ 0 };
+            dict_unref(e->dict); /* a client would cache these xattrs as its root's */
+            e->dict = self && self->dict ? dict_ref(self->dict) : NULL;
             e->ino = 1;
         }
     }
