@@ -12,6 +12,10 @@
 #define DEFAULT_BYTES (32 << 20)
 #define SHARE_BYTES_MIN (256 << 10)
 
+enum {
+    UNREAD_PART = 8
+};
+
 struct cache_options {
     _Atomic bool pass_through, is_lazy, trusts_recalls, reads_after_open;
     _Atomic bool selinux, capability, ima, swift, samba, posix_acl;
@@ -96,6 +100,7 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
     const char *kind = connection->graph->client_kind;
     const bool is_library = kind && strncmp(kind, "gfapi.", strlen("gfapi.")) == 0;
     const struct cache_options *missing = NULL;
+    unsigned copies = 1; /* replicas share the memory of what was written */
 
     /* The NFS server's volfile has no md-cache by default, and every reply needs attributes. */
     *ret_policy = (struct cache_policy){
@@ -106,9 +111,11 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
     for (const struct xlator *xl = connection; xl->parent_count > 0;) {
         xl = xl->parents[0];
         const struct cache_options *options = xl->state;
-        if (xl->type->children_hold == CHILDREN_HOLD_COPIES)
+        if (xl->type->children_hold == CHILDREN_HOLD_COPIES) {
             ret_policy->reads_replicas = is_library;
-        else if (xl->type == &xlator_performance_md_cache && !options->pass_through)
+            copies = xl->child_count;
+        }
+        if (xl->type == &xlator_performance_md_cache && !options->pass_through)
             apply_md_cache(xl, ret_policy);
         else if (xl->type == &xlator_performance_nl_cache && !options->pass_through)
             missing = options;
@@ -124,6 +131,7 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
     uint64_t bytes = (ret_policy->bytes_max ? ret_policy->bytes_max : DEFAULT_BYTES) +
                      (missing ? missing->bytes : 0);
     ret_policy->bytes_max = MAX(bytes / count_connections(connection->graph), SHARE_BYTES_MIN);
+    ret_policy->unread_bytes_max = ret_policy->bytes_max / UNREAD_PART * copies;
 }
 
 /* --- the translators -------------------------------------------------------------------------- */

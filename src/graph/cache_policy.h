@@ -13,7 +13,8 @@ enum {
 /* An age is how long something is used without asking the brick; 0: it is not cached. Ages only
  * bound how long a change that bypasses the brick process stays unseen. */
 struct cache_policy {
-    uint64_t bytes_max; /* this connection's share */
+    uint64_t bytes_max;        /* this connection's share */
+    uint64_t unread_bytes_max; /* of data that this client has written, and not read since */
     uint64_t metadata_age_ns, missing_age_ns, data_age_ns;
     uint64_t small_file_bytes;               /* files up to this size are cached whole */
     uint64_t file_bytes_min, file_bytes_max; /* and so are the pages of files in this range */

@@ -7,6 +7,7 @@ xlator_sources += files(
     'cache/cache_list.c',
     'cache/cache_stat.c',
     'cache/cache_store.c',
+    'cache/cache_written.c',
     'cache/cache_xattr.c',
     'call.c',
     'client.c',

@@ -173,30 +173,10 @@ void cache_store_content_locked(const struct cache_request *req, struct cache_no
     node->has_unread_data = true;
 }
 
-void cache_store_written_locked(const struct cache_request *req, struct cache_node *node,
-                                const struct writev_args *in, const struct writev_reply *out,
-                                uint32_t bytes)
+bool cache_keeps_whole(const struct cache *cache, const struct iatt *stat)
 {
-    struct cache *cache = req->cache;
-    const struct cache_item *old = cache_item_find(&cache->store, node, KIND_PAGE, 0);
-    uint64_t kept = out->prestat.size, size = out->poststat.size;
-    AUTO_FREE uint8_t *whole = NULL;
-
-    if (size == kept + bytes && size <= CACHE_PAGE_BYTES && kept == (old ? old->bytes : 0) &&
-        in->offset == kept && bytes == in->payload.bytes && is_small(cache, size) &&
-        is_cacheable(cache, &out->poststat) && !((in->flags | in->fd->flags) & O_DIRECT))
-        whole = malloc(size + 1);
-    if (whole) {
-        if (old)
-            memcpy(whole, old->data, kept);
-        copy_from_payload(whole + kept, &in->payload, 0, bytes);
-    }
-    cache_node_drop_data(&cache->store, node);
-    if (!whole)
-        return;
-    struct payload data = { 0 };
-    payload_add_borrowed(&data, whole, (uint32_t)size);
-    store_pages_locked(cache, node, 0, &data);
+    return stat->size <= CACHE_PAGE_BYTES && is_small(cache, stat->size) &&
+           is_cacheable(cache, stat);
 }
 
 /* --- READ ------------------------------------------------------------------------------------- */
@@ -211,6 +191,8 @@ static bool copy_pages_locked(const struct cache_request *req, struct cache_node
 {
     struct cache *cache = req->cache;
 
+    if (cache_read_written_locked(req, node, to, offset, bytes))
+        return true;
     while (bytes > 0) {
         const struct cache_item *page = cache_item_find(&cache->store, node, KIND_PAGE,
                                                         offset / CACHE_PAGE_BYTES);

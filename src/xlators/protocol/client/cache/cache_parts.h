@@ -5,6 +5,7 @@
  *   cache_lease.c   renewals and recalls             cache_list.c    listings
  *   cache_store.c   memory                           cache_data.c    opens and reads
  *   cache_xattr.c   which xattrs a request names     cache_change.c  this client's own changes
+ *   cache_written.c the data of small files that this client has written
  *
  * Locks: opening (across waits), then mutex, then the graph's `shown` and the RPC client's. */
 #pragma once
@@ -21,7 +22,7 @@
 enum {
     CACHE_KEYS_MAX = 64,
     CACHE_PAGE_BYTES = 128 * 1024,
-    CACHE_MISS = -4093, /* no errno */
+    CACHE_MISS = -4092, /* no errno */
 };
 
 struct cache {
@@ -147,10 +148,16 @@ void cache_open_deferred(struct cache *cache);
 uint64_t cache_content_wanted_locked(const struct cache_request *req) nowait;
 void cache_store_content_locked(const struct cache_request *req, struct cache_node *node,
                                 const struct dict_value *content) nowait;
+bool cache_keeps_whole(const struct cache *cache, const struct iatt *stat) nowait;
+
+/* cache_written.c */
 /* Keeps a small file whole while this client writes it from start to end, else drops its data. */
 void cache_store_written_locked(const struct cache_request *req, struct cache_node *node,
                                 const struct writev_args *in, const struct writev_reply *out,
                                 uint32_t bytes) nowait;
+/* Returns whether it has copied the whole range. */
+bool cache_read_written_locked(const struct cache_request *req, struct cache_node *node,
+                               uint8_t *to, uint64_t offset, size_t bytes) nowait;
 
 /* cache_change.c */
 int cache_change(struct cache_request *req, const struct footprint *footprint, enum fop op,

@@ -10,6 +10,7 @@ enum {
     OVERHEAD_BYTES = 32, /* per allocation: malloc's, and a share of the hash table */
     DICT_BYTES = 128 + OVERHEAD_BYTES,
     PAIR_BYTES = 32 + OVERHEAD_BYTES,
+    UNREAD_OVERHEAD_BYTES = 512, /* the items of three replicas */
     TABLE_SIZE_MIN = 64,
     CLOCK_MASK = (1 << 24) - 1,
     EXPIRED_AT_ONCE_MAX = 1 << 16, /* bounds the time for which the caller holds its lock */
@@ -107,6 +108,12 @@ static struct cache_item *item_find(struct cache_store *store, struct cache_node
 
 static void item_free(struct cache_store *store, struct cache_item *item)
 {
+    if (item->object.kind == KIND_WRITTEN) {
+        struct cache_written *written = (struct cache_written *)item->data;
+        cache_written_note_read(store, written);
+        store->bytes -= written->content->bytes;
+        cache_content_unref(written->content);
+    }
     LIST_REMOVE(item, of_node);
     object_free(store, &item->object, sizeof(*item) + item->bytes);
 }
@@ -152,6 +159,56 @@ struct cache_item *cache_item_put(struct cache_store *store, struct cache_node *
     if (old)
         item_free(store, old);
     return item_new(store, node, kind, index, bytes);
+}
+
+/* --- written files ---------------------------------------------------------------------------- */
+
+void cache_content_unref(struct cache_content *content)
+{
+    if (content && --content->refs == 0)
+        free(content);
+}
+
+/* Many tiny files cost more in items than in data. */
+static uint64_t unread_cost(const struct cache_written *written)
+{
+    return written->content->bytes + UNREAD_OVERHEAD_BYTES;
+}
+
+void cache_written_note_read(struct cache_store *store, struct cache_written *written)
+{
+    if (!written->is_unread)
+        return;
+    written->is_unread = false;
+    TAILQ_REMOVE(&store->unread, written, unread);
+    assert(store->unread_bytes >= unread_cost(written));
+    store->unread_bytes -= unread_cost(written);
+}
+
+struct cache_written *cache_written_find(struct cache_store *store, struct cache_node *node)
+{
+    struct cache_item *item = cache_item_find(store, node, KIND_WRITTEN, 0);
+
+    return item ? (struct cache_written *)item->data : NULL;
+}
+
+void cache_written_put(struct cache_store *store, struct cache_node *node,
+                       struct cache_content *content, uint64_t unread_bytes_max)
+{
+    struct cache_item *item = cache_item_put(store, node, KIND_WRITTEN, 0,
+                                             sizeof(struct cache_written));
+
+    if (!item) {
+        cache_content_unref(content);
+        return;
+    }
+    struct cache_written *written = (struct cache_written *)item->data;
+    *written = (struct cache_written){ .item = item, .content = content, .is_unread = true };
+    TAILQ_INSERT_TAIL(&store->unread, written, unread);
+    store->unread_bytes += unread_cost(written);
+    store->bytes += content->bytes;
+    while (store->unread_bytes > unread_bytes_max)
+        item_free(store, TAILQ_FIRST(&store->unread)->item);
 }
 
 /* --- names ------------------------------------------------------------------------------------ */
@@ -244,6 +301,34 @@ struct cache_node *cache_node_get(struct cache_store *store, const gfid_t *gfid)
     return node;
 }
 
+static bool are_same_xattrs(const struct dict *one, const struct dict *other)
+{
+    const struct dict_value *a, *b;
+    const char *key;
+
+    if (!other || dict_count(one) != dict_count(other))
+        return false;
+    for (uint32_t i = 0; (key = dict_at(one, i, &a)); i++)
+        if (strcmp(key, dict_at(other, i, &b)) != 0 || a->type != b->type || a->bytes != b->bytes ||
+            (a->data ? memcmp(a->data, b->data, a->bytes) != 0 : a->u64 != b->u64))
+            return false;
+    return true;
+}
+
+/* Nearly all files of a replica set have the same marks. */
+static struct dict *share_xattrs(struct cache_store *store, struct dict *xattrs)
+{
+    for (unsigned i = 0; i < CACHE_RECENT_XATTRS; i++) {
+        if (are_same_xattrs(xattrs, store->recent_xattrs[i])) {
+            dict_unref(xattrs);
+            return dict_ref(store->recent_xattrs[i]);
+        }
+    }
+    struct dict **oldest = &store->recent_xattrs[store->recent_count++ % CACHE_RECENT_XATTRS];
+    dict_unref(*oldest);
+    return *oldest = dict_ref(xattrs);
+}
+
 void cache_node_set_xattrs(struct cache_store *store, struct cache_node *node, struct dict *xattrs,
                            uint64_t known_keys)
 {
@@ -252,7 +337,7 @@ void cache_node_set_xattrs(struct cache_store *store, struct cache_node *node, s
 
     store->bytes -= node->xattr_bytes;
     dict_unref(node->xattrs);
-    node->xattrs = xattrs;
+    node->xattrs = xattrs = xattrs ? share_xattrs(store, xattrs) : NULL;
     node->known_keys = known_keys;
     node->xattr_bytes = xattrs ? DICT_BYTES : 0;
     for (uint32_t i = 0; (key = dict_at(xattrs, i, &value)); i++)
@@ -322,12 +407,16 @@ void cache_store_init(struct cache_store *store)
 {
     *store = (struct cache_store){ 0 };
     TAILQ_INIT(&store->lru);
+    TAILQ_INIT(&store->unread);
 }
 
 void cache_store_clear(struct cache_store *store)
 {
     cache_store_trim(store, 0);
     assert(store->nodes.count == 0 && store->items.count == 0);
+    assert(store->unread_bytes == 0);
+    for (unsigned i = 0; i < CACHE_RECENT_XATTRS; i++)
+        dict_unref(TAKE(store->recent_xattrs[i]));
     free(store->nodes.chains);
     free(store->items.chains);
     store->nodes = store->items = (struct cache_table){ 0 };

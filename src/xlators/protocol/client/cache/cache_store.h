@@ -9,10 +9,11 @@
 
 enum cache_kind {
     KIND_NODE,
-    KIND_NAME,  /* struct cache_name */
-    KIND_ENTRY, /* struct cache_entry; the index is the cookie before it */
-    KIND_PAGE,  /* file data; the index is the page number */
-    KIND_LINK,  /* a symlink's target */
+    KIND_NAME,    /* struct cache_name */
+    KIND_ENTRY,   /* struct cache_entry; the index is the cookie before it */
+    KIND_PAGE,    /* file data; the index is the page number */
+    KIND_LINK,    /* a symlink's target */
+    KIND_WRITTEN, /* struct cache_written */
 };
 
 struct cache_object {
@@ -70,6 +71,24 @@ struct cache_entry {
     char name[]; /* "": the end of the directory */
 };
 
+/* The whole of a small file. Immutable, and shared by the caches of a replica set. */
+struct cache_content {
+    _Atomic uint32_t refs;
+    uint32_t bytes;
+    uint8_t data[];
+};
+
+struct cache_written {
+    struct cache_item *item;
+    struct cache_content *content;
+    bool is_unread;
+    TAILQ_ENTRY(cache_written) unread;
+};
+
+enum {
+    CACHE_RECENT_XATTRS = 4
+};
+
 struct cache_table {
     struct cache_object **chains;
     uint32_t size, count; /* size is a power of two, or 0 */
@@ -77,8 +96,11 @@ struct cache_table {
 
 struct cache_store {
     struct cache_table nodes, items;
-    TAILQ_HEAD(, cache_object) lru; /* the least recently used comes first */
-    uint64_t bytes;
+    TAILQ_HEAD(, cache_object) lru;                  /* the least recently used comes first */
+    TAILQ_HEAD(, cache_written) unread;              /* the oldest comes first */
+    struct dict *recent_xattrs[CACHE_RECENT_XATTRS]; /* for nodes with equal ones to share */
+    unsigned recent_count;
+    uint64_t bytes, unread_bytes;
     uint32_t clock_s;           /* as of the latest cache_store_expire; wraps at 24 bits */
     uint64_t evicted_kernel_ns; /* the latest kernel_*_ns of any evicted node */
 };
@@ -96,7 +118,7 @@ struct cache_node *cache_node_get(struct cache_store *store, const gfid_t *gfid)
 /* Iterates over the nodes of a lease bucket, starting with after = NULL. */
 struct cache_node *cache_bucket_next(struct cache_store *store, uint32_t bucket,
                                      const struct cache_node *after) nowait;
-/* Takes over xattrs, which may be NULL. */
+/* Takes over xattrs, which may be NULL, and which nobody may change afterwards. */
 void cache_node_set_xattrs(struct cache_store *store, struct cache_node *node, struct dict *xattrs,
                            uint64_t known_keys) nowait;
 void cache_node_drop_data(struct cache_store *store, struct cache_node *node) nowait;
@@ -109,6 +131,13 @@ struct cache_item *cache_item_find(struct cache_store *store, struct cache_node 
 /* Replaces any item with that key. The caller fills in the data. NULL: no memory. */
 struct cache_item *cache_item_put(struct cache_store *store, struct cache_node *node,
                                   enum cache_kind kind, uint64_t index, size_t bytes) nowait;
+
+void cache_content_unref(struct cache_content *content) nowait;
+/* Takes over the reference, and drops the oldest unread contents beyond the limit. */
+void cache_written_put(struct cache_store *store, struct cache_node *node,
+                       struct cache_content *content, uint64_t unread_bytes_max) nowait;
+struct cache_written *cache_written_find(struct cache_store *store, struct cache_node *node) nowait;
+void cache_written_note_read(struct cache_store *store, struct cache_written *written) nowait;
 
 struct cache_item *cache_name_find(struct cache_store *store, struct cache_node *dir,
                                    const char *name) nowait;
