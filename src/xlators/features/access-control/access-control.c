@@ -144,6 +144,18 @@ ENTRY_IN(mkdir, parent)
 ENTRY_IN(symlink, parent)
 ENTRY_IN(link, newparent)
 
+/* With O_EXCL nobody has to look first whether the name exists. -EEXIST: it may. */
+static int create_if_new(struct xlator *xl, struct call *call, const struct create_args *in,
+                         struct create_reply *out)
+{
+    struct create_args exclusive = *in;
+
+    if (need(xl, call, in->parent, ACL_WRITE | ACL_EXECUTE) < 0)
+        return -EEXIST;
+    exclusive.flags |= O_EXCL;
+    return fop_create(first_child(xl), call, &exclusive, out);
+}
+
 /* Creating needs the directory; opening what is there already needs the file. */
 static int control_create(struct xlator *xl, struct call *call, const struct create_args *in,
                           struct create_reply *out)
@@ -152,7 +164,11 @@ static int control_create(struct xlator *xl, struct call *call, const struct cre
 
     if (passes(xl, call))
         return fop_create(first_child(xl), call, in, out);
-    int ret = need(xl, call, in->parent, ACL_EXECUTE);
+    int ret = create_if_new(xl, call, in, out);
+    if (ret != -EEXIST)
+        return ret;
+    create_reply_fini(out);
+    ret = need(xl, call, in->parent, ACL_EXECUTE);
     if (ret < 0)
         return ret;
     ret = fop_lookup(first_child(xl), call,

@@ -98,13 +98,20 @@ int64_t fdtable_add(struct fdtable *table, struct fd *fd)
     return table->lowest++;
 }
 
-bool fdtable_reserve(struct fdtable *table)
+static bool has_room(const struct fdtable *table)
 {
     uint64_t most = env_files_max() / FDTABLE_PART;
     uint64_t taken = (uint64_t)table->host->files + all_files;
     uint64_t left = most > taken ? most - taken : 0; /* to the host */
     bool has_few = table->files < most / FDTABLE_FEW_PART && all_files < most;
-    if (table->files >= 2 * left && !has_few)
+    return table->files < 2 * left || has_few;
+}
+
+bool fdtable_reserve(struct fdtable *table)
+{
+    enum { ALWAYS_FIT = 16 }; /* under any limit that lets a brick start; spares a system call */
+
+    if (all_files >= ALWAYS_FIT && !has_room(table))
         return false;
     count_files(table, 1);
     return true;

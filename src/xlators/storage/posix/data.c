@@ -28,6 +28,8 @@
 enum {
     SECTOR_BYTES = 512,
     PAGE_BYTES = 4096,
+    SMALL_FILE_BYTES = 64 * 1024,
+    WORKER_SYNCS_MAX = 4, /* further ones go to the ring, and leave the workers to writes */
     FLAGS_GIVEN = 0100000, /* the kernel's O_LARGEFILE; flags of 0 would mean "as opened" */
 };
 
@@ -231,7 +233,11 @@ static ssize_t write_direct(const struct io *io, const struct writev_args *in)
 static ssize_t write_once(struct posix *posix, const struct io *io, const struct writev_args *in)
 {
     const struct payload *payload = &in->payload;
-    int flags = posix->fs_kind != ENV_FS_XFS || io->flags & O_APPEND ? ENV_NO_RING : 0;
+    struct iatt last;
+    /* A file's first write has to allocate, which XFS does not try without blocking. */
+    bool tries_ring = posix->fs_kind == ENV_FS_XFS && !(io->flags & O_APPEND) &&
+                      (in->offset > 0 || (recall(io->node, &last) && last.size > 0));
+    int flags = tries_ring ? 0 : ENV_NO_RING;
     bool may_wait = io->flags & O_DSYNC || io->node->is_limited || posix->is_short;
 
     if (io->is_direct)
@@ -290,6 +296,8 @@ static int write_and_stat(struct posix *posix, struct call *call, const struct i
         return (int)bytes;
     mdata_touch(posix, io->node, call, in->xdata, TIMES_CTIME | TIMES_MTIME);
     ret = stat_after(posix, io, &out->poststat);
+    if (io->file && !io->file->is_large && out->poststat.size > SMALL_FILE_BYTES)
+        io->file->is_large = true;
     return ret < 0 ? ret : (int)bytes;
 }
 
@@ -482,6 +490,40 @@ static void store_times(struct posix *posix, struct node *node)
         hop(pool_default(), times_hop, &frame);
 }
 
+struct file_sync {
+    struct posix *posix;
+    const struct io *io;
+    const struct fsync_args *in;
+    int ret;
+};
+
+static void sync_work(void *arg)
+{
+    struct file_sync *sync = arg;
+    const struct io *io = sync->io;
+
+    if (!sync->in->datasync)
+        store_times(sync->posix, io->node);
+    sync->ret = dict_get(sync->in->xdata, DURABLE_KEY)
+                    ? writeback_sync_metadata(io->node, io->fd)
+                    : writeback_sync_data(io->node, io->fd, sync->in->datasync != 0);
+}
+
+/* The worker that stores the times goes on to sync, which saves a hand-off. */
+static int sync_file(struct posix *posix, const struct io *io, const struct fsync_args *in)
+{
+    struct file_sync sync = { posix, io, in, 0 };
+
+    if (in->datasync || !mdata_is_dirty(io->node) || posix->worker_syncs >= WORKER_SYNCS_MAX) {
+        sync_work(&sync);
+        return sync.ret;
+    }
+    posix->worker_syncs++;
+    hop(pool_small(), sync_work, &sync);
+    posix->worker_syncs--;
+    return sync.ret;
+}
+
 int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *in,
                 struct fsync_reply *out)
 {
@@ -493,12 +535,8 @@ int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *i
     if (ret < 0)
         return ret;
     ret = stat_before(posix, &io, &out->prestat); /* also notices leased writes */
-    if (!in->datasync)
-        store_times(posix, io.node);
     if (ret == 0)
-        ret = dict_get(in->xdata, DURABLE_KEY)
-                  ? writeback_sync_metadata(io.node, io.fd)
-                  : writeback_sync_data(io.node, io.fd, in->datasync != 0);
+        ret = sync_file(posix, &io, in);
     return ret < 0 ? ret : stat_after(posix, &io, &out->poststat);
 }
 

@@ -241,7 +241,7 @@ static int victim_announce(const struct victim *victim, const struct call *call)
 /* The inode's lock is held too: link counts stay. */
 static int victim_settle(struct victim *victim)
 {
-    int ret = object_stat(&victim->object, &victim->st);
+    int ret = victim->is_moved ? 0 : object_stat(&victim->object, &victim->st);
     if (ret < 0)
         return ret;
     victim->is_last = victim->st.st_nlink <= 2;
@@ -807,8 +807,14 @@ static int rename_work(struct posix *posix, struct call *call, const struct rena
     };
 
     int ret = parent_begin(posix, in->oldparent, in->oldname, &move.from, &out->preoldparent);
-    if (ret == 0)
+    if (ret == 0 && in->newparent == in->oldparent) {
+        ret = posix_check_name(in->newparent, in->newname);
+        move.to = move.from;
+        desc_ref(move.to.dir);
+        out->prenewparent = out->preoldparent;
+    } else if (ret == 0) {
         ret = parent_begin(posix, in->newparent, in->newname, &move.to, &out->prenewparent);
+    }
     if (ret < 0)
         return ret;
     move.old.dir = move.from.dir->fd;

@@ -4,9 +4,9 @@
 enum {
     SMALL_FILE_SECTORS = 256,
     EVICTORS_MAX = 8,
-    FILES_PER_EVICTOR = 8,
+    FILES_PER_EVICTOR = 16,
 };
-#define GATHER_NS NS_PER_MS
+#define GATHER_NS (10 * NS_PER_MS)
 
 /* When space is short, whoever deletes is about to use it. */
 bool evict_is_deferred(const struct posix *posix, const struct stat *st)
@@ -46,10 +46,11 @@ static void evictor(void *posix)
     } while (!end_if_idle(posix));
 }
 
-static bool enqueue(struct posix *posix, int fd)
+bool evict_enqueue(struct posix *posix, int fd)
 {
     HOLD(&posix->mutex);
-    if (posix->stopping || posix->evicting_count == ARRAY_SIZE(posix->evicting))
+    if (posix->stopping || posix->evicting_count == ARRAY_SIZE(posix->evicting) ||
+        posix->evicting_count >= posix->kept_max / 2)
         return false;
     if (posix->evictors < EVICTORS_MAX &&
         posix->evicting_count >= posix->evictors * FILES_PER_EVICTOR &&
@@ -64,6 +65,6 @@ static bool enqueue(struct posix *posix, int fd)
 
 void evict_later(struct posix *posix, int fd)
 {
-    if (!enqueue(posix, fd))
+    if (!evict_enqueue(posix, fd))
         env_close(fd);
 }

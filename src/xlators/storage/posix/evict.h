@@ -9,3 +9,5 @@
 bool evict_is_deferred(const struct posix *posix, const struct stat *st) nowait;
 /* Takes over the descriptor. Closes it at once if too many are waiting. */
 void evict_later(struct posix *posix, int fd);
+/* For any close that may block. false: too many are waiting, and the caller keeps it. */
+must_check bool evict_enqueue(struct posix *posix, int fd);

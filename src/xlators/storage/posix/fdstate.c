@@ -9,6 +9,7 @@
 #include "fop/write_flags.h"
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/compat/hooks.h"
+#include "xlators/storage/posix/evict.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/unlinked.h"
@@ -106,6 +107,18 @@ static void close_slowly(struct posix *posix, struct open_file *file)
     hop(pool_closing(), close_hop, file);
 }
 
+/* The closes of small files share a hand-off. Large ones have much preallocated space to return. */
+static bool close_in_batch(struct posix *posix, struct open_file *file)
+{
+    for (unsigned i = 0; i < SWITCHED_END; i++)
+        if (file->other_fd[i] >= 0)
+            return false;
+    if (file->is_large || posix->is_short || posix->is_full || !evict_enqueue(posix, file->fd))
+        return false;
+    file->fd = -1;
+    return true;
+}
+
 void open_file_release(struct posix *posix, struct fd *fd, struct open_file *file)
 {
     (void)fd;
@@ -121,7 +134,7 @@ void open_file_release(struct posix *posix, struct fd *fd, struct open_file *fil
         hop(pool_default(), forget_hop, file);
     /* XFS frees preallocated blocks at close, which blocks while it is frozen. */
     bool may_trim = posix->fs_kind == ENV_FS_XFS && (file->flags & O_ACCMODE) != O_RDONLY;
-    if (is_gone || node->is_cut || may_trim)
+    if (is_gone || node->is_cut || (may_trim && !close_in_batch(posix, file)))
         close_slowly(posix, file);
     else
         close_all(file);

@@ -18,6 +18,7 @@ struct open_file {
     int fd;                    /* with the open's own flags */
     _Atomic int other_fd[SWITCHED_END]; /* by what is switched; -1: not opened yet; 0 is not used */
     bool is_direct;
+    _Atomic bool is_large;     /* it was written beyond its first 64 KiB */
     uint32_t flags;
     struct node *node;         /* of the fd's inode, which the fd holds */
     struct posix *posix;

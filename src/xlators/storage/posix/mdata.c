@@ -183,6 +183,28 @@ static bool is_outdated(struct node *node, uint8_t bytes[MDATA_BYTES])
     return is_other;
 }
 
+static int store_at(const struct object *object, struct node *node, uint8_t bytes[MDATA_BYTES])
+{
+    int ret;
+
+    do
+        ret = object_setxattr(object, XATTR_MDATA, bytes, MDATA_BYTES, 0);
+    while (ret == 0 && is_outdated(node, bytes));
+    return ret;
+}
+
+/* A regular file's handle needs no stat first. */
+static int store_at_handle(struct posix *posix, struct node *node, uint8_t bytes[MDATA_BYTES])
+{
+    char path[HANDLE_PATH_SIZE];
+
+    if (node->inode->type != S_IFREG || node->is_unlinked)
+        return -ENOENT;
+    handle_path(&node->inode->gfid, path);
+    const struct object handle = object_at(handle_dir_fd(posix, &node->inode->gfid), path);
+    return store_at(&handle, node, bytes);
+}
+
 static int store_one(struct posix *posix, struct node *node)
 {
     uint8_t bytes[MDATA_BYTES];
@@ -196,12 +218,12 @@ static int store_one(struct posix *posix, struct node *node)
         __atomic_store_n(&node->is_dirty, false, __ATOMIC_RELEASE);
         mdata_encode(&node->mdata, bytes);
     }
+    int ret = store_at_handle(posix, node, bytes);
+    if (ret != -ENOENT)
+        return ret;
     if (locate_now(posix, node->inode, &located) < 0)
         return 0; /* deleted meanwhile */
-    int ret;
-    do
-        ret = object_setxattr(&located.object, XATTR_MDATA, bytes, sizeof(bytes), 0);
-    while (ret == 0 && is_outdated(node, bytes));
+    ret = store_at(&located.object, node, bytes);
     return ret == -ENOENT ? 0 : ret;
 }
 

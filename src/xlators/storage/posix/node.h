@@ -12,6 +12,7 @@
 struct desc {
     int fd;
     _Atomic uint32_t refs;
+    _Atomic bool has_read_acl; /* of a directory (xattr.c) */
 };
 struct desc *desc_new(int fd); /* takes fd over; NULL: no memory, fd is closed */
 struct desc *desc_ref(struct desc *desc) nowait;

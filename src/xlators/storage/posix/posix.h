@@ -116,13 +116,14 @@ struct posix {
     bool stopping;
     unsigned fibers;
     uint32_t closing;                    /* files, behind their clients (fdstate.c) */
-    int evicting[64];                    /* descriptors of deleted files (evict.c) */
+    int evicting[128];                   /* descriptors that wait to be closed (evict.c) */
     unsigned evicting_count, evictors;
     struct fcond wake;                   /* stopping changed, or all fibers are gone */
     _Atomic bool is_full, is_down;
     _Atomic bool is_short;               /* of room: writes may hear so, after a wait (data.c) */
     bool is_read_only;                   /* as the latest health check found */
     _Atomic uint64_t fds_open, heals, purges;
+    _Atomic uint32_t worker_syncs;       /* FSYNCs that occupy a worker (data.c) */
     _Atomic uint32_t listing_buffers;    /* of open directories (dir.c) */
 };
 

@@ -738,7 +738,25 @@ static int getxattr_work(struct posix *posix, struct call *call, const struct ge
     ret = xattr_answer(posix, call, located.node, &located.object, in->xdata, &out->xdata);
     return ret < 0 ? ret : get_any(&getting, in->name, &out->dict);
 }
-POSIX_HOP(getxattr)
+POSIX_HOPPED(getxattr)
+
+/* features/access-control reads a directory's ACL for each operation of anybody but its owner. The
+ * kernel keeps it with the open directory, so only the first read needs a worker. */
+int brick_getxattr(struct xlator *xl, struct call *call, const struct getxattr_args *in,
+                   struct getxattr_reply *out)
+{
+    struct posix *posix = xl->state;
+    const bool is_acl = in->name && !in->xdata && posix->fs_kind != ENV_FS_ZFS &&
+                        strcmp(in->name, "system.posix_acl_access") == 0;
+    AUTO(desc) dir = is_acl ? dir_get_cached(posix, in->inode) : NULL;
+
+    if (dir && dir->has_read_acl)
+        return getxattr_work(posix, call, in, out);
+    const int ret = getxattr_hopped(posix, call, in, out);
+    if (dir)
+        dir->has_read_acl = true;
+    return ret;
+}
 
 static int fgetxattr_work(struct posix *posix, struct call *call, const struct fgetxattr_args *in,
                           struct fgetxattr_reply *out)

@@ -312,7 +312,8 @@ static int call_fenced(struct session *session, struct call *call, struct inode 
         pass_on(session, call, op, args, reply);
     note_change(fences, op == FOP_CREATE ? fop_subject_fd(op, args)->inode : inode, op, args,
                 reply);
-    if (op == FOP_SETATTR || op == FOP_FSETATTR)
+    if ((op == FOP_SETATTR || op == FOP_FSETATTR) &&
+        (ret < 0 || fop_reply_poststat(op, reply)->mode == LINKTO_MODE))
         inode->fence &= ~(uint32_t)FENCE_IS_DATA;
     leave(fences, inode);
     return ret;
