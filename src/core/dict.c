@@ -72,13 +72,14 @@ static bool is_number(enum dict_type type)
     return type == DICT_INT || type == DICT_UINT || type == DICT_DOUBLE;
 }
 
-static uint32_t key_hash(const char *key, size_t bytes) /* FNV-1a */
+/* Keys of one length mostly differ at their end, and a collision only costs a comparison. */
+static uint32_t key_hash(const char *key, size_t bytes)
 {
-    uint32_t hash = 2166136261u;
+    uint64_t tail = (uint8_t)key[0];
 
-    for (size_t i = 0; i < bytes; i++)
-        hash = (hash ^ (uint8_t)key[i]) * 16777619u;
-    return hash;
+    if (bytes >= sizeof(tail))
+        memcpy(&tail, key + bytes - sizeof(tail), sizeof(tail));
+    return (uint32_t)(tail * 0x9e3779b97f4a7c15ULL >> 32);
 }
 
 static int compare(const struct pair *pair, const char *key, size_t key_bytes, uint32_t hash)

@@ -42,7 +42,7 @@ enum {
     SQ_ENTRIES = 256,
     CQ_ENTRIES = 4096,
     SHIFT_MAX = 4,
-    HELD_TURNS_MAX = 3,
+    HELD_TURNS_MAX = 4,
     READS_AFTER_MISS = 7
 };
 
@@ -308,6 +308,7 @@ static int uring_wait_fd(int fd, short events, uint64_t until_ns)
     do {
         struct io_uring_sqe *sqe = uring_sqe(uring_self());
         io_uring_prep_poll_add(sqe, fd, (unsigned)events);
+        uring_self()->receives += events == POLLIN;
         ret = until_ns ? uring_do_until(sqe, "descriptor", until_ns) : uring_do(sqe, "descriptor");
     } while (ret == -EINTR);
     if (ret >= 0 && ret & POLLNVAL)

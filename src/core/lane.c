@@ -234,12 +234,14 @@ static void lane_loop(struct lane *lane)
             count_add(&lane->away_count, 1);
         lane->fibers_ns += now_ns - then_ns;
         lane_measure_load(lane, now_ns);
-        if (lane->ready_count)
+        const bool has_work = lane->ready_count > 0;
+        if (has_work)
             env_ops->lane_turn(lane, 0);
         else if (!lane_poll(lane, now_ns))
             lane_wait(lane);
         count_add(&lane->turns, 1);
-        now_ns = env_ops->now_ns();
+        if (!has_work || env_ops->kind == ENV_SIM) /* else it has not waited */
+            now_ns = env_ops->now_ns();
         lane_timers_expire(lane, now_ns);
     }
 }
