@@ -7,7 +7,7 @@ REPO    ?= $(BUILD)/repo
 CHAOS_SECONDS ?= 3600
 
 .PHONY: all build docs deb repo rpm demo demo-cluster quick check soak soak-all soak-summary chaos bench \
-    applications install clean
+    bench-quick applications install clean
 
 all: build
 
@@ -90,6 +90,17 @@ bench: deps-soak
 	    disperse.py journal_services.py nfs_servers.py commands.py server_cpu.py \
 	    console_cost.py; do \
 	    MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/$$name; done
+	set -e; for disks in "--files 500" "--files 100 --hard-disks"; do \
+	    MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/everyday_table.py --small-files $$disks \
+	    --system mortar --system glusterfs --volume "replica 3" --volume "2 x replica 3" \
+	    --volume "disperse 6 redundancy 2"; done
+
+# This build against BASE, a commit or a built directory, in five minutes after the builds.
+bench-quick: deps-demo
+	$(if $(BASE),,$(error name a commit or a built directory: make bench-quick BASE=COMMIT))
+	$(MAKE) $(BUILD)/build.ninja
+	ninja -C $(BUILD) demo bench/slow-syncs.so
+	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/quick.py "$(BASE)"
 
 # The build may have been set up with another prefix.
 install: build

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The everyday or cluster table of gluster-bench for Mortar, GlusterFS and MooseFS.
+"""The everyday, cluster or small-file table for Mortar, GlusterFS and MooseFS.
 
 The client and each server have their own network namespace."""
 import argparse
@@ -8,9 +8,11 @@ import collections
 import contextlib
 import re
 import statistics
+import time
 from pathlib import Path
 from typing import Any, Iterator
 
+import small_files
 import systems
 from gluster_bench import everyday, two_mounts
 from gluster_bench.target import Target
@@ -34,8 +36,8 @@ def cpu_time_ns() -> collections.Counter[str]:
         with contextlib.suppress(OSError):
             words = (process / "cmdline").read_bytes()
             role = "bricks" if b"--brick-name" in words else "mount" * (b"--volfile-id=v" in words)
-            for task in process.glob("task/*/schedstat") if role else ():
-                used[role] += int(task.read_text().split()[0])
+            if role:    # the clock of clock_getcpuclockid(3), which includes ended threads
+                used[role] += time.clock_gettime_ns(~int(process.name) << 3 | 2)
     return used
 
 
@@ -49,6 +51,8 @@ def operations(pool: Any) -> str:
 
 
 def tasks(args: argparse.Namespace, target: Target) -> Iterator[tuple[str, float, str]]:
+    if args.small_files:
+        return small_files.measure(target, args.files)
     if args.cluster:
         return two_mounts.measure(target, args.files // 2, args.mib)
     return everyday.measure(target, args.files, args.mib, args.rows or everyday.GROUPS)
@@ -56,7 +60,7 @@ def tasks(args: argparse.Namespace, target: Target) -> Iterator[tuple[str, float
 
 def measure(test: Any, pool: Any, system: str, volume_type: str) -> Rates:
     shows_requests, rates = test.args.requests and systems.KINDS[system], {}
-    hosts = [pool.client] * (1 + test.args.cluster)
+    hosts = [pool.client] * (1 + (test.args.cluster or test.args.small_files))
     with systems.mounted(pool, system, volume_type, hosts) as directories:
         if shows_requests:
             pool[0].gluster("volume", "profile", "v", "start")
@@ -99,14 +103,20 @@ def show(volume_type: str, table: dict[str, Rates]) -> None:
 def run(test: Any) -> None:
     names, volume_types = systems.chosen(test.args), test.args.volume or VOLUMES
     pool = systems.new_pool(test, volume_types)
-    for volume_type in volume_types:
-        with test.step(volume_type, systems.LIMIT_S * len(names) * test.args.repeat):
-            show(volume_type, measure_in_turns(test, pool, names, volume_type))
+    with systems.hard_disks(pool) if test.args.hard_disks else contextlib.nullcontext():
+        for volume_type in volume_types:
+            with test.step(volume_type, systems.LIMIT_S * len(names) * test.args.repeat):
+                show(volume_type, measure_in_turns(test, pool, names, volume_type))
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     systems.add_arguments(parser)
-    parser.add_argument("--cluster", action="store_true", help="the table for two mounts")
+    table = parser.add_mutually_exclusive_group()
+    table.add_argument("--cluster", action="store_true", help="the table for two mounts")
+    table.add_argument("--small-files", action="store_true",
+                       help="single operations, also from two mounts in turn")
+    parser.add_argument("--hard-disks", action="store_true",
+                        help="bricks are in memory, and each sync takes 8 ms")
     parser.add_argument("--rows", action="append", choices=everyday.GROUPS, help="a group of rows")
     parser.add_argument("--requests", action="store_true",
                         help="show each row's requests and CPU time; turns the data cache off")

@@ -11,6 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 from typing import Any, Iterator
+from unittest import mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "tests", "lib"))
 import cluster  # noqa: E402
@@ -43,6 +44,16 @@ def new_pool(test: Any, volume_types: list[str]) -> Any:
     count = max(map(server_count, volume_types))
     pool.servers += [cluster.Server(pool, number + 1, "ours") for number in range(count)]
     return pool
+
+
+@contextlib.contextmanager
+def hard_disks(pool: Any) -> Iterator[None]:
+    """Daemons that start meanwhile store their files in memory, and each sync takes 8 ms."""
+    for server in pool.servers:
+        pool.test.run(["mount", "-t", "tmpfs", "disk", server.dir])
+    with mock.patch.dict(os.environ, LD_PRELOAD=pool.test.tool("slow-syncs.so"),
+                         MORTAR_ENV="plain"):
+        yield
 
 
 def mount_gluster(pool: Any, kind: str, volume_type: str, hosts: list[Any],

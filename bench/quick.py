@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Compares this build with another on small files: the speed, and the CPU time of the daemons.
+
+BASE is a commit, which is built below this build's directory, or a directory that is built already.
+The builds take turns until the time is used, and each figure is the median of the rounds."""
+import argparse
+import collections
+import contextlib
+import os
+import statistics
+import time
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import everyday_table
+import small_files
+import systems
+from gluster_bench.target import Target
+
+import harness  # isort: skip (systems extends the path)
+
+SOURCE = Path(__file__).resolve().parent.parent
+GIT = ["git", "-c", f"safe.directory={SOURCE}", "-C", str(SOURCE)]
+BUILD_LIMIT_S = 3600
+Samples = dict[str, list[float]]
+
+
+def base_build(test: Any, base: str) -> str:
+    for directory in (Path(base), Path(base, "build")):
+        if base and (directory / "src/mgmt/glusterd").is_file():
+            return str(directory.resolve())
+    found = test.run([*GIT, "rev-parse", "-q", "--verify", "--end-of-options", base + "^{commit}"],
+                     ok=None)
+    if found.status != 0:
+        raise harness.Failed(f'BASE must be a commit or a built directory, not "{base}"')
+    commit = found.text.strip()
+    source = Path(harness.build_dir(), "bench-base", commit)
+    print(f"building {commit:.12} in {source}", flush=True)
+    if not (source / "build/build.ninja").exists():
+        source.mkdir(parents=True, exist_ok=True)
+        test.run([*GIT, "archive", "-o", f"{source}/source.tar", commit])
+        test.run(["tar", "-xf", "source.tar"], cwd=source)
+        test.run(["meson", "setup", "build", "--prefix=/usr"], cwd=source, limit=BUILD_LIMIT_S)
+    test.run(["ninja", "-C", f"{source}/build", "demo"], limit=BUILD_LIMIT_S)
+    return f"{source}/build"
+
+
+class Side:
+    def __init__(self, build: str) -> None:
+        self.build = build
+        self.rates: Samples = collections.defaultdict(list)
+        self.cpu_ms: Samples = collections.defaultdict(list)
+
+    def measure(self, pool: Any, args: argparse.Namespace) -> None:
+        with mock.patch.dict(os.environ, MORTAR_BUILD=self.build), \
+                systems.mounted(pool, "mortar", args.volume, [pool.client] * 2) as mounts:
+            target = Target("mortar", mounts[0], "", other=mounts[1])
+            before_ns = everyday_table.cpu_time_ns().total()
+            for name, rate, _ in small_files.measure(target, args.files):
+                after_ns = everyday_table.cpu_time_ns().total()
+                self.rates[name].append(rate)
+                self.cpu_ms[name].append((after_ns - before_ns) / 1e6)
+                before_ns = after_ns
+
+
+def show(this: Side, base: Side) -> None:
+    print(f"\n{'':20}{'operations per second':>27}{'CPU time of the row, ms':>27}")
+    print(f"{'':20}" + f"{'this':>9}{'base':>9}{'ratio':>9}" * 2)
+    speeds, costs = [], []
+    for name in this.rates:
+        rate, base_rate, cpu, base_cpu = (statistics.median(samples[name]) for samples in (
+            this.rates, base.rates, this.cpu_ms, base.cpu_ms))
+        speeds.append(rate / base_rate)
+        costs.append(cpu / base_cpu)
+        print(f"{name:20}{rate:9.0f}{base_rate:9.0f}{speeds[-1]:9.2f}"
+              f"{cpu:9.0f}{base_cpu:9.0f}{costs[-1]:9.2f}")
+    print(f"{'geometric mean':20}{statistics.geometric_mean(speeds):27.2f}"
+          f"{statistics.geometric_mean(costs):27.2f}", flush=True)
+
+
+def run(test: Any) -> None:
+    args = test.args
+    this, base = Side(harness.build_dir()), Side(base_build(test, args.base))
+    pool = systems.new_pool(test, [args.volume])
+    began, rounds = time.monotonic(), 0
+    with test.step("measure", args.seconds + systems.LIMIT_S), \
+            systems.hard_disks(pool) if args.hard_disks else contextlib.nullcontext():
+        while rounds == 0 or (time.monotonic() - began) * (1 + 1 / rounds) < args.seconds:
+            for side in (this, base) if rounds % 2 else (base, this):
+                side.measure(pool, args)
+            rounds += 1
+            print(f"round {rounds} ends after {time.monotonic() - began:.0f} s", flush=True)
+        show(this, base)
+
+
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise ValueError(text)
+    return int(text)
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("base", metavar="BASE")
+    parser.add_argument("--volume", default="replica 3", help="volume type")
+    parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE")
+    parser.add_argument("--files", type=positive, default=500, help="files for each row")
+    parser.add_argument("--seconds", type=positive, default=280,
+                        help="no further round begins that would end later")
+    parser.add_argument("--hard-disks", action="store_true",
+                        help="bricks are in memory, and each sync takes 8 ms")
+
+
+if __name__ == "__main__":
+    harness.main(run, __doc__, add_arguments)
