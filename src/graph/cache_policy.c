@@ -13,7 +13,7 @@
 #define SHARE_BYTES_MIN (256 << 10)
 
 enum {
-    UNREAD_PART = 8
+    UNREAD_PART = 4
 };
 
 struct cache_options {

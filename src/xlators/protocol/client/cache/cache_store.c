@@ -10,7 +10,9 @@ enum {
     OVERHEAD_BYTES = 32, /* per allocation: malloc's, and a share of the hash table */
     DICT_BYTES = 128 + OVERHEAD_BYTES,
     PAIR_BYTES = 32 + OVERHEAD_BYTES,
-    UNREAD_OVERHEAD_BYTES = 512, /* the items of three replicas */
+    UNREAD_OVERHEAD_BYTES = 2048, /* the nodes and items of three replicas */
+    UNREAD_SHRINK_MAX = 16,
+    WASTED_NODES_MAX = 4096,
     TABLE_SIZE_MIN = 64,
     CLOCK_MASK = (1 << 24) - 1,
     EXPIRED_AT_ONCE_MAX = 1 << 16, /* bounds the time for which the caller holds its lock */
@@ -106,11 +108,27 @@ static struct cache_item *item_find(struct cache_store *store, struct cache_node
     return NULL;
 }
 
+/* Many tiny files cost more in items than in data. */
+static uint64_t unread_cost(const struct cache_written *written)
+{
+    return written->content->bytes + UNREAD_OVERHEAD_BYTES;
+}
+
+static void unread_remove(struct cache_store *store, struct cache_written *written)
+{
+    if (!written->is_unread)
+        return;
+    written->is_unread = false;
+    TAILQ_REMOVE(&store->unread, written, unread);
+    assert(store->unread_bytes >= unread_cost(written));
+    store->unread_bytes -= unread_cost(written);
+}
+
 static void item_free(struct cache_store *store, struct cache_item *item)
 {
     if (item->object.kind == KIND_WRITTEN) {
         struct cache_written *written = (struct cache_written *)item->data;
-        cache_written_note_read(store, written);
+        unread_remove(store, written);
         store->bytes -= written->content->bytes;
         cache_content_unref(written->content);
     }
@@ -169,20 +187,30 @@ void cache_content_unref(struct cache_content *content)
         free(content);
 }
 
-/* Many tiny files cost more in items than in data. */
-static uint64_t unread_cost(const struct cache_written *written)
-{
-    return written->content->bytes + UNREAD_OVERHEAD_BYTES;
-}
-
 void cache_written_note_read(struct cache_store *store, struct cache_written *written)
 {
-    if (!written->is_unread)
-        return;
-    written->is_unread = false;
-    TAILQ_REMOVE(&store->unread, written, unread);
-    assert(store->unread_bytes >= unread_cost(written));
-    store->unread_bytes -= unread_cost(written);
+    if (written->is_unread)
+        store->wasted_bytes = store->wasted_files = 0;
+    unread_remove(store, written);
+}
+
+static void evict(struct cache_store *store, struct cache_object *object);
+
+/* A bulk copy reads nothing back. The more is dropped unread, the less is kept, and in the end not
+ * even the files' attributes. */
+static void unread_trim(struct cache_store *store, const struct cache_node *spared,
+                        uint64_t bytes_max)
+{
+    const uint64_t limit = MAX(bytes_max - MIN(store->wasted_bytes / 2, bytes_max),
+                               bytes_max / UNREAD_SHRINK_MAX);
+
+    while (store->unread_bytes > limit) {
+        const struct cache_written *oldest = TAILQ_FIRST(&store->unread);
+        struct cache_item *item = oldest->item;
+        store->wasted_bytes += unread_cost(oldest);
+        const bool keeps_node = ++store->wasted_files <= WASTED_NODES_MAX || item->node == spared;
+        evict(store, keeps_node ? &item->object : &item->node->object);
+    }
 }
 
 struct cache_written *cache_written_find(struct cache_store *store, struct cache_node *node)
@@ -207,8 +235,7 @@ void cache_written_put(struct cache_store *store, struct cache_node *node,
     TAILQ_INSERT_TAIL(&store->unread, written, unread);
     store->unread_bytes += unread_cost(written);
     store->bytes += content->bytes;
-    while (store->unread_bytes > unread_bytes_max)
-        item_free(store, TAILQ_FIRST(&store->unread)->item);
+    unread_trim(store, node, unread_bytes_max);
 }
 
 /* --- names ------------------------------------------------------------------------------------ */

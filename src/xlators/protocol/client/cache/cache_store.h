@@ -101,8 +101,9 @@ struct cache_store {
     struct dict *recent_xattrs[CACHE_RECENT_XATTRS]; /* for nodes with equal ones to share */
     unsigned recent_count;
     uint64_t bytes, unread_bytes;
-    uint32_t clock_s;           /* as of the latest cache_store_expire; wraps at 24 bits */
-    uint64_t evicted_kernel_ns; /* the latest kernel_*_ns of any evicted node */
+    uint64_t wasted_bytes, wasted_files; /* dropped unread since the latest was read */
+    uint32_t clock_s;                    /* as of the latest cache_store_expire; wraps at 24 bits */
+    uint64_t evicted_kernel_ns;          /* the latest kernel_*_ns of any evicted node */
 };
 
 void cache_store_init(struct cache_store *store) nowait;
@@ -133,7 +134,8 @@ struct cache_item *cache_item_put(struct cache_store *store, struct cache_node *
                                   enum cache_kind kind, uint64_t index, size_t bytes) nowait;
 
 void cache_content_unref(struct cache_content *content) nowait;
-/* Takes over the reference, and drops the oldest unread contents beyond the limit. */
+/* Takes over the reference, and drops the oldest unread contents beyond the limit. May free other
+ * nodes than this one. */
 void cache_written_put(struct cache_store *store, struct cache_node *node,
                        struct cache_content *content, uint64_t unread_bytes_max) nowait;
 struct cache_written *cache_written_find(struct cache_store *store, struct cache_node *node) nowait;
