@@ -48,7 +48,12 @@ endforeach
 
 test('server/open_retries', executable('unit-server-open_retries', 'server' / 'open_retries.c',
         link_args: '-Wl,--wrap=stage_next', dependencies: [cmocka, xlators]),
-    suite: 'unit', timeout: 120)
+    suite: ['unit', 'server'], timeout: 120)
+test('georep/hidden_writes', executable('unit-georep-hidden_writes', 'georep' / 'hidden_writes.c',
+        link_args: ['-Wl,--wrap=feed_open_span,--wrap=feed_read,--wrap=feed_judge',
+                    '-Wl,--wrap=tree_stat,--wrap=tree_is_sharded'],
+        dependencies: [cmocka, georep]),
+    suite: ['unit', 'georep'], timeout: 120)
 
 # Records captured from genuine programs; and a genuine brick, where there is one (else skipped: 77).
 test('rpc/vectors', executable('unit-rpc-vectors', 'rpc' / 'vectors.c',

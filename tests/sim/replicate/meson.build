@@ -12,6 +12,10 @@ test('sim/replicate-compounds',
     executable('sim-replicate-compounds', 'compounds.c', link_with: sim_replicas,
         dependencies: [xlators]),
     suite: 'sim', timeout: 120)
+test('sim/replicate-accept',
+    executable('sim-replicate-accept', 'accept.c', link_with: sim_replicas,
+        dependencies: [xlators]),
+    suite: 'sim', timeout: 120)
 test('sim/replicate-rules',
     executable('sim-replicate-rules', 'rules.c', link_with: sim_replicas, dependencies: [xlators]),
     suite: 'sim', timeout: 600)
