@@ -6,6 +6,7 @@ import concurrent.futures
 import errno
 import os
 import pathlib
+import uuid
 
 from cached_sizes import BLOCK, PAGE, Site, clinics, connections, harness
 
@@ -13,6 +14,12 @@ from cached_sizes import BLOCK, PAGE, Site, clinics, connections, harness
 def first_blocks(site):
     paths = [pathlib.Path(brick.dir, f"file{site.files}") for brick in site.bricks]
     return [path for path in paths if path.exists()]
+
+
+def later_blocks(site):
+    gfid = uuid.UUID(bytes=os.getxattr(first_blocks(site)[0], "trusted.gfid"))
+    return [path for brick in site.bricks
+            for path in pathlib.Path(brick.dir).glob(f".shard/{gfid}.*")]
 
 
 def the_last_block_remains(site):
@@ -41,6 +48,9 @@ def an_emptied_file_keeps_no_data(site):
         older = site.new_file(size)
         site.check(older.truncate(0), 0, "the truncate")
         site.check({path.stat().st_size for path in first_blocks(site)}, {0}, "the first block")
+        site.check([path for path in first_blocks(site) if path.stat().st_blocks * 512 > 2 * PAGE],
+                   [], "first blocks that use more space than their xattrs")
+        site.check(later_blocks(site), [], "the other blocks")
         site.check(older.write(b"a", size), 0, "a write after a hole")
         site.check_contents(b"\0" * size + b"a")
 
@@ -100,25 +110,36 @@ def blocks_without_a_record_of_their_name_remain(test, clinic):
     site.delete()
 
 
+def start_bricks(site):
+    site.clinic.here.gluster("volume", "start", "v", "force")
+    site.test.await_true(lambda: connections(site.older) == 3, "it reconnects")
+
+
+def kill_between_cut_and_size(site):
+    """Returns the emptied block of the killed brick, or None if the kill came too late."""
+    older = site.new_file(PAGE)
+    site.check(older.write(b"o", BLOCK + 1), 0, "a write to the second block")
+    site.await_heal()
+    block = first_blocks(site)[0]
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        truncating = threads.submit(older.truncate, BLOCK)
+        site.test.await_true(lambda: block.stat().st_size == 0 or truncating.done(), "it begins")
+        site.bricks[0].kill()
+        site.check(truncating.result(), 0, "the truncate")
+    if block.stat().st_size == 0:
+        return block
+    start_bricks(site)
+    return None
+
+
 def a_replica_that_misses_the_size_gets_its_block_back(test, clinic):
     site = Site(test, clinic, "replica 3 arbiter 1", {
         "debug.delay-gen": "locks", "delay-gen.enable": "inodelk",
         "delay-gen.delay-percentage": "100", "delay-gen.delay-duration": "1000000"})
-    older = site.new_file(PAGE)
-    site.check(older.write(b"o", BLOCK + 1), 0, "a write to the second block")
-    site.await_heal()
-    missing = first_blocks(site)[0]
-    with concurrent.futures.ThreadPoolExecutor() as threads:
-        truncating = threads.submit(older.truncate, BLOCK)
-        test.await_true(lambda: missing.stat().st_size == 0, "it begins", 60)
-        site.bricks[0].kill()
-        site.check(truncating.result(), 0, "the truncate")
-    if missing.stat().st_size > 0:
-        test.skip("the brick was killed too late")
+    missing = test.await_true(lambda: kill_between_cut_and_size(site), "a kill comes in time")
     os.truncate(missing, PAGE)  # as a write before the heal would, so that no length differs
     clinic.here.gluster("volume", "reset", "v", "debug.delay-gen")
-    clinic.here.gluster("volume", "start", "v", "force")
-    test.await_true(lambda: connections(site.older) == 3, "it reconnects")
+    start_bricks(site)
     site.await_heal()
     site.check([path.read_bytes() for path in first_blocks(site)[:2]] == [b"o" * PAGE] * 2, True,
                "both copies have the data")
@@ -136,8 +157,7 @@ def replicas_with_an_outdated_size_end_equal(test, clinic):
     for path in paths:
         with path.open("ab") as file:
             file.write(b"more")
-    clinic.here.gluster("volume", "start", "v", "force")
-    test.await_true(lambda: connections(site.older) == 3, "it reconnects")
+    start_bricks(site)
     for path in paths:
         os.truncate(path, BLOCK)
         with path.open("r+b") as file:

@@ -85,7 +85,13 @@ class Site:
 
 
 def runs(data):
-    return [(match[1], len(match[0])) for match in re.finditer(rb"(.)\1*", data, re.DOTALL)]
+    """Each byte and how often it repeats. A backreference would take memory for each repeat."""
+    found, start = [], 0
+    while byte := data[start:start + 1]:
+        end = re.compile(re.escape(byte) + b"+").match(data, start).end()
+        found.append((byte, end - start))
+        start = end
+    return found
 
 
 def aligned(letter, size):
