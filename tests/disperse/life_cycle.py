@@ -3,9 +3,10 @@
 """A dispersed volume through FUSE, libgfapi and NFS: any change at any alignment, outages, heal,
 replaced and restored bricks, and the commands that it refuses."""
 import errno
+import glob
 import os
 import shutil
-import time
+import signal
 
 import support
 from support import LIMIT_S, MIB
@@ -158,13 +159,26 @@ def empty_bricks_hide_no_blocks(pool):
     volume.command("replace-brick", brick.name, new.name, "commit", "force")
 
 
+def slow_retries(server):
+    """How many bricks its heal daemon tries to reach only once a second."""
+    pid, = server.test.await_true(lambda: server.pids("glustershd"), "the heal daemon runs")
+    os.kill(pid, signal.SIGUSR1)
+    dump, = server.test.await_true(
+        lambda: glob.glob(f"{server.run_dir}/gluster/*.{pid}.dump.*[0-9]"), "a statedump")
+    count = healing.read(dump).count(b"retry-msec=1000\n")
+    os.unlink(dump)
+    return count
+
+
 def a_brick_counts_as_soon_as_it_has_started(volume):
     for index in range(2):
         volume.await_healed()
         away = volume.bricks[index:index + volume.redundancy]
         for brick in away:
             volume.command("reset-brick", brick.name, "start")
-        time.sleep(3.5 + index / 2)     # the heal daemon now tries only once a second
+        volume.test.await_true(
+            lambda: all(slow_retries(server) >= len(away) for server in volume.pool.servers),
+            "the heal daemons slow down", pause_s=0.5)
         volume.command("start", "force")
         with volume.without(range(-volume.redundancy, 0)):
             volume.test.equal(volume.command("heal", "info").count("Status: Connected"),

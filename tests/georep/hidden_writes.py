@@ -18,13 +18,20 @@ from unseen_losses import MIB, ONE_BRICK, bare_pair, disk_copy, name_on, small_d
 SEQUENCE_OFFSET, CLEAN_TIME_OFFSET, CLOCK_MARGIN_S = 56, 64, 600
 
 
+def await_next_second(test):
+    """Returns a time in whole seconds that is after every change so far, and a second ago."""
+    second = int(time.time()) + 1
+    test.await_true(lambda: time.time() >= second + 1, "the clock passes the latest change")
+    return second
+
+
 def stop_and_age(pair):
     """Everything so far becomes older than the margin."""
     pair.session.command("stop")
     pair.test.await_true(lambda: not pair.site.server.pids("agent"), "it ends")
-    time.sleep(2)
+    clean_s = await_next_second(pair.test) + CLOCK_MARGIN_S
     mark = bytearray(os.getxattr(*pair.mark))
-    struct.pack_into(">Q", mark, CLEAN_TIME_OFFSET, int(time.time()) + CLOCK_MARGIN_S - 1)
+    struct.pack_into(">Q", mark, CLEAN_TIME_OFFSET, clean_s)
     for brick in pair.far_bricks:
         os.setxattr(brick.dir, pair.mark[1], mark)
 
@@ -133,7 +140,7 @@ def a_rollback_is_followed_without_a_position(test, clinic):
     store(b"old")
     pair.session.start().checkpoint()
     pair.session.command("stop")
-    time.sleep(2)  # so that the copy's journal has no recent record
+    await_next_second(test)  # so that the copy's journal has no recent record
     disk_copy(pair, disk, disk.image, disk.image + ".old")
     store(b"new")
     pair.session.command("start")

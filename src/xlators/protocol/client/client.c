@@ -392,6 +392,8 @@ static void client_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "same-host", "%d", remote->is_same_host);
     remote_transport_dump(remote, dump);
     dump_value(dump, "connections-so-far", "%u", remote->handshakes);
+    dump_value(dump, "retry-msec", "%lu",
+               remote->generation ? 0 : (unsigned long)(remote->retry_ns / NS_PER_MS));
     dump_value(dump, "open-files", "%u", remote_fds_count(remote));
     dump_value(dump, "locks", "%u", remote_locks_count(remote));
     dump_value(dump, "session-is-kept", "%d", remote->has_session);

@@ -647,9 +647,11 @@ void remote_connector(void *arg)
 {
     struct remote *remote = arg;
     unsigned failures = 0;
-    while (!is_stopping(remote))
-        if (wait_a_little(remote, live(remote, &failures)))
+    while (!is_stopping(remote)) {
+        remote->retry_ns = live(remote, &failures);
+        if (wait_a_little(remote, remote->retry_ns))
             break;
+    }
     rpc_client_disconnect_wait(remote->rpc);
     HOLD(&remote->mutex);
     remote->connector_runs = false;

@@ -151,6 +151,7 @@ struct remote {
     bool is_stopping, connector_runs;
     bool child_is_down;               /* the brick said so (CHILD_DOWN callback) */
     uint32_t handshakes, life;        /* life: the handshake with which our session began */
+    _Atomic uint64_t retry_ns;        /* the latest pause between two attempts, for dumps */
     uint64_t left_ns;                 /* when the latest connection that served ended */
     uint64_t silent_ns;               /* since when that one had been silent; 0: it was not */
     uint64_t patience_ns;             /* calls wait for a connection until then; 0: they do not */
