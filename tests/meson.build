@@ -4,7 +4,10 @@
 quick_to_compile = declare_dependency(compile_args: get_option('optimization') == '0' ? [] :
     ['-Og'] + cc.get_supported_arguments('-Wno-format-truncation', '-Wno-format-overflow',
                                         '-Wno-maybe-uninitialized'))
-cmocka = declare_dependency(dependencies: [cmocka, quick_to_compile])
+# gold links these large programs in a third of the time.
+cmocka = declare_dependency(dependencies: [cmocka, quick_to_compile],
+    link_args: get_option('b_sanitize') != 'none' ? [] :
+        cc.get_supported_link_arguments('-fuse-ld=gold'))
 
 subdir('unit')
 subdir('unit' / 'brick')

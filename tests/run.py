@@ -9,6 +9,7 @@
 The parts are listed in tests/parts/*.toml; docs/testing.md describes the levels and the format.
 The last line of output is `N passed, N failed, N skipped`."""
 import argparse
+import compileall
 import contextlib
 import glob
 import os
@@ -33,8 +34,8 @@ SHOWN_MAX = 20000       # of a program's output; of what came before, what follo
 EARLY = re.compile(r"^FAIL.*(?:\n(?!FAIL).*){0,30}", re.MULTILINE)
 REASONS_MAX = 12        # lines told again at the end: a log is often read from there
 REASON = re.compile(r"FAIL|TIMEOUT|ERROR: |[a-z]\.c:\d+: |not done after|Sanitizer: ")
-PART_KEYS = {"run", "soak_run", "level", "seconds", "cpu", "env", "build", "targets", "alone",
-             "glusterfs", "control"}
+PART_KEYS = {"run", "check_run", "soak_run", "level", "seconds", "cpu", "env", "build", "targets",
+             "alone", "glusterfs", "control"}
 CHECK_LIMIT_S, SOAK_LIMIT_S = 1200, 10800       # a part that takes longer is hung
 AREA_PART_MAX_S = 120                           # so that an area answers within three minutes
 
@@ -162,7 +163,7 @@ def build_job(args, build, parts, after):
 def test_job(args, name, part, after):
     is_soak, build = args.rounds == "soak", part.get("build", "")
     folder = build_dir(args, build)
-    command = part.get("soak_run", part["run"]) if is_soak else part["run"]
+    command = part.get(args.rounds + "_run", part["run"])
     argv = [word.replace("{build}", folder) for word in shlex.split(command)]
     if argv[0].endswith(".py"):
         argv.insert(0, sys.executable)
@@ -284,6 +285,8 @@ def main():
     if args.list:
         print("\n".join(parts))
         return
+    # Every test program starts twice. With PYTHONDONTWRITEBYTECODE, each start would compile these.
+    compileall.compile_dir("tests/lib", quiet=2)
     if args.rounds == "soak":
         run_soak(args, parts)
 

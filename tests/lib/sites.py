@@ -72,6 +72,7 @@ class Site:
         os.makedirs(server.run_dir + "/sshd", exist_ok=True)
         programs = os.path.dirname(cluster.program(server.kind, "glusterfs"))
         options = [f"ListenAddress={server.address}", "StrictModes=no", "UsePAM=no", "PidFile=none",
+                   "KexAlgorithms=curve25519-sha256",  # much cheaper than the default
                    f"SetEnv=PATH=/run:{programs}:/usr/bin:/bin"]
         self.sshds[server] = subprocess.Popen(
             [*server.prefix, SSHD, "-D", "-f", "/dev/null", "-h", self.dir + "/host", "-E",

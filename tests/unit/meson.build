@@ -37,11 +37,21 @@ unit_tests = {
     'volume': [['manager'], [volume, rpc, core]],
 }
 
+# A check runs most unit tests only under ASan, and the soak runs all in both builds. Exceptions:
+#   optimized   both builds, because some cases measure memory or stacks, or replace malloc
+#   heavy       only the plain build, because ASan makes them several times slower
+further_suites = {
+    'core/buf': 'optimized', 'core/fiber': 'optimized', 'graph/edit': 'optimized',
+    'rpc/tls': 'optimized', 'mgmt/pool': 'heavy',
+    'mgmt/option_effects': 'heavy', 'mgmt/option_values': 'heavy',
+}
+
 foreach folder, tests : unit_tests
     foreach name : tests[0]
         program = executable('unit-' + folder + '-' + name, folder / name + '.c',
             dependencies: [cmocka] + tests[1])
-        test(folder + '/' + name, program, suite: ['unit', folder], timeout: 120,
+        test(folder + '/' + name, program, timeout: 120,
+            suite: ['unit', folder, further_suites.get(folder + '/' + name, [])],
             priority: name == 'rpc' ? 1 : 0)  # tests that mostly wait start first
     endforeach
 endforeach
@@ -68,7 +78,7 @@ test('rpc/client', executable('unit-rpc-client', 'rpc' / 'client.c',
 # Kills a process that commits, 100 times; more with MORTAR_ROUNDS=soak.
 test('mgmt/crash', executable('unit-mgmt-crash', 'mgmt' / 'crash.c',
         dependencies: [cmocka, mgmt, rpc, core]),
-    suite: ['unit', 'mgmt'], timeout: 1200)
+    suite: ['unit', 'mgmt', 'heavy'], timeout: 1200)
 
 # The management daemon's parts.
 foreach name : ['brick_process', 'handshake_request', 'health_events', 'settings']
@@ -87,11 +97,11 @@ test('mgmt/commands', executable('unit-mgmt-commands', 'mgmt' / 'commands.c',
 # As it is, without the double that others use for it.
 test('mgmt/store', executable('unit-mgmt-store', 'mgmt' / 'store.c',
         dependencies: [cmocka, mgmt, rpc, core]),
-    suite: ['unit', 'mgmt'], timeout: 400)
+    suite: ['unit', 'mgmt', 'heavy'], timeout: 400)
 
 # What glusterd takes, the translators take.
 foreach name : ['option_effects', 'option_values', 'volgen', 'volume_option']
     test('mgmt/' + name, executable('unit-mgmt-' + name, 'mgmt' / name + '.c',
             dependencies: [cmocka, mgmt, xlators, graph, fop, rpc, core]),
-        suite: ['unit', 'mgmt'], timeout: 120)
+        suite: ['unit', 'mgmt', further_suites.get('mgmt/' + name, [])], timeout: 120)
 endforeach
