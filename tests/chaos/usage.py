@@ -17,12 +17,12 @@ def quota(round_, *words):
 
 def announce(round_):
     """Before the applications start."""
-    if round_.kind == "quota":
+    if "quota" in round_.kind:
         harness.write_text(f"{round_.dir}/{fillers.Fillers.name}", "")
 
 
 def begin(round_):
-    if round_.kind == "quota":
+    if "quota" in round_.kind:
         quota(round_, "enable")
         for path in PATHS:
             quota(round_, "limit-usage", path, "1TB")
@@ -58,6 +58,10 @@ def check(round_):
     if round_.kind != "quota":
         return
     round_.await_true(lambda: not differences(round_), lambda: f"quota: {differences(round_)}")
+    check_recount(round_)
+
+
+def check_recount(round_):
     round_.test.equal([row for row in quota(round_, "verify")["verified"]
                        if row["bytesCorrected"] or row["objectsCorrected"]], [],
                       "corrections by a recount")
