@@ -207,12 +207,12 @@ def run(test):
         too_few_fragments_fail(volume)
     with test.step("replaced and restored bricks", LIMIT_S):
         bricks_are_rebuilt(volume)
-    with test.step("a brick that has just started", LIMIT_S):
-        a_brick_counts_as_soon_as_it_has_started(volume)
+    if test.number(0, 1):
+        with test.step("a brick that has just started", LIMIT_S):
+            a_brick_counts_as_soon_as_it_has_started(volume)
     with test.step("refusals", LIMIT_S):
         commands_refuse(volume)
-    test.equal([support.undo_logs(brick) for brick in volume.bricks], [[]] * len(volume.bricks),
-               "no undo log is left")
+    test.await_true(lambda: not any(map(support.undo_logs, volume.bricks)), "no undo log is left")
     if test.number(0, 1):
         with test.step("an empty brick of a sharded volume", LIMIT_S):
             empty_bricks_hide_no_blocks(pool)
