@@ -71,8 +71,9 @@ void unfilled_print(const char *prefix, const json_t *report)
     else if (number_of(report, "missing") < 0)
         say("%sNot filled: it is not connected%s", prefix, advice);
     else
-        say("%sNot filled: it has no vote yet; %lld entries known to be left%s", prefix,
-            number_of(report, "missing"), advice);
+        say("%sNot filled: it has no vote yet; %lld %s known to be left%s", prefix,
+            number_of(report, "missing"), number_of(report, "missing") == 1 ? "entry" : "entries",
+            advice);
 }
 
 /* --- info ------------------------------------------------------------------------------------- */

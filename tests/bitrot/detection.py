@@ -103,6 +103,7 @@ def only_the_bad_block_fails(test, clinic):
     volume.scrub()
     volume.bricks[0].kill()
     finding = clinic.see("BITROT_DAMAGE", "critical", text="5 files")
+    test.check("no other copy" in finding["advice"], finding["advice"])
     test.equal(sorted(re.findall(r"==> BRICK: (\S+)\n path: /(\w+)", clinic.run_fix(finding))),
                [(brick, name) for name in sorted(files)], "the list, also after a restart")
 

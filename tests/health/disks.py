@@ -9,6 +9,7 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import clinic as clinics
 import cluster
 import harness
+import healing
 from healing import MIB, read, write
 
 DISPERSED = "disperse 3 redundancy 1"
@@ -82,8 +83,84 @@ def a_dispersed_volume_with_checksums_is_moved(test, clinic):
     clinic.delete("v", mount)
 
 
+def a_frozen_disk_is_named(test, clinic):
+    bricks = [loop_brick(clinic, 0, "ext4", 64), *clinic.pool.new_bricks(3)[1:]]
+    disk = os.path.dirname(bricks[0].dir)
+    clinic.create("v", "replica 3", {"storage.health-check-interval": "1"}, bricks)
+    clinic.await_healthy()
+    test.run(["fsfreeze", "--freeze", disk])
+    try:
+        finding = clinic.see("DISK_HUNG", "degraded", bricks[0].name)
+        test.equal(clinic.reports[-1]["volumes"][0]["redundancy"], 0, "bricks that it can lose")
+        clinic.here.try_gluster("pool", "can-stop", "s2", ok=(1,))
+        clinic.cure(finding)
+    finally:
+        test.run(["fsfreeze", "--unfreeze", disk], ok=None)
+    clinic.delete("v")
+
+
+def a_slow_disk_is_named(test, clinic):
+    """Its image is on a volume whose reads can be delayed."""
+    clinic.create("under", "distribute 1", {"debug.delay-gen": "client", "delay-gen.enable": "read",
+                                            "delay-percentage": "100", "delay-duration": "0"})
+    under, (disk, *others) = clinic.pool.mount("under"), clinic.pool.new_bricks(3)
+    test.run(["sh", "-ec", "mkdir $1; truncate -s 64M $0; mkfs.ext4 -q $0; mount -o loop $0 $1; "
+              "losetup --direct-io=on $(findmnt -n -o SOURCE $1)", under.dir + "/image", disk.dir])
+    brick = cluster.Brick(disk.server, disk.dir + "/brick")
+    clinic.create("v", "replica 3", {"storage.health-check-interval": "1"}, [brick, *others])
+    clinic.await_healthy()
+    clinic.here.gluster("volume", "set", "under", "delay-duration", "400ms")
+    finding = clinic.see("DISK_SLOW", "degraded", brick.name)
+    clinic.here.gluster("volume", "set", "under", "delay-duration", "0")
+    clinic.await_gone(finding)
+    clinic.delete("v")
+    cluster.unmount_disk(test, disk.dir)
+    clinic.delete("under", under)
+
+
+def a_stalled_heal_names_its_files(test, clinic):
+    volume = healing.Replicas(clinic.pool, "v", "replica 3", clinics.ANY_DISK)
+    for name in "stuck", "deleted":
+        write(f"{volume.dir}/{name}", b"old")
+    volume.await_healed()
+    try:
+        with volume.outage(2):
+            write(volume.dir + "/stuck", b"new")
+            test.run(["chattr", "+i", volume.bricks[2].dir + "/stuck"])
+        finding = clinic.see("HEAL_STALLED", "degraded", text="/stuck")
+    finally:
+        test.run(["chattr", "-i", volume.bricks[2].dir + "/stuck"])
+    clinic.cure(finding)
+    volume.await_healed()
+    with volume.outage(2):  # this stray copy blames a brick, so self-heal does not let it go
+        write(volume.dir + "/deleted", b"new")
+        os.link(volume.bricks[0].dir + "/deleted", volume.bricks[0].dir + ".stray")
+        os.unlink(volume.dir + "/deleted")
+    clinic.cure(clinic.see("HEAL_STALLED", "degraded", text="<gfid:"))
+    clinic.await_report(lambda report: report["status"] == "healthy", "nothing is left to heal")
+    clinic.delete("v", *volume.mounts)
+
+
+def a_stalled_removal_names_its_file(test, clinic):
+    bricks = clinic.create("v", "distribute 2").bricks
+    mount = clinic.pool.mount("v")
+    write(mount.dir + "/file", b"data")
+    brick, = [one for one in bricks if os.path.exists(one.dir + "/file")]
+    os.link(brick.dir + "/file", brick.dir + ".stray")
+    clinic.here.gluster("volume", "remove-brick", "v", brick.name, "start")
+    finding = clinic.see("REBALANCE_WAITING", "healthy", text="/file")
+    for link in clinic.run_fix(finding, brick.server.dir, brick.dir + "/file").split():
+        if not link.startswith(brick.dir + "/"):
+            os.unlink(link)
+    clinic.await_report(lambda r: r["volumes"][0]["rebalance"]["state"] == "completed", "it ends")
+    clinic.here.gluster("volume", "remove-brick", "v", brick.name, "commit")
+    test.equal(read(mount.dir + "/file"), b"data", "the file")
+    clinic.delete("v", mount)
+
+
 CASES = [a_stray_link_does_not_stop_heal, a_failed_fallocate_takes_no_hidden_space,
-         a_dispersed_volume_with_checksums_is_moved]
+         a_dispersed_volume_with_checksums_is_moved, a_frozen_disk_is_named, a_slow_disk_is_named,
+         a_stalled_heal_names_its_files, a_stalled_removal_names_its_file]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases(CASES), __doc__, clinics.add_arguments)

@@ -53,6 +53,8 @@ def a_brick_that_cannot_start_says_why(test, clinic):
     clinics.unplug_disk(brick)
     finding = clinic.see("BRICK_DOWN", "critical", text="is down: ")
     test.check(brick.dir in finding["text"].split("is down: ")[1], finding["text"])
+    test.check("create" not in finding["text"] and "reset-brick" not in finding["advice"],
+               "no advice to replace the only copy with an empty directory")
     clinics.plug_disk(brick)
     clinic.cure(finding)
     clinic.delete("gone")

@@ -204,11 +204,9 @@ static const struct heal_request *request_find(const struct heal_request *row, c
 int healer_ask(struct healer *healer, const char *what, const json_t *request, json_t *answer)
 {
     static const struct heal_request common[] = {
-        { "heal-start", serve_start },
-        { "heal-info", serve_info },
-        { "heal-progress", serve_progress },
-        { "heal-unfilled", serve_unfilled },
-        { 0 },
+        { "heal-start", serve_start },          { "heal-info", serve_info },
+        { "heal-stalled", heal_serve_stalled }, { "heal-progress", serve_progress },
+        { "heal-unfilled", serve_unfilled },    { 0 },
     };
     const struct heal_request *row = request_find(common, what);
     AUTO(heal) root = NULL;
@@ -219,7 +217,7 @@ int healer_ask(struct healer *healer, const char *what, const json_t *request, j
         row = request_find(healer->ops->requests, what);
     if (!row)
         return -EOPNOTSUPP;
-    if (row->serve != serve_unfilled) /* volume status does not wait */
+    if (row->serve != serve_unfilled && row->serve != heal_serve_stalled) /* status does not wait */
         connections_await(healer);
     int ret = heal_new(healer, &gfid_root, &root);
     return ret < 0 ? ret : row->serve(root, request, answer);

@@ -204,3 +204,5 @@ must_check int heal_listing_run(struct heal *root, const json_t *request, json_t
                                 void (*visit)(struct crawl *crawl, struct heal *heal,
                                               int inspected));
 void heal_listing_add(struct heal_listing *listing, struct heal *heal, const char *state);
+/* For each brick whose latest crawl only failed: the error, and some of the files. */
+must_check int heal_serve_stalled(struct heal *root, const json_t *request, json_t *answer);

@@ -148,7 +148,7 @@ json_t *heal_describe(struct heal *heal, unsigned brick)
                      shown ? shown : json_sprintf("<gfid:%s>", gfid));
 }
 
-static void paths_add(const struct heal *root, unsigned brick, json_t *files)
+static void paths_add(const struct heal *root, unsigned brick, json_t *files, bool explains)
 {
     for (size_t i = 0; i < json_array_size(files); i++) {
         json_t *file = json_array_get(files, i);
@@ -157,7 +157,7 @@ static void paths_add(const struct heal *root, unsigned brick, json_t *files)
         if (gfid_parse(json_string_value(json_object_get(file, "gfid")), &gfid) == 0 &&
             heal_fork(root, &gfid, &heal) == 0) {
             json_object_update_new(file, heal_describe(heal, brick));
-            if (root->healer->ops->explain)
+            if (explains && root->healer->ops->explain)
                 root->healer->ops->explain(heal, brick, file);
         }
     }
@@ -257,10 +257,60 @@ json_t *heal_progress_report(struct heal *root, unsigned brick, bool with_paths)
         return NULL;
     json_t *report = figures_report(root->healer, brick, pending);
     if (with_paths) {
-        paths_add(root, brick, json_object_get(report, "active"));
-        paths_add(root, brick, json_object_get(report, "stuck"));
+        paths_add(root, brick, json_object_get(report, "active"), true);
+        paths_add(root, brick, json_object_get(report, "stuck"), true);
     }
     return report;
+}
+
+/* The failure that the latest crawl was left with, if it healed nothing. A brick that is down and a
+ * split-brain have findings of their own. A missing file may only follow from another failure. */
+static int stall_error_locked(const struct heal_progress *progress)
+{
+    int error = 0;
+
+    if (progress->latest.healed || progress->running.healed)
+        return 0;
+    for (unsigned i = 0; i < progress->failed.count; i++) {
+        const int own = progress->failed.list[i].error;
+        if (own != -ENOTCONN && own != -EIO && (error == 0 || error_is_absent(error)))
+            error = own;
+    }
+    return error_is_absent(error) && progress->latest.split ? 0 : error;
+}
+
+static json_t *stall_report(struct healer *healer, unsigned brick)
+{
+    enum {
+        NAMED_MAX = 3
+    };
+    const struct heal_progress *progress = &healer->progress[brick];
+    char gfid[UUID_TEXT_SIZE];
+    HOLD(&healer->mutex);
+    const int error = stall_error_locked(progress);
+
+    if (error == 0)
+        return NULL;
+    json_t *files = json_array();
+    for (unsigned i = 0; i < progress->failed.count && json_array_size(files) < NAMED_MAX; i++)
+        if (progress->failed.list[i].error == error)
+            json_array_append_new(files,
+                                  json_pack("{s:s}", "gfid",
+                                            gfid_format(&progress->failed.list[i].gfid, gfid)));
+    return json_pack("{s:i, s:s, s:o}", "errno", -error, "reason", heal_reason(error), "files",
+                     files);
+}
+
+int heal_serve_stalled(struct heal *root, const json_t *request, json_t *answer)
+{
+    (void)request;
+    for_each_brick(i, root->up) {
+        json_t *report = stall_report(root->healer, i);
+        paths_add(root, i, json_object_get(report, "files"), false);
+        if (report && json_object_set_new(answer, root->xl->children[i]->name, report) < 0)
+            return -ENOMEM;
+    }
+    return 0;
 }
 
 static json_t *rates_report(struct healer *healer, unsigned brick)
@@ -272,9 +322,9 @@ static json_t *rates_report(struct healer *healer, unsigned brick)
     json_int_t left_s = -1;
 
     json_decref(transfers_report_locked(healer, brick, &left_s));
-    return json_pack("{s:f, s:I, s:b, s:I, s:[O*]}", "rate",
-                     (double)progress->streak_healed * NS_PER_S / (double)streak_ns, "split-brain",
-                     (json_int_t)progress->latest.split, "lacks-source",
+    return json_pack("{s:i, s:f, s:I, s:b, s:I, s:[O*]}", "stalled", -stall_error_locked(progress),
+                     "rate", (double)progress->streak_healed * NS_PER_S / (double)streak_ns,
+                     "split-brain", (json_int_t)progress->latest.split, "lacks-source",
                      progress->latest.lacks_source || progress->running.lacks_source,
                      "seconds-left", left_s, "stuck", json_array_get(stuck, 0));
 }

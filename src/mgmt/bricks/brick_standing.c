@@ -34,8 +34,8 @@ static int label_check(struct check *check, int fd)
 
     if (fd == -ENOENT)
         return FAIL(check, fd,
-                    "brick directory %.300s does not exist: mount its disk. If the disk is lost, "
-                    "replace it with 'gluster volume reset-brick'",
+                    "brick directory %.300s does not exist: mount its disk, and the brick starts "
+                    "by itself",
                     path);
     const ssize_t bytes = fd < 0 ? fd
                                  : env_fgetxattr(fd, "trusted.glusterfs.volume-id", &label,
@@ -44,7 +44,7 @@ static int label_check(struct check *check, int fd)
     if (bytes == -ENODATA || bytes == -EOPNOTSUPP)
         return FAIL(check, -ENODATA,
                     "brick directory %.300s has no volume id (expected %s): is its disk mounted? "
-                    "If the disk is new, use 'gluster volume reset-brick'",
+                    "A new disk needs the guide's replacement procedure",
                     path, wanted);
     if (bytes < 0 && bytes != -ERANGE)
         return FAIL(check, (int)bytes, "brick directory %.300s cannot be read: %s", path,

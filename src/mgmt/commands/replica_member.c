@@ -13,6 +13,7 @@
 #include "mgmt/commands/servers.h"
 #include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/services/heal_service.h"
+#include "rpc/human.h"
 
 enum {
     MEMBER_LIMIT_S = 60,
@@ -273,9 +274,9 @@ static int copies_check(struct change *change, const json_t *leaving, enum depar
                                   "quorum without this one. Start or replace that brick first.");
         if (count > 0)
             return refuse(change,
-                          "The remaining bricks lack changes to %lld entries, such as %s. Wait "
+                          "The remaining bricks lack changes to %s, such as %s. Wait "
                           "until 'gluster volume heal %s info' lists none.",
-                          count,
+                          human_count(count, "entry", "entries").text,
                           command_text(json_array_get(json_object_get(reply, "entries"), 0), "path",
                                        ""),
                           change->name);

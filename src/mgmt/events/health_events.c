@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "mgmt/events/event.h"
+#include "rpc/human.h"
 #include "rpc/json_fields.h"
 
 struct comparison {
@@ -56,10 +57,12 @@ static void task_compare(struct comparison *comparison, const char *volume, cons
     json_object_set_new(comparison->facts, volume, json_string(has_ended ? id : ended));
     if (!has_ended || strcmp(id, ended) == 0)
         return;
-    json_t *event = event_new(has_failed ? "TASK_FAILED" : "TASK_COMPLETED", volume, kind,
-                              "The %s of volume %s has %s: %lld files moved, %lld failures.", kind,
-                              volume, has_failed ? "failed" : "completed",
-                              field_number(task, "files"), field_number(task, "failures"));
+    json_t *event = event_new(
+        has_failed ? "TASK_FAILED" : "TASK_COMPLETED", volume, kind,
+        "The %s of volume %s has %s: %s moved, %s.", kind, volume,
+        has_failed ? "failed" : "completed",
+        human_count(field_number(task, "files"), "file", "files").text,
+        human_count(field_number(task, "failures"), "failure", "failures").text);
     json_array_append_new(comparison->events,
                           event_with(event, "severity", has_failed ? "warning" : "info"));
 }

@@ -32,8 +32,8 @@ static void restart_unfinished(struct finding *f)
 
     if (!json_is_object(restart))
         return;
-    finding_text(f, "A rolling restart has finished %lld of %lld servers.",
-                 field_number(restart, "done"), field_number(restart, "servers"));
+    finding_text(f, "A rolling restart has finished %lld of %s.", field_number(restart, "done"),
+                 human_count(field_number(restart, "servers"), "server", "servers").text);
     finding_fix(f, NULL, "gluster pool restart");
 }
 

@@ -113,13 +113,15 @@ static void brick_down(struct finding *f)
         return;
     finding_text(f, "Brick %s is down%s%s.", f->name, *error ? ": " : "", error);
     finding_fix(f, NULL, "gluster volume start %s force", f->configured->name);
-    if (*error && !set_lacks_source(f->set))
+    if (*error && f->configured->type == VOLUME_DISTRIBUTE)
+        finding_advice(f, "Remove the cause first. No other brick has its files.");
+    else if (*error && !set_lacks_source(f->set))
         finding_advice(f, "Remove the cause first. For a lost disk, see 'volume reset-brick'.");
 }
 
 static void brick_unresponsive(struct finding *f)
 {
-    if (!field_is(f->brick, "state", "unresponsive"))
+    if (!field_is(f->brick, "state", "unresponsive") || field_is_known(f->brick, "disk-hung-ms"))
         return;
     finding_text(f, "Brick %s is running but does not respond.", f->name);
     finding_fix(f, field_text(f->brick, "server"), "kill -KILL %lld",
@@ -310,6 +312,23 @@ static void heal_disabled(struct finding *f)
     heal_advise(f);
 }
 
+/* Each after a blank. NULL: there are none. */
+static json_t *leaving_bricks(const struct finding *f)
+{
+    const struct brick *configured = f->configured->bricks;
+    json_t *words = NULL;
+
+    for_each_in(set, f->volume, "sets")
+        for_each_in(brick, set, "bricks") {
+            if (!configured++->is_decommissioned)
+                continue;
+            AUTO_FREE char *word = shell_word(field_text(brick, "name"));
+            json_auto_t *earlier = words;
+            words = json_sprintf("%s %s", json_string_value(earlier) ?: "", word ?: "");
+        }
+    return words;
+}
+
 static void rebalance_failed(struct finding *f)
 {
     const json_t *task = json_object_get(f->volume, "rebalance");
@@ -319,8 +338,10 @@ static void rebalance_failed(struct finding *f)
         return;
     finding_text(f, "The %s of volume %s has failed%s%s.", field_text(task, "kind"), f->name,
                  *error ? ": " : "", error);
+    json_auto_t *bricks = leaving_bricks(f);
     if (field_is(task, "kind", "remove-brick"))
-        finding_fix(f, NULL, "gluster volume remove-brick %s <BRICKS> start", f->name);
+        finding_fix(f, NULL, "gluster volume remove-brick %s%s start", f->name,
+                    json_string_value(bricks) ?: " <BRICKS>");
     else
         finding_fix(f, NULL, "gluster volume rebalance %s %sstart", f->name,
                     field_is(task, "kind", "fix-layout") ? "fix-layout " : "");

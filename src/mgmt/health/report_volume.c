@@ -47,6 +47,8 @@ static const char *brick_state_of(const struct join *join, const json_t *survey,
         return "stopped";
     if (!field_is(survey, "state", "up")) /* bricks outlive their glusterd */
         return json_is_true(seen_from_here(join, id)) ? "up" : "unknown";
+    if (field_is_known(json_object_get(process, "watch"), "hung-ms"))
+        return "unresponsive";
     if (command_truth(process, "online") || field_is_known(process, "clients"))
         return "up";
     return field_number(process, "pid") > 0 ? "unresponsive" : "down";
@@ -102,6 +104,8 @@ static void heal_add(const struct join *join, const json_t *part, const json_t *
                                             : json_integer(field_number(fill, "missing")),
                                         "has-changes", command_truth(fill, "has-changes"))
                             : NULL));
+    field_put(row, "heal-stalled",
+              json_incref(json_object_get(json_object_get(part, "stalled"), id)));
     field_put(row, "lacks-source", json_boolean(command_truth(figures, "lacks-source")));
 }
 
@@ -122,6 +126,9 @@ static void process_add(const json_t *process, json_t *row)
                   runs ? json_incref(
                              json_object_get(json_object_get(process, "disk"), disk_keys[i][1]))
                        : NULL);
+    const json_t *watch = json_object_get(process, "watch");
+    field_put(row, "disk-hung-ms", json_incref(json_object_get(watch, "hung-ms")));
+    field_put(row, "disk-latency-ms", json_incref(json_object_get(watch, "latency-ms")));
     field_put(row, "outdated", json_boolean(command_truth(process, "outdated")));
     field_put(row, "error", json_incref(json_object_get(process, "error")));
 }

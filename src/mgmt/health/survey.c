@@ -191,6 +191,12 @@ static long long without_files_in_use(const struct question *question, long long
 
 static void ask_brick(const struct question *question)
 {
+    json_t *watch = brick_reply(question,
+                                json_pack("{s:s, s:s}", "command", "ask", "what", "disk-state"));
+
+    field_put(question->brick, "watch", watch);
+    if (field_is_known(watch, "hung-ms")) /* a question that hangs would block all later ones */
+        return;
     json_auto_t *status = brick_reply(question, json_pack("{s:s, s:s}", "command", "status", "view",
                                                           "clients"));
 
@@ -266,6 +272,16 @@ static bool has_outdated_brick(const struct question *question)
     return false;
 }
 
+static bool has_stalled_heal(const struct question *question)
+{
+    json_t *bricks = json_object_get(json_object_get(question->result, "progress"), "bricks");
+
+    for (void *at = json_object_iter(bricks); at; at = json_object_iter_next(bricks, at))
+        if (field_number(json_object_iter_value(at), "stalled"))
+            return true;
+    return false;
+}
+
 /* Bricks and daemons of earlier releases need heal-progress, which asks the bricks one by one. */
 static void ask_healer(const struct question *question)
 {
@@ -276,6 +292,8 @@ static void ask_healer(const struct question *question)
         healer_ask(question, "heal-rates", "progress");
     if (!field_is_known(question->result, "progress"))
         healer_ask(question, "heal-progress", "progress");
+    if (has_stalled_heal(question))
+        healer_ask(question, "heal-stalled", "stalled");
 }
 
 static void ask_task(const struct question *question)

@@ -4,6 +4,7 @@
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/schedule.h"
+#include "rpc/human.h"
 
 enum {
     RECENT_MAX = 10,
@@ -161,8 +162,8 @@ static void limit_reached(struct finding *f)
     if (count == 0 || count < command_number(summary, "limit", 0) ||
         limit_is_enabled(f->config, AUTO_DELETE))
         return;
-    finding_text(f, "Volume %s has %lld snapshots and can have no more.", f->name,
-                 (long long)count);
+    finding_text(f, "Volume %s has %s and can have no more.", f->name,
+                 human_count(count, "snapshot", "snapshots").text);
     finding_fix(f, NULL, "gluster snapshot delete <SNAPSHOT>");
 }
 

@@ -124,9 +124,12 @@ static void probe_hop(void *arg)
 {
     struct probe *probe = arg;
     probe->thread = env_thread_id();
+    disk_watch_begin(&probe->posix->disk_watch);
     probe->ret = probe_path(probe);
     if (probe->ret == 0)
         probe->ret = probe_file(probe);
+    probe->is_done = true; /* a disk that is only slow does not stop the brick */
+    disk_watch_end(&probe->posix->disk_watch, probe->posix->handle_fd, "health_check");
 }
 
 static struct pool *probers;
@@ -152,7 +155,6 @@ static void probe_fiber(void *arg)
     struct posix *posix = probe->posix;
 
     hop(pool_probers(), probe_hop, probe);
-    probe->is_done = true;
     {
         HOLD(&posix->mutex);
         fcond_wake_all(&posix->wake);

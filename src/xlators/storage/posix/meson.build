@@ -14,6 +14,7 @@ xlator_sources += files(
     'create.c',
     'data.c',
     'dir.c',
+    'disk_watch.c',
     'entry.c',
     'evict.c',
     'fdstate.c',

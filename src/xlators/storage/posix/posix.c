@@ -462,6 +462,12 @@ static const struct option posix_options[] = {
 static int posix_ask(struct xlator *xl, const char *what, const struct json_t *request,
                      struct json_t *answer)
 {
+    const struct posix *posix = xl->state;
+
+    if (strcmp(what, "disk-state") == 0) {
+        disk_watch_report(&posix->disk_watch, (uint64_t)posix->health_timeout_s, answer);
+        return 0;
+    }
     if (strcmp(what, "snapshot") == 0)
         return capture_ask(xl->state, request, answer);
     return quarantine_ask(xl, what, request, answer);

@@ -55,11 +55,31 @@ static const char *explain(int error)
         return "its new brick is short of space";
     case EEXIST:
         return "another brick has a second file of this name";
+    case EMLINK:
+        return "some of its hard links were not found in the volume";
     case EOPNOTSUPP:
         return "a brick runs an older version or lacks a feature";
     default:
         return strerror(-error);
     }
+}
+
+static void note_set(struct rebalance *rebalance, struct inode *dir, const char *name, int error)
+{
+    AUTO_FREE char *path = dht_dir_path(dht_first_up(rebalance->dht), dir);
+
+    snprintf(rebalance->state.note, sizeof(rebalance->state.note),
+             "%.600s/%.255s was not migrated: %s",
+             !path     ? "..."
+             : path[1] ? path
+                       : "",
+             name ? name : "", explain(error));
+}
+
+void rebalance_note_links(struct rebalance *rebalance, struct inode *dir, const char *name)
+{
+    if (rebalance->kind == REBALANCE_REMOVE && !rebalance->state.note[0])
+        note_set(rebalance, dir, name, -EMLINK);
 }
 
 void rebalance_report(struct rebalance *rebalance, struct inode *dir, const char *name, int error)
@@ -83,12 +103,7 @@ void rebalance_report(struct rebalance *rebalance, struct inode *dir, const char
         state->failures++;
     if (state->skipped + state->failures > LOGGED_MAX)
         return;
-    AUTO_FREE char *path = dht_dir_path(dht_first_up(rebalance->dht), dir);
-    snprintf(state->note, sizeof(state->note), "%.600s/%.255s was not migrated: %s",
-             !path     ? "..."
-             : path[1] ? path
-                       : "",
-             name ? name : "", explain(error));
+    note_set(rebalance, dir, name, error);
     log_warn(rebalance->dht->xl, 0, "%s", state->note);
 }
 

@@ -59,3 +59,5 @@ must_check int rebalance_file(struct rebalance *rebalance, const struct dir_view
                               struct subvol *subvol, const struct dirent_entry *entry);
 /* Forgets the hard links whose names were not all met. */
 void rebalance_links_clear(struct rebalance *rebalance) nowait;
+/* A file waits for its other names. If they turn up, the next round starts without the note. */
+void rebalance_note_links(struct rebalance *rebalance, struct inode *dir, const char *name);

@@ -175,6 +175,8 @@ static int move(struct file_job *job)
         rebalance->state.files++;
         rebalance->state.bytes += migration->stat.size;
     }
+    if (ret == -EMLINK)
+        rebalance_note_links(rebalance, job->entry.parent, job->name);
     return ret == -EMLINK ? 0 : ret;
 }
 

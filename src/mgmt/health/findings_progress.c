@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Findings about disks, heals and rebalances that run, but get nowhere. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "mgmt/health/findings.h"
+#include "rpc/human.h"
+#include "rpc/json_fields.h"
+
+enum {
+    SLOW_MS = 200,
+    SLOW_FACTOR = 10,
+};
+
+static void disk_hung(struct finding *f)
+{
+    AUTO_FREE char *path = shell_word(field_text(f->brick, "path"));
+
+    if (!field_is_known(f->brick, "disk-hung-ms"))
+        return;
+    finding_text(f, "The disk of brick %s has not completed a write for %s.", f->name,
+                 human_seconds(field_number(f->brick, "disk-hung-ms") / 1000).text);
+    finding_fix(f, field_text(f->brick, "server"), "fsfreeze --unfreeze \"$(stat -c %%m %s)\"",
+                path);
+}
+
+/* Bricks of a set have the same load, except for an arbiter. Without sets, all are compared. */
+static void disk_slow(struct finding *f)
+{
+    const long long own_ms = field_number(f->brick, "disk-latency-ms");
+    long long best_ms = own_ms;
+
+    if (own_ms < SLOW_MS || !field_is(f->brick, "state", "up"))
+        return;
+    for_each_in(set, f->volume, "sets")
+        for_each_in(brick, set, "bricks")
+            if ((set == f->set || f->configured->type == VOLUME_DISTRIBUTE) &&
+                field_is(brick, "role", "data"))
+                best_ms = MIN(best_ms, command_number(brick, "disk-latency-ms", own_ms));
+    if (own_ms / SLOW_FACTOR < best_ms)
+        return;
+    finding_text(f, "The disk of brick %s is slow: a check takes %lld ms, and %lld ms on a peer.",
+                 f->name, own_ms, best_ms);
+    finding_fix(f, field_text(f->brick, "server"), "dmesg --level=err,warn");
+}
+
+/* The handle is never a file's only link here, and a lookup of any real name makes it again. */
+static void nameless_advise(struct finding *f, const json_t *brick, const char *gfid)
+{
+    AUTO_FREE char *path = shell_word(field_text(brick, "path"));
+
+    finding_fix(f, field_text(brick, "server"),
+                "find %s/.glusterfs/%.2s/%.2s/%s -links +1 -delete; gluster volume heal %s full",
+                path, gfid, gfid + 2, gfid, f->name);
+    finding_advice(f, "The file has no known name, and a link outside the volume may keep it. The "
+                      "command removes its handle, and no data.");
+}
+
+static void stall_advise(struct finding *f, const json_t *brick, const json_t *stall)
+{
+    const json_t *first = json_array_get(json_object_get(stall, "files"), 0);
+    const long long error = field_number(stall, "errno");
+    const bool is_absent = error == ENOENT || error == ESTALE;
+    gfid_t gfid;
+
+    finding_fix(f, NULL, "gluster volume heal %s%s", f->name, is_absent ? " full" : "");
+    if (is_absent && *field_text(first, "path") == '<' &&
+        gfid_parse(field_text(first, "gfid"), &gfid) == 0) {
+        nameless_advise(f, brick, field_text(first, "gfid"));
+    } else if (error == ENOTRECOVERABLE) {
+        finding_fix(f, NULL, "rm <FILE-ON-A-MOUNT>");
+        finding_advice(f, "If an old disk of the set still exists, put it back instead.");
+    } else if (error == ENOSPC || error == EDQUOT) {
+        finding_advice(f, "First delete files through a mount, or enlarge the full file system.");
+    } else if (!is_absent) {
+        finding_advice(f, "First remove the cause on the bricks of that set; see their logs and "
+                          "dmesg. Replace a disk that fails.");
+    }
+}
+
+static void heal_stalled(struct finding *f)
+{
+    const json_t *brick = NULL;
+    json_auto_t *names = NULL;
+
+    for_each_in(one, f->set, "bricks") {
+        if (!field_is(one, "state", "up"))
+            return;
+        if (!brick && field_is_known(one, "heal-stalled") &&
+            (field_number(one, "pending") > 0 || !command_truth(one, "filled")))
+            brick = one;
+    }
+    if (!brick)
+        return;
+    const json_t *stall = json_object_get(brick, "heal-stalled");
+    for_each_in(file, stall, "files") {
+        json_auto_t *earlier = names;
+        names = json_sprintf("%s%s%s", json_string_value(earlier) ?: "", earlier ? ", " : "",
+                             field_text(file, "path"));
+    }
+    finding_text(f, "Self-heal of volume %s makes no progress with %s: %s.", f->name,
+                 json_string_value(names) ?: "", field_text(stall, "reason"));
+    stall_advise(f, brick, stall);
+}
+
+static void rebalance_waiting(struct finding *f)
+{
+    const json_t *task = json_object_get(f->volume, "rebalance");
+    const char *note = field_text(task, "error");
+
+    if (!field_is(task, "state", "running") ||
+        (!strstr(note, "was not migrated") && !strstr(note, "waiting for")))
+        return;
+    finding_text(f, "The %s of volume %s is held up: %s.", field_text(task, "kind"), f->name, note);
+    if (strstr(note, "hard links")) {
+        finding_fix(f, NULL, "find <DISK> -xdev -samefile <FILE-ON-THE-BRICK>");
+        finding_advice(f,
+                       "If this lasts, run that on the leaving bricks' servers. Remove the links "
+                       "outside the brick, and those in .glusterfs that are not named by the "
+                       "file's gfid.");
+    } else if (strstr(note, "short of space")) {
+        finding_advice(f, "Delete files, or stop it and add bricks.");
+    } else if (strstr(note, "a brick of")) {
+        finding_fix(f, NULL, "gluster volume start %s force", f->name);
+    } else {
+        finding_fix(f, NULL, "gluster volume status %s clients", f->name);
+        finding_advice(f, "If this lasts, pause the program that uses it on one of these clients.");
+    }
+}
+
+const struct finding_kind progress_findings[] = {
+    { "DISK_HUNG", SEVERITY_WARNING, SCOPE_BRICK, disk_hung,
+      "If nobody has frozen it, look for the disk in dmesg, and replace it." },
+    { "DISK_SLOW", SEVERITY_WARNING, SCOPE_BRICK, disk_slow,
+      "Writes wait for it. Look for errors and for other users of the disk, or replace it." },
+    { "HEAL_STALLED", SEVERITY_WARNING, SCOPE_SET, heal_stalled, NULL },
+    { "REBALANCE_WAITING", SEVERITY_NOTICE, SCOPE_VOLUME, rebalance_waiting, NULL },
+    { 0 },
+};
