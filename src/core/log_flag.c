@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/env.h"
 #include "core/option.h"
+#include "core/quantity.h"
 
 enum { FLUSH_MIN_S = 30, FLUSH_MAX_S = 300 };
 
@@ -51,9 +53,12 @@ int log_flag_set(struct log_config *config, const char *flag, const char *value,
     error[0] = '\0';
     if (strcmp(flag, "log-buf-size") == 0)
         return number_set(&config->fold_lines, "log buf size", value, 0, LOG_FOLD_LINES_MAX, error);
-    if (strcmp(flag, "log-flush-timeout") == 0)
+    if (strcmp(flag, "log-flush-timeout") == 0) {
+        char buffer[QUANTITY_TEXT_SIZE];
+        value = quantity_respell(&(struct option){ .type = OPT_INT }, NS_PER_S, value, buffer);
         return number_set(&config->fold_s, "log flush timeout", value, FLUSH_MIN_S, FLUSH_MAX_S,
                           error);
+    }
     if (strcmp(flag, "log-level") == 0) {
         what = "log level";
         is_good = level_set(config, value);

@@ -16,6 +16,7 @@
 #include <strings.h>
 
 #include "core/log.h"
+#include "core/quantity.h"
 
 enum { ADDRESS_BYTES_MAX = 256 };
 
@@ -717,6 +718,11 @@ static int value_check(const struct option *row, const char *volume, struct opti
                        char error[OPTION_ERROR_SIZE])
 {
     const char *key = row->flags & OPTION_PATTERN ? pair->key : row->name;
+    char buffer[QUANTITY_TEXT_SIZE];
+    const char *value = quantity_respell(row, 0, pair->value, buffer);
+
+    if (value != pair->value && text_replace(&pair->value, value) < 0)
+        return error_set(error, "out of memory");
     int ret = option_validate(row, key, pair->value, error);
 
     if (ret < 0 && is_harmless(row, pair->value)) {

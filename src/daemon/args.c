@@ -16,8 +16,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "core/env.h"
 #include "core/log_flag.h"
 #include "core/paths.h"
+#include "core/quantity.h"
 #include "core/version.h"
 #include "core/process.h"
 
@@ -297,6 +299,13 @@ static bool fuse_flag_parse(struct argp_state *state, int key, const char *value
     if (!value)
         value = fuse_flags[i].fallback;
     const char *wrong = NULL;
+    const bool is_duration = fuse_flags[i].kind == FUSE_SECONDS || key == KEY_GID_TIMEOUT;
+    char buffer[QUANTITY_TEXT_SIZE];
+    uint64_t ns;
+    if (is_duration && quantity_duration(value, 0, &ns) == 0) {
+        snprintf(buffer, sizeof(buffer), "%.15g", (double)ns / NS_PER_S);
+        value = buffer;
+    }
     switch (fuse_flags[i].kind) {
     case FUSE_BOOL:
         wrong = option_parse_bool(value, &ignored) < 0 ? fuse_flags[i].unknown : NULL;
@@ -318,7 +327,7 @@ static bool fuse_flag_parse(struct argp_state *state, int key, const char *value
         char text[256];
         const char *at = strstr(wrong, "%s");
         snprintf(text, sizeof(text), "%.*s%.100s%s", (int)(at - wrong), wrong, value, at + 2);
-        FAIL(state, "%s", text);
+        FAIL(state, "%s%s", text, is_duration ? ": it takes " DURATION_FORMS : "");
     }
     fuse_put(state, fuse_flags[i].option, value);
     return true;
