@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "cli/events.h"
 
+#include <ctype.h>
+
 #include "cli/health/terminal.h"
 #include "cli/json.h"
 #include "cli/keywords.h"
 #include "cli/server.h"
 #include "core/env.h"
 #include "core/option.h"
+#include "core/quantity.h"
 #include "rpc/json_fields.h"
 
 enum {
@@ -16,14 +19,43 @@ enum {
 
 /* --- events ----------------------------------------------------------------------------------- */
 
+static void severity_lower(struct order *order)
+{
+    char word[16];
+
+    snprintf(word, sizeof(word), "%s", order_text(order, "severity"));
+    for (char *at = word; *at; at++)
+        *at = isalpha((unsigned char)*at) ? (char)tolower((unsigned char)*at) : '?';
+    if (*word)
+        order_set(order, "severity", json_string(word));
+}
+
+/* A date is sent as an age too, which is all that release 0.3 knows. */
+static bool since_take(struct order *order)
+{
+    const char *text = order_text(order, "since");
+    uint64_t age_s;
+    int64_t since_s;
+
+    if (quantity_date(text, ZONE_UTC, &since_s) == 0) {
+        order_set(order, "since-s", json_integer(since_s));
+        age_s = (uint64_t)MAX(env_wallclock().tv_sec + 1 - since_s, 0);
+    } else if (option_parse_time(text, &age_s) < 0 &&
+               quantity_duration_in(text, NS_PER_S, &age_s) < 0) {
+        return false;
+    }
+    order_set(order, "age-s", json_integer((json_int_t)age_s));
+    return true;
+}
+
 enum order_next events_parse(struct order *order)
 {
     static const char *const keywords[] = { "volume", "severity", "since", "last", NULL };
     int64_t count;
-    uint64_t age_s;
 
     if (!keywords_take(order, 0, keywords))
         return ORDER_USAGE;
+    severity_lower(order);
     if (order->cli->watches && order->cli->is_json)
         return WRONG("--watch cannot be combined with --json; a webhook delivers events as JSON");
     if (json_object_get(order->request, "last")) {
@@ -32,9 +64,8 @@ enum order_next events_parse(struct order *order)
         order_set(order, "last", json_integer(count));
     }
     if (json_object_get(order->request, "since")) {
-        if (option_parse_time(order_text(order, "since"), &age_s) < 0)
-            return WRONG("'since' needs an age such as 90s, 30m, 12h or 7d");
-        order_set(order, "age-s", json_integer((json_int_t)age_s));
+        if (!since_take(order))
+            return WRONG("'since' needs an age such as 90s, 30m, 12h or 7d, or " DATE_FORMS);
         if (!json_object_get(order->request, "last"))
             order_set(order, "last", json_integer(ALL_EVENTS));
     }
@@ -99,7 +130,7 @@ int events_show(const struct order *order)
 
 enum order_next webhook_parse(struct order *order)
 {
-    static const char *const keywords[] = { "severity", "ca", NULL };
+    static const char *const keywords[] = { "severity", "ca", "token", NULL };
     const char *verb = order->kind->element;
     const bool is_add = strcmp(verb, "add") == 0;
 
@@ -109,6 +140,7 @@ enum order_next webhook_parse(struct order *order)
     if (order->count < 1 || (!is_add && order->count > 1) || !keywords_take(order, 1, keywords))
         return ORDER_USAGE;
     order_set(order, "url", json_string(order->args[0]));
+    severity_lower(order);
     keyword_make_absolute(order, "ca");
     return ORDER_SEND;
 }

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "cli/keywords.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "core/nearest.h"
 #include "core/process.h"
 #include "rpc/json_name.h"
 
@@ -31,4 +33,19 @@ void keyword_make_absolute(struct order *order, const char *keyword)
         return;
     AUTO_FREE char *path = process_path(order_text(order, keyword));
     order_set(order, keyword, path ? name_to_json(path) : NULL);
+}
+
+void word_hint(const char *word, const char *const *choices)
+{
+    struct nearest nearest = { .typed = word };
+    char all[256] = "";
+
+    for (; *choices; choices++) {
+        nearest_offer(&nearest, *choices, strlen(*choices));
+        snprintf(all + strlen(all), sizeof(all) - strlen(all), "%s%s", *all ? ", " : "", *choices);
+    }
+    if (nearest.name[0])
+        complain("Hint: did you mean %s?", nearest.name);
+    else
+        complain("Hint: the choices are %s.", all);
 }

@@ -9,3 +9,5 @@
 must_check bool keywords_take(struct order *order, unsigned from, const char *const *keywords);
 /* Makes the request's field of that name, if it has one, an absolute path. */
 void keyword_make_absolute(struct order *order, const char *keyword);
+/* After a word that is none of the choices: names the nearest, or else all. */
+void word_hint(const char *word, const char *const *choices);

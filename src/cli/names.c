@@ -175,28 +175,6 @@ int number_parse(const char *text, uint64_t *ret_number)
     return 0;
 }
 
-int size_parse(const char *text, uint64_t *ret_bytes)
-{
-    static const char *const units[] = { "B", "KB", "MB", "GB", "TB", "PB" };
-    const double limit = 9223372036854775807.0;
-    char *unit;
-
-    if (!isdigit((unsigned char)text[0]) || text[strspn(text, "0123456789")] == 'x')
-        return -EINVAL;
-    double bytes = strtod(text, &unit);
-    if (*unit) {
-        unsigned i = 0;
-        for (; i < ARRAY_SIZE(units) && strcasecmp(unit, units[i]) != 0; i++)
-            bytes *= 1024;
-        if (i == ARRAY_SIZE(units))
-            return -EINVAL;
-    }
-    if (!(bytes >= 0 && bytes < limit))
-        return -ERANGE;
-    *ret_bytes = (uint64_t)bytes;
-    return 0;
-}
-
 int word_choose(const char *word, const char *const *choices)
 {
     int found = -ENOENT;

@@ -29,8 +29,6 @@ bool host_is_loopback(const char *host, size_t bytes) nowait;
 bool host_is_standard(const char *host, size_t bytes) nowait;
 /* Digits and nothing else; -ERANGE. */
 must_check int number_parse(const char *text, uint64_t *ret_number) nowait;
-/* With a unit and a fraction, as sizes are given: "1.5GB" -> bytes. */
-must_check int size_parse(const char *text, uint64_t *ret_bytes) nowait;
 
 /* The index of what word means in a NULL-ended list: an exact match, or the only one that begins
  * so; -ENOENT. */

@@ -7,8 +7,10 @@
 
 #include "cli/names.h"
 #include "cli/table.h"
+#include "core/env.h"
 #include "core/option.h"
 #include "core/paths.h"
+#include "core/quantity.h"
 #include "core/version.h"
 #include "rpc/tls.h"
 
@@ -136,8 +138,10 @@ static int take_timeout(struct cli *cli, const char *value)
 {
     uint64_t timeout_s;
 
-    if (number_parse(value, &timeout_s) < 0 || timeout_s == 0) {
+    if ((number_parse(value, &timeout_s) < 0 &&
+         quantity_duration_in(value, NS_PER_S, &timeout_s) < 0) || timeout_s == 0) {
         complain("timeout value should be a positive integer");
+        complain("Hint: it takes " DURATION_FORMS ".");
         return STATUS_BAD_TIMEOUT;
     }
     cli->timeout_s = (unsigned)MIN(timeout_s, TIMEOUT_MAX_S);

@@ -100,6 +100,8 @@ static int failure_show(const struct order *order, int status)
         AUTO_FREE char *line = order_line(order, kind->failed_too);
         say("%s", line);
     }
+    if (*command_text(order->reply, "hint", "") && !order->cli->is_json)
+        complain("Hint: %s", command_text(order->reply, "hint", ""));
     return status;
 }
 

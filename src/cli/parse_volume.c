@@ -4,6 +4,7 @@
 
 #include "cli/names.h"
 #include "cli/parse.h"
+#include "core/quantity.h"
 
 #define SHARED_STORAGE "gluster_shared_storage"
 
@@ -213,6 +214,8 @@ static enum order_next top_pair_take(struct order *order, const char *key, const
     bool is_size = strcmp(key, "bs") == 0;
     if (!is_size && strcmp(key, "count") != 0)
         return ORDER_USAGE;
+    if (is_size && (ret = quantity_size(value, &number)) < 0)
+        return WRONG("block size should be " SIZE_FORMS);
     if (ret < 0 || number == 0)
         return WRONG("%s should be an integer greater than zero", is_size ? "block size" : "count");
     *(is_size ? &sizes->block_size : &sizes->blocks) = number;

@@ -12,6 +12,7 @@
 #include "cli/quota/quota.h"
 #include "cli/show.h"
 #include "cli/snapshot/snapshot.h"
+#include "core/nearest.h"
 #include "core/paths.h"
 
 /* In the order of the help. Patterns are what scripts and people know: they stay as they are. */
@@ -470,7 +471,8 @@ static const struct order_kind kinds[] = {
       .help = "rebuild the copies that snapshots have lost with a disk",
       .command = "snapshot",
       .run = snapshot_repair_run },
-    { .pattern = "snapshot schedule [<volname> [<name> (every <interval> keep <count> | off)]]",
+    { .pattern = "snapshot schedule [<volname> [<name> (every <interval> [at <HH:MM>] "
+                 "keep <count> | off)]]",
       .list = HELP_NONE,
       .help = "show or set the schedules of snapshots",
       .command = "snapshot",
@@ -520,7 +522,7 @@ static const struct order_kind kinds[] = {
                "turn on this server's read-only web console"),
     MONITORING(console, "status", "", "show its address and token"),
     MONITORING(console, "stop", "", "turn it off and discard its token"),
-    { .pattern = "events [volume <VOLNAME>] [severity <LEVEL>] [since <AGE>] [last <COUNT>]",
+    { .pattern = "events [volume <VOLNAME>] [severity <LEVEL>] [since <AGE|DATE>] [last <COUNT>]",
       .list = HELP_MONITORING,
       .help = "show what has changed in the pool, and when",
       .command = "events",
@@ -528,7 +530,7 @@ static const struct order_kind kinds[] = {
       .failed = "events: failed$M",
       .show = events_show },
     MONITORING_HELP("events"),
-    MONITORING(webhook, "add", " <URL> [severity <LEVEL>] [ca <FILE>]",
+    MONITORING(webhook, "add", " <URL> [severity <LEVEL>] [ca <FILE>] [token <TOKEN>]",
                "post this server's events to a URL"),
     MONITORING_HELP("webhook"),
     MONITORING(webhook, "list", "", "show the webhooks and their backlog"),
@@ -671,6 +673,19 @@ static bool narrow(bool alive[ARRAY_SIZE(kinds)], unsigned index, const char *wo
     return true;
 }
 
+static void command_hint(const bool alive[ARRAY_SIZE(kinds)], unsigned index, const char *word)
+{
+    struct nearest nearest = { .typed = word };
+
+    for (unsigned i = 0; i < ARRAY_SIZE(kinds); i++) {
+        const struct fixed_word fixed = fixed_word(&kinds[i], index);
+        if (alive[i])
+            nearest_offer(&nearest, fixed.text, fixed.bytes);
+    }
+    if (nearest.name[0] && strncmp(nearest.name, word, strlen(word)) != 0) /* else: ambiguous */
+        complain("Hint: did you mean %s?", nearest.name);
+}
+
 const struct order_kind *table_find(char **words, unsigned count, unsigned *ret_fixed)
 {
     bool alive[ARRAY_SIZE(kinds)];
@@ -689,6 +704,8 @@ const struct order_kind *table_find(char **words, unsigned count, unsigned *ret_
     else
         say("unrecognized command\n");
     usage_general();
+    if (at < count)
+        command_hint(alive, at, words[at]);
     return NULL;
 }
 

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/quantity.h"
+
 enum {
     STATUS_USAGE = 2
 };
@@ -20,7 +22,8 @@ static const char usage[] =
     "       glusterfind query VOLUME OUTFILE (--since-time T [--end-time T] | --full) [OPTIONS]\n"
     "OPTIONS: --full, --no-encode, --disable-partial, --output-prefix PREFIX,\n"
     "         -N|--only-namespace-changes, --tag-for-full-find TAG, --type f|d|both,\n"
-    "         --field-separator SEPARATOR, --debug\n";
+    "         --field-separator SEPARATOR, --debug\n"
+    "T: seconds since 1970, or " DATE_FORMS "\n";
 
 /* operands: s, v and o for the session, volume and output file. flags: `val` of struct option. */
 static const struct {
@@ -60,6 +63,8 @@ static int misuse(const char *what, const char *word)
 
 static bool time_parse(const char *text, int64_t *ret_s)
 {
+    if (quantity_date(text, ZONE_LOCAL, ret_s) == 0)
+        return *ret_s < UINT32_MAX;
     *ret_s = strtoll(text, NULL, 10);
     return *text && !text[strspn(text, "0123456789")] && *ret_s < UINT32_MAX;
 }

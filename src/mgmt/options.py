@@ -11,6 +11,7 @@ TYPES = {
     "internet-address-list": "OPT_ADDRESS_LIST", "client-auth-addr": "OPT_CLIENT_AUTH",
     "priority-list": "OPT_PRIORITY_LIST",
 }
+UNITS_NS = {"s": 10**9, "ms": 10**6, "us": 10**3}
 FLAGS = {
     "shown": "is_documented", "listed": "is_listed", "written": "is_written",
     "clients": "is_of_clients", "pool": "is_of_pool", "everywhere": "is_everywhere",
@@ -23,7 +24,7 @@ class Option:
         self.key, self.xlator, self.option = key, xlator, option
         self.since, self.flags, self.type, self.words = "0", [], None, []
         self.fallback = self.refused = self.ignored = None
-        self.help = []
+        self.help, self.unit_ns = [], 0
 
 
 def parse(path):
@@ -53,6 +54,8 @@ def read(word, rest, options, reasons):
         options[-1].type = TYPES[name]
     elif word == "or":
         options[-1].words += rest.split()
+    elif word == "unit":
+        options[-1].unit_ns = UNITS_NS[rest]
     elif word == "default":
         options[-1].fallback = rest
     elif word == "refused":
@@ -86,12 +89,12 @@ def row(option):
     return """    {
         .key = %s, .xlator = %s, .option = %s, .fallback = %s, .op_version = %d,
         %s.refused_because = %s, .ignored_because = %s,
-        .help = %s,
+        .help = %s, .unit_ns = %d,
         .type = &(const struct option){ .name = %s, .type = %s%s },
     },
 """ % (quoted(option.key), quoted(option.xlator), quoted(option.option), quoted(option.fallback),
        int(option.since), "".join(".%s = true, " % flag for flag in option.flags),
-       quoted(option.refused), quoted(option.ignored), quoted(" ".join(option.help)),
+       quoted(option.refused), quoted(option.ignored), quoted(" ".join(option.help)), option.unit_ns,
        quoted(option.option.lstrip("!")), option.type, limits(option))
 
 

@@ -45,6 +45,14 @@ const struct volume_option *volume_option_find(const char *key)
     return NULL;
 }
 
+const char *volume_option_respell(const char *key, const char *value,
+                                  char buffer[QUANTITY_TEXT_SIZE])
+{
+    const struct volume_option *option = volume_option_find(key);
+
+    return option ? quantity_respell(option->type, option->unit_ns, value, buffer) : value;
+}
+
 /* --- what is in force ------------------------------------------------------------------------- */
 
 /* Of the pool's version: it is no option that is kept among the others. NULL: another key. */

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "core/quantity.h"
 #include "mgmt/config.h"
 
 enum {
@@ -29,6 +30,7 @@ struct volume_option {
     bool is_kept;       /* `volume reset` leaves it unless it is forced */
     bool acts;          /* although its translator does not read it */
     const char *help;   /* in our own words */
+    uint64_t unit_ns;   /* what an integer counts, if it is a duration; otherwise 0 */
     const struct option *type;   /* how its values are checked */
     const char *refused_because; /* why another value than the default is an error; or NULL */
     const char *ignored_because; /* why it has no effect, where its translator cannot say */
@@ -38,6 +40,10 @@ struct volume_option {
 const struct volume_option *volume_option_find(const char *key) nowait;
 /* In the order of `volume get VOLUME all`; NULL: end. A key of two translators comes twice. */
 const struct volume_option *volume_option_at(unsigned index) nowait;
+/* What is checked and stored for a value as it was typed. */
+const char *volume_option_respell(const char *key, const char *value,
+                                  char buffer[QUANTITY_TEXT_SIZE]) nowait;
+
 /* All that can be said against `volume set VOLUME KEY VALUE` (volume NULL: all), in the words of
  * spec/cli.md 7, without "volume set: failed: ". -EOPNOTSUPP: the value is good, but this version,
  * or a volume of this type, has no use for it. -EINVAL: it is wrong. */

@@ -22,6 +22,7 @@ enum {
     KEY_BYTES_MAX = 256,
     VALUE_BYTES_MAX = 16 << 10,
     HINT_BYTES_MAX = 128,
+    SEPARATOR_BYTES_MAX = 15,
     RESOLVED_MAX = 16
 };
 
@@ -506,6 +507,56 @@ static int check_debug_place(const struct check *check)
                   "posix, locks or io-stats, or off", check->option->key);
 }
 
+static int check_pattern(const struct check *check)
+{
+    regex_t regex;
+
+    if (regcomp(&regex, check->value, REG_EXTENDED) != 0)
+        return refuse(check, "%s takes an extended regular expression", check->option->key);
+    regfree(&regex);
+    return 0;
+}
+
+static int check_read_brick(const struct check *check)
+{
+    const struct volume *volume = check->volume;
+
+    if (!is_replicated(volume))
+        return 0; /* the reply says that it has no effect */
+    for (unsigned i = 0; i < volume->brick_count; i++)
+        if (!volume->bricks[i].id || strcmp(volume->bricks[i].id, check->value) == 0)
+            return 0;
+    return refuse(check, "%s takes a brick's name in the volume file, such as %s",
+                  check->option->key, volume->bricks[0].id);
+}
+
+static int check_read_index(const struct check *check)
+{
+    int64_t index = 0;
+
+    if (!is_replicated(check->volume) || option_parse_int(check->value, &index) < 0 ||
+        (index >= -1 && index < check->volume->replica))
+        return 0;
+    return refuse(check, "%s must be from -1 to %u on this volume", check->option->key,
+                  check->volume->replica - 1);
+}
+
+static int check_port(const struct check *check)
+{
+    int64_t port = 0;
+
+    if (option_parse_int(check->value, &port) == 0 && port >= 0 && port <= UINT16_MAX)
+        return 0;
+    return refuse(check, "%s takes a port from 1 to %d", check->option->key, UINT16_MAX);
+}
+
+static int check_separator(const struct check *check)
+{
+    if (strlen(check->value) <= SEPARATOR_BYTES_MAX)
+        return 0;
+    return refuse(check, "%s can have at most %d bytes", check->option->key, SEPARATOR_BYTES_MAX);
+}
+
 static int check_rule(const struct check *check)
 {
     static const struct {
@@ -523,6 +574,12 @@ static int check_rule(const struct check *check)
         { "cluster.quorum-count", check_quorum_count },
         { "cluster.subvols-per-directory", check_spread },
         { "cluster.rebal-throttle", check_throttle },
+        { "cluster.rsync-hash-regex", check_pattern },
+        { "cluster.extra-hash-regex", check_pattern },
+        { "cluster.read-subvolume", check_read_brick },
+        { "cluster.read-subvolume-index", check_read_index },
+        { "client.ta-brick-port", check_port },
+        { "storage.gfid2path-separator", check_separator },
         { "cluster.nufa", check_nufa },
         { "cluster.switch", check_switch },
         { "features.shard", check_shard },
@@ -566,6 +623,8 @@ static int check_type(const struct check *check)
     const struct volume_option *option = check->option;
     int ret = option_validate(option->type, option->type->name, check->value, check->error);
 
+    if (ret == 0 && option->unit_ns && check->value[0] == '-')
+        return refuse(check, "%s is a duration, and cannot be negative", option->key);
     if (ret < 0 && strcmp(option->option, "!perf") == 0)
         return refuse(check, "Error, Validation Failed");
     for (unsigned i = 0; i < ARRAY_SIZE(rows) && ret < 0; i++)

@@ -12,13 +12,14 @@
 
 #include "core/env.h"
 #include "core/process.h"
+#include "rpc/command.h"
 #include "rpc/mgmt.h"
 #include "rpc/server.h"
 
 enum { CONNECT_LIMIT_S = 10, ANSWER_LIMIT_S = 30 };
 enum { RECONNECT_MS = 3000, LOOK_MS = 200, RETRY_MS = 500 };
 enum { HEARTBEAT_S = 10, SILENCE_S = 30 }; /* a daemon that hangs, or whose host is cut off */
-enum { DOUBT_S = 6 };
+enum { DOUBT_S = 6, HINT_LIMIT_S = 2, HINT_SIZE = 320 };
 enum { SERVERS_MAX = 128, HOST_BYTES = 256 };
 
 struct volfile_server {
@@ -36,6 +37,7 @@ struct manager {
     _Atomic bool is_fetching, is_fetched; /* the first volume file */
     _Atomic bool is_ending, was_answered;
     _Atomic uint64_t first_doubt_ns, last_doubt_ns;
+    char hint[HINT_SIZE];     /* why a server did not have the first volume file */
 };
 
 static uint64_t due_ns(unsigned seconds)
@@ -221,6 +223,20 @@ static int ask(struct manager *manager, char **ret_text)
     return ret;
 }
 
+/* GETSPEC has no place for a reason. GlusterFS and earlier releases give none. */
+static void hint_fetch(struct manager *manager)
+{
+    json_auto_t *request = json_pack("{s:s, s:s}", "command", "getspec", "key",
+                                     manager->config.volfile_id);
+    json_auto_t *reply = NULL;
+
+    if (!request || command_call(manager->client, request, due_ns(HINT_LIMIT_S), &reply) < 0)
+        return;
+    snprintf(manager->hint, sizeof(manager->hint), "%s", command_text(reply, "hint", ""));
+    for (char *at = manager->hint; *at; at++)
+        *at = *at < ' ' || *at > '~' ? '?' : *at;
+}
+
 /* *ret_is_there: it has answered, if only that it has no such volume or does not like our
  * certificate; or no host has that name. */
 static int fetch_from(struct manager *manager, unsigned index, char **ret_text, bool *ret_is_there)
@@ -234,6 +250,8 @@ static int fetch_from(struct manager *manager, unsigned index, char **ret_text, 
         ret = ask(manager, ret_text);
         *ret_is_there = ret != -ENOTCONN && ret != -ETIMEDOUT;
         manager->was_answered |= *ret_is_there;
+        if (ret == -ENOENT && manager->config.is_client)
+            hint_fetch(manager);
     }
     manager->is_fetched = ret == 0;
     manager->is_fetching = false;
@@ -307,10 +325,12 @@ int manager_fetch(struct manager *manager, char **ret_text, size_t *ret_bytes, c
     int ret = manager->is_fetched ? ask(manager, ret_text) : fetch_patiently(manager, ret_text);
 
     if (ret < 0) {
-        snprintf(error, error_size, "failed to fetch volume file '%.200s' from %.200s: %s",
-                 manager->config.volfile_id, manager_server(manager), reason(ret));
+        snprintf(error, error_size, "failed to fetch volume file '%.200s' from %.200s: %s%s%s",
+                 manager->config.volfile_id, manager_server(manager), reason(ret),
+                 manager->hint[0] ? ". Hint: " : "", manager->hint);
         return ret;
     }
+    manager->hint[0] = '\0';
     *ret_bytes = strlen(*ret_text);
     return 0;
 }

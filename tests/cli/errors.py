@@ -113,8 +113,10 @@ LINES = [
     ("--mode=foo help", 255, "unrecognized option --mode=foo\n\n" + GENERAL, ""),
     ("--xml=foo volume list", 255, "unrecognized option --xml=foo\n\n" + GENERAL, ""),
     ("--log-level=foo help", 255, "unrecognized option --log-level=foo\n\n" + GENERAL, ""),
-    ("--timeout=x volume list", 254, "", "timeout value should be a positive integer\n"),
-    ("volume list --timeout=0", 254, "", "timeout value should be a positive integer\n"),
+    ("--timeout=x volume list", 254, "", "timeout value should be a positive integer\n"
+     "Hint: it takes a duration such as 90s, 30min, 1h30m or 7d.\n"),
+    ("volume list --timeout=0", 254, "", "timeout value should be a positive integer\n"
+     "Hint: it takes a duration such as 90s, 30min, 1h30m or 7d.\n"),
     ("foo", 1, "unrecognized word: foo (position 0)\n\n" + GENERAL, ""),
     ("-x", 1, "unrecognized word: -x (position 0)\n\n" + GENERAL, ""),
     ("volume foo", 1, "unrecognized word: foo (position 1)\n\n" + GENERAL, ""),

@@ -101,7 +101,9 @@ def snapshots(test, cli, pool):
     cli.run("snapshotChanged", "snapshot create s kept no-timestamp description text force")
     cli.run("snapshotChanged", "snapshot activate s")
     test.equal(cli.run("snapshots", "snapshot status")["snapshots"], ["s"], "snapshots")
+    pool[0].gluster("volume", "stop", "kept")   # its disk may lack what a schedule needs
     cli.run("snapshotSchedules", "snapshot schedule kept yearly every 366d keep 1")
+    pool[0].gluster("volume", "start", "kept")
     cli.run("snapshots", "snapshot delete s")
 
 

@@ -77,7 +77,9 @@ def await_delivery(test, server, receiver):
 
 def signed(test, server, receiver):
     url = receiver.url + '?key=hidden&odd="\\{a,b}[1-2]'
-    added = monitoring.ask(server, "webhook", "add", url)
+    refused(test, server, f'webhook add {url} token a"b', "A token")
+    added = monitoring.ask(server, "webhook", "add", url, "token", "t0ken.=")
+    test.check("t0ken" not in str([hooks(server), monitoring.events(server)]), "a token is hidden")
     server.gluster("volume", "set", "v", "user.note", 'a "quote", \\n, @file and ü')
     await_delivery(test, server, receiver)
     test.equal(receiver.accepted(), [event for event in monitoring.events(server)
@@ -111,6 +113,8 @@ def retried(test, server, receiver, url):
     await_delivery(test, server, receiver)
     test.equal([event["text"].split('"')[1] for event in receiver.accepted()
                 if event["subject"] == "user.count"], list("01234"), "all arrive after a crash")
+    test.equal({headers["Authorization"] for _, headers, _, _ in receiver.requests},
+               {"Bearer t0ken.="}, "the token, before and after the restart")
     test.equal(hooks(server)[0]["error"], None, "the error is gone")
 
 

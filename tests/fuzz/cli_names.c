@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "cli/names.h"
+#include "core/option.h"
+#include "core/quantity.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -21,7 +23,7 @@ static void word_check(const char *word)
     (void)host_is_standard(word, strlen(word));
     if (number_parse(word, &number) == 0)
         assert(*word && strspn(word, "0123456789") == strlen(word));
-    if (size_parse(word, &number) == 0)
+    if (quantity_size(word, &number) == 0)
         assert(number <= INT64_MAX);
     if (brick_parse(word, true, &brick, why) == 0) {
         assert(brick_parse(brick, true, &again, why) == 0 && strcmp(brick, again) == 0);
@@ -33,10 +35,29 @@ static void word_check(const char *word)
     free(again);
 }
 
+/* Whatever is respelled is valid in a volfile. */
+static void quantity_check(const char *text)
+{
+    static const enum option_type types[] = { OPT_SIZE, OPT_TIME, OPT_INT };
+    char buffer[QUANTITY_TEXT_SIZE], error[OPTION_ERROR_SIZE];
+    uint64_t percent;
+    int64_t seconds;
+
+    for (size_t i = 0; i < ARRAY_SIZE(types); i++) {
+        const struct option row = { .type = types[i] };
+        const char *value = quantity_respell(&row, 1000, text, buffer);
+        assert(value == text || option_validate(&row, "", value, error) == 0);
+    }
+    assert(quantity_whole_percent(text, &percent) < 0 || percent <= INT32_MAX);
+    assert(quantity_date(text, ZONE_UTC, &seconds) < 0 || seconds >= 0);
+    assert(quantity_time_of_day(text, &seconds) < 0 || (seconds >= 0 && seconds < 86400));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char *line = strndup((const char *)data, size), **words;
 
+    quantity_check(line);
     int count = line_split(line, &words);
     for (int i = 0; i < count; i++)
         word_check(words[i]);

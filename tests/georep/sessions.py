@@ -71,6 +71,21 @@ def commands_say_what_is_wrong(test, clinic):
     test.equal(glob.glob(here.work + "/geo-replication/c_s4_c2/key-*"), [], "the keys are removed")
 
 
+def published_recipes_work(test, clinic):
+    """Ansible's geo_rep module creates with no-verify, and recipes tune rsync."""
+    pair = Pair(clinic, "recipe")
+    session = pair.session
+    session.command("create", "no-verify", "force")
+    for key in ("rsync-command", "log-rsync-performance", "meta-volume-mnt", "gluster-log-level",
+                "changelog-log-level", "use_tarssh", "timeout", "slave-log-level"):
+        test.check("no effect" in session.command("config", key, "1", "force"), key)
+        test.equal(session.command("config", key), "1\n", "its value")
+    session.command("start")
+    pair.check("the first sync")
+    clinic.here.run(["test", "-s", session.command("config", "log-file").strip()])
+    pair.end()
+
+
 def the_secondary_follows(test, clinic):
     pair = Pair(clinic, "f", ("2 x replica 3 arbiter 1", "distribute 2"), backups.SHARDED)
     pair.session.start()
@@ -202,7 +217,8 @@ def the_bandwidth_is_limited(test, clinic):
 
 def story(test):
     two_sites(test).run_cases([
-        commands_say_what_is_wrong, the_bandwidth_is_limited, failover_and_failback,
+        commands_say_what_is_wrong, published_recipes_work,
+        the_bandwidth_is_limited, failover_and_failback,
         failures_are_retried, the_secondary_follows, a_secondary_may_have_replicas,
         either_side_may_be_dispersed])
 

@@ -96,7 +96,7 @@ both volume start v
 both volume delete v
 both volume set v performance.cache-siz 1MB
 both volume set v nosuchkey on
-both volume set v network.ping-timeout 1day
+both volume set v network.ping-timeout 1year
 both volume set v performance.write-behind maybe
 both volume set none network.ping-timeout 10
 both volume set v cluster.op-version 100000
@@ -337,7 +337,7 @@ class Side:
                               timeout=LIMIT_S, check=False)
         self.look(line, done.stdout)
         # GlusterFS does not say which options have no effect
-        done.stderr = re.sub(r"Note: \S+ has no effect in Mortar: .*\n", "", done.stderr)
+        done.stderr = re.sub(r"(Note: \S+ has no effect in Mortar|Hint): .*\n", "", done.stderr)
         done.stdout = re.sub(r"\nNote: \S+ has no effect in Mortar: [^<\n]*", "", done.stdout)
         if line == "volume set help" and self.is_ours:   # ours adds the other options that act
             with open(RECORD, encoding="utf-8") as record:

@@ -89,6 +89,8 @@ def table_rows():
         yield option_row(key, [])
     for key in KERNEL:
         yield Row("-o " + key, ["h:/V", "DIR", "-o", key], with_mountopts(key))
+    yield Row("a misspelt option", ["h:/V", "DIR", "-o", "backup-volfile-server=x"], status=1,
+              parts="Hint: did you mean backup-volfile-servers=VALUE?", differs="gives no hint")
     for key in IGNORED:
         yield option_row(key, [], says="mount option '%s' is not handled (yet?)\n" % key)
     for key in SAME_VALUE + PLACED_VALUE:
@@ -435,6 +437,8 @@ class Report:
 def row_check(report, row, ours, genuine):
     got = call(ours, row, {"MORTAR_SBINDIR": os.path.join(WORK, "sbin")})
     wanted = Outcome(row.argv, row.status, row.says)
+    if "Hint: " not in (row.parts or ""):   # GlusterFS gives none
+        got.stderr = got.stderr.partition("Hint: ")[0]
     if row.parts is not None:
         wanted.stderr = got.stderr if row.parts in got.stderr else row.parts
     report.check(row.name, got.same(wanted), "\n  got    %s\n  wanted %s" % (got, wanted))

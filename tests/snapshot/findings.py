@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What `gluster health` says about snapshots."""
+import time
+
 import support  # noqa: F401 (it extends sys.path)
 import clinic as clinics
 import harness
+import power
 
 
 def a_full_volume(_, clinic):
-    clinic.create("v", "replica 3")
+    clinic.create("v", "replica 3",
+                  bricks=[power.Disk(server).brick("b") for server in clinic.pool.servers])
     clinic.here.gluster("snapshot", "config", "v", "snap-max-hard-limit", "2")
     for name in "a", "b":
         clinic.here.gluster("snapshot", "create", name, "v", "no-timestamp", "force")
@@ -19,6 +23,14 @@ def a_full_volume(_, clinic):
     clinic.cure(full, "a")
 
 
+def a_schedule_waits_for_its_time_of_day(test, clinic):
+    due, gluster = int(time.time()) + 10, clinic.here.gluster
+    gluster("snapshot", "schedule", "v", "daily", "every", "1d", "at",
+            time.strftime("%T", time.gmtime(due)), "keep", "1")
+    test.await_true(lambda: "v-daily" in gluster("snapshot", "list"), "the snapshot is taken")
+    test.check(time.time() >= due, "and not before its time")
+
+
 def a_server_is_down(_, clinic):
     clinic.pool[2].kill()
     clinic.here.gluster("snapshot", "delete", "b")
@@ -28,5 +40,6 @@ def a_server_is_down(_, clinic):
 
 
 if __name__ == "__main__":
-    harness.main(lambda test: clinics.Clinic(test).run_cases([a_full_volume, a_server_is_down]),
-                 __doc__, clinics.add_arguments)
+    harness.main(lambda test: clinics.Clinic(test).run_cases([
+        a_full_volume, a_schedule_waits_for_its_time_of_day, a_server_is_down]),
+        __doc__, clinics.add_arguments)

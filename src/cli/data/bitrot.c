@@ -1,12 +1,33 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* volume bitrot: its arguments and its replies (spec/cli.md 13). */
+#include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "cli/data/data.h"
+#include "cli/keywords.h"
 #include "cli/names.h"
+#include "core/env.h"
+#include "core/quantity.h"
 #include "rpc/command.h"
 
 #define RULE "========================================================="
+
+/* The word for a duration that equals one of the frequencies; otherwise the text itself. */
+static const char *frequency_word(const char *text)
+{
+    static const struct {
+        const char *word;
+        uint64_t minutes;
+    } rows[] = { { "minute", 1 },     { "hourly", 60 },      { "daily", 1440 },
+                 { "weekly", 10080 }, { "biweekly", 20160 }, { "monthly", 43200 } };
+    uint64_t ns;
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
+        if (quantity_duration(text, 0, &ns) == 0 && ns == rows[i].minutes * 60 * NS_PER_S)
+            return rows[i].word;
+    return text;
+}
 
 static enum order_next value_take(struct order *order, const char *verb)
 {
@@ -25,19 +46,28 @@ static enum order_next value_take(struct order *order, const char *verb)
 
     for (unsigned i = 0; i < ARRAY_SIZE(rows); i++)
         if (strcmp(rows[i].verb, verb) == 0) {
-            const int choice = word_choose(order->args[2], rows[i].choices);
-            if (choice < 0)
-                return WRONG("%s", rows[i].why);
+            char word[QUANTITY_TEXT_SIZE];
+            snprintf(word, sizeof(word), "%s", frequency_word(order->args[2]));
+            for (char *at = word; *at; at++)
+                *at = (char)tolower((unsigned char)*at);
+            const int choice = word_choose(word, rows[i].choices);
+            if (choice < 0) {
+                complain("%s", rows[i].why);
+                word_hint(word, rows[i].choices);
+                return ORDER_USAGE;
+            }
             order_set(order, "value", json_string(rows[i].choices[choice]));
             return ORDER_SEND;
         }
-    if (number_parse(order->args[2], &number) == 0 && number > 0) {
+    const bool is_time = strcmp(verb, "signing-time") == 0;
+    if (is_time && quantity_duration_in(order->args[2], NS_PER_S, &number) < 0)
+        return WRONG("'%s' is not " DURATION_FORMS, order->args[2]);
+    if ((is_time || number_parse(order->args[2], &number) == 0) && number > 0) {
         order_set(order, "value", json_sprintf("%llu", (unsigned long long)number));
         return ORDER_SEND;
     }
-    return WRONG("%s", strcmp(verb, "signing-time") == 0
-                           ? "Expiry time  value should not be less than 1"
-                           : "signer-thread count should not be less than 1");
+    return WRONG("%s", is_time ? "Expiry time  value should not be less than 1"
+                               : "signer-thread count should not be less than 1");
 }
 
 enum order_next volume_bitrot_parse(struct order *order)
@@ -52,6 +82,7 @@ enum order_next volume_bitrot_parse(struct order *order)
     int verb = word_choose(order->args[1], verbs);
     if (verb < 0) {
         say("Invalid bit rot option : %s", order->args[1]);
+        word_hint(order->args[1], verbs);
         return ORDER_USAGE;
     }
     if ((verb < 2) != (order->count == 2))

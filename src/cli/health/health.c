@@ -94,6 +94,8 @@ static bool report_show(const struct order *order, const json_t *report)
         fputs(": ", stdout);
         styled_print(STYLE_PLAIN, field_text(report, "message"));
         putchar('\n');
+        if (field_is_known(report, "hint"))
+            complain("Hint: %s", field_text(report, "hint"));
     }
     if (order->cli->watches && !terminal_is_present())
         putchar('\n');

@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include <errno.h>
 #include <string.h>
 
+#include "cli/keywords.h"
 #include "cli/names.h"
 #include "cli/quota/quota.h"
+#include "core/env.h"
+#include "core/option.h"
+#include "core/quantity.h"
 
 static enum order_next percent_take(struct order *order, const char *word)
 {
-    const size_t digits = strspn(word, "0123456789");
-    char number[8] = "";
     uint64_t percent;
 
-    if (digits > 0 && digits < sizeof(number) && (!word[digits] || strcmp(word + digits, "%") == 0))
-        memcpy(number, word, digits);
-    if (number_parse(number, &percent) < 0 || percent > 100)
+    if (quantity_whole_percent(word, &percent) < 0)
+        return WRONG("'%s' is not %s, without a fraction", word, PERCENT_FORMS);
+    if (percent > 100)
         return WRONG("Please enter a correct value in the range of 0 to 100");
     order_set(order, "percent", json_integer((json_int_t)percent));
     return ORDER_SEND;
@@ -39,7 +42,10 @@ static enum order_next limit_take(struct order *order, bool is_usage)
 
     if (order->count < 4 || order->count > 5 || paths_take(order, 3) != ORDER_SEND)
         return ORDER_USAGE;
-    int ret = is_usage ? size_parse(order->args[3], &limit) : number_parse(order->args[3], &limit);
+    int ret = is_usage ? quantity_size(order->args[3], &limit)
+                       : number_parse(order->args[3], &limit);
+    if (ret == -EINVAL && is_usage)
+        return WRONG("'%s' is not " SIZE_FORMS, order->args[3]);
     if (ret < 0 || limit == 0 || limit > INT64_MAX)
         return WRONG(is_usage ? "Please enter an integer value in the range of (1 - "
                                 "9223372036854775807)"
@@ -65,8 +71,10 @@ static enum order_next arguments_take(struct order *order, const char *verb)
     order_set(order, "value", json_string(value));
     if (strcmp(verb, "default-soft-limit") == 0)
         return percent_take(order, value);
-    if (value[0] < '0' || value[0] > '9')
-        return WRONG("Invalid argument %s. Please enter a valid string", value);
+    uint64_t seconds;
+    if (option_parse_time(value, &seconds) < 0 &&
+        quantity_duration_in(value, NS_PER_S, &seconds) < 0)
+        return WRONG("Invalid argument %s. Please enter " DURATION_FORMS, value);
     return ORDER_SEND;
 }
 
@@ -94,6 +102,7 @@ enum order_next volume_quota_parse(struct order *order)
     int verb = word_choose(order->args[1], verbs);
     if (verb < 0) {
         say("Invalid quota option : %s", order->args[1]);
+        word_hint(order->args[1], verbs);
         return ORDER_USAGE;
     }
     enum order_next next = arguments_take(order, verbs[verb]);

@@ -35,9 +35,13 @@ const struct view_field snapshots_json[] = {
 };
 
 static const struct view_field schedule_json[] = {
-    FIELD(TEXT, "volume", "volume"),         FIELD(TEXT, "name", "name"),
-    FIELD(COUNT, "everySeconds", "every-s"), FIELD(COUNT, "keep", "keep"),
-    FIELD(COUNT, "taken", "count"),          { 0 },
+    FIELD(TEXT, "volume", "volume"),
+    FIELD(TEXT, "name", "name"),
+    FIELD(COUNT, "everySeconds", "every-s"),
+    FIELD(COUNT, "atSeconds", "at-s"),
+    FIELD(COUNT, "keep", "keep"),
+    FIELD(COUNT, "taken", "count"),
+    { 0 },
 };
 
 const struct view_field snapshot_schedules_json[] = {

@@ -4,9 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/keywords.h"
 #include "cli/names.h"
 #include "cli/server.h"
 #include "cli/snapshot/snapshot.h"
+#include "core/env.h"
+#include "core/quantity.h"
 #include "rpc/command.h"
 
 #define INVALID "Invalid Syntax."
@@ -183,8 +186,11 @@ static enum order_next setting_parse(struct order *order, unsigned at, bool has_
         word_take(order, config_keys[key], at + 1);
         return order->count == 2 ? ORDER_SEND : WRONG(INVALID);
     }
-    if (number_parse(order->args[at + 1], &number) < 0 || number == 0 || number > INT32_MAX)
-        return WRONG("Please enter an integer value greater than zero for %s", config_keys[key]);
+    if ((key == KEY_SOFT ? quantity_whole_percent : number_parse)(order->args[at + 1], &number) <
+            0 ||
+        number == 0 || number > INT32_MAX)
+        return WRONG("Please enter an integer value greater than zero for %s%s", config_keys[key],
+                     key == KEY_SOFT ? ": " PERCENT_FORMS : "");
     order_set(order, config_keys[key], json_integer((json_int_t)number));
     return ORDER_SEND;
 }
@@ -211,22 +217,11 @@ static enum order_next config_parse(struct order *order)
     return next;
 }
 
-/* 0: it is no number with a unit. */
-static json_int_t interval_parse(const char *word)
-{
-    static const json_int_t seconds[] = { 1, 60, 3600, 86400, 604800 };
-    static const char units[] = "smhdw";
-    const size_t digits = strspn(word, "0123456789");
-    const char *unit = word[digits] ? strchr(units, word[digits]) : NULL;
-
-    if (!unit || word[digits + 1] || digits > 9)
-        return 0;
-    return strtoll(word, NULL, 10) * seconds[unit - units];
-}
-
 static enum order_next schedule_parse(struct order *order)
 {
-    uint64_t keep;
+    static const char *const keywords[] = { "every", "at", "keep", NULL };
+    uint64_t keep, every_ns;
+    int64_t at_s;
 
     if (order->count > 0)
         word_take(order, "volume", 0);
@@ -239,13 +234,20 @@ static enum order_next schedule_parse(struct order *order)
         order_set(order, "off", json_true());
         return ORDER_SEND;
     }
-    if (order->count != 6 || !word_is(order, 2, "every") || !word_is(order, 4, "keep"))
+    if (!keywords_take(order, 2, keywords) || !*order_text(order, "every") ||
+        !*order_text(order, "keep"))
         return WRONG(INVALID);
-    if (interval_parse(order->args[3]) == 0)
-        return WRONG("The interval is a number with s, m, h, d or w, such as 6h");
-    if (number_parse(order->args[5], &keep) < 0 || keep == 0 || keep > INT32_MAX)
+    if (quantity_duration(order_text(order, "every"), 0, &every_ns) < 0 || every_ns == 0 ||
+        every_ns % NS_PER_S != 0)
+        return WRONG("The interval is " DURATION_FORMS);
+    if (number_parse(order_text(order, "keep"), &keep) < 0 || keep == 0 || keep > INT32_MAX)
         return WRONG("Please enter an integer value greater than zero for keep");
-    order_set(order, "every-s", json_integer(interval_parse(order->args[3])));
+    if (json_object_get(order->request, "at")) {
+        if (quantity_time_of_day(order_text(order, "at"), &at_s) < 0)
+            return WRONG("'at' needs a time of day such as 02:30, which is UTC, or 02:30+01:00");
+        order_set(order, "at-s", json_integer(at_s));
+    }
+    order_set(order, "every-s", json_integer((json_int_t)(every_ns / NS_PER_S)));
     order_set(order, "keep", json_integer((json_int_t)keep));
     return ORDER_SEND;
 }
@@ -261,7 +263,7 @@ enum order_next snapshot_parse(struct order *order)
         { "config", 0, 5, config_parse },         { "create", 2, 64, create_parse },
         { "deactivate", 1, 1, deactivate_parse }, { "delete", 1, 2, delete_parse },
         { "info", 0, 2, subject_parse },          { "list", 0, 1, list_parse },
-        { "restore", 1, 1, restore_parse },       { "schedule", 0, 6, schedule_parse },
+        { "restore", 1, 1, restore_parse },       { "schedule", 0, 8, schedule_parse },
         { "status", 0, 2, subject_parse },
     };
     const char *verb = order->kind->pattern + strlen("snapshot ");

@@ -32,6 +32,8 @@ static int outcome_show(const struct order *order, const json_t *reply)
         return STATUS_FAILED;
     if (is_failure(reply) && !order->cli->is_json)
         complain("snapshot repair: failed: %s", field_text(reply, "message"));
+    if (field_is_known(reply, "hint") && !order->cli->is_json)
+        complain("Hint: %s", field_text(reply, "hint"));
     return is_failure(reply) ? STATUS_FAILED : 0;
 }
 

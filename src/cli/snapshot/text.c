@@ -215,10 +215,14 @@ int snapshot_schedule_show(const struct order *order)
             "Latest");
     for (size_t i = 0; i < json_array_size(schedules); i++) {
         const json_t *one = json_array_get(schedules, i);
-        say("%-20s %-12s %6s %5lld %6lld  %s", text_of(one, "volume"), text_of(one, "name"),
+        const long long at_s = number_of(one, "at-s");
+        char at[64] = "";
+        if (at_s > 0)
+            snprintf(at, sizeof(at), "  (at %02lld:%02lld UTC)", at_s / 3600, at_s / 60 % 60);
+        say("%-20s %-12s %6s %5lld %6lld  %s%s", text_of(one, "volume"), text_of(one, "name"),
             interval_text(number_of(one, "every-s"), every), number_of(one, "keep"),
             number_of(one, "count"),
-            number_of(one, "count") > 0 ? time_text(number_of(one, "last"), last) : "-");
+            number_of(one, "count") > 0 ? time_text(number_of(one, "last"), last) : "-", at);
     }
     return 0;
 }

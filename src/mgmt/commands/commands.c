@@ -1,20 +1,40 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "mgmt/commands/commands.h"
 
+#include "mgmt/commands/hints.h"
 #include "mgmt/commands/history.h"
 #include "mgmt/console/console.h"
 #include "mgmt/data/georep/georep.h"
+#include "mgmt/events/command_events.h"
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/quota/quota.h"
 #include "mgmt/snapshots/snapshots.h"
 
-/* NAME_noted: the same command, with a line in cmd_history.log. */
+/* NAME_hinted: the same command, whose refusals say what may have been meant. */
+#define HINTED(name)                                                                               \
+    static json_t *name##_hinted(const json_t *request, void *arg)                                 \
+    {                                                                                              \
+        return hint_add(arg, request, name(request, arg));                                         \
+    }
+
+HINTED(volume_info)
+HINTED(volume_get)
+HINTED(health_command)
+HINTED(getspec)
+
+static json_t *conclude(struct glusterd *glusterd, const json_t *request, json_t *reply)
+{
+    command_event_record(glusterd, request, reply);
+    return history_note(glusterd, request, hint_add(glusterd, request, reply));
+}
+
+/* NAME_noted: the same, also with a line in cmd_history.log, and an event for a change. */
 #define NOTED(name)                                                                                \
     static json_t *name##_noted(const json_t *request, void *arg)                                  \
     {                                                                                              \
-        return history_note(arg, request, name(request, arg));                                     \
+        return conclude(arg, request, name(request, arg));                                         \
     }
 
 NOTED(volume_create)
@@ -68,11 +88,11 @@ const struct command glusterd_commands[] = {
     { "volume-stop", volume_stop_noted, 0 },
     { "volume-delete", volume_delete_noted, 0 },
     { "volume-list", volume_list, COMMAND_READS },
-    { "volume-info", volume_info, COMMAND_READS },
+    { "volume-info", volume_info_hinted, COMMAND_READS },
     { "volume-status", volume_status_noted, COMMAND_READS },
     { "volume-set", volume_set_noted, 0 },
     { "volume-reset", volume_reset_noted, 0 },
-    { "volume-get", volume_get, COMMAND_READS },
+    { "volume-get", volume_get_hinted, COMMAND_READS },
     { "volume-options", volume_options, COMMAND_READS },
     { "volume-add-brick", volume_add_bricks_noted, 0 },
     { "volume-remove-brick", volume_remove_bricks_guarded, 0 },
@@ -101,11 +121,11 @@ const struct command glusterd_commands[] = {
     { "pool-rename", pool_rename_noted, 0 },
     { "pool-can-stop", pool_can_stop, COMMAND_READS },
     { "pool-restart", pool_restart_noted, 0 },
-    { "health", health_command, COMMAND_READS },
+    { "health", health_command_hinted, COMMAND_READS },
     { "uuid-get", uuid_get_noted, COMMAND_READS },
     { "uuid-reset", uuid_reset_noted, 0 },
     { "getwd", getwd_get, COMMAND_READS },
-    { "getspec", getspec, COMMAND_READS },
+    { "getspec", getspec_hinted, COMMAND_READS },
     { "portmap", portmap, COMMAND_READS },
     { "get-state", get_state_noted, COMMAND_READS },
     { "console", console_command, 0 },

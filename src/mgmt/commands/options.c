@@ -129,6 +129,8 @@ static int set_pair(struct change *change, const char *key, const char *value)
     if (!text_is_plain(key) || !text_is_plain(value) || strpbrk(key, " =#"))
         return refuse(change, "option %s: line breaks, and blanks in the name, are not allowed",
                       key);
+    char buffer[QUANTITY_TEXT_SIZE];
+    value = volume_option_respell(key, value, buffer);
     int ret = volume_option_check(change->next, change->volume, key, value, error);
     if (ret == -EOPNOTSUPP && command_text(change->request, "group", "")[0])
         return leave_out(change, error);
@@ -136,6 +138,10 @@ static int set_pair(struct change *change, const char *key, const char *value)
         return error[0] ? refuse(change, "%s", error) : ret;
     const struct volume_option *option = volume_option_find(key);
     const char *name = option ? option->key : key;
+    const unsigned own_port = change->glusterd->paths.listen_port;
+    const unsigned long port = strcmp(name, "nfs.port") == 0 ? strtoul(value, NULL, 0) : 0;
+    if (own_port && (port == own_port || port == own_port + 1))
+        return refuse(change, "nfs.port cannot be %s, which is a port of glusterd", value);
     if (is_of_pool(change))
         return set_pool_option(change->next, name, value);
     ret = volume_set_option(change->volume, name, value);

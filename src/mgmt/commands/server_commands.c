@@ -14,6 +14,7 @@
 #include "mgmt/commands/topology_change.h"
 #include "mgmt/console/traffic.h"
 #include "mgmt/data/georep/georep.h"
+#include "mgmt/events/command_events.h"
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"
@@ -34,6 +35,7 @@ const struct command server_commands[] = {
     { "geo-revoke", geo_revoke_here, 0 },
     { "geo-status", geo_status_here, COMMAND_READS },
     { "health-survey", health_survey_here, COMMAND_READS },
+    { "events-note", command_event_here, COMMAND_READS },
     { "events-wake", events_wake_here, COMMAND_READS },
     { "hooks-run", hooks_run_here, 0 },
     { "host-is-here", host_is_here, COMMAND_READS },

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "mgmt/events/event.h"
+#include "mgmt/snapshots/record.h"
 #include "mgmt/task.h"
 
 #define ADD(events, ...) json_array_append_new(events, event_new(__VA_ARGS__))
@@ -97,6 +98,36 @@ static void task_compare(json_t *events, const struct volume *before, const stru
             now->name);
 }
 
+static bool has_snapshot(const json_t *records, const json_t *record)
+{
+    for (size_t i = 0; i < json_array_size(records); i++)
+        if (field_is(json_array_get(records, i), "id", field(record, "id")))
+            return true;
+    return false;
+}
+
+static void snapshots_compare(json_t *events, const struct volume *before, const struct volume *now)
+{
+    json_auto_t *old = snapshots_of(before, SNAPSHOT_READY);
+    json_auto_t *new = snapshots_of(now, SNAPSHOT_READY);
+    const char *restored = option_set_get(&now->others, "restored_from_snap") ?: "";
+
+    for (size_t i = 0; i < json_array_size(new); i++) {
+        const char *name = field(json_array_get(new, i), "name");
+        if (!has_snapshot(old, json_array_get(new, i)))
+            ADD(events, "SNAPSHOT_CREATED", now->name, name, "Snapshot %s of volume %s was taken.",
+                name, now->name);
+    }
+    for (size_t i = 0; i < json_array_size(old); i++) {
+        const json_t *record = json_array_get(old, i);
+        const bool is_restored = field_is(record, "uuid", restored);
+        if (!has_snapshot(new, record))
+            ADD(events, is_restored ? "SNAPSHOT_RESTORED" : "SNAPSHOT_DELETED", now->name,
+                field(record, "name"), "Snapshot %s of volume %s was %s.", field(record, "name"),
+                now->name, is_restored ? "restored" : "deleted");
+    }
+}
+
 /* The volume of that configuration with the same name and identity, or NULL. */
 static const struct volume *volume_in(const struct config *config, const struct volume *volume)
 {
@@ -113,6 +144,7 @@ static void volume_compare(json_t *events, const struct volume *before, const st
         options_compare(events, name, &before->options, &now->options);
         bricks_compare(events, before, now);
         task_compare(events, before, now);
+        snapshots_compare(events, before, now);
     } else {
         ADD(events, "VOLUME_CREATED", name, name, "Volume %s was created with %u brick%s.", name,
             now->brick_count, now->brick_count == 1 ? "" : "s");
@@ -131,6 +163,10 @@ json_t *config_events(const struct config *before, const struct config *now)
 
     members_compare(events, before, now, "SERVER_LEFT", "is no longer in this server's pool");
     members_compare(events, now, before, "SERVER_JOINED", "is now in this server's pool");
+    if (before->op_version != now->op_version)
+        ADD(events, "OPTION_SET", NULL, "cluster.op-version",
+            "Option cluster.op-version of the pool was changed to \"%u\" from \"%u\".",
+            now->op_version, before->op_version);
     options_compare(events, NULL, &before->options, &now->options);
     for (unsigned i = 0; i < before->volume_count; i++) {
         const char *name = before->volumes[i]->name;

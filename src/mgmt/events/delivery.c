@@ -74,6 +74,14 @@ json_t *delivery_url_host(const char *url)
     return json_stringn(host, bytes);
 }
 
+bool delivery_token_is_valid(const char *token)
+{
+    for (const char *at = token; *at; at++)
+        if (*at <= ' ' || *at > '~' || *at == '"' || *at == '\\')
+            return false;
+    return *token && strlen(token) <= DELIVERY_TOKEN_BYTES_MAX;
+}
+
 bool delivery_secret_is_valid(const char *secret)
 {
     return strlen(secret) == DELIVERY_SECRET_SIZE - 1 &&
@@ -141,6 +149,8 @@ static int request_print(const struct request *request, FILE *out)
         return -ENOMEM;
     setting_print(out, "url", request->receiver->url);
     setting_print(out, "data-raw", body);
+    if (request->receiver->token)
+        fprintf(out, "header = \"Authorization: Bearer %s\"\n", request->receiver->token);
     if (request->receiver->ca_file)
         setting_print(out, "cacert", request->receiver->ca_file);
     fprintf(out,

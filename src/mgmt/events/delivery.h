@@ -14,6 +14,7 @@ struct paths;
 enum {
     DELIVERY_SECRET_SIZE = sizeof("whsec_") + 32, /* 24 random bytes in base64 */
     DELIVERY_URL_BYTES_MAX = 2000,
+    DELIVERY_TOKEN_BYTES_MAX = 4000,
     DELIVERY_ERROR_SIZE = 256,
     DELIVERY_LIMIT_S = 10,
 };
@@ -21,9 +22,11 @@ enum {
 struct receiver {
     const char *url, *secret;
     const char *ca_file; /* NULL: the system's authorities */
+    const char *token;   /* for "Authorization: Bearer"; NULL: none */
 };
 
 bool delivery_url_is_valid(const char *url) nowait;
+bool delivery_token_is_valid(const char *token) nowait;
 bool delivery_secret_is_valid(const char *secret) nowait;
 void delivery_secret_make(char secret[DELIVERY_SECRET_SIZE]) nowait;
 /* The host and port of a valid URL, as a JSON string. The rest of a URL may be secret. */

@@ -61,6 +61,8 @@ json_t *events_list(const json_t *request, void *arg)
     char since_text[EVENT_TIME_SIZE];
 
     since.tv_sec -= MIN(MAX(age_s, 0), since.tv_sec);
+    if (field_is_known(request, "since-s"))
+        since = (struct timespec){ .tv_sec = field_number(request, "since-s") };
     const struct journal_query query = {
         .after = field_number(request, "after"),
         .since = age_s < 0 ? NULL : event_time_format(since, since_text),

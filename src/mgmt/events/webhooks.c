@@ -47,13 +47,14 @@ int webhook_settings_decode(const json_t *json, struct webhook_settings *ret_set
 {
     const struct webhook_settings settings = {
         .receiver = { field_text(json, "url"), field_text(json, "secret"),
-                      command_text(json, "ca", NULL) },
+                      command_text(json, "ca", NULL), command_text(json, "token", NULL) },
         .severity = field_text(json, "severity"),
         .delivered = command_number(json, "delivered", -1),
     };
 
     if (!delivery_url_is_valid(settings.receiver.url) ||
         !delivery_secret_is_valid(settings.receiver.secret) ||
+        (settings.receiver.token && !delivery_token_is_valid(settings.receiver.token)) ||
         event_severity_rank(settings.severity) < 0 || settings.delivered < 0 ||
         settings.delivered > INT64_C(1) << 53)
         return -EBADMSG;
@@ -211,6 +212,7 @@ static json_t *add_run(struct webhooks *all, const json_t *request, const char *
 {
     const char *severity = command_text(request, "severity", "info");
     const char *ca_file = command_text(request, "ca", NULL);
+    const char *token = command_text(request, "token", NULL);
     char secret[DELIVERY_SECRET_SIZE];
 
     if (all->count == WEBHOOKS_MAX)
@@ -219,10 +221,15 @@ static json_t *add_run(struct webhooks *all, const json_t *request, const char *
         return command_error(-1, EINVAL, "The severity must be info, notice, warning or critical");
     if (ca_file && (ca_file[0] != '/' || env_faccessat(AT_FDCWD, ca_file, R_OK, 0) < 0))
         return command_error(-1, ENOENT, "%s is not the absolute path of a readable file", ca_file);
+    if (token && !delivery_token_is_valid(token))
+        return command_error(-1, EINVAL,
+                             "A token has up to %d ASCII characters, without spaces, quotes or "
+                             "backslashes. Leave out the word 'Bearer'",
+                             DELIVERY_TOKEN_BYTES_MAX);
     delivery_secret_make(secret);
-    json_auto_t *stored = json_pack("{s:s, s:s, s:s*, s:s, s:I}", "url", url, "secret", secret,
-                                    "ca", ca_file, "severity", severity, "delivered",
-                                    (json_int_t)journal_last_id(all->journal));
+    json_auto_t *stored = json_pack("{s:s, s:s, s:s*, s:s*, s:s, s:I}", "url", url, "secret",
+                                    secret, "ca", ca_file, "token", token, "severity", severity,
+                                    "delivered", (json_int_t)journal_last_id(all->journal));
     FLOCK(&all->saving);
     int ret = stored ? list_save_locked(all, stored, NULL) : -ENOMEM;
     if (ret == 0 && (ret = webhook_start(all, stored)) < 0)

@@ -181,9 +181,10 @@ static int limit_remove(struct change *change)
 static int setting_change(struct change *change)
 {
     const char *value = command_text(change->request, "value", "");
-    char key[64], error[VOLUME_OPTION_ERROR_SIZE];
+    char key[64], error[VOLUME_OPTION_ERROR_SIZE], buffer[QUANTITY_TEXT_SIZE];
 
     snprintf(key, sizeof(key), "features.%s", verb_of(change->request));
+    value = volume_option_respell(key, value, buffer);
     if (volume_option_check(change->next, change->volume, key, value, error) < 0)
         return refuse(change, "%s", error);
     return volume_set_option(change->volume, key, value);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "mgmt/snapshots/commands.h"
+#include "mgmt/snapshots/schedule.h"
 
 #define HARD_LIMIT "snap-max-hard-limit"
 #define SOFT_LIMIT "snap-max-soft-limit"
@@ -82,11 +83,14 @@ static int config_prepare(struct change *change)
         return ret;
     if (name && !volume)
         return refuse(change, "Volume (%s) does not exist", name);
-    if (volume)
-        return number_put(operation, &volume->others, HARD_LIMIT,
-                          number_in(pool, HARD_LIMIT, SNAPSHOTS_MAX));
-    return number_put(operation, pool, HARD_LIMIT, SNAPSHOTS_MAX)
-               ?: number_put(operation, pool, SOFT_LIMIT, 100)
+    ret = number_put(operation, volume ? &volume->others : pool, HARD_LIMIT,
+                     volume ? number_in(pool, HARD_LIMIT, SNAPSHOTS_MAX) : SNAPSHOTS_MAX);
+    if (ret == 0 && field_is_known(operation->request, HARD_LIMIT) &&
+        !limit_is_enabled(change->next, AUTO_DELETE))
+        ret = schedules_check_room(change, volume);
+    if (ret < 0 || volume)
+        return ret;
+    return number_put(operation, pool, SOFT_LIMIT, 100)
                ?: switch_put(operation, AUTO_DELETE, AUTO_DELETE)
                ?: switch_put(operation, "activate-on-create", ACTIVATE_ON_CREATE);
 }

@@ -15,7 +15,9 @@
 enum {
     NAME_BYTES_MAX = 32,
     SCHEDULES_MAX = 16, /* of a volume */
-    EVERY_S_MAX = 366 * 24 * 3600,
+    DAY_S = 24 * 3600,
+    EVERY_S_MAX = 366 * DAY_S,
+    PROBE_LIMIT_S = 30,
     RETRY_S = 60,
 };
 
@@ -28,6 +30,7 @@ static json_t *schedule_view(const struct volume *volume, const char *name, cons
     if (command_parse(text, strlen(text), &line) < 0 || command_number(line, "every-s", 0) < 1 ||
         command_number(line, "keep", 0) < 1)
         return NULL;
+    field_put(line, "at-s", json_integer(field_number(line, "at-s") % DAY_S));
     int64_t last = command_number(line, "since", 0);
     for (size_t i = 0; i < json_array_size(records); i++) {
         if (!field_is(json_array_get(records, i), "schedule", name))
@@ -72,6 +75,38 @@ static int room_check(struct change *change, const struct volume *volume)
     return 0;
 }
 
+int schedules_check_room(struct change *change, const struct volume *only)
+{
+    int ret = 0;
+
+    for (unsigned i = 0; i < change->next->volume_count && ret == 0; i++)
+        if (!only || only == change->next->volumes[i])
+            ret = room_check(change, change->next->volumes[i]);
+    return ret;
+}
+
+/* A schedule makes no full copies. Bricks that are not running cannot be asked. */
+static int bricks_check(struct change *change, const struct volume *volume)
+{
+    gfid_t id;
+
+    gfid_generate(&id);
+    json_auto_t *record = snapshot_new(volume, volume->name, "probe", &id);
+    json_auto_t *replies = steps_run(change->glusterd, record, "probe", NULL, PROBE_LIMIT_S);
+    for_each_in(entry, record, "bricks") {
+        const json_t *reply = json_array_get(replies, entry_index);
+        const long long error = field_number(reply, "errno");
+        if (error == EMEDIUMTYPE)
+            return refuse(change,
+                          "Brick %s:%s cannot share blocks. A schedule needs XFS with reflink=1, "
+                          "btrfs, ZFS or a thinly provisioned LV",
+                          field(entry, "host"), field(entry, "path"));
+        if (error == EXDEV || error == ENAMETOOLONG)
+            return step_refuse(change, entry, reply);
+    }
+    return 0;
+}
+
 static int schedule_prepare(struct change *change)
 {
     const json_t *request = operation_in(change)->request;
@@ -96,10 +131,15 @@ static int schedule_prepare(struct change *change)
     if (every_s < 1 || every_s > EVERY_S_MAX || keep < 1 || keep > SNAPSHOTS_MAX)
         return refuse(change, "The interval must be from 1s to 366d, and the count from 1 to %d",
                       SNAPSHOTS_MAX);
-    snprintf(text, sizeof(text), "{\"every-s\":%lld,\"keep\":%lld,\"since\":%lld}",
-             (long long)every_s, (long long)keep, (long long)env_wallclock().tv_sec);
-    return steps_check_support(change) ?: option_set_put(&volume->others, key, text)
-                                              ?: room_check(change, volume);
+    const long long at_s = field_number(request, "at-s");
+    if (field_is_known(request, "at-s") &&
+        (at_s < 0 || at_s >= DAY_S || (every_s % DAY_S != 0 && DAY_S % every_s != 0)))
+        return refuse(change,
+                      "With a time of day, the interval must be whole days or divide a day");
+    snprintf(text, sizeof(text), "{\"every-s\":%lld,\"at-s\":%lld,\"keep\":%lld,\"since\":%lld}",
+             (long long)every_s, at_s, (long long)keep, (long long)env_wallclock().tv_sec);
+    const int ret = steps_check_support(change) ?: option_set_put(&volume->others, key, text);
+    return ret ?: room_check(change, volume) ?: bricks_check(change, volume);
 }
 
 json_t *snapshot_schedule(const json_t *request, void *arg)
@@ -128,13 +168,14 @@ static json_t *attempts; /* by snapshot name: when it failed last. Only the upke
 static void schedule_run(struct glusterd *glusterd, const json_t *schedule)
 {
     const int64_t every_s = command_number(schedule, "every-s", 1);
+    const int64_t at_s = field_number(schedule, "at-s");
     const int64_t now_s = env_wallclock().tv_sec;
     const char *volume = field(schedule, "volume"), *name = field(schedule, "name");
     json_auto_t *request = json_pack("{s:s++, s:s, s:s}", "name", volume, "-", name, "volume",
                                      volume, "schedule", name);
     const int64_t failed_s = command_number(attempts, field(request, "name"), 0);
 
-    if (now_s / every_s <= command_number(schedule, "last", 0) / every_s ||
+    if ((now_s - at_s) / every_s <= (command_number(schedule, "last", 0) - at_s) / every_s ||
         (now_s >= failed_s && now_s - failed_s < MIN(every_s, RETRY_S)))
         return;
     const size_t keep = (size_t)command_number(schedule, "keep", 1);

@@ -7,3 +7,7 @@
 /* [{volume, name, every-s, keep, count, last}, ..]. `last` is the time of its newest snapshot, or
  * of the command that set it. The list is the caller's. */
 json_t *schedules_of(const struct volume *volume) nowait;
+
+struct change;
+/* Refuses a limit under which the schedules of that volume, or of any, could not go on. */
+must_check int schedules_check_room(struct change *change, const struct volume *only) nowait;

@@ -9,6 +9,8 @@
 
 #include <cmocka.h>
 
+#include "core/quantity.h"
+
 static void volume_names_are_letters_digits_and_two_signs(void **state)
 {
     char why[NAME_WHY_BYTES], long_name[VOLUME_NAME_BYTES_MAX + 2];
@@ -92,15 +94,15 @@ static void numbers_are_whole(void **state)
     assert_int_equal(number_parse("-1", &number), -EINVAL);
     assert_int_equal(number_parse("1 ", &number), -EINVAL);
     assert_int_equal(number_parse("0x1", &number), -EINVAL);
-    assert_int_equal(size_parse("1.5KB", &number), 0);
+    assert_int_equal(quantity_size("1.5KB", &number), 0);
     assert_int_equal(number, 1536);
-    assert_int_equal(size_parse("2gb", &number), 0);
+    assert_int_equal(quantity_size("2gb", &number), 0);
     assert_true(number == 2ull << 30);
-    assert_int_equal(size_parse("100000PB", &number), -ERANGE);
-    assert_int_equal(size_parse("1XB", &number), -EINVAL);
-    assert_int_equal(size_parse("0x10", &number), -EINVAL);
-    assert_int_equal(size_parse("nan", &number), -EINVAL);
-    assert_int_equal(size_parse("1e400", &number), -ERANGE);
+    assert_int_equal(quantity_size("100000PB", &number), -ERANGE);
+    assert_int_equal(quantity_size("1XB", &number), -EINVAL);
+    assert_int_equal(quantity_size("0x10", &number), -EINVAL);
+    assert_int_equal(quantity_size("nan", &number), -EINVAL);
+    assert_int_equal(quantity_size("1e400", &number), -ERANGE);
 }
 
 static void a_word_may_be_cut_while_it_is_one(void **state)

@@ -214,24 +214,25 @@ int volgen_by_id(const struct config *config, const char *id, bool trusted, char
 
 /* --- options ---------------------------------------------------------------------------------- */
 
+static const struct option any = { .type = OPT_ANY };
 static const struct volume_option options[] = {
-    { .key = "performance.cache-size",
+    { .key = "performance.cache-size", .type = &any,
       .fallback = "32MB",
       .is_listed = true,
       .is_documented = true },
-    { .key = "nfs.disable", .fallback = "on" },
-    { .key = "nfs.port", .is_everywhere = true },
-    { .key = "transport.address-family" },
-    { .key = "storage.fips-mode-rchecksum" },
-    { .key = "diagnostics.latency-measurement" },
-    { .key = "diagnostics.count-fop-hits" },
-    { .key = "geo-replication.indexing", .is_kept = true },
-    { .key = "features.quota", .is_kept = true },
-    { .key = "server.allow-insecure" },
-    { .key = "client.bind-insecure" },
-    { .key = "cluster.op-version", .is_of_pool = true },
-    { .key = "cluster.max-op-version", .is_of_pool = true },
-    { .key = "cluster.server-quorum-ratio", .fallback = "51", .is_of_pool = true },
+    { .key = "nfs.disable", .type = &any, .fallback = "on" },
+    { .key = "nfs.port", .type = &any, .is_everywhere = true },
+    { .key = "transport.address-family", .type = &any },
+    { .key = "storage.fips-mode-rchecksum", .type = &any },
+    { .key = "diagnostics.latency-measurement", .type = &any },
+    { .key = "diagnostics.count-fop-hits", .type = &any },
+    { .key = "geo-replication.indexing", .type = &any, .is_kept = true },
+    { .key = "features.quota", .type = &any, .is_kept = true },
+    { .key = "server.allow-insecure", .type = &any },
+    { .key = "client.bind-insecure", .type = &any },
+    { .key = "cluster.op-version", .type = &any, .is_of_pool = true },
+    { .key = "cluster.max-op-version", .type = &any, .is_of_pool = true },
+    { .key = "cluster.server-quorum-ratio", .type = &any, .fallback = "51", .is_of_pool = true },
 };
 
 const struct volume_option *volume_option_at(unsigned index)

@@ -103,6 +103,11 @@ static int session_make(struct errand *errand, const struct volume *volume)
     if (!geo_session_is_plain(request) ||
         strlen(volume->name) + strlen(host) + strlen(secondary) > SESSION_NAME_MAX)
         return refuse(change, "Invalid secondary " GEO_URL, GEO_URL_PARTS(request));
+    gfid_t node;
+    if (strcmp(secondary, volume->name) == 0 && !port && !command_truth(request, "push-pem") &&
+        server_of_host(change->glusterd, host, &node) == 0)
+        return refuse(change, "Volume %s cannot be its own secondary: %s is a server of this pool",
+                      secondary, host);
     errand->session = session_find(volume, request);
     if (errand->session && strcmp(geo_user(errand->session), geo_user(request)) != 0)
         return refuse(change, "The session is " GEO_URL ". Delete it to change its user",
@@ -269,8 +274,8 @@ static json_t *config_show(struct change *change)
 {
     AUTO(config) config = pool_get(change->glusterd->pool);
     json_auto_t *session = session_find(config_volume(config, change->name), change->request);
-    json_auto_t *values = geo_config(session);
     const char *key = command_text(change->request, "key", NULL);
+    json_auto_t *values = geo_config_shown(&change->glusterd->paths, change->name, session, key);
 
     if (!session)
         return change_answer(change, refuse_unknown_session(change));

@@ -89,3 +89,9 @@ must_check int geo_import_apply(struct change *change, json_t *session, json_t *
 command_fn geo_status_here;
 /* A new array with the state of each of the volume's sessions. The workers first catch up. */
 json_t *geo_status(struct glusterd *glusterd, const struct volume *volume, uint64_t until_ns);
+
+/* The settings for `config`: also GlusterFS's keys that are set or `asked` for, and the log. */
+json_t *geo_config_shown(const struct paths *paths, const char *volume, const json_t *session,
+                         const char *asked) nowait;
+/* A sentence about an unknown key. NULL: it is known. */
+json_t *geo_config_hint(const char *name) nowait;

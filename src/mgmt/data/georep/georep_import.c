@@ -133,12 +133,13 @@ static json_t *without_identity(const char *text)
 int geo_import_apply(struct change *change, json_t *session, json_t *values, json_t **note)
 {
     const json_t *config = json_object_get(session, "config");
+    json_auto_t *own = geo_config(session);
 
     for (void *at = json_object_iter(values); at; at = json_object_iter_next(values, at)) {
         const char *key = json_object_iter_key(at), *text = field_text(values, key);
         json_auto_t *value = strncmp(key, "ssh_", strlen("ssh_")) == 0 ? without_identity(text)
                                                                        : json_string(text);
-        if (json_object_get(config, key))
+        if (json_object_get(config, key) || !json_object_get(own, key))
             continue;
         int ret = value ? geo_config_set(session, key, json_string_value(value)) : -ENOMEM;
         if (ret < 0 && ret != -ENOENT)

@@ -211,6 +211,18 @@ static json_t *mandate_of(const struct change *change, const json_t *session, bo
                : json_string("");
 }
 
+/* Recipes with no-verify, such as Ansible's, copy GlusterFS's common key by themselves, and know
+ * nothing of a session's keys. The secondary need not be ready, so a failure is only noted. */
+static bool keys_try_push(struct change *change, json_t *session, const char *host,
+                          const json_t *command, const json_t *keys, json_t **note)
+{
+    if (keys_push(change, session, host, json_string_value(command), json_string_value(keys)) == 0)
+        return true;
+    geo_note_add(note, json_sprintf("Note: %s", change->message ?: "ssh failed"));
+    free(TAKE(change->message));
+    return false;
+}
+
 int geo_keys_set_up(struct change *change, const struct volume *volume, json_t *session,
                     json_t **note)
 {
@@ -230,7 +242,8 @@ int geo_keys_set_up(struct change *change, const struct volume *volume, json_t *
         if (command_truth(change->request, "push-pem"))
             ret = keys_push(change, session, host, json_string_value(command),
                             json_string_value(keys));
-        else
+        else if (!command_truth(change->request, "no-verify") ||
+                 !keys_try_push(change, session, host, command, keys, note))
             geo_note_add(note, json_sprintf("Note: run this as %s on %s before starting the "
                                             "session:\n%s <<EOF\n%sEOF",
                                             geo_user(session), host, json_string_value(command),

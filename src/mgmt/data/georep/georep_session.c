@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <limits.h>
 
+#include "core/nearest.h"
+#include "core/quantity.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/data/journal/journal.h"
 #include "mgmt/topology.h"
@@ -147,6 +149,7 @@ enum key_type {
     KEY_TEXT,
     KEY_BOOL,
     KEY_NUMBER,
+    KEY_RATE, /* in KiB per second */
     KEY_TIME,
     KEY_HOSTS,
     KEY_IGNORED,
@@ -158,7 +161,7 @@ static const struct key {
     int64_t min, max;
 } keys[] = {
     { "allow_deletes", "0", KEY_TIME, 0, INT64_MAX },
-    { "bandwidth_limit", "0", KEY_NUMBER, 0, INT32_MAX },
+    { "bandwidth_limit", "0", KEY_RATE, 0, INT32_MAX },
     { "checkpoint", "0", KEY_TIME, 0, INT64_MAX },
     { "gfid_conflict_resolution", "true", KEY_IGNORED, 0, 0 },
     { "ignore_deletes", "false", KEY_BOOL, 0, 0 },
@@ -177,12 +180,88 @@ static const struct key {
     { "use_meta_volume", "false", KEY_IGNORED, 0, 0 },
 };
 
+/* Further keys of GlusterFS. They have no effect, and are listed only once they are set. */
+static const char *const foreign_keys[] = {
+    "access_mount",
+    "allow_network",
+    "change_detector",
+    "change_interval",
+    "changelog_archive_format",
+    "changelog_batch_size",
+    "changelog_log_file",
+    "changelog_log_level",
+    "cli_log_file",
+    "cli_log_level",
+    "connection_timeout",
+    "gluster_command_dir",
+    "gluster_log_file",
+    "gluster_log_level",
+    "gluster_params",
+    "isolated_secondaries",
+    "isolated_slaves",
+    "log_file",
+    "log_rsync_performance",
+    "max_rsync_retries",
+    "meta_volume_mnt",
+    "replica_failover_interval",
+    "rsync_command",
+    "rsync_opt_existing",
+    "rsync_opt_ignore_missing_args",
+    "rsync_ssh_options",
+    "ssh_options_tar",
+    "tar_command",
+    "timeout",
+    "use_rsync_xattrs",
+    "use_tarssh",
+    "volume_id",
+    "working_dir",
+};
+
+static const char *without_prefix(const char *name, const char *prefix)
+{
+    return strncmp(name, prefix, strlen(prefix)) == 0 ? name + strlen(prefix) : name;
+}
+
 static const struct key *key_find(const char *name)
 {
+    static const struct key foreign = { .type = KEY_IGNORED };
+    const char *base = without_prefix(without_prefix(name, "secondary_"), "slave_");
+
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         if (strcmp(keys[i].name, name) == 0)
             return &keys[i];
-    return NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(foreign_keys); i++)
+        if (strcmp(foreign_keys[i], base) == 0)
+            return &foreign;
+    return strcmp(base, "log_level") == 0 ? &foreign : NULL;
+}
+
+json_t *geo_config_shown(const struct paths *paths, const char *volume, const json_t *session,
+                         const char *asked)
+{
+    static const char *const logs[] = { "log_file", "gluster_log_file", "changelog_log_file" };
+    json_t *config = geo_config(session);
+
+    json_object_update_missing(config, json_object_get(session, "config"));
+    if (asked && key_find(asked) && !json_object_get(config, asked))
+        field_put(config, asked, json_string(""));
+    for (size_t i = 0; i < ARRAY_SIZE(logs); i++)
+        field_put(config, logs[i], json_sprintf("%s/%s-gsyncd.log", paths->log_dir, volume));
+    return config;
+}
+
+json_t *geo_config_hint(const char *name)
+{
+    struct nearest nearest = { .typed = name };
+
+    if (key_find(name))
+        return NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(foreign_keys); i++)
+        nearest_offer(&nearest, foreign_keys[i], strlen(foreign_keys[i]));
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        nearest_offer(&nearest, keys[i].name, strlen(keys[i].name));
+    return nearest.name[0] ? json_sprintf("did you mean %s?", nearest.name)
+                           : json_string("'config' without a key lists the keys.");
 }
 
 json_t *geo_config(const json_t *session)
@@ -206,23 +285,44 @@ static bool is_host_list(const char *text)
     return is_plain(text, HOST_LETTERS ",") && count <= GEO_HOSTS_MAX;
 }
 
+/* A size with a unit, which may end in "/s". It is rounded up, because 0 means no limit. */
+static int rate_parse(const char *text, int64_t *ret_kib)
+{
+    const char *slash = strchrnul(text, '/');
+    AUTO_FREE char *size = strndup(text, (size_t)(slash - text));
+    uint64_t bytes;
+
+    if (!size || (*slash && strcmp(slash, "/s") != 0) || !size[strspn(size, "0123456789.eE ")] ||
+        quantity_size(size, &bytes) < 0)
+        return -EINVAL;
+    *ret_kib = (int64_t)((bytes + 1023) / 1024);
+    return 0;
+}
+
+static int number_parse(const struct key *key, const char *text, int64_t *ret_number)
+{
+    *ret_number = env_wallclock().tv_sec;
+    if (option_parse_int(text, ret_number) == 0)
+        return 0;
+    if (key->type == KEY_TIME)
+        return strcasecmp(text, "now") == 0 ? 0 : quantity_date(text, ZONE_LOCAL, ret_number);
+    return key->type == KEY_RATE ? rate_parse(text, ret_number) : -EINVAL;
+}
+
 /* NULL: it is not valid. */
 static json_t *value_of(const struct key *key, const char *text)
 {
-    int64_t number = env_wallclock().tv_sec;
+    int64_t number;
     bool is_on;
 
     if (key->type == KEY_HOSTS && !is_host_list(text))
         return NULL;
     if (key->type == KEY_BOOL)
         return option_parse_bool(text, &is_on) < 0 ? NULL : json_string(is_on ? "true" : "false");
-    if (key->type == KEY_NUMBER || key->type == KEY_TIME) {
-        const bool is_now = key->type == KEY_TIME && strcmp(text, "now") == 0;
-        return (is_now || option_parse_int(text, &number) == 0) && number >= key->min &&
-                       number <= key->max
+    if (key->type == KEY_NUMBER || key->type == KEY_RATE || key->type == KEY_TIME)
+        return number_parse(key, text, &number) == 0 && number >= key->min && number <= key->max
                    ? json_sprintf("%lld", (long long)number)
                    : NULL;
-    }
     for (const char *at = text; *at; at++)
         if (*at < ' ' || *at > '~' || at - text == VALUE_LENGTH_MAX)
             return NULL;
@@ -239,7 +339,9 @@ json_t *geo_config_expected(const char *name)
     case KEY_NUMBER:
         return json_sprintf("a number from %lld to %lld", (long long)key->min, (long long)key->max);
     case KEY_TIME:
-        return json_string("`now`, or seconds since 1970");
+        return json_string("`now`, or seconds since 1970, or " DATE_FORMS);
+    case KEY_RATE:
+        return json_string("a number of KiB per second, or a size such as 512K or 10MB/s");
     case KEY_HOSTS:
         return json_sprintf("up to %d host names, separated by commas", GEO_HOSTS_MAX - 1);
     default:
