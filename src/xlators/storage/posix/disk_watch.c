@@ -21,7 +21,7 @@ void disk_watch_begin(struct disk_watch *watch)
 }
 
 /* A direct read first writes the dirty page. Unlike a sync, it waits for nobody else's data. */
-static void latency_sample(struct disk_watch *watch, int dir, const char *name)
+void disk_watch_sample(struct disk_watch *watch, int dir, const char *name)
 {
     AUTO_FREE void *block = aligned_alloc(BLOCK_BYTES, BLOCK_BYTES);
     AUTO_FD fd = env_openat(dir, name, O_RDONLY | O_DIRECT | O_CLOEXEC | O_NOFOLLOW, 0);
@@ -31,10 +31,8 @@ static void latency_sample(struct disk_watch *watch, int dir, const char *name)
         watch->latency_ns[watch->count++ % DISK_SAMPLES] = env_now_ns() - start_ns;
 }
 
-void disk_watch_end(struct disk_watch *watch, int dir, const char *name)
+void disk_watch_end(struct disk_watch *watch)
 {
-    if (env_kind() != ENV_SIM)
-        latency_sample(watch, dir, name);
     watch->waiting_since_ns = 0;
 }
 

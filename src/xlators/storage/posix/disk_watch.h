@@ -17,8 +17,9 @@ struct disk_watch {
     _Atomic unsigned count;
 };
 
-/* Both inside hop. The second has the disk write and read the check's file, past the page cache. */
 void disk_watch_begin(struct disk_watch *watch);
-void disk_watch_end(struct disk_watch *watch, int dir, const char *name);
+/* Inside hop. Has the disk write and read the check's file, past the page cache. */
+void disk_watch_sample(struct disk_watch *watch, int dir, const char *name);
+void disk_watch_end(struct disk_watch *watch);
 /* Sets "hung-ms" if a check has waited too long, and "latency-ms" to the best of the latest. */
 void disk_watch_report(const struct disk_watch *watch, uint64_t timeout_s, struct json_t *answer);

@@ -129,7 +129,9 @@ static void probe_hop(void *arg)
     if (probe->ret == 0)
         probe->ret = probe_file(probe);
     probe->is_done = true; /* a disk that is only slow does not stop the brick */
-    disk_watch_end(&probe->posix->disk_watch, probe->posix->handle_fd, "health_check");
+    if (probe->ret == 0 && env_kind() != ENV_SIM)
+        disk_watch_sample(&probe->posix->disk_watch, probe->posix->handle_fd, "health_check");
+    disk_watch_end(&probe->posix->disk_watch);
 }
 
 static struct pool *probers;
