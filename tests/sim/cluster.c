@@ -895,9 +895,16 @@ static bool run(uint64_t seed)
     if (seed_run(seed, story) != 0)
         return false;
     uint64_t digest = seed_digest();
-    if (seed % TWICE != 0 || (seed_run(seed, story) == 0 && seed_digest() == digest))
+    if (seed % TWICE != 0)
         return true;
-    printf("seed %llu: does something else when it is run again\n", (unsigned long long)seed);
+    const int status = seed_run(seed, story);
+    const uint64_t second = seed_digest();
+    if (status == 0 && second == digest)
+        return true;
+    seed_run(seed, story); /* shows whether the first run found something of the previous seed */
+    printf("seed %llu: differs when it is run again: status %d, digests %llx %llx %llx\n",
+           (unsigned long long)seed, status, (unsigned long long)digest, (unsigned long long)second,
+           (unsigned long long)seed_digest());
     return false;
 }
 
