@@ -145,15 +145,47 @@ static struct held_lease *disconnect_next(struct lease_channel *channel)
     return NULL;
 }
 
+/* Takes one idle anonymous lease out of its cache. */
+static struct held_lease *idle_next(struct lease_channel *channel)
+{
+    HOLD(&mutex);
+    for (struct held_lease *at = LIST_FIRST(&channel->leases); at; at = LIST_NEXT(at, link))
+        if (at->is_idle && at->cache)
+            return uncache_locked(at);
+    return NULL;
+}
+
+/* Returns when the next sweep is due, or 0 if there are no anonymous leases. */
+static uint64_t idle_sweep(struct lease_channel *channel)
+{
+    bool has_any = false;
+
+    for (struct held_lease *lease; (lease = idle_next(channel));)
+        held_lease_unref(lease);
+    HOLD(&mutex);
+    for (struct held_lease *at = LIST_FIRST(&channel->leases); at; at = LIST_NEXT(at, link)) {
+        at->is_idle = at->is_anonymous;
+        has_any |= at->is_anonymous;
+    }
+    return has_any ? env_now_ns() + LEASE_IDLE_NS : 0;
+}
+
 static void channel_read(void *arg)
 {
     struct lease_channel *channel = arg;
     struct held_lease *lease = NULL;
+    uint64_t sweep_ns = 0;
     int ret = 0;
 
-    while ((ret == 0 || ret == -EAGAIN) && env_poll(channel->socket, POLLIN, 0) >= 0) {
-        ret = receive_one(channel, &lease);
+    while (ret == 0 || ret == -EAGAIN || ret == -ETIMEDOUT) {
+        ret = env_poll(channel->socket, POLLIN, sweep_ns);
+        if (ret >= 0)
+            ret = receive_one(channel, &lease);
         held_lease_unref(TAKE(lease));
+        if (!sweep_ns)
+            sweep_ns = env_now_ns() + LEASE_IDLE_NS;
+        else if (env_now_ns() >= sweep_ns)
+            sweep_ns = idle_sweep(channel);
     }
     env_shutdown(channel->socket);
     while ((lease = disconnect_next(channel)))
@@ -211,7 +243,9 @@ void lease_channels_stop(const void *owner)
 
 static struct held_lease *lease_new(const struct lease_request *request)
 {
-    unsigned limit = env_files_max() / DESCRIPTOR_SHARE;
+    const bool is_anonymous = request->fd_number >= LEASE_ANONYMOUS;
+    /* Anonymous leases leave room for those of open files. */
+    unsigned limit = env_files_max() / DESCRIPTOR_SHARE / (is_anonymous ? 2 : 1);
 
     HOLD(&mutex);
     struct lease_channel *channel = channel_find_locked(request->owner, request->generation);
@@ -225,6 +259,7 @@ static struct held_lease *lease_new(const struct lease_request *request)
         .flags = request->flags,
         .gfid = request->gfid,
         .refs = 1,
+        .is_anonymous = is_anonymous,
         .id = ++channel->last_id,
         .channel = channel,
     };
@@ -277,6 +312,14 @@ void held_lease_store(struct held_lease **cache, struct held_lease *lease)
     held_lease_unref(lease);
 }
 
+void held_lease_discard(struct held_lease *lease)
+{
+    AUTO(held_lease) cached = NULL;
+
+    HOLD(&mutex);
+    cached = uncache_locked(lease);
+}
+
 static bool channel_is_current_locked(struct lease_channel *channel)
 {
     uint64_t now_ns = env_now_ns();
@@ -297,6 +340,7 @@ struct held_lease *held_lease_load(struct held_lease **cache, unsigned right, ui
         !channel_is_current_locked(lease->channel))
         return NULL;
     lease->refs++;
+    lease->is_idle = false;
     return lease;
 }
 

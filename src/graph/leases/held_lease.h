@@ -9,6 +9,8 @@
 
 #include "graph/leases/lease_ops.h"
 
+#define LEASE_IDLE_NS (5 * NS_PER_S) /* an anonymous lease that is unused for so long goes back */
+
 struct lease_channel;
 
 struct held_lease {
@@ -24,7 +26,8 @@ struct held_lease {
     uint64_t id;
     struct lease_channel *channel;
     struct held_lease **cache; /* the pointer that a recall clears; it owns a reference */
-    bool is_answered, is_recalled;
+    bool is_answered, is_recalled, is_anonymous;
+    bool is_idle; /* unused since the latest sweep */
     LIST_ENTRY(held_lease) link;
 };
 
@@ -49,6 +52,8 @@ AUTO_DEFINE(held_lease, held_lease_unref)
 /* Moves the caller's reference into *cache until the lease is recalled, and drops the lease that
  * was there. lease may be NULL. Only these functions may access *cache. */
 void held_lease_store(struct held_lease **cache, struct held_lease *lease);
+/* Takes it out of its cache. The caller keeps its own reference. */
+void held_lease_discard(struct held_lease *lease);
 /* A reference to the cached lease, if it has the right and belongs to that connection. */
 struct held_lease *held_lease_load(struct held_lease **cache, unsigned right, uint32_t generation)
     nowait;

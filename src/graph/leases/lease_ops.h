@@ -18,3 +18,8 @@ struct lease_ops {
     /* Requests a new lease that cannot be recalled, with exactly these rights. NULL: refused. */
     struct held_lease *(*pin)(struct xlator *xl, struct fd *fd, unsigned rights);
 };
+
+enum { /* in place of a descriptor's number: a read lease on a file that is not open */
+    LEASE_ANONYMOUS = INT32_MAX - 1,
+    LEASE_ANONYMOUS_DIRECT = INT32_MAX,
+};

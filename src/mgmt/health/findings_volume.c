@@ -329,6 +329,18 @@ static json_t *leaving_bricks(const struct finding *f)
     return words;
 }
 
+/* GlusterFS's group virt sets this, as did that of release 0.3. */
+static void remote_reads(struct finding *f)
+{
+    if (f->configured->type != VOLUME_REPLICATE || !volume_has(f->configured, "features.shard") ||
+        !volume_option(f->configured, "cluster.choose-local") ||
+        volume_has(f->configured, "cluster.choose-local"))
+        return;
+    finding_text(f, "Servers of volume %s read over the network although they have a replica.",
+                 f->name);
+    finding_fix(f, NULL, "gluster volume reset %s cluster.choose-local", f->name);
+}
+
 static void rebalance_failed(struct finding *f)
 {
     const json_t *task = json_object_get(f->volume, "rebalance");
@@ -442,6 +454,8 @@ const struct finding_kind volume_findings[] = {
     { "REBALANCE_FAILED", SEVERITY_WARNING, SCOPE_VOLUME, rebalance_failed,
       "Remove the cause first. Files that were not moved stay where they are." },
     { "QUARANTINE_USED", SEVERITY_NOTICE, SCOPE_VOLUME, quarantine_used, NULL },
+    { "READS_NOT_LOCAL", SEVERITY_NOTICE, SCOPE_VOLUME, remote_reads,
+      "This matters for virtual machines that run on the servers." },
     { "SHARD_CLIENT_UNSAFE", SEVERITY_NOTICE, SCOPE_VOLUME, sharded_glusterfs_client,
       "Install Mortar's client there first. The guide's clients.md lists the faults." },
     { "CLIENT_OUTDATED", SEVERITY_NOTICE, SCOPE_VOLUME, client_outdated,

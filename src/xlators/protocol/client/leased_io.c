@@ -5,6 +5,7 @@
 
 #include "core/env_local.h"
 #include "graph/leases/lease_io.h"
+#include "xlators/protocol/client/anonymous_leases.h"
 #include "xlators/protocol/client/cache/cache.h"
 
 #define RETRY_NS NS_PER_S
@@ -123,8 +124,12 @@ static int read_leased(struct remote *remote, const struct call *call, const str
 
     if (in->xdata || call->times || in->offset > INT64_MAX)
         return -EOPNOTSUPP;
-    AUTO(held_lease) lease = obtain(remote, in->fd, BYPASS_READ);
-    if (!fits(remote, lease, in->flags))
+    const bool is_anonymous = in->fd->anonymous;
+    const uint32_t flags = flags_at_brick(remote, in->flags);
+    AUTO(held_lease)
+    lease = is_anonymous ? anonymous_lease_obtain(remote, fd_gfid(in->fd), flags)
+                         : obtain(remote, in->fd, BYPASS_READ);
+    if (!fits(remote, lease, is_anonymous ? 0 : in->flags))
         return -EOPNOTSUPP;
     if (landing && landing->bytes == in->size && is_aligned(lease, landing))
         payload_ref(payload, landing);
@@ -137,6 +142,11 @@ static int read_leased(struct remote *remote, const struct call *call, const str
         ((uint64_t)bytes < in->size && in->offset + (uint64_t)bytes < out->stat.size)) {
         payload_fini(payload);
         return -EIO;
+    }
+    if (is_anonymous && out->stat.nlink == 0) {
+        held_lease_discard(lease);
+        payload_fini(payload);
+        return -ESTALE;
     }
     payload_truncate(payload, (uint32_t)bytes);
     out->eof = (uint64_t)bytes < in->size || in->offset + (uint64_t)bytes >= out->stat.size;

@@ -135,13 +135,29 @@ static void session_note_local(const struct holder *holder)
     }
 }
 
+/* Any client may read any file through an anonymous descriptor, so this grants nothing new. */
+static struct fd *requested_fd(struct session *session, const struct lease_message *request)
+{
+    if (request->fd_number != LEASE_ANONYMOUS && request->fd_number != LEASE_ANONYMOUS_DIRECT)
+        return fdtable_get(&session->fds, request->fd_number);
+    if (request->rights != BYPASS_READ || gfid_is_null(&request->uuid))
+        return NULL;
+    AUTO(inode) inode = inode_get(session->server->graph->inodes, &request->uuid);
+    struct fd *fd = inode ? fd_anonymous(inode) : NULL;
+    if (fd) {
+        fd->client = session->client;
+        fd->flags = request->fd_number == LEASE_ANONYMOUS_DIRECT ? O_RDONLY | O_DIRECT : O_RDONLY;
+    }
+    return fd;
+}
+
 static int lend_requested(struct holder *holder, const struct lease_message *request,
                           struct lease_message *grant)
 {
     if (!rpc_conn_user(holder->conn))
         return -EACCES;
     AUTO(session) session = session_ref(rpc_conn_user(holder->conn));
-    AUTO(fd) fd = fdtable_get(&session->fds, request->fd_number);
+    AUTO(fd) fd = requested_fd(session, request);
     if (!fd || fd->is_dir || !fd->inode || !gfid_equal(&fd->inode->gfid, &request->uuid))
         return -EBADF;
     session_note_local(holder);

@@ -231,6 +231,8 @@ static int open_locked(const struct lending *lending)
     unsigned rights = lending->wanted->rights;
     int flags = open_flags(lending->io->flags) & ~(O_ACCMODE | O_TRUNC);
 
+    if (lending->io->is_direct)
+        flags |= O_DIRECT;
     if (rights & BYPASS_WRITE)
         flags |= rights & BYPASS_READ ? O_RDWR : O_WRONLY;
     AUTO_FD fd = lending->is_confined ? env_reopen_read_only(lending->io->fd, flags)
@@ -273,7 +275,7 @@ static int posix_lend(struct xlator *xl, struct fd *fd, const struct lease_entry
     struct posix *posix = xl->state;
     IO io = {};
 
-    int ret = posix->loans ? io_begin(posix, fd, 0, &io) : -EOPNOTSUPP;
+    int ret = posix->loans ? io_begin(posix, fd, fd->anonymous ? fd->flags : 0, &io) : -EOPNOTSUPP;
     int slot = ret < 0 ? ret : slot_reserve(posix);
     if (slot < 0)
         return slot;
