@@ -167,10 +167,13 @@ static int await_turn(struct chunk *chunk)
 
 static void note_reply_locked(struct queue *queue, const struct iatt *stat)
 {
-    uint64_t size = queue->count ? MAX(queue->stat.size, stat->size) : stat->size;
+    assert(queue->stat || queue->count == 0);
+    if (!queue->stat && !(queue->stat = calloc(1, sizeof(*queue->stat))))
+        return; /* the next write is sent directly, too */
+    uint64_t size = queue->count ? MAX(queue->stat->size, stat->size) : stat->size;
 
-    queue->stat = *stat;
-    queue->stat.size = size;
+    *queue->stat = *stat;
+    queue->stat->size = size;
     queue->replied_ns = env_now_ns();
 }
 
@@ -441,6 +444,8 @@ void queue_end_stream(struct write_behind *wb, struct queue *queue)
 {
     HOLD(&wb->mutex);
     queue->replied_ns = 0;
+    if (queue->count == 0)
+        free(TAKE(queue->stat));
 }
 
 static bool is_same_caller(const struct call *a, const struct call *b)
@@ -471,11 +476,11 @@ static int acknowledge_locked(struct write_behind *wb, struct queue *queue,
                               const struct writev_args *in, struct writev_reply *out)
 {
     uint32_t bytes = in->payload.bytes;
-    uint64_t start = write_appends(in->fd->flags, in->flags) ? queue->stat.size : in->offset;
+    uint64_t start = write_appends(in->fd->flags, in->flags) ? queue->stat->size : in->offset;
 
-    out->prestat = queue->stat;
-    queue->stat.size = MAX(queue->stat.size, start + bytes);
-    out->poststat = queue->stat;
+    out->prestat = *queue->stat;
+    queue->stat->size = MAX(queue->stat->size, start + bytes);
+    out->poststat = *queue->stat;
     queue->next_offset = in->offset + bytes;
     queue->bytes += bytes;
     wb->writes_held++;
@@ -486,7 +491,7 @@ static int acknowledge_locked(struct write_behind *wb, struct queue *queue,
 static bool is_streaming_locked(const struct queue *queue)
 {
     return queue->replied_ns && env_now_ns() < queue->replied_ns + STREAM_GAP_NS &&
-           !(queue->stat.mode & (S_ISUID | S_ISGID));
+           !(queue->stat->mode & (S_ISUID | S_ISGID));
 }
 
 static void fill(struct chunk *chunk, const struct payload *payload, uint64_t capacity)
@@ -542,7 +547,8 @@ static int enqueue(struct chunk *chunk, const struct writev_args *in, struct wri
     struct queue *queue = chunk->queue;
 
     HOLD(&wb->mutex);
-    if (chunk->errors->for_write || fiber_start("write-behind", chunk_run, chunk) < 0) {
+    if (!queue->stat || chunk->errors->for_write ||
+        fiber_start("write-behind", chunk_run, chunk) < 0) {
         buf_unref(chunk->buf);
         free(chunk);
         return 0;

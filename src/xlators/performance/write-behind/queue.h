@@ -29,7 +29,8 @@ struct queue {
     _Atomic unsigned count;
     uint64_t bytes;
     _Atomic uint64_t ended; /* the clock when the latest chunk ended */
-    struct iatt stat;       /* of the latest reply, with the size that the queue will leave */
+    struct iatt *stat;      /* of the latest reply, with the size that the queue will leave; NULL
+                             * between streams, because every written inode keeps its queue */
     uint64_t replied_ns;    /* when that came; 0: the next write is not held */
     uint64_t next_offset;   /* where the latest write ended */
 };

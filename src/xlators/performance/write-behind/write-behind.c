@@ -301,6 +301,7 @@ static void behind_fini(struct xlator *xl)
 static void behind_forget(struct xlator *xl, struct inode *inode, void *state)
 {
     (void)xl, (void)inode;
+    free(((struct queue *)state)->stat);
     free(state);
 }
 

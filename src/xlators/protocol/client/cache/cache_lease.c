@@ -158,7 +158,7 @@ bool cache_begin(struct cache *cache, struct call *call, struct cache_request *r
     uint32_t generation = cache->remote->generation;
 
     HOLD(&cache->mutex);
-    *ret_req = (struct cache_request){ cache, call, cache->clock.now, env_now_ns(), 0 };
+    *ret_req = (struct cache_request){ cache, call, cache->clock.now, env_now_ns(), 0, false };
     if (!cache->generation)
         return false;
     bool is_usable = generation == cache->generation && !cache->is_suspended &&

@@ -58,7 +58,8 @@ static void store_names_locked(const struct cache_request *req, struct cache_nod
     }
     for (const struct dirent_entry *entry = out->entries.first; entry; entry = entry->next) {
         cache_name_put(&cache->store, dir, entry->name, &entry->stat->gfid);
-        store_entry_locked(cache, dir, cookie, entry);
+        if (!req->wants_only_names)
+            store_entry_locked(cache, dir, cookie, entry);
         cookie = entry->off;
     }
     if (is_end)
@@ -85,7 +86,7 @@ static void store_listing(const struct cache_request *req, const struct readdirp
         dir = cache_store_dir_locked(req, &in->fd->inode->gfid, "");
     cache_cover_name_locked(req, dir);
     for (const struct dirent_entry *entry = out->entries.first; entry; entry = entry->next) {
-        bool is_granted = cache_is_granted(out->xdata, index++);
+        bool is_granted = cache_is_granted(out->xdata, index++) && !req->wants_only_names;
         cache_cover_attr_locked(req, is_granted ? cache_store_stat_locked(req, entry->stat,
                                                                           entry->dict, keys)
                                                 : NULL);
@@ -129,7 +130,7 @@ static int fetch(struct cache_request *req, struct inode *dir, const struct read
 }
 
 /* Each pass over the directory that does not end the misses doubles the misses before the next. */
-static bool is_prefetch_due(const struct cache_request *req, const struct inode *inode,
+static bool is_prefetch_due(struct cache_request *req, const struct inode *inode,
                             struct readdirp_args *ret_range)
 {
     struct cache *cache = req->cache;
@@ -143,6 +144,8 @@ static bool is_prefetch_due(const struct cache_request *req, const struct inode 
     if (++dir->misses < MISSES_BEFORE_PREFETCH << dir->prefetches)
         return false;
     dir->misses = 0;
+    /* Whoever creates files in a large directory only has to know which names are free. */
+    req->wants_only_names = dir->was_name_absent && dir->prefetch_cookie != 0;
     ret_range->offset = dir->prefetch_cookie;
     ret_range->size = cache->policy.listing_bytes;
     return true;
@@ -159,6 +162,7 @@ bool cache_prefetch(struct cache_request *req, struct inode *inode)
     struct cache_cover *cover = TAKE(req->call->cover);
     int ret = fetch(req, inode, &in, 0, &out);
     req->call->cover = cover;
+    req->wants_only_names = false;
     for (const struct dirent_entry *entry = out.entries.first; entry && !out.eof;
          entry = entry->next)
         cookie = entry->off;

@@ -57,7 +57,8 @@ struct cache_request {
     struct cache *cache;
     struct call *call;
     uint64_t began, now_ns;
-    uint32_t generation; /* 0: nothing may be served or stored */
+    uint32_t generation;   /* 0: nothing may be served or stored */
+    bool wants_only_names; /* of a listing: no attributes or cookies are stored */
 };
 
 /* cache.c */

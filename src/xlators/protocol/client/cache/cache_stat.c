@@ -90,8 +90,10 @@ static void store_reply(const struct cache_request *req, const struct query *que
     HOLD(&cache->mutex);
     if (query->name && cache_is_granted(xdata, 0))
         dir = cache_store_dir_locked(req, &query->inode->gfid, query->name);
-    if (dir)
+    if (dir) {
         cache_name_put(&cache->store, dir, query->name, ret < 0 ? NULL : &stat->gfid);
+        dir->was_name_absent = ret < 0;
+    }
     if (query->name)
         cache_cover_name_locked(req, dir);
     if (ret >= 0 && cache_is_granted(xdata, 1))

@@ -12,7 +12,7 @@ enum {
     PAIR_BYTES = 32 + OVERHEAD_BYTES,
     UNREAD_OVERHEAD_BYTES = 2048, /* the nodes and items of three replicas */
     UNREAD_SHRINK_MAX = 16,
-    WASTED_NODES_MAX = 4096,
+    WASTED_NODES_MAX = 1024,
     TABLE_SIZE_MIN = 64,
     CLOCK_MASK = (1 << 24) - 1,
     EXPIRED_AT_ONCE_MAX = 1 << 16, /* bounds the time for which the caller holds its lock */

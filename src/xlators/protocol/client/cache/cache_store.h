@@ -43,6 +43,7 @@ struct cache_node {
     uint64_t prefetch_cookie;
     uint64_t scan_cookie, scan_ns; /* every name before the cookie is an item; scan_ns 0: none */
     bool is_complete;              /* so is every other name */
+    bool was_name_absent;          /* in the brick's latest reply to a lookup */
 };
 
 struct cache_item {
