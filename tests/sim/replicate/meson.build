@@ -29,3 +29,6 @@ test('sim/replicate-small-files',
     suite: 'sim', timeout: 300)
 executable('sim-replicate-names', 'names.c', link_with: sim_replicas,
     dependencies: [xlators])
+test('sim/replicate-costs',
+    executable('sim-replicate-costs', 'costs.c', link_with: sim_replicas, dependencies: [xlators]),
+    suite: 'sim', timeout: 300)
