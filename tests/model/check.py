@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Verifies replica.pml with spin.
+"""Verifies replica.pml with spin, or early_setattr.pml if the settings include SETATTR.
 
     tests/model/check.py              the old rules fail, and the present ones hold
     tests/model/check.py --soak       also larger searches, and each rule switched off alone
@@ -19,14 +19,22 @@ LOST, FENCED, SPLIT = "synced|intact", "refused", "sources"
 # (what the search shows, its settings, the assertion that must fail or None)
 CHECK = [
     ("old rules: empty bricks outvote the full one", "OLD_RULES GROWN=1 WRITES=1", LOST),
-    ("old rules: a client writes after losing its lock", "OLD_RULES LOCKS=1 WRITES=1", FENCED),
-    ("old rules: heal undoes another client's fsync", "OLD_RULES POWER_LOSSES=1 WRITES=1", LOST),
     ("one replica becomes three", "GROWN=1 OLD_CLIENT=1 WRITES=1", None),
     ("a lock changes hands", "LOCKS=1 WRITES=1", None),
     ("a brick loses power", "POWER_LOSSES=1 WRITES=1", None),
     ("a brick is replaced or restored", "REPLACEMENTS=1 WRITES=1", None),
+    ("bursts take turns", "SUSPENSIONS=2 POWER_LOSSES=1 WRITES=1 FAULTS=1", None),
+    ("a chmod with its lock races with a chown", "SETATTR", None),
+]
+SOAK = [
+    ("old rules: a client writes after losing its lock", "OLD_RULES LOCKS=1 WRITES=1", FENCED),
+    ("old rules: heal undoes another client's fsync", "OLD_RULES POWER_LOSSES=1 WRITES=1", LOST),
 ]
 LARGE = [
+    "SUSPENSIONS=1 WRITES=2",
+    "SUSPENSIONS=2 WRITES=1 FAULTS=1 POWER_LOSSES=3",
+    "SUSPENSIONS=2 WRITES=1 LOCKS=1",
+    "SUSPENSIONS=2 WRITES=1 FAULTS=1 REPLACEMENTS=1",
     "WRITES=2 FAULTS=3 POWER_LOSSES=1",
     "WRITES=1 POWER_LOSSES=3",
     "WRITES=2 REPLACEMENTS=2",
@@ -51,6 +59,10 @@ NEEDED = {
     "LOCK_BURST": ("LOCKS=1 WRITES=1", FENCED),
     "FSYNC_BURST": ("POWER_LOSSES=1 WRITES=1", LOST),
     "SAME_CONNECTION": ("POWER_LOSSES=1 WRITES=1", LOST),
+    "RESUME_PINNED": ("SUSPENSIONS=2 WRITES=1 FAULTS=1 POWER_LOSSES=3", LOST),
+    "RESUME_READS": ("SUSPENSIONS=1 WRITES=2", SPLIT + "|" + LOST),
+    "UNDO": ("SETATTR", "has_mode"),
+    "DOUBT": ("SETATTR", FENCED),
     "RANK": ("POWER_LOSSES=1 WRITES=1", LOST),
     "ADOPT": ("POWER_LOSSES=1 WRITES=1", LOST),
     "ADOPT_BLAME": ("POWER_LOSSES=1 WRITES=1 FAULTS=3", LOST),
@@ -68,15 +80,16 @@ def search(settings, level):
             return subprocess.run(argv, cwd=work, text=True, check=True,
                                   stdout=subprocess.PIPE).stdout
 
-        for name in ("replica.pml", "rules.pml"):
+        model = "early_setattr.pml" if "SETATTR" in settings else "replica.pml"
+        for name in (model, "rules.pml"):
             shutil.copy(os.path.join(HERE, name), work)
-        run("spin", *defines, "-a", "replica.pml")
+        run("spin", *defines, "-a", model)
         run("cc", level, "-w", "-DSAFETY", "-DNOREDUCE", "-DNOFAIR", "-DMEMLIM=8000", "-o", "pan",
             "pan.c")
         report = run("./pan", "-E", "-m100000", "-w22")
         states = int(float(re.search(r"(\S+) states, stored", report)[1]))
         if failure := re.search(r"assertion violated (.*) \(at depth", report):
-            trail = run("spin", *defines, "-T", "-t", "replica.pml")
+            trail = run("spin", *defines, "-T", "-t", model)
             return failure[1], states, re.findall(r"(?m)^[A-Z][a-z]+ (?:on|of|\d).*", trail)
         if "errors: 0" not in report or re.search("too small|not completed", report, re.I):
             sys.exit("the search is incomplete:\n" + report)
@@ -98,6 +111,7 @@ def main():
     words = [word for word in sys.argv[1:] if word != "--soak"]
     searches = [("search", " ".join(words), None)] if words else list(CHECK)
     if "--soak" in sys.argv:
+        searches += SOAK
         searches += [("without " + rule, f"{settings} {rule}=0", expected)
                      for rule, (settings, expected) in NEEDED.items()]
         controls = [settings for settings, _ in NEEDED.values()]

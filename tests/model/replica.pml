@@ -30,6 +30,11 @@ byte owner = NOBODY;
 byte members, marked, burst_sources, burst_blamed, burst_unfilled, burst_writes;
 bit is_covered; /* a shared sync has covered all its writes */
 
+/* --- each client's suspended burst ------------------------------------------------------------ */
+byte kept_marks[2], kept_locks[2], kept_writes[2];
+bit kept_covered[2];
+bit was_dirty; /* the open burst has found marks that no suspended lock explains */
+
 /* --- what applications were told -------------------------------------------------------------- */
 byte synced = 1;   /* must survive everything */
 byte intact;       /* acknowledged since the last power loss: every read must have them */
@@ -37,7 +42,7 @@ byte acknowledged;
 byte refused;      /* written by client 0 after client 1 got the lock */
 bit has_locked, is_fenced;
 
-byte faults, writes, power_losses, replacements, audited;
+byte faults, writes, suspensions, power_losses, replacements, audited;
 byte size_order;   /* whether writes keep the file's size, grow it or shrink it */
 bit has_old_graph;
 
@@ -46,7 +51,12 @@ byte reached, replied, sources, preferred, chosen, pages, ok;
 
 hidden byte i, j, unblamed, best, weight[3]; /* within rank_copies */
 
-#define DIRTY (abandoned | marked)
+#define KEPT (kept_marks[0] | kept_marks[1])
+#define DIRTY (abandoned | marked | KEPT)
+#define IS_WHOLE(client) (!kept_marks[client] || kept_locks[client] == ALL)
+/* Suspended bursts count as unfinished unless all bricks show that every mark has its lock. */
+#define UNFINISHED \
+    (reached == ALL && !abandoned && IS_WHOLE(0) && IS_WHOLE(1) -> 0 : abandoned | KEPT)
 #define QUORUM_WITH(set, out) \
     (COUNT((set) & ~(out)) >= 2 || (((set) & ~(out)) && ((set) | (out)) == ALL))
 #define QUORUM(set) QUORUM_WITH(set, unfilled)
@@ -57,7 +67,8 @@ hidden byte i, j, unblamed, best, weight[3]; /* within rank_copies */
 #define ACCUSERS(b) (IN(blame[0], b) | IN(blame[1], b) << 1 | IN(blame[2], b) << 2)
 #define SIZE(b) (size_order == 0 -> 0 : (size_order == 1 -> copy[b] : 15 - copy[b]))
 
-mtype = { Open, Write, Share, Close, Read, Fsync, Lock, Relock, Heal, Fill, Replace, Power };
+mtype = { Open, Write, Share, Close, Read, Fsync, Lock, Relock, Heal, Fill, Replace, Power,
+          Suspend, Resume };
 
 inline end_step(step)
 {
@@ -151,10 +162,10 @@ inline rank_copies(known)
 inline abandon_burst()
 {
     d_step {
-        abandoned = DIRTY;
+        abandoned = abandoned | marked;
         owner = NOBODY;
         members = 0; marked = 0; burst_sources = 0; burst_blamed = 0; burst_unfilled = 0;
-        burst_writes = 0; is_covered = 0
+        burst_writes = 0; is_covered = 0; was_dirty = 0
     }
 }
 
@@ -189,9 +200,10 @@ inline open_burst(client)
     :: ok ->
         owner = client; members = reached; marked = reached;
         burst_sources = sources; burst_unfilled = unfilled;
+        was_dirty = SUSPENSIONS && UNFINISHED;
         chosen = (ADOPT_BLAME -> reached : sources) & ~preferred & ~demoted;
         if
-        :: ADOPT && abandoned & sources && chosen ->
+        :: ADOPT && UNFINISHED & sources && chosen ->
             reach(replied, chosen);
             demoted = demoted | replied;
             if
@@ -205,6 +217,44 @@ inline open_burst(client)
         fi
     :: else -> abandoned = abandoned | reached
     fi
+}
+
+#define MAY_SUSPEND \
+    (suspensions < SUSPENSIONS && (members & marked & burst_sources) == ALL && !was_dirty && \
+     !unfilled)
+
+inline suspend_burst(client)
+{
+    suspensions++;
+    reach(replied, ALL);
+    kept_locks[client] = replied;
+    kept_marks[client] = marked; kept_writes[client] = burst_writes;
+    kept_covered[client] = is_covered;
+    marked = 0;
+    abandon_burst()
+}
+
+/* The marks that the open burst has not taken over are left to self-heal. */
+inline forget_suspended(client)
+{
+    abandoned = abandoned | kept_marks[client] & ~(owner == client -> marked : 0);
+    kept_marks[client] = 0; kept_locks[client] = 0; kept_writes[client] = 0; kept_covered[client] = 0
+}
+
+/* A pre-op that adds no mark, on the connections that still have the lock. */
+inline resume_burst(who)
+{
+    chosen = (RESUME_PINNED -> kept_locks[who] : ALL);
+    reach(reached, chosen);
+    open_burst(who);
+    if
+    :: ok ->
+        burst_sources = (RESUME_READS -> burst_sources : ALL);
+        burst_writes = kept_writes[who];
+        is_covered = kept_covered[who] && !was_dirty
+    :: else
+    fi;
+    forget_suspended(who)
 }
 
 #define SYNC(b, set) disk[b] = (IN(set, b) -> copy[b] : disk[b])
@@ -313,6 +363,7 @@ inline take_lock()
     :: MAY_GRANT(reached) ->
         refusing = refusing | reached & locked[0];
         members = (owner == 0 -> members & ~(reached & locked[0]) : members);
+        kept_locks[0] = kept_locks[0] & ~(reached & locked[0]);
         locked[0] = locked[0] & ~reached;
         locked[1] = reached;
         ok = 1;
@@ -346,16 +397,30 @@ proctype client(bit self)
 end:
     do
     :: atomic {
-        owner == NOBODY && writes < WRITES && (LOCKS -> has_locked : self == 0) ->
+        owner == NOBODY && writes < WRITES && !kept_marks[self] &&
+        (LOCKS -> has_locked : self == 0 || KEPT) ->
         reach(reached, ALL); open_burst(self); end_step(Open)
     }
     :: atomic { owner == self && writes < WRITES -> write(self); end_step(Write) }
     :: atomic { owner == self && !is_covered -> shared_sync(); end_step(Share) }
     :: atomic { owner == self -> close_burst(); end_step(Close) }
     :: atomic { owner == self && faults < FAULTS -> faults++; abandon_burst() }
+#if SUSPENSIONS
+    :: atomic { owner == self && MAY_SUSPEND -> suspend_burst(self); end_step(Suspend) }
+    :: atomic { owner == NOBODY && kept_marks[self] -> resume_burst(self); end_step(Resume) }
+    :: atomic { kept_marks[self] && faults < FAULTS -> faults++; forget_suspended(self) }
+    :: atomic {
+        kept_marks[self] && !kept_covered[self] ->
+        reach(replied, ALL); EACH(SYNC, replied);
+        kept_covered[self] = (replied & kept_locks[self]) == ALL; end_step(Share)
+    }
+#endif
     :: atomic { self == 1 -> choose_subset(reached, ALL); read(); end_step(Read) }
-    :: atomic { owner == self || self == 1 -> fsync(self); end_step(Fsync) }
-    :: atomic { LOCKS && self == 1 && has_locked && !is_fenced -> take_lock(); end_step(Lock) }
+    :: atomic { owner == self || self == 1 && !kept_marks[1] -> fsync(self); end_step(Fsync) }
+    :: atomic {
+        LOCKS && self == 1 && has_locked && !is_fenced && !kept_marks[1] ->
+        take_lock(); end_step(Lock)
+    }
     :: atomic { LOCKS && self == 0 -> copy_lock(); end_step(Relock) }
     /* A client that still has the volfile of one brick writes there alone, and leaves no marks. */
     :: atomic {
@@ -434,7 +499,11 @@ proctype healer()
 {
 end:
     do
-    :: atomic { owner == NOBODY && DIRTY | demoted | BLAMED_BY(ALL) -> heal(); end_step(Heal) }
+    :: atomic {
+        owner == NOBODY && !kept_locks[0] && !kept_locks[1] && DIRTY | demoted | BLAMED_BY(ALL) ->
+        forget_suspended(0); forget_suspended(1);
+        heal(); end_step(Heal)
+    }
     :: atomic { fill(0) }
     :: atomic { fill(1) }
     :: atomic { fill(2) }
@@ -443,6 +512,7 @@ end:
 
 /* --- the administrator, and power losses ------------------------------------------------------ */
 
+#define DROP(sets, b) sets[0] = sets[0] & ~BIT(b); sets[1] = sets[1] & ~BIT(b)
 #define OTHERS(b) (ALL & ~BIT(b))
 #define STAYING(b) (OTHERS(b) & ~unfilled)
 #define WITNESSES(b) (COUNT(STAYING(b)) == 2 -> STAYING(b) : ALL & ~unfilled)
@@ -460,6 +530,7 @@ inline replace(b)
     disk[b] = copy[b];
     blame[b] = 0;
     abandoned = abandoned & ~BIT(b); marked = marked & ~BIT(b); members = members & ~BIT(b);
+    DROP(kept_locks, b); DROP(kept_marks, b);
     interrupted = interrupted & ~BIT(b);
     demoted = demoted & ~BIT(b) | DISTRUST * BIT(b);
     unfilled = unfilled | NO_VOTE * BIT(b);
@@ -475,6 +546,7 @@ inline lose_power(b)
     if :: copy[b] = disk[b] :: copy[b] = disk[b] | copy[b] & 2 :: skip fi;
     disk[b] = copy[b];
     members = members & ~BIT(b);
+    DROP(kept_locks, b);
     interrupted = interrupted | DIRTY & BIT(b);
     intact = 0
 }

@@ -69,6 +69,12 @@
 #ifndef HEAL_DEMOTES /* self-heal demotes the lower ranks before it overwrites them */
 #define HEAL_DEMOTES RULE
 #endif
+#ifndef RESUME_PINNED /* a suspended burst resumes only on the connections that took its lock */
+#define RESUME_PINNED 1
+#endif
+#ifndef RESUME_READS /* and finds its sources again */
+#define RESUME_READS 1
+#endif
 
 /* How many of each event a run may have. */
 #ifndef WRITES
@@ -76,6 +82,9 @@
 #endif
 #ifndef FAULTS /* rounds that miss a brick, and bursts and heals that are cut short */
 #define FAULTS 2
+#endif
+#ifndef SUSPENSIONS
+#define SUSPENSIONS 0
 #endif
 #ifndef POWER_LOSSES
 #define POWER_LOSSES 0
