@@ -101,10 +101,20 @@ static bool awaits_sync_locked(struct burst *burst, uint64_t horizon_ns)
 
 /* --- ending ----------------------------------------------------------------------------------- */
 
-static bool is_urgent_locked(const struct burst *burst)
+static bool must_end_locked(const struct burst *burst)
 {
     return burst->is_closing || burst->is_contended || !burst->cluster->eager_lock ||
            burst->cluster->post_op_delay_s == 0;
+}
+
+static bool is_urgent_locked(const struct burst *burst)
+{
+    return must_end_locked(burst) || burst->is_turn_wanted;
+}
+
+static bool admits_claims_locked(const struct burst *burst)
+{
+    return burst && burst->is_open && !burst->is_closing && burst->turn == TURN_HELD;
 }
 
 static uint64_t expiry_locked(const struct burst *burst)
@@ -114,27 +124,55 @@ static uint64_t expiry_locked(const struct burst *burst)
 
     if (!burst->cluster->eager_lock || delay_ns == 0)
         return 0;
-    if (burst->is_contended)
+    if (burst->is_turn_wanted && !burst->is_busy)
+        return 0;
+    if (burst->is_contended || burst->is_turn_wanted)
         return MIN(used_ns + PAUSE_NS, burst->opened_ns + BUSY_SLICE_NS);
     if (burst->polls)
         return used_ns + delay_ns;
     return MIN(used_ns + (delay_ns << burst->lingers), burst->opened_ns + AGE_MAX_NS);
 }
 
-static void await_end(struct burst *burst)
+enum closer_step {
+    STEP_CLOSE,
+    STEP_SUSPEND,
+    STEP_EXIT /* the burst is the sweeper's again */
+};
+
+static enum closer_step await_step(struct burst *burst)
 {
     pthread_mutex_t *mutex = &burst->cluster->mutex;
 
     HOLD(mutex);
-    while (!burst->is_closing || !TAILQ_EMPTY(&burst->claims)) {
+    while (is_urgent_locked(burst)) {
         const uint64_t expiry_ns = expiry_locked(burst);
-        if (burst->is_closing || !burst->is_open)
+        if (burst->turn == TURN_ENDING || burst->turn == TURN_SUSPENDED)
+            burst->is_closing = must_end_locked(burst);
+        if (TAILQ_EMPTY(&burst->claims) && (burst->is_closing || burst->turn == TURN_ENDING))
+            return burst->is_closing ? STEP_CLOSE : STEP_SUSPEND;
+        if (!admits_claims_locked(burst))
             fcond_wait(&burst->closer, mutex, "a burst's operations");
-        else if (env_now_ns() >= expiry_ns)
-            burst->is_closing = true;
-        else
+        else if (env_now_ns() < expiry_ns)
             (void)!fcond_wait_until(&burst->closer, mutex, "a pause", expiry_ns);
+        else if (burst->is_turn_wanted)
+            burst->turn = TURN_ENDING;
+        else
+            burst->is_closing = true;
     }
+    burst->has_closer = false;
+    return STEP_EXIT;
+}
+
+static void suspend(struct burst *burst)
+{
+    const bool is_suspended = burst->cluster->ops->burst_suspend(burst);
+
+    HOLD(&burst->cluster->mutex);
+    assert(burst->turn == TURN_ENDING && TAILQ_EMPTY(&burst->claims));
+    burst->is_closing |= !is_suspended;
+    burst->turn = TURN_SUSPENDED;
+    burst->is_turn_wanted = burst->is_busy = false;
+    fcond_wake_all(&burst->state->changed);
 }
 
 static void detach(struct burst *burst)
@@ -149,8 +187,12 @@ static void close_when_due(void *arg)
 {
     struct burst *burst = arg;
     struct cluster *cluster = burst->cluster;
+    enum closer_step step;
 
-    await_end(burst);
+    while ((step = await_step(burst)) == STEP_SUSPEND)
+        suspend(burst);
+    if (step == STEP_EXIT)
+        return;
     cluster->ops->burst_close(burst);
     detach(burst);
     inode_unref(burst->inode);
@@ -202,11 +244,31 @@ void burst_yield(struct cluster *cluster, struct inode *inode, unsigned kind)
         yield_locked(state->burst[kind]);
 }
 
+static void yield_turn_locked(struct burst *burst)
+{
+    if (!burst->cluster->ops->burst_suspend) {
+        yield_locked(burst);
+    } else if (burst->turn != TURN_SUSPENDED) {
+        burst->is_turn_wanted = true;
+        burst->is_busy |= !TAILQ_EMPTY(&burst->claims);
+        wake_closer_locked(burst);
+    }
+}
+
+void burst_yield_turn(struct cluster *cluster, struct inode *inode, unsigned kind)
+{
+    struct cluster_inode *state = slot_get(&inode->slots, cluster->xl);
+
+    HOLD(&cluster->mutex);
+    if (state && state->burst[kind])
+        yield_turn_locked(state->burst[kind]);
+}
+
 void burst_note_lock_count(struct burst *burst, int64_t count)
 {
     HOLD(&burst->cluster->mutex);
     if (count > 1)
-        yield_locked(burst);
+        yield_turn_locked(burst);
 }
 
 /* If there are thousands, the idle ones are left to a shared sync and the sweeper's waves. */
@@ -372,7 +434,7 @@ static struct burst *burst_new_locked(struct cluster *cluster, struct cluster_in
     return burst;
 }
 
-/* Returns an open burst, or a new one for the caller to open. NULL: no memory. */
+/* Returns an open burst, or one for the caller to open or resume. NULL: no memory. */
 static struct burst *find_locked(struct cluster *cluster, struct cluster_inode *state,
                                  const struct claim *claim)
 {
@@ -380,8 +442,14 @@ static struct burst *find_locked(struct cluster *cluster, struct cluster_inode *
         struct burst *burst = state->burst[claim->kind];
         if (burst && burst->is_outdated && !burst->is_closing)
             retire_locked(burst);
-        if (burst && burst->is_open && !burst->is_closing)
+        if (admits_claims_locked(burst))
             return burst;
+        if (burst && burst->turn == TURN_SUSPENDED && !must_end_locked(burst)) {
+            assert(TAILQ_EMPTY(&burst->claims));
+            burst->turn = TURN_RESUMING;
+            burst->opened_ns = env_now_ns();
+            return burst;
+        }
         if (burst)
             fcond_wait(&state->changed, &cluster->mutex, "a pre-op or post-op");
         else if (cluster->burst_count >= count_max_locked(cluster))
@@ -402,7 +470,7 @@ static bool is_blocked_locked(const struct claim *claim)
     return false;
 }
 
-/* Returns whether the caller must open the burst. claim->burst is NULL without memory. */
+/* Returns whether the caller must open or resume the burst. No memory: claim->burst is NULL. */
 static bool enqueue(struct cluster *cluster, struct cluster_inode *state, struct claim *claim)
 {
     HOLD(&cluster->mutex);
@@ -412,13 +480,14 @@ static bool enqueue(struct cluster *cluster, struct cluster_inode *state, struct
     TAILQ_INSERT_TAIL(&claim->burst->claims, claim, link);
     while (is_blocked_locked(claim))
         fcond_wait(&state->changed, &cluster->mutex, "an overlapping change");
-    return !claim->burst->is_open;
+    return !claim->burst->is_open || claim->burst->turn == TURN_RESUMING;
 }
 
 static void publish(struct burst *burst)
 {
     HOLD(&burst->cluster->mutex);
     burst->is_open = true;
+    burst->turn = TURN_HELD;
     burst->opened_ns = env_now_ns();
 
     fcond_wake_all(&burst->state->changed);
@@ -430,24 +499,30 @@ int burst_join(struct cluster *cluster, struct claim *claim)
     struct cluster_inode *state = cluster_inode_of(cluster, claim->inode);
 
     assert(!claim->burst);
-    if (!state || !enqueue(cluster, state, claim))
-        return claim->burst ? 0 : -ENOMEM;
-    int ret = cluster->ops->burst_open(claim);
-    if (ret < 0) {
+    while (state && enqueue(cluster, state, claim)) {
+        const bool is_new = !claim->burst->is_open;
+        const int ret = is_new ? cluster->ops->burst_open(claim) : 0;
+        if (is_new ? ret >= 0 : cluster->ops->burst_resume(claim->burst)) {
+            publish(claim->burst);
+            return 0;
+        }
         burst_retire(claim->burst);
         burst_leave(claim);
-        return ret;
+        if (is_new)
+            return ret;
     }
-    publish(claim->burst);
-    return 0;
+    return claim->burst ? 0 : -ENOMEM;
 }
 
 bool burst_reserve(struct cluster *cluster, struct claim *claim)
 {
     struct cluster_inode *state = cluster_inode_of(cluster, claim->inode);
 
-    if (state && enqueue(cluster, state, claim))
-        return true;
+    if (state && enqueue(cluster, state, claim)) {
+        if (!claim->burst->is_open)
+            return true;
+        burst_retire(claim->burst); /* a suspended one */
+    }
     burst_leave(claim);
     return false;
 }
@@ -464,7 +539,7 @@ static struct burst *find_open_locked(struct cluster *cluster, const struct clai
     struct burst *burst = state ? state->burst[claim->kind] : NULL;
 
     assert(!claim->burst && claim->start == claim->end); /* so nothing waits for it */
-    return burst && burst->is_open && !burst->is_closing ? burst : NULL;
+    return admits_claims_locked(burst) ? burst : NULL;
 }
 
 bool burst_join_unsynced(struct cluster *cluster, struct claim *claim)
@@ -510,7 +585,7 @@ void burst_leave(struct claim *claim)
     burst->used_ns = env_now_ns();
     if (!TAILQ_EMPTY(&burst->claims))
         fcond_wake_all(&burst->state->changed);
-    else if (burst->is_closing)
+    else if (burst->is_closing || burst->turn == TURN_ENDING)
         wake_closer_locked(burst);
 }
 
@@ -520,5 +595,5 @@ bool burst_is_open(struct cluster *cluster, struct inode *inode, unsigned kind)
 
     HOLD(&cluster->mutex);
     const struct burst *burst = state ? state->burst[kind] : NULL;
-    return burst && burst->is_open && !burst->is_closing;
+    return admits_claims_locked(burst);
 }

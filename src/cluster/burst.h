@@ -4,6 +4,7 @@
  *     lock, mark dirty | change, change, ... | sync, clear dirty, unlock
  *       first change     one round trip each   in the background, when idle or contended
  *
+ * Between two changes a burst may be suspended, so that another client's burst has a turn.
  * This layer decides when a burst begins and ends. The translator locks and marks. */
 #pragma once
 
@@ -34,6 +35,13 @@ struct cluster_inode {
     _Atomic uint64_t lock_changes_ended;
 };
 
+enum burst_turn {
+    TURN_HELD,
+    TURN_ENDING, /* admits no more claims, and is then suspended */
+    TURN_SUSPENDED,
+    TURN_RESUMING
+};
+
 /* The start of the translator's state of a burst. The rest begins as zeros. */
 struct burst {
     struct cluster *cluster;
@@ -48,11 +56,14 @@ struct burst {
     TAILQ_HEAD(, claim) claims;
     struct fcond closer;
     bool is_open, is_closing, is_contended;
+    enum burst_turn turn;
+    bool is_turn_wanted;
+    bool is_busy; /* it has had an operation since then */
     bool has_closer;
-    bool is_outdated; /* it ends with the next wave, or before its next use */
-    unsigned weight;  /* its part of cluster.wave_weight */
-    uint64_t opened_ns, used_ns;
-    uint64_t awaited_sync; /* it is due, and waits until cluster.syncs_ended is this; or 0 */
+    bool is_outdated;            /* it ends with the next wave, or before its next use */
+    unsigned weight;             /* its part of cluster.wave_weight */
+    uint64_t opened_ns, used_ns; /* opened_ns: when its latest turn began */
+    uint64_t awaited_sync;       /* it is due, and waits until cluster.syncs_ended is this; or 0 */
 };
 
 /* Creates the state on first use. NULL: no memory. */
@@ -74,11 +85,13 @@ must_check bool burst_seize(struct cluster *cluster, struct claim *claim) nowait
 void burst_leave(struct claim *claim) nowait;
 /* Admits no more claims. */
 void burst_retire(struct burst *burst) nowait;
-/* Whether this client has a burst of that kind open. */
+/* Whether this client has a burst of that kind open, and the turn. */
 bool burst_is_open(struct cluster *cluster, struct inode *inode, unsigned kind) nowait;
 /* Ends the inode's burst soon, because somebody else wants its lock. */
 void burst_yield(struct cluster *cluster, struct inode *inode, unsigned kind) nowait;
-/* Yields if a brick counts more inodelks on the file than this client holds. */
+/* The same if a turn is all that the other wants. */
+void burst_yield_turn(struct cluster *cluster, struct inode *inode, unsigned kind) nowait;
+/* Yields the turn if a brick counts more inodelks on the file than this client holds. */
 void burst_note_lock_count(struct burst *burst, int64_t count) nowait;
 void bursts_yield_all(struct cluster *cluster) nowait;
 /* Ends every burst and waits for that. */

@@ -76,6 +76,10 @@ struct cluster_ops {
     int (*burst_open)(struct claim *claim);
     /* Ends the burst on the bricks. Also follows a failed burst_open. */
     void (*burst_close)(struct burst *burst);
+    /* Optional: gives other clients a turn without ending the burst. false: it must end. */
+    bool (*burst_suspend)(struct burst *burst);
+    /* With it: takes the turn back. false: the burst must end. burst_close does this itself. */
+    bool (*burst_resume)(struct burst *burst);
     /* Optional: whether closing the open burst would cost a sync. Never waits. */
     bool (*burst_needs_sync)(const struct burst *burst);
     /* With it: syncs all open bursts at once. */
@@ -239,12 +243,15 @@ struct cluster_lock {
     bool is_shared;      /* inodelk: a read lock */
     const char *name;    /* entrylk; NULL: the whole directory */
     uint64_t start, len; /* inodelk; len 0: to the end */
+    struct dict *xdata;  /* of its requests; borrowed, optional */
     brick_set held;
 };
 
 /* Locks every member that it can, waiting for other holders, and removes the rest from the view.
  * Fails and holds nothing unless a quorum is locked. */
 must_check int view_lock(struct cluster_view *view, struct cluster_lock *lock);
+/* The same for a lock that somebody probably has. */
+must_check int view_lock_contended(struct cluster_view *view, struct cluster_lock *lock);
 /* The same, but -EAGAIN where it would wait. */
 must_check int view_trylock(struct cluster_view *view, struct cluster_lock *lock);
 void view_unlock(const struct cluster_view *view, struct cluster_lock *lock);

@@ -23,6 +23,7 @@ static enum fop make_request(const struct cluster_lock *lock, enum lock_step ste
             .type = RANGE_WRITE,
             .name = lock->name,
             .domain = lock->domain,
+            .xdata = lock->xdata,
         };
         return FOP_ENTRYLK;
     }
@@ -32,6 +33,7 @@ static enum fop make_request(const struct cluster_lock *lock, enum lock_step ste
         .type = type,
         .lock = { .type = type, .start = lock->start, .len = lock->len },
         .domain = lock->domain,
+        .xdata = lock->xdata,
     };
     return FOP_INODELK;
 }
@@ -110,12 +112,17 @@ static brick_set try_rest(const struct cluster_view *view, struct cluster_lock *
 
 int view_lock(struct cluster_view *view, struct cluster_lock *lock)
 {
-    int ret = view_trylock(view, lock), error = -ENOTCONN;
+    const int ret = view_trylock(view, lock);
 
-    if (ret != -EAGAIN)
-        return ret;
+    return ret == -EAGAIN ? view_lock_contended(view, lock) : ret;
+}
+
+int view_lock_contended(struct cluster_view *view, struct cluster_lock *lock)
+{
+    int error = -ENOTCONN;
+
     for (brick_set left = view->members; left;) {
-        ret = wait_on(view, lock, bricks_first(left));
+        const int ret = wait_on(view, lock, bricks_first(left));
         if (ret < 0 && ret != -ENOTCONN)
             error = ret;
         left &= left - 1;

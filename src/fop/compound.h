@@ -6,5 +6,14 @@
 #include "fop/keys.h"
 
 enum {
-    COMPOUND_LEVEL_TWO_LOCKS = 2 /* below it, the brick ignores a second lock */
+    COMPOUND_LEVEL_TWO_LOCKS = 2, /* below it, the brick ignores a second lock */
+    /* Below it, the brick runs a SETATTR without its lock, and cannot suspend a lock. */
+    COMPOUND_LEVEL_SUSPEND = 3
+};
+
+/* The values of SUSPEND_KEY. */
+enum suspend_mode {
+    SUSPEND_NONE,
+    SUSPEND_PASS,
+    SUSPEND_TOGGLE
 };

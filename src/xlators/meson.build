@@ -38,6 +38,7 @@ xlator_sources = files(
     'features/locks/migration.c',
     'features/locks/posix.c',
     'features/locks/proxied.c',
+    'features/locks/suspend.c',
     'features/read-only/read-only.c',
     'features/thin-arbiter/thin-arbiter.c',
     'features/upcall/upcall.c',

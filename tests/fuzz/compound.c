@@ -44,7 +44,10 @@ static int step(struct session *session, struct call *call, enum fop op, const v
         ((struct xattrop_reply *)reply)->dict = dict_copy(in->xattrop.dict);
         brick.is_marked = true;
     }
-    if (op == FOP_WRITEV && dict_get_str(in->writev.xdata, COMPOUND_LOCK_KEY))
+    if (op == FOP_SETATTR && call->mark)
+        return -FOP_DECLINED; /* as storage/posix does if no index has accepted the mark */
+    if ((op == FOP_WRITEV || op == FOP_SETATTR) &&
+        dict_get_str(*fop_args_xdata(op, args), COMPOUND_LOCK_KEY))
         assert(brick.is_locked && brick.is_marked);
     return 0;
 }
@@ -61,19 +64,22 @@ static void run(enum fop op, struct dict *xdata)
         args.xattrop = (struct xattrop_args){ .inode = &inode, .dict = xdata, .xdata = xdata };
     else if (op == FOP_WRITEV)
         args.writev = (struct writev_args){ .fd = &fd, .xdata = xdata };
+    else if (op == FOP_SETATTR)
+        args.setattr = (struct setattr_args){ .inode = &inode, .xdata = xdata };
     else
         args.create = (struct create_args){ .fd = &fd, .xdata = xdata };
     memset(&reply, 0, sizeof(reply));
     int ret = compound_call(step, &session, &(struct call){ 0 }, op, &args, &reply);
     bool is_acknowledged = dict_get(*fop_reply_xdata(op, &reply), COMPOUND_DONE_KEY);
     assert(brick.is_locked == (is_acknowledged && dict_get_str(xdata, COMPOUND_LOCK_KEY)));
-    assert(!is_acknowledged || (brick.is_marked && (ret >= 0 || op == FOP_WRITEV)));
+    assert(!is_acknowledged ||
+           (brick.is_marked && (ret >= 0 || op == FOP_WRITEV || op == FOP_SETATTR)));
     fop_reply_fini(op, &reply);
 }
 
 static int one_input(const uint8_t *data, size_t size)
 {
-    static const enum fop requests[] = { FOP_XATTROP, FOP_WRITEV, FOP_CREATE };
+    static const enum fop requests[] = { FOP_XATTROP, FOP_WRITEV, FOP_CREATE, FOP_SETATTR };
     AUTO(dict) xdata = NULL;
 
     if (size < 2)

@@ -16,6 +16,9 @@ test('sim/replicate-accept',
     executable('sim-replicate-accept', 'accept.c', link_with: sim_replicas,
         dependencies: [xlators]),
     suite: 'sim', timeout: 120)
+test('sim/replicate-turns',
+    executable('sim-replicate-turns', 'turns.c', link_with: sim_replicas, dependencies: [xlators]),
+    suite: 'sim', timeout: 300)
 test('sim/replicate-rules',
     executable('sim-replicate-rules', 'rules.c', link_with: sim_replicas, dependencies: [xlators]),
     suite: 'sim', timeout: 600)

@@ -17,6 +17,7 @@ enum {
 enum layout layout;
 const char *replicate_option_lines = "";
 brick_hook_fn *brick_hook;
+fop_fsync_fn *disk_fsync;
 
 static struct graph *brick_graphs[BRICKS];
 static struct mount healer;
@@ -99,6 +100,9 @@ static void trace(const struct call *call, enum fop op, const void *args, int re
 static int hook_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
                     void *reply)
 {
+    if (strcmp(xl->name, "role") == 0)
+        return op == FOP_FSYNC ? disk_fsync(xl, call, args, reply)
+                               : fop_call(first_child(xl), call, op, args, reply);
     int ret = brick_hook ? brick_hook(call, op, args, reply)
                          : fop_call(first_child(xl), call, op, args, reply);
 
@@ -122,6 +126,8 @@ static void brick_main(void *arg)
     char text[VOLFILE_BYTES];
 
     (void)arg;
+    if (disk_fsync)
+        role = hook_type.name;
     if (brick == 2 && layout != REPLICA_3)
         role = layout == ARBITER ? "features/arbiter" : "features/thin-arbiter";
     snprintf(text, sizeof(text),

@@ -26,6 +26,8 @@ extern const char *replicate_option_lines; /* for every client's volfile */
 typedef int brick_hook_fn(struct call *call, enum fop op, const void *args, void *reply);
 extern brick_hook_fn *brick_hook;
 int brick_call(struct call *call, enum fop op, const void *args, void *reply);
+/* If set before the bricks start, replaces FSYNC below features/locks. */
+extern fop_fsync_fn *disk_fsync;
 
 /* Once for each process, instead of world_open. */
 void replicas_open(void);

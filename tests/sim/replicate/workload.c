@@ -5,8 +5,11 @@
 
 enum {
     FILES = 2,
-    PAGES = 4,      /* of a file; page n is written by client n % CLIENTS only */
-    OWNER = PAGES,  /* the cell that is the file's uid, set by the client with the file's number */
+    PAGES = 4,     /* of a file; page n is written by client n % CLIENTS only */
+    OWNER = PAGES, /* the cell that is the file's uid, set by the client with the file's number */
+    MODE_FILE = 1, /* its cell is the mode instead, which travels with its lock */
+    DENSE_SEEDS_FROM = 4000,
+    FIRST_MODE = 0644,
     NAMES = 2,      /* of each client */
     STEPS_MAX = 12, /* of each of a client's two fibers */
     MEANINGS_MAX = 2 * STEPS_MAX + 1,
@@ -68,18 +71,27 @@ static unsigned writer_of(unsigned file, unsigned cell)
     return cell == OWNER ? file : cell % CLIENTS;
 }
 
+static int set_attribute(struct mount *mount, struct fd *fd, int32_t valid, uint32_t value)
+{
+    const struct fsetattr_args in = {
+        .fd = fd, .stat.uid = value, .stat.mode = FIRST_MODE + value, .valid = valid
+    };
+    struct fsetattr_reply out = { 0 };
+    const int ret = fop_fsetattr(mount->graph->top, &mount->call, &in, &out);
+
+    fsetattr_reply_fini(&out);
+    return ret;
+}
+
 static void write_cell(struct mount *mount, struct fd *fd, unsigned file, unsigned index)
 {
     struct cell *cell = &cells[file][index];
     uint32_t value = ++cell->attempted;
-    const struct fsetattr_args chown = { .fd = fd, .stat.uid = value, .valid = VALID_UID };
-    struct fsetattr_reply out = { 0 };
 
     tell("cell %u of %s becomes %u", index, file_names[file], value);
     int ret = index == OWNER
-                  ? fop_fsetattr(mount->graph->top, &mount->call, &chown, &out)
+                  ? set_attribute(mount, fd, file == MODE_FILE ? VALID_MODE : VALID_UID, value)
                   : mount_write(mount, fd, &value, sizeof(value), offset_of(file, index));
-    fsetattr_reply_fini(&out);
     if (succeeded(ret, "write", file_names[file]))
         cell->acknowledged = value;
 }
@@ -112,7 +124,8 @@ static void check_file(struct mount *mount, unsigned file)
     memcpy(before, cells[file], sizeof(before));
     if (!succeeded(mount_lookup(mount, name, &stat), "look up", name))
         return;
-    check_cell(file, OWNER, stat.uid, before[OWNER].synced);
+    check_cell(file, OWNER, file == MODE_FILE ? (stat.mode & ~S_IFMT) - FIRST_MODE : stat.uid,
+               before[OWNER].synced);
     if (!succeeded(mount_open(mount, name, O_RDONLY, &fd), "open", name))
         return;
     for (unsigned page = 0; page < PAGES; page++) {
@@ -226,14 +239,16 @@ static void note_directory_sync(struct application *app, int ret)
     }
 }
 
-/* Both clients write the same bytes at the same moment. The copies must end up equal. */
+/* Both clients change the same thing at the same moment. The copies must end up equal. */
 static void race(struct application *app, struct mount *mount)
 {
     struct fd *fd = app->fd[world_seed % FILES];
     uint32_t value = chance(UINT32_MAX);
 
     env_sleep(NS_PER_S / 2 - env_now_ns() % (NS_PER_S / 2));
-    if (fd)
+    if (fd && world_seed % (2 * FILES) == 0)
+        succeeded(set_attribute(mount, fd, VALID_MODE, value % STEPS_MAX), "race", "to chmod");
+    else if (fd)
         succeeded(mount_write(mount, fd, &value, sizeof(value), 0), "race", "to write");
 }
 
@@ -259,13 +274,21 @@ static void name_step(struct application *app, struct mount *mount)
 
 /* --- clients ---------------------------------------------------------------------------------- */
 
+/* In these seeds the clients take many turns, so faults meet suspended bursts. */
+static bool is_dense(void)
+{
+    return world_seed >= DENSE_SEEDS_FROM;
+}
+
 static void run_steps(unsigned *steps, void (*step)(struct application *, struct mount *))
 {
     struct application *app = &applications[self()];
     struct mount mount = app->mount; /* a call of its own */
 
     for (; *steps < step_count; ++*steps) {
-        env_sleep(chance(3) ? chance(NS_PER_MS) : chance(1500) * NS_PER_MS);
+        env_sleep(is_dense() && chance(8) ? chance(20 * NS_PER_MS)
+                  : chance(3)             ? chance(NS_PER_MS)
+                                          : chance(1500) * NS_PER_MS);
         hook();
         step(app, &mount);
     }
@@ -329,7 +352,7 @@ static void start(void *arg)
 void workload_begin(void (*before_operation)(void))
 {
     hook = before_operation;
-    step_count = chance(8) ? 3 : STEPS_MAX; /* most seeds are short, to be cheap */
+    step_count = chance(8) && !is_dense() ? 3 : STEPS_MAX; /* most seeds are short, to be cheap */
     for (unsigned i = 0; i < CLIENTS; i++)
         run_on(FIRST_CLIENT + i, set_up, &applications[i]);
     for (unsigned i = 0; i < BRICKS; i++)

@@ -38,7 +38,7 @@ static void mortar_passes_only_what_it_needs(void **state)
     assert_string_equal(route(&mortar, FOP_OPEN),
                         "lease-recall reply-cache epoch cache-grant fence");
     assert_string_equal(route(&mortar, FOP_FSETATTR),
-                        "lease-recall reply-cache epoch standing cache-grant fence");
+                        "lease-recall reply-cache epoch standing compound cache-grant fence");
     assert_string_equal(route(&mortar, FOP_WRITEV),
                         "reply-cache epoch standing compound cache-grant foreign-readers fence");
     assert_string_equal(route(&mortar, FOP_RENAME),

@@ -8,11 +8,13 @@
 /* Only files up to this size get an early write, because one that is cut short needs a heal. */
 #define EARLY_WRITE_FILE_BYTES_MAX (1024 * 1024)
 
-/* A write that may travel with the pre-op if it is the first change of a burst. */
-struct early_write {
+/* A WRITE or SETATTR that may travel with the pre-op if it is the first change of a burst. */
+struct early_change {
     const struct call *call;
-    const struct writev_args *args;
+    enum fop op;
+    const void *args;
     bool is_sent;
+    bool is_in_doubt;       /* a copy may keep it even if it is refused next time */
     brick_set refused;      /* have not written, because of marks or somebody's lock */
     struct fanout *replies; /* if every brick has run it; otherwise it must be sent again */
 };
@@ -58,13 +60,14 @@ struct replica_burst {
     struct replica_inode *state;
     enum mark_kind kind;
 
-    /* Fixed once the burst is open. */
+    /* Fixed during a turn. */
     struct cluster_view view;
     struct cluster_lock lock;
     brick_set marked; /* carry our dirty mark */
     brick_set judges; /* have the current owner, mode and ACL */
     bool was_dirty;   /* an earlier burst did not finish */
     bool has_glusterfs_brick;
+    bool is_suspended;
 
     /* sync.c */
     _Atomic uint64_t epoch;      /* replicate.epoch when the next was found */
@@ -114,9 +117,11 @@ void changelog_prepare(struct replica_burst *burst) nowait;
 /* Opens reserved bursts by the replies to the CREATE that did their pre-op (NULL: none), or ends
  * them. Leaves the claims. The one for metadata need not be in a burst. */
 void changelog_adopt(struct claim *data, struct claim *metadata, const struct fanout *fan);
-/* The pre-op: locks, marks dirty and finds the sources. claim->context is a struct early_write, or
+/* The pre-op: locks, marks dirty and finds the sources. claim->context is a struct early_change, or
  * NULL. */
 must_check int changelog_open(struct claim *claim);
+/* Takes the turn back and finds the sources again. If that fails, the burst leaves its marks. */
+must_check bool changelog_resume(struct burst *base);
 /* Whether the active bricks among these are a quorum that includes a source. */
 bool changelog_is_viable(const struct replica_burst *burst, brick_set survivors) nowait;
 /* Continues with the survivors only. On success every other brick is blamed on their disks. */

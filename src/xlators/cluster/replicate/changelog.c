@@ -10,9 +10,11 @@
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/compound.h"
+#include "xlators/cluster/replicate/early_setattr.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/sizes.h"
 #include "xlators/cluster/replicate/times.h"
+#include "xlators/cluster/replicate/turn.h"
 
 #define RECONNECT_GRACE_NS (2 * NS_PER_S)
 #define RECONNECT_POLL_NS (50 * NS_PER_MS)
@@ -168,6 +170,11 @@ static void report_loss(struct replica_burst *burst, int error)
     burst->state->sync_error = error;
 }
 
+static brick_set storing_of(const struct replica_burst *burst)
+{
+    return burst->kind == MARK_DATA ? burst->rep->cluster.data_bricks : burst->rep->cluster.all;
+}
+
 static void set_unsynced(struct replica_burst *burst, brick_set holders)
 {
     struct unsynced_changes *unsynced = &burst->state->unsynced[burst->kind];
@@ -286,15 +293,26 @@ static void drop_early_marks(struct replica_burst *burst, brick_set early, int32
                                  &(struct mark_delta){ .dirty[MARK_DATA] = -1 - tag }));
 }
 
-static bool may_write_early(const struct replica_burst *burst, const struct early_write *early)
+static bool may_write_early(const struct replica_burst *burst, const struct early_change *early)
 {
     return early && !burst->rep->has_checksums && !burst->state->is_large &&
            !burst->state->unsynced[MARK_DATA].holders && compound_write_is_possible(&burst->view) &&
-           fence_is_clear(&burst->view, early->args->fd);
+           fence_is_clear(&burst->view, fop_subject_fd(early->op, early->args));
+}
+
+/* Returns whether every member is now locked and marked. */
+static bool try_compound(struct replica_burst *burst, const struct mark_delta *delta,
+                         struct early_change *early, struct marks *ret_marks)
+{
+    if (burst->kind == MARK_DATA && may_write_early(burst, early))
+        return compound_lock_mark_and_write(burst, delta, early, ret_marks);
+    if (burst->kind == MARK_METADATA && early && early_setattr_is_possible(burst, early))
+        return early_setattr_run(burst, delta, early, ret_marks);
+    return compound_lock_and_mark(burst, delta, ret_marks);
 }
 
 /* One request if all goes well. Anything else is undone and done again step by step. */
-static int lock_and_mark(struct replica_burst *burst, struct early_write *early,
+static int lock_and_mark(struct replica_burst *burst, struct early_change *early,
                          struct marks *ret_marks)
 {
     struct mark_delta delta = { 0 };
@@ -308,9 +326,7 @@ static int lock_and_mark(struct replica_burst *burst, struct early_write *early,
         delta.is_durable = burst->rep->ensure_durability;
     delta.dirty[burst->kind] = 1;
     if (compound_is_possible(&burst->view) && env_now_ns() >= burst->state->shared_until_ns) {
-        if (may_write_early(burst, early)
-                ? compound_lock_mark_and_write(burst, &delta, early, ret_marks)
-                : compound_lock_and_mark(burst, &delta, ret_marks))
+        if (try_compound(burst, &delta, early, ret_marks))
             return 0;
         burst->state->shared_until_ns = env_now_ns() + SHARED_NS;
         early_marks = burst->is_ahead ? burst->marked & ~early->refused : 0;
@@ -322,7 +338,7 @@ static int lock_and_mark(struct replica_burst *burst, struct early_write *early,
         mark_and_unlock(burst, burst->marked & ~early_marks, -1);
         burst->marked = 0;
     }
-    int ret = view_lock(&burst->view, &burst->lock);
+    int ret = turn_lock(burst);
     if (ret == 0)
         ret = mark_dirty(burst, delta, ret_marks);
     if (ret == 0)
@@ -363,9 +379,7 @@ static int adopt_dirty(struct replica_burst *burst, const struct marks *marks)
         return ret;
     burst->changes++;
     /* Also those that are blamed already: that burst may have told less than a quorum. */
-    const brick_set storing = burst->kind == MARK_DATA ? burst->rep->cluster.data_bricks
-                                                       : burst->rep->cluster.all;
-    const brick_set losers = burst->active & storing & ~preferred & ~burst->demoted;
+    const brick_set losers = burst->active & storing_of(burst) & ~preferred & ~burst->demoted;
     /* GlusterFS's clients and bricks do not keep a directory's mark over its changes. */
     if (!losers || (burst->kind == MARK_ENTRY && burst->has_glusterfs_brick))
         return 0;
@@ -423,13 +437,34 @@ int changelog_open(struct claim *claim)
     await_holders(&burst->base);
     changelog_prepare(burst);
     int ret = lock_and_mark(burst, claim->context, &marks);
-    if (ret == 0)
+    if (ret == 0) {
+        turn_discount(burst, &marks);
         ret = find_sources(burst, &marks);
+    }
     /* GlusterFS bricks do not reliably report contention, and only data bursts poll for it. */
     if (ret == 0 && burst->kind != MARK_DATA && burst->has_glusterfs_brick)
         burst_yield(&burst->rep->cluster, burst->inode, burst->kind);
     burst->polled_ns = env_now_ns();
     return ret;
+}
+
+bool changelog_resume(struct burst *base)
+{
+    struct replica_burst *burst = (struct replica_burst *)base;
+    const bool was_synced = !changelog_needs_sync(base);
+    struct marks marks;
+
+    burst->epoch = burst->rep->cluster.epoch;
+    const int ret = turn_resume(burst, &marks);
+    burst->polled_ns = env_now_ns();
+    if (ret == 0 && find_sources(burst, &marks) == 0)
+        return true;
+    if (!was_synced && ret != -ESTALE)
+        set_unsynced(burst, storing_of(burst));
+    burst->synced = burst->changes;
+    burst->marked = 0;
+    burst->active = 0;
+    return false;
 }
 
 /* Each burst takes its own mark off `marks`. */
@@ -479,7 +514,6 @@ static struct fanout *sync_active(struct replica_burst *burst)
 
 static void sync_changes(struct replica_burst *burst)
 {
-    const struct replicate *rep = burst->rep;
     AUTO(fanout) fan = sync_active(burst);
     brick_set done = legs_succeeded(fan) | legs_absent(fan); /* absent: deleted since */
 
@@ -488,9 +522,7 @@ static void sync_changes(struct replica_burst *burst)
     burst->may_differ = true;
     int error = legs_error(fan, burst->active & ~done);
     if (error == -ENOTCONN || error == -ENOMEM || error == -FOP_OUTDATED)
-        set_unsynced(burst,
-                     (burst->kind == MARK_DATA ? rep->cluster.data_bricks : rep->cluster.all) &
-                         ~burst->blamed);
+        set_unsynced(burst, storing_of(burst) & ~burst->blamed);
     else
         report_loss(burst, error);
 }
@@ -524,6 +556,8 @@ void changelog_close(struct burst *base)
 {
     struct replica_burst *burst = (struct replica_burst *)base;
 
+    if (burst->is_suspended)
+        (void)!changelog_resume(base); /* else only the unlock is left */
     times_align(burst);
     if (burst->changes != burst->synced && burst->rep->ensure_durability)
         sync_changes(burst);

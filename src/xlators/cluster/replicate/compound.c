@@ -24,6 +24,8 @@ static struct dict *with_lock(const struct dict *xdata, const char *key,
     if (!request || dict_set_str(request, key, lock->domain) < 0 ||
         (!lock->is_entry && dict_set_int(request, COMPOUND_START_KEY, (int64_t)lock->start) < 0))
         return NULL;
+    if (strcmp(key, COMPOUND_LOCK_KEY) == 0 && dict_set_int(request, SUSPEND_KEY, SUSPEND_PASS) < 0)
+        return NULL;
     return TAKE(request);
 }
 
@@ -39,6 +41,8 @@ static brick_set acknowledged(const struct replica_burst *burst, const struct fa
             continue;
         if (level >= COMPOUND_LEVEL_TWO_LOCKS)
             burst->rep->has_two_locks[i] = burst->view.link[i].connection;
+        if (level >= COMPOUND_LEVEL_SUSPEND)
+            burst->rep->can_suspend[i] = burst->view.link[i].connection;
         done |= BRICK_BIT(i);
         burst->rep->has_compounds[i] = burst->view.link[i].connection;
     }
@@ -83,6 +87,14 @@ bool compound_takes_two_locks(const struct cluster_view *view)
         if (replicate_of(view->cluster)->has_two_locks[i] != view->link[i].connection)
             return false;
     return true;
+}
+
+bool compound_can_suspend(const struct cluster_view *view)
+{
+    for_each_brick(i, view->members)
+        if (replicate_of(view->cluster)->can_suspend[i] != view->link[i].connection)
+            return false;
+    return view->members == view->cluster->all;
 }
 
 static struct dict *with_second_lock(const struct dict *xdata, const struct replica_burst *burst)
@@ -168,18 +180,27 @@ bool compound_write_is_possible(const struct cluster_view *view)
     return view->members == view->cluster->all;
 }
 
-bool compound_lock_mark_and_write(struct replica_burst *burst, const struct mark_delta *delta,
-                                  struct early_write *early, struct marks *ret_marks)
+struct fanout *compound_send_early(struct replica_burst *burst, const struct mark_delta *delta,
+                                   const struct early_change *early, struct marks *ret_marks)
 {
-    struct writev_args in = *early->args;
-    AUTO(dict) xdata = with_pre_op(burst, in.xdata, delta);
+    AUTO(dict) xdata = with_pre_op(burst, *fop_args_xdata(early->op, early->args), delta);
     struct cluster_view view = burst->view;
+    union fop_args in;
 
     view.call = view_connected(&burst->rep->cluster, early->call).call;
-    in.xdata = xdata;
-    AUTO(fanout) fan = xdata ? view_fanout(&view, view.members, FOP_WRITEV, &in) : NULL;
-    brick_set refused = legs_failed_with(fan, -EAGAIN);
-    bool is_open = take_pre_op(burst, fan, ret_marks);
+    memcpy(&in, early->args, fop_info[early->op].args_size);
+    *fop_args_xdata(early->op, &in) = xdata;
+    struct fanout *fan = xdata ? view_fanout(&view, view.members, early->op, &in) : NULL;
+    (void)take_pre_op(burst, fan, ret_marks);
+    return fan;
+}
+
+bool compound_lock_mark_and_write(struct replica_burst *burst, const struct mark_delta *delta,
+                                  struct early_change *early, struct marks *ret_marks)
+{
+    AUTO(fanout) fan = compound_send_early(burst, delta, early, ret_marks);
+    const brick_set refused = legs_failed_with(fan, -EAGAIN);
+    const bool is_open = burst->marked == burst->view.members;
 
     early->is_sent = true;
     early->refused = refused;

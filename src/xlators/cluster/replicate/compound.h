@@ -12,9 +12,14 @@ bool compound_lock_and_mark(struct replica_burst *burst, const struct mark_delta
                             struct marks *ret_marks);
 /* Whether all bricks are members and have run a compound. Others would write without the lock. */
 bool compound_write_is_possible(const struct cluster_view *view) nowait;
+/* Whether all bricks are members and are known to have COMPOUND_LEVEL_SUSPEND. */
+bool compound_can_suspend(const struct cluster_view *view) nowait;
+/* Sends the change with the lock and the mark. NULL: no memory. */
+struct fanout *compound_send_early(struct replica_burst *burst, const struct mark_delta *delta,
+                                   const struct early_change *early, struct marks *ret_marks);
 /* The same as compound_lock_and_mark, with the write as a third step. */
 bool compound_lock_mark_and_write(struct replica_burst *burst, const struct mark_delta *delta,
-                                  struct early_write *early, struct marks *ret_marks);
+                                  struct early_change *early, struct marks *ret_marks);
 /* Adds delta on the targets. What is left in burst->lock.held is still to be unlocked. */
 void compound_mark_and_unlock(struct replica_burst *burst, brick_set targets,
                               const struct mark_delta *delta);

@@ -5,6 +5,7 @@
 #include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/standing.h"
+#include "xlators/cluster/replicate/turn.h"
 
 /* Otherwise any brick may be the only one that has a change. */
 static bool do_quorums_overlap(const struct replicate *rep)
@@ -124,6 +125,8 @@ const struct cluster_ops replicate_cluster_ops = {
     .burst_bytes = sizeof(struct replica_burst),
     .burst_open = changelog_open,
     .burst_close = changelog_close,
+    .burst_suspend = turn_suspend,
+    .burst_resume = changelog_resume,
     .burst_needs_sync = changelog_needs_sync,
     .sync_all = changelog_sync_all,
     .confirm_lock = confirm_lock,

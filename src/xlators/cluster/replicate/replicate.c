@@ -141,10 +141,13 @@ static bool yield_to_contender(struct replicate *rep, const struct upcall *upcal
     if (!is_metadata && upcall->domain[length] != '\0')
         return false;
     AUTO(inode) inode = inode_find(rep->cluster.xl->graph->inodes, &upcall->gfid);
-    if (inode && upcall->contention == CONTENTION_ENTRYLK)
-        burst_yield(&rep->cluster, inode, MARK_ENTRY);
+    const enum mark_kind kind = upcall->contention == CONTENTION_ENTRYLK ? MARK_ENTRY
+                                : is_metadata                            ? MARK_METADATA
+                                                                         : MARK_DATA;
+    if (inode && upcall->lock_type == RANGE_UNLOCK)
+        burst_yield_turn(&rep->cluster, inode, kind);
     else if (inode)
-        burst_yield(&rep->cluster, inode, is_metadata ? MARK_METADATA : MARK_DATA);
+        burst_yield(&rep->cluster, inode, kind);
     return true;
 }
 

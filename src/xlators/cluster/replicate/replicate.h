@@ -45,6 +45,7 @@ struct replicate {
     _Atomic uint32_t no_compounds[REPLICAS_MAX];  /* by child: a connection that ignored one */
     _Atomic uint32_t has_compounds[REPLICAS_MAX]; /* by child: a connection that ran one */
     _Atomic uint32_t has_two_locks[REPLICAS_MAX]; /* by child: one that can take two locks */
+    _Atomic uint32_t can_suspend[REPLICAS_MAX];   /* by child: one of COMPOUND_LEVEL_SUSPEND */
     _Atomic uint32_t choice_minutes;              /* choice.c; 0: the default */
     /* standing.c */
     struct fmutex reading;

@@ -309,7 +309,8 @@ static bool load(struct replicate *rep, const struct replica_inode *state, enum 
 {
     HOLD(&rep->cluster.mutex);
     const struct burst *burst = state->base.burst[kind];
-    const bool is_ours = burst && burst->is_open && burst->opened_ns < state->checked_ns;
+    const bool is_ours = burst && burst->is_open && burst->turn == TURN_HELD &&
+                         burst->opened_ns < state->checked_ns;
     const uint64_t now_ns = env_now_ns();
     const bool is_watched = state->lease_until_ns == CACHE_UNLEASED
                                 ? freshness == RECENT

@@ -31,6 +31,7 @@ void txn_end(struct txn *txn)
 {
     for (unsigned i = 0; i < txn->count; i++)
         burst_leave(&txn->claim[i]);
+    txn->early.is_in_doubt |= txn->early.replies != NULL;
     fanout_free(TAKE(txn->early.replies));
     txn->early.is_sent = false;
 }

@@ -25,7 +25,7 @@ struct txn {
     struct cluster_view view; /* the caller's identity on the bursts' connections */
     /* Of a CREATE that opens its file's bursts. txn_run leaves them. */
     struct claim created, created_metadata;
-    struct early_write early; /* for claim[0]; txn_run uses its replies if there are any */
+    struct early_change early; /* for claim[0]; txn_run uses its replies if there are any */
 
     /* Results of txn_run. */
     bool sizes_differ;   /* the size in the reply may be that of a stale copy or of an arbiter */

@@ -194,7 +194,7 @@ int replicate_write(struct replicate *rep, struct call *call, enum fop op, const
     }
     claim_range(&txn, in->fd->inode, in->offset, in->payload.bytes);
     if (txn.claim[0].end <= EARLY_WRITE_FILE_BYTES_MAX) {
-        txn.early = (struct early_write){ .call = call, .args = in };
+        txn.early = (struct early_change){ .call = call, .op = op, .args = in };
         txn.claim[0].context = &txn.early;
     }
     return range_transact(&txn, call, run_write, op, args, reply);
@@ -277,7 +277,14 @@ int replicate_change(struct replicate *rep, struct call *call, enum fop op, cons
         claim_range(&txn, inode, zerofill->offset, zerofill->size);
     else
         claim_range(&txn, inode, 0, UINT64_MAX);
+    if (op == FOP_SETATTR || op == FOP_FSETATTR) {
+        txn.early = (struct early_change){ .call = call, .op = op, .args = args };
+        txn.claim[0].context = &txn.early;
+    }
     int ret = range_transact(&txn, call, run_change, op, args, reply);
+    if (ret < 0 && txn.early.is_in_doubt && !error_is_absent(ret) && ret != -FOP_OUTDATED &&
+        ret != -EIO)
+        return -ENOTCONN;
     if (ret >= 0 && txn.sizes_differ && (op == FOP_SETATTR || op == FOP_FSETATTR))
         return replicate_restat(rep, fop_reply_poststat(op, reply));
     return ret;

@@ -16,16 +16,16 @@ struct notice {
     char text[]; /* the domain, then the entry's name */
 };
 
-static bool notice_is_due(const struct locks *locks, const struct held *held, uint64_t now_ns)
+/* The type RANGE_UNLOCK says that suspending the lock is enough. A suspended lock's holder sends
+ * nothing that could ask for the counts, so it is told even if notices are off. */
+void contention_note_locked(struct locks *locks, struct held *held, const struct held *want)
 {
-    return locks->notifies_contention && !held_is_range(held) && now_ns >= held->next_notice_ns;
-}
-
-void contention_note_locked(struct locks *locks, struct held *held)
-{
+    const bool wants_turn = held->suspend && want->suspend;
+    uint64_t *next_ns = wants_turn ? &held->next_turn_notice_ns : &held->next_notice_ns;
     uint64_t now_ns = env_now_ns();
 
-    if (!notice_is_due(locks, held, now_ns))
+    if (!(locks->notifies_contention || held->is_suspended) || held_is_range(held) ||
+        now_ns < *next_ns)
         return;
     const char *name = held->name ? held->name : "";
     size_t domain_bytes = strlen(held->domain->name) + 1, name_bytes = strlen(name) + 1;
@@ -38,14 +38,14 @@ void contention_note_locked(struct locks *locks, struct held *held)
         .contention = held->kind == HELD_INODELK ? CONTENTION_INODELK : CONTENTION_ENTRYLK,
         .domain = memcpy(notice->text, held->domain->name, domain_bytes),
         .name = memcpy(notice->text + domain_bytes, name, name_bytes),
-        .lock_type = held->type,
+        .lock_type = wants_turn ? RANGE_UNLOCK : held->type,
         .lock_pid = held->caller_pid,
         .clients = &notice->holder,
         .client_count = 1,
     };
     notice->next = locks->notices;
     locks->notices = notice;
-    held->next_notice_ns = now_ns + (uint64_t)locks->contention_delay_s * NS_PER_S;
+    *next_ns = now_ns + (uint64_t)locks->contention_delay_s * NS_PER_S;
 }
 
 void contention_send(struct xlator *xl, struct notice *notices)

@@ -91,6 +91,8 @@ static void reply_counts(struct xlator *xl, struct inode *inode, const struct di
             reply_put(xdata, key, count_locks(xl, inode, HELD_ENTRYLK, wanted));
         else if (strcmp(key, "glusterfs.posixlk-count") == 0)
             reply_put(xdata, key, count_locks(xl, inode, HELD_POSIX, domains_from(NULL)));
+        else if (strcmp(key, SUSPENDED_COUNT_KEY) == 0)
+            reply_put(xdata, key, suspended_count(xl, inode, dict_get_str(request, key)));
         else if (strncmp(key, DOMAIN_PREFIX, strlen(DOMAIN_PREFIX)) == 0)
             reply_put(xdata, key,
                       count_locks(xl, inode, HELD_INODELK,
@@ -119,6 +121,8 @@ int locks_forward(struct xlator *xl, struct call *call, enum fop op, const void 
 
     if (ret == 0)
         ret = fop_call(first_child(xl), call, op, args, reply);
+    if (op == FOP_FSYNC || op == FOP_WRITEV)
+        ret = suspended_share_error(xl, call, op, args, ret);
     if (ret >= 0 && request)
         reply_counts(xl, fop_subject(op, args), request, fop_reply_xdata(op, reply));
     return ret;

@@ -186,7 +186,7 @@ static bool conflict(const struct held *a, const struct held *b)
 {
     bool excludes = a->type == RANGE_WRITE || b->type == RANGE_WRITE || a->kind == HELD_ENTRYLK;
     return meet(a, b) && a->domain == b->domain && !same_owner(a, b) && overlap(a, b) &&
-           excludes;
+           excludes && !(a->is_suspended && b->suspend);
 }
 
 /* The first granted lock that stands in want's way, or NULL. Who is silent does not. */
@@ -204,16 +204,15 @@ static void notify_blockers_locked(struct locks *locks, const struct held *want)
     struct held *held;
     TAILQ_FOREACH (held, &want->inode->granted, in_inode)
         if (conflict(held, want))
-            contention_note_locked(locks, held);
+            contention_note_locked(locks, held, want);
 }
 
-static bool is_waited_for(const struct held *held)
+void held_note_waiters_locked(struct locks *locks, struct held *held)
 {
     const struct held *want;
     TAILQ_FOREACH (want, &held->inode->waiting, in_inode)
         if (conflict(held, want))
-            return true;
-    return false;
+            contention_note_locked(locks, held, want);
 }
 
 /* --- deadlock: would `want` (not yet queued) close a ring of waiting posix owners? ------------ */
@@ -515,8 +514,12 @@ static bool grant_locked(struct locks *locks, struct locks_inode *li, struct hel
         return posix_apply_locked(li, want) || makes_room;
     }
     held_grant_locked(want);
-    if (is_waited_for(want))
-        contention_note_locked(locks, want);
+    struct held *resumed = want->suspend == SUSPEND_TOGGLE ? suspended_find_locked(want) : NULL;
+    if (resumed) {
+        want->sync_error = resumed->sync_error;
+        held_drop_locked(resumed);
+    }
+    held_note_waiters_locked(locks, want);
     return makes_room;
 }
 
@@ -531,6 +534,10 @@ static enum outcome settle_locked(struct locks *locks, struct locks_inode *li, s
         return NOT_GRANTED; /* as most of many do */
     if (want->reclaims_proxied && !proxied_may_reclaim_locked(locks, want)) {
         held_decide_locked(locks, want, -EBUSY); /* revoked while it was postponed */
+        return NOT_GRANTED;
+    }
+    if (want->suspend == SUSPEND_TOGGLE && !suspended_find_locked(want)) {
+        held_decide_locked(locks, want, -EINVAL); /* cleared while it waited */
         return NOT_GRANTED;
     }
     enum verdict verdict = judge_locked(locks, li, want, &blocker);
@@ -756,8 +763,11 @@ static int take_locked(struct locks *locks, struct held *want, struct wait *wait
 
     if (lc->gone)
         return -ENOTCONN;
-    if (want->mode != HELD_TEST && !client_has_room_locked(lc, 3))
+    if (want->mode != HELD_TEST && want->suspend != SUSPEND_TOGGLE &&
+        !client_has_room_locked(lc, 3))
         return -ENOLCK;
+    if (want->suspend == SUSPEND_TOGGLE && !suspended_find_locked(want))
+        return -EINVAL;
     if (want->reclaims &&
         (!journal_may_reclaim_locked(locks, lc) || !proxied_may_restore_locked(locks, want)))
         return -ESTALE;

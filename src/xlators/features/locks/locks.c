@@ -271,6 +271,13 @@ static int unlock_exact(struct xlator *xl, struct inode *inode, const struct hel
     }
     if (!held)
         return -EINVAL; /* not held: what the genuine one answers too */
+    if (want->suspend == SUSPEND_TOGGLE) {
+        held->is_suspended = true;
+        held_note_waiters_locked(locks, held);
+        locks_grant_locked(locks, li, (struct room){ .kind = held->kind, .domain = held->domain,
+                                                     .end = UINT64_MAX });
+        return 0;
+    }
     held_leave_locked(held);
     locks_grant_locked(locks, li, (struct room){ .kind = held->kind, .domain = held->domain,
                                                  .name = held->name, .start = held->start,
@@ -280,7 +287,7 @@ static int unlock_exact(struct xlator *xl, struct inode *inode, const struct hel
 }
 
 static int inode_lock(struct xlator *xl, struct call *call, struct inode *inode, uint32_t cmd,
-                      const struct lock *lock, const char *domain)
+                      const struct lock *lock, const char *domain, const struct dict *xdata)
 {
     char metadata[DOMAIN_BYTES_MAX + sizeof(METADATA_DOMAIN_SUFFIX)];
 
@@ -294,6 +301,7 @@ static int inode_lock(struct xlator *xl, struct call *call, struct inode *inode,
         return -ENOLCK;
     int ret = range_of(lock, want);
     want->type = lock->type;
+    want->suspend = suspend_mode_of(xdata);
     want->client = locks_client_of(xl, call->client);
     if (ret == 0 && (want->type > RANGE_UNLOCK || !domain || cmd > INODELK_SET_WAIT))
         ret = -EINVAL;
@@ -312,25 +320,26 @@ static int locks_inodelk(struct xlator *xl, struct call *call, const struct inod
                          struct inodelk_reply *out)
 {
     (void)out;
-    return inode_lock(xl, call, in->inode, in->cmd, &in->lock, in->domain);
+    return inode_lock(xl, call, in->inode, in->cmd, &in->lock, in->domain, in->xdata);
 }
 
 static int locks_finodelk(struct xlator *xl, struct call *call, const struct finodelk_args *in,
                           struct finodelk_reply *out)
 {
     (void)out;
-    return inode_lock(xl, call, in->fd->inode, in->cmd, &in->lock, in->domain);
+    return inode_lock(xl, call, in->fd->inode, in->cmd, &in->lock, in->domain, in->xdata);
 }
 
 /* --- entrylk --------------------------------------------------------------------------------- */
 static int entry_lock(struct xlator *xl, struct call *call, struct inode *inode, uint32_t cmd,
-                      uint32_t type, const char *name, const char *domain)
+                      uint32_t type, const char *name, const char *domain, const struct dict *xdata)
 {
     struct held *want = held_new(HELD_ENTRYLK, call);
     if (!want)
         return -ENOLCK;
     int ret = cmd > ENTRYLK_LOCK_NB || type > RANGE_WRITE || !domain ? -EINVAL : 0;
     want->type = type;
+    want->suspend = suspend_mode_of(xdata);
     want->client = locks_client_of(xl, call->client);
     if (ret == 0 && name && !(want->name = strdup(name)))
         ret = -ENOLCK;
@@ -347,14 +356,14 @@ static int locks_entrylk(struct xlator *xl, struct call *call, const struct entr
                          struct entrylk_reply *out)
 {
     (void)out;
-    return entry_lock(xl, call, in->inode, in->cmd, in->type, in->name, in->domain);
+    return entry_lock(xl, call, in->inode, in->cmd, in->type, in->name, in->domain, in->xdata);
 }
 
 static int locks_fentrylk(struct xlator *xl, struct call *call, const struct fentrylk_args *in,
                           struct fentrylk_reply *out)
 {
     (void)out;
-    return entry_lock(xl, call, in->fd->inode, in->cmd, in->type, in->name, in->domain);
+    return entry_lock(xl, call, in->fd->inode, in->cmd, in->type, in->name, in->domain, in->xdata);
 }
 
 /* --- what others ask about locks ------------------------------------------------------------- */

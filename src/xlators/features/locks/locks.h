@@ -5,6 +5,7 @@
 #include <sys/queue.h>
 
 #include "core/sync.h"
+#include "fop/compound.h"
 #include "fop/proxied_locks.h"
 #include "graph/fop_call.h"
 
@@ -35,8 +36,12 @@ struct held {
     TAILQ_ENTRY(held) in_postponed; /* waiting: until the journal allows an answer */
     uint64_t search;             /* the latest search that met it */
     uint64_t next_notice_ns;     /* granted: no contention notice before this time */
+    uint64_t next_turn_notice_ns; /* the same for a request to suspend it */
     enum held_kind kind;
     enum held_mode mode;
+    enum suspend_mode suspend;   /* of its request */
+    bool is_suspended;           /* it blocks only requests with SUSPEND_NONE */
+    int sync_error;              /* that another client got meanwhile; for its next FSYNC */
     struct locks_client *client;
     const struct locks_client *asked_by; /* before a handover; only for comparison */
     struct locks_inode *inode;
@@ -177,6 +182,8 @@ struct room {
     uint64_t start, end;
 };
 void locks_grant_locked(struct locks *locks, struct locks_inode *li, struct room room) nowait;
+/* Tells the holder of a granted inodelk or entrylk about those who wait for it. */
+void held_note_waiters_locked(struct locks *locks, struct held *held) nowait;
 void held_grant_locked(struct held *held) nowait; /* enters it as it is */
 void held_drop_locked(struct held *held) nowait;  /* a granted one: off all lists, freed */
 void held_leave_locked(struct held *held) nowait; /* the same, but it is the caller's */
@@ -203,8 +210,17 @@ bool posix_apply_locked(struct locks_inode *li, struct held *want) nowait;
 bool posix_splits_locked(const struct locks_inode *li, const struct held *want) nowait;
 
 /* contention.c: queues a notice for the holder; sends and frees a list of them. */
-void contention_note_locked(struct locks *locks, struct held *held) nowait;
+void contention_note_locked(struct locks *locks, struct held *held, const struct held *want) nowait;
 void contention_send(struct xlator *xl, struct notice *notices) nowait;
+
+/* suspend.c */
+enum suspend_mode suspend_mode_of(const struct dict *xdata) nowait;
+/* The suspended lock that want resumes, or NULL. */
+struct held *suspended_find_locked(const struct held *want) nowait;
+int64_t suspended_count(struct xlator *xl, struct inode *inode, const char *domain) nowait;
+/* After an operation that may have synced a file. Returns the result that its caller gets. */
+int suspended_share_error(struct xlator *xl, const struct call *call, enum fop op, const void *args,
+                          int ret) nowait;
 
 /* counts.c: pass an operation on and add the lock counts that it requests. */
 fop_lookup_fn locks_lookup;

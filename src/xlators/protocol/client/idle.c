@@ -5,6 +5,7 @@
 
 #include "core/env.h"
 #include "fop/compound.h"
+#include "fop/fop_codec.h"
 #include "fop/lock_commands.h"
 #include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/known_locks.h"
@@ -70,16 +71,18 @@ void idle_wake(struct xlator *xl, bool wait)
         fcond_wait(&remote->changed, &remote->mutex, "idle connection");
 }
 
-/* 1: it takes an internal lock or a lease, which ends with the connection; -1: it releases one. */
-static int holds_of(enum fop op, const union fop_args *in, const union fop_reply *out)
+/* How many internal locks or leases it takes, which end with the connection; negative: releases. */
+static int holds_of(enum fop op, const union fop_args *in, union fop_reply *out, int ret)
 {
+    const struct dict *xdata = *fop_args_xdata(op, in);
+    int64_t suspend = SUSPEND_NONE;
+
+    if (xdata && dict_get(*fop_reply_xdata(op, out), COMPOUND_DONE_KEY)) /* even if it has failed */
+        return (dict_get(xdata, COMPOUND_LOCK_KEY) ? 1 : -1) *
+               (dict_get(xdata, COMPOUND_SECOND_START_KEY) ? 2 : 1);
+    if (ret < 0 || (dict_get_int(xdata, SUSPEND_KEY, &suspend) == 0 && suspend == SUSPEND_TOGGLE))
+        return 0;
     switch (op) {
-    case FOP_CREATE:
-        return dict_get(out->create.xdata, COMPOUND_DONE_KEY) != NULL;
-    case FOP_XATTROP:
-        if (!dict_get(out->xattrop.xdata, COMPOUND_DONE_KEY))
-            return 0;
-        return dict_get(in->xattrop.xdata, COMPOUND_LOCK_KEY) ? 1 : -1;
     case FOP_INODELK:
         return in->inodelk.lock.type == RANGE_UNLOCK ? -1 : 1;
     case FOP_FINODELK:
@@ -121,7 +124,7 @@ int idle_any(struct xlator *xl, struct call *call, enum fop op, const void *args
         remote->holds++;
     idle_wake(xl, true);
     int ret = cache_call(remote->cache, call, op, args, reply);
-    int change = (ret < 0 ? 0 : holds_of(op, args, reply)) - in_flight;
+    int change = holds_of(op, args, reply, ret) - in_flight;
     if (change)
         remote->holds += change;
     return ret;

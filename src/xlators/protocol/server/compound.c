@@ -16,7 +16,7 @@ struct compound {
     struct session *session;
     struct call call;
     struct inode *inode;
-    const struct dict *xdata;
+    struct dict *xdata;
     const char *domain;
 };
 
@@ -34,6 +34,7 @@ static int set_one_lock(struct compound *compound, const char *start_key, uint32
             .cmd = type == RANGE_UNLOCK ? ENTRY_CMD_UNLOCK : ENTRY_CMD_TRY,
             .type = RANGE_WRITE,
             .domain = compound->domain,
+            .xdata = compound->xdata,
         };
     else if (dict_get_int(compound->xdata, start_key, &start) == 0 && start >= 0)
         args.inodelk = (struct inodelk_args){
@@ -42,6 +43,7 @@ static int set_one_lock(struct compound *compound, const char *start_key, uint32
             .type = type,
             .lock = { .type = type, .start = (uint64_t)start },
             .domain = compound->domain,
+            .xdata = compound->xdata,
         };
     else
         return -EINVAL;
@@ -70,7 +72,7 @@ static int acknowledge(struct dict **xdata)
 {
     if (!*xdata)
         *xdata = dict_new();
-    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, COMPOUND_LEVEL_TWO_LOCKS) : -ENOMEM;
+    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, COMPOUND_LEVEL_SUSPEND) : -ENOMEM;
 }
 
 /* The client does not expect to hold the lock unless it sees the acknowledgement. */
@@ -258,9 +260,10 @@ static int lock_mark_and_change(struct compound *compound, struct call *call, en
 int compound_call(stage_fn *step, struct session *session, struct call *call, enum fop op,
                   const void *args, void *reply)
 {
-    if (op != FOP_XATTROP && op != FOP_CREATE && op != FOP_WRITEV)
+    if (op != FOP_XATTROP && op != FOP_CREATE && op != FOP_WRITEV && op != FOP_SETATTR &&
+        op != FOP_FSETATTR)
         return step(session, call, op, args, reply);
-    const struct dict *xdata = *fop_args_xdata(op, args);
+    struct dict *xdata = *fop_args_xdata(op, args);
     const char *lock = dict_get_str(xdata, COMPOUND_LOCK_KEY);
     const char *unlock = op == FOP_XATTROP ? dict_get_str(xdata, COMPOUND_UNLOCK_KEY) : NULL;
     if (!lock && !unlock)

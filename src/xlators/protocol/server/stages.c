@@ -38,7 +38,7 @@ static const struct stage_row {
     [STAGE_STANDING] = { "standing", standing_stage,
         .any = CHANGES | OP(IPC) },
     [STAGE_COMPOUND] = { "compound", compound_stage,
-        .any = OP(XATTROP) | OP(CREATE) | OP(WRITEV) },
+        .any = OP(XATTROP) | OP(CREATE) | OP(WRITEV) | OP(SETATTR) | OP(FSETATTR) },
     /* Before the cache and the fence, which must see the data that it writes back. */
     [STAGE_BLOCK_CUTS] = { "block-cuts", block_cuts_stage,
         .glusterfs = EVERYTHING },
