@@ -143,7 +143,7 @@ static const struct budget {
     unsigned round_trips;
 } budgets[] = {
     { "create", create_file, 40, 2.5, 2 },
-    { "chmod", chmod_file, 31, 2.3, 2 },
+    { "chmod", chmod_file, 24, 1.2, 1 },
     { "rename", rename_file, 22, 1.2, 1 },
     { "unlink", unlink_file, 18, 1.2, 1 },
 };
