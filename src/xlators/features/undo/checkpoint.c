@@ -245,13 +245,13 @@ static int64_t store_marks(const struct fragment *fragment, bool is_durable)
 }
 
 /* Bytes beyond the end are freed only when the old version, which needs them, is gone for good. */
-static int trim(const struct fragment *fragment, uint64_t length)
+static int trim(const struct fragment *fragment, uint64_t length, bool is_synced)
 {
     AUTO(fd) fd = fd_anonymous(fragment->inode);
     const struct fsync_args sync = { .fd = fd };
 
     assert(fragment->lock.writer && fragment->end == 0);
-    int ret = fd ? fragment_run(fragment, FOP_FSYNC, &sync) : -ENOMEM;
+    int ret = !fd ? -ENOMEM : is_synced ? 0 : fragment_run(fragment, FOP_FSYNC, &sync);
     if (ret >= 0)
         ret = fragment_run(fragment, FOP_FTRUNCATE,
                            &(struct ftruncate_args){ .fd = fd, .offset = length });
@@ -276,7 +276,7 @@ static int checkpoint_commit(struct fragment *fragment, const struct undo_reques
     }
     rot_clear(fragment, length);
     ret = fragment_drop_log(fragment);
-    return ret == 0 && (uint64_t)stored > length ? trim(fragment, length) : ret;
+    return ret == 0 && (uint64_t)stored > length ? trim(fragment, length, is_durable) : ret;
 }
 
 int checkpoint_step(struct xlator *xl, struct inode *inode, const struct undo_request *request,

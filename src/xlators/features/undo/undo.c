@@ -229,7 +229,8 @@ static int undo_xattrop(struct xlator *xl, struct call *call, const struct xattr
     const bool is_durable = dict_get(in->xdata, DURABLE_KEY) != NULL;
     if (ret == 0 && request.step == UNDO_COMMIT)
         ret = checkpoint_step(xl, in->inode, &request, is_durable, NULL);
-    if (ret == 0 && (request.step != UNDO_COMMIT || is_durable || dict_count(in->dict) > 0))
+    /* A durable commit has synced its version. Recovery repeats a trim that a power loss undoes. */
+    if (ret == 0 && (request.step != UNDO_COMMIT || dict_count(in->dict) > 0))
         ret = fop_xattrop(first_child(xl), call, in, out);
     /* Even a recovery or a deletion begins with this mark. Adding it twice would do no harm. */
     if (error_is_no_space(ret) && request.step == UNDO_QUERY) {
