@@ -60,9 +60,10 @@ static enum order_next value_take(struct order *order, const char *verb)
             return ORDER_SEND;
         }
     const bool is_time = strcmp(verb, "signing-time") == 0;
-    if (is_time && quantity_duration_in(order->args[2], NS_PER_S, &number) < 0)
+    if (number_parse(order->args[2], &number) < 0 && is_time &&
+        quantity_duration_in(order->args[2], NS_PER_S, &number) < 0)
         return WRONG("'%s' is not " DURATION_FORMS, order->args[2]);
-    if ((is_time || number_parse(order->args[2], &number) == 0) && number > 0) {
+    if (number > 0) {
         order_set(order, "value", json_sprintf("%llu", (unsigned long long)number));
         return ORDER_SEND;
     }
