@@ -172,18 +172,22 @@ static const struct {
     { "--timeout=", take_timeout },
 };
 
-static int option_take(struct cli *cli, const char *word)
+static int option_index(const char *word)
 {
-    int ret = STATUS_BAD_OPTION;
-
     for (unsigned i = 0; i < ARRAY_SIZE(options); i++) {
         size_t bytes = strlen(options[i].name);
         bool has_value = options[i].name[bytes - 1] == '=';
-        if (strncmp(word, options[i].name, bytes) != 0 || (!has_value && word[bytes]))
-            continue;
-        ret = options[i].take(cli, word + bytes);
-        break;
+        if (strncmp(word, options[i].name, bytes) == 0 && (has_value || !word[bytes]))
+            return (int)i;
     }
+    return -1;
+}
+
+static int option_take(struct cli *cli, const char *word)
+{
+    const int i = option_index(word);
+    int ret = i < 0 ? STATUS_BAD_OPTION : options[i].take(cli, word + strlen(options[i].name));
+
     if (ret == STATUS_BAD_OPTION) {
         say("unrecognized option %s\n", word);
         usage_general();
@@ -209,6 +213,10 @@ int options_take(struct cli *cli, char **words, unsigned *count)
         }
         if (!words[i][2]) {
             is_over = true;
+            continue;
+        }
+        if (are_for_another(words, kept) && option_index(words[i]) < 0) {
+            words[kept++] = words[i]; /* one of ours came first, such as --mode=script */
             continue;
         }
         int status = option_take(cli, words[i]);

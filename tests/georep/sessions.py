@@ -78,8 +78,10 @@ def published_recipes_work(test, clinic):
     session.command("create", "no-verify", "force")
     for key in ("rsync-command", "log-rsync-performance", "meta-volume-mnt", "gluster-log-level",
                 "changelog-log-level", "use_tarssh", "timeout", "slave-log-level"):
-        test.check("no effect" in session.command("config", key, "1", "force"), key)
+        test.check("no effect" in session.command("config", key, "1"), key)
         test.equal(session.command("config", key), "1\n", "its value")
+    session.command("config", "rsync-options", "--compress")
+    test.equal(session.command("config", "rsync-options"), "--compress\n", "a value like a flag")
     session.command("start")
     pair.check("the first sync")
     clinic.here.run(["test", "-s", session.command("config", "log-file").strip()])

@@ -62,8 +62,6 @@ static bool config_take(struct order *order, char **words)
     order_set(order, "resets", json_boolean(resets));
     json_t *value = NULL;
     while (*++words) {
-        if ((value || resets) && !words[1] && strcmp(*words, "force") == 0)
-            break; /* tools add it to every command */
         json_auto_t *earlier = value;
         value = json_sprintf("%s%s%s", json_string_value(earlier) ?: "", earlier ? " " : "",
                              *words);
