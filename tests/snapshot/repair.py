@@ -342,7 +342,7 @@ def all_disks_are_copied(test, site):
             volume.check_restore()
 
 
-def four_of_six_fragments_are_enough(_, site):
+def four_of_six_fragments_suffice(_, site):
     with Volume(site, "disperse 6 redundancy 2") as volume:
         for pair in (0, 1), (2, 3), (4, 5):
             site.snapshot("repair", "s")
@@ -434,7 +434,7 @@ CASES = [every_replica_gets_a_new_disk, fragments_are_rebuilt, one_copy_is_enoug
          copies_follow_replaced_bricks, copies_follow_the_replica_count,
          a_removed_set_keeps_its_copies, a_stale_replica_does_not_count,
          stale_fragments_do_not_count, a_repair_is_interrupted, a_copy_does_not_fit,
-         all_disks_are_copied, four_of_six_fragments_are_enough, subvolumes_are_rebuilt,
+         all_disks_are_copied, four_of_six_fragments_suffice, subvolumes_are_rebuilt,
          rot_is_not_copied, a_reinstalled_server_keeps_its_copies, a_server_is_replaced]
 
 if __name__ == "__main__":
