@@ -16,6 +16,19 @@
 
 #include <nfsc/libnfs.h>
 
+/* Version 6 takes the buffer first, and reads into it asynchronously too. */
+#ifdef LIBNFS_API_V2
+#define SPAN(buffer, bytes) buffer, bytes
+#define READ_AT(buffer, bytes, offset) buffer, bytes, offset
+#define WRITE_AT(buffer, bytes, offset) buffer, bytes, offset
+#define COPY_TO(buffer) NULL
+#else
+#define SPAN(buffer, bytes) bytes, buffer
+#define READ_AT(buffer, bytes, offset) offset, bytes
+#define WRITE_AT(buffer, bytes, offset) offset, bytes, buffer
+#define COPY_TO(buffer) buffer
+#endif
+
 typedef void done_fn(void *file, ssize_t ret, void *before, void *after, void *arg);
 
 struct request {
@@ -95,7 +108,7 @@ void *glfs_creat(struct nfs_context *nfs, const char *path, int flags, mode_t mo
     int ret = nfs_open(nfs, absolute(path), nfs_flags, &file);
 
     if (ret == -ENOENT)
-        ret = nfs_create(nfs, absolute(path), nfs_flags, (int)mode, &file);
+        ret = nfs_creat(nfs, absolute(path), (int)mode, &file) ?: nfs_close(nfs, file) ?: nfs_open(nfs, absolute(path), nfs_flags, &file);
     return result_of(ret) < 0 ? NULL : file;
 }
 
@@ -113,13 +126,13 @@ off_t glfs_lseek(struct nfsfh *file, off_t offset, int whence)
 ssize_t glfs_read(struct nfsfh *file, void *buffer, size_t bytes, int flags)
 {
     (void)flags;
-    return result_of(nfs_read(job.nfs, file, bytes, buffer));
+    return result_of(nfs_read(job.nfs, file, SPAN(buffer, bytes)));
 }
 
 ssize_t glfs_write(struct nfsfh *file, const void *buffer, size_t bytes, int flags)
 {
     (void)flags;
-    return result_of(nfs_write(job.nfs, file, bytes, buffer));
+    return result_of(nfs_write(job.nfs, file, SPAN(buffer, bytes)));
 }
 
 int glfs_ftruncate(struct nfsfh *file, off_t size, void *before, void *after)
@@ -175,16 +188,16 @@ int glfs_pread_async(struct nfsfh *file, void *buffer, size_t bytes, off_t offse
                      done_fn *done, void *arg)
 {
     (void)flags;
-    return nfs_pread_async(job.nfs, file, (uint64_t)offset, bytes, request_done,
-                           request_new(done, arg, buffer));
+    return nfs_pread_async(job.nfs, file, READ_AT(buffer, bytes, (uint64_t)offset), request_done,
+                           request_new(done, arg, COPY_TO(buffer)));
 }
 
 int glfs_pwrite_async(struct nfsfh *file, const void *buffer, int bytes, off_t offset, int flags,
                       done_fn *done, void *arg)
 {
     (void)flags;
-    return nfs_pwrite_async(job.nfs, file, (uint64_t)offset, (uint64_t)bytes, buffer, request_done,
-                            request_new(done, arg, NULL));
+    return nfs_pwrite_async(job.nfs, file, WRITE_AT(buffer, (size_t)bytes, (uint64_t)offset),
+                            request_done, request_new(done, arg, NULL));
 }
 
 int glfs_fsync_async(struct nfsfh *file, done_fn *done, void *arg)
