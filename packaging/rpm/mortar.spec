@@ -45,6 +45,7 @@ Requires(pre):  coreutils findutils grep sed
 Recommends:     logrotate
 Suggests:       fuse3 python3 fio
 Provides:       glusterfs-fuse = 10.3
+Provides:       glusterfs-client = 10.3
 Conflicts:      glusterfs glusterfs-fuse
 
 %description client
@@ -54,7 +55,7 @@ Mounts volumes of Mortar and of GlusterFS 10. The same program serves bricks.
 Summary:        Cluster file system compatible with GlusterFS (server)
 Requires:       mortar-client = %{version}-%{release}
 Requires(pre):  coreutils findutils grep sed
-Recommends:     curl xfsprogs
+Recommends:     curl openssh-clients xfsprogs
 Provides:       glusterfs-server = 10.3
 Provides:       glusterfs-cli = 10.3
 Conflicts:      glusterfs-server glusterfs-cli
