@@ -50,11 +50,12 @@ class Storage:
 
 
 def settings_of_the_glusterfs_type_work(test):
-    for api, claimed in (10, 10), (API_8, API_8), (API_9, API_9), (13, 13), (20, 13):
+    for api, claimed in (10, 10), (API_8, API_8), (API_9, API_9), (15, 15), (20, 15):
         test.equal(Storage(test, api).call("api"), [claimed], f"the API claimed to version {api}")
     for api in API_8, API_9:
         config = Storage(test, api, content="images,iso", transport="tcp").call("config")
         test.equal((config["path"], config["shared"]), ("/mnt/pve/vms", 1), "the defaults")
+        test.equal(config["preallocation"], "off", "the default preallocation")
     for key, value in [("volume", "-o"), ("volume", "v/../w"), ("volume", "a b"), ("volume", "v\n"),
                        ("server", "-s1"), ("server2", "s2,ro"), ("server", "'s1'"),
                        ("path", "/mnt/../etc"), ("path", "mnt"), ("path", "/")]:

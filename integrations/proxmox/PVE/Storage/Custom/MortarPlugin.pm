@@ -16,7 +16,7 @@ use POSIX ();
 use parent qw(PVE::Storage::DirPlugin);
 
 use constant {
-    API_MAX => 13,
+    API_MAX => 15,
     CONNECT_LIMIT_S => 3,
     STATUS_LIMIT_S => 8,
     MOUNT_LIMIT_S => 25,
@@ -145,8 +145,10 @@ sub mount_volume ($scfg) {
     return;
 }
 
+# One brick answers statfs, but attributes need a quorum.
 sub is_alive ($scfg) {
-    return 1 if eval { usage($scfg) };
+    my @stat = (qw(stat --cached=never -c %Y), mount_point($scfg));
+    return 1 if eval { usage($scfg); run(STATUS_LIMIT_S, @stat); 1 };
     my $error = $@;
     die $error if client_is_running($scfg);    # it reconnects by itself
     return 0;
@@ -208,6 +210,9 @@ sub options ($class, @) {
 
 sub check_config ($class, $storeid, $config, $create, @rest) {
     $config->{path} ||= "/mnt/pve/$storeid" if $create;
+
+    # Preallocated metadata creates so many shards that enlarging a disk would time out.
+    $config->{preallocation} //= 'off' if $create;
     $config->{path} =~ s{(?<=.)/+\z}{} if $config->{path};
     setting($config, $_) for sort keys %SYNTAX;
     return $class->SUPER::check_config($storeid, $config, $create, @rest);

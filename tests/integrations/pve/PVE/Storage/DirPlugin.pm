@@ -14,11 +14,12 @@ sub type ($class) {
 
 sub properties ($class) {
     my @glusterfs = PVE::Storage::APIVER() < 12 ? qw(volume server2 transport) : ();
-    return { map { $_ => {} } qw(path content is_mountpoint server), @glusterfs };
+    return { map { $_ => {} } qw(path content is_mountpoint preallocation server), @glusterfs };
 }
 
 sub options ($class) {
-    return { path => { fixed => 1 }, map { $_ => { optional => 1 } } qw(content is_mountpoint) };
+    my @optional = qw(content is_mountpoint preallocation);
+    return { path => { fixed => 1 }, map { $_ => { optional => 1 } } @optional };
 }
 
 sub activate_storage ($class, $storeid, $scfg, $cache) {
