@@ -16,6 +16,7 @@
 #include "brick/sums_format.h"
 #include "brick/undo_dir.h"
 #include "core/env_clone.h"
+#include "core/env_fs.h"
 #include "fop/fragments.h"
 #include "fop/keys.h"
 #include "mgmt/commands/undo.h"
@@ -191,7 +192,8 @@ int slot_probe(struct slot *slot)
     }
     if (own.stx_dev_major != above.stx_dev_major || own.stx_dev_minor != above.stx_dev_minor)
         return -EXDEV;
-    ret = reflink_try(brick, parent);
+    /* ZFS clones an empty file, but not data that it has yet to commit. */
+    ret = env_fs_kind(brick) == ENV_FS_ZFS ? -EOPNOTSUPP : reflink_try(brick, parent);
     slot->method = ret == 0 ? METHOD_REFLINK : METHOD_FULL;
     return ret == -ENOSPC || ret == -EDQUOT || ret == -EROFS ? ret : 0;
 }
