@@ -257,11 +257,14 @@ static uint64_t deadline_locked(const struct recall_waiter *waiter)
 
 static void waiter_wait(struct cache_holders *holders, struct recall_waiter *waiter)
 {
+    const uint64_t late_ns = env_now_ns() + CACHE_TERM_NS / 2;
+
     HOLD(&holders->mutex);
     for (uint64_t until_ns; (until_ns = deadline_locked(waiter)) > env_now_ns();)
         if (fcond_wait_until(&waiter->changed, &holders->mutex, "cache recall", until_ns) < 0) {
             holders->expiries++;
-            guards_count(GUARD_LEASE_EXPIRED);
+            if (until_ns > late_ns) /* an idle client's lease may have been about to end anyway */
+                guards_count(GUARD_LEASE_EXPIRED);
         }
     for (struct recall_wait *wait = SLIST_FIRST(&waiter->waits), *next; wait; wait = next) {
         next = SLIST_NEXT(wait, of_waiter);
