@@ -159,8 +159,9 @@ def sed_in_place(place, size):
 
 
 def overlayfs(place, size):
-    """A volume of several sets cannot exchange names, so it holds only the lower layer."""
-    layers = place.local if place.layout == "distributed" else place.top
+    """A volume of several sets cannot exchange names, so it holds only the lower layer. The same
+    for a user: overlayfs adds root's capabilities to that user's ID, which FUSE does not show."""
+    layers = place.local if place.layout == "distributed" or place.is_user else place.top
     mount = f"mount -t overlay -o lowerdir=lower,upperdir={layers}/upper,workdir={layers}/work " \
         "overlay $LOCAL/merged"
     place.shell(TREE + f"cp -r $LOCAL/tree lower; mkdir {layers}/upper $LOCAL/merged", SIZE=size)
