@@ -107,8 +107,10 @@ void *glfs_creat(struct nfs_context *nfs, const char *path, int flags, mode_t mo
     struct nfsfh *file = NULL;
     int ret = nfs_open(nfs, absolute(path), nfs_flags, &file);
 
-    if (ret == -ENOENT)
-        ret = nfs_creat(nfs, absolute(path), (int)mode, &file) ?: nfs_close(nfs, file) ?: nfs_open(nfs, absolute(path), nfs_flags, &file);
+    if (ret == -ENOENT) {
+        ret = nfs_creat(nfs, absolute(path), (int)mode, &file) ?: nfs_close(nfs, file);
+        ret = ret ?: nfs_open(nfs, absolute(path), nfs_flags, &file);
+    }
     return result_of(ret) < 0 ? NULL : file;
 }
 
