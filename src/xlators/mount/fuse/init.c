@@ -29,9 +29,8 @@ static uint64_t flags_wanted(const struct fuse_options *options)
         flags |= FUSE_EXPORT_SUPPORT;
     if (options->auto_invalidation)
         flags |= FUSE_AUTO_INVAL_DATA;
-    /* Not FUSE_READDIRPLUS_AUTO: find, du and rm read a whole directory before their first stat. */
     if (options->use_readdirp)
-        flags |= FUSE_DO_READDIRPLUS;
+        flags |= FUSE_DO_READDIRPLUS | FUSE_READDIRPLUS_AUTO;
     if (options->acl) /* the kernel checks ACLs, and leaves the umask to us (default ACLs) */
         flags |= FUSE_POSIX_ACL | FUSE_DONT_MASK;
     if (options->writeback_cache)
