@@ -234,6 +234,14 @@ static bool is_answer(struct posix *posix, int ret)
     return is_read_only || ret == -ENOSPC || ret == -EDQUOT || ret == -EAGAIN || ret == 0;
 }
 
+/* XFS fails every call once it has given up on its disk. This one needs no I/O. */
+static bool is_shut_down(const struct posix *posix, uint64_t passed_ns)
+{
+    struct stat st;
+
+    return passed_ns > NS_PER_S && env_fstat(posix->root_fd, &st) == -EIO;
+}
+
 /* The interval may become shorter meanwhile. false: the brick stops. */
 static bool health_pause(struct posix *posix)
 {
@@ -242,7 +250,7 @@ static bool health_pause(struct posix *posix)
     for (;;) {
         uint64_t interval_ns = (uint64_t)posix->health_interval_s * NS_PER_S;
         uint64_t passed_ns = env_now_ns() - since_ns;
-        if (interval_ns > 0 && passed_ns >= interval_ns)
+        if (interval_ns > 0 && (passed_ns >= interval_ns || is_shut_down(posix, passed_ns)))
             return true;
         uint64_t rest_ns = interval_ns > 0 ? interval_ns - passed_ns : UINT64_MAX;
         if (!posix_pause(posix, MIN(rest_ns, 5 * NS_PER_S), "next health check"))
