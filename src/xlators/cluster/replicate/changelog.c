@@ -504,7 +504,7 @@ static struct fanout *sync_active(struct replica_burst *burst)
         return marks_fanout(&burst->view, burst->active, burst->inode,
                             &(struct mark_delta){ .is_durable = true });
     AUTO(fd) fd = fd_anonymous(burst->inode);
-    const struct fsync_args file = { .fd = fd, .datasync = 1 };
+    const struct fsync_args file = { .fd = fd }; /* with its times, which the mark covers too */
     const struct fsyncdir_args dir = { .fd = fd };
     if (!fd)
         return NULL;

@@ -449,29 +449,6 @@ static int write_partial_sector(struct posix *posix, struct call *call,
     return ret < 0 ? ret : write_in_turn(posix, call, &io, in, true, out);
 }
 
-int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
-                 struct writev_reply *out)
-{
-    struct posix *posix = xl->state;
-    IO io = {};
-
-    int ret = compat_before_write(posix, call, in) ?: io_begin_write(posix, in->fd, in->flags, &io);
-    if (ret < 0)
-        return ret;
-    if (!may_write(&io))
-        return -EBADF;
-    if (in->offset > INT64_MAX)
-        return -EINVAL;
-    ret = write_in_turn(posix, call, &io, in, false, out);
-    if (needs_page_cache(&io, ret, in->offset, in->payload.bytes))
-        ret = write_partial_sector(posix, call, in, out);
-    if (ret < 0 || !in->xdata)
-        return ret;
-    int answer = answer_write(posix, call, &io, in, out);
-    return answer < 0 ? answer : ret;
-}
-
-/* --- FSYNC ------------------------------------------------------------------------------------ */
 struct times_frame {
     struct posix *posix;
     struct node *node;
@@ -490,6 +467,33 @@ static void store_times(struct posix *posix, struct node *node)
         hop(pool_default(), times_hop, &frame);
 }
 
+int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
+                 struct writev_reply *out)
+{
+    struct posix *posix = xl->state;
+    IO io = {};
+
+    int ret = compat_before_write(posix, call, in) ?: io_begin_write(posix, in->fd, in->flags, &io);
+    if (ret < 0)
+        return ret;
+    if (!may_write(&io))
+        return -EBADF;
+    if (in->offset > INT64_MAX)
+        return -EINVAL;
+    ret = write_in_turn(posix, call, &io, in, false, out);
+    if (needs_page_cache(&io, ret, in->offset, in->payload.bytes))
+        ret = write_partial_sector(posix, call, in, out);
+    /* A crash must not leave new data with an mtime that a backup has seen. Images would pay for
+     * this on each of their blocks. */
+    if (ret > 0 && io.node->has_old_mtime && !io.is_direct)
+        store_times(posix, io.node);
+    if (ret < 0 || !in->xdata)
+        return ret;
+    int answer = answer_write(posix, call, &io, in, out);
+    return answer < 0 ? answer : ret;
+}
+
+/* --- FSYNC ------------------------------------------------------------------------------------ */
 struct file_sync {
     struct posix *posix;
     const struct io *io;

@@ -216,6 +216,7 @@ static int store_one(struct posix *posix, struct node *node)
             return 0;
         /* before reading the times: a later touch lists it again */
         __atomic_store_n(&node->is_dirty, false, __ATOMIC_RELEASE);
+        node->has_old_mtime = false;
         mdata_encode(&node->mdata, bytes);
     }
     int ret = store_at_handle(posix, node, bytes);
@@ -388,6 +389,9 @@ static bool stamp_locked(struct node *node, const struct stamp *stamp)
         (stamp->only_raises ? raise_to : change_to)(&node->mdata.ctime, stamp->now);
     if (stamp->times & TIMES_MTIME)
         (stamp->only_raises ? raise_to : change_to)(&node->mdata.mtime, stamp->now);
+    if (is_later((struct iatt_time){ MAX(stamp->now.sec, 1) - 1, stamp->now.nsec }, was.mtime) &&
+        (stamp->times & TIMES_MTIME))
+        node->has_old_mtime = true;
     /* Each replica's root was created by itself, at another time. */
     if ((stamp->times & TIMES_ATIME) || (is_first && gfid_is_root(&node->inode->gfid)))
         raise_to(&node->mdata.atime, stamp->now);

@@ -178,6 +178,22 @@ static void nameless_note_healed(struct heal *heal, const struct heal_verdict *d
                          .dict = xattrs);
 }
 
+/* An interrupted burst can leave equal copies with different times. The latest change wins. */
+static int times_converge(struct heal *heal)
+{
+    const brick_set copies = heal->present & heal->cluster->data_bricks;
+    unsigned latest = bricks_first(copies);
+    brick_set others = 0;
+
+    for_each_brick(i, copies)
+        if (iatt_time_compare(heal_stat(heal, i)->ctime, heal_stat(heal, latest)->ctime) > 0)
+            latest = i;
+    for_each_brick(i, copies)
+        if (iatt_time_compare(heal_stat(heal, i)->mtime, heal_stat(heal, latest)->mtime) != 0)
+            others |= BRICK_BIT(i);
+    return heal_times(heal, latest, others);
+}
+
 static int contents_commit(struct heal *heal, const struct heal_verdict *data,
                            const struct heal_verdict *metadata)
 {
@@ -188,6 +204,8 @@ static int contents_commit(struct heal *heal, const struct heal_verdict *data,
     if (!sinks && heal_is_clean(&data->marks) && heal_is_clean(&metadata->marks))
         return 0;
     int ret = heal_times(heal, source, sinks & ~BRICK_BIT(source));
+    if (ret == 0 && is_dirty && !sinks && S_ISREG(heal_stat(heal, 0)->mode) && !heal_is_split(heal))
+        ret = times_converge(heal);
     if (ret == 0)
         ret = inode_sync(heal, is_dirty ? heal->present : sinks);
     if (ret == 0 && data->sinks)

@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Backups trust mtimes. An overwrite keeps its new one when all bricks crash, and self-heal gives
+the copies of an interrupted change the same one."""
+import os
+import struct
+
+import stage
+import cluster
+import healing
+
+TIMES = "trusted.glusterfs.mdata"
+
+
+def stored_mtime(brick):
+    return struct.unpack_from(">Q", os.getxattr(brick.dir + "/f", TIMES), 25)[0]
+
+
+def scenario(test, site):
+    bricks, gluster = site.pool.create("v", "replica 3").bricks, site.pool[0].gluster
+    site.await_reach(root := site.mount(), bricks)
+    stage.write_synced(root + "/f", b"old")
+    os.utime(root + "/f", (1000, 1000))
+    site.await_true(lambda: not any(map(healing.unfinished, bricks)), "the file is clean")
+    old_times = os.getxattr(bricks[0].dir + "/f", TIMES)
+    pids = [pid for brick in bricks for pid in brick.server.pids(brick.dir)]
+    healing.write(root + "/f", b"new")
+    cluster.kill(pids)
+    test.check(min(map(stored_mtime, bricks)) > 1000, "the crash keeps the new mtime")
+    gluster("volume", "start", "v", "force")
+    site.await_healed()
+
+    gluster("volume", "stop", "v")
+    for brick in bricks[:2]:
+        os.setxattr(brick.dir + "/f", TIMES, old_times)
+    os.setxattr(bricks[2].dir + "/f", "trusted.afr.dirty", struct.pack(">III", 0, 1, 0))
+    gluster("volume", "start", "v")
+    site.await_true(lambda: site.pool[0].try_gluster("volume", "heal", "v", "full")
+                    and min(map(stored_mtime, bricks)) > 1000, "all copies get the later mtime")
+
+
+stage.main(scenario, __doc__, servers=1)
