@@ -10,6 +10,7 @@ import clinic as clinics
 import cluster
 import harness
 import healing
+import power
 from healing import MIB, read, write
 
 DISPERSED = "disperse 3 redundancy 1"
@@ -99,6 +100,16 @@ def a_frozen_disk_is_named(test, clinic):
     clinic.delete("v")
 
 
+def a_failed_xfs_is_named_before_the_next_check(test, clinic):
+    disk = power.Disk(clinic.pool[0])
+    bricks = [disk.brick("b"), *clinic.pool.new_bricks(3)[1:]]
+    clinic.create("v", "replica 3", {"storage.health-check-interval": "3600"}, bricks)
+    clinic.await_healthy()
+    disk.shut_down(False)
+    clinic.see("BRICK_DOWN", "degraded", bricks[0].name, text="failed a health check")
+    clinic.delete("v")
+
+
 def a_slow_disk_is_named(test, clinic):
     """Its image is on a volume whose reads can be delayed."""
     clinic.create("under", "distribute 1", {"debug.delay-gen": "client", "delay-gen.enable": "read",
@@ -160,6 +171,7 @@ def a_stalled_removal_names_its_file(test, clinic):
 
 CASES = [a_stray_link_does_not_stop_heal, a_failed_fallocate_takes_no_hidden_space,
          a_dispersed_volume_with_checksums_is_moved, a_frozen_disk_is_named, a_slow_disk_is_named,
+         a_failed_xfs_is_named_before_the_next_check,
          a_stalled_heal_names_its_files, a_stalled_removal_names_its_file]
 
 if __name__ == "__main__":

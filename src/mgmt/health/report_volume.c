@@ -47,6 +47,8 @@ static const char *brick_state_of(const struct join *join, const json_t *survey,
         return "stopped";
     if (!field_is(survey, "state", "up")) /* bricks outlive their glusterd */
         return json_is_true(seen_from_here(join, id)) ? "up" : "unknown";
+    if (command_truth(json_object_get(process, "watch"), "failed")) /* it ends later */
+        return "down";
     if (field_is_known(json_object_get(process, "watch"), "hung-ms"))
         return "unresponsive";
     if (command_truth(process, "online") || field_is_known(process, "clients"))

@@ -195,6 +195,8 @@ static void ask_brick(const struct question *question)
                                 json_pack("{s:s, s:s}", "command", "ask", "what", "disk-state"));
 
     field_put(question->brick, "watch", watch);
+    if (command_truth(watch, "failed"))
+        field_put(question->brick, "error", json_string("its disk has failed a health check"));
     if (field_is_known(watch, "hung-ms")) /* a question that hangs would block all later ones */
         return;
     json_auto_t *status = brick_reply(question, json_pack("{s:s, s:s}", "command", "status", "view",

@@ -31,6 +31,7 @@
 #include "xlators/storage/posix/posix.h"
 
 #include <errno.h>
+#include <jansson.h>
 #include <stdlib.h>
 #include <sys/utsname.h>
 
@@ -466,6 +467,8 @@ static int posix_ask(struct xlator *xl, const char *what, const struct json_t *r
 
     if (strcmp(what, "disk-state") == 0) {
         disk_watch_report(&posix->disk_watch, (uint64_t)posix->health_timeout_s, answer);
+        if (posix->is_down)
+            json_object_set_new(answer, "failed", json_true());
         return 0;
     }
     if (strcmp(what, "snapshot") == 0)
