@@ -109,7 +109,7 @@ static int brick_sweep(struct healer *healer, unsigned brick, struct sweep *swee
         .expects_busy = sweep->expects_busy,
     };
 
-    heal_progress_begin(healer, brick, is_full);
+    heal_progress_begin(&crawl, is_full);
     if (healer->ops->before_crawl)
         (void)with_root(healer, crawl_prepare, &crawl); /* the next sweep asks again */
     int ret = is_full ? crawl_tree(&crawl) : crawl_index(&crawl);

@@ -13,7 +13,7 @@ enum {
 
 struct crawl_record {
     int64_t start_s, end_s; /* wall clock; end_s is 0 while it runs */
-    bool is_full;
+    bool is_full, heals_ancestry;
     bool lacks_source; /* only a disconnected brick has the current copy of something */
     uint64_t found, healed, split, failed;
     uint64_t busy, missing; /* another healer has them; their parent is not healed yet */
@@ -163,7 +163,7 @@ must_check int crawl_tree(struct crawl *crawl);
 
 /* --- heal_progress.c -------------------------------------------------------------------------- */
 
-void heal_progress_begin(struct healer *healer, unsigned brick, bool is_full) nowait;
+void heal_progress_begin(const struct crawl *crawl, bool is_full) nowait;
 void heal_progress_count(const struct heal *heal, int result) nowait;
 void heal_progress_lack_source(struct healer *healer, unsigned brick) nowait;
 /* Routine crawls that healed nothing stay out of the statistics. */

@@ -33,13 +33,14 @@ const char *heal_reason(int error)
     }
 }
 
-void heal_progress_begin(struct healer *healer, unsigned brick, bool is_full)
+void heal_progress_begin(const struct crawl *crawl, bool is_full)
 {
-    struct heal_progress *progress = &healer->progress[brick];
-    HOLD(&healer->mutex);
+    struct heal_progress *progress = &crawl->healer->progress[crawl->brick];
+    HOLD(&crawl->healer->mutex);
 
     progress->running = (struct crawl_record){ .start_s = env_wallclock().tv_sec,
-                                               .is_full = is_full };
+                                               .is_full = is_full,
+                                               .heals_ancestry = crawl->heals_ancestry };
     progress->failing.count = 0;
     if (progress->latest.healed == 0) {
         progress->streak_start_ns = env_now_ns();
@@ -264,7 +265,8 @@ json_t *heal_progress_report(struct heal *root, unsigned brick, bool with_paths)
 }
 
 /* The failure that the latest crawl was left with, if it healed nothing. A brick that is down and a
- * split-brain have findings of their own. A missing file may only follow from another failure. */
+ * split-brain have findings of their own. A missing file may only follow from another failure, and
+ * until a crawl has tried to create it by its path, it only waits for its directory. */
 static int stall_error_locked(const struct heal_progress *progress)
 {
     int error = 0;
@@ -276,7 +278,9 @@ static int stall_error_locked(const struct heal_progress *progress)
         if (own != -ENOTCONN && own != -EIO && (error == 0 || error_is_absent(error)))
             error = own;
     }
-    return error_is_absent(error) && progress->latest.split ? 0 : error;
+    if (error_is_absent(error) && (progress->latest.split || !progress->latest.heals_ancestry))
+        return 0;
+    return error;
 }
 
 static json_t *stall_report(struct healer *healer, unsigned brick)
