@@ -4,6 +4,7 @@
 import os
 import subprocess
 import sys
+import time
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
@@ -18,11 +19,21 @@ def pending(report):
 def main(test):
     clinic = clinics.Clinic(test)
     bricks = clinic.create("v", "disperse 3 redundancy 1").bricks
+    bricks[1].kill()
+    clinic.here.gluster("volume", "start", "v", "force")
+    clinic.await_healthy()
     log = clinic.pool.mount("v").dir + "/log"
     clinic.await_healthy()
+    with test.step("removed files that a restarted brick keeps are not pending", 300):
+        for _ in range(5):
+            harness.write_text(log, "temporary")
+            os.unlink(log)
+            time.sleep(0.5)     # bursts end meanwhile
+            test.equal(pending(clinic.report()), 0, "pending entries")
     writer = subprocess.Popen(["bash", "-ec", "for ((i = 0; ; i++)); do echo $i; "
                                f"sleep 0.1 >/dev/null; done >>{log}"])
-    test.await_true(lambda: healing.unfinished(bricks[0]), "the file is in the brick's index")
+    test.await_true(lambda: os.path.exists(log) and healing.unfinished(bricks[0]),
+                    "the file is in the brick's index")
     with test.step("a busy volume has nothing to heal", 300):
         test.equal([pending(clinic.report()) for _ in range(10)], [0] * 10, "pending entries")
     with test.step("its servers can be restarted", 300):

@@ -33,13 +33,15 @@ static bool is_only_running(const struct dict *values)
     return locks > 0;
 }
 
+/* After a restart, the brick keeps removed files for a while, with their marks. */
 static bool is_in_use_or_removed(struct xlator *xl, struct inode *inode, struct dict *request)
 {
     struct call call = { .pid = PID_SELF_HEAL };
     struct stat_reply out = { 0 };
     const int ret = fop_stat(first_child(xl), &call,
                              &(struct stat_args){ .inode = inode, .xdata = request }, &out);
-    const bool is_so = ret < 0 ? ret == -ESTALE || ret == -ENOENT : is_only_running(out.xdata);
+    const bool is_so = ret < 0 ? ret == -ESTALE || ret == -ENOENT
+                               : out.stat.nlink == 0 || is_only_running(out.xdata);
 
     stat_reply_fini(&out);
     return is_so;
