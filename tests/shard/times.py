@@ -64,6 +64,12 @@ def story(test):
         sync(f"{top}/{name}")
         test.await_true(lambda name=name: len(stored(volume, name)) == 1,
                         f"the replicas agree on the times of {name}", 30)
+    for number in range(20 if test.rounds == "soak" else 0):    # a snapshot may follow at once
+        for make in write_in_parallel, create_in_parallel:
+            name = f"{make.__name__}{number}"
+            make(f"{top}/{name}")
+            sync(f"{top}/{name}")
+            test.equal(len(stored(volume, name)), 1, f"different times of {name} after fsync")
 
 
 harness.main(story, __doc__)

@@ -14,7 +14,6 @@ import support
 import clinic as clinics
 import cluster
 import harness
-import healing
 import power
 import trees
 
@@ -50,8 +49,6 @@ class Volume:
         trees.fill(live.dir, self.test.random, 12)
         support.write_synced(live.dir + "/large", self.test.random.randbytes(LARGE))
         support.write_synced(live.dir + "/gone", b"precious")
-        if "replica" in layout:     # replicas agree on the last nanosecond once a burst has ended
-            site.await_true(lambda: not any(map(healing.unfinished, self.bricks)), "bursts end")
         self.expected = support.describe(live.dir)
         site.take("s", "v")
         os.unlink(live.dir + "/gone")

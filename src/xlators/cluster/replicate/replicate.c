@@ -23,6 +23,7 @@
 #include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/standing.h"
+#include "xlators/cluster/replicate/times.h"
 
 static_assert(offsetof(struct replicate, cluster) == 0, "xl->state is the cluster too");
 
@@ -31,9 +32,10 @@ static_assert(offsetof(struct replicate, cluster) == 0, "xl->state is the cluste
 static int replicate_lock(struct replicate *rep, struct call *call, enum fop op, const void *args,
                           void *reply)
 {
-    if (op == FOP_FLUSH)
-        return cluster_flush(&rep->cluster, call, args, reply);
-    return cluster_forward_lock(&rep->cluster, call, op, args, reply);
+    if (op != FOP_FLUSH)
+        return cluster_forward_lock(&rep->cluster, call, op, args, reply);
+    times_settle(rep, fop_subject_fd(op, args));
+    return cluster_flush(&rep->cluster, call, args, reply);
 }
 
 static int replicate_opendir(struct replicate *rep, struct call *call, enum fop op,

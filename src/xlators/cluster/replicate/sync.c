@@ -6,6 +6,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/times.h"
 #include "xlators/cluster/replicate/txn.h"
 
 struct sync {
@@ -129,6 +130,8 @@ int replicate_sync(struct replicate *rep, struct call *call, enum fop op, const 
                                 burst_has_unsynced(rep, fd->inode, MARK_METADATA);
         return is_pending ? -ENOTCONN : atomic_exchange(&state->sync_error, 0);
     }
+    if (op == FOP_FSYNCDIR || !((const struct fsync_args *)args)->datasync)
+        times_settle(rep, fd);
     int ret = state ? sync_contents(&sync, call, op, args, reply) : -ENOMEM;
     if (ret >= 0 && (sync.needs_metadata || burst_has_unsynced(rep, fd->inode, MARK_METADATA)))
         ret = sync_metadata(&sync, call, op, fd);

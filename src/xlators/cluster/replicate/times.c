@@ -37,10 +37,11 @@ void times_note(const struct txn *txn, struct fanout *fan, brick_set survivors)
 }
 
 /* A failure costs only the agreement. */
-static void align_one(struct replica_burst *burst, unsigned brick, struct burst_times wanted)
+static void align_one(struct replica_burst *burst, unsigned brick, struct burst_times own,
+                      struct burst_times wanted)
 {
-    const uint64_t words[] = { htobe64(burst->times[brick].mtime_ns), htobe64(wanted.mtime_ns),
-                               htobe64(burst->times[brick].ctime_ns), htobe64(wanted.ctime_ns) };
+    const uint64_t words[] = { htobe64(own.mtime_ns), htobe64(wanted.mtime_ns),
+                               htobe64(own.ctime_ns), htobe64(wanted.ctime_ns) };
     AUTO(dict) nothing = dict_new();
     AUTO(dict) xdata = dict_new();
     const struct xattrop_args in = { .inode = burst->inode, .dict = nothing, .xdata = xdata };
@@ -49,21 +50,56 @@ static void align_one(struct replica_burst *burst, unsigned brick, struct burst_
         fanout_free(view_fanout(&burst->view, BRICK_BIT(brick), FOP_XATTROP, &in));
 }
 
+static bool need_alignment(struct burst_times a, struct burst_times b)
+{
+    return MAX(a.ctime_ns, b.ctime_ns) - MIN(a.ctime_ns, b.ctime_ns) <= ALIGN_TIMES_MAX_NS &&
+           memcmp(&a, &b, sizeof(a)) != 0;
+}
+
+static void times_take(struct replica_burst *burst, struct burst_times times[REPLICAS_MAX])
+{
+    HOLD(&burst->rep->cluster.mutex);
+    memcpy(times, burst->times, sizeof(burst->times));
+    memset(burst->times, 0, sizeof(burst->times));
+}
+
 void times_align(struct replica_burst *burst)
 {
     const brick_set current = burst->active & burst->sources;
+    struct burst_times times[REPLICAS_MAX];
 
     if (burst->has_glusterfs_brick || !current)
         return;
-    const struct burst_times wanted =
-        burst->times[sources_choose(burst->rep, &burst->inode->gfid, current)];
-    for_each_brick(i, current) {
-        const struct burst_times *own = &burst->times[i];
-        uint64_t distance_ns = MAX(own->ctime_ns, wanted.ctime_ns) -
-                               MIN(own->ctime_ns, wanted.ctime_ns);
-        if (distance_ns <= ALIGN_TIMES_MAX_NS && memcmp(own, &wanted, sizeof(wanted)) != 0)
-            align_one(burst, i, wanted);
-    }
-    HOLD(&burst->rep->cluster.mutex);
-    memset(burst->times, 0, sizeof(burst->times));
+    const unsigned chosen = sources_choose(burst->rep, &burst->inode->gfid, current);
+    times_take(burst, times);
+    for_each_brick(i, current)
+        if (need_alignment(times[i], times[chosen]))
+            align_one(burst, i, times[i], times[chosen]);
+}
+
+/* A running change would set the times again. */
+static bool is_idle_and_unaligned(struct replicate *rep, const struct claim *claim)
+{
+    const struct cluster_inode *state = slot_get(&claim->inode->slots, rep->cluster.xl);
+    HOLD(&rep->cluster.mutex);
+    const struct replica_burst *burst = state ? (void *)state->burst[claim->kind] : NULL;
+
+    if (!burst || !burst->base.is_open || !TAILQ_EMPTY(&burst->base.claims) ||
+        burst->has_glusterfs_brick)
+        return false;
+    const brick_set copies = burst->active & burst->sources & rep->cluster.data_bricks;
+    for_each_brick(i, copies)
+        if (need_alignment(burst->times[i], burst->times[bricks_first(copies)]))
+            return true;
+    return false;
+}
+
+void times_settle(struct replicate *rep, const struct fd *fd)
+{
+    struct claim claim = { .inode = fd->inode, .kind = fd->is_dir ? MARK_ENTRY : MARK_DATA };
+
+    if (is_idle_and_unaligned(rep, &claim) && burst_is_open(&rep->cluster, fd->inode, claim.kind) &&
+        burst_join(&rep->cluster, &claim) == 0)
+        times_align(claim_burst(&claim));
+    burst_leave(&claim);
 }

@@ -17,3 +17,5 @@ static inline uint64_t ns_of(struct iatt_time time)
 void times_note(const struct txn *txn, struct fanout *fan, brick_set survivors) nowait;
 /* Before the burst's unlock. Sends nothing if the copies agree. */
 void times_align(struct replica_burst *burst);
+/* The same at a close or fsync, because a snapshot may follow before the burst ends. */
+void times_settle(struct replicate *rep, const struct fd *fd);
