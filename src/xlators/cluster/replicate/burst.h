@@ -40,8 +40,8 @@ struct replica_inode {
     /* sources.c */
     brick_set readable[MARK_KINDS];
     _Atomic brick_set lagging; /* of a dirty inode: they have an older mtime than other sources */
-    brick_set missed;   /* they lacked data when last seen, or this client has blamed them since */
-    uint64_t missed_ns; /* of its latest blame */
+    _Atomic brick_set missed;  /* lacked data when last seen, or blamed by this client since */
+    uint64_t missed_ns;        /* of its latest blame */
     uint64_t
         missed_ctime_ns; /* they are healed once they have the data of this ctime; 0: unknown */
     unsigned dirty_kinds;

@@ -7,7 +7,6 @@
 #include "fop/lock_keys.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/operations.h"
-#include "xlators/cluster/replicate/times.h"
 
 static int check_quorum(struct replicate *rep, const struct fanout *fan)
 {
@@ -33,7 +32,7 @@ int replicate_stat(struct replicate *rep, struct call *call, enum fop op, const 
     struct cache_cover cover = { CACHE_UNLEASED, CACHE_UNLEASED };
     union fop_args in;
 
-    if (!xdata || (op == FOP_FSTAT && dict_set_uint(xdata, HEALED_CTIME_XATTR, 0) < 0))
+    if (!xdata || sources_ask_healed(rep, fop_subject(op, args), xdata) < 0)
         return -ENOMEM;
     view.call.cover = call->cover ? call->cover : &cover;
     memcpy(&in, args, fop_info[op].args_size);

@@ -26,6 +26,8 @@ unsigned sources_choose(const struct replicate *rep, const gfid_t *gfid, brick_s
 /* The same for contents or a listing. They avoid a brick that lacks a change which others have. */
 unsigned sources_choose_latest(struct replicate *rep, struct inode *inode, brick_set set) nowait;
 unsigned sources_choose_listed(struct replicate *rep, const gfid_t *dir, brick_set set) nowait;
+/* If a brick has missed data of the inode (or NULL), adds the request for proof of its heal. */
+must_check int sources_ask_healed(struct replicate *rep, struct inode *inode, struct dict *xdata);
 /* From the holders' replies to a LOOKUP, STAT or FSTAT with marks_request: caches the readable
  * bricks and takes an up-to-date reply. */
 must_check int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set holders,

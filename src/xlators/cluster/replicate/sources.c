@@ -217,6 +217,13 @@ void sources_note_blame(struct replicate *rep, struct replica_inode *state, bric
     state->missed_ns = env_now_ns();
 }
 
+int sources_ask_healed(struct replicate *rep, struct inode *inode, struct dict *xdata)
+{
+    const struct replica_inode *state = inode ? slot_get(&inode->slots, rep->cluster.xl) : NULL;
+
+    return state && state->missed ? dict_set_uint(xdata, HEALED_CTIME_XATTR, 0) : 0;
+}
+
 static brick_set healed_since(const struct fanout *fan, brick_set holders, uint64_t ctime_ns)
 {
     brick_set healed = 0;
