@@ -9,6 +9,7 @@
 
 #include "fop/lock_commands.h"
 #include "fop/lock_keys.h"
+#include "fop/uncached.h"
 #include "graph/gate.h"
 #include "xlators/cluster/distribute/distribute.h"
 
@@ -242,8 +243,7 @@ static void reopen(struct fd *fd, void *arg)
     const struct fstat_args args = { .fd = fd, .xdata = xdata };
     struct call call = { 0 };
 
-    /* Only a brick can answer this. The recall of a cached reply may still be on its way. */
-    if (!xdata || dict_set_int(xdata, "glusterfs.open-fd-count", 0) < 0)
+    if (!xdata || uncached_request(xdata) < 0) /* a recall may still be on its way */
         return;
     dht_run(dht->xl, &call, FOP_FSTAT, &args); /* after a failure the next use tries again */
     struct subvol *subvol = dht_cached_subvol(dht, fd->inode);
