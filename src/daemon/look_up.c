@@ -2,11 +2,8 @@
 #include "daemon/look_up.h"
 
 #include <errno.h>
-#include <poll.h>
-#include <signal.h>
-#include <sys/pidfd.h>
-#include <sys/wait.h>
 
+#include "core/child.h"
 #include "core/env.h"
 #include "core/process.h"
 #include "graph/subdir.h"
@@ -31,18 +28,12 @@ static int program_run(const char *path, uint64_t until_ns)
 {
     char self[] = "/proc/self/exe", verb[] = LOOK_UP_VERB;
     char *const words[] = { self, verb, server, volume, (char *)(uintptr_t)path, NULL };
-    int status = 0;
     pid_t pid;
 
     const int ret = process_spawn(&(struct process_program){ .words = words, .output = -1 }, &pid);
     if (ret < 0)
         return ret;
-    AUTO_FD watch = pidfd_open(pid, 0);
-    if (env_poll(watch, POLLIN, until_ns) < 0)
-        kill(pid, SIGKILL);
-    while (waitpid(pid, &status, WNOHANG) == 0)
-        env_sleep(POLL_NS);
-    return status == 0 ? 0 : -ENOENT;
+    return child_await(pid, until_ns) == 0 ? 0 : -ENOENT;
 }
 
 static int fetch(const char *path)
@@ -74,19 +65,14 @@ void look_up_enable(const struct args *args)
 
 /* --- the program ------------------------------------------------------------------------------ */
 
-static int path_look_up(struct graph *graph, char *path)
+static int path_look_up(struct graph *graph, const char *path)
 {
     const uint64_t until_ns = env_now_ns() + SUBVOLUMES_WAIT_NS;
     struct iatt stat;
 
     while (!tree_reach_stamp(graph) && env_now_ns() < until_ns)
         env_sleep(POLL_NS);
-    int ret = tree_stat(graph, &gfid_root, &stat);
-    for (const char *name; ret == 0 && (name = strsep(&path, "/")) != NULL;) {
-        const gfid_t parent = stat.gfid;
-        ret = *name ? tree_lookup(graph, &parent, name, &stat) : 0;
-    }
-    return ret;
+    return tree_stat(graph, &gfid_root, &stat) ?: tree_resolve(graph, path, &stat);
 }
 
 static void look_up_fiber(void *arg)

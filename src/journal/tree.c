@@ -196,7 +196,8 @@ int tree_resolve(struct graph *graph, const char *path, struct iatt *ret_stat)
     *ret_stat = (struct iatt){ .gfid = gfid_root, .mode = S_IFDIR };
     for (const char *name; ret == 0 && (name = strsep(&rest, "/")) != NULL;) {
         const gfid_t parent = ret_stat->gfid;
-        ret = S_ISDIR(ret_stat->mode) ? tree_lookup(graph, &parent, name, ret_stat) : -ENOENT;
+        if (*name)
+            ret = S_ISDIR(ret_stat->mode) ? tree_lookup(graph, &parent, name, ret_stat) : -ENOENT;
     }
     return ret;
 }

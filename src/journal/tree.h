@@ -39,7 +39,7 @@ int tree_call(struct graph *graph, enum fop op, const void *args, void *reply);
 must_check int tree_stat(struct graph *graph, const gfid_t *gfid, struct iatt *ret_stat);
 must_check int tree_lookup(struct graph *graph, const gfid_t *parent, const char *name,
                            struct iatt *ret_stat);
-/* path has no leading slash. */
+/* path starts at the root. Surplus slashes are ignored. */
 must_check int tree_resolve(struct graph *graph, const char *path, struct iatt *ret_stat);
 /* The inode's names, each confirmed by a lookup. The root has none. -ENOENT: it is gone, or only
  * a translator has it. */

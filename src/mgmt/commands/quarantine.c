@@ -4,14 +4,12 @@
 #include "mgmt/commands/quarantine.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/pidfd.h>
-#include <sys/wait.h>
 
+#include "core/child.h"
 #include "core/process.h"
 #include "fop/quarantine.h"
 #include "mgmt/commands/ask.h"
@@ -67,9 +65,7 @@ static int program_run(const json_t *words, int output)
     int ret = process_spawn(&(struct process_program){ .words = list, .output = output }, &pid);
     if (ret < 0)
         return ret;
-    AUTO_FD watch = pidfd_open(pid, 0); /* readable when it has ended */
-    ret = env_poll(watch, POLLIN, 0);
-    waitpid(pid, NULL, ret < 0 ? WNOHANG : 0);
+    ret = child_await(pid, 0);
     return MIN(ret, 0);
 }
 

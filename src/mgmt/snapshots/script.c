@@ -3,14 +3,11 @@
 
 #include <errno.h>
 #include <limits.h>
-#include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 
-#include "core/pidfd.h"
+#include "core/child.h"
 #include "core/process.h"
 #include "mgmt/brick_process.h"
 #include "mgmt/snapshots/record.h"
@@ -29,19 +26,6 @@ static void folder_path(const struct paths *paths, unsigned place, char path[PAT
 }
 
 /* --- running one ------------------------------------------------------------------------------ */
-
-static int exit_await(pid_t pid)
-{
-    AUTO_FD watch = pidfd_open(pid, 0);
-    int ret = env_poll(watch, POLLIN, env_now_ns() + LIMIT_S * NS_PER_S), status = 0;
-
-    if (ret < 0) {
-        kill(-pid, SIGKILL);
-        (void)!env_poll(watch, POLLIN, env_now_ns() + NS_PER_S); /* it may hang in the kernel */
-    }
-    const bool has_ended = waitpid(pid, &status, WNOHANG) == pid;
-    return ret < 0 ? ret : has_ended && status == 0 ? 0 : -EIO;
-}
 
 static void output_read(int fd, char output[SCRIPT_OUTPUT_SIZE])
 {
@@ -72,7 +56,8 @@ int script_run(const struct paths *paths, const char *method, const char *verb, 
     }
     output[0] = '\0';
     if (ret == 0) {
-        ret = exit_await(pid);
+        const int status = child_await(pid, env_now_ns() + LIMIT_S * NS_PER_S);
+        ret = status > 0 ? -EIO : status;
         output_read(fd, output);
     }
     if (ret < 0 && !output[0])
