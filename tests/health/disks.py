@@ -60,6 +60,22 @@ def a_failed_fallocate_takes_no_hidden_space(test, clinic):
         clinic.delete("v", mount)
 
 
+def a_failed_fallocate_leaves_no_shards(test, clinic):
+    for layout, count in ("distribute 1", 1), ("replica 3", 3), (DISPERSED, 3):
+        bricks = [loop_brick(clinic, index, "ext4", 64) for index in range(count)]
+        clinic.create("v", layout, {"features.shard": "on", "features.shard-block-size": "4MB"},
+                      bricks)
+        mount, data = clinic.pool.mount("v"), test.random.randbytes(4 * MIB + 9)
+        write(mount.dir + "/file", data)
+        result = test.run(["fallocate", "-l", "1G", mount.dir + "/file"], ok=(1,))
+        test.check(os.strerror(errno.ENOSPC) in result.text, result.text)
+        test.await_true(lambda: all(int(test.run(["du", "-sk", brick.dir + "/.shard"], ok=None)
+                                        .text.split()[-2]) < 1024 for brick in bricks),
+                        f"the blocks past the end are free on {layout}")
+        test.check(read(mount.dir + "/file") == data, "its contents")
+        clinic.delete("v", mount)
+
+
 def a_dispersed_volume_with_checksums_is_moved(test, clinic):
     bricks, gluster = clinic.create("v", DISPERSED).bricks, clinic.here.gluster
     gluster("volume", "bitrot", "v", "enable")
@@ -129,6 +145,31 @@ def a_slow_disk_is_named(test, clinic):
     clinic.delete("under", under)
 
 
+def a_new_disk_is_no_stall(test, clinic):
+    """Each daemon meets files whose directory another one is still healing."""
+    volume = healing.Replicas(clinic.pool, "v", "replica 3", clinics.ANY_DISK)
+    for number in range(60):
+        os.makedirs(f"{volume.dir}/{number % 3}/below", exist_ok=True)
+        write(f"{volume.dir}/{number % 3}/below/{number}", b"data")
+    codes = set()
+
+    def is_healed():
+        report = clinic.report()
+        codes.update(clinics.codes_of(report))
+        return report["status"] == "healthy"
+
+    for brick in volume.bricks * 2:
+        volume.command("reset-brick", brick.name, "start")
+        for number in range(3):
+            write(f"{volume.dir}/{number}/below/{number}", b"more")
+        test.run(["sh", "-ec", "rm -r $0; mkdir $0", brick.dir])
+        volume.command("reset-brick", brick.name, brick.name, "commit")
+        test.await_true(is_healed, "the brick is healed")
+        volume.await_healed()
+    test.check("HEAL_STALLED" not in codes, f"findings: {codes}")
+    clinic.delete("v", *volume.mounts)
+
+
 def a_stalled_heal_names_its_files(test, clinic):
     volume = healing.Replicas(clinic.pool, "v", "replica 3", clinics.ANY_DISK)
     for name in "stuck", "deleted":
@@ -170,8 +211,9 @@ def a_stalled_removal_names_its_file(test, clinic):
 
 
 CASES = [a_stray_link_does_not_stop_heal, a_failed_fallocate_takes_no_hidden_space,
+         a_failed_fallocate_leaves_no_shards,
          a_dispersed_volume_with_checksums_is_moved, a_frozen_disk_is_named, a_slow_disk_is_named,
-         a_failed_xfs_is_named_before_the_next_check,
+         a_failed_xfs_is_named_before_the_next_check, a_new_disk_is_no_stall,
          a_stalled_heal_names_its_files, a_stalled_removal_names_its_file]
 
 if __name__ == "__main__":

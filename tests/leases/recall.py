@@ -48,6 +48,22 @@ def the_reserve_stops_leased_writers(_test, volume):
                   == -errno.ENOSPC, "the file cannot grow")
 
 
+def a_failed_fallocate_takes_no_space_under_a_lease(test, volume):
+    disk = volume.server.dir + "/small"
+    test.run(["sh", "-ec", "mkdir $0; truncate -s 64M $0.img; mkfs.ext4 -q $0.img; "
+              "mount -o loop $0.img $0", disk])
+    small = support.Volume(volume.pool, "small", "distribute 1",
+                           [cluster.Brick(volume.server, disk + "/brick")])
+    with small.cleanup:
+        small.holder().lease()
+        for size, status, mib in ("1G", 1, 0), ("32M", 0, 32), ("36M", 0, 36), ("1G", 1, 36):
+            test.run(["fallocate", "--keep-size", "-l", size, small.remote.dir + "/f"],
+                     ok=(status,))
+            test.equal(os.stat(small.backing).st_blocks >> 11, max(mib, support.FILE_BYTES >> 20),
+                       f"MiB after asking for {size}")
+    small.command("stop", "force")
+
+
 def write_waits_for_the_volume(test, volume, holder):
     time.sleep(0.5)
     test.equal(read(volume.backing, 4), "....", "the data of the stopped volume")
@@ -216,6 +232,7 @@ support.main([
     read_only_recalls_writers,
     translators_that_must_see_data_recall,
     the_reserve_stops_leased_writers,
+    a_failed_fallocate_takes_no_space_under_a_lease,
     volume_stop_recalls,
     a_stopped_holder_is_named_and_notices_the_bricks_death,
     a_stopped_holder_keeps_its_locks,

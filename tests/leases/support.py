@@ -65,10 +65,10 @@ class Volume:
     """Has the file "f" of FILE_BYTES dots; `backing` is that file on `brick`. `remote` is
     a mount over TCP."""
 
-    def __init__(self, pool, name, volume_type):
+    def __init__(self, pool, name, volume_type, bricks=None):
         self.pool, self.test, self.server, self.name = pool, pool.test, pool[0], name
         self.cleanup = contextlib.ExitStack()
-        self.bricks = pool.create(name, volume_type).bricks
+        self.bricks = pool.create(name, volume_type, bricks=bricks).bricks
         self.remote = self.mount(on=pool.client)
         harness.write_text(self.remote.dir + "/f", "." * FILE_BYTES)
         self.brick = next(one for one in self.bricks if os.path.exists(one.dir + "/f"))

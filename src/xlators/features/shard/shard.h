@@ -293,6 +293,9 @@ int shard_truncate(struct shard_op *op, enum fop fop, const void *args, void *re
 /* Completes an interrupted truncate, and removes what a crash has left between the size and
  * gap_end. The caller holds no lock. */
 must_check int shard_truncate_finish(struct shard_op *op, uint64_t gap_end);
+/* Frees the blocks past the size, unless an older client may be writing there. The caller holds no
+ * lock. After a failure they stay until a truncate or unlink. */
+void shard_excess_release(struct shard_op *op);
 /* Empties any regular file, after O_TRUNC was left out of its open. */
 must_check int shard_truncate_opened(struct shard_op *op, struct fd *fd);
 

@@ -245,6 +245,33 @@ int shard_truncate_finish(struct shard_op *op, uint64_t gap_end)
     return truncate_run(op, &(struct truncation){ .size = gap_end });
 }
 
+/* Like gap_clear, so a writer that extends the file meanwhile repeats. The cut is our own, so no
+ * earlier holder of the lock has to be waited for. */
+static int excess_clear(struct shard_op *op)
+{
+    struct iatt stat;
+    int ret = cut_resume(op, &stat) ?: shard_older_writers_hold(op);
+
+    op->held_ns = 0;
+    if (ret < 0)
+        return ret;
+    op->file->check_due_ns = 0;
+    ret = shard_reach_raise(op, 0, true) ?: shard_stat_fetch(op, op->file->inode, &stat);
+    return ret < 0 || !op->layout.is_clearing ? ret : clearing_finish(op);
+}
+
+void shard_excess_release(struct shard_op *op)
+{
+    frwlock_write(&op->file->content);
+    shard_store_attributes(op);
+    if (shard_lock_fenced(op) == 0) {
+        (void)excess_clear(op); /* the next write finishes it */
+        shard_unlock(op);
+    }
+    shard_store_attributes(op);
+    frwlock_unlock(&op->file->content);
+}
+
 int shard_truncate(struct shard_op *op, enum fop fop, const void *args, void *reply)
 {
     uint64_t size = fop == FOP_TRUNCATE ? ((const struct truncate_args *)args)->offset

@@ -230,7 +230,7 @@ static int change_prepare(struct shard_op *op, struct change *change, struct iat
     return change->keeps_size ? change_confine(op, change, pre->size) : 0;
 }
 
-/* The size stays. What was allocated past it stays too, as on XFS, until a truncate or unlink. */
+/* The size stays. The reach records what was allocated past it, so that it can be freed. */
 static int allocation_abandon(struct shard_op *op, const struct change *change, int error)
 {
     uint64_t offset = change->offset + change->done;
@@ -360,6 +360,8 @@ int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply
         (change.appends ? frwlock_write : frwlock_read)(&op->file->content);
         ret = (change.appends ? append_run : change_run)(op, &change, reply);
         frwlock_unlock(&op->file->content);
+        if ((ret == -ENOSPC || ret == -EDQUOT) && change.is_extension && !may_be_short(&change))
+            shard_excess_release(op);
         if (ret != MUST_FINISH_CUT || (ret = shard_truncate_finish(op, change.gap_end)) != 0)
             return ret;
         change.cleared_end = change.gap_end;

@@ -10,6 +10,7 @@
 #include <xxhash.h>
 #include <zlib.h>
 
+#include "core/env_extents.h"
 #include "fop/cluster_keys.h"
 #include "fop/older_writers.h"
 #include "xlators/storage/posix/appends.h"
@@ -574,6 +575,21 @@ struct space {
     int ret;
 };
 
+/* The holder of a write lease may extend the file at any time, so excess_release cannot truncate
+ * it. An allocation that cannot fit must then not begin. */
+static int leased_room_check(const struct space *space)
+{
+    const uint64_t end = space->offset + space->size;
+    struct statvfs vfs;
+
+    if (space->io.node->write_leases == 0 || (space->mode & FALLOC_FL_PUNCH_HOLE) ||
+        end <= space->ret_pre->size || end > INT64_MAX || env_fstatvfs(space->io.fd, &vfs) < 0 ||
+        space->size <= vfs.f_bavail * vfs.f_frsize)
+        return 0;
+    const int64_t held = env_allocated_bytes(space->io.fd, space->offset, end);
+    return held >= 0 && space->size - (uint64_t)held > vfs.f_bavail * vfs.f_frsize ? -ENOSPC : 0;
+}
+
 static void space_hop(void *arg)
 {
     struct space *space = arg;
@@ -585,7 +601,8 @@ static void space_hop(void *arg)
         space->io.node->is_cut = true;
         ret = env_ftruncate(space->io.fd, space->offset);
     } else if (ret == 0) {
-        ret = env_fallocate(space->io.fd, space->mode, space->offset, space->size);
+        ret = leased_room_check(space)
+                  ?: env_fallocate(space->io.fd, space->mode, space->offset, space->size);
     }
     if (ret == 0) {
         mdata_touch(space->posix, space->io.node, space->call, space->xdata, space->times);
