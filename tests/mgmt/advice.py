@@ -34,6 +34,18 @@ REFUSALS = [
     ("snapshot schedule data d every 7h at 02:00 keep 1", "divide a day"),
     ("snapshot config data snap-max-hard-limit 3", "need room for 6"),
 ]
+# Scripts may set these before the thing exists. None: no warning.
+WARNINGS = [
+    (GEO + "config ssh-options -oNoSuchOption=1", "nosuchoption"),
+    (GEO + "config ssh-options -oCompression=yes", None),
+    (GEO + "config ssh-command /usr/bin/shh", "no program /usr/bin/shh"),
+    (GEO + "config ssh-command ssh", None),
+    ("volume set data nfs.export-dir /(s1),/none(s1|s2)", "no directory /none."),
+    ("volume set data nfs.export-dir /(s1)", None),
+    ("volume set data ssl.own-cert {pem} ssl.private-key {pem} ssl.ca-list {pem}", None),
+    *((f"volume set data ssl.{key} /no-{key}", f"/no-{key}") for key in (
+        "crl-path", "ca-list", "private-key", "own-cert", "dh-param", "ec-curve", "cipher-list")),
+]
 MOUNTS = [("dta", "no such volume; did you mean data?"), ("/snaps/s5/data", "mean s5_GMT-"),
           ("/snaps/s50/data", "snapshot activate s50")]
 CHANGES = [
@@ -70,6 +82,15 @@ def check_recorded(test, pool, changes):
                         f"the other server records '{line}' as {code}")
 
 
+def check_warnings(test, server):
+    pem = test.fresh_dir("tls") + "/both.pem"
+    test.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=s1",
+              "-keyout", pem, "-out", pem])
+    for line, text in WARNINGS:
+        warning = server.gluster(*line.format(pem=pem).split()).partition("Warning: ")[2]
+        test.check(text in warning if text else not warning, f"{line}: {warning}")
+
+
 def main(test):
     pool = cluster.Cluster(test, 2)
     pool.create("data", "replica 2", bricks=[power.Disk(one).brick("b") for one in pool.servers])
@@ -96,6 +117,8 @@ def main(test):
         check_recorded(test, pool, [("volume stop data", "VOLUME_STOPPED"),
                                     ("snapshot restore s50", "SNAPSHOT_RESTORED"),
                                     ("snapshot delete all", "SNAPSHOT_DELETED")])
+    with test.step("a value that cannot work yet gets a warning", limit=400):
+        check_warnings(test, pool[0])
 
 
 if __name__ == "__main__":

@@ -11,30 +11,41 @@
 #include "rpc/tls.h"
 
 /* As the server translator of a brick will read them; bricks differ in their paths alone. */
-static int server_check(struct change *change, const struct option_set *options)
+static int server_check(const struct option_set *options, bool even_if_off, char *why)
 {
     const char *text = option_set_get(options, "transport.socket.ssl-enabled");
-    AUTO_FREE char *why = calloc(1, TLS_WHY_SIZE);
     AUTO(tls_config) config = NULL;
     bool is_on = false;
 
-    if (!text || option_parse_bool(text, &is_on) < 0 || !is_on)
+    if (!even_if_off && (!text || option_parse_bool(text, &is_on) < 0 || !is_on))
         return 0;
-    int ret = why ? tls_config_new(options, &config) : -ENOMEM;
-    if (ret == 0)
-        ret = tls_server_check(config, why);
-    return ret < 0 && why && why[0] ? refuse(change, "server.ssl is on, but %s", why) : ret;
+    return tls_config_new(options, &config) ?: tls_server_check(config, why);
 }
 
-int brick_tls_check(struct change *change)
+static int volume_check(const struct change *change, bool even_if_off, char *why)
 {
     AUTO_FREE char *text = NULL, *error = calloc(1, VOLFILE_ERROR_SIZE);
     AUTO(volfile) volfile = NULL;
 
     if (change->volume->brick_count == 0)
         return 0;
-    int ret = error ? volgen_brick(change->next, change->volume, 0, &text) : -ENOMEM;
+    int ret = error && why ? volgen_brick(change->next, change->volume, 0, &text) : -ENOMEM;
     if (ret == 0)
         ret = volfile_parse(text, strlen(text), error, &volfile);
-    return ret < 0 ? ret : server_check(change, &volfile->volumes[volfile->count - 1].options);
+    return ret ?: server_check(&volfile->volumes[volfile->count - 1].options, even_if_off, why);
+}
+
+int brick_tls_check(struct change *change)
+{
+    AUTO_FREE char *why = calloc(1, TLS_WHY_SIZE);
+    const int ret = volume_check(change, false, why);
+
+    return ret < 0 && why && why[0] ? refuse(change, "server.ssl is on, but %s", why) : ret;
+}
+
+char *brick_tls_obstacle(struct change *change)
+{
+    AUTO_FREE char *why = calloc(1, TLS_WHY_SIZE);
+
+    return volume_check(change, true, why) < 0 && why && why[0] ? TAKE(why) : NULL;
 }

@@ -8,3 +8,5 @@ struct change;
 
 /* Refuses with the file that is missing, and how to make it. May wait. */
 must_check int brick_tls_check(struct change *change);
+/* What would be refused if server.ssl were on (owned), or NULL. May wait. */
+char *brick_tls_obstacle(struct change *change);

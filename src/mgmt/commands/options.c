@@ -20,6 +20,7 @@
 #include "mgmt/commands/brick_tls.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/option_targets.h"
 #include "mgmt/volgen.h"
 
 enum {
@@ -177,6 +178,16 @@ static bool is_about_tls(const char *key)
                       strncmp(option->key, "ssl.", strlen("ssl.")) == 0);
 }
 
+static int warning_add(struct setting *setting, const char *key)
+{
+    json_auto_t *warning = option_target_warning(&setting->change, key);
+    const char *text = json_string_value(warning);
+
+    if (!text || strstr(setting->notes ?: "", text))
+        return 0;
+    return lines_add(&setting->notes, "Warning: ", text);
+}
+
 /* After all pairs are set, because one may enable another. */
 static int notes_make(struct setting *setting, const json_t *pairs)
 {
@@ -189,6 +200,8 @@ static int notes_make(struct setting *setting, const json_t *pairs)
         const char *key = json_string_value(json_array_get(json_array_get(pairs, i), 0));
         const struct volume_option *option = volume_option_find(key);
         const char *reason = volume_option_no_effect(setting->change.next, volume, key, text);
+        if (option && !reason)
+            ret = warning_add(setting, option->key);
         if (!reason || (volume && !volume_option(volume, option->key)))
             continue; /* it acts, or was left out */
         snprintf(start, sizeof(start), "Note: %s has no effect in Mortar: ", option->key);

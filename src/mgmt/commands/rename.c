@@ -10,6 +10,7 @@
 
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/older_servers.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/snapshots/record.h"
@@ -96,17 +97,10 @@ static int servers_redirect(struct change *change)
         while (!server_is_connected(glusterd, &node) && env_now_ns() < until_ns)
             env_sleep(POLL_MS * NS_PER_MS);
     }
-    json_auto_t *replies = servers_call(glusterd, NULL,
-                                        json_pack("{s:s, s:O}", "command", "peers-redirect",
-                                                  "names",
-                                                  json_object_get(change->request, "names")),
-                                        env_now_ns() + CONNECT_LIMIT_S * NS_PER_S);
-    for (size_t i = 0; i < json_array_size(replies); i++)
-        if (field_number(json_array_get(replies, i), "errno") == EOPNOTSUPP)
-            return refuse(change,
-                          "Server %s runs an earlier version of Mortar. Upgrade all servers first",
-                          field_text(json_array_get(replies, i), "host"));
-    return replies ? 0 : -ENOMEM;
+    return servers_refuse_older(change,
+                                json_pack("{s:s, s:O}", "command", "peers-redirect", "names",
+                                          json_object_get(change->request, "names")),
+                                "renaming them");
 }
 
 /* --- the change ------------------------------------------------------------------------------- */

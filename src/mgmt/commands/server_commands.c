@@ -6,6 +6,7 @@
 #include "mgmt/commands/copied_brick.h"
 #include "mgmt/commands/dispersed_member.h"
 #include "mgmt/commands/hooks.h"
+#include "mgmt/commands/option_targets.h"
 #include "mgmt/commands/quarantine.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
@@ -40,6 +41,7 @@ const struct command server_commands[] = {
     { "hooks-run", hooks_run_here, 0 },
     { "host-is-here", host_is_here, COMMAND_READS },
     { "is-changing", is_changing_here, COMMAND_READS },
+    { "is-directory", is_directory_here, COMMAND_READS },
     { "leases-inspect", leases_inspect_here, COMMAND_READS },
     { "nfs-refresh", nfs_refresh_here, 0 },
     { "heal-refresh", heal_refresh_here, 0 },

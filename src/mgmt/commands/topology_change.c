@@ -5,6 +5,7 @@
 
 #include "fop/topology_wire.h"
 #include "mgmt/commands/ask.h"
+#include "mgmt/commands/older_servers.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/data/georep/georep.h"
 #include "mgmt/data/journal/journal.h"
@@ -26,17 +27,8 @@ static bool is_too_old(const json_t *reply)
 /* Such a server would hand out volfiles without the epoch. */
 static int check_servers(struct change *change)
 {
-    json_auto_t *replies = servers_call(change->glusterd, NULL,
-                                        json_pack("{s:s}", "command", "topology-supported"),
-                                        env_now_ns() + ASK_LIMIT_S * NS_PER_S);
-
-    for (size_t i = 0; i < json_array_size(replies); i++)
-        if (is_too_old(json_array_get(replies, i)))
-            return refuse(change,
-                          "Server %s runs an earlier version of Mortar. Upgrade all servers before "
-                          "changing the bricks of a volume",
-                          command_text(json_array_get(replies, i), "host", ""));
-    return replies ? 0 : -ENOMEM;
+    return servers_refuse_older(change, json_pack("{s:s}", "command", "topology-supported"),
+                                "changing the bricks of a volume");
 }
 
 static int check_bricks(struct change *change, const struct volume *volume)

@@ -4,7 +4,7 @@
 #include <errno.h>
 
 #include "mgmt/commands/ask.h"
-#include "mgmt/commands/servers.h"
+#include "mgmt/commands/older_servers.h"
 
 json_t *data_supported_here(const json_t *request, void *arg)
 {
@@ -19,32 +19,10 @@ json_t *data_bricks_ask(struct glusterd *glusterd, const struct volume *volume, 
                           json_pack("{s:s, s:s}", "command", "ask", "what", what), until_ns);
 }
 
-static int servers_check(struct change *change, const char *feature)
-{
-    json_auto_t *replies = servers_call(change->glusterd, NULL,
-                                        json_pack("{s:s}", "command", "data-supported"),
-                                        env_now_ns() + ASK_LIMIT_S * NS_PER_S);
-
-    for (size_t i = 0; i < json_array_size(replies); i++) {
-        const json_t *reply = json_array_get(replies, i);
-        const char *host = command_text(reply, "host", "");
-        if (command_number(reply, "errno", 0) == EOPNOTSUPP)
-            return refuse(change,
-                          "Server %s runs an earlier version of Mortar. Upgrade all servers before "
-                          "enabling %s",
-                          host, feature);
-        if (command_number(reply, "ret", -1) < 0)
-            return refuse(
-                change, "Server %s does not respond. Every server must confirm that it supports %s",
-                host, feature);
-    }
-    return replies ? 0 : -ENOMEM;
-}
-
 int data_support_check(struct change *change, const char *feature)
 {
     const struct volume *volume = change->volume;
-    int ret = servers_check(change, feature);
+    int ret = servers_confirm_feature(change, "data-supported", feature);
 
     if (ret < 0 || !volume || volume->status != VOLUME_STARTED)
         return ret;

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "mgmt/commands/ask.h"
+#include "mgmt/commands/older_servers.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/quota/quota.h"
@@ -47,28 +48,6 @@ json_t *quota_supported_here(const json_t *request, void *arg)
     return command_ok();
 }
 
-static int servers_check(struct change *change)
-{
-    json_auto_t *replies = servers_call(change->glusterd, NULL,
-                                        json_pack("{s:s}", "command", "quota-supported"),
-                                        env_now_ns() + ASK_LIMIT_S * NS_PER_S);
-
-    for (size_t i = 0; i < json_array_size(replies); i++) {
-        const json_t *reply = json_array_get(replies, i);
-        if (command_number(reply, "errno", 0) == EOPNOTSUPP)
-            return refuse(change,
-                          "Server %s runs an earlier version of Mortar. Upgrade all servers before "
-                          "enabling quota",
-                          command_text(reply, "host", ""));
-        if (command_number(reply, "ret", -1) < 0)
-            return refuse(change,
-                          "Server %s does not respond. Every server must confirm that it supports "
-                          "quota",
-                          command_text(reply, "host", ""));
-    }
-    return replies ? 0 : -ENOMEM;
-}
-
 static int bricks_check(struct change *change)
 {
     const struct volume *volume = change->volume;
@@ -91,7 +70,7 @@ static int enable_objects(struct change *change)
 
 static int enable(struct change *change)
 {
-    int ret = servers_check(change);
+    int ret = servers_confirm_feature(change, "quota-supported", "quota");
 
     if (ret == 0)
         ret = bricks_check(change);

@@ -9,6 +9,7 @@
 
 #include "brick/undo_dir.h"
 #include "mgmt/commands/ask.h"
+#include "mgmt/commands/older_servers.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/snapshots/script.h"
 #include "mgmt/snapshots/served.h"
@@ -598,15 +599,6 @@ int steps_check(struct change *change, const json_t *record, const json_t *repli
 /* A server that cannot be reached has no part in the snapshot, and only stores its record. */
 int steps_check_support(struct change *change)
 {
-    json_auto_t *replies = servers_call(change->glusterd, NULL,
-                                        json_pack("{s:s}", "command", "snapshot-running"),
-                                        env_now_ns() + ASK_LIMIT_S * NS_PER_S);
-
-    for (size_t i = 0; i < json_array_size(replies); i++)
-        if (command_number(json_array_get(replies, i), "errno", 0) == EOPNOTSUPP)
-            return refuse(change,
-                          "Server %s runs an earlier version of Mortar. Upgrade all servers before "
-                          "using snapshots",
-                          field(json_array_get(replies, i), "host"));
-    return replies ? 0 : -ENOMEM;
+    return servers_refuse_older(change, json_pack("{s:s}", "command", "snapshot-running"),
+                                "using snapshots");
 }

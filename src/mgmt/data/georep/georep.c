@@ -214,6 +214,8 @@ static int config_change(struct errand *errand)
     if (strcmp(key, "other_hosts") == 0 && json_object_get(change->request, "value") &&
         !errand->note)
         errand->note = json_string("Note: `create push-pem force` gives them the session's keys");
+    if ((strcmp(key, "ssh_command") == 0 || strcmp(key, "ssh_options") == 0) && !errand->note)
+        errand->note = geo_ssh_warning(errand->session);
     return 0;
 }
 

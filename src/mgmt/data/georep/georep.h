@@ -66,6 +66,8 @@ command_fn geo_key_here, geo_revoke_here, geo_forget_here;
  * otherwise it returns what the administrator has to do, in *note. */
 must_check int geo_keys_set_up(struct change *change, const struct volume *volume, json_t *session,
                                json_t **note);
+/* A warning if this server cannot run the session's ssh command, or NULL. Connects to nothing. */
+json_t *geo_ssh_warning(const json_t *session);
 /* Removes a deleted session's keys from the secondary's hosts, or says how to. */
 void geo_keys_revoke(const struct change *change, const json_t *session, json_t **note);
 

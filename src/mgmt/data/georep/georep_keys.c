@@ -3,12 +3,9 @@
 #include "mgmt/data/georep/georep.h"
 
 #include <errno.h>
-#include <poll.h>
-#include <signal.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 
-#include "core/pidfd.h"
+#include "core/child.h"
 #include "core/process.h"
 #include "mgmt/commands/servers.h"
 #include "rpc/georep.h"
@@ -47,7 +44,6 @@ static int program_run(const json_t *words, const char *input, unsigned limit_s,
     struct process_program program = {
         .words = argv, .input = in, .output = out, .errors = errors, .leads_session = true
     };
-    int status = 0;
     pid_t pid;
 
     *line = '\0';
@@ -57,12 +53,29 @@ static int program_run(const json_t *words, const char *input, unsigned limit_s,
     int ret = process_spawn(&program, &pid);
     if (ret < 0)
         return ret;
-    AUTO_FD pidfd = pidfd_open(pid, 0);
-    if (pidfd < 0 || env_poll(pidfd, POLLIN, env_now_ns() + limit_s * NS_PER_S) < 0)
-        kill(-pid, SIGKILL);
-    ret = waitpid(pid, &status, 0) == pid ? status : -ECHILD;
+    ret = child_await(pid, env_now_ns() + limit_s * NS_PER_S);
     last_line_read(ret == 0 || lseek(errors, 0, SEEK_END) == 0 ? out : errors, line);
     return ret;
+}
+
+/* The words follow env(1), so they may begin with variables. `ssh -G` only reads its options. */
+json_t *geo_ssh_warning(const json_t *session)
+{
+    static const char script[] =
+        "set -f; set -- $1 $2; while [ \"${1#*=}\" != \"$1\" ]; do export \"$1\"; shift; done; "
+        "program=$(command -v -- \"$1\"); [ -f \"$program\" ] && [ -x \"$program\" ] || "
+        "{ echo \"there is no program $1\"; exit 1; }; shift; "
+        "[ \"${program##*/}\" != ssh ] || errors=$(\"$program\" -GT \"$@\" localhost 2>&1) || "
+        "{ echo \"$errors\" | head -n 1; exit 1; }";
+    json_auto_t *config = geo_config(session);
+    json_auto_t *words = json_pack("[ssssss]", "/bin/sh", "-c", script, "sh",
+                                   field_text(config, "ssh_command"),
+                                   field_text(config, "ssh_options"));
+    char line[OUTPUT_SIZE];
+
+    if (program_run(words, "", KEYS_LIMIT_S, line) <= 0)
+        return NULL;
+    return json_sprintf("Warning: this server cannot connect with these ssh settings: %s", line);
 }
 
 /* --- steps ------------------------------------------------------------------------------------ */

@@ -3,6 +3,7 @@
  * snapshots for the leader, and "stop" takes them off the queue. */
 #include <errno.h>
 
+#include "mgmt/commands/older_servers.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/snapshots/repair/repair.h"
 
@@ -169,16 +170,8 @@ static json_t *status_row(struct operation *operation, const json_t *record)
 
 static int support_check(struct change *change)
 {
-    json_auto_t *replies = servers_call(change->glusterd, NULL,
-                                        json_pack("{s:s}", "command", "snapshot-copies"),
-                                        env_now_ns() + STEP_LIMIT_S * NS_PER_S);
-
-    for (size_t i = 0; i < json_array_size(replies); i++)
-        if (field_number(json_array_get(replies, i), "errno") == EOPNOTSUPP)
-            return refuse(change,
-                          "Server %s runs an earlier version of Mortar. Upgrade all servers first",
-                          field(json_array_get(replies, i), "host"));
-    return 0;
+    return servers_refuse_older(change, json_pack("{s:s}", "command", "snapshot-copies"),
+                                "repairing snapshots");
 }
 
 /* "names" has those of the plan that the user has accepted. */
