@@ -29,6 +29,7 @@ def pre_around(subject, event, *flags):
         has_paused = harness.comes_true(lambda: is_at_the_pipe(copy.server))
         event()
         pathlib.Path(copy.outfile).write_bytes(pathlib.Path(pipe).read_bytes())
+    os.unlink(pipe)
     subject.test.require(has_paused, "it waits for the pipe")
     return result.result().status
 
@@ -83,6 +84,8 @@ def a_move_elsewhere_keeps_a_rename(test, clinic):
 
 
 def a_stale_replica_that_is_left_alone_gives_no_list(test, clinic):
+    """Two rules each prevent it: a listing fails if a connection changes while it runs, and
+    glusterfind's client needs both replicas."""
     subject = Subject(clinic, "pair", "replica 2", {"cluster.self-heal-daemon": "off"})
     stale, current = subject.bricks
     clinics.unplug_disk(stale)
@@ -93,6 +96,10 @@ def a_stale_replica_that_is_left_alone_gives_no_list(test, clinic):
     test.equal(pre_around(subject, lambda: clinics.unplug_disk(current), "--full"), 1,
                "the exit status")
     clinics.plug_disk(current)
+    subject.gluster("start", "force")
+    subject.await_bricks()
+    test.equal(pre_around(subject, lambda: None, "--full"), 0, "the exit status with both")
+    test.check([b"NEW", b"tree/missed"] in subject.copy.lines(), "that list has the file")
     clinic.delete(subject.name, subject.mount)
 
 
