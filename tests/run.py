@@ -37,7 +37,7 @@ REASON = re.compile(r"FAIL|TIMEOUT|ERROR: |[a-z]\.c:\d+: |not done after|Sanitiz
 PART_KEYS = {"run", "check_run", "soak_run", "level", "seconds", "cpu", "env", "build", "targets",
              "alone", "glusterfs", "control"}
 CHECK_LIMIT_S, SOAK_LIMIT_S = 1200, 10800       # a part that takes longer is hung
-AREA_PART_MAX_S = 120                           # so that an area answers within three minutes
+AREA_LIMIT_S, AREA_CORES = 170, 2               # three minutes, with the build's check
 
 # Decoders on the data path are fuzzed for longer.
 DATA_TARGETS = ["dict", "dict_legacy", "fop_args", "fop_reply", "rpc_record", "volfile"]
@@ -116,10 +116,21 @@ def unit_parts():
             "seconds": 20, "cpu": 15, "area": area}
 
 
+def parts_in_time(args, parts):
+    """Leaves out the longest parts until the rest fits, by their declared times."""
+    jobs = sorted((test_job(args, name, part, None) for name, part in parts.items()),
+                  key=lambda job: job.seconds)
+    while schedule.expected_seconds(jobs, AREA_CORES) > AREA_LIMIT_S:
+        name = jobs.pop().name
+        if not args.list:
+            print("left to the check, for lack of time: " + name)
+    return {name: part for name, part in parts.items() if name in {job.name for job in jobs}}
+
+
 def parts_of_area(area):
-    """What a check runs of it, without sanitizers and the longest parts."""
+    """What a check runs of it, without sanitizers."""
     parts = {name: part for name, part in [*parts_up_to("check").items(), *unit_parts()]
-             if "build" not in part and part["seconds"] <= AREA_PART_MAX_S}
+             if "build" not in part}
     chosen = {name: part for name, part in parts.items()
               if part["area"] == area or name.startswith(area + "/")}
     if not chosen:
@@ -133,8 +144,9 @@ def chosen_parts(args):
     for word in args.only or []:
         if not any(word in name for name in parts):
             sys.exit("--only '%s' matches no part of %s" % (word, args.area or args.rounds))
-    return {name: part for name, part in parts.items()
-            if any(word in name for word in args.only or [""])}
+    parts = {name: part for name, part in parts.items()
+             if any(word in name for word in args.only or [""])}
+    return parts if args.area is None else parts_in_time(args, parts)
 
 
 def build_dir(args, build):

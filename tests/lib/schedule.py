@@ -108,10 +108,29 @@ def stop(running, outcomes):
                 yield dataclasses.replace(outcome, was_stopped=True)
 
 
+def in_order(jobs):
+    return sorted(jobs, key=lambda job: (job.alone, not job.is_build, -job.seconds))
+
+
+def fits(job, running, cores):
+    return not running or sum(one.demand for one in [job, *running]) <= OVERCOMMIT * cores
+
+
+def expected_seconds(jobs, cores):
+    """How long `run` takes for independent jobs, if each is slowed by the full overcommit."""
+    waiting, ends, now = in_order(jobs), {}, 0
+    while waiting or ends:
+        for job in list(waiting):
+            if fits(job, ends, cores):
+                waiting.remove(job)
+                ends[job] = now + OVERCOMMIT * max(job.seconds, job.cpu / cores)
+        now = ends.pop(min(ends, key=ends.get))
+    return now
+
+
 def run(jobs, limit_s=None):
     """Yields an Outcome for each job that starts. Closing the generator ends those that run."""
-    capacity = OVERCOMMIT * len(os.sched_getaffinity(0))
-    waiting = sorted(jobs, key=lambda job: (job.alone, not job.is_build, -job.seconds))
+    cores, waiting = len(os.sched_getaffinity(0)), in_order(jobs)
     running, outcomes, has_tested = {}, queue.Queue(), False
     due = limit_s and time.monotonic() + limit_s - min(STOP_S, limit_s / 10)
 
@@ -125,7 +144,7 @@ def run(jobs, limit_s=None):
             for job in list(waiting):
                 if job.after in waiting or job.after in running or not has_time(job):
                     continue
-                if not running or sum(one.demand for one in [job, *running]) <= capacity:
+                if fits(job, running, cores):
                     waiting.remove(job)
                     with signals_deferred():
                         running[job] = start(job, outcomes)

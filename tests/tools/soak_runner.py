@@ -145,6 +145,11 @@ def an_area_has_the_short_parts_of_a_check(test):
                 c=(PASS, {"level": "check", "seconds": 200}))
     test.run([*tree.argv[:-1], "quick", "--area", "all"])
     test.equal(tree.started(), ["a"], "the parts")
+    tree = Tree(test, **{name: (PASS, {"level": "check", "seconds": seconds, "cpu": 2 * seconds})
+                         for name, seconds in (("a", 50), ("b", 60), ("c", 70))})
+    said = test.run([*tree.argv[:-1], "quick", "--area", "all"]).text
+    test.equal(sorted(tree.started()), ["a", "b"], "the parts that fit together")
+    test.check("lack of time: c" in said, said)
 
 
 def a_selection_that_matches_nothing_fails(test):
