@@ -73,7 +73,9 @@ class Reader:
 
         def is_as_described(ok):
             result = host.run(["bash", "-ec", line], ok=ok, input=b"y\n", limit=cluster.LIMIT_S)
-            return result.status == 0 and (
+            # The status of `gluster health` is its verdict, and other findings may remain.
+            may_remain = expected and expected[2] and result.text.startswith("DEGRADED:")
+            return (result.status == 0 or may_remain) and (
                 not expected or (expected[3] in result.text) != bool(expected[2]))
 
         if expected and expected[1]:
