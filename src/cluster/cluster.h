@@ -183,6 +183,9 @@ must_check int cluster_confirm_voters(struct cluster *cluster, brick_set set);
 must_check int cluster_await_quorum(struct cluster *cluster);
 /* After -ENOTCONN: pauses, and returns whether to try again. *until_ns starts as 0. */
 bool cluster_may_retry(struct cluster *cluster, uint64_t *until_ns);
+/* After an outage bricks reconnect one by one, and only a connected one shows whether it has kept
+ * unsynced changes. Waits a short time for these. */
+void cluster_await_bricks(const struct cluster *cluster, brick_set bricks);
 /* Call it when a child or the quorum options have changed. */
 void cluster_update_quorum(struct cluster *cluster) nowait;
 /* The announcer is the fiber that reports gain and loss of quorum to the parents. */

@@ -5,6 +5,8 @@
 
 #define RETRY_PAUSE_NS (100 * NS_PER_MS)
 #define RETRY_MIN_NS (2 * NS_PER_S)
+#define RECONNECT_GRACE_NS (2 * NS_PER_S)
+#define RECONNECT_POLL_NS (50 * NS_PER_MS)
 /* How long a new mount waits for the last bricks, whose absence would cause needless healing. */
 #define STARTUP_GRACE_NS NS_PER_S
 
@@ -109,6 +111,14 @@ bool cluster_may_retry(struct cluster *cluster, uint64_t *until_ns)
     else
         return false;
     return cluster_await_quorum(cluster) == 0;
+}
+
+void cluster_await_bricks(const struct cluster *cluster, brick_set bricks)
+{
+    const uint64_t until_ns = bricks ? env_now_ns() + RECONNECT_GRACE_NS : 0;
+
+    while ((bricks & ~cluster_connected(cluster)) && env_now_ns() < until_ns)
+        env_sleep(RECONNECT_POLL_NS);
 }
 
 static bool all_have_reported(const struct cluster *cluster)

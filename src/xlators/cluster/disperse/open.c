@@ -336,7 +336,10 @@ static void announce_stale_bricks(struct disperse_burst *burst)
 int burst_open(struct claim *claim)
 {
     struct disperse_burst *burst = claim_burst(claim);
+    const struct disperse_inode *state = (const struct disperse_inode *)burst->base.state;
 
+    if (state->unsynced)
+        cluster_await_bricks(burst->base.cluster, state->unsynced->holders);
     burst_init(burst);
     int ret = burst->state->writers || burst->state->unsynced ? -EAGAIN : open_shared(burst);
     if (ret == -EAGAIN)

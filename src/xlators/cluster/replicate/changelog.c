@@ -16,8 +16,6 @@
 #include "xlators/cluster/replicate/times.h"
 #include "xlators/cluster/replicate/turn.h"
 
-#define RECONNECT_GRACE_NS (2 * NS_PER_S)
-#define RECONNECT_POLL_NS (50 * NS_PER_MS)
 #define SHARED_NS (5 * NS_PER_S)
 
 /* A copy with marks takes no early write, so it never has two tags. */
@@ -183,17 +181,6 @@ static void set_unsynced(struct replica_burst *burst, brick_set holders)
     unsynced->holders = holders;
     for_each_brick(i, holders)
         unsynced->boot[i] = burst->view.link[i].boot;
-}
-
-/* After an outage bricks reconnect one by one, and only a connected one can be vouched for. */
-static void await_holders(const struct burst *base)
-{
-    const struct replica_inode *state = (const struct replica_inode *)base->state;
-    brick_set holders = state->unsynced[base->kind].holders;
-    uint64_t until_ns = env_now_ns() + RECONNECT_GRACE_NS;
-
-    while ((holders & ~cluster_connected(base->cluster)) && env_now_ns() < until_ns)
-        env_sleep(RECONNECT_POLL_NS);
 }
 
 /* A holder that is back after a reboot has lost the changes, and self-heal may have copied the loss
@@ -432,9 +419,10 @@ void changelog_prepare(struct replica_burst *burst)
 int changelog_open(struct claim *claim)
 {
     struct replica_burst *burst = claim_burst(claim);
+    const struct replica_inode *state = (const struct replica_inode *)burst->base.state;
     struct marks marks;
 
-    await_holders(&burst->base);
+    cluster_await_bricks(burst->base.cluster, state->unsynced[claim->kind].holders);
     changelog_prepare(burst);
     int ret = lock_and_mark(burst, claim->context, &marks);
     if (ret == 0) {
