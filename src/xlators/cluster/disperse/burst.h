@@ -51,6 +51,7 @@ struct disperse_burst {
     bool is_fenced[PARTS];   /* no other brick can pass for a current one */
     bool is_unsynced[PARTS]; /* has changes of names or metadata that need a sync */
     bool is_changed[PARTS];  /* has had such changes: the version rises at the end */
+    bool has_shrunk;         /* since the last checkpoint: a migration must see the version jump */
     bool is_verified;        /* self-heal has compared the current bricks */
     _Atomic bool is_broken;  /* quorum was lost in a change: the marks and logs stay */
     struct fmutex syncing;

@@ -113,6 +113,7 @@ static void start_version(struct disperse_burst *burst, uint64_t version, uint64
     burst->version[PART_CONTENTS] = version;
     burst->size = burst->next_size = burst->base_size = size;
     burst->sent = burst->logged_bytes = 0;
+    burst->has_shrunk = false;
     burst->generation++;
 }
 
@@ -129,7 +130,7 @@ static int checkpoint_once(struct disperse_burst *burst)
         .base_size = burst->base_size,
         .number = burst->settled,
         .next_version = version_after(burst, !burst->is_fenced[PART_CONTENTS] ||
-                                                 burst->sent != burst->settled),
+                                                 burst->sent != burst->settled || burst->has_shrunk),
     };
     AUTO(fd) fd = fd_anonymous(burst->base.inode);
     AUTO(dict) xdata = NULL;

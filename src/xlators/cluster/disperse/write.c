@@ -11,6 +11,7 @@
 
 enum {
     PIECE_FRAGMENT_BYTES = UNDO_RANGE_BYTES_MAX,
+    ZEROED_TAIL_BYTES_MAX = 64 << 10,
 };
 
 /* One operation under its claim. Its reply has the first prestat and the last poststat. */
@@ -230,18 +231,29 @@ static int resize(struct update *update, uint64_t size, bool is_exact)
     return run_alike(update, change, args);
 }
 
-/* The size and the zeros after it change in one step. Bricks keep the bytes that are cut off until
- * the checkpoint, so it must come before the file can grow again. */
+/* The size and the zeros after it change in one step. The resize checks the permission. */
+static int shrink_by_zeros(struct update *update, uint64_t size, uint64_t end)
+{
+    return resize(update, update->burst->size, true)
+               ?: write_piece(update, &(struct piece){ NULL, 0, size, end, size, true });
+}
+
+/* Bricks keep the bytes that are cut off until the checkpoint. Before the file can grow again, they
+ * must become zeros, which is cheaper for a short tail, or the checkpoint must run. */
 static int truncate_to(struct update *update, uint64_t size)
 {
     struct disperse_burst *burst = update->burst;
     const struct disperse *disperse = burst->disperse;
     const uint64_t before = burst->size, end = round_up(disperse, size);
-    const bool cuts_stripe = size < before && size < end;
 
-    int ret = resize(update, cuts_stripe ? before : size, true);
-    if (ret == 0 && cuts_stripe)
-        ret = write_piece(update, &(struct piece){ NULL, 0, size, end, size, true });
+    if (end < before && before - end <= ZEROED_TAIL_BYTES_MAX) {
+        const int zeroed = shrink_by_zeros(update, size, round_up(disperse, before));
+        burst->has_shrunk = true;
+        if (zeroed != -ENOSPC && zeroed != -EDQUOT && zeroed != -EIO)
+            return zeroed;
+    }
+    const int ret = size < before && size < end ? shrink_by_zeros(update, size, end)
+                                                : resize(update, size, true);
     if (ret < 0 || end >= before)
         return ret;
     burst->is_fenced[PART_CONTENTS] = false; /* the version must jump */

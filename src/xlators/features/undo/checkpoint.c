@@ -90,6 +90,12 @@ static int restore(const struct fragment *fragment, struct fd *fd, const struct 
     return MIN(ret, 0);
 }
 
+/* A change to committed bytes starts only when a record of them is on disk. */
+static bool may_be_unsynced(const struct undo_change *change)
+{
+    return !change->is_done || change->is_redundant;
+}
+
 /* It may be interrupted and repeated. What lies beyond the file's end is left to the commit. */
 static int roll_back(struct fragment *fragment, const struct undo_request *request,
                      const struct undo_log *log, struct fd *fd, uint64_t *ret_size)
@@ -113,8 +119,7 @@ static int roll_back(struct fragment *fragment, const struct undo_request *reque
         if (change->record.number <= request->number || change->record.offset >= length)
             continue;
         ret = restore(fragment, fd, change);
-        /* A change to synced bytes starts only when its record is on disk. */
-        if (ret == -EBADMSG && !change->is_done && request->number == 0)
+        if (ret == -EBADMSG && may_be_unsynced(change) && request->number == 0)
             ret = 0;
     }
     return ret;
@@ -136,7 +141,7 @@ static int overlay(const struct fragment *fragment, const struct undo_change *ch
         hop(pool_data(), read_work, &reading);
     if (reading.ret == 0)
         memcpy(data + (start - offset), old + (start - record->offset), end - start);
-    return reading.ret == -EBADMSG && !change->is_done ? 0 : reading.ret;
+    return reading.ret == -EBADMSG && may_be_unsynced(change) ? 0 : reading.ret;
 }
 
 int checkpoint_read_base(struct xlator *xl, struct call *call, const struct readv_args *in,

@@ -101,7 +101,7 @@ struct job {
     struct undo_record record;
     const struct payload *kept;
     struct undo_log *log;
-    bool is_durable;
+    bool is_durable, syncs_name;
     int ret;
 };
 
@@ -127,6 +127,7 @@ static void take_log(struct fragment *fragment, const struct undo_log *log)
     fragment->end = log->end;
     fragment->padded = 0;
     fragment->extent = 0;
+    fragment->saved_from = UINT64_MAX;
     fragment->is_named = false;
     fragment->is_sealed = log->end > 0;
     fragment->begun = fragment->done = 0;
@@ -282,13 +283,38 @@ static void append_work(void *arg)
     job->ret = append_or_use_spare(job, &fd);
     if (job->ret == -ENOENT)
         job->ret = -EUCLEAN; /* it is the log that is missing, not the file */
-    if (job->ret < 0 || !job->is_durable)
-        return;
-    job->ret = env_fsync(fd, true);
-    if (job->ret == 0 && !fragment->is_named) {
-        job->ret = env_fsync(((const struct undo *)fragment->xl->state)->dir, false);
-        fragment->is_named = job->ret == 0;
-    }
+    if (job->ret == 0 && job->is_durable && !job->syncs_name)
+        job->ret = env_fsync(fd, true);
+}
+
+static void sync_log_work(void *arg)
+{
+    struct job *job = arg;
+    AUTO_FD fd = fragment_open_log(job->fragment, O_WRONLY);
+
+    job->ret = fd == -ENOENT ? -EUCLEAN : fd < 0 ? fd : env_fsync(fd, true);
+}
+
+static void sync_name_leg(void *arg)
+{
+    struct job *job = arg;
+
+    job->ret = env_fsync(((const struct undo *)job->fragment->xl->state)->dir, false);
+}
+
+static int sync_log_and_name(struct fragment *fragment)
+{
+    struct job log = { .fragment = fragment }, name = log;
+    struct fgroup group;
+
+    fgroup_init(&group, 0);
+    if (fgroup_start(&group, "undo log's name", sync_name_leg, &name) < 0)
+        sync_name_leg(&name);
+    hop(pool_data(), sync_log_work, &log);
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    fragment->is_named |= name.ret == 0;
+    return log.ret ?: name.ret;
 }
 
 int fragment_append(struct fragment *fragment, const struct undo_request *request,
@@ -297,6 +323,7 @@ int fragment_append(struct fragment *fragment, const struct undo_request *reques
     struct job job = { fragment, request, record, kept, .is_durable = is_durable };
 
     assert(fragment->is_loaded);
+    job.syncs_name = is_durable && !fragment->is_named;
     hop(is_durable ? pool_data() : pool_small(), append_work, &job);
-    return job.ret;
+    return job.ret == 0 && job.syncs_name ? sync_log_and_name(fragment) : job.ret;
 }

@@ -96,6 +96,18 @@ static bool change_finish(struct undo_log *log, const struct undo_record *done)
     return false;
 }
 
+static void find_redundant(struct undo_log *log)
+{
+    uint64_t saved_from = UINT64_MAX;
+
+    for (size_t i = 0; i < log->count; i++) {
+        const struct undo_record *record = &log->changes[i].record;
+        log->changes[i].is_redundant = record->offset >= saved_from;
+        if (record->offset + record->bytes >= log->begin.length)
+            saved_from = MIN(saved_from, record->offset);
+    }
+}
+
 int undo_log_read(int fd, struct undo_log *ret_log)
 {
     AUTO_FREE bool *is_done = calloc(UNDO_NUMBER_MAX + 1, sizeof(*is_done));
@@ -121,6 +133,7 @@ int undo_log_read(int fd, struct undo_log *ret_log)
     }
     while (ret >= 0 && log->complete < limit && is_done[log->complete + 1])
         log->complete++;
+    find_redundant(log);
     return MIN(ret, 0);
 }
 

@@ -35,6 +35,7 @@ struct undo_change {
     struct undo_record record;
     uint64_t position; /* of its old bytes in the log */
     bool is_done, has_replaced_rot;
+    bool is_redundant; /* an earlier change has logged all committed bytes of its range */
 };
 
 struct undo_log {

@@ -57,13 +57,15 @@ static bool has_only_zeros(const struct payload *payload)
     return true;
 }
 
-/* Only a record about committed bytes must be on disk first: after a power loss the rest is cut. */
+/* Only a record about committed bytes must be on disk first: after a power loss the rest is cut.
+ * Appends rewrite the last stripe again and again, and one synced record of it is enough. */
 static int log_change(struct fragment *fragment, const struct undo_request *request,
                       struct undo_record record, bool takes_rot, bool *is_rotten)
 {
     const uint64_t committed = fragment_length(request->base_size, request->data_bricks);
     const uint64_t end = record.offset + record.bytes;
     const bool has_old = record.bytes > 0 && record.offset < MAX(committed, fragment->extent);
+    const bool is_durable = record.bytes > 0 && record.offset < MIN(committed, fragment->saved_from);
     struct readv_reply old = { 0 };
 
     int ret = has_old ? fragment_read(fragment, record.offset, record.bytes, NULL, &old) : 0;
@@ -76,7 +78,9 @@ static int log_change(struct fragment *fragment, const struct undo_request *requ
     if (ret >= 0)
         ret = fragment_append(fragment, request, record,
                               has_only_zeros(&old.payload) ? NULL : &old.payload,
-                              record.bytes > 0 && record.offset < committed);
+                              is_durable);
+    if (ret == 0 && is_durable && end >= committed)
+        fragment->saved_from = record.offset;
     readv_reply_fini(&old);
     return ret;
 }

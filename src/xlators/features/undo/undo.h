@@ -50,6 +50,7 @@ struct fragment {
     _Atomic uint64_t end;    /* of the log; 0: there is none */
     uint64_t padded;         /* up to here the log's file has been written, perhaps with zeros */
     _Atomic uint64_t extent; /* no change has written beyond it */
+    _Atomic uint64_t saved_from; /* a synced record has the committed bytes from here on */
     _Atomic bool is_named;   /* the log's name is on disk */
     bool is_sealed;          /* it takes no more changes */
     uint64_t begun, done;    /* changes */
