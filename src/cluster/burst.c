@@ -235,13 +235,19 @@ static void yield_locked(struct burst *burst)
     wake_closer_locked(burst);
 }
 
-void burst_yield(struct cluster *cluster, struct inode *inode, unsigned kind)
+static void tell_burst(struct cluster *cluster, struct inode *inode, unsigned kind,
+                       void (*tell_locked)(struct burst *burst))
 {
     struct cluster_inode *state = slot_get(&inode->slots, cluster->xl);
 
     HOLD(&cluster->mutex);
     if (state && state->burst[kind])
-        yield_locked(state->burst[kind]);
+        tell_locked(state->burst[kind]);
+}
+
+void burst_yield(struct cluster *cluster, struct inode *inode, unsigned kind)
+{
+    tell_burst(cluster, inode, kind, yield_locked);
 }
 
 static void yield_turn_locked(struct burst *burst)
@@ -257,11 +263,7 @@ static void yield_turn_locked(struct burst *burst)
 
 void burst_yield_turn(struct cluster *cluster, struct inode *inode, unsigned kind)
 {
-    struct cluster_inode *state = slot_get(&inode->slots, cluster->xl);
-
-    HOLD(&cluster->mutex);
-    if (state && state->burst[kind])
-        yield_turn_locked(state->burst[kind]);
+    tell_burst(cluster, inode, kind, yield_turn_locked);
 }
 
 void burst_note_lock_count(struct burst *burst, int64_t count)
