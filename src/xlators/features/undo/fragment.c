@@ -277,7 +277,6 @@ static int append_or_use_spare(const struct job *job, int *fd)
 static void append_work(void *arg)
 {
     struct job *job = arg;
-    struct fragment *fragment = job->fragment;
     AUTO_FD fd = -1;
 
     job->ret = append_or_use_spare(job, &fd);

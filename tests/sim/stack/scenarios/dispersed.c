@@ -96,6 +96,46 @@ static void a_write_that_all_bricks_lose_fails_the_next_fsync(void)
     run_verify();
 }
 
+static void boot_last_brick(void *unused)
+{
+    (void)unused;
+    server_boot(admin_server(2));
+}
+
+/* Another client recovers the file before the last brick is back. */
+static void a_restart_of_all_bricks_fails_no_fsync(void)
+{
+    begin((struct shape){ 1, 3, 0, 1 });
+    const unsigned object = make_file(ROOT, NAME_A, 0);
+    struct file *file = open_file(&first, object);
+    must(file_write(file, 1), "write");
+    for (unsigned brick = 0; brick < 3; brick++)
+        fault_crash(admin_server(brick), false);
+    sleep_ms(2000);
+    for (unsigned brick = 0; brick < 2; brick++)
+        server_boot(admin_server(brick));
+    must(file_read(open_file(&second, object), 1), "read");
+    run_later(100 * NS_PER_MS, boot_last_brick, NULL);
+    must(file_sync(file), "fsync");
+    run_verify();
+}
+
+/* Only the first of these changes has a synced record. */
+static void a_power_cut_undoes_a_truncation_and_later_writes(void)
+{
+    begin((struct shape){ 1, 3 + world_seed % 2, 0, 1 });
+    struct file *file = open_file(&first, make_file(ROOT, NAME_A, 1));
+    must(file_truncate(file, chance(2)), "truncate");
+    for (unsigned count = chance(40); count > 0; count--)
+        must(file_write(file, chance(3)), "write");
+    for (unsigned brick = 0; brick < 3; brick++)
+        fault_crash(admin_server(brick), true);
+    sleep_ms(100);
+    for (unsigned brick = 0; brick < 3; brick++)
+        server_boot(admin_server(brick));
+    run_verify();
+}
+
 /* The writer goes on without the rebooted brick, and loses another before it has left the first one
  * behind. The other client then follows the brick that has lost the rename. */
 static void a_rename_that_a_dropped_brick_loses_fails_the_next_fsync(void)
@@ -170,6 +210,8 @@ const struct scenario dispersed_scenarios[] = {
     { "backup-before-migration", a_backup_is_stale_after_a_file_has_moved_away_and_back },
     { "prepared-version", a_brick_with_a_prepared_version_is_not_given_up },
     { "lost-write", a_write_that_all_bricks_lose_fails_the_next_fsync },
+    { "restart-of-all", a_restart_of_all_bricks_fails_no_fsync },
+    { "undone-truncation", a_power_cut_undoes_a_truncation_and_later_writes },
     { "dropped-brick", a_rename_that_a_dropped_brick_loses_fails_the_next_fsync },
     { "replace-beside-empty", a_brick_is_not_replaced_beside_an_empty_one },
     { "write-into-rot", a_write_into_a_bad_block_outlasts_a_crash },
