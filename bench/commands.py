@@ -77,4 +77,5 @@ def story(test):
     test.check(ratios[slowest] <= BOUND, text)
 
 
+os.environ["MORTAR_ROUNDS"] = "soak"    # otherwise the harness shortens GlusterFS's commands
 harness.main(story, __doc__)
