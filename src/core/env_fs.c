@@ -45,17 +45,26 @@ bool env_syncfs_is_reliable(int fd)
             (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC);
 }
 
-/* XFS and ext4 commit their journals in order, so the sync of a later change covers the earlier
- * ones. The fsync of btrfs and ZFS logs only the one inode. */
+/* XFS, ext4 and the simulator's disks commit their journals in order, and tmpfs has nothing to
+ * commit. The fsync of btrfs and ZFS logs only the one inode. */
+bool env_commits_in_order(int fd)
+{
+    struct statfs fs;
+
+    return env_kind() == ENV_SIM ||
+           (fstatfs(fd, &fs) == 0 && (fs.f_type == XFS_SUPER_MAGIC ||
+                                      fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == TMPFS_MAGIC));
+}
+
 int env_commit_metadata(int dir)
 {
-    struct statfs fs = { .f_type = XFS_SUPER_MAGIC }; /* as the simulator's disks behave */
+    struct statfs fs;
     uint64_t transaction;
 
-    if (env_kind() != ENV_SIM && fstatfs(dir, &fs) < 0)
-        return -errno;
-    if (fs.f_type == XFS_SUPER_MAGIC || fs.f_type == EXT4_SUPER_MAGIC)
+    if (env_commits_in_order(dir))
         return env_utimensat(dir, ".", NULL, 0) ?: env_fsync(dir, false);
+    if (fstatfs(dir, &fs) < 0)
+        return -errno;
     if ((uint32_t)fs.f_type != BTRFS_SUPER_MAGIC)
         return syncfs(dir) < 0 ? -errno : 0;
     /* Unlike syncfs, this does not wait for other files' data. */

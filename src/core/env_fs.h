@@ -24,6 +24,9 @@ enum env_fs_kind env_fs_kind(int fd);
 /* Whether syncfs is known to write everything and to report every error. True in the simulator. */
 bool env_syncfs_is_reliable(int fd);
 
+/* Whether the sync of a changed inode also covers all earlier changes of names and attributes. */
+bool env_commits_in_order(int fd);
+
 /* Makes every finished change of names and attributes on the directory's file system durable. It
  * blocks, and may set the directory's times. */
 must_check int env_commit_metadata(int dir);

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/env_fs.h"
 
 /* --- what others ask ------------------------------------------------------------------------- */
 struct counting {
@@ -156,6 +157,15 @@ static int index_init(struct xlator *xl)
     return 0;
 }
 
+static bool shares_journal(const struct index *index)
+{
+    struct stat own, brick;
+
+    return strstr(index->base_path, "/.glusterfs/indices") &&
+           env_commits_in_order(index->base_dir) && env_fstat(index->base_dir, &own) == 0 &&
+           env_fstatat(index->base_dir, "../..", &brick, 0) == 0 && own.st_dev == brick.st_dev;
+}
+
 struct opening {
     struct xlator *xl;
     int ret;
@@ -169,8 +179,10 @@ static void open_kinds(void *arg)
     opening->ret = open_base(opening->xl);
     for (int i = 0; i < KINDS && opening->ret == 0; i++)
         opening->ret = kind_open(opening->xl, index->base_dir, &index->kinds[i]);
-    if (opening->ret == 0)
-        index_note_reboot(opening->xl);
+    if (opening->ret < 0)
+        return;
+    index->shares_journal = shares_journal(index);
+    index_note_reboot(opening->xl);
 }
 
 /* Not in init: storage/posix makes .glusterfs, in which index-base lies, in its own init and may

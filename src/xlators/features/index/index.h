@@ -30,6 +30,7 @@ struct index {
     char *base_path;
     char *watch64, *watch_dirty, *watch_pending;
     int base_dir;
+    bool shares_journal; /* the sync of a mark also commits the earlier changes of the indices */
     struct kind kinds[KINDS];
     struct batcher post_ops;
     pthread_mutex_t leaving_mutex;

@@ -120,10 +120,14 @@ static int update_before(struct update update, const struct dict *deltas, const 
 /* The index is synced last: on a journalling file system, syncing the values has committed it. */
 static int update_after(struct update update, const struct dict *values, const struct dict *xdata)
 {
-    const enum membership *member = update.cached->member;
+    const struct index *index = update.xl->state;
+    enum membership *member = update.cached->member;
     bool is_durable = dict_get(xdata, DURABLE_KEY) != NULL;
     enum membership listed = is_durable ? MEMBER_SYNCED : MEMBER_LINKED;
 
+    if (is_durable && update.is_only_dirty && index->shares_journal &&
+        member[KIND_DIRTY] == MEMBER_LINKED)
+        member[KIND_DIRTY] = MEMBER_SYNCED; /* it was linked before the mark changed */
     for (enum kind_id id = KIND_PENDING; id <= KIND_DIRTY; id++) {
         enum watch_says says = watch_values(update.xl->state, id, values);
         if (says == WATCH_NONZERO && member[id] < listed)
