@@ -14,6 +14,7 @@
 #include "xlators/mount/fuse/lock.h"
 
 enum { WIRE_PER_NAME = 5 }; /* an entry with attributes beside the kernel's bare one, at most */
+enum { PLUS_ENTRIES_MAX = 10000 }; /* of a listing: the kernel keeps an inode for each */
 
 /* --- OPENDIR, RELEASEDIR, FSYNCDIR ------------------------------------------------------------ */
 int opendir_run(struct request *req)
@@ -73,7 +74,8 @@ static void plus_fill(struct listing *list, const struct dirent_entry *entry, ui
     struct fuse_entry_out out = {};
     struct inode *inode = NULL;
 
-    if (!is_dot(entry->name) && entry->stat && !gfid_is_null(&entry->stat->gfid) &&
+    if (!list->is_long && !is_dot(entry->name) && entry->stat &&
+        !gfid_is_null(&entry->stat->gfid) &&
         entry_fill(list->req, entry->name, entry->stat, &out, &inode) < 0)
         out = (struct fuse_entry_out){};
     inode_unref(inode); /* the count of look-ups holds it now */
@@ -149,6 +151,7 @@ static int listing_fetch(struct listing *list, struct handle *handle, uint64_t o
         ret = fop_readdirp(fuse_child(list->req->fuse), &list->req->call, &args, &out);
     if (ret >= 0)
         ret = listing_add_all(list, &out.entries);
+    handle->listed += out.entries.count;
     *ret_whole = ret > 0 && out.eof;
     readdirp_reply_fini(&out);
     return ret;
@@ -165,6 +168,9 @@ static int listing_run(struct request *req, bool plus)
         return request_reply(req, NULL, 0); /* the brick has said that nothing follows */
     AUTO(buf) buf = buf_get(room ? room : 1);
     struct listing list = { .req = req, .plus = plus, .data = buf->data, .room = room };
+    if (in->offset == 0)
+        handle->listed = 0;
+    list.is_long = handle->listed >= PLUS_ENTRIES_MAX;
     int ret = listing_fetch(&list, handle, in->offset, &whole);
     if (ret < 0)
         return ret;

@@ -10,6 +10,7 @@
 
 struct listing {
     struct request *req;
+    bool is_long; /* its further entries go without attributes */
     bool plus; /* READDIRPLUS: with attributes, where the entry has some */
     uint8_t *data;
     uint32_t bytes, room;

@@ -30,7 +30,7 @@ static uint64_t flags_wanted(const struct fuse_options *options)
     if (options->auto_invalidation)
         flags |= FUSE_AUTO_INVAL_DATA;
     if (options->use_readdirp)
-        flags |= FUSE_DO_READDIRPLUS | FUSE_READDIRPLUS_AUTO;
+        flags |= FUSE_DO_READDIRPLUS;
     if (options->acl) /* the kernel checks ACLs, and leaves the umask to us (default ACLs) */
         flags |= FUSE_POSIX_ACL | FUSE_DONT_MASK;
     if (options->writeback_cache)

@@ -73,6 +73,7 @@ struct handle { /* an open file or directory: fh of the protocol */
     _Atomic bool was_direct;     /* a write has had O_DIRECT */
     _Atomic bool has_failed;     /* a direct write did, since its latest truncation */
     _Atomic bool has_lost_pages; /* see lost_pages.h */
+    _Atomic uint64_t listed;     /* of a directory: the entries so far */
     _Atomic uint64_t end_offset; /* of a directory: where the list ended; 0: not known */
     unsigned cookie_depth;       /* of a directory: see graph/cookie_depth.h */
     TAILQ_ENTRY(handle) link;
