@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <sys/xattr.h>
 
+#include "fop/fragments.h"
 #include "xlators/storage/posix/node.h"
 #include "xlators/storage/posix/posix.h"
 
@@ -776,6 +777,25 @@ static void counters_in_attributes_add_up(void)
     brick_end(&brick);
 }
 
+static void marks_of_fragments_do_not_fall_below_zero(void)
+{
+    BRICK(brick);
+    struct iatt stat;
+    const uint8_t deltas[16] = { 0xff, 0xff, 0xff, [15] = 1 };
+    AUTO(dict) dict = dict_new();
+    struct xattrop_reply out = {};
+
+    check_equal(do_create(&brick, brick.root, "f", O_RDWR, 0100600, NULL, &stat), 0);
+    check_equal(dict_set_bytes(dict, "trusted.ec.dirty", deltas, sizeof(deltas)), 0);
+    const struct xattrop_args in = { inode_of(&brick, &stat), XATTROP_ADD_64, dict, NULL };
+    check_equal(fop_xattrop(&brick.xl, &brick.call, &in, &out), 0);
+    check(strcmp(disk_xattr(&brick, "f", "trusted.ec.dirty"),
+                 "00000000000000000000000000000001") == 0);
+    xattrop_reply_fini(&out);
+    inode_unref(in.inode);
+    brick_end(&brick);
+}
+
 static void checksums_are_those_of_the_specification(void)
 {
     struct brick brick;
@@ -1406,6 +1426,7 @@ int main(void)
         FIBER_CASE(a_change_moves_its_times_whatever_is_said, ALL),
         FIBER_CASE(a_write_ends_a_time_that_is_yet_to_come, ALL),
         FIBER_CASE(counters_in_attributes_add_up, ALL),
+        FIBER_CASE(marks_of_fragments_do_not_fall_below_zero, ALL),
         FIBER_CASE(checksums_are_those_of_the_specification, ALL),
         FIBER_CASE(a_removed_tree_goes_to_the_landfill_and_is_purged, ALL),
         FIBER_CASE(what_a_dead_brick_was_making_counts_as_absent, REAL),

@@ -9,6 +9,7 @@
 
 #include "fop/call_mark.h"
 #include "fop/cluster_keys.h"
+#include "fop/fragments.h"
 #include "fop/shard_names.h"
 #include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/fdstate.h"
@@ -148,6 +149,17 @@ static bool is_size(const char *key, size_t bytes)
     return bytes == SHARD_WORDS * sizeof(uint64_t) && strcmp(key, SHARD_FILE_SIZE_KEY) == 0;
 }
 
+/* A linkto file can be removed and created again with its gfid while a client has its lock. That
+ * client then subtracts what it has added to the earlier one. */
+static void undo_underflow(const char *key, const uint8_t *before, uint8_t *after, size_t bytes)
+{
+    if (strcmp(key, FRAGMENT_DIRTY_XATTR) != 0 && strcmp(key, FRAGMENT_VERSION_XATTR) != 0)
+        return;
+    for (size_t i = 0; i + 8 <= bytes; i += 8)
+        if ((int8_t)after[i] < 0 && (int8_t)before[i] >= 0)
+            memcpy(after + i, before + i, 8);
+}
+
 static int operate(struct operation *operation, const char *key, const uint8_t *asked,
                    size_t asked_bytes)
 {
@@ -166,6 +178,8 @@ static int operate(struct operation *operation, const char *key, const uint8_t *
         memcpy(stored, asked, bytes);
     else
         combine(operation->type, stored, asked, bytes);
+    if (operation->type == ADD_ARRAY64)
+        undo_underflow(key, before, stored, bytes);
     if (is_guarded(operation, before, bytes))
         memcpy(stored, before, 8);
     if (is_size(key, bytes))
