@@ -12,6 +12,7 @@
 enum {
     PARALLEL_INODES = 32,
     PARALLEL_DIRECTORIES = 4,
+    BUSY_SAMPLES = 32,
     LOCK_LOOKS = 4,
     LOCK_LOOK_PAUSE_MS = 30,
 };
@@ -29,6 +30,7 @@ struct walk {
     struct fgroup group;
     struct fmutex directory_turns[PARALLEL_DIRECTORIES]; /* a directory's heal takes many fibers */
     SLIST_HEAD(, directory) unvisited;
+    unsigned busy_samples;
     int error;
 };
 
@@ -160,8 +162,10 @@ static int index_entry_visit(struct walk *walk, const char *name)
     int ret = job_new(crawl, &gfid, &heal);
     if (ret < 0 || !(heal->up & BRICK_BIT(crawl->brick)))
         return ret < 0 ? ret : -ENOTCONN;
-    if (crawl->expects_busy && is_busy_here(crawl, heal))
+    if (crawl->expects_busy && is_busy_here(crawl, heal)) {
+        walk->busy_samples += crawl->samples_dirty && strcmp(walk->index, INDEX_DIRTY) == 0;
         return 0;
+    }
     ret = heal_inspect(heal, NULL);
     if (ret == 0 && !(heal->present & BRICK_BIT(crawl->brick)) && !crawl->only &&
         heal->healer->ops->heals_nameless) {
@@ -285,8 +289,10 @@ static void listing_visit(struct walk *walk)
         graph_enter(graph);
         ret = page_read(walk, &offset, &page);
         graph_leave(graph);
-        for (const struct dirent_entry *entry = page.first; ret > 0 && entry; entry = entry->next)
+        for (const struct dirent_entry *entry = page.first; ret > 0 && entry; entry = entry->next) {
             item_start(walk, entry->name);
+            ret = walk->busy_samples < BUSY_SAMPLES;
+        }
     }
     fgroup_wait(&walk->group, NULL, NULL);
     if (ret < 0 && (walk->index || !error_is_absent(ret)))

@@ -14,13 +14,14 @@ enum {
     RETRY_MS = 500, /* when another healer was in the way */
     APART_POLL_MS = 50,
     POLL_S = 5,
+    SWEEPS_PER_DIRTY_INDEX = 6, /* the other routine sweeps only sample a long, busy one */
     IDLE_FACTOR = 20, /* sweeps that achieve nothing take at most this fraction of the time */
     STANDING_POLL_MS = 2000,
     FILL_POLL_MS = 250,
 };
 
 struct sweep {
-    bool is_background, is_routine, is_full, heals_ancestry, expects_busy;
+    bool is_background, is_routine, is_full, heals_ancestry, expects_busy, samples_dirty;
     struct crawl_record sum;
 };
 
@@ -104,6 +105,7 @@ static int brick_sweep(struct healer *healer, unsigned brick, struct sweep *swee
         .brick = brick,
         .visit = entry_heal,
         .prunes = true,
+        .samples_dirty = sweep->samples_dirty,
         .compares_root = sweep->is_background && !sweep->is_routine,
         .heals_ancestry = sweep->heals_ancestry,
         .expects_busy = sweep->expects_busy,
@@ -223,6 +225,7 @@ static void healer_run(void *arg)
     struct healer *healer = arg;
     struct crawl_record previous = { .healed = 1 };
     uint64_t pause_ns = RETRY_MS * NS_PER_MS, previous_ns = 0;
+    unsigned sweeps = 0;
     bool is_first = true;
 
     await_graph(healer);
@@ -239,6 +242,7 @@ static void healer_run(void *arg)
         /* Healing by path is slow, so it is for what the heal of directories has left over. */
         sweep.heals_ancestry = !previous.healed && !previous.busy && previous.missing;
         sweep.expects_busy = sweep.is_routine && !previous.healed;
+        sweep.samples_dirty = sweep.expects_busy && ++sweeps % SWEEPS_PER_DIRTY_INDEX != 0;
         uint64_t start_ns = env_now_ns();
         (void)sweep_run(healer, &survey, &sweep); /* the next sweep tries again */
         /* One slow sweep may only have waited for a lock or a brick. */

@@ -156,6 +156,7 @@ struct crawl {
     bool heals_ancestry; /* create missing inodes by their path */
     bool is_listing;     /* it reports, and heals nothing */
     bool expects_busy;   /* most index entries are likely to be of running transactions */
+    bool samples_dirty;  /* leave the dirty index once many of its entries have been such */
 };
 /* Both are called from outside the gate. */
 must_check int crawl_index(struct crawl *crawl);
