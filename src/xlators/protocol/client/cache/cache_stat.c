@@ -282,8 +282,11 @@ static int answer_name_locked(const struct cache_request *req, struct query *que
         ret = answer_stat_locked(req, query, node, out);
     if (ret == 0 && parent)
         out->postparent = parent->stat;
-    if (ret != CACHE_MISS)
-        cache_cover_name_locked(req, dir);
+    if (ret == CACHE_MISS)
+        return ret;
+    cache_cover_name_locked(req, dir);
+    if (dir->misses > 0 && ++dir->hits % CACHE_HITS_PER_MISS == 0)
+        dir->misses--;
     return ret;
 }
 

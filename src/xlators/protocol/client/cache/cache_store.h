@@ -39,7 +39,8 @@ struct cache_node {
     LIST_HEAD(, cache_item) items, names;     /* under the inode lease and the names lease */
 
     uint32_t listing_version;
-    uint16_t misses, prefetches;
+    uint16_t misses; /* of lookups, less one for every CACHE_HITS_PER_MISS hits */
+    uint8_t hits, prefetches;
     uint64_t prefetch_cookie;
     uint64_t scan_cookie, scan_ns; /* every name before the cookie is an item; scan_ns 0: none */
     bool is_complete;              /* so is every other name */
@@ -87,7 +88,8 @@ struct cache_written {
 };
 
 enum {
-    CACHE_RECENT_XATTRS = 4
+    CACHE_RECENT_XATTRS = 4,
+    CACHE_HITS_PER_MISS = 8, /* with more, single lookups cost a brick less than a listing */
 };
 
 struct cache_table {
