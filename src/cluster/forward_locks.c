@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Locks and leases of applications and of translators above. One is granted when a quorum grants it
  * and no brick reports a conflict. Bricks are asked one by one in child order, so that the first
- * settles every race and clients cannot deadlock. A translator's lock is first tried on all. */
+ * settles every race and clients cannot deadlock. A translator's lock is first tried on all, and an
+ * application's lock that does not wait on all after the first. */
 #include <endian.h>
 
 #include "cluster/burst.h"
@@ -122,6 +123,16 @@ static int take_on(const struct cluster_view *view, unsigned child, bool is_firs
     }
 }
 
+/* The first brick has settled the race, and a request that never waits cannot deadlock. */
+static brick_set try_others(const struct cluster_view *view, brick_set others, enum fop op,
+                            const void *args)
+{
+    if (op != FOP_LK || ((const struct lk_args *)args)->cmd != LOCK_CMD_TRY || !others)
+        return 0;
+    AUTO(fanout) fan = view_fanout(view, others, op, args);
+    return legs_succeeded(fan);
+}
+
 static int take(const struct cluster_view *view, enum fop op, const void *args, void *reply,
                 brick_set *ret_granted)
 {
@@ -129,7 +140,11 @@ static int take(const struct cluster_view *view, enum fop op, const void *args, 
     int error = -ENOTCONN;
 
     for_each_brick(i, view->members) {
+        if (*ret_granted & BRICK_BIT(i))
+            continue;
         int ret = take_on(view, i, !*ret_granted, op, args, reply);
+        if (ret >= 0 && i == 0)
+            *ret_granted = try_others(view, view->members & ~BRICK_BIT(0), op, args);
         if (ret >= 0)
             *ret_granted |= BRICK_BIT(i);
         else if (ret == -EAGAIN || ret == -EINTR || ret == -EDEADLK || ret == -EBUSY)
