@@ -3,8 +3,11 @@
 fork, dup, O_APPEND, O_DIRECT and truncate.
 
 Under its lock, each change is also made in CONTROL, a local directory, and each read is compared
-with it. Each process also counts in a page that all have mapped, without any lock."""
+with it. Each process also counts in a page that all have mapped, without any lock.
+
+The exit status is 1 for wrong data, or 2 if any operation has failed, the final fsync included."""
 import contextlib
+import errno
 import fcntl
 import mmap
 import os
@@ -17,22 +20,32 @@ PROCESSES, PAGE, REGION, REGIONS = 4, 4096, 1 << 16, 4
 START = (4 << 20) - REGION - PAGE * 5   # so that a region spans two shards
 END = START + REGIONS * REGION
 FILES = ("ranges", "flocked")
+WRONG, FAILED = 1, 2
+
+
+def status_of(function, *arguments):
+    try:
+        function(*arguments)
+    except Exception as error:
+        traceback.print_exc()
+        return FAILED if isinstance(error, OSError) else WRONG
+    return 0
 
 
 def spawn(function, *arguments):
-    if pid := os.fork():
-        return pid
-    try:
-        function(*arguments)
-    except BaseException:
-        traceback.print_exc()
-        os._exit(1)
-    os._exit(0)
+    return os.fork() or os._exit(status_of(function, *arguments))
 
 
 def join(*pids):
-    statuses = [os.waitpid(pid, 0)[1] for pid in pids]
-    assert not any(statuses), f"children ended with {statuses}"
+    statuses = {os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) for pid in pids}
+    if statuses - {0, WRONG}:
+        raise OSError(errno.EIO, f"children ended with {statuses}")
+    assert WRONG not in statuses, "a child has found wrong data"
+
+
+def expect_whole(written, length):
+    if written != length:
+        raise OSError(errno.EIO, f"{written} of {length} bytes were written")
 
 
 def lock_open_file(fd, start, length, kind=fcntl.F_WRLCK, command=fcntl.F_OFD_SETLKW):
@@ -89,7 +102,7 @@ class Step:
 
     def write(self):
         offset, length = self.span()
-        assert os.pwrite(self.writer, self.new_data(offset, length), offset) == length
+        expect_whole(os.pwrite(self.writer, self.new_data(offset, length), offset), length)
 
     def read(self):
         offset, length = self.span()
@@ -107,7 +120,7 @@ class Step:
         offset, length = self.span(PAGE)
         with mmap.mmap(-1, length) as aligned:
             aligned[:] = self.new_data(offset, length)
-            assert os.pwrite(self.direct, aligned, offset) == length
+            expect_whole(os.pwrite(self.direct, aligned, offset), length)
 
     def read_direct(self):
         offset, length = self.span(PAGE)
@@ -116,7 +129,7 @@ class Step:
 
     def append(self):
         data = self.new_data(os.fstat(self.control).st_size, self.chance.randrange(1, 9000))
-        assert os.write(self.appender, data) == len(data)
+        expect_whole(os.write(self.appender, data), len(data))
 
     def truncate(self):
         size = END + self.chance.randrange(REGION)
@@ -138,8 +151,10 @@ class Step:
                     join(spawn(action))
                 else:
                     action()
-        except Exception as error:
-            raise AssertionError([one.__name__ for one in chosen]) from error
+        except Exception:
+            print("during", *[one.__name__ for one in chosen], file=sys.stderr)
+            os.fsync(self.fd)       # fails if the lock was lost
+            raise
 
 
 def work(number):
@@ -157,13 +172,16 @@ def work(number):
 
 
 def main():
-    for name in FILES:
-        with open(f"{TOP}/{name}", "xb") as file, open(f"{CONTROL}/{name}", "xb") as control:
-            control.write(struct.pack("q", int(STEPS)) * PROCESSES)
-            control.truncate(END)
+    with contextlib.ExitStack() as stack:
+        for name in FILES:
+            file = stack.enter_context(open(f"{TOP}/{name}", "xb"))
+            stack.callback(os.fsync, file)
             file.truncate(END)
-    join(*[spawn(work, number) for number in range(PROCESSES)])
+            with open(f"{CONTROL}/{name}", "xb") as control:
+                control.write(struct.pack("q", int(STEPS)) * PROCESSES)
+                control.truncate(END)
+        join(*[spawn(work, number) for number in range(PROCESSES)])
 
 
 TOP, CONTROL, SEED, STEPS = sys.argv[1:]
-main()
+sys.exit(status_of(main))

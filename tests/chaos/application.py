@@ -26,7 +26,7 @@ import registers
 
 WORKLOADS = [registers.Blocks, registers.Sizes, registers.Xattrs, registers.Replacements,
              registers.Locks, appends.Appends, names.Names, fillers.Fillers, mapped.Mappings,
-             mapped.Databases]
+             mapped.Databases] + [mapped.Mixed] * (os.environ.get("MORTAR_ROUNDS") == "soak")
 NUMBERS_MAX = 100       # of applications in one round
 RECOVERY_S = 60
 
@@ -73,6 +73,8 @@ class Application:
         paths = ["locks/f0", "locks/f1", "mappings/f0"]
         with contextlib.suppress(OSError):
             paths += ["sqlite/" + name for name in self.access.list("sqlite")]
+            paths += [f"mixed/{run}/{name}" for run in self.access.list("mixed")
+                      for name in ("ranges", "flocked")]
         for path in () if "lock" in self.access.lacks else paths:
             with contextlib.suppress(OSError), self.access.opened(path) as file:
                 self.access.lock(file, waits=False)

@@ -16,7 +16,8 @@ import registers
 from workloads import Workload
 
 STEPS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "mapped_steps.py")
-WRITERS = 3
+WRITERS, MIXED_STEPS = 3, 8
+MIXED_WRONG = 1     # an exit status of mixed_io.py
 
 
 class Launcher:
@@ -26,9 +27,12 @@ class Launcher:
         self.process = subprocess.Popen([sys.executable, "-S", STEPS], stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE, text=True)
 
-    def run(self, *words):
+    def status_of(self, *words):
         print(json.dumps(words), file=self.process.stdin, flush=True)
-        if self.process.stdout.readline() != "0\n":
+        return os.waitstatus_to_exitcode(int(self.process.stdout.readline()))
+
+    def run(self, *words):
+        if self.status_of(*words):
             raise OSError(errno.EIO, "the step failed")
 
 
@@ -53,6 +57,35 @@ class Mappings(registers.Blocks):
             with self.operation("write", key=key, value=self.new_value()) as op:
                 self.launcher.run("store", self.path(key), key, op.value)
                 op.done = op.synced = True
+
+
+class Mixed(Workload):
+    """Short runs of tests/applications/mixed_io.py. One that gets no error reads no wrong data."""
+    name = "mixed"
+    pause = 20
+
+    def __init__(self, access, *more):
+        super().__init__(access, *more)
+        self.launcher = access.can_map and Launcher()
+
+    def step(self):
+        if not self.launcher:
+            return
+        seed = next(self.values)
+        with self.operation("run", key=f"{self.name}/{seed}") as op, \
+                tempfile.TemporaryDirectory() as control, tempfile.NamedTemporaryFile("r") as log:
+            self.access.mkdir(op.key)
+            status = self.launcher.status_of("mix", log.name, op.key, control, seed, MIXED_STEPS)
+            op.value = log.read() if status == MIXED_WRONG else None
+            op.done = status == 0
+            shutil.rmtree(op.key)
+
+    def survey(self):
+        """Each run verifies itself."""
+
+    @classmethod
+    def check(cls, ops):
+        yield from (f"wrong data without any error: {op}" for op in ops if op.value)
 
 
 class Databases(Workload):

@@ -10,6 +10,8 @@ import sys
 
 from workloads import RECORD_SIZE, record
 
+MIXED_IO = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../applications/mixed_io.py")
+
 
 def store(path, key, value):
     fd, offset = os.open(path, os.O_RDWR), int(key.split(":")[1])
@@ -33,12 +35,17 @@ def insert(path, value):
     execute(path, f"insert into t values({value}, randomblob(3000))")
 
 
+def mix(log, *arguments):
+    os.dup2(os.open(log, os.O_WRONLY), 2)
+    os.execv(sys.executable, [sys.executable, "-S", MIXED_IO, *map(str, arguments)])
+
+
 resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
 for line in sys.stdin:
     step, *arguments = json.loads(line)
     if not os.fork():
         try:
-            {"store": store, "create": create, "insert": insert}[step](*arguments)
+            {"store": store, "create": create, "insert": insert, "mix": mix}[step](*arguments)
         except (OSError, sqlite3.Error):
             os._exit(1)
         os._exit(0)
