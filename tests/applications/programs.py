@@ -159,20 +159,22 @@ def sed_in_place(place, size):
 
 
 def overlayfs(place, size):
-    """A volume of several sets cannot exchange names, so it holds only the lower layer. The same
-    for a user: overlayfs adds root's capabilities to that user's ID, which FUSE does not show."""
-    layers = place.local if place.layout == "distributed" or place.is_user else place.top
+    """A volume of several sets cannot exchange names, so it holds only the lower layer. A user
+    cannot recreate a removed name on a mount (reference/platforms.md), so root does that step."""
+    layers = place.local if place.layout == "distributed" else place.top
     mount = f"mount -t overlay -o lowerdir=lower,upperdir={layers}/upper,workdir={layers}/work " \
         "overlay $LOCAL/merged"
     place.shell(TREE + f"cp -r $LOCAL/tree lower; mkdir {layers}/upper $LOCAL/merged", SIZE=size)
     os.mkdir(layers + "/work")
-    for script in ("""for dir in $LOCAL/tree $LOCAL/merged; do
-                          cd $dir; rm -r a f1; mkdir a; mv f2 a/new; mv b moved; sed -i 1d f3
-                          echo more >>large
-                      done""", "diff -r $LOCAL/tree $LOCAL/merged"):
+    in_both = "for dir in $LOCAL/tree $LOCAL/merged; do cd $dir; {}; done".format
+    for script, as_user in (
+            (in_both("rm -r a f1"), place.is_user),
+            (in_both("mkdir a; chown --reference=b a"), False),
+            (in_both("mv f2 a/new; mv b moved; sed -i 1d f3; echo more >>large"), place.is_user),
+            ("diff -r $LOCAL/tree $LOCAL/merged", place.is_user)):
         place.shell(mount, as_user=False)
         try:
-            place.shell(script)
+            place.shell(script, as_user=as_user)
         finally:
             place.shell("umount $LOCAL/merged", as_user=False)
 
