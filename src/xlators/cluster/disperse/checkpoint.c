@@ -130,7 +130,8 @@ static int checkpoint_once(struct disperse_burst *burst)
         .base_size = burst->base_size,
         .number = burst->settled,
         .next_version = version_after(burst, !burst->is_fenced[PART_CONTENTS] ||
-                                                 burst->sent != burst->settled || burst->has_shrunk),
+                                                 burst->sent != burst->settled ||
+                                                 burst->has_shrunk),
     };
     AUTO(fd) fd = fd_anonymous(burst->base.inode);
     AUTO(dict) xdata = NULL;

@@ -65,7 +65,8 @@ static int log_change(struct fragment *fragment, const struct undo_request *requ
     const uint64_t committed = fragment_length(request->base_size, request->data_bricks);
     const uint64_t end = record.offset + record.bytes;
     const bool has_old = record.bytes > 0 && record.offset < MAX(committed, fragment->extent);
-    const bool is_durable = record.bytes > 0 && record.offset < MIN(committed, fragment->saved_from);
+    const bool is_durable = record.bytes > 0 &&
+                            record.offset < MIN(committed, fragment->saved_from);
     struct readv_reply old = { 0 };
 
     int ret = has_old ? fragment_read(fragment, record.offset, record.bytes, NULL, &old) : 0;
@@ -77,8 +78,7 @@ static int log_change(struct fragment *fragment, const struct undo_request *requ
     }
     if (ret >= 0)
         ret = fragment_append(fragment, request, record,
-                              has_only_zeros(&old.payload) ? NULL : &old.payload,
-                              is_durable);
+                              has_only_zeros(&old.payload) ? NULL : &old.payload, is_durable);
     if (ret == 0 && is_durable && end >= committed)
         fragment->saved_from = record.offset;
     readv_reply_fini(&old);
