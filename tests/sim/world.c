@@ -4,11 +4,13 @@
 #include <dirent.h>
 #include <glob.h>
 #include <malloc.h>
+#include <sched.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/mman.h>
+#include <sys/mount.h>
 #include <sys/personality.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -316,10 +318,18 @@ static void clear_left_overs(void)
     globfree(&found);
 }
 
+/* Bricks act on the free space of their disk, so other programs must not share it. Needs root. */
+static void take_own_disk(void)
+{
+    if (unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0)
+        (void)mount("simulator", "/dev/shm", "tmpfs", 0, "size=8g");
+}
+
 void world_open(void)
 {
     struct rlimit files;
     fix_addresses();
+    take_own_disk();
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
         files.rlim_cur = files.rlim_max;
         setrlimit(RLIMIT_NOFILE, &files);
