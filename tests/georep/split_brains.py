@@ -7,6 +7,7 @@ import pathlib
 from pairs import two_sites
 import clinic as clinics
 import harness
+import healing
 from unseen_losses import bare_pair
 
 ARBITER = "replica 3 arbiter 1"
@@ -49,6 +50,20 @@ def a_secondary_that_goes_on_with_a_stale_copy_is_compared(test, clinic):
     pair.end()
 
 
+def self_heal_erases_no_record_of_a_loss(test, clinic):
+    void, lineage = "trusted.glusterfs.geo-mark-void", bytes(range(16))
+    volume = healing.Replicas(clinic.pool, "void", ARBITER, clinics.ANY_DISK)
+    volume.await_healed()
+    root = volume.bricks[0].dir
+    with volume.outage(0):
+        os.setxattr(volume.dir, "user.missed", b"1")
+        os.setxattr(root, void, lineage)
+    volume.await_healed()
+    test.equal(healing.xattrs_of(root, ("user.", void)), {"user.missed": b"1", void: lineage},
+               "the healed root's xattrs")
+    clinic.delete("void", *volume.mounts)
+
+
 def an_append_that_the_disk_has_cut_off_is_listed(test, clinic):
     pair = bare_pair(clinic, "c")
     for words in ["enable"], ["signing-time", "1"]:
@@ -71,6 +86,7 @@ def story(test):
     clinic = two_sites(test)
     clinic.run_cases([a_split_brain_of_the_primary_is_listed_and_empties_nothing,
                       a_secondary_that_goes_on_with_a_stale_copy_is_compared,
+                      self_heal_erases_no_record_of_a_loss,
                       an_append_that_the_disk_has_cut_off_is_listed])
 
 

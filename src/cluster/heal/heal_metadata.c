@@ -3,9 +3,19 @@
 #include <errno.h>
 
 #include "cluster/heal/heal_daemon.h"
+#include "fop/keys.h"
 #include "fop/xattr_rules.h"
 
-static bool is_replicated(const struct heal *heal, const char *key)
+/* Replicas with a vote record a loss one by one, so heals in between could erase every record. The
+ * agent of geo-replication asks each of them. */
+static bool is_own_record(const struct heal *heal, const char *key, brick_set bricks)
+{
+    return heal->xl->type->children_hold == CHILDREN_HOLD_COPIES &&
+           !(bricks & heal->cluster->unfilled) && strcmp(key, GEO_VOID_XATTR) == 0;
+}
+
+/* bricks: those that would be changed or compared. */
+static bool is_replicated(const struct heal *heal, const char *key, brick_set bricks)
 {
     static const char *const namespaces[] = { "user.", "trusted.", "security.",
                                               "system.posix_acl" };
@@ -14,7 +24,7 @@ static bool is_replicated(const struct heal *heal, const char *key)
     for (unsigned i = 0; i < ARRAY_SIZE(namespaces); i++)
         is_xattr |= strncmp(key, namespaces[i], strlen(namespaces[i])) == 0;
     return is_xattr && !xattr_is_excluded(key, COPIER_HEAL) &&
-           !heal->healer->ops->is_mark(heal, key);
+           !heal->healer->ops->is_mark(heal, key) && !is_own_record(heal, key, bricks);
 }
 
 static bool has_xattrs_of(const struct heal *heal, unsigned brick, unsigned other)
@@ -23,7 +33,7 @@ static bool has_xattrs_of(const struct heal *heal, unsigned brick, unsigned othe
     const char *key;
 
     for (uint32_t i = 0; (key = dict_at(heal_xattrs(heal, other), i, &wanted)); i++) {
-        if (!wanted->data || !is_replicated(heal, key))
+        if (!wanted->data || !is_replicated(heal, key, BRICK_BIT(brick) | BRICK_BIT(other)))
             continue;
         const struct dict_value *found = dict_get(heal_xattrs(heal, brick), key);
         if (!found || !found->data || found->bytes != wanted->bytes ||
@@ -58,7 +68,7 @@ static int xattrs_remove_extra(struct heal *heal, unsigned source, unsigned sink
     const char *key;
 
     for (uint32_t i = 0; (key = dict_at(heal_xattrs(heal, sink), i, &value)); i++) {
-        if (!is_replicated(heal, key) || dict_get(heal_xattrs(heal, source), key))
+        if (!is_replicated(heal, key, BRICK_BIT(sink)) || dict_get(heal_xattrs(heal, source), key))
             continue;
         int ret = heal_send(heal, BRICK_BIT(sink), FOP_REMOVEXATTR, removexattr,
                             .inode = heal->inode, .name = key);
@@ -76,7 +86,7 @@ static int xattrs_copy(struct heal *heal, unsigned source, unsigned sink)
     int ret = xattrs ? 0 : -ENOMEM;
 
     for (uint32_t i = 0; ret == 0 && (key = dict_at(heal_xattrs(heal, source), i, &value)); i++)
-        if (value->data && is_replicated(heal, key))
+        if (value->data && is_replicated(heal, key, BRICK_BIT(sink)))
             ret = dict_set_bytes(xattrs, key, value->data, value->bytes);
     if (ret < 0 || dict_count(xattrs) == 0)
         return ret;

@@ -103,7 +103,7 @@ static int lag_find(struct graph *graph, const struct agent_mark *mark, struct l
 
     *ret_lag = (struct lag){ .mark = mark, .clean_s = mark->clean_s };
     void_note(ret_lag, dict_get(xattrs, GEO_VOID_XATTR));
-    /* Bricks set it one by one, and a heal in between can remove it from the first. */
+    /* Bricks set it one by one, and self-heal does not copy it between those with a vote. */
     geo_root_xattr_of_replicas(graph, GEO_VOID_XATTR, void_note, ret_lag);
     return ret ?: geo_root_xattr_each(graph, GEO_VOID_XATTR, void_note, ret_lag)
                ?: geo_root_xattr_each(graph, GEO_MARK_XATTR, lag_note, ret_lag);
