@@ -18,6 +18,7 @@ REFUSALS = [
         "volume get dta all", "volume quota dta list", "snapshot create x dta", "health dta")),
     *((f"snapshot {verb} s5", "mean s5_GMT-") for verb in (
         "activate", "info", "status", "delete", "restore", "repair", "clone c")),
+    ("snapshot repair data", "repair volume data"), ("snapshot repair status", "repair all status"),
     (GEO + "config ignore-delete true", "mean ignore_deletes?"),
     ("volume geo-replication data s9::cpy start", "mean s9::copy?"),
     ("volume reset-brick data s1:/none start", "lists its bricks"),

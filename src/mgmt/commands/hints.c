@@ -41,6 +41,16 @@ static json_t *snapshot_hint(const struct config *config, const char *name)
     return suggestion(&nearest);
 }
 
+/* A volume or an action stands in the place of the snapshot. */
+static json_t *repair_hint(const struct config *config, const char *name)
+{
+    if (config_volume(config, name))
+        return json_sprintf("did you mean 'snapshot repair volume %s'?", name);
+    if (strcmp(name, "status") == 0 || strcmp(name, "plan") == 0 || strcmp(name, "stop") == 0)
+        return json_sprintf("did you mean 'snapshot repair all %s'?", name);
+    return snapshot_hint(config, name);
+}
+
 /* Bricks have similar names, and the commands that take one are not for a guess. */
 static json_t *brick_hint(const struct volume *volume, const char *message)
 {
@@ -118,6 +128,8 @@ static json_t *hint_find(const struct config *config, const json_t *request, con
         return mount_hint(config, field(request, "key"));
     if (is_missing && *name && !volume && strcmp(name, "all") != 0)
         return volume_hint(config, name);
+    if (is_missing && field_is(request, "verb", "repair"))
+        return repair_hint(config, field(request, "name"));
     if (is_missing && field_is(request, "command", "snapshot"))
         return snapshot_hint(config, command_text(request, "snapshot", field(request, "name")));
     if (volume && field_is(request, "command", "geo-replication")) {
