@@ -3,6 +3,7 @@
 """Disks that were repaired, moved, filled or frozen: the pool recovers, or says what to do."""
 import errno
 import os
+import subprocess
 import sys
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -14,6 +15,7 @@ import power
 from healing import MIB, read, write
 
 DISPERSED = "disperse 3 redundancy 1"
+SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
 
 
 def loop_brick(clinic, index, kind, mib):
@@ -63,8 +65,7 @@ def a_failed_fallocate_takes_no_hidden_space(test, clinic):
 def a_failed_fallocate_leaves_no_shards(test, clinic):
     for layout, count in ("distribute 1", 1), ("replica 3", 3), (DISPERSED, 3):
         bricks = [loop_brick(clinic, index, "ext4", 64) for index in range(count)]
-        clinic.create("v", layout, {"features.shard": "on", "features.shard-block-size": "4MB"},
-                      bricks)
+        clinic.create("v", layout, SHARDED, bricks)
         mount, data = clinic.pool.mount("v"), test.random.randbytes(4 * MIB + 9)
         write(mount.dir + "/file", data)
         result = test.run(["fallocate", "-l", "1G", mount.dir + "/file"], ok=(1,))
@@ -74,6 +75,22 @@ def a_failed_fallocate_leaves_no_shards(test, clinic):
                         f"the blocks past the end are free on {layout}")
         test.check(read(mount.dir + "/file") == data, "its contents")
         clinic.delete("v", mount)
+
+
+def freeing_shards_loses_no_write_of_another_mount(test, clinic):
+    clinic.create("v", "distribute 1", {**SHARDED, "performance.write-behind": "off"},
+                  [loop_brick(clinic, 0, "ext4", 64)])
+    mounts, data = [clinic.pool.mount("v") for _ in range(2)], test.random.randbytes(20 * MIB)
+    with open(mounts[0].dir + "/file", "wb", buffering=0) as file, subprocess.Popen(
+            ["sh", "-c", "for i in $(seq 30); do fallocate -l 1G $0; sleep 0.1; done",
+             mounts[1].dir + "/file"], stderr=subprocess.DEVNULL) as allocator:
+        while allocator.poll() is None and file.tell() < len(data):
+            error = harness.errno_of(file.write, data[file.tell():file.tell() + 2000])
+            if error and error != errno.ENOSPC:
+                raise harness.Failed(os.strerror(error))
+        size = file.tell()
+    test.check(size and read(mounts[1].dir + "/file") == data[:size], f"the {size} bytes written")
+    clinic.delete("v", *mounts)
 
 
 def a_dispersed_volume_with_checksums_is_moved(test, clinic):
@@ -211,7 +228,7 @@ def a_stalled_removal_names_its_file(test, clinic):
 
 
 CASES = [a_stray_link_does_not_stop_heal, a_failed_fallocate_takes_no_hidden_space,
-         a_failed_fallocate_leaves_no_shards,
+         a_failed_fallocate_leaves_no_shards, freeing_shards_loses_no_write_of_another_mount,
          a_dispersed_volume_with_checksums_is_moved, a_frozen_disk_is_named, a_slow_disk_is_named,
          a_failed_xfs_is_named_before_the_next_check, a_new_disk_is_no_stall,
          a_stalled_heal_names_its_files, a_stalled_removal_names_its_file]
