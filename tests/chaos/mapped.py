@@ -77,7 +77,7 @@ class Mixed(Workload):
             self.access.mkdir(op.key)
             status = self.launcher.status_of("mix", log.name, op.key, control, seed, MIXED_STEPS)
             op.value = log.read() if status == MIXED_WRONG else None
-            op.done = status == 0
+            op.done = op.synced = status == 0
             shutil.rmtree(op.key)
 
     def survey(self):

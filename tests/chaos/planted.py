@@ -73,7 +73,8 @@ def running(machines, clients):
 
 def has_done_enough(round_):
     synced = [op.workload for op in history.load(round_.dir) if op.synced]
-    return all(synced.count(name) >= SYNCED_MIN for name in PLANTS)
+    return (all(synced.count(name) >= SYNCED_MIN for name in PLANTS)
+            and ("mixed" in synced or round_.test.rounds != "soak"))
 
 
 def corruptions_are_found(test, machines):
