@@ -1057,6 +1057,24 @@ static void a_listing_with_attributes_counts_lookups(void)
     kernel_free(kernel);
 }
 
+static void only_the_start_of_a_long_listing_has_attributes(void)
+{
+    struct kernel *kernel = kernel_new(NULL);
+    struct fuse_read_in in = { .fh = directory_open(kernel), .size = 4096, .offset = 1 };
+    _Alignas(struct fuse_direntplus) uint8_t out[4096];
+    const struct fuse_direntplus *file = (void *)(out + 160);
+
+    kernel->answer = lists_three;
+    for (unsigned listed = 0; listed < 10010; listed += 3) {
+        check(kernel_ask(kernel, FUSE_READDIRPLUS, 1, &in, sizeof(in), out, sizeof(out)) == 480);
+        check((file->entry_out.nodeid != 0) == (listed < 10000));
+    }
+    in.offset = 0;
+    check(kernel_ask(kernel, FUSE_READDIRPLUS, 1, &in, sizeof(in), out, sizeof(out)) == 480);
+    check(file->entry_out.nodeid != 0);
+    kernel_free(kernel);
+}
+
 static void a_listing_keeps_to_its_room(void)
 {
     struct kernel *kernel = kernel_new(NULL);
@@ -1150,6 +1168,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(xattr_values_are_bytes_in_both_forms_of_the_request, REAL),
     FIBER_CASE(trusted_names_are_listed_for_root, REAL),
     FIBER_CASE(a_listing_with_attributes_counts_lookups, REAL),
+    FIBER_CASE(only_the_start_of_a_long_listing_has_attributes, REAL),
     FIBER_CASE(a_listing_keeps_to_its_room, REAL),
     FIBER_CASE(requests_wait_for_the_child, REAL),
     FIBER_CASE(the_end_of_the_mount_ends_waiting_requests, REAL),
