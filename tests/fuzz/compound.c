@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/call_mark.h"
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
 #include "rpc/dict_wire.h"
@@ -44,6 +45,11 @@ static int step(struct session *session, struct call *call, enum fop op, const v
         ((struct xattrop_reply *)reply)->dict = dict_copy(in->xattrop.dict);
         brick.is_marked = true;
     }
+    if (op == FOP_CREATE && call->mark) {
+        assert(brick.is_locked);
+        call->mark->sums = dict_copy(call->mark->deltas);
+        call->mark->has_run = brick.is_marked = true;
+    }
     if (op == FOP_SETATTR && call->mark)
         return -FOP_DECLINED; /* as storage/posix does if no index has accepted the mark */
     if ((op == FOP_WRITEV || op == FOP_SETATTR) &&
@@ -60,6 +66,8 @@ static void run(enum fop op, struct dict *xdata)
     union fop_args args;
     union fop_reply reply;
 
+    if (!inode.table && inode_table_new(&inode.table) < 0)
+        abort();
     if (op == FOP_XATTROP)
         args.xattrop = (struct xattrop_args){ .inode = &inode, .dict = xdata, .xdata = xdata };
     else if (op == FOP_WRITEV)
@@ -67,7 +75,7 @@ static void run(enum fop op, struct dict *xdata)
     else if (op == FOP_SETATTR)
         args.setattr = (struct setattr_args){ .inode = &inode, .xdata = xdata };
     else
-        args.create = (struct create_args){ .fd = &fd, .xdata = xdata };
+        args.create = (struct create_args){ .parent = &inode, .fd = &fd, .xdata = xdata };
     memset(&reply, 0, sizeof(reply));
     int ret = compound_call(step, &session, &(struct call){ 0 }, op, &args, &reply);
     bool is_acknowledged = dict_get(*fop_reply_xdata(op, &reply), COMPOUND_DONE_KEY);
