@@ -36,16 +36,19 @@ spec:
             - {name: credential, mountPath: /credential, readOnly: true}
         - name: provisioner
           image: csi-provisioner
+          securityContext: {seLinuxOptions: {type: spc_t}}  # to reach the driver's socket
           args: [--csi-address=/csi/csi.sock, --timeout=60s, --worker-threads=8]
           volumeMounts:
             - {name: socket, mountPath: /csi}
         - name: resizer
           image: csi-resizer
+          securityContext: {seLinuxOptions: {type: spc_t}}  # to reach the driver's socket
           args: [--csi-address=/csi/csi.sock, --timeout=60s]
           volumeMounts:
             - {name: socket, mountPath: /csi}
         - name: snapshotter
           image: csi-snapshotter
+          securityContext: {seLinuxOptions: {type: spc_t}}  # to reach the driver's socket
           args: [--csi-address=/csi/csi.sock, --timeout=60s]
           volumeMounts:
             - {name: socket, mountPath: /csi}

@@ -41,6 +41,7 @@ spec:
             - {name: socket, mountPath: /csi}
         - name: registrar
           image: csi-node-driver-registrar
+          securityContext: {seLinuxOptions: {type: spc_t}}  # to reach the driver's socket
           args:
             - --csi-address=/csi/csi.sock
             - --kubelet-registration-path=/var/lib/kubelet/plugins/mortar.csi/csi.sock

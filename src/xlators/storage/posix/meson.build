@@ -37,6 +37,7 @@ xlator_sources += files(
     'quarantine/quarantine.c',
     'quarantine/quarantine_ask.c',
     'quarantine/quarantine_keep.c',
+    'selinux.c',
     'simple.c',
     'snapshot/capture.c',
     'snapshot/capture_copy.c',

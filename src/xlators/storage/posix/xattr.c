@@ -19,6 +19,7 @@
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration/seal.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
+#include "xlators/storage/posix/selinux.h"
 #include "xlators/storage/posix/xattr_room.h"
 
 static bool begins(const char *text, const char *with)
@@ -110,7 +111,7 @@ int xattr_store_dict(const struct call *call, const struct object *object, struc
             return -EPERM;
         if (S_ISLNK(type) && (begins(key, "user.") || begins(key, "system.posix_acl_")))
             continue;
-        int ret = object_setxattr(object, key, data, bytes, 0);
+        int ret = object_setxattr(object, selinux_stored_name(key), data, bytes, 0);
         if (ret == -EOPNOTSUPP && begins(key, "system.posix_acl_"))
             continue; /* a brick mounted without ACLs keeps none */
         if (ret < 0)
@@ -174,7 +175,7 @@ static int answer_one(struct answer *answer, const char *name)
         return 0;
     if (strcmp(name, XATTR_MDATA) == 0)
         return answer_times(answer);
-    int ret = object_getxattr_all(answer->object, name, &value, &bytes);
+    int ret = selinux_getxattr_all(answer->object, name, &value, &bytes);
     if (ret < 0)
         return answer_error(ret);
     ret = answer_room(answer);
@@ -226,8 +227,10 @@ static int answer_pattern(struct answer *answer, const char *pattern)
 
 static bool is_present(const struct answer *answer, const char *key)
 {
+    const char *stored = selinux_stored_name(key);
+
     FOR_EACH_NAME(name, answer->names, answer->names_bytes)
-        if (strcmp(name, key) == 0)
+        if (strcmp(name, key) == 0 || (stored != key && strcmp(name, stored) == 0))
             return true;
     return false;
 }
@@ -478,11 +481,15 @@ static int set_one(const struct setting *setting, const char *key, const struct 
     }
     if (!xattr_may_set(key, setting->call))
         return -EPERM;
+    const char *name = selinux_stored_name(key);
+    const int flags = selinux_set_flags(setting->object, key, setting->flags);
+    if (flags < 0)
+        return flags;
     if (setting->call->pid == PID_REBALANCE)
-        return migrator_setxattr(setting->object, key, data, bytes, setting->flags);
+        return migrator_setxattr(setting->object, name, data, bytes, flags);
     if (setting->call->pid >= 0 && !begins(key, "trusted.g"))
-        return xattr_set_leaving_room(setting->object, key, data, bytes, setting->flags);
-    return object_setxattr(setting->object, key, data, bytes, setting->flags);
+        return xattr_set_leaving_room(setting->object, name, data, bytes, flags);
+    return object_setxattr(setting->object, name, data, bytes, flags);
 }
 
 static int answer_iatt(const struct setting *setting, const char *key, struct dict **ret_xdata)
@@ -588,7 +595,7 @@ static int remove_one(const struct setting *setting, const char *key)
         return -EPERM;
     if (strcmp(key, XATTR_MDATA) == 0)
         mdata_born(setting->node, NULL); /* from now on the inode's own times show */
-    return object_removexattr(setting->object, key);
+    return selinux_removexattr(setting->object, key);
 }
 
 /* Without a name: every key of the dict; what is not there is no error then. */
@@ -667,9 +674,11 @@ static int get_listed(const struct getting *getting, const char *name, struct di
                     (getting->by_fd && begins(name, XATTR_GFID2PATH));
     if (!is_shown)
         return 0;
+    if (getting->call->pid >= 0 && strcmp(name, SELINUX_STORED_XATTR) == 0)
+        name = SELINUX_XATTR; /* heal and rebalance copy it as it is stored */
     if (strcmp(name, XATTR_MDATA) == 0 && mdata_value(getting->posix, getting->node, times))
         return dict_set_bytes(dict, name, times, sizeof(times)); /* the disk's may lag */
-    int ret = object_getxattr_all(getting->object, name, &value, &bytes);
+    int ret = selinux_getxattr_all(getting->object, name, &value, &bytes);
     if (ret < 0)
         return ret == -ENOMEM ? ret : 0; /* removed since it was listed */
     return dict_set_bytes(dict, name, value, (uint32_t)bytes);
@@ -705,7 +714,7 @@ static int get_named(const struct getting *getting, const char *name, struct dic
         ret = dict_set_bytes(dict, name, times, sizeof(times));
         return ret < 0 ? ret : (int)sizeof(times);
     }
-    ret = object_getxattr_all(getting->object, name, &value, &bytes);
+    ret = selinux_getxattr_all(getting->object, name, &value, &bytes);
     if (ret < 0)
         return ret;
     ret = dict_set_bytes(dict, name, value, (uint32_t)bytes);
