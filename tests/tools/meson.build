@@ -11,6 +11,8 @@ shared_module('clock-ahead', 'clock_ahead.c', name_prefix: '',
 shared_module('slow-sync', 'slow_sync.c', name_prefix: '', override_options: ['b_sanitize=none'])
 shared_module('failing-read', 'failing_read.c', name_prefix: '', c_args: '-D_GNU_SOURCE',
     override_options: ['b_sanitize=none'])
+shared_module('failing-clone', 'failing_clone.c', name_prefix: '',
+    override_options: ['b_sanitize=none'])
 if libibverbs.found()
     shared_module('like-iwarp', 'like_iwarp.c', name_prefix: '',
         override_options: ['b_sanitize=none'])

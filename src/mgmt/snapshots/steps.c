@@ -83,6 +83,8 @@ static int brick_ask(struct step *step, const char *verb)
         return step_fail(step, -EPROTO, "it still runs an earlier version of Mortar: restart it");
     if (error == EAGAIN || error == ESTALE || error == ECANCELED)
         return step_fail(step, -ENOTCONN, "it has been stopped or restarted");
+    if (error == EMEDIUMTYPE)
+        return step_fail(step, -EIO, "its file system has failed to clone a file: see its log");
     if (error == ETIMEDOUT)
         return step_fail(step, -error, "changes would have been held for too long");
     return -error;

@@ -231,6 +231,18 @@ static int data_copy(const struct new_brick *brick, int from, int to, const stru
     return ret < 0 ? ret : env_fsync(to, true);
 }
 
+/* EAGAIN and others would be taken for states of the capture. */
+static int data_clone(const gfid_t *gfid, int from, int to)
+{
+    char text[UUID_TEXT_SIZE];
+    const int ret = env_clone_file(from, to);
+
+    if (ret == 0 || ret == -ENOSPC || ret == -EDQUOT)
+        return ret;
+    log_warn("snapshot", ret, "cannot clone gfid %s: the snapshot fails", gfid_format(gfid, text));
+    return -EMEDIUMTYPE;
+}
+
 static int regular_copy(const struct new_brick *brick, const gfid_t *gfid, const char *path,
                         const struct object *object, const struct stat *st)
 {
@@ -243,7 +255,7 @@ static int regular_copy(const struct new_brick *brick, const gfid_t *gfid, const
     int ret = MIN(from, 0);
 
     if (ret == 0 && st->st_size > 0)
-        ret = brick->is_full ? data_copy(brick, from, to, st) : env_clone_file(from, to);
+        ret = brick->is_full ? data_copy(brick, from, to, st) : data_clone(gfid, from, to);
     if (ret < 0)
         return ret;
     return attributes_copy(brick, gfid, &source, st, &target) ?: new_sums_copy(brick, gfid, st, to);
