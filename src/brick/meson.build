@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 brick_lib = static_library('brick',
+    'block_estimates.c',
     'contents.c',
     'continuity.c',
     'dir_reader.c',
     'evidence.c',
+    'fs_traits.c',
     'lease_record.c',
     'own_files.c',
     'standing_file.c',

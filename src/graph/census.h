@@ -28,6 +28,7 @@ struct census_record {
     uint64_t size, bytes; /* as clients see them: st_size, and st_blocks in bytes */
     uint16_t blames;      /* the quota_replica_bit of each replica that has missed a change */
     bool is_sharded;      /* both figures are the whole file's */
+    bool is_estimate;     /* `bytes` may yet change without an operation */
     bool is_linkto;
     bool is_sealed;   /* a linkto file with data, in the middle of a migration */
     bool is_unlinked; /* `names` has its last name */

@@ -14,6 +14,7 @@ fake_store = declare_dependency(link_with: static_library('fake-store', 'mgmt' /
 # Unit tests, by folder: the program's name, and what it links against.
 unit_tests = {
     'api': [['layout', 'place', 'runtime'], [api_parts, fop, core]],
+    'brick': [['block_estimates'], [brick, core]],
     'cli': [['names'], [cli_names]],
     'core': [['auto', 'fiber', 'sync', 'env', 'sim', 'buf', 'dict', 'log', 'option', 'poll',
               'uuid'], [core]],

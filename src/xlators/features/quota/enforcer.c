@@ -127,7 +127,8 @@ static uint64_t extent_need(const struct request *request, const struct quota_ex
     const uint64_t need = quota_extent_growth(extent, stat->size, stat->blocks * SECTOR_BYTES);
     const uint64_t span = quota_extent_span(extent);
 
-    if (need == span || extent->appends || extent->offset >= stat->size)
+    if (need == span || extent->appends || extent->offset >= stat->size ||
+        quota_may_be_compressed(stat))
         return need;
     const int64_t hole = hole_find(request, extent);
     const uint64_t end = MIN(quota_add(extent->offset, extent->bytes), stat->size);
@@ -137,9 +138,10 @@ static uint64_t extent_need(const struct request *request, const struct quota_ex
 /* The first attempt also shows the bricks that this client enforces, so they let an overwrite in a
  * sparse file pass. */
 static int growth_claim(const struct request *request, const struct quota_extent *extent,
-                        uint64_t need, struct claim *claim)
+                        const struct iatt *stat, uint64_t need, struct claim *claim)
 {
-    if (claim_take(claim, need, 0, false) == 0 || extent_has_data(request, extent))
+    if (claim_take(claim, need, 0, false) == 0 ||
+        (!quota_may_be_compressed(stat) && extent_has_data(request, extent)))
         return 0;
     return claim_take(claim, need, 0, true);
 }
@@ -162,7 +164,7 @@ static int extent_claim(const struct request *request, const struct quota_extent
         if (extent->keeps_size && quota_add(extent->offset, extent->bytes) > stat.size)
             return -EOPNOTSUPP; /* no brick reports blocks past the end of a file */
         uint64_t need = extent_need(request, extent, &stat);
-        ret = need < refused ? growth_claim(request, extent, need, claim) : -EDQUOT;
+        ret = need < refused ? growth_claim(request, extent, &stat, need, claim) : -EDQUOT;
         if (ret != -EDQUOT || need >= refused)
             return ret;
         refused = need;

@@ -352,7 +352,8 @@ static bool is_settling_locked(const struct ledger *ledger, const struct item *i
     const struct census_record *record = &item->record;
 
     return S_ISREG(record->type) && !record->is_sharded && record->bytes < record->size &&
-           item->changed_ns && env_now_ns() - item->changed_ns < SETTLE_NS &&
+           !record->is_estimate && item->changed_ns &&
+           env_now_ns() - item->changed_ns < SETTLE_NS &&
            (item->is_on[LIST_SETTLING] || ledger->lengths[LIST_SETTLING] < SETTLING_MAX);
 }
 
@@ -361,6 +362,8 @@ static void lists_update_locked(struct ledger *ledger, struct item *item)
     list_set_locked(ledger, item, LIST_UNRECORDED, item->record.lacks_names);
     list_set_locked(ledger, item, LIST_HELD, is_held(item));
     list_set_locked(ledger, item, LIST_SETTLING, is_settling_locked(ledger, item));
+    list_set_locked(ledger, item, LIST_ESTIMATED,
+                    item->record.is_estimate && !item->record.is_sharded);
 }
 
 /* Exchanges the item's record and limits for the given ones. false: they are outdated. */
@@ -545,6 +548,7 @@ static bool item_grow(struct ledger *ledger, struct item *item, const struct iat
     struct census_record next = item->record;
     next.size = MAX(next.size, quota_in_file(ledger->xl->state, stat->size));
     next.bytes = MAX(next.bytes, quota_in_file(ledger->xl->state, stat->blocks * SECTOR_BYTES));
+    next.is_estimate = quota_may_be_compressed(stat);
     counters_move_locked(ledger, item, &next, &item->limits);
     item->record = next;
     lists_update_locked(ledger, item);
@@ -585,7 +589,7 @@ static enum inclusion record_include(struct ledger *ledger, const struct census_
     AUTO(inode) inode = inode_find(ledger->xl->graph->inodes, &record->gfid);
     const struct item *item = inode ? slot_get(&inode->slots, ledger->xl) : NULL;
 
-    if (record->lacks_names || (item && item->is_loaded))
+    if (record->lacks_names || record->is_estimate || (item && item->is_loaded))
         return NEEDS_ITEM;
     if (generation != ledger->generation)
         return NEEDS_LIMITS;

@@ -54,6 +54,7 @@ enum item_list {
     LIST_UNRECORDED, /* the disk lacks some of its names */
     LIST_HELD,       /* it takes space that no name accounts for */
     LIST_SETTLING,   /* the file system may still change its block count */
+    LIST_ESTIMATED,  /* likewise, and by so much that none may be left out */
     LIST_AHEAD,      /* the recount has included it before reaching it */
     ITEM_LISTS,
 };

@@ -38,3 +38,9 @@ uint64_t quota_extent_growth(const struct quota_extent *extent, uint64_t size, u
     nowait;
 /* Whether the operation makes a new inode under a name. */
 bool quota_op_creates(enum fop op) nowait;
+
+/* Its block count is an estimate for a while after a write, and an overwrite can raise it. */
+static inline bool quota_may_be_compressed(const struct iatt *stat)
+{
+    return stat->attributes & STATX_ATTR_COMPRESSED;
+}

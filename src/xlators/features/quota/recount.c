@@ -8,6 +8,7 @@
 #include "xlators/features/quota/ledger.h"
 
 #define TICK_NS (5 * NS_PER_S)
+#define ESTIMATES_NS (20 * NS_PER_S)
 #define SAVE_NS (60 * NS_PER_S)
 
 enum {
@@ -320,7 +321,7 @@ static void recount_fiber(void *arg)
 {
     struct ledger *ledger = arg;
     uint64_t tick_ns = env_now_ns() + TICK_NS, save_ns = env_now_ns() + SAVE_NS;
-    uint64_t repairs = 0;
+    uint64_t repairs = 0, estimates_ns = 0;
 
     for (int ret = 0; work_await(ledger, tick_ns, ret < 0);) {
         limits_follow(ledger);
@@ -331,6 +332,10 @@ static void recount_fiber(void *arg)
                 ledger_doubt(ledger, false);
             repairs = census_repairs(ledger->census);
             tick_ns = env_now_ns() + TICK_NS;
+        }
+        if (env_now_ns() >= estimates_ns) {
+            items_refresh(ledger, LIST_ESTIMATED);
+            estimates_ns = env_now_ns() + ESTIMATES_NS;
         }
         const int previous = ret;
         bool is_due = counter_next(ledger, is_doubted, &(struct counter){ 0 });

@@ -234,6 +234,17 @@ static void learn_identity(struct posix *posix)
     posix->own_gid = st.st_gid;
 }
 
+static int learn_file_system(struct posix *posix)
+{
+    posix->traits = fs_traits_probe(posix->root_fd, posix->mortar_fd);
+    if (!posix->traits.commit_s)
+        return 0;
+    log_info(posix->xl, 0, "the file system counts blocks late: the disk usage of recently "
+             "written files is estimated");
+    posix->estimates = block_estimates_new(posix->traits.commit_s, env_now_ns);
+    return posix->estimates ? 0 : -ENOMEM;
+}
+
 void brick_apply_owner(struct posix *posix)
 {
     int64_t uid = posix->brick_uid, gid = posix->brick_gid;
@@ -278,7 +289,7 @@ int brick_attach(struct posix *posix)
     if (ret == 0)
         ret = geo_void_check(posix, &evidence) ?: foreign_stay_note(posix, &evidence);
     if (ret == 0)
-        ret = appends_open(posix);
+        ret = learn_file_system(posix) ?: appends_open(posix);
     if (ret < 0)
         return ret;
     geo_void_reset(posix);
@@ -299,6 +310,7 @@ static void close_one(int *fd)
 void brick_detach(struct posix *posix)
 {
     appends_close(posix);
+    block_estimates_free(TAKE(posix->estimates));
     owner_end(posix);
     close_one(&posix->mortar_fd);
     close_one(&posix->root_fd);

@@ -121,6 +121,20 @@ static int stat_after(struct posix *posix, const struct io *io, struct iatt *ret
     return ret;
 }
 
+/* stat_after for a change. `sum` applies unless the change is marked as shard's. */
+static int stat_changed(struct posix *posix, const struct io *io, const struct dict *xdata,
+                        enum block_sum sum, struct iatt *pre, struct iatt *ret_post)
+{
+    const int ret = stat_after(posix, io, ret_post);
+
+    if (ret < 0 || !posix->estimates)
+        return ret;
+    if (dict_get(xdata, SHARD_WRITE_KEY))
+        sum = BLOCK_SUM_BEGIN;
+    pre->blocks = block_estimates_report(posix->estimates, sum, pre->blocks, ret_post);
+    return 0;
+}
+
 /* --- READ ------------------------------------------------------------------------------------- */
 /* Clients take a short read for the end of the file, so it must be that. */
 static ssize_t read_and_stat(struct posix *posix, const struct io *io, uint64_t offset,
@@ -296,7 +310,9 @@ static int write_and_stat(struct posix *posix, struct call *call, const struct i
     if (bytes < 0)
         return (int)bytes;
     mdata_touch(posix, io->node, call, in->xdata, TIMES_CTIME | TIMES_MTIME);
-    ret = stat_after(posix, io, &out->poststat);
+    block_estimates_write(posix->estimates, &out->prestat,
+                          io->flags & O_APPEND ? out->prestat.size : in->offset, (uint64_t)bytes);
+    ret = stat_changed(posix, io, in->xdata, BLOCK_SUM_END, &out->prestat, &out->poststat);
     if (io->file && !io->file->is_large && out->poststat.size > SMALL_FILE_BYTES)
         io->file->is_large = true;
     return ret < 0 ? ret : (int)bytes;
@@ -590,6 +606,18 @@ static int leased_room_check(const struct space *space)
     return held >= 0 && space->size - (uint64_t)held > vfs.f_bavail * vfs.f_frsize ? -ENOSPC : 0;
 }
 
+static int space_stat_changed(const struct space *space)
+{
+    struct posix *posix = space->posix;
+
+    if (space->mode < 0)
+        block_estimates_truncate(posix->estimates, space->ret_pre, space->offset);
+    else if (space->mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
+        block_estimates_punch(posix->estimates, space->ret_pre, space->offset, space->size);
+    return stat_changed(posix, &space->io, space->xdata, BLOCK_SUM_KEEP, space->ret_pre,
+                        space->ret_post);
+}
+
 static void space_hop(void *arg)
 {
     struct space *space = arg;
@@ -606,7 +634,7 @@ static void space_hop(void *arg)
     }
     if (ret == 0) {
         mdata_touch(space->posix, space->io.node, space->call, space->xdata, space->times);
-        ret = stat_after(space->posix, &space->io, space->ret_post);
+        ret = space_stat_changed(space);
     }
     const struct object object = object_fd(space->io.fd);
     if (ret == 0)
@@ -815,9 +843,10 @@ static int copy_file_range_work(struct posix *posix, struct call *call,
     if (bytes < 0)
         return (int)bytes;
     mdata_touch(posix, to.node, call, in->xdata, TIMES_CTIME | TIMES_MTIME);
+    block_estimates_write(posix->estimates, &out->preparent, in->out_offset, (uint64_t)bytes);
     ret = stat_io(posix, &from, &out->stat);
     if (ret == 0)
-        ret = stat_after(posix, &to, &out->postparent);
+        ret = stat_changed(posix, &to, in->xdata, BLOCK_SUM_END, &out->preparent, &out->postparent);
     return ret < 0 ? ret : (int)bytes;
 }
 POSIX_HOPPED_TO(copy_file_range, pool_data)

@@ -196,6 +196,7 @@ static int tell(const struct reading *reading, const struct object *object,
     if (!claim_is_good(posix, node, &seen->gfid, &claim))
         return 0; /* likewise, or a copy made by hand: the look-up gives it a gfid of its own */
     iatt_from_stat(entry->stat, &seen->st, &seen->gfid);
+    block_estimates_apply(posix->estimates, entry->stat);
     if (!S_ISDIR(seen->st.st_mode))
         entry->stat->nlink--;
     show_times(posix, node, object, entry->stat);

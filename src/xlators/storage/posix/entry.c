@@ -395,7 +395,9 @@ static void answer_iatt(struct victim *victim, const struct dict *asked, struct 
         return;
     iatt_fill(victim->posix, victim->node, &victim->st, &iatt);
     if (dict_get(asked, "gf_get_file_block_count")) /* the name is gone in any case */
-        best_effort(dict_set_uint(*ret_xdata, "gf_get_file_block_count", iatt.blocks));
+        best_effort(dict_set_uint(*ret_xdata, "gf_get_file_block_count",
+                                  block_estimates_report(victim->posix->estimates, BLOCK_SUM_KEEP,
+                                                         iatt.blocks, &iatt)));
     if (dict_get(asked, "get-link-count"))
         best_effort(dict_set_uint(*ret_xdata, "get-link-count", iatt.nlink));
     if (!dict_get(asked, "dht-get-iatt-in-xattr"))
@@ -437,6 +439,8 @@ static int unlink_work(struct posix *posix, struct call *call, const struct unli
         return ret;
     if (victim.is_labelled)
         answer_iatt(&victim, in->xdata, &out->xdata);
+    if (victim.is_labelled && victim.st.st_nlink <= 2 && !victim.node->is_unlinked)
+        block_estimates_forget(posix->estimates, &victim.node->inode->gfid);
     parent_touch(posix, &parent, call, in->xdata, &out->postparent);
     return 0;
 }

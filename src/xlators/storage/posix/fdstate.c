@@ -385,8 +385,11 @@ static int open_work(struct posix *posix, struct call *call, const struct open_a
     if (ret < 0)
         return ret;
     struct node *node = node_find(posix, in->inode);
-    if (in->flags & O_TRUNC)
+    if (in->flags & O_TRUNC) {
         node->is_cut = true;
+        block_estimates_forget(posix->estimates, &in->inode->gfid);
+        node_changed(node);
+    }
     mdata_touch(posix, node, call, in->xdata,
                 in->flags & O_TRUNC ? TIMES_CTIME | TIMES_MTIME : 0);
     node_keep(posix, node);

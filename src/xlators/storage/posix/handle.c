@@ -610,6 +610,7 @@ int dir_path(struct posix *posix, const gfid_t *gfid, char **ret_path)
 void iatt_fill(struct posix *posix, struct node *node, const struct stat *st, struct iatt *ret_iatt)
 {
     iatt_from_stat(ret_iatt, st, &node->inode->gfid);
+    block_estimates_apply(posix->estimates, ret_iatt);
     if (!S_ISDIR(st->st_mode) && ret_iatt->nlink > 0)
         ret_iatt->nlink--; /* the handle, or the name in unlink/ */
     mdata_show(posix, node, ret_iatt);

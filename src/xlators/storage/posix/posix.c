@@ -460,6 +460,13 @@ static const struct option posix_options[] = {
     OPTION_END,
 };
 
+static json_t *traits_report(const struct fs_traits *traits)
+{
+    return json_pack("{s:b, s:b, s:b, s:b}", "lacks-acls", traits->lacks_acls, "lacks-holes",
+                     traits->lacks_holes, "lacks-direct-io", traits->lacks_direct_io,
+                     "ignores-case", traits->ignores_case);
+}
+
 static int posix_ask(struct xlator *xl, const char *what, const struct json_t *request,
                      struct json_t *answer)
 {
@@ -467,6 +474,7 @@ static int posix_ask(struct xlator *xl, const char *what, const struct json_t *r
 
     if (strcmp(what, "disk-state") == 0) {
         disk_watch_report(&posix->disk_watch, (uint64_t)posix->health_timeout_s, answer);
+        json_object_set_new(answer, "traits", traits_report(&posix->traits));
         if (posix->is_down)
             json_object_set_new(answer, "failed", json_true());
         return 0;

@@ -6,6 +6,8 @@
 #include <pthread.h>
 #include <sys/queue.h>
 
+#include "brick/block_estimates.h"
+#include "brick/fs_traits.h"
 #include "core/buf.h"
 #include "core/env.h"
 #include "core/env_fs.h"
@@ -79,6 +81,8 @@ struct posix {
     TAILQ_ENTRY(posix) owner_link;
     struct timespec started;
     enum env_fs_kind fs_kind;
+    struct fs_traits traits;
+    struct block_estimates *estimates;   /* NULL: st_blocks is always current */
     dev_t root_dev;
     ino_t root_ino, handle_ino;
     struct appends *appends;             /* appends.c */

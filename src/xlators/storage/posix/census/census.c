@@ -229,6 +229,7 @@ static int file_read(struct posix *posix, const struct object *object, const str
     int ret = object_listxattr_all(object, &list, &bytes);
 
     iatt_from_stat(&stat, st, &record->gfid);
+    record->is_estimate = block_estimates_apply(posix->estimates, &stat);
     record->type = st->st_mode & S_IFMT;
     record->size = stat.size;
     record->bytes = stat.blocks * SECTOR_BYTES;
@@ -375,6 +376,8 @@ int census_trim(struct census *census, struct inode *inode, uint64_t offset)
 
     if (!node)
         return -ENOMEM;
+    if (census_posix(census)->estimates)
+        return 0; /* such a file system allocates nothing in advance */
     CHANGES_ALONE(node);
     return job_run(census, &(struct job){ .work = trim_work, .in = &offset, .out = inode });
 }

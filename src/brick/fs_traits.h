@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What a brick's file system does differently from XFS, found by trying it. */
+#pragma once
+
+#include "core/auto.h"
+
+struct fs_traits {
+    bool lacks_acls;
+    bool lacks_holes; /* it cannot punch them */
+    bool lacks_direct_io;
+    bool ignores_case;
+    unsigned commit_s; /* st_blocks follows writes only at commits this far apart; 0: at once */
+};
+
+/* Blocks, and may put a temporary file into `scratch`. What cannot be tried, as on a full disk, is
+ * assumed to work. */
+struct fs_traits fs_traits_probe(int root, int scratch);
