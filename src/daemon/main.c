@@ -10,6 +10,7 @@
 #include "core/process.h"
 #include "daemon/args.h"
 #include "daemon/look_up.h"
+#include "daemon/recount_shards.h"
 #include "daemon/service.h"
 #include "georep/gsyncd.h"
 #include "rpc/georep.h"
@@ -41,6 +42,8 @@ int main(int argc, char **argv)
         return gsyncd_main(argc - 1, argv + 1);
     if (argc > 1 && strcmp(argv[1], LOOK_UP_VERB) == 0)
         return look_up_main(argc - 1, argv + 1);
+    if (argc > 1 && strcmp(argv[1], RECOUNT_SHARDS_VERB) == 0)
+        return recount_shards_main(argc - 1, argv + 1);
     args_parse(&args, argc, argv);
     look_up_enable(&args);
     log_begin(&args);

@@ -6,6 +6,7 @@ daemon_sources = files(
     'look_up.c',
     'main.c',
     'metrics.c',
+    'recount_shards.c',
     'service.c',
     'source.c',
     'throughput.c',

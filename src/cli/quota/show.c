@@ -129,7 +129,7 @@ static void limits_print(const struct order *order, const json_t *rows)
     }
 }
 
-static void verified_print(const json_t *rows)
+static void verified_print(const json_t *rows, long long files)
 {
     size_t corrected = 0;
 
@@ -142,6 +142,8 @@ static void verified_print(const json_t *rows)
             number_of(row, "objects-corrected"));
         corrected++;
     }
+    if (files > 0)
+        say("The usage of %lld sharded file%s was corrected", files, files == 1 ? "" : "s");
     say("volume quota : success: %zu recounted, %zu corrected", json_array_size(rows), corrected);
 }
 
@@ -174,15 +176,19 @@ int quota_show(const struct order *order)
 {
     const json_t *limits = json_object_get(order->reply, "limits");
     const json_t *verified = json_object_get(order->reply, "verified");
+    const long long files = number_of(order->reply, "files-corrected");
 
-    if (order->cli->is_json && (limits || verified))
+    if (order->cli->is_json && limits)
         return cli_json_print(
-            json_pack("{s:b, s:o}", "success", true, limits ? "limits" : "verified",
-                      limits ? view_list(limit_json, limits) : view_list(verified_json, verified)));
+            json_pack("{s:b, s:o}", "success", true, "limits", view_list(limit_json, limits)));
+    if (order->cli->is_json && verified)
+        return cli_json_print(json_pack("{s:b, s:o, s:I}", "success", true, "verified",
+                                        view_list(verified_json, verified), "shardedFilesCorrected",
+                                        files));
     if (limits)
         limits_print(order, limits);
     else if (verified)
-        verified_print(verified);
+        verified_print(verified, files);
     else
         say("volume quota : success");
     return 0;

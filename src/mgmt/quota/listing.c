@@ -5,6 +5,7 @@
 
 #include "mgmt/commands/ask.h"
 #include "mgmt/quota/quota.h"
+#include "rpc/json_name.h"
 
 enum {
     VERIFY_LIMIT_S = 570,
@@ -25,11 +26,9 @@ static bool is_recounting(const struct quota_usage *usage)
 /* Repeats the survey while is_pending holds for a limit. -ETIMEDOUT: it still does. */
 static int survey_await(struct glusterd *glusterd, const struct volume *volume,
                         const struct quota_limits *limits,
-                        bool (*is_pending)(const struct quota_usage *usage), unsigned limit_s,
+                        bool (*is_pending)(const struct quota_usage *usage), uint64_t until_ns,
                         struct quota_survey *survey)
 {
-    const uint64_t until_ns = env_now_ns() + limit_s * NS_PER_S;
-
     for (unsigned pause_ms = 10;; pause_ms = MIN(2 * pause_ms, (unsigned)POLL_MS_MAX)) {
         int ret = quota_survey(glusterd, volume, limits, true,
                                env_now_ns() + ASK_LIMIT_S * NS_PER_S, survey);
@@ -77,7 +76,8 @@ static int rows_add(struct glusterd *glusterd, const struct volume *volume,
                     const struct quota_limits *limits, enum quota_kind kind, json_t *rows)
 {
     QUOTA_SURVEY survey = { 0 };
-    int ret = survey_await(glusterd, volume, limits, is_settling, SETTLE_LIMIT_S, &survey);
+    int ret = survey_await(glusterd, volume, limits, is_settling,
+                           env_now_ns() + SETTLE_LIMIT_S * NS_PER_S, &survey);
 
     for (size_t i = 0; i < survey.count; i++)
         if (survey.list[i].limit.hard[kind] && !survey.list[i].is_missing &&
@@ -122,19 +122,35 @@ static json_t *verdict_of(const struct quota_usage *usage)
                      (json_int_t)usage->correction[QUOTA_OBJECTS]);
 }
 
+static json_t *shards_failure(int ret, const char *error)
+{
+    json_auto_t *reason = name_to_json(*error ? error : strerror(-ret));
+
+    if (ret == -ETIMEDOUT)
+        return command_error(-1, ERROR_MANAGEMENT,
+                             "The recount of sharded files goes on in the background");
+    return command_error(-1, ERROR_MANAGEMENT, "Not all sharded files were recounted: %s",
+                         json_string_value(reason) ?: "");
+}
+
 json_t *quota_verify(struct glusterd *glusterd, const struct volume *volume)
 {
     json_auto_t *replies = quota_bricks_ask(glusterd, volume, "quota-recount", json_object(),
                                             env_now_ns() + ASK_LIMIT_S * NS_PER_S);
     json_auto_t *rows = json_array();
+    const uint64_t until_ns = env_now_ns() + VERIFY_LIMIT_S * NS_PER_S;
     QUOTA_SURVEY survey = { 0 };
+    char error[QUOTA_ERROR_SIZE];
 
     for (unsigned i = 0; i < volume->brick_count; i++)
         if (command_number(json_array_get(replies, i), "ret", -1) < 0)
             return command_error(-1, ERROR_MANAGEMENT,
                                  "Brick %s:%s does not respond. It recounts when it starts",
                                  volume->bricks[i].host, volume->bricks[i].path);
-    int ret = survey_await(glusterd, volume, NULL, is_recounting, VERIFY_LIMIT_S, &survey);
+    const int files = quota_shards_recount(glusterd, volume, until_ns, error);
+    if (files < 0)
+        return shards_failure(files, error);
+    int ret = survey_await(glusterd, volume, NULL, is_recounting, until_ns, &survey);
     if (ret == -ETIMEDOUT)
         return command_error(-1, ERROR_MANAGEMENT,
                              "The recount goes on. 'gluster volume quota %s list' shows when it "
@@ -146,5 +162,7 @@ json_t *quota_verify(struct glusterd *glusterd, const struct volume *volume)
         if (!survey.list[i].is_missing)
             ret = json_array_append_new(rows, verdict_of(&survey.list[i]));
     }
-    return ret < 0 ? NULL : json_pack("{s:i, s:O}", "ret", 0, "verified", rows);
+    return ret < 0
+               ? NULL
+               : json_pack("{s:i, s:O, s:i}", "ret", 0, "verified", rows, "files-corrected", files);
 }

@@ -55,6 +55,14 @@ json_t *quota_list(struct glusterd *glusterd, const struct volume *volume, const
                    enum quota_kind kind);
 json_t *quota_verify(struct glusterd *glusterd, const struct volume *volume);
 
+/* shards.c */
+enum {
+    QUOTA_ERROR_SIZE = 512
+};
+/* Returns how many sharded files had a wrong usage. -ETIMEDOUT: it goes on. -EIO: see `error`. */
+must_check int quota_shards_recount(struct glusterd *glusterd, const struct volume *volume,
+                                    uint64_t until_ns, char error[QUOTA_ERROR_SIZE]);
+
 /* takeover.c */
 /* A prepare function: moves GlusterFS's limits into the configuration, unless that is done. */
 must_check int quota_import(struct change *change);

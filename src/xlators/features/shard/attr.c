@@ -27,6 +27,7 @@ int shard_size_read(const struct dict *xattrs, struct shard_layout *layout)
         words[SHARD_WORD_SECTORS]); /* a sum of deltas can undershoot */
     layout->size = be64toh(words[SHARD_WORD_SIZE]);
     layout->sectors = (uint64_t)MAX(sectors, 0);
+    layout->sum = sectors;
     layout->reach = MIN(be64toh(words[SHARD_WORD_REACH]), (uint64_t)INT64_MAX);
     layout->is_cutting = words[SHARD_WORD_CUT] != 0;
     layout->is_clearing = layout->is_cutting &&

@@ -9,6 +9,7 @@ xlator_sources += files(
     'gap.c',
     'protect.c',
     'read.c',
+    'recount.c',
     'remove.c',
     'search.c',
     'shard.c',

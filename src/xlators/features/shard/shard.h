@@ -34,6 +34,7 @@ enum shard_dir {
 struct shard_layout {
     uint64_t block_size; /* 0: the file is not sharded */
     uint64_t size, sectors;
+    int64_t sum;      /* the sectors as they were read, which can be negative */
     uint64_t reach;   /* blocks may exist up to this offset, even past the size */
     bool is_cutting;  /* they may hold old data: a truncate has not finished */
     bool is_clearing; /* that cut only removes unfinished writes, so it may be given up */
@@ -224,6 +225,7 @@ void shard_forget(struct xlator *xl, struct inode *inode, void *state) nowait;
  * op->layout.reach. */
 must_check int shard_size_raise(struct shard_op *op, uint64_t size, bool is_locked);
 must_check int shard_size_set(struct shard_op *op, const struct shard_layout *layout);
+must_check int shard_sectors_add(struct shard_op *op, int64_t sectors);
 /* Records that blocks may exist up to that offset, so that a truncate or unlink frees them.
  * clears: it also begins the removal of unfinished writes, under the lock. */
 must_check int shard_reach_raise(struct shard_op *op, uint64_t reach, bool clears);
@@ -315,6 +317,10 @@ void shard_extension_end(struct shard_op *op, bool is_complete) nowait;
 /* remove.c: removes the blocks first..last of a file, and adds up what they occupied. */
 must_check int shard_blocks_remove(struct shard_op *op, const gfid_t *gfid, uint64_t first,
                                    uint64_t last, uint64_t *ret_sectors);
+
+/* recount.c */
+int shard_ask(struct xlator *xl, const char *what, const struct json_t *request,
+              struct json_t *answer);
 
 /* search.c */
 /* Fails if a listing may have omitted a subvolume. */

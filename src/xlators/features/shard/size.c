@@ -39,6 +39,11 @@ static int size_xattrop(struct shard_op *op, uint32_t type, struct shard_layout 
     return ret;
 }
 
+int shard_sectors_add(struct shard_op *op, int64_t sectors)
+{
+    return size_xattrop(op, XATTROP_ADD64, &(struct shard_layout){ .sectors = (uint64_t)sectors });
+}
+
 /* GlusterFS's bricks can only add, so the size is read and changed under the inode lock. */
 static int raise_by_adding(struct shard_op *op, struct shard_layout *layout, bool is_locked)
 {
@@ -103,13 +108,13 @@ int shard_prepay(struct shard_op *op, uint64_t sectors, uint64_t ahead)
     const int64_t unpaid = due_add(op, 0);
     if (unpaid <= 0)
         return 0;
-    const uint64_t amount = (uint64_t)unpaid + ahead;
-    int ret = size_xattrop(op, XATTROP_ADD64, &(struct shard_layout){ .sectors = amount });
+    const int64_t amount = unpaid + (int64_t)ahead;
+    int ret = shard_sectors_add(op, amount);
     if (ret == -ENOTCONN) /* it may have arrived, but paying twice is safe */
-        ret = size_xattrop(op, XATTROP_ADD64, &(struct shard_layout){ .sectors = amount });
+        ret = shard_sectors_add(op, amount);
     HOLD(&op->shard->mutex);
     if (ret == 0)
-        sectors_move_locked(op->file, (int64_t)amount);
+        sectors_move_locked(op->file, amount);
     return ret;
 }
 
