@@ -266,14 +266,35 @@ static void note_add(json_t *reply, json_t *note)
     json_decref(note);
 }
 
-static void leavers_note(json_t *reply, const struct volume *old, const struct volume *restored)
+static bool is_deleted_with(const json_t *record, const struct brick *brick)
+{
+    for_each_in(entry, record, "bricks")
+        if (field_is(entry, "copy", brick->path))
+            return true;
+    return false;
+}
+
+static void leavers_note(json_t *reply, const json_t *record, const struct volume *old,
+                         const struct volume *restored)
 {
     for (unsigned i = 0; old && i < old->brick_count; i++) {
         const struct brick *brick = &old->bricks[i];
-        if (brick_at(restored, &brick->node, brick->path) < 0)
+        if (brick_at(restored, &brick->node, brick->path) < 0 && !is_deleted_with(record, brick))
             note_add(reply, json_sprintf("Brick %s:%s has left the volume. It still has the files "
                                          "from before the restore.",
                                          brick->host, brick->path));
+    }
+}
+
+static void clones_note(json_t *reply, const json_t *record)
+{
+    for_each_in(entry, record, "bricks") {
+        if (!command_truth(entry, "restore") || !field_is(entry, "method", METHOD_ZFS))
+            continue;
+        note_add(reply, json_string("The restored bricks are ZFS clones that need their original "
+                                    "datasets. Never use 'zfs destroy -R' on those. The guide's "
+                                    "page on brick file systems says how to retire them."));
+        return;
     }
 }
 
@@ -288,7 +309,9 @@ json_t *snapshot_restore(const json_t *request, void *arg)
     if (ret < 0)
         return reply;
     const char *name = field(operation.record, "volume");
-    leavers_note(reply, config_volume(before, name), config_volume(operation.change.next, name));
+    leavers_note(reply, operation.record, config_volume(before, name),
+                 config_volume(operation.change.next, name));
+    clones_note(reply, operation.record);
     if (snapshot_settle(arg, field(operation.record, "id"), env_now_ns() + AWAIT_LIMIT_S * NS_PER_S,
                         &problem) < 0 &&
         problem)

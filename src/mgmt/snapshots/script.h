@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Snapshot methods that are scripts, such as those for thin LVM and ZFS. The guide describes their
- * interface. These functions run on a fiber, and wait for the script. */
+ * interface. These functions wait for the script. */
 #pragma once
 
 #include "mgmt/glusterd.h"
 
 #define METHOD_LVM "lvm"
+#define METHOD_ZFS "zfs"
 
 enum {
     SCRIPT_OUTPUT_SIZE = 1024
