@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 mgmt_health_lib = static_library('mgmt-health',
     'certificates.c',
+    'file_system.c',
     'findings.c',
     'findings_layout.c',
     'findings_progress.c',

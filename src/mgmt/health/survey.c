@@ -11,6 +11,7 @@
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/health/certificates.h"
+#include "mgmt/health/file_system.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/restart_state.h"
 #include "mgmt/services/heal_service.h"
@@ -232,6 +233,10 @@ static void ask_disk(const struct question *question)
     field_put(question->brick, "disk",
               fs_detail(question->volume->bricks[question->index].path,
                         question->survey->until_ns));
+    field_put(question->brick, "settings",
+              file_system_check(&question->survey->glusterd->paths,
+                                json_object_get(question->brick, "disk"),
+                                question->survey->until_ns));
 }
 
 static void brick_survey(struct question *question)

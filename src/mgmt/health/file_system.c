@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The brick finds out at its start what the file system can do (brick/fs_traits.h). Settings are
+ * read for each report, so that a finding ends with its cause. */
+#include "mgmt/health/file_system.h"
+
+#include <stdlib.h>
+
+#include "mgmt/commands/fs_detail.h"
+#include "mgmt/snapshots/script.h"
+#include "rpc/json_fields.h"
+
+/* --- the survey ------------------------------------------------------------------------------- */
+
+/* It may outlast the survey, as on a suspended pool. */
+static json_t *dataset_check(const json_t *input)
+{
+    AUTO_FREE char *work_dir = strdup(field_text(input, "work-dir"));
+    AUTO_FREE char *sbin_dir = strdup(field_text(input, "sbin-dir"));
+    const struct paths paths = { .work_dir = work_dir, .sbin_dir = sbin_dir };
+    char output[SCRIPT_OUTPUT_SIZE], *rest = output;
+    json_t *words = json_object();
+
+    if (!work_dir || !sbin_dir ||
+        script_run(&paths, METHOD_ZFS, "check", field_text(input, "dataset"), NULL, output) < 0)
+        return words;
+    for (const char *word; (word = strsep(&rest, "\n")) != NULL;)
+        json_object_set_new(words, word, json_true());
+    return words;
+}
+
+json_t *file_system_check(const struct paths *paths, const json_t *disk, uint64_t until_ns)
+{
+    const char *dataset = field_text(disk, "device");
+
+    if (!field_is(disk, "file-system", "zfs") || env_kind() == ENV_SIM)
+        return NULL;
+    return fs_look(dataset, dataset_check,
+                   json_pack("{s:s, s:s, s:s}", "dataset", dataset, "work-dir", paths->work_dir,
+                             "sbin-dir", paths->sbin_dir),
+                   until_ns);
+}
+
+json_t *file_system_row(const json_t *surveyed)
+{
+    json_t *row = json_object();
+
+    json_object_update(row, json_object_get(json_object_get(surveyed, "watch"), "traits"));
+    json_object_update(row, json_object_get(surveyed, "settings"));
+    json_object_update(row, json_object_get(surveyed, "disk"));
+    return row;
+}
+
+/* --- findings --------------------------------------------------------------------------------- */
+
+static const json_t *row_of(const struct finding *f)
+{
+    return json_object_get(f->brick, "file-system");
+}
+
+static bool has(const struct finding *f, const char *trait)
+{
+    return command_truth(row_of(f), trait);
+}
+
+static bool has_option(const struct finding *f, const char *option)
+{
+    AUTO_FREE char *options = strdup(field_text(row_of(f), "mount-options"));
+    char *rest = options;
+
+    for (const char *word; (word = strsep(&rest, ",")) != NULL;)
+        if (strcmp(word, option) == 0)
+            return true;
+    return false;
+}
+
+/* The command gets the device's name, up to the first of `delimiters`. */
+static void device_fix(struct finding *f, const char *command, const char *delimiters)
+{
+    const char *device = field_text(row_of(f), "device");
+    AUTO_FREE char *name = strndup(device, strcspn(device, delimiters));
+    AUTO_FREE char *word = name ? shell_word(name) : NULL;
+
+    if (word)
+        finding_fix(f, field_text(f->brick, "server"), "%s %s", command, word);
+}
+
+static void sync_ignored(struct finding *f)
+{
+    const bool is_zfs = has(f, "sync-disabled");
+
+    if (!is_zfs && !has_option(f, "nobarrier"))
+        return;
+    finding_text(f, "A power cut can lose synced data on brick %s: its file system has %s.",
+                 f->name, is_zfs ? "sync=disabled" : "the option nobarrier");
+    device_fix(f, is_zfs ? "zfs set sync=standard" : "mount -o remount,barrier", "");
+    if (!is_zfs)
+        finding_advice(f, "Remove the option from /etc/fstab too.");
+}
+
+static void xattrs_report(struct finding *f, const char *reason)
+{
+    finding_text(f, "A power cut can lose the IDs and heal marks of synced files on brick %s: %s.",
+                 f->name, reason);
+}
+
+static void xattrs_not_synced(struct finding *f)
+{
+    if (has(f, "no-zilsaxattr")) {
+        xattrs_report(f, "its ZFS pool lacks the feature zilsaxattr");
+        device_fix(f, "zpool set feature@zilsaxattr=enabled", "/");
+        finding_advice(f, "That needs ZFS 2.2, and a pool whose 'compatibility' allows it. Older "
+                          "releases may then be unable to write to the pool. A slower alternative "
+                          "is xattr=dir with sync=always on the dataset.");
+    } else if (has(f, "zil-saxattr-off")) {
+        xattrs_report(f, "ZFS runs with zfs_zil_saxattr=0");
+        finding_fix(f, field_text(f->brick, "server"),
+                    "echo 1 >/sys/module/zfs/parameters/zfs_zil_saxattr");
+        finding_advice(f, "Remove the option from /etc/modprobe.d too.");
+    } else if (has(f, "xattr-dir")) {
+        xattrs_report(f, "its dataset stores xattrs in directories");
+        device_fix(f, "zfs set xattr=sa", "");
+    }
+}
+
+static void move_advise(struct finding *f)
+{
+    AUTO_FREE char *brick = shell_word(f->name);
+
+    if (f->configured->type == VOLUME_DISTRIBUTE)
+        finding_advice(f, "Move its files to another file system, with add-brick and then "
+                          "'remove-brick ... start'.");
+    else if (brick)
+        finding_fix(f, NULL, "gluster volume replace-brick %s %s <NEW-BRICK> commit force",
+                    f->configured->name, brick);
+}
+
+static void case_ignored(struct finding *f)
+{
+    if (!has(f, "ignores-case"))
+        return;
+    finding_text(f, "Names that differ only in case are one file on brick %s.", f->name);
+    move_advise(f);
+}
+
+static void file_system_limited(struct finding *f)
+{
+    const bool is_zfs = field_is(row_of(f), "file-system", "zfs");
+    const bool lacks_acls = is_zfs ? has_option(f, "noacl") : has(f, "lacks-acls");
+    char list[64];
+
+    snprintf(list, sizeof(list), "%s%s%s", lacks_acls ? ", POSIX ACLs" : "",
+             has(f, "lacks-holes") ? ", hole punching" : "",
+             has(f, "lacks-direct-io") ? ", O_DIRECT" : "");
+    if (!*list)
+        return;
+    finding_text(f, "The file system of brick %s lacks%s.", f->name, list + 1);
+    if (is_zfs && lacks_acls)
+        device_fix(f, "zfs set acltype=posix", "");
+    else if (has_option(f, "noacl"))
+        finding_advice(f, "Mount it without the option noacl, and restart the brick.");
+    else
+        move_advise(f);
+}
+
+const struct finding_kind file_system_findings[] = {
+    { "SYNC_IGNORED", SEVERITY_WARNING, SCOPE_BRICK, sync_ignored, NULL },
+    { "XATTRS_NOT_SYNCED", SEVERITY_WARNING, SCOPE_BRICK, xattrs_not_synced, NULL },
+    { "CASE_IGNORED", SEVERITY_WARNING, SCOPE_BRICK, case_ignored, NULL },
+    { "FILE_SYSTEM_LIMITED", SEVERITY_NOTICE, SCOPE_BRICK, file_system_limited, NULL },
+    { 0 },
+};

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The settings of a brick's file system that put its data at risk or limit it. */
+#pragma once
+
+#include "mgmt/glusterd.h"
+#include "mgmt/health/findings.h"
+
+/* For a ZFS dataset, an object whose keys are the words that its script's `check` prints. `disk` is
+ * from fs_detail. */
+json_t *file_system_check(const struct paths *paths, const json_t *disk, uint64_t until_ns);
+/* What the findings need from the survey of a running brick. */
+json_t *file_system_row(const json_t *surveyed) nowait;
+
+extern const struct finding_kind file_system_findings[];
