@@ -20,6 +20,7 @@ $(BUILD)/build.ninja:
 # Debian packages for the level asked for: build < deb, demo < check < soak.
 deps-%:
 	./scripts/install-packages $*
+	$(if $(filter soak,$*),./scripts/build-storage-guest)
 
 # The manual as an offline site, in $(BUILD)/site.
 docs: deps-docs

@@ -148,6 +148,8 @@ def story(test):
     with test.step("all servers are down", limit=300):
         before = support.mount_ids(one.path)
         pool[1].kill()
+        test.await_true(lambda: not one.is_active(), "one brick of three is not enough")
+        one.fails("activate_storage", "storage 'vms' is not online", limit_s=20)
         pool[2].kill()
         other.fails("activate_storage", "not online: no server answers: s1, s2", limit_s=7)
         unmounted_directory_takes_no_files(test, other)

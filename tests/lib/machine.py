@@ -12,6 +12,7 @@ scripts/install-packages fetches and does not install.
 import glob
 import json
 import os
+import re
 import shutil
 import socket
 import struct
@@ -28,6 +29,12 @@ NETWORK = ["failover", "net_failover", "virtio_net"]
 MODULES_DEEP = 8            # passes until each has what it needs
 PARTITION_AT = 1 << 20
 ANSWER_LIMIT_S = 60
+COMMAND_LIMIT_S = 600
+# With its default security modules, Debian's Linux 6.1 passes on a user's setxattr of security.*,
+# which tests/posix expects the kernel to refuse.
+LSM = "lsm=yama"
+SHELL = """stty -echo; say ready
+while read -r line; do eval "$line" </dev/null; say "status $?"; done"""
 INIT = """#!/bin/busybox sh
 /bin/busybox --install -s /bin 2>/dev/null
 export PATH=/bin HOME=/tmp
@@ -198,3 +205,44 @@ class Guest:
                     while "event" in answer:
                         answer = json.loads(stream.readline())
         return answer
+
+
+class Console(Guest):
+    """A machine that runs SHELL: the test types commands on its console."""
+
+    def __init__(self, test, arguments, **more):
+        super().__init__(test, arguments, **more)
+        self.test = test
+        self.await_line(0, "ready", COMMAND_LIMIT_S)
+
+    def await_line(self, start, pattern, limit_s):
+        """Returns the match of what came on the console after `start`."""
+        def look():
+            return re.match(rf"(?s)(.*?)guest: {pattern}\n", self.text()[start:])
+
+        harness.wait_for(lambda: look() or self.process.poll() is not None, limit_s)
+        self.test.require(look(), "the machine answers\n" + self.text()[start:][-4000:])
+        return look()
+
+    def attempt(self, command, limit_s=COMMAND_LIMIT_S):
+        """Returns the exit status and the output."""
+        start = len(self.text())
+        self.type(command)
+        found = self.await_line(start, r"status (\d+)", limit_s)
+        return int(found[2]), found[1]
+
+    def run(self, command, limit_s=COMMAND_LIMIT_S):
+        """Returns the output of a command that must succeed."""
+        status, text = self.attempt(command, limit_s)
+        if status != 0:
+            logs = self.attempt("grep -rE '] [WEC] ' /var/log/glusterfs | tail -n 20")[1]
+            raise harness.Failed(f"{command}: status {status}\n{text[-4000:]}\n{logs}")
+        return text
+
+    def until(self, condition):
+        self.run(f"until {condition}; do sleep 0.3; done")
+
+    def fails(self, command, message):
+        status, text = self.attempt(command)
+        self.test.check(status != 0 and message in text,
+                        f"{command} fails with: {message}\nstatus {status}: {text}")

@@ -28,11 +28,6 @@ MTU = 4096                      # of the RDMA device
 LIMIT_S = 600
 # While the machine runs, its clock counts instructions, so a busy host causes no time-outs in it.
 CLOCK = ["-icount", "shift=1"]
-# With its default security modules, Debian's Linux 6.1 passes on a user's setxattr of security.*,
-# which tests/posix expects the kernel to refuse.
-LSM = "lsm=yama"
-SHELL = """stty -echo; say ready
-while read -r line; do eval "$line" </dev/null; say "status $?"; done"""
 SET_UP = f"""for m in {" ".join(MODULES)}; do insmod /modules/$m.ko || break; done
 ip link set lo up && ip link set dummy0 mtu 9000 up
 ip address add {harness.ADDRESS}/24 dev dummy0
@@ -89,12 +84,9 @@ class Root(machine.Root):
         harness.write_text(self.dir + path, text)
 
 
-class Host(machine.Guest):
-    """Runs shell commands that the test types on its console."""
-
+class Host(machine.Console):
     def __init__(self, test, programs, files):
-        self.test = test
-        root = Root(test, [], ["rdma", *programs], SHELL)
+        root = Root(test, [], ["rdma", *programs], machine.SHELL)
         for name in "glusterd", "gluster", "glusterfs":
             root.add_program(cluster.program("ours", name))
         os.symlink("glusterfs", root.dir + "/bin/glusterfsd")
@@ -105,43 +97,10 @@ class Host(machine.Guest):
             root.add_file(path, text)
         disk = test.fresh_dir("disk") + "/image"
         test.run(["mkfs.ext4", "-q", "-E", "lazy_journal_init=1", disk, "8g"])
-        super().__init__(test, root.boots(LSM) + machine.drive(disk, "raw", "unsafe") +
+        super().__init__(test, root.boots(machine.LSM) + machine.drive(disk, "raw", "unsafe") +
                          ["-nic", "none", *CLOCK], memory="1G", cpus=1)
-        self.await_line(0, "ready", LIMIT_S)
         for line in SET_UP.splitlines():
             self.run(line)
-
-    def await_line(self, start, pattern, limit_s):
-        """Returns the match of what came on the console after `start`."""
-        def look():
-            return re.match(rf"(?s)(.*?)guest: {pattern}\n", self.text()[start:])
-
-        harness.wait_for(lambda: look() or self.process.poll() is not None, limit_s)
-        self.test.require(look(), "the machine answers\n" + self.text()[start:][-4000:])
-        return look()
-
-    def attempt(self, command, limit_s=LIMIT_S):
-        """Returns the exit status and the output."""
-        start = len(self.text())
-        self.type(command)
-        found = self.await_line(start, r"status (\d+)", limit_s)
-        return int(found[2]), found[1]
-
-    def run(self, command, limit_s=LIMIT_S):
-        """Returns the output of a command that must succeed."""
-        status, text = self.attempt(command, limit_s)
-        if status != 0:
-            logs = self.attempt("grep -rE '] [WEC] ' /var/log/glusterfs | tail -n 20")[1]
-            raise harness.Failed(f"{command}: status {status}\n{text[-4000:]}\n{logs}")
-        return text
-
-    def until(self, condition):
-        self.run(f"until {condition}; do sleep 0.3; done")
-
-    def fails(self, command, message):
-        status, text = self.attempt(command)
-        self.test.check(status != 0 and message in text,
-                        f"{command} fails with: {message}\nstatus {status}: {text}")
 
     def packets(self):
         """That the RDMA device has sent."""
