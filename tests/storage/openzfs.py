@@ -229,22 +229,19 @@ def xattrs_after_power_cut(server, names, value):
 
 
 def settings_that_lose_xattrs_are_reported(test, server):
-    datasets = {"old": "old", "dirs": "tank/dirs", "always": "old/always"}
+    datasets = {"old": "old", "dirs": "tank/dirs"}
     server.run(f"{POOL} -o feature@zilsaxattr=disabled old /dev/vdb1")
-    server.run("zfs create -o xattr=dir tank/dirs && zfs create old/always")
+    server.run("zfs create -o xattr=dir tank/dirs")
     for name, dataset in datasets.items():
         server.volume(name, f"s1:/{dataset}/b")
         server.run(f"touch /mnt/{name}/f && setfattr -n user.x -v first /mnt/{name}/f")
     found = xattrs_after_power_cut(server, datasets, "second")
-    test.check("second" not in found, f"all lose a synced xattr: {found}")
-    server.cure({**server.see("XATTRS_NOT_SYNCED", "always"),
-                 "fix": "zfs set xattr=dir sync=always old/always"}, "always")
-    server.cure(server.see("XATTRS_NOT_SYNCED", "dirs"), "dirs")
-    test.equal(xattrs_after_power_cut(server, ["always", "dirs"], "third"), ["third"] * 2,
-               "after the cures for datasets")
-    server.start("old")
-    server.cure(server.see("XATTRS_NOT_SYNCED", "old"), "old")
-    test.equal(xattrs_after_power_cut(server, ["old"], "third"), ["third"], "with zilsaxattr")
+    test.check("second" not in found, f"both lose a synced xattr: {found}")
+    for name in datasets:
+        server.cure(server.see("XATTRS_NOT_SYNCED", name), name)
+    test.equal(xattrs_after_power_cut(server, datasets, "third"), ["third"] * 2, "after the cure")
+    for name in datasets:
+        server.stop(name)
 
 
 def other_settings_are_reported(test, server):

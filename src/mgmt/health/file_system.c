@@ -24,7 +24,8 @@ static json_t *dataset_check(const json_t *input)
         script_run(&paths, METHOD_ZFS, "check", field_text(input, "dataset"), NULL, output) < 0)
         return words;
     for (const char *word; (word = strsep(&rest, "\n")) != NULL;)
-        json_object_set_new(words, word, json_true());
+        if (*word && !strchr(word, ' ')) /* else it is a warning from ZFS */
+            json_object_set_new(words, word, json_true());
     return words;
 }
 
@@ -40,13 +41,22 @@ json_t *file_system_check(const struct paths *paths, const json_t *disk, uint64_
                    until_ns);
 }
 
+static void flaws_add(json_t *row, json_t *flags)
+{
+    for (void *at = json_object_iter(flags); at; at = json_object_iter_next(flags, at))
+        if (json_is_true(json_object_iter_value(at)))
+            field_append(row, "flaws", json_string(json_object_iter_key(at)));
+}
+
 json_t *file_system_row(const json_t *surveyed)
 {
-    json_t *row = json_object();
+    const json_t *disk = json_object_get(surveyed, "disk");
+    json_t *row = json_pack("{s:s, s:s, s:s, s:[]}", "type", field_text(disk, "file-system"),
+                            "device", field_text(disk, "device"), "options",
+                            field_text(disk, "mount-options"), "flaws");
 
-    json_object_update(row, json_object_get(json_object_get(surveyed, "watch"), "traits"));
-    json_object_update(row, json_object_get(surveyed, "settings"));
-    json_object_update(row, json_object_get(surveyed, "disk"));
+    flaws_add(row, json_object_get(json_object_get(surveyed, "watch"), "traits"));
+    flaws_add(row, json_object_get(surveyed, "settings"));
     return row;
 }
 
@@ -57,14 +67,17 @@ static const json_t *row_of(const struct finding *f)
     return json_object_get(f->brick, "file-system");
 }
 
-static bool has(const struct finding *f, const char *trait)
+static bool has(const struct finding *f, const char *flaw)
 {
-    return command_truth(row_of(f), trait);
+    for_each_in(word, row_of(f), "flaws")
+        if (strcmp(json_string_value(word) ?: "", flaw) == 0)
+            return true;
+    return false;
 }
 
 static bool has_option(const struct finding *f, const char *option)
 {
-    AUTO_FREE char *options = strdup(field_text(row_of(f), "mount-options"));
+    AUTO_FREE char *options = strdup(field_text(row_of(f), "options"));
     char *rest = options;
 
     for (const char *word; (word = strsep(&rest, ",")) != NULL;)
@@ -109,8 +122,7 @@ static void xattrs_not_synced(struct finding *f)
         xattrs_report(f, "its ZFS pool lacks the feature zilsaxattr");
         device_fix(f, "zpool set feature@zilsaxattr=enabled", "/");
         finding_advice(f, "That needs ZFS 2.2, and a pool whose 'compatibility' allows it. Older "
-                          "releases may then be unable to write to the pool. A slower alternative "
-                          "is xattr=dir with sync=always on the dataset.");
+                          "releases may then be unable to write to the pool.");
     } else if (has(f, "zil-saxattr-off")) {
         xattrs_report(f, "ZFS runs with zfs_zil_saxattr=0");
         finding_fix(f, field_text(f->brick, "server"),
@@ -144,7 +156,7 @@ static void case_ignored(struct finding *f)
 
 static void file_system_limited(struct finding *f)
 {
-    const bool is_zfs = field_is(row_of(f), "file-system", "zfs");
+    const bool is_zfs = field_is(row_of(f), "type", "zfs");
     const bool lacks_acls = is_zfs ? has_option(f, "noacl") : has(f, "lacks-acls");
     char list[64];
 

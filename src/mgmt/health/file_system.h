@@ -8,7 +8,7 @@
 /* For a ZFS dataset, an object whose keys are the words that its script's `check` prints. `disk` is
  * from fs_detail. */
 json_t *file_system_check(const struct paths *paths, const json_t *disk, uint64_t until_ns);
-/* What the findings need from the survey of a running brick. */
+/* The report's "file-system" of a running brick, from its survey. */
 json_t *file_system_row(const json_t *surveyed) nowait;
 
 extern const struct finding_kind file_system_findings[];
