@@ -21,6 +21,12 @@ enum env_fs_kind {
 /* Always ENV_FS_OTHER in the simulator, whose runs must not depend on the host. */
 enum env_fs_kind env_fs_kind(int fd);
 
+/* After a hole is punched, direct reads on ZFS 2.3 return the old data until the next commit. */
+static inline bool env_direct_reads_are_stale(enum env_fs_kind kind)
+{
+    return kind == ENV_FS_ZFS;
+}
+
 /* Whether syncfs is known to write everything and to report every error. True in the simulator. */
 bool env_syncfs_is_reliable(int fd);
 

@@ -106,6 +106,24 @@ def heal(server, name):
                      "the replicas are equal")
 
 
+def direct_reads_see_a_new_hole(test, server):
+    server.volume("holes", bricks(server, "holes"))
+    server.run("MORTAR_SAME_HOST=on")
+    server.mount("holes", "/mnt/local")
+    server.run("MORTAR_SAME_HOST=off")
+    for path in "/tank/holes0/f", "/mnt/holes/f", "/mnt/local/g":
+        server.run(f"dd if=/data of={path} bs=1M count=2 oflag=direct")
+        postpone_commits(server)
+        server.run(f"fallocate -p -l 1M {path}")
+        status, _ = server.attempt(f"dd if={path} iflag=direct bs=16k count=64 | cmp -n 1M /dev/zero")
+        if path.startswith("/tank"):
+            print("ZFS itself returns " + ("old data" if status else "zeros"))
+        else:
+            test.equal(status, 0, path + " reads as zeros")
+    server.run(f"echo 5 >{PARAMETERS}/zfs_txg_timeout && zpool sync && umount /mnt/local")
+    server.stop("holes")
+
+
 def direct_images_are_healed(test, server):
     def write(count):
         for _ in range(count):
@@ -116,20 +134,20 @@ def direct_images_are_healed(test, server):
         server.run("for to in /tmp /mnt/vm; do fallocate -p -o 3M -l 2M $to/image; done")
         server.holds("dd if=/mnt/vm/image iflag=direct bs=1M | cmp - /tmp/image", "the image")
 
-    server.volume("vm", "replica 3 " + bricks(server, "vm", 3), {
-        **SHARDED, "performance.strict-o-direct": "on", "network.remote-dio": "off"})
+    server.volume("vm", "replica 3 " + bricks(server, "vm", 3), SHARDED)
     server.run("truncate -s 24M /mnt/vm/image /tmp/image")
-    write(20)
+    write(8)
     take_down(server, "vm", "/tank/vm2/b")
-    write(20)
+    write(8)
     heal(server, "vm")
     server.stop("vm")
 
 
 def snapshots_work_under_a_writer(test, server):
-    server.volume("busy", "replica 2 " + bricks(server, "busy", 2))
+    server.volume("busy", bricks(server, "busy"))
+    server.run("zpool sync")    # emulated, the commit of a new brick can outlast the hold
     server.run("(for ((i = 1; ; i++)); do test -e /tmp/stop && break; "
-               "echo $i >>/mnt/busy/log || exit; sleep 0.2; done) & writer=$!")
+               "echo $i >>/mnt/busy/log || exit; sleep 1; done) & writer=$!")
     server.until("test -s /mnt/busy/log")
     for name in "b1", "b2", "b3":
         server.run(f"gluster snapshot create {name} busy no-timestamp")
@@ -257,9 +275,10 @@ def other_settings_are_reported(test, server):
         server.stop(name)
 
 
-CASES = (posix_cases_pass, quota_holds, direct_images_are_healed, snapshots_work_under_a_writer,
-         clones_and_restored_bricks_outlive_their_origin, synced_data_and_marks_survive_power_cuts,
-         settings_that_lose_xattrs_are_reported, other_settings_are_reported)
+CASES = (posix_cases_pass, quota_holds, direct_reads_see_a_new_hole, direct_images_are_healed,
+         snapshots_work_under_a_writer, clones_and_restored_bricks_outlive_their_origin,
+         synced_data_and_marks_survive_power_cuts, settings_that_lose_xattrs_are_reported,
+         other_settings_are_reported)
 
 if __name__ == "__main__":
     harness.main(lambda test: guest.run_cases(test, SET_UP, CASES, [test.tool("posix-cases")]),

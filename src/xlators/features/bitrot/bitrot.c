@@ -11,6 +11,7 @@
 #include <jansson.h>
 
 #include "brick/own_files.h"
+#include "core/env_fs.h"
 #include "fop/fop_codec.h"
 #include "graph/bypass.h"
 
@@ -240,8 +241,10 @@ static void open_hop(void *arg)
 
     snprintf(name, sizeof(name), SUMS_DIR_PREFIX "%" PRIu32, home->generation);
     const bool is_first = home->root < 0;
-    if (is_first)
+    if (is_first) {
         home->root = env_openat(AT_FDCWD, bitrot->brick, flags, 0);
+        home->avoids_direct_reads = env_direct_reads_are_stale(env_fs_kind(home->root));
+    }
     home->dir = home->root < 0 ? home->root : own_dir_open(home->root, name);
     int ret = is_first ? salt_find(home) : 0;
     if (ret < 0) {

@@ -13,6 +13,8 @@ int handle_open(const struct sums_home *home, const gfid_t *gfid, int flags)
     struct stat st;
     int ret = -ENOENT;
 
+    if (home->avoids_direct_reads)
+        flags &= ~O_DIRECT;
     gfid_format(gfid, text);
     for (unsigned tries = 0; tries < 3 && ret == -ENOENT; tries++) {
         if (tries == 1)

@@ -31,6 +31,7 @@ struct sums_home {
     uint32_t generation;
     uint64_t salt; /* changes when GlusterFS has served the brick */
     bool is_salt_unsaved;
+    bool avoids_direct_reads;
     uint64_t run;          /* changes when unsynced writes may have been lost */
     _Atomic unsigned open; /* descriptors of tables */
 };

@@ -55,6 +55,13 @@ static uint32_t buffered_flags(uint32_t call_flags)
     return (call_flags & ~(uint32_t)O_DIRECT) | FLAGS_GIVEN;
 }
 
+static int io_begin_read(struct posix *posix, struct fd *fd, uint32_t call_flags, struct io *ret_io)
+{
+    if (env_direct_reads_are_stale(posix->fs_kind))
+        call_flags = buffered_flags(call_flags ?: fd->flags);
+    return io_begin(posix, fd, call_flags, ret_io);
+}
+
 /* turn: in which they were asked for. */
 static void remember(struct node *node, const struct iatt *iatt, uint64_t turn)
 {
@@ -173,7 +180,7 @@ int brick_readv(struct xlator *xl, struct call *call, const struct readv_args *i
     uint32_t size = MIN(in->size, (uint32_t)PAYLOAD_BYTES_MAX);
     IO io = {};
 
-    int ret = io_begin(posix, in->fd, in->flags, &io);
+    int ret = io_begin_read(posix, in->fd, in->flags, &io);
     if (ret < 0)
         return ret;
     if (!may_read(&io))
@@ -825,7 +832,7 @@ static int copy_file_range_work(struct posix *posix, struct call *call,
 
     int ret = posix_room(posix, call, in->xdata);
     if (ret == 0)
-        ret = io_begin(posix, in->in, 0, &from);
+        ret = io_begin_read(posix, in->in, 0, &from);
     if (ret == 0)
         ret = io_begin_write(posix, in->out, 0, &to);
     if (ret < 0)
@@ -909,7 +916,7 @@ static int rchecksum_work(struct posix *posix, struct call *call, const struct r
     (void)call;
     if (in->size > PAYLOAD_BYTES_MAX)
         return -EINVAL;
-    int ret = io_begin(posix, in->fd, 0, &io);
+    int ret = io_begin_read(posix, in->fd, 0, &io);
     if (ret < 0)
         return ret;
     void *bytes = NULL;

@@ -233,6 +233,8 @@ static int open_locked(const struct lending *lending)
 
     if (lending->io->is_direct)
         flags |= O_DIRECT;
+    if (env_direct_reads_are_stale(lending->posix->fs_kind))
+        flags &= ~O_DIRECT;
     if (rights & BYPASS_WRITE)
         flags |= rights & BYPASS_READ ? O_RDWR : O_WRONLY;
     AUTO_FD fd = lending->is_confined ? env_reopen_read_only(lending->io->fd, flags)
