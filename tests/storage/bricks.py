@@ -3,6 +3,7 @@
 """What depends on a brick's file system: SELinux labels, unsafe mount options, failing clones, and
 the stored usage of sharded files."""
 import errno
+import itertools
 import os
 import struct
 import sys
@@ -41,11 +42,26 @@ def labels_are_stored_as_glusterfs_does(test, site):
         test.equal(harness.errno_of(os.getxattr, path, LABEL), errno.ENODATA, "it is removed")
     os.setxattr(path, LABEL, NEW)
     test.check(LABEL not in os.listxattr(f"{brick.dir}/{STORED}"), "the server's kernel sees none")
-    added, = site.pool.new_bricks(1)
-    site.here.gluster("volume", "add-brick", "labels", "replica", "2", added.name, "force")
-    test.await_true(lambda: not harness.errno_of(os.getxattr, f"{added.dir}/{STORED}", STORED),
-                    "self-heal copies it")
     site.delete("labels", mount)
+
+
+def labels_are_healed(test, site):
+    for layout in "replica 3", "disperse 3":
+        volume = layout.split()[0] + "-labels"
+        bricks, mount = site.create(volume, layout).bricks, site.pool.mount(volume)
+        for name in LABEL, STORED:
+            harness.write_text(f"{mount.dir}/{name}", "")
+        mount.umount()
+        site.await_report(lambda report: report["status"] == "healthy", "all have the files")
+        for brick, name in itertools.product(bricks, (LABEL, STORED)):
+            os.setxattr(f"{brick.dir}/{name}", name, OLD)
+        new, = site.pool.new_bricks(1)
+        site.here.gluster("volume", "replace-brick", volume, bricks[0].name, new.name, "commit",
+                          "force")
+        for path in f"{new.dir}/{LABEL}", f"{new.dir}/{STORED}":
+            test.await_true(lambda path=path: not harness.errno_of(os.getxattr, path, STORED),
+                            f"{path} gets its label")
+        site.delete(volume)
 
 
 def nobarrier_is_reported(test, site):
@@ -86,7 +102,7 @@ def a_failed_clone_is_reported(test, site):
 
 def story(test):
     site = clinic.Clinic(test, servers=1)
-    for case in (labels_are_stored_as_glusterfs_does, nobarrier_is_reported,
+    for case in (labels_are_stored_as_glusterfs_does, labels_are_healed, nobarrier_is_reported,
                  verify_corrects_sharded_files, a_failed_clone_is_reported):
         if test.args.only.takes(case.__name__):
             with test.step(case.__name__.replace("_", " "), limit=300):

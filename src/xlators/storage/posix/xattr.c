@@ -202,14 +202,24 @@ static bool is_for_replicate(const char *name)
            strcmp(name, "security.selinux") != 0 && !begins(name, "trusted.glusterfs.quota.");
 }
 
+/* Self-heal copies a label only under its stored name, also one of an earlier release. */
+static const char *listed_name(const struct call *call, const char *name)
+{
+    if (call->pid == PID_SELF_HEAL)
+        return selinux_stored_name(name);
+    return call->pid >= 0 && strcmp(name, SELINUX_STORED_XATTR) == 0 ? SELINUX_XATTR : name;
+}
+
 static int answer_all(struct answer *answer)
 {
     int ret = answer_list(answer);
     if (answer->has_too_many && answer->call->pid == PID_SELF_HEAL)
         return -E2BIG; /* it would make a copy without them */
-    FOR_EACH_NAME(name, answer->names, answer->names_bytes)
-        if (ret == 0 && is_for_replicate(name))
-            ret = answer_one(answer, name);
+    FOR_EACH_NAME(name, answer->names, answer->names_bytes) {
+        const char *listed = answer->call->pid < 0 ? listed_name(answer->call, name) : name;
+        if (ret == 0 && is_for_replicate(listed))
+            ret = answer_one(answer, listed);
+    }
     return ret;
 }
 
@@ -674,8 +684,7 @@ static int get_listed(const struct getting *getting, const char *name, struct di
                     (getting->by_fd && begins(name, XATTR_GFID2PATH));
     if (!is_shown)
         return 0;
-    if (getting->call->pid >= 0 && strcmp(name, SELINUX_STORED_XATTR) == 0)
-        name = SELINUX_XATTR; /* heal and rebalance copy it as it is stored */
+    name = listed_name(getting->call, name);
     if (strcmp(name, XATTR_MDATA) == 0 && mdata_value(getting->posix, getting->node, times))
         return dict_set_bytes(dict, name, times, sizeof(times)); /* the disk's may lag */
     int ret = selinux_getxattr_all(getting->object, name, &value, &bytes);
