@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""What Proxmox VE 8, Fedora and nodes with SELinux need from the packages, sources and manifests."""
+"""What Proxmox VE 8, Fedora and nodes with SELinux need from packages, sources and manifests."""
 import os
 import pathlib
 import re

@@ -41,7 +41,8 @@ printf '127.0.0.1 localhost\\n{harness.ADDRESS} s1\\n' >/etc/hosts
 echo root:x:0:0::/:/bin/sh >/etc/passwd
 echo 'activation {{ udev_sync=0 udev_rules=0 monitoring=0 }}
       global {{ thin_check_executable="" }}' >/etc/lvm/lvm.conf
-export PATH=/mortar/sbin:/sbin:/usr/bin:/usr/sbin MORTAR_SAME_HOST=off ZPOOL_IMPORT_UDEV_TIMEOUT_MS=0
+export PATH=/mortar/sbin:/sbin:/usr/bin:/usr/sbin MORTAR_SAME_HOST=off
+export ZPOOL_IMPORT_UDEV_TIMEOUT_MS=0
 setsid cttyhack /usr/bin/bash /script
 poweroff -f
 """

@@ -115,7 +115,8 @@ def direct_reads_see_a_new_hole(test, server):
         server.run(f"dd if=/data of={path} bs=1M count=2 oflag=direct")
         postpone_commits(server)
         server.run(f"fallocate -p -l 1M {path}")
-        status, _ = server.attempt(f"dd if={path} iflag=direct bs=16k count=64 | cmp -n 1M /dev/zero")
+        status, _ = server.attempt(
+            f"dd if={path} iflag=direct bs=16k count=64 | cmp -n 1M /dev/zero")
         if path.startswith("/tank"):
             print("ZFS itself returns " + ("old data" if status else "zeros"))
         else:
@@ -128,7 +129,8 @@ def direct_images_are_healed(test, server):
     def write(count):
         for _ in range(count):
             unit = test.random.choice([512, 4096, 128 << 10])
-            size, offset = unit * test.random.randint(1, 8), test.random.randrange(0, 20 * MIB, unit)
+            size = unit * test.random.randint(1, 8)
+            offset = test.random.randrange(0, 20 * MIB, unit)
             server.run(f"for to in /tmp/image '/mnt/vm/image oflag=direct'; do dd if=/data of=$to "
                        f"bs={size} seek={offset}B count=1 conv=notrunc || break; done")
         server.run("for to in /tmp /mnt/vm; do fallocate -p -o 3M -l 2M $to/image; done")
