@@ -26,11 +26,13 @@ def volume_on(server, name, mkfs):
 def check_brick(test, server, name, text):
     server.prints(f"cat /mnt/{name}/f", text, "the file in " + name)
     options = server.mount_field(name, "OPTIONS")
-    test.check({"noatime", "discard"} <= set(options.split(",")), "its options: " + options)
+    test.check({"noatime", "discard"} <= set(options.split(",")) and "nobarrier" not in options,
+               "its options: " + options)
 
 
 def snapshots_are_cloned_and_restored(test, server):
     volume_on(server, "v", "mkfs.ext4")
+    server.run("mount -o remount,nobarrier /v")
     for name in "one", "two":
         server.run(f"echo {name} >/mnt/v/f && gluster snapshot create {name} v no-timestamp")
     server.run("gluster snapshot activate two && gluster snapshot clone trial two")
