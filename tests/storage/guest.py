@@ -159,7 +159,8 @@ class Server(machine.Console):
 
     def cure(self, finding, name):
         self.run(finding["fix"])
-        self.test.check(finding["code"] not in self.findings(name), finding["fix"] + " clears it")
+        self.test.await_true(lambda: finding["code"] not in self.findings(name),
+                             finding["fix"] + " clears it")
 
 
 def run_cases(test, set_up, cases, programs=()):

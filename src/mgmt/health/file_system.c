@@ -3,30 +3,47 @@
  * read for each report, so that a finding ends with its cause. */
 #include "mgmt/health/file_system.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
+#include "core/sync.h"
 #include "mgmt/commands/fs_detail.h"
 #include "mgmt/snapshots/script.h"
 #include "rpc/json_fields.h"
 
+#define UNCHECKED "unchecked"
+
 /* --- the survey ------------------------------------------------------------------------------- */
 
-/* It may outlast the survey, as on a suspended pool. */
+static struct {
+    pthread_mutex_t mutex;
+    json_t *by_dataset;
+} latest = { .mutex = PTHREAD_MUTEX_INITIALIZER };
+
+/* On a busy pool it outlasts the survey, which then uses the previous result. */
 static json_t *dataset_check(const json_t *input)
 {
     AUTO_FREE char *work_dir = strdup(field_text(input, "work-dir"));
     AUTO_FREE char *sbin_dir = strdup(field_text(input, "sbin-dir"));
     const struct paths paths = { .work_dir = work_dir, .sbin_dir = sbin_dir };
     char output[SCRIPT_OUTPUT_SIZE], *rest = output;
-    json_t *words = json_object();
 
-    if (!work_dir || !sbin_dir ||
-        script_run(&paths, METHOD_ZFS, "check", field_text(input, "dataset"), NULL, output) < 0)
-        return words;
+    if (!work_dir || !sbin_dir)
+        return NULL;
+    const int ret = script_run(&paths, METHOD_ZFS, "check", field_text(input, "dataset"), NULL,
+                               output);
+    if (ret == -ETIMEDOUT)
+        return NULL;
+    if (ret < 0) /* a site's own script may lack the verb */
+        rest = NULL;
+    json_t *words = json_object();
     for (const char *word; (word = strsep(&rest, "\n")) != NULL;)
         if (*word && !strchr(word, ' ')) /* else it is a warning from ZFS */
             json_object_set_new(words, word, json_true());
-    return words;
+    HOLD(&latest.mutex);
+    latest.by_dataset = latest.by_dataset ?: json_object();
+    json_object_set_new(latest.by_dataset, field_text(input, "dataset"), words);
+    return NULL;
 }
 
 json_t *file_system_check(const struct paths *paths, const json_t *disk, uint64_t until_ns)
@@ -35,10 +52,12 @@ json_t *file_system_check(const struct paths *paths, const json_t *disk, uint64_
 
     if (!field_is(disk, "file-system", "zfs") || env_kind() == ENV_SIM)
         return NULL;
-    return fs_look(dataset, dataset_check,
-                   json_pack("{s:s, s:s, s:s}", "dataset", dataset, "work-dir", paths->work_dir,
-                             "sbin-dir", paths->sbin_dir),
-                   until_ns);
+    json_t *input = json_pack("{s:s, s:s, s:s}", "dataset", dataset, "work-dir", paths->work_dir,
+                              "sbin-dir", paths->sbin_dir);
+    json_decref(fs_look(dataset, dataset_check, input, until_ns));
+    HOLD(&latest.mutex);
+    return json_deep_copy(json_object_get(latest.by_dataset, dataset))
+               ?: json_pack("{s:b}", UNCHECKED, true);
 }
 
 static void flaws_add(json_t *row, json_t *flags)
@@ -67,12 +86,22 @@ static const json_t *row_of(const struct finding *f)
     return json_object_get(f->brick, "file-system");
 }
 
-static bool has(const struct finding *f, const char *flaw)
+static bool row_has(const json_t *row, const char *flaw)
 {
-    for_each_in(word, row_of(f), "flaws")
+    for_each_in(word, row, "flaws")
         if (strcmp(json_string_value(word) ?: "", flaw) == 0)
             return true;
     return false;
+}
+
+static bool has(const struct finding *f, const char *flaw)
+{
+    return row_has(row_of(f), flaw);
+}
+
+bool file_system_is_unchecked(const json_t *brick)
+{
+    return row_has(json_object_get(brick, "file-system"), UNCHECKED);
 }
 
 static bool has_option(const struct finding *f, const char *option)

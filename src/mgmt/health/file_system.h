@@ -10,5 +10,7 @@
 json_t *file_system_check(const struct paths *paths, const json_t *disk, uint64_t until_ns);
 /* The report's "file-system" of a running brick, from its survey. */
 json_t *file_system_row(const json_t *surveyed) nowait;
+/* Whether the settings of a brick of the report have never been read. */
+bool file_system_is_unchecked(const json_t *brick) nowait;
 
 extern const struct finding_kind file_system_findings[];

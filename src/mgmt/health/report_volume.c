@@ -150,6 +150,8 @@ static void gaps_note(const struct join *join, const json_t *survey, const json_
     else if (join->volume->type != VOLUME_DISTRIBUTE && command_truth(row, "filled") &&
              !brick_has_heal_figures(row))
         gap = "has incomplete heal figures";
+    else if (file_system_is_unchecked(row))
+        gap = "has ZFS settings that could not be read yet";
     if (gap)
         field_append(join->report, "incomplete",
                      json_sprintf("Brick %s %s.", field_text(row, "name"), gap));
