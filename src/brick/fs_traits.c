@@ -55,6 +55,8 @@ static void file_probe(int dir, struct fs_traits *traits)
         return;
     if (counts_late(fd))
         traits->commit_s = commit_interval_s();
+    if (traits->commit_s) /* ZFS then commits, so that the previous process's writes count */
+        (void)!env_lseek(fd, 0, SEEK_HOLE);
     traits->lacks_holes = env_fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,
                                         PROBE_BYTES) == -EOPNOTSUPP;
     AUTO_FD direct = env_openat(dir, PROBE_NAME, flags | O_DIRECT, 0);
