@@ -15,7 +15,10 @@ SET_UP = f"""{POOL} tank /dev/vda1
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
 PARAMETERS = "/sys/module/zfs/parameters"
 RETIRE = guest.METHODS + "/zfs retire "
-POSIX_LEFT_OUT = {"fallocate_with_keep_size_keeps_it": "ZFS allocates nothing in advance"}
+# ZFS has no limit on sizes, allocates nothing in advance, and finds holes by whole records.
+POSIX_LEFT_OUT = ("truncate_beyond_what_the_file_system_can_is_efbig_or_einval",
+                  "fallocate_with_keep_size_keeps_it", "fallocate_grows_the_file_with_zeros",
+                  "seek_hole_sees_the_holes_that_the_file_system_below_sees")
 
 
 def bricks(server, name, count=1):
@@ -27,8 +30,6 @@ def bricks(server, name, count=1):
 
 def posix_cases_pass(test, server):
     server.volume("posix", bricks(server, "posix"))
-    for name, reason in POSIX_LEFT_OUT.items():
-        test.skip(f"{name}: {reason}")
     skips = " ".join("--skip " + name for name in POSIX_LEFT_OUT)
     status, text = server.attempt(
         "mkdir /tank/control; POSIX_CASES_ENTRIES=300 posix-cases --timeout 600 "
@@ -37,6 +38,11 @@ def posix_cases_pass(test, server):
     totals = re.search(r"(\d+) passed, 0 failed", text)
     test.check(status == 0 and totals and int(totals[1]) >= 400, "the POSIX cases pass")
     server.stop("posix")
+
+
+def skipped_posix_cases_fail_on_zfs_itself(_test, server):
+    for name in POSIX_LEFT_OUT:
+        server.fails(f"posix-cases --only {name} /tank", "FAIL " + name)
 
 
 def stored_bytes(server, name):
@@ -91,6 +97,19 @@ def quota_holds(test, server):
         server.stop(name)
 
 
+def quota_survives_a_restart(test, server):
+    server.volume("again", bricks(server, "again"))
+    server.run("gluster volume quota again enable && gluster volume quota again limit-usage / 9MB")
+    postpone_commits(server)
+    server.run("dd if=/data of=/mnt/again/f bs=1M count=6 conv=fsync")
+    server.stop("again")
+    server.start("again")
+    server.run("gluster volume quota again verify")
+    test.equal(usage(server, "again"), 6 * MIB, "the usage")
+    resume_commits(server)
+    server.stop("again")
+
+
 def take_down(server, name, brick):
     """The others then record what it misses."""
     server.run(f"gluster volume heal {name} disable")
@@ -121,7 +140,8 @@ def direct_reads_see_a_new_hole(test, server):
             print("ZFS itself returns " + ("old data" if status else "zeros"))
         else:
             test.equal(status, 0, path + " reads as zeros")
-    server.run(f"echo 5 >{PARAMETERS}/zfs_txg_timeout && zpool sync && umount /mnt/local")
+    resume_commits(server)
+    server.run("umount /mnt/local")
     server.stop("holes")
 
 
@@ -204,6 +224,10 @@ def postpone_commits(server):
     server.run(f"echo 3600 >{PARAMETERS}/zfs_txg_timeout && zpool sync")
 
 
+def resume_commits(server):
+    server.run(f"echo 5 >{PARAMETERS}/zfs_txg_timeout && zpool sync")
+
+
 def reboot(server):
     server.cut_power()
     server.run("ln -s /var/lib/glusterd/data /data && zpool import -a -f -d /dev && glusterd")
@@ -266,18 +290,23 @@ def settings_that_lose_xattrs_are_reported(test, server):
 
 def other_settings_are_reported(test, server):
     server.volume("set", bricks(server, "set"))
+    test.await_true(lambda: not server.json("health set")["incomplete"], "the settings are read")
     test.equal(server.findings("set"), {}, "findings with the guide's settings")
+    script = "/var/lib/glusterd/snapshot-methods/zfs"     # too slow for one report
+    server.run(f"printf '#!/bin/sh\\nsleep 3; exec {guest.METHODS}/zfs $*' | "
+               f"install -D /dev/fd/0 {script}")
     server.run(f"zfs set sync=disabled acltype=off tank/set0; echo 0 >{PARAMETERS}/zfs_zil_saxattr")
     for code in "SYNC_IGNORED", "FILE_SYSTEM_LIMITED", "XATTRS_NOT_SYNCED":
         server.cure(server.see(code, "set"), "set")
-    server.run("zfs create -o casesensitivity=insensitive tank/folded")
+    server.run(f"rm {script} && zfs create -o casesensitivity=insensitive tank/folded")
     server.volume("folded", "s1:/tank/folded/b")
     server.see("CASE_IGNORED", "folded")
     for name in "set", "folded":
         server.stop(name)
 
 
-CASES = (posix_cases_pass, quota_holds, direct_reads_see_a_new_hole, direct_images_are_healed,
+CASES = (posix_cases_pass, skipped_posix_cases_fail_on_zfs_itself, quota_holds,
+         quota_survives_a_restart, direct_reads_see_a_new_hole, direct_images_are_healed,
          snapshots_work_under_a_writer, clones_and_restored_bricks_outlive_their_origin,
          synced_data_and_marks_survive_power_cuts, settings_that_lose_xattrs_are_reported,
          other_settings_are_reported)

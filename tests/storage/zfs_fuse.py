@@ -47,19 +47,18 @@ def start_pool(test, package, top):
 
 
 def quota_holds(test, site, top):
+    """Without shards: on zfs-fuse, an xattr reads as empty while it is being replaced."""
     data = test.random.randbytes(5 * MIB)
-    for name, options in ("plain", {}), ("sharded", quotas.SHARDED):
-        site.create(name, "distribute 1", options, [cluster.Brick(site.here, f"{top}/{name}")])
-        mount = site.pool.mount(name)
-        for words in ["enable"], ["limit-usage", "/", "7MB"]:
-            site.here.gluster("volume", "quota", name, *words)
-        test.equal([quotas.refuses(pathlib.Path(mount.dir, file).write_bytes, data)
-                    for file in "ab"], [False, True], name + ": the second file is refused")
-        stored = sum(path.stat().st_size for pattern in ("[ab]", ".shard/*.1")
-                     for path in pathlib.Path(top, name).glob(pattern))
-        test.check(stored <= 8 * MIB, f"{name}: {stored} bytes are stored")
-        site.see("FILE_SYSTEM_LIMITED", None, text="hole punching")
-        site.delete(name, mount)
+    site.create("v", "distribute 1", bricks=[cluster.Brick(site.here, top + "/b")])
+    for words in ["enable"], ["limit-usage", "/", "7MB"]:
+        site.here.gluster("volume", "quota", "v", *words)
+    mount = site.pool.mount("v")
+    test.equal([quotas.refuses(pathlib.Path(mount.dir, name).write_bytes, data) for name in "ab"],
+               [False, True], "the second file is refused")
+    stored = sum(os.path.getsize(f"{top}/b/{name}") for name in "ab")
+    test.check(stored <= 8 * MIB, f"{stored} bytes are stored")
+    site.see("FILE_SYSTEM_LIMITED", None, text="hole punching")
+    site.delete("v", mount)
 
 
 def no_dataset_in_use_is_destroyed(test, top):
