@@ -260,6 +260,48 @@ static void restarting_all_bricks_causes_no_error(void)
     expect_heal();
 }
 
+static void write_on_other(void *arg)
+{
+    (void)arg;
+    write_value(&other, others_file, 1);
+}
+
+/* Lets the two bricks take a dirty mark each, and holds the next mark. */
+static int hold_after_pre_op(struct call *call, enum fop op, const void *args, void *reply)
+{
+    static unsigned marks;
+
+    if (op == FOP_XATTROP && ++marks > 2)
+        env_sleep(NS_PER_S);
+    return brick_call(call, op, args, reply);
+}
+
+static void restart_bricks_soon(void *arg)
+{
+    (void)arg;
+    env_sleep(500 * NS_PER_MS);
+    brick_hook = NULL;
+    for (unsigned i = 1; i < BRICKS; i++)
+        sim_kill(FIRST_BRICK + i);
+    for (unsigned i = 0; i < BRICKS; i++)
+        replicas_start_brick(i);
+}
+
+/* The burst begins without one brick, and loses the others before it has blamed that one. */
+static void bricks_that_die_one_by_one_fail_no_fsync(void)
+{
+    run_on(FIRST_CLIENT + 1, write_on_other, NULL);
+    sim_kill(FIRST_CLIENT + 1);
+    sim_kill(FIRST_BRICK);
+    env_sleep(2 * NS_PER_S);
+    brick_hook = hold_after_pre_op;
+    must(fiber_start("restart", restart_bricks_soon, NULL), "start a fiber");
+    write_value(&mine, file, 2);
+    must(mount_fsync(&mine, file), "fsync");
+    replicas_await_bricks(&mine);
+    expect_heal();
+}
+
 /* --- races ------------------------------------------------------------------------------------ */
 
 static void run_together(fiber_fn *fn, struct mount *a, struct mount *b)
@@ -462,6 +504,7 @@ static const struct scenario {
     SCENARIO(fsync_reports_writes_that_all_bricks_may_have_lost, QUORATE, 1),
     SCENARIO(fsync_reports_writes_that_a_reboot_without_quorum_may_have_undone, THREE, 1),
     SCENARIO(restarting_all_bricks_causes_no_error, QUORATE, 1),
+    SCENARIO(bricks_that_die_one_by_one_fail_no_fsync, 1 << REPLICA_3, 2),
     SCENARIO(racing_creates_have_one_winner, QUORATE, 1),
     SCENARIO(racing_appends_are_all_kept, THREE, 1),
     SCENARIO(overlapping_writes_land_in_one_order, THREE, 1),

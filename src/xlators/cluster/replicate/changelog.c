@@ -173,14 +173,18 @@ static brick_set storing_of(const struct replica_burst *burst)
     return burst->kind == MARK_DATA ? burst->rep->cluster.data_bricks : burst->rep->cluster.all;
 }
 
+/* A brick that was away when the burst began has none of its changes, and no known boot. */
 static void set_unsynced(struct replica_burst *burst, brick_set holders)
 {
     struct unsynced_changes *unsynced = &burst->state->unsynced[burst->kind];
 
     HOLD(&burst->rep->cluster.mutex);
     unsynced->holders = holders;
-    for_each_brick(i, holders)
+    for_each_brick(i, holders) {
         unsynced->boot[i] = burst->view.link[i].boot;
+        if (!burst->view.link[i].connection)
+            unsynced->holders &= ~BRICK_BIT(i);
+    }
 }
 
 /* A holder that is back after a reboot has lost the changes, and self-heal may have copied the loss
