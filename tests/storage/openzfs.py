@@ -19,6 +19,10 @@ RETIRE = guest.METHODS + "/zfs retire "
 POSIX_LEFT_OUT = ("truncate_beyond_what_the_file_system_can_is_efbig_or_einval",
                   "fallocate_with_keep_size_keeps_it", "fallocate_grows_the_file_with_zeros",
                   "seek_hole_sees_the_holes_that_the_file_system_below_sees")
+# These expect ZFS's EINVAL. A volume accepts multiples of 512 bytes, and on ZFS any direct read.
+POSIX_ALIGNMENT = tuple(f"direct_{name}_is_as_on_control" for name in (
+    "write_of_512_bytes", "write_of_1024_bytes_at_512", "read_of_512_bytes",
+    "read_of_1024_bytes_at_512", "read_of_100_bytes", "read_at_offset_100"))
 
 
 def bricks(server, name, count=1):
@@ -30,7 +34,7 @@ def bricks(server, name, count=1):
 
 def posix_cases_pass(test, server):
     server.volume("posix", bricks(server, "posix"))
-    skips = " ".join("--skip " + name for name in POSIX_LEFT_OUT)
+    skips = " ".join("--skip " + name for name in POSIX_LEFT_OUT + POSIX_ALIGNMENT)
     status, text = server.attempt(
         "mkdir /tank/control; POSIX_CASES_ENTRIES=300 posix-cases --timeout 600 "
         f"--control /tank/control {skips} /mnt/posix", 2 * guest.LIMIT_S)
