@@ -149,6 +149,22 @@ def direct_reads_see_a_new_hole(test, server):
     server.stop("holes")
 
 
+def direct_requests_that_zfs_refuses_work(_test, server):
+    """In place of POSIX_ALIGNMENT."""
+    write = "dd if=/data of={} bs={} skip={at}B seek={at}B count=1 oflag=direct conv=notrunc".format
+    read = "dd if={} of=/tmp/read bs={} skip={at}B count=1 iflag=direct".format
+    server.volume("small", bricks(server, "small"))
+    server.run("head -c 1M /data >/tank/small0/f")
+    for size, offset in (512, 0), (1024, 512):
+        server.fails(write("/tank/small0/f", size, at=offset), "Invalid argument")
+        server.run(write("/mnt/small/f", size, at=offset))
+    for size, offset in (512, 0), (1024, 512), (100, 0), (512, 100):
+        server.fails(read("/tank/small0/f", size, at=offset), "Invalid argument")
+        server.run(read("/mnt/small/f", size, at=offset))
+        server.holds(f"cmp -n {size} /tmp/read /data 0 {offset}", f"{size} bytes at {offset}")
+    server.stop("small")
+
+
 def direct_images_are_healed(test, server):
     def write(count):
         for _ in range(count):
@@ -311,6 +327,7 @@ def other_settings_are_reported(test, server):
 
 CASES = (posix_cases_pass, skipped_posix_cases_fail_on_zfs_itself, quota_holds,
          quota_survives_a_restart, direct_reads_see_a_new_hole, direct_images_are_healed,
+         direct_requests_that_zfs_refuses_work,
          snapshots_work_under_a_writer, clones_and_restored_bricks_outlive_their_origin,
          synced_data_and_marks_survive_power_cuts, settings_that_lose_xattrs_are_reported,
          other_settings_are_reported)
