@@ -29,7 +29,8 @@ def streams(server, *words):
 
 def volume_status_names_what_is_missing(test, clinic, brick):
     status, out, err = streams(clinic.here, "volume", "status", "v")
-    test.equal((status, "s3" in out), (0, False), "the table and the exit status are GlusterFS's")
+    test.equal((status, re.findall(r"(?:Brick|on) s3\b", out)), (0, []),
+               "the table and the exit status are GlusterFS's")
     test.equal(err.splitlines(), [
         f"Volume v: brick {brick.name} is not shown, because its server is unreachable.",
         "Volume v: the daemons on s3 are not shown, because it is unreachable."], "stderr")

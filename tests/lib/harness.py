@@ -28,6 +28,7 @@ import ctypes
 import glob
 import json
 import os
+import pathlib
 import random
 import re
 import resource
@@ -38,7 +39,6 @@ import socket
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 import traceback
 import zlib
@@ -563,6 +563,12 @@ def wait_for(is_true, limit_s):
         time.sleep(max(0.01, min(20 * (cpu_spent_s() - spent_s), waited_s / 5, POLL_MAX_S)))
 
 
+def bricks_connected(mount_dir):
+    """The number of bricks that a mount of Mortar or GlusterFS is connected to."""
+    states = pathlib.Path(mount_dir, ".meta/graphs/active").glob("*-client-*/private")
+    return sum(b"connected = 1" in state.read_bytes() for state in states)
+
+
 def comes_true(is_true, limit_s=AWAIT_LIMIT_S / 2, pause_s=POLL_MIN_S):
     """The last value of `is_true`, for a caller that has its own check; see Test.await_true.
     A costly condition, such as a command, is tried less often than every `pause_s`."""
@@ -818,6 +824,15 @@ def parse_args(description, add_arguments):
     return parser.parse_args()
 
 
+def make_scratch(base, name):
+    """The path appears in output that tests search, so its random part spells no word or number."""
+    while True:
+        path = "%s/mortar-%s-%s" % (base, name, "".join(random.SystemRandom().choices("jqz", k=8)))
+        with contextlib.suppress(FileExistsError):
+            os.mkdir(path)
+            return os.path.realpath(path)
+
+
 def main(story, description="", add_arguments=None, leases=False):
     args = parse_args(description, add_arguments)
     os.environ["MORTAR_SAME_HOST"] = "on" if leases or args.leases else "off"
@@ -827,7 +842,7 @@ def main(story, description="", add_arguments=None, leases=False):
     set_up_namespaces()
     base = os.environ.get("MORTAR_TEST_DIR", "/var/tmp")
     name = os.path.splitext(os.path.basename(sys.argv[0]))[0]
-    scratch = os.path.realpath(tempfile.mkdtemp(prefix="mortar-%s-" % name, dir=base))
+    scratch = make_scratch(base, name)
     os.chmod(scratch, 0o755)                    # other users act in it
     inlet, outlet = os.pipe()
     teller = os.fork()

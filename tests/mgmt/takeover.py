@@ -205,6 +205,12 @@ class Scene:
         self.workers[volume, side.kind] = Worker(
             directory, PATIENCE_S if side.kind == "ours" else 0)
 
+    def await_connections(self):
+        """A worker needs only one brick, and a genuine mount lists what the connected ones have."""
+        self.test.await_true(lambda: all(harness.bricks_connected(directory) == self.counts[volume]
+                                         for (volume, _), directory in self.mounts.items()),
+                             "the mounts reach all bricks")
+
     def check_workers(self, what):
         for (volume, kind), worker in self.workers.items():
             self.test.check(worker.goes_on(UP_S), "%s: the %s mount of %s goes on (%s)" % (
@@ -272,6 +278,7 @@ def arrive(scene, side, turn):
     test.require(harness.wait_for(lambda: side.is_served(sum(scene.counts.values())), UP_S)[0],
                  "turn %d: all bricks are online" % turn)
     scene.check_workers("served by " + side.kind)
+    scene.await_connections()
     scene.compare(side)
 
 

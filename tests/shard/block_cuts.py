@@ -8,7 +8,7 @@ import os
 import pathlib
 import uuid
 
-from cached_sizes import BLOCK, PAGE, Site, clinics, connections, harness
+from cached_sizes import BLOCK, PAGE, Site, clinics, harness
 
 
 def first_blocks(site):
@@ -112,7 +112,7 @@ def blocks_without_a_record_of_their_name_remain(test, clinic):
 
 def start_bricks(site):
     site.clinic.here.gluster("volume", "start", "v", "force")
-    site.test.await_true(lambda: connections(site.older) == 3, "it reconnects")
+    site.test.await_true(lambda: harness.bricks_connected(site.older.dir) == 3, "it reconnects")
 
 
 def kill_between_cut_and_size(site):

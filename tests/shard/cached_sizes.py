@@ -275,18 +275,13 @@ def a_size_from_a_listing_counts_on_every_replica(test, clinic):
     site.delete()
 
 
-def connections(mount):
-    return sum(b"connected = 1" in private.read_bytes() for private in
-               pathlib.Path(mount.dir, ".meta/graphs/active").glob("v-client-*/private"))
-
-
 def the_guard_outlasts_restarts_of_bricks(test, clinic):
     site = Site(test, clinic, "replica 3")
     older = site.new_file(PAGE)
     for brick in site.bricks:
         brick.kill()
         clinic.here.gluster("volume", "start", "v", "force")
-        test.await_true(lambda: connections(site.older) == 3, "it reconnects")
+        test.await_true(lambda: harness.bricks_connected(site.older.dir) == 3, "it reconnects")
         site.await_heal()
     site.check([site.open(site.ours).truncate(10), older.write(b"a", 20)], [errno.ETXTBSY, 0],
                "our truncate and its write")
