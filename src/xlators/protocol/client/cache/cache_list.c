@@ -8,6 +8,7 @@ enum {
     ENTRY_WIRE_BYTES = 200, /* and its name */
     MISSES_BEFORE_PREFETCH = 8,
     PREFETCH_DOUBLINGS_MAX = 12,
+    FILL_PAGES_MAX = 4,
 };
 
 /* --- storing ---------------------------------------------------------------------------------- */
@@ -129,6 +130,21 @@ static int fetch(struct cache_request *req, struct inode *dir, const struct read
     return ret;
 }
 
+/* Moves in->offset to the next page, or to 0 after the last. */
+static int fetch_page(struct cache_request *req, struct inode *dir, struct readdirp_args *in,
+                      uint64_t keys)
+{
+    struct readdirp_reply out = { 0 };
+    const int ret = fetch(req, dir, in, keys, &out);
+
+    in->offset = 0;
+    for (const struct dirent_entry *entry = out.entries.first; entry && !out.eof;
+         entry = entry->next)
+        in->offset = entry->off;
+    readdirp_reply_fini(&out);
+    return MIN(ret, 0);
+}
+
 /* Each pass over the directory that does not end the misses doubles the misses before the next. */
 static bool is_prefetch_due(struct cache_request *req, const struct inode *inode,
                             struct readdirp_args *ret_range)
@@ -154,24 +170,18 @@ static bool is_prefetch_due(struct cache_request *req, const struct inode *inode
 bool cache_prefetch(struct cache_request *req, struct inode *inode)
 {
     struct readdirp_args in = { 0 };
-    struct readdirp_reply out = { 0 };
-    uint64_t cookie = 0;
 
     if (!is_prefetch_due(req, inode, &in))
         return false;
     struct cache_cover *cover = TAKE(req->call->cover);
-    int ret = fetch(req, inode, &in, 0, &out);
+    int ret = fetch_page(req, inode, &in, 0);
     req->call->cover = cover;
     req->wants_only_names = false;
-    for (const struct dirent_entry *entry = out.entries.first; entry && !out.eof;
-         entry = entry->next)
-        cookie = entry->off;
-    readdirp_reply_fini(&out);
     HOLD(&req->cache->mutex);
     struct cache_node *dir = cache_node_find(&req->cache->store, &inode->gfid);
     if (dir) {
-        dir->prefetch_cookie = cookie;
-        dir->prefetches += cookie == 0 && dir->prefetches < PREFETCH_DOUBLINGS_MAX;
+        dir->prefetch_cookie = in.offset;
+        dir->prefetches += in.offset == 0 && dir->prefetches < PREFETCH_DOUBLINGS_MAX;
     }
     return ret >= 0;
 }
@@ -190,17 +200,19 @@ static bool is_listing_wanted(const struct cache_request *req, const struct read
              req->now_ns < dir->scan_ns + cache->policy.metadata_age_ns);
 }
 
+/* Replicas may list in different orders, so only a whole listing confirms a page of another. */
 int cache_fill_listing(struct cache_request *req, const struct readdirp_args *args)
 {
     struct readdirp_args in = { 0 };
-    struct readdirp_reply out = { 0 };
     uint64_t keys = 0;
 
     if (!is_listing_wanted(req, args, &keys, &in.size))
         return 0;
-    int ret = fetch(req, args->fd->inode, &in, keys, &out);
-    readdirp_reply_fini(&out);
-    return MIN(ret, 0);
+    for (unsigned pages = 1;; pages++) {
+        const int ret = fetch_page(req, args->fd->inode, &in, keys);
+        if (ret < 0 || in.offset == 0 || pages == FILL_PAGES_MAX)
+            return ret;
+    }
 }
 
 /* --- answering -------------------------------------------------------------------------------- */
