@@ -33,6 +33,16 @@ def requests(mount, work):
     return (support.counter(mount, "msgs_sent") - before) / text.count("\nmsgs_sent=")
 
 
+def kernel_requests(mount, work):
+    def total():
+        section = mount.statedump().split("[xlator.mount.fuse.priv]")[1]
+        return int(re.search(r"^requests=(\d+)$", section, re.M)[1])
+
+    before = total()
+    work()
+    return total() - before
+
+
 def read_all(mount, count=FILES):
     return lambda: [(mount.path / "d" / str(number)).read_bytes() for number in range(count)]
 
@@ -64,6 +74,29 @@ def a_listing_answers_the_stats_that_follow(test, volume):
     test.check(count < FILES / 2, f"{count} requests for {FILES} files in {FEW} directories")
     volume.mount().path.joinpath("0/0").write_bytes(b"longer")
     test.equal((mount.path / "0/0").stat().st_size, 6, "the size after another mount's write")
+
+
+def a_listing_of_several_pages_leaves_the_kernel_nothing_to_ask(test, volume):
+    fill(volume, size=0, count=3 * FILES)
+
+    def asks_little():
+        """Repeated, because on a busy machine the kernel's entries can expire first."""
+        mount = volume.mount()
+        return kernel_requests(mount, lambda: test.run(["find", mount.dir, "-size", "+1"])) < FILES
+
+    test.await_true(asks_little, "find needs no lookups", support.LIMIT_S)
+
+
+def the_kernel_caches_only_names_that_are_missed_often(test, volume):
+    """A cached one would hold up another mount that creates it at the same time as this one."""
+    mount = volume.mount()
+
+    def cost(names):
+        return kernel_requests(mount, lambda: [(mount.path / name).exists() for name in names])
+
+    count = cost(str(number // 3) for number in range(3 * FILES))
+    test.check(count > 3 * FILES - FEW, f"the first two misses are not cached: {count} requests")
+    test.await_true(lambda: cost(["often"] * FILES) < FEW, "later ones are", support.LIMIT_S)
 
 
 def a_direct_read_of_a_locked_file_is_one_request(test, volume):
@@ -242,6 +275,8 @@ def memory_stays_within_the_limit(test, volume):
 support.main([
     cached_reads_need_no_request,
     a_listing_answers_the_stats_that_follow,
+    a_listing_of_several_pages_leaves_the_kernel_nothing_to_ask,
+    the_kernel_caches_only_names_that_are_missed_often,
     a_direct_read_of_a_locked_file_is_one_request,
     libgfapi_without_caches_needs_no_check_for_each_read,
     options_switch_the_caches,

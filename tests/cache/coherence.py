@@ -112,7 +112,8 @@ def names_in_the_kernel_are_recalled(test, volume):
         (mine / "sub").mkdir(parents=True)
         (mine / "old").write_text("old")
         names = ("old", "new", "sub", "moved")
-        before = [(theirs / name).exists() for name in names]
+        for _ in range(3):      # until the kernel caches the missing ones too
+            before = [(theirs / name).exists() for name in names]
         (mine / "old").rename(mine / "new")
         (mine / "sub").rename(mine / "moved")
         after = [(theirs / name).exists() for name in names]

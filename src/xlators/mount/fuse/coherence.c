@@ -8,9 +8,12 @@
 /* The kernel starts a timeout when the caller runs again, which may be much later. */
 #define LATE_NS (10 * NS_PER_S)
 #define RETRY_NS (200 * NS_PER_US)
+#define MISS_MEMORY_NS (5 * NS_PER_S)
 
 enum {
-    TICK_SHIFT = 24
+    TICK_SHIFT = 24,
+    MISSES_UNCACHED = 2, /* a program's test for the name, and the kernel's before it creates it */
+    MISS_COUNT_MASK = 3,
 };
 
 static uint32_t tick_of(uint64_t ns)
@@ -75,6 +78,19 @@ double coherence_attr_timeout(const struct request *req)
                                                                  : timeout_s;
 }
 
+/* Counts the miss. If the kernel cached a name that this mount is about to create, another mount
+ * that creates it first would have to wait for the entry to expire. */
+static bool is_missed_often(struct fuse *fuse, const gfid_t *dir, const char *name, uint64_t now_ns)
+{
+    _Atomic uint32_t *slot = &fuse->coherence.misses[cache_name_hash(dir, name) % COHERENCE_NAMES];
+    const uint32_t stored = *slot;
+    const uint32_t count = now_ns < time_of(stored, now_ns) ? stored & MISS_COUNT_MASK : 0;
+
+    *slot = (tick_of(now_ns + MISS_MEMORY_NS) & ~(uint32_t)MISS_COUNT_MASK) |
+            (count + (count < MISSES_UNCACHED));
+    return count == MISSES_UNCACHED;
+}
+
 double coherence_name_timeout(const struct request *req, const char *name, bool is_missing)
 {
     struct fuse *fuse = req->fuse;
@@ -84,9 +100,12 @@ double coherence_name_timeout(const struct request *req, const char *name, bool 
 
     if (!name || !is_leased(req, until_ns))
         return timeout_s;
-    if (is_missing && !fuse->coherence.has_negative_timeout)
-        timeout_s = MIN(options->entry_timeout, (double)CACHE_KERNEL_NS / NS_PER_S);
     const gfid_t *dir = &request_inode(req)->gfid;
+    if (is_missing && !fuse->coherence.has_negative_timeout) {
+        if (!is_missed_often(fuse, dir, name, now_ns))
+            return 0;
+        timeout_s = MIN(options->entry_timeout, (double)CACHE_KERNEL_NS / NS_PER_S);
+    }
     if (follows_leases(timeout_s) && now_ns < time_of(*contention_of(fuse, dir), now_ns))
         return 0;
     /* Stored before `covered` reads the count of recalls, so one of the two sees the other. */

@@ -21,6 +21,7 @@ enum {
 struct coherence { /* the tables are indexed by hash, and hold env's clock in 2^24 ns units */
     _Atomic uint64_t recalls;
     _Atomic uint32_t name_expiry[2][COHERENCE_NAMES]; /* [1]: of missing names */
+    _Atomic uint32_t misses[COHERENCE_NAMES];         /* the lowest two bits are their count */
     _Atomic uint32_t contended_until[COHERENCE_DIRS];
     _Atomic uint32_t recalled_until[COHERENCE_DIRS]; /* of files */
     bool has_negative_timeout;                       /* the option is given */
