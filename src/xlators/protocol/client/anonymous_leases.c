@@ -6,19 +6,28 @@
 #include "core/env.h"
 #include "xlators/protocol/client/remote.h"
 
-#define RETRY_NS NS_PER_S
-
 enum {
     SLOTS = 2048,
     PROBES = 8,
     USES_BEFORE_LEASE = 8, /* without a pause of LEASE_IDLE_NS */
 };
 
-struct anonymous_slot {       /* under remote->mutex */
+/* Two files can take a slot at once. That is harmless, because a lease names its file. */
+struct anonymous_slot {
     struct held_lease *lease; /* a cache pointer; it may still hold the previous key's lease */
-    uint64_t key, used_ns, due_ns;
-    unsigned uses;
+    _Atomic uint64_t key, used_ns;
+    struct lease_demand demand;
 };
+
+static struct anonymous_slot *slots_get(struct remote *remote)
+{
+    if (!remote->anonymous_slots) {
+        HOLD(&remote->mutex);
+        if (!remote->anonymous_slots)
+            remote->anonymous_slots = calloc(SLOTS, sizeof(struct anonymous_slot));
+    }
+    return remote->anonymous_slots;
+}
 
 /* NULL: all candidates belong to other busy files. */
 static struct anonymous_slot *slot_find(struct anonymous_slot *slots, uint64_t key, uint64_t now_ns)
@@ -38,29 +47,16 @@ static struct anonymous_slot *slot_find(struct anonymous_slot *slots, uint64_t k
 static struct anonymous_slot *slot_use(struct remote *remote, uint64_t key)
 {
     const uint64_t now_ns = env_now_ns();
+    struct anonymous_slot *slots = slots_get(remote);
+    struct anonymous_slot *slot = slots ? slot_find(slots, key, now_ns) : NULL;
 
-    HOLD(&remote->mutex);
-    if (!remote->anonymous_slots)
-        remote->anonymous_slots = calloc(SLOTS, sizeof(struct anonymous_slot));
-    struct anonymous_slot *slot = remote->anonymous_slots
-                                      ? slot_find(remote->anonymous_slots, key, now_ns)
-                                      : NULL;
     if (!slot)
         return NULL;
     if (now_ns > slot->used_ns + LEASE_IDLE_NS)
-        slot->uses = 0;
+        slot->demand.uses = 0;
     slot->key = key;
     slot->used_ns = now_ns;
     return slot;
-}
-
-static bool is_time_to_request(struct remote *remote, struct anonymous_slot *slot)
-{
-    HOLD(&remote->mutex);
-    if (slot->used_ns < slot->due_ns || ++slot->uses <= USES_BEFORE_LEASE)
-        return false;
-    slot->due_ns = slot->used_ns + RETRY_NS;
-    return true;
 }
 
 static struct held_lease *lease_of(struct anonymous_slot *slot, const struct lease_request *request)
@@ -87,7 +83,7 @@ struct held_lease *anonymous_lease_obtain(struct remote *remote, const gfid_t *g
     if (!slot || !request.generation)
         return NULL;
     struct held_lease *lease = lease_of(slot, &request);
-    if (lease || !is_time_to_request(remote, slot))
+    if (lease || !lease_demand_is_due(&slot->demand, USES_BEFORE_LEASE))
         return lease;
     held_lease_store(&slot->lease, held_lease_request(&request));
     return lease_of(slot, &request);

@@ -253,7 +253,7 @@ static void client_fini(struct xlator *xl)
     cache_free(TAKE(remote->cache));
     names_free(TAKE(remote->names));
     remote_target_fini(&remote->target);
-    free(TAKE(remote->anonymous_slots)); /* the channels have taken their leases out */
+    free(atomic_exchange(&remote->anonymous_slots, NULL)); /* the channels took their leases out */
     free(TAKE(remote->identity));
     free(TAKE(remote->volume_id));
     pthread_mutex_destroy(&remote->mutex);

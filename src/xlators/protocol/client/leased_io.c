@@ -8,8 +8,6 @@
 #include "xlators/protocol/client/anonymous_leases.h"
 #include "xlators/protocol/client/cache/cache.h"
 
-#define RETRY_NS NS_PER_S
-
 enum {
     USES_BEFORE_LEASE = 3, /* a lease costs about as much as this many round trips */
 };
@@ -50,16 +48,6 @@ static struct held_lease *request_lease(struct remote *remote, const struct remo
     return lease;
 }
 
-/* True for one caller at a time, and at most once in RETRY_NS. */
-static bool is_time_to_request(struct remote_fd *rfd)
-{
-    uint64_t due_ns = rfd->lease_due_ns;
-    uint64_t now_ns = env_now_ns();
-
-    return now_ns >= due_ns && ++rfd->unleased_uses > USES_BEFORE_LEASE &&
-           atomic_compare_exchange_strong(&rfd->lease_due_ns, &due_ns, now_ns + RETRY_NS);
-}
-
 static struct held_lease *obtain(struct remote *remote, struct fd *fd, unsigned right)
 {
     struct remote_fd *rfd = leasable(remote, fd);
@@ -67,7 +55,7 @@ static struct held_lease *obtain(struct remote *remote, struct fd *fd, unsigned 
     if (!rfd || (fd->flags & O_APPEND))
         return NULL;
     struct held_lease *lease = held_lease_load(&rfd->lease, right, remote->generation);
-    if (lease || !is_time_to_request(rfd))
+    if (lease || !lease_demand_is_due(&rfd->demand, USES_BEFORE_LEASE))
         return lease;
     unsigned rights = bypass_of_open(fd->flags);
     if (!bypass_leaf_may_write(remote->xl, fd->inode) || env_file_size_is_limited())

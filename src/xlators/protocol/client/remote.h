@@ -10,6 +10,7 @@
 #include "graph/upcall.h"
 #include "rpc/client.h"
 #include "rpc/mgmt.h"
+#include "xlators/protocol/client/lease_demand.h"
 
 enum { FOP_PROGRAM = 1298437, FOP_VERSION = 400, FD_ANONYMOUS = -2, FD_NONE = -1 };
 enum { LK_GETLK = 0, LK_SETLK = 1, LK_SETLKW = 2, LK_RESLKW = 4 };
@@ -33,8 +34,7 @@ struct remote_fd {
     uint32_t losses_before; /* of those, what was lost before that */
     uint32_t losses;        /* what its program has heard of */
     struct held_lease *lease;       /* a cache pointer of graph/leases/held_lease.h */
-    _Atomic unsigned unleased_uses; /* reads and writes that found no lease */
-    _Atomic uint64_t lease_due_ns;  /* no lease is requested before then */
+    struct lease_demand demand;
     uint32_t uid, gid;      /* who opened it */
     uint32_t group_count, groups[];
 };
@@ -121,7 +121,7 @@ struct remote {
     uint64_t boot_end_ns[BOOTS_KNOWN]; /* when we last saw the host in boot n % BOOTS_KNOWN */
     _Atomic bool has_session;         /* the brick keeps ours when a connection ends */
     _Atomic bool uses_locks;
-    struct anonymous_slot *anonymous_slots; /* anonymous_leases.c; or NULL */
+    struct anonymous_slot *_Atomic anonymous_slots; /* anonymous_leases.c; or NULL */
     _Atomic bool is_same_host;        /* connected by a unix socket, with a lease channel */
     _Atomic bool is_rdma;
     uint64_t rdma_retry_ns;           /* after a timeout, none tries it before. The connector's */
