@@ -373,10 +373,39 @@ int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd, enum 
     return find(rep, inode, fd, kind, RECENT, ret_sources);
 }
 
+/* Without leases a read needs a check that began after the read did. So it waits for the running
+ * check, and shares the next one. Returns the sources, or 0 if the caller is to make that check. */
+static brick_set check_share(struct replicate *rep, struct replica_inode *state)
+{
+    const uint64_t began_ns = env_now_ns();
+
+    HOLD(&rep->cluster.mutex);
+    for (unsigned waits = 0;
+         waits < 2 && state->read_checks > 0 && state->lease_until_ns == CACHE_UNLEASED; waits++) {
+        fcond_wait(&state->base.changed, &rep->cluster.mutex, "check of the replicas");
+        if (state->checked_ns > MAX(began_ns, state->invalidated_ns) &&
+            state->epoch == rep->cluster.epoch && state->readable[MARK_DATA])
+            return state->readable[MARK_DATA];
+    }
+    state->read_checks++;
+    return 0;
+}
+
 int sources_get_current(struct replicate *rep, struct inode *inode, struct fd *fd,
                         brick_set *ret_sources)
 {
-    return find(rep, inode, fd, MARK_DATA, CURRENT, ret_sources);
+    struct replica_inode *state = replica_inode_of(rep, inode);
+
+    if (!state)
+        return -ENOMEM;
+    *ret_sources = sources_cached(rep, inode) ?: check_share(rep, state);
+    if (*ret_sources)
+        return 0;
+    const int ret = find(rep, inode, fd, MARK_DATA, CURRENT, ret_sources);
+    HOLD(&rep->cluster.mutex);
+    state->read_checks--;
+    fcond_wake_all(&state->base.changed);
+    return ret;
 }
 
 brick_set sources_cached(struct replicate *rep, struct inode *inode)
