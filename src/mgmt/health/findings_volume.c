@@ -341,6 +341,18 @@ static void remote_reads(struct finding *f)
     finding_fix(f, NULL, "gluster volume reset %s cluster.choose-local", f->name);
 }
 
+static void client_threads(struct finding *f)
+{
+    const char *threads = volume_option(f->configured, "client.event-threads");
+
+    if (f->configured->type != VOLUME_REPLICATE || !volume_has(f->configured, "features.shard") ||
+        !threads || strcmp(threads, "4") != 0) /* another number is the administrator's choice */
+        return;
+    finding_text(f, "Clients of volume %s pass each write between threads, which adds latency.",
+                 f->name);
+    finding_fix(f, NULL, "gluster volume reset %s client.event-threads", f->name);
+}
+
 static void rebalance_failed(struct finding *f)
 {
     const json_t *task = json_object_get(f->volume, "rebalance");
@@ -456,6 +468,8 @@ const struct finding_kind volume_findings[] = {
     { "QUARANTINE_USED", SEVERITY_NOTICE, SCOPE_VOLUME, quarantine_used, NULL },
     { "READS_NOT_LOCAL", SEVERITY_NOTICE, SCOPE_VOLUME, remote_reads,
       "This matters for virtual machines that run on the servers." },
+    { "CLIENT_THREADS_SLOW", SEVERITY_NOTICE, SCOPE_VOLUME, client_threads,
+      "It takes effect when a client next mounts the volume or opens an image." },
     { "SHARD_CLIENT_UNSAFE", SEVERITY_NOTICE, SCOPE_VOLUME, sharded_glusterfs_client,
       "Install Mortar's client there first. The guide's clients.md lists the faults." },
     { "CLIENT_OUTDATED", SEVERITY_NOTICE, SCOPE_VOLUME, client_outdated,
