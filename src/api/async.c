@@ -31,6 +31,7 @@ struct job {
     struct call call;
     long ret;
     struct held_lease *lease; /* while it is in the ring */
+    struct lease_query query;
     struct ring_job ring_job;
     struct iovec iov[];       /* a copy: the program's may be on its stack */
 };
@@ -80,7 +81,18 @@ static void job_run(void *arg)
     job_end(job);
 }
 
-static void job_complete_leased(struct ring_job *ring_job)
+/* All transfers of a batch have ended, so those of one lease can share an fstat. */
+static const struct iatt *batch_stat(struct ring_batch *batch, const struct held_lease *lease)
+{
+    const unsigned slot = (unsigned)lease->fd % RING_BATCH_STATS;
+
+    if (batch->leases[slot] != lease && lease_io_stat_cheaply(lease, &batch->stats[slot]) < 0)
+        return NULL;
+    batch->leases[slot] = lease;
+    return &batch->stats[slot];
+}
+
+static void job_complete_leased(struct ring_job *ring_job, struct ring_batch *batch)
 {
     struct job *job = container_of(ring_job, struct job, ring_job);
     struct deed *deed = &job->deed;
@@ -88,10 +100,10 @@ static void job_complete_leased(struct ring_job *ring_job)
     job->ret = ring_job->io.result;
     if (deed->op == FOP_WRITEV)
         lease_io_note_write(job->lease);
-    bool is_done = leased_end(job->file, job->lease, deed, job->ret) &&
-                   lease_io_stat_cheaply(job->lease, &deed->post) == 0;
+    const struct iatt *stat = batch_stat(batch, job->lease);
     held_lease_unref(TAKE(job->lease));
-    if (is_done) {
+    if (stat && leased_end(job->file, &job->query, deed, job->ret, stat)) {
+        deed->post = job->query.is_part ? job->query.stat : *stat;
         deed->is_at_end = deed->offset + (uint64_t)job->ret >= deed->post.size;
         job_end(job);
     } else if (fiber_start_on(lane_get(0), "glfs async", job_run, job) < 0) {
@@ -111,13 +123,13 @@ static bool job_start_leased(struct job *job)
     if (gate_is_shut(graph)) /* an asynchronous call does not wait for an edit */
         return false;
     graph_enter(graph);
-    job->lease = leased_begin(job->file, &job->call, deed);
+    job->lease = leased_begin(job->file, &job->call, deed, &job->query);
     graph_leave(graph);
     if (!job->lease)
         return false;
     job->ring_job = (struct ring_job){
         .io = { .fd = job->lease->fd, .is_write = is_write, .iov = deed->iov,
-                .iov_count = deed->iov_count, .offset = deed->offset },
+                .iov_count = deed->iov_count, .offset = job->query.offset },
         .complete = job_complete_leased,
         .is_direct = job->lease->flags & O_DIRECT,
     };

@@ -23,15 +23,18 @@ static bool may_have_set_id(const struct held_lease *lease)
 }
 
 struct held_lease *leased_begin(const struct file *file, const struct call *call,
-                                const struct deed *deed)
+                                const struct deed *deed, struct lease_query *ret_query)
 {
     bool is_write = deed->op == FOP_WRITEV;
 
     if ((!is_write && deed->op != FOP_READV) || call->pid < 0 ||
         bytes_of(deed) > TRANSFER_BYTES_MAX)
         return NULL;
-    unsigned right = is_write ? BYPASS_WRITE : BYPASS_READ;
-    AUTO(held_lease) lease = held_lease_find(file->top, file->fd, right);
+    *ret_query = (struct lease_query){ .right = is_write ? BYPASS_WRITE : BYPASS_READ,
+                                       .flags = file->fd->flags,
+                                       .offset = deed->offset,
+                                       .bytes = bytes_of(deed) };
+    AUTO(held_lease) lease = held_lease_find(file->top, file->fd, ret_query);
     if (!lease || !lease_io_fits(lease, lease->flags | deed->flags) ||
         !lease_io_is_aligned(lease, deed->iov, deed->iov_count) ||
         (is_write && call->uid != 0 && may_have_set_id(lease)))
@@ -40,19 +43,18 @@ struct held_lease *leased_begin(const struct file *file, const struct call *call
 }
 
 /* A read also ends early before a sector that the disk cannot read. */
-static bool ends_file(const struct held_lease *lease, const struct deed *deed, long bytes)
+static bool is_complete(const struct lease_query *query, uint64_t bytes, const struct iatt *stat)
 {
-    struct stat st;
-
-    return deed->op == FOP_READV &&
-           (bytes == 0 || (env_fstat_timeless(lease->fd, &st) == 0 &&
-                           deed->offset + (uint64_t)bytes >= (uint64_t)st.st_size));
+    if (query->is_part)
+        return bytes == query->bytes && stat && stat->nlink > 0;
+    return bytes == query->bytes || (query->right == BYPASS_READ &&
+                                     (bytes == 0 || (stat && query->offset + bytes >= stat->size)));
 }
 
-bool leased_end(struct file *file, const struct held_lease *lease, const struct deed *deed,
-                long result)
+bool leased_end(struct file *file, const struct lease_query *query, const struct deed *deed,
+                long result, const struct iatt *stat)
 {
-    if (result < 0 || ((uint64_t)result != bytes_of(deed) && !ends_file(lease, deed, result)))
+    if (result < 0 || !is_complete(query, (uint64_t)result, stat))
         return false;
     atomic_store_explicit(&file->offset, deed->offset + (uint64_t)result, memory_order_relaxed);
     return true;
@@ -61,12 +63,16 @@ bool leased_end(struct file *file, const struct held_lease *lease, const struct 
 bool leased_transfer(struct file *file, const struct call *call, const struct deed *deed,
                      long *ret_bytes)
 {
-    AUTO(held_lease) lease = leased_begin(file, call, deed);
+    struct lease_query query;
+    struct iatt stat;
+    AUTO(held_lease) lease = leased_begin(file, call, deed, &query);
+
     if (!lease)
         return false;
     if (deed->op == FOP_WRITEV)
-        *ret_bytes = env_pwritev(lease->fd, deed->iov, deed->iov_count, deed->offset, 0);
+        *ret_bytes = env_pwritev(lease->fd, deed->iov, deed->iov_count, query.offset, 0);
     else
-        *ret_bytes = env_preadv(lease->fd, deed->iov, deed->iov_count, deed->offset);
-    return leased_end(file, lease, deed, *ret_bytes);
+        *ret_bytes = env_preadv(lease->fd, deed->iov, deed->iov_count, query.offset);
+    return leased_end(file, &query, deed, *ret_bytes, NULL) ||
+           (lease_io_stat(lease, &stat) == 0 && leased_end(file, &query, deed, *ret_bytes, &stat));
 }

@@ -9,12 +9,14 @@
 #include "api/data.h"
 #include "graph/leases/lease_io.h"
 
-/* Inside the gate: a reference to the lease on which the transfer can run as it is, or NULL. */
+/* Inside the gate: a reference to the lease on which the transfer can run, or NULL. It runs at
+ * ret_query->offset. */
 struct held_lease *leased_begin(const struct file *file, const struct call *call,
-                                const struct deed *deed);
-/* Takes the system call's result. false: the transfer has to be repeated through the graph. */
-must_check bool leased_end(struct file *file, const struct held_lease *lease,
-                           const struct deed *deed, long result) nowait;
+                                const struct deed *deed, struct lease_query *ret_query);
+/* Takes the system call's result, and the attributes of the leased file since then, which may be
+ * NULL. false: the transfer has to be repeated through the graph. */
+must_check bool leased_end(struct file *file, const struct lease_query *query,
+                           const struct deed *deed, long result, const struct iatt *stat) nowait;
 /* Both, with the system call on this thread. Does not fill in the attributes. */
 must_check bool leased_transfer(struct file *file, const struct call *call, const struct deed *deed,
                                 long *ret_bytes);

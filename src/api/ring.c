@@ -58,6 +58,7 @@ static void enqueue(struct ring_job *job)
 static void drive(struct callback *driver)
 {
     struct env_ring_io *done[ENV_RING_DEPTH];
+    struct ring_batch batch = { 0 };
     bool may_wait = fill_ring() && !callback_is_pending();
     unsigned count = env_ring_run(state.ring, may_wait, done);
 
@@ -67,7 +68,7 @@ static void drive(struct callback *driver)
         if (job->was_started && job->io.result == -EAGAIN)
             enqueue(job);
         else
-            job->complete(job);
+            job->complete(job, &batch);
     }
     if (note_completed(count))
         callback_push(driver);

@@ -9,11 +9,22 @@
 #pragma once
 
 #include "core/env_ring.h"
+#include "fop/iatt.h"
+
+enum {
+    RING_BATCH_STATS = 8
+};
+
+struct ring_batch { /* for the completions that were collected together; starts empty */
+    const struct held_lease *leases[RING_BATCH_STATS]; /* only compared */
+    struct iatt stats[RING_BATCH_STATS];
+};
 
 struct ring_job {
     struct env_ring_io io;
-    void (*complete)(struct ring_job *job); /* on a callback thread; must not call the program */
-    bool is_direct;                         /* the descriptor has O_DIRECT */
+    /* On a callback thread; must not call the program. */
+    void (*complete)(struct ring_job *job, struct ring_batch *batch);
+    bool is_direct; /* the descriptor has O_DIRECT */
     bool was_started;
     struct ring_job *next;
 };

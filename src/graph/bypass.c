@@ -34,6 +34,15 @@ unsigned bypass_allowed(struct xlator *top, struct inode *inode, struct xlator *
     return allowed;
 }
 
+struct xlator *bypass_end(struct xlator *top, struct inode *inode, unsigned right)
+{
+    struct xlator *xl = top, *child;
+
+    while ((allowed_by(xl, inode, &child) & right) && child)
+        xl = child;
+    return xl;
+}
+
 bool bypass_leaf_may_write(struct xlator *leaf, struct inode *inode)
 {
     for (struct xlator *xl = leaf; xl->parent_count > 0; xl = xl->parents[0]) {

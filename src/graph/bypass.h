@@ -36,6 +36,8 @@ unsigned bypass_of(struct xlator *xl, struct inode *inode) nowait;
 /* What every translator from top down to the file's leaf allows. *ret_leaf is the last translator
  * that could be determined. Call inside the graph's gate. */
 unsigned bypass_allowed(struct xlator *top, struct inode *inode, struct xlator **ret_leaf) nowait;
+/* The first translator on that way that does not allow the right, or else the leaf. */
+struct xlator *bypass_end(struct xlator *top, struct inode *inode, unsigned right) nowait;
 /* Whether a leaf may serve a WRITE that reached it without sending it to the brick: every ancestor
  * with several children must allow BYPASS_WRITE. */
 bool bypass_leaf_may_write(struct xlator *leaf, struct inode *inode) nowait;

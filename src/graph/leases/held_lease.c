@@ -344,14 +344,12 @@ struct held_lease *held_lease_load(struct held_lease **cache, unsigned right, ui
     return lease;
 }
 
-struct held_lease *held_lease_find(struct xlator *top, struct fd *fd, unsigned right)
+struct held_lease *held_lease_find(struct xlator *top, struct fd *fd, struct lease_query *query)
 {
-    struct xlator *leaf;
+    struct xlator *xl = bypass_end(top, fd->inode, query->right);
+    const struct lease_ops *ops = xl->type->lease_ops;
 
-    if (!(bypass_allowed(top, fd->inode, &leaf) & right))
-        return NULL;
-    const struct lease_ops *ops = leaf->type->lease_ops;
-    return ops && ops->find ? ops->find(leaf, fd, right) : NULL;
+    return ops && ops->find ? ops->find(xl, fd, query) : NULL;
 }
 
 /* --- fork(2) ---------------------------------------------------------------------------------- */

@@ -2,9 +2,9 @@
 /* The client's end of a lease channel, and the leases that it holds. A lease goes back to the brick
  * when its last reference is dropped, so a recall is acknowledged only after all I/O has ended.
  *
- *     AUTO(held_lease) lease = held_lease_find(top, fd, BYPASS_READ);
+ *     AUTO(held_lease) lease = held_lease_find(top, fd, &query);
  *     if (lease)
- *         bytes = env_preadv(lease->fd, iov, count, offset); */
+ *         bytes = env_preadv(lease->fd, iov, count, query.offset); */
 #pragma once
 
 #include "graph/leases/lease_ops.h"
@@ -58,7 +58,7 @@ void held_lease_discard(struct held_lease *lease);
 struct held_lease *held_lease_load(struct held_lease **cache, unsigned right, uint32_t generation)
     nowait;
 /* For frontends, inside the gate: the lease on which this I/O may bypass the graph, or NULL. */
-struct held_lease *held_lease_find(struct xlator *top, struct fd *fd, unsigned right) nowait;
+struct held_lease *held_lease_find(struct xlator *top, struct fd *fd, struct lease_query *query);
 
 /* Around fork(2). The child closes its copies of all channels and leased descriptors. */
 void held_leases_fork_before(void) nowait;

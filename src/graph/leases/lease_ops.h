@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What the leaves of a graph do for descriptor leases: storage/posix lends descriptors, and
- * protocol/client hands the ones it holds to the frontends. */
+ * protocol/client hands the ones it holds to the frontends. features/shard finds a block's. */
 #pragma once
 
 #include "fop/lease_message.h"
@@ -8,13 +8,24 @@
 
 struct held_lease;
 
+struct lease_query {
+    unsigned right; /* enum bypass */
+    uint32_t flags; /* of the application's open */
+    uint64_t offset, bytes;
+    /* The lease that was found is on a part of the file, and `offset` now counts from its start.
+     * The read is valid only if it is complete and the part still has a name afterwards. */
+    bool is_part;
+    struct iatt stat; /* with is_part: of the whole file */
+};
+
 struct lease_ops {
     /* Adds a copy of `wanted` to the lease table and returns a new descriptor for the open file,
      * which the caller passes on and closes. is_confined: see env_reopen_read_only. */
     int (*lend)(struct xlator *xl, struct fd *fd, const struct lease_entry *wanted,
                 bool is_confined, struct lease_times *ret_times);
-    /* A reference to the open file's lease, if it has a usable one with this right. Never waits. */
-    struct held_lease *(*find)(struct xlator *xl, struct fd *fd, unsigned right);
+    /* A reference to a lease that is already held, or NULL. It is asked of the leaf, or of the
+     * first translator that allows no bypass. */
+    struct held_lease *(*find)(struct xlator *xl, struct fd *fd, struct lease_query *query);
     /* Requests a new lease that cannot be recalled, with exactly these rights. NULL: refused. */
     struct held_lease *(*pin)(struct xlator *xl, struct fd *fd, unsigned rights);
 };

@@ -154,7 +154,7 @@ static void cache_trim(const struct shard_op *op)
     }
 }
 
-static struct fd *cache_get(struct shard_op *op, uint64_t index)
+struct fd *shard_block_cached(struct shard_op *op, uint64_t index)
 {
     HOLD(&op->shard->mutex);
     struct shard_block *block = block_find_locked(op->file, index);
@@ -242,13 +242,13 @@ static int block_resolve(struct shard_op *op, uint64_t index, bool create, struc
 
 static int block_open(struct shard_op *op, uint64_t index, bool create, struct fd **ret_fd)
 {
-    *ret_fd = cache_get(op, index);
+    *ret_fd = shard_block_cached(op, index);
     if (*ret_fd)
         return 0;
     if (!create)
         return block_resolve(op, index, false, ret_fd);
     FLOCK(&op->file->creating); /* queued writes reach a new block together */
-    *ret_fd = cache_get(op, index);
+    *ret_fd = shard_block_cached(op, index);
     return *ret_fd ? 0 : block_resolve(op, index, true, ret_fd);
 }
 
@@ -294,7 +294,7 @@ static int block_check_lost(struct shard_op *op, const struct shard_request *req
 
     if (!op->shard->has_lost_blocks || !uses_data)
         return 0;
-    AUTO(fd) fd = cache_get(op, request->index);
+    AUTO(fd) fd = shard_block_cached(op, request->index);
     int ret = fd ? 0 : shard_stat_fetch(op, op->file->inode, &base);
     if (fd || ret < 0 || request->index * op->file->block_size >= base.size)
         return ret;

@@ -7,6 +7,7 @@ xlator_sources += files(
     'entry.c',
     'fence.c',
     'gap.c',
+    'leased_read.c',
     'protect.c',
     'read.c',
     'recount.c',

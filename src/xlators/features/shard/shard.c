@@ -403,6 +403,7 @@ const struct xlator_type xlator_features_shard = {
     .forget = shard_forget,
     .release = shard_release,
     .bypass = shard_bypass,
+    .lease_ops = &shard_lease_ops,
     .ask = shard_ask,
     .dump = shard_dump,
     .fops = {

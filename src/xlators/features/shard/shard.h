@@ -268,6 +268,8 @@ static inline struct iatt *shard_reply_stat(enum fop fop, void *reply, bool is_a
 must_check int shard_block_call(struct shard_op *op, const struct shard_request *request);
 must_check int shard_block_remember(struct shard_op *op, uint64_t index, struct fd *fd,
                                     bool is_dirty);
+/* A reference, or NULL. */
+struct fd *shard_block_cached(struct shard_op *op, uint64_t index) nowait;
 /* Drops cached blocks from that index on. file NULL: of all files. */
 void shard_blocks_forget(struct shard *shard, const struct shard_file *file, uint64_t first);
 
@@ -317,6 +319,9 @@ void shard_extension_end(struct shard_op *op, bool is_complete) nowait;
 /* remove.c: removes the blocks first..last of a file, and adds up what they occupied. */
 must_check int shard_blocks_remove(struct shard_op *op, const gfid_t *gfid, uint64_t first,
                                    uint64_t last, uint64_t *ret_sectors);
+
+/* leased_read.c */
+extern const struct lease_ops shard_lease_ops;
 
 /* recount.c */
 int shard_ask(struct xlator *xl, const char *what, const struct json_t *request,

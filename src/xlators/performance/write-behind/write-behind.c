@@ -32,7 +32,8 @@ static bool may_hold(struct write_behind *wb, const struct call *call, const str
         bytes == 0 || bytes > BUF_BYTES_MAX || in->offset > (uint64_t)INT64_MAX - bytes)
         return false;
     /* Writing on a leased descriptor costs less than holding the data. */
-    AUTO(held_lease) lease = held_lease_find(first_child(wb->xl), in->fd, BYPASS_WRITE);
+    struct lease_query query = { .right = BYPASS_WRITE };
+    AUTO(held_lease) lease = held_lease_find(first_child(wb->xl), in->fd, &query);
     return !lease;
 }
 

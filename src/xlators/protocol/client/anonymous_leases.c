@@ -68,7 +68,8 @@ static struct held_lease *lease_of(struct anonymous_slot *slot, const struct lea
                : NULL;
 }
 
-struct held_lease *anonymous_lease_obtain(struct remote *remote, const gfid_t *gfid, uint32_t flags)
+struct held_lease *anonymous_lease_obtain(struct remote *remote, const gfid_t *gfid, uint32_t flags,
+                                          bool may_request)
 {
     const struct lease_request request = {
         .owner = remote,
@@ -83,7 +84,7 @@ struct held_lease *anonymous_lease_obtain(struct remote *remote, const gfid_t *g
     if (!slot || !request.generation)
         return NULL;
     struct held_lease *lease = lease_of(slot, &request);
-    if (lease || !lease_demand_is_due(&slot->demand, USES_BEFORE_LEASE))
+    if (lease || !may_request || !lease_demand_is_due(&slot->demand, USES_BEFORE_LEASE))
         return lease;
     held_lease_store(&slot->lease, held_lease_request(&request));
     return lease_of(slot, &request);

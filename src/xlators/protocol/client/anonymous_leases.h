@@ -8,6 +8,6 @@
 
 struct remote;
 
-/* Counts a read, and returns a reference or NULL. Of the flags, only O_DIRECT matters. */
-struct held_lease *anonymous_lease_obtain(struct remote *remote, const gfid_t *gfid,
-                                          uint32_t flags);
+/* Returns a reference or NULL. Of the flags, only O_DIRECT matters. */
+struct held_lease *anonymous_lease_obtain(struct remote *remote, const gfid_t *gfid, uint32_t flags,
+                                          bool may_request);

@@ -65,12 +65,15 @@ static struct held_lease *obtain(struct remote *remote, struct fd *fd, unsigned 
     return held_lease_load(&rfd->lease, right, remote->generation);
 }
 
-static struct held_lease *client_find(struct xlator *xl, struct fd *fd, unsigned right)
+static struct held_lease *client_find(struct xlator *xl, struct fd *fd, struct lease_query *query)
 {
-    const struct remote *remote = xl->state;
-    struct remote_fd *rfd = leasable(remote, fd);
+    struct remote *remote = xl->state;
 
-    return rfd ? held_lease_load(&rfd->lease, right, remote->generation) : NULL;
+    if (fd->anonymous && remote->is_same_host && query->is_part)
+        return anonymous_lease_obtain(remote, fd_gfid(fd), flags_at_brick(remote, query->flags),
+                                      false);
+    struct remote_fd *rfd = leasable(remote, fd);
+    return rfd ? held_lease_load(&rfd->lease, query->right, remote->generation) : NULL;
 }
 
 static struct held_lease *client_pin(struct xlator *xl, struct fd *fd, unsigned rights)
@@ -115,7 +118,7 @@ static int read_leased(struct remote *remote, const struct call *call, const str
     const bool is_anonymous = in->fd->anonymous;
     const uint32_t flags = flags_at_brick(remote, in->flags);
     AUTO(held_lease)
-    lease = is_anonymous ? anonymous_lease_obtain(remote, fd_gfid(in->fd), flags)
+    lease = is_anonymous ? anonymous_lease_obtain(remote, fd_gfid(in->fd), flags, true)
                          : obtain(remote, in->fd, BYPASS_READ);
     if (!fits(remote, lease, is_anonymous ? 0 : in->flags))
         return -EOPNOTSUPP;
