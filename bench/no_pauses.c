@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* For LD_PRELOAD: leaves out two pauses that lie outside of what fio and qemu-img bench measure,
  * twelve seconds a run. So the runs that are compared follow one another closely, and are many. */
+#include <dlfcn.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -13,9 +14,13 @@ unsigned sleep(unsigned seconds)
     return 0;
 }
 
-/* The files are closed by now, and the program is about to end. */
+/* The files are closed by now, and the program is about to end. Only GlusterFS pauses here. Mortar
+ * clears its dirty marks, without which the next run would compete with a self-heal. */
 int glfs_fini(void *fs)
 {
-    (void)fs;
-    return 0;
+    if (dlopen("libglusterfs.so.0", RTLD_LAZY | RTLD_NOLOAD))
+        return 0;
+    void *library = dlopen("libgfapi.so.0", RTLD_LAZY | RTLD_NOLOAD);
+    int (*fini)(void *fs) = library ? dlsym(library, "glfs_fini") : NULL;
+    return fini ? fini(fs) : 0;
 }
