@@ -10,6 +10,7 @@
 
 enum {
     USES_BEFORE_LEASE = 3, /* a lease costs about as much as this many round trips */
+    LARGE_READ_BYTES = 64 << 10,
 };
 
 /* --- obtaining leases ------------------------------------------------------------------------- */
@@ -122,6 +123,8 @@ static int read_leased(struct remote *remote, const struct call *call, const str
                          : obtain(remote, in->fd, BYPASS_READ);
     if (!fits(remote, lease, is_anonymous ? 0 : in->flags))
         return -EOPNOTSUPP;
+    if (!landing && (lease->flags & O_DIRECT) && in->size >= LARGE_READ_BYTES)
+        buf_use_huge_pages();
     if (landing && landing->bytes == in->size && is_aligned(lease, landing))
         payload_ref(payload, landing);
     else if (payload_alloc(payload, in->size) < 0)
