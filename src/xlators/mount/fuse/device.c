@@ -9,7 +9,7 @@
 
 enum {
     PAUSE_NS = 10 * NS_PER_MS,
-    READ_BATCH = 16, /* requests that are read before the first of them must get its turn */
+    READ_BATCH = 4, /* requests that are read before the first of them must get its turn */
 };
 
 /* A WRITE's headers are 80 bytes: its data begins where the landing buffer does, on a page, and can
