@@ -108,7 +108,7 @@ int open_reply_fill(struct fuse *fuse, struct handle *handle, const struct opene
     if ((handle->fd->flags & O_TRUNC) || ((handle->fd->flags & O_CREAT) && file->size == 0))
         handle->inode_state->no_capability_until_ns =
             env_now_ns() + (uint64_t)(fuse->options.attribute_timeout * NS_PER_S);
-    written_pages_note_open(handle);
+    written_pages_note_open(fuse, handle);
     if (!passthrough_open(fuse, handle, file, ret_out))
         ret_out->open_flags = cache_flags(fuse, handle, file);
     handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;

@@ -20,9 +20,9 @@ uint64_t page_cache_version(const struct fuse *fuse, struct inode *inode,
                    ((double)now.tv_nsec - ctime->nsec) / NS_PER_S;
     const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
     const uint64_t version = attr_digest(&reply->stat);
-    const bool is_leased = state && state->written.version == version;
+    const bool was_kept = state && state->written.version == version;
 
-    if ((fabs(age_s) < CLOCK_TICK_S && !is_leased) || dict_get(reply->xdata, WRITE_LEASED_KEY))
+    if ((fabs(age_s) < CLOCK_TICK_S && !was_kept) || dict_get(reply->xdata, WRITE_LEASED_KEY))
         return 0;
     return version;
 }

@@ -11,19 +11,38 @@
 #include "xlators/mount/fuse/self_setattr.h"
 
 #define RETRY_NS (60 * NS_PER_S)
-#define UNALIGNED_NS NS_PER_S
+#define BYPASS_NS NS_PER_S
 
 enum {
-    KEPT_BYTES_MIN = 64 * 1024 + 1 /* protocol/client caches smaller files */
+    KEPT_BYTES_MIN = 64 * 1024 + 1, /* protocol/client caches smaller files */
+    UNREAD_FILES_MAX = 16,
 };
 
-void written_pages_note_open(const struct handle *handle)
+/* Filling pages costs time. A program whose files nobody reads back, such as one that copies a
+ * tree, pays that for only one file in each BYPASS_NS. */
+static void count_unread(struct fuse *fuse, const struct handle *handle, unsigned files)
+{
+    if (atomic_exchange(&fuse->last_writer.pid, handle->fd->pid) != handle->fd->pid)
+        fuse->last_writer.unread_files = 0;
+    fuse->last_writer.unread_files += files;
+    const bool is_wasteful = fuse->last_writer.unread_files >= UNREAD_FILES_MAX;
+    fuse->last_writer.bypass_until_ns = is_wasteful ? env_now_ns() + BYPASS_NS : 0;
+}
+
+void written_pages_note_open(struct fuse *fuse, const struct handle *handle)
 {
     struct inode_state *state = handle->inode_state;
 
     state->written.writer = NULL;
-    if ((handle->fd->flags & O_ACCMODE) != O_RDONLY && atomic_exchange(&state->written.version, 0))
+    if (!state->written.version)
+        return;
+    if ((handle->fd->flags & O_ACCMODE) == O_RDONLY) {
+        fuse->last_writer.unread_files = 0;
+        fuse->last_writer.bypass_until_ns = 0;
+    } else {
+        state->written.version = 0;
         state->cached_version = 0;
+    }
 }
 
 /* There a rollback can change a file without a recall. */
@@ -39,7 +58,8 @@ bool written_pages_begin(const struct fuse *fuse, struct handle *handle,
 {
     if (!file->is_leased || file->size > 0 || !fuse->options.keep_cache || !fuse->is_guarded ||
         is_dispersed(fuse->xl) || env_now_ns() < fuse->self_setattr_retry_ns ||
-        (handle->fd->pid == fuse->unaligned_writer && env_now_ns() < fuse->unaligned_until_ns))
+        (handle->fd->pid == fuse->last_writer.pid &&
+         env_now_ns() < fuse->last_writer.bypass_until_ns))
         return false;
     handle->inode_state->written.leased_since = file->leased_since;
     handle->inode_state->written.writer = handle;
@@ -56,8 +76,7 @@ void written_pages_note_write(const struct request *req, const struct handle *ha
     if (pages->writer != handle || in->offset % (uint64_t)getpagesize() == 0)
         return;
     pages->writer = NULL;
-    req->fuse->unaligned_writer = handle->fd->pid;
-    req->fuse->unaligned_until_ns = env_now_ns() + UNALIGNED_NS;
+    count_unread(req->fuse, handle, UNREAD_FILES_MAX);
 }
 
 void written_pages_keep(struct request *req, const struct handle *handle)
@@ -66,6 +85,7 @@ void written_pages_keep(struct request *req, const struct handle *handle)
 
     if (!state || state->written.writer != handle || state->watch.size < KEPT_BYTES_MIN)
         return;
+    count_unread(req->fuse, handle, 1);
     const int ret = self_setattr(req, handle->fd->inode);
     if (ret < 0 && ret != -ECANCELED) {
         log_debug(req->fuse->xl, ret, "cannot keep the pages of written files");

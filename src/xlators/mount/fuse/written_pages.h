@@ -21,7 +21,7 @@ struct written_pages {               /* in an inode_state */
 };
 
 /* For every open of the file. */
-void written_pages_note_open(const struct handle *handle) nowait;
+void written_pages_note_open(struct fuse *fuse, const struct handle *handle) nowait;
 /* For a write-only handle that is the file's only one. Returns whether it should fill pages. */
 bool written_pages_begin(const struct fuse *fuse, struct handle *handle,
                          const struct opened_file *file) nowait;
