@@ -20,12 +20,14 @@ struct estimate {
     uint64_t written[2]; /* sectors, in that period and in the one before */
     uint64_t ceiling;    /* sectors; keeps committed writes from counting twice */
     uint64_t size, write_end;
+    bool has_end_record;       /* the record in which the latest write ended is still stored */
     uint64_t freeing_until_ns; /* the disk's count may include freed blocks */
 };
 
 struct block_estimates {
     uint64_t (*now_ns)(void);
     uint64_t period_ns;
+    _Atomic uint32_t record_bytes;
     pthread_mutex_t mutex;
     struct map changed;  /* gfid to struct estimate, in the order of their periods */
     struct map reported; /* gfid to sectors, oldest first */
@@ -53,6 +55,23 @@ void block_estimates_free(struct block_estimates *estimates)
     map_clear(&estimates->changed, NULL);
     map_clear(&estimates->reported, NULL);
     free(estimates);
+}
+
+void block_estimates_use_records(struct block_estimates *estimates, uint32_t bytes)
+{
+    if (estimates)
+        estimates->record_bytes = bytes;
+}
+
+/* A file's only record grows with it. */
+uint32_t block_estimates_record(const struct block_estimates *estimates, const struct iatt *stat)
+{
+    const uint32_t usual = estimates ? estimates->record_bytes : 0;
+
+    if (!usual)
+        return 0;
+    return stat->size > stat->blksize ? MAX(stat->blksize, (uint32_t)PAGE_BYTES)
+                                      : MAX(stat->blksize, usual);
 }
 
 static uint64_t sectors_of(uint64_t bytes)
@@ -110,20 +129,60 @@ static uint64_t write_cost(const struct estimate *estimate, uint64_t offset, uin
     return ((offset % PAGE_BYTES + bytes + PAGE_BYTES - 1) / PAGE_BYTES + 1) * PAGE_SECTORS;
 }
 
-void block_estimates_write(struct block_estimates *estimates, const struct iatt *pre,
-                           uint64_t offset, uint64_t bytes)
+static uint64_t records_cost(const struct estimate *estimate, uint64_t record, uint64_t offset,
+                             uint64_t bytes, struct write_edges edges)
 {
+    const uint64_t first = offset / record, last = (offset + bytes - 1) / record;
+    const bool continues = estimate->has_end_record && first == (estimate->write_end - 1) / record;
+
+    return sectors_of(record) * (last - first + 1 - (edges.is_first_stored || continues) -
+                                 (edges.is_last_stored && last > first));
+}
+
+/* No file counts more than its size, so growth can uncover the rest of its last record. */
+static uint64_t growth_cost(const struct iatt *pre, uint64_t record, uint64_t size)
+{
+    if (size <= pre->size || pre->size % record == 0 || pre->blocks < sectors_of(pre->size))
+        return 0;
+    return sectors_of(MIN(size, (pre->size / record + 1) * record)) - sectors_of(pre->size);
+}
+
+static void charge(struct estimate *estimate, uint64_t size, uint64_t cost)
+{
+    estimate->size = MAX(estimate->size, size);
+    estimate->written[0] += cost;
+    estimate->ceiling = MIN(estimate->ceiling + cost, sectors_of(estimate->size));
+}
+
+void block_estimates_write(struct block_estimates *estimates, const struct iatt *pre,
+                           uint64_t offset, uint64_t bytes, struct write_edges edges)
+{
+    const uint64_t record = block_estimates_record(estimates, pre), end = offset + bytes;
+
     if (!estimates || bytes == 0)
         return;
     HOLD(&estimates->mutex);
     struct estimate *estimate = change_begin_locked(estimates, pre);
     if (!estimate)
         return;
-    const uint64_t cost = write_cost(estimate, offset, bytes);
-    estimate->write_end = offset + bytes;
-    estimate->size = MAX(estimate->size, MAX(pre->size, estimate->write_end));
-    estimate->written[0] += cost;
-    estimate->ceiling = MIN(estimate->ceiling + cost, sectors_of(estimate->size));
+    charge(estimate, MAX(pre->size, end),
+           record ? records_cost(estimate, record, offset, bytes, edges) +
+                        growth_cost(pre, record, end)
+                  : write_cost(estimate, offset, bytes));
+    estimate->write_end = end;
+    estimate->has_end_record = true;
+}
+
+static void extend(struct block_estimates *estimates, const struct iatt *pre, uint64_t size)
+{
+    const uint64_t record = block_estimates_record(estimates, pre);
+
+    if (!record)
+        return;
+    HOLD(&estimates->mutex);
+    struct estimate *estimate = change_begin_locked(estimates, pre);
+    if (estimate)
+        charge(estimate, size, growth_cost(pre, record, size));
 }
 
 static void shrink(struct block_estimates *estimates, const struct iatt *pre, uint64_t size,
@@ -136,6 +195,7 @@ static void shrink(struct block_estimates *estimates, const struct iatt *pre, ui
     if (!estimate)
         return;
     estimate->size = size;
+    estimate->has_end_record = false;
     if (estimate->ceiling > sectors_of(bytes_left)) {
         estimate->ceiling = sectors_of(bytes_left);
         estimate->freeing_until_ns = estimates->now_ns() + estimates->period_ns;
@@ -152,7 +212,10 @@ void block_estimates_punch(struct block_estimates *estimates, const struct iatt 
 void block_estimates_truncate(struct block_estimates *estimates, const struct iatt *pre,
                               uint64_t size)
 {
-    shrink(estimates, pre, size, size);
+    if (size > pre->size)
+        extend(estimates, pre, size);
+    else
+        shrink(estimates, pre, size, size);
 }
 
 void block_estimates_forget(struct block_estimates *estimates, const gfid_t *gfid)

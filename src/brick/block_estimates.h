@@ -19,9 +19,21 @@ struct block_estimates;
 struct block_estimates *block_estimates_new(unsigned commit_s, uint64_t (*now_ns)(void)) nowait;
 void block_estimates_free(struct block_estimates *estimates) nowait;
 
+/* From now on a write into a hole is charged whole records, of this size in new files. */
+void block_estimates_use_records(struct block_estimates *estimates, uint32_t bytes) nowait;
+/* The size of this file's records; 0 if they are not used. */
+uint32_t block_estimates_record(const struct block_estimates *estimates, const struct iatt *stat)
+    nowait;
+
+/* The records at the ends of a write that are known to take space already. */
+struct write_edges {
+    bool is_first_stored;
+    bool is_last_stored; /* false if it is also the first */
+};
+
 /* After a change, with the attributes from before it. */
 void block_estimates_write(struct block_estimates *estimates, const struct iatt *pre,
-                           uint64_t offset, uint64_t bytes) nowait;
+                           uint64_t offset, uint64_t bytes, struct write_edges edges) nowait;
 void block_estimates_punch(struct block_estimates *estimates, const struct iatt *pre,
                            uint64_t offset, uint64_t bytes) nowait;
 void block_estimates_truncate(struct block_estimates *estimates, const struct iatt *pre,

@@ -14,6 +14,8 @@
 enum {
     PROBE_BYTES = 16 << 10, /* too much to be stored in an inode */
     COMMIT_S_DEFAULT = 5,
+    PAGE_BYTES = 4096,
+    RECORD_BYTES_MAX = 16 << 20,
 };
 
 static unsigned commit_interval_s(void)
@@ -46,6 +48,23 @@ static bool counts_late(int fd)
            env_fstat(fd, &st) == 0 && st.st_blocks * S_BLKSIZE < PROBE_BYTES;
 }
 
+/* Makes ZFS commit, so that the previous process's writes count too. */
+static unsigned whole_record_bytes(int fd)
+{
+    char byte = 1;
+    const struct iovec data = { &byte, 1 };
+    struct stat st;
+    const bool is_written = env_ftruncate(fd, 0) == 0 &&
+                            env_pwritev(fd, &data, 1, RECORD_BYTES_MAX, 0) > 0;
+
+    (void)!env_lseek(fd, 0, SEEK_HOLE); /* it waits for the commit */
+    if (!is_written || env_fstat(fd, &st) < 0 || st.st_blksize <= PAGE_BYTES ||
+        st.st_blksize > RECORD_BYTES_MAX)
+        return 0;
+    const bool is_compressed = st.st_blocks > 1 && st.st_blocks * S_BLKSIZE < st.st_blksize;
+    return is_compressed ? 0 : (unsigned)st.st_blksize;
+}
+
 static void file_probe(int dir, struct fs_traits *traits)
 {
     const int flags = O_RDWR | O_NOFOLLOW | O_CLOEXEC;
@@ -55,8 +74,8 @@ static void file_probe(int dir, struct fs_traits *traits)
         return;
     if (counts_late(fd))
         traits->commit_s = commit_interval_s();
-    if (traits->commit_s) /* ZFS then commits, so that the previous process's writes count */
-        (void)!env_lseek(fd, 0, SEEK_HOLE);
+    if (traits->commit_s)
+        traits->record_bytes = whole_record_bytes(fd);
     traits->lacks_holes = env_fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,
                                         PROBE_BYTES) == -EOPNOTSUPP;
     AUTO_FD direct = env_openat(dir, PROBE_NAME, flags | O_DIRECT, 0);

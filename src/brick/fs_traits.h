@@ -10,6 +10,7 @@ struct fs_traits {
     bool lacks_direct_io;
     bool ignores_case;
     unsigned commit_s; /* st_blocks follows writes only at commits this far apart; 0: at once */
+    unsigned record_bytes; /* with commit_s: what one byte in a hole takes; 0: about a page */
 };
 
 /* Blocks, and may put a temporary file into `scratch`. What cannot be tried, as on a full disk, is

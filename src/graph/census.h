@@ -83,6 +83,9 @@ void census_change_end(struct census *census) nowait;
 
 /* Whether the brick has a vote in its replica set, or is in none. */
 bool census_is_filled(struct census *census) nowait;
+/* If a write into a hole takes a whole record but the file system shows that late, the brick
+ * charges it at once from now on. Returns the size of a record then, and otherwise 0. */
+uint32_t census_charge_records(struct census *census) nowait;
 /* Grows whenever an inode is found to have come or gone without an operation: in a crash, or
  * by hand. */
 uint64_t census_repairs(struct census *census) nowait;

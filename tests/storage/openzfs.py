@@ -101,6 +101,30 @@ def quota_holds(test, server):
         server.stop(name)
 
 
+def quota_holds_without_compression(test, server):
+    def write(name, pages):
+        return (f"for i in {pages}; do echo pwrite -q $((i * 4))k 4k; done | "
+                f"xfs_io -d /mnt/{name}/f 2>&1 | grep -m 1 exceeded")
+
+    for name, options in {"raw": {}, "rawshards": SHARDED}.items():
+        brick = bricks(server, name)
+        server.run(f"zfs set compression=off tank/{name}0")
+        server.volume(name, brick, options)
+        server.run_all(f"""gluster volume quota {name} enable
+            gluster volume quota {name} limit-usage / 10MB
+            truncate -s 32M /mnt/{name}/f""")
+        postpone_commits(server)
+        test.equal(server.attempt(write(name, "$(shuf -i 900-1150) $(seq 2100 2200)"))[1], "",
+                   f"{name}: many writes to a few records fit")
+        test.check("exceeded" in server.attempt(write(name, "$(seq 0 64 8000 | shuf)"))[1],
+                   f"{name}: writes to many records are refused")
+        resume_commits(server)
+        stored = stored_bytes(server, name)
+        print(f"{name}: {stored} bytes under a limit of {10 * MIB}")
+        test.check(8 * MIB <= stored <= 11 * MIB, f"{name}: the limit holds, and is reached")
+        server.stop(name)
+
+
 def quota_survives_a_restart(test, server):
     server.volume("again", bricks(server, "again"))
     server.run("gluster volume quota again enable && gluster volume quota again limit-usage / 9MB")
@@ -239,6 +263,25 @@ def clones_and_restored_bricks_outlive_their_origin(test, server):
     server.prints("zfs list -H -t all | grep -c mortar-", "3", "two bricks and what they share")
 
 
+def former_clones_go_after_a_crash_in_a_restore(_test, server):
+    script = "/var/lib/glusterd/snapshot-methods/zfs"
+    server.volume("crash", bricks(server, "crash"))
+    for name in "c1", "c2":
+        server.run(f"echo {name} >/mnt/crash/f && zpool sync && "
+                   f"gluster snapshot create {name} crash no-timestamp")
+    server.restore("c1", "crash")
+    former = server.mount_field("crash", "SOURCE")
+    server.stop("crash")
+    server.run(f"printf '#!/bin/sh\\n[ $1 = delete ] || exec {guest.METHODS}/zfs $*\\n"
+               f"kill -9 $PPID' | install -D /dev/fd/0 {script}")
+    server.fails("gluster snapshot restore c2", "closed the connection")
+    server.run(f"zfs list {former} && rm {script} && glusterd")
+    server.until(f"sleep 2; ! zfs list {former}")
+    server.start("crash")
+    server.prints("cat /mnt/crash/f", "c2", "the restored data")
+    server.stop("crash")
+
+
 def postpone_commits(server):
     """From now on, only the intent log makes anything durable."""
     server.run(f"echo 3600 >{PARAMETERS}/zfs_txg_timeout && zpool sync")
@@ -326,9 +369,11 @@ def other_settings_are_reported(test, server):
 
 
 CASES = (posix_cases_pass, skipped_posix_cases_fail_on_zfs_itself, quota_holds,
+         quota_holds_without_compression,
          quota_survives_a_restart, direct_reads_see_a_new_hole, direct_images_are_healed,
          direct_requests_that_zfs_refuses_work,
          snapshots_work_under_a_writer, clones_and_restored_bricks_outlive_their_origin,
+         former_clones_go_after_a_crash_in_a_restore,
          synced_data_and_marks_survive_power_cuts, settings_that_lose_xattrs_are_reported,
          other_settings_are_reported)
 

@@ -12,6 +12,8 @@ enum {
     MIB = 1 << 20,
     SECTORS = MIB / 512, /* of one MiB */
     SETTLED_S = 60,
+    PAGE = 4096,
+    RECORD = 128 << 10,
 };
 
 static struct block_estimates *estimates;
@@ -46,7 +48,7 @@ static void mib_write(uint64_t index, enum block_sum sum)
     const struct iatt pre = shown();
 
     disk.size = MAX(disk.size, (index + 1) * MIB);
-    block_estimates_write(estimates, &pre, index * MIB, MIB);
+    block_estimates_write(estimates, &pre, index * MIB, MIB, (struct write_edges){ 0 });
     reply(sum, &pre);
 }
 
@@ -123,6 +125,39 @@ static void healed_data_is_not_reported_again(void **state)
     assert_int_equal(client_sum, 3 * SECTORS);
 }
 
+/* Returns the bytes that the file is charged then. */
+static uint64_t page_write(uint64_t offset, bool is_stored)
+{
+    const struct iatt pre = shown();
+
+    disk.size = MAX(disk.size, offset + PAGE);
+    block_estimates_write(estimates, &pre, offset, PAGE,
+                          (struct write_edges){ .is_first_stored = is_stored });
+    return shown().blocks * 512;
+}
+
+static void each_uncompressed_record_counts_once(void **state)
+{
+    (void)state;
+    block_estimates_use_records(estimates, disk.blksize = RECORD);
+    disk.size = 1000 * MIB;
+    for (uint64_t offset = 0; offset < RECORD; offset += PAGE)
+        assert_int_equal(page_write(offset, false), RECORD);
+    assert_int_equal(page_write(MIB - 1, false), 3 * RECORD);
+    assert_int_equal(page_write(0, true), 3 * RECORD);
+}
+
+static void the_last_record_counts_up_to_the_size(void **state)
+{
+    (void)state;
+    block_estimates_use_records(estimates, disk.blksize = RECORD);
+    for (uint64_t offset = 0; offset <= RECORD; offset += PAGE)
+        assert_int_equal(page_write(offset, false), offset + PAGE);
+    const struct iatt pre = shown();
+    block_estimates_truncate(estimates, &pre, disk.size = MIB);
+    assert_int_equal(shown().blocks * 512, 2 * RECORD);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -131,6 +166,8 @@ int main(void)
         CASE(a_write_counts_at_once_and_then_as_compressed),
         CASE(a_committed_write_does_not_count_twice),
         CASE(overwrites_do_not_add_up),
+        CASE(each_uncompressed_record_counts_once),
+        CASE(the_last_record_counts_up_to_the_size),
         CASE(a_hole_is_credited_before_its_commit),
         CASE(healed_data_is_not_reported_again),
     };

@@ -171,6 +171,21 @@ static int extent_claim(const struct request *request, const struct quota_extent
     }
 }
 
+/* A client learns the size of the bricks' records only with its first grant. */
+static int blocks_claim(const struct request *request, struct quota_extent extent,
+                        struct claim *claim)
+{
+    const int ret = extent_claim(request, &extent, claim);
+    const uint64_t block_bytes = quota_block_bytes(request->enforcer->xl->state);
+
+    if (!claim->is_taken || block_bytes == extent.block_bytes)
+        return ret;
+    grants_settle(claim->enforcer, claim->scope, claim->need);
+    claim->is_taken = false;
+    extent.block_bytes = block_bytes;
+    return extent_claim(request, &extent, claim);
+}
+
 /* Shard would store the usage after the data, and a client may die in between. */
 static int forward_prepaid(const struct request *request, const struct claim *claim)
 {
@@ -199,7 +214,7 @@ static int serve_growth(const struct request *request, const struct quota_extent
     int ret = scope_get(enforcer, request->call, extent->fd->inode, extent->fd, &claim.scope);
 
     if (ret == 0)
-        ret = extent_claim(request, extent, &claim);
+        ret = blocks_claim(request, *extent, &claim);
     subject_turn_end(enforcer, turn);
     if (ret < 0)
         return ret;

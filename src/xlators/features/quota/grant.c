@@ -76,11 +76,19 @@ static void report_note(struct quota_report *total, const struct quota_report *b
     }
 }
 
+static void record_note(struct quota *quota, const struct quota_report *brick)
+{
+    const uint32_t bytes = 1u << (brick->flags >> QUOTA_RECORD_SHIFT & QUOTA_RECORD_MASK);
+
+    if (bytes > quota->record_bytes)
+        quota->record_bytes = bytes;
+}
+
 /* Files are on one set, and directories on all. What a set may have missed goes to `unhealed`. */
 static int set_add(struct quota_report *total, uint64_t unhealed[QUOTA_KINDS],
-                   const struct fanout_leg *legs, const struct xlator *set, size_t data_bricks)
+                   const struct fanout_leg *legs, const struct xlator *set, struct quota *quota)
 {
-    struct quota_replies replies = { .data_bricks = data_bricks };
+    struct quota_replies replies = { .data_bricks = (size_t)quota->data_bricks };
     struct quota_report report;
     size_t lacking = 0; /* the limit */
 
@@ -95,6 +103,7 @@ static int set_add(struct quota_report *total, uint64_t unhealed[QUOTA_KINDS],
         if (legs[i].ret < 0 || !quota_report_get(legs[i].reply.getxattr.dict, &report))
             continue;
         report_note(total, &report);
+        record_note(quota, &report);
         quota_replies_add(&replies, brick, &report);
     }
     if (2 * replies.count < replies.set_size || !quota_replies_usage(&replies, &report))
@@ -115,7 +124,7 @@ static int bricks_reserve(struct enforcer *enforcer, const struct account *accou
 {
     const struct quota_bound bound = { account->gfid,
                                        { amount[QUOTA_BYTES], amount[QUOTA_OBJECTS] } };
-    const struct quota *quota = enforcer->xl->state;
+    struct quota *quota = enforcer->xl->state;
     struct xlator *sets = sets_of(enforcer);
     AUTO(inode) root = inode_get(enforcer->xl->graph->inodes, &gfid_root);
     AUTO(dict) xdata = dict_new();
@@ -130,8 +139,7 @@ static int bricks_reserve(struct enforcer *enforcer, const struct account *accou
     uint64_t unhealed[QUOTA_KINDS] = { 0 };
     int ret = 0;
     for (uint32_t i = 0, leg = 0; ret == 0 && i < sets->child_count; i++) {
-        ret = set_add(ret_report, unhealed, &fan->leg[leg], set_at(sets, i),
-                      (size_t)quota->data_bricks);
+        ret = set_add(ret_report, unhealed, &fan->leg[leg], set_at(sets, i), quota);
         leg += MAX(set_at(sets, i)->child_count, 1u);
     }
     for (int kind = 0; kind < QUOTA_KINDS; kind++)

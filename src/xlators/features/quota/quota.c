@@ -68,6 +68,13 @@ uint64_t quota_in_file(const struct quota *quota, uint64_t bytes)
     return MIN(bytes, UINT64_MAX / factor) * factor;
 }
 
+uint64_t quota_block_bytes(const struct quota *quota)
+{
+    const uint64_t record_bytes = quota->record_bytes;
+
+    return MAX(record_bytes, (uint64_t)BLOCK_BYTES) * (uint64_t)quota->data_bricks;
+}
+
 bool quota_extent_of(const struct quota *quota, enum fop op, const void *args,
                      struct quota_extent *ret_extent)
 {
@@ -75,7 +82,7 @@ bool quota_extent_of(const struct quota *quota, enum fop op, const void *args,
         return false;
     ret_extent->offset = quota_in_file(quota, ret_extent->offset);
     ret_extent->bytes = quota_in_file(quota, ret_extent->bytes);
-    ret_extent->block_bytes = BLOCK_BYTES * (uint64_t)quota->data_bricks;
+    ret_extent->block_bytes = quota_block_bytes(quota);
     return true;
 }
 

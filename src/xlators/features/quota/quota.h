@@ -13,6 +13,7 @@ struct quota {
     _Atomic bool deems_statfs, has_shards, is_partial;
     _Atomic int64_t volume_version;
     int64_t data_bricks; /* a byte of a fragment stands for so many of its file */
+    _Atomic uint32_t record_bytes; /* of census_charge_records; on a client, the largest seen */
     char *sets, *version;
     struct ledger *ledger;     /* on a brick */
     struct enforcer *enforcer; /* on a client */
@@ -22,12 +23,14 @@ struct quota {
 struct quota_extent {
     struct fd *fd;
     uint64_t offset, bytes; /* in the file, also on a brick that has a fragment */
-    uint64_t block_bytes;   /* the unit in which the file's usage grows */
+    uint64_t block_bytes;   /* see quota_block_bytes */
     bool appends, keeps_size;
 };
 
 /* A brick's offset or length as that of the whole file. */
 uint64_t quota_in_file(const struct quota *quota, uint64_t bytes) nowait;
+/* The unit in which a file's usage grows. */
+uint64_t quota_block_bytes(const struct quota *quota) nowait;
 /* false: the operation allocates nothing in an existing file. */
 bool quota_extent_of(const struct quota *quota, enum fop op, const void *args,
                      struct quota_extent *ret_extent) nowait;

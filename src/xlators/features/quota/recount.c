@@ -358,9 +358,13 @@ static void recount_fiber(void *arg)
 
 void recount_resume(struct ledger *ledger)
 {
+    struct quota *quota = ledger->xl->state;
+
     HOLD(&ledger->mutex);
     if (!ledger->census)
         ledger->census = census_of(ledger->xl);
+    if (ledger->census)
+        quota->record_bytes = census_charge_records(ledger->census);
     fcond_wake_all(&ledger->changed);
 }
 

@@ -37,6 +37,8 @@ static uint64_t flags_of(const struct ledger *ledger, const struct counter *coun
                      (quota->is_arbiter ? QUOTA_ARBITER : 0) |
                      (ledger->census && !census_is_filled(ledger->census) ? QUOTA_UNFILLED : 0);
 
+    if (quota->record_bytes && !quota->is_arbiter)
+        flags |= (uint64_t)__builtin_ctz(quota->record_bytes) << QUOTA_RECORD_SHIFT;
     for (unsigned bit = 0; bit < QUOTA_BLAME_BITS; bit++)
         flags |= (uint64_t)(counter->used.blames[bit] > 0) << (QUOTA_BLAMES_SHIFT + bit);
     return flags;

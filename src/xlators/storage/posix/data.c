@@ -21,6 +21,7 @@
 #include "xlators/storage/posix/migration/migration.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/unlinked.h"
+#include "xlators/storage/posix/write_edges.h"
 #include "xlators/storage/posix/writeback.h"
 #include "xlators/storage/posix/xattr.h"
 
@@ -313,12 +314,14 @@ static int write_and_stat(struct posix *posix, struct call *call, const struct i
                   ?: compat_check_write(posix, io, in, out->prestat.size);
     if (ret < 0)
         return ret;
+    const uint64_t offset = io->flags & O_APPEND ? out->prestat.size : in->offset;
+    const struct write_edges edges = write_edges_find(posix, in->fd->inode, &out->prestat, offset,
+                                                      in->payload.bytes);
     ssize_t bytes = write_bytes(posix, io, in);
     if (bytes < 0)
         return (int)bytes;
     mdata_touch(posix, io->node, call, in->xdata, TIMES_CTIME | TIMES_MTIME);
-    block_estimates_write(posix->estimates, &out->prestat,
-                          io->flags & O_APPEND ? out->prestat.size : in->offset, (uint64_t)bytes);
+    block_estimates_write(posix->estimates, &out->prestat, offset, (uint64_t)bytes, edges);
     ret = stat_changed(posix, io, in->xdata, BLOCK_SUM_END, &out->prestat, &out->poststat);
     if (io->file && !io->file->is_large && out->poststat.size > SMALL_FILE_BYTES)
         io->file->is_large = true;
@@ -850,7 +853,8 @@ static int copy_file_range_work(struct posix *posix, struct call *call,
     if (bytes < 0)
         return (int)bytes;
     mdata_touch(posix, to.node, call, in->xdata, TIMES_CTIME | TIMES_MTIME);
-    block_estimates_write(posix->estimates, &out->preparent, in->out_offset, (uint64_t)bytes);
+    block_estimates_write(posix->estimates, &out->preparent, in->out_offset, (uint64_t)bytes,
+                          (struct write_edges){ 0 });
     ret = stat_io(posix, &from, &out->stat);
     if (ret == 0)
         ret = stat_changed(posix, &to, in->xdata, BLOCK_SUM_END, &out->preparent, &out->postparent);

@@ -47,6 +47,7 @@ xlator_sources += files(
     'sync_all.c',
     'unlinked.c',
     'virtual.c',
+    'write_edges.c',
     'writeback.c',
     'xattr.c',
     'xattr_room.c',

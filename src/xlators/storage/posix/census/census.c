@@ -54,6 +54,14 @@ bool census_is_filled(struct census *census)
     return posix->standing.state == STANDING_FILLED;
 }
 
+uint32_t census_charge_records(struct census *census)
+{
+    const struct posix *posix = census_posix(census);
+
+    block_estimates_use_records(posix->estimates, posix->traits.record_bytes);
+    return posix->traits.record_bytes;
+}
+
 void census_record_fini(struct census_record *record)
 {
     free(TAKE(record->names));
