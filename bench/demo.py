@@ -3,6 +3,8 @@
 """Makes a volume with gluster, mounts it, runs fio on a local directory, on the mount and through
 libgfapi and NFS, prints the table. Everything happens in namespaces and directories of its own and is
 gone afterwards; an installed GlusterFS, running or not, is left alone."""
+import dataclasses
+import functools
 import os
 import sys
 
@@ -15,9 +17,21 @@ import volumes     # noqa: E402
 from gluster_bench import report, runner, suites    # noqa: E402
 from gluster_bench.target import Target             # noqa: E402
 
+
+def synced(pattern, block, settings, target):
+    """NFS has no direct I/O on the server, and syncs each direct write of a client."""
+    cached = dataclasses.replace(settings, direct=False)
+    job = {**suites.data_file(cached, target, "cached", parts=2), **suites.duration(settings),
+           "rw": pattern, "bs": block, "sync": 1}
+    return {f"{pattern} {block}, 1 job": suites.sample_of(target.fio(job)[0])}
+
+
 SUITE = suites.Suite("demo", "fio, O_DIRECT, default options", [
     suites.load(pattern, block, depth=depth) for block, depth in (("4k", 1), ("4k", 16), ("1m", 1))
     for pattern in ("randread", "randwrite")])
+NFS_SUITE = suites.Suite("nfs", "fio, through the server's page cache, with O_SYNC", [
+    functools.partial(synced, pattern, block)
+    for block in ("4k", "1m") for pattern in ("randread", "randwrite")])
 SETTINGS = suites.Settings(size_mib=256, seconds=0.7, rounds=1)
 
 
@@ -75,15 +89,15 @@ def story(test):
         server.gluster("volume set demo nfs.disable off")
         targets = [Target("local", test.fresh_dir("local"), helpers), fuse,
                    fuse.through_gfapi("libgfapi", **volumes.environment()),
-                   fuse.through_gfapi("libgfapi, TCP", MORTAR_SAME_HOST="off", **volumes.environment()),
-                   fuse.through_libnfs("NFS")]
+                   fuse.through_gfapi("libgfapi, TCP", MORTAR_SAME_HOST="off", **volumes.environment())]
+        plan = [(SUITE, targets), (NFS_SUITE, [targets[0], fuse.through_libnfs("NFS")])]
     with test.step("fio", limit=600):
-        for table in runner.run([SUITE], targets, SETTINGS):
+        for suite, columns in plan:
+            table = next(runner.run([suite], columns, SETTINGS))
             print("\n" + report.summary(table))
             test.equal(table.errors, {}, "every run succeeds")
         print("Each figure is one short run. gluster-bench repeats them and gives medians.")
-        print("FUSE and libgfapi run on the brick's host. Clients on other hosts use TCP.")
-        print("NFS has no direct I/O: it reads the server's cache, and syncs each write.\n")
+        print("FUSE and libgfapi run on the brick's host. Clients on other hosts use TCP.\n")
     with test.step("clean up", limit=120):
         server.end()
 
