@@ -131,8 +131,16 @@ void rpc_client_stay_heard(struct rpc_client *client)
 {
     HOLD(&client->mutex);
     client->stays_heard = true;
+    client->is_resting = false;
     if (client->link)
         fcond_wake_all(&client->link->watch);
+}
+
+void rpc_client_rest(struct rpc_client *client)
+{
+    HOLD(&client->mutex);
+    client->stays_heard = false;
+    client->is_resting = true;
 }
 
 uint64_t rpc_client_silent_since(struct rpc_client *client)

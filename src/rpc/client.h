@@ -92,6 +92,8 @@ void rpc_client_set_heartbeat(struct rpc_client *client, uint64_t every_ns, uint
     nowait;
 /* From now on the heartbeat does not stop when no call is outstanding. */
 void rpc_client_stay_heard(struct rpc_client *client) nowait;
+/* Undoes that. */
+void rpc_client_rest(struct rpc_client *client) nowait;
 /* Since when nothing had come when the latest connection ended for that; 0: it ended otherwise. */
 uint64_t rpc_client_silent_since(struct rpc_client *client) nowait;
 struct rpc_client_stats {

@@ -134,6 +134,8 @@ void rpc_table_remove_locked(struct rpc_client *client, struct call *call)
     *at = call->next;
     client->outstanding--;
     client->frames -= !call->is_ping;
+    if (client->is_resting && client->outstanding == 0 && client->link)
+        fcond_wake_all(&client->link->watch); /* it drops its timer */
 }
 
 static struct call *table_find_locked(struct rpc_client *client, const struct link *link,

@@ -80,7 +80,7 @@ struct rpc_client {
     unsigned lates;               /* late hooks that run */
     uint64_t frame_timeout_ns, ping_timeout_ns, last_ping_ns;
     uint64_t heartbeat_ns, silence_ns, silent_since_ns;
-    bool is_connecting, stays_heard;
+    bool is_connecting, stays_heard, is_resting;
     TAILQ_HEAD(, call) line; /* threads that wait for an answer, and for their turn to read */
     struct fcond link_ended; /* or a late hook */
     struct call *buckets[BUCKETS];

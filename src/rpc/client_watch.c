@@ -74,7 +74,7 @@ static void watch_ping_locked(struct rpc_client *client, struct link *link, uint
 
 static void watch_frames_locked(struct rpc_client *client, const struct link *link, uint64_t now)
 {
-    for (unsigned i = 0; i < BUCKETS; i++) {
+    for (unsigned i = 0; i < BUCKETS && client->frames; i++) {
         for (struct call *next, *call = client->buckets[i]; call; call = next) {
             next = call->next;
             if (call->link != link || call->is_ping || call->pub.is_patient ||
@@ -89,6 +89,19 @@ static void watch_frames_locked(struct rpc_client *client, const struct link *li
     }
 }
 
+/* An idle connection skips the ticks before its next heartbeat. */
+static uint64_t pause_locked(const struct rpc_client *client, const struct link *link, uint64_t now,
+                             uint64_t tick)
+{
+    const uint64_t received = link->conn.received_ns, sent = link->conn.sent_ns;
+    const uint64_t quiet = ns_since(link->ping_in_flight ? link->ping_sent_ns : MIN(received, sent),
+                                    now);
+
+    if (client->frames || quiet >= client->heartbeat_ns)
+        return tick;
+    return ((client->heartbeat_ns - quiet) / tick + 1) * tick;
+}
+
 void rpc_link_watch(void *arg)
 {
     struct link *link = arg;
@@ -99,6 +112,9 @@ void rpc_link_watch(void *arg)
             link->is_unwatched = true;
             fcond_wait(&link->watch, &client->mutex, "rpc calls to watch");
             link->is_unwatched = false;
+            if (client->is_resting && client->frames && !link->ended) /* a reply saves the ping */
+                (void)!fcond_wait_until(&link->watch, &client->mutex, "rpc reply",
+                                        env_now_ns() + client->heartbeat_ns);
             continue;
         }
         uint64_t now = env_now_ns(), tick = NS_PER_S;
@@ -111,7 +127,8 @@ void rpc_link_watch(void *arg)
             watch_heartbeat_locked(client, link, now);
         }
         watch_frames_locked(client, link, now);
-        int ret = fcond_wait_until(&link->watch, &client->mutex, "rpc time-outs", now + tick);
+        int ret = fcond_wait_until(&link->watch, &client->mutex, "rpc time-outs",
+                                   now + pause_locked(client, link, now, tick));
         (void)ret; /* woken or late: both mean, look again */
     }
     client_unhold(client);

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "cluster/heal/heal_blocks.h"
 #include "core/env.h"
 #include "graph/gate.h"
 
@@ -14,6 +15,7 @@ enum {
     RETRY_MS = 500, /* when another healer was in the way */
     APART_POLL_MS = 50,
     POLL_S = 5,
+    RESTING_POLL_S = 60,
     SWEEPS_PER_DIRTY_INDEX = 6, /* the other routine sweeps only sample a long, busy one */
     IDLE_FACTOR = 20, /* sweeps that achieve nothing take at most this fraction of the time */
     STANDING_POLL_MS = 2000,
@@ -28,7 +30,7 @@ struct sweep {
 struct survey {
     struct heal_settings settings;
     brick_set bricks; /* to crawl */
-    bool is_complete;
+    bool is_complete, repairs_bitrot;
 };
 
 brick_set heal_own_bricks(struct heal *root)
@@ -71,6 +73,7 @@ static int survey_take(struct heal *root, void *arg)
     survey->settings = root->settings;
     survey->bricks = heal_own_bricks(root);
     survey->is_complete = root->up == root->settings.all;
+    survey->repairs_bitrot = heal_repairs_bitrot(root);
     return 0;
 }
 
@@ -215,7 +218,10 @@ static void filler_run(void *arg)
         healer_pause(healer, pause_ns, &healer->is_filler_woken);
         if (healer->is_stopping)
             break;
-        pause_ns = (healer->ops->fill(healer) ? FILL_POLL_MS : STANDING_POLL_MS) * NS_PER_MS;
+        const bool is_filling = !heal_rest_poll(healer) && healer->ops->fill(healer);
+        if (is_filling)
+            heal_rest_end(healer);
+        pause_ns = (is_filling ? FILL_POLL_MS : STANDING_POLL_MS) * NS_PER_MS;
     }
     fiber_ended(healer);
 }
@@ -224,18 +230,26 @@ static void healer_run(void *arg)
 {
     struct healer *healer = arg;
     struct crawl_record previous = { .healed = 1 };
-    uint64_t pause_ns = RETRY_MS * NS_PER_MS, previous_ns = 0;
+    uint64_t pause_ns = RETRY_MS * NS_PER_MS, previous_ns = 0, due_ns = 0;
     unsigned sweeps = 0;
     bool is_first = true;
 
     await_graph(healer);
     while (!healer->is_stopping) {
         struct sweep sweep = { .is_background = true };
-        struct survey survey;
+        struct survey survey = { 0 };
         sweep.is_routine = !healer_pause(healer, pause_ns, &healer->is_woken) && !is_first;
         pause_ns = POLL_S * NS_PER_S;
-        if (healer->is_stopping || with_root(healer, survey_take, &survey) < 0 ||
-            !survey.settings.is_enabled)
+        if (sweep.is_routine && healer->rest.is_resting && env_now_ns() < due_ns)
+            continue;
+        if (healer->is_stopping || with_root(healer, survey_take, &survey) < 0)
+            continue;
+        healer->rest.own = survey.bricks;
+        due_ns = env_now_ns() + RESTING_POLL_S * NS_PER_S;
+        /* A scrub finds bad blocks without changing the brick. */
+        if (survey.repairs_bitrot || survey.settings.timeout_s < RESTING_POLL_S)
+            heal_rest_end(healer);
+        if (!survey.settings.is_enabled)
             continue;
         is_first &= !survey.is_complete;
         sweep.is_full = survey.is_complete && full_request_take(healer);
@@ -244,7 +258,8 @@ static void healer_run(void *arg)
         sweep.expects_busy = sweep.is_routine && !previous.healed;
         sweep.samples_dirty = sweep.expects_busy && ++sweeps % SWEEPS_PER_DIRTY_INDEX != 0;
         uint64_t start_ns = env_now_ns();
-        (void)sweep_run(healer, &survey, &sweep); /* the next sweep tries again */
+        if (sweep_run(healer, &survey, &sweep) < 0 || sweep.sum.found > 0)
+            heal_rest_end(healer); /* the next sweep tries again */
         /* One slow sweep may only have waited for a lock or a brick. */
         const uint64_t took_ns = env_now_ns() - start_ns;
         pause_ns = pause_after(&sweep, MIN(took_ns, previous_ns), survey.settings.timeout_s);
@@ -258,6 +273,7 @@ void healer_wake(struct healer *healer)
 {
     HOLD(&healer->mutex);
 
+    heal_rest_end(healer);
     healer->is_woken = healer->is_filler_woken = true;
     fcond_wake_all(&healer->changed);
 }
@@ -306,7 +322,7 @@ int healer_new(struct cluster *cluster, struct healer **ret_healer)
     healer->xl = cluster->xl;
     healer->cluster = cluster;
     healer->ops = cluster->ops->heal;
-    healer->created_ns = env_now_ns();
+    healer->rest.busy_ns = healer->created_ns = env_now_ns();
     healer->root = inode_get(cluster->xl->graph->inodes, &gfid_root);
     if (!healer->root)
         return -ENOMEM;

@@ -100,6 +100,14 @@ struct heal_ops {
     int (*rescue)(struct heal_lock *placement);
 };
 
+struct heal_rest {
+    _Atomic bool is_resting;
+    _Atomic uint64_t busy_ns; /* the latest sign of work */
+    brick_set own;            /* as of the latest sweep */
+    uint64_t ask_all_ns;
+    unsigned long long jobs; /* the healer's count when all bricks were asked */
+};
+
 struct healer {
     struct xlator *xl;
     struct cluster *cluster;
@@ -107,7 +115,9 @@ struct healer {
     struct inode *root;
     uint64_t created_ns;
     _Atomic unsigned long long jobs;
+    _Atomic unsigned running_jobs;
     _Atomic bool is_stopping;
+    struct heal_rest rest;
     struct heal_progress progress[CLUSTER_BRICKS_MAX];
 
     pthread_mutex_t mutex; /* protects the rest */
@@ -136,6 +146,13 @@ must_check int heal_sweep(struct healer *healer);
 /* The connected bricks whose indexes this daemon crawls. */
 brick_set heal_own_bricks(struct heal *root);
 void healer_request_full(struct healer *healer) nowait;
+
+/* --- heal_rest.c ------------------------------------------------------------------------------ */
+
+/* Begins or continues a rest, if the bricks agree. Call it from outside the gate. */
+bool heal_rest_poll(struct healer *healer);
+/* There is work, so the next rest has to wait too. */
+void heal_rest_end(struct healer *healer) nowait;
 
 /* --- heal_crawl.c ----------------------------------------------------------------------------- */
 

@@ -33,6 +33,7 @@ void heal_free(struct heal *heal)
     fd_unref(heal->fd);
     fd_unref(heal->nameless);
     inode_unref(heal->inode);
+    heal->healer->running_jobs--;
     free(heal);
 }
 
@@ -43,6 +44,7 @@ static struct heal *heal_allocate(struct healer *healer, const gfid_t *gfid)
         return NULL;
 
     heal->healer = healer;
+    healer->running_jobs++;
     heal->xl = healer->xl;
     heal->cluster = healer->cluster;
     heal->call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };

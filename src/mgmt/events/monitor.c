@@ -23,6 +23,8 @@ enum {
     SOON_MS = FINDING_SETTLE_MS + 100,
     QUIET_INTERVAL_MS = 30000,
     BUSY_INTERVAL_MS = 10000,
+    UNUSED_INTERVAL_MS = 120000, /* for a healthy pool without clients, from so many bricks on */
+    UNUSED_BRICKS_MIN = 32,
     /* Every server asks every other, so intervals grow with each so many servers or bricks. */
     SERVERS_PER_STEP = 16,
     BRICKS_PER_STEP = 256,
@@ -87,6 +89,20 @@ static bool report_is_quiet(const json_t *report)
         if (field_is(json_object_get(volume, "rebalance"), "state", "running"))
             return false;
     return field_is(report, "status", "healthy");
+}
+
+static bool is_large_and_unused(const json_t *report)
+{
+    unsigned bricks = 0;
+
+    for_each_in(volume, report, "volumes")
+        for_each_in(set, volume, "sets")
+            for_each_in(brick, set, "bricks") {
+                if (field_number(brick, "clients") > 0)
+                    return false;
+                bricks++;
+            }
+    return bricks >= UNUSED_BRICKS_MIN;
 }
 
 /* The events are stored first: after a crash one may be repeated, but none is lost. */
@@ -188,8 +204,10 @@ static void monitor_run(void *arg)
     while (alarm_wait(&monitor->alarm, MIN(check_ns, monitor->due_ns))) {
         if (env_now_ns() >= monitor->due_ns) {
             /* Set first, so that a change during the report brings the next one forward. */
-            monitor->due_ns = env_now_ns() + interval_ns(monitor, QUIET_INTERVAL_MS);
-            json_decref(monitor_report(monitor, 0));
+            monitor->due_ns = env_now_ns() + interval_ns(monitor, UNUSED_INTERVAL_MS);
+            json_auto_t *report = monitor_report(monitor, 0);
+            if (!is_large_and_unused(report))
+                report_within(monitor, QUIET_INTERVAL_MS);
         } else if (env_now_ns() >= check_ns) {
             local_state_check(monitor);
             check_ns = env_now_ns() + interval_ns(monitor, 1000);

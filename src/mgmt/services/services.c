@@ -158,6 +158,14 @@ static bool service_takes_restart(struct service *service)
     return true;
 }
 
+/* The same for all services, so that glusterd wakes only once. */
+static uint64_t next_poll_ns(void)
+{
+    const uint64_t period_ns = POLL_MS * NS_PER_MS;
+
+    return (env_now_ns() / period_ns + 1) * period_ns;
+}
+
 /* Returns -ESRCH if the process dies while it is wanted. */
 static int service_watch(struct service *service)
 {
@@ -166,7 +174,7 @@ static int service_watch(struct service *service)
     log_info("management", 0, "service %s is running: pid %d", process->id, (int)process->pid);
     service_set_state(service, SERVICE_RUNNING);
     while (service_should_run(service) && !service_takes_restart(service)) {
-        if (service_process_wait(process, env_now_ns() + POLL_MS * NS_PER_MS)) {
+        if (service_process_wait(process, next_poll_ns())) {
             log_error("management", 0, "service %s died: restarting it", process->id);
             return -ESRCH;
         }

@@ -811,7 +811,9 @@ int remote_any(struct xlator *xl, struct call *call, enum fop op, const void *ar
     if ((op == FOP_FSYNC || op == FOP_FSYNCDIR) &&
         dict_get(*fop_args_xdata(op, args), IF_UNSYNCED_KEY))
         return unsynced_is_pending(remote, fop_subject(op, args)) ? -ENOTCONN : 0;
-    if (call->fail_fast)
+    if (op == FOP_IPC && ((const struct ipc_args *)args)->op == STANDING_REST)
+        remote_rest(remote);
+    else if (call->fail_fast)
         remote_watch_closely(remote);
     if (op == FOP_WRITEV && is_append(args) && remote->has_session && !call->fail_fast)
         return run_append(remote, call, args, reply);

@@ -261,6 +261,13 @@ void remote_watch_closely(struct remote *remote)
     rpc_client_stay_heard(remote->rpc);
 }
 
+void remote_rest(struct remote *remote)
+{
+    if (!remote->uses_locks)
+        rpc_client_rest(remote->rpc);
+    remote->is_watched_closely = false;
+}
+
 /* What the brick has of us. *ret_is_kept: files and locks are as we left them. */
 static void note_session(struct remote *remote, const struct dict *answer, uint32_t generation,
                          bool *ret_is_kept)

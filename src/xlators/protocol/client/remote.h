@@ -180,6 +180,8 @@ struct visit remote_visit(const struct remote *remote) nowait;
 /* From now on pings at least once a second and drops a connection that is silent for 3.5 s: another
  * replica can take over, or other clients may be waiting for our internal locks. */
 void remote_watch_closely(struct remote *remote) nowait;
+/* Until the next remote_watch_closely, pings only while a call is outstanding. */
+void remote_rest(struct remote *remote) nowait;
 /* The translator's link and disconnect hooks. */
 struct xlator_link remote_link(struct xlator *xl) nowait;
 void remote_disconnect(struct xlator *xl, uint32_t connection) nowait;

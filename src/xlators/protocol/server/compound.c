@@ -47,8 +47,7 @@ static int set_one_lock(struct compound *compound, const char *start_key, uint32
         };
     else
         return -EINVAL;
-    if (!compound->session->has_internal_locks)
-        sessions_watch_internal(compound->session->server, compound->session);
+    sessions_watch_internal(compound->session->server, compound->session);
     memset(&reply, 0, fop_info[op].reply_size);
     int ret = compound->step(compound->session, &compound->call, op, &args, &reply);
     fop_reply_fini(op, &reply);

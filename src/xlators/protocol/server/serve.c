@@ -582,7 +582,7 @@ static void note_lock(const struct serving *serving)
 
     if (serving->op == FOP_LK && serving->args.lk.lock.type != RANGE_UNLOCK && !session->has_locked)
         sessions_watch(session->server, session);
-    if (serving->op != FOP_LK && !session->has_internal_locks)
+    if (serving->op != FOP_LK)
         sessions_watch_internal(session->server, session);
 }
 

@@ -85,6 +85,7 @@ struct session {
     uint64_t life;                 /* the turn in which it began: what the client knows it by */
     _Atomic bool has_locked;
     _Atomic bool has_internal_locks; /* its latest connection has used inodelk or entrylk */
+    _Atomic bool is_resting;         /* but not since STANDING_REST */
     /* server->kept.mutex: */
     LIST_ENTRY(session) of_server;
     TAILQ_ENTRY(session) link;

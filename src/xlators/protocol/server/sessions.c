@@ -235,7 +235,10 @@ void sessions_watch(struct xlator *xl, struct session *session)
 void sessions_watch_internal(struct xlator *xl, struct session *session)
 {
     struct sessions *all = sessions_of(xl);
+    if (session->has_internal_locks && !session->is_resting)
+        return;
     HOLD(&all->mutex);
+    session->is_resting = false;
     session->has_internal_locks = true;
     fcond_wake_all(&all->changed);
 }
@@ -255,17 +258,24 @@ void sessions_end_silent(struct xlator *xl, const struct client *client)
 /* --- the keeper ------------------------------------------------------------------------------- */
 enum task { NOTHING, CLOSE, RELEASE, TELL, END };
 
+/* When a connected session will have been silent for too long. */
+static uint64_t term_end_locked(const struct session *session)
+{
+    const uint64_t heard_ns = rpc_conn_heard_ns(session->conn);
+
+    if (session->has_internal_locks && !session->is_resting)
+        return heard_ns + SESSION_INTERNAL_TERM_NS;
+    if (session->has_locked)
+        return heard_ns + SESSION_TERM_NS;
+    return session->has_internal_locks ? heard_ns + SESSION_RESTING_TERM_NS : UINT64_MAX;
+}
+
 /* What is to be done with a session that nobody has claimed. */
 static enum task task_locked(const struct sessions *all, const struct session *session,
                              uint64_t now)
 {
-    if (session->conn) {
-        uint64_t heard_ns = rpc_conn_heard_ns(session->conn);
-        if (session->has_internal_locks && now >= heard_ns + SESSION_INTERNAL_TERM_NS)
-            return CLOSE;
-        return session->has_locked && now > heard_ns && now - heard_ns >= SESSION_TERM_NS
-                   ? CLOSE : NOTHING;
-    }
+    if (session->conn)
+        return now >= term_end_locked(session) ? CLOSE : NOTHING;
     if (session->refs > 1)
         return NOTHING; /* what it had in flight ends first */
     if (now >= session->due_ns || all->away > SESSIONS_AWAY_MAX || all->is_stopping ||
@@ -339,15 +349,16 @@ static bool keep_locked(struct sessions *all)
     return false;
 }
 
-static bool is_watching_locked(const struct sessions *all)
+/* UINT64_MAX: there is nothing to watch. */
+static uint64_t next_look_locked(const struct sessions *all)
 {
     const struct session *session;
-    if (all->away)
-        return true;
+    uint64_t next_ns = all->away ? 0 : UINT64_MAX;
+
     TAILQ_FOREACH (session, &all->list, link)
-        if (session->has_locked || session->has_internal_locks)
-            return true;
-    return false;
+        if (session->conn)
+            next_ns = MIN(next_ns, term_end_locked(session));
+    return MAX(next_ns, env_now_ns() + KEEPER_TICK_NS);
 }
 
 static void keeper(void *arg)
@@ -357,12 +368,12 @@ static void keeper(void *arg)
     while (!all->is_stopping || !TAILQ_EMPTY(&all->list)) {
         if (keep_locked(all))
             continue;
-        if (!is_watching_locked(all)) {
+        const uint64_t next_ns = next_look_locked(all);
+        if (next_ns == UINT64_MAX) {
             fcond_wait(&all->changed, &all->mutex, "sessions to keep");
             continue;
         }
-        int ret = fcond_wait_until(&all->changed, &all->mutex, "sessions' time",
-                                   env_now_ns() + KEEPER_TICK_NS);
+        int ret = fcond_wait_until(&all->changed, &all->mutex, "sessions' time", next_ns);
         (void)ret; /* woken or late: both mean, look again */
     }
     all->keeper_runs = false;

@@ -34,6 +34,7 @@ enum { SESSIONS_ENDED_MAX = 64 };  /* whose answers are kept: their clients may 
 #define SESSION_TERM_NS (8 * NS_PER_S)     /* unheard for so long: its locks yield */
 /* Silence after which a user of inodelk or entrylk is disconnected: others' I/O waits for it. */
 #define SESSION_INTERNAL_TERM_NS (3500 * NS_PER_MS)
+#define SESSION_RESTING_TERM_NS (60 * NS_PER_S)
 #define SESSION_AWAY_NS (600 * NS_PER_S)   /* of one that was cut off */
 
 /* Who a client says it is, and from where: both have to be the same to come back. */

@@ -9,6 +9,8 @@
 
 /* Every heal daemon of the set asks, and the stamp need not rise for each. */
 #define STAMP_PAUSE_NS (1500 * NS_PER_MS)
+/* Long enough for every resting daemon to learn of a change. */
+#define NO_REST_NS (30 * NS_PER_S)
 
 int standing_admit(struct xlator *export_, const struct dict *handshake)
 {
@@ -52,6 +54,7 @@ static int set(struct session *session, struct call *call, const struct ipc_args
 
     if (standing_from_dict(in->xdata, &next) < 0)
         return -EINVAL;
+    server->stamp.set_ns = env_now_ns();
     bool had_changed = next.stamp > before->stamp &&
                        atomic_exchange(&server->stamp.has_changed, false);
     int ret = graph_call(session->server->graph, &session->export_, call, FOP_IPC, in, &out);
@@ -88,6 +91,17 @@ static int serve_command(struct session *session, struct call *call, const struc
     return 0;
 }
 
+static int serve_rest(struct session *session, const struct call *call,
+                      const struct stamp_clock *clock)
+{
+    if (call->pid != PID_SELF_HEAL)
+        return -EPERM;
+    if (clock->has_changed || env_now_ns() < clock->set_ns + NO_REST_NS)
+        return -EBUSY;
+    session->is_resting = true;
+    return 0;
+}
+
 int standing_stage(struct session *session, struct call *call, enum fop op, const void *args,
                    void *reply)
 {
@@ -96,6 +110,8 @@ int standing_stage(struct session *session, struct call *call, enum fop op, cons
 
     if (op == FOP_IPC && (ipc->op == STANDING_GET || ipc->op == STANDING_SET))
         return serve_command(session, call, ipc, reply);
+    if (op == FOP_IPC && ipc->op == STANDING_REST)
+        return serve_rest(session, call, clock);
     if (fop_info[op].modifies != MODIFIES_NOTHING && !clock->has_changed)
         clock->has_changed = true;
     return stage_next(STAGE_STANDING, session, call, op, args, reply);

@@ -9,6 +9,7 @@
 struct stamp_clock {
     _Atomic bool has_changed; /* since the stamp was raised */
     _Atomic uint64_t raised_ns;
+    _Atomic uint64_t set_ns; /* when the standing was last stored */
 };
 
 /* -EAGAIN: the export is not filled, and the client that sent this handshake would not notice. */

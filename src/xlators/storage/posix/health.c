@@ -15,6 +15,14 @@
 
 enum { RESERVE_PERIOD_S = 5, HEALTH_TEXT_SIZE = 64, HEALTH_GRACE_S = 30, PROBES_MAX = 256 };
 
+/* Ends a long pause slightly early, so that the periodic fibers wake the process together. */
+static bool period_pause(struct posix *posix, uint64_t ns, const char *why)
+{
+    const uint64_t early_ns = ns >= RESERVE_PERIOD_S * NS_PER_S ? env_now_ns() % (NS_PER_S / 4) : 0;
+
+    return posix_pause(posix, ns - early_ns, why);
+}
+
 /* --- the reserve (spec/disk.md 1.9) ----------------------------------------------------------- */
 void reserve_check(struct posix *posix)
 {
@@ -53,7 +61,7 @@ static void reserve_hop(void *arg)
 static void reserve_fiber(void *arg)
 {
     struct posix *posix = arg;
-    while (posix_pause(posix, RESERVE_PERIOD_S * NS_PER_S, "next look at the free space"))
+    while (period_pause(posix, RESERVE_PERIOD_S * NS_PER_S, "next look at the free space"))
         hop(pool_default(), reserve_hop, posix);
     posix_fiber_ends(posix);
 }
@@ -253,7 +261,7 @@ static bool health_pause(struct posix *posix)
         if (interval_ns > 0 && (passed_ns >= interval_ns || is_shut_down(posix, passed_ns)))
             return true;
         uint64_t rest_ns = interval_ns > 0 ? interval_ns - passed_ns : UINT64_MAX;
-        if (!posix_pause(posix, MIN(rest_ns, 5 * NS_PER_S), "next health check"))
+        if (!period_pause(posix, MIN(rest_ns, 5 * NS_PER_S), "next health check"))
             return false;
     }
 }
@@ -397,7 +405,7 @@ static void purge_hop(void *arg)
 static void janitor_fiber(void *arg)
 {
     struct posix *posix = arg;
-    while (posix_pause(posix, (uint64_t)posix->janitor_s * NS_PER_S, "next turn of the janitor"))
+    while (period_pause(posix, (uint64_t)posix->janitor_s * NS_PER_S, "next turn of the janitor"))
         if (!posix->disable_landfill_purge)
             hop(pool_default(), purge_hop, posix);
     posix_fiber_ends(posix);
