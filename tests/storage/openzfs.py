@@ -109,11 +109,11 @@ def quota_holds_without_compression(test, server):
     for name, options in {"raw": {}, "rawshards": SHARDED}.items():
         brick = bricks(server, name)
         server.run(f"zfs set compression=off tank/{name}0")
+        postpone_commits(server)    # first, because a brick reads the interval at its start
         server.volume(name, brick, options)
         server.run_all(f"""gluster volume quota {name} enable
             gluster volume quota {name} limit-usage / 10MB
             truncate -s 32M /mnt/{name}/f""")
-        postpone_commits(server)
         test.equal(server.attempt(write(name, "$(shuf -i 900-1150) $(seq 2100 2200)"))[1], "",
                    f"{name}: many writes to a few records fit")
         test.check("exceeded" in server.attempt(write(name, "$(seq 0 64 8000 | shuf)"))[1],
