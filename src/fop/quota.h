@@ -41,9 +41,9 @@ struct quota_bound {
 enum quota_report_flags {
     QUOTA_SETTLING = 1, /* a recount has just begun, and is worth waiting for */
     QUOTA_ARBITER = 2,
-    QUOTA_UNCOUNTED = 4,     /* the figures may be too low until a recount ends */
-    QUOTA_UNFILLED = 8,      /* the replica has no vote yet */
-    QUOTA_RECORD_SHIFT = 8,  /* five bits: log2 of what a write into a hole takes, or 0 */
+    QUOTA_UNCOUNTED = 4,    /* the figures may be too low until a recount ends */
+    QUOTA_UNFILLED = 8,     /* the replica has no vote yet */
+    QUOTA_RECORD_SHIFT = 8, /* five bits: log2 of what a write into a hole takes, or 0 */
     QUOTA_RECORD_MASK = 31,
     QUOTA_BLAMES_SHIFT = 16, /* the quota_replica_bit of those that have missed a change here */
 };

@@ -12,7 +12,7 @@ struct quota {
     bool is_server, is_enabled, is_arbiter;
     _Atomic bool deems_statfs, has_shards, is_partial;
     _Atomic int64_t volume_version;
-    int64_t data_bricks; /* a byte of a fragment stands for so many of its file */
+    int64_t data_bricks;           /* a byte of a fragment stands for so many of its file */
     _Atomic uint32_t record_bytes; /* of census_charge_records; on a client, the largest seen */
     char *sets, *version;
     struct ledger *ledger;     /* on a brick */
