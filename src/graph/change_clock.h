@@ -19,13 +19,20 @@ enum {
 struct change_clock {
     uint64_t now;
     uint64_t all_changed;
-    uint64_t changed[CHANGE_CLOCK_SLOTS];
-    uint32_t changing[CHANGE_CLOCK_SLOTS];
+    struct change_slot {
+        uint64_t changed, others_changed; /* `key`, and any other key of this slot */
+        uint32_t key, changing;
+    } slots[CHANGE_CLOCK_SLOTS];
 };
 
 static inline void change_clock_tick(struct change_clock *clock, uint32_t key)
 {
-    clock->changed[key % CHANGE_CLOCK_SLOTS] = ++clock->now;
+    struct change_slot *slot = &clock->slots[key % CHANGE_CLOCK_SLOTS];
+
+    if (slot->key != key)
+        slot->others_changed = slot->changed;
+    slot->key = key;
+    slot->changed = ++clock->now;
 }
 
 static inline void change_clock_tick_all(struct change_clock *clock)
@@ -36,20 +43,21 @@ static inline void change_clock_tick_all(struct change_clock *clock)
 /* The key is not quiet for anybody until change_clock_end. */
 static inline void change_clock_begin(struct change_clock *clock, uint32_t key)
 {
-    clock->changing[key % CHANGE_CLOCK_SLOTS]++;
+    clock->slots[key % CHANGE_CLOCK_SLOTS].changing++;
 }
 
 static inline void change_clock_end(struct change_clock *clock, uint32_t key)
 {
-    assert(clock->changing[key % CHANGE_CLOCK_SLOTS] > 0);
-    clock->changing[key % CHANGE_CLOCK_SLOTS]--;
+    assert(clock->slots[key % CHANGE_CLOCK_SLOTS].changing > 0);
+    clock->slots[key % CHANGE_CLOCK_SLOTS].changing--;
     change_clock_tick(clock, key);
 }
 
 static inline bool change_clock_is_quiet(const struct change_clock *clock, uint32_t key,
                                          uint64_t since)
 {
-    uint32_t slot = key % CHANGE_CLOCK_SLOTS;
+    const struct change_slot *slot = &clock->slots[key % CHANGE_CLOCK_SLOTS];
+    const uint64_t changed = slot->key == key ? slot->changed : slot->others_changed;
 
-    return !clock->changing[slot] && clock->changed[slot] <= since && clock->all_changed <= since;
+    return !slot->changing && changed <= since && clock->all_changed <= since;
 }

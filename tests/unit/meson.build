@@ -28,7 +28,7 @@ unit_tests = {
     'fop': [['codec', 'name_hash', 'quota', 'xattr_rules'], [sample, graph, fop, rpc, core]],
     'fuse': [['packets', 'tree'], [xlators, graph, fop, rpc, core]],
     'georep': [['xattrs'], [georep]],
-    'graph': [['edit', 'fanout', 'graph', 'inode', 'layers', 'volfile'],
+    'graph': [['change_clock', 'edit', 'fanout', 'graph', 'inode', 'layers', 'volfile'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
     'server': [['auth', 'fdtable', 'gids', 'serve', 'sessions', 'stages'],
                [fixture, sample, xlators, graph, fop, rpc, core]],
