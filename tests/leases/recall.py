@@ -199,12 +199,15 @@ def remove_brick_moves_leased_files_but_not_passthrough(test, volume):
 
 @needs_passthrough
 def migration_recalls_or_fails(test, volume):
-    holder, rebalance = volume.holder().lease(), volume.mount(args=REBALANCE)
+    volume.command("set", "performance.open-behind", "off")
+    holder, rebalance = volume.holder().lease(), volume.mount("genuine", args=REBALANCE)
     with volume.open(rebalance, os.O_RDONLY):
         test.equal(holder.descriptors(), [], "descriptors once rebalance has the file open")
         holder.call("open", "f", os.O_RDWR)
         test.equal(holder.use(), [], "descriptors of a new open")
     volume.expect(holder.use, "the lease is granted again")
+    with volume.open(volume.mount(args=REBALANCE), os.O_RDONLY):
+        volume.expect(holder.use, "also beside a client that has followed a migration")
     volume.open(volume.mount(), os.O_RDONLY)
     test.equal(harness.errno_of(volume.open, rebalance, os.O_RDONLY), errno.EBUSY,
                "rebalance's open of a file in passthrough")

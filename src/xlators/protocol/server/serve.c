@@ -94,6 +94,17 @@ static void report_greed(struct session *session)
                  env_files_max());
 }
 
+/* A file that rebalance has open gets no leases. Mortar's other clients use its pid only to take an
+ * application's locks to this brick, and then keep the descriptor for that application. */
+static int32_t opener_pid(const struct serving *serving)
+{
+    const struct client *client = serving->session->client;
+    const bool may_migrate = client_is_glusterfs(client) || strcmp(client->kind, "rebalance") == 0;
+
+    return serving->call.pid == PID_REBALANCE && !may_migrate ? PID_NO_ROOT_SQUASH
+                                                              : serving->call.pid;
+}
+
 /* The fd that the operation is to open. */
 static int make_fd(struct serving *serving, struct fd **at)
 {
@@ -112,7 +123,7 @@ static int make_fd(struct serving *serving, struct fd **at)
         flags = serving->args.create.flags;
     }
     struct inode *inode = serving->op == FOP_CREATE ? NULL : serving->inodes[0];
-    *at = serving->opened = fd_new(inode, flags, serving->call.pid);
+    *at = serving->opened = fd_new(inode, flags, opener_pid(serving));
     if (!*at)
         return -ENOMEM;
     (*at)->client = serving->session->client;
