@@ -51,7 +51,8 @@ def main(test: harness.Test) -> None:
             count = sum(now - before.get(thread, 0) for thread, now in switches(group).items())
             print(f"| {kind} | {len(group)} | {count / seconds:,.0f} | "
                   f"{(cpu_seconds(group) - used[kind]) / seconds:.1%} |", flush=True)
-        test.check(pool[0].gluster("health").startswith("HEALTHY"), "the pool is healthy")
+        test.await_true(lambda: pool[0].try_gluster("health").status == 0, "the pool is healthy",
+                        30, 1)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
