@@ -56,7 +56,14 @@ def cases(verb: str) -> list[suites.Case]:
             partial(streams, verb), suites.load(verb, "1m", name=f"{verb} 1 MiB, 1 job")]
 
 
-SUITE = suites.Suite("headline", "", cases("read") + cases("write"))
+def after_sync(case: suites.Case, settings: suites.Settings, target: Target) -> suites.Rows:
+    """The previous run may have left data in a brick's page cache."""
+    target.run(["sync", "-f", ".."])
+    return case(settings, target)
+
+
+SUITE = suites.Suite("headline", "",
+                     [*cases("read"), *(partial(after_sync, case) for case in cases("write"))])
 
 
 def start(pool: Any, title: str) -> tuple[Any, list[Target]]:
