@@ -73,7 +73,7 @@ def a_change_without_a_recall_is_seen(test, volume):
     mount, other = volume.mount(), volume.mount()
     await_kept(test, mount, mount.path / "first")
     with open(mount.path / "f", "wb", 0) as writer:
-        writer.write(OLD)
+        writer.write(OLD[:SIZE // 2])
         os.fsync(writer.fileno())
         for command in ("stop", "start"):       # the bricks forget their leases
             volume.server.gluster("volume", command, volume.name)
@@ -81,6 +81,7 @@ def a_change_without_a_recall_is_seen(test, volume):
             test.await_true(lambda one=one: not test.run(["touch", one.dir], ok=None).status,
                             "the mount has reconnected", support.LIMIT_S)
         overwrite(other.path / "f")
+        writer.write(OLD[SIZE // 2:])
     test.check((mount.path / "f").read_bytes() == NEW, "the other mount's change")
 
 
