@@ -88,13 +88,15 @@ def start(pool: Any, title: str) -> tuple[Any, list[Target]]:
     return volume, targets
 
 
-def add_speeds(test: Any, targets: list[Target], settings: suites.Settings,
-               panel: bar_chart.Panel) -> None:
-    table = next(runner.run([SUITE], targets, settings))
-    test.require(not table.errors, f"every run succeeds: {table.errors}")
-    for row in table.rows:
-        panel.setdefault(row, {LOCAL: table.median(row, LOCAL).rate}).update(
-            {column: table.ratio(row, column) or 0 for column in table.columns[1:]})
+def relative_speeds(tables: dict[str, list[runner.Table]]) -> dict[str, bar_chart.Panel]:
+    """One baseline serves all volumes, so that a system cannot gain by slowing the local runs."""
+    every = [table for own in tables.values() for table in own]
+    local = {row: statistics.median(one.rate for table in every
+                                    for one in table.samples(row, LOCAL))
+             for row in every[0].rows}
+    return {title: {row: {LOCAL: rate} | {column: table.median(row, column).rate / rate
+                                          for table in own for column in table.columns[1:]}
+                    for row, rate in local.items()} for title, own in tables.items()}
 
 
 def add_latencies(targets: list[Target], settings: suites.Settings, state: str,
@@ -137,15 +139,16 @@ def print_table(title: str, local_unit: str, digits: int, panel: bar_chart.Panel
 def story(test: Any) -> None:
     settings = cli.settings_of(test.args, DEFAULTS)
     pool = systems.new_pool(test, ["replica 3"])
-    speeds: dict[str, bar_chart.Panel] = {ONE_BRICK: {}, VM_VOLUME: {}}
+    tables: dict[str, list[runner.Table]] = {ONE_BRICK: [], VM_VOLUME: []}
     latencies: bar_chart.Panel = {}
     for system in "mortar", "glusterfs":
         pool.restart_as(systems.KINDS[system])
         nfs.start_rpcbind(pool[0])
-        for title, panel in speeds.items():
+        for title, own in tables.items():
             with test.step(f"{system}: {title}", systems.LIMIT_S):
                 volume, targets = start(pool, title)
-                add_speeds(test, targets, settings, panel)
+                own += runner.run([SUITE], targets, settings)
+                test.require(not own[-1].errors, f"every run succeeds: {own[-1].errors}")
                 add_latencies(targets, settings, title, latencies)
                 if title == VM_VOLUME:
                     healed_mib = start_heal(test, volume)
@@ -156,6 +159,7 @@ def story(test: Any) -> None:
                     mount.umount()
     for server in pool.servers:
         server.kill()
+    speeds = relative_speeds(tables)
     for title, panel in speeds.items():
         means = {name: statistics.geometric_mean(row[name] for row in panel.values())
                  for name in COLORS}
