@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Counts the context switches and CPU time of three servers whose replicated volumes are idle."""
 import argparse
+import contextlib
 import os
 import pathlib
 import sys
@@ -25,7 +26,8 @@ def switches(pids: list[int]) -> dict[pathlib.Path, int]:
     counts = {}
     for pid in pids:
         for path in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat"):
-            counts[path] = int(path.read_bytes().split()[2])
+            with contextlib.suppress(OSError):      # an idle worker has ended
+                counts[path] = int(path.read_bytes().split()[2])
     return counts
 
 
