@@ -19,7 +19,6 @@
 #include "xlators/mount/fuse/page_cache.h"
 #include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/replaced.h"
-#include "xlators/mount/fuse/self_setattr.h"
 #include "xlators/mount/fuse/short_read.h"
 #include "xlators/mount/fuse/tree.h"
 #include "xlators/mount/fuse/watch.h"
@@ -531,21 +530,10 @@ static int doubtful_truncation_run(struct request *req)
     return -EBUSY;
 }
 
-static int self_setattr_run(struct request *req)
-{
-    struct iatt stat;
-
-    if (stat_by_inode(req, &stat) < 0 || !written_pages_confirm(req, &stat))
-        return -ECANCELED;
-    return attr_reply(req, &stat);
-}
-
 int setattr_run(struct request *req)
 {
     const struct fuse_setattr_in *in = request_in(req);
 
-    if (setattr_is_from_self(in))
-        return self_setattr_run(req);
     if (!(in->valid & FATTR_SIZE))
         return setattr_answer(req);
     switch (truncation_origin(req)) {

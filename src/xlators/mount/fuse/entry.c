@@ -241,8 +241,7 @@ static int create_reply_send(struct request *req, const char *name, const struct
     if (ret < 0)
         return ret;
     fd_bind(handle->fd, inode); /* the leaf has done it, or nobody */
-    struct opened_file file = { .size = stat->size, .is_for_root = req->in.uid == 0 };
-    opened_file_note_lease(&file, req);
+    const struct opened_file file = { .size = stat->size, .is_for_root = req->in.uid == 0 };
     ret = open_reply_fill(req->fuse, handle, &file, &out.open);
     if (ret == 0)
         ret = request_reply(req, &out, sizeof(out));

@@ -68,34 +68,24 @@ static bool is_told_of_direct(const struct fuse *fuse, uint32_t flags)
 }
 
 /* The kernel drops the pages that a write has filled as soon as it sees the new mtime, so filling
- * them only costs an allocation and a copy. That is, unless somebody has them mapped, or they are
- * kept (written_pages.h). */
+ * them only costs an allocation and a copy. That is, unless somebody has them mapped. */
 static bool only_writes(const struct fuse *fuse, const struct handle *handle)
 {
     return (handle->fd->flags & O_ACCMODE) == O_WRONLY && handle->inode_state->opens == 1 &&
            (fuse->flags & FUSE_AUTO_INVAL_DATA) && (fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP);
 }
 
-static uint32_t cache_flags(const struct fuse *fuse, struct handle *handle,
-                            const struct opened_file *file)
+static uint32_t cache_flags(const struct fuse *fuse, struct handle *handle, uint64_t version)
 {
     uint32_t flags = handle->fd->flags;
     bool direct = fuse->direct == DIRECT_ALWAYS || cannot_read(fuse, flags) ||
                   (fuse->direct == DIRECT_AUTO &&
                    (is_told_of_direct(fuse, flags) || appends_directly(fuse, flags) ||
-                    (only_writes(fuse, handle) && !written_pages_begin(fuse, handle, file))));
+                    only_writes(fuse, handle)));
 
     if (direct)
         return FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
-    return page_cache_open(fuse, handle, file->version);
-}
-
-void opened_file_note_lease(struct opened_file *file, const struct request *req)
-{
-    const uint64_t until_ns = req->call.cover ? req->cover.attr_until_ns : 0;
-
-    file->is_leased = until_ns != 0 && until_ns != CACHE_UNLEASED;
-    file->leased_since = req->breaks_before;
+    return page_cache_open(fuse, handle, version);
 }
 
 int open_reply_fill(struct fuse *fuse, struct handle *handle, const struct opened_file *file,
@@ -108,9 +98,8 @@ int open_reply_fill(struct fuse *fuse, struct handle *handle, const struct opene
     if ((handle->fd->flags & O_TRUNC) || ((handle->fd->flags & O_CREAT) && file->size == 0))
         handle->inode_state->no_capability_until_ns =
             env_now_ns() + (uint64_t)(fuse->options.attribute_timeout * NS_PER_S);
-    written_pages_note_open(fuse, handle);
     if (!passthrough_open(fuse, handle, file, ret_out))
-        ret_out->open_flags = cache_flags(fuse, handle, file);
+        ret_out->open_flags = cache_flags(fuse, handle, file->version);
     handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
     if (handle->is_direct || !(ret_out->open_flags & WIRE_OPEN_PASSTHROUGH))
         watch_open(fuse, handle, file->version, file->size);
@@ -129,9 +118,8 @@ static int open_drop_privileges(struct request *req, struct fd *fd, bool may_kee
 {
     struct fstat_args args = { .fd = fd };
     struct fstat_reply out = {};
-
-    coherence_begin(req); /* for opened_file_note_lease */
     int ret = fop_fstat(fuse_child(req->fuse), &req->call, &args, &out);
+
     if (ret == 0)
         ret = privileges_settle(req, fd, may_keep, &out.stat);
     fstat_reply_fini(&out);
@@ -168,8 +156,8 @@ static void revalidate_leg(void *arg)
 
     if (fop_stat(fuse_child(leg->fuse), &leg->call, &args, &out) >= 0) {
         leg->is_valid = attr_is_told(leg->fuse, &out.stat);
-        leg->file.size = out.stat.size;
-        leg->file.version = page_cache_version(leg->fuse, leg->inode, &out);
+        leg->file = (struct opened_file){ .size = out.stat.size,
+                                          .version = page_cache_version(&out) };
     }
     stat_reply_fini(&out);
 }
@@ -250,7 +238,6 @@ static int open_answer(struct request *req)
         return -ENOMEM;
     (void)TAKE(fd); /* the handle's now */
     file.is_for_root = req->in.uid == 0;
-    opened_file_note_lease(&file, req);
     return open_reply_send(req, handle, &file);
 }
 
@@ -442,7 +429,6 @@ int write_run(struct request *req)
     if (in->write_flags & FUSE_WRITE_LOCKOWNER)
         request_owner(req, in->lock_owner);
     short_read_note_write(handle->inode_state);
-    written_pages_note_write(req, handle);
     if (in->write_flags & FUSE_WRITE_CACHE)
         lost_pages_write_begin(req->fuse, handle);
     if (may_leave_old_pages(in))
@@ -483,13 +469,11 @@ int flush_run(struct request *req)
     request_owner(req, in->lock_owner);
     int ret = fop_flush(fuse_child(req->fuse), &req->call, &args, &out);
     flush_reply_fini(&out);
-    if (ret < 0) {
+    if (ret >= 0)
+        handle->flushed = changes;
+    else
         page_cache_note_failed_write(req->fuse, handle);
-        return ret;
-    }
-    handle->flushed = changes;
-    written_pages_keep(req, handle);
-    return request_reply(req, NULL, 0);
+    return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 
 int fsync_run(struct request *req)
@@ -505,7 +489,7 @@ int fsync_run(struct request *req)
     if (ret < 0)
         page_cache_note_failed_write(req->fuse, handle_of(in->fh));
     else
-        page_cache_drop_doubtful(req->fuse, args.fd->inode);
+        page_cache_drop_after_reboot(req->fuse, args.fd->inode);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 

@@ -20,11 +20,7 @@ struct opened_file { /* what an open has learned of its file; 0 where it has not
     uint64_t version; /* see page_cache.h */
     bool is_for_root;
     bool is_contended; /* the kernel may not have accepted that size */
-    bool is_leased;    /* known only if the open has created or truncated it */
-    uint64_t leased_since; /* see lease_breaks.h */
 };
-/* Records the cache lease that the request has obtained, if any. */
-void opened_file_note_lease(struct opened_file *file, const struct request *req) nowait;
 /* Chooses passthrough, direct I/O or the page cache for a new handle. -ENOMEM. */
 must_check int open_reply_fill(struct fuse *fuse, struct handle *handle,
                                const struct opened_file *file, struct fuse_open_out *ret_out);

@@ -28,7 +28,6 @@ xlator_sources += files(
     'replaced.c',
     'request.c',
     'ring.c',
-    'self_setattr.c',
     'short_read.c',
     'subjects.c',
     'traffic.c',
@@ -36,6 +35,5 @@ xlator_sources += files(
     'watch.c',
     'kernel_size.c',
     'whiteout.c',
-    'written_pages.c',
     'xattr.c',
 )

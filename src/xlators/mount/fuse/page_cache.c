@@ -11,48 +11,42 @@
 /* Two changes within one tick of a file system's clock can have the same ctime. */
 #define CLOCK_TICK_S 0.02
 
-uint64_t page_cache_version(const struct fuse *fuse, struct inode *inode,
-                            const struct stat_reply *reply)
+uint64_t page_cache_version(const struct stat_reply *reply)
 {
     const struct iatt_time *ctime = &reply->stat.ctime;
     struct timespec now = env_wallclock();
     double age_s = (double)now.tv_sec - (double)ctime->sec +
                    ((double)now.tv_nsec - ctime->nsec) / NS_PER_S;
-    const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
-    const uint64_t version = attr_digest(&reply->stat);
-    const bool was_kept = state && state->written.version == version;
 
-    if ((fabs(age_s) < CLOCK_TICK_S && !was_kept) || dict_get(reply->xdata, WRITE_LEASED_KEY))
+    if (fabs(age_s) < CLOCK_TICK_S || dict_get(reply->xdata, WRITE_LEASED_KEY))
         return 0;
-    return version;
+    return attr_digest(&reply->stat);
 }
 
 /* A power cut can take back an overwrite and keep its mtime, so no attribute shows it. */
-static bool take_doubt(const struct fuse *fuse, const struct inode *inode,
-                       struct inode_state *state)
+static bool take_reboot(const struct fuse *fuse, struct inode_state *state)
 {
     const uint32_t reboots = fuse->xl->graph->brick_reboots;
-    const bool has_lost_lease = written_pages_take_break(&state->written, &inode->gfid);
 
-    return atomic_exchange(&state->brick_reboots, reboots) != reboots || has_lost_lease;
+    return atomic_exchange(&state->brick_reboots, reboots) != reboots;
 }
 
-void page_cache_drop_doubtful(struct fuse *fuse, struct inode *inode)
+void page_cache_drop_after_reboot(struct fuse *fuse, struct inode *inode)
 {
     struct inode_state *state = slot_get(&inode->slots, fuse->xl);
 
-    if (state && take_doubt(fuse, inode, state))
+    if (state && take_reboot(fuse, state))
         kernel_forget_file(fuse, inode, 0);
 }
 
 uint32_t page_cache_open(const struct fuse *fuse, struct handle *handle, uint64_t version)
 {
-    const bool is_doubtful = take_doubt(fuse, handle->fd->inode, handle->inode_state);
+    const bool has_rebooted = take_reboot(fuse, handle->inode_state);
 
     if (!fuse->options.keep_cache)
         return 0;
     handle->version = version;
-    if (is_doubtful || handle->inode_state->has_unstored_pages) {
+    if (has_rebooted || handle->inode_state->has_unstored_pages) {
         handle->inode_state->cached_version = 0;
         return 0;
     }
@@ -76,7 +70,6 @@ void page_cache_note_failed_write(struct fuse *fuse, const struct handle *handle
     if (!handle->inode_state || handle->inode_state->backing_id)
         return;
     handle->inode_state->has_unstored_pages = true;
-    handle->inode_state->written.writer = NULL;
     kernel_forget_attributes(fuse, handle->fd->inode);
     watch_note_false_pages(fuse, handle);
 }
@@ -84,8 +77,8 @@ void page_cache_note_failed_write(struct fuse *fuse, const struct handle *handle
 void page_cache_drop_unstored(struct fuse *fuse, struct inode *inode)
 {
     struct inode_state *state = slot_get(&inode->slots, fuse->xl);
-    const bool is_doubtful = state && take_doubt(fuse, inode, state);
+    const bool has_rebooted = state && take_reboot(fuse, state);
 
-    if (state && (atomic_exchange(&state->has_unstored_pages, false) || is_doubtful))
+    if (state && (atomic_exchange(&state->has_unstored_pages, false) || has_rebooted))
         kernel_forget_file(fuse, inode, 0);
 }

@@ -7,8 +7,7 @@
 #include "xlators/mount/fuse/inode_state.h"
 
 /* Identifies the file's content. 0: it could change without a change of its times. */
-uint64_t page_cache_version(const struct fuse *fuse, struct inode *inode,
-                            const struct stat_reply *reply) nowait;
+uint64_t page_cache_version(const struct stat_reply *reply) nowait;
 /* Returns FOPEN_KEEP_CACHE or 0. */
 uint32_t page_cache_open(const struct fuse *fuse, struct handle *handle, uint64_t version) nowait;
 /* A READ proves that the kernel has completed the open, and with it dropped the older pages. */
@@ -18,6 +17,5 @@ void page_cache_note_read(struct handle *handle) nowait;
 void page_cache_note_failed_write(struct fuse *fuse, const struct handle *handle);
 /* Before the reply to a GETATTR. */
 void page_cache_drop_unstored(struct fuse *fuse, struct inode *inode);
-/* Drops the file's pages if a server has rebooted since they were last dropped, or if they were
- * kept under a lease that has broken (written_pages.h). */
-void page_cache_drop_doubtful(struct fuse *fuse, struct inode *inode);
+/* Drops the file's pages if a server has rebooted since they were last dropped. */
+void page_cache_drop_after_reboot(struct fuse *fuse, struct inode *inode);

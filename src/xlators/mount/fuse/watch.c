@@ -200,10 +200,9 @@ static void check_once(const struct check *check)
     graph_enter(fuse->xl->graph);
     int ret = stat_watched(check, &call, &out);
     graph_leave(fuse->xl->graph);
-    const uint64_t version = ret < 0 ? 0 : page_cache_version(fuse, check->inode, &out);
-    const uint64_t size = out.stat.size;
+    const uint64_t version = ret < 0 ? 0 : page_cache_version(&out), size = out.stat.size;
     stat_reply_fini(&out);
-    page_cache_drop_doubtful(fuse, check->inode);
+    page_cache_drop_after_reboot(fuse, check->inode);
     bool is_leased = version && cover.attr_until_ns != CACHE_UNLEASED && cover.attr_until_ns != 0;
     check->watch->due_ns = env_now_ns() + (is_leased ? LEASED_POLL_NS : POLL_NS);
     if (ret < 0 || (version && version == check->watch->version) || fuse->stopping)
