@@ -234,9 +234,9 @@ void sessions_watch(struct xlator *xl, struct session *session)
 
 void sessions_watch_internal(struct xlator *xl, struct session *session)
 {
-    struct sessions *all = sessions_of(xl);
     if (session->has_internal_locks && !session->is_resting)
         return;
+    struct sessions *all = sessions_of(xl);
     HOLD(&all->mutex);
     session->is_resting = false;
     session->has_internal_locks = true;
