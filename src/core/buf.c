@@ -59,7 +59,7 @@ static struct extent *extents; /* reserved like the arena, touched as they come 
 static uint32_t extent_count, extent_limit = LIMIT_DEFAULT;
 static uint32_t huge_count; /* those of extent_count that are in the upper half */
 static bool wants_huge;
-static struct buf *free_bufs[CLASSES];
+static struct buf *free_bufs[2][CLASSES]; /* in small pages, in huge pages */
 static uint64_t used_bytes, waits;
 
 struct want { /* on the stack of who wants */
@@ -82,6 +82,16 @@ static uint32_t extent_bufs(uint32_t class_)
 static struct extent *extent_of(const struct buf *buf)
 {
     return &extents[(size_t)((char *)buf->data - arena) / EXTENT_BYTES];
+}
+
+static struct buf **free_list_of(const struct extent *extent)
+{
+    return &free_bufs[extent >= &extents[HUGE_FIRST]][extent->class_];
+}
+
+static bool prefers_huge(uint32_t class_)
+{
+    return wants_huge && class_ >= HUGE_CLASS_MIN;
 }
 
 /* Of the nth extent in use, n < extent_count. */
@@ -130,8 +140,8 @@ static bool extent_cut(uint32_t index, uint32_t class_)
         bufs[i] = (struct buf){ .data = data + (size_t)i * class_bytes[class_],
                                 .capacity = class_bytes[class_],
                                 .class_ = class_,
-                                .next = free_bufs[class_] };
-        free_bufs[class_] = &bufs[i];
+                                .next = *free_list_of(extent) };
+        *free_list_of(extent) = &bufs[i];
     }
     ASAN_POISON_MEMORY_REGION(data, EXTENT_BYTES);
     return true;
@@ -140,7 +150,7 @@ static bool extent_cut(uint32_t index, uint32_t class_)
 /* Takes a wholly free extent's buffers off their list. */
 static void extent_uncut(struct extent *extent)
 {
-    struct buf **at = &free_bufs[extent->class_];
+    struct buf **at = free_list_of(extent);
     while (*at)
         if (extent_of(*at) == extent)
             *at = (*at)->next;
@@ -152,7 +162,7 @@ static void extent_uncut(struct extent *extent)
 
 static bool extent_add(uint32_t class_)
 {
-    bool is_huge = wants_huge && class_ >= HUGE_CLASS_MIN;
+    bool is_huge = prefers_huge(class_);
 
     if (!extent_cut(is_huge ? HUGE_FIRST + huge_count : extent_count - huge_count, class_))
         return false;
@@ -182,13 +192,19 @@ static bool class_grow_locked(uint32_t class_)
 
 static struct buf *buf_take_locked(uint32_t class_)
 {
-    if (!free_bufs[class_] && !class_grow_locked(class_))
+    struct buf *buf = free_bufs[prefers_huge(class_)][class_];
+    struct buf *const *other = &free_bufs[!prefers_huge(class_)][class_];
+
+    /* Pages of the other size are used only when the arena cannot grow. */
+    if (!buf && (!*other || extent_count < extent_limit) && class_grow_locked(class_))
+        buf = free_bufs[prefers_huge(class_)][class_];
+    buf = buf ?: *other;
+    if (!buf)
         return NULL;
-    struct buf *buf = free_bufs[class_];
-    free_bufs[class_] = buf->next;
+    struct extent *extent = extent_of(buf);
+    *free_list_of(extent) = buf->next;
     buf->next = NULL;
     buf->refs = 1;
-    struct extent *extent = extent_of(buf);
     extent->used++;
     extent->is_dirty = extent->is_recent = true;
     used_bytes += buf->capacity;
@@ -200,9 +216,10 @@ static void buf_give_locked(struct buf *buf)
 {
     ASAN_POISON_MEMORY_REGION(buf->data, buf->capacity);
     used_bytes -= buf->capacity;
-    extent_of(buf)->used--;
-    buf->next = free_bufs[buf->class_];
-    free_bufs[buf->class_] = buf;
+    struct extent *extent = extent_of(buf);
+    extent->used--;
+    buf->next = *free_list_of(extent);
+    *free_list_of(extent) = buf;
 }
 
 /* All that is wanted, or nothing. A larger class does where the right one is used up. */

@@ -301,8 +301,21 @@ static void a_huge_page_goes_back_when_both_halves_are_idle(void)
         buf_unref(plain[i]);
 }
 
+/* The previous case has left one free buffer in a huge page, and freed the others after it. */
+static void small_pages_are_reused_only_at_the_limit(void)
+{
+    buf_set_limit(LIMIT + (3 << 20));
+    AUTO(buf) reused = buf_get(1 << 20);
+    AUTO(buf) fresh = buf_get(1 << 20);
+    AUTO(buf) plain = buf_get(1 << 20);
+
+    check(fresh->data == (char *)reused->data + (2 << 20));
+    check((char *)reused->data - (char *)plain->data > LIMIT);
+}
+
 static const struct fiber_case last_cases[] = {
     FIBER_CASE(a_huge_page_goes_back_when_both_halves_are_idle, PLAIN_ONLY),
+    FIBER_CASE(small_pages_are_reused_only_at_the_limit, PLAIN_ONLY),
 };
 
 static const struct fiber_case cases[] = {
