@@ -284,6 +284,13 @@ struct buf *buf_get(size_t bytes)
     return buf;
 }
 
+struct buf *buf_try_get(size_t bytes)
+{
+    assert(bytes <= BUF_BYTES_MAX);
+    HOLD(&mutex);
+    return TAILQ_EMPTY(&wants) ? buf_take_locked(class_for(bytes)) : NULL;
+}
+
 struct buf *buf_ref(struct buf *buf)
 {
     uint32_t before = atomic_fetch_add_explicit(&buf->refs, 1, memory_order_relaxed);

@@ -29,6 +29,7 @@ struct buf {
 /* A buffer of at least bytes (<= BUF_BYTES_MAX). Never NULL: parks the fiber while the arena is at
  * its limit and empty; on a native thread blocks. */
 struct buf *buf_get(size_t bytes);
+struct buf *buf_try_get(size_t bytes) nowait; /* NULL where buf_get would wait */
 struct buf *buf_ref(struct buf *buf) nowait;
 void buf_unref(struct buf *buf) nowait; /* NULL is fine */
 AUTO_DEFINE(buf, buf_unref)
