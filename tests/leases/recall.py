@@ -190,24 +190,23 @@ def remove_brick_moves_leased_files_but_not_passthrough(test, volume):
         pinned.write(b"kept")
     holder.call("close")
     volume.expect(lambda: not volume.leases(), "no lease is left")
-    holder.lease()
+    holder.lease().call("lock")
     migrate()
     holder.call("write", " and moved", 4)
     volume.command(*remove, "commit")
     test.equal(read(second.dir + "/f", 14), "kept and moved", "the new brick's data")
+    volume.backing = second.dir + "/f"
+    volume.expect(holder.use, "the descriptor that followed its lock gets a lease")
 
 
 @needs_passthrough
 def migration_recalls_or_fails(test, volume):
-    volume.command("set", "performance.open-behind", "off")
-    holder, rebalance = volume.holder().lease(), volume.mount("genuine", args=REBALANCE)
+    holder, rebalance = volume.holder().lease(), volume.mount(args=REBALANCE)
     with volume.open(rebalance, os.O_RDONLY):
         test.equal(holder.descriptors(), [], "descriptors once rebalance has the file open")
         holder.call("open", "f", os.O_RDWR)
         test.equal(holder.use(), [], "descriptors of a new open")
     volume.expect(holder.use, "the lease is granted again")
-    with volume.open(volume.mount(args=REBALANCE), os.O_RDONLY):
-        volume.expect(holder.use, "also beside a client that has followed a migration")
     volume.open(volume.mount(), os.O_RDONLY)
     test.equal(harness.errno_of(volume.open, rebalance, os.O_RDONLY), errno.EBUSY,
                "rebalance's open of a file in passthrough")

@@ -112,15 +112,25 @@ static bool is_lost_on_most(const struct fanout *lists)
     return lists && 2 * refusing > lists->count;
 }
 
+static int open_on_target(struct subvol *target, struct fd *fd)
+{
+    AUTO(dict) xdata = dict_new();
+    const struct open_args open = { .inode = fd->inode,
+                                    .fd = fd,
+                                    .flags = fd->flags & ~(uint32_t)(O_CREAT | O_EXCL | O_TRUNC),
+                                    .xdata = xdata };
+    struct call admin = dht_admin();
+
+    if (!xdata || dict_set_int(xdata, OPEN_AGAIN_KEY, 1) < 0)
+        return -ENOMEM;
+    return subvol_bricks_run(target, &admin, FOP_OPEN, &open);
+}
+
 static void copy_descriptor(void *arg)
 {
     AUTO_FREE struct descriptor_job *job = arg;
     AUTO(fd) fd = job->fd;
     const struct follower *follower = job->follower;
-    const struct open_args open = { .inode = follower->inode,
-                                    .fd = fd,
-                                    .flags = fd->flags & ~(uint32_t)(O_CREAT | O_EXCL | O_TRUNC) };
-    struct call admin = dht_admin();
     AUTO(fanout) lists = list_locks(follower->source, fd);
     struct subvol *target = target_of(follower->dht, lists);
 
@@ -129,7 +139,7 @@ static void copy_descriptor(void *arg)
     if (!target || target == follower->source)
         return;
     forget_lost_copies(target, fd);
-    if (subvol_bricks_run(target, &admin, FOP_OPEN, &open) < 0)
+    if (open_on_target(target, fd) < 0)
         return;
     follower->copies->source = follower->source;
     follower->copies->target = target;

@@ -94,15 +94,14 @@ static void report_greed(struct session *session)
                  env_files_max());
 }
 
-/* A file that rebalance has open gets no leases. Mortar's other clients use its pid only to take an
- * application's locks to this brick, and then keep the descriptor for that application. */
+/* A file that rebalance has open gets no leases. A client that follows a migration uses its pid
+ * too, but says that it reopens an application's file. */
 static int32_t opener_pid(const struct serving *serving)
 {
-    const struct client *client = serving->session->client;
-    const bool may_migrate = client_is_glusterfs(client) || strcmp(client->kind, "rebalance") == 0;
+    const bool follows = serving->op == FOP_OPEN && serving->call.pid == PID_REBALANCE &&
+                         dict_get(serving->args.open.xdata, OPEN_AGAIN_KEY);
 
-    return serving->call.pid == PID_REBALANCE && !may_migrate ? PID_NO_ROOT_SQUASH
-                                                              : serving->call.pid;
+    return follows ? PID_NO_ROOT_SQUASH : serving->call.pid;
 }
 
 /* The fd that the operation is to open. */
