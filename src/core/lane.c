@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "core/env_internal.h"
+#include "core/lane_poll.h"
 #include "core/log.h"
 
 enum {
@@ -161,28 +162,41 @@ static void lane_tidy(struct lane *lane, uint64_t now_ns)
     lane->tidy_at_ns = more ? now_ns + LANE_TIDY_S * NS_PER_S : 0;
 }
 
-void lane_expect_event(uint64_t within_ns)
+static void lane_expect(uint64_t within_ns, bool is_read)
 {
     struct lane *lane = lane_current;
 
-    if (lane && within_ns && env_ops->kind != ENV_SIM)
+    if (lane && within_ns && env_ops->kind != ENV_SIM) {
         lane->poll_until_ns = env_ops->now_ns() + within_ns;
+        lane->expects_read = is_read;
+    }
+}
+
+void lane_expect_event(uint64_t within_ns)
+{
+    lane_expect(within_ns, false);
+}
+
+void lane_expect_read(uint64_t within_ns)
+{
+    lane_expect(within_ns, true);
 }
 
 /* Returns whether there is work. It does not yield: on a busy CPU that would cost a time slice. */
 static bool lane_poll(struct lane *lane, uint64_t now_ns)
 {
+    struct poll_budget *budget = lane->expects_read ? &lane->read_poll_budget : &lane->poll_budget;
     uint64_t until_ns = lane->poll_until_ns;
     bool has_work;
 
     lane->poll_until_ns = 0;
-    if (now_ns >= until_ns || !poll_budget_allows(&lane->poll_budget))
+    if (now_ns >= until_ns || !poll_budget_allows(budget))
         return false;
     do {
         env_ops->lane_turn(lane, 0);
         has_work = lane->ready_count || lane->inbox;
     } while (!has_work && env_ops->now_ns() < until_ns);
-    poll_budget_record(&lane->poll_budget, has_work);
+    poll_budget_record(budget, has_work);
     return has_work;
 }
 

@@ -110,7 +110,8 @@ struct lane {
     struct fibers live;                /* started and not ended */
     uint64_t tidy_at_ns;               /* 0: nothing to tidy */
     uint64_t poll_until_ns;            /* see lane_expect_event; 0: none is expected */
-    struct poll_budget poll_budget;
+    struct poll_budget poll_budget, read_poll_budget;
+    bool expects_read;
     _Atomic uint64_t away_count, turns, switches;
     _Atomic uint64_t load_at_ns; /* when load_percent was measured */
     _Atomic unsigned load_percent;

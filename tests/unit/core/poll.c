@@ -4,6 +4,7 @@
 
 #include "backends.h"
 #include "core/lane.h"
+#include "core/lane_poll.h"
 
 enum {
     TRIES = 10 * POLL_PROBE_INTERVAL
@@ -86,6 +87,17 @@ static void a_lane_sleeps_when_the_event_does_not_come(void)
     check_equal(lane_self()->poll_until_ns, 0);
 }
 
+static void slow_reads_do_not_end_polling_for_requests(void)
+{
+    lane_self()->poll_budget.credit = lane_self()->read_poll_budget.credit = 1;
+    for (unsigned i = 0; i < TRIES && lane_self()->read_poll_budget.credit > 0; i++) {
+        lane_expect_read(NS_PER_MS);
+        env_sleep(10 * NS_PER_MS);
+    }
+    check_equal(lane_self()->read_poll_budget.credit, 0);
+    check_equal(lane_self()->poll_budget.credit, 1);
+}
+
 static const struct fiber_case cases[] = {
     FIBER_CASE(polling_continues_while_half_succeed, SIM_ONLY),
     FIBER_CASE(polling_in_vain_is_reduced_to_probes, SIM_ONLY),
@@ -93,6 +105,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(a_polling_lane_sees_work_from_another_thread, REAL),
     FIBER_CASE(a_polling_lane_sees_a_readable_descriptor, REAL),
     FIBER_CASE(a_lane_sleeps_when_the_event_does_not_come, REAL),
+    FIBER_CASE(slow_reads_do_not_end_polling_for_requests, REAL),
 };
 
 int main(void)

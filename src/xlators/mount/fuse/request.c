@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/lane_poll.h"
 #include "graph/gate.h"
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/coherence.h"
@@ -607,6 +608,8 @@ static int request_run(struct request *req)
         return -EINVAL;
     if (req->operation->flags & OP_EARLY)
         return req->operation->run(req);
+    if (reads_directly(req) && fuse_fiber_is_alone(req->fuse))
+        lane_expect_read((uint64_t)req->fuse->options.poll_usec * NS_PER_US);
     int ret = gate_wait(req);
     return ret < 0 ? ret : error_of_inode(req, operation_pass(req));
 }
