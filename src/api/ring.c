@@ -2,6 +2,9 @@
 #include "api/ring.h"
 
 #include "api/api.h"
+#include "core/poll_budget.h"
+
+#define POLL_NS (50 * NS_PER_US)
 
 enum {
     LONE_MIN = 256 /* requests in a row; so short programs do not pay for Linux AIO either */
@@ -16,8 +19,16 @@ static struct {
     unsigned in_flight;
     unsigned lone_count; /* direct requests in a row that found no other, up to LONE_MIN */
     bool has_asked, may_start;
+    bool may_poll;
+    struct poll_budget completion_budget, request_budget; /* only the driver uses them */
 } state;
-static _Atomic bool is_waiting; /* the driver is about to block, or has */
+
+enum driver_mode {
+    DRIVER_BUSY,
+    DRIVER_POLLING,
+    DRIVER_WAITING, /* it is about to block, or has */
+};
+static _Atomic enum driver_mode mode;
 
 /* Returns whether anything is in flight. */
 static bool fill_ring(void)
@@ -28,16 +39,16 @@ static bool fill_ring(void)
         state.first = state.first->next;
         state.in_flight++;
     }
-    is_waiting = true;
+    mode = DRIVER_POLLING;
     return state.in_flight > 0;
 }
 
-/* Returns whether the driver has to run again. */
+/* Returns whether the driver has to run again. After a completion it polls for the next request. */
 static bool note_completed(unsigned count)
 {
     HOLD(&mutex);
     state.in_flight -= count;
-    state.is_driven = state.in_flight > 0 || state.first;
+    state.is_driven = state.in_flight > 0 || state.first || (count > 0 && state.may_poll);
     return state.is_driven;
 }
 
@@ -55,14 +66,44 @@ static void enqueue(struct ring_job *job)
     enqueue_locked(job);
 }
 
+/* Returns early after ring_interrupt. */
+static unsigned poll_ring(struct poll_budget *budget, struct env_ring_io *ret_done[ENV_RING_DEPTH])
+{
+    unsigned count;
+
+    if (!state.may_poll || !poll_budget_allows(budget))
+        return 0;
+    const uint64_t until_ns = env_now_ns() + POLL_NS;
+    do
+        count = env_ring_run(state.ring, false, ret_done);
+    while (count == 0 && mode == DRIVER_POLLING && env_now_ns() < until_ns);
+    poll_budget_record(budget, count > 0 || mode != DRIVER_POLLING);
+    return count;
+}
+
+static unsigned collect(struct env_ring_io *ret_done[ENV_RING_DEPTH])
+{
+    const bool has_io = fill_ring();
+    enum driver_mode polling = DRIVER_POLLING;
+
+    if (callback_is_pending())
+        return env_ring_run(state.ring, false, ret_done);
+    if (!has_io)
+        return poll_ring(&state.request_budget, ret_done);
+    const unsigned count = poll_ring(&state.completion_budget, ret_done);
+    if (count > 0)
+        return count;
+    const bool may_wait = atomic_compare_exchange_strong(&mode, &polling, DRIVER_WAITING);
+    return env_ring_run(state.ring, may_wait, ret_done);
+}
+
 static void drive(struct callback *driver)
 {
     struct env_ring_io *done[ENV_RING_DEPTH];
     struct ring_batch batch = { 0 };
-    bool may_wait = fill_ring() && !callback_is_pending();
-    unsigned count = env_ring_run(state.ring, may_wait, done);
+    const unsigned count = collect(done);
 
-    is_waiting = false;
+    mode = DRIVER_BUSY;
     for (unsigned i = 0; i < count; i++) {
         struct ring_job *job = container_of(done[i], struct ring_job, io);
         if (job->was_started && job->io.result == -EAGAIN)
@@ -77,6 +118,8 @@ static void drive(struct callback *driver)
 static bool ring_is_available_locked(void)
 {
     if (!state.ring && !state.is_unavailable) {
+        const char *poll = env_variable("MORTAR_POLL");
+        state.may_poll = !poll || strcmp(poll, "off") != 0;
         state.ring = env_ring_new();
         state.is_unavailable = !state.ring;
     }
@@ -84,7 +127,7 @@ static bool ring_is_available_locked(void)
 }
 
 /* Only a program that waits for each request gains by it. Several requests reach the disk sooner as
- * one batch of the driver. */
+ * one batch of the driver, and a driver that polls needs no wake-up. */
 static bool start_locked(struct ring_job *job)
 {
     const bool is_alone = job->is_direct && state.in_flight == 0 && !state.first;
@@ -96,7 +139,7 @@ static bool start_locked(struct ring_job *job)
         state.may_start = env_ring_allow_start(state.ring);
     state.has_asked = true;
     job->was_started = true;
-    if (!state.may_start || !env_ring_start(state.ring, &job->io))
+    if (!state.may_start || mode == DRIVER_POLLING || !env_ring_start(state.ring, &job->io))
         return false;
     state.in_flight++;
     return true;
@@ -125,7 +168,7 @@ bool ring_submit(struct ring_job *job)
 
 void ring_interrupt(void)
 {
-    if (is_waiting && atomic_exchange(&is_waiting, false))
+    if (mode != DRIVER_BUSY && atomic_exchange(&mode, DRIVER_BUSY) == DRIVER_WAITING)
         env_ring_wake(state.ring);
 }
 
@@ -133,7 +176,7 @@ void ring_end(void)
 {
     env_ring_free(state.ring);
     memset(&state, 0, sizeof(state));
-    is_waiting = false;
+    mode = DRIVER_BUSY;
 }
 
 void ring_fork_before(void)

@@ -5,7 +5,8 @@
  * thread that collects a completion thus also calls the application, without a further wake-up, and
  * another thread takes over if the application blocks. Application threads do not submit to it: the
  * kernel would interrupt them for each completion, and cancel their I/O when they exit. They start
- * a lone direct request through Linux AIO, which does neither. */
+ * a lone direct request through Linux AIO, which does neither. Before it sleeps, the driver polls
+ * briefly, as long as that mostly succeeds. */
 #pragma once
 
 #include "core/env_ring.h"
