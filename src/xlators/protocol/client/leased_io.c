@@ -10,7 +10,7 @@
 
 enum {
     USES_BEFORE_LEASE = 3, /* a lease costs about as much as this many round trips */
-    LARGE_READ_BYTES = 64 << 10,
+    LARGE_IO_BYTES = 64 << 10,
 };
 
 /* --- obtaining leases ------------------------------------------------------------------------- */
@@ -108,6 +108,13 @@ static int env_flags_of(const struct held_lease *lease)
     return (lease->flags & O_DIRECT ? ENV_DIRECT : 0) | (lease->flags & O_DSYNC ? ENV_MAY_WAIT : 0);
 }
 
+/* A client that hands large buffers of its own to the disk needs huge pages, as a brick does. */
+static void note_arena_io(const struct held_lease *lease, uint32_t bytes)
+{
+    if ((lease->flags & O_DIRECT) && bytes >= LARGE_IO_BYTES)
+        buf_use_huge_pages();
+}
+
 static int read_leased(struct remote *remote, const struct call *call, const struct readv_args *in,
                        struct readv_reply *out)
 {
@@ -123,8 +130,8 @@ static int read_leased(struct remote *remote, const struct call *call, const str
                          : obtain(remote, in->fd, BYPASS_READ);
     if (!fits(remote, lease, is_anonymous ? 0 : in->flags))
         return -EOPNOTSUPP;
-    if (!landing && (lease->flags & O_DIRECT) && in->size >= LARGE_READ_BYTES)
-        buf_use_huge_pages();
+    if (!landing)
+        note_arena_io(lease, in->size);
     if (landing && landing->bytes == in->size && is_aligned(lease, landing))
         payload_ref(payload, landing);
     else if (payload_alloc(payload, in->size) < 0)
@@ -152,6 +159,8 @@ static ssize_t write_payload(const struct held_lease *lease, const struct payloa
 {
     int flags = env_flags_of(lease);
 
+    if (payload->segs > 0 && payload->buf[0])
+        note_arena_io(lease, payload->bytes);
     if (is_aligned(lease, payload))
         return env_writev_file(lease->fd, payload->iov, (int)payload->segs, offset, flags);
     if (payload->bytes > BUF_BYTES_MAX)
