@@ -12,6 +12,7 @@
 #define PAUSE_MAX_NS (5 * NS_PER_S)
 
 enum {
+    LAYOUTS = REPLICA_2 + 1,
     RACES = 20,
     LISTED = 30
 };
@@ -476,6 +477,62 @@ static void a_listing_survives_the_death_of_its_brick(void)
         expect(seen[i] == 1);
 }
 
+/* --- reads without cache leases --------------------------------------------------------------- */
+
+static struct {
+    unsigned host;            /* the brick that serves reads; it fails writes */
+    unsigned checks, allowed; /* its STATs, and how many of them may reply */
+} reading;
+
+static int delay_checks_and_fail_writes(struct call *call, enum fop op, const void *args,
+                                        void *reply)
+{
+    if (op == FOP_READV && !reading.host)
+        reading.host = sim_self();
+    if (sim_self() != reading.host)
+        return brick_call(call, op, args, reply);
+    const int ret = op == FOP_WRITEV ? -EIO : brick_call(call, op, args, reply);
+    const unsigned number = op == FOP_STAT || op == FOP_FSTAT ? ++reading.checks : 0;
+    while (number > reading.allowed)
+        env_sleep(NS_PER_MS);
+    return ret;
+}
+
+static void read_at_least(void *arg)
+{
+    expect(read_value(&mine, file) >= (uintptr_t)arg);
+}
+
+static void start_reads(struct fgroup *group, uintptr_t least)
+{
+    for (unsigned i = 0; i < RACES; i++)
+        must(fgroup_start(group, "read", read_at_least, (void *)least), "start a read");
+    env_sleep(100 * NS_PER_MS);
+}
+
+/* A write misses the reader's brick while a check that found no blame is on its way back: the first
+ * read's check, or the one that the others share. */
+static void reads_share_only_a_check_that_began_after_them(void)
+{
+    const unsigned outdated = 1 + world_seed / LAYOUTS % 2;
+    struct fgroup group;
+
+    write_value(&other, others_file, 1);
+    expect_nothing_pending();
+    brick_hook = delay_checks_and_fail_writes;
+    expect(read_value(&mine, file) == 1);
+    fgroup_init(&group, 0);
+    reading.allowed = outdated - 1;
+    start_reads(&group, 1);
+    expect(reading.checks == outdated);
+    write_value(&other, others_file, 2);
+    start_reads(&group, 2);
+    reading.allowed = UINT32_MAX;
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    expect(reading.checks == outdated + 1);
+}
+
 /* --- running them ----------------------------------------------------------------------------- */
 
 enum {
@@ -512,10 +569,7 @@ static const struct scenario {
     SCENARIO(a_lock_lost_on_one_brick_leaves_the_file_usable, THREE, 1),
     SCENARIO(a_write_or_create_is_one_parallel_round_trip, THREE, 1),
     SCENARIO(a_listing_survives_the_death_of_its_brick, THREE, 1),
-};
-
-enum {
-    LAYOUTS = REPLICA_2 + 1
+    SCENARIO(reads_share_only_a_check_that_began_after_them, THREE, 2),
 };
 
 static const struct scenario *current;
