@@ -564,6 +564,7 @@ int graph_edit(struct graph *graph, struct volfile *volfile, const struct graph_
     struct edit edit = { .graph = graph };
     int ret = draw(&edit, volfile, config);
 
+    graph->topology.editor = fiber_self();
     if (ret == 0 && !is_same_shape(&edit))
         ret = shape_change(&edit);
     if (ret == 0) {
@@ -572,6 +573,7 @@ int graph_edit(struct graph *graph, struct volfile *volfile, const struct graph_
     }
     if (graph->topology.is_joining)
         join_end(graph, ret == 0);
+    graph->topology.editor = NULL;
     edit_fini(&edit);
     return ret;
 }

@@ -121,6 +121,8 @@ int topology_retry(struct xlator *xl, struct call *call, enum fop op, const void
 
     if (!graph || !graph->top || !is_entrance(xl, op))
         return ret;
+    if (fiber_self() && graph->topology.editor == fiber_self())
+        return -ENOTCONN;
     if (call->deadline_ns)
         until_ns = MIN(until_ns, call->deadline_ns);
     /* The last attempt comes after the time is up, so that write-behind gives up its queue. */

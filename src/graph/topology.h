@@ -12,6 +12,7 @@
 #include "fop/fop_types.h"
 #include "fop/topology_wire.h"
 
+struct fiber;
 struct graph;
 struct xlator;
 
@@ -20,11 +21,12 @@ struct topology {
      * requests. Never waits; may be NULL. */
     void (*refresh)(void *arg);
     void *refresh_arg;
-    _Atomic uint64_t first_refusal_ns; /* 0: there was none since the epoch last changed */
-    _Atomic uint64_t refresh_ns;       /* when refresh was last called */
-    _Atomic uint64_t held_until_ns;    /* new operations wait at the gate until then; or 0 */
-    _Atomic bool is_joining;           /* the hold outlasts the switch; see edit.c */
-    _Atomic uint32_t waiting;          /* operations that have stepped out of the gate */
+    _Atomic uint64_t first_refusal_ns;  /* 0: there was none since the epoch last changed */
+    _Atomic uint64_t refresh_ns;        /* when refresh was last called */
+    _Atomic uint64_t held_until_ns;     /* new operations wait at the gate until then; or 0 */
+    _Atomic bool is_joining;            /* the hold outlasts the switch; see edit.c */
+    _Atomic uint32_t waiting;           /* operations that have stepped out of the gate */
+    const struct fiber *_Atomic editor; /* runs graph_edit, so it cannot wait for one; or NULL */
 };
 
 /* For protocol/client: a brick refused a request, or the volfile has brought a new epoch. */

@@ -308,7 +308,33 @@ static void a_lock_of_another_translator_does_not_keep_heal_away(void)
     run_verify();
 }
 
+/* The client misses the second change, and bricks refuse it while it applies the first. */
+static void an_edit_of_the_graph_does_not_wait_for_the_next_one(void)
+{
+    static struct config *superseded;
+    struct program *program = &clients[0].program;
+
+    begin(replica_3);
+    struct file *file = open_file(&first, make_file(ROOT, NAME_A, 0));
+    demand(admin_await_heal(60), "heal");
+    client_lose_glusterd(&clients[0]);
+    demand(admin_lower_replica(1 << 2), "remove-brick");
+    superseded = config_ref(pool_config);
+    demand(admin_raise_replica(3, 0), "add-brick");
+    sleep_ms(5000);
+    program->config = &superseded;
+    client_regain_glusterd(&clients[0]);
+    sleep_ms(2000);
+    program->config = &pool_config;
+    const uint64_t begun_ns = env_now_ns();
+    must(file_read(file, 0), "read");
+    if (env_now_ns() > begun_ns + 10 * NS_PER_S)
+        wrong("unavailable: the client is slow to follow two changes of its bricks");
+    run_verify();
+}
+
 const struct scenario brick_scenarios[] = {
+    { "superseded-volfile", an_edit_of_the_graph_does_not_wait_for_the_next_one },
     { "one-to-three-outage", empty_bricks_do_not_outvote_the_full_one },
     { "fsync-after-failover", fsync_covers_what_a_dead_client_wrote },
     { "cut-client-rebalance", a_client_that_missed_a_rebalance_loses_nothing },
