@@ -2,6 +2,7 @@
 #include "graph/page.h"
 
 #include <stdbool.h>
+#include <string.h>
 
 #include "core/metrics.h"
 
@@ -163,6 +164,13 @@ static void page_numbers(const struct page *page)
         { "server", "running", "requests_running", "Requests in progress." },
         { "server", "blocking", "locks_waiting", "Requests blocked on a lock." },
         { "server", "held", "request_memory_bytes", "Memory used by requests and replies." },
+        { "delegation", "directories", "delegated_directories", "Directories held by mounts." },
+        { "delegation", "queued", "delegation_queue_bytes", "Deferred changes not yet sent." },
+        { "delegation", "grants", "delegation_grants_total", "Directories delegated." },
+        { "delegation", "recalls", "delegation_recalls_total", "Directories recalled." },
+        { "delegation", "revocations", "delegation_revocations_total",
+          "Mounts that did not return their directories." },
+        { "delegation", "failures", "delegation_failures_total", "Deferred changes that failed." },
     };
     struct owner owner = { 0 };
     size_t n;
@@ -174,7 +182,8 @@ static void page_numbers(const struct page *page)
             if (!part)
                 continue;
             if (!is_there)
-                family(page, rows[i].name, "gauge", rows[i].help);
+                family(page, rows[i].name, strstr(rows[i].name, "_total") ? "counter" : "gauge",
+                       rows[i].help);
             is_there = true;
             line_begin(page, rows[i].name, &owner, NULL);
             fprintf(page->out, "%lld\n", (long long)integer(part, rows[i].key));

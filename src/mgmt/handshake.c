@@ -13,6 +13,7 @@
 
 #include "core/log.h"
 #include "mgmt/data/georep/georep_broker.h"
+#include "mgmt/delegation.h"
 #include "mgmt/handshake_request.h"
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
@@ -259,8 +260,9 @@ static void serve_getspec(struct rpc_request *req)
         rpc_reply_error(req, RPC_GARBAGE_ARGS);
         return;
     }
-    char key[GETSPEC_KEY_MAX + sizeof(BROWSING_SUFFIX)];
-    snprintf(key, sizeof(key), "%s%s", in.key, in.browses_snapshots ? BROWSING_SUFFIX : "");
+    char key[GETSPEC_KEY_MAX + sizeof(DELEGATING_SUFFIX)];
+    snprintf(key, sizeof(key), "%s%s", in.key,
+             in.delegates ? DELEGATING_SUFFIX : in.browses_snapshots ? BROWSING_SUFFIX : "");
     bool is_trusted = is_own_client(glusterd, req->conn, in.key);
     FLOCK(&watchers->mutex);
     AUTO(config) config = pool_get(glusterd->pool);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/delegation.h"
 #include "mgmt/services/nfs_service.h"
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
@@ -220,8 +221,10 @@ int volgen_by_id(const struct config *config, const char *id, bool trusted, char
 
     if (strncmp(id, OWN_CLIENT_PREFIX, strlen(OWN_CLIENT_PREFIX)) == 0)
         id += strlen(OWN_CLIENT_PREFIX);
-    if (!suffix || strcmp(suffix, BROWSING_SUFFIX) != 0)
+    const bool delegates = suffix && strcmp(suffix, DELEGATING_SUFFIX) == 0;
+    if (!delegates && (!suffix || strcmp(suffix, BROWSING_SUFFIX) != 0))
         return by_id(config, id, trusted, VOLGEN_OLDER_CLIENT, ret_text);
     AUTO_FREE char *plain = strndup(id, (size_t)(suffix - id));
-    return plain ? by_id(config, plain, trusted, VOLGEN_OWN_CLIENT, ret_text) : -ENOMEM;
+    const enum volgen_reader reader = delegates ? VOLGEN_DELEGATING : VOLGEN_OWN_CLIENT;
+    return plain ? by_id(config, plain, trusted, reader, ret_text) : -ENOMEM;
 }

@@ -6,6 +6,7 @@
 #include "fop/hash_rules.h"
 #include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/data/journal/journal.h"
+#include "mgmt/delegation.h"
 #include "mgmt/quota/limits.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/volgen.h"
@@ -171,6 +172,8 @@ static void add_server(struct volgen *gen, const struct brick *brick)
     put_address_rule(gen, brick, "allow");
     put_address_rule(gen, brick, "reject");
     volgen_put_epoch(gen);
+    if (delegation_is_on(gen->volume))
+        volgen_put(gen, "directory-delegation", "on");
     put_hash_rule(gen, "cluster." RSYNC_RULE_OPTION, RSYNC_RULE_OPTION);
     put_hash_rule(gen, "cluster." EXTRA_RULE_OPTION, EXTRA_RULE_OPTION);
 }

@@ -8,6 +8,7 @@
 
 #include "fop/hash_rules.h"
 #include "mgmt/data/journal/journal.h"
+#include "mgmt/delegation.h"
 #include "mgmt/quota/limits.h"
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
@@ -335,9 +336,11 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
     add_features(&gen);
     quota_volgen_client(&gen);
     add_performance(&gen, false);
+    if (reader == VOLGEN_DELEGATING && delegation_is_on(volume))
+        volgen_layer(&gen, "performance/delegation", "delegation");
     if (reader == VOLGEN_STORED)
         add_snapshots(&gen, trusted);
-    else if (reader == VOLGEN_OWN_CLIENT)
+    else if (reader == VOLGEN_OWN_CLIENT || reader == VOLGEN_DELEGATING)
         browse_volgen(&gen);
     volgen_debug(&gen, "client");
     volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", volume->name);

@@ -214,6 +214,7 @@ static int ask(struct manager *manager, char **ret_text)
         .flags = config->is_client ? GETSPEC_CLIENT : 0,
         .brick_name = config->brick_name,
         .browses_snapshots = true,
+        .delegates = true,
     };
     AUTO_FREE char *servers = NULL;
     int ret = glusterd_getspec(manager->client, &in, due_ns(ANSWER_LIMIT_S), ret_text, &servers);

@@ -132,6 +132,7 @@ static void process_add(const json_t *process, json_t *row)
     const json_t *watch = json_object_get(process, "watch");
     field_put(row, "disk-hung-ms", json_incref(json_object_get(watch, "hung-ms")));
     field_put(row, "disk-latency-ms", json_incref(json_object_get(watch, "latency-ms")));
+    field_put(row, "deferred-failure", json_incref(json_object_get(watch, "deferred-failure")));
     field_put(row, "file-system", runs ? file_system_row(process) : NULL);
     field_put(row, "outdated", json_boolean(command_truth(process, "outdated")));
     field_put(row, "error", json_incref(json_object_get(process, "error")));

@@ -469,6 +469,29 @@ static void adopt_created(struct claim *claim, bool is_locked, struct marks *mar
     burst_adopt(claim, is_locked && find_sources(burst, marks) == 0);
 }
 
+/* A CREATE with content has changed both bursts. Unless every brick has stored it, the marks stay
+ * and no reply acknowledges it, so that the caller sends it again. */
+static void count_content(struct replica_burst *data, struct replica_burst *metadata,
+                          const struct fanout *fan, bool is_locked)
+{
+    const struct create_args *in = fan->leg[bricks_first(data->view.members)].args;
+    bool is_stored = is_locked;
+
+    if (!in || !dict_get(in->xdata, CONTENT_KEY))
+        return;
+    for_each_brick(i, data->view.members)
+        is_stored &= dict_get(fan->leg[i].reply.create.xdata, CONTENT_KEY) != NULL;
+    if (is_stored) {
+        data->changes++;
+        metadata->changes++;
+        return;
+    }
+    data->may_differ = metadata->may_differ = true;
+    for_each_brick(i, data->view.members)
+        if (fan->leg[i].reply.create.xdata)
+            dict_remove(fan->leg[i].reply.create.xdata, CONTENT_KEY);
+}
+
 void changelog_adopt(struct claim *data, struct claim *metadata, const struct fanout *fan)
 {
     const struct replica_burst *first = claim_burst(data);
@@ -476,6 +499,8 @@ void changelog_adopt(struct claim *data, struct claim *metadata, const struct fa
     struct marks marks;
     const bool is_locked = fan && compound_create_result(claim_burst(data), fan, &marks);
 
+    if (second && fan)
+        count_content(claim_burst(data), second, fan, is_locked);
     if (second) {
         second->marked = first->marked;
         second->lock.held = first->lock.held;

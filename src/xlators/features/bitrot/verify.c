@@ -7,7 +7,7 @@
 #include "brick/own_files.h"
 #include "xlators/features/bitrot/bitrot.h"
 
-#define CONTENT_KEY "glusterfs.content"
+#define LOOKUP_CONTENT_KEY "glusterfs.content"
 
 enum {
     PAGE_BYTES = 4096,
@@ -281,12 +281,12 @@ int bitrot_lookup(struct xlator *xl, struct call *call, const struct lookup_args
         out->xdata = out->xdata ?: dict_new();
         if (!out->xdata || dict_set_int(out->xdata, BITROT_IS_CUT_KEY, 1) < 0)
             return -ENOMEM;
-        dict_remove(out->xdata, CONTENT_KEY);
+        dict_remove(out->xdata, LOOKUP_CONTENT_KEY);
     }
-    if (ret < 0 || !dict_get(out->xdata, CONTENT_KEY))
+    if (ret < 0 || !dict_get(out->xdata, LOOKUP_CONTENT_KEY))
         return ret;
     AUTO(inode) inode = inode_get(xl->graph->inodes, &out->stat.gfid);
-    const struct dict_value *content = dict_get(out->xdata, CONTENT_KEY);
+    const struct dict_value *content = dict_get(out->xdata, LOOKUP_CONTENT_KEY);
     const int count = inode ? watched_slots(xl->state, inode, 0, CHUNK_BLOCKS, slots) : -ENOMEM;
     bool is_right = count >= 0;
     for (size_t i = 0; is_right && i < (size_t)count; i++) {
@@ -296,6 +296,6 @@ int bitrot_lookup(struct xlator *xl, struct call *call, const struct lookup_args
                                             MIN(content->bytes - at, BITROT_BLOCK_BYTES));
     }
     if (!is_right)
-        dict_remove(out->xdata, CONTENT_KEY);
+        dict_remove(out->xdata, LOOKUP_CONTENT_KEY);
     return ret;
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "rpc/command.h"
 #include "rpc/json_name.h"
 #include "rpc/rdma.h"
 #include "xlators/protocol/server/leases/lease_admin.h"
@@ -120,6 +121,7 @@ static int metrics(struct server *server, json_t *answer)
     json_t *row = json_pack("{s:I, s:I, s:I, s:I}", "connections", (json_int_t)stats.connections,
                             "running", (json_int_t)stats.running, "blocking",
                             (json_int_t)stats.blocking, "held", (json_int_t)stats.held_bytes);
+    dir_holders_add_metrics(&server->delegation, answer);
     return json_object_set_new(answer, "server", row) < 0 ? -ENOMEM : 0;
 }
 
@@ -136,6 +138,11 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
                     { "callpool", "callpool", calls_add, callpool } };
     struct server *server = xl->state;
 
+    /* storage/posix answers these two. */
+    if (strcmp(what, "snapshot") == 0)
+        dir_holders_follow_snapshot(&server->delegation, command_text(request, "verb", ""));
+    if (strcmp(what, "disk-state") == 0)
+        dir_holders_add_failure(&server->delegation, answer);
     if (strcmp(what, "recall") == 0)
         return lease_admin_recall(xl, request, answer);
     if (strcmp(what, "reset-caches") == 0) {

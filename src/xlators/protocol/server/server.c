@@ -223,6 +223,7 @@ static int server_init(struct xlator *xl)
     placement_configure(xl);
     epochs_start(xl);
     cache_holders_init(&server->cache);
+    dir_holders_init(&server->delegation, xl);
     tidings_init(&server->tidings);
     gids_cache_init(&server->gids);
     server_nowhere_init(xl);
@@ -285,7 +286,7 @@ static void lru_limit_apply(struct xlator *xl)
 static int server_start(struct xlator *xl)
 {
     struct server *server = xl->state;
-    int ret = sessions_start(xl);
+    int ret = dir_holders_start(&server->delegation) ?: sessions_start(xl);
 
     if (ret < 0) {
         log_error(xl, ret, "cannot serve clients");
@@ -325,6 +326,7 @@ static void server_fini(struct xlator *xl)
     fences_clear(&server->fences);
     placement_fini(&server->placement);
     cache_holders_fini(&server->cache);
+    dir_holders_fini(&server->delegation);
     gids_cache_fini(&server->gids);
 }
 
@@ -452,6 +454,8 @@ static const struct option server_options[] = {
                 .help = "Use TLS for new client connections."),
     OPTION_BOOL(struct server, cache_lease, "cache-lease", .fallback = "on", .flags = OPTION_LIVE,
                 .help = "Let clients cache names, attributes and data under leases."),
+    OPTION_BOOL(struct server, delegation.is_enabled, "directory-delegation", .fallback = "off",
+                .flags = OPTION_LIVE, .help = "Delegate a directory to the mount that made it."),
     OPTION_BOOL(struct server, direct_lease, "direct-lease", .fallback = "on", .flags = OPTION_LIVE,
                 .help = "Lend the descriptors of open files to clients on this host."),
     OPTION_BOOL(struct server, kernel_passthrough, "kernel-passthrough", .fallback = "on",

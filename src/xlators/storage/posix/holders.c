@@ -149,6 +149,12 @@ static int ipc_work(struct posix *posix, struct call *call, const struct ipc_arg
         return drop(posix, PROXIED_DIR, in->xdata);
     case IPC_PROXIED_LIST:
         return list(posix, PROXIED_DIR, &out->xdata);
+    case IPC_DELEGATION_ADD:
+        return add(posix, DELEGATIONS_DIR, in->xdata);
+    case IPC_DELEGATION_DROP:
+        return drop(posix, DELEGATIONS_DIR, in->xdata);
+    case IPC_DELEGATION_LIST:
+        return list(posix, DELEGATIONS_DIR, &out->xdata);
     default:
         return -EOPNOTSUPP;
     }

@@ -7,7 +7,7 @@
 #include "fop/migration.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
 
-#define CONTENT_KEY "glusterfs.content"
+#define LOOKUP_CONTENT_KEY "glusterfs.content"
 
 struct query {
     enum fop op;
@@ -98,8 +98,8 @@ static void store_reply(const struct cache_request *req, const struct query *que
         cache_cover_name_locked(req, dir);
     if (ret >= 0 && cache_is_granted(xdata, 1))
         node = cache_store_stat_locked(req, stat, xdata, keys);
-    if (node && dict_get(xdata, CONTENT_KEY))
-        cache_store_content_locked(req, node, dict_get(xdata, CONTENT_KEY));
+    if (node && dict_get(xdata, LOOKUP_CONTENT_KEY))
+        cache_store_content_locked(req, node, dict_get(xdata, LOOKUP_CONTENT_KEY));
     if (ret >= 0)
         cache_cover_attr_locked(req, node);
     cache_store_trim(&cache->store, cache->policy.bytes_max);
@@ -128,7 +128,8 @@ static int fetch(struct cache_request *req, const struct query *query, void *rep
     AUTO(dict) request = cache_keys_request(req->cache, query->xdata, keys);
     union fop_args in;
 
-    if (!request || (content_bytes && dict_set_uint(request, CONTENT_KEY, content_bytes) < 0))
+    if (!request ||
+        (content_bytes && dict_set_uint(request, LOOKUP_CONTENT_KEY, content_bytes) < 0))
         return -ENOMEM;
     memcpy(&in, query->args, fop_info[query->op].args_size);
     *fop_args_xdata(query->op, &in) = request;
@@ -138,7 +139,7 @@ static int fetch(struct cache_request *req, const struct query *query, void *rep
     struct dict *xdata = *fop_reply_xdata(query->op, reply);
     if (xdata) {
         dict_remove(xdata, CACHE_GRANT_KEY);
-        dict_remove(xdata, CONTENT_KEY);
+        dict_remove(xdata, LOOKUP_CONTENT_KEY);
         cache_keys_remove(req->cache, xdata, keys & ~query->keys);
     }
     return ret;

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "mgmt/delegation.h"
+
+#include <stdlib.h>
+
+#include "core/option.h"
+#include "mgmt/snapshots/served.h"
+
+static bool is_set_to(const struct volume *volume, const char *key, bool wanted)
+{
+    const char *text = volume_option(volume, key);
+    bool value = false;
+
+    return text && option_parse_bool(text, &value) == 0 && value == wanted;
+}
+
+/* With these options a mount cannot tell by itself what the bricks will answer. */
+const char *delegation_obstacle(const struct volume *volume)
+{
+    static const char *const switches[] = {
+        "features.quota",           "features.read-only", "features.worm",
+        "features.worm-file-level", "server.root-squash", "server.all-squash",
+        "server.manage-gids",
+    };
+    static const struct {
+        const char *key;
+        long neutral;
+    } modes[] = {
+        { "storage.create-mask", 0777 },
+        { "storage.create-directory-mask", 0777 },
+        { "storage.force-create-mode", 0 },
+        { "storage.force-directory-mode", 0 },
+    };
+
+    if (!is_set_to(volume, DELEGATION_OPTION, true))
+        return NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(switches); i++)
+        if (is_set_to(volume, switches[i], true))
+            return switches[i];
+    for (size_t i = 0; i < ARRAY_SIZE(modes); i++) {
+        const char *text = volume_option(volume, modes[i].key);
+        if (text && strtol(text, NULL, 0) != modes[i].neutral)
+            return modes[i].key;
+    }
+    return is_set_to(volume, "features.ctime", false) ? "features.ctime" : NULL;
+}
+
+bool delegation_is_on(const struct volume *volume)
+{
+    return is_set_to(volume, DELEGATION_OPTION, true) && !delegation_obstacle(volume) &&
+           !volume_is_snapshot(volume);
+}

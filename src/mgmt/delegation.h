@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* When a volume delegates directories (docs/guide/copying-trees.md). */
+#pragma once
+
+#include "mgmt/config.h"
+
+#define DELEGATION_OPTION "performance.directory-delegation"
+/* In place of BROWSING_SUFFIX, for a client that also has performance/delegation. */
+#define DELEGATING_SUFFIX "+delegation"
+
+/* The option that keeps DELEGATION_OPTION from taking effect, or NULL. */
+const char *delegation_obstacle(const struct volume *volume) nowait;
+bool delegation_is_on(const struct volume *volume) nowait;
