@@ -76,6 +76,8 @@ class Deployment(Workplace):
         volume_type, options = matrix.LAYOUTS[self.layout], {}
         if self.layout == "virt":   # the smallest blocks, so that the programs' files have several
             options |= {"group": "virt", "features.shard-block-size": "4MB"}
+        if self.name.startswith("delegated-"):
+            options["performance.directory-delegation"] = "on"
         if self.configuration.tls:
             options |= {"ssl.own-cert": self.servers.certificate,
                         "ssl.ca-list": self.servers.certificate,

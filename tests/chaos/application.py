@@ -18,6 +18,7 @@ sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", 
                  for folder in ("lib", "gfapi")]
 import access
 import appends
+import copies
 import fillers
 import history
 import mapped
@@ -26,7 +27,9 @@ import registers
 
 WORKLOADS = [registers.Blocks, registers.Sizes, registers.Xattrs, registers.Replacements,
              registers.Locks, appends.Appends, names.Names, fillers.Fillers, mapped.Mappings,
-             mapped.Databases] + [mapped.Mixed] * (os.environ.get("MORTAR_ROUNDS") == "soak")
+             mapped.Databases]
+if os.environ.get("MORTAR_ROUNDS") == "soak":
+    WORKLOADS += [mapped.Mixed, copies.Copies]
 NUMBERS_MAX = 100       # of applications in one round
 RECOVERY_S = 60
 

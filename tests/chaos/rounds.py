@@ -29,6 +29,7 @@ SHOWN_MAX = 3           # violations of each workload
 OPTIONS = {"nfs.disable": "off", "nfs.register-with-portmap": "off", "nfs.nlm": "off",
            "cluster.quorum-type": "auto"}
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
+DELEGATED = {"performance.directory-delegation": "on"}
 VOLUMES = {
     "replica": ("replica 3", {}),
     "arbiter": ("replica 3 arbiter 1", {}),
@@ -36,6 +37,8 @@ VOLUMES = {
     "sharded": ("2 x replica 3", SHARDED),
     "quota": ("2 x replica 3", {}),
     "services": ("2 x replica 3", {}),
+    "delegated": ("replica 3", DELEGATED),
+    "delegated-distributed": ("2 x replica 3", DELEGATED),
     "dispersed": ("2 x disperse 3 redundancy 1", {}),
     "dispersed-wide": ("disperse 6 redundancy 2", {}),
     "dispersed-services": ("2 x disperse 3 redundancy 1", {}),

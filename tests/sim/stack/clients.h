@@ -21,6 +21,7 @@ struct app {
 
 extern struct client_host clients[CLIENTS];
 extern unsigned client_count; /* in use */
+extern bool clients_delegate; /* they get performance/delegation if the volume has it */
 /* Set when nothing is allowed to fail any more. */
 extern bool must_succeed;
 

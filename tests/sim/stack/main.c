@@ -4,6 +4,7 @@
  *
  *     sim-stack FIRST COUNT             runs random seeds
  *     sim-stack dispersed FIRST COUNT   the same on dispersed volumes
+ *     sim-stack delegated FIRST COUNT   the same with directory delegation, and copies of trees
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios"
  *                                       or "dispersed-scenarios"
@@ -16,12 +17,14 @@
 #include "files.h"
 #include "plugins.h"
 #include "scenarios/scenarios.h"
+#include "trees.h"
 #include "upkeep.h"
 #include "verify.h"
 #include "workload.h"
 
 enum {
-    RUN_LIMIT_S = 1500
+    RUN_LIMIT_S = 1500,
+    TREE_COPIES = 3,
 };
 
 static unsigned faults_left, fault_odds;
@@ -63,11 +66,15 @@ static void run_one_of(const struct shape *shapes, unsigned count)
     plugins_choose();
     run_begin(shapes[chance(count)], chance(8) == 0);
     workload_prepare();
+    if (clients_delegate)
+        trees_prepare();
     faults_left = 1 + chance(is_long ? 8 : 4);
     fault_odds = is_long ? 6 : 3;
     pool_changed = on_commit;
     upkeep_start(chance(is_long ? 5 : 3));
     workload_start(is_long ? 8 : 3, maybe_start_fault);
+    for (unsigned i = 0; clients_delegate && i < TREE_COPIES; i++, sleep_ms(chance(3000)))
+        trees_copy(maybe_start_fault);
     sleep_ms(1000);
     await_quiet();
     workload_stop();
@@ -76,6 +83,11 @@ static void run_one_of(const struct shape *shapes, unsigned count)
     if (chance(20) == 0) {
         run_settle();
         upkeep_lose_directory();
+    }
+    if (clients_delegate) { /* before a plugin replaces the bricks */
+        run_settle();
+        client_await_bricks(&clients[0]);
+        trees_verify();
     }
     run_verify();
 }
@@ -103,7 +115,22 @@ static void dispersed_run(void)
     run_one_of(shapes, ARRAY_SIZE(shapes));
 }
 
-static const struct scenario dispersed = { "dispersed", dispersed_run };
+static void delegated_run(void)
+{
+    static const struct shape shapes[] = {
+        { 1, 3, 0, 0 }, { 1, 3, 0, 0 }, { 1, 3, 0, 0 }, { 2, 3, 0, 0 },
+        { 2, 3, 0, 0 }, { 1, 3, 1, 0 }, { 1, 1, 0, 0 }, { 1, 3, 0, 1 },
+    };
+
+    clients_delegate = true;
+    run_one_of(shapes, ARRAY_SIZE(shapes));
+}
+
+static const struct scenario variants[] = {
+    { "dispersed", dispersed_run },
+    { "delegated", delegated_run },
+    { 0 },
+};
 static unsigned runs, failures;
 
 static void run_seeds(const struct scenario *scenario, uint64_t first, uint64_t count)
@@ -139,8 +166,8 @@ int main(int argc, char **argv)
     world_is_loud = argc == at + 1;
     if (!name)
         run_seeds(&(struct scenario){ .run = random_run }, first, count);
-    if (name && strcmp(name, dispersed.name) == 0)
-        run_seeds(&dispersed, first, count);
+    if (name)
+        run_named(variants, "variants", name, first, count);
     for (size_t i = 0; name && i < ARRAY_SIZE(tables); i++)
         run_named(tables[i], "scenarios", name, first, count);
     if (name)

@@ -3,6 +3,8 @@
 
 #include <fcntl.h>
 
+#include "trees.h"
+
 #define ANY_OBJECT (~VALUE(0))
 
 static bool is_for_directory(unsigned name)
@@ -220,7 +222,7 @@ static int name_bit(const char *text)
     for (unsigned name = 0; name < NAMES; name++)
         if (strcmp(text, name_texts[name]) == 0)
             return 1 << name;
-    if (strcmp(text, ".") != 0 && strcmp(text, "..") != 0)
+    if (strcmp(text, ".") != 0 && strcmp(text, "..") != 0 && strcmp(text, TREES_NAME) != 0)
         wrong("a name is wrong: a listing has %s, which nobody created", text);
     return 0;
 }
