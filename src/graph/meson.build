@@ -10,6 +10,7 @@ graph_sources = files(
     'empty.c',
     'fanout.c',
     'footprint.c',
+    'lease_breaks.c',
     'gate.c',
     'halt.c',
     'inode.c',
