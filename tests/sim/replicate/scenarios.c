@@ -480,7 +480,7 @@ static void a_listing_survives_the_death_of_its_brick(void)
 /* --- reads without cache leases --------------------------------------------------------------- */
 
 static struct {
-    unsigned host;            /* the brick that serves reads; it fails writes */
+    unsigned host;            /* the brick that serves reads; it misses writes and their marks */
     unsigned checks, allowed; /* its STATs, and how many of them may reply */
 } reading;
 
@@ -491,8 +491,9 @@ static int delay_checks_and_fail_writes(struct call *call, enum fop op, const vo
         reading.host = sim_self();
     if (sim_self() != reading.host)
         return brick_call(call, op, args, reply);
-    const int ret = op == FOP_WRITEV ? -EIO : brick_call(call, op, args, reply);
-    const unsigned number = op == FOP_STAT || op == FOP_FSTAT ? ++reading.checks : 0;
+    const bool is_check = op == FOP_STAT || op == FOP_FSTAT;
+    const int ret = is_check || op == FOP_READV ? brick_call(call, op, args, reply) : -EIO;
+    const unsigned number = is_check ? ++reading.checks : 0;
     while (number > reading.allowed)
         env_sleep(NS_PER_MS);
     return ret;
@@ -507,7 +508,7 @@ static void start_reads(struct fgroup *group, uintptr_t least)
 {
     for (unsigned i = 0; i < RACES; i++)
         must(fgroup_start(group, "read", read_at_least, (void *)least), "start a read");
-    env_sleep(100 * NS_PER_MS);
+    env_sleep(50 * NS_PER_MS);
 }
 
 /* A write misses the reader's brick while a check that found no blame is on its way back: the first
@@ -530,7 +531,18 @@ static void reads_share_only_a_check_that_began_after_them(void)
     reading.allowed = UINT32_MAX;
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
-    expect(reading.checks == outdated + 1);
+    expect(reading.checks == outdated + 2); /* a recheck finds marks, and a full check follows */
+}
+
+static void reads_leave_a_silent_brick_behind(void)
+{
+    write_value(&other, others_file, 1);
+    expect_nothing_pending();
+    expect(read_value(&mine, file) == 1);
+    link_cut(FIRST_CLIENT, FIRST_BRICK + world_seed / LAYOUTS % BRICKS);
+    const uint64_t began_ns = env_now_ns();
+    expect(read_value(&mine, file) == 1);
+    expect(env_now_ns() - began_ns <= PAUSE_MAX_NS);
 }
 
 /* --- running them ----------------------------------------------------------------------------- */
@@ -570,6 +582,7 @@ static const struct scenario {
     SCENARIO(a_write_or_create_is_one_parallel_round_trip, THREE, 1),
     SCENARIO(a_listing_survives_the_death_of_its_brick, THREE, 1),
     SCENARIO(reads_share_only_a_check_that_began_after_them, THREE, 2),
+    SCENARIO(reads_leave_a_silent_brick_behind, THREE, BRICKS),
 };
 
 static const struct scenario *current;

@@ -46,7 +46,7 @@ struct replica_inode {
         missed_ctime_ns; /* they are healed once they have the data of this ctime; 0: unknown */
     unsigned dirty_kinds;
     unsigned read_checks; /* in progress */
-    uint64_t epoch, checked_ns, invalidated_ns;
+    uint64_t epoch, checked_ns, rechecked_ns, invalidated_ns;
     uint64_t lease_until_ns; /* see struct sources_stamp */
 };
 

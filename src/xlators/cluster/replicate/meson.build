@@ -28,6 +28,7 @@ xlator_sources += files(
     'options.c',
     'policy.c',
     'read.c',
+    'recheck.c',
     'replicate.c',
     'shared_sync.c',
     'sizes.c',

@@ -8,6 +8,7 @@
 #include "fop/fragments.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/recheck.h"
 #include "xlators/cluster/replicate/sizes.h"
 #include "xlators/cluster/replicate/times.h"
 
@@ -383,11 +384,36 @@ static brick_set check_share(struct replicate *rep, struct replica_inode *state)
     for (unsigned waits = 0;
          waits < 2 && state->read_checks > 0 && state->lease_until_ns == CACHE_UNLEASED; waits++) {
         fcond_wait(&state->base.changed, &rep->cluster.mutex, "check of the replicas");
-        if (state->checked_ns > MAX(began_ns, state->invalidated_ns) &&
+        if (MAX(state->checked_ns, state->rechecked_ns) > MAX(began_ns, state->invalidated_ns) &&
             state->epoch == rep->cluster.epoch && state->readable[MARK_DATA])
             return state->readable[MARK_DATA];
     }
     state->read_checks++;
+    return 0;
+}
+
+/* Whether a recent full check, without leases, found every copy clean. */
+static bool was_clean(struct replicate *rep, const struct replica_inode *state)
+{
+    brick_set sources = 0;
+
+    if (!load(rep, state, MARK_DATA, RECENT, &sources))
+        return false;
+    HOLD(&rep->cluster.mutex);
+    return state->lease_until_ns == CACHE_UNLEASED && !state->dirty_kinds &&
+           sources == rep->cluster.data_bricks;
+}
+
+static int find_current(struct replicate *rep, struct replica_inode *state, struct inode *inode,
+                        struct fd *fd, brick_set *ret_sources)
+{
+    const uint64_t began_ns = env_now_ns();
+
+    if (!fd || !was_clean(rep, state) || !recheck_is_clean(rep, fd) || !was_clean(rep, state))
+        return find(rep, inode, fd, MARK_DATA, CURRENT, ret_sources);
+    *ret_sources = rep->cluster.data_bricks;
+    HOLD(&rep->cluster.mutex);
+    state->rechecked_ns = MAX(state->rechecked_ns, began_ns);
     return 0;
 }
 
@@ -401,7 +427,7 @@ int sources_get_current(struct replicate *rep, struct inode *inode, struct fd *f
     *ret_sources = sources_cached(rep, inode) ?: check_share(rep, state);
     if (*ret_sources)
         return 0;
-    const int ret = find(rep, inode, fd, MARK_DATA, CURRENT, ret_sources);
+    const int ret = find_current(rep, state, inode, fd, ret_sources);
     HOLD(&rep->cluster.mutex);
     state->read_checks--;
     fcond_wake_all(&state->base.changed);
