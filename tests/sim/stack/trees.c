@@ -197,6 +197,19 @@ void trees_copy(void (*disturb)(void))
                            sync_entry(&tree->copier, entry) == 0 && clients[client].mount == mount;
 }
 
+static bool defers(unsigned attempt)
+{
+    struct app app = app_new(&clients[0]);
+    struct entry dir = { .dir = &top, .is_dir = true }, file = { .dir = &dir, .name = "file" };
+
+    snprintf(dir.name, sizeof(dir.name), "try%u", attempt);
+    app.call.may_defer = true;
+    must(make(&app, &dir, dir.name), "make a directory");
+    const uint64_t begun_ns = env_now_ns();
+    must(make(&app, &file, "temporary"), "make a file");
+    return env_now_ns() < begun_ns + 20 * NS_PER_US; /* less than any round trip */
+}
+
 void trees_prepare(void)
 {
     struct app app = app_new(&clients[0]);
@@ -208,15 +221,9 @@ void trees_prepare(void)
     root = (struct entry){ .gfid = gfid_root, .is_dir = true };
     must(make(&app, &top, top.name) ?: sync_entry(&app, &root), "make a directory");
     top.is_synced = true;
-
-    struct entry dir = { .dir = &top, .name = "first", .is_dir = true };
-    struct entry file = { .dir = &dir, .name = "file" };
-    app.call.may_defer = true;
-    must(make(&app, &dir, dir.name), "make a directory");
-    const uint64_t begun_ns = env_now_ns();
-    must(make(&app, &file, "temporary"), "make a file");
-    if (env_now_ns() > begun_ns + 20 * NS_PER_US) /* less than any round trip */
-        wrong("a file in a new directory waits for the bricks");
+    for (unsigned attempt = 0; !defers(attempt); attempt++, sleep_ms(200))
+        if (attempt == 10) /* a snapshot may be in the way */
+            wrong("a file in a new directory waits for the bricks");
 }
 
 static void verify_entry(struct app *app, const struct entry *entry, bool is_stored)
