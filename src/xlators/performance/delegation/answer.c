@@ -17,13 +17,6 @@ enum {
     OPEN_EXEC = 040,
 };
 
-static struct iatt_time time_now(void)
-{
-    const struct timespec now = env_wallclock();
-
-    return (struct iatt_time){ now.tv_sec, (uint32_t)now.tv_nsec };
-}
-
 static struct known *usable(struct delegation *state, struct known *node)
 {
     return node && !node->is_closed && grant_is_valid_locked(state, node->grant) ? node : NULL;
@@ -50,14 +43,14 @@ static bool may_add_name(struct delegation *state, const struct call *call, cons
                          const char *name)
 {
     return S_ISDIR(dir->stat.mode) && owner_may(call, dir, S_IWUSR | S_IXUSR) &&
-           iatt_time_compare(dir->stat.mtime, time_now()) <= 0 &&
+           iatt_time_compare(dir->stat.mtime, delegation_now()) <= 0 &&
            known_is_absent_locked(state, &dir->stat.gfid, name);
 }
 
 static struct iatt stat_of_new(const struct call *call, const struct iatt *dir, const gfid_t *gfid,
                                uint32_t mode)
 {
-    const struct iatt_time now = time_now();
+    const struct iatt_time now = delegation_now();
     struct iatt stat = { .gfid = *gfid,
                          .flags = IATT_BRICK,
                          .ino = gfid_ino(gfid),
@@ -160,7 +153,7 @@ static int rename_queued(struct delegation *state, const struct call *call, stru
         dir->changed_by > job->number || !may_add_name(state, call, dir, in->newname) ||
         known_rename_locked(state, node, dir->path, in->newname) < 0)
         return NOT_ANSWERED;
-    const struct iatt_time now = time_now();
+    const struct iatt_time now = delegation_now();
     job->before.atime = job->before.mtime = job->before.ctime = now;
     node->stat.ctime = dir->stat.mtime = dir->stat.ctime = now;
     job_touch_locked(job, 0);
@@ -190,7 +183,7 @@ static int append(struct delegation *state, const struct call *call, struct know
     out->prestat = node->stat;
     node->stat.size += bytes;
     node->stat.blocks = (node->stat.size + SECTOR_BYTES - 1) / SECTOR_BYTES;
-    node->stat.mtime = node->stat.ctime = time_now();
+    node->stat.mtime = node->stat.ctime = delegation_now();
     job_touch_locked(job, bytes);
     out->poststat = node->stat;
     return (int)bytes;
@@ -203,7 +196,7 @@ static struct iatt with_attributes(struct iatt stat, const struct iatt *set, int
     stat.gid = valid & VALID_GID ? set->gid : stat.gid;
     stat.atime = valid & VALID_ATIME ? set->atime : stat.atime;
     stat.mtime = valid & VALID_MTIME ? set->mtime : stat.mtime;
-    stat.ctime = time_now();
+    stat.ctime = delegation_now();
     return stat;
 }
 
@@ -336,6 +329,10 @@ int delegation_answer(struct delegation *state, struct call *call, enum fop op, 
                                                    : fop_subject(op, args);
 
     HOLD(&state->mutex);
+    if (op == FOP_STAT && gfid_equal(&subject->gfid, &state->removed.gfid)) {
+        *fop_reply_stat(op, reply) = state->removed;
+        return 0;
+    }
     struct known *node = usable(state, known_find_locked(state, subject));
     if (node && may_add_job(op, node)) {
         const int ret = jobs_await_room_locked(state, call);

@@ -106,22 +106,39 @@ static int look_up(struct delegation *state, struct call *call, const struct loo
     return ret;
 }
 
-static void take_times(struct iatt *stat, void *arg)
-{
-    struct known *dir = arg;
-
-    if (gfid_equal(&stat->gfid, &dir->stat.gfid) &&
-        iatt_time_compare(stat->ctime, dir->stat.ctime) > 0) {
-        dir->stat.mtime = stat->mtime;
-        dir->stat.ctime = stat->ctime;
-    }
-}
-
 static bool may_change_link_counts(enum fop op, const void *args, void *reply)
 {
     return op == FOP_MKDIR || op == FOP_RMDIR ||
            (op == FOP_RENAME &&
             (!S_ISREG(fop_reply_stat(op, reply)->mode) || (rename_flags(args) & RENAME_EXCHANGE)));
+}
+
+/* Stamped here, because not every reply has the directories' new times. */
+static int change_names(struct delegation *state, struct call call, enum fop op, const void *args,
+                        void *reply, const struct footprint *footprint)
+{
+    const struct iatt_time now = delegation_now();
+
+    call_stamp(&call, now, footprint->removes || op == FOP_LINK ? TIMES_OF_NAME : TIMES_OF_NEW);
+    const int ret = op == FOP_MKDIR && call.may_defer
+                        ? grant_mkdir(state, &call, args, reply)
+                        : fop_call(first_child(state->xl), &call, op, args, reply);
+    HOLD(&state->mutex);
+    for (unsigned i = 0; i < footprint->name_count && ret >= 0; i++) {
+        struct known *dir = known_find_locked(state, footprint->parent[i]);
+        if (may_change_link_counts(op, args, reply))
+            known_close_locked(state, dir);
+        else if (dir)
+            dir->stat.mtime = dir->stat.ctime = now;
+    }
+    return ret;
+}
+
+static struct iatt stat_of_victim(struct delegation *state, const struct rmdir_args *in)
+{
+    HOLD(&state->mutex);
+    const struct known *node = known_by_name_locked(state, &in->parent->gfid, in->name);
+    return node ? node->stat : (struct iatt){ 0 };
 }
 
 int delegation_pass(struct delegation *state, struct call *call, enum fop op, const void *args,
@@ -134,22 +151,20 @@ int delegation_pass(struct delegation *state, struct call *call, enum fop op, co
         return look_up(state, call, args, reply);
     if (!footprint_of(op, args, &footprint))
         footprint.name_count = 0;
+    const struct iatt victim = op == FOP_RMDIR ? stat_of_victim(state, args) : (struct iatt){ 0 };
     int ret = prepare(state, call, op, args, &footprint);
     if (ret < 0)
         return ret;
-    ret = op == FOP_MKDIR && call->may_defer
-              ? grant_mkdir(state, call, args, reply)
+    ret = footprint.name_count && (state->lease || call->may_defer)
+              ? change_names(state, *call, op, args, reply, &footprint)
               : fop_call(first_child(state->xl), call, op, args, reply);
     /* When it is repeated, it may find what this attempt has made and others have used. */
     if (ret == -FOP_OUTDATED)
         call->may_defer = false;
-    for (unsigned i = 0; i < footprint.name_count && ret >= 0; i++) {
+    if (ret >= 0 && victim.mode) {
         HOLD(&state->mutex);
-        struct known *dir = known_find_locked(state, footprint.parent[i]);
-        if (may_change_link_counts(op, args, reply))
-            known_close_locked(state, dir);
-        else if (dir)
-            fop_reply_each_iatt(op, reply, take_times, dir);
+        state->removed = victim;
+        state->removed.nlink = 0;
     }
     return ret;
 }

@@ -7,10 +7,6 @@
 #include "fop/write_flags.h"
 #include "xlators/performance/delegation/state.h"
 
-enum {
-    TIMES_OF_NEW = TIMES_CTIME | TIMES_MTIME | TIMES_ATIME | TIMES_PARENT_CTIME | TIMES_PARENT_MTIME
-};
-
 static int run(struct job *job, enum fop op, const void *args)
 {
     union fop_reply reply;

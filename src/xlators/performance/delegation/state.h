@@ -13,6 +13,8 @@ enum {
     FILE_BYTES_MAX = 1 << 20, /* that are queued for one file */
     LOSSES_KEPT = 1024,
     NAME_BITS = 1 << 23,
+    TIMES_OF_NAME = TIMES_CTIME | TIMES_PARENT_CTIME | TIMES_PARENT_MTIME,
+    TIMES_OF_NEW = TIMES_OF_NAME | TIMES_MTIME | TIMES_ATIME,
 };
 
 /* A delegated directory, with all that this mount has deferred below it. */
@@ -84,6 +86,9 @@ struct delegation {
     struct map nodes, names; /* struct known by gfid; a pointer to it by directory and name */
     uint8_t *other_names;    /* NAME_BITS: the hashes of names that may exist without a node */
     unsigned other_count;
+    /* The latest directory that was removed. The kernel has kept its attributes only briefly, and
+     * needs them if it is somebody's working directory. */
+    struct iatt removed;
 
     /* queue.c */
     TAILQ_HEAD(, job) jobs;
@@ -97,6 +102,13 @@ struct delegation {
     struct inode *lost[LOSSES_KEPT]; /* keeps their has_lost_changes */
     unsigned lost_next;
 };
+
+static inline struct iatt_time delegation_now(void)
+{
+    const struct timespec now = env_wallclock();
+
+    return (struct iatt_time){ now.tv_sec, (uint32_t)now.tv_nsec };
+}
 
 /* answer.c: serves the operation from memory, or returns NOT_ANSWERED. */
 must_check int delegation_answer(struct delegation *state, struct call *call, enum fop op,
