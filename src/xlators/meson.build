@@ -47,6 +47,7 @@ xlator_sources = files(
     'performance/delegation/answer.c',
     'performance/delegation/delegation.c',
     'performance/delegation/lease.c',
+    'performance/delegation/losses.c',
     'performance/delegation/nodes.c',
     'performance/delegation/pass.c',
     'performance/delegation/queue.c',

@@ -32,6 +32,8 @@ class Site(clinics.Clinic):
                        for disk in self.disks]
         self.create("v", f"{test.args.sets} x replica 3", bricks=self.bricks)
         self.own, self.other = self.pool.mount("v"), self.pool.mount("v")
+        for path in ("/home/user", "/unrelated"):
+            os.makedirs(self.own.dir + path)
 
     def figures(self):
         path = pathlib.Path(self.own.dir, ".meta/graphs/active/v-delegation/private")
@@ -41,7 +43,7 @@ class Site(clinics.Clinic):
 
     def try_new_directory(self):
         """Returns its path from the root if it is delegated."""
-        name, before = f"/d{next(NUMBERS)}", self.figures().get("deferred", 0)
+        name, before = f"/home/user/d{next(NUMBERS)}", self.figures().get("deferred", 0)
         os.makedirs(self.own.dir + name + "/probe")
         return self.figures().get("deferred", 0) > before and name
 
@@ -251,8 +253,10 @@ def a_silent_holder_is_revoked_and_reports_its_loss(test, site):
         test.timed(time.monotonic() < began + 10, "another client waits at most 10 s")
     test.await_true(lambda: site.figures()["queued"] == 0, "the holder gives up", LIMIT_S)
     test.equal(os.listdir(site.other.dir + name + "/sub"), [], "what its late requests made")
-    test.equal([harness.errno_of(sync, site.own.dir + name) or 0 for _ in range(2)], [errno.EIO, 0],
-               "the next two syncs of the directory")
+    sync(site.own.dir + "/unrelated")
+    for path in (name, "/home", "/"):
+        test.equal([harness.errno_of(sync, site.own.dir + path) or 0 for _ in range(2)],
+                   [errno.EIO, 0], "the next two syncs of " + path)
     test.check(site.own.has_logged(f"deferred changes to {name}/sub/f are lost"), "it is logged")
     site.see("DEFERRED_CHANGES_LOST", "degraded", text=name + "/")
     pid, = site.here.pids(site.bricks[0].dir)

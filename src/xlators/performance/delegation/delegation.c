@@ -4,9 +4,9 @@
  * Promises: every client sees each operation that has returned, while this mount can reach the
  *           bricks. fsync waits for the file's deferred changes, and that of a directory for all.
  *           A deferred change that fails is logged, is reported to the bricks, and fails the next
- *           fsync of its inode and directory.
+ *           fsync of its inode and of the directories above.
  * Keeps:    one lease with its grants, the inodes below them, and a queue of jobs (state.h).
- * Locks:    `renewing` across a renewal, then one mutex. */
+ * Locks:    `renewing` or `tracing` across requests, then one mutex. */
 #include "graph/bypass.h"
 #include "graph/upcall.h"
 #include "xlators/performance/delegation/state.h"
@@ -14,7 +14,7 @@
 static int route(struct delegation *state, struct call *call, enum fop op, const void *args,
                  void *reply)
 {
-    if (!state->lease && op != FOP_MKDIR)
+    if (!state->lease && op != FOP_MKDIR && op != FOP_FSYNCDIR)
         return fop_call(first_child(state->xl), call, op, args, reply);
     const int ret = call->may_defer ? delegation_answer(state, call, op, args, reply)
                                     : NOT_ANSWERED;
@@ -66,6 +66,7 @@ static int delegation_init(struct xlator *xl)
 
     state->xl = xl;
     fmutex_init(&state->renewing);
+    fmutex_init(&state->tracing);
     pthread_mutex_init(&state->mutex, NULL);
     fcond_init(&state->job_ended);
     fcond_init(&state->has_room);
@@ -74,6 +75,7 @@ static int delegation_init(struct xlator *xl)
     TAILQ_INIT(&state->grants);
     TAILQ_INIT(&state->jobs);
     state->nodes = map_of(sizeof(struct known));
+    state->untraced = map_of(sizeof(bool));
     state->names = map_of(sizeof(struct known *));
     return 0;
 }
@@ -119,7 +121,9 @@ static void delegation_fini(struct xlator *xl)
 
     map_clear(&state->nodes, NULL);
     map_clear(&state->names, NULL);
+    map_clear(&state->untraced, NULL);
     fmutex_fini(&state->renewing);
+    fmutex_fini(&state->tracing);
     pthread_mutex_destroy(&state->mutex);
 }
 

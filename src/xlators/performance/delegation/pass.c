@@ -153,6 +153,8 @@ int delegation_pass(struct delegation *state, struct call *call, enum fop op, co
         footprint.name_count = 0;
     const struct iatt victim = op == FOP_RMDIR ? stat_of_victim(state, args) : (struct iatt){ 0 };
     int ret = prepare(state, call, op, args, &footprint);
+    if (ret == 0 && op == FOP_FSYNCDIR)
+        ret = losses_trace(state);
     if (ret < 0)
         return ret;
     ret = footprint.name_count && (state->lease || call->may_defer)

@@ -3,7 +3,6 @@
  * on its directory. Jobs do not pass the graph's gate, so an edit pauses them. */
 #include <stdlib.h>
 
-#include "core/guards.h"
 #include "fop/caller.h"
 #include "xlators/performance/delegation/state.h"
 
@@ -23,40 +22,6 @@ static bool must_follow(const struct job *later, const struct job *earlier)
 {
     return later->node == earlier->node || later->dir == earlier->node ||
            later->node == earlier->dir;
-}
-
-/* --- failures --------------------------------------------------------------------------------- */
-
-static void fail_next_sync_locked(struct delegation *state, struct inode *inode)
-{
-    if (atomic_exchange(&inode->has_lost_changes, true))
-        return;
-    struct inode **slot = &state->lost[state->lost_next++ % LOSSES_KEPT];
-    inode_unref(*slot);
-    *slot = inode_ref(inode);
-}
-
-static void fail(const struct job *job, int error)
-{
-    struct delegation *state = job->state;
-    const char *reason = error == -EKEYREVOKED ? "the mount was cut off for too long"
-                                               : strerror(-error);
-
-    guards_count(GUARD_UNSYNCED_LOST);
-    log_error(state->xl, 0, "deferred changes to %s are lost: %s", job->node->path, reason);
-    HOLD(&state->mutex);
-    for (const struct known *node = job->node; node;
-         node = map_get(&state->nodes, &node->parent, sizeof(node->parent)))
-        fail_next_sync_locked(state, node->inode);
-    fail_next_sync_locked(state, job->node->grant->inode);
-    AUTO(inode) root = inode_get(state->xl->graph->inodes, &gfid_root);
-    if (root)
-        fail_next_sync_locked(state, root);
-    state->failures++;
-    if (state->lease_failures++ == 0)
-        snprintf(state->first_failure, sizeof(state->first_failure), "%s: %s", job->node->path,
-                 reason);
-    grants_recall_all_locked(state);
 }
 
 /* Waits for the bricks or for a new graph, without using the child. false: the job has failed. */
@@ -105,7 +70,7 @@ static void job_run(void *arg)
     for (unsigned attempt = 0; ret < 0 && await_retry(job, ret, attempt); attempt++)
         ret = job_send(job);
     if (ret < 0)
-        fail(job, ret == -FOP_OUTDATED ? -ENOTCONN : ret);
+        losses_add(job, ret == -FOP_OUTDATED ? -ENOTCONN : ret);
     fd_unref(job->fd);
     fd_unref(job->reader);
     free(job->data);

@@ -68,7 +68,7 @@ enum pause {
 
 struct delegation {
     struct xlator *xl;
-    struct fmutex renewing;
+    struct fmutex renewing, tracing;
     pthread_mutex_t mutex; /* all that follows */
     struct fcond job_ended, has_room, has_work, must_renew;
     enum pause pause;
@@ -94,9 +94,13 @@ struct delegation {
     TAILQ_HEAD(, job) jobs;
     unsigned job_count, running, stalled, outdated;
     uint32_t bytes, peak_bytes;
-    uint64_t jobs_queued, waits, failures;
+    uint64_t jobs_queued, waits;
     _Atomic uint64_t passed; /* operations that were not answered during a lease */
     bool has_dispatcher;
+
+    /* losses.c */
+    struct map untraced; /* by gfid: directories with a loss whose ancestors are not marked yet */
+    uint64_t failures;
     uint32_t lease_failures;
     char first_failure[DELEGATION_TEXT_SIZE];
     struct inode *lost[LOSSES_KEPT]; /* keeps their has_lost_changes */
@@ -159,6 +163,11 @@ struct job *job_add_locked(struct delegation *state, const struct call *call, en
 void job_touch_locked(struct job *job, uint32_t added_bytes) nowait;
 /* Sends what can be sent, and returns when no job uses the child. */
 void jobs_pause_locked(struct delegation *state);
+
+/* losses.c */
+void losses_add(const struct job *job, int error) nowait;
+/* Before the fsync of a directory: asks the bricks which directories lie above the losses. */
+must_check int losses_trace(struct delegation *state);
 
 /* send.c: one attempt, which may be repeated. */
 must_check int job_send(struct job *job);
