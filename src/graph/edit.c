@@ -496,6 +496,20 @@ static bool same_options(const struct option_set *a, const struct option_set *b)
     return is_same;
 }
 
+static bool has_new_options(const struct xlator *drawn)
+{
+    return !is_new(drawn) && !same_options(&drawn->twin->options, &drawn->options);
+}
+
+static void options_announce(const struct graph *drawn)
+{
+    for (uint32_t i = 0; i < drawn->count - drawn->layers; i++) {
+        const struct xlator *xl = drawn->xlators[i];
+        if (xl->type->before_options && has_new_options(xl))
+            xl->type->before_options(xl->twin, &xl->options);
+    }
+}
+
 /* Children first; one's failure stops nobody. Who has no new ones hears nothing. */
 static int all_options_take(const struct edit *edit)
 {
@@ -504,8 +518,7 @@ static int all_options_take(const struct edit *edit)
 
     for (uint32_t i = 0; i < drawn->count - drawn->layers; i++) {
         struct xlator *xl = drawn->xlators[i];
-        bool has_news = !is_new(xl) && !same_options(&xl->twin->options, &xl->options);
-        int one = has_news ? options_take(xl->twin, &xl->options) : 0;
+        int one = has_new_options(xl) ? options_take(xl->twin, &xl->options) : 0;
         ret = ret < 0 ? ret : one;
     }
     return ret;
@@ -565,6 +578,8 @@ int graph_edit(struct graph *graph, struct volfile *volfile, const struct graph_
     int ret = draw(&edit, volfile, config);
 
     graph->topology.editor = fiber_self();
+    if (ret == 0)
+        options_announce(edit.drawn);
     if (ret == 0 && !is_same_shape(&edit))
         ret = shape_change(&edit);
     if (ret == 0) {

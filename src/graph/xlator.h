@@ -76,6 +76,8 @@ struct xlator_type {
     int (*start)(struct xlator *xl);
     void (*stop)(struct xlator *xl);
     void (*fini)(struct xlator *xl);
+    /* An edit is about to give it these other options. No translator has changed yet; may wait. */
+    void (*before_options)(struct xlator *xl, const struct option_set *set);
     /* New option set, already validated and (live rows) applied. */
     int (*reconfigure)(struct xlator *xl, const struct option_set *set);
     /* An edit of the running graph takes this translator out; no operation is under way. Writes

@@ -215,6 +215,15 @@ def a_snapshot_has_what_was_queued(test, site):
     site.here.gluster("snapshot", "delete", "copy")
 
 
+def a_stricter_option_waits_for_the_queue(test, site):
+    with site.queued() as name:
+        os.kill(site.own.pid, signal.SIGSTOP)
+    threading.Timer(1, os.kill, [site.own.pid, signal.SIGCONT]).start()
+    site.here.gluster("volume", "set", "v", "server.root-squash", "on")
+    test.equal(read(site.other.dir + name + "/sub/f"), "queued", "the data")
+    site.here.gluster("volume", "reset", "v", "server.root-squash")
+
+
 def the_queue_survives_a_crash_of_all_bricks(test, site):
     with site.queued() as name:
         for brick in site.bricks:
@@ -275,6 +284,7 @@ def main(test):
                     random_changes_look_alike_everywhere, a_user_is_refused_at_once,
                     other_clients_wait_for_the_queue, the_queue_is_bounded,
                     fsync_and_umount_wait_for_the_queue, a_snapshot_has_what_was_queued,
+                    a_stricter_option_waits_for_the_queue,
                     the_queue_survives_a_crash_of_all_bricks, full_disks_and_quota_refuse_at_once,
                     a_silent_holder_is_revoked_and_reports_its_loss])
 

@@ -520,6 +520,7 @@ const struct xlator_type xlator_protocol_server = {
     .start = server_start,
     .stop = server_stop,
     .fini = server_fini,
+    .before_options = delegation_before_options,
     .reconfigure = server_reconfigure,
     .resume = server_resume,
     .event = server_event,

@@ -74,3 +74,5 @@ stage_fn delegation_stage;
 bool dir_access_touches(const struct dir_access *access, const struct delegated_dir *dir) nowait;
 /* "hold" waits until every directory has been returned, and none is granted until "release". */
 void dir_holders_follow_snapshot(struct dir_holders *holders, const char *verb);
+/* An option that turns delegation off, such as root-squash, could refuse what is still queued. */
+void delegation_before_options(struct xlator *server, const struct option_set *set);

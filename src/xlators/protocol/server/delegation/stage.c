@@ -7,7 +7,7 @@
 #include "xlators/protocol/server/session.h"
 
 #define POLL_NS (100 * NS_PER_MS)
-#define SUSPENSION_NS (15 * NS_PER_S) /* if a snapshot is never released */
+#define SUSPENSION_NS (15 * NS_PER_S) /* if nobody ends it */
 
 static struct dir_access access_of(const struct session *session, const struct call *call,
                                    enum fop op, const void *args)
@@ -141,16 +141,31 @@ static int admit(struct dir_holders *holders, const struct call *call, struct di
     }
 }
 
+/* Ends all delegations and grants none, or grants them again. */
+static void suspend(struct dir_holders *holders, bool is_suspended)
+{
+    {
+        HOLD(&holders->mutex);
+        holders->suspended_until_ns = is_suspended ? env_now_ns() + SUSPENSION_NS : 0;
+    }
+    if (is_suspended)
+        (void)admit(holders, &(struct call){ 0 }, NULL); /* it fails only if the brick stops */
+}
+
 void dir_holders_follow_snapshot(struct dir_holders *holders, const char *verb)
 {
-    const bool is_held = strcmp(verb, "hold") == 0;
+    if (strcmp(verb, "hold") == 0 || strcmp(verb, "release") == 0)
+        suspend(holders, strcmp(verb, "hold") == 0);
+}
 
-    if (is_held || strcmp(verb, "release") == 0) {
-        HOLD(&holders->mutex);
-        holders->suspended_until_ns = is_held ? env_now_ns() + SUSPENSION_NS : 0;
-    }
-    if (is_held)
-        (void)admit(holders, &(struct call){ 0 }, NULL); /* it fails only if the brick stops */
+void delegation_before_options(struct xlator *server, const struct option_set *set)
+{
+    struct dir_holders *holders = &((struct server *)server->state)->delegation;
+    bool is_enabled = false;
+
+    (void)!option_parse_bool(option_set_get(set, "directory-delegation") ?: "off", &is_enabled);
+    if (is_enabled != holders->is_enabled)
+        suspend(holders, !is_enabled);
 }
 
 int delegation_stage(struct session *session, struct call *call, enum fop op, const void *args,
