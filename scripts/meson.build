@@ -7,7 +7,8 @@ configure_file(
     install: true,
     install_dir: get_option('sbindir'),
     install_mode: 'rwxr-xr-x')
-install_data('gluster-daemons', 'gluster-migration-check', install_dir: get_option('sbindir'))
+install_data('gluster-daemons', 'gluster-migration-check', 'umount.fuse.glusterfs',
+    install_dir: get_option('sbindir'))
 # A remount without an fstab line goes by the type in the mount table.
 install_symlink('mount.fuse.glusterfs', pointing_to: 'mount.glusterfs',
     install_dir: get_option('sbindir'))

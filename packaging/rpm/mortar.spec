@@ -165,6 +165,7 @@ exit 0
 %{_sbindir}/glusterfs
 %{_sbindir}/glusterfsd
 %{_sbindir}/mount.*glusterfs
+%{_sbindir}/umount.fuse.glusterfs
 %{_mandir}/man1/gluster-bench.1*
 %{_mandir}/man8/*glusterfs*.8*
 %dir %{_localstatedir}/log/glusterfs

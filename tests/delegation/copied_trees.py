@@ -13,7 +13,8 @@ import sys
 import threading
 import time
 
-sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(1, HERE + "/../lib")
 import clinic as clinics
 import harness
 import power
@@ -21,6 +22,7 @@ import trees
 
 OPTION, MIB, LIMIT_S = "performance.directory-delegation", 1 << 20, 120
 DIRECTORIES, FILES = 10, 150
+UMOUNT_HELPER = HERE + "/../../scripts/umount.fuse.glusterfs"
 NUMBERS = itertools.count()
 
 
@@ -196,12 +198,17 @@ def the_queue_is_bounded(test, site):
 
 
 def fsync_and_umount_wait_for_the_queue(test, site):
-    for finish in (lambda path: sync(path + "/sub/f"), sync, lambda path: site.own.remount()):
+    for finish in (lambda path: sync(path + "/sub/f"), sync,
+                   lambda _: test.run(["umount", site.own.dir]),
+                   lambda _: test.run([UMOUNT_HELPER, site.own.dir])):
         with site.queued() as name:
             pass
         finish(site.own.dir + name)
         copies = [brick.dir + name + "/sub/f" for brick in site.bricks]
         test.equal([read(one) for one in copies if os.path.exists(one)], ["queued"] * 3, "copies")
+        if not harness.is_mount_point(site.own.dir):
+            site.own.await_end()
+            site.own.mount()
 
 
 def a_snapshot_has_what_was_queued(test, site):
