@@ -13,9 +13,9 @@ static void deferred_changes_lost(struct finding *f)
             if (!json_is_object(failure))
                 continue;
             finding_text(f,
-                         "The mount of volume %s at %s could not store %lld of its new files and "
-                         "directories. The first was %s.",
-                         f->name, field_text(failure, "client"), field_number(failure, "count"),
+                         "Mounts of volume %s could not store %lld of their new files and "
+                         "directories. The first, from %s, was %s.",
+                         f->name, field_number(failure, "count"), field_text(failure, "client"),
                          field_text(failure, "first"));
             finding_fix(f, NULL, "grep 'deferred changes' <LOG-OF-THE-MOUNT>");
             return;

@@ -211,6 +211,11 @@ static int update(struct dir_holders *holders, const struct session *session,
     return 0;
 }
 
+static bool is_recent(const struct deferred_failure *failure)
+{
+    return failure->count && env_now_ns() < failure->reported_ns + FAILURE_SHOWN_NS;
+}
+
 static void note_failure(struct dir_holders *holders, const struct session *session,
                          const struct renewal *renewal)
 {
@@ -220,9 +225,12 @@ static void note_failure(struct dir_holders *holders, const struct session *sess
     if (renewal->failures == 0 || failure->lease == renewal->lease)
         return;
     holders->failures += renewal->failures;
-    *failure = (struct deferred_failure){ .lease = renewal->lease,
-                                          .reported_ns = env_now_ns(),
-                                          .count = renewal->failures };
+    const bool is_first = !is_recent(failure);
+    failure->count = (is_first ? 0 : failure->count) + renewal->failures;
+    failure->lease = renewal->lease;
+    failure->reported_ns = env_now_ns();
+    if (!is_first)
+        return;
     snprintf(failure->client, sizeof(failure->client), "%s", session->client->address);
     snprintf(failure->text, sizeof(failure->text), "%s", renewal->first_failure);
 }
@@ -282,7 +290,7 @@ void dir_holders_add_failure(struct dir_holders *holders, json_t *answer)
     const struct deferred_failure *failure = &holders->failure;
 
     HOLD(&holders->mutex);
-    if (failure->count && env_now_ns() < failure->reported_ns + FAILURE_SHOWN_NS)
+    if (is_recent(failure))
         json_object_set_new(answer, "deferred-failure",
                             json_pack("{s:s, s:I, s:o}", "client", failure->client, "count",
                                       (json_int_t)failure->count, "first",

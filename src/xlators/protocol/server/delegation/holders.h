@@ -48,7 +48,7 @@ struct dir_holders {
     unsigned ended_next;
     uint64_t suspended_until_ns;
     uint64_t grants, recalls, revocations, failures;
-    struct deferred_failure { /* the latest that a mount has reported */
+    struct deferred_failure { /* recent reports: their sum, and the text of the first */
         uint64_t lease, reported_ns;
         uint32_t count;
         char client[64], text[DELEGATION_TEXT_SIZE];
