@@ -207,8 +207,7 @@ def fsync_and_umount_wait_for_the_queue(test, site):
         copies = [brick.dir + name + "/sub/f" for brick in site.bricks]
         test.equal([read(one) for one in copies if os.path.exists(one)], ["queued"] * 3, "copies")
         if not harness.is_mount_point(site.own.dir):
-            site.own.await_end()
-            site.own.mount()
+            site.own.remount()
 
 
 def a_snapshot_has_what_was_queued(test, site):
