@@ -2,6 +2,7 @@
 /* LOOKUP and STAT go to every brick with a request for the marks. One parallel round trip is enough
  * unless a file is being written: its size is then known only under its lock. */
 #include "cluster/held_locks.h"
+#include "fop/cache_lease.h"
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "fop/lock_keys.h"
@@ -174,6 +175,19 @@ static int answer_damaged(struct inquiry *inquiry, const struct survey *survey, 
     return 0;
 }
 
+/* A rollback changes a file's size without a recall. It only undoes the changes of a burst, so a
+ * lease holds if it begins while no fragment has a trace of one. */
+static void limit_cover(const struct inquiry *inquiry, const struct survey *survey)
+{
+    const struct disperse *disperse = inquiry->disperse;
+    struct cache_cover *cover = inquiry->call->cover;
+
+    if (cover && cover->attr_until_ns != CACHE_UNLEASED && survey->type == S_IFREG &&
+        (survey_dirty(survey, 1) || survey_differs(survey) ||
+         survey_current(disperse, survey) != disperse->cluster.all))
+        cache_cover_lower(&cover->attr_until_ns, 0);
+}
+
 /* holders have replied about one inode. -ESTALE: it has changed its name meanwhile. */
 static int answer(struct inquiry *inquiry, brick_set holders, void *reply)
 {
@@ -187,6 +201,7 @@ static int answer(struct inquiry *inquiry, brick_set holders, void *reply)
     if (!inode)
         return -ENOMEM;
     survey_read(inquiry->fan, holders, &survey);
+    limit_cover(inquiry, &survey);
     if (survey.type == S_IFREG && (is_in_use(&survey) || survey_ahead(disperse, &survey)) &&
         is_decodable(disperse, holders)) {
         int ret = claim_join(disperse, &claim, ACCESS_READ);

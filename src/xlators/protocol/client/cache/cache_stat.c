@@ -178,7 +178,7 @@ static bool holds_fragments(const struct cache *cache)
 }
 
 /* The marks of fragments always come from the bricks. Leases still let the kernel keep names and
- * the attributes of directories. A file's size can change without a recall, by a rollback. */
+ * the attributes of directories and open files. */
 static int fetch_for_kernel(const struct cache_request *req, const struct query *query, void *reply)
 {
     AUTO(dict) request = cache_keys_request(req->cache, query->xdata, 0);
@@ -198,8 +198,10 @@ static int fetch_for_kernel(const struct cache_request *req, const struct query 
     HOLD(&req->cache->mutex);
     if (query->name && (ret >= 0 || ret == -ENOENT) && cache_is_granted(xdata, 0))
         dir = cache_store_dir_locked(req, &query->inode->gfid, query->name);
-    if (ret >= 0 && S_ISDIR(stat->mode) && cache_is_granted(xdata, 1))
+    if (ret >= 0 && (S_ISDIR(stat->mode) || query->op == FOP_FSTAT) && cache_is_granted(xdata, 1))
         node = cache_store_stat_locked(req, stat, NULL, 0);
+    if (node && !S_ISDIR(stat->mode)) /* a rollback would change it without a recall */
+        node->has_stat = false;
     if (query->name)
         cache_cover_name_locked(req, dir);
     cache_cover_attr_locked(req, node);
@@ -326,7 +328,7 @@ int cache_stat(struct cache_request *req, enum fop op, const void *args, void *r
         return forward_uncovered(req, &query, reply);
     int ret = answer(req, &query, reply);
     if (!query.is_cacheable && req->call->cover && holds_fragments(req->cache) &&
-        !S_ISREG(query.inode->type))
+        (!S_ISREG(query.inode->type) || op == FOP_FSTAT))
         return fetch_for_kernel(req, &query, reply);
     if (!query.is_cacheable)
         return forward_uncovered(req, &query, reply);
