@@ -83,6 +83,36 @@ static brick_set pick(const struct disperse_burst *burst, brick_set candidates, 
     return picked;
 }
 
+/* As much as k bricks can put into one buffer. */
+static size_t fragment_limit(const struct disperse *disperse, const struct stripe_read *read)
+{
+    const size_t share = (size_t)(BUF_BYTES_MAX / BUF_BYTES_MIN / disperse->data_count) *
+                         BUF_BYTES_MIN;
+
+    return read->skips_logs ? READ_FRAGMENT_BYTES : MAX(share, (size_t)READ_FRAGMENT_BYTES);
+}
+
+/* Each large reply would otherwise take a buffer of the largest size. */
+static void request_fragments(const struct cluster_view *view, struct fanout *fan, brick_set bricks,
+                              const struct readv_args *in)
+{
+    struct payload landings[BUF_BYTES_MAX / READ_FRAGMENT_BYTES];
+    AUTO(buf) buf = in->size > READ_FRAGMENT_BYTES ? buf_get(BUF_BYTES_MAX) : NULL;
+    unsigned count = 0;
+
+    for_each_brick(i, buf ? bricks : 0) {
+        assert(count < ARRAY_SIZE(landings));
+        landings[count] = (struct payload){ 0 };
+        payload_add(&landings[count], buf_ref(buf), count * in->size, in->size);
+        fan->leg[i].call.landing = &landings[count++];
+    }
+    view_fanout_more(view, fan, bricks, FOP_READV, in);
+    for_each_brick(i, bricks)
+        fan->leg[i].call.landing = NULL;
+    while (count > 0)
+        payload_fini(&landings[--count]);
+}
+
 /* Returns k bricks that have sent all of the range. */
 static int gather(struct disperse_burst *burst, const struct cluster_view *view, struct fanout *fan,
                   const struct readv_args *in, brick_set stale, brick_set *ret_bricks)
@@ -98,7 +128,7 @@ static int gather(struct disperse_burst *burst, const struct cluster_view *view,
         }
         const brick_set asked = pick(burst, candidates, count - bricks_count(good));
         candidates &= ~asked;
-        view_fanout_more(view, fan, asked, FOP_READV, in);
+        request_fragments(view, fan, asked, in);
         for_each_brick(i, asked) {
             const struct fanout_leg *leg = &fan->leg[i];
             if (leg->ret == (int)in->size && leg->reply.readv.payload.segs == 1)
@@ -156,7 +186,7 @@ int stripes_read(struct disperse_burst *burst, struct stripe_read *read)
     for (size_t done = 0, bytes; done < read->to->bytes; done += bytes) {
         const uint64_t offset = read->offset + done, skipped = offset % disperse->stripe_bytes;
         bytes = MIN(read->to->bytes - done,
-                    (size_t)READ_FRAGMENT_BYTES * disperse->data_count - skipped);
+                    fragment_limit(disperse, read) * disperse->data_count - skipped);
         const struct readv_args in = {
             .fd = read->fd ? read->fd : anonymous,
             .offset = (offset - skipped) / disperse->data_count,

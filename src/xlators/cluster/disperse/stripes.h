@@ -5,7 +5,7 @@
 #include "xlators/cluster/disperse/burst.h"
 
 enum {
-    READ_FRAGMENT_BYTES = 128 * 1024, /* of one READ: a size of the arena's buffers */
+    READ_FRAGMENT_BYTES = 128 * 1024, /* a size of the arena's buffers; larger READs share one */
     FLAGS_GIVEN = 0100000, /* the kernel's O_LARGEFILE; flags of 0 would mean "as opened" */
 };
 
