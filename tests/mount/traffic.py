@@ -11,14 +11,12 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import harness
 
 MARK = b"GLUSTER\xf5"
-FORGET, READ, WRITE, INIT, INTERRUPT, BATCH_FORGET = 2, 15, 16, 26, 36, 42
+FORGET, READ, WRITE, RELEASE, INIT, INTERRUPT, BATCH_FORGET = 2, 15, 16, 18, 26, 36, 42
 DATA = bytes(range(256)) * 400                          # more than a page, and more than one piece
 
 
-def records(path):
+def records(data):
     """(direction, seconds, message) of each; every part begins with its own length."""
-    with open(path, "rb") as file:
-        data = file.read()
     found, at = [], 0
     while at < len(data):
         direction, count = struct.unpack_from("<cI", data, at)
@@ -38,7 +36,11 @@ def records(path):
 def told(test, kind, path):
     """What the file must have after DATA was written and read."""
     requests, answers = {}, {}
-    for direction, _, message in records(path):
+    with open(path, "rb") as file:
+        data = file.read()
+    if kind == "genuine":       # it may exit in the middle of a record: drop what follows the read
+        data = data[:data.rindex(DATA) + len(DATA)]
+    for direction, _, message in records(data):
         word, unique = struct.unpack_from("<iQ", message)
         if direction == b"R":
             requests[unique] = (word, message[12:])
@@ -46,6 +48,7 @@ def told(test, kind, path):
             answers[unique] = (word, message[12:])
     test.equal(requests[min(requests)][0], INIT, kind + ": it begins with INIT")
     silent = {word for unique, (word, _) in requests.items() if unique not in answers}
+    silent -= {RELEASE} if kind == "genuine" else set()
     test.check(silent <= {FORGET, BATCH_FORGET, INTERRUPT}, "%s: all others are answered: %s"
                % (kind, silent))
     test.equal(set(answers) - set(requests), set(), kind + ": no answer without a request")
