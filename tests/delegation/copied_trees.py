@@ -37,9 +37,12 @@ class Site(clinics.Clinic):
         for path in ("/home/user", "/unrelated"):
             os.makedirs(self.own.dir + path)
 
+    def brick_pids(self):
+        return [pid for brick in self.bricks for pid in brick.server.pids(brick.dir)]
+
     def figures(self):
         path = pathlib.Path(self.own.dir, ".meta/graphs/active/v-delegation/private")
-        with contextlib.suppress(FileNotFoundError):
+        with contextlib.suppress(OSError):
             return {key: int(n) for key, n in re.findall(r"(\w+) = (\d+)", path.read_text())}
         return {}
 
@@ -66,9 +69,8 @@ class Site(clinics.Clinic):
 
         while True:
             name = self.new_directory()
-            pids = [pid for brick in self.bricks for pid in brick.server.pids(brick.dir)]
             top = os.open(self.own.dir + name, os.O_PATH)   # a path would need the bricks
-            with stopped(pids):
+            with stopped(self.brick_pids()):
                 thread = threading.Thread(target=fill, args=[f"/proc/self/fd/{top}"])
                 thread.start()
                 thread.join(2)
@@ -120,17 +122,15 @@ def copies_await_few_operations(test, site):
         os.chown(f"{folder}/f{number}", number % 3, number % 5)
     os.symlink("0/f0", source + "/link")
 
-    def is_quick(command):
+    for command in ("cp -a $0 $1", "mkdir $1; tar cC $0 -H pax . | tar xC $1", "rsync -a $0/ $1"):
         name, before = site.new_directory() + "/copy", site.figures()
         test.run(["sh", "-ec", command, source, site.own.dir + name], limit=LIMIT_S)
         after = site.figures()
         test.equal(test.run(["rsync", "-anci", source + "/", site.other.dir + name]).text, "",
                    "differences through another mount")
-        return sum(after[key] - before[key] for key in ("passed", "waits")) <= 0.3 * FILES
-
-    for command in ("cp -a $0 $1", "mkdir $1; tar cC $0 -H pax . | tar xC $1", "rsync -a $0/ $1"):
-        test.await_true(lambda: is_quick(command), command + " awaits 0.3 operations a file",
-                        LIMIT_S)
+        # A program that is kept off the CPU for some milliseconds finds its file already sent.
+        awaited = sum(after[key] - before[key] for key in ("passed", "waits"))
+        test.timed(awaited <= 0.3 * FILES, f"{command} awaits {awaited} operations")
 
 
 def the_bricks_store_what_was_answered(test, site):
@@ -189,12 +189,26 @@ def other_clients_wait_for_the_queue(test, site):
 
 
 def the_queue_is_bounded(test, site):
-    top = site.own.dir + site.new_directory()
-    for number in range(40):
-        pathlib.Path(top, str(number)).write_bytes(bytes(MIB))
-    test.await_true(lambda: site.figures()["queued"] == 0, "it drains by itself", LIMIT_S)
-    test.check(MIB < site.figures()["queued_bytes_max"] <= 16 * MIB, "it holds at most 16 MiB")
-    test.run(["rm", "-r", top])
+    def fill(path):
+        os.mkdir(path + "/sub")
+        for number in range(24):
+            pathlib.Path(path, "sub", str(number)).write_bytes(bytes(MIB))
+
+    def fills_up():
+        path = site.own.dir + site.new_directory()
+        top = os.open(path, os.O_PATH)
+        thread = threading.Thread(target=fill, args=[f"/proc/self/fd/{top}"])
+        with stopped(site.brick_pids()):
+            thread.start()
+            thread.join(1)
+        thread.join()
+        os.close(top)
+        test.await_true(lambda: site.figures()["queued"] == 0, "it drains by itself", LIMIT_S)
+        test.run(["rm", "-r", path])
+        return site.figures()["queued_bytes_max"] > 15 * MIB
+
+    test.await_true(fills_up, "the queue fills while the bricks are stopped", LIMIT_S)
+    test.check(site.figures()["queued_bytes_max"] <= 16 * MIB, "it holds at most 16 MiB")
 
 
 def fsync_and_umount_wait_for_the_queue(test, site):
@@ -266,7 +280,7 @@ def a_silent_holder_is_revoked_and_reports_its_loss(test, site):
         began = time.monotonic()
         os.makedirs(site.other.dir + name + "/sub", exist_ok=True)
         test.timed(time.monotonic() < began + 10, "another client waits at most 10 s")
-    test.await_true(lambda: site.figures()["queued"] == 0, "the holder gives up", LIMIT_S)
+    test.await_true(lambda: site.figures().get("queued") == 0, "the holder gives up", LIMIT_S)
     test.equal(os.listdir(site.other.dir + name + "/sub"), [], "what its late requests made")
     sync(site.own.dir + "/unrelated")
     for path in (name, "/home", "/"):
