@@ -34,7 +34,7 @@ class Site(clinics.Clinic):
                        for disk in self.disks]
         self.create("v", f"{test.args.sets} x replica 3", bricks=self.bricks)
         self.own, self.other = self.pool.mount("v"), self.pool.mount("v")
-        for path in ("/home/user", "/unrelated"):
+        for path in ("/projects/film", "/unrelated"):
             os.makedirs(self.own.dir + path)
 
     def brick_pids(self):
@@ -48,7 +48,7 @@ class Site(clinics.Clinic):
 
     def try_new_directory(self):
         """Returns its path from the root if it is delegated."""
-        name, before = f"/home/user/d{next(NUMBERS)}", self.figures().get("deferred", 0)
+        name, before = f"/projects/film/d{next(NUMBERS)}", self.figures().get("deferred", 0)
         os.makedirs(self.own.dir + name + "/probe")
         return self.figures().get("deferred", 0) > before and name
 
@@ -283,14 +283,14 @@ def a_silent_holder_is_revoked_and_reports_its_loss(test, site):
     test.await_true(lambda: site.figures().get("queued") == 0, "the holder gives up", LIMIT_S)
     test.equal(os.listdir(site.other.dir + name + "/sub"), [], "what its late requests made")
     sync(site.own.dir + "/unrelated")
-    for path in (name, "/home", "/"):
+    for path in (name, "/projects", "/"):
         test.equal([harness.errno_of(sync, site.own.dir + path) or 0 for _ in range(2)],
                    [errno.EIO, 0], "the next two syncs of " + path)
     test.check(site.own.has_logged(f"deferred changes to {name}/sub/f are lost"), "it is logged")
     site.see("DEFERRED_CHANGES_LOST", "degraded", text=name + "/")
     pid, = site.here.pids(site.bricks[0].dir)
     os.kill(pid, signal.SIGUSR2)
-    page = f"/proc/{pid}/root/run/gluster/metrics/gmetrics.{pid}"
+    page = f"{site.here.run_dir}/gluster/metrics/gmetrics.{pid}"
     test.await_true(lambda: os.path.exists(page) and "guards" in read(page), "the brick's metrics")
     for metric in ("grants", "recalls", "revocations", "failures"):
         test.check(re.search(f"delegation_{metric}_total [1-9]", read(page)), metric + " count")
