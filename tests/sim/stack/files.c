@@ -67,6 +67,13 @@ struct file *file_open(struct app *app, unsigned object)
     return NULL;
 }
 
+struct file *file_by_handle(struct app *app, unsigned object)
+{
+    struct inode *inode = app_inode(app, object);
+
+    return inode ? file_new(app, object, fd_anonymous(inode), app->client->mount) : NULL;
+}
+
 struct file *file_create(struct app *app, unsigned dir, unsigned name)
 {
     unsigned mount = app->client->mount;

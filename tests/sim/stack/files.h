@@ -28,6 +28,8 @@ void disturbance_end(void *unused);
 /* NULL: it failed. */
 struct file *file_open(struct app *app, unsigned object);
 struct file *file_create(struct app *app, unsigned dir, unsigned name);
+/* Without an OPEN, as NFS uses a file. */
+struct file *file_by_handle(struct app *app, unsigned object);
 /* false after a crash of its client. */
 bool file_is_open(const struct file *file);
 /* Accepts NULL. */

@@ -257,6 +257,33 @@ static void a_file_that_no_filled_data_brick_has_is_dropped(void)
     run_verify();
 }
 
+/* One data brick is away, and in some seeds the other loses the create. The arbiter is then the
+ * directory's only source, and a client restores the name on one brick after the other. */
+static void a_file_that_is_restored_from_the_arbiter_does_not_split(void)
+{
+    begin_without_heal((struct shape){ 1, 3, 1, 0 });
+    const unsigned dir = make_directory(ROOT);
+    must(name_lookup(&second, ROOT, NAME_P), "look up");
+    crash_brick(1);
+    for (unsigned name = 0; name < FILE_NAMES; name++)
+        must(name_create(&first, dir, name, NULL), "create");
+    fault_crash(FIRST_CLIENT, true);
+    fault_crash(admin_server(0), true);
+    boot_brick(0);
+    boot_brick(1);
+    sleep_ms(70000);
+    for (unsigned name = 0; name < FILE_NAMES; name++) {
+        file_close(file_create(&second, dir, name));
+        const int object = name_lookup(&second, dir, name);
+        struct file *file = object < 0 ? NULL : file_by_handle(&second, (unsigned)object);
+        if (file)
+            write_and_sync(file);
+        file_close(file);
+    }
+    server_boot(HEALER);
+    run_verify();
+}
+
 static void move_first_file_out(void *dir)
 {
     name_rename(&first, *(const unsigned *)dir, NAME_A, ROOT, NAME_B);
@@ -314,6 +341,7 @@ const struct scenario name_scenarios[] = {
     { "rename-over-removed", a_rename_does_not_mind_that_its_target_is_removed },
     { "rename-turned-back", a_rename_that_is_turned_back_restores_its_target },
     { "hollow-file", a_file_that_no_filled_data_brick_has_is_dropped },
+    { "restored-from-arbiter", a_file_that_is_restored_from_the_arbiter_does_not_split },
     { "rename-from-removed", a_repeated_rename_is_recognized_without_its_old_directory },
     { "staging-retry", the_staging_directory_goes_after_a_retry },
     { 0 },

@@ -68,6 +68,14 @@ static int name_drop(const struct heal *dir, struct heal *entry, const char *nam
 
 /* --- creating --------------------------------------------------------------------------------- */
 
+/* A demoted copy beside the arbiter's may have been made from it, so it adds nothing. */
+static brick_set accusers_among(const struct heal *seen, brick_set holders)
+{
+    const brick_set credible = holders & ~marks_demoted(&replica_job(seen)->changelog, MARK_DATA);
+
+    return credible && !(credible & seen->cluster->data_bricks) ? credible : holders;
+}
+
 /* Usually the client that created the inode has done this already. */
 static int sinks_accuse(struct heal *object, const struct heal *seen, brick_set accusers,
                         brick_set sinks, uint32_t mode)
@@ -144,8 +152,9 @@ static int name_place(struct heal *object, struct heal *entry, const char *name,
             return ret;
         heal_forget_name(object, i);
     }
-    ret = sinks_accuse(object, object, object->present, missing, mode);
-    return ret < 0 ? ret : object_create(object, entry, name, winner, object->present, missing);
+    const brick_set accusers = accusers_among(object, object->present);
+    ret = sinks_accuse(object, object, accusers, missing, mode);
+    return ret < 0 ? ret : object_create(object, entry, name, winner, accusers, missing);
 }
 
 static int name_restore(struct heal *entry, const char *name, unsigned winner, brick_set sources)
@@ -162,8 +171,9 @@ static int name_restore(struct heal *entry, const char *name, unsigned winner, b
         !error_is_absent(
             heal_send(object, sinks, FOP_LOOKUP, lookup, .inode = object->inode, .name = "")))
         return name_place(object, entry, name, winner, sources);
-    ret = sinks_accuse(object, entry, holders, sinks, stat->mode);
-    return ret < 0 ? ret : object_create(object, entry, name, winner, holders, sinks);
+    const brick_set accusers = accusers_among(entry, holders);
+    ret = sinks_accuse(object, entry, accusers, sinks, stat->mode);
+    return ret < 0 ? ret : object_create(object, entry, name, winner, accusers, sinks);
 }
 
 /* --- one name --------------------------------------------------------------------------------- */
