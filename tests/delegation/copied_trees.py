@@ -61,11 +61,11 @@ class Site(clinics.Clinic):
         return name
 
     @contextlib.contextmanager
-    def queued(self):
+    def queued(self, text="queued"):
         """Yields a directory whose file sub/f has not been sent, because the bricks are stopped."""
         def fill(path):
             os.mkdir(path + "/sub")
-            harness.write_text(path + "/sub/f", "queued")
+            harness.write_text(path + "/sub/f", text)
 
         while True:
             name = self.new_directory()
@@ -255,11 +255,29 @@ def the_queue_survives_a_crash_of_all_bricks(test, site):
     sync(site.own.dir + name)
 
 
+def fill_disk(disk, spare_bytes):
+    free = os.statvfs(disk.dir)
+    with open(disk.dir + "/filler", "wb", buffering=0) as file, contextlib.suppress(OSError):
+        os.posix_fallocate(file.fileno(), 0, free.f_bavail * free.f_frsize - max(spare_bytes, MIB))
+        file.seek(0, os.SEEK_END)
+        while not spare_bytes:
+            file.write(bytes(4096))
+
+
+def the_queue_survives_disks_that_fill_at_once(test, site):
+    text = "queued" * 100000
+    with site.queued(text) as name:
+        for disk in site.disks:
+            fill_disk(disk, 0)
+    sync(site.own.dir + name)
+    test.check(read(site.other.dir + name + "/sub/f") == text, "the data has arrived")
+    for disk in site.disks:
+        os.unlink(disk.dir + "/filler")
+
+
 def full_disks_and_quota_refuse_at_once(test, site):
     for disk in site.disks:
-        free = os.statvfs(disk.dir)
-        test.run(["fallocate", "-l", str(free.f_bavail * free.f_frsize - 40 * MIB),
-                  disk.dir + "/filler"])
+        fill_disk(disk, 40 * MIB)
     test.check(not site.try_new_directory(), "a nearly full brick delegates nothing")
     for disk in site.disks:
         os.unlink(disk.dir + "/filler")
@@ -305,7 +323,8 @@ def main(test):
                     other_clients_wait_for_the_queue, the_queue_is_bounded,
                     fsync_and_umount_wait_for_the_queue, a_snapshot_has_what_was_queued,
                     a_stricter_option_waits_for_the_queue,
-                    the_queue_survives_a_crash_of_all_bricks, full_disks_and_quota_refuse_at_once,
+                    the_queue_survives_a_crash_of_all_bricks,
+                    the_queue_survives_disks_that_fill_at_once, full_disks_and_quota_refuse_at_once,
                     a_silent_holder_is_revoked_and_reports_its_loss])
 
 

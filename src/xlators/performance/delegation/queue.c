@@ -24,14 +24,22 @@ static bool must_follow(const struct job *later, const struct job *earlier)
            later->node == earlier->dir;
 }
 
+/* A full brick releases the lease's reserved space at the next renewal. */
+static bool may_retry(const struct job *job, int error)
+{
+    if (error == -FOP_OUTDATED)
+        return topology_may_wait(job->state->xl->graph);
+    return (error == -ENOTCONN || error == -ENOSPC) &&
+           env_now_ns() <= job->queued_ns + DELEGATION_RETRY_NS;
+}
+
 /* Waits for the bricks or for a new graph, without using the child. false: the job has failed. */
 static bool await_retry(const struct job *job, int error, unsigned attempt)
 {
     struct delegation *state = job->state;
     const bool is_outdated = error == -FOP_OUTDATED;
 
-    if (is_outdated ? !topology_may_wait(state->xl->graph)
-                    : error != -ENOTCONN || env_now_ns() > job->queued_ns + DELEGATION_RETRY_NS)
+    if (!may_retry(job, error))
         return false;
     {
         HOLD(&state->mutex);

@@ -16,6 +16,7 @@
 enum {
     HOLDERS_MAX = 256,
     BYTES_PER_HOLDER = 4 * DELEGATION_QUEUE_BYTES,
+    RESERVED_BYTES = 2 * DELEGATION_QUEUE_BYTES, /* of those: a full queue, with its metadata */
     INODES_PER_HOLDER = 8192,
     SPARE_PERCENT = 2, /* for what others write between two renewals */
 };
@@ -36,7 +37,8 @@ static int journal_call(struct dir_holders *holders, int32_t op, struct dict *le
 }
 
 /* The journal names a lease by a UUID that begins with its number. */
-static int journal_change(struct dir_holders *holders, int32_t op, uint64_t lease)
+static int journal_change(struct dir_holders *holders, int32_t op, uint64_t lease,
+                          int64_t reserved_bytes)
 {
     const uint64_t number = htobe64(lease);
     AUTO(dict) leases = dict_new();
@@ -45,7 +47,7 @@ static int journal_change(struct dir_holders *holders, int32_t op, uint64_t leas
     gfid_t uuid = { 0 };
 
     memcpy(&uuid, &number, sizeof(number));
-    if (!leases || dict_set_int(leases, gfid_format(&uuid, name), 1) < 0)
+    if (!leases || dict_set_int(leases, gfid_format(&uuid, name), reserved_bytes) < 0)
         return -ENOMEM;
     const int ret = journal_call(holders, op, leases, &out);
     ipc_reply_fini(&out);
@@ -94,7 +96,7 @@ static int lease_begin(struct dir_holders *holders, const struct session *sessio
         return 0;
     if (!holders->is_enabled || holders->count >= HOLDERS_MAX)
         return -EOPNOTSUPP;
-    return journal_change(holders, IPC_DELEGATION_ADD, lease)
+    return journal_change(holders, IPC_DELEGATION_ADD, lease, 0)
                ?: holder_add(holders, lease, session->identity.uuid);
 }
 
@@ -121,7 +123,7 @@ static bool lease_end(struct dir_holders *holders, uint64_t lease)
         while (has_requests_locked(holders, lease))
             fcond_wait(&holders->changed, &holders->mutex, "deferred changes");
     }
-    (void)journal_change(holders, IPC_DELEGATION_DROP, lease); /* others cannot wait for ever */
+    (void)journal_change(holders, IPC_DELEGATION_DROP, lease, 0); /* others cannot wait */
     HOLD(&holders->mutex);
     holders->ended[holders->ended_next++ % ENDED_LEASES_MAX] = lease;
     LIST_REMOVE(holder, link);
@@ -159,6 +161,33 @@ static bool has_room(struct dir_holders *holders, struct session *session)
     statfs_reply_fini(&out);
     return ret >= 0 && disk.bavail * unit >= spare + count * BYTES_PER_HOLDER &&
            (disk.files == 0 || disk.ffree >= count * INODES_PER_HOLDER);
+}
+
+static struct dir_holder *holder_to_adjust(struct dir_holders *holders, uint64_t lease,
+                                           enum reservation wanted)
+{
+    HOLD(&holders->mutex);
+    struct dir_holder *holder = dir_holder_find_locked(holders, lease);
+    return holder && holder->reservation != wanted ? holder : NULL;
+}
+
+/* Another program can fill the disk between two renewals. So a lease holds space while the disk has
+ * room, and gives it to its queue when that ends. Returns whether it holds the space now. */
+static bool reserve_room(struct dir_holders *holders, struct session *session, uint64_t lease)
+{
+    const bool holds = has_room(holders, session);
+    const enum reservation wanted = holds ? RESERVATION_HELD : RESERVATION_RELEASED;
+
+    if (!holder_to_adjust(holders, lease, wanted))
+        return holds;
+    FLOCK(&holders->changing);
+    struct dir_holder *holder = holder_to_adjust(holders, lease, wanted);
+    if (!holder)
+        return holds;
+    const int ret = journal_change(holders, IPC_DELEGATION_ADD, lease, holds ? RESERVED_BYTES : 0);
+    HOLD(&holders->mutex);
+    holder->reservation = ret < 0 ? RESERVATION_UNKNOWN : wanted;
+    return holder->reservation == RESERVATION_HELD;
 }
 
 /* A request that is already running would not wait for the recall. */
@@ -256,7 +285,8 @@ int dir_holders_renew(struct dir_holders *holders, struct session *session,
     for (uint32_t i = 0; session->subdir && i < renewal.count; i++)
         if (gfid_is_root(&renewal.dirs[i].parent))
             renewal.dirs[i].parent = session->subdir->gfid;
-    const bool may_grant = holders->is_enabled && renewal.count && has_room(holders, session);
+    const bool may_grant = renewal.count && reserve_room(holders, session, renewal.lease) &&
+                           holders->is_enabled;
     out->xdata = dict_new();
     if (!out->xdata)
         return -ENOMEM;

@@ -12,12 +12,19 @@ enum {
     ENDED_LEASES_MAX = 64
 };
 
+enum reservation { /* of disk space for a holder's queue */
+    RESERVATION_UNKNOWN,
+    RESERVATION_HELD,
+    RESERVATION_RELEASED,
+};
+
 struct dir_holder {
     LIST_ENTRY(dir_holder) link;
     uint64_t lease, serial, heard_ns;
     char session[UUID_TEXT_SIZE]; /* "": not heard since the restart, so it may hold anything */
     const struct client *client;  /* to compare only */
     bool is_ending;
+    enum reservation reservation;
     uint32_t queued_bytes, count;
     struct held_dir {
         struct delegated_dir id;
@@ -39,7 +46,7 @@ struct dir_holders {
     _Atomic bool is_enabled; /* the option */
     _Atomic unsigned count;
     struct xlator *xl;
-    struct fmutex changing; /* while a lease begins or ends */
+    struct fmutex changing; /* while the record of a lease changes */
     pthread_mutex_t mutex;
     struct fcond changed;
     LIST_HEAD(, dir_holder) list;
