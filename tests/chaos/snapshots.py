@@ -75,6 +75,7 @@ def replace_disks(round_, name, expected):
     first = server.try_gluster("snapshot", "repair", name)
     round_.test.check(first.status == 0 or "has left the volume" in first.text, first.text)
     can_lose = first.status == 0 and len(bricks) > 1 and redundancy_of(round_, name) > 0
+    can_lose &= round_.kind != "dispersed-sharded"      # reset-brick refuses an empty disk there
     for brick in bricks if can_lose else []:
         if round_.command("reset-brick", brick.name, "start") is None:
             continue        # bitrot detection may want a scrub first
