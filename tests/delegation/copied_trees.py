@@ -130,7 +130,8 @@ def copies_await_few_operations(test, site):
                    "differences through another mount")
         # A program that is kept off the CPU for some milliseconds finds its file already sent.
         awaited = sum(after[key] - before[key] for key in ("passed", "waits"))
-        test.timed(awaited <= 0.3 * FILES, f"{command} awaits {awaited} operations")
+        if test.args.idle:
+            test.check(awaited <= 0.3 * FILES, f"{command} awaits {awaited} operations")
 
 
 def the_bricks_store_what_was_answered(test, site):
@@ -331,6 +332,7 @@ def main(test):
 def add_arguments(parser):
     clinics.add_arguments(parser)
     parser.add_argument("--sets", type=int, default=1, help="of three replicas")
+    parser.add_argument("--idle", action="store_true", help="nothing else runs: count the waits")
 
 
 harness.main(main, __doc__, add_arguments)
