@@ -257,6 +257,7 @@ def the_queue_survives_a_crash_of_all_bricks(test, site):
 
 
 def fill_disk(disk, spare_bytes):
+    """Undo it by truncation: XFS frees the blocks of a removed file only later."""
     free = os.statvfs(disk.dir)
     with open(disk.dir + "/filler", "wb", buffering=0) as file, contextlib.suppress(OSError):
         os.posix_fallocate(file.fileno(), 0, free.f_bavail * free.f_frsize - max(spare_bytes, MIB))
@@ -273,15 +274,15 @@ def the_queue_survives_disks_that_fill_at_once(test, site):
     sync(site.own.dir + name)
     test.check(read(site.other.dir + name + "/sub/f") == text, "the data has arrived")
     for disk in site.disks:
-        os.unlink(disk.dir + "/filler")
+        os.truncate(disk.dir + "/filler", 0)
 
 
 def full_disks_and_quota_refuse_at_once(test, site):
     for disk in site.disks:
-        fill_disk(disk, 40 * MIB)
+        fill_disk(disk, 20 * MIB)
     test.check(not site.try_new_directory(), "a nearly full brick delegates nothing")
     for disk in site.disks:
-        os.unlink(disk.dir + "/filler")
+        os.truncate(disk.dir + "/filler", 0)
     name = site.new_directory()
     site.here.gluster("volume", "quota", "v", "enable")
     site.here.gluster("volume", "quota", "v", "limit-objects", name, "2")

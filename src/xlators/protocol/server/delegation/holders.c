@@ -16,7 +16,7 @@
 enum {
     HOLDERS_MAX = 256,
     BYTES_PER_HOLDER = 4 * DELEGATION_QUEUE_BYTES,
-    RESERVED_BYTES = 2 * DELEGATION_QUEUE_BYTES, /* of those: a full queue, with its metadata */
+    RESERVED_BYTES = 2 * DELEGATION_QUEUE_BYTES, /* a full queue, with its metadata */
     INODES_PER_HOLDER = 8192,
     SPARE_PERCENT = 2, /* for what others write between two renewals */
 };
@@ -146,7 +146,7 @@ void dir_holder_revoke(struct dir_holders *holders, uint64_t lease)
 
 /* --- renewals --------------------------------------------------------------------------------- */
 
-static bool has_room(struct dir_holders *holders, struct session *session)
+static bool has_room(struct dir_holders *holders, struct session *session, uint64_t to_reserve)
 {
     AUTO(inode) inode = inode_get(holders->xl->graph->inodes, &gfid_root);
     struct statfs_reply out = { 0 };
@@ -159,7 +159,7 @@ static bool has_room(struct dir_holders *holders, struct session *session)
     const uint64_t unit = disk.frsize ?: disk.bsize, count = holders->count;
     const uint64_t spare = MIN(disk.blocks * unit / 100 * SPARE_PERCENT, SPARE_BYTES_MAX);
     statfs_reply_fini(&out);
-    return ret >= 0 && disk.bavail * unit >= spare + count * BYTES_PER_HOLDER &&
+    return ret >= 0 && disk.bavail * unit >= spare + to_reserve + count * BYTES_PER_HOLDER &&
            (disk.files == 0 || disk.ffree >= count * INODES_PER_HOLDER);
 }
 
@@ -175,7 +175,8 @@ static struct dir_holder *holder_to_adjust(struct dir_holders *holders, uint64_t
  * room, and gives it to its queue when that ends. Returns whether it holds the space now. */
 static bool reserve_room(struct dir_holders *holders, struct session *session, uint64_t lease)
 {
-    const bool holds = has_room(holders, session);
+    const bool was_held = !holder_to_adjust(holders, lease, RESERVATION_HELD);
+    const bool holds = has_room(holders, session, was_held ? 0 : RESERVED_BYTES);
     const enum reservation wanted = holds ? RESERVATION_HELD : RESERVATION_RELEASED;
 
     if (!holder_to_adjust(holders, lease, wanted))
