@@ -203,6 +203,12 @@ static void first_use_hop(void *arg)
         node_opened(frame->node, frame->fd, (uint32_t)frame->flags);
 }
 
+/* See locate_for. */
+static bool is_gone_for(const struct node *node, const struct client *client)
+{
+    return node->is_unlinked && client && !inode_is_open_by(node->inode, client);
+}
+
 static int begin_anonymous(struct posix *posix, struct inode *inode, const struct client *client,
                            uint32_t call_flags, int access, struct io *io)
 {
@@ -211,8 +217,8 @@ static int begin_anonymous(struct posix *posix, struct inode *inode, const struc
     struct node *node = node_get(posix, inode);
     if (!node)
         return -ENOMEM;
-    if (node->is_unlinked && client && !inode_is_open_by(inode, client))
-        return -ESTALE; /* see locate_for */
+    if (is_gone_for(node, client))
+        return -ESTALE;
     *io = (struct io){ .is_direct = is_direct, .flags = (uint32_t)access, .node = node };
     if ((io->desc = node_desc(node, which))) {
         node->is_recent = true;
@@ -226,6 +232,10 @@ static int begin_anonymous(struct posix *posix, struct inode *inode, const struc
     hop(pool_default(), first_use_hop, &frame);
     if (frame.fd < 0)
         return frame.fd;
+    if (is_gone_for(node, client)) { /* a new node learns that only from the open */
+        env_close(frame.fd);
+        return -ESTALE;
+    }
     /* A directory's descriptor has a position, so each request gets its own. */
     io->desc = inode->type == S_IFDIR ? desc_new(frame.fd)
                                       : node_set_desc(posix, node, which, frame.fd);

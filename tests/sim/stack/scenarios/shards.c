@@ -83,6 +83,24 @@ static void a_parked_shard_is_not_read(void)
     run_verify();
 }
 
+/* After a crash a brick keeps removed files for a while, for clients that had them open. */
+static void a_shard_that_is_removed_after_a_crash_is_not_used(void)
+{
+    plugins_enable("shard");
+    begin(one_brick);
+    unsigned object = make_file(ROOT, NAME_A, 2);
+    crash_brick(0);
+    boot_brick(0);
+    struct file *stale = open_file(&first, object), *other = open_file(&second, object);
+    must(file_truncate(other, 1), "truncate");
+    must(file_write(other, 3), "write");
+    must(file_sync(other), "sync");
+    sleep_ms(4000);
+    must(world_seed % 2 ? file_read(stale, 2) : file_write(stale, 2), "use the shard");
+    must(file_sync(stale), "sync");
+    run_verify();
+}
+
 /* One brick has the deleted shard, one lacks it, and the third is away. */
 static void a_deleted_shard_is_not_read_while_a_brick_is_away(void)
 {
@@ -142,6 +160,7 @@ const struct scenario shard_scenarios[] = {
     { "half-unlinked-shards", a_sharded_file_that_outlives_its_unlink_keeps_its_blocks },
     { "shard-loss-for-all", every_descriptor_hears_of_a_lost_write_to_a_shard },
     { "parked-shard", a_parked_shard_is_not_read },
+    { "shard-removed-after-crash", a_shard_that_is_removed_after_a_crash_is_not_used },
     { "deleted-shard-in-outage", a_deleted_shard_is_not_read_while_a_brick_is_away },
     { "write-beside-truncate", a_write_does_not_make_a_truncate_keep_old_data },
     { 0 },
