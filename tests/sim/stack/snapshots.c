@@ -5,6 +5,7 @@
 #include "snapshots.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "disks.h"
 #include "files.h"
@@ -254,6 +255,9 @@ void snapshots_plugin_verify(struct app *app)
         json_auto_t *record = snapshot_named(pool_config, taken[i].name);
         configs[i] = config_copy(pool_config);
         json_object_set_new(record, "active", json_true());
+        for_each_in(entry, record, "bricks") /* as `activate` does for a server that was away */
+            if (access(field(entry, "copy"), F_OK) == 0)
+                json_object_del(entry, "lost");
         must(snapshot_put(configs[i], record), "activate a snapshot");
         AUTO(volume) volume = snapshot_volume(configs[i], record);
         bricks_start(&configs[i], volume);
