@@ -210,13 +210,19 @@ static bool defers(unsigned attempt)
     return env_now_ns() < begun_ns + 20 * NS_PER_US; /* less than any round trip */
 }
 
+void trees_set_option(const char *value)
+{
+    json_auto_t *reply = pool_command(
+        json_pack("{s:s, s:[[s, s]]}", "command", "volume-set", "pairs", DELEGATION_OPTION, value));
+
+    must((int)command_number(reply, "ret", -1), "set the delegation option");
+}
+
 void trees_prepare(void)
 {
     struct app app = app_new(&clients[0]);
-    json_auto_t *reply = pool_command(
-        json_pack("{s:s, s:[[s, s]]}", "command", "volume-set", "pairs", DELEGATION_OPTION, "on"));
 
-    must((int)command_number(reply, "ret", -1), "turn delegation on");
+    trees_set_option("on");
     sleep_ms(100);
     root = (struct entry){ .gfid = gfid_root, .is_dir = true };
     must(make(&app, &top, top.name) ?: sync_entry(&app, &root), "make a directory");

@@ -4,7 +4,8 @@
 
 #define TREES_NAME "trees" /* in the root */
 
-/* Turns the option on, for clients that are running. */
+void trees_set_option(const char *value);
+/* Turns the option on, for clients that are running. It leaves a file in the first one's queue. */
 void trees_prepare(void);
 /* Copies one tree, while another client competes for a name. Calls `disturb` along the way. */
 void trees_copy(void (*disturb)(void));

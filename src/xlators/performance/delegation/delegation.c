@@ -99,7 +99,8 @@ static int delegation_detach(struct xlator *xl)
     struct delegation *state = xl->state;
 
     HOLD(&state->mutex);
-    return state->job_count ? -EBUSY : 0;
+    state->blocks_edit = state->job_count > 0;
+    return state->blocks_edit ? -EBUSY : 0;
 }
 
 static void delegation_stop(struct xlator *xl)

@@ -258,6 +258,7 @@ static int lease_begin_locked(struct delegation *state, const struct bricks *bri
     state->other_count = state->lease_failures = 0;
     state->first_failure[0] = '\0';
     state->is_ending = false;
+    state->blocks_edit = false;
     state->pause = PAUSE_NONE;
     return 0;
 }

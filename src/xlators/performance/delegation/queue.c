@@ -28,7 +28,7 @@ static bool must_follow(const struct job *later, const struct job *earlier)
 static bool may_retry(const struct job *job, int error)
 {
     if (error == -FOP_OUTDATED)
-        return topology_may_wait(job->state->xl->graph);
+        return !job->state->blocks_edit && topology_may_wait(job->state->xl->graph);
     return (error == -ENOTCONN || error == -ENOSPC) &&
            env_now_ns() <= job->queued_ns + DELEGATION_RETRY_NS;
 }

@@ -73,6 +73,7 @@ struct delegation {
     struct fcond job_ended, has_room, has_work, must_renew;
     enum pause pause;
     bool is_stopping;
+    _Atomic bool blocks_edit; /* the new graph lacks this translator, so no job can wait for it */
 
     /* lease.c */
     _Atomic uint64_t lease; /* 0: none, and then there is no grant, node or job */

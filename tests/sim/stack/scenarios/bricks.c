@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios with bricks that join, leave, fail or fall behind. */
+#include "../trees.h"
 #include "cluster/cluster.h"
 #include "steps.h"
 
@@ -333,8 +334,32 @@ static void an_edit_of_the_graph_does_not_wait_for_the_next_one(void)
     run_verify();
 }
 
+/* The bricks refuse the old graph, and the new one has no place for the queue. */
+static void a_deferred_change_does_not_hold_up_the_new_graph(void)
+{
+    clients_delegate = true;
+    begin((struct shape){ 1, 2, 0, 0 });
+    trees_prepare();
+    client_lose_glusterd(&clients[0]);
+    for (unsigned brick = 0; brick < 2; brick++)
+        network_cut(FIRST_CLIENT, admin_server(brick));
+    trees_set_option("off");
+    demand(admin_raise_replica(3, 0), "add-brick");
+    sleep_ms(10000);
+    client_regain_glusterd(&clients[0]);
+    for (unsigned brick = 0; brick < 2; brick++)
+        network_mend(FIRST_CLIENT, admin_server(brick));
+    sleep_ms(10000);
+    const uint64_t begun_ns = env_now_ns();
+    must(name_create(&first, ROOT, NAME_A, NULL), "create");
+    demand(env_now_ns() < begun_ns + 10 * NS_PER_S, "a prompt create");
+    demand(directory_sync(&first, ROOT) == -EIO, "the report of the loss");
+    run_verify();
+}
+
 const struct scenario brick_scenarios[] = {
     { "superseded-volfile", an_edit_of_the_graph_does_not_wait_for_the_next_one },
+    { "queue-before-new-graph", a_deferred_change_does_not_hold_up_the_new_graph },
     { "one-to-three-outage", empty_bricks_do_not_outvote_the_full_one },
     { "fsync-after-failover", fsync_covers_what_a_dead_client_wrote },
     { "cut-client-rebalance", a_client_that_missed_a_rebalance_loses_nothing },
