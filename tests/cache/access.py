@@ -98,9 +98,11 @@ def libgfapi_clears_set_id_bits(test, volume):
             "creat": lambda: api.close(api.creat(fs, "prog", os.O_WRONLY | os.O_TRUNC, 0o600)),
         }.items():
             program.check(what, change)
-        for _ in range(8):      # enough for write-behind
-            api.put(fd, b"x")
-        program.check("a write in a stream", lambda: (api.put(fd, b"x"), api.fsync(fd, None, None)))
+        for _ in range(test.number(1, 300)):
+            for _ in range(8):      # enough for write-behind
+                api.put(fd, b"x")
+            program.check("a write in a stream",
+                          lambda: (api.put(fd, b"x"), api.fsync(fd, None, None)))
     program.check("root keeps them", lambda: (api.put(fd, b"x"), api.fsync(fd, None, None)), SET_ID)
     api.h_close(handle)
     api.close(source)

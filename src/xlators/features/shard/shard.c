@@ -383,8 +383,10 @@ static void shard_event(struct xlator *xl, struct xlator *child, enum xlator_eve
     struct shard_file *file = inode ? slot_get(&inode->slots, xl) : NULL;
 
     (void)child;
-    if (file)
+    if (file) {
+        file->recalls++;
         file->check_due_ns = 0;
+    }
     xlator_notify(xl, event, data);
 }
 

@@ -69,6 +69,7 @@ struct shard_file {
     _Atomic uint64_t synced_size;              /* a size that is known to be on disk */
     _Atomic uint64_t check_due_ns;             /* when a write fetches the attributes again */
     _Atomic uint64_t checked_boots;            /* shard_boots before that last happened */
+    _Atomic uint64_t recalls;                  /* of its cache lease */
     _Atomic uint64_t seen_reach;
     _Atomic int sync_error;                        /* not reported yet */
     _Atomic bool was_locked;                       /* by an application on this client */

@@ -156,13 +156,15 @@ static int change_block(struct shard_op *op, struct change *change, void *reply)
  * set-ID bits. */
 static int base_check(struct shard_op *op, struct iatt *ret_stat)
 {
-    const uint64_t boots = shard_boots(op->xl);
+    const uint64_t boots = shard_boots(op->xl), recalls = op->file->recalls;
     int ret = shard_stat_fetch(op, op->file->inode, ret_stat);
 
     if (ret < 0 || op->layout.is_cutting)
         return ret < 0 ? ret : MUST_FINISH_CUT;
     op->file->checked_boots = boots;
     op->file->check_due_ns = op->fetched_ns + SHARD_CHECK_NS;
+    if (op->file->recalls != recalls) /* the reply may be older than that change */
+        op->file->check_due_ns = 0;
     return 0;
 }
 
