@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A file that is being written is no pending heal, unless a brick misses the writes."""
+import json
 import os
 import subprocess
 import sys
@@ -16,9 +17,27 @@ def pending(report):
     return report["volumes"][0]["heal"]["pending"]
 
 
+def heal_beside_writers(test, clinic):
+    """Two mounts take turns, so bursts begin and end while the heal daemons inspect the bricks."""
+    folders = [clinic.pool.mount("v").dir for _ in range(2)]
+    script = "while :; do echo x >>shared; touch $$; rm $$; done"
+    writers = [subprocess.Popen(["bash", "-ec", script], cwd=folder) for folder in folders]
+    for _ in range(60):
+        clinic.here.gluster("volume", "heal", "v")
+    for writer in writers:
+        test.equal(writer.poll(), None, "the writer has seen no error")
+        writer.kill()
+        writer.wait()
+    progress = json.loads(clinic.here.gluster("volume", "heal", "v", "progress", "--json"))
+    test.equal([brick["healed"] for brick in progress["bricks"]], [0, 0, 0], "entries healed")
+
+
 def main(test):
     clinic = clinics.Clinic(test)
     bricks = clinic.create("v", "disperse 3 redundancy 1").bricks
+    clinic.await_healthy()
+    with test.step("files that change during a crawl are not counted as healed", 300):
+        heal_beside_writers(test, clinic)
     bricks[1].kill()
     clinic.here.gluster("volume", "start", "v", "force")
     clinic.await_healthy()

@@ -40,8 +40,9 @@ struct disperse_burst {
     brick_set marked;                          /* carry our dirty mark */
     uint64_t dirty[CLUSTER_BRICKS_MAX][PARTS]; /* including it */
     brick_set logging;
-    bool has_leaving; /* a brick has refused the mark, because it may be replaced */
-    bool is_sound;    /* the opening has succeeded */
+    bool has_leaving;   /* a brick has refused the mark, because it may be replaced */
+    bool is_sound;      /* the opening has succeeded */
+    bool has_recovered; /* the opening has found an interrupted burst, or bricks that differ */
 
     /* These change only while no change is in flight. */
     _Atomic brick_set current; /* have every acknowledged change */

@@ -148,10 +148,21 @@ static int heal_directory(struct heal *heal, struct claim *claim)
     return ret < 0 ? ret : repair_directory(claim_burst(claim), sinks_of(heal, claim_burst(claim)));
 }
 
+static bool was_requested(const struct survey *survey)
+{
+    for_each_brick(i, survey->known)
+        for (unsigned part = 0; part < PARTS; part++)
+            if (survey->of[i].dirty[part] % DIRTY_RUNNING)
+                return true;
+    return false;
+}
+
+/* The inspection had no lock, so it may only have seen a client's burst begin or end. */
 static int heal_claimed(struct heal *heal, struct claim *claim)
 {
     struct disperse_burst *burst = claim_burst(claim);
     const brick_set sinks = sinks_of(heal, burst);
+    const bool was_needed = burst->has_recovered || was_requested(survey_of(heal));
     int ret = 0;
 
     if (burst->type == S_IFDIR)
@@ -163,7 +174,7 @@ static int heal_claimed(struct heal *heal, struct claim *claim)
     burst = claim_burst(claim);
     burst->is_verified = true;
     if (burst->current == heal->settings.all)
-        return ret || is_needed(heal);
+        return ret || was_needed;
     return ret ? ret : heal->up == heal->settings.all ? -ENOENT : -ENOTCONN;
 }
 
@@ -329,9 +340,9 @@ static int run(struct heal *heal)
     for_each_brick(i, heal->up)
         if (!(lock.held & BRICK_BIT(i)) || view.link[i].connection != heal->connection[i])
             heal->connection[i] = 0, heal->up &= ~BRICK_BIT(i);
-    if (ret == 0 && (survey->type == S_IFDIR || !current_of(heal)) &&
+    if (ret == 0 && (survey->type == S_IFDIR || !current_of(heal) || !survey_dirty(survey, 1)) &&
         heal->up == heal->settings.all)
-        ret = heal_inspect(heal, NULL); /* another healer may have changed the marks */
+        ret = heal_inspect(heal, NULL); /* a healer or a client may have changed the marks */
     for_each_brick(i, survey->type == S_IFDIR && heal->up == heal->settings.all ? heal->present : 0)
         ret = ret < 0 ? ret : pass_deep_mark(heal, &view, i);
     if (ret == 0)

@@ -253,6 +253,8 @@ static int recover(struct disperse_burst *burst, const struct survey *survey,
         ret = repair_directory(burst, is_short ? survey->known & ~burst->current : 0);
     if (ret >= 0 && (survey_dirty(survey, 1) || survey_differs(survey)))
         ret = repair_metadata(burst);
+    burst->has_recovered = ret > 0 || was_running || verdict->needs_recovery ||
+                           survey_differs(survey);
     if (ret < 0 || !was_running)
         return MIN(ret, 0);
     burst->is_changed[PART_METADATA] = burst->is_unsynced[PART_METADATA] = true;
