@@ -6,6 +6,7 @@ import os
 import pathlib
 import socket
 import sys
+import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cache"))
@@ -69,9 +70,28 @@ def sendfile_finds_the_end_after_a_truncation(test, volume):
             size = test.random.randrange(1, 2 ** 22)
             writer.truncate(size)
             if not harness.wait_for(lambda size=size: has_size(size), 20)[0]:
-                wrong.append((turn, size))
+                wrong.append((turn, size, os.sendfile(sink.fileno(), file.fileno(), 0, 2 ** 23)))
                 break
         test.equal(wrong, [], "truncations after which sendfile went beyond the end")
+
+
+def it_does_so_if_a_recall_overtakes_the_read(test, volume):
+    """The kernel then ignores where the READ ends. This recall leaves the attributes unchanged."""
+    for key, value in (("delay-gen.enable", "read"), ("delay-gen.delay-percentage", "100"),
+                       ("delay-gen.delay-duration", "400000"), ("debug.delay-gen", "locks")):
+        volume.set(key, value)
+    mine, theirs = volume.mount().path / "f", volume.mount().path / "f"
+    theirs.write_bytes(b"A" * SIZE)
+    with open(mine, "rb") as file:
+        os.truncate(theirs, SIZE - 2)
+        time.sleep(3)       # the mount checks the file meanwhile
+        recall = threading.Timer(0.1, harness.errno_of,
+                                 (os.setxattr, theirs, "user.absent", b"x", os.XATTR_REPLACE))
+        recall.start()
+        sent(file.fileno(), SIZE - 4)
+        recall.join()
+        harness.wait_for(lambda: sent(file.fileno(), SIZE - 4) == b"AA", 20)
+        test.equal(sent(file.fileno(), SIZE - 4), b"AA", "the last bytes")
 
 
 def a_moved_directory_can_be_renamed(test, volume):
@@ -136,6 +156,7 @@ support.main([
     sendfile_and_mappings_follow_changes,
     they_do_so_without_leases,
     sendfile_finds_the_end_after_a_truncation,
+    it_does_so_if_a_recall_overtakes_the_read,
     a_moved_directory_can_be_renamed,
     pages_are_dropped_after_a_power_cut,
     overlays_stack_twice_without_passthrough,

@@ -40,6 +40,7 @@ void watch_open(const struct fuse *fuse, struct handle *handle, uint64_t version
     if (watch->readers++ == 0) {
         watch->version = version;
         watch->size = size;
+        watch->has_shrunk = false;
     }
     watch->due_ns = MIN(watch->due_ns ?: UINT64_MAX, env_now_ns() + POLL_NS);
     handle->is_watched = true;
@@ -187,6 +188,16 @@ static int stat_watched(const struct check *check, struct call *call, struct sta
     return ret;
 }
 
+/* The kernel ignores the end of a READ that a recall has overtaken, even if nothing has changed.
+ * Its last page then supplies zeros, so it must read that page again. */
+static void repeat_short_read(const struct check *check, uint64_t size)
+{
+    if (!check->watch->has_shrunk)
+        return;
+    check->watch->notices++;
+    kernel_forget_file(check->fuse, check->inode, size);
+}
+
 /* The pages go before the size grows, or the old last page would supply zeros. A smaller size needs
  * no message: the kernel learns it from a short READ (see watch_note_empty_read). */
 static void check_once(const struct check *check)
@@ -209,8 +220,14 @@ static void check_once(const struct check *check)
         return;
     bool is_leased = version && cover.attr_until_ns != CACHE_UNLEASED && cover.attr_until_ns != 0;
     check->watch->due_ns = env_now_ns() + (is_leased ? LEASED_POLL_NS : POLL_NS);
-    if (ret < 0 || (version && version == check->watch->version) || fuse->stopping)
+    if (ret < 0 || fuse->stopping)
         return;
+    if (version && version == check->watch->version) {
+        repeat_short_read(check, size);
+        return;
+    }
+    if (size < check->watch->size)
+        check->watch->has_shrunk = true;
     check->watch->notices++;
     kernel_forget_file(fuse, check->inode, 0);
     call = (struct call){ .deadline_ns = env_now_ns() + STAT_LIMIT_NS };

@@ -19,6 +19,7 @@ struct watch {                    /* in an inode_state */
     _Atomic bool was_written;     /* by this mount, since the latest periodic check */
     _Atomic bool owes_size;       /* a lock was granted, and the size could not be raised */
     _Atomic bool has_false_pages; /* whatever the file's version is */
+    _Atomic bool has_shrunk;      /* by another client's change, while it had readers */
 };
 
 /* For a handle that is not served by passthrough. */
