@@ -97,7 +97,6 @@ struct fd *handle_fd_of(struct fuse *fuse, const struct inode *inode)
 /* --- fibers --------------------------------------------------------------------------------- */
 void fuse_fiber_enter(struct fuse *fuse)
 {
-    HOLD(&fuse->mutex);
     fuse->running++;
 }
 

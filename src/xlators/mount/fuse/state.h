@@ -138,7 +138,8 @@ struct fuse {
     struct fcond changed; /* one of these: */
     _Atomic bool up;      /* the child has served once */
     bool child_up, mounted, ready, refused, end_seen, was_unmounted, stopping;
-    uint32_t readers, running; /* fibers */
+    uint32_t readers;          /* fibers */
+    _Atomic uint32_t running;  /* fibers; rises without the mutex, so under any other lock */
     struct fcond ending;       /* wakes those of chores, under mutex as well */
     uint32_t chores;
     uint64_t inodes_used, inodes_asked; /* see limit.c */
