@@ -5,6 +5,7 @@ import os
 import random
 import re
 import time
+from unittest import mock
 
 import support
 from support import FILE_BYTES, harness, needs_passthrough, read, stopped
@@ -51,6 +52,16 @@ def lone_requests_start_on_the_callers_thread(test, volume):
         with open(volume.backing, "rb") as file:
             test.check(file.read() == random.Random(seed).randbytes(blocks * 4096), "the brick")
     test.check(has_started or os.environ.get("MORTAR_ENV") == "plain", "Linux AIO is in use")
+
+
+def asynchronous_io_completes_without_polling(test, volume):
+    with mock.patch.dict(os.environ, MORTAR_POLL="off"):
+        holder = volume.holder().lease(os.O_RDWR | os.O_DIRECT)
+    with open(f"/proc/{holder.pid}/environ", "rb") as file:
+        test.require(b"MORTAR_POLL=off" in file.read(), "the program has the variable")
+    with stopped(volume.brick_pid()):
+        test.equal(holder.call("write_and_read_async", 0, BLOCKS), ALL_RIGHT, "many at once")
+        test.check(holder.call("write_and_read_in_turn", 1, BLOCKS)[0], "one at a time")
 
 
 def no_io_is_lost_while_leases_come_and_go(test, volume):
@@ -139,6 +150,7 @@ support.main([
     local_clients_leave_tcp,
     libgfapi_needs_no_brick,
     lone_requests_start_on_the_callers_thread,
+    asynchronous_io_completes_without_polling,
     no_io_is_lost_while_leases_come_and_go,
     passthrough_needs_no_mount_process,
     without_passthrough_the_mount_uses_the_descriptor,
