@@ -7,6 +7,7 @@
 #include "cluster/heal/heal_daemon.h"
 #include "core/env.h"
 #include "fop/cluster_keys.h"
+#include "fop/path_xattrs.h"
 #include "graph/gate.h"
 
 enum {
@@ -138,7 +139,7 @@ static bool is_stray(const struct crawl *crawl, struct heal *heal)
            !is_directory(heal) && heal_stat(heal, crawl->brick)->nlink > 0 &&
            !heal->healer->ops->accuses(heal, crawl->brick) && !heal_locked_bricks(heal) &&
            heal_send(heal, brick, FOP_GETXATTR, getxattr, .inode = heal->inode,
-                     .name = "glusterfs.gfid2path") == -ENODATA;
+                     .name = GFID_PATH_XATTR) == -ENODATA;
 }
 
 static bool has_nameless_copy(struct heal *heal, unsigned brick)

@@ -11,6 +11,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/lock_keys.h"
 #include "fop/migration.h"
+#include "fop/path_xattrs.h"
 #include "graph/gate.h"
 #include "graph/subdir.h"
 
@@ -257,7 +258,7 @@ int heal_open_index(struct heal *heal, unsigned brick, const char *key, struct h
 char *heal_path(struct heal *heal, unsigned brick)
 {
     /* GlusterFS answers the first key from memory only, and the second with all hard links. */
-    static const char *const keys[] = { "glusterfs.gfid2path", "glusterfs.gfidtopath" };
+    static const char *const keys[] = { GFID_PATH_XATTR, "glusterfs.gfidtopath" };
 
     if (gfid_is_root(&heal->inode->gfid))
         return strdup("/");

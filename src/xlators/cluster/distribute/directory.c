@@ -6,8 +6,7 @@
 #include <xxhash.h>
 
 #include "fop/keys.h"
-
-#define PATH_XATTR "glusterfs.ancestry.path"
+#include "fop/path_xattrs.h"
 
 void dir_view_fini(struct dir_view *view)
 {
@@ -256,7 +255,7 @@ int dht_layout_error(struct dht *dht, const struct inode *dir)
 
 char *dht_dir_path(struct subvol *subvol, struct inode *dir)
 {
-    const struct getxattr_args args = { .inode = dir, .name = PATH_XATTR };
+    const struct getxattr_args args = { .inode = dir, .name = ANCESTRY_PATH_XATTR };
     DHT_REPLY(getxattr) reply = { 0 };
     struct call admin = dht_admin();
 
@@ -264,7 +263,7 @@ char *dht_dir_path(struct subvol *subvol, struct inode *dir)
         return strdup("/");
     if (fop_getxattr(subvol->xl, &admin, &args, &reply) < 0)
         return NULL;
-    const char *path = dict_get_str(reply.dict, PATH_XATTR);
+    const char *path = dict_get_str(reply.dict, ANCESTRY_PATH_XATTR);
     if (!path || path[0] != '/' || !path[1])
         return NULL;
     size_t bytes = strlen(path);

@@ -5,11 +5,11 @@
 
 #include "core/guards.h"
 #include "fop/cluster_keys.h"
+#include "fop/path_xattrs.h"
 #include "graph/subdir.h"
 #include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 
-#define PATH_KEY "glusterfs.gfid2path"
 #define PATH_ATTEMPTS 2 /* the file may be renamed while its path is followed */
 
 brick_set names_same_file(const struct fanout *fan, unsigned child)
@@ -120,12 +120,12 @@ int names_reconcile(const struct locked_dir *dir, const char *name, brick_set *r
 static char *path_of_partial(struct replicate *rep, struct inode *inode, bool *ret_is_parked)
 {
     struct cluster_view view = view_internal(&rep->cluster, PID_SELF_HEAL);
-    const struct getxattr_args in = { .inode = inode, .name = PATH_KEY };
+    const struct getxattr_args in = { .inode = inode, .name = GFID_PATH_XATTR };
     AUTO(fanout) fan = view_fanout(&view, view.members, FOP_GETXATTR, &in);
 
     *ret_is_parked = false;
     for_each_brick(i, legs_absent(fan) ? legs_succeeded(fan) : 0) {
-        const char *path = dict_get_str(fan->leg[i].reply.getxattr.dict, PATH_KEY);
+        const char *path = dict_get_str(fan->leg[i].reply.getxattr.dict, GFID_PATH_XATTR);
         if (!path || path[0] != '/')
             continue;
         /* A parked copy is what a stale brick has left of a deleted file. */

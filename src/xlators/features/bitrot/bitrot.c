@@ -13,9 +13,8 @@
 #include "brick/own_files.h"
 #include "core/env_fs.h"
 #include "fop/fop_codec.h"
+#include "fop/path_xattrs.h"
 #include "graph/bypass.h"
-
-#define PATH_XATTR "glusterfs.gfid2path"
 
 enum {
     LISTED_BLOCKS_MAX = 256,
@@ -131,11 +130,11 @@ static unsigned bitrot_bypass(struct xlator *xl, struct inode *inode, struct xla
 static json_t *damaged_file(struct bitrot *bitrot, const gfid_t *gfid)
 {
     AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, gfid);
-    const struct getxattr_args in = { .inode = inode, .name = PATH_XATTR };
+    const struct getxattr_args in = { .inode = inode, .name = GFID_PATH_XATTR };
     struct getxattr_reply out = { 0 };
     int ret = inode ? fop_getxattr(first_child(bitrot->xl), &(struct call){ 0 }, &in, &out)
                     : -ENOMEM;
-    const char *path = ret < 0 ? NULL : dict_get_str(out.dict, PATH_XATTR);
+    const char *path = ret < 0 ? NULL : dict_get_str(out.dict, GFID_PATH_XATTR);
     json_t *file = bitrot_file_json(gfid, path);
 
     getxattr_reply_fini(&out);

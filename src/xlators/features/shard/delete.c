@@ -9,11 +9,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/path_xattrs.h"
 #include "fop/write_flags.h"
 #include "graph/subdir.h"
 #include "xlators/features/shard/shard.h"
-
-#define PATH_KEY "glusterfs.gfid2path"
 
 enum {
     XATTROP_SET = 4
@@ -235,10 +234,10 @@ int shard_drop_name(struct shard_op *op, struct inode *parent, const char *name,
 static bool is_reachable(struct shard_op *op, const gfid_t *gfid)
 {
     AUTO(inode) inode = inode_get(op->xl->graph->inodes, gfid);
-    const struct getxattr_args in = { .inode = inode, .name = PATH_KEY };
+    const struct getxattr_args in = { .inode = inode, .name = GFID_PATH_XATTR };
     struct getxattr_reply out = { 0 };
     int ret = inode ? shard_call(op, FOP_GETXATTR, &in, &out) : -ENOMEM;
-    const char *text = ret < 0 ? NULL : dict_get_str(out.dict, PATH_KEY);
+    const char *text = ret < 0 ? NULL : dict_get_str(out.dict, GFID_PATH_XATTR);
     AUTO_FREE char *path = text && text[0] == '/' ? strdup(text) : NULL;
     struct found at = { 0 };
 

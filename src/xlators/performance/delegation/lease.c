@@ -6,6 +6,7 @@
 
 #include "fop/cache_lease.h"
 #include "fop/name_hash.h"
+#include "fop/path_xattrs.h"
 #include "graph/fanout.h"
 #include "graph/gate.h"
 #include "xlators/performance/delegation/state.h"
@@ -18,7 +19,6 @@
 /* No brick recalls an answer that it has not given, so a grant outlasts the kernel's timeouts. */
 #define KERNEL_NS (30 * NS_PER_MS)
 #define KERNEL_MARGIN_NS (20 * NS_PER_MS)
-#define PATH_XATTR "glusterfs.ancestry.path"
 
 /* --- bricks ----------------------------------------------------------------------------------- */
 
@@ -289,7 +289,7 @@ static struct grant *grant_add(struct delegation *state, const struct bricks *br
 static char *inspect(struct delegation *state, struct inode *parent, struct inode *dir)
 {
     const struct getxattr_args acl = { .inode = dir, .name = "system.posix_acl_default" };
-    const struct getxattr_args ancestry = { .inode = parent, .name = PATH_XATTR };
+    const struct getxattr_args ancestry = { .inode = parent, .name = ANCESTRY_PATH_XATTR };
     AUTO(fanout) fan = fanout_new(&(struct call){ 0 }, 2);
 
     if (!fan)
@@ -299,7 +299,7 @@ static char *inspect(struct delegation *state, struct inode *parent, struct inod
     fanout_wait(fan);
     if (fan->leg[0].ret != -ENODATA && fan->leg[0].ret != -EOPNOTSUPP)
         return NULL;
-    const char *path = dict_get_str(fan->leg[1].reply.getxattr.dict, PATH_XATTR) ?: "...";
+    const char *path = dict_get_str(fan->leg[1].reply.getxattr.dict, ANCESTRY_PATH_XATTR) ?: "...";
     const size_t bytes = strlen(path);
     return strndup(path, bytes - (bytes && path[bytes - 1] == '/'));
 }

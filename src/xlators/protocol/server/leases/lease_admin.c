@@ -5,6 +5,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "fop/path_xattrs.h"
 #include "graph/leases/lease_table.h"
 #include "xlators/protocol/server/session.h"
 
@@ -25,7 +26,7 @@ static const char *access_name(unsigned rights)
 
 static json_t *file_name(struct xlator *xl, const gfid_t *gfid)
 {
-    static const char key[] = "glusterfs.gfid2path";
+    static const char key[] = GFID_PATH_XATTR;
     AUTO(inode) inode = inode_get(xl->graph->inodes, gfid);
     const struct getxattr_args args = { .inode = inode, .name = key };
     struct getxattr_reply reply = {};

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "fop/cluster_keys.h"
+#include "fop/path_xattrs.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/xattr.h"
@@ -245,7 +246,7 @@ struct copy_request {
 
 static void copy_hop(void *arg)
 {
-    static const char path_key[] = "glusterfs.gfid2path";
+    static const char path_key[] = GFID_PATH_XATTR;
     const struct copy_request *request = arg;
     struct call call = { .pid = PID_SELF_HEAL };
     AUTO(dict) answer = dict_new();
