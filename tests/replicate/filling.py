@@ -525,6 +525,16 @@ def starts_of(fds):
     return [harness.errno_of(os.pread, fd, 6, 0) or os.pread(fd, 6, 0) for fd in fds]
 
 
+def read_while_a_burst_ends(test, last_brick, readers):
+    """For a moment, only one brick still has the dirty mark. The other has missed nothing."""
+    paths = glob.glob(last_brick.dir + "/.glusterfs/unlink/*-*-*-*-*")
+    for path in paths:
+        os.setxattr(path, "trusted.afr.dirty", b"\0\0\0\1" + bytes(8))
+    test.equal(starts_of(readers), [b"newold"] * 8, "what is read while a burst ends")
+    for path in paths:
+        os.setxattr(path, "trusted.afr.dirty", bytes(12))
+
+
 def a_deleted_file_is_healed_while_it_is_open(test, pool):
     """Half of the files are deleted during the outage, so that brick still has their names."""
     names = [f"file{number}" for number in range(8)]
@@ -550,6 +560,7 @@ def a_deleted_file_is_healed_while_it_is_open(test, pool):
         os.pwrite(fd, b"new", 0)
         os.fsync(fd)
     volume.await_healed()
+    read_while_a_burst_ends(test, volume.bricks[1], readers)
     spare, = pool.new_bricks(1)
     volume.command("replace-brick", volume.bricks[1].name, spare.name, "commit", "force")
     volume.bricks[1] = spare

@@ -238,6 +238,27 @@ static brick_set healed_since(const struct fanout *fan, brick_set holders, uint6
     return healed;
 }
 
+/* The copies that may lack a change. A clean copy is also left out while a burst ends on the other
+ * bricks, but then it has no blame, and the same size and ctime. */
+static brick_set behind_of(const struct replicate *rep, const struct fanout *fan, brick_set holders,
+                           brick_set readable)
+{
+    brick_set behind = holders & ~readable;
+    struct marks marks;
+
+    if (!behind || !readable)
+        return behind;
+    marks_from_replies(rep, fan, &marks);
+    const struct iatt *current = stat_of(fan, bricks_first(readable));
+    const brick_set marked = marks_blamed(&marks, MARK_DATA) | marks_dirty(&marks, MARK_DATA) |
+                             marks_demoted(&marks, MARK_DATA);
+    for_each_brick(i, holders & rep->cluster.data_bricks & ~marked & ~rep->cluster.unfilled)
+        if (stat_of(fan, i)->size == current->size &&
+            iatt_time_compare(stat_of(fan, i)->ctime, current->ctime) == 0)
+            behind &= ~BRICK_BIT(i);
+    return behind;
+}
+
 /* A new brick gets no copy of a file without a name, so the blame on the brick that it replaces is
  * lost. The client remembers that blame until it sees that the copy has been healed. */
 static brick_set without_missed(struct replicate *rep, struct replica_inode *state,
@@ -246,13 +267,14 @@ static brick_set without_missed(struct replicate *rep, struct replica_inode *sta
 {
     const struct iatt *stat = stat_of(fan, bricks_first(holders));
     const bool may_lack_blame = stat->nlink == 0 && holders != rep->cluster.all;
+    const brick_set behind = behind_of(rep, fan, holders, readable);
 
     HOLD(&rep->cluster.mutex);
     if (stamp.ns > state->missed_ns)
         state->missed &= ~(may_lack_blame ? healed_since(fan, readable, state->missed_ctime_ns)
                                           : readable);
-    state->missed |= holders & ~readable;
-    if (readable && (holders & ~readable))
+    state->missed |= behind;
+    if (readable && behind)
         state->missed_ctime_ns = MAX(state->missed_ctime_ns,
                                      ns_of(stat_of(fan, bricks_first(readable))->ctime));
     return may_lack_blame && legs_absent(fan) ? readable & ~state->missed : readable;
