@@ -191,10 +191,10 @@ static int kernel_ask(struct kernel *kernel, uint32_t opcode, uint64_t nodeid, c
 /* INIT with everything that Linux 6.18 offers. */
 static void kernel_init(struct kernel *kernel)
 {
-    struct fuse_init_in in = {
+    struct wire_init_in in = {
         .major = 7, .minor = 45, .max_readahead = 131072, .flags = 0x73fffffb, .flags2 = 0x5fd
     };
-    struct fuse_init_out out;
+    struct wire_init_out out;
 
     check_equal(kernel_ask(kernel, FUSE_INIT, 0, &in, sizeof(in), &out, sizeof(out)), sizeof(out));
 }

@@ -23,11 +23,11 @@ static void stat_of_file(struct iatt *stat, uint32_t mode)
 static void init_takes_only_what_is_offered(void)
 {
     struct kernel *kernel = kernel_new(NULL);
-    struct fuse_init_in in = { .major = 7,
+    struct wire_init_in in = { .major = 7,
                                .minor = 30,
                                .max_readahead = 65536,
                                .flags = FUSE_ASYNC_READ | FUSE_POSIX_ACL | FUSE_BIG_WRITES };
-    struct fuse_init_out out;
+    struct wire_init_out out;
 
     check_equal(kernel_ask(kernel, FUSE_INIT, 0, &in, sizeof(in), &out, sizeof(out)), sizeof(out));
     check_equal(out.major, 7);
@@ -35,7 +35,7 @@ static void init_takes_only_what_is_offered(void)
     check_equal(out.flags, FUSE_ASYNC_READ | FUSE_BIG_WRITES); /* ACLs are not asked for */
     check_equal(out.flags2, 0);
     check_equal(out.max_write, 1 << 20);
-    check_equal(out.max_pages, 256);
+    check_equal(out.max_pages, (1 << 20) / getpagesize());
     check_equal(out.max_background, 64);
     check_equal(out.congestion_threshold, 48);
     check_equal(fuse_ready_wait(kernel->fuse, env_now_ns() + NS_PER_S), 0);
@@ -91,8 +91,8 @@ static void locks_are_the_kernels_where_the_volume_has_none(void)
 static void a_kernel_too_old_is_refused(void)
 {
     struct kernel *kernel = kernel_new(NULL);
-    struct fuse_init_in in = { .major = 7, .minor = 12 };
-    struct fuse_init_out out;
+    struct wire_init_in in = { .major = 7, .minor = 12 };
+    struct wire_init_out out;
 
     check_equal(kernel_ask(kernel, FUSE_INIT, 0, &in, 16, &out, sizeof(out)), -EPROTO);
     check_equal(fuse_ready_wait(kernel->fuse, env_now_ns() + NS_PER_S), -EPROTO);
@@ -105,8 +105,8 @@ static void log_with_limit(uint32_t minor, char *text, size_t size)
     char path[] = "/tmp/mortar-packets-XXXXXX";
     int fd = mkstemp(path);
     struct kernel *kernel = kernel_new((const char *[]){ "lru-limit=5", NULL });
-    struct fuse_init_in in = { .major = 7, .minor = minor };
-    struct fuse_init_out out;
+    struct wire_init_in in = { .major = 7, .minor = minor };
+    struct wire_init_out out;
 
     check(fd >= 0);
     check_equal(log_open(&(struct log_config){ .path = path, .level = LOG_INFO }), 0);
@@ -144,8 +144,8 @@ static void an_unmount_during_the_start_is_no_failure(void)
 static void a_newer_major_asks_again(void)
 {
     struct kernel *kernel = kernel_new(NULL);
-    struct fuse_init_in in = { .major = 8, .minor = 0 };
-    struct fuse_init_out out;
+    struct wire_init_in in = { .major = 8, .minor = 0 };
+    struct wire_init_out out;
 
     check_equal(kernel_ask(kernel, FUSE_INIT, 0, &in, sizeof(in), &out, sizeof(out)), sizeof(out));
     check_equal(out.major, 7);
@@ -210,7 +210,7 @@ static void an_inode_lives_until_all_lookups_are_forgotten(void)
         struct fuse_forget_one one[3];
     } batch = { .head = { .count = 3 }, .one = { { nodeid, 1 }, { nodeid, 1 }, { 1, 100 } } };
     struct fuse_forget_in forget = { .nlookup = 1 };
-    struct fuse_init_out out;
+    struct wire_init_out out;
 
     for (int i = 0; i < 3; i++)
         check_equal(file_lookup(kernel), nodeid);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The kernel's FUSE protocol: <linux/fuse.h>, and what is newer than the oldest header we build
- * with (7.38). Names of ours, so that a newer header does no harm.
+ * with (7.34). Names of ours, so that a newer header does no harm.
  *
  *     uint64_t flags = in->flags | (uint64_t)in->flags2 << 32;
  *     if (flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP) ... */
@@ -9,11 +9,13 @@
 #include <linux/fuse.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 enum {
     WIRE_MINOR_MIN = 23, /* RENAME2: Linux 3.15 */
     WIRE_MINOR = 45,     /* the newest that we know */
 
+    WIRE_TMPFILE = 51,
     WIRE_STATX = 52,
     WIRE_COPY_FILE_RANGE_64 = 53,
 
@@ -26,9 +28,37 @@ enum {
     WIRE_HEADER = 40,
 };
 
+#ifndef FOPEN_PARALLEL_DIRECT_WRITES
+#define FOPEN_PARALLEL_DIRECT_WRITES (1 << 6)
+#endif
+
+#define WIRE_INIT_EXT (1ull << 30)
 #define WIRE_INIT_DIRECT_IO_ALLOW_MMAP (1ull << 36)
 #define WIRE_INIT_PASSTHROUGH (1ull << 37)
 #define WIRE_INIT_OVER_IO_URING (1ull << 41)
+
+struct wire_init_in {
+    uint32_t major, minor, max_readahead, flags, flags2;
+    uint32_t unused[11];
+};
+
+struct wire_init_out {
+    uint32_t major, minor, max_readahead, flags;
+    uint16_t max_background, congestion_threshold;
+    uint32_t max_write, time_gran;
+    uint16_t max_pages, map_alignment;
+    uint32_t flags2, max_stack_depth;
+    uint32_t unused[6];
+};
+
+/* The size of the extensions that end a request. Older headers call its field padding. */
+static inline uint32_t wire_extension_bytes(const struct fuse_in_header *in)
+{
+    uint16_t words;
+
+    memcpy(&words, (const char *)&in->pid + sizeof(in->pid), sizeof(words));
+    return words * 8U;
+}
 
 struct wire_sx_time {
     int64_t sec;
@@ -71,7 +101,7 @@ struct wire_notify_prune_out { /* so many nodeids follow */
 _Static_assert(sizeof(struct fuse_in_header) == WIRE_HEADER, "wire size");
 _Static_assert(sizeof(struct fuse_in_header) + sizeof(struct fuse_write_in) == WIRE_WRITE_HEADERS,
                "wire size");
-_Static_assert(sizeof(struct fuse_init_in) == 64 && sizeof(struct fuse_init_out) == 64,
+_Static_assert(sizeof(struct wire_init_in) == 64 && sizeof(struct wire_init_out) == 64,
                "wire size");
 _Static_assert(sizeof(struct wire_statx_out) == 288, "wire size");
 _Static_assert(sizeof(struct fuse_entry_out) == 128, "wire size");

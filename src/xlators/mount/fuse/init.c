@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/sysmacros.h>
+#include <unistd.h>
 
 #include "core/env.h"
 #include "xlators/mount/fuse/attr.h"
@@ -12,7 +13,6 @@
 #include "xlators/mount/fuse/passthrough.h"
 
 enum {
-    PAGE_BYTES = 4096,
     MAJOR = 7,
     READ_AHEAD_KIB = FUSE_REQUEST_BYTES_MAX / 1024, /* one request's worth; Linux's own is 128 */
 };
@@ -23,7 +23,7 @@ static uint64_t flags_wanted(const struct fuse_options *options)
     uint64_t flags = FUSE_ASYNC_READ | FUSE_POSIX_LOCKS | FUSE_ATOMIC_O_TRUNC | FUSE_BIG_WRITES |
                      FUSE_FLOCK_LOCKS | FUSE_ASYNC_DIO | FUSE_PARALLEL_DIROPS | FUSE_ABORT_ERROR |
                      FUSE_MAX_PAGES | FUSE_CACHE_SYMLINKS | FUSE_HANDLE_KILLPRIV_V2 |
-                     FUSE_SETXATTR_EXT | FUSE_INIT_EXT | WIRE_INIT_DIRECT_IO_ALLOW_MMAP;
+                     FUSE_SETXATTR_EXT | WIRE_INIT_EXT | WIRE_INIT_DIRECT_IO_ALLOW_MMAP;
 
     if (options->file_handle_limit > 0)
         flags |= FUSE_EXPORT_SUPPORT;
@@ -77,11 +77,11 @@ static bool volume_has_locks(struct request *req)
     return false;
 }
 
-static uint64_t flags_offered(const struct fuse_init_in *in)
+static uint64_t flags_offered(const struct wire_init_in *in)
 {
     uint64_t flags = in->flags;
 
-    if (flags & FUSE_INIT_EXT)
+    if (flags & WIRE_INIT_EXT)
         flags |= (uint64_t)in->flags2 << 32;
     return flags;
 }
@@ -97,7 +97,7 @@ static void fuse_agreed(struct fuse *fuse, bool refused)
 /* An older major: it cannot be ours. A newer one asks again with ours. */
 static int other_major_run(struct request *req, uint32_t major)
 {
-    struct fuse_init_out out = { .major = MAJOR, .minor = WIRE_MINOR };
+    struct wire_init_out out = { .major = MAJOR, .minor = WIRE_MINOR };
 
     if (major > MAJOR)
         return request_reply(req, &out, sizeof(out));
@@ -105,12 +105,12 @@ static int other_major_run(struct request *req, uint32_t major)
     return -EPROTO;
 }
 
-static void init_fill(const struct fuse *fuse, const struct fuse_init_in *in,
-                      struct fuse_init_out *out)
+static void init_fill(const struct fuse *fuse, const struct wire_init_in *in,
+                      struct wire_init_out *out)
 {
     const struct fuse_options *options = &fuse->options;
 
-    *out = (struct fuse_init_out){
+    *out = (struct wire_init_out){
         .major = MAJOR,
         .minor = fuse->minor,
         .max_readahead = in->max_readahead,
@@ -119,7 +119,7 @@ static void init_fill(const struct fuse *fuse, const struct fuse_init_in *in,
         .max_background = (uint16_t)MIN(options->background_qlen, UINT16_MAX),
         .congestion_threshold = (uint16_t)MIN(options->congestion_threshold, UINT16_MAX),
         .max_write = FUSE_REQUEST_BYTES_MAX,
-        .max_pages = FUSE_REQUEST_BYTES_MAX / PAGE_BYTES,
+        .max_pages = (uint16_t)(FUSE_REQUEST_BYTES_MAX / getpagesize()),
         .time_gran = options->times_granularity ? (uint32_t)options->times_granularity : 1,
     };
 }
@@ -143,8 +143,8 @@ static void read_ahead_set(const struct fuse *fuse)
 int init_run(struct request *req)
 {
     struct fuse *fuse = req->fuse;
-    struct fuse_init_in in = {};
-    struct fuse_init_out out;
+    struct wire_init_in in = {};
+    struct wire_init_out out;
 
     __builtin_memcpy(&in, req->body, MIN(sizeof(in), (size_t)req->body_bytes));
     if (in.major != MAJOR)

@@ -21,7 +21,6 @@ struct backing_map {
 #define BACKING_CLOSE _IOW(FUSE_DEV_IOC_MAGIC, 2, uint32_t)
 enum {
     OPEN_OUT_BACKING_ID_OFFSET = 12,
-    INIT_OUT_STACK_DEPTH_OFFSET = 36,
 };
 
 enum {
@@ -29,12 +28,12 @@ enum {
     SMALL_FILE_BYTES = 128 * 1024, /* reading it costs no more than a lease, and it stays cached */
 };
 
-void passthrough_init_reply(const struct fuse *fuse, struct fuse_init_out *reply)
+void passthrough_init_reply(const struct fuse *fuse, struct wire_init_out *reply)
 {
     const uint32_t depth = 1; /* leaves one level for overlayfs on top of the mount */
 
     if (fuse->flags & WIRE_INIT_PASSTHROUGH)
-        memcpy((char *)reply + INIT_OUT_STACK_DEPTH_OFFSET, &depth, sizeof(depth));
+        reply->max_stack_depth = depth;
 }
 
 static struct held_lease *pin(const struct fuse *fuse, struct fd *fd, bool is_for_mapping)

@@ -16,4 +16,4 @@ void passthrough_release(struct fuse *fuse, struct handle *handle);
 /* Whether the kernel may be writing to the file without us. */
 bool passthrough_has_writer(const struct fuse *fuse, struct inode *inode);
 /* Completes the INIT reply. */
-void passthrough_init_reply(const struct fuse *fuse, struct fuse_init_out *reply) nowait;
+void passthrough_init_reply(const struct fuse *fuse, struct wire_init_out *reply) nowait;

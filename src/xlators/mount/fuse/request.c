@@ -73,7 +73,7 @@ static const struct operation operations[] = {
     [FUSE_LSEEK] = { "LSEEK", lseek_run, IN(lseek_in), OP_SPARE },
     [FUSE_COPY_FILE_RANGE] = { "COPY_FILE_RANGE", copy_file_range_run, IN(copy_file_range_in), 0 },
     [FUSE_SYNCFS] = { "SYNCFS", unsupported_run, 0, OP_EARLY },
-    [FUSE_TMPFILE] = { "TMPFILE", unsupported_run, 0, OP_EARLY },
+    [WIRE_TMPFILE] = { "TMPFILE", unsupported_run, 0, OP_EARLY },
     [WIRE_STATX] = { "STATX", statx_run, sizeof(struct wire_statx_in), OP_INODE | OP_CACHED },
     [WIRE_COPY_FILE_RANGE_64] = { "COPY_FILE_RANGE_64", copy_file_range_64_run,
                                   IN(copy_file_range_in), 0 },
@@ -416,7 +416,7 @@ struct request *request_new(struct device *device, size_t bytes, int *ret)
     if (bytes < sizeof(in))
         return NULL;
     memcpy(&in, device->head, sizeof(in));
-    uint32_t extension = (uint32_t)in.total_extlen * 8;
+    uint32_t extension = wire_extension_bytes(&in);
     if (in.len != bytes || extension > bytes - sizeof(in))
         return NULL;
 
@@ -438,7 +438,7 @@ struct request *request_of_ring(struct fuse *fuse, struct ring_entry *entry,
                                 uint32_t operation_bytes, void *payload, uint32_t payload_bytes)
 {
     bool is_write = in->opcode == FUSE_WRITE;
-    uint32_t extension = MIN((uint32_t)in->total_extlen * 8, payload_bytes);
+    uint32_t extension = MIN(wire_extension_bytes(in), payload_bytes);
     uint32_t text_bytes = is_write ? 0 : payload_bytes - extension;
     struct request *req = request_alloc(&fuse->devices[0], in, operation_bytes + text_bytes);
 
