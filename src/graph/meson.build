@@ -10,7 +10,6 @@ graph_sources = files(
     'empty.c',
     'fanout.c',
     'footprint.c',
-    'lease_breaks.c',
     'gate.c',
     'halt.c',
     'inode.c',

@@ -19,7 +19,6 @@
 #include "xlators/mount/fuse/page_cache.h"
 #include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/replaced.h"
-#include "xlators/mount/fuse/self_setattr.h"
 #include "xlators/mount/fuse/short_read.h"
 #include "xlators/mount/fuse/tree.h"
 #include "xlators/mount/fuse/watch.h"
@@ -185,9 +184,6 @@ int getattr_run(struct request *req)
     int ret = stat_get(req, fd && (fd->flags & O_DIRECT) ? NULL : fd, &stat);
 
     if (ret >= 0)
-        written_pages_note_stat(req->fuse, request_inode(req), fd ? handle_of(in->fh) : NULL,
-                                &stat);
-    if (ret >= 0)
         page_cache_drop_unstored(req->fuse, request_inode(req));
     if (ret >= 0 && fd)
         watch_raise_if_owed(req->fuse, handle_of(in->fh), stat.size);
@@ -240,8 +236,6 @@ int statx_run(struct request *req)
     struct iatt stat;
     int ret = stat_get(req, fd, &stat);
 
-    if (ret >= 0)
-        written_pages_note_stat(req->fuse, request_inode(req), NULL, &stat);
     return ret < 0 ? ret : statx_reply(req, &stat);
 }
 
@@ -478,8 +472,6 @@ static int setattr_answer(struct request *req)
         ret = 0;
     if (ret == 0 && (in->valid & FATTR_SIZE))
         kernel_size_set(request_inode(req), in->size);
-    if (ret == 0)
-        written_pages_note_setattr(req, &stat);
     return ret < 0 ? ret : attr_reply(req, &stat);
 }
 
@@ -538,29 +530,12 @@ static int doubtful_truncation_run(struct request *req)
     return -EBUSY;
 }
 
-/* Changes nothing. The reply gets no timeout, because a recall may overtake it unnoticed. */
-static int self_setattr_run(struct request *req)
-{
-    struct fuse_attr_out out = {};
-    struct iatt stat;
-
-    if (stat_by_inode(req, &stat) < 0 ||
-        !written_pages_are_current(req->fuse, request_inode(req), stat.size))
-        return -ECANCELED;
-    written_pages_note_setattr(req, &stat);
-    attr_fill(req->fuse, &stat, &out.attr);
-    return request_reply(req, &out, sizeof(out));
-}
-
 int setattr_run(struct request *req)
 {
     const struct fuse_setattr_in *in = request_in(req);
 
-    if (setattr_is_from_self(in))
-        return self_setattr_run(req);
     if (!(in->valid & FATTR_SIZE))
         return setattr_answer(req);
-    written_pages_note_truncate(req->fuse, request_inode(req), in->size);
     switch (truncation_origin(req)) {
     case BY_KERNEL:
         guards_count(GUARD_KERNEL_TRUNCATE);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/mount/fuse/coherence.h"
 
-#include "graph/lease_breaks.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/watch.h"
 
@@ -46,7 +45,6 @@ static _Atomic uint32_t *contention_of(struct fuse *fuse, const gfid_t *dir)
 void coherence_begin(struct request *req)
 {
     req->recalls_before = req->fuse->coherence.recalls;
-    req->breaks_before = lease_breaks_now();
     req->cover = (struct cache_cover){ CACHE_UNLEASED, CACHE_UNLEASED };
     req->call.cover = &req->cover;
 }

@@ -16,7 +16,6 @@
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
 #include "xlators/mount/fuse/whiteout.h"
-#include "xlators/mount/fuse/written_pages.h"
 
 /* --- answers that name an inode --------------------------------------------------------------- */
 /* Counts a look-up. 0: no memory. */
@@ -55,7 +54,6 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
         strcmp(name, "..") != 0)
         moved_note_parent(req->fuse, inode, request_inode(req));
 
-    written_pages_note_stat(req->fuse, inode, NULL, stat);
     entry_out_fill(req, name, nodeid, stat, ret_entry);
     *ret_inode = TAKE(inode);
     return 0;
@@ -243,10 +241,8 @@ static int create_reply_send(struct request *req, const char *name, const struct
     if (ret < 0)
         return ret;
     fd_bind(handle->fd, inode); /* the leaf has done it, or nobody */
-    const struct opened_file file = { .size = stat->size,
-                                      .emptied = *stat,
-                                      .is_for_root = req->in.uid == 0 };
-    ret = open_reply_fill(req, handle, &file, &out.open);
+    const struct opened_file file = { .size = stat->size, .is_for_root = req->in.uid == 0 };
+    ret = open_reply_fill(req->fuse, handle, &file, &out.open);
     if (ret == 0)
         ret = request_reply(req, &out, sizeof(out));
     if (ret < 0)

@@ -67,8 +67,8 @@ static bool is_told_of_direct(const struct fuse *fuse, uint32_t flags)
                                   (fuse->flags & FUSE_WRITEBACK_CACHE));
 }
 
-/* A cached write costs its caller an allocation and a copy, and is split if it starts inside a
- * page. Where the pages can be kept, written_pages.h fills them in the background. */
+/* The kernel drops the pages that a write has filled as soon as it sees the new mtime, so filling
+ * them only costs an allocation and a copy. That is, unless somebody has them mapped. */
 static bool only_writes(const struct fuse *fuse, const struct handle *handle)
 {
     return (handle->fd->flags & O_ACCMODE) == O_WRONLY && handle->inode_state->opens == 1 &&
@@ -88,11 +88,9 @@ static uint32_t cache_flags(const struct fuse *fuse, struct handle *handle, uint
     return page_cache_open(fuse, handle, version);
 }
 
-int open_reply_fill(struct request *req, struct handle *handle, const struct opened_file *file,
+int open_reply_fill(struct fuse *fuse, struct handle *handle, const struct opened_file *file,
                     struct fuse_open_out *ret_out)
 {
-    struct fuse *fuse = req->fuse;
-
     *ret_out = (struct fuse_open_out){ .fh = (uint64_t)(uintptr_t)handle };
     handle->inode_state = inode_state_get(fuse, handle->fd->inode);
     if (!handle->inode_state)
@@ -100,14 +98,11 @@ int open_reply_fill(struct request *req, struct handle *handle, const struct ope
     if ((handle->fd->flags & O_TRUNC) || ((handle->fd->flags & O_CREAT) && file->size == 0))
         handle->inode_state->no_capability_until_ns =
             env_now_ns() + (uint64_t)(fuse->options.attribute_timeout * NS_PER_S);
-    const bool is_passthrough = passthrough_open(fuse, handle, file, ret_out);
-    const bool was_written = written_pages_open(req, handle, file);
-    if (!is_passthrough)
-        ret_out->open_flags = was_written ? FOPEN_KEEP_CACHE
-                                          : cache_flags(fuse, handle, file->version);
+    if (!passthrough_open(fuse, handle, file, ret_out))
+        ret_out->open_flags = cache_flags(fuse, handle, file->version);
     handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
     if (handle->is_direct || !(ret_out->open_flags & WIRE_OPEN_PASSTHROUGH))
-        watch_open(fuse, handle, was_written ? 0 : file->version, file->size);
+        watch_open(fuse, handle, file->version, file->size);
     return 0;
 }
 
@@ -119,24 +114,19 @@ static int privileges_settle(struct request *req, struct fd *fd, bool may_keep, 
 }
 
 /* After O_TRUNC. */
-static int open_drop_privileges(struct request *req, struct fd *fd, bool may_keep,
-                                struct opened_file *file)
+static int open_drop_privileges(struct request *req, struct fd *fd, bool may_keep)
 {
     struct fstat_args args = { .fd = fd };
     struct fstat_reply out = {};
-
-    coherence_begin(req);
     int ret = fop_fstat(fuse_child(req->fuse), &req->call, &args, &out);
-    /* After a recall, the kernel may have older permissions than these. */
-    if (!coherence_is_contended(req->fuse, &fd->inode->gfid))
-        file->emptied = out.stat;
+
     if (ret == 0)
         ret = privileges_settle(req, fd, may_keep, &out.stat);
     fstat_reply_fini(&out);
     return ret;
 }
 
-static int open_file(struct request *req, struct fd *fd, struct opened_file *file)
+static int open_file(struct request *req, struct fd *fd)
 {
     const struct fuse_open_in *in = request_in(req);
     struct open_args args = { .inode = fd->inode, .fd = fd, .flags = fd->flags };
@@ -146,7 +136,7 @@ static int open_file(struct request *req, struct fd *fd, struct opened_file *fil
     open_reply_fini(&out);
     bool may_keep = !(in->open_flags & FUSE_OPEN_KILL_SUIDGID);
     if (ret >= 0 && (!may_keep || (in->flags & O_TRUNC)))
-        ret = open_drop_privileges(req, fd, may_keep, file);
+        ret = open_drop_privileges(req, fd, may_keep);
     return ret;
 }
 
@@ -181,12 +171,12 @@ static int open_revalidated(struct request *req, struct fd *fd, struct opened_fi
     struct fgroup group;
 
     if (fd->flags & O_TRUNC)
-        return open_file(req, fd, ret_file);
+        return open_file(req, fd);
     const bool was_contended = coherence_is_contended(req->fuse, &fd->inode->gfid);
     fgroup_init(&group, 0);
     int ret = fgroup_start(&group, "fuse revalidate", revalidate_leg, &leg);
     if (ret == 0)
-        ret = open_file(req, fd, ret_file);
+        ret = open_file(req, fd);
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
     *ret_file = leg.file;
@@ -200,7 +190,7 @@ static int open_reply_send(struct request *req, struct handle *handle,
                            const struct opened_file *file)
 {
     struct fuse_open_out out;
-    int ret = open_reply_fill(req, handle, file, &out);
+    int ret = open_reply_fill(req->fuse, handle, file, &out);
 
     /* Pages are kept if the file is as an earlier open found it, and that has set the size. */
     if (ret == 0 && file->is_contended && !(out.open_flags & FOPEN_KEEP_CACHE))
@@ -306,7 +296,6 @@ int read_run(struct request *req)
     struct readv_reply out = {};
 
     page_cache_note_read(handle_of(in->fh));
-    written_pages_note_read(req->fuse, handle_of(in->fh));
     if (in->read_flags & FUSE_READ_LOCKOWNER)
         request_owner(req, in->lock_owner);
     int ret = read_current(req, &args, &out);
@@ -444,12 +433,7 @@ int write_run(struct request *req)
         lost_pages_write_begin(req->fuse, handle);
     if (may_leave_old_pages(in))
         refilled_pages_write_begin(&guarded);
-    written_pages_write_begin(req, handle);
     int ret = write_do(req, handle);
-    if (ret == (int)in->size)
-        written_pages_write_end(req, handle);
-    else
-        written_pages_abandon(req->fuse, handle->fd->inode);
     if (ret < 0 && (in->write_flags & FUSE_WRITE_CACHE))
         lost_pages_write_failed(req->fuse, handle);
     handle->changes++;
@@ -593,7 +577,6 @@ int fallocate_run(struct request *req)
     if (add_overflows(in->offset, in->length, &end) || end > INT64_MAX)
         return -EFBIG;
     handle->changes++;
-    written_pages_abandon(req->fuse, handle->fd->inode);
     int ret = fallocate_mode(req, handle->fd, &stat);
     if (ret >= 0)
         watch_note_write(handle, stat.size);
@@ -684,7 +667,6 @@ static int copy_range(struct request *req)
     struct copy_file_range_reply out = {};
 
     to->changes++;
-    written_pages_abandon(req->fuse, to->fd->inode);
     int ret = fop_copy_file_range(fuse_child(req->fuse), &req->call, &args, &out);
     struct iatt stat = out.postparent; /* the destination's, afterwards (spec/wire.md 4) */
     copy_file_range_reply_fini(&out);

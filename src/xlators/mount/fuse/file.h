@@ -2,7 +2,7 @@
 /* How files are opened.
  *
  *     AUTO(fd) fd = fd_new(inode, fuse_child_flags(fuse, in->flags), pid);
- *     ret = open_reply_fill(req, handle, &file, &out);
+ *     ret = open_reply_fill(fuse, handle, &file, &out);
  */
 #pragma once
 
@@ -17,11 +17,10 @@ bool may_be_mapped(struct inode *inode) nowait;
 
 struct opened_file { /* what an open has learned of its file; 0 where it has not */
     uint64_t size;
-    uint64_t version;    /* see page_cache.h */
-    struct iatt emptied; /* after O_CREAT or O_TRUNC; the request's cover applies */
+    uint64_t version; /* see page_cache.h */
     bool is_for_root;
     bool is_contended; /* the kernel may not have accepted that size */
 };
 /* Chooses passthrough, direct I/O or the page cache for a new handle. -ENOMEM. */
-must_check int open_reply_fill(struct request *req, struct handle *handle,
+must_check int open_reply_fill(struct fuse *fuse, struct handle *handle,
                                const struct opened_file *file, struct fuse_open_out *ret_out);

@@ -117,7 +117,6 @@ int fuse_mount(struct fuse_mount_config *config, struct graph *graph, struct fus
     if (ret < 0)
         return ret;
     ret = guard_start(fuse->mount_dev);
-    fuse->is_guarded = ret == 0;
     if (ret < 0)
         log_info(fuse->xl, ret, "cannot guard the connection: if this process is killed, users of "
                                 "the mount may hang until `umount -f`");

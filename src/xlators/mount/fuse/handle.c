@@ -9,7 +9,6 @@
 #include "core/env.h"
 #include "xlators/mount/fuse/passthrough.h"
 #include "xlators/mount/fuse/state.h"
-#include "xlators/mount/fuse/written_pages.h"
 
 /* --- inodes ----------------------------------------------------------------------------------- */
 /* A nodeid derives from the gfid, so that file handles outlive the inode (export.h). If two gfids
@@ -77,7 +76,6 @@ void handle_free(struct fuse *fuse, struct handle *handle)
         free(owner);
     }
     pthread_mutex_destroy(&handle->mutex);
-    written_pages_release(fuse, handle);
     passthrough_release(fuse, handle);
     fd_unref(handle->fd);
     free(handle);

@@ -15,8 +15,6 @@ struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode
     fmutex_init(&fresh->mutex);
     pthread_mutex_init(&fresh->fills.mutex, NULL);
     fmutex_init(&fresh->lost.verifying);
-    pthread_mutex_init(&fresh->written.mutex, NULL);
-    fcond_init(&fresh->written.stored);
     state = slot_add(&inode->slots, fuse->xl, fresh);
     if (state != fresh)
         inode_state_forget(fuse->xl, inode, fresh);
@@ -32,7 +30,5 @@ void inode_state_forget(struct xlator *xl, struct inode *inode, void *slot)
     fmutex_fini(&state->mutex);
     fmutex_fini(&state->lost.verifying);
     pthread_mutex_destroy(&state->fills.mutex);
-    assert(!state->written.queue.first);
-    pthread_mutex_destroy(&state->written.mutex);
     free(state);
 }

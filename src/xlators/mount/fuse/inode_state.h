@@ -6,7 +6,6 @@
 #include "xlators/mount/fuse/lost_pages.h"
 #include "xlators/mount/fuse/refilled_pages.h"
 #include "xlators/mount/fuse/watch.h"
-#include "xlators/mount/fuse/written_pages.h"
 
 struct inode_state {
     _Atomic bool was_locked;
@@ -18,7 +17,6 @@ struct inode_state {
     struct watch watch;
     struct lost_pages lost;
     struct fills fills;
-    struct written_pages written;
     _Atomic unsigned truncations_begun, truncations_ended, size_stores; /* see short_read.h */
     _Atomic unsigned truncations;  /* that are running; see short_read.h */
     _Atomic uint64_t truncated_ns; /* when the latest one ended; 0: the kernel has completed it */

@@ -56,13 +56,6 @@ uint32_t page_cache_open(const struct fuse *fuse, struct handle *handle, uint64_
     return fuse->is_sole_writer ? FOPEN_KEEP_CACHE : 0;
 }
 
-void page_cache_note_emptied(const struct fuse *fuse, struct inode_state *state)
-{
-    take_reboot(fuse, state);
-    state->has_unstored_pages = false;
-    state->cached_version = 0;
-}
-
 void page_cache_note_read(struct handle *handle)
 {
     /* Only once: a long-lived reader must not bring back its old version after a later open. */
@@ -76,7 +69,6 @@ void page_cache_note_failed_write(struct fuse *fuse, const struct handle *handle
 {
     if (!handle->inode_state || handle->inode_state->backing_id)
         return;
-    written_pages_abandon(fuse, handle->fd->inode);
     handle->inode_state->has_unstored_pages = true;
     kernel_forget_attributes(fuse, handle->fd->inode);
     watch_note_false_pages(fuse, handle);

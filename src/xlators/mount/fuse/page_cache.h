@@ -10,8 +10,6 @@
 uint64_t page_cache_version(const struct stat_reply *reply) nowait;
 /* Returns FOPEN_KEEP_CACHE or 0. */
 uint32_t page_cache_open(const struct fuse *fuse, struct handle *handle, uint64_t version) nowait;
-/* For the only open of an empty file, which drops all pages. */
-void page_cache_note_emptied(const struct fuse *fuse, struct inode_state *state) nowait;
 /* A READ proves that the kernel has completed the open, and with it dropped the older pages. */
 void page_cache_note_read(struct handle *handle) nowait;
 /* The kernel keeps the bytes of a write that has failed, at once or later. The writer may have a

@@ -130,9 +130,6 @@ struct fuse {
     } direct;
     bool is_sole_writer; /* fopen-keep-cache is given and auto-invalidation is off */
     _Atomic bool is_passthrough_refused;
-    _Atomic bool is_guarded;                /* see guard.h */
-    _Atomic uint64_t self_setattr_retry_ns; /* see written_pages.c, as the next */
-    _Atomic uint64_t store_debt_until_ns;
 
     pthread_mutex_t mutex;
     struct fcond changed; /* one of these: */

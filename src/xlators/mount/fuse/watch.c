@@ -165,7 +165,6 @@ void watch_catch_up(struct fuse *fuse, struct inode *inode, unsigned notices_bef
     struct call call = { 0 };
 
     if (!watch || attr_digest(stat) == watch->version ||
-        written_pages_are_current(fuse, inode, stat->size) ||
         (watch->notices == notices_before && (watch->wanted == 0 || stat->size < watch->size)))
         return;
     kernel_forget_file(fuse, inode, 0);
@@ -207,8 +206,7 @@ static void check_once(const struct check *check)
     struct call call = { .cover = &cover, .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     struct stat_reply out = { 0 };
 
-    const bool has_false_pages = atomic_exchange(&check->watch->has_false_pages, false);
-    if (has_false_pages)
+    if (atomic_exchange(&check->watch->has_false_pages, false))
         check->watch->version = 0;
     graph_enter(fuse->xl->graph);
     int ret = stat_watched(check, &call, &out);
@@ -216,8 +214,6 @@ static void check_once(const struct check *check)
     const uint64_t version = ret < 0 ? 0 : page_cache_version(&out), size = out.stat.size;
     stat_reply_fini(&out);
     page_cache_drop_after_reboot(fuse, check->inode);
-    if (ret >= 0 && !has_false_pages && written_pages_are_current(fuse, check->inode, size))
-        return;
     bool is_leased = version && cover.attr_until_ns != CACHE_UNLEASED && cover.attr_until_ns != 0;
     check->watch->due_ns = env_now_ns() + (is_leased ? LEASED_POLL_NS : POLL_NS);
     if (ret < 0 || fuse->stopping)
@@ -335,6 +331,5 @@ uint64_t watch_poll(struct fuse *fuse)
         watch_recall(fuse, inodes[i]);
         inode_unref(inodes[i]);
     }
-    written_pages_expire(fuse);
     return POLL_NS;
 }

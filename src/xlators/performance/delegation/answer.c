@@ -7,7 +7,6 @@
 #include "fop/fop_codec.h"
 #include "fop/rename_flags.h"
 #include "fop/write_flags.h"
-#include "graph/lease_breaks.h"
 #include "xlators/performance/delegation/state.h"
 
 enum {
@@ -345,7 +344,5 @@ int delegation_answer(struct delegation *state, struct call *call, enum fop op, 
     const int ret = answer(state, call, node, op, args, reply);
     if (ret != NOT_ANSWERED)
         grant_use_locked(node->grant, call);
-    if (ret == 0 && (op == FOP_CREATE || op == FOP_FSTAT)) /* that cover is no cache lease */
-        lease_breaks_note(&fop_reply_stat(op, reply)->gfid);
     return ret;
 }

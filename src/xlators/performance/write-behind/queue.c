@@ -12,7 +12,6 @@
 #include "fop/caller.h"
 #include "fop/write_flags.h"
 #include "graph/gate.h"
-#include "graph/lease_breaks.h"
 #include "graph/set_id.h"
 
 enum {
@@ -289,8 +288,6 @@ static void chunk_run(void *arg)
         int ret = 0;
         while (ret == 0 && chunk->sent < chunk->bytes)
             ret = send_rest(chunk);
-        if (ret < 0)
-            lease_breaks_note(&chunk->fd->inode->gfid);
         if (ret < 0 && stall(chunk, ret))
             continue;
         if (ret == -FOP_OUTDATED && await_graph(chunk, refusals++))

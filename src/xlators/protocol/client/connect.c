@@ -27,7 +27,6 @@
 #include "fop/caller.h"
 #include "fop/keys.h"
 #include "fop/standing.h"
-#include "graph/lease_breaks.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/epoch.h"
@@ -309,7 +308,6 @@ static void stop_serving_locked(struct remote *remote)
 {
     if (remote->generation) {
         remote->generation = 0;
-        lease_breaks_note(NULL);
         remote->left_ns = env_now_ns();
         remote->silent_ns = rpc_client_silent_since(remote->rpc);
         remote_patience_set_locked(remote);

@@ -2,7 +2,6 @@
 /* The client's side of the lease protocol. Leases lapse while the client is idle, but the brick
  * goes on sending recalls, so one renewal brings the whole cache back into force. */
 #include "core/guards.h"
-#include "graph/lease_breaks.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
 
 #define RENEW_NS (CACHE_TERM_NS / 4)
@@ -22,7 +21,6 @@ void cache_clear_locked(struct cache *cache)
 {
     cache_store_clear(&cache->store);
     change_clock_tick_all(&cache->clock);
-    lease_breaks_note(NULL);
 }
 
 void cache_connect(struct cache *cache, const struct dict *reply, uint32_t generation)
@@ -223,8 +221,6 @@ static void drop_locked(struct cache *cache, const struct cache_change *change)
     struct cache_node *node = cache_node_find(&cache->store, &change->gfid);
 
     cache_change_tick(&cache->clock, change);
-    if (!change->name)
-        lease_breaks_note(&change->gfid);
     if (node && change->name)
         cache_name_forget(&cache->store, node, change->name);
     else if (node)
@@ -252,8 +248,6 @@ static bool release_locked(struct cache *cache, const struct cache_change *chang
     while ((node = cache_bucket_next(store, bucket, node)))
         (change->name ? cache_node_drop_names : cache_node_drop_inode)(store, node);
     change_clock_tick(&cache->clock, cache_lease_of(change));
-    if (!change->name)
-        lease_breaks_note(&change->gfid);
     return true;
 }
 

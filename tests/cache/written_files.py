@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A mount reads a file that it has just written without a READ, unless the file has changed."""
+"""A mount reads back what it has just written, and every later change of it."""
 import concurrent.futures
 import contextlib
 import functools
@@ -10,7 +10,6 @@ import mmap
 import os
 import pathlib
 import random
-import re
 import tempfile
 
 import support
@@ -20,21 +19,12 @@ OLD, NEW = b"a" * SIZE, b"b" + b"a" * (SIZE - 1)
 RANDOM = random.Random(1).randbytes(SIZE + 1234)
 
 
-def bytes_read(mount):
-    section = mount.statedump().split("[xlator.mount.fuse.priv]")[1]
-    return int(re.search(r"^bytes_read=(\d+)$", section, re.M)[1])
-
-
-def await_kept(test, mount, path, write=lambda path: path.write_bytes(OLD), data=OLD):
-    """Repeats, because a late RELEASE or a brick that is still connecting costs the pages."""
-    def is_kept():
-        path.unlink(missing_ok=True)
-        before = bytes_read(mount)
-        write(path)
-        assert path.name in os.listdir(path.parent) and path.stat().st_size == len(data)
-        assert path.read_bytes() == path.read_bytes() == data
-        return bytes_read(mount) == before
-    test.await_true(is_kept, f"{path.name} is read without a READ", support.LIMIT_S)
+def write_and_read(test, path, write=lambda path: path.write_bytes(OLD), data=OLD):
+    path.unlink(missing_ok=True)
+    write(path)
+    test.check(path.name in os.listdir(path.parent) and path.stat().st_size == len(data),
+               f"{path.name} is listed with its size")
+    test.check(path.read_bytes() == path.read_bytes() == data, f"{path.name} reads as written")
 
 
 def write_pieces(path, mode, sizes):
@@ -53,7 +43,7 @@ def overwrite(path):
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
-def ordinary_writers_leave_their_files_cached(test, volume):
+def ordinary_writers_read_back_their_files(test, volume):
     mount, other = volume.mount(), volume.mount()
     source = other.path / "source"
     source.write_bytes(RANDOM)
@@ -62,15 +52,13 @@ def ordinary_writers_leave_their_files_cached(test, volume):
                          ("truncated", 'echo old > "$1"; cat "$0" > "$1"'),
                          ("renamed", 'cat "$0" > "$1.new"; mv "$1.new" "$1"'),
                          ("examined", '(head -c 99999; stat "$1" >&2; cat) < "$0" > "$1"')):
-        if name == "truncated" and "disperse" in test.args.volume:
-            continue        # only a CREATE takes a lease on a fragment
-        await_kept(test, mount, mount.path / name,
-                   lambda path, script=script: test.run(["sh", "-ec", script, source, path]),
-                   RANDOM)
+        write_and_read(test, mount.path / name,
+                       lambda path, script=script: test.run(["sh", "-ec", script, source, path]),
+                       RANDOM)
     for mode in ("wb", "ab", "w+b"):
         for sizes in ([65536], [10240], [1, 40000, 4095, 700001, 3]):
-            await_kept(test, mount, mount.path / f"{mode}-{sizes[0]}",
-                       functools.partial(write_pieces, mode=mode, sizes=sizes), RANDOM)
+            write_and_read(test, mount.path / f"{mode}-{sizes[0]}",
+                           functools.partial(write_pieces, mode=mode, sizes=sizes), RANDOM)
 
 
 def attributes_are_current(test, volume):
@@ -123,10 +111,10 @@ def changes_before_and_after_the_close_are_seen(test, volume):
     mount = volume.mount()
     path = mount.path / "f"
     for who, changed in (("another mount", volume.mount().path / "f"), ("this mount", path)):
-        await_kept(test, mount, path)
+        write_and_read(test, path)
         overwrite(changed)
         test.check(path.read_bytes() == NEW, f"a change by {who} after the close")
-        await_kept(test, mount, path)
+        write_and_read(test, path)
         with open(path, "rb", 0) as reader:
             overwrite(changed)
             test.check(reader.read() == NEW, f"a change by {who} under a reader")
@@ -140,7 +128,7 @@ def changes_before_and_after_the_close_are_seen(test, volume):
 
 def a_change_without_a_recall_is_seen(test, volume):
     mount, other = volume.mount(), volume.mount()
-    await_kept(test, mount, mount.path / "first")
+    write_and_read(test, mount.path / "first")
     with open(mount.path / "f", "wb", 0) as writer:
         writer.write(OLD[:SIZE // 2])
         os.fsync(writer.fileno())
@@ -155,7 +143,7 @@ def a_change_without_a_recall_is_seen(test, volume):
 
 
 support.main([
-    ordinary_writers_leave_their_files_cached,
+    ordinary_writers_read_back_their_files,
     attributes_are_current,
     many_files_are_opened_at_once,
     later_changes_by_the_writer_are_seen,
