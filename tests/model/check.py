@@ -5,7 +5,10 @@
     tests/model/check.py              the old rules fail, and the present ones hold
     tests/model/check.py --soak       also larger searches, and each rule switched off alone
     tests/model/check.py WORD...      one search, such as GROWN=1 CONFIRM=0, with a failure's steps
+
+With MORTAR_BUILD set, the first form is not repeated until a file of this folder changes.
 """
+import glob
 import os
 import re
 import shutil
@@ -14,6 +17,9 @@ import sys
 import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(1, os.path.join(HERE, "..", "style"))
+import passed
+
 LOST, FENCED, SPLIT = "synced|intact", "refused", "sources"
 
 # (what the search shows, its settings, the assertion that must fail or None)
@@ -107,6 +113,20 @@ def verify(title, settings, expected):
     return is_right
 
 
+def verify_all(searches, build):
+    if not build:
+        return [verify(*one) for one in searches]
+    cache = passed.Passed(build + "/passed/model", programs=["spin"])
+    key = cache.key([__file__, *sorted(glob.glob(HERE + "/*.pml"))])
+    if key in cache:
+        print("the model has not changed since these searches passed")
+        return [True] * len(searches)
+    results = [verify(*one) for one in searches]
+    if all(results):
+        cache.add([key])
+    return results
+
+
 def main():
     words = [word for word in sys.argv[1:] if word != "--soak"]
     searches = [("search", " ".join(words), None)] if words else list(CHECK)
@@ -116,7 +136,7 @@ def main():
                      for rule, (settings, expected) in NEEDED.items()]
         controls = [settings for settings, _ in NEEDED.values()]
         searches += [(settings, settings, None) for settings in dict.fromkeys(controls + LARGE)]
-    results = [verify(*one) for one in searches]
+    results = verify_all(searches, None if sys.argv[1:] else os.environ.get("MORTAR_BUILD"))
     print(f"{sum(results)} passed, {results.count(False)} failed")
     return not all(results)
 

@@ -1,14 +1,18 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Runs the linters on every source that unlinted.txt does not list.
+"""Runs the linters on every source that unlinted.txt does not list. What has passed is
+remembered by content in BUILD/passed.
 
     tests/style/lint.py BUILD [FILE...]
 """
+import json
 import os
 import re
+import shlex
 import subprocess
 import sys
 
+import passed
 import style
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
@@ -27,20 +31,80 @@ def language(tree, path):
     return interpreter and ("py" if interpreter[1] == "python3" else "sh")
 
 
-def linters(tree, paths, build):
-    """Yields each command with the files that it checks."""
+def passes(argv):
+    done = subprocess.run(argv, text=True, check=False, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT)
+    if done.returncode:
+        print(re.sub(r"(?m)^\d+ warnings? generated\.\n", "", done.stdout))
+    return done.returncode == 0
+
+
+def lint_changed(build, argv, configs, paths):
+    """For a linter that judges each file by itself. `configs` are the files that it also reads."""
+    cache = passed.Passed(f"{build}/passed/{argv[0]}", [argv], [argv[0]])
+    keys = {path: cache.key([path, *configs]) for path in paths}
+    changed = [path for path in paths if keys[path] not in cache]
+    if changed and not passes(argv + changed):
+        return False
+    cache.add(keys[path] for path in changed)
+    return True
+
+
+def compile_commands(build):
+    commands = {}
+    with open(build + "/compile_commands.json", encoding="utf-8") as file:
+        for row in json.load(file):
+            path = os.path.relpath(os.path.join(row["directory"], row["file"]))
+            commands.setdefault(path, []).append(row["command"])
+    return commands
+
+
+def tidy_changed(build, sources, headers, configs):
+    """A source is checked again when its flags, or a header that it includes, have changed."""
+    commands, is_clean = compile_commands(build), True
+    cache = passed.Passed(build + "/passed/clang-tidy", programs=["clang-tidy"])
+    for source in sources:
+        own = commands.get(source, [])
+        folders = {os.path.relpath(os.path.join(build, word[2:])) for command in own
+                   for word in shlex.split(command) if word.startswith("-I")}
+        inputs = passed.with_includes(source, sorted(folders | {"src"}))
+        shown = "|".join(re.escape(path) + "$" for path in inputs if path in headers) or "^$"
+        argv = ["clang-tidy", "--quiet", "-p", build, "--extra-arg=-w", "--header-filter=" + shown,
+                source]
+        if (key := cache.key(inputs + configs, argv, own)) in cache:
+            continue
+        if passes(argv):
+            cache.add([key])
+        else:
+            is_clean = False
+    return is_clean
+
+
+def lint(tree, paths, build):
+    """Yields whether each linter is satisfied."""
     def files(*languages):
         return [path for path in paths if language(tree, path) in languages]
 
-    headers = "|".join(re.escape(path) + "$" for path in files("h")) or "^$"
-    yield ["clang-format", "--dry-run", "--Werror"], files("c", "h")
-    yield ["clang-tidy", "--quiet", "-p", build, "--extra-arg=-w",
-           "--header-filter=" + headers], files("c")
-    # E402: test programs extend sys.path before they import the harness.
-    yield ["flake8", "--max-line-length=100", "--extend-ignore=E402"], files("py")
-    yield ["shellcheck"], files("sh")
-    yield ["perlcritic", "--profile=integrations/proxmox/perlcriticrc"], files("pm", "pl")
-    yield ["yamllint", "--strict", "--config-data", YAML_RULES], files("yaml")
+    def configs(*names):
+        return [path for path in tree.paths if os.path.basename(path) in names]
+
+    for argv, config_names, languages in (
+            (["clang-format", "--dry-run", "--Werror"], [".clang-format"], ["c", "h"]),
+            # E402: test programs extend sys.path before they import the harness.
+            (["flake8", "--max-line-length=100", "--extend-ignore=E402"], [], ["py"]),
+            (["shellcheck"], [], ["sh"]),
+            (["perlcritic", "--profile=integrations/proxmox/perlcriticrc"], ["perlcriticrc"],
+             ["pm", "pl"]),
+            (["yamllint", "--strict", "--config-data", YAML_RULES], [], ["yaml"])):
+        if files(*languages):
+            yield lint_changed(build, argv, configs(*config_names), files(*languages))
+    if files("c"):
+        yield tidy_changed(build, files("c"), set(files("h")), configs(".clang-tidy"))
+    yield from (passes(argv + typed) for argv, typed in type_checks(files, build) if typed)
+
+
+def type_checks(files, build):
+    """Yields each command with its files. mypy has its own cache."""
     driver = [path for path in files("py") if path.startswith(CSI + "/")]
     yield ["sh", "-ec", CSI_TYPES, "sh", os.path.join(build, "csi")], driver
     # The harness has no annotations, so calls into it are not checked.
@@ -56,16 +120,11 @@ def main():
     tree = style.Tree(ROOT, [], [])
     exempt = set(tree.lines("tests/style/unlinted.txt"))
     paths = [path for path in sys.argv[2:] or tree.paths if path not in exempt]
-    statuses = []
-    for argv, files in linters(tree, paths, os.path.abspath(sys.argv[1])):
-        if files:
-            done = subprocess.run(argv + files, cwd=ROOT, text=True, check=False,
-                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-            statuses.append(done.returncode)
-            if done.returncode:
-                print(re.sub(r"(?m)^\d+ warnings? generated\.\n", "", done.stdout))
-    failed = sum(map(bool, statuses))
-    print(f"{len(statuses) - failed} passed, {failed} failed")
+    build = os.path.abspath(sys.argv[1])
+    os.chdir(ROOT)
+    results = list(lint(tree, paths, build))
+    failed = results.count(False)
+    print(f"{len(results) - failed} passed, {failed} failed")
     return bool(failed)
 
 

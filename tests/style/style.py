@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What a machine can check of the house style, so that it needs no argument in review.
 
-    tests/style/style.py [--root DIR] [--include DIR]... [--cc "gcc -m64"]
+    tests/style/style.py [--root DIR] [--include DIR]... [--cc "gcc -m64"] [--cache DIR]
 
 --include is where the build put its generated headers; without it the headers that need them are
 not compiled on their own, and the run says so. Every check is one `passed` or `failed`; a violation
@@ -10,11 +10,14 @@ is a line `path:line: check: what`. A new check is a function below, and a row i
 """
 import argparse
 import ast
+import copy
 import os
 import re
 import shlex
 import subprocess
 import sys
+
+import passed
 
 COLUMNS_MAX = 100           # of C; tables and generators of it get a little more
 FUNCTION_LINES_MAX = 100
@@ -303,7 +306,7 @@ def translator_tests(tree):
     for name in sorted(registered | set(defined)):
         word = re.compile(r"\b%s\b(?!-)" % re.escape(name))
         if not any(word.search(path) or name.replace("/", "-") in path or
-                   word.search(tree.text(path)) for path in tests):
+                   name in tree.text(path) and word.search(tree.text(path)) for path in tests):
             yield defined.get(name, REGISTRY), 1, "no test speaks of %s" % name
 
 
@@ -498,17 +501,48 @@ CHECKS = (
 )
 
 
+# These judge each file by itself, and headers_alone by what it includes.
+CACHED = (markers, workplace, one_door, function_length, headers_alone)
+
+
+def changed_violations(tree, check, folder):
+    """Leaves out the files that have passed this check with the same content."""
+    def inputs(path):
+        full = os.path.join(tree.root, path)
+        if check is not headers_alone:
+            return [full]
+        return passed.with_includes(full, [os.path.join(tree.root, "src"), *tree.include])
+
+    rows = ratchet_rows(tree)
+    cache = passed.Passed(os.path.join(folder, check.__name__), programs=tree.compiler[:1],
+                          settings=[passed.digest(__file__), tree.compiler, rows])
+    judged = tree.paths if check is not headers_alone else [
+        path for path in tree.c_files("src")
+        if path.endswith(".h") and path[:-2] + ".c" not in tree.paths]
+    keys = {path: cache.key(inputs(path)) for path in judged}
+    changed = {path for path in judged if keys[path] not in cache}
+    needed = changed | ({RATCHET, *(path for path, _ in rows)} if check is function_length else set())
+    view = copy.copy(tree)
+    view.paths = [path for path in tree.paths if path in needed]
+    violations = list(check(view))
+    if not tree.skipped:
+        cache.add(keys[path] for path in changed - {path for path, _, _ in violations})
+    return violations
+
+
 def main():
     parser = argparse.ArgumentParser(description="checks the house style")
     parser.add_argument("--root", default=os.path.join(os.path.dirname(__file__), "..", ".."))
     parser.add_argument("--include", action="append", default=[])
     parser.add_argument("--cc", default=os.environ.get("CC", "cc"))
+    parser.add_argument("--cache", help="where to remember what has passed")
     options = parser.parse_args()
     tree = Tree(os.path.abspath(options.root), [os.path.abspath(one) for one in options.include],
                 shlex.split(options.cc))
     failed = 0
     for name, check in CHECKS:
-        violations = list(check(tree))
+        violations = (changed_violations(tree, check, options.cache)
+                      if options.cache and check in CACHED else list(check(tree)))
         failed += bool(violations)
         for path, line, what in violations:
             print("%s:%d: %s: %s" % (path, line, name, what))
