@@ -358,7 +358,7 @@ def a_truncation_shows_no_zeros(test):
             time.sleep(0.001)
         with open(test.fresh_dir("copy") + "/file", "w+b") as copy:
             os.sendfile(copy.fileno(), file.fileno(), 0, 9000)  # it asks for no attributes
-            test.timed(os.pread(copy.fileno(), 9000, 0) == b"x" * 10, "the file has no zeros")
+            test.equal(os.pread(copy.fileno(), 9000, 0), b"x" * 10, "the file has no zeros")
         test.equal(os.waitpid(user, 0)[1], 0, "the truncation")
     mount.umount()
 
