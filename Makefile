@@ -6,8 +6,8 @@ DESTDIR ?=
 REPO    ?= $(BUILD)/repo
 CHAOS_SECONDS ?= 3600
 
-.PHONY: all build docs deb repo rpm demo demo-cluster quick check soak soak-all soak-summary chaos bench \
-    bench-quick applications install clean
+.PHONY: all build docs deb repo rpm demo demo-cluster quick check release release-summary soak \
+    chaos bench bench-quick applications install clean
 
 all: build
 
@@ -17,7 +17,8 @@ build: $(BUILD)/build.ninja
 $(BUILD)/build.ninja:
 	meson setup $(BUILD) --prefix=$(PREFIX)
 
-# Debian packages for the level asked for: build < deb, demo < check < soak.
+# Debian packages for the level asked for: build < deb, demo < check < soak. A release needs
+# those of the soak.
 deps-%:
 	./scripts/install-packages $*
 	$(if $(filter soak,$*),./scripts/build-storage-guest)
@@ -63,15 +64,20 @@ quick: deps-check
 check: deps-check
 	python3 tests/run.py check --build $(BUILD)
 
-# One sitting of at most 30 minutes; the next goes on where it stopped.
+# ONLY names parts, separated by |. MINUTES limits the time.
+RUN_LIMITS = $(if $(ONLY),--only '$(subst |,' --only ',$(ONLY))') \
+    $(if $(MINUTES),--minutes $(MINUTES))
+
+# Resumes an unfinished release, unless RESTART is set.
+release: deps-soak
+	python3 tests/run.py release --build $(BUILD) $(RUN_LIMITS) $(if $(RESTART),--restart)
+
+release-summary:
+	python3 tests/run.py release --build $(BUILD) --summary
+
+# Searches with new seeds until it is interrupted.
 soak: deps-soak
-	python3 tests/run.py soak --build $(BUILD)
-
-soak-all: deps-soak
-	python3 tests/run.py soak --build $(BUILD) --all
-
-soak-summary:
-	python3 tests/run.py soak --build $(BUILD) --summary
+	python3 tests/run.py soak --build $(BUILD) $(RUN_LIMITS)
 
 # CHAOS_SECONDS of faults with a new seed, which MORTAR_SEED overrides.
 chaos: deps-check
@@ -104,9 +110,10 @@ bench-quick: deps-demo
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/quick.py "$(BASE)"
 
 # The build may have been set up with another prefix.
-install: build
+install: $(BUILD)/build.ninja
 	meson setup --reconfigure $(BUILD) --prefix=$(PREFIX)
-	DESTDIR=$(DESTDIR) meson install -C $(BUILD)
+	packaging/build-installed $(BUILD)
+	DESTDIR=$(DESTDIR) meson install --no-rebuild -C $(BUILD)
 
 clean:
 	rm -rf $(BUILD) $(BUILD)-asan $(BUILD)-tsan $(BUILD)-fuzz

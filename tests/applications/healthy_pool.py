@@ -17,16 +17,12 @@ import programs
 import quiet
 import selection
 
-# --sample: every layout, every choice and every program at least once.
-EVERYWHERE = "sqlite_wal sed_in_place mixed_io"
+# --sample: the three layouts that most sites use. A release runs every program on every layout.
+EVERYWHERE = "sqlite_wal mixed_io"
 SAMPLE = {
-    "local": "",
-    "single-a": "postgresql lmdb",
-    "replica-a": "lmdb sqlite_journal overlayfs",
-    "arbiter-a": "borg parallel_build",
-    "distributed-a": "git maildir rsync",
+    "replica-a": "sqlite_journal postgresql sed_in_place git",
     "virt-a": "qcow2 rsync",
-    "dispersed-a": "maildir qcow2",
+    "dispersed-a": "lmdb maildir",
 }
 
 

@@ -42,7 +42,7 @@ class Observer:
         return json.loads(self.pool[0].try_gluster("health", "--json").text)
 
     def watch_health(self):
-        """A late reply says how busy the machine is, so only the soak holds it against the pool."""
+        """A late reply says how busy the machine is, so it counts only in a timed run."""
         while not self.must_stop.wait(HEALTH_PAUSE_S):
             report = self.health()
             is_late = not report["success"] or report["incomplete"]

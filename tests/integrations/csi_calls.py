@@ -11,6 +11,7 @@ import time
 from csi_site import MIB, Code, Site, capability
 import cluster
 import harness
+import selection
 import support
 
 ANY, BLOCK = capability(), {"block": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
@@ -306,9 +307,10 @@ def story(test):
     for case in (bad_requests_change_nothing, names_stay_text, claim_is_shared_and_limited,
                  snapshots_and_clones, static_volume_is_never_deleted, key_can_do_nothing_else,
                  pods_outlive_the_driver, one_server_is_down, all_servers_are_down):
-        with test.step(case.__name__.replace("_", " "), limit=400):
-            case(test, site)
+        if test.args.only.takes(case.__name__):
+            with test.step(case.__name__.replace("_", " "), limit=400):
+                case(test, site)
 
 
 if __name__ == "__main__":
-    harness.main(story, __doc__)
+    harness.main(story, __doc__, selection.add_argument)

@@ -313,7 +313,7 @@ class Test:
         self.made = collections.Counter()       # of the fresh directories, by name
         self.port = 49152
         self.rounds = os.environ.get("MORTAR_ROUNDS", "check")
-        self.is_timed = self.rounds == "soak"   # a check asserts nothing about speed
+        self.is_timed = os.environ.get("MORTAR_TIMED") == "1"   # the machine is otherwise idle
         self.seed = int(os.environ.get("MORTAR_SEED")
                         or (random.randrange(1, 1 << 31) if self.rounds == "soak" else 1))
         self.random = random.Random(self.seed)
@@ -388,7 +388,7 @@ class Test:
         self.timed(median <= promised_s and worst <= limit_s, text)
 
     def timed(self, is_true, message):
-        """An upper bound on elapsed time. Only the soak asserts it."""
+        """An upper bound on elapsed time. Asserted only with $MORTAR_TIMED=1."""
         if self.is_timed:
             self.check(is_true, message)
 
@@ -485,7 +485,7 @@ def brief(value):
 
 def glusterfs_mark(homes):
     """What begins the line of a failure once a process of GlusterFS has crashed, else "". Only
-    GlusterFS writes such a report. The soak does not count these failures."""
+    GlusterFS writes such a report. A release does not count these failures."""
     patterns = ["/var/log/glusterfs/**/*.log"] + [
         glob.escape(home) + name for home in homes for name in ("/log", "/logs/**/*.log")]
     for path in (path for one in patterns for path in glob.glob(one, recursive=True)):

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """apt accepts the repository of `make repo`, and notices a change to it. Packages need no test."""
-import json
 import os
 import pathlib
 import sys
@@ -37,10 +36,9 @@ def apt(test, repository, key, *words):
 
 
 def packages_need_no_test(test):
-    with open(harness.build_dir() + "/meson-info/intro-targets.json", encoding="utf-8") as data:
-        installed = [os.path.relpath(name, harness.build_dir()) for target in json.load(data)
-                     if target["installed"] for name in target["filename"]]
-    commands = test.run(["ninja", "-C", harness.build_dir(), "-t", "commands", *installed]).text
+    """`make install` and `make deb` both build with this script."""
+    script = os.path.join(os.path.dirname(__file__), "..", "..", "packaging", "build-installed")
+    commands = test.run([script, harness.build_dir(), "-t", "commands"]).text
     test.check("src/mgmt/" in commands and " -o tests/" not in commands, "no test is compiled")
 
 

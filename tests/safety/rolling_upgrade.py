@@ -22,6 +22,7 @@ import rounds
 RELEASE = "7d3f4ce"
 GIT = ["git", "-c", "safe.directory=*", "-C", os.path.join(HERE, "..", "..")]
 BUILD_LIMIT_S = 3000
+QUICK_BUILD = ["-Doptimization=g", "-Ddebug=false", "-Dtests=false", "-Dwerror=false"]
 PAUSE_S, SYNCED_PER_PHASE = 0.3, 60
 
 
@@ -59,7 +60,8 @@ def build_release(test, commit=RELEASE):
             os.makedirs(source, exist_ok=True)
             test.run([*GIT, "archive", "-o", source + "/source.tar", commit])
             test.run(["tar", "-xf", "source.tar"], cwd=source)
-            test.run(["meson", "setup", "build", "--prefix=/usr"], cwd=source, limit=BUILD_LIMIT_S)
+            test.run(["meson", "setup", "build", "--prefix=/usr", *QUICK_BUILD], cwd=source,
+                     limit=BUILD_LIMIT_S)
         test.run(["ninja", "-C", source + "/build", "demo"], limit=BUILD_LIMIT_S)
     return source + "/build"
 

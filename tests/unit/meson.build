@@ -38,7 +38,7 @@ unit_tests = {
     'volume': [['manager'], [volume, rpc, core]],
 }
 
-# A check runs most unit tests only under ASan, and the soak runs all in both builds. Exceptions:
+# A check runs most unit tests only under ASan, and a release runs all in both builds. Exceptions:
 #   optimized   both builds, because some cases measure memory or stacks, or replace malloc
 #   heavy       only the plain build, because ASan makes them several times slower
 further_suites = {

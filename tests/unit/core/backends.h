@@ -107,10 +107,10 @@ static inline int on_backends(const struct fiber_case *cases, size_t count)
     return failed;
 }
 
-/* An upper bound on elapsed time: asserted on the simulator's clock, and in the soak. */
+/* An upper bound on elapsed time: asserted on the simulator's clock, and with MORTAR_TIMED=1. */
 #define check_timed(condition) check((condition) || !time_is_asserted())
 static inline bool time_is_asserted(void)
 {
-    const char *rounds = getenv("MORTAR_ROUNDS");
-    return strcmp(env_name(), "sim") == 0 || (rounds && strcmp(rounds, "soak") == 0);
+    const char *timed = getenv("MORTAR_TIMED");
+    return strcmp(env_name(), "sim") == 0 || (timed && strcmp(timed, "1") == 0);
 }

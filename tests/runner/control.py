@@ -12,7 +12,7 @@ import shlex
 import subprocess
 import sys
 
-import soak
+import results
 
 SEED = re.compile(r"^seed (\d+)", re.MULTILINE)
 
@@ -27,8 +27,8 @@ def main():
         control = subprocess.run(
             argv + words, stdout=subprocess.PIPE, errors="replace", check=False,
             env={**os.environ, "MORTAR_SEED": seed[1], "MORTAR_CONTROL": "1"})
-        for line in soak.FAILURE.findall(control.stdout) or ["nothing fails"]:
-            print(soak.CONTROL_MARK + line)
+        for line in results.FAILURE.findall(control.stdout) or ["nothing fails"]:
+            print(results.CONTROL_MARK + line)
     sys.exit(test.returncode)
 
 

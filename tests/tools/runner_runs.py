@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The soak resumes, keeps to its time and names GlusterFS's failures. The real runner runs on a
-small tree whose parts are shell commands."""
+"""A release resumes, keeps to its time and names GlusterFS's failures; a soak goes on. The real
+runner runs on a small tree whose parts are shell commands."""
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -54,68 +55,117 @@ class Tree:
         for folder in ("build", "tests/parts"):
             os.makedirs(f"{self.dir}/{folder}")
         shutil.copy(TESTS + "/run.py", self.dir + "/tests")
-        os.symlink(TESTS + "/lib", self.dir + "/tests/lib")
+        for name in ("lib", "runner"):
+            os.symlink(f"{TESTS}/{name}", f"{self.dir}/tests/{name}")
         harness.write_text(self.dir + "/build/build.ninja", "build all: phony\n")
         text = ""
         for name, part in parts.items():
             command, keys = (part, {}) if isinstance(part, str) else part
             script = f"{self.dir}/tests/{name}.sh"
             harness.write_text(script, f"echo {name} >>build/ran; {command}")
-            keys = {"run": "sh " + script, "level": "soak", "seconds": 0.01, "cpu": 0, **keys}
+            keys = {"run": "sh " + script, "level": "release", "seconds": 0.01, "cpu": 0, **keys}
             text += f"[{name}]\n" + "".join(f"{key} = {json.dumps(value)}\n"
                                             for key, value in keys.items())
         harness.write_text(self.dir + "/tests/parts/all.toml", text)
-        self.argv = [sys.executable, self.dir + "/tests/run.py", "soak"]
+        self.argv = [sys.executable, self.dir + "/tests/run.py", "release"]
 
     def run(self, *args):
         """The status, the parts that were started, and the state in the summary."""
         harness.write_text(self.dir + "/build/ran", "")
         self.result = self.test.run([*self.argv, *args], ok=None, limit=300)
-        state = self.result.text.splitlines()[-2].split(": ")[1].split(";")[0]
-        return self.result.status, self.started(), state
+        state = re.search(r"^release with seed \d+: (\w+);", self.result.text, re.MULTILINE)
+        return self.result.status, self.started(), state and state[1]
+
+    def last_line(self):
+        return self.result.text.splitlines()[-1]
+
+    def change(self):
+        with open(self.dir + "/tests/change", "a", encoding="ascii") as file:
+            file.write("x")
 
     def started(self):
         with open(self.dir + "/build/ran", encoding="ascii") as lines:
             return sorted(lines.read().split())
 
 
-def sittings_add_up_to_one_summary(test):
-    long = (PASS, {"seconds": 3000, "alone": True})
-    tree = Tree(test, a=PASS, b=long, c=long)
-    test.equal(tree.run("--summary"), (1, [], "incomplete"), "nothing has run")
-    test.equal([tree.run() for _ in range(3)],
-               [(0, ["a"], "incomplete"), (0, ["b"], "incomplete"), (0, ["c"], "green")],
-               "long parts get sittings of their own, and nothing is repeated")
-    test.equal(tree.run("--summary"), (0, [], "green"), "the summary")
-    test.equal(tree.result.text.splitlines()[-1], "3 passed, 0 failed, 0 skipped", "its totals")
-    harness.write_text(tree.dir + "/tests/new", "")
-    test.equal(tree.run("--all"), (0, ["a", "b", "c"], "green"), "other sources start over")
+def limited_runs_add_up_to_one_release(test):
+    tree = Tree(test, a=PASS, b=(PASS, {"seconds": 3000}), c=(PASS, {"seconds": 3000}))
+    test.equal(tree.run("--summary"), (1, [], None), "nothing has run")
+    test.equal(tree.run("--minutes", "10"), (0, ["a"], "incomplete"), "what fits into the time")
+    test.equal(tree.run("--summary"), (1, [], "incomplete"), "the summary")
+    test.equal(tree.last_line(), "1 passed, 0 failed, 2 skipped", "its totals")
+    test.equal(tree.run("--only", "c"), (0, ["c"], "incomplete"), "a named part")
+    tree.change()
+    test.equal(tree.run(), (0, ["b"], "green"), "the rest, also on other sources")
+    test.equal(tree.run(), (0, [], "green"), "nothing is repeated")
+    test.equal(tree.run("--restart"), (0, ["a", "b", "c"], "green"), "unless that is asked for")
+    tree.change()
+    test.equal(tree.run(), (0, ["a", "b", "c"], "green"), "other sources are another release")
 
 
-def a_killed_sitting_is_resumed(test):
+def a_killed_release_is_resumed(test):
     tree = Tree(test, a=PASS, b=(f"test -e build/go || sleep 600; {PASS}", {"alone": True}))
     harness.write_text(tree.dir + "/build/ran", "")
     with subprocess.Popen(tree.argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as run:
         harness.wait_for(lambda: "b" in tree.started(), 120)
+        test.equal(tree.run(), (1, [], None), "a second run is refused meanwhile")
         run.send_signal(signal.SIGTERM)
     harness.write_text(tree.dir + "/build/go", "")
     test.equal(tree.run(), (0, ["b"], "green"), "only the unfinished part runs")
 
 
-def a_part_that_outlasts_two_sittings_fails(test):
-    tree = Tree(test, a="sleep 600")
-    test.equal(tree.run("--minutes", "0.02")[::2], (0, "incomplete"), "it is stopped in time")
-    test.equal(tree.run("--minutes", "0.02", "--all")[::2], (1, "red"), "and then fails")
-
-
-def failures_stay_in_the_summary(test):
-    tree = Tree(test, a=f"test -e build/go && {PASS}", b=("exit 1", {"glusterfs": True}))
-    test.equal(tree.run(), (1, ["a", "b"], "red"), "Mortar's failure")
+def a_failure_stands_until_the_sources_change(test):
+    tree = Tree(test, a=f"test -e build/go && {PASS}", b=PASS)
+    test.equal(tree.run(), (1, ["a", "b"], "red"), "the failure")
     test.equal(tree.run(), (1, [], "red"), "it is not tried again by itself")
     harness.write_text(tree.dir + "/build/go", "")
-    test.equal(tree.run("--only", "a"), (0, ["a"], "green"), "GlusterFS's failure does not count")
-    for line in ("passed after a failure: a", "failed in GlusterFS: b"):
-        test.check(line in tree.result.text, "the summary has: " + line)
+    test.equal(tree.run("--only", "a"), (1, ["a"], "red"), "a pass by chance does not clear it")
+    tree.change()
+    test.equal(tree.run(), (0, ["a", "b"], "green"), "after a fix its area runs again")
+    test.check("failed earlier: a" in tree.result.text, "the summary still names it")
+
+
+def a_broken_build_fails_the_run(test):
+    tree = Tree(test, a=(PASS, {"level": "check", "targets": ["missing"]}))
+    test.equal(tree.run("--minutes", "10"), (1, [], "incomplete"), "a release")
+    tree.argv[-1] = "check"
+    test.equal((tree.run()[:2], tree.last_line()), ((1, []), "0 passed, 1 failed, 1 skipped"),
+               "a check")
+
+
+def a_check_counts_parts_and_keeps_its_budget(test):
+    check = {"level": "check"}
+    tree = Tree(test, a=("echo 500 passed, 0 failed, 7 skipped", check), c=("true", check),
+                b=("echo 5 passed, 3 failed", check), d=PASS)
+    tree.argv[-1] = "check"
+    test.equal((tree.run()[:2], tree.last_line()),
+               ((1, ["a", "b", "c"]), "1 passed, 2 failed, 0 skipped"), "the count")
+    tree = Tree(test, a=(PASS, {**check, "cpu": 1401}))
+    tree.argv[-1] = "check"
+    test.equal(tree.run()[:2], (1, []), "over its budget, nothing runs")
+    test.check("1401 of 1400" in tree.result.text, tree.result.text)
+
+
+def only_timed_parts_of_a_release_assert_time_bounds(test):
+    tells = "echo timed $MORTAR_TIMED >>build/told; " + PASS
+    tree = Tree(test, a=(tells, {"level": "check", "timed": True}), b=(tells, {"level": "check"}))
+    tree.run()
+    tree.argv[-1] = "check"
+    tree.run()
+    with open(tree.dir + "/build/told", encoding="ascii") as lines:
+        test.equal(lines.read().split()[1::2], list("0100"), "in the release, then in the check")
+
+
+def a_soak_goes_on_with_new_seeds(test):
+    tree = Tree(test, a=(f"test $MORTAR_SEED != 8 && {PASS}", {"level": "soak"}))
+    harness.write_text(tree.dir + "/build/ran", "")
+    with subprocess.Popen([*tree.argv[:-1], "soak", "--seed", "7"], stdout=subprocess.PIPE,
+                          text=True) as run:
+        harness.wait_for(lambda: len(tree.started()) > 3, 120)
+        run.send_signal(signal.SIGTERM)
+        *_, finding, totals = run.stdout.read().splitlines()
+    test.check("failed with seed 8: a: " in finding, finding)
+    test.check(re.fullmatch(r"([2-9]|\d\d+) passed, 1 failed, 0 skipped", totals), totals)
 
 
 def a_crash_counts_against_whoever_crashed(test):
@@ -140,16 +190,11 @@ def a_wrong_result_is_glusterfs_s_only_if_it_gives_the_same_alone(test):
         test.equal("failed in GlusterFS: a" in tree.result.text, state == "green", "its report")
 
 
-def an_area_has_the_short_parts_of_a_check(test):
+def an_area_has_the_parts_that_the_check_leaves_to_it(test):
     tree = Tree(test, a=(PASS, {"level": "check"}), b=PASS,
-                c=(PASS, {"level": "check", "seconds": 200}))
+                c=(PASS, {"level": "area", "seconds": 200}))
     test.run([*tree.argv[:-1], "quick", "--area", "all"])
-    test.equal(tree.started(), ["a"], "the parts")
-    tree = Tree(test, **{name: (PASS, {"level": "check", "seconds": seconds, "cpu": 2 * seconds})
-                         for name, seconds in (("a", 50), ("b", 60), ("c", 70))})
-    said = test.run([*tree.argv[:-1], "quick", "--area", "all"]).text
-    test.equal(sorted(tree.started()), ["a", "b"], "the parts that fit together")
-    test.check("lack of time: c" in said, said)
+    test.equal(tree.started(), ["a", "c"], "the parts")
 
 
 def a_selection_that_matches_nothing_fails(test):
@@ -159,6 +204,7 @@ def a_selection_that_matches_nothing_fails(test):
     env = {"MORTAR_TEST_DIR": tree.dir}
     test.check("2 passed" in test.run([*cases, "first"], env=env).text, "one case is selected")
     for argv in ([*runner, "check", "--only", "a", "--only", "typo"],
+                 [*runner, "release", "--only", "typo"],
                  [*runner, "soak", "--only", "typo"], [*runner, "quick", "--area", "typo"],
                  [*cases, "typo"], [*cases, "first|typo"],
                  [test.tool("posix-cases"), "--list", "--only", "*", "--only", "typo"]):
@@ -167,11 +213,14 @@ def a_selection_that_matches_nothing_fails(test):
 
 
 def scenario(test):
-    for check in (sittings_add_up_to_one_summary, a_killed_sitting_is_resumed,
-                  a_part_that_outlasts_two_sittings_fails, failures_stay_in_the_summary,
+    for check in (limited_runs_add_up_to_one_release, a_killed_release_is_resumed,
+                  a_failure_stands_until_the_sources_change, a_broken_build_fails_the_run,
+                  a_check_counts_parts_and_keeps_its_budget,
+                  only_timed_parts_of_a_release_assert_time_bounds, a_soak_goes_on_with_new_seeds,
                   a_crash_counts_against_whoever_crashed,
                   a_wrong_result_is_glusterfs_s_only_if_it_gives_the_same_alone,
-                  an_area_has_the_short_parts_of_a_check, a_selection_that_matches_nothing_fails):
+                  an_area_has_the_parts_that_the_check_leaves_to_it,
+                  a_selection_that_matches_nothing_fails):
         with test.step(check.__name__, limit=600):
             check(test)
 

@@ -1,0 +1,36 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Runs the tests that need one earlier release. The first of them builds it.
+
+    upgrades.py 0.2|0.3
+"""
+import os
+import subprocess
+import sys
+
+TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+PROGRAMS = {
+    "0.2": ["journal/earlier_release.py", "safety/rolling_upgrade.py", "health/upgrade.py",
+            "shard/older_clients.py"],
+    "0.3": ["snapshot/upgrade.py", "safety/upgrade_with_services.py"],
+}
+
+
+def passes(program):
+    print("# " + program, flush=True)
+    status = subprocess.run([sys.executable, os.path.join(TESTS, program)], check=False).returncode
+    if status:
+        print("FAIL  " + program, flush=True)
+    return status == 0
+
+
+def main():
+    if len(sys.argv) != 2 or sys.argv[1] not in PROGRAMS:
+        return __doc__
+    results = [passes(program) for program in PROGRAMS[sys.argv[1]]]
+    print(f"{results.count(True)} passed, {results.count(False)} failed")
+    return not all(results)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
