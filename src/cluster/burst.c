@@ -42,13 +42,50 @@ struct cluster_inode *cluster_inode_of(struct cluster *cluster, struct inode *in
     return state;
 }
 
+/* --- phases ----------------------------------------------------------------------------------- */
+
+enum burst_event {
+    ON_LOCKED,    /* burst_open or burst_resume has succeeded */
+    ON_TURN_OVER, /* another client wants a turn, and ours has paused or used its time slice */
+    ON_SUSPENDED, /* burst_suspend has returned */
+    ON_CLAIM,     /* an operation needs the turn */
+    ON_RETIRE,    /* it is due or contended, or something has failed */
+    BURST_EVENTS
+};
+
+/* What is not listed cannot happen. The closer frees a burst that is closing and has no claims. */
+static const enum burst_phase transitions[BURST_PHASES][BURST_EVENTS] = {
+    [BURST_OPENING] = { [ON_LOCKED] = BURST_OPEN, [ON_RETIRE] = BURST_CLOSING_UNOPENED },
+    [BURST_OPEN] = { [ON_TURN_OVER] = BURST_SUSPENDING, [ON_RETIRE] = BURST_CLOSING },
+    [BURST_SUSPENDING] = { [ON_SUSPENDED] = BURST_SUSPENDED,
+                           [ON_RETIRE] = BURST_CLOSING_SUSPENDED },
+    [BURST_SUSPENDED] = { [ON_CLAIM] = BURST_RESUMING, [ON_RETIRE] = BURST_CLOSING_SUSPENDED },
+    [BURST_RESUMING] = { [ON_LOCKED] = BURST_OPEN, [ON_RETIRE] = BURST_CLOSING_SUSPENDED },
+    [BURST_CLOSING] = { [ON_RETIRE] = BURST_CLOSING },
+    [BURST_CLOSING_SUSPENDED] = { [ON_LOCKED] = BURST_CLOSING,
+                                  [ON_SUSPENDED] = BURST_CLOSING_SUSPENDED,
+                                  [ON_RETIRE] = BURST_CLOSING_SUSPENDED },
+    [BURST_CLOSING_UNOPENED] = { [ON_LOCKED] = BURST_CLOSING,
+                                 [ON_RETIRE] = BURST_CLOSING_UNOPENED },
+};
+
+static void move_locked(struct burst *burst, enum burst_event event)
+{
+    const enum burst_phase next = transitions[burst->phase][event];
+
+    assert(next);
+    assert(TAILQ_EMPTY(&burst->claims) || (event != ON_SUSPENDED && event != ON_CLAIM));
+    burst->phase = next;
+}
+
 /* --- one sync for many ------------------------------------------------------------------------ */
 
 static bool needs_sync_locked(const struct burst *burst)
 {
     const struct cluster_ops *ops = burst->cluster->ops;
 
-    return ops->sync_all && burst->is_open && !burst->is_closing && ops->burst_needs_sync(burst);
+    return ops->sync_all && burst->phase != BURST_OPENING && !burst_is_closing(burst) &&
+           ops->burst_needs_sync(burst);
 }
 
 static void sync_run(void *arg)
@@ -103,7 +140,7 @@ static bool awaits_sync_locked(struct burst *burst, uint64_t horizon_ns)
 
 static bool must_end_locked(const struct burst *burst)
 {
-    return burst->is_closing || burst->is_contended || !burst->cluster->eager_lock ||
+    return burst_is_closing(burst) || burst->is_contended || !burst->cluster->eager_lock ||
            burst->cluster->post_op_delay_s == 0;
 }
 
@@ -114,7 +151,7 @@ static bool is_urgent_locked(const struct burst *burst)
 
 static bool admits_claims_locked(const struct burst *burst)
 {
-    return burst && burst->is_open && !burst->is_closing && burst->turn == TURN_HELD;
+    return burst && burst->phase == BURST_OPEN;
 }
 
 static uint64_t expiry_locked(const struct burst *burst)
@@ -146,18 +183,19 @@ static enum closer_step await_step(struct burst *burst)
     HOLD(mutex);
     while (is_urgent_locked(burst)) {
         const uint64_t expiry_ns = expiry_locked(burst);
-        if (burst->turn == TURN_ENDING || burst->turn == TURN_SUSPENDED)
-            burst->is_closing = must_end_locked(burst);
-        if (TAILQ_EMPTY(&burst->claims) && (burst->is_closing || burst->turn == TURN_ENDING))
-            return burst->is_closing ? STEP_CLOSE : STEP_SUSPEND;
+        if ((burst->phase == BURST_SUSPENDING || burst->phase == BURST_SUSPENDED) &&
+            must_end_locked(burst))
+            move_locked(burst, ON_RETIRE);
+        if (TAILQ_EMPTY(&burst->claims) && burst_is_closing(burst))
+            return STEP_CLOSE;
+        if (TAILQ_EMPTY(&burst->claims) && burst->phase == BURST_SUSPENDING)
+            return STEP_SUSPEND;
         if (!admits_claims_locked(burst))
             fcond_wait(&burst->closer, mutex, "a burst's operations");
         else if (env_now_ns() < expiry_ns)
             (void)!fcond_wait_until(&burst->closer, mutex, "a pause", expiry_ns);
-        else if (burst->is_turn_wanted)
-            burst->turn = TURN_ENDING;
         else
-            burst->is_closing = true;
+            move_locked(burst, burst->is_turn_wanted ? ON_TURN_OVER : ON_RETIRE);
     }
     burst->has_closer = false;
     return STEP_EXIT;
@@ -168,9 +206,9 @@ static void suspend(struct burst *burst)
     const bool is_suspended = burst->cluster->ops->burst_suspend(burst);
 
     HOLD(&burst->cluster->mutex);
-    assert(burst->turn == TURN_ENDING && TAILQ_EMPTY(&burst->claims));
-    burst->is_closing |= !is_suspended;
-    burst->turn = TURN_SUSPENDED;
+    move_locked(burst, ON_SUSPENDED);
+    if (!is_suspended)
+        move_locked(burst, ON_RETIRE);
     burst->is_turn_wanted = burst->is_busy = false;
     fcond_wake_all(&burst->state->changed);
 }
@@ -219,7 +257,7 @@ static void wake_closer_locked(struct burst *burst)
 
 static void retire_locked(struct burst *burst)
 {
-    burst->is_closing = true;
+    move_locked(burst, ON_RETIRE);
     wake_closer_locked(burst);
 }
 
@@ -254,7 +292,7 @@ static void yield_turn_locked(struct burst *burst)
 {
     if (!burst->cluster->ops->burst_suspend) {
         yield_locked(burst);
-    } else if (burst->turn != TURN_SUSPENDED) {
+    } else if (burst->phase != BURST_SUSPENDED) {
         burst->is_turn_wanted = true;
         burst->is_busy |= !TAILQ_EMPTY(&burst->claims);
         wake_closer_locked(burst);
@@ -366,7 +404,7 @@ static uint64_t sweep_locked(struct cluster *cluster)
     {
         if (!burst->has_closer)
             wake_closer_locked(burst);
-        if (is_urgent_locked(burst) || !burst->is_open)
+        if (is_urgent_locked(burst) || burst->phase == BURST_OPENING)
             continue;
         if (weight_max && cluster->wave_weight >= weight_max)
             break;
@@ -421,8 +459,8 @@ static struct burst *burst_new_locked(struct cluster *cluster, struct cluster_in
     if (!burst)
         return NULL;
     *burst = (struct burst){ .cluster = cluster, .state = state, .kind = claim->kind };
+    burst->phase = BURST_OPENING;
     burst->inode = inode_ref(claim->inode);
-
     fcond_init(&burst->closer);
     TAILQ_INIT(&burst->claims);
     if (++cluster->burst_count > idle_max_locked(cluster) && cluster->wave_weight <= WAVE_TAIL)
@@ -442,13 +480,12 @@ static struct burst *find_locked(struct cluster *cluster, struct cluster_inode *
 {
     for (;;) {
         struct burst *burst = state->burst[claim->kind];
-        if (burst && burst->is_outdated && !burst->is_closing)
+        if (burst && burst->is_outdated && !burst_is_closing(burst))
             retire_locked(burst);
         if (admits_claims_locked(burst))
             return burst;
-        if (burst && burst->turn == TURN_SUSPENDED && !must_end_locked(burst)) {
-            assert(TAILQ_EMPTY(&burst->claims));
-            burst->turn = TURN_RESUMING;
+        if (burst && burst->phase == BURST_SUSPENDED && !must_end_locked(burst)) {
+            move_locked(burst, ON_CLAIM);
             burst->opened_ns = env_now_ns();
             return burst;
         }
@@ -479,19 +516,18 @@ static bool enqueue(struct cluster *cluster, struct cluster_inode *state, struct
     claim->burst = find_locked(cluster, state, claim);
     if (!claim->burst)
         return false;
+    const bool is_open = claim->burst->phase == BURST_OPEN;
     TAILQ_INSERT_TAIL(&claim->burst->claims, claim, link);
     while (is_blocked_locked(claim))
         fcond_wait(&state->changed, &cluster->mutex, "an overlapping change");
-    return !claim->burst->is_open || claim->burst->turn == TURN_RESUMING;
+    return !is_open;
 }
 
 static void publish(struct burst *burst)
 {
     HOLD(&burst->cluster->mutex);
-    burst->is_open = true;
-    burst->turn = TURN_HELD;
+    move_locked(burst, ON_LOCKED);
     burst->opened_ns = env_now_ns();
-
     fcond_wake_all(&burst->state->changed);
     wake_closer_locked(burst);
 }
@@ -502,7 +538,7 @@ int burst_join(struct cluster *cluster, struct claim *claim)
 
     assert(!claim->burst);
     while (state && enqueue(cluster, state, claim)) {
-        const bool is_new = !claim->burst->is_open;
+        const bool is_new = !burst_has_opened(claim->burst);
         const int ret = is_new ? cluster->ops->burst_open(claim) : 0;
         if (is_new ? ret >= 0 : cluster->ops->burst_resume(claim->burst)) {
             publish(claim->burst);
@@ -521,7 +557,7 @@ bool burst_reserve(struct cluster *cluster, struct claim *claim)
     struct cluster_inode *state = cluster_inode_of(cluster, claim->inode);
 
     if (state && enqueue(cluster, state, claim)) {
-        if (!claim->burst->is_open)
+        if (!burst_has_opened(claim->burst))
             return true;
         burst_retire(claim->burst); /* a suspended one */
     }
@@ -561,7 +597,7 @@ bool burst_seize(struct cluster *cluster, struct claim *claim)
     struct burst *burst = find_open_locked(cluster, claim);
     if (!burst || !TAILQ_EMPTY(&burst->claims) || needs_sync_locked(burst))
         return false;
-    burst->is_closing = true;
+    move_locked(burst, ON_RETIRE);
     claim->burst = burst;
     TAILQ_INSERT_TAIL(&burst->claims, claim, link);
     return true;
@@ -587,7 +623,7 @@ void burst_leave(struct claim *claim)
     burst->used_ns = env_now_ns();
     if (!TAILQ_EMPTY(&burst->claims))
         fcond_wake_all(&burst->state->changed);
-    else if (burst->is_closing || burst->turn == TURN_ENDING)
+    else if (burst_is_closing(burst) || burst->phase == BURST_SUSPENDING)
         wake_closer_locked(burst);
 }
 
@@ -596,6 +632,13 @@ bool burst_is_open(struct cluster *cluster, struct inode *inode, unsigned kind)
     const struct cluster_inode *state = slot_get(&inode->slots, cluster->xl);
 
     HOLD(&cluster->mutex);
-    const struct burst *burst = state ? state->burst[kind] : NULL;
-    return admits_claims_locked(burst);
+    return state && admits_claims_locked(state->burst[kind]);
+}
+
+struct burst *burst_await_closed_locked(struct cluster *cluster, struct cluster_inode *state,
+                                        unsigned kind)
+{
+    while (state->burst[kind] && burst_is_closing(state->burst[kind]))
+        fcond_wait(&state->changed, &cluster->mutex, "a post-op");
+    return state->burst[kind];
 }

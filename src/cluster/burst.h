@@ -35,11 +35,17 @@ struct cluster_inode {
     _Atomic uint64_t lock_changes_ended;
 };
 
-enum burst_turn {
-    TURN_HELD,
-    TURN_ENDING, /* admits no more claims, and is then suspended */
-    TURN_SUSPENDED,
-    TURN_RESUMING
+/* Only an open burst admits claims. burst.c has the table of transitions. */
+enum burst_phase {
+    BURST_OPENING = 1,       /* its first claim locks and marks */
+    BURST_OPEN,              /* it has the turn */
+    BURST_SUSPENDING,        /* it gives the turn away once its claims have left */
+    BURST_SUSPENDED,         /* it has no claims, and keeps its mark */
+    BURST_RESUMING,          /* a new claim takes the turn back */
+    BURST_CLOSING,           /* retired with the turn; it ends once its claims have left */
+    BURST_CLOSING_SUSPENDED, /* the same, but it may not have the turn */
+    BURST_CLOSING_UNOPENED,  /* the same, but its opening has failed or is still running */
+    BURST_PHASES
 };
 
 /* The start of the translator's state of a burst. The rest begins as zeros. */
@@ -51,20 +57,35 @@ struct burst {
     _Atomic bool polls;   /* its operations ask for the lock count, so it needs no limit of age */
     _Atomic bool lingers; /* idles twice as long, for another burst to end it by burst_seize */
 
-    /* Under cluster.mutex. */
+    /* These change under cluster.mutex. */
+    _Atomic enum burst_phase phase;
     TAILQ_ENTRY(burst) link;
     TAILQ_HEAD(, claim) claims;
     struct fcond closer;
-    bool is_open, is_closing, is_contended;
-    enum burst_turn turn;
-    bool is_turn_wanted;
-    bool is_busy; /* it has had an operation since then */
     bool has_closer;
+    unsigned weight; /* its part of cluster.wave_weight */
+
+    /* These too. The closer and the sweeper decide by them when the phase changes. */
+    bool is_contended;           /* somebody wants its lock */
+    bool is_turn_wanted;         /* somebody wants only a turn */
+    bool is_busy;                /* it has had an operation since then */
     bool is_outdated;            /* it ends with the next wave, or before its next use */
-    unsigned weight;             /* its part of cluster.wave_weight */
     uint64_t opened_ns, used_ns; /* opened_ns: when its latest turn began */
     uint64_t awaited_sync;       /* it is due, and waits until cluster.syncs_ended is this; or 0 */
 };
+
+static inline bool burst_is_closing(const struct burst *burst)
+{
+    return burst->phase >= BURST_CLOSING;
+}
+
+/* Whether the translator's part of it has been set up. */
+static inline bool burst_has_opened(const struct burst *burst)
+{
+    const enum burst_phase phase = burst->phase;
+
+    return phase != BURST_OPENING && phase != BURST_CLOSING_UNOPENED;
+}
 
 /* Creates the state on first use. NULL: no memory. */
 struct cluster_inode *cluster_inode_of(struct cluster *cluster, struct inode *inode) nowait;
@@ -87,6 +108,9 @@ void burst_leave(struct claim *claim) nowait;
 void burst_retire(struct burst *burst) nowait;
 /* Whether this client has a burst of that kind open, and the turn. */
 bool burst_is_open(struct cluster *cluster, struct inode *inode, unsigned kind) nowait;
+/* Waits while the inode's burst is closing. Returns the burst that it then has, or NULL. */
+struct burst *burst_await_closed_locked(struct cluster *cluster, struct cluster_inode *state,
+                                        unsigned kind);
 /* Ends the inode's burst soon, because somebody else wants its lock. */
 void burst_yield(struct cluster *cluster, struct inode *inode, unsigned kind) nowait;
 /* The same if a turn is all that the other wants. */

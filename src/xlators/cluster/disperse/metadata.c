@@ -124,9 +124,8 @@ static int sync_claimed(struct disperse_burst *burst, struct call *call, enum fo
 static bool has_unsynced(struct disperse *disperse, struct disperse_inode *state)
 {
     HOLD(&disperse->cluster.mutex);
-    while (state->base.burst[0] && state->base.burst[0]->is_closing)
-        fcond_wait(&state->base.changed, &disperse->cluster.mutex, "the end of a burst");
-    const struct disperse_burst *burst = (const struct disperse_burst *)state->base.burst[0];
+    const struct disperse_burst *burst = (void *)burst_await_closed_locked(&disperse->cluster,
+                                                                           &state->base, 0);
     return state->unsynced ||
            (burst && (burst->is_unsynced[PART_CONTENTS] || burst->is_unsynced[PART_METADATA]));
 }

@@ -470,6 +470,5 @@ void claim_finish(struct claim *claim)
     burst_retire(claim->burst);
     burst_leave(claim);
     HOLD(&cluster->mutex);
-    while (state->burst[0] && state->burst[0]->is_closing)
-        fcond_wait(&state->changed, &cluster->mutex, "the end of a burst");
+    (void)burst_await_closed_locked(cluster, state, 0);
 }

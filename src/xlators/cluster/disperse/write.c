@@ -279,7 +279,7 @@ static int discard_stripes(struct update *update, uint64_t start, uint64_t end)
                                                        .offset = change.offset,
                                                        .size = change.bytes } });
         start += change.bytes * disperse->data_count;
-        if (ret == 0 && update->burst->base.is_closing && update->burst->sent % 256 == 0)
+        if (ret == 0 && burst_is_closing(&update->burst->base) && update->burst->sent % 256 == 0)
             ret = burst_checkpoint(update->burst, false); /* the log would hold all that is freed */
     }
     return ret;

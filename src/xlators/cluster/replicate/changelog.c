@@ -219,9 +219,8 @@ bool burst_has_unsynced(struct replicate *rep, struct inode *inode, enum mark_ki
     if (!state)
         return false;
     HOLD(&rep->cluster.mutex);
-    while (state->base.burst[kind] && state->base.burst[kind]->is_closing)
-        fcond_wait(&state->base.changed, &rep->cluster.mutex, "a post-op");
-    const struct replica_burst *burst = (const struct replica_burst *)state->base.burst[kind];
+    const struct replica_burst *burst = (void *)burst_await_closed_locked(&rep->cluster,
+                                                                          &state->base, kind);
     return state->unsynced[kind].holders || (burst && burst->changes != burst->synced);
 }
 

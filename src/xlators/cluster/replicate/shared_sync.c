@@ -9,7 +9,7 @@ bool changelog_needs_sync(const struct burst *base)
 {
     const struct replica_burst *burst = (const struct replica_burst *)base;
 
-    assert(base->is_open);
+    assert(burst_has_opened(base));
     return burst->changes != burst->synced && burst->rep->ensure_durability;
 }
 
@@ -44,7 +44,7 @@ static void note_synced(const struct cluster_view *view, brick_set done)
     {
         struct replica_burst *burst = (struct replica_burst *)base;
         assert(burst->being_synced <= burst->changes);
-        if (base->is_open && burst->being_synced > burst->synced &&
+        if (burst_has_opened(base) && burst->being_synced > burst->synced &&
             changelog_is_covered(burst, view, done))
             burst->synced = burst->being_synced;
     }

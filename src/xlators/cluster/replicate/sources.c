@@ -339,7 +339,7 @@ static bool load(struct replicate *rep, const struct replica_inode *state, enum 
 {
     HOLD(&rep->cluster.mutex);
     const struct burst *burst = state->base.burst[kind];
-    const bool is_ours = burst && burst->is_open && burst->turn == TURN_HELD &&
+    const bool is_ours = burst && (burst->phase == BURST_OPEN || burst->phase == BURST_CLOSING) &&
                          burst->opened_ns < state->checked_ns;
     const uint64_t now_ns = env_now_ns();
     const bool is_watched = state->lease_until_ns == CACHE_UNLEASED

@@ -84,7 +84,7 @@ static bool is_idle_and_unaligned(struct replicate *rep, const struct claim *cla
     HOLD(&rep->cluster.mutex);
     const struct replica_burst *burst = state ? (void *)state->burst[claim->kind] : NULL;
 
-    if (!burst || !burst->base.is_open || !TAILQ_EMPTY(&burst->base.claims) ||
+    if (!burst || !burst_has_opened(&burst->base) || !TAILQ_EMPTY(&burst->base.claims) ||
         burst->has_glusterfs_brick)
         return false;
     const brick_set copies = burst->active & burst->sources & rep->cluster.data_bricks;
