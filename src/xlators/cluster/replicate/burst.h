@@ -108,36 +108,48 @@ static inline struct replica_inode *replica_inode_of(struct replicate *rep, stru
     return (struct replica_inode *)cluster_inode_of(&rep->cluster, inode);
 }
 
-/* Whether this client has changes of that kind that a sync must account for. */
-bool burst_has_unsynced(struct replicate *rep, struct inode *inode, enum mark_kind kind);
-
-/* --- changelog.c ------------------------------------------------------------------------------ */
+/* --- pre_op.c --------------------------------------------------------------------------------- */
 
 /* Chooses the bricks and the lock. */
-void changelog_prepare(struct replica_burst *burst) nowait;
+void pre_op_prepare(struct replica_burst *burst) nowait;
 /* Opens reserved bursts by the replies to the CREATE that did their pre-op (NULL: none), or ends
  * them. Leaves the claims. The one for metadata need not be in a burst. */
-void changelog_adopt(struct claim *data, struct claim *metadata, const struct fanout *fan);
-/* The pre-op: locks, marks dirty and finds the sources. claim->context is a struct early_change, or
- * NULL. */
-must_check int changelog_open(struct claim *claim);
+void pre_op_adopt(struct claim *data, struct claim *metadata, const struct fanout *fan);
+/* Locks, marks dirty and finds the sources. claim->context is a struct early_change, or NULL. */
+must_check int pre_op_run(struct claim *claim);
 /* Takes the turn back and finds the sources again. If that fails, the burst leaves its marks. */
-must_check bool changelog_resume(struct burst *base);
+must_check bool pre_op_resume(struct burst *base);
+
+/* --- blame.c ---------------------------------------------------------------------------------- */
+
 /* Whether the active bricks among these are a quorum that includes a source. */
-bool changelog_is_viable(const struct replica_burst *burst, brick_set survivors) nowait;
+bool blame_has_quorum(const struct replica_burst *burst, brick_set survivors) nowait;
 /* Continues with the survivors only. On success every other brick is blamed on their disks. */
-must_check int changelog_settle(struct replica_burst *burst, brick_set survivors);
+must_check int blame_all_but(struct replica_burst *burst, brick_set survivors);
 /* The losers stay in the burst, but are no sources any more: they record that themselves, and the
  * other active bricks blame them. At least one source must remain. */
-must_check int changelog_demote(struct replica_burst *burst, brick_set losers);
-/* The post-op: syncs, clears the dirty mark and unlocks. Also follows a failed pre-op. */
-void changelog_close(struct burst *base);
+must_check int blame_demote(struct replica_burst *burst, brick_set losers);
+
+/* --- post_op.c -------------------------------------------------------------------------------- */
+
+bool post_op_needs_sync(const struct burst *base) nowait;
+/* Adds to the targets' dirty mark, and unlocks all bricks. */
+void post_op_unlock(struct replica_burst *burst, brick_set targets, int32_t dirty);
+/* Syncs, clears the dirty mark and unlocks. Also follows a failed pre-op. */
+void post_op_run(struct burst *base);
+
+/* --- unsynced.c ------------------------------------------------------------------------------- */
+
+/* Whether this client has changes of that kind that a sync must account for. */
+bool burst_has_unsynced(struct replicate *rep, struct inode *inode, enum mark_kind kind);
+/* Leaves the burst's changes to the next one, which adopts them. dirty: by the marks it found. */
+void unsynced_hand_on(struct replica_burst *burst, brick_set holders) nowait;
+must_check int unsynced_adopt(struct replica_burst *burst, brick_set dirty);
+void unsynced_report_loss(struct replica_burst *burst, int error);
 
 /* --- shared_sync.c ---------------------------------------------------------------------------- */
 
 /* Whether a sync through another view, which succeeded on these bricks, counts for the burst. */
-bool changelog_is_covered(const struct replica_burst *burst, const struct cluster_view *view,
-                          brick_set done) nowait;
-/* For struct cluster_ops. */
-bool changelog_needs_sync(const struct burst *base) nowait;
-must_check int changelog_sync_all(struct cluster *cluster);
+bool shared_sync_covers(const struct replica_burst *burst, const struct cluster_view *view,
+                        brick_set done) nowait;
+must_check int shared_sync_run(struct cluster *cluster);

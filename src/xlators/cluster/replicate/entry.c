@@ -174,7 +174,7 @@ static struct replica_burst *reserve(struct txn *txn, struct claim *claim, struc
     if (!inode || !burst_reserve(&txn->rep->cluster, claim))
         return NULL;
     struct replica_burst *burst = claim_burst(claim);
-    changelog_prepare(burst);
+    pre_op_prepare(burst);
     burst->view.members = txn->view.members;
     memcpy(burst->view.link, txn->view.link, sizeof(burst->view.link));
     return burst;

@@ -209,9 +209,7 @@ static bool has_sole_holder(const struct replicate *rep, const struct marks *mar
 
 brick_set marks_sources(const struct replicate *rep, const struct marks *marks, enum mark_kind kind)
 {
-    brick_set candidates = marks->known &
-                           (kind == MARK_DATA ? rep->cluster.data_bricks : rep->cluster.all) &
-                           ~marks_demoted(marks, kind);
+    brick_set candidates = marks->known & marks_storing(rep, kind) & ~marks_demoted(marks, kind);
     brick_set sources = candidates & ~marks_blamed(marks, kind);
 
     if (sources || rep->cluster.count < 3 || rep->quorum_type != QUORUM_AUTO ||

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
-    'changelog.c',
+    'bad_blocks.c',
+    'blame.c',
     'choice.c',
     'clone.c',
     'compound.c',
@@ -27,6 +28,8 @@ xlator_sources += files(
     'names.c',
     'options.c',
     'policy.c',
+    'post_op.c',
+    'pre_op.c',
     'read.c',
     'recheck.c',
     'replicate.c',
@@ -39,6 +42,7 @@ xlator_sources += files(
     'times.c',
     'turn.c',
     'txn.c',
+    'unsynced.c',
     'write.c',
     'xattr.c',
 )

@@ -9,7 +9,7 @@
  * Locks:    on bricks: in gfid order, then child order. Here: listing.mutex or burst.blaming across
  *           waits, then cluster.mutex for a few lines.
  *
- * To follow a write, read write.c, txn.c and changelog.c. */
+ * To follow a write, read write.c, txn.c, pre_op.c, blame.c and post_op.c. */
 #include "xlators/cluster/replicate/replicate.h"
 
 #include <stdlib.h>

@@ -86,6 +86,12 @@ struct mark_delta {
     struct dict *xdata; /* borrowed, optional */
 };
 
+/* The bricks that store changes of that kind. An arbiter accepts data without storing it. */
+static inline brick_set marks_storing(const struct replicate *rep, enum mark_kind kind)
+{
+    return kind == MARK_DATA ? rep->cluster.data_bricks : rep->cluster.all;
+}
+
 /* A copy of xdata (may be NULL) that also requests the marks in LOOKUP or STAT. NULL: no memory. */
 struct dict *marks_request(const struct replicate *rep, const struct dict *xdata) nowait;
 /* Records one brick's marks from a reply's dictionary. */

@@ -5,14 +5,6 @@
 #include "fop/keys.h"
 #include "xlators/cluster/replicate/burst.h"
 
-bool changelog_needs_sync(const struct burst *base)
-{
-    const struct replica_burst *burst = (const struct replica_burst *)base;
-
-    assert(burst_has_opened(base));
-    return burst->changes != burst->synced && burst->rep->ensure_durability;
-}
-
 static void note_changes(struct cluster *cluster)
 {
     struct burst *base;
@@ -25,8 +17,8 @@ static void note_changes(struct cluster *cluster)
     }
 }
 
-bool changelog_is_covered(const struct replica_burst *burst, const struct cluster_view *view,
-                          brick_set done)
+bool shared_sync_covers(const struct replica_burst *burst, const struct cluster_view *view,
+                        brick_set done)
 {
     /* Not just the active bricks: one leaves those before its blame is on disk. */
     for_each_brick(i, burst->rep->cluster.all & ~burst->blamed)
@@ -45,13 +37,13 @@ static void note_synced(const struct cluster_view *view, brick_set done)
         struct replica_burst *burst = (struct replica_burst *)base;
         assert(burst->being_synced <= burst->changes);
         if (burst_has_opened(base) && burst->being_synced > burst->synced &&
-            changelog_is_covered(burst, view, done))
+            shared_sync_covers(burst, view, done))
             burst->synced = burst->being_synced;
     }
 }
 
 /* Not through view_fanout: a brick that has much else to write is not to be disconnected. */
-int changelog_sync_all(struct cluster *cluster)
+int shared_sync_run(struct cluster *cluster)
 {
     const struct cluster_view view = view_internal(cluster, 0);
     const struct ipc_args in = { .op = SYNC_ALL };

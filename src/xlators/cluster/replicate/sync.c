@@ -42,7 +42,7 @@ static int run_with_metadata(struct txn *txn, const struct fsync_args *in, void 
     const uint64_t changes = metadata->changes;
     const struct fsync_args full = { .fd = in->fd, .xdata = in->xdata };
     int ret = txn_run(txn, FOP_FSYNC, &full, reply);
-    if (ret >= 0 && changelog_is_covered(metadata, &txn->view, txn->applied))
+    if (ret >= 0 && shared_sync_covers(metadata, &txn->view, txn->applied))
         metadata->synced = changes;
     burst_leave(&claim);
     return ret;

@@ -19,8 +19,7 @@ static struct dict *request_of(enum suspend_mode mode)
 static bool may_suspend(const struct replica_burst *burst)
 {
     const struct cluster *cluster = &burst->rep->cluster;
-    const brick_set current = burst->sources |
-                              (burst->kind == MARK_DATA ? ~cluster->data_bricks : 0);
+    const brick_set current = burst->sources | ~marks_storing(burst->rep, burst->kind);
     const brick_set intact = current & burst->active & burst->marked & burst->lock.held &
                              view_alive(&burst->view) & ~cluster->unfilled;
 

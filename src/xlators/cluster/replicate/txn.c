@@ -39,7 +39,7 @@ void txn_end(struct txn *txn)
 static bool is_viable(const struct txn *txn, brick_set survivors)
 {
     for (unsigned i = 0; i < txn->count; i++)
-        if (!changelog_is_viable(claim_burst(&txn->claim[i]), survivors))
+        if (!blame_has_quorum(claim_burst(&txn->claim[i]), survivors))
             return false;
     return true;
 }
@@ -66,7 +66,7 @@ int txn_settle(struct txn *txn, brick_set survivors)
 
     for (unsigned i = 0; i < txn->count && ret == 0; i++)
         if (!is_removed(txn, i))
-            ret = changelog_settle(claim_burst(&txn->claim[i]), txn->view.members);
+            ret = blame_all_but(claim_burst(&txn->claim[i]), txn->view.members);
     if (ret < 0)
         retire_bursts(txn, false);
     return ret;
@@ -165,10 +165,9 @@ static int best_result(const struct txn *txn, const struct fanout *fan, brick_se
     return best;
 }
 
-/* An arbiter accepts every data change without storing it. */
 static brick_set storing_bricks(const struct txn *txn)
 {
-    return txn->claim[0].kind == MARK_DATA ? txn->rep->cluster.data_bricks : txn->rep->cluster.all;
+    return marks_storing(txn->rep, txn->claim[0].kind);
 }
 
 /* Whether a brick that replies so has certainly done nothing, and is in good order. */
@@ -203,7 +202,7 @@ static int demote(struct txn *txn, brick_set losers)
 
     for (unsigned i = 0; i < txn->count && ret == 0; i++)
         if (!is_removed(txn, i))
-            ret = changelog_demote(claim_burst(&txn->claim[i]), losers);
+            ret = blame_demote(claim_burst(&txn->claim[i]), losers);
     return ret;
 }
 
@@ -348,7 +347,7 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
     else
         fan = dispatch(txn, judges, op, args);
     if (claim_burst(&txn->created))
-        changelog_adopt(&txn->created, &txn->created_metadata, fan);
+        pre_op_adopt(&txn->created, &txn->created_metadata, fan);
     if (!fan)
         return -ENOMEM;
     retry_anonymously(txn, fan, op, args);

@@ -54,3 +54,8 @@ typedef int txn_body_fn(struct txn *txn, enum fop op, const void *args, void *re
 /* Begin, fence, body, end; again after a loss of quorum, if the operation can be repeated. */
 must_check int txn_transact(struct txn *txn, const struct call *call, txn_body_fn *body,
                             enum fop op, const void *args, void *reply);
+
+/* write.c: the body of a WRITE at a given offset. */
+must_check txn_body_fn txn_write;
+/* bad_blocks.c: after a change to a range has failed with -EIO, and has left bricks `ahead`. */
+void bad_blocks_rescue(const struct txn *failed, const struct call *call);

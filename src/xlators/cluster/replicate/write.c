@@ -30,7 +30,7 @@ static struct dict *contention_poll(struct replica_burst *burst, const struct di
     return TAKE(poll);
 }
 
-static int run_write(struct txn *txn, enum fop op, const void *args, void *reply)
+int txn_write(struct txn *txn, enum fop op, const void *args, void *reply)
 {
     struct replica_burst *burst = claim_burst(&txn->claim[0]);
     struct writev_args in = *(const struct writev_args *)args;
@@ -105,62 +105,9 @@ static int run_append(struct txn *txn, enum fop op, const void *args, void *repl
     in.offset = burst->append_offset;
     int ret = in.offset ? 0 : find_end(txn, in.fd, &in.offset);
     if (ret == 0)
-        ret = run_write(txn, op, &in, reply);
+        ret = txn_write(txn, op, &in, reply);
     if (ret == (int)in.payload.bytes)
         burst->append_offset = in.offset + in.payload.bytes;
-    return ret;
-}
-
-/* --- blocks that only a stale brick has ------------------------------------------------------- */
-
-/* Gives the sources that block from a brick that is ahead, if they cannot read it. 0: the file ends
- * before it. */
-static int stranded_copy(struct txn *txn, struct fd *fd, uint64_t offset)
-{
-    const struct readv_args from = { .fd = fd, .offset = offset, .size = BITROT_BLOCK_BYTES };
-    const brick_set sources = txn->view.members & txn->view.essential;
-    AUTO(fanout) fan = view_fanout(&txn->view, sources, FOP_READV, &from);
-    AUTO(dict) xdata = dict_new();
-    struct writev_reply out = { 0 };
-
-    if (legs_failed_with(fan, -EIO) != sources)
-        return legs_succeeded(fan) ? fan->leg[bricks_first(legs_succeeded(fan))].ret : -ENOTCONN;
-    view_fanout_more(&txn->view, fan, txn->view.members & txn->ahead & ~sources, FOP_READV, &from);
-    if (!legs_succeeded(fan))
-        return 1; /* later blocks may still come back */
-    const struct writev_args to = {
-        .fd = fd,
-        .offset = offset,
-        .flags = O_WRONLY,
-        .xdata = xdata,
-        .payload = fan->leg[bricks_first(legs_succeeded(fan))].reply.readv.payload
-    };
-    if (!xdata ||
-        (to.payload.bytes < from.size && dict_set_int(xdata, BITROT_ENDS_FILE_KEY, 1) < 0))
-        return -ENOMEM;
-    const int ret = to.payload.bytes > 0 ? run_write(txn, FOP_WRITEV, &to, &out) : 0;
-    writev_reply_fini(&out);
-    return ret;
-}
-
-/* Two changes at once can each hit a bad block on another replica. Only one replica stays a source,
- * and its block no longer matches the other's. No change to that block can have succeeded since, so
- * the other's copy is right, but only this client knows that. */
-static int stranded_rescue(const struct txn *failed, const struct call *call)
-{
-    const struct claim *range = &failed->claim[0];
-    struct txn txn = { .rep = failed->rep, .ahead = failed->ahead };
-    AUTO(fd) fd = fd_anonymous(range->inode);
-
-    txn_claim(&txn, range->inode, MARK_DATA, 0, UINT64_MAX);
-    int ret = fd ? txn_begin(&txn, call) : -ENOMEM;
-    if (ret < 0)
-        return ret;
-    ret = (txn.ahead & ~txn.view.essential) != 0;
-    for (uint64_t at = range->start - range->start % BITROT_BLOCK_BYTES; ret > 0 && at < range->end;
-         at += BITROT_BLOCK_BYTES)
-        ret = stranded_copy(&txn, fd, at);
-    txn_end(&txn);
     return ret;
 }
 
@@ -171,7 +118,7 @@ static int range_transact(struct txn *txn, const struct call *call, txn_body_fn 
     const int ret = txn_transact(txn, call, body, op, args, reply);
 
     if (ret == -EIO && txn->ahead && txn->claim[0].end != UINT64_MAX)
-        (void)!stranded_rescue(txn, call); /* the heal daemon tries too */
+        bad_blocks_rescue(txn, call);
     return ret;
 }
 
@@ -197,7 +144,7 @@ int replicate_write(struct replicate *rep, struct call *call, enum fop op, const
         txn.early = (struct early_change){ .call = call, .op = op, .args = in };
         txn.claim[0].context = &txn.early;
     }
-    return range_transact(&txn, call, run_write, op, args, reply);
+    return range_transact(&txn, call, txn_write, op, args, reply);
 }
 
 /* Unless it is cloned, the data passes through the client, because a brick's own copy of the source

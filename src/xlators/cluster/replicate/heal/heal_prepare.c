@@ -35,8 +35,7 @@ static int filled_check_source(const struct preparation *preparation, const stru
         ret = heal_inspect(heal, NULL);
     if (ret < 0 || !heal->present) /* it has been deleted, or its directory will object */
         return ret;
-    const brick_set sources = heal->present &
-                              (kind == MARK_DATA ? rep->cluster.data_bricks : rep->cluster.all) &
+    const brick_set sources = heal->present & marks_storing(rep, kind) &
                               ~marks_blamed(&replica_job(heal)->changelog, kind) &
                               ~marks_demoted(&replica_job(heal)->changelog, kind);
     return sources ? 0 : -EBUSY;
