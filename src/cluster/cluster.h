@@ -33,6 +33,11 @@ static inline unsigned bricks_count(brick_set set)
     return (unsigned)__builtin_popcount(set);
 }
 
+static inline bool bricks_within(brick_set part, brick_set whole)
+{
+    return !(part & ~whole);
+}
+
 static inline unsigned bricks_first(brick_set set)
 {
     assert(set);

@@ -110,8 +110,8 @@ static int write_demotion(struct replica_burst *burst, brick_set losers, brick_s
     own.dirty[burst->kind] = DIRTY_DEMOTED;
     /* One that is no source may be demoted already, and the counter must not overflow. */
     int ret = marks_add(&burst->view, losers & ~burst->demoted, burst->inode, &own, &demoted);
-    burst->demoted |= demoted.known;
     burst->sources &= ~losers;
+    burst->demoted |= demoted.known;
     const struct mark_delta blame = blame_of(burst, losers & burst->demoted, 1);
     int error = marks_add(&burst->view, burst->active & ~losers, burst->inode, &blame, &blaming);
     *ret_recorded = (burst->demoted & losers) | blaming.known;

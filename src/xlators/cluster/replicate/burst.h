@@ -61,7 +61,7 @@ struct replica_burst {
     struct replica_inode *state;
     enum mark_kind kind;
 
-    /* Fixed during a turn. */
+    /* Fixed during a turn. assert_sets in txn.c says how all these sets relate. */
     struct cluster_view view;
     struct cluster_lock lock;
     brick_set marked; /* carry our dirty mark */
@@ -78,7 +78,7 @@ struct replica_burst {
     _Atomic brick_set sources; /* are up to date; shrinks under `blaming` */
     _Atomic brick_set active;  /* have every change of this burst; shrinks under `blaming` */
     _Atomic brick_set blamed;  /* grows under `blaming` */
-    brick_set demoted;         /* under `blaming` */
+    _Atomic brick_set demoted; /* have marked themselves as no source; grows under `blaming` */
     _Atomic bool may_differ;   /* a change failed halfway: the dirty mark stays for self-heal */
     _Atomic bool is_ahead;     /* some bricks have an early write that has no result yet */
     _Atomic uint64_t changes, synced; /* how many changes need a sync, and how many had one */

@@ -335,7 +335,7 @@ static void compare_replies(struct txn *txn, const struct fanout *fan, enum fop 
     }
 }
 
-int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
+static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
 {
     AUTO(fanout) fan = TAKE(txn->early.replies);
     const brick_set judges = judges_of(txn, op);
@@ -382,6 +382,45 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
     compare_replies(txn, fan, op, chosen);
     fanout_take(fan, chosen, reply);
     return result;
+}
+
+/* How the sets of bricks relate while a transaction has its claims, whatever the bricks reply.
+ * Other transactions change a burst meanwhile, so the sets that grow are read before those that
+ * shrink. is_settled: nothing has failed in this transaction. */
+static void assert_sets(const struct txn *txn, bool is_settled)
+{
+    const brick_set all = txn->rep->cluster.all;
+
+    assert(bricks_within(txn->to_revoke, txn->applied));
+    assert(bricks_within(txn->ahead, txn->rep->cluster.data_bricks));
+    for (unsigned i = 0; i < txn->count; i++) {
+        const struct replica_burst *burst = claim_burst(&txn->claim[i]);
+        const brick_set locked = burst->view.members, first_sources = burst->view.essential;
+        const brick_set blamed = burst->blamed, demoted = burst->demoted;
+        const brick_set active = burst->active, sources = burst->sources;
+
+        /* Nothing is read, marked or changed without the lock. */
+        assert(bricks_within(locked, burst->lock.held));
+        assert(bricks_within(burst->marked | burst->judges | active | demoted, locked));
+        assert(bricks_within(txn->view.members | txn->applied, locked));
+        /* No brick becomes a source during a turn, and an arbiter is none for data. */
+        assert(bricks_within(sources | txn->view.essential, first_sources));
+        assert(bricks_within(first_sources, locked & marks_storing(txn->rep, burst->kind)));
+        /* Some source has every change. Directories without one are merged (sources_of). */
+        assert(sources & active);
+        assert(!(blamed & active));
+        assert(!(demoted & sources) || burst->kind == MARK_ENTRY);
+        /* Each brick takes part, or is blamed on the disks of a quorum. */
+        assert(!is_settled || is_removed(txn, i) || bricks_within(all, txn->view.members | blamed));
+    }
+}
+
+int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
+{
+    assert_sets(txn, true);
+    const int ret = apply(txn, op, args, reply);
+    assert_sets(txn, ret >= 0);
+    return ret;
 }
 
 /* Whether applying it a second time, under a new lock, has the effect of applying it once. */
