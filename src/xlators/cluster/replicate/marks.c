@@ -142,6 +142,11 @@ brick_set marks_dirty(const struct marks *marks, enum mark_kind kind)
     return dirty;
 }
 
+brick_set marks_unclean(const struct marks *marks, enum mark_kind kind)
+{
+    return marks_blamed(marks, kind) | marks_dirty(marks, kind) | marks_demoted(marks, kind);
+}
+
 brick_set marks_preferred(const struct replicate *rep, const struct marks *marks,
                           enum mark_kind kind, brick_set sources)
 {
@@ -153,8 +158,7 @@ brick_set marks_preferred(const struct replicate *rep, const struct marks *marks
         return sources;
     /* A majority of clean copies has every change that was ever synced. Names are merged instead,
      * since a directory's mark is not on disk before its change. */
-    brick_set clean = marks->known & ~dirty & ~marks_blamed(marks, kind) &
-                      ~marks_demoted(marks, kind) & ~rep->cluster.unfilled;
+    brick_set clean = marks->known & ~marks_unclean(marks, kind) & ~rep->cluster.unfilled;
     if ((clean & sources) && 2 * bricks_count(clean) > rep->cluster.count)
         return kind == MARK_ENTRY ? sources : clean & sources;
     /* A brick that has rebooted may have lost changes, and its mark with them. */

@@ -22,7 +22,7 @@ static bool has_marks(const struct replicate *rep, const struct fanout *fan)
 
     marks_from_replies(rep, fan, &marks);
     for (unsigned kind = 0; kind < MARK_KINDS; kind++)
-        if (marks_blamed(&marks, kind) | marks_dirty(&marks, kind) | marks_demoted(&marks, kind))
+        if (marks_unclean(&marks, kind))
             return true;
     return false;
 }

@@ -115,6 +115,8 @@ brick_set marks_blamed(const struct marks *marks, enum mark_kind kind) nowait;
 brick_set marks_dirty(const struct marks *marks, enum mark_kind kind) nowait;
 /* The known bricks whose own mark says that they are no source. */
 brick_set marks_demoted(const struct marks *marks, enum mark_kind kind) nowait;
+/* The bricks that are blamed, dirty or demoted. */
+brick_set marks_unclean(const struct marks *marks, enum mark_kind kind) nowait;
 /* The known bricks that have every synced change, provided that `known` is a quorum. Never an
  * arbiter for data. If any brick is dirty they may differ in other changes. Empty: split-brain, or
  * the good copy is on a brick that is not known. */

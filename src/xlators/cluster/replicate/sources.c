@@ -32,13 +32,12 @@ int sources_missing(const struct replicate *rep, const gfid_t *gfid, brick_set k
     char text[UUID_TEXT_SIZE];
 
     gfid_format(gfid, text);
+    guards_count(GUARD_NO_CURRENT_COPY);
     if (known == rep->cluster.all) {
-        guards_count(GUARD_NO_CURRENT_COPY);
         log_error(rep->cluster.xl, 0, "gfid %s is in split-brain: see 'volume heal VOLUME info'",
                   text);
         return -EIO;
     }
-    guards_count(GUARD_NO_CURRENT_COPY);
     log_error(rep->cluster.xl, 0, "no connected brick has an up-to-date copy of gfid %s", text);
     return -ENOTCONN;
 }
@@ -151,21 +150,15 @@ unsigned sources_dirty_kinds(const struct marks *marks)
     return kinds;
 }
 
-/* Returns the kinds of which some holder is dirty. */
-static unsigned find_readable(struct replicate *rep, const struct fanout *fan, brick_set holders,
-                              brick_set readable[MARK_KINDS])
+static void find_readable(struct replicate *rep, const struct fanout *fan,
+                          const struct marks *marks, brick_set readable[MARK_KINDS])
 {
-    uint32_t mode = stat_of(fan, bricks_first(holders))->mode;
-    struct marks marks;
+    uint32_t mode = stat_of(fan, bricks_first(marks->known))->mode;
 
-    marks_from_replies(rep, fan, &marks);
-    marks.known = holders;
-    readable[MARK_METADATA] = readable_of(rep, fan, &marks, MARK_METADATA);
-    readable[MARK_ENTRY] = S_ISDIR(mode) ? readable_of(rep, fan, &marks, MARK_ENTRY) : holders;
-    readable[MARK_DATA] = readable[MARK_ENTRY];
-    if (S_ISREG(mode))
-        readable[MARK_DATA] = readable_of(rep, fan, &marks, MARK_DATA);
-    return sources_dirty_kinds(&marks);
+    readable[MARK_METADATA] = readable_of(rep, fan, marks, MARK_METADATA);
+    readable[MARK_ENTRY] = S_ISDIR(mode) ? readable_of(rep, fan, marks, MARK_ENTRY) : marks->known;
+    readable[MARK_DATA] = S_ISREG(mode) ? readable_of(rep, fan, marks, MARK_DATA)
+                                        : readable[MARK_ENTRY];
 }
 
 /* While a file's mode is disputed, nobody can tell who may read it. A split-brain can end without a
@@ -240,19 +233,16 @@ static brick_set healed_since(const struct fanout *fan, brick_set holders, uint6
 
 /* The copies that may lack a change. A clean copy is also left out while a burst ends on the other
  * bricks, but then it has no blame, and the same size and ctime. */
-static brick_set behind_of(const struct replicate *rep, const struct fanout *fan, brick_set holders,
-                           brick_set readable)
+static brick_set behind_of(const struct replicate *rep, const struct fanout *fan,
+                           const struct marks *marks, brick_set readable)
 {
-    brick_set behind = holders & ~readable;
-    struct marks marks;
+    brick_set behind = marks->known & ~readable;
 
     if (!behind || !readable)
         return behind;
-    marks_from_replies(rep, fan, &marks);
     const struct iatt *current = stat_of(fan, bricks_first(readable));
-    const brick_set marked = marks_blamed(&marks, MARK_DATA) | marks_dirty(&marks, MARK_DATA) |
-                             marks_demoted(&marks, MARK_DATA);
-    for_each_brick(i, holders & rep->cluster.data_bricks & ~marked & ~rep->cluster.unfilled)
+    const brick_set clean = ~marks_unclean(marks, MARK_DATA) & ~rep->cluster.unfilled;
+    for_each_brick(i, behind & clean & rep->cluster.data_bricks)
         if (stat_of(fan, i)->size == current->size &&
             iatt_time_compare(stat_of(fan, i)->ctime, current->ctime) == 0)
             behind &= ~BRICK_BIT(i);
@@ -262,12 +252,12 @@ static brick_set behind_of(const struct replicate *rep, const struct fanout *fan
 /* A new brick gets no copy of a file without a name, so the blame on the brick that it replaces is
  * lost. The client remembers that blame until it sees that the copy has been healed. */
 static brick_set without_missed(struct replicate *rep, struct replica_inode *state,
-                                const struct fanout *fan, brick_set holders,
+                                const struct fanout *fan, const struct marks *marks,
                                 struct sources_stamp stamp, brick_set readable)
 {
-    const struct iatt *stat = stat_of(fan, bricks_first(holders));
-    const bool may_lack_blame = stat->nlink == 0 && holders != rep->cluster.all;
-    const brick_set behind = behind_of(rep, fan, holders, readable);
+    const struct iatt *stat = stat_of(fan, bricks_first(marks->known));
+    const bool may_lack_blame = stat->nlink == 0 && marks->known != rep->cluster.all;
+    const brick_set behind = behind_of(rep, fan, marks, readable);
 
     HOLD(&rep->cluster.mutex);
     if (stamp.ns > state->missed_ns)
@@ -288,10 +278,14 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set hold
     AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &any.gfid);
     struct replica_inode *state = inode ? replica_inode_of(rep, inode) : NULL;
     brick_set readable[MARK_KINDS];
+    struct marks marks;
 
-    unsigned dirty_kinds = find_readable(rep, fan, holders, readable);
+    marks_from_replies(rep, fan, &marks);
+    marks.known = holders;
+    find_readable(rep, fan, &marks, readable);
+    const unsigned dirty_kinds = sources_dirty_kinds(&marks);
     if (state && S_ISREG(any.mode))
-        readable[MARK_DATA] = without_missed(rep, state, fan, holders, stamp, readable[MARK_DATA]);
+        readable[MARK_DATA] = without_missed(rep, state, fan, &marks, stamp, readable[MARK_DATA]);
     stamp.lease_until_ns = lease_end(rep, fan, holders);
     const brick_set contents = readable[MARK_DATA];
     if (holders == rep->cluster.all && (!contents || !readable[MARK_METADATA]))
