@@ -81,20 +81,30 @@ void compound_mark_and_unlock(struct replica_burst *burst, brick_set targets,
     burst->lock.held &= ~acknowledged(burst, fan);
 }
 
-bool compound_takes_two_locks(const struct cluster_view *view)
+/* Whether each member is still on the connection that has shown an ability. */
+static bool have_shown(const struct cluster_view *view, const _Atomic uint32_t shown[REPLICAS_MAX])
 {
     for_each_brick(i, view->members)
-        if (replicate_of(view->cluster)->has_two_locks[i] != view->link[i].connection)
+        if (shown[i] != view->link[i].connection)
             return false;
     return true;
 }
 
+bool compound_write_is_possible(const struct cluster_view *view)
+{
+    return view->members == view->cluster->all &&
+           have_shown(view, replicate_of(view->cluster)->has_compounds);
+}
+
+bool compound_takes_two_locks(const struct cluster_view *view)
+{
+    return have_shown(view, replicate_of(view->cluster)->has_two_locks);
+}
+
 bool compound_can_suspend(const struct cluster_view *view)
 {
-    for_each_brick(i, view->members)
-        if (replicate_of(view->cluster)->can_suspend[i] != view->link[i].connection)
-            return false;
-    return view->members == view->cluster->all;
+    return view->members == view->cluster->all &&
+           have_shown(view, replicate_of(view->cluster)->can_suspend);
 }
 
 static struct dict *with_second_lock(const struct dict *xdata, const struct replica_burst *burst)
@@ -145,9 +155,8 @@ static struct dict *with_pre_op(const struct replica_burst *burst, const struct 
     return TAKE(request);
 }
 
-/* Reads the replies to with_pre_op. Returns whether every member has locked and marked. */
-static bool take_pre_op(struct replica_burst *burst, const struct fanout *fan,
-                        struct marks *ret_marks)
+bool compound_take_pre_op(struct replica_burst *burst, const struct fanout *fan,
+                          struct marks *ret_marks)
 {
     burst->marked = burst->lock.held = acknowledged(burst, fan);
     *ret_marks = (struct marks){ 0 };
@@ -166,20 +175,6 @@ struct dict *compound_create_request(const struct replica_burst *data,
     return request ? with_pre_op(data, request, &delta) : NULL;
 }
 
-bool compound_create_result(struct replica_burst *burst, const struct fanout *fan,
-                            struct marks *ret_marks)
-{
-    return take_pre_op(burst, fan, ret_marks);
-}
-
-bool compound_write_is_possible(const struct cluster_view *view)
-{
-    for_each_brick(i, view->members)
-        if (replicate_of(view->cluster)->has_compounds[i] != view->link[i].connection)
-            return false;
-    return view->members == view->cluster->all;
-}
-
 struct fanout *compound_send_early(struct replica_burst *burst, const struct mark_delta *delta,
                                    const struct early_change *early, struct marks *ret_marks)
 {
@@ -191,7 +186,7 @@ struct fanout *compound_send_early(struct replica_burst *burst, const struct mar
     memcpy(&in, early->args, fop_info[early->op].args_size);
     *fop_args_xdata(early->op, &in) = xdata;
     struct fanout *fan = xdata ? view_fanout(&view, view.members, early->op, &in) : NULL;
-    (void)take_pre_op(burst, fan, ret_marks);
+    (void)compound_take_pre_op(burst, fan, ret_marks);
     return fan;
 }
 

@@ -32,6 +32,6 @@ void compound_clear_both(struct replica_burst *data, struct replica_burst *metad
 struct dict *compound_create_request(const struct replica_burst *data,
                                      const struct replica_burst *metadata, const struct dict *xdata)
     nowait;
-/* Returns whether every member has locked and marked the file. */
-bool compound_create_result(struct replica_burst *burst, const struct fanout *fan,
-                            struct marks *ret_marks) nowait;
+/* Reads the replies to that or an early change. Returns whether all members locked and marked. */
+bool compound_take_pre_op(struct replica_burst *burst, const struct fanout *fan,
+                          struct marks *ret_marks) nowait;

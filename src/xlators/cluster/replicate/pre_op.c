@@ -279,7 +279,7 @@ void pre_op_adopt(struct claim *data, struct claim *metadata, const struct fanou
     const struct replica_burst *first = claim_burst(data);
     struct replica_burst *second = claim_burst(metadata);
     struct marks marks;
-    const bool is_locked = fan && compound_create_result(claim_burst(data), fan, &marks);
+    const bool is_locked = fan && compound_take_pre_op(claim_burst(data), fan, &marks);
 
     if (second && fan)
         count_content(claim_burst(data), second, fan, is_locked);
