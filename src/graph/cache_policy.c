@@ -100,7 +100,6 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
     const char *kind = connection->graph->client_kind;
     const bool is_library = kind && strncmp(kind, "gfapi.", strlen("gfapi.")) == 0;
     const struct cache_options *missing = NULL;
-    unsigned copies = 1; /* replicas share the memory of what was written */
 
     /* The NFS server's volfile has no md-cache by default, and every reply needs attributes. */
     *ret_policy = (struct cache_policy){
@@ -111,10 +110,8 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
     for (const struct xlator *xl = connection; xl->parent_count > 0;) {
         xl = xl->parents[0];
         const struct cache_options *options = xl->state;
-        if (xl->type->children_hold == CHILDREN_HOLD_COPIES) {
+        if (xl->type->children_hold == CHILDREN_HOLD_COPIES)
             ret_policy->reads_replicas = is_library;
-            copies = xl->child_count;
-        }
         if (xl->type == &xlator_performance_md_cache && !options->pass_through)
             apply_md_cache(xl, ret_policy);
         else if (xl->type == &xlator_performance_nl_cache && !options->pass_through)
@@ -131,7 +128,7 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
     uint64_t bytes = (ret_policy->bytes_max ? ret_policy->bytes_max : DEFAULT_BYTES) +
                      (missing ? missing->bytes : 0);
     ret_policy->bytes_max = MAX(bytes / count_connections(connection->graph), SHARE_BYTES_MIN);
-    ret_policy->unread_bytes_max = ret_policy->bytes_max / UNREAD_PART * copies;
+    ret_policy->unread_bytes_max = ret_policy->bytes_max / UNREAD_PART;
 }
 
 /* --- the translators -------------------------------------------------------------------------- */

@@ -44,7 +44,7 @@ def write_within(test, pool, files, size, limit_mib):
     mount.umount()
 
 
-def written_data_is_kept_once_and_bounded(test, pool, _):
+def written_data_is_bounded(test, pool, _):
     write_within(test, pool, 1200, 65536, 75)
 
 
@@ -94,7 +94,7 @@ def story(test):
     test.run(["mkfs.xfs", image])
     test.run(["mount", image, pool[0].dir])
     volume = pool.create("v", "replica 3")
-    for case in (written_data_is_kept_once_and_bounded, many_small_files_fit_into_80_mib,
+    for case in (written_data_is_bounded, many_small_files_fit_into_80_mib,
                  system_calls_stay_within_their_budgets):
         if test.args.only.takes(case.__name__):
             with test.step(case.__name__, LIMIT_S):

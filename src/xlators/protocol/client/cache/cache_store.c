@@ -10,7 +10,7 @@ enum {
     OVERHEAD_BYTES = 32, /* per allocation: malloc's, and a share of the hash table */
     DICT_BYTES = 128 + OVERHEAD_BYTES,
     PAIR_BYTES = 32 + OVERHEAD_BYTES,
-    UNREAD_OVERHEAD_BYTES = 2048, /* the nodes and items of three replicas */
+    UNREAD_OVERHEAD_BYTES = 700, /* a file's node and items */
     UNREAD_SHRINK_MAX = 16,
     WASTED_NODES_MAX = 1024,
     TABLE_SIZE_MIN = 64,
@@ -111,7 +111,7 @@ static struct cache_item *item_find(struct cache_store *store, struct cache_node
 /* Many tiny files cost more in items than in data. */
 static uint64_t unread_cost(const struct cache_written *written)
 {
-    return written->content->bytes + UNREAD_OVERHEAD_BYTES;
+    return written->bytes + UNREAD_OVERHEAD_BYTES;
 }
 
 static void unread_remove(struct cache_store *store, struct cache_written *written)
@@ -129,8 +129,8 @@ static void item_free(struct cache_store *store, struct cache_item *item)
     if (item->object.kind == KIND_WRITTEN) {
         struct cache_written *written = (struct cache_written *)item->data;
         unread_remove(store, written);
-        store->bytes -= written->content->bytes;
-        cache_content_unref(written->content);
+        store->bytes -= written->bytes;
+        free(written->content);
     }
     LIST_REMOVE(item, of_node);
     object_free(store, &item->object, sizeof(*item) + item->bytes);
@@ -181,12 +181,6 @@ struct cache_item *cache_item_put(struct cache_store *store, struct cache_node *
 
 /* --- written files ---------------------------------------------------------------------------- */
 
-void cache_content_unref(struct cache_content *content)
-{
-    if (content && --content->refs == 0)
-        free(content);
-}
-
 void cache_written_note_read(struct cache_store *store, struct cache_written *written)
 {
     if (written->is_unread)
@@ -220,21 +214,23 @@ struct cache_written *cache_written_find(struct cache_store *store, struct cache
     return item ? (struct cache_written *)item->data : NULL;
 }
 
-void cache_written_put(struct cache_store *store, struct cache_node *node,
-                       struct cache_content *content, uint64_t unread_bytes_max)
+void cache_written_put(struct cache_store *store, struct cache_node *node, uint8_t *content,
+                       uint32_t bytes, uint64_t unread_bytes_max)
 {
     struct cache_item *item = cache_item_put(store, node, KIND_WRITTEN, 0,
                                              sizeof(struct cache_written));
 
     if (!item) {
-        cache_content_unref(content);
+        free(content);
         return;
     }
     struct cache_written *written = (struct cache_written *)item->data;
-    *written = (struct cache_written){ .item = item, .content = content, .is_unread = true };
+    *written = (struct cache_written){
+        .item = item, .content = content, .bytes = bytes, .is_unread = true
+    };
     TAILQ_INSERT_TAIL(&store->unread, written, unread);
     store->unread_bytes += unread_cost(written);
-    store->bytes += content->bytes;
+    store->bytes += bytes;
     unread_trim(store, node, unread_bytes_max);
 }
 

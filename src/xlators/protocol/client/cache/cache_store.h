@@ -73,16 +73,10 @@ struct cache_entry {
     char name[]; /* "": the end of the directory */
 };
 
-/* The whole of a small file. Immutable, and shared by the caches of a replica set. */
-struct cache_content {
-    _Atomic uint32_t refs;
-    uint32_t bytes;
-    uint8_t data[];
-};
-
 struct cache_written {
     struct cache_item *item;
-    struct cache_content *content;
+    uint8_t *content; /* the whole of a small file; owned */
+    uint32_t bytes;
     bool is_unread;
     TAILQ_ENTRY(cache_written) unread;
 };
@@ -136,11 +130,10 @@ struct cache_item *cache_item_find(struct cache_store *store, struct cache_node 
 struct cache_item *cache_item_put(struct cache_store *store, struct cache_node *node,
                                   enum cache_kind kind, uint64_t index, size_t bytes) nowait;
 
-void cache_content_unref(struct cache_content *content) nowait;
-/* Takes over the reference, and drops the oldest unread contents beyond the limit. May free other
+/* Takes over the content, and drops the oldest unread contents beyond the limit. May free other
  * nodes than this one. */
-void cache_written_put(struct cache_store *store, struct cache_node *node,
-                       struct cache_content *content, uint64_t unread_bytes_max) nowait;
+void cache_written_put(struct cache_store *store, struct cache_node *node, uint8_t *content,
+                       uint32_t bytes, uint64_t unread_bytes_max) nowait;
 struct cache_written *cache_written_find(struct cache_store *store, struct cache_node *node) nowait;
 void cache_written_note_read(struct cache_store *store, struct cache_written *written) nowait;
 
