@@ -2,18 +2,70 @@
 #include "xlators/protocol/client/leased_io.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 #include "core/env_local.h"
 #include "graph/leases/lease_io.h"
-#include "xlators/protocol/client/anonymous_leases.h"
 #include "xlators/protocol/client/cache/cache.h"
 
 enum {
-    USES_BEFORE_LEASE = 3, /* a lease costs about as much as this many round trips */
+    USES_BEFORE_LEASE = 3,           /* a lease costs about as much as this many round trips */
+    ANONYMOUS_USES_BEFORE_LEASE = 8, /* without a pause of LEASE_IDLE_NS */
+    SLOTS = 2048,
+    PROBES = 8,
     LARGE_IO_BYTES = 64 << 10,
 };
 
-/* --- obtaining leases ------------------------------------------------------------------------- */
+/* --- files that are used without being opened, such as the blocks of a sharded image ---------- */
+
+/* Two files can take a slot at once. That is harmless, because a lease names its file. */
+struct anonymous_slot {
+    struct held_lease *lease; /* a cache pointer; it may still hold the previous key's lease */
+    _Atomic uint64_t key, used_ns;
+    struct lease_demand demand;
+};
+
+static struct anonymous_slot *slots_get(struct remote *remote)
+{
+    if (!remote->anonymous_slots) {
+        HOLD(&remote->mutex);
+        if (!remote->anonymous_slots)
+            remote->anonymous_slots = calloc(SLOTS, sizeof(struct anonymous_slot));
+    }
+    return remote->anonymous_slots;
+}
+
+/* NULL: all candidates belong to other busy files. */
+static struct anonymous_slot *slot_find(struct anonymous_slot *slots, uint64_t key, uint64_t now_ns)
+{
+    struct anonymous_slot *idle = NULL;
+
+    for (unsigned i = 0; i < PROBES; i++) {
+        struct anonymous_slot *slot = &slots[(key + i) % SLOTS];
+        if (slot->key == key)
+            return slot;
+        if (!idle && (!slot->used_ns || now_ns > slot->used_ns + LEASE_IDLE_NS))
+            idle = slot;
+    }
+    return idle;
+}
+
+static struct anonymous_slot *slot_use(struct remote *remote, uint64_t key)
+{
+    const uint64_t now_ns = env_now_ns();
+    struct anonymous_slot *slots = slots_get(remote);
+    struct anonymous_slot *slot = slots ? slot_find(slots, key, now_ns) : NULL;
+
+    if (!slot)
+        return NULL;
+    if (now_ns > slot->used_ns + LEASE_IDLE_NS)
+        slot->demand.uses = 0;
+    slot->key = key;
+    slot->used_ns = now_ns;
+    return slot;
+}
+
+/* --- obtaining descriptor leases -------------------------------------------------------------- */
 
 static uint32_t flags_at_brick(const struct remote *remote, uint32_t flags)
 {
@@ -27,26 +79,48 @@ static struct remote_fd *leasable(const struct remote *remote, struct fd *fd)
     return rfd && !rfd->is_bad && !rfd->is_dir ? rfd : NULL;
 }
 
+/* rfd: the open file, or NULL for an anonymous lease. flags: as at the brick. */
 static struct held_lease *request_lease(struct remote *remote, const struct remote_fd *rfd,
-                                        unsigned rights)
+                                        const gfid_t *gfid, uint32_t flags, unsigned rights)
 {
+    const int64_t anonymous = flags & O_DIRECT ? LEASE_ANONYMOUS_DIRECT : LEASE_ANONYMOUS;
     struct lease_request request = {
-        .owner = remote,
-        .gfid = rfd->gfid,
-        .flags = flags_at_brick(remote, rfd->flags),
-        .rights = rights,
+        .owner = remote, .gfid = *gfid, .flags = flags, .rights = rights
     };
     {
         HOLD(&remote->mutex);
-        if (!remote->generation || rfd->generation != remote->generation)
+        request.generation = remote->generation;
+        if (!request.generation || (rfd && rfd->generation != request.generation))
             return NULL;
-        request.generation = rfd->generation;
-        request.fd_number = rfd->number;
+        request.fd_number = rfd ? rfd->number : anonymous;
     }
     struct held_lease *lease = held_lease_request(&request);
     if (lease && (lease->rights & BYPASS_WRITE))
-        cache_forget_inode(remote->cache, &rfd->gfid);
+        cache_forget_inode(remote->cache, gfid);
     return lease;
+}
+
+static struct held_lease *slot_load(struct remote *remote, struct anonymous_slot *slot,
+                                    const gfid_t *gfid, uint32_t flags)
+{
+    AUTO(held_lease) lease = held_lease_load(&slot->lease, BYPASS_READ, remote->generation);
+
+    return lease && gfid_equal(&lease->gfid, gfid) && lease->flags == flags ? TAKE(lease) : NULL;
+}
+
+/* For reading. Unlike an open, it does not keep a deleted file, so check the number of links. */
+static struct held_lease *obtain_anonymous(struct remote *remote, const gfid_t *gfid,
+                                           uint32_t flags, bool may_request)
+{
+    flags = flags_at_brick(remote, flags) & O_DIRECT;
+    struct anonymous_slot *slot = slot_use(remote, gfid_key(gfid) + flags);
+    if (!slot || !remote->generation)
+        return NULL;
+    struct held_lease *lease = slot_load(remote, slot, gfid, flags);
+    if (lease || !may_request || !lease_demand_is_due(&slot->demand, ANONYMOUS_USES_BEFORE_LEASE))
+        return lease;
+    held_lease_store(&slot->lease, request_lease(remote, NULL, gfid, flags, BYPASS_READ));
+    return slot_load(remote, slot, gfid, flags);
 }
 
 static struct held_lease *obtain(struct remote *remote, struct fd *fd, unsigned right)
@@ -62,7 +136,8 @@ static struct held_lease *obtain(struct remote *remote, struct fd *fd, unsigned 
     if (!bypass_leaf_may_write(remote->xl, fd->inode) || env_file_size_is_limited())
         rights &= ~(unsigned)BYPASS_WRITE;
     if (rights & right)
-        held_lease_store(&rfd->lease, request_lease(remote, rfd, rights));
+        held_lease_store(&rfd->lease, request_lease(remote, rfd, &rfd->gfid,
+                                                    flags_at_brick(remote, rfd->flags), rights));
     return held_lease_load(&rfd->lease, right, remote->generation);
 }
 
@@ -71,8 +146,7 @@ static struct held_lease *client_find(struct xlator *xl, struct fd *fd, struct l
     struct remote *remote = xl->state;
 
     if (fd->anonymous && remote->is_same_host && query->is_part)
-        return anonymous_lease_obtain(remote, fd_gfid(fd), flags_at_brick(remote, query->flags),
-                                      false);
+        return obtain_anonymous(remote, fd_gfid(fd), query->flags, false);
     struct remote_fd *rfd = leasable(remote, fd);
     return rfd ? held_lease_load(&rfd->lease, query->right, remote->generation) : NULL;
 }
@@ -85,7 +159,7 @@ static struct held_lease *client_pin(struct xlator *xl, struct fd *fd, unsigned 
     /* The kernel opens the backing file with the application's flags, which we cannot filter. */
     if (!rfd || (flags_at_brick(remote, fd->flags) != fd->flags && !(rights & RIGHT_MAPPED)))
         return NULL;
-    return request_lease(remote, rfd, rights);
+    return request_lease(remote, rfd, &rfd->gfid, flags_at_brick(remote, rfd->flags), rights);
 }
 
 const struct lease_ops client_lease_ops = { .find = client_find, .pin = client_pin };
@@ -124,9 +198,8 @@ static int read_leased(struct remote *remote, const struct call *call, const str
     if (in->xdata || call->times || in->offset > INT64_MAX)
         return -EOPNOTSUPP;
     const bool is_anonymous = in->fd->anonymous;
-    const uint32_t flags = flags_at_brick(remote, in->flags);
     AUTO(held_lease)
-    lease = is_anonymous ? anonymous_lease_obtain(remote, fd_gfid(in->fd), flags, true)
+    lease = is_anonymous ? obtain_anonymous(remote, fd_gfid(in->fd), in->flags, true)
                          : obtain(remote, in->fd, BYPASS_READ);
     if (!fits(remote, lease, is_anonymous ? 0 : in->flags))
         return -EOPNOTSUPP;

@@ -11,6 +11,6 @@
 
 extern const struct lease_ops client_lease_ops;
 
-/* Requests a lease for an open file that is used often enough. false: nothing was done. */
+/* Requests a descriptor lease for a file that is used often enough. false: nothing was done. */
 must_check bool leased_io_try(struct remote *remote, const struct call *call, enum fop op,
                               const void *args, void *reply, int *ret_bytes);

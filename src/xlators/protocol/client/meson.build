@@ -9,7 +9,6 @@ xlator_sources += files(
     'cache/cache_store.c',
     'cache/cache_written.c',
     'cache/cache_xattr.c',
-    'anonymous_leases.c',
     'call.c',
     'client.c',
     'connect.c',

@@ -121,7 +121,7 @@ struct remote {
     uint64_t boot_end_ns[BOOTS_KNOWN]; /* when we last saw the host in boot n % BOOTS_KNOWN */
     _Atomic bool has_session;         /* the brick keeps ours when a connection ends */
     _Atomic bool uses_locks;
-    struct anonymous_slot *_Atomic anonymous_slots; /* anonymous_leases.c; or NULL */
+    struct anonymous_slot *_Atomic anonymous_slots; /* leased_io.c; or NULL */
     _Atomic bool is_same_host;        /* connected by a unix socket, with a lease channel */
     _Atomic bool is_rdma;
     uint64_t rdma_retry_ns;           /* after a timeout, none tries it before. The connector's */
