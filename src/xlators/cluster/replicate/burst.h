@@ -130,6 +130,18 @@ must_check int blame_all_but(struct replica_burst *burst, brick_set survivors);
  * other active bricks blame them. At least one source must remain. */
 must_check int blame_demote(struct replica_burst *burst, brick_set losers);
 
+/* --- turn.c ----------------------------------------------------------------------------------- */
+
+/* For struct cluster_ops. */
+bool turn_suspend(struct burst *base);
+/* Takes a new burst's lock, past the suspended ones. */
+must_check int turn_lock(struct replica_burst *burst);
+/* Resumes the lock and reads the marks, as turn_discount leaves them. -ESTALE: every brick has
+ * deleted the inode. */
+must_check int turn_resume(struct replica_burst *burst, struct marks *ret_marks);
+/* Takes the marks of suspended bursts off those of a pre-op, if all these bursts are intact. */
+void turn_discount(struct replica_burst *burst, struct marks *marks);
+
 /* --- post_op.c -------------------------------------------------------------------------------- */
 
 bool post_op_needs_sync(const struct burst *base) nowait;

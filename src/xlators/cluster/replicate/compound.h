@@ -35,3 +35,9 @@ struct dict *compound_create_request(const struct replica_burst *data,
 /* Reads the replies to that or an early change. Returns whether all members locked and marked. */
 bool compound_take_pre_op(struct replica_burst *burst, const struct fanout *fan,
                           struct marks *ret_marks) nowait;
+
+/* early_setattr.c */
+bool early_setattr_is_possible(const struct replica_burst *burst, const struct early_change *early);
+/* Like compound_lock_and_mark. A mark that must stay for self-heal is not in burst->marked. */
+bool early_setattr_run(struct replica_burst *burst, const struct mark_delta *delta,
+                       struct early_change *early, struct marks *ret_marks);

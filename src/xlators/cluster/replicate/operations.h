@@ -39,13 +39,17 @@ must_check int sources_get(struct replicate *rep, struct inode *inode, struct fd
  * asks the bricks each time. */
 must_check int sources_get_current(struct replicate *rep, struct inode *inode, struct fd *fd,
                                    brick_set *ret_sources);
-/* Sets of kinds, as KIND(kind): those of which a brick is dirty. The second asks the bricks. */
+/* Asks the bricks for the kinds of which one is dirty, as a set of KIND(kind). */
 #define KIND(kind) (1u << (kind))
-unsigned sources_dirty_kinds(const struct marks *marks) nowait;
 must_check int sources_find_dirty(struct replicate *rep, struct fd *fd, unsigned *ret_kinds);
 /* What sources_get_current would return without a request, or none. */
 brick_set sources_cached(struct replicate *rep, struct inode *inode) nowait;
 void sources_invalidate(struct replicate *rep, struct inode *inode) nowait;
+
+/* --- recheck.c -------------------------------------------------------------------------------- */
+
+/* Whether every copy still has every acknowledged write. false: only a full check can tell. */
+must_check bool recheck_is_clean(struct replicate *rep, struct fd *fd);
 
 /* --- choice.c: reading one side of a split-brain ---------------------------------------------- */
 

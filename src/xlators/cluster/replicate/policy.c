@@ -5,7 +5,6 @@
 #include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/standing.h"
-#include "xlators/cluster/replicate/turn.h"
 
 /* Otherwise any brick may be the only one that has a change. */
 static bool do_quorums_overlap(const struct replicate *rep)

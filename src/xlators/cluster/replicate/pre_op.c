@@ -7,10 +7,8 @@
 #include "cluster/held_locks.h"
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/compound.h"
-#include "xlators/cluster/replicate/early_setattr.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/sizes.h"
-#include "xlators/cluster/replicate/turn.h"
 
 #define SHARED_NS (5 * NS_PER_S)
 

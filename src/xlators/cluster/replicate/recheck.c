@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A write that misses a brick leaves a mark on a majority, so any majority shows it. Asking by
+/* A cheaper check for reads without cache leases, of a file whose copies were all clean lately.
+ * A write that misses a brick leaves a mark on a majority, so any majority shows it. Asking by
  * descriptor also spares the bricks a hand-off to a worker. */
-#include "xlators/cluster/replicate/recheck.h"
-
 #include "xlators/cluster/replicate/operations.h"
 
 #define REPLY_WAIT_NS (250 * NS_PER_MS) /* only a full check can leave a slow brick behind */

@@ -8,7 +8,6 @@
 #include "fop/fragments.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/operations.h"
-#include "xlators/cluster/replicate/recheck.h"
 #include "xlators/cluster/replicate/sizes.h"
 #include "xlators/cluster/replicate/times.h"
 
@@ -141,7 +140,7 @@ static void store(struct replicate *rep, struct replica_inode *state, const stru
     state->is_large = stat->size > EARLY_WRITE_FILE_BYTES_MAX;
 }
 
-unsigned sources_dirty_kinds(const struct marks *marks)
+static unsigned dirty_kinds_of(const struct marks *marks)
 {
     unsigned kinds = 0;
 
@@ -283,7 +282,7 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set hold
     marks_from_replies(rep, fan, &marks);
     marks.known = holders;
     find_readable(rep, fan, &marks, readable);
-    const unsigned dirty_kinds = sources_dirty_kinds(&marks);
+    const unsigned dirty_kinds = dirty_kinds_of(&marks);
     if (state && S_ISREG(any.mode))
         readable[MARK_DATA] = without_missed(rep, state, fan, &marks, stamp, readable[MARK_DATA]);
     stamp.lease_until_ns = lease_end(rep, fan, holders);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/cluster/replicate/turn.h"
-
+/* Bursts of several clients take turns at one inode without a sync. Each keeps its own dirty mark,
+ * and a suspended lock that holds healers off (docs/spec/mortar-replication.md). */
 #include <stdio.h>
 
 #include "fop/cluster_keys.h"

@@ -8,6 +8,8 @@
 #include "graph/leases/lease_io.h"
 #include "xlators/protocol/client/cache/cache.h"
 
+#define LEASE_RETRY_NS NS_PER_S
+
 enum {
     USES_BEFORE_LEASE = 3,           /* a lease costs about as much as this many round trips */
     ANONYMOUS_USES_BEFORE_LEASE = 8, /* without a pause of LEASE_IDLE_NS */
@@ -15,6 +17,16 @@ enum {
     PROBES = 8,
     LARGE_IO_BYTES = 64 << 10,
 };
+
+/* Counts a use. True for one caller at a time, and at most once in LEASE_RETRY_NS. */
+static bool lease_demand_is_due(struct lease_demand *demand, unsigned uses_before_lease)
+{
+    const uint64_t now_ns = env_now_ns();
+    uint64_t due_ns = demand->due_ns;
+
+    return now_ns >= due_ns && ++demand->uses > uses_before_lease &&
+           atomic_compare_exchange_strong(&demand->due_ns, &due_ns, now_ns + LEASE_RETRY_NS);
+}
 
 /* --- files that are used without being opened, such as the blocks of a sharded image ---------- */
 

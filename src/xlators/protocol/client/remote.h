@@ -5,15 +5,20 @@
 #include <sys/queue.h>
 
 #include "core/dict.h"
+#include "core/env.h"
 #include "core/sync.h"
 #include "graph/fop_call.h"
 #include "graph/upcall.h"
 #include "rpc/client.h"
 #include "rpc/mgmt.h"
-#include "xlators/protocol/client/lease_demand.h"
 
 enum { FOP_PROGRAM = 1298437, FOP_VERSION = 400, FD_ANONYMOUS = -2, FD_NONE = -1 };
 enum { LK_GETLK = 0, LK_SETLK = 1, LK_SETLKW = 2, LK_RESLKW = 4 };
+
+struct lease_demand { /* leased_io.c */
+    _Atomic unsigned uses;   /* reads and writes that found no lease */
+    _Atomic uint64_t due_ns; /* no lease is requested before then */
+};
 
 /* An open file at the brick. Lives in the fd's slot and, while it has a number, in the remote's
  * list, so that it can be opened anew on the next connection. */
