@@ -3,7 +3,7 @@
 
 #include <endian.h>
 
-#include "brick/evidence.h"
+#include "brick/mount_id.h"
 #include "brick/own_files.h"
 #include "core/env_clone.h"
 #include "fop/journal.h"
@@ -15,7 +15,7 @@ enum {
     STATE_LASTING_BYTES = 32, /* the rest differs after a reboot */
 };
 
-static int state_encode(int root, int fd, bool is_clean, struct writer *w)
+static int state_encode(int root, int dir, int fd, bool is_clean, struct writer *w)
 {
     struct stat own, theirs = { 0 };
     gfid_t boot;
@@ -30,7 +30,7 @@ static int state_encode(int root, int fd, bool is_clean, struct writer *w)
     writer_u64(w, (uint64_t)theirs.st_mtim.tv_sec);
     writer_u64(w, (uint64_t)theirs.st_mtim.tv_nsec);
     writer_gfid(w, &boot);
-    writer_u64(w, brick_mount_id(fd));
+    writer_u64(w, brick_mount_id(dir));
     writer_u64(w, own.st_dev);
     return 0;
 }
@@ -42,7 +42,7 @@ static int state_write(int root, int dir, bool is_clean)
     AUTO_FD fd = env_openat(dir, CONTINUITY_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 
     return fd < 0 ? fd
-                  : state_encode(root, fd, is_clean, &w)
+                  : state_encode(root, dir, fd, is_clean, &w)
                         ?: file_write_at(fd, state, sizeof(state), 0) ?: env_fsync(fd, true);
 }
 
@@ -53,7 +53,7 @@ static bool state_matches(int root, int dir, bool is_clean)
     AUTO_FD fd = env_openat(dir, CONTINUITY_FILE, O_RDONLY | O_CLOEXEC, 0);
 
     return fd >= 0 && file_read_at(fd, stored, sizeof(stored), 0) == sizeof(stored) &&
-           state_encode(root, fd, is_clean, &w) == 0 &&
+           state_encode(root, dir, fd, is_clean, &w) == 0 &&
            memcmp(stored, state, is_clean ? STATE_LASTING_BYTES : STATE_BYTES) == 0;
 }
 

@@ -21,14 +21,6 @@ int file_identity_of(int fd, struct file_identity *ret_identity)
     return 0;
 }
 
-uint64_t brick_mount_id(int fd)
-{
-    const unsigned unique_mount = 0x4000; /* Linux 6.8; earlier ones may reuse the ID */
-    struct statx statx;
-
-    return env_statx(fd, "", AT_EMPTY_PATH, unique_mount, &statx) < 0 ? 0 : statx.stx_mnt_id;
-}
-
 bool brick_file_was_restored(const struct stat *st)
 {
     return st->st_mtim.tv_sec != st->st_ctim.tv_sec || st->st_mtim.tv_nsec != st->st_ctim.tv_nsec;
@@ -53,7 +45,7 @@ static bool was_ever_served(int root)
 
 struct brick_evidence brick_evidence_gather(int root)
 {
-    struct brick_evidence found = { .mount_id = brick_mount_id(root) };
+    struct brick_evidence found = { 0 };
     struct stat seal;
 
     found.has_seal = env_fstatat(root, BRICK_UNLINK_DIR "/" FOREIGN_STAY_SEAL, &seal, 0) == 0;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Evidence that a brick was copied, emptied, restored, mounted again or served by GlusterFS. These
- * functions only read. Each feature keeps its own file and draws its own conclusion, as listed in
+/* Evidence that a brick was copied, emptied, restored or served by GlusterFS. These functions only
+ * read. Each feature keeps its own file and draws its own conclusion, as listed in
  * docs/spec/mortar.md. They block, so call them inside hop. root: the brick's directory. */
 #pragma once
 
@@ -13,7 +13,6 @@
 /* What has happened since the previous start. A start renews the seals from which this is read, so
  * it is gathered before that. */
 struct brick_evidence {
-    uint64_t mount_id;
     bool has_seal;             /* FOREIGN_STAY_SEAL */
     bool had_older_server;     /* GlusterFS, or a release without that seal, may have served it */
     bool had_glusterfs;        /* the append journal's seal is gone too */
@@ -24,8 +23,6 @@ struct brick_evidence brick_evidence_gather(int root);
 
 /* Its names were deleted or its files replaced, but not its handles. 1, 0 or -errno. */
 must_check int brick_has_lost_files(int root);
-/* Changes when the disk is mounted again, which may have lost what was not synced. 0: unknown. */
-uint64_t brick_mount_id(int fd);
 /* For a file that the brick only ever writes, which sets both times alike. A copy sets the mtime
  * back, also if it keeps the inode. */
 bool brick_file_was_restored(const struct stat *st) nowait;

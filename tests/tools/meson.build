@@ -13,6 +13,8 @@ shared_module('failing-read', 'failing_read.c', name_prefix: '', c_args: '-D_GNU
     override_options: ['b_sanitize=none'])
 shared_module('failing-clone', 'failing_clone.c', name_prefix: '',
     override_options: ['b_sanitize=none'])
+shared_module('like-old-kernel', 'like_old_kernel.c', name_prefix: '',
+    override_options: ['b_sanitize=none'])
 if libibverbs.found()
     shared_module('like-iwarp', 'like_iwarp.c', name_prefix: '',
         override_options: ['b_sanitize=none'])

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "brick/dir_reader.h"
-#include "brick/evidence.h"
+#include "brick/mount_id.h"
 #include "core/env.h"
 #include "core/env_fs.h"
 #include "fop/cluster_keys.h"

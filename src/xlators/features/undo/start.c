@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <xxhash.h>
 
-#include "brick/evidence.h"
+#include "brick/mount_id.h"
 #include "brick/undo_dir.h"
 #include "core/env.h"
 #include "core/guards.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The journal is a file of slots, mortar/appends, written without a sync: what a process wrote is
- * there for the next one, however the first ended. After the host's own end it says nothing.
+ * there for the next one, however the first ended. After a reboot, or once the disk was mounted
+ * again, it says nothing.
  *
  *   begun   where the append starts, how long it is; written before the first byte of data
  *   done    what it was answered; written before anybody else may change the file
@@ -20,6 +21,7 @@
 #include <stdlib.h>
 #include <sys/file.h>
 
+#include "brick/mount_id.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/leases/lease_journal.h"
 #include "xlators/storage/posix/unlinked.h"
@@ -46,7 +48,8 @@ struct header {
     char magic[16];
     gfid_t boot;            /* of the kernel in whose memory the journal may still be */
     uint64_t device, inode; /* the journal's own: a copied brick has none */
-    uint8_t unused[16];
+    uint64_t superblock;    /* 0 before release 0.5 */
+    uint8_t unused[8];
 };
 static_assert(sizeof(struct record) == 64 && sizeof(struct header) == 64, "one slot each");
 
@@ -286,9 +289,15 @@ static int open_journal(struct posix *posix)
         ret = open_writer(posix);
     if (ret < 0)
         return ret;
-    bool is_ours = links == 2 && env_preadv(appends->lock_fd, &iov, 1, 0) == sizeof(then) &&
-                   memcmp(&now, &then, sizeof(now)) == 0;
-    return is_ours ? load(posix) : renew(posix, &now);
+    now.superblock = brick_superblock_id(posix->mortar_fd);
+    if (links != 2 || env_preadv(appends->lock_fd, &iov, 1, 0) != sizeof(then))
+        return renew(posix, &now);
+    const bool is_older = then.superblock == 0;
+    if (is_older)
+        then.superblock = now.superblock;
+    if (memcmp(&now, &then, sizeof(now)) != 0)
+        return renew(posix, &now);
+    return load(posix) ?: is_older ? write_at(appends->fd, &now, sizeof(now), 0) : 0;
 }
 
 /* With the journal, or the reason why not; then it must not be believed, either. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
+#include "brick/mount_id.h"
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/foreign_stay.h"
 #include "xlators/storage/posix/geo_void.h"
@@ -283,7 +284,7 @@ int brick_attach(struct posix *posix)
         return ret;
     }
     const struct brick_evidence evidence = brick_evidence_gather(posix->root_fd);
-    posix->mount_id = evidence.mount_id;
+    posix->mount_id = brick_mount_id(posix->mortar_fd);
     older_writers_load(posix, &evidence);
     ret = brick_standing_load(posix);
     if (ret == 0)
