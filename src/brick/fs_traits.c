@@ -7,6 +7,7 @@
 #include "brick/layout.h"
 #include "core/env.h"
 #include "core/env_fs.h"
+#include "core/env_superblock.h"
 
 #define PROBE_NAME "probe"
 #define ZFS_COMMIT_INTERVAL "/sys/module/zfs/parameters/zfs_txg_timeout"
@@ -91,6 +92,7 @@ struct fs_traits fs_traits_probe(int root, int scratch)
     if (env_kind() == ENV_SIM)
         return traits;
     traits.lacks_acls = env_fgetxattr(root, "system.posix_acl_access", NULL, 0) == -EOPNOTSUPP;
+    traits.lacks_journal = env_ext4_has_journal(root) == 0;
     traits.ignores_case = ignores_case(root);
     if (kind == ENV_FS_ZFS) /* a commit may coincide with the probe */
         traits.commit_s = commit_interval_s();

@@ -8,6 +8,7 @@ struct fs_traits {
     bool lacks_acls;
     bool lacks_holes; /* it cannot punch them */
     bool lacks_direct_io;
+    bool lacks_journal; /* ext4 only */
     bool ignores_case;
     unsigned commit_s;     /* st_blocks follows writes only at commits this far apart; 0: at once */
     unsigned record_bytes; /* with commit_s: what one byte in a hole takes; 0: about a page */

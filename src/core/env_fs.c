@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "core/env.h"
+#include "core/env_superblock.h"
 
 enum {
     ZFS_MAGIC = 0x2fc12fc1
@@ -46,14 +47,15 @@ bool env_syncfs_is_reliable(int fd)
 }
 
 /* XFS, ext4 and the simulator's disks commit their journals in order, and tmpfs has nothing to
- * commit. The fsync of btrfs and ZFS logs only the one inode. */
+ * commit. The fsync of btrfs, ZFS and ext4 without a journal covers only the one inode. */
 bool env_commits_in_order(int fd)
 {
     struct statfs fs;
 
-    return env_kind() == ENV_SIM ||
-           (fstatfs(fd, &fs) == 0 && (fs.f_type == XFS_SUPER_MAGIC ||
-                                      fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == TMPFS_MAGIC));
+    if (env_kind() == ENV_SIM)
+        return true;
+    return fstatfs(fd, &fs) == 0 && (fs.f_type == XFS_SUPER_MAGIC || fs.f_type == TMPFS_MAGIC ||
+                                     env_ext4_has_journal(fd) > 0);
 }
 
 int env_commit_metadata(int dir)
@@ -65,6 +67,8 @@ int env_commit_metadata(int dir)
         return env_utimensat(dir, ".", NULL, 0) ?: env_fsync(dir, false);
     if (fstatfs(dir, &fs) < 0)
         return -errno;
+    if (fs.f_type == EXT4_SUPER_MAGIC) /* its last blocks follow syncfs's flush of the disk */
+        return syncfs(dir) < 0 ? -errno : env_fsync(dir, false);
     if ((uint32_t)fs.f_type != BTRFS_SUPER_MAGIC)
         return syncfs(dir) < 0 ? -errno : 0;
     /* Unlike syncfs, this does not wait for other files' data. */

@@ -762,6 +762,19 @@ def shorten_glusterfs_start():
         subprocess.run(["mount", "--bind", "/run/gsyncd", path], check=True)
 
 
+def hide_missing_journal(scratch):
+    """On ext4 without a journal, bricks would have a health finding and sync the whole disk. No
+    test cuts the power of the scratch directory. Benchmarks get the disk as it is."""
+    device = os.stat(scratch).st_dev
+    name = os.path.basename(os.path.realpath(f"/sys/dev/block/{os.major(device)}:"
+                                             f"{os.minor(device)}"))
+    task = pathlib.Path("/sys/fs/ext4", name, "journal_task")
+    is_benchmark = pathlib.Path(sys.argv[0]).resolve().parent.name == "bench"
+    if not is_benchmark and task.exists() and task.read_bytes().startswith(b"<none>"):
+        write_text("/run/journal_task", "1\n")
+        subprocess.run(["mount", "--bind", "/run/journal_task", task], check=True)
+
+
 def set_up_namespaces():
     for argv in (["mount", "--make-rprivate", "/"], ["ip", "link", "set", "lo", "up"],
                  ["ip", "address", "add", ADDRESS + "/32", "dev", "lo"]):
@@ -844,6 +857,7 @@ def main(story, description="", add_arguments=None, leases=False):
     name = os.path.splitext(os.path.basename(sys.argv[0]))[0]
     scratch = make_scratch(base, name)
     os.chmod(scratch, 0o755)                    # other users act in it
+    hide_missing_journal(scratch)
     inlet, outlet = os.pipe()
     teller = os.fork()
     if teller == 0:

@@ -163,6 +163,17 @@ static void xattrs_not_synced(struct finding *f)
     }
 }
 
+static void ext4_without_journal(struct finding *f)
+{
+    if (!has(f, "lacks-journal"))
+        return;
+    finding_text(f,
+                 "The ext4 of brick %s has no journal: a power cut can damage it, and syncs "
+                 "take longer.",
+                 f->name);
+    finding_advice(f, "Stop the brick, unmount its disk, and add a journal with 'tune2fs -j'.");
+}
+
 static void move_advise(struct finding *f)
 {
     AUTO_FREE char *brick = shell_word(f->name);
@@ -208,5 +219,6 @@ const struct finding_kind file_system_findings[] = {
     { "XATTRS_NOT_SYNCED", SEVERITY_WARNING, SCOPE_BRICK, xattrs_not_synced, NULL },
     { "CASE_IGNORED", SEVERITY_WARNING, SCOPE_BRICK, case_ignored, NULL },
     { "FILE_SYSTEM_LIMITED", SEVERITY_NOTICE, SCOPE_BRICK, file_system_limited, NULL },
+    { "EXT4_WITHOUT_JOURNAL", SEVERITY_NOTICE, SCOPE_BRICK, ext4_without_journal, NULL },
     { 0 },
 };

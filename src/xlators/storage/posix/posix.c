@@ -462,9 +462,9 @@ static const struct option posix_options[] = {
 
 static json_t *traits_report(const struct fs_traits *traits)
 {
-    return json_pack("{s:b, s:b, s:b, s:b}", "lacks-acls", traits->lacks_acls, "lacks-holes",
+    return json_pack("{s:b, s:b, s:b, s:b, s:b}", "lacks-acls", traits->lacks_acls, "lacks-holes",
                      traits->lacks_holes, "lacks-direct-io", traits->lacks_direct_io,
-                     "ignores-case", traits->ignores_case);
+                     "ignores-case", traits->ignores_case, "lacks-journal", traits->lacks_journal);
 }
 
 static int posix_ask(struct xlator *xl, const char *what, const struct json_t *request,
