@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Payload buffers. Address space for the largest arena there may be is reserved once; memory comes
- * by touching it. It is handed out in extents of 1 MiB, each one 1 MiB buffer or many of one
- * smaller class:
+/* Payload buffers. Address space for the largest arena there may be is reserved once, and made
+ * writable as it is needed. It is handed out in extents of 1 MiB, each one 1 MiB buffer or many of
+ * one smaller class:
  *
  *     extent      0         1                  2                      3 ...
  *     arena   | 1 MiB | 8 x 128 KiB | 128 KiB, 128 KiB, ... | 256 x 4 KiB | not used yet
@@ -21,6 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "core/env.h"
 #include "core/lane.h"
@@ -55,7 +56,8 @@ struct extent {
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static char *arena;
-static struct extent *extents; /* reserved like the arena, touched as they come */
+static struct extent extents[EXTENTS_MAX];
+static uint32_t committed[2]; /* writable extents in the lower and the upper half */
 static uint32_t extent_count, extent_limit = LIMIT_DEFAULT;
 static uint32_t huge_count; /* those of extent_count that are in the upper half */
 static bool wants_huge;
@@ -100,29 +102,43 @@ static uint32_t extent_index(uint32_t n)
     return n < huge_count ? HUGE_FIRST + n : n - huge_count;
 }
 
-/* Between two pages that nobody may touch: who writes beyond its ends is caught, and the kernel
- * does not make one mapping of it and a heap beside it, whose memory could not be told apart. */
-static void *reserve(size_t bytes)
+/* Makes a half's first `count` extents writable. Only from then on do they count against
+ * RLIMIT_DATA, and against the host's commit limit under vm.overcommit_memory=2. */
+static int half_commit(bool is_huge, uint32_t count)
 {
-    enum { GUARD_BYTES = 4096 };
-    char *map = mmap(NULL, bytes + 2 * (size_t)GUARD_BYTES, PROT_NONE,
-                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    if (map == MAP_FAILED || mprotect(map + GUARD_BYTES, bytes, PROT_READ | PROT_WRITE) < 0) {
-        log_critical("core", -errno, "cannot reserve address space for buffers");
-        abort();
-    }
-    return map + GUARD_BYTES;
+    char *const half = arena + (is_huge ? (size_t)HUGE_FIRST * EXTENT_BYTES : 0);
+    uint32_t *const done = &committed[is_huge];
+
+    count += -count % HUGE_EXTENTS;
+    if (count <= *done)
+        return 0;
+    assert(count <= HUGE_FIRST);
+    if (mprotect(half + (size_t)*done * EXTENT_BYTES, (size_t)(count - *done) * EXTENT_BYTES,
+                 PROT_READ | PROT_WRITE) < 0)
+        return -errno;
+    *done = count;
+    return 0;
 }
 
+/* Between pages that nobody may touch: who writes beyond its ends is caught, and the kernel does
+ * not make one mapping of it and a heap beside it, whose memory could not be told apart. */
 static void arena_reserve(void)
 {
     const size_t half = (size_t)HUGE_FIRST * EXTENT_BYTES, page = HUGE_EXTENTS * EXTENT_BYTES;
+    char *const map = mmap(NULL, 2 * half + 2 * page, PROT_NONE,
+                           MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    int ret = map == MAP_FAILED ? -errno : 0;
 
-    arena = reserve(2 * half + page);
-    arena += -(uintptr_t)arena % page;
-    (void)madvise(arena, half, MADV_NOHUGEPAGE); /* both refused where the kernel has none: fine */
-    (void)madvise(arena + half, half, MADV_HUGEPAGE);
-    extents = reserve(EXTENTS_MAX * sizeof(*extents));
+    if (ret == 0) {
+        arena = map + (page - (uintptr_t)map % page);
+        (void)madvise(arena, half, MADV_NOHUGEPAGE); /* both refused where the kernel has none */
+        (void)madvise(arena + half, half, MADV_HUGEPAGE);
+        ret = half_commit(false, PAYLOAD_SEGS_MAX); /* so that no request waits forever */
+    }
+    if (ret < 0) {
+        log_critical("core", ret, "cannot reserve memory for buffers");
+        abort();
+    }
 }
 
 /* Cuts the extent into free buffers. false: no memory for their descriptors. */
@@ -162,9 +178,17 @@ static void extent_uncut(struct extent *extent)
 
 static bool extent_add(uint32_t class_)
 {
-    bool is_huge = prefers_huge(class_);
+    static bool has_warned;
+    const bool is_huge = prefers_huge(class_) && half_commit(true, huge_count + 1) == 0;
+    const int ret = is_huge ? 0 : half_commit(false, extent_count - huge_count + 1);
 
-    if (!extent_cut(is_huge ? HUGE_FIRST + huge_count : extent_count - huge_count, class_))
+    if (ret < 0 && !has_warned) {
+        has_warned = true;
+        log_warn("core", ret, "buffers cannot grow beyond %u MiB: requests wait for free ones",
+                 extent_count);
+    }
+    if (ret < 0 ||
+        !extent_cut(is_huge ? HUGE_FIRST + huge_count : extent_count - huge_count, class_))
         return false;
     extent_count++;
     huge_count += is_huge;
@@ -176,8 +200,8 @@ static bool class_grow_locked(uint32_t class_)
 {
     if (!arena)
         arena_reserve();
-    if (extent_count < extent_limit)
-        return extent_add(class_);
+    if (extent_count < extent_limit && extent_add(class_))
+        return true;
     for (uint32_t n = 0; n < extent_count; n++) {
         uint32_t i = extent_index(n);
         if (extents[i].used == 0 && extents[i].class_ != class_) {
@@ -337,7 +361,7 @@ void buf_set_limit(uint64_t bytes)
 void buf_use_huge_pages(void)
 {
     HOLD(&mutex);
-    wants_huge = true;
+    wants_huge = getpagesize() == 4096; /* with larger pages, a huge one has up to 512 MiB */
 }
 
 /* Extents that share a page go back together or not at all: the kernel would split it. */

@@ -157,9 +157,6 @@ size_t stack_bytes(void) nowait;
 char *stack_low(const struct fiber *fiber) nowait; /* lowest usable byte */
 void *stack_top(const struct fiber *fiber) nowait;
 bool stack_is_guard(const struct fiber *fiber, const void *address) nowait;
-enum {
-    STACK_GUARD_BYTES = 16 * 1024
-};
 
 /* lane.c */
 void lane_ready(struct lane *lane, struct fiber *fiber) nowait; /* this lane's thread only */

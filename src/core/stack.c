@@ -10,6 +10,7 @@
 
 #include <assert.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #if CORE_ASAN
 #include <sanitizer/asan_interface.h>
@@ -38,6 +39,16 @@ static struct fiber *pool_first;
 static unsigned pool_count, pool_low;
 static _Atomic uint64_t alive;
 
+/* On arm64, -fstack-clash-protection relies on a guard of 64 KiB. */
+static size_t guard_bytes(void)
+{
+#ifdef __aarch64__
+    return 64 * 1024;
+#else
+    return (size_t)MAX(16 * 1024, getpagesize());
+#endif
+}
+
 size_t stack_bytes(void)
 {
     return (size_t)FIBER_STACK_BYTES * (CORE_ASAN || CORE_TSAN ? 4 : 1);
@@ -45,7 +56,7 @@ size_t stack_bytes(void)
 
 char *stack_low(const struct fiber *fiber)
 {
-    return fiber->map + STACK_GUARD_BYTES;
+    return fiber->map + guard_bytes();
 }
 
 void *stack_top(const struct fiber *fiber)
@@ -56,7 +67,7 @@ void *stack_top(const struct fiber *fiber)
 bool stack_is_guard(const struct fiber *fiber, const void *address)
 {
     const char *byte = address;
-    return byte >= fiber->map && byte < fiber->map + STACK_GUARD_BYTES;
+    return byte >= fiber->map && byte < fiber->map + guard_bytes();
 }
 
 uint64_t fiber_count(void)
@@ -66,14 +77,14 @@ uint64_t fiber_count(void)
 
 static struct fiber *stack_map(void)
 {
-    size_t bytes = STACK_GUARD_BYTES + stack_bytes();
+    size_t bytes = guard_bytes() + stack_bytes();
     char *map = mmap(NULL, bytes, PROT_READ | PROT_WRITE,
                      MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
     if (map == MAP_FAILED)
         return NULL;
     (void)madvise(map, bytes, MADV_NOHUGEPAGE); /* refused where the kernel has none: fine */
-    if (madvise(map, STACK_GUARD_BYTES, MADV_GUARD_INSTALL) < 0 &&
-        mprotect(map, STACK_GUARD_BYTES, PROT_NONE) < 0) {
+    if (madvise(map, guard_bytes(), MADV_GUARD_INSTALL) < 0 &&
+        mprotect(map, guard_bytes(), PROT_NONE) < 0) {
         munmap(map, bytes);
         return NULL;
     }
@@ -93,7 +104,7 @@ static void stack_unmap(struct fiber *fiber)
     __asan_unpoison_memory_region(stack_low(fiber), stack_bytes());
 #endif
     VALGRIND_STACK_DEREGISTER(fiber->valgrind_id);
-    munmap(fiber->map, STACK_GUARD_BYTES + stack_bytes());
+    munmap(fiber->map, guard_bytes() + stack_bytes());
 }
 
 /* Moves up to n stacks from the process's pool to the lane. */

@@ -30,7 +30,7 @@ import time
 # warm up, and little more than a leak at every operation is found.
 GROWTH = {"check": {"memory": 12 << 20, "descriptors": 20, "buffers": 32 << 20},
           "soak": {"memory": 2 << 20, "descriptors": 8, "buffers": 8 << 20}}
-BUFFERS_BYTES = 8 << 30     # of address space, in each half (core/buf.c): nothing else is as big
+UNUSED_BYTES_MIN = 4 << 30  # of address space behind the buffers in each half (core/buf.c)
 REST_LIMIT_S = 60           # until the kernel has written what the load left behind
 KEPT_BYTES = 1 << 20        # of buffers that nobody uses, after that: their memory goes by the MiB
 
@@ -90,14 +90,15 @@ class Watched:
 
 def resident_bytes(pid):
     """(all but payload buffers, these)"""
-    total, is_buffers = [0, 0], False
+    total, latest = [0, 0], 0
     with open("/proc/%d/smaps" % pid, encoding="utf-8", errors="replace") as lines:
         for line in lines:
             mapping = re.match("([0-9a-f]+)-([0-9a-f]+) ", line)
-            if mapping:
-                is_buffers = int(mapping[2], 16) - int(mapping[1], 16) >= BUFFERS_BYTES
+            if mapping and int(mapping[2], 16) - int(mapping[1], 16) >= UNUSED_BYTES_MIN:
+                total = [total[0] - latest, total[1] + latest]
             elif line.startswith("Rss:"):
-                total[is_buffers] += int(line.split()[1]) << 10
+                latest = int(line.split()[1]) << 10
+                total[0] += latest
     return tuple(total)
 
 

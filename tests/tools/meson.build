@@ -15,6 +15,8 @@ shared_module('failing-clone', 'failing_clone.c', name_prefix: '',
     override_options: ['b_sanitize=none'])
 shared_module('like-old-kernel', 'like_old_kernel.c', name_prefix: '',
     override_options: ['b_sanitize=none'])
+shared_module('like-large-pages', 'like_large_pages.c', name_prefix: '',
+    override_options: ['b_sanitize=none'])
 if libibverbs.found()
     shared_module('like-iwarp', 'like_iwarp.c', name_prefix: '',
         override_options: ['b_sanitize=none'])

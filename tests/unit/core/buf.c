@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <pthread.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 
 #include "core/lane.h"
 
@@ -313,9 +314,35 @@ static void small_pages_are_reused_only_at_the_limit(void)
     check((char *)reused->data - (char *)plain->data > LIMIT);
 }
 
+/* RLIMIT_DATA refuses writable memory as vm.overcommit_memory=2 does. */
+static void refused_memory_acts_like_the_limit(void)
+{
+    struct buf *bufs[256];
+    struct rlimit before;
+    unsigned count = 0;
+
+    if (UNDER_SANITIZER) /* its runtime maps memory as it goes */
+        return;
+    buf_set_limit((uint64_t)ARRAY_SIZE(bufs) << 20);
+    check_equal(getrlimit(RLIMIT_DATA, &before), 0);
+    check_equal(setrlimit(RLIMIT_DATA, &(struct rlimit){ 1, before.rlim_max }), 0);
+    while (count < ARRAY_SIZE(bufs) && (bufs[count] = buf_try_get(1 << 20)) != NULL)
+        memset(bufs[count++]->data, 1, 1 << 20);
+    check(count >= PAYLOAD_SEGS_MAX && count < ARRAY_SIZE(bufs));
+    buf_unref(bufs[--count]);
+    AUTO(buf) smaller = buf_try_get(128 << 10);
+    AUTO(buf) refused = buf_try_get(1 << 20);
+    check_equal(setrlimit(RLIMIT_DATA, &before), 0);
+    AUTO(buf) granted = buf_try_get(1 << 20);
+    check(smaller && !refused && granted);
+    while (count > 0)
+        buf_unref(bufs[--count]);
+}
+
 static const struct fiber_case last_cases[] = {
     FIBER_CASE(a_huge_page_goes_back_when_both_halves_are_idle, PLAIN_ONLY),
     FIBER_CASE(small_pages_are_reused_only_at_the_limit, PLAIN_ONLY),
+    FIBER_CASE(refused_memory_acts_like_the_limit, PLAIN_ONLY),
 };
 
 static const struct fiber_case cases[] = {
