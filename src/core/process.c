@@ -280,7 +280,7 @@ static void stdin_drop(void)
         close(fd);
 }
 
-void process_daemonize(void)
+void process_daemonize(enum process_detach detach)
 {
     sigset_t ends, mask;
     int fds[2];
@@ -301,7 +301,8 @@ void process_daemonize(void)
     sigprocmask(SIG_SETMASK, &mask, NULL);
     close(fds[0]);
     report_fd = fds[1];
-    setsid();
+    if (detach == DETACH_AT_ONCE)
+        setsid();
     stdin_drop();
     if (chdir("/") < 0)
         log_warn(program_invocation_short_name, -errno, "cannot change the working directory");
@@ -323,6 +324,7 @@ bool process_ready(void)
 {
     if (report_fd < 0)
         return true;
+    setsid(); /* fails if it has been done at once */
     bool is_heard = write(report_fd, "", 1) == 1;
     close(report_fd);
     report_fd = -1;

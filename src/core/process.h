@@ -4,7 +4,7 @@
  *     command_line = process_command_line(argc, argv);
  *     process_log_open(&log, "glusterd", command_line);
  *     process_prepare("glusterd");             // limits, name
- *     process_daemonize();                     // returns in the child; the parent waits, and exits
+ *     process_daemonize(DETACH_AT_ONCE);       // returns in the child; the parent waits, and exits
  *     ret = process_pid_file("/run/x.pid");    //   with 0 when the child is ready, or its status
  *     ...                                      //   when it ended before (and said why on stderr)
  *     process_ready();
@@ -29,8 +29,11 @@ must_check int process_log_watch(void);
 void process_log_rotated(void);
 void process_prepare(const char *name);
 void process_set_oom_score(int score);
+/* When the child leaves its parent's session and process group. While an automounter waits for a
+ * mount, autofs blocks every process outside its group that touches the mount point. */
+enum process_detach { DETACH_AT_ONCE, DETACH_WHEN_READY };
 /* Returns in the child. The parent forwards INT and TERM to it while it waits. */
-void process_daemonize(void);
+void process_daemonize(enum process_detach detach);
 /* Enlarges the descriptor table. Call it after the last fork and before the first thread: with
  * threads, each doubling waits about 10 ms for an RCU grace period. */
 void process_reserve_files(void);

@@ -51,7 +51,7 @@ int main(int argc, char **argv)
     if (args.has_oom_score)
         process_set_oom_score(args.oom_score);
     if (!args.no_daemon)
-        process_daemonize();
+        process_daemonize(args.mount_point ? DETACH_WHEN_READY : DETACH_AT_ONCE);
     process_reserve_files();
     static struct service service = { .args = &args };
     int ret = service.signal_fd = env_signal_open(service_signals, service_signal_count);

@@ -42,7 +42,7 @@ int main(int argc, char **argv)
     process_prepare(settings.name);
     umask(HOOKS_UMASK);
     if (!settings.no_daemon)
-        process_daemonize();
+        process_daemonize(DETACH_AT_ONCE);
     int ret = daemon.signal_fd = env_signal_open(daemon_signals, DAEMON_SIGNALS);
     if (process_pid_file(settings.pid_file) < 0) /* from here on others know our pid */
         return 1;

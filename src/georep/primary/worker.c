@@ -183,7 +183,7 @@ int worker_main(int argc, char **argv)
         return 1;
     process_prepare("gsyncd");
     umask(077);
-    process_daemonize();
+    process_daemonize(DETACH_AT_ONCE);
     worker.signals = env_signal_open(signals, ARRAY_SIZE(signals));
     if (worker.signals >= 0 && process_pid_file(worker.pid_file) == 0 && env_init(NULL, 0) == 0)
         (void)!lanes_run(worker_run, &worker); /* it returns only if it cannot start */
