@@ -215,6 +215,9 @@ def device_rows():
     yield device("a snapshot", "h:/snaps/S/V", ["h"], "/snaps/S/V", head=["--read-only"])
     yield device("a snapshot, no slash", "h:snaps/S/V", ["h"], "snaps/S/V", head=["--read-only"],
                  differs="the other mounts it for writing")
+    for slashes in "/", "//":
+        yield device("a snapshot and " + slashes, "h:/snaps/S/V" + slashes, ["h"], "/snaps/S/V",
+                     head=["--read-only"], differs="the other keeps the slashes")
     yield device("a snapshot cannot be rw", "h:/snaps/S/V", ["h"], "/snaps/S/V",
                  head=["--read-only"], options="rw")
     yield device("IPv6", "fe80::1,h2:/V", ["fe80::1", "h2"], "/V")
