@@ -8,6 +8,7 @@
 #include <linux/falloc.h>
 #include <string.h>
 
+#include "fop/open_flags.h"
 #include "fop/write_flags.h"
 #include "graph/fanout.h"
 #include "graph/gate.h"
@@ -17,7 +18,6 @@ enum {
     PIECE_BYTES = 1 << 20,   /* of a large transfer */
     PIECES_AT_ONCE = 4,
     DIRECT_BYTES = 4096,     /* any disk takes such pieces with O_DIRECT */
-    FLAGS_ARE_SAID = 0100000, /* O_LARGEFILE in Linux's numbers: no flags at all are the open's */
 };
 
 /* --- places in an iovec ----------------------------------------------------------------------- */
@@ -130,7 +130,7 @@ static uint32_t flags_of(const struct file *file, uint64_t offset, uint64_t byte
 {
     return !file->has_large_sectors || is_aligned(file, offset, bytes)
                ? file->fd->flags
-               : (file->fd->flags & ~(uint32_t)O_DIRECT) | FLAGS_ARE_SAID;
+               : (file->fd->flags & ~(uint32_t)O_DIRECT) | FLAGS_GIVEN;
 }
 
 typedef long chunk_fn(struct file *file, struct call *call, struct deed *deed,

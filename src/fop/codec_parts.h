@@ -8,6 +8,7 @@
 
 #include "fop/fop_codec.h"
 #include "fop/iatt.h"
+#include "fop/open_flags.h"
 #include "rpc/dict_wire.h"
 #include "rpc/xdr.h"
 
@@ -51,6 +52,18 @@ static inline void encode_inode(struct writer *w, const struct inode *inode)
 static inline void encode_fd_gfid(struct writer *w, const struct fd *fd)
 {
     writer_gfid(w, fd ? fd_gfid(fd) : &gfid_null);
+}
+
+static inline void encode_open_flags(struct writer *w, uint32_t flags)
+{
+    writer_u32(w, open_flags_renumber(flags, OPEN_NUMBERING_HOST, OPEN_NUMBERING_WIRE));
+}
+static inline int decode_open_flags(struct reader *r, uint32_t *flags)
+{
+    int ret = reader_u32(r, flags);
+    if (ret == 0)
+        *flags = open_flags_renumber(*flags, OPEN_NUMBERING_WIRE, OPEN_NUMBERING_HOST);
+    return ret;
 }
 
 /* --- iattx ------------------------------------------------------------------------------------ */

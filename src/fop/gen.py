@@ -34,7 +34,7 @@ ARG_MEMBER = {
     'name': 'const char *{0};', 'text': 'const char *{0};', 'u32': 'uint32_t {0};',
     'i32': 'int32_t {0};', 'u64': 'uint64_t {0};', 'iatt': 'struct iatt {0};',
     'lock': 'struct lock {0};', 'lease': 'struct lease {0};', 'locklist': 'struct locklist {0};',
-    'dict': 'struct dict *{0};', 'payload': 'struct payload {0};',
+    'dict': 'struct dict *{0};', 'payload': 'struct payload {0};', 'oflags': 'uint32_t {0};',
     'fdgfid': None, 'psize': None, 'nlen': None, 'nlen64': None,
 }
 REPLY_MEMBER = {
@@ -207,6 +207,7 @@ ENCODE = {
     'u32': 'writer_u32(w, {m});', 'i32': 'writer_u32(w, (uint32_t){m});',
     'u64': 'writer_u64(w, {m});', 'name': 'writer_str(w, {m});', 'text': 'writer_str(w, {m});',
     'nlen': 'writer_u32(w, {m} != NULL);', 'nlen64': 'writer_u64(w, {m} != NULL);',
+    'oflags': 'encode_open_flags(w, {m});',
     'dict': 'dict_encode(w, {m});', 'psize': 'writer_u32(w, {m}.bytes);',
     'size': 'writer_u32(w, {m}.bytes);', **{part: 'encode_%s(w, &{m});' % part for part in PARTS},
 }
@@ -217,6 +218,7 @@ DECODE = {
     'name': 'reader_str(r, FOP_NAME_BYTES_MAX, (char **)&{m})',
     'text': 'reader_str(r, FOP_TEXT_BYTES_MAX, (char **)&{m})',
     'nlen': 'reader_u32(r, &has_{n})', 'nlen64': 'reader_u64(r, &has_{n})',
+    'oflags': 'decode_open_flags(r, &{m})',
     'dict': 'dict_decode(r, &{m})', 'psize': 'reader_u32(r, &size_{n})',
     'size': 'reader_u32(r, &size_{n})', **{part: 'decode_%s(r, &{m})' % part for part in PARTS},
 }

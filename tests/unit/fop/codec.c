@@ -438,6 +438,22 @@ static void operations_are_found_by_procedure_and_name(void **state)
     assert_int_equal(fop_of_name(""), FOP_COUNT);
 }
 
+static void open_flags_have_the_same_numbers_from_every_architecture(void **state)
+{
+    const struct open_numbering arm = { 0200000, 0400000, 040000, 0100000 };
+    const struct open_numbering power = { 0400000, 0200000, 040000, 0100000 };
+    const uint32_t others = O_RDWR | O_APPEND | O_SYNC | O_NOATIME;
+
+    (void)state;
+    assert_int_equal(open_flags_renumber(0600000 | others, arm, OPEN_NUMBERING_WIRE),
+                     0140000 | others);
+    assert_int_equal(open_flags_renumber(0140000, arm, OPEN_NUMBERING_WIRE), 0600000);
+    assert_int_equal(open_flags_renumber(040000, OPEN_NUMBERING_WIRE, arm), arm.direct);
+    assert_int_equal(open_flags_renumber(040000, OPEN_NUMBERING_WIRE, power), power.direct);
+    assert_int_equal(open_flags_renumber(O_DIRECT | FLAGS_GIVEN, OPEN_NUMBERING_HOST,
+                                         OPEN_NUMBERING_WIRE), 0140000);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -453,6 +469,7 @@ int main(void)
         cmocka_unit_test(lists_without_end_are_refused),
         cmocka_unit_test(names_no_directory_holds_are_refused),
         cmocka_unit_test(lock_owners_longer_than_ours_are_cut_and_too_long_ones_refused),
+        cmocka_unit_test(open_flags_have_the_same_numbers_from_every_architecture),
         cmocka_unit_test(operations_are_found_by_procedure_and_name),
     };
     sample_seed(seed_from_environment());

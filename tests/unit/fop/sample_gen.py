@@ -32,6 +32,7 @@ def parse(path):
 def members(fields, side):
     skipped = NO_MEMBER + (OBJECTS if side == "args" else ())
     optional = {name for kind, name in fields if kind in ("nlen", "nlen64")}
+    fields = [("u32" if kind == "oflags" else kind, name) for kind, name in fields]
     return [("optional" if name in optional and kind in ("name", "text") else kind, name)
             for kind, name in fields if kind not in skipped]
 

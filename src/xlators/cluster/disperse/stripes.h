@@ -2,11 +2,11 @@
 /* Between a file's bytes and its fragments. Offsets are the file's, and multiples of the stripe. */
 #pragma once
 
+#include "fop/open_flags.h"
 #include "xlators/cluster/disperse/burst.h"
 
 enum {
     READ_FRAGMENT_BYTES = 128 * 1024, /* a size of the arena's buffers; larger READs share one */
-    FLAGS_GIVEN = 0100000, /* the kernel's O_LARGEFILE; flags of 0 would mean "as opened" */
 };
 
 /* The fragments of some stripes, in few buffers. Zero-initialized is empty. */

@@ -13,6 +13,7 @@
 #include "core/env_extents.h"
 #include "fop/cluster_keys.h"
 #include "fop/older_writers.h"
+#include "fop/open_flags.h"
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/fdstate.h"
@@ -32,7 +33,6 @@ enum {
     PAGE_BYTES = 4096,
     SMALL_FILE_BYTES = 64 * 1024,
     WORKER_SYNCS_MAX = 4, /* further ones go to the ring, and leave the workers to writes */
-    FLAGS_GIVEN = 0100000, /* the kernel's O_LARGEFILE; flags of 0 would mean "as opened" */
 };
 
 static bool may_read(const struct io *io)
