@@ -93,6 +93,37 @@ static void only_what_a_call_changes_gets_a_new_time(void)
     brick_end(&brick);
 }
 
+/* A replica's own times are those of its brick's last write, such as the pre-op of the very change,
+ * and so can be later than the client's stamp. All replicas must end with the stamp. */
+static void the_first_stamp_replaces_later_times_of_the_inode(void)
+{
+    BRICK(brick);
+    AUTO(fd) fd = NULL;
+    struct iatt stat;
+
+    put_old_file(&brick, "old");
+    AUTO(inode) old = find(&brick, "old");
+    check_equal(do_open(&brick, old, O_RDWR, &fd), 0);
+    check_equal(do_stat(&brick, brick.root, &stat), 0);
+    const struct iatt_time stamp = { stat.ctime.sec - 1, 12345 };
+    brick.call.ctime_sec = (uint64_t)stamp.sec;
+    brick.call.ctime_nsec = stamp.nsec;
+    brick.call.times = TIMES_CTIME | TIMES_MTIME | TIMES_PARENT_CTIME | TIMES_PARENT_MTIME;
+
+    check_equal(do_mknod(&brick, brick.root, "new", 0100644, &stat), 0);
+    check_equal(do_stat(&brick, brick.root, &stat), 0);
+    check_equal(iatt_time_compare(stat.ctime, stamp), 0);
+    check_equal(iatt_time_compare(stat.mtime, stamp), 0);
+
+    check_equal(do_write(&brick, fd, "x", 1, 0), 1);
+    check_equal(do_stat(&brick, old, &stat), 0);
+    check_equal(iatt_time_compare(stat.ctime, stamp), 0);
+    check_equal(iatt_time_compare(stat.mtime, stamp), 0);
+    fd_unref(TAKE(fd));
+    inode_unref(TAKE(old));
+    brick_end(&brick);
+}
+
 /* --- two that store at once ------------------------------------------------------------------- */
 static void (*meanwhile)(void); /* done before the next times reach the disk */
 static _Atomic bool is_full;
@@ -196,6 +227,7 @@ int main(void)
 {
     static const struct fiber_case cases[] = {
         FIBER_CASE(only_what_a_call_changes_gets_a_new_time, ALL),
+        FIBER_CASE(the_first_stamp_replaces_later_times_of_the_inode, REAL),
         FIBER_CASE(an_explicit_time_comes_last, REAL),
         FIBER_CASE(a_bounded_number_of_times_wait_for_free_space, SIM_ONLY),
     };

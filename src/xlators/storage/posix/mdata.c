@@ -383,6 +383,16 @@ static struct stamp stamp_of(const struct posix *posix, const struct call *call,
     return (struct stamp){ .times = usual, .now = clock_now() };
 }
 
+/* The first stamp replaces the inode's own time even if that is later. It may come from this very
+ * operation or its pre-op, and differs between replicas, which would then never agree. */
+static void stamp_time(struct iatt_time *time, const struct stamp *stamp, bool is_first)
+{
+    if (is_first && !is_same_time(*time, stamp->now))
+        *time = stamp->now;
+    else
+        (stamp->only_raises ? raise_to : change_to)(time, stamp->now);
+}
+
 static bool stamp_locked(struct node *node, const struct stamp *stamp)
 {
     struct mdata was = node->mdata;
@@ -392,9 +402,9 @@ static bool stamp_locked(struct node *node, const struct stamp *stamp)
         return false;
     node->mdata_state = MDATA_PRESENT;
     if (stamp->times & TIMES_CTIME)
-        (stamp->only_raises ? raise_to : change_to)(&node->mdata.ctime, stamp->now);
+        stamp_time(&node->mdata.ctime, stamp, is_first);
     if (stamp->times & TIMES_MTIME)
-        (stamp->only_raises ? raise_to : change_to)(&node->mdata.mtime, stamp->now);
+        stamp_time(&node->mdata.mtime, stamp, is_first);
     if (is_later((struct iatt_time){ MAX(stamp->now.sec, 1) - 1, stamp->now.nsec }, was.mtime) &&
         (stamp->times & TIMES_MTIME))
         node->has_old_mtime = true;
