@@ -7,6 +7,7 @@ import mmap
 import os
 import pathlib
 import re
+import time
 import uuid
 
 import support
@@ -15,6 +16,7 @@ from support import harness
 FILES = 200
 FEW = FILES // 10       # requests that a whole pass may cost, for example after a lapse
 MIB = 1 << 20
+NO_EXPIRY_S = support.TERM_S / 4
 
 
 def fill(volume, size=4096, count=FILES):
@@ -41,6 +43,23 @@ def kernel_requests(mount, work):
     before = total()
     work()
     return total() - before
+
+
+def check_cost(test, counter, mount, work, limit, what):
+    """Leases and the kernel's entries expire during a slow pass, so its count says nothing on a
+    busy machine. sim-cache asserts the requests to bricks on its own clock."""
+    times = []
+
+    def measured():
+        times.append(time.monotonic())
+        work()
+        times.append(time.monotonic())
+
+    count = counter(mount, measured)
+    if test.is_timed or times[1] - times[0] < NO_EXPIRY_S:
+        test.check(count < limit, f"{what}: {count} requests")
+    else:
+        test.skip(f"{what}: the pass took {times[1] - times[0]:.1f} s")
 
 
 def read_all(mount, count=FILES):
@@ -70,33 +89,29 @@ def a_listing_answers_the_stats_that_follow(test, volume):
         (writer.path / str(number % FEW) / str(number)).write_bytes(b"x")
     writer.umount()
     mount = volume.mount()
-    count = requests(mount, lambda: test.run(["find", mount.dir, "-size", "+1"]))
-    test.check(count < FILES / 2, f"{count} requests for {FILES} files in {FEW} directories")
+    check_cost(test, requests, mount, lambda: test.run(["find", mount.dir, "-size", "+1"]),
+               FILES / 2, f"{FILES} files in {FEW} directories")
     volume.mount().path.joinpath("0/0").write_bytes(b"longer")
     test.equal((mount.path / "0/0").stat().st_size, 6, "the size after another mount's write")
 
 
 def a_listing_of_several_pages_leaves_the_kernel_nothing_to_ask(test, volume):
     fill(volume, size=0, count=3 * FILES)
-
-    def asks_little():
-        """Repeated, because on a busy machine the kernel's entries can expire first."""
-        mount = volume.mount()
-        return kernel_requests(mount, lambda: test.run(["find", mount.dir, "-size", "+1"])) < FILES
-
-    test.await_true(asks_little, "find needs no lookups", support.LIMIT_S)
+    mount = volume.mount()
+    check_cost(test, kernel_requests, mount, lambda: test.run(["find", mount.dir, "-size", "+1"]),
+               FILES, "find needs no lookups")
 
 
 def the_kernel_caches_only_names_that_are_missed_often(test, volume):
     """A cached one would hold up another mount that creates it at the same time as this one."""
     mount = volume.mount()
 
-    def cost(names):
-        return kernel_requests(mount, lambda: [(mount.path / name).exists() for name in names])
+    def look_up(names):
+        return lambda: [(mount.path / name).exists() for name in names]
 
-    count = cost(str(number // 3) for number in range(3 * FILES))
+    count = kernel_requests(mount, look_up(str(number // 3) for number in range(3 * FILES)))
     test.check(count > 3 * FILES - FEW, f"the first two misses are not cached: {count} requests")
-    test.await_true(lambda: cost(["often"] * FILES) < FEW, "later ones are", support.LIMIT_S)
+    check_cost(test, kernel_requests, mount, look_up(["often"] * FILES), FEW, "later ones are")
 
 
 def a_direct_read_of_a_locked_file_is_one_request(test, volume):

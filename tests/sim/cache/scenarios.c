@@ -150,6 +150,61 @@ static void write_file(void *name)
     must(client_write(name, name), "write");
 }
 
+static int count_stats_of_entries(struct call *call, enum fop op, const void *args, void *reply)
+{
+    const struct lookup_args *lookup = args;
+
+    requests += op == FOP_STAT ||
+                (op == FOP_LOOKUP && (lookup->parent || !gfid_is_root(&lookup->inode->gfid)));
+    return brick_call(call, op, args, reply);
+}
+
+/* As find does. */
+static void list_and_stat(void *ret_count)
+{
+    struct mount *mount = client_self();
+    AUTO(inode) root = inode_get(mount->graph->inodes, &gfid_root);
+    AUTO(fd) fd = fd_new(root, O_RDONLY | O_DIRECTORY, mount->call.pid);
+    struct readdirp_args in = { .fd = fd, .size = 4096 };
+    struct opendir_reply opened = { 0 };
+    struct iatt stat;
+
+    fd->is_dir = true;
+    must(fop_opendir(mount->graph->top, &mount->call,
+                     &(struct opendir_args){ .inode = root, .fd = fd }, &opened),
+         "open the root");
+    opendir_reply_fini(&opened);
+    for (bool has_more = true; has_more;) {
+        struct readdirp_reply out = { 0 };
+        has_more = must(fop_readdirp(mount->graph->top, &mount->call, &in, &out), "list") > 0;
+        for (const struct dirent_entry *entry = out.entries.first; entry; entry = entry->next) {
+            in.offset = entry->off;
+            if (entry->name[0] == '.')
+                continue;
+            must(mount_lookup(mount, entry->name, &stat), "look up an entry");
+            ++*(unsigned *)ret_count;
+        }
+        readdirp_reply_fini(&out);
+    }
+}
+
+static void listing_answers_the_stats_that_follow(void)
+{
+    const unsigned files = world_seed < 2 ? 1 : 1 + chance(100);
+    unsigned listed = 0;
+    char name[TEXT_BYTES];
+
+    for (unsigned i = 0; i < files; i++) {
+        snprintf(name, sizeof(name), "file%u", i);
+        on(WRITER, write_file, name);
+    }
+    env_sleep(5 * NS_PER_S); /* for replicate's delayed unlocks */
+    brick_hook = count_stats_of_entries;
+    on(HOLDER, list_and_stat, &listed);
+    if (listed != files || requests > 0)
+        wrong("%u requests for %u of %u files", requests, listed, files);
+}
+
 static void open_cached(void *ret_fd)
 {
     char text[TEXT_BYTES];
@@ -204,6 +259,7 @@ static const struct scenario {
     SCENARIO(restarted_brick_waits_for_earlier_leases, 40),
     SCENARIO(idle_holder_delays_nobody, 4),
     SCENARIO(cached_reads_send_nothing, 4),
+    SCENARIO(listing_answers_the_stats_that_follow, 6),
     SCENARIO(open_file_survives_its_removal, 16),
 };
 static const struct scenario *current;
