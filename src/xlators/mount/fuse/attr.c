@@ -12,16 +12,12 @@
 #include "core/env.h"
 #include "core/guards.h"
 #include "graph/set_id.h"
-#include "xlators/mount/fuse/caller_syscall.h"
 #include "xlators/mount/fuse/coherence.h"
-#include "xlators/mount/fuse/kernel_size.h"
+#include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/notify.h"
-#include "xlators/mount/fuse/page_cache.h"
-#include "xlators/mount/fuse/passthrough.h"
+#include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/replaced.h"
-#include "xlators/mount/fuse/short_read.h"
 #include "xlators/mount/fuse/tree.h"
-#include "xlators/mount/fuse/watch.h"
 
 enum {
     BLOCK_BYTES = 128 * 1024
@@ -76,7 +72,6 @@ static uint32_t rdev_encode(const struct iatt *stat)
 static void attr_fill(struct fuse *fuse, const struct iatt *stat, struct fuse_attr *ret_attr)
 {
     *told_of(fuse, stat) = attr_digest(stat);
-    kernel_size_offer_stat(fuse, stat);
     *ret_attr = (struct fuse_attr){
         .ino = attr_ino(fuse, stat),
         .size = stat->size,
@@ -118,14 +113,23 @@ void entry_out_fill(const struct request *req, const char *name, uint64_t nodeid
     attr_fill(req->fuse, stat, &ret_entry->attr);
 }
 
+/* Not of .meta or .gfid. */
+static void note_attributes(const struct request *req, const struct iatt *stat)
+{
+    struct inode *inode = nodeid_is_tree(req->in.nodeid) ? NULL : request_inode(req);
+    struct inode_state *state = inode ? slot_get(&inode->slots, req->fuse->xl) : NULL;
+
+    if (state && S_ISREG(stat->mode))
+        pages_note_size(state, stat->size, false);
+}
+
 int attr_reply(struct request *req, const struct iatt *stat)
 {
     struct fuse_attr_out out = {};
 
     timeout_fill(coherence_attr_timeout(req), &out.attr_valid, &out.attr_valid_nsec);
     attr_fill(req->fuse, stat, &out.attr);
-    if (S_ISREG(stat->mode) && !nodeid_is_tree(req->in.nodeid))
-        watch_note_size(req->fuse, request_inode(req), stat->size);
+    note_attributes(req, stat);
     return request_reply(req, &out, sizeof(out));
 }
 
@@ -177,18 +181,14 @@ int getattr_run(struct request *req)
 {
     const struct fuse_getattr_in *in = request_in(req);
     struct fd *fd = in->getattr_flags & FUSE_GETATTR_FH ? handle_of(in->fh)->fd : NULL;
-    const unsigned notices = watch_notices(req->fuse, request_inode(req));
+    const unsigned begun = pages_stat_begin(req);
     struct iatt stat;
     /* Attributes from a descriptor with locks are not cached, so that a cached read notices their
      * loss. A direct read notices it anyway, and io_submit would wait for each GETATTR. */
     int ret = stat_get(req, fd && (fd->flags & O_DIRECT) ? NULL : fd, &stat);
 
     if (ret >= 0)
-        page_cache_drop_unstored(req->fuse, request_inode(req));
-    if (ret >= 0 && fd)
-        watch_raise_if_owed(req->fuse, handle_of(in->fh), stat.size);
-    if (ret >= 0)
-        watch_catch_up(req->fuse, request_inode(req), notices, &stat);
+        pages_stat_end(req, fd ? handle_of(in->fh) : NULL, begun, &stat);
     return ret < 0 ? ret : attr_reply(req, &stat);
 }
 
@@ -200,7 +200,6 @@ static struct wire_sx_time sx_time(const struct iatt_time *time)
 static void statx_fill(struct fuse *fuse, const struct iatt *stat, struct wire_statx_out *out)
 {
     *told_of(fuse, stat) = attr_digest(stat);
-    kernel_size_offer_stat(fuse, stat);
     out->mask = STATX_BASIC_BITS | (stat->flags & IATT_BTIME ? STATX_BTIME_BIT : 0);
     out->blksize = BLOCK_BYTES;
     out->attributes = stat->attributes;
@@ -226,6 +225,7 @@ int statx_reply(struct request *req, const struct iatt *stat)
 
     timeout_fill(coherence_attr_timeout(req), &out.attr_valid, &out.attr_valid_nsec);
     statx_fill(req->fuse, stat, &out);
+    note_attributes(req, stat);
     return request_reply(req, &out, sizeof(out));
 }
 
@@ -436,7 +436,7 @@ static int nothing_set(struct request *req, struct fd *fd, struct iatt *ret_stat
         return ret;
     /* No WRITE follows in passthrough, and the kernel writes to the brick as root. */
     if (req->call.uid != 0 && req->call.uid != ret_stat->uid)
-        return passthrough_has_writer(req->fuse, request_inode(req))
+        return pages_have_passthrough_writer(req->fuse, request_inode(req))
                    ? privileges_drop(req, request_inode(req), fd, ret_stat)
                    : 0;
     return attributes_set(req, request_inode(req), fd, 0, &nothing, ret_stat);
@@ -471,43 +471,17 @@ static int setattr_answer(struct request *req)
     if (ret == -ESTALE && is_afterthought(req->fuse, in))
         ret = 0;
     if (ret == 0 && (in->valid & FATTR_SIZE))
-        kernel_size_set(request_inode(req), in->size);
+        pages_note_truncated(req, in->size);
     return ret < 0 ? ret : attr_reply(req, &stat);
 }
 
-enum truncation_origin {
-    BY_PROGRAM,
-    BY_KERNEL,
-    BY_EITHER,
-};
-
-/* After a failed direct write Linux truncates the file to the size that it knows, although others
- * may have written beyond. That looks like ftruncate(2). Some writes fail before they reach us, and
- * fcntl(2) sets O_DIRECT without a request. */
-static enum truncation_origin truncation_origin(const struct request *req)
+static int truncation_run(struct request *req)
 {
-    const struct fuse_setattr_in *in = request_in(req);
-    struct handle *handle = in->valid & FATTR_FH ? handle_of(in->fh) : NULL;
+    struct pages *pages = pages_truncate_begin(req);
+    const int ret = setattr_answer(req);
 
-    if (!handle || !handle->inode_state)
-        return BY_PROGRAM;
-    if (!atomic_exchange(&handle->has_failed, false) &&
-        (handle->inode_state->backing_id || !kernel_size_may_be(handle->fd->inode, in->size)))
-        return BY_PROGRAM;
-    switch (caller_syscall(req)) {
-    case CALLER_TRUNCATES:
-        return BY_PROGRAM;
-    case CALLER_WRITES:
-        return BY_KERNEL;
-    case CALLER_HIDDEN: /* programs have little reason to ask for the size that they have seen */
-        return (handle->fd->flags & O_DIRECT) || handle->was_direct ||
-                       (in->size > 0 && (in->size == handle->inode_state->watch.size ||
-                                         in->size >= handle->inode_state->watch.seen_size))
-                   ? BY_EITHER
-                   : BY_PROGRAM;
-    default:
-        return BY_EITHER;
-    }
+    pages_truncate_end(req, pages);
+    return ret;
 }
 
 /* It may be the kernel's, so it must cut nothing. A program can repeat it after the error. */
@@ -523,9 +497,8 @@ static int doubtful_truncation_run(struct request *req)
     if (in->size == stat.size)
         return attr_reply(req, &stat);
     if (in->size > stat.size)
-        return short_read_exclude(req, setattr_answer);
-    kernel_size_raise(handle->fd->inode, kernel_tell_size(req, handle->fd));
-    watch_note_size(req->fuse, handle->fd->inode, stat.size);
+        return truncation_run(req);
+    pages_truncation_refused(req, handle, stat.size);
     guards_count(GUARD_KERNEL_TRUNCATE);
     return -EBUSY;
 }
@@ -536,14 +509,14 @@ int setattr_run(struct request *req)
 
     if (!(in->valid & FATTR_SIZE))
         return setattr_answer(req);
-    switch (truncation_origin(req)) {
+    switch (pages_truncation_origin(req)) {
     case BY_KERNEL:
         guards_count(GUARD_KERNEL_TRUNCATE);
         return -EBUSY; /* the kernel ignores the result */
     case BY_EITHER:
         return doubtful_truncation_run(req);
     default:
-        return short_read_exclude(req, setattr_answer);
+        return truncation_run(req);
     }
 }
 

@@ -2,7 +2,7 @@
 #include "xlators/mount/fuse/coherence.h"
 
 #include "xlators/mount/fuse/notify.h"
-#include "xlators/mount/fuse/watch.h"
+#include "xlators/mount/fuse/pages/pages.h"
 
 #define CONTENDED_NS (5 * NS_PER_S)
 /* The kernel starts a timeout when the caller runs again, which may be much later. */
@@ -242,7 +242,7 @@ static void recall_attributes(struct fuse *fuse, struct inode *inode,
                               const struct cache_notice *notice)
 {
     *recall_of(fuse, &inode->gfid) = tick_of(env_now_ns() + CONTENDED_NS);
-    watch_recall(fuse, inode);
+    pages_recall(fuse, inode);
     if (kernel_forget_attributes(fuse, inode))
         return;
     struct attr_job *job = malloc(sizeof(*job));

@@ -12,6 +12,7 @@
 #include "xlators/mount/fuse/coherence.h"
 #include "xlators/mount/fuse/export.h"
 #include "xlators/mount/fuse/file.h"
+#include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/moved.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
@@ -44,9 +45,12 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
     if (gfid_is_null(&stat->gfid))
         return -EIO;
     AUTO(inode) inode = inode_get(req->fuse->xl->graph->inodes, &stat->gfid);
-    if (!inode)
+    struct inode_state *state = inode ? inode_state_get(req->fuse, inode) : NULL;
+    if (!state)
         return -ENOMEM;
     inode->type = stat->mode & S_IFMT;
+    if (S_ISREG(stat->mode))
+        pages_note_size(state, stat->size, true);
     uint64_t nodeid = nodeid_get(req, inode);
     if (!nodeid)
         return -ENOMEM;
@@ -242,7 +246,7 @@ static int create_reply_send(struct request *req, const char *name, const struct
         return ret;
     fd_bind(handle->fd, inode); /* the leaf has done it, or nobody */
     const struct opened_file file = { .size = stat->size, .is_for_root = req->in.uid == 0 };
-    ret = open_reply_fill(req->fuse, handle, &file, &out.open);
+    ret = open_reply_fill(req, handle, &file, &out.open);
     if (ret == 0)
         ret = request_reply(req, &out, sizeof(out));
     if (ret < 0)

@@ -10,14 +10,10 @@
 #include "core/env.h"
 #include "fop/write_flags.h"
 #include "xlators/mount/fuse/attr.h"
-#include "xlators/mount/fuse/kernel_size.h"
+#include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/lock.h"
 #include "xlators/mount/fuse/notify.h"
-#include "xlators/mount/fuse/page_cache.h"
-#include "xlators/mount/fuse/passthrough.h"
-#include "xlators/mount/fuse/refilled_pages.h"
 #include "xlators/mount/fuse/replaced.h"
-#include "xlators/mount/fuse/short_read.h"
 #include "xlators/mount/fuse/tree.h"
 
 enum {
@@ -25,7 +21,6 @@ enum {
                      << 20, /* of one COPY_FILE_RANGE: it cannot be interrupted; short is allowed */
     SEEK_WHAT_DATA = 0,
     SEEK_WHAT_HOLE = 1,
-    READ_TRIES_MAX = 4,
 };
 
 /* --- OPEN, RELEASE ---------------------------------------------------------------------------- */
@@ -39,70 +34,23 @@ uint32_t fuse_child_flags(const struct fuse *fuse, uint32_t flags)
     return flags & ~(uint32_t)O_APPEND; /* the kernel knows where the end is */
 }
 
-/* Through its page cache the kernel appends piece by piece, and others may append between. Files
- * that can be mapped need that cache where the kernel does not map without it. */
-static bool appends_directly(const struct fuse *fuse, uint32_t flags)
-{
-    bool can_be_mapped = (flags & O_ACCMODE) == O_RDWR;
-    return (flags & O_APPEND) && (flags & O_ACCMODE) != O_RDONLY &&
-           (!can_be_mapped || (fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP));
-}
-
-/* Who may write and not read cannot fill the pages that he writes in part. */
-static bool cannot_read(const struct fuse *fuse, uint32_t flags)
+bool fuse_cannot_read(const struct fuse *fuse, uint32_t flags)
 {
     return (fuse->flags & FUSE_WRITEBACK_CACHE) && (flags & O_ACCMODE) == O_WRONLY;
 }
 
-/* Who only reads passes the kernel's cache without our saying so, and then all requests of a large
- * read are on their way at once. Not where the kernel gathers writes: there it believes nobody how
- * large a file is, and would end such a read too early. Before Linux 6.6 saying so forbids shared
- * mappings, so it is not said of O_RDWR either. */
-static bool is_told_of_direct(const struct fuse *fuse, uint32_t flags)
-{
-    bool needs_mappings = (flags & (O_ACCMODE | O_APPEND)) == O_RDWR &&
-                          !(fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP);
-
-    return (flags & O_DIRECT) && (((flags & O_ACCMODE) != O_RDONLY && !needs_mappings) ||
-                                  (fuse->flags & FUSE_WRITEBACK_CACHE));
-}
-
-/* The kernel drops the pages that a write has filled as soon as it sees the new mtime, so filling
- * them only costs an allocation and a copy. That is, unless somebody has them mapped. */
-static bool only_writes(const struct fuse *fuse, const struct handle *handle)
-{
-    return (handle->fd->flags & O_ACCMODE) == O_WRONLY && handle->inode_state->opens == 1 &&
-           (fuse->flags & FUSE_AUTO_INVAL_DATA) && (fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP);
-}
-
-static uint32_t cache_flags(const struct fuse *fuse, struct handle *handle, uint64_t version)
-{
-    uint32_t flags = handle->fd->flags;
-    bool direct = fuse->direct == DIRECT_ALWAYS || cannot_read(fuse, flags) ||
-                  (fuse->direct == DIRECT_AUTO &&
-                   (is_told_of_direct(fuse, flags) || appends_directly(fuse, flags) ||
-                    only_writes(fuse, handle)));
-
-    if (direct)
-        return FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
-    return page_cache_open(fuse, handle, version);
-}
-
-int open_reply_fill(struct fuse *fuse, struct handle *handle, const struct opened_file *file,
+int open_reply_fill(struct request *req, struct handle *handle, const struct opened_file *file,
                     struct fuse_open_out *ret_out)
 {
+    struct fuse *fuse = req->fuse;
+
     *ret_out = (struct fuse_open_out){ .fh = (uint64_t)(uintptr_t)handle };
-    handle->inode_state = inode_state_get(fuse, handle->fd->inode);
-    if (!handle->inode_state)
-        return -ENOMEM;
+    int ret = pages_open_begin(req, handle, file, ret_out);
+    if (ret < 0)
+        return ret;
     if ((handle->fd->flags & O_TRUNC) || ((handle->fd->flags & O_CREAT) && file->size == 0))
         handle->inode_state->no_capability_until_ns =
             env_now_ns() + (uint64_t)(fuse->options.attribute_timeout * NS_PER_S);
-    if (!passthrough_open(fuse, handle, file, ret_out))
-        ret_out->open_flags = cache_flags(fuse, handle, file->version);
-    handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
-    if (handle->is_direct || !(ret_out->open_flags & WIRE_OPEN_PASSTHROUGH))
-        watch_open(fuse, handle, file->version, file->size);
     return 0;
 }
 
@@ -157,7 +105,7 @@ static void revalidate_leg(void *arg)
     if (fop_stat(fuse_child(leg->fuse), &leg->call, &args, &out) >= 0) {
         leg->is_valid = attr_is_told(leg->fuse, &out.stat);
         leg->file = (struct opened_file){ .size = out.stat.size,
-                                          .version = page_cache_version(&out) };
+                                          .version = pages_version(&out) };
     }
     stat_reply_fini(&out);
 }
@@ -190,11 +138,8 @@ static int open_reply_send(struct request *req, struct handle *handle,
                            const struct opened_file *file)
 {
     struct fuse_open_out out;
-    int ret = open_reply_fill(req->fuse, handle, file, &out);
+    int ret = open_reply_fill(req, handle, file, &out);
 
-    /* Pages are kept if the file is as an earlier open found it, and that has set the size. */
-    if (ret == 0 && file->is_contended && !(out.open_flags & FOPEN_KEEP_CACHE))
-        watch_raise_size(req->fuse, &req->call, handle, file->size);
     if (ret == 0)
         ret = request_reply(req, &out, sizeof(out));
     if (ret < 0)
@@ -229,7 +174,7 @@ static int open_answer(struct request *req)
                                                : open_new(req, flags, &fd, &file);
     if (ret == -ESTALE && attempt == ATTEMPT_FIRST)
         replaced_note_refused(req, flags);
-    if (ret == -EACCES && cannot_read(req->fuse, in->flags))
+    if (ret == -EACCES && fuse_cannot_read(req->fuse, in->flags))
         ret = open_new(req, in->flags, &fd, &file);
     if (ret < 0)
         return ret;
@@ -247,8 +192,10 @@ int open_run(struct request *req)
 
     if (!(in->flags & O_TRUNC))
         return open_answer(req);
-    kernel_size_lower(request_inode(req), 0);
-    return short_read_exclude(req, open_answer);
+    struct pages *pages = pages_truncate_begin(req);
+    const int ret = open_answer(req);
+    pages_truncate_end(req, pages);
+    return ret;
 }
 
 int release_run(struct request *req)
@@ -261,30 +208,6 @@ int release_run(struct request *req)
 
 /* --- READ, WRITE ---------------------------------------------------------------------------------
  * The flags are those of now, which fcntl(F_SETFL) may have changed since the open. */
-static int read_current(struct request *req, const struct readv_args *args, struct readv_reply *out)
-{
-    const struct fuse_read_in *in = request_in(req);
-    struct inode_state *state = handle_of(in->fh)->inode_state;
-    struct fill fill = { .range = { in->offset, in->offset + in->size }, .pid = req->in.pid };
-    int ret;
-
-    if (in->read_flags & FUSE_READ_LOCKOWNER) /* it fills no pages */
-        return fop_readv(fuse_child(req->fuse), &req->call, args, out);
-    refilled_pages_read_begin(&state->fills, &fill);
-    for (unsigned tries = 1;; tries++) {
-        const uint64_t size_before = state->watch.size;
-        ret = fop_readv(fuse_child(req->fuse), &req->call, args, out);
-        const bool is_short = ret >= 0 && out->payload.bytes < args->size;
-        if (!is_short ||
-            !short_read_is_outdated(state, args->offset + out->payload.bytes, size_before) ||
-            tries == READ_TRIES_MAX)
-            break;
-        readv_reply_fini(out);
-    }
-    refilled_pages_read_end(&state->fills, &fill);
-    return ret;
-}
-
 int read_run(struct request *req)
 {
     const struct fuse_read_in *in = request_in(req);
@@ -294,32 +217,23 @@ int read_run(struct request *req)
                                .flags = fuse_child_flags(req->fuse, in->flags),
                                .size = MIN(in->size, (uint32_t)FUSE_REQUEST_BYTES_MAX) };
     struct readv_reply out = {};
+    struct pages_read read;
+    int ret;
 
-    page_cache_note_read(handle_of(in->fh));
     if (in->read_flags & FUSE_READ_LOCKOWNER)
         request_owner(req, in->lock_owner);
-    int ret = read_current(req, &args, &out);
-    if (ret >= 0)
-        ret = lost_pages_check(req->fuse, handle_of(in->fh));
+    pages_read_begin(req, &read);
+    while ((ret = fop_readv(fuse_child(req->fuse), &req->call, &args, &out)) >= 0 &&
+           pages_read_is_outdated(req, &read, out.payload.bytes))
+        readv_reply_fini(&out);
+    ret = pages_read_end(req, &read, ret < 0 ? ret : (int)MIN(out.payload.bytes, args.size));
     if (ret >= 0) {
         payload_truncate(&out.payload, MIN(out.payload.bytes, args.size));
         count_add(&req->fuse->bytes_read, out.payload.bytes);
-        if (out.payload.bytes < args.size && !(in->read_flags & FUSE_READ_LOCKOWNER))
-            kernel_size_lower(fd->inode, in->offset + out.payload.bytes);
-        if (out.payload.bytes == 0) /* the check waits for the pages of this READ */
-            watch_note_empty_read(req->fuse, handle_of(in->fh));
         ret = request_reply_iov(req, out.payload.iov, (int)out.payload.segs);
     }
     readv_reply_fini(&out);
     return ret;
-}
-
-/* A program's own write, past the kernel's cache: no page is locked meanwhile. */
-static bool is_direct(const struct request *req)
-{
-    const struct fuse_write_in *in = request_in(req);
-
-    return !(in->write_flags & FUSE_WRITE_CACHE) && handle_of(in->fh)->is_direct;
 }
 
 /* Pages of a mapping are written back through whichever open file of the inode the kernel finds:
@@ -360,7 +274,9 @@ static int write_rest(struct request *req, struct fd *fd, uint32_t flags, uint32
 static int write_data(struct request *req, struct fd *fd, struct iatt *ret_stat)
 {
     const struct fuse_write_in *in = request_in(req);
-    uint32_t flags = is_direct(req) ? in->flags : fuse_child_flags(req->fuse, in->flags), done = 0;
+    uint32_t flags = pages_write_is_direct(req) ? in->flags
+                                                : fuse_child_flags(req->fuse, in->flags);
+    uint32_t done = 0;
     AUTO(fd) through = write_fd(in, fd, &flags);
     int ret;
 
@@ -395,57 +311,20 @@ static int write_do(struct request *req, struct handle *handle)
     return dropped < 0 ? dropped : ret;
 }
 
-/* Write-backs keep their pages, and O_DIRECT promises nothing to concurrent cached readers. */
-static bool may_leave_old_pages(const struct fuse_write_in *in)
-{
-    return in->size > 0 && !(in->write_flags & FUSE_WRITE_CACHE) && !(in->flags & O_DIRECT);
-}
-
-/* When a direct write has failed at the end of the file, Linux truncates the file to the size it
- * knows: others may have written beyond. See truncation_origin. */
-static void write_failed(struct request *req, struct handle *handle)
-{
-    const struct fuse_write_in *in = request_in(req);
-
-    if (!is_direct(req) && ((in->write_flags & FUSE_WRITE_CACHE) || !(in->flags & O_DIRECT))) {
-        page_cache_note_failed_write(req->fuse, handle);
-        return;
-    }
-    if (in->flags & O_DIRECT)
-        handle->has_failed = true;
-    kernel_tell_size(req, handle->fd);
-}
-
 int write_run(struct request *req)
 {
     const struct fuse_write_in *in = request_in(req);
     struct handle *handle = handle_of(in->fh);
-    struct guarded_write guarded = { .handle = handle,
-                                     .range = { in->offset, in->offset + in->size },
-                                     .pid = req->in.pid };
+    struct guarded_write write;
 
     if ((!req->landed && !req->landed_data) || in->size != req->landed_bytes)
         return -EINVAL;
     if (in->write_flags & FUSE_WRITE_LOCKOWNER)
         request_owner(req, in->lock_owner);
-    short_read_note_write(handle->inode_state);
-    if (in->write_flags & FUSE_WRITE_CACHE)
-        lost_pages_write_begin(req->fuse, handle);
-    if (may_leave_old_pages(in))
-        refilled_pages_write_begin(&guarded);
+    pages_write_begin(req, &write);
     int ret = write_do(req, handle);
-    if (ret < 0 && (in->write_flags & FUSE_WRITE_CACHE))
-        lost_pages_write_failed(req->fuse, handle);
     handle->changes++;
-    watch_note_write(handle, ret > 0 ? in->offset + (uint64_t)ret : 0);
-    if (ret > 0)
-        kernel_size_raise(handle->fd->inode, in->offset + (uint64_t)ret);
-    if ((in->flags & O_DIRECT) && !handle->was_direct)
-        handle->was_direct = true;
-    if (ret < (int)in->size)
-        write_failed(req, handle);
-    if (ret > 0 && may_leave_old_pages(in))
-        refilled_pages_write_end(req->fuse, &guarded);
+    pages_write_end(req, &write, ret);
     struct fuse_write_out out = { .size = (uint32_t)ret };
     return ret < 0 ? ret : request_reply(req, &out, sizeof(out));
 }
@@ -471,8 +350,7 @@ int flush_run(struct request *req)
     flush_reply_fini(&out);
     if (ret >= 0)
         handle->flushed = changes;
-    else
-        page_cache_note_failed_write(req->fuse, handle);
+    pages_note_flush(req->fuse, handle, ret);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 
@@ -482,14 +360,11 @@ int fsync_run(struct request *req)
     struct fsync_args args = { .fd = handle_of(in->fh)->fd,
                                .datasync = in->fsync_flags & FUSE_FSYNC_FDATASYNC };
     struct fsync_reply out = {};
-    int ret = lost_pages_check(req->fuse, handle_of(in->fh))
+    int ret = pages_sync_begin(req->fuse, handle_of(in->fh))
                   ?: fop_fsync(fuse_child(req->fuse), &req->call, &args, &out);
 
     fsync_reply_fini(&out);
-    if (ret < 0)
-        page_cache_note_failed_write(req->fuse, handle_of(in->fh));
-    else
-        page_cache_drop_after_reboot(req->fuse, args.fd->inode);
+    pages_sync_end(req->fuse, handle_of(in->fh), ret);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 
@@ -579,9 +454,7 @@ int fallocate_run(struct request *req)
     handle->changes++;
     int ret = fallocate_mode(req, handle->fd, &stat);
     if (ret >= 0)
-        watch_note_write(handle, stat.size);
-    if (ret >= 0 && !(in->mode & FALLOC_FL_KEEP_SIZE))
-        kernel_size_raise(handle->fd->inode, end);
+        pages_note_change(handle, stat.size, in->mode & FALLOC_FL_KEEP_SIZE ? 0 : end);
     if (ret >= 0) /* no flag tells whether the caller might keep them */
         ret = privileges_settle(req, handle->fd, req->in.uid == 0, &stat);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
@@ -670,9 +543,7 @@ static int copy_range(struct request *req)
     int ret = fop_copy_file_range(fuse_child(req->fuse), &req->call, &args, &out);
     struct iatt stat = out.postparent; /* the destination's, afterwards (spec/wire.md 4) */
     copy_file_range_reply_fini(&out);
-    watch_note_write(to, stat.size);
-    if (ret > 0)
-        kernel_size_raise(to->fd->inode, in->off_out + (uint64_t)ret);
+    pages_note_change(to, stat.size, ret > 0 ? in->off_out + (uint64_t)ret : 0);
     if (ret > 0) { /* no flag tells whether the caller might keep them */
         int dropped = privileges_settle(req, to->fd, req->in.uid == 0, &stat);
         ret = dropped < 0 ? dropped : ret;

@@ -25,11 +25,11 @@
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/limit.h"
 #include "xlators/mount/fuse/mount.h"
+#include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/request.h"
 #include "xlators/mount/fuse/traffic.h"
 #include "xlators/mount/fuse/tree.h"
-#include "xlators/mount/fuse/watch.h"
 
 enum {
     UMOUNT_WAIT_MS = 10000, /* for a plain unmount, which writes back what the kernel holds */
@@ -70,7 +70,7 @@ static void chores_start(struct fuse *fuse)
     int ret = fuse_chore_start(fuse, "fuse killed readers", requests_of_killed_end);
 
     if (ret == 0)
-        ret = fuse_chore_start(fuse, "fuse open files", watch_poll);
+        ret = fuse_chore_start(fuse, "fuse open files", pages_poll);
     if (ret == 0 && fuse->options.lru_limit)
         ret = fuse_chore_start(fuse, "fuse limit", limit_keep);
     if (ret < 0)

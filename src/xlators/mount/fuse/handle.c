@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
-#include "xlators/mount/fuse/passthrough.h"
+#include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/state.h"
 
 /* --- inodes ----------------------------------------------------------------------------------- */
@@ -76,7 +76,7 @@ void handle_free(struct fuse *fuse, struct handle *handle)
         free(owner);
     }
     pthread_mutex_destroy(&handle->mutex);
-    passthrough_release(fuse, handle);
+    pages_open_end(fuse, handle);
     fd_unref(handle->fd);
     free(handle);
 }

@@ -10,7 +10,7 @@
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/limit.h"
 #include "xlators/mount/fuse/lock.h"
-#include "xlators/mount/fuse/passthrough.h"
+#include "xlators/mount/fuse/pages/pages.h"
 
 enum {
     MAJOR = 7,
@@ -165,7 +165,7 @@ int init_run(struct request *req)
                  "this kernel does not check ACLs on FUSE: they are shown, not enforced");
     limit_check(fuse);
     init_fill(fuse, &in, &out);
-    passthrough_init_reply(fuse, &out);
+    pages_init_reply(fuse, &out);
     int ret = request_reply(req, &out, sizeof(out));
     if (ret == 0) {
         log_info(fuse->xl, 0, "serving the kernel with FUSE protocol 7.%u (it offers 7.%u)",

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "xlators/mount/fuse/pages/pages.h"
+
 struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode)
 {
     struct inode_state *state = slot_get(&inode->slots, fuse->xl);
@@ -13,8 +15,6 @@ struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode
     if (!fresh)
         return NULL;
     fmutex_init(&fresh->mutex);
-    pthread_mutex_init(&fresh->fills.mutex, NULL);
-    fmutex_init(&fresh->lost.verifying);
     state = slot_add(&inode->slots, fuse->xl, fresh);
     if (state != fresh)
         inode_state_forget(fuse->xl, inode, fresh);
@@ -28,7 +28,6 @@ void inode_state_forget(struct xlator *xl, struct inode *inode, void *slot)
     (void)xl, (void)inode;
     assert(state->opens == 0);
     fmutex_fini(&state->mutex);
-    fmutex_fini(&state->lost.verifying);
-    pthread_mutex_destroy(&state->fills.mutex);
+    pages_free(state->pages);
     free(state);
 }

@@ -13,8 +13,7 @@
 
 #include "fop/lock_keys.h"
 #include "xlators/mount/fuse/inode_state.h"
-#include "xlators/mount/fuse/notify.h"
-#include "xlators/mount/fuse/watch.h"
+#include "xlators/mount/fuse/pages/pages.h"
 
 /* --- owners ----------------------------------------------------------------------------------- */
 static int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock)
@@ -224,16 +223,14 @@ static int lock_set(struct request *req, uint32_t cmd)
     lock_read(in, &lock);
     request_owner(req, in->owner);
     if (lock.type != F_UNLCK)
-        ret = lost_pages_check_file(req->fuse, handle) ?: lock_announce(req, handle);
+        ret = pages_lock_begin(req->fuse, handle) ?: lock_announce(req, handle);
     if (ret == 0)
         ret = lock_do(req->fuse, &req->call, handle->fd, cmd, in->lk_flags & FUSE_LK_FLOCK, &lock,
                       &unused);
     if (ret < 0)
         return ret;
-    if (lock.type != F_UNLCK) { /* who held it before us may have written */
-        kernel_forget_file(req->fuse, handle->fd->inode, 0);
-        watch_raise_at_lock(req->fuse, &req->call, handle);
-    }
+    if (lock.type != F_UNLCK)
+        pages_lock_end(req, handle);
     ret = request_reply(req, NULL, 0);
     if (ret < 0 && lock.type != F_UNLCK)
         lock_left(req, handle);

@@ -7,7 +7,6 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/device.h"
-#include "xlators/mount/fuse/kernel_size.h"
 #include "xlators/mount/fuse/mount.h"
 
 enum {
@@ -167,17 +166,6 @@ int kernel_forget_unused(struct fuse *fuse)
 }
 
 /* --- what is new ------------------------------------------------------------------------------ */
-static int size_get(struct request *req, struct fd *fd, uint64_t *ret_size)
-{
-    struct fstat_args args = { .fd = fd };
-    struct fstat_reply out = {};
-    int ret = fop_fstat(fuse_child(req->fuse), &req->call, &args, &out);
-
-    *ret_size = out.stat.size;
-    fstat_reply_fini(&out);
-    return ret;
-}
-
 /* Of the file, whatever its opener may do. */
 int file_byte_read(struct fuse *fuse, struct call *call, struct inode *inode, uint64_t offset,
                    char *ret_byte)
@@ -223,20 +211,5 @@ void kernel_raise_size(struct fuse *fuse, struct inode *inode, uint64_t size, ch
                              { .nodeid = inode_nodeid(inode), .offset = size - 1, .size = 1 },
                              last_byte };
 
-    kernel_size_offer(inode, size);
     hop(forgetters_get(), tell_hop, &frame);
-}
-
-uint64_t kernel_tell_size(struct request *req, struct fd *fd)
-{
-    uint64_t size;
-    char byte;
-
-    if (size_get(req, fd, &size) < 0 || size == 0)
-        return 0;
-    kernel_forget_file(req->fuse, fd->inode, size - 1); /* a mapping may have changed that byte */
-    if (file_byte_read(req->fuse, &req->call, fd->inode, size - 1, &byte) < 0)
-        return 0;
-    kernel_raise_size(req->fuse, fd->inode, size, byte);
-    return size;
 }

@@ -28,5 +28,3 @@ must_check int kernel_forget_unused(struct fuse *fuse);
 void kernel_raise_size(struct fuse *fuse, struct inode *inode, uint64_t size, char last_byte);
 must_check int file_byte_read(struct fuse *fuse, struct call *call, struct inode *inode,
                               uint64_t offset, char *ret_byte);
-/* And learns how large the file is now, if that is more than it knows. */
-uint64_t kernel_tell_size(struct request *req, struct fd *fd); /* returns that size, or 0 */

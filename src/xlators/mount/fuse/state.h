@@ -19,6 +19,7 @@
 #include "xlators/mount/fuse/fuse_wire.h"
 #include "xlators/mount/fuse/groups.h"
 
+struct inode_state;
 struct request;
 
 enum {
@@ -66,13 +67,14 @@ struct handle { /* an open file or directory: fh of the protocol */
     struct handle_owner *owners;
     _Atomic uint64_t changes, flushed; /* writes, and how many a successful FLUSH has followed */
     struct inode_state *inode_state; /* of a regular file, once its open is counted there */
+    struct pages *pages;         /* likewise; it and the next seven belong to pages/ */
     struct held_lease *lease;    /* see passthrough.h; or NULL */
-    _Atomic uint64_t version;    /* see page_cache.h */
+    _Atomic uint64_t version;    /* see version.h */
     _Atomic bool is_watched;     /* see watch.h */
     bool is_direct;              /* opened with FOPEN_DIRECT_IO */
     _Atomic bool was_direct;     /* a write has had O_DIRECT */
     _Atomic bool has_failed;     /* a direct write did, since its latest truncation */
-    _Atomic bool has_lost_pages; /* see lost_pages.h */
+    _Atomic bool has_lost_pages; /* see lost.h */
     _Atomic uint64_t listed;     /* of a directory: the entries so far */
     _Atomic uint64_t end_offset; /* of a directory: where the list ended; 0: not known */
     unsigned cookie_depth;       /* of a directory: see graph/cookie_depth.h */

@@ -6,14 +6,9 @@
  * FOPEN_DIRECT_IO, which sends its reads and writes to us. */
 #pragma once
 
-#include "xlators/mount/fuse/file.h"
-#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/pages/state.h"
 
 /* Counts the open. Returns true if it has set the reply's flags and backing ID. */
 bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct opened_file *file,
                       struct fuse_open_out *reply);
 void passthrough_release(struct fuse *fuse, struct handle *handle);
-/* Whether the kernel may be writing to the file without us. */
-bool passthrough_has_writer(const struct fuse *fuse, struct inode *inode);
-/* Completes the INIT reply. */
-void passthrough_init_reply(const struct fuse *fuse, struct wire_init_out *reply) nowait;

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/watch.h"
+#include "xlators/mount/fuse/pages/watch.h"
 
 #include <fcntl.h>
 
 #include "graph/gate.h"
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/file.h"
-#include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/notify.h"
-#include "xlators/mount/fuse/page_cache.h"
-#include "xlators/mount/fuse/short_read.h"
+#include "xlators/mount/fuse/pages/mode.h"
+#include "xlators/mount/fuse/pages/version.h"
 
 #define POLL_NS NS_PER_S
 #define LEASED_POLL_NS (30 * NS_PER_S) /* a lease can end without a recall */
@@ -25,21 +24,25 @@ struct check {
     struct fuse *fuse;
     struct inode *inode;
     struct watch *watch;
+    struct kernel_size *size;
 };
 
-/* Without automatic invalidation, or with the write-back cache, the mount is the only writer. */
+static struct check check_of(struct fuse *fuse, struct inode *inode, struct pages *pages)
+{
+    return (struct check){ fuse, inode, &pages->watch, pages->size };
+}
+
 void watch_open(const struct fuse *fuse, struct handle *handle, uint64_t version, uint64_t size)
 {
-    struct watch *watch = &handle->inode_state->watch;
+    struct watch *watch = &handle->pages->watch;
 
     if (handle->inode_state->opens == 1)
-        watch->seen_size = watch->size = size;
-    if (!(fuse->flags & FUSE_AUTO_INVAL_DATA) || (fuse->flags & FUSE_WRITEBACK_CACHE) ||
-        (handle->fd->flags & O_ACCMODE) == O_WRONLY || (handle->fd->flags & O_DIRECT))
+        size_note_open(handle->pages->size, size, true);
+    if (!mode_is_watched(fuse, handle->fd->flags))
         return;
     if (watch->readers++ == 0) {
         watch->version = version;
-        watch->size = size;
+        size_note_open(handle->pages->size, size, false);
         watch->has_shrunk = false;
     }
     watch->due_ns = MIN(watch->due_ns ?: UINT64_MAX, env_now_ns() + POLL_NS);
@@ -48,29 +51,8 @@ void watch_open(const struct fuse *fuse, struct handle *handle, uint64_t version
 
 void watch_release(struct handle *handle)
 {
-    if (handle->is_watched && --handle->inode_state->watch.readers == 0)
-        handle->inode_state->watch.due_ns = 0;
-}
-
-void watch_note_write(struct handle *handle, uint64_t size)
-{
-    struct watch *watch = handle->inode_state ? &handle->inode_state->watch : NULL;
-
-    if (!watch)
-        return;
-    watch->was_written = true;
-    if (size > watch->size)
-        watch->size = size;
-    if (size > watch->seen_size)
-        watch->seen_size = size;
-}
-
-void watch_note_size(const struct fuse *fuse, struct inode *inode, uint64_t size)
-{
-    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
-
-    if (state)
-        state->watch.seen_size = state->watch.size = size;
+    if (handle->is_watched && --handle->pages->watch.readers == 0)
+        handle->pages->watch.due_ns = 0;
 }
 
 /* The stored byte would overwrite what a mapping has put there. So a file that may be mapped gets
@@ -79,15 +61,14 @@ static bool may_raise_size(const struct check *check, const struct handle *openi
 {
     const bool is_only_open = opening && opening->inode_state->opens == 1;
 
-    return size > check->watch->size ||
+    return size > check->size->given ||
            (size > 0 && (is_only_open || !may_be_mapped(check->inode)));
 }
 
 static int size_raise(const struct check *check, struct call *call, const struct handle *opening,
                       uint64_t size)
 {
-    struct inode_state *state = slot_get(&check->inode->slots, check->fuse->xl);
-    const unsigned truncations = state->truncations_ended;
+    const unsigned truncations = check->size->truncations_ended;
     char byte;
 
     if (!may_raise_size(check, opening, size))
@@ -95,10 +76,11 @@ static int size_raise(const struct check *check, struct call *call, const struct
     int ret = file_byte_read(check->fuse, call, check->inode, size - 1, &byte);
     if (ret < 0 || !may_raise_size(check, opening, size))
         return ret;
-    if (!short_read_store_begin(state, truncations))
+    if (!size_raise_begin(check->size, truncations))
         return -EAGAIN;
+    size_note_entry(check->size, size);
     kernel_raise_size(check->fuse, check->inode, size, byte);
-    short_read_store_end(state);
+    size_raise_end(check->size);
     kernel_forget_file(check->fuse, check->inode, size - 1); /* a write may have overtaken it */
     return 0;
 }
@@ -106,7 +88,7 @@ static int size_raise(const struct check *check, struct call *call, const struct
 void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle *handle,
                       uint64_t size)
 {
-    const struct check check = { fuse, handle->fd->inode, &handle->inode_state->watch };
+    const struct check check = check_of(fuse, handle->fd->inode, handle->pages);
 
     if (handle->is_watched && !handle->is_direct)
         (void)size_raise(&check, call, handle, size); /* the next attributes have it too */
@@ -119,7 +101,7 @@ void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const str
     if (!handle->is_watched || handle->is_direct ||
         !coherence_is_contended(fuse, &handle->fd->inode->gfid))
         return;
-    const struct check check = { fuse, handle->fd->inode, &handle->inode_state->watch };
+    const struct check check = check_of(fuse, handle->fd->inode, handle->pages);
     struct call call = { .owner = caller->owner, .deadline_ns = env_now_ns() + GRANT_LIMIT_NS };
     struct fstat_reply out = { 0 };
     int ret = fop_fstat(fuse_child(fuse), &call, &(struct fstat_args){ .fd = handle->fd }, &out);
@@ -132,27 +114,47 @@ void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const str
 
 void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_t size)
 {
-    if (!handle->is_watched || !atomic_exchange(&handle->inode_state->watch.owes_size, false))
+    if (!handle->is_watched || !atomic_exchange(&handle->pages->watch.owes_size, false))
         return;
-    const struct check check = { fuse, handle->fd->inode, &handle->inode_state->watch };
+    const struct check check = check_of(fuse, handle->fd->inode, handle->pages);
     struct call call = { 0 };
 
     if (size_raise(&check, &call, NULL, size) < 0)
         check.watch->owes_size = true;
 }
 
-static struct watch *watch_with_readers(const struct fuse *fuse, struct inode *inode)
+uint64_t watch_send_size(struct request *req, const struct handle *handle)
 {
-    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+    struct inode *inode = handle->fd->inode;
+    struct fstat_args args = { .fd = handle->fd };
+    struct fstat_reply out = { 0 };
+    const int ret = fop_fstat(fuse_child(req->fuse), &req->call, &args, &out);
+    const uint64_t size = out.stat.size;
+    char byte;
 
-    return state && state->watch.readers > 0 ? &state->watch : NULL;
+    fstat_reply_fini(&out);
+    if (ret < 0 || size == 0)
+        return 0;
+    kernel_forget_file(req->fuse, inode, size - 1); /* a mapping may have changed that byte */
+    if (file_byte_read(req->fuse, &req->call, inode, size - 1, &byte) < 0)
+        return 0;
+    size_note_entry(handle->pages->size, size);
+    kernel_raise_size(req->fuse, inode, size, byte);
+    return size;
 }
 
-unsigned watch_notices(const struct fuse *fuse, struct inode *inode)
+static struct pages *pages_with_readers(const struct fuse *fuse, struct inode *inode)
 {
-    const struct watch *watch = watch_with_readers(fuse, inode);
+    struct pages *pages = pages_of(fuse, inode);
 
-    return watch ? watch->notices : 0;
+    return pages && pages->watch.readers > 0 ? pages : NULL;
+}
+
+unsigned pages_stat_begin(const struct request *req)
+{
+    const struct pages *pages = pages_with_readers(req->fuse, request_inode(req));
+
+    return pages ? pages->watch.notices : 0;
 }
 
 /* A check that is under way may still overtake the reply. But only a reply can tell the kernel of
@@ -160,12 +162,16 @@ unsigned watch_notices(const struct fuse *fuse, struct inode *inode)
 void watch_catch_up(struct fuse *fuse, struct inode *inode, unsigned notices_before,
                     const struct iatt *stat)
 {
-    struct watch *watch = watch_with_readers(fuse, inode);
-    const struct check check = { fuse, inode, watch };
+    struct pages *pages = pages_with_readers(fuse, inode);
     struct call call = { 0 };
 
-    if (!watch || attr_digest(stat) == watch->version ||
-        (watch->notices == notices_before && (watch->wanted == 0 || stat->size < watch->size)))
+    if (!pages)
+        return;
+    const struct check check = check_of(fuse, inode, pages);
+    struct watch *watch = &pages->watch;
+    if (attr_digest(stat) == watch->version ||
+        (watch->notices == notices_before &&
+         (watch->wanted == 0 || stat->size < pages->size->given)))
         return;
     kernel_forget_file(fuse, inode, 0);
     if (size_raise(&check, &call, NULL, stat->size) < 0)
@@ -211,9 +217,9 @@ static void check_once(const struct check *check)
     graph_enter(fuse->xl->graph);
     int ret = stat_watched(check, &call, &out);
     graph_leave(fuse->xl->graph);
-    const uint64_t version = ret < 0 ? 0 : page_cache_version(&out), size = out.stat.size;
+    const uint64_t version = ret < 0 ? 0 : pages_version(&out), size = out.stat.size;
     stat_reply_fini(&out);
-    page_cache_drop_after_reboot(fuse, check->inode);
+    version_drop_after_reboot(fuse, check->inode);
     bool is_leased = version && cover.attr_until_ns != CACHE_UNLEASED && cover.attr_until_ns != 0;
     check->watch->due_ns = env_now_ns() + (is_leased ? LEASED_POLL_NS : POLL_NS);
     if (ret < 0 || fuse->stopping)
@@ -222,7 +228,7 @@ static void check_once(const struct check *check)
         repeat_short_read(check, size);
         return;
     }
-    if (size < check->watch->size)
+    if (size < check->size->given)
         check->watch->has_shrunk = true;
     check->watch->notices++;
     kernel_forget_file(fuse, check->inode, 0);
@@ -235,7 +241,7 @@ static void check_once(const struct check *check)
         return;
     }
     check->watch->version = version;
-    check->watch->size = size;
+    size_note_check(check->size, size);
 }
 
 static void check_run(void *arg)
@@ -255,8 +261,10 @@ static void check_run(void *arg)
     fuse_fiber_leave(fuse);
 }
 
-static void check_start(struct fuse *fuse, struct inode *inode, struct watch *watch)
+static void check_start(struct fuse *fuse, struct inode *inode, struct pages *pages)
 {
+    struct watch *watch = &pages->watch;
+
     if (watch->wanted++ > 0)
         return;
     struct check *check = malloc(sizeof(*check));
@@ -266,24 +274,24 @@ static void check_start(struct fuse *fuse, struct inode *inode, struct watch *wa
         watch->wanted = 0;
         return;
     }
-    *check = (struct check){ fuse, inode_ref(inode), watch };
+    *check = check_of(fuse, inode_ref(inode), pages);
     fuse_fiber_enter(fuse);
 }
 
-void watch_recall(struct fuse *fuse, struct inode *inode)
+void pages_recall(struct fuse *fuse, struct inode *inode)
 {
-    struct watch *watch = watch_with_readers(fuse, inode);
+    struct pages *pages = pages_with_readers(fuse, inode);
 
-    if (!watch)
+    if (!pages)
         return;
-    watch->notices++;
-    check_start(fuse, inode, watch);
+    pages->watch.notices++;
+    check_start(fuse, inode, pages);
 }
 
 void watch_note_false_pages(struct fuse *fuse, const struct handle *handle)
 {
-    handle->inode_state->watch.has_false_pages = true;
-    watch_recall(fuse, handle->fd->inode);
+    handle->pages->watch.has_false_pages = true;
+    pages_recall(fuse, handle->fd->inode);
 }
 
 void watch_note_empty_read(struct fuse *fuse, const struct handle *handle)
@@ -295,7 +303,7 @@ void watch_note_empty_read(struct fuse *fuse, const struct handle *handle)
 /* A file that this mount is writing waits, because its own changes would cost it its pages. */
 static bool is_due(const struct handle *handle, uint64_t now_ns)
 {
-    struct watch *watch = handle->is_watched ? &handle->inode_state->watch : NULL;
+    struct watch *watch = handle->is_watched ? &handle->pages->watch : NULL;
 
     if (!watch || now_ns < watch->due_ns || watch->wanted > 0)
         return false;
@@ -322,13 +330,13 @@ static unsigned due_take(struct fuse *fuse, struct inode *ret_inodes[POLLED_MAX]
     return count;
 }
 
-uint64_t watch_poll(struct fuse *fuse)
+uint64_t pages_poll(struct fuse *fuse)
 {
     struct inode *inodes[POLLED_MAX];
     unsigned count = due_take(fuse, inodes);
 
     for (unsigned i = 0; i < count; i++) {
-        watch_recall(fuse, inodes[i]);
+        pages_recall(fuse, inodes[i]);
         inode_unref(inodes[i]);
     }
     return POLL_NS;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/page_cache.h"
+#include "xlators/mount/fuse/pages/version.h"
 
 #include <math.h>
 
@@ -11,7 +11,7 @@
 /* Two changes within one tick of a file system's clock can have the same ctime. */
 #define CLOCK_TICK_S 0.02
 
-uint64_t page_cache_version(const struct stat_reply *reply)
+uint64_t pages_version(const struct stat_reply *reply)
 {
     const struct iatt_time *ctime = &reply->stat.ctime;
     struct timespec now = env_wallclock();
@@ -24,61 +24,61 @@ uint64_t page_cache_version(const struct stat_reply *reply)
 }
 
 /* A power cut can take back an overwrite and keep its mtime, so no attribute shows it. */
-static bool take_reboot(const struct fuse *fuse, struct inode_state *state)
+static bool take_reboot(const struct fuse *fuse, struct pages *pages)
 {
     const uint32_t reboots = fuse->xl->graph->brick_reboots;
 
-    return atomic_exchange(&state->brick_reboots, reboots) != reboots;
+    return atomic_exchange(&pages->brick_reboots, reboots) != reboots;
 }
 
-void page_cache_drop_after_reboot(struct fuse *fuse, struct inode *inode)
+void version_drop_after_reboot(struct fuse *fuse, struct inode *inode)
 {
-    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+    struct pages *pages = pages_of(fuse, inode);
 
-    if (state && take_reboot(fuse, state))
+    if (pages && take_reboot(fuse, pages))
         kernel_forget_file(fuse, inode, 0);
 }
 
-uint32_t page_cache_open(const struct fuse *fuse, struct handle *handle, uint64_t version)
+uint32_t version_open(const struct fuse *fuse, struct handle *handle, uint64_t version)
 {
-    const bool has_rebooted = take_reboot(fuse, handle->inode_state);
+    const bool has_rebooted = take_reboot(fuse, handle->pages);
 
     if (!fuse->options.keep_cache)
         return 0;
     handle->version = version;
-    if (has_rebooted || handle->inode_state->has_unstored_pages) {
-        handle->inode_state->cached_version = 0;
+    if (has_rebooted || handle->pages->has_unstored_pages) {
+        handle->pages->cached_version = 0;
         return 0;
     }
-    if (version && version == handle->inode_state->cached_version)
+    if (version && version == handle->pages->cached_version)
         return FOPEN_KEEP_CACHE;
-    handle->inode_state->cached_version = 0;
+    handle->pages->cached_version = 0;
     return fuse->is_sole_writer ? FOPEN_KEEP_CACHE : 0;
 }
 
-void page_cache_note_read(struct handle *handle)
+void version_note_read(struct handle *handle)
 {
     /* Only once: a long-lived reader must not bring back its old version after a later open. */
     uint64_t version = atomic_exchange(&handle->version, 0);
 
     if (version)
-        handle->inode_state->cached_version = version;
+        handle->pages->cached_version = version;
 }
 
-void page_cache_note_failed_write(struct fuse *fuse, const struct handle *handle)
+void version_note_failed_write(struct fuse *fuse, const struct handle *handle)
 {
-    if (!handle->inode_state || handle->inode_state->backing_id)
+    if (!handle->pages || handle->inode_state->backing_id)
         return;
-    handle->inode_state->has_unstored_pages = true;
+    handle->pages->has_unstored_pages = true;
     kernel_forget_attributes(fuse, handle->fd->inode);
     watch_note_false_pages(fuse, handle);
 }
 
-void page_cache_drop_unstored(struct fuse *fuse, struct inode *inode)
+void version_drop_unstored(struct fuse *fuse, struct inode *inode)
 {
-    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
-    const bool has_rebooted = state && take_reboot(fuse, state);
+    struct pages *pages = pages_of(fuse, inode);
+    const bool has_rebooted = pages && take_reboot(fuse, pages);
 
-    if (state && (atomic_exchange(&state->has_unstored_pages, false) || has_rebooted))
+    if (pages && (atomic_exchange(&pages->has_unstored_pages, false) || has_rebooted))
         kernel_forget_file(fuse, inode, 0);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/passthrough.h"
+#include "xlators/mount/fuse/pages/passthrough.h"
 
 #include <errno.h>
 #include <linux/capability.h>
@@ -28,7 +28,7 @@ enum {
     SMALL_FILE_BYTES = 128 * 1024, /* reading it costs no more than a lease, and it stays cached */
 };
 
-void passthrough_init_reply(const struct fuse *fuse, struct wire_init_out *reply)
+void pages_init_reply(const struct fuse *fuse, struct wire_init_out *reply)
 {
     const uint32_t depth = 1; /* leaves one level for overlayfs on top of the mount */
 
@@ -142,7 +142,7 @@ bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct ope
         handle->lease = pin_for_io(fuse, handle->fd, file->size);
     if (!state->backing_id)
         return false;
-    state->cached_version = 0;
+    handle->pages->cached_version = 0;
     reply->open_flags = WIRE_OPEN_PASSTHROUGH;
     memcpy((char *)reply + OPEN_OUT_BACKING_ID_OFFSET, &state->backing_id, sizeof(int32_t));
     if (!handle->lease) {
@@ -156,9 +156,6 @@ void passthrough_release(struct fuse *fuse, struct handle *handle)
 {
     struct inode_state *state = handle->inode_state;
 
-    if (!state)
-        return;
-    watch_release(handle);
     AUTO(held_lease) lease = TAKE(handle->lease);
     FLOCK(&state->mutex);
     assert(state->opens > 0);
@@ -182,7 +179,7 @@ static bool is_open_for_writing(struct inode *inode)
     return false;
 }
 
-bool passthrough_has_writer(const struct fuse *fuse, struct inode *inode)
+bool pages_have_passthrough_writer(const struct fuse *fuse, struct inode *inode)
 {
     struct inode_state *state = inode ? slot_get(&inode->slots, fuse->xl) : NULL;
 

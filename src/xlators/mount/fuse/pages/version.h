@@ -4,18 +4,16 @@
  * ignores ctime and would miss a rewrite that restores mtime. */
 #pragma once
 
-#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/pages/state.h"
 
-/* Identifies the file's content. 0: it could change without a change of its times. */
-uint64_t page_cache_version(const struct stat_reply *reply) nowait;
 /* Returns FOPEN_KEEP_CACHE or 0. */
-uint32_t page_cache_open(const struct fuse *fuse, struct handle *handle, uint64_t version) nowait;
+uint32_t version_open(const struct fuse *fuse, struct handle *handle, uint64_t version) nowait;
 /* A READ proves that the kernel has completed the open, and with it dropped the older pages. */
-void page_cache_note_read(struct handle *handle) nowait;
+void version_note_read(struct handle *handle) nowait;
 /* The kernel keeps the bytes of a write that has failed, at once or later. The writer may have a
  * page locked, so they are dropped at the next open, GETATTR or check (watch.h). */
-void page_cache_note_failed_write(struct fuse *fuse, const struct handle *handle);
+void version_note_failed_write(struct fuse *fuse, const struct handle *handle);
 /* Before the reply to a GETATTR. */
-void page_cache_drop_unstored(struct fuse *fuse, struct inode *inode);
+void version_drop_unstored(struct fuse *fuse, struct inode *inode);
 /* Drops the file's pages if a server has rebooted since they were last dropped. */
-void page_cache_drop_after_reboot(struct fuse *fuse, struct inode *inode);
+void version_drop_after_reboot(struct fuse *fuse, struct inode *inode);

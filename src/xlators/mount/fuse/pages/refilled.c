@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/refilled_pages.h"
+#include "xlators/mount/fuse/pages/refilled.h"
 
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "core/env.h"
 #include "xlators/mount/fuse/caller_syscall.h"
-#include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/pages/state.h"
 
 /* The drop may wait for a READ, that for a change of the graph, and that for the WRITE. */
 #define LIMIT_NS (2 * NS_PER_S)
@@ -160,7 +160,7 @@ static struct byte_range unlocked_pages(const struct guarded_write *write)
 
 void refilled_pages_write_begin(struct guarded_write *write)
 {
-    struct fills *fills = &write->handle->inode_state->fills;
+    struct fills *fills = &write->handle->pages->fills;
 
     HOLD(&fills->mutex);
     if (!write->pid || write->pid != fills->only_reader) { /* its own reads came before its write */
@@ -172,7 +172,7 @@ void refilled_pages_write_begin(struct guarded_write *write)
 
 void refilled_pages_write_end(struct fuse *fuse, const struct guarded_write *write)
 {
-    struct fills *fills = &write->handle->inode_state->fills;
+    struct fills *fills = &write->handle->pages->fills;
     struct inode *inode = write->handle->fd->inode;
     bool are_pages_read, is_last_page_read, is_exact;
 

@@ -9,7 +9,7 @@
 
 #include "xlators/mount/fuse/state.h"
 
-struct lost_pages {             /* in an inode_state */
+struct lost_pages {             /* in struct pages */
     _Atomic uint32_t stored_at; /* 1 + brick_reboots at the oldest unverified write-back; or 0 */
     _Atomic bool has_happened;
     struct fmutex verifying;
@@ -20,5 +20,3 @@ void lost_pages_write_begin(const struct fuse *fuse, const struct handle *handle
 void lost_pages_write_failed(struct fuse *fuse, const struct handle *handle) nowait;
 /* -EIO if this handle may have seen changes that are lost. */
 must_check int lost_pages_check(struct fuse *fuse, const struct handle *handle);
-/* -EIO if any open handle of its file may have. */
-must_check int lost_pages_check_file(struct fuse *fuse, const struct handle *handle);

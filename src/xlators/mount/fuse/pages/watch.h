@@ -8,10 +8,8 @@
 
 #include "xlators/mount/fuse/state.h"
 
-struct watch {                    /* in an inode_state */
-    _Atomic uint64_t version;     /* of the pages (page_cache.h); 0: unknown */
-    _Atomic uint64_t size;        /* that the kernel was last given */
-    _Atomic uint64_t seen_size;   /* the same without the checks, which run at any time */
+struct watch {                    /* in struct pages */
+    _Atomic uint64_t version;     /* of the pages (version.h); 0: unknown */
     _Atomic uint64_t due_ns;      /* of the next periodic check */
     _Atomic unsigned readers;     /* handles that may use the pages */
     _Atomic unsigned wanted;      /* checks; while nonzero, a fiber is making them */
@@ -25,10 +23,6 @@ struct watch {                    /* in an inode_state */
 /* For a handle that is not served by passthrough. */
 void watch_open(const struct fuse *fuse, struct handle *handle, uint64_t version, uint64_t size)
     nowait;
-/* This mount has changed the file, which now has at least that size. */
-void watch_note_write(struct handle *handle, uint64_t size) nowait;
-/* The kernel is being given attributes with this size. */
-void watch_note_size(const struct fuse *fuse, struct inode *inode, uint64_t size) nowait;
 /* Before the reply to an OPEN of a file that others are changing. The kernel ignores attributes
  * that an invalidation has overtaken, and would then end reads at the size that it had before. */
 void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle *handle,
@@ -37,9 +31,10 @@ void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle 
 void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle);
 /* And before the reply to the next GETATTR, if that has failed. */
 void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_t size);
-/* Around the request behind a GETATTR. If the kernel may ignore the reply, the second drops old
- * pages and raises the size, so that the next read sees the change. */
-unsigned watch_notices(const struct fuse *fuse, struct inode *inode) nowait;
+/* Gives the kernel the file's present size, if that is more than it knows. Returns it, or 0. */
+uint64_t watch_send_size(struct request *req, const struct handle *handle);
+/* Before the reply to a GETATTR. If the kernel may ignore the reply, this drops old pages and
+ * raises the size, so that the next read sees the change. */
 void watch_catch_up(struct fuse *fuse, struct inode *inode, unsigned notices_before,
                     const struct iatt *stat);
 /* The kernel takes a smaller size from the first of several READs to end early. If that one lies
@@ -48,6 +43,3 @@ void watch_note_empty_read(struct fuse *fuse, const struct handle *handle) nowai
 /* The next check, which starts now, drops the pages. */
 void watch_note_false_pages(struct fuse *fuse, const struct handle *handle) nowait;
 void watch_release(struct handle *handle) nowait;
-/* Starts a check if the file is watched. */
-void watch_recall(struct fuse *fuse, struct inode *inode) nowait;
-fuse_chore_fn watch_poll;

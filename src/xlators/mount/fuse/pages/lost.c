@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/lost_pages.h"
+#include "xlators/mount/fuse/pages/lost.h"
 
 #include <errno.h>
 
 #include "core/guards.h"
 #include "graph/fop_call.h"
-#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/pages/state.h"
 
 /* With the write-back cache, write(2) looks the same as a mapping, and fsync reports its errors. */
 static bool is_shared_memory(const struct fuse *fuse, const struct handle *handle)
@@ -18,7 +18,7 @@ void lost_pages_write_begin(const struct fuse *fuse, const struct handle *handle
     uint32_t none = 0;
 
     if (is_shared_memory(fuse, handle))
-        atomic_compare_exchange_strong(&handle->inode_state->lost.stored_at, &none,
+        atomic_compare_exchange_strong(&handle->pages->lost.stored_at, &none,
                                        fuse->xl->graph->brick_reboots + 1);
 }
 
@@ -37,7 +37,7 @@ void lost_pages_write_failed(struct fuse *fuse, const struct handle *handle)
                   gfid_format(fd_gfid(handle->fd), gfid));
     }
     HOLD(&fuse->handles_mutex);
-    handle->inode_state->lost.has_happened = true;
+    handle->pages->lost.has_happened = true;
     TAILQ_FOREACH(other, &fuse->handles, link)
     if (other->fd->inode == handle->fd->inode)
         other->has_lost_pages = true;
@@ -46,7 +46,7 @@ void lost_pages_write_failed(struct fuse *fuse, const struct handle *handle)
 /* Most reboots lose nothing, because other bricks have the data. An fsync tells. */
 static void verify_after_reboot(struct fuse *fuse, const struct handle *handle)
 {
-    struct lost_pages *lost = &handle->inode_state->lost;
+    struct lost_pages *lost = &handle->pages->lost;
     struct fsync_reply out = { 0 };
     struct call call = { 0 };
 
@@ -62,24 +62,24 @@ static void verify_after_reboot(struct fuse *fuse, const struct handle *handle)
 
 int lost_pages_check(struct fuse *fuse, const struct handle *handle)
 {
-    const uint32_t stored_at = handle->inode_state ? handle->inode_state->lost.stored_at : 0;
+    const uint32_t stored_at = handle->pages ? handle->pages->lost.stored_at : 0;
 
     if (stored_at && stored_at != fuse->xl->graph->brick_reboots + 1)
         verify_after_reboot(fuse, handle);
     return handle->has_lost_pages ? -EIO : 0;
 }
 
-int lost_pages_check_file(struct fuse *fuse, const struct handle *handle)
+int pages_lock_begin(struct fuse *fuse, const struct handle *handle)
 {
     const int ret = lost_pages_check(fuse, handle);
     const struct handle *other;
 
-    if (ret < 0 || !handle->inode_state || !handle->inode_state->lost.has_happened)
+    if (ret < 0 || !handle->pages || !handle->pages->lost.has_happened)
         return ret;
     HOLD(&fuse->handles_mutex);
     TAILQ_FOREACH(other, &fuse->handles, link)
     if (other->fd->inode == handle->fd->inode && other->has_lost_pages)
         return -EIO;
-    handle->inode_state->lost.has_happened = false;
+    handle->pages->lost.has_happened = false;
     return 0;
 }

@@ -20,7 +20,7 @@ struct fill { /* a READ for the page cache */
     LIST_ENTRY(fill) link;
 };
 
-struct fills { /* in an inode_state */
+struct fills { /* in struct pages */
     pthread_mutex_t mutex;
     LIST_HEAD(, fill) running;
     struct byte_range ended[FILLED_RANGES_MAX];

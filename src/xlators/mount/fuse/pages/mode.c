@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/pages/mode.h"
+
+#include <fcntl.h>
+
+#include "xlators/mount/fuse/file.h"
+
+/* Through its page cache the kernel appends piece by piece, and others may append in between. A
+ * file that can be mapped needs that cache if the kernel cannot map without it. */
+static bool appends_directly(const struct fuse *fuse, uint32_t flags)
+{
+    bool can_be_mapped = (flags & O_ACCMODE) == O_RDWR;
+    return (flags & O_APPEND) && (flags & O_ACCMODE) != O_RDONLY &&
+           (!can_be_mapped || (fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP));
+}
+
+/* An O_DIRECT reader bypasses the cache without the flag, and the requests of a large read are then
+ * sent in parallel. With the write-back cache it needs the flag, or it would stop at the kernel's
+ * size. Before Linux 6.6 the flag forbids shared mappings, so O_RDWR does not get it either. */
+static bool needs_direct_flag(const struct fuse *fuse, uint32_t flags)
+{
+    bool needs_mappings = (flags & (O_ACCMODE | O_APPEND)) == O_RDWR &&
+                          !(fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP);
+
+    return (flags & O_DIRECT) && (((flags & O_ACCMODE) != O_RDONLY && !needs_mappings) ||
+                                  (fuse->flags & FUSE_WRITEBACK_CACHE));
+}
+
+/* The kernel drops the pages that a write has filled as soon as it sees the new mtime, so filling
+ * them only costs an allocation and a copy. That is, unless somebody has them mapped. */
+static bool only_writes(const struct fuse *fuse, uint32_t flags)
+{
+    return (flags & O_ACCMODE) == O_WRONLY && (fuse->flags & FUSE_AUTO_INVAL_DATA) &&
+           (fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP);
+}
+
+bool mode_is_direct(const struct fuse *fuse, uint32_t flags, bool is_only_open)
+{
+    if (fuse->direct == DIRECT_ALWAYS || fuse_cannot_read(fuse, flags))
+        return true;
+    return fuse->direct == DIRECT_AUTO &&
+           (needs_direct_flag(fuse, flags) || appends_directly(fuse, flags) ||
+            (is_only_open && only_writes(fuse, flags)));
+}
+
+/* Without automatic invalidation, or with the write-back cache, the mount is the only writer. */
+bool mode_is_watched(const struct fuse *fuse, uint32_t flags)
+{
+    return (fuse->flags & FUSE_AUTO_INVAL_DATA) && !(fuse->flags & FUSE_WRITEBACK_CACHE) &&
+           (flags & O_ACCMODE) != O_WRONLY && !(flags & O_DIRECT);
+}

@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Which opens use the page cache. Nothing here waits or calls the kernel. */
+#pragma once
+
+#include "xlators/mount/fuse/state.h"
+
+/* Whether an open with these flags gets FOPEN_DIRECT_IO. */
+bool mode_is_direct(const struct fuse *fuse, uint32_t flags, bool is_only_open) nowait;
+/* Whether the mount keeps its pages current (watch.h). */
+bool mode_is_watched(const struct fuse *fuse, uint32_t flags) nowait;

@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/pages/pages.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+
+#include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/pages/mode.h"
+#include "xlators/mount/fuse/pages/passthrough.h"
+#include "xlators/mount/fuse/pages/truncation.h"
+#include "xlators/mount/fuse/pages/version.h"
+
+enum {
+    READ_TRIES_MAX = 4
+};
+
+/* --- opens ------------------------------------------------------------------------------------ */
+
+void pages_free(struct pages *pages)
+{
+    if (!pages)
+        return;
+    fmutex_fini(&pages->lost.verifying);
+    pthread_mutex_destroy(&pages->fills.mutex);
+    free(pages);
+}
+
+static struct pages *pages_get(struct inode_state *state)
+{
+    struct pages *pages = state->pages, *fresh = pages ? NULL : calloc(1, sizeof(*fresh));
+
+    if (!fresh)
+        return pages;
+    fresh->size = &state->size;
+    pthread_mutex_init(&fresh->fills.mutex, NULL);
+    fmutex_init(&fresh->lost.verifying);
+    if (atomic_compare_exchange_strong(&state->pages, &pages, fresh))
+        return fresh;
+    pages_free(fresh);
+    return pages;
+}
+
+int pages_open_begin(struct request *req, struct handle *handle, const struct opened_file *file,
+                     struct fuse_open_out *ret_out)
+{
+    struct fuse *fuse = req->fuse;
+    struct inode_state *state = inode_state_get(fuse, handle->fd->inode);
+
+    handle->pages = state ? pages_get(state) : NULL;
+    if (!handle->pages)
+        return -ENOMEM;
+    handle->inode_state = state;
+    if (!passthrough_open(fuse, handle, file, ret_out))
+        ret_out->open_flags = mode_is_direct(fuse, handle->fd->flags, state->opens == 1)
+                                  ? FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES
+                                  : version_open(fuse, handle, file->version);
+    handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
+    if (handle->is_direct || !(ret_out->open_flags & WIRE_OPEN_PASSTHROUGH))
+        watch_open(fuse, handle, file->version, file->size);
+    /* Pages are kept if the file is as an earlier open found it, and that has set the size. */
+    if (file->is_contended && !(ret_out->open_flags & FOPEN_KEEP_CACHE))
+        watch_raise_size(fuse, &req->call, handle, file->size);
+    return 0;
+}
+
+void pages_open_end(struct fuse *fuse, struct handle *handle)
+{
+    if (!handle->pages)
+        return;
+    watch_release(handle);
+    passthrough_release(fuse, handle);
+}
+
+/* --- reads ------------------------------------------------------------------------------------ */
+
+static bool fills_pages(const struct fuse_read_in *in)
+{
+    return !(in->read_flags & FUSE_READ_LOCKOWNER);
+}
+
+static bool is_short(const struct fuse_read_in *in, uint64_t bytes)
+{
+    return fills_pages(in) && bytes < MIN(in->size, (uint32_t)FUSE_REQUEST_BYTES_MAX);
+}
+
+void pages_read_begin(const struct request *req, struct pages_read *read)
+{
+    const struct fuse_read_in *in = request_in(req);
+    struct handle *handle = handle_of(in->fh);
+
+    version_note_read(handle);
+    if (!fills_pages(in))
+        return;
+    *read = (struct pages_read){
+        .fill = { .range = { in->offset, in->offset + in->size }, .pid = req->in.pid },
+        .given_before = handle->pages->size->given,
+    };
+    refilled_pages_read_begin(&handle->pages->fills, &read->fill);
+}
+
+bool pages_read_is_outdated(const struct request *req, struct pages_read *read, uint64_t bytes)
+{
+    const struct fuse_read_in *in = request_in(req);
+    struct pages *pages = handle_of(in->fh)->pages;
+
+    if (!is_short(in, bytes))
+        return false;
+    truncations_await(pages);
+    const bool is_outdated = size_outdates_read(pages->size, in->offset + bytes,
+                                                read->given_before);
+    read->given_before = pages->size->given;
+    return is_outdated && ++read->tries < READ_TRIES_MAX;
+}
+
+int pages_read_end(const struct request *req, struct pages_read *read, int ret)
+{
+    const struct fuse_read_in *in = request_in(req);
+    const struct handle *handle = handle_of(in->fh);
+
+    if (fills_pages(in))
+        refilled_pages_read_end(&handle->pages->fills, &read->fill);
+    const int error = ret < 0 ? ret : lost_pages_check(req->fuse, handle);
+    if (error < 0)
+        return error;
+    if (is_short(in, (uint64_t)ret))
+        size_note_end(handle->pages->size, in->offset + (uint64_t)ret);
+    if (ret == 0) /* the check waits for the pages of this READ */
+        watch_note_empty_read(req->fuse, handle);
+    return 0;
+}
+
+/* --- writes ----------------------------------------------------------------------------------- */
+
+static bool is_write_back(const struct fuse_write_in *in)
+{
+    return in->write_flags & FUSE_WRITE_CACHE;
+}
+
+bool pages_write_is_direct(const struct request *req)
+{
+    const struct fuse_write_in *in = request_in(req);
+
+    return !is_write_back(in) && handle_of(in->fh)->is_direct;
+}
+
+/* Write-backs keep their pages, and O_DIRECT promises nothing to concurrent cached readers. */
+static bool may_leave_old_pages(const struct fuse_write_in *in)
+{
+    return in->size > 0 && !is_write_back(in) && !(in->flags & O_DIRECT);
+}
+
+void pages_write_begin(const struct request *req, struct guarded_write *write)
+{
+    const struct fuse_write_in *in = request_in(req);
+    struct handle *handle = handle_of(in->fh);
+
+    *write = (struct guarded_write){ .handle = handle,
+                                     .range = { in->offset, in->offset + in->size },
+                                     .pid = req->in.pid };
+    truncations_note_write(handle->pages);
+    if (is_write_back(in))
+        lost_pages_write_begin(req->fuse, handle);
+    if (may_leave_old_pages(in))
+        refilled_pages_write_begin(write);
+}
+
+/* When a direct write has failed at the end of the file, Linux truncates the file to the size it
+ * knows, although others may have written beyond. See pages_truncation_origin. */
+static void write_failed(struct request *req, struct handle *handle)
+{
+    const struct fuse_write_in *in = request_in(req);
+
+    if (!pages_write_is_direct(req) && (is_write_back(in) || !(in->flags & O_DIRECT))) {
+        version_note_failed_write(req->fuse, handle);
+        return;
+    }
+    if (in->flags & O_DIRECT)
+        handle->has_failed = true;
+    watch_send_size(req, handle);
+}
+
+void pages_write_end(struct request *req, const struct guarded_write *write, int ret)
+{
+    const struct fuse_write_in *in = request_in(req);
+    struct handle *handle = write->handle;
+    const uint64_t end = ret > 0 ? in->offset + (uint64_t)ret : 0;
+
+    if (ret < 0 && is_write_back(in))
+        lost_pages_write_failed(req->fuse, handle);
+    pages_note_change(handle, end, end);
+    if ((in->flags & O_DIRECT) && !handle->was_direct)
+        handle->was_direct = true;
+    if (ret < (int)in->size)
+        write_failed(req, handle);
+    if (ret > 0 && may_leave_old_pages(in))
+        refilled_pages_write_end(req->fuse, write);
+}
+
+void pages_note_change(const struct handle *handle, uint64_t file_bytes, uint64_t kernel_bytes)
+{
+    handle->pages->watch.was_written = true;
+    size_note_change(handle->pages->size, file_bytes, kernel_bytes);
+}
+
+void pages_note_flush(struct fuse *fuse, const struct handle *handle, int ret)
+{
+    if (ret < 0)
+        version_note_failed_write(fuse, handle);
+}
+
+int pages_sync_begin(struct fuse *fuse, const struct handle *handle)
+{
+    return lost_pages_check(fuse, handle);
+}
+
+void pages_sync_end(struct fuse *fuse, const struct handle *handle, int ret)
+{
+    if (ret < 0)
+        version_note_failed_write(fuse, handle);
+    else
+        version_drop_after_reboot(fuse, handle->fd->inode);
+}
+
+/* --- attributes and locks --------------------------------------------------------------------- */
+
+void pages_stat_end(const struct request *req, const struct handle *handle, unsigned begun,
+                    const struct iatt *stat)
+{
+    version_drop_unstored(req->fuse, request_inode(req));
+    if (handle)
+        watch_raise_if_owed(req->fuse, handle, stat->size);
+    watch_catch_up(req->fuse, request_inode(req), begun, stat);
+}
+
+void pages_note_size(struct inode_state *state, uint64_t bytes, bool is_entry)
+{
+    (is_entry ? size_note_entry : size_note_attributes)(&state->size, bytes);
+}
+
+/* The previous holder may have written. */
+void pages_lock_end(const struct request *req, const struct handle *handle)
+{
+    kernel_forget_file(req->fuse, handle->fd->inode, 0);
+    watch_raise_at_lock(req->fuse, &req->call, handle);
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/pages/size.h"
+
+#include <assert.h>
+#include <stdatomic.h>
+
+static void raise_to(_Atomic uint64_t *bound, uint64_t value)
+{
+    uint64_t before = *bound;
+
+    while (before < value && !atomic_compare_exchange_weak(bound, &before, value))
+        continue;
+}
+
+static void lower_to(_Atomic uint64_t *bound, uint64_t value)
+{
+    uint64_t before = *bound;
+
+    while (before > value && !atomic_compare_exchange_weak(bound, &before, value))
+        continue;
+}
+
+void size_note_end(struct kernel_size *size, uint64_t bytes)
+{
+    raise_to(&size->not_least, ~bytes);
+}
+
+void size_note_entry(struct kernel_size *size, uint64_t bytes)
+{
+    size_note_end(size, bytes);
+    raise_to(&size->most, bytes);
+}
+
+void size_note_attributes(struct kernel_size *size, uint64_t bytes)
+{
+    size_note_entry(size, bytes);
+    size->shown = size->given = bytes;
+}
+
+void size_note_open(struct kernel_size *size, uint64_t bytes, bool is_only_open)
+{
+    size->given = bytes;
+    if (is_only_open)
+        size->shown = bytes;
+}
+
+void size_note_check(struct kernel_size *size, uint64_t bytes)
+{
+    size->given = bytes;
+}
+
+void size_note_change(struct kernel_size *size, uint64_t file_bytes, uint64_t kernel_bytes)
+{
+    raise_to(&size->given, file_bytes);
+    raise_to(&size->shown, file_bytes);
+    raise_to(&size->most, kernel_bytes);
+    lower_to(&size->not_least, ~kernel_bytes);
+}
+
+void size_note_truncated(struct kernel_size *size, uint64_t bytes)
+{
+    size->not_least = ~bytes;
+    size->most = bytes;
+}
+
+bool size_raise_begin(struct kernel_size *size, unsigned truncations_ended)
+{
+    size->raises++;
+    if (size->truncations_begun == truncations_ended)
+        return true;
+    size->raises--;
+    return false;
+}
+
+void size_raise_end(struct kernel_size *size)
+{
+    const unsigned before = size->raises--;
+
+    assert(before > 0);
+}
+
+bool size_may_be(const struct kernel_size *size, uint64_t bytes)
+{
+    return ~size->not_least <= bytes && bytes <= size->most;
+}
+
+bool size_looks_unchanged(const struct kernel_size *size, uint64_t bytes)
+{
+    return bytes > 0 && (bytes == size->given || bytes >= size->shown);
+}
+
+bool size_outdates_read(const struct kernel_size *size, uint64_t end, uint64_t given_before)
+{
+    const uint64_t given = size->given;
+
+    return given != given_before && given > end;
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The one record of the size that the kernel has for a file, and the decisions that follow from it.
+ *
+ * The kernel ignores a reply that another change has overtaken, and does not say so. The record is
+ * therefore a range, beside the sizes that were sent. Nothing here waits or calls the kernel. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct kernel_size {
+    _Atomic uint64_t not_least, most; /* the range; the complement makes a zeroed one empty */
+    _Atomic uint64_t given;           /* the latest size that the kernel was sent */
+    _Atomic uint64_t shown;           /* the same without the checks, which run at any time */
+    _Atomic unsigned truncations_begun, truncations_ended, raises;
+};
+
+/* A reply with an entry: the kernel may take this size. */
+void size_note_entry(struct kernel_size *size, uint64_t bytes);
+/* A reply with the file's attributes, which programs may see as well. */
+void size_note_attributes(struct kernel_size *size, uint64_t bytes);
+/* The only open of the file, or its only reader, has found this size. */
+void size_note_open(struct kernel_size *size, uint64_t bytes, bool is_only_open);
+/* A check (watch.h) has found this size, and the kernel will come to it. */
+void size_note_check(struct kernel_size *size, uint64_t bytes);
+/* The kernel may take this size if it is smaller than its own. */
+void size_note_end(struct kernel_size *size, uint64_t bytes);
+/* The next two need the kernel to hold the inode's lock. After this mount's change the file has at
+ * least file_bytes, and the kernel at least kernel_bytes. */
+void size_note_change(struct kernel_size *size, uint64_t file_bytes, uint64_t kernel_bytes);
+void size_note_truncated(struct kernel_size *size, uint64_t bytes);
+
+/* Around a message that raises the kernel's size, which must not undo a truncation. The count is
+ * the record's from before the size was read. false: that size may be too large now. */
+bool size_raise_begin(struct kernel_size *size, unsigned truncations_ended);
+void size_raise_end(struct kernel_size *size);
+
+bool size_may_be(const struct kernel_size *size, uint64_t bytes);
+/* Whether a program has little reason to truncate to this size, having seen no larger one. */
+bool size_looks_unchanged(const struct kernel_size *size, uint64_t bytes);
+/* Whether a READ that met the file's end must be repeated, because the kernel has been given a
+ * larger size meanwhile and would show zeros up to there. */
+bool size_outdates_read(const struct kernel_size *size, uint64_t end, uint64_t given_before);

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What the mount knows of the cached pages of a file that has been opened. Private to pages/. */
+#pragma once
+
+#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/pages/lost.h"
+#include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/pages/watch.h"
+
+struct pages {
+    struct kernel_size *size;        /* in the inode_state */
+    _Atomic uint64_t cached_version; /* see version.h, as the next two */
+    _Atomic bool has_unstored_pages;
+    _Atomic uint32_t brick_reboots; /* the graph's, when the pages were last dropped for one */
+    _Atomic unsigned truncations;   /* that are running; see truncation.h */
+    _Atomic uint64_t truncated_ns;  /* when the latest one ended; 0: the kernel has completed it */
+    _Atomic uint32_t truncator;     /* its thread */
+    struct watch watch;
+    struct lost_pages lost;
+    struct fills fills;
+};
+
+/* NULL: the file was never opened. */
+static inline struct pages *pages_of(const struct fuse *fuse, struct inode *inode)
+{
+    const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+
+    return state ? state->pages : NULL;
+}
