@@ -181,7 +181,7 @@ int getattr_run(struct request *req)
 {
     const struct fuse_getattr_in *in = request_in(req);
     struct fd *fd = in->getattr_flags & FUSE_GETATTR_FH ? handle_of(in->fh)->fd : NULL;
-    const unsigned begun = pages_stat_begin(req);
+    const struct pages_stat begun = pages_stat_begin(req);
     struct iatt stat;
     /* Attributes from a descriptor with locks are not cached, so that a cached read notices their
      * loss. A direct read notices it anyway, and io_submit would wait for each GETATTR. */
@@ -233,9 +233,12 @@ int statx_run(struct request *req)
 {
     const struct wire_statx_in *in = request_in(req);
     struct fd *fd = in->getattr_flags & FUSE_GETATTR_FH ? handle_of(in->fh)->fd : NULL;
+    const struct pages_stat begun = pages_stat_begin(req);
     struct iatt stat;
     int ret = stat_get(req, fd, &stat);
 
+    if (ret >= 0)
+        pages_stat_end(req, fd ? handle_of(in->fh) : NULL, begun, &stat);
     return ret < 0 ? ret : statx_reply(req, &stat);
 }
 

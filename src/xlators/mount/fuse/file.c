@@ -454,7 +454,8 @@ int fallocate_run(struct request *req)
     handle->changes++;
     int ret = fallocate_mode(req, handle->fd, &stat);
     if (ret >= 0)
-        pages_note_change(handle, stat.size, in->mode & FALLOC_FL_KEEP_SIZE ? 0 : end);
+        pages_note_change(req, handle, stat.size,
+                          in->mode & FALLOC_FL_KEEP_SIZE ? 0 : end);
     if (ret >= 0) /* no flag tells whether the caller might keep them */
         ret = privileges_settle(req, handle->fd, req->in.uid == 0, &stat);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
@@ -543,7 +544,7 @@ static int copy_range(struct request *req)
     int ret = fop_copy_file_range(fuse_child(req->fuse), &req->call, &args, &out);
     struct iatt stat = out.postparent; /* the destination's, afterwards (spec/wire.md 4) */
     copy_file_range_reply_fini(&out);
-    pages_note_change(to, stat.size, ret > 0 ? in->off_out + (uint64_t)ret : 0);
+    pages_note_change(req, to, stat.size, ret > 0 ? in->off_out + (uint64_t)ret : 0);
     if (ret > 0) { /* no flag tells whether the caller might keep them */
         int dropped = privileges_settle(req, to->fd, req->in.uid == 0, &stat);
         ret = dropped < 0 ? dropped : ret;

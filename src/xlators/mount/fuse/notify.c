@@ -8,6 +8,7 @@
 #include "core/env.h"
 #include "xlators/mount/fuse/device.h"
 #include "xlators/mount/fuse/mount.h"
+#include "xlators/mount/fuse/traffic.h"
 
 enum {
     THREADS_MAX = 16,
@@ -166,50 +167,32 @@ int kernel_forget_unused(struct fuse *fuse)
 }
 
 /* --- what is new ------------------------------------------------------------------------------ */
-/* Of the file, whatever its opener may do. */
-int file_byte_read(struct fuse *fuse, struct call *call, struct inode *inode, uint64_t offset,
-                   char *ret_byte)
-{
-    AUTO(fd) fd = fd_anonymous(inode);
-    struct readv_args args = { .fd = fd, .offset = offset, .size = 1 };
-    struct readv_reply out = {};
-
-    if (!fd)
-        return -ENOMEM;
-    int ret = fop_readv(fuse_child(fuse), call, &args, &out);
-    if (ret >= 0 && out.payload.bytes == 0)
-        ret = -ENODATA; /* it was truncated meanwhile */
-    if (ret >= 0)
-        memcpy(ret_byte, out.payload.iov[0].iov_base, 1);
-    readv_reply_fini(&out);
-    return ret;
-}
-
-struct telling {
+struct raising {
     struct fuse *fuse;
     struct fuse_notify_store_out where;
-    char byte;
 };
 
-static void tell_hop(void *arg)
+static void raise_hop(void *arg)
 {
-    struct telling *frame = arg;
+    struct raising *frame = arg;
     struct fuse_out_header out = { .len = sizeof(out) + sizeof(frame->where) + 1,
                                    .error = FUSE_NOTIFY_STORE };
     struct iovec iov[] = { { &out, sizeof(out) },
                            { &frame->where, sizeof(frame->where) },
-                           { &frame->byte, 1 } };
+                           { NULL, 1 } };
 
-    /* no memory: as if nobody had told */
-    (void)device_write(frame->fuse, frame->fuse->devices[0].fd, iov, 3);
+    traffic_copy(frame->fuse, TRAFFIC_TO_KERNEL,
+                 (struct iovec[]){ iov[0], iov[1], { &(char){ 0 }, 1 } }, 3);
+    (void)env_writev(frame->fuse->devices[0].fd, iov, 3); /* -EFAULT */
 }
 
-/* There is no notification of a size: data does it that is stored beyond the one it knows. */
-void kernel_raise_size(struct fuse *fuse, struct inode *inode, uint64_t size, char last_byte)
+/* There is no notification of a size, but a store beyond the end raises it before Linux copies the
+ * data. That copy is made to fail, because it could overwrite a newer byte of a mapping. */
+void kernel_raise_size(struct fuse *fuse, struct inode *inode, uint64_t size)
 {
-    struct telling frame = { fuse,
-                             { .nodeid = inode_nodeid(inode), .offset = size - 1, .size = 1 },
-                             last_byte };
+    struct raising frame = { fuse,
+                             { .nodeid = inode_nodeid(inode), .offset = size - 1, .size = 1 } };
 
-    hop(forgetters_get(), tell_hop, &frame);
+    assert(size > 0);
+    hop(forgetters_get(), raise_hop, &frame); /* it waits for the last page */
 }

@@ -25,6 +25,4 @@ void kernel_forget_inodes(struct fuse *fuse, const uint64_t *nodeids, uint64_t c
 /* All that nobody uses: older kernels cannot be asked for less. */
 must_check int kernel_forget_unused(struct fuse *fuse);
 /* It takes this size if it knows a smaller one. */
-void kernel_raise_size(struct fuse *fuse, struct inode *inode, uint64_t size, char last_byte);
-must_check int file_byte_read(struct fuse *fuse, struct call *call, struct inode *inode,
-                              uint64_t offset, char *ret_byte);
+void kernel_raise_size(struct fuse *fuse, struct inode *inode, uint64_t size);

@@ -57,7 +57,7 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
                                   : version_open(fuse, handle, file->version);
     handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
     if (handle->is_direct || !(ret_out->open_flags & WIRE_OPEN_PASSTHROUGH))
-        watch_open(fuse, handle, file->version, file->size);
+        watch_open(fuse, handle, file);
     /* Pages are kept if the file is as an earlier open found it, and that has set the size. */
     if (file->is_contended && !(ret_out->open_flags & FOPEN_KEEP_CACHE))
         watch_raise_size(fuse, &req->call, handle, file->size);
@@ -188,19 +188,24 @@ void pages_write_end(struct request *req, const struct guarded_write *write, int
 
     if (ret < 0 && is_write_back(in))
         lost_pages_write_failed(req->fuse, handle);
-    pages_note_change(handle, end, end);
+    handle->pages->watch.was_written = true;
+    size_note_change(handle->pages->size, end, end);
     if ((in->flags & O_DIRECT) && !handle->was_direct)
         handle->was_direct = true;
     if (ret < (int)in->size)
         write_failed(req, handle);
     if (ret > 0 && may_leave_old_pages(in))
         refilled_pages_write_end(req->fuse, write);
+    if (!is_write_back(in)) /* only now, when the new part has no old pages */
+        size_note_extender(handle->pages->size, end, req->in.pid);
 }
 
-void pages_note_change(const struct handle *handle, uint64_t file_bytes, uint64_t kernel_bytes)
+void pages_note_change(const struct request *req, const struct handle *handle, uint64_t file_bytes,
+                       uint64_t kernel_bytes)
 {
     handle->pages->watch.was_written = true;
     size_note_change(handle->pages->size, file_bytes, kernel_bytes);
+    size_note_extender(handle->pages->size, kernel_bytes, req->in.pid);
 }
 
 void pages_note_flush(struct fuse *fuse, const struct handle *handle, int ret)
@@ -224,13 +229,13 @@ void pages_sync_end(struct fuse *fuse, const struct handle *handle, int ret)
 
 /* --- attributes and locks --------------------------------------------------------------------- */
 
-void pages_stat_end(const struct request *req, const struct handle *handle, unsigned begun,
+void pages_stat_end(const struct request *req, const struct handle *handle, struct pages_stat begun,
                     const struct iatt *stat)
 {
     version_drop_unstored(req->fuse, request_inode(req));
     if (handle)
         watch_raise_if_owed(req->fuse, handle, stat->size);
-    watch_catch_up(req->fuse, request_inode(req), begun, stat);
+    watch_catch_up(req, handle != NULL, begun, stat);
 }
 
 void pages_note_size(struct inode_state *state, uint64_t bytes, bool is_entry)

@@ -42,8 +42,8 @@ bool pages_write_is_direct(const struct request *req) nowait;
 void pages_write_begin(const struct request *req, struct guarded_write *write) nowait;
 void pages_write_end(struct request *req, const struct guarded_write *write, int ret);
 /* After fallocate or a copy: the file has at least file_bytes, and the kernel kernel_bytes. */
-void pages_note_change(const struct handle *handle, uint64_t file_bytes, uint64_t kernel_bytes)
-    nowait;
+void pages_note_change(const struct request *req, const struct handle *handle, uint64_t file_bytes,
+                       uint64_t kernel_bytes) nowait;
 /* After a FLUSH that entered the graph. */
 void pages_note_flush(struct fuse *fuse, const struct handle *handle, int ret);
 /* -EIO if the handle may have seen changes to a mapping that are lost. */
@@ -65,10 +65,12 @@ struct pages *pages_truncate_begin(const struct request *req);
 void pages_note_truncated(const struct request *req, uint64_t bytes) nowait; /* before the reply */
 void pages_truncate_end(const struct request *req, struct pages *pages) nowait;
 
-/* Around the request behind a GETATTR. The end takes what the begin has returned; `handle` is the
- * request's, or NULL. */
-unsigned pages_stat_begin(const struct request *req) nowait;
-void pages_stat_end(const struct request *req, const struct handle *handle, unsigned begun,
+struct pages_stat {
+    unsigned notices, truncations;
+};
+/* Around the request behind a GETATTR or STATX. `handle` is the request's, or NULL. */
+struct pages_stat pages_stat_begin(const struct request *req) nowait;
+void pages_stat_end(const struct request *req, const struct handle *handle, struct pages_stat begun,
                     const struct iatt *stat);
 /* The kernel is being given a regular file's size, in an entry or as the request's attributes. */
 void pages_note_size(struct inode_state *state, uint64_t bytes, bool is_entry) nowait;

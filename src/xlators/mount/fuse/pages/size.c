@@ -23,6 +23,8 @@ static void lower_to(_Atomic uint64_t *bound, uint64_t value)
 void size_note_end(struct kernel_size *size, uint64_t bytes)
 {
     raise_to(&size->not_least, ~bytes);
+    lower_to(&size->certain, bytes);
+    lower_to(&size->extended, bytes);
 }
 
 void size_note_entry(struct kernel_size *size, uint64_t bytes)
@@ -37,11 +39,10 @@ void size_note_attributes(struct kernel_size *size, uint64_t bytes)
     size->shown = size->given = bytes;
 }
 
-void size_note_open(struct kernel_size *size, uint64_t bytes, bool is_only_open)
+void size_note_open(struct kernel_size *size, uint64_t bytes, bool is_settled)
 {
-    size->given = bytes;
-    if (is_only_open)
-        size->shown = bytes;
+    size->shown = size->given = bytes;
+    size->certain = is_settled ? bytes : 0;
 }
 
 void size_note_check(struct kernel_size *size, uint64_t bytes)
@@ -59,23 +60,47 @@ void size_note_change(struct kernel_size *size, uint64_t file_bytes, uint64_t ke
 
 void size_note_truncated(struct kernel_size *size, uint64_t bytes)
 {
+    size_note_end(size, bytes);
     size->not_least = ~bytes;
     size->most = bytes;
 }
 
-bool size_raise_begin(struct kernel_size *size, unsigned truncations_ended)
+/* The thread is stored first and read last, so nobody takes another thread's size for its own. */
+void size_note_extender(struct kernel_size *size, uint64_t bytes, uint32_t thread)
 {
-    size->raises++;
-    if (size->truncations_begun == truncations_ended)
-        return true;
-    size->raises--;
-    return false;
+    if (bytes <= size->extended)
+        return;
+    size->extender = thread;
+    size->extended = bytes;
 }
 
-void size_raise_end(struct kernel_size *size)
+enum size_step size_step_for_stat(struct kernel_size *size, uint64_t bytes, uint32_t thread)
 {
-    const unsigned before = size->raises--;
+    if (bytes <= size->certain)
+        return SIZE_KEEP;
+    if (bytes > size->extended)
+        return SIZE_REFRESH;
+    if (!thread || thread != size->extender)
+        return SIZE_RAISE;
+    raise_to(&size->certain, bytes);
+    return SIZE_KEEP;
+}
 
+bool size_raise_begin(struct kernel_size *size, uint64_t bytes, unsigned truncations_ended)
+{
+    size->raises++;
+    if (size->truncations_begun != truncations_ended) {
+        size->raises--;
+        return false;
+    }
+    size_note_entry(size, bytes);
+    return true;
+}
+
+void size_raise_end(struct kernel_size *size, uint64_t bytes)
+{
+    raise_to(&size->certain, bytes);
+    const unsigned before = size->raises--;
     assert(before > 0);
 }
 

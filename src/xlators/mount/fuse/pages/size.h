@@ -12,6 +12,9 @@ struct kernel_size {
     _Atomic uint64_t not_least, most; /* the range; the complement makes a zeroed one empty */
     _Atomic uint64_t given;           /* the latest size that the kernel was sent */
     _Atomic uint64_t shown;           /* the same without the checks, which run at any time */
+    _Atomic uint64_t certain;         /* the kernel has at least this size */
+    _Atomic uint64_t extended;        /* and will have this one once the next thread has run */
+    _Atomic uint32_t extender;
     _Atomic unsigned truncations_begun, truncations_ended, raises;
 };
 
@@ -19,9 +22,9 @@ struct kernel_size {
 void size_note_entry(struct kernel_size *size, uint64_t bytes);
 /* A reply with the file's attributes, which programs may see as well. */
 void size_note_attributes(struct kernel_size *size, uint64_t bytes);
-/* The only open of the file, or its only reader, has found this size. */
-void size_note_open(struct kernel_size *size, uint64_t bytes, bool is_only_open);
-/* A check (watch.h) has found this size, and the kernel will come to it. */
+/* The only open of the file has found this size. is_settled: nobody is changing it. */
+void size_note_open(struct kernel_size *size, uint64_t bytes, bool is_settled);
+/* A check (watch.h) or the first reader has found this size, and the kernel will come to it. */
 void size_note_check(struct kernel_size *size, uint64_t bytes);
 /* The kernel may take this size if it is smaller than its own. */
 void size_note_end(struct kernel_size *size, uint64_t bytes);
@@ -30,10 +33,21 @@ void size_note_end(struct kernel_size *size, uint64_t bytes);
 void size_note_change(struct kernel_size *size, uint64_t file_bytes, uint64_t kernel_bytes);
 void size_note_truncated(struct kernel_size *size, uint64_t bytes);
 
+/* After either: the kernel takes this size when that thread runs again. 0 is no thread. */
+void size_note_extender(struct kernel_size *size, uint64_t bytes, uint32_t thread);
+
+/* What must happen before stat shows this size to a thread, so that a mapping reaches it. */
+enum size_step {
+    SIZE_KEEP,
+    SIZE_RAISE,   /* this mount's own change, which the kernel may not have completed */
+    SIZE_REFRESH, /* the last page may be outdated too */
+};
+enum size_step size_step_for_stat(struct kernel_size *size, uint64_t bytes, uint32_t thread);
+
 /* Around a message that raises the kernel's size, which must not undo a truncation. The count is
  * the record's from before the size was read. false: that size may be too large now. */
-bool size_raise_begin(struct kernel_size *size, unsigned truncations_ended);
-void size_raise_end(struct kernel_size *size);
+bool size_raise_begin(struct kernel_size *size, uint64_t bytes, unsigned truncations_ended);
+void size_raise_end(struct kernel_size *size, uint64_t bytes);
 
 bool size_may_be(const struct kernel_size *size, uint64_t bytes);
 /* Whether a program has little reason to truncate to this size, having seen no larger one. */

@@ -42,8 +42,8 @@ enum truncation_origin pages_truncation_origin(const struct request *req)
 
 void pages_truncation_refused(struct request *req, const struct handle *handle, uint64_t bytes)
 {
+    size_note_attributes(handle->pages->size, bytes);
     size_note_change(handle->pages->size, 0, watch_send_size(req, handle));
-    size_note_open(handle->pages->size, bytes, true);
 }
 
 struct pages *pages_truncate_begin(const struct request *req)
@@ -67,8 +67,10 @@ void pages_note_truncated(const struct request *req, uint64_t bytes)
 {
     struct inode_state *state = slot_get(&request_inode(req)->slots, req->fuse->xl);
 
-    if (state)
-        size_note_truncated(&state->size, bytes);
+    if (!state)
+        return;
+    size_note_truncated(&state->size, bytes);
+    size_note_extender(&state->size, bytes, req->in.pid);
 }
 
 void pages_truncate_end(const struct request *req, struct pages *pages)

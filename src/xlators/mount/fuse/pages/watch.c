@@ -8,6 +8,7 @@
 #include "xlators/mount/fuse/file.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/pages/mode.h"
+#include "xlators/mount/fuse/pages/truncation.h"
 #include "xlators/mount/fuse/pages/version.h"
 
 #define POLL_NS NS_PER_S
@@ -32,17 +33,17 @@ static struct check check_of(struct fuse *fuse, struct inode *inode, struct page
     return (struct check){ fuse, inode, &pages->watch, pages->size };
 }
 
-void watch_open(const struct fuse *fuse, struct handle *handle, uint64_t version, uint64_t size)
+void watch_open(const struct fuse *fuse, struct handle *handle, const struct opened_file *file)
 {
     struct watch *watch = &handle->pages->watch;
 
     if (handle->inode_state->opens == 1)
-        size_note_open(handle->pages->size, size, true);
+        size_note_open(handle->pages->size, file->size, !file->is_contended);
     if (!mode_is_watched(fuse, handle->fd->flags))
         return;
     if (watch->readers++ == 0) {
-        watch->version = version;
-        size_note_open(handle->pages->size, size, false);
+        watch->version = file->version;
+        size_note_check(handle->pages->size, file->size);
         watch->has_shrunk = false;
     }
     watch->due_ns = MIN(watch->due_ns ?: UINT64_MAX, env_now_ns() + POLL_NS);
@@ -55,33 +56,45 @@ void watch_release(struct handle *handle)
         handle->pages->watch.due_ns = 0;
 }
 
-/* The stored byte would overwrite what a mapping has put there. So a file that may be mapped gets
- * it only if the kernel does not have that byte yet. A new handle cannot be mapped yet. */
-static bool may_raise_size(const struct check *check, const struct handle *opening, uint64_t size)
+/* -ENODATA if the file has been truncated meanwhile. */
+static int last_byte_exists(const struct check *check, struct call *call, uint64_t size)
 {
-    const bool is_only_open = opening && opening->inode_state->opens == 1;
+    AUTO(fd) fd = fd_anonymous(check->inode);
+    struct readv_args args = { .fd = fd, .offset = size - 1, .size = 1 };
+    struct readv_reply out = { 0 };
+    int ret = fd ? fop_readv(fuse_child(check->fuse), call, &args, &out) : -ENOMEM;
 
-    return size > check->size->given ||
-           (size > 0 && (is_only_open || !may_be_mapped(check->inode)));
+    if (ret >= 0)
+        ret = out.payload.bytes > 0 ? 0 : -ENODATA;
+    readv_reply_fini(&out);
+    return ret;
 }
 
-static int size_raise(const struct check *check, struct call *call, const struct handle *opening,
-                      uint64_t size)
+static bool size_send(const struct check *check, uint64_t size, unsigned truncations_ended)
+{
+    if (!size_raise_begin(check->size, size, truncations_ended))
+        return false;
+    kernel_raise_size(check->fuse, check->inode, size);
+    size_raise_end(check->size, size);
+    return true;
+}
+
+/* A database takes many locks on a file that it has open for reading and writing, so there the
+ * READ is saved unless the file has grown. */
+static int size_raise(const struct check *check, struct call *call, uint64_t size)
 {
     const unsigned truncations = check->size->truncations_ended;
-    char byte;
+    const uint64_t certain = check->size->certain;
 
-    if (!may_raise_size(check, opening, size))
+    if (size == 0 || (size <= certain && may_be_mapped(check->inode)))
         return 0;
-    int ret = file_byte_read(check->fuse, call, check->inode, size - 1, &byte);
-    if (ret < 0 || !may_raise_size(check, opening, size))
+    const int ret = last_byte_exists(check, call, size);
+    if (ret < 0)
         return ret;
-    if (!size_raise_begin(check->size, truncations))
+    if (!size_send(check, size, truncations))
         return -EAGAIN;
-    size_note_entry(check->size, size);
-    kernel_raise_size(check->fuse, check->inode, size, byte);
-    size_raise_end(check->size);
-    kernel_forget_file(check->fuse, check->inode, size - 1); /* a write may have overtaken it */
+    /* The former last page may have been read again since the caller dropped it. */
+    kernel_forget_file(check->fuse, check->inode, MIN(certain, size - 1));
     return 0;
 }
 
@@ -91,7 +104,7 @@ void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle 
     const struct check check = check_of(fuse, handle->fd->inode, handle->pages);
 
     if (handle->is_watched && !handle->is_direct)
-        (void)size_raise(&check, call, handle, size); /* the next attributes have it too */
+        (void)size_raise(&check, call, size); /* the next attributes have it too */
 }
 
 /* The wait is limited, because a lock can be lost while the bricks are out of reach, and the
@@ -108,7 +121,7 @@ void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const str
     const uint64_t size = out.stat.size;
 
     fstat_reply_fini(&out);
-    if (ret < 0 || size_raise(&check, &call, NULL, size) < 0)
+    if (ret < 0 || size_raise(&check, &call, size) < 0)
         check.watch->owes_size = true;
 }
 
@@ -119,7 +132,7 @@ void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_
     const struct check check = check_of(fuse, handle->fd->inode, handle->pages);
     struct call call = { 0 };
 
-    if (size_raise(&check, &call, NULL, size) < 0)
+    if (size_raise(&check, &call, size) < 0)
         check.watch->owes_size = true;
 }
 
@@ -130,16 +143,13 @@ uint64_t watch_send_size(struct request *req, const struct handle *handle)
     struct fstat_reply out = { 0 };
     const int ret = fop_fstat(fuse_child(req->fuse), &req->call, &args, &out);
     const uint64_t size = out.stat.size;
-    char byte;
 
     fstat_reply_fini(&out);
     if (ret < 0 || size == 0)
         return 0;
-    kernel_forget_file(req->fuse, inode, size - 1); /* a mapping may have changed that byte */
-    if (file_byte_read(req->fuse, &req->call, inode, size - 1, &byte) < 0)
-        return 0;
-    size_note_entry(handle->pages->size, size);
-    kernel_raise_size(req->fuse, inode, size, byte);
+    kernel_forget_file(req->fuse, inode, size - 1);
+    size_note_entry(handle->pages->size, size); /* the caller's write excludes truncations */
+    kernel_raise_size(req->fuse, inode, size);
     return size;
 }
 
@@ -150,32 +160,48 @@ static struct pages *pages_with_readers(const struct fuse *fuse, struct inode *i
     return pages && pages->watch.readers > 0 ? pages : NULL;
 }
 
-unsigned pages_stat_begin(const struct request *req)
+struct pages_stat pages_stat_begin(const struct request *req)
 {
     const struct pages *pages = pages_with_readers(req->fuse, request_inode(req));
 
-    return pages ? pages->watch.notices : 0;
+    return (struct pages_stat){ pages ? pages->watch.notices : 0,
+                                pages ? pages->size->truncations_ended : 0 };
 }
 
 /* A check that is under way may still overtake the reply. But only a reply can tell the kernel of
  * a smaller size, so that one is not given up in advance. */
-void watch_catch_up(struct fuse *fuse, struct inode *inode, unsigned notices_before,
+static bool is_overtaken(const struct pages *pages, unsigned notices_before,
+                         const struct iatt *stat)
+{
+    return attr_digest(stat) != pages->watch.version &&
+           (pages->watch.notices != notices_before ||
+            (pages->watch.wanted > 0 && stat->size >= pages->size->given));
+}
+
+/* stat(2) shows a reply's size even if the kernel has ignored it, and a mapping then raises SIGBUS
+ * below that size. Requests with a handle come from reads, which use the kernel's own size. */
+void watch_catch_up(const struct request *req, bool has_handle, struct pages_stat begun,
                     const struct iatt *stat)
 {
-    struct pages *pages = pages_with_readers(fuse, inode);
+    struct inode *inode = request_inode(req);
+    struct pages *pages = pages_with_readers(req->fuse, inode);
     struct call call = { 0 };
 
     if (!pages)
         return;
-    const struct check check = check_of(fuse, inode, pages);
-    struct watch *watch = &pages->watch;
-    if (attr_digest(stat) == watch->version ||
-        (watch->notices == notices_before &&
-         (watch->wanted == 0 || stat->size < pages->size->given)))
-        return;
-    kernel_forget_file(fuse, inode, 0);
-    if (size_raise(&check, &call, NULL, stat->size) < 0)
-        watch->owes_size = true;
+    const struct check check = check_of(req->fuse, inode, pages);
+    const enum size_step step = has_handle
+                                    ? SIZE_KEEP
+                                    : size_step_for_stat(pages->size, stat->size, req->in.pid);
+    if (step != SIZE_KEEP)
+        truncations_await(pages);
+    if (step == SIZE_REFRESH || is_overtaken(pages, begun.notices, stat)) {
+        kernel_forget_file(req->fuse, inode, 0);
+        if (size_raise(&check, &call, stat->size) < 0)
+            pages->watch.owes_size = true;
+    } else if (step == SIZE_RAISE) {
+        size_send(&check, stat->size, begun.truncations); /* or a truncation has set the size */
+    }
 }
 
 static int stat_watched(const struct check *check, struct call *call, struct stat_reply *out)
@@ -234,7 +260,7 @@ static void check_once(const struct check *check)
     kernel_forget_file(fuse, check->inode, 0);
     call = (struct call){ .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     graph_enter(fuse->xl->graph);
-    ret = size_raise(check, &call, NULL, size);
+    ret = size_raise(check, &call, size);
     graph_leave(fuse->xl->graph);
     if (ret < 0) {
         check->watch->due_ns = env_now_ns() + POLL_NS;

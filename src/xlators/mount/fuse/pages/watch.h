@@ -6,7 +6,7 @@
  * the lease, and periodically in case there is no lease. */
 #pragma once
 
-#include "xlators/mount/fuse/state.h"
+#include "xlators/mount/fuse/pages/pages.h"
 
 struct watch {                    /* in struct pages */
     _Atomic uint64_t version;     /* of the pages (version.h); 0: unknown */
@@ -21,7 +21,7 @@ struct watch {                    /* in struct pages */
 };
 
 /* For a handle that is not served by passthrough. */
-void watch_open(const struct fuse *fuse, struct handle *handle, uint64_t version, uint64_t size)
+void watch_open(const struct fuse *fuse, struct handle *handle, const struct opened_file *file)
     nowait;
 /* Before the reply to an OPEN of a file that others are changing. The kernel ignores attributes
  * that an invalidation has overtaken, and would then end reads at the size that it had before. */
@@ -35,7 +35,7 @@ void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_
 uint64_t watch_send_size(struct request *req, const struct handle *handle);
 /* Before the reply to a GETATTR. If the kernel may ignore the reply, this drops old pages and
  * raises the size, so that the next read sees the change. */
-void watch_catch_up(struct fuse *fuse, struct inode *inode, unsigned notices_before,
+void watch_catch_up(const struct request *req, bool has_handle, struct pages_stat begun,
                     const struct iatt *stat);
 /* The kernel takes a smaller size from the first of several READs to end early. If that one lies
  * beyond the end, the size is too large and the last page supplies zeros, until it is dropped. */
