@@ -107,8 +107,8 @@ void entry_out_fill(const struct request *req, const char *name, uint64_t nodeid
     *ret_entry = (struct fuse_entry_out){ .nodeid = nodeid };
     /* An address may serve again for another file: this tells file handles of the two apart. */
     memcpy(&ret_entry->generation, &stat->gfid, sizeof(uint32_t));
-    timeout_fill(req->way ? 0 : coherence_name_timeout(req, name, false), &ret_entry->entry_valid,
-                 &ret_entry->entry_valid_nsec);
+    timeout_fill(req->way ? 0 : coherence_name_timeout(req, name, stat->mode),
+                 &ret_entry->entry_valid, &ret_entry->entry_valid_nsec);
     timeout_fill(coherence_attr_timeout(req), &ret_entry->attr_valid, &ret_entry->attr_valid_nsec);
     attr_fill(req->fuse, stat, &ret_entry->attr);
 }

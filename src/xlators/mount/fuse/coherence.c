@@ -7,6 +7,8 @@
 #define CONTENDED_NS (5 * NS_PER_S)
 /* The kernel starts a timeout when the caller runs again, which may be much later. */
 #define LATE_NS (10 * NS_PER_S)
+#define WARY_NS (60 * NS_PER_S)
+#define STALL_NS (100 * NS_PER_MS) /* a shorter wait for the expiry is an ordinary delay */
 #define RETRY_NS (200 * NS_PER_US)
 #define MISS_MEMORY_NS (5 * NS_PER_S)
 
@@ -21,11 +23,13 @@ static uint32_t tick_of(uint64_t ns)
     return (uint32_t)(ns >> TICK_SHIFT) + 1;
 }
 
-/* The time of a stored tick, or 0. Ticks wrap after two years. */
+/* The time of a stored tick, or 0. Ticks wrap, so one that lies far ahead is an old one. */
 static uint64_t time_of(uint32_t tick, uint64_t now_ns)
 {
     int64_t ticks = (int32_t)(tick - tick_of(now_ns)) + 1;
 
+    if (ticks > (int64_t)(LATE_NS >> TICK_SHIFT))
+        ticks = INT32_MIN;
     return tick ? (uint64_t)MAX((int64_t)now_ns + ticks * (1 << TICK_SHIFT), 0) : 0;
 }
 
@@ -38,6 +42,32 @@ static _Atomic uint32_t *expiry_of(struct fuse *fuse, const gfid_t *dir, const c
 static _Atomic uint32_t *contention_of(struct fuse *fuse, const gfid_t *dir)
 {
     return &fuse->coherence.contended_until[cache_bucket(dir) % COHERENCE_DIRS];
+}
+
+static _Atomic uint32_t *dir_expiry_of(struct fuse *fuse, const gfid_t *dir)
+{
+    return &fuse->coherence.dir_expiry[cache_bucket(dir) % COHERENCE_DIRS];
+}
+
+static void postpone(_Atomic uint32_t *expiry, uint32_t tick, uint64_t now_ns)
+{
+    uint32_t before = *expiry;
+
+    while (time_of(before, now_ns) < time_of(tick, now_ns) &&
+           !atomic_compare_exchange_weak(expiry, &before, tick))
+        continue;
+}
+
+static bool is_dir_contended(struct fuse *fuse, const gfid_t *dir, uint64_t now_ns)
+{
+    return now_ns < time_of(*contention_of(fuse, dir), now_ns);
+}
+
+static void contend(struct fuse *fuse, const gfid_t *dir, uint64_t now_ns)
+{
+    if (now_ns < fuse->coherence.wary_until_ns && !is_dir_contended(fuse, dir, now_ns))
+        fuse->coherence.wary_until_ns = now_ns + WARY_NS;
+    *contention_of(fuse, dir) = tick_of(now_ns + CONTENDED_NS);
 }
 
 /* --- timeouts --------------------------------------------------------------------------------- */
@@ -91,9 +121,10 @@ static bool is_missed_often(struct fuse *fuse, const gfid_t *dir, const char *na
     return count == MISSES_UNCACHED;
 }
 
-double coherence_name_timeout(const struct request *req, const char *name, bool is_missing)
+double coherence_name_timeout(const struct request *req, const char *name, uint32_t mode)
 {
     struct fuse *fuse = req->fuse;
+    const bool is_missing = mode == 0;
     const struct fuse_options *options = &fuse->options;
     double timeout_s = is_missing ? options->negative_timeout : options->entry_timeout;
     uint64_t until_ns = req->cover.name_until_ns, now_ns = env_now_ns();
@@ -106,16 +137,47 @@ double coherence_name_timeout(const struct request *req, const char *name, bool 
             return 0;
         timeout_s = MIN(options->entry_timeout, (double)CACHE_KERNEL_NS / NS_PER_S);
     }
-    if (follows_leases(timeout_s) && now_ns < time_of(*contention_of(fuse, dir), now_ns))
+    const bool is_wary = !S_ISDIR(mode) && now_ns < fuse->coherence.wary_until_ns;
+    if (follows_leases(timeout_s) && (is_wary || is_dir_contended(fuse, dir, now_ns)))
         return 0;
     /* Stored before `covered` reads the count of recalls, so one of the two sees the other. */
-    *expiry_of(fuse, dir, name, is_missing) = tick_of(now_ns + CACHE_KERNEL_NS);
+    postpone(expiry_of(fuse, dir, name, is_missing), tick_of(now_ns + CACHE_KERNEL_NS), now_ns);
+    postpone(dir_expiry_of(fuse, dir), tick_of(now_ns + CACHE_KERNEL_NS), now_ns);
     return follows_leases(timeout_s) ? covered(req, until_ns, timeout_s) : timeout_s;
 }
 
-void coherence_note_moved(struct fuse *fuse, const gfid_t *dir, const char *name)
+/* Names share their slots, and so do directories, so the earlier expiry is the closer bound. */
+static uint32_t expiry_within(struct fuse *fuse, const gfid_t *dir, uint32_t name_tick,
+                              uint64_t now_ns)
 {
-    *expiry_of(fuse, dir, name, false) = tick_of(env_now_ns() + CACHE_KERNEL_NS);
+    const uint32_t dir_tick = *dir_expiry_of(fuse, dir);
+
+    return time_of(dir_tick, now_ns) < time_of(name_tick, now_ns) ? dir_tick : name_tick;
+}
+
+/* An entry that came without a lease has no recorded expiry, so only one that this mount has kept
+ * from being cached is known to expire early. */
+static void note_moved(struct fuse *fuse, const gfid_t *from, const char *old_name,
+                       const gfid_t *to, const char *new_name)
+{
+    const uint64_t now_ns = env_now_ns();
+    uint32_t tick = tick_of(now_ns + CACHE_KERNEL_NS);
+
+    if (is_dir_contended(fuse, from, now_ns) || now_ns < fuse->coherence.wary_until_ns)
+        tick = expiry_within(fuse, from, *expiry_of(fuse, from, old_name, false), now_ns);
+    postpone(expiry_of(fuse, to, new_name, false), tick, now_ns);
+    postpone(dir_expiry_of(fuse, to), tick, now_ns);
+    if (!gfid_equal(from, to) && is_dir_contended(fuse, to, now_ns))
+        contend(fuse, from, now_ns);
+}
+
+void coherence_note_rename(struct fuse *fuse, const struct rename_args *args, bool is_exchange)
+{
+    const gfid_t *old = &args->oldparent->gfid, *new = &args->newparent->gfid;
+
+    note_moved(fuse, old, args->oldname, new, args->newname);
+    if (is_exchange)
+        note_moved(fuse, new, args->newname, old, args->oldname);
 }
 
 /* --- names ------------------------------------------------------------------------------------ */
@@ -150,14 +212,29 @@ static void name_job_run(void *arg)
     fuse_fiber_leave(fuse);
 }
 
+/* Each brick of a set sends the same recall, so waits that overlap count once. */
+static void note_stall(struct coherence *coherence, uint64_t began_ns)
+{
+    const uint64_t now_ns = env_now_ns();
+
+    if (now_ns - began_ns < STALL_NS)
+        return;
+    if (atomic_exchange(&coherence->stalled_ns, now_ns) <= began_ns)
+        coherence->stalls++;
+    coherence->wary_until_ns = now_ns + WARY_NS;
+}
+
 static void name_job_wait(void *arg)
 {
     struct name_job *job = arg;
+    const uint64_t began_ns = env_now_ns();
 
     HOLD(&job->fuse->mutex);
     while (!job->is_done && fcond_wait_until(&job->done, &job->fuse->mutex, "name in the kernel",
                                              job->until_ns) == 0)
         ;
+    if (!job->is_done)
+        note_stall(&job->fuse->coherence, began_ns);
     name_job_unref_locked(job);
 }
 
@@ -193,13 +270,14 @@ static void recall_name(struct fuse *fuse, const struct inode *dir,
     bool has_long_timeouts = !follows_leases(fuse->options.entry_timeout) ||
                              !follows_leases(fuse->options.negative_timeout);
 
-    *contention_of(fuse, &dir->gfid) = tick_of(now_ns + CONTENDED_NS);
+    contend(fuse, &dir->gfid, now_ns);
     if (change->kind == CHANGE_NAME_REMOVED)
         expiry_ns = MAX(expiry_ns,
                         time_of(*expiry_of(fuse, &dir->gfid, change->name, false), now_ns));
     if (!expiry_ns || (now_ns >= expiry_ns + LATE_NS && !has_long_timeouts))
         return;
-    uint64_t until_ns = expiry_ns + CACHE_MARGIN_NS;
+    uint64_t until_ns = MIN(expiry_ns, time_of(*dir_expiry_of(fuse, &dir->gfid), now_ns)) +
+                        CACHE_MARGIN_NS;
     if (name_job_start(fuse, dir, notice, until_ns) < 0 && now_ns < until_ns)
         env_sleep(until_ns - now_ns);
 }

@@ -5,12 +5,14 @@
  * A timeout never exceeds what the leases cover, and a recall invalidates what the kernel holds.
  * Invalidating a name needs the directory's lock, which an operation of this mount may hold while
  * it waits for the client that is recalling. So a recall waits at most until the name has expired,
- * and a directory that other clients are changing gets no timeouts for a while. */
+ * and a directory that other clients are changing gets no timeouts for a while. After such a wait
+ * no file gets one, for as long as the changes keep reaching other directories. */
 #pragma once
 
 #include "fop/cache_lease.h"
 
 struct fuse;
+struct rename_args;
 struct request;
 
 enum {
@@ -20,8 +22,11 @@ enum {
 
 struct coherence { /* the tables are indexed by hash, and hold env's clock in 2^24 ns units */
     _Atomic uint64_t recalls;
+    _Atomic uint64_t stalls, stalled_ns; /* waits for a name to expire; the end of the latest */
+    _Atomic uint64_t wary_until_ns;
     _Atomic uint32_t name_expiry[2][COHERENCE_NAMES]; /* [1]: of missing names */
     _Atomic uint32_t misses[COHERENCE_NAMES];         /* the lowest two bits are their count */
+    _Atomic uint32_t dir_expiry[COHERENCE_DIRS];      /* the latest of their names */
     _Atomic uint32_t contended_until[COHERENCE_DIRS];
     _Atomic uint32_t recalled_until[COHERENCE_DIRS]; /* of files */
     bool has_negative_timeout;                       /* the option is given */
@@ -30,11 +35,12 @@ struct coherence { /* the tables are indexed by hash, and hold env's clock in 2^
 /* Before a handler whose reply the kernel caches. */
 void coherence_begin(struct request *req) nowait;
 /* The timeouts of the reply, in seconds. Ask after counting the kernel's reference to the inode.
- * name is an entry of the request's directory, or NULL. */
+ * name is an entry of the request's directory, or NULL; mode is 0 if it is missing. */
 double coherence_attr_timeout(const struct request *req) nowait;
-double coherence_name_timeout(const struct request *req, const char *name, bool is_missing) nowait;
-/* Before a rename, which moves the kernel's entry to this name. */
-void coherence_note_moved(struct fuse *fuse, const gfid_t *dir, const char *name) nowait;
+double coherence_name_timeout(const struct request *req, const char *name, uint32_t mode) nowait;
+/* Before a rename, which moves the kernel's entry with its timeout. */
+void coherence_note_rename(struct fuse *fuse, const struct rename_args *args, bool is_exchange)
+    nowait;
 
 /* Whether the file's attributes may have been recalled in the last seconds. */
 bool coherence_is_contended(struct fuse *fuse, const gfid_t *file) nowait;

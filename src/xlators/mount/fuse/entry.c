@@ -82,7 +82,7 @@ int entry_reply(struct request *req, const char *name, const struct iatt *stat)
 static int negative_reply(struct request *req, const char *name)
 {
     struct fuse_entry_out out = {};
-    double timeout_s = coherence_name_timeout(req, name, true);
+    double timeout_s = coherence_name_timeout(req, name, 0);
 
     if (timeout_s <= 0)
         return -ENOENT;
@@ -369,7 +369,7 @@ static int rename_do(struct request *req, uint64_t newdir, size_t offset, uint32
         return ret;
 
     struct rename_reply out = {};
-    coherence_note_moved(req->fuse, &args.newparent->gfid, args.newname);
+    coherence_note_rename(req->fuse, &args, flags & RENAME_EXCHANGE);
     ret = flags & RENAME_WHITEOUT ? whiteout_rename(req, &args)
                                   : fop_rename(fuse_child(req->fuse), &req->call, &args, &out);
     if (ret >= 0)

@@ -392,6 +392,7 @@ static void fuse_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "requests_running", "%u", fuse->running);
     dump_value(dump, "requests", "%llu", (unsigned long long)fuse->requests);
     dump_value(dump, "interrupts", "%llu", (unsigned long long)fuse->interrupts);
+    dump_value(dump, "name_stalls", "%llu", (unsigned long long)fuse->coherence.stalls);
     dump_value(dump, "bytes_read", "%llu", (unsigned long long)fuse->bytes_read);
     dump_value(dump, "bytes_written", "%llu", (unsigned long long)fuse->bytes_written);
     dump_section(dump, "xlator.mount.fuse.itable");
