@@ -16,8 +16,9 @@ enum {
     COMMAND_COMMIT_AND_FETCH = 2,
     PAYLOAD_BYTES = FUSE_REQUEST_BYTES_MAX,
     DEPTH = 8,            /* entries of a queue */
+    DEPTH_MIN = 4,
     DEPTH_SUM_MAX = 128,  /* of all: their payloads are touched sooner or later */
-    ADDED_MAX = 4096,     /* entries that waiting locks may add to a queue */
+    ADDED_MAX = 4096,     /* entries that waiting requests may add to a queue */
     RETRY_NS = NS_PER_MS, /* until the kernel has taken our INIT */
     RETRIES_MAX = 1000,
 };
@@ -239,7 +240,7 @@ void ring_entry_take_over(struct ring_entry *entry)
 void ring_start(struct fuse *fuse)
 {
     unsigned queues = (unsigned)get_nprocs_conf();
-    unsigned depth = MAX(MIN((unsigned)DEPTH, DEPTH_SUM_MAX / queues), 1u);
+    unsigned depth = MAX(MIN((unsigned)DEPTH, DEPTH_SUM_MAX / queues), (unsigned)DEPTH_MIN);
     int ret = 0;
 
     fuse->ring_queues = calloc(queues, sizeof(*fuse->ring_queues));

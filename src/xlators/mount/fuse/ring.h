@@ -18,8 +18,8 @@ struct ring_entry;
 
 /* Gives every queue its entries. The kernel sends nothing until every queue has one. */
 void ring_start(struct fuse *fuse);
-/* Requests that wait for other requests (for a lock) must not keep them out: a queue gets an entry
- * for each of the most that ever waited in it at once. */
+/* Requests that wait for other requests (for a lock or a page) must not keep them out: a queue
+ * gets an entry for each of the most that ever waited in it at once. */
 struct ring_queue *ring_wait_begin(struct ring_entry *entry);
 void ring_wait_end(struct ring_queue *queue) nowait;
 /* The answer; it is sent when the request's fiber is through. (EIO where it has no room.) */
