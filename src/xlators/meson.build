@@ -28,6 +28,7 @@ xlator_sources = files(
     'features/leases/grants.c',
     'features/leases/leases.c',
     'features/locks/clear.c',
+    'features/locks/closing.c',
     'features/locks/contention.c',
     'features/locks/counts.c',
     'features/locks/fence.c',

@@ -189,6 +189,11 @@ static bool conflict(const struct held *a, const struct held *b)
            excludes && !(a->is_suspended && b->suspend);
 }
 
+bool held_conflicts(const struct held *held, const struct held *want)
+{
+    return conflict(held, want);
+}
+
 /* The first granted lock that stands in want's way, or NULL. Who is silent does not. */
 static struct held *blocker_of(const struct locks_inode *li, const struct held *want)
 {

@@ -154,6 +154,8 @@ static int locks_lk(struct xlator *xl, struct call *call, const struct lk_args *
         held_free(want);
         return ret;
     }
+    if (want->type != RANGE_UNLOCK)
+        closing_await(xl, call, want);
     if (want->mode == HELD_TEST)
         return held_take(xl, call, in->fd->inode, want, NULL);
     out->lock = in->lock;
@@ -207,6 +209,7 @@ static int locks_flush(struct xlator *xl, struct call *call, const struct flush_
     if (slot_get(&in->fd->inode->slots, xl)) {
         struct held caller = { .client = locks_client_of(xl, call->client), .owner = call->owner };
         drop_posix(xl, in->fd->inode, is_callers, &caller);
+        closing_note_flush(xl, in->fd);
     }
     return locks_forward(xl, call, FOP_FLUSH, in, out);
 }

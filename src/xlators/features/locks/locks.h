@@ -37,6 +37,7 @@ struct held {
     uint64_t search;             /* the latest search that met it */
     uint64_t next_notice_ns;     /* granted: no contention notice before this time */
     uint64_t next_turn_notice_ns; /* the same for a request to suspend it */
+    uint64_t closing_until_ns;   /* granted: see closing.c */
     enum held_kind kind;
     enum held_mode mode;
     enum suspend_mode suspend;   /* of its request */
@@ -156,6 +157,7 @@ static inline bool held_is_range(const struct held *held) /* what applications l
 
 /* --- held.c: granting, waiting, dropping. *_locked: the caller holds locks->mutex ------------ */
 struct held *held_new(enum held_kind kind, const struct call *call) nowait; /* NULL: no memory */
+bool held_conflicts(const struct held *held, const struct held *want) nowait;
 void held_free(struct held *held) nowait;
 void held_lock(const struct held *held, struct lock *ret_lock) nowait; /* as the wire says it */
 
@@ -208,6 +210,10 @@ void client_yields_locked(struct locks *locks, struct locks_client *lc) nowait;
  * now. */
 bool posix_apply_locked(struct locks_inode *li, struct held *want) nowait;
 bool posix_splits_locked(const struct locks_inode *li, const struct held *want) nowait;
+
+/* closing.c: after a FLUSH of a file that has had locks; before an application's request. */
+void closing_note_flush(struct xlator *xl, const struct fd *fd) nowait;
+void closing_await(struct xlator *xl, const struct call *call, const struct held *want);
 
 /* contention.c: queues a notice for the holder; sends and frees a list of them. */
 void contention_note_locked(struct locks *locks, struct held *held, const struct held *want) nowait;

@@ -744,13 +744,15 @@ static int run_lock(struct remote *remote, struct call *call, enum fop op, const
     return remote_lock_end(remote, &request, op, visit.generation, ret);
 }
 
-/* On a Mortar brick a FLUSH only releases the caller's locks, and it has none that we know of. */
+/* On a Mortar brick a FLUSH only releases the caller's locks, and it has none that we know of; or
+ * it announces the end of the open file's own (features/locks/closing.c). */
 static bool is_flush_needless(struct remote *remote, const struct flush_args *args)
 {
     const struct remote_fd *rfd = slot_get(&args->fd->slots, remote->xl);
 
     HOLD(&remote->mutex);
-    return remote->has_session && !args->xdata && !(rfd && rfd->has_unknown_locks) &&
+    return remote->has_session && !args->xdata &&
+           !(rfd && (rfd->has_unknown_locks || remote_locks_use_locked(remote, rfd))) &&
            remote->doubt_count == 0 && LIST_EMPTY(&remote->lock_requests) &&
            LIST_EMPTY(&remote->left_locks);
 }

@@ -153,6 +153,15 @@ bool remote_locks_flushed(struct remote *remote, const struct call *call, const 
     return had_some;
 }
 
+bool remote_locks_use_locked(struct remote *remote, const struct remote_fd *rfd)
+{
+    const struct remote_lock *lock;
+    LIST_FOREACH(lock, bucket_of(remote, &rfd->gfid), link)
+        if (lock->rfd == rfd)
+            return true;
+    return false;
+}
+
 void remote_locks_released_locked(struct remote *remote, const struct remote_fd *rfd)
 {
     struct remote_lock *lock = LIST_FIRST(bucket_of(remote, &rfd->gfid)), *next;

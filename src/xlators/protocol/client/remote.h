@@ -259,6 +259,7 @@ must_check bool remote_lock_granted(struct remote *remote, const struct call *ca
 /* Before an unlock or a flush is sent: what the caller gives up is not asked for again. */
 void remote_lock_dropped(struct remote *remote, const struct call *call, const struct lk_args *in)
     nowait;
+bool remote_locks_use_locked(struct remote *remote, const struct remote_fd *rfd) nowait;
 bool remote_locks_flushed(struct remote *remote, const struct call *call, const struct fd *fd)
     nowait; /* whether the caller had any */
 void remote_locks_released_locked(struct remote *remote, const struct remote_fd *rfd) nowait;
