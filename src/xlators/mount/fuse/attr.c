@@ -100,14 +100,15 @@ void timeout_fill(double seconds, uint64_t *ret_seconds, uint32_t *ret_nsec)
 }
 
 /* What is reached through .gfid has another name, too: the kernel asks each time whether this one
- * is still right. */
+ * is still right. Likewise for what a second attempt has found (replaced.h). */
 void entry_out_fill(const struct request *req, const char *name, uint64_t nodeid,
                     const struct iatt *stat, struct fuse_entry_out *ret_entry)
 {
     *ret_entry = (struct fuse_entry_out){ .nodeid = nodeid };
     /* An address may serve again for another file: this tells file handles of the two apart. */
     memcpy(&ret_entry->generation, &stat->gfid, sizeof(uint32_t));
-    timeout_fill(req->way ? 0 : coherence_name_timeout(req, name, stat->mode),
+    const bool is_uncached = req->way || replaced_is_noted(req);
+    timeout_fill(is_uncached ? 0 : coherence_name_timeout(req, name, stat->mode),
                  &ret_entry->entry_valid, &ret_entry->entry_valid_nsec);
     timeout_fill(coherence_attr_timeout(req), &ret_entry->attr_valid, &ret_entry->attr_valid_nsec);
     attr_fill(req->fuse, stat, &ret_entry->attr);
@@ -119,7 +120,10 @@ static void note_attributes(const struct request *req, const struct iatt *stat)
     struct inode *inode = nodeid_is_tree(req->in.nodeid) ? NULL : request_inode(req);
     struct inode_state *state = inode ? slot_get(&inode->slots, req->fuse->xl) : NULL;
 
-    if (state && S_ISREG(stat->mode))
+    if (!state || !gfid_equal(&stat->gfid, &inode->gfid))
+        return;
+    removed_note_attributes(req, inode, &state->last, stat);
+    if (S_ISREG(stat->mode))
         pages_note_size(state, stat->size, false);
 }
 
@@ -170,10 +174,9 @@ static int stat_get(struct request *req, struct fd *fd, struct iatt *ret_stat)
     int ret = stat_by_inode(req, ret_stat);
     if (!is_gone(ret))
         return ret;
-    AUTO(fd) open = handle_fd_of(req->fuse, request_inode(req)) ?: replaced_peek(req);
+    AUTO(fd) open = replaced_fd_of(req, request_inode(req));
     if (open)
         return stat_by_fd(req, open, ret_stat);
-    replaced_note(req, O_RDONLY); /* an open(2) asks, too, before its OPEN, and has one try left */
     return ret;
 }
 
@@ -189,6 +192,8 @@ int getattr_run(struct request *req)
 
     if (ret >= 0)
         pages_stat_end(req, fd ? handle_of(in->fh) : NULL, begun, &stat);
+    else if (!fd && is_gone(ret) && removed_stat(req, &stat))
+        ret = 0;
     return ret < 0 ? ret : attr_reply(req, &stat);
 }
 
@@ -239,6 +244,8 @@ int statx_run(struct request *req)
 
     if (ret >= 0)
         pages_stat_end(req, fd ? handle_of(in->fh) : NULL, begun, &stat);
+    else if (!fd && is_gone(ret) && removed_stat(req, &stat))
+        ret = 0;
     return ret < 0 ? ret : statx_reply(req, &stat);
 }
 
@@ -289,7 +296,7 @@ static int attributes_set(struct request *req, struct inode *inode, struct fd *f
     setattr_reply_fini(&out);
     if (!is_gone(ret))
         return ret;
-    AUTO(fd) open = handle_fd_of(req->fuse, inode);
+    AUTO(fd) open = replaced_fd_of(req, inode);
     return open ? attributes_set_by_fd(req, open, valid, stat, ret_stat) : ret;
 }
 
@@ -409,7 +416,7 @@ static int size_set_by_path(struct request *req, uint64_t size, struct iatt *ret
     int ret = attempt == ATTEMPT_BY_DESCRIPTOR ? replaced_open_unlinked(req, O_WRONLY, &fd) : 0;
     if (ret == 0)
         ret = size_set(req, fd, size, ret_stat);
-    if (ret == -ESTALE && attempt == ATTEMPT_FIRST)
+    if (ret == -ESTALE && attempt != ATTEMPT_BY_DESCRIPTOR)
         replaced_note_refused(req, O_WRONLY | O_TRUNC);
     return ret;
 }

@@ -14,7 +14,8 @@ enum {
     PROGRESS_POLLS_MAX = 10000,
     PROGRESS_TICKS = 3,   /* of user and system time, which are rounded separately */
     USER_TIME_FIELD = 12, /* after the name, in /proc/PID/stat */
-    NOT_READ = -2,        /* -1 is a thread outside any call */
+    ARGUMENTS_READ = 4,
+    NOT_READ = -2, /* -1 is a thread outside any call */
 };
 
 struct caller_state {
@@ -36,7 +37,7 @@ static void caller_read_hop(void *arg)
 }
 
 /* The caller may not have gone to sleep yet. */
-static long syscall_of(const struct request *req)
+static long syscall_of(const struct request *req, unsigned long ret_arguments[ARGUMENTS_READ])
 {
     struct caller_state caller = { .pid = req->in.pid, .file = "syscall" };
 
@@ -48,7 +49,11 @@ static long syscall_of(const struct request *req)
     }
     char *end;
     long number = strtol(caller.text, &end, 10);
-    return end != caller.text ? number : NOT_READ;
+    if (end == caller.text)
+        return NOT_READ;
+    for (unsigned i = 0; i < ARGUMENTS_READ; i++)
+        ret_arguments[i] = strtoul(end, &end, 16);
+    return number;
 }
 
 /* The CPU time of a thread that runs or waits for a CPU; otherwise -1. */
@@ -87,7 +92,19 @@ void caller_await_progress(uint32_t pid)
 
 enum caller_syscall caller_syscall(const struct request *req)
 {
-    switch (syscall_of(req)) {
+    unsigned long arguments[ARGUMENTS_READ] = { 0 };
+
+    switch (syscall_of(req, arguments)) {
+#ifdef SYS_fstat
+    case SYS_fstat:
+        return CALLER_STATS_DESCRIPTOR;
+#endif
+#ifdef SYS_newfstatat
+    case SYS_newfstatat:
+        return arguments[3] & AT_EMPTY_PATH ? CALLER_STATS_DESCRIPTOR : CALLER_OTHER;
+#endif
+    case SYS_statx:
+        return arguments[2] & AT_EMPTY_PATH ? CALLER_STATS_DESCRIPTOR : CALLER_OTHER;
 #ifdef SYS_rename
     case SYS_rename:
 #endif

@@ -8,6 +8,7 @@ enum caller_syscall {
     CALLER_HIDDEN, /* the process cannot be examined */
     CALLER_OTHER,  /* another call, or work of io_uring */
     CALLER_RENAMES,
+    CALLER_STATS_DESCRIPTOR,
     CALLER_TRUNCATES,
     CALLER_WRITES,
 };

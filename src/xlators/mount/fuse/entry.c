@@ -49,6 +49,7 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
     if (!state)
         return -ENOMEM;
     inode->type = stat->mode & S_IFMT;
+    removed_note_attributes(req, inode, &state->last, stat);
     if (S_ISREG(stat->mode))
         pages_note_size(state, stat->size, true);
     uint64_t nodeid = nodeid_get(req, inode);

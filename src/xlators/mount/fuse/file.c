@@ -166,13 +166,16 @@ static int open_answer(struct request *req)
     uint32_t flags = fuse_child_flags(req->fuse, in->flags);
     enum attempt attempt = replaced_attempt(req);
     struct opened_file file = {};
+    AUTO(fd) found = replaced_peek(req, request_inode(req));
     AUTO(fd) fd = replaced_take(req, request_inode(req), flags);
     int ret = 0;
 
     if (!fd)
         ret = attempt == ATTEMPT_BY_DESCRIPTOR ? replaced_open_unlinked(req, flags, &fd)
                                                : open_new(req, flags, &fd, &file);
-    if (ret == -ESTALE && attempt == ATTEMPT_FIRST)
+    if ((ret == -ESTALE || ret == -ENOENT) && found) /* it was opened with other flags */
+        ret = replaced_open_again(req, found->inode, flags, &fd);
+    if (ret == -ESTALE && attempt != ATTEMPT_BY_DESCRIPTOR)
         replaced_note_refused(req, flags);
     if (ret == -EACCES && fuse_cannot_read(req->fuse, in->flags))
         ret = open_new(req, in->flags, &fd, &file);

@@ -30,6 +30,7 @@ xlator_sources += files(
     'pages/truncation.c',
     'pages/version.c',
     'pages/watch.c',
+    'removed.c',
     'replaced.c',
     'request.c',
     'ring.c',

@@ -90,9 +90,14 @@ static void sweep_run(void *arg)
 static bool slot_make(struct fuse *fuse, int32_t pid, uint32_t flags)
 {
     HOLD(&fuse->mutex);
-    struct replaced *slot = slot_of_locked(fuse, pid) ? NULL : slot_free_locked(fuse);
+    struct replaced *slot = slot_of_locked(fuse, pid);
+    if (slot) { /* noted already */
+        slot->until_ns = env_now_ns() + WAIT_NS;
+        return false;
+    }
+    slot = slot_free_locked(fuse);
     if (!slot)
-        return false; /* noted already; or many at once: the others see ESTALE */
+        return false; /* many at once: the others see ESTALE */
     *slot = (struct replaced){ .pid = pid, .flags = flags, .until_ns = env_now_ns() + WAIT_NS };
     fuse->replaced_count++;
     return !fuse->replaced_is_swept && (fuse->replaced_is_swept = true);
@@ -139,11 +144,11 @@ static bool slot_wanted(struct fuse *fuse, int32_t pid, const gfid_t *gfid, uint
         return false;
     HOLD(&fuse->mutex);
     struct replaced *slot = slot_of_locked(fuse, pid);
-    /* what O_TRUNC does must not be done before the kernel has allowed it */
-    if (!slot || (slot->flags & O_TRUNC) || (slot->fd && gfid_equal(&slot->fd->inode->gfid, gfid)))
+    if (!slot || (slot->fd && gfid_equal(&slot->fd->inode->gfid, gfid)))
         return false;
     former = TAKE(slot->fd);
-    *ret_flags = slot->flags;
+    /* what O_TRUNC does must not be done before the kernel has allowed it */
+    *ret_flags = slot->flags & ~(uint32_t)O_TRUNC;
     return true;
 }
 
@@ -153,7 +158,7 @@ static void slot_fill(struct fuse *fuse, int32_t pid, struct fd *fd)
     struct replaced *slot = slot_of_locked(fuse, pid);
     if (slot && !slot->fd) {
         slot->fd = fd_ref(fd);
-        slot->until_ns = env_now_ns() + KEEP_NS;
+        slot->until_ns = MIN(slot->until_ns, env_now_ns() + KEEP_NS);
     }
 }
 
@@ -230,20 +235,34 @@ struct fd *replaced_take(struct request *req, const struct inode *inode, uint32_
         HOLD(&fuse->mutex);
         struct replaced *slot = slot_of_locked(fuse, (int32_t)req->in.pid);
         if (slot) {
-            is_it = slot->fd && slot->fd->inode == inode && !((slot->flags ^ flags) & OPEN_FLAGS);
+            is_it = slot->fd && slot->fd->inode == inode && !(flags & O_TRUNC) &&
+                    !((slot->flags ^ flags) & OPEN_FLAGS);
             slot_end_locked(fuse, slot, &fd);
         }
     }
     return is_it ? TAKE(fd) : NULL;
 }
 
-struct fd *replaced_peek(struct request *req)
+bool replaced_is_noted(const struct request *req)
 {
-    const struct inode *inode = request_inode(req);
+    if (req->fuse->replaced_count == 0)
+        return false;
+    HOLD(&req->fuse->mutex);
+    return slot_of_locked(req->fuse, (int32_t)req->in.pid) != NULL;
+}
 
+struct fd *replaced_peek(struct request *req, const struct inode *inode)
+{
+    if (req->fuse->replaced_count == 0)
+        return NULL;
     HOLD(&req->fuse->mutex);
     const struct replaced *slot = slot_of_locked(req->fuse, (int32_t)req->in.pid);
     return slot && slot->fd && slot->fd->inode == inode ? fd_ref(slot->fd) : NULL;
+}
+
+struct fd *replaced_fd_of(struct request *req, const struct inode *inode)
+{
+    return handle_fd_of(req->fuse, inode) ?: replaced_peek(req, inode);
 }
 
 void replaced_over(struct request *req)
@@ -272,9 +291,14 @@ void replaced_note_refused(struct request *req, uint32_t flags)
 int replaced_open_unlinked(struct request *req, uint32_t flags, struct fd **ret_fd)
 {
     AUTO(fd) holder = handle_fd_of(req->fuse, request_inode(req));
-    if (!holder)
-        return -ESTALE;
-    AUTO(fd) fd = fd_new(holder->inode, flags, req->call.pid);
+
+    return holder ? replaced_open_again(req, holder->inode, flags, ret_fd) : -ESTALE;
+}
+
+int replaced_open_again(struct request *req, struct inode *inode, uint32_t flags,
+                        struct fd **ret_fd)
+{
+    AUTO(fd) fd = fd_new(inode, flags, req->call.pid);
     AUTO(dict) xdata = dict_new();
     if (!fd || !xdata || dict_set_int(xdata, OPEN_AGAIN_KEY, 1) < 0)
         return -ENOMEM;

@@ -22,8 +22,12 @@ must_check int replaced_lookup(struct request *req, const struct lookup_args *ar
 /* After a look-up that found nothing. That may end the open(2); but if Linux had cached the name,
  * it asks once more, and another file may have the name by then. */
 void replaced_miss(struct request *req, const struct lookup_args *args);
-/* The request's file if a look-up has opened it for the thread, owned; else NULL. */
-struct fd *replaced_peek(struct request *req);
+/* Whether the thread's look-ups open what they find. */
+bool replaced_is_noted(const struct request *req) nowait;
+/* The file if a look-up has opened it for the thread, owned; else NULL. */
+struct fd *replaced_peek(struct request *req, const struct inode *inode);
+/* The same, or any other open file of that inode. */
+struct fd *replaced_fd_of(struct request *req, const struct inode *inode);
 /* The file that is open for this OPEN, owned; NULL: none. What was opened for another one is
  * closed: it may have been replaced again since. */
 struct fd *replaced_take(struct request *req, const struct inode *inode, uint32_t flags);
@@ -37,6 +41,9 @@ enum attempt { ATTEMPT_FIRST, ATTEMPT_BY_NAME, ATTEMPT_BY_DESCRIPTOR };
 enum attempt replaced_attempt(struct request *req) nowait;
 /* A first attempt is about to fail with ESTALE. */
 void replaced_note_refused(struct request *req, uint32_t flags);
+/* Opens a file that this mount has open, and that may have no name. *ret_fd is owned. */
+must_check int replaced_open_again(struct request *req, struct inode *inode, uint32_t flags,
+                                   struct fd **ret_fd);
 /* -ESTALE unless this mount has the file open. *ret_fd is owned. */
 must_check int replaced_open_unlinked(struct request *req, uint32_t flags, struct fd **ret_fd);
 

@@ -557,6 +557,13 @@ void request_groups(struct request *req)
         groups_fill(req, false);
 }
 
+/* An inode that went away under its name: with ESTALE the kernel looks the name up anew (it may be
+ * another file's by now, as after a rename over it); ENOENT it would pass on. */
+static int error_of_inode(const struct request *req, int ret)
+{
+    return ret == -ENOENT && (req->operation->flags & OP_INODE) ? -ESTALE : ret;
+}
+
 static int operation_run(struct request *req)
 {
     /* root may do everything anyway, and kernel threads (pid 0) have no /proc entry */
@@ -571,14 +578,7 @@ static int operation_run(struct request *req)
         groups_fill(req, true);
         ret = req->operation->run(req);
     }
-    return ret;
-}
-
-/* An inode that went away under its name: with ESTALE the kernel looks the name up anew (it may be
- * another file's by now, as after a rename over it); ENOENT it would pass on. */
-static int error_of_inode(const struct request *req, int ret)
-{
-    return ret == -ENOENT && (req->operation->flags & OP_INODE) ? -ESTALE : ret;
+    return removed_result(req, error_of_inode(req, ret));
 }
 
 /* Through the gate: an edit of the graph may make it wait, and takes back a wait for a lock. */
@@ -612,7 +612,7 @@ static int request_run(struct request *req)
     if (reads_directly(req) && fuse_fiber_is_alone(req->fuse))
         lane_expect_read((uint64_t)req->fuse->options.poll_usec * NS_PER_US);
     int ret = gate_wait(req);
-    return ret < 0 ? ret : error_of_inode(req, operation_pass(req));
+    return ret < 0 ? ret : operation_pass(req);
 }
 
 /* Registers it where INTERRUPT finds it. */
@@ -671,7 +671,8 @@ bool request_serve(struct request *req)
         request_free(req);
         return true;
     }
-    if (!(req->operation->flags & OP_SIGNALS))
+    /* Any other request may drop pages, and then waits for these two. */
+    if (req->in.opcode == FUSE_READ || req->in.opcode == FUSE_WRITE)
         return request_end(req, request_run(req));
     struct ring_queue *queue = ring_wait_begin(entry);
     int ret = request_run(req);

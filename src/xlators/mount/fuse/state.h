@@ -18,6 +18,7 @@
 #include "xlators/mount/fuse/fuse.h"
 #include "xlators/mount/fuse/fuse_wire.h"
 #include "xlators/mount/fuse/groups.h"
+#include "xlators/mount/fuse/removed.h"
 
 struct inode_state;
 struct request;
@@ -84,7 +85,7 @@ struct handle { /* an open file or directory: fh of the protocol */
 };
 
 struct ring_queue {
-    _Atomic unsigned waits; /* for locks, at present */
+    _Atomic unsigned waits; /* at present */
     _Atomic unsigned added; /* entries, for the most of them that there were */
 };
 
@@ -166,6 +167,7 @@ struct fuse {
     uint64_t forgotten_count;
     struct replaced replaced[FUSE_REPLACED_MAX]; /* under mutex */
     _Atomic unsigned replaced_count;
+    struct retry retries[RETRYING_THREADS]; /* by thread */
     struct caller callers[FUSE_CALLERS_KNOWN]; /* of one chore */
     bool replaced_is_swept;                    /* under mutex */
     _Atomic uint64_t told[FUSE_TOLD_MAX];      /* see attr_is_told */

@@ -13,6 +13,7 @@
 #include "graph/xattr.h"
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/replaced.h"
 
 enum { XATTR_BYTES_MAX = 65536 };
 
@@ -83,7 +84,7 @@ static int gfid_value_reply(struct request *req, uint32_t room, bool text)
 /* The kernel names no handle for these. What was removed while it is open is found through one. */
 static struct fd *fd_if_gone(struct request *req, int ret)
 {
-    return ret == -ESTALE || ret == -ENOENT ? handle_fd_of(req->fuse, request_inode(req)) : NULL;
+    return ret == -ESTALE || ret == -ENOENT ? replaced_fd_of(req, request_inode(req)) : NULL;
 }
 
 /* name NULL: all. *ret_dict is owned. */

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Requests about an inode that has been removed.
+ *
+ * ESTALE makes Linux look the path up again, but only once. If the second attempt also meets a
+ * removal, the program must get ENOENT. And fstat has no second attempt: a FIFO, a working
+ * directory or an O_PATH descriptor is in use without the mount knowing, and gets the attributes
+ * that it last had. For regular files that a second attempt opens, see replaced.h. */
+#pragma once
+
+#include "fop/iatt.h"
+
+struct inode;
+struct request;
+
+enum {
+    RETRYING_THREADS = 256,
+    RETRY_INODES_MAX = 16,
+};
+
+struct retry { /* of a thread whose request has failed with ESTALE; under fuse->mutex */
+    _Atomic uint32_t thread;
+    uint32_t count;
+    uint64_t until_ns;
+    uint64_t keys[RETRY_INODES_MAX]; /* of that request's inodes, and of those found since */
+};
+
+struct last_attributes { /* in an inode_state, under the inode's slots.mutex */
+    uint32_t mode, uid, gid, nsec[3];
+    int64_t sec[3];
+    uint64_t rdev, size;
+};
+
+/* The kernel is being given these attributes. */
+void removed_note_attributes(const struct request *req, struct inode *inode,
+                             struct last_attributes *last, const struct iatt *stat) nowait;
+/* After the bricks have not found the inode of a GETATTR. Returns whether to reply with *ret_stat,
+ * because no other attempt would find more. */
+bool removed_stat(struct request *req, struct iatt *ret_stat);
+/* After every handler. Returns the result for the kernel. */
+int removed_result(struct request *req, int ret);
