@@ -43,9 +43,10 @@ static bool creates_inode(enum fop op)
 }
 
 /* The directory that an RMDIR or RENAME would remove, if any. It is claimed too: nothing may be
- * created in it meanwhile, and only its own sources can tell that it is empty. */
-static int find_victim(struct replicate *rep, struct call *call, const struct entries *entries,
-                       struct inode **ret_victim)
+ * created in it meanwhile, and only its own sources can tell that it is empty. An RMDIR without one
+ * ends here, or it could meet a new directory that it has not claimed. */
+static int find_victim(struct replicate *rep, struct call *call, enum fop op,
+                       const struct entries *entries, struct inode **ret_victim)
 {
     unsigned last = entries->count - 1;
     const struct lookup_args in = { .parent = entries->parent[last], .name = entries->name[last] };
@@ -57,7 +58,7 @@ static int find_victim(struct replicate *rep, struct call *call, const struct en
         ret = *ret_victim ? 0 : -ENOMEM;
     }
     lookup_reply_fini(&out);
-    return ret == -ENOENT ? 0 : MIN(ret, 0);
+    return ret == -ENOENT && op == FOP_RENAME ? 0 : MIN(ret, 0);
 }
 
 static int begin(struct txn *txn, struct call *call, enum fop op, const struct entries *entries,
@@ -66,7 +67,7 @@ static int begin(struct txn *txn, struct call *call, enum fop op, const struct e
     inode_unref(TAKE(*victim));
     txn->count = 0;
     if (op == FOP_RMDIR || op == FOP_RENAME) {
-        int ret = find_victim(txn->rep, call, entries, victim);
+        int ret = find_victim(txn->rep, call, op, entries, victim);
         if (ret < 0)
             return ret;
     }
