@@ -8,7 +8,7 @@
 /* The kernel starts a timeout when the caller runs again, which may be much later. */
 #define LATE_NS (10 * NS_PER_S)
 #define WARY_NS (60 * NS_PER_S)
-#define STALL_NS (100 * NS_PER_MS) /* a shorter wait for the expiry is an ordinary delay */
+#define STALL_NS (100 * NS_PER_MS) /* a shorter wait for the lock is an ordinary delay */
 #define RETRY_NS (200 * NS_PER_US)
 #define MISS_MEMORY_NS (5 * NS_PER_S)
 
@@ -212,29 +212,35 @@ static void name_job_run(void *arg)
     fuse_fiber_leave(fuse);
 }
 
-/* Each brick of a set sends the same recall, so waits that overlap count once. */
-static void note_stall(struct coherence *coherence, uint64_t began_ns)
+/* The entries that the kernel has now all expire within one timeout. Waits for them count once. */
+static void note_stall(struct coherence *coherence, uint64_t until_ns)
 {
     const uint64_t now_ns = env_now_ns();
 
-    if (now_ns - began_ns < STALL_NS)
-        return;
-    if (atomic_exchange(&coherence->stalled_ns, now_ns) <= began_ns)
-        coherence->stalls++;
     coherence->wary_until_ns = now_ns + WARY_NS;
+    if (until_ns <= coherence->stall_end_ns)
+        return;
+    coherence->stalls++;
+    coherence->stall_end_ns = now_ns + CACHE_KERNEL_NS + CACHE_MARGIN_NS + STALL_NS;
+}
+
+static bool name_job_ends_locked(struct name_job *job, uint64_t until_ns)
+{
+    while (!job->is_done &&
+           fcond_wait_until(&job->done, &job->fuse->mutex, "name in the kernel", until_ns) == 0)
+        ;
+    return job->is_done;
 }
 
 static void name_job_wait(void *arg)
 {
     struct name_job *job = arg;
-    const uint64_t began_ns = env_now_ns();
+    const uint64_t stalled_ns = env_now_ns() + STALL_NS;
 
     HOLD(&job->fuse->mutex);
-    while (!job->is_done && fcond_wait_until(&job->done, &job->fuse->mutex, "name in the kernel",
-                                             job->until_ns) == 0)
-        ;
-    if (!job->is_done)
-        note_stall(&job->fuse->coherence, began_ns);
+    if (stalled_ns < job->until_ns && !name_job_ends_locked(job, stalled_ns))
+        note_stall(&job->fuse->coherence, job->until_ns);
+    name_job_ends_locked(job, job->until_ns);
     name_job_unref_locked(job);
 }
 

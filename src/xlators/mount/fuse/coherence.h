@@ -22,7 +22,7 @@ enum {
 
 struct coherence { /* the tables are indexed by hash, and hold env's clock in 2^24 ns units */
     _Atomic uint64_t recalls;
-    _Atomic uint64_t stalls, stalled_ns; /* waits for a name to expire; the end of the latest */
+    _Atomic uint64_t stalls, stall_end_ns; /* waits for a name to expire */
     _Atomic uint64_t wary_until_ns;
     _Atomic uint32_t name_expiry[2][COHERENCE_NAMES]; /* [1]: of missing names */
     _Atomic uint32_t misses[COHERENCE_NAMES];         /* the lowest two bits are their count */
