@@ -21,3 +21,6 @@ if libibverbs.found()
     shared_module('like-iwarp', 'like_iwarp.c', name_prefix: '',
         override_options: ['b_sanitize=none'])
 endif
+
+# For tests/sharing/open_files.py.
+executable('growing-mapping', 'growing_mapping.c')

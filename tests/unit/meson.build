@@ -26,7 +26,7 @@ unit_tests = {
                   'upcall', 'utime', 'worm'],
                  [fixture, sample, xlators, graph, fop, rpc, core]],
     'fop': [['codec', 'name_hash', 'quota', 'xattr_rules'], [sample, graph, fop, rpc, core]],
-    'fuse': [['packets', 'tree'], [xlators, graph, fop, rpc, core]],
+    'fuse': [['packets', 'pages', 'tree'], [xlators, graph, fop, rpc, core]],
     'georep': [['xattrs'], [georep]],
     'graph': [['change_clock', 'edit', 'fanout', 'graph', 'inode', 'layers', 'volfile'],
               [fixture, sample, xlators, graph, fop, rpc, core]],

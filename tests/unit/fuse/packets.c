@@ -510,6 +510,35 @@ static void the_second_try_of_an_open_outlasts_an_unlink(void)
     kernel_free(kernel);
 }
 
+/* LOOKUP finds a directory, which is gone at the next request. */
+static int is_removed_at_once(struct kernel *kernel, struct call *call, enum fop op,
+                              const void *args, void *reply)
+{
+    (void)kernel, (void)call, (void)args;
+    if (op == FOP_LOOKUP || (op == FOP_STAT && !is_unlinked)) {
+        stat_of_file(fop_reply_stat(op, reply), S_IFDIR | 0755);
+        return 0;
+    }
+    return -ESTALE;
+}
+
+static void a_directory_that_is_gone_twice_is_missing(void)
+{
+    struct kernel *kernel = kernel_new(NULL);
+    struct fuse_entry_out entry;
+
+    kernel_init(kernel);
+    kernel->answer = is_removed_at_once;
+    for (int attempt = 0; attempt < 4; attempt++) {
+        is_unlinked = attempt < 2; /* later, ESTALE has another cause */
+        check_equal(kernel_ask(kernel, FUSE_LOOKUP, 1, "d", 2, &entry, sizeof(entry)),
+                    sizeof(entry));
+        check_equal(kernel_ask(kernel, FUSE_UNLINK, entry.nodeid, "f", 2, &entry, 0),
+                    attempt == 1 ? -ENOENT : -ESTALE);
+    }
+    kernel_free(kernel);
+}
+
 static int flush_ask(struct kernel *kernel, struct opened file, uint64_t owner)
 {
     struct fuse_flush_in flush = { .fh = file.fh, .lock_owner = owner };
@@ -1154,6 +1183,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(read_bytes_are_the_childs, REAL),
     FIBER_CASE(direct_opens_bypass_the_page_cache, REAL),
     FIBER_CASE(the_second_try_of_an_open_outlasts_an_unlink, REAL),
+    FIBER_CASE(a_directory_that_is_gone_twice_is_missing, REAL),
     FIBER_CASE(flush_reaches_the_child_after_writes_and_locks_only, REAL),
     FIBER_CASE(a_write_takes_set_user_id_away, REAL),
     FIBER_CASE(fallocate_modes_become_operations, REAL),

@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""What has been removed gives ENOENT by name, and still answers fstat."""
+import contextlib
+import errno
+import os
+import random
+import stat
+
+import workers
+import harness
+
+
+def ignoring(*errors):
+    """Makes a step of several calls, each of which may fail with these errors."""
+    def run(*calls):
+        for call in calls:
+            try:
+                call()
+            except OSError as error:
+                if error.errno not in errors:
+                    raise
+    return run
+
+
+def fill(top, *_):
+    directory = top / str(random.randrange(2))
+    entry = directory / "entry"
+    ignoring(errno.ENOENT, errno.EEXIST)(
+        directory.mkdir, lambda: entry.write_bytes(b"x"), entry.read_bytes, entry.stat,
+        lambda: os.utime(entry), lambda: os.listdir(directory), lambda: os.utime(directory),
+        lambda: os.link(entry, directory / "link"), (directory / "link").unlink)
+
+
+def prune(top, *_):
+    directory = top / str(random.randrange(2))
+    ignoring(errno.ENOENT, errno.ENOTEMPTY)((directory / "entry").unlink, directory.rmdir)
+
+
+def a_pruned_cache_gives_no_estale(test, volume):
+    mounts = [volume.mount().path, volume.mount().path]
+    errors = workers.together([(step, top) for top in mounts for step in (fill, prune)],
+                              test.number(4, 40))
+    test.equal(errors, [set()] * 4, "unexpected errors")
+
+
+def replace(top, number, _):
+    (top / f"new{number}").write_bytes(b"new")
+    (top / f"new{number}").replace(top / "file")
+
+
+def use(top, *_):
+    path = top / "file"
+    path.stat(), path.read_bytes(), path.write_bytes(b"other"), path.chmod(0o600), os.utime(path)
+
+
+def a_replaced_name_is_never_missing(test, volume):
+    one, other = volume.mount().path, volume.mount().path
+    (one / "file").touch()
+    errors = workers.together([(replace, one), (use, other), (use, other)], test.number(3, 30))
+    test.equal(errors, [set()] * 3, "errors")
+
+
+def a_file_that_another_mount_appends_to_can_be_linked(test, volume):
+    one, other = volume.mount().path, volume.mount().path
+    for number in range(test.number(30, 1500)):
+        replace(one, 0, number)
+        with open(other / "file", "ab", 0) as file:
+            file.write(b"more")
+            os.fsync(file.fileno())
+        os.link(one / "file", one / "link")
+        test.require((one / "link").read_bytes() == b"newmore", "the link has both writes")
+        with contextlib.suppress(FileNotFoundError):
+            (random.choice((one, other)) / "link").unlink()
+
+
+def what_is_in_use_answers_fstat(test, volume):
+    mount = volume.mount().path
+    kinds = {"fifo": (os.mkfifo, os.O_RDWR, os.unlink),
+             "directory": (os.mkdir, os.O_PATH, os.rmdir),
+             "file": (lambda path: path.write_bytes(b"12345"), os.O_PATH, os.unlink),
+             "symlink": (lambda path: path.symlink_to("x"), os.O_PATH | os.O_NOFOLLOW, os.unlink)}
+    for who, remover in (("this mount", mount), ("another mount", volume.mount().path)):
+        for name, (make, flags, remove) in kinds.items():
+            make(mount / name)
+            fd = os.open(mount / name, flags)
+            before = os.fstat(fd)
+            remove(remover / name)
+            test.await_true(lambda fd=fd: os.fstat(fd).st_nlink == 0, f"{name} has no links")
+            after = os.fstat(fd)
+            test.equal((after.st_mode, after.st_ino, after.st_size, after.st_mtime_ns),
+                       (before.st_mode, before.st_ino, before.st_size, before.st_mtime_ns),
+                       f"a {name} that {who} has removed")
+            test.await_true(lambda name=name: not os.path.lexists(mount / name), "the name is gone")
+            os.close(fd)
+
+
+def a_removed_working_directory_is_empty(test, volume):
+    mount, other = volume.mount().path, volume.mount().path
+    for remover in mount, other:
+        (mount / "d").mkdir()
+        with contextlib.chdir(mount / "d"):
+            (remover / "d").rmdir()
+            test.check(stat.S_ISDIR(os.stat(".").st_mode), "stat of the working directory")
+            for call in os.mkdir, os.stat, lambda name: open(name, "wb"):
+                test.equal(harness.errno_of(call, "new"), errno.ENOENT, "a name in it")
+        test.await_true(lambda: not (mount / "d").exists(), "the name is gone")
+
+
+workers.main([a_pruned_cache_gives_no_estale, a_replaced_name_is_never_missing,
+              a_file_that_another_mount_appends_to_can_be_linked, what_is_in_use_answers_fstat,
+              a_removed_working_directory_is_empty], __doc__)
