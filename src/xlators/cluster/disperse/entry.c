@@ -83,7 +83,8 @@ static int sync_replacement(const struct entry_txn *txn, const struct rename_arg
     return ret == -EIO || error_is_absent(ret) ? 0 : ret;
 }
 
-/* Only the victim's own current bricks can tell that it is empty. */
+/* Only the victim's own current bricks can tell that it is empty. An RMDIR without one ends
+ * here, or it could meet a new directory that it has not claimed. */
 static int find_victim(struct entry_txn *txn, const void *args)
 {
     struct iatt stat;
@@ -92,6 +93,8 @@ static int find_victim(struct entry_txn *txn, const void *args)
     int ret = find(txn, target_parent(txn), txn->name, &stat);
     if (ret == 0 && txn->op == FOP_RENAME && S_ISREG(stat.mode))
         return sync_replacement(txn, args);
+    if (ret == 0 && txn->op == FOP_RMDIR && !stat.mode)
+        return -ENOENT;
     if (ret < 0 || !S_ISDIR(stat.mode))
         return ret;
     txn->victim = inode_get(txn->parent[0]->table, &stat.gfid);
