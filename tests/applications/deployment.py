@@ -42,7 +42,8 @@ class Workplace:
         self.test, self.top, self.other = test, top, other
         self.local = test.fresh_dir("local")
         os.chmod(self.local, 0o777)
-        for name in ("mixed_io.py", "lmdb_accounts.py"):    # a user may not reach the source
+        for name in ("mixed_io.py", "lmdb_accounts.py", "shared_directories.py"):
+            # A user may not reach the source.
             shutil.copy(f"{HERE}/{name}", self.local)
 
     def shell(self, script, as_user=None, **variables):

@@ -134,6 +134,25 @@ def maildir(place, size):
             <(seq -f '500 %g' 0 $((4 * COUNT - 1)))""", COUNT=10 * size)
 
 
+def spool(place, size):
+    """Workers on both mounts submit jobs, and race to claim them by rename."""
+    place.shell("""
+        mkdir tmp queue active done
+        run="python3 $LOCAL/shared_directories.py spool $COUNT"
+        together "$run $TOP" "$run $OTHER" "$run $TOP" "$run $OTHER"
+        same "$(find $OTHER/{tmp,queue,active} -type f)" '' 'left over'
+        same "$(cat $OTHER/done/* | sort | uniq -u | wc -l)" $((4 * COUNT)) 'jobs done once'
+        """, COUNT=15 * size)
+
+
+def shared_cache(place, size):
+    """Programs on both mounts fill, read and prune a cache."""
+    place.shell("""
+        mkdir cache; run="python3 $LOCAL/shared_directories.py cache $COUNT"
+        together "$run $TOP" "$run $OTHER" "$run $TOP" "$run $OTHER"
+        diff -r cache $OTHER/cache""", COUNT=50 * size)
+
+
 def parallel_build(place, size):
     place.shell(r"""
         for i in $(seq $COUNT); do echo "int f$i(void) { return $i; }" >f$i.c; done
@@ -206,5 +225,5 @@ def mixed_io(place, size):
         diff -r $LOCAL/control $OTHER""", STEPS=60 * size)
 
 
-PROGRAMS = [sqlite_wal, sqlite_journal, postgresql, lmdb, git, rsync, borg, maildir, parallel_build,
-            sed_in_place, overlayfs, qcow2, mixed_io]
+PROGRAMS = [sqlite_wal, sqlite_journal, postgresql, lmdb, git, rsync, borg, maildir, spool,
+            shared_cache, parallel_build, sed_in_place, overlayfs, qcow2, mixed_io]

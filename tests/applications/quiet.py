@@ -33,7 +33,7 @@ class Observer:
         self.test.await_true(lambda: self.health()["status"] == "healthy",
                              lambda: f"a new volume is not healthy: {self.health()['findings']}")
         self.new_errors()
-        self.counts = self.guards()
+        self.counts, self.stalls = self.guards(), self.name_stalls()
         self.test.check(self.counts, "the processes count their guards")
         self.thread = threading.Thread(target=self.watch_health, daemon=True)
         self.thread.start()
@@ -57,6 +57,11 @@ class Observer:
         return {(pid, name): count for pid in pids
                 for name, count in guards_of(self.test, pid).items()}
 
+    def name_stalls(self):
+        """How often each mount has waited for a name in the kernel to expire."""
+        return [int(re.search(r"^name_stalls=(\d+)$", mount.statedump(), re.M)[1])
+                for mount in self.deployment.mounts]
+
     def new_errors(self):
         paths, found = [mount.log for mount in self.deployment.mounts], []
         for server in self.pool.servers:
@@ -74,6 +79,9 @@ class Observer:
         self.test.equal(self.counts.keys() ^ before.keys(), set(), "processes that came or went")
         self.test.equal({key: count for key, count in self.counts.items()
                          if count != before.get(key, 0)}, {}, "guards that fired")
+        before, self.stalls = self.stalls, self.name_stalls()
+        self.test.check(all(new - old <= 1 for old, new in zip(before, self.stalls)),
+                        f"no mount keeps waiting for a timer: {before}, then {self.stalls}")
         errors = self.new_errors()
         self.test.check(not errors, "no error is logged\n" + "".join(errors[:5]))
         complaints, self.complaints = self.complaints, []

@@ -153,7 +153,7 @@ class Daemon:
 
     def statedump(self):
         """The text of a fresh one, which is not kept."""
-        pattern = "/run/gluster/*.%d.dump.*[0-9]" % self.pid
+        pattern = "/proc/%d/root/run/gluster/*.%d.dump.*[0-9]" % (self.pid, self.pid)
         for old in glob.glob(pattern):
             os.unlink(old)
         self.signal(signal.SIGUSR1)
