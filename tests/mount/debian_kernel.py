@@ -32,6 +32,8 @@ CASES = {
                      "test $(head -c 4 /b/d) = AAAA",
     "appends": ": >/a/log; for m in a b; do for i in $(seq 50); do echo record >>/$m/log; done & "
                "done; wait; test $(grep -cx record /a/log) = 100",
+    "growing": "for m in a b; do for way in write append truncate; do "
+               "growing-mapping $way /a/g /$m/g 40; rm /a/g; done; done",
     "unlinked": "cp /a/f /a/u; exec 3</a/u; rm /a/u; cmp /proc/self/fd/3 /tmp/data",
     # Only the writer has its file open: Linux makes a close wait for a write that is under way.
     "frozen": "rm -f /tmp/go; mkfifo /tmp/go; (echo one; read word </tmp/go; echo two) >/a/w & "
@@ -54,6 +56,7 @@ def story(test):
         root = machine.Root(test, MODULES, ["xfs_io"], script)
         for name in "glusterd", "gluster", "glusterfs":
             root.add_program(cluster.program("ours", name))
+        root.add_program(test.tool("growing-mapping"))
         os.symlink("glusterfs", root.dir + "/bin/glusterfsd")
         disk = test.fresh_dir("disk") + "/image"
         test.run(["mkfs.xfs", "-q", "-d", f"file,name={disk},size=320m"])

@@ -1,0 +1,44 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""With FUSE over io_uring, waiting requests never use up the entries of their CPU's queue."""
+import concurrent.futures
+import os
+import signal
+
+import workers
+import harness
+
+URING = "/sys/module/fuse/parameters/enable_uring"
+WAITERS = 24    # a queue starts with at most 8 entries
+
+
+def every_request_reaches_the_mount(test, volume):
+    if not os.path.exists(URING):
+        test.skip("this kernel has no FUSE over io_uring")
+        return
+    with open(URING, encoding="ascii") as state:
+        before = state.read()
+    harness.write_text(URING, "Y")
+    try:
+        mount = volume.mount()
+    finally:
+        harness.write_text(URING, before)
+    test.require("transport=io_uring" in mount.statedump(), "the mount uses io_uring")
+    brick, = volume.server.pids(volume.bricks[0].dir)
+
+    def look_up(number):
+        os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])
+        return (mount.path / str(number)).exists()
+
+    with concurrent.futures.ThreadPoolExecutor(WAITERS) as threads:
+        os.kill(brick, signal.SIGSTOP)
+        try:
+            found = threads.map(look_up, range(WAITERS))
+            test.await_true(lambda: workers.counter(mount, "requests_running") >= WAITERS,
+                            "all lookups have arrived", 20)
+        finally:
+            os.kill(brick, signal.SIGCONT)
+        test.check(not any(found), "they end when the brick continues")
+
+
+workers.main([every_request_reaches_the_mount], __doc__)
