@@ -19,6 +19,15 @@ enum call_times { /* which times the brick sets from ctime (v3 credential flags)
     TIMES_PARENT_CTIME = 8, TIMES_PARENT_MTIME = 16, TIMES_PARENT_ATIME = 32,
 };
 
+/* What the kernel of a mount made by root has checked, with the caller's capabilities and id
+ * mapping (v3 credential flags; mount/fuse/vouch.h). */
+enum call_vouched {
+    VOUCHED_MODE = 1 << 16, /* everything but ACLs */
+    VOUCHED_ACL = 1 << 17,
+    VOUCHED_ALL = VOUCHED_MODE | VOUCHED_ACL,
+};
+#define UID_UNKNOWN UINT32_MAX /* also as a gid; it never creates a file */
+
 struct cache_cover;
 struct client;
 struct call_later;
@@ -31,6 +40,7 @@ struct call {
     struct client *client;   /* on a brick: whose connection; NULL elsewhere */
     int32_t pid;             /* negative: enum call_pid */
     uint32_t uid, gid;
+    uint32_t vouched;        /* enum call_vouched */
     uint32_t group_count;
     const uint32_t *groups;  /* supplementary */
     uint32_t times;          /* enum call_times */

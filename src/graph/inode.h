@@ -40,6 +40,11 @@ void *slot_take(struct slots *slots, const struct xlator *xl) nowait;
 
 struct fd;
 
+struct kernel_view { /* the permissions that a mount has given its kernel: mount/fuse/vouch.c */
+    _Atomic uint64_t owner;
+    _Atomic uint32_t mode, acl, witness;
+};
+
 struct inode {
     gfid_t gfid;                /* fixed */
     struct inode_table *table;
@@ -50,6 +55,7 @@ struct inode {
     struct {
         _Atomic uint64_t not_least, most;
     } kernel_size;              /* see mount/fuse/kernel_size.h */
+    struct kernel_view kernel_view;
     struct slots slots;         /* ended by xlator_type.forget */
     bool owns_key;              /* fixed: inode_by_key finds it */
     _Atomic bool was_locked;       /* a brick has granted this client a lock on it */

@@ -40,6 +40,14 @@ struct dump;
 void dump_section(struct dump *dump, const char *format, ...) printf_like(2, 3);
 void dump_value(struct dump *dump, const char *key, const char *format, ...) printf_like(3, 4);
 
+/* What a brick does with call->vouched, as of its latest handshake. */
+enum vouching {
+    VOUCHING_UNKNOWN, /* it was never reached */
+    VOUCHING_UNSUPPORTED,
+    VOUCHING_IGNORED, /* because of options that can change */
+    VOUCHING_HONOURED,
+};
+
 /* The state of the connection to one brick. */
 struct xlator_link {
     uint32_t connection;  /* differs for every connection; 0: disconnected */
@@ -48,6 +56,7 @@ struct xlator_link {
     bool is_local;        /* the brick runs on this host */
     bool is_idle;         /* closed for lack of use; the brick counts as up */
     bool is_in_grace;     /* it has restarted, and cannot recall the cache leases from before */
+    enum vouching vouching;
 };
 
 /* What the children of a translator with several have of each file. */

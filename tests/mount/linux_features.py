@@ -116,9 +116,9 @@ def ancestry_path_lists_the_names_of_a_file(test, pool, mount):
     test.equal(paths("/g"), ["/d/h", "/g"], "after a link and a rename")
 
 
-def bricks_see_the_first_87_groups(test, pool, mount):
+def more_than_87_groups_count(test, pool, mount):
     groups = ",".join(map(str, range(5001, 5101)))
-    for number, status in (87, 0), (88, 1):
+    for number, status in (87, 0), (88, 0), (101, 1):
         shell(test, mount.dir, f"install -m 040 -g {5000 + number} /dev/null group{number}")
         result = test.run(["setpriv", "--reuid=65534", "--regid=65534", "--groups=" + groups,
                            "cat", f"{mount.dir}/group{number}"], ok=None)
@@ -134,7 +134,7 @@ def story(test):
                  overlayfs_takes_the_mount_as_its_upper_layer,
                  overlayfs_refuses_a_distributed_volume,
                  ancestry_path_lists_the_names_of_a_file,
-                 bricks_see_the_first_87_groups):
+                 more_than_87_groups_count):
         with test.step(case.__name__, limit=300):
             case(test, pool, mount)
 

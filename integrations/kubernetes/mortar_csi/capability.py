@@ -15,7 +15,7 @@ ONE_TARGET = Mode.SINGLE_NODE_WRITER, Mode.SINGLE_NODE_READER_ONLY, Mode.SINGLE_
 MOUNT_FLAG = re.compile(
     r'ro|rw|acl|selinux|no(atime|diratime|dev|exec|suid)|context="[\w:.,-]+"|'
     r"((attribute|entry|negative)-timeout|direct-io-mode|kernel-passthrough|log-level|lru-limit"
-    r"|transport)=[\w.]+", re.ASCII)
+    r"|idmap|transport)=[\w.]+", re.ASCII)
 
 
 def problem(capabilities: Iterable[csi.VolumeCapability]) -> str:

@@ -3,8 +3,9 @@
  * on the brick whatever the client's kernel has judged already.
  * Promises: a caller without the permission that the operation needs gets -EACCES (-EPERM where
  *           only the owner may), and nothing happened. The super-user (super-uid) and internal
- *           callers (negative pid) pass. A new entry inherits its parent's default ACL from the
- *           brick's own file system, which storage/posix lets do it.
+ *           callers (negative pid) pass, and checks that a mount vouches for are not repeated. A
+ *           new entry inherits its parent's default ACL from the brick's own file system, which
+ *           storage/posix lets do it.
  * Keeps:    nothing: attributes are asked of the child at each judgement, so no cache can be stale.
  * Locks:    none. Between judgement and operation a permission may be taken away: as in a kernel
  *           that judged a moment earlier. */
@@ -26,10 +27,24 @@ struct access_control {
 
 enum { OPEN_EXEC = 040, MODE_STICKY = 01000, MODE_SETGID = 02000, MODE_SETUID = 04000 };
 
+/* A mount vouches with root's authority, so only where root is the super-user. */
+static bool is_vouched(const struct xlator *xl, const struct call *call, enum call_vouched what)
+{
+    const struct access_control *control = xl->state;
+    return (call->vouched & what) == what && control->super_uid == 0;
+}
+
 static bool passes(const struct xlator *xl, const struct call *call)
 {
     const struct access_control *control = xl->state;
-    return call->uid == (uint32_t)control->super_uid || call->pid < 0;
+    return call->uid == (uint32_t)control->super_uid || call->pid < 0 ||
+           is_vouched(xl, call, VOUCHED_ALL);
+}
+
+/* For the rules in which ACLs play no part. */
+static bool passes_as_owner(const struct xlator *xl, const struct call *call)
+{
+    return passes(xl, call) || is_vouched(xl, call, VOUCHED_MODE);
 }
 
 /* --- judging an inode ------------------------------------------------------------------------ */
@@ -62,6 +77,10 @@ static int judge(struct xlator *xl, struct call *call, struct inode *inode, cons
         }
     }
     bool may = acl_permits(&subject, call, (uint32_t)control->super_uid, want);
+    if (!subject.acl)
+        may |= is_vouched(xl, call, VOUCHED_MODE);
+    else if (call->uid == UID_UNKNOWN) /* an entry may exclude this caller */
+        may = false;
     getxattr_reply_fini(&reply);
     return may ? 0 : -EACCES;
 }
@@ -78,7 +97,7 @@ static int need(struct xlator *xl, struct call *call, struct inode *inode, uint3
 static int need_owner(struct xlator *xl, struct call *call, struct inode *inode)
 {
     struct iatt stat;
-    if (passes(xl, call))
+    if (passes_as_owner(xl, call))
         return 0;
     int ret = stat_of(xl, call, inode, &stat);
     return ret < 0 ? ret : stat.uid == call->uid ? 0 : -EPERM;
@@ -110,7 +129,7 @@ static int need_removal(struct xlator *xl, struct call *call, struct inode *pare
     int ret = stat_of(xl, call, parent, &stat);
     if (ret == 0)
         ret = judge(xl, call, parent, &stat, ACL_WRITE | ACL_EXECUTE);
-    if (ret < 0 || !(stat.mode & MODE_STICKY) || stat.uid == call->uid)
+    if (ret < 0 || !(stat.mode & MODE_STICKY) || stat.uid == call->uid || passes_as_owner(xl, call))
         return ret;
     ret = fop_lookup(first_child(xl), call, &(struct lookup_args){ .parent = parent, .name = name },
                      &reply);
@@ -282,6 +301,10 @@ static int judge_setattr(struct xlator *xl, struct call *call, struct inode *ino
     if (ret < 0)
         return ret;
     bool owner = stat.uid == call->uid;
+    if (passes_as_owner(xl, call))
+        return !owner && (valid & (VALID_ATIME | VALID_MTIME | VALID_SIZE))
+                   ? judge(xl, call, inode, &stat, ACL_WRITE)
+                   : 0;
     if ((valid & VALID_MODE) && !owner)
         return only_loses_setid(stat.mode, to->mode) && !(valid & (VALID_UID | VALID_GID))
                    ? (is_writer ? 0 : judge(xl, call, inode, &stat, ACL_WRITE))
@@ -308,7 +331,7 @@ static int drop_setgid(struct xlator *xl, struct call *call, struct inode *inode
 {
     struct iatt stat;
 
-    if (passes(xl, call) || !(valid & VALID_MODE) || !(to->mode & MODE_SETGID))
+    if (passes_as_owner(xl, call) || !(valid & VALID_MODE) || !(to->mode & MODE_SETGID))
         return 0;
     int ret = stat_of(xl, call, inode, &stat);
     if (ret == 0 && !call_in_group(call, stat.gid))
@@ -359,7 +382,7 @@ static int judge_xattr(struct xlator *xl, struct call *call, struct inode *inode
     if (strncmp(name, "security.", 9) == 0)
         return need_owner_or_write(xl, call, inode);
     if (strncmp(name, "trusted.", 8) == 0)
-        return passes(xl, call) ? 0 : -EPERM;
+        return passes_as_owner(xl, call) ? 0 : -EPERM;
     return 0;
 }
 

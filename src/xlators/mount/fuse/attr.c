@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <math.h>
 #include <string.h>
 #include <sys/sysmacros.h>
@@ -18,6 +19,7 @@
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
+#include "xlators/mount/fuse/vouch.h"
 
 enum {
     BLOCK_BYTES = 128 * 1024
@@ -120,7 +122,10 @@ static void note_attributes(const struct request *req, const struct iatt *stat)
     struct inode *inode = nodeid_is_tree(req->in.nodeid) ? NULL : request_inode(req);
     struct inode_state *state = inode ? slot_get(&inode->slots, req->fuse->xl) : NULL;
 
-    if (!state || !gfid_equal(&stat->gfid, &inode->gfid))
+    if (!inode || !gfid_equal(&stat->gfid, &inode->gfid))
+        return;
+    vouch_note_stat(req, inode, stat);
+    if (!state)
         return;
     removed_note_attributes(req, inode, &state->last, stat);
     if (S_ISREG(stat->mode))
@@ -459,15 +464,34 @@ static bool is_afterthought(const struct fuse *fuse, const struct fuse_setattr_i
     return (fuse->flags & FUSE_WRITEBACK_CACHE) && in->valid == (FATTR_MTIME | FATTR_CTIME);
 }
 
+/* A chown that clears set-ID bits changes the mode, which CAP_CHOWN alone does not permit. Linux
+ * leaves the clearing to FUSE, and omits that check. */
+static int chown_check(struct request *req)
+{
+    const struct kernel_view *view = &request_inode(req)->kernel_view;
+    const uint64_t owner = view->owner;
+    const struct iatt stat = { .mode = view->mode, .uid = owner >> 32, .gid = (uint32_t)owner };
+
+    if (S_ISDIR(stat.mode) || !(stat.mode & (S_ISUID | S_ISGID)) || stat.uid == req->in.uid)
+        return 0;
+    const uint64_t has = process_capabilities((int32_t)req->in.pid);
+    if (!(has & CAP_TO_MASK(CAP_CHOWN)) || (has & CAP_TO_MASK(CAP_FOWNER)))
+        return 0;
+    request_groups(req);
+    const bool keeps_bits = (stat.mode & (S_ISUID | S_IXGRP)) == 0 &&
+                            (is_in_group(&req->call, stat.gid) || (has & CAP_TO_MASK(CAP_FSETID)));
+    return keeps_bits ? 0 : -EPERM;
+}
+
 static int setattr_answer(struct request *req)
 {
     const struct fuse_setattr_in *in = request_in(req);
     struct fd *fd = in->valid & FATTR_FH ? handle_of(in->fh)->fd : NULL;
     struct iatt set = {}, stat = {};
     int32_t valid = setattr_read(in, &set);
-    int ret = 0;
+    int ret = valid & (VALID_UID | VALID_GID) ? chown_check(req) : 0;
 
-    if (in->valid & FATTR_SIZE) {
+    if (ret == 0 && (in->valid & FATTR_SIZE)) {
         if (fd)
             handle_of(in->fh)->changes++;
         ret = setattr_size(req, in, fd, &stat);

@@ -16,6 +16,7 @@
 #include "xlators/mount/fuse/moved.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
+#include "xlators/mount/fuse/vouch.h"
 #include "xlators/mount/fuse/whiteout.h"
 
 /* --- answers that name an inode --------------------------------------------------------------- */
@@ -59,6 +60,7 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
         strcmp(name, "..") != 0)
         moved_note_parent(req->fuse, inode, request_inode(req));
 
+    vouch_note_stat(req, inode, stat);
     entry_out_fill(req, name, nodeid, stat, ret_entry);
     *ret_inode = TAKE(inode);
     return 0;
@@ -268,10 +270,14 @@ static int create_file(struct request *req, const char *name, struct fd *fd, str
                                 .name = name,
                                 .xdata = xdata };
     struct create_reply out = {};
-    int ret = fop_create(fuse_child(req->fuse), &req->call, &args, &out);
 
+    if (req->call.vouched) /* the kernel has checked only the directory */
+        args.flags |= O_EXCL;
+    int ret = fop_create(fuse_child(req->fuse), &req->call, &args, &out);
     *ret_stat = out.stat;
     create_reply_fini(&out);
+    if (ret == -EEXIST && req->call.vouched && !(in->flags & O_EXCL))
+        return -ESTALE; /* the kernel looks the name up, and checks the file */
     gfid_t wanted;
     bool existed = dict_get_gfid(xdata, "gfid-req", &wanted) == 0 &&
                    !gfid_equal(&wanted, &ret_stat->gfid);
@@ -303,6 +309,7 @@ int create_run(struct request *req)
     if (!handle)
         return -ENOMEM;
     (void)TAKE(fd); /* the handle's now */
+    handle->opener = (struct thread_ids){ req->in.uid, req->in.gid };
     ret = create_reply_send(req, name, &stat, handle);
     if (ret < 0)
         handle_free(req->fuse, handle);

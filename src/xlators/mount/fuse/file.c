@@ -185,6 +185,7 @@ static int open_answer(struct request *req)
     if (!handle)
         return -ENOMEM;
     (void)TAKE(fd); /* the handle's now */
+    handle->opener = (struct thread_ids){ req->in.uid, req->in.gid };
     file.is_for_root = req->in.uid == 0;
     return open_reply_send(req, handle, &file);
 }

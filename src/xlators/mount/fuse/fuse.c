@@ -17,6 +17,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "core/env.h"
 #include "xlators/mount/fuse/alias.h"
@@ -113,6 +114,7 @@ int fuse_mount(struct fuse_mount_config *config, struct graph *graph, struct fus
         return request.fd;
     fuse->mount_dev = request.dev;
     fuse->mounted = true;
+    fuse->is_made_by_root = geteuid() == 0;
     ret = device_start(fuse, request.fd, lane_self());
     if (ret < 0)
         return ret;
@@ -336,6 +338,7 @@ static int fuse_init(struct xlator *xl)
     tree_init(&fuse->tree);
     pthread_mutex_init(&fuse->aliases_mutex, NULL);
     group_cache_init(&fuse->groups, (uint64_t)MAX(fuse->options.gid_timeout, 0) * NS_PER_S);
+    thread_cache_init(&fuse->threads);
     int ret = fuse_direct_parse(fuse);
     return ret < 0 ? ret : traffic_begin(fuse);
 }
@@ -352,6 +355,7 @@ static void fuse_fini(struct xlator *xl)
     free(fuse->ring_queues);
     free(fuse->forgotten);
     group_cache_fini(&fuse->groups);
+    thread_cache_fini(&fuse->threads);
     for (int i = 0; i < FUSE_PENDING_BUCKETS; i++)
         pthread_mutex_destroy(&fuse->pending[i].mutex);
     pthread_mutex_destroy(&fuse->aliases_mutex);
@@ -488,6 +492,8 @@ static const struct option fuse_options[] = {
                 .help = "The kernel drops a file's pages when its time or size changed elsewhere."),
     OPTION_BOOL(struct fuse, FIELD(passthrough), "kernel-passthrough", .fallback = "true",
                 .help = "Off leaves both of the kernel's stacking levels to overlayfs."),
+    OPTION_STR(struct fuse, FIELD(idmap), "idmap",
+               .help = "Whether the mount can be id-mapped. By default it can from Linux 6.13."),
     OPTION_NONE(OPT_INT, "fuse-dev-eperm-ratelimit-ns", .fallback = "10000000", .min = 0,
                 .max = 1000000000,
                 .help = "No effect: reading the device is not retried on EPERM."),

@@ -35,6 +35,7 @@ enum {
 #define WIRE_INIT_EXT (1ull << 30)
 #define WIRE_INIT_DIRECT_IO_ALLOW_MMAP (1ull << 36)
 #define WIRE_INIT_PASSTHROUGH (1ull << 37)
+#define WIRE_INIT_ALLOW_IDMAP (1ull << 40)
 #define WIRE_INIT_OVER_IO_URING (1ull << 41)
 
 struct wire_init_in {

@@ -99,6 +99,35 @@ static struct group_list *groups_read(int32_t pid)
     return list;
 }
 
+/* The last of a field's `count` numbers. */
+static bool status_number(const char *status, const char *key, uint32_t count, uint32_t *ret_number)
+{
+    const char *field = status_field(status, key);
+    uint32_t numbers[4];
+
+    assert(count > 0 && count <= ARRAY_SIZE(numbers));
+    if (!field || numbers_parse(field, numbers, count) != count)
+        return false;
+    *ret_number = numbers[count - 1];
+    return true;
+}
+
+bool process_ids_read(int32_t pid, uint32_t *ret_uid, uint32_t *ret_gid, uint32_t *ret_parent)
+{
+    AUTO_FREE char *status = NULL;
+
+    return status_read(pid, &status) == 0 && status_number(status, "Uid", 4, ret_uid) &&
+           status_number(status, "Gid", 4, ret_gid) && status_number(status, "PPid", 1, ret_parent);
+}
+
+uint64_t process_capabilities(int32_t pid)
+{
+    AUTO_FREE char *status = NULL;
+    const char *field = status_read(pid, &status) < 0 ? NULL : status_field(status, "CapEff");
+
+    return field ? strtoull(field, NULL, 16) : 0;
+}
+
 static bool is_kill_pending(const char *status, const char *field)
 {
     const char *pending = status_field(status, field);

@@ -45,6 +45,10 @@ void group_cache_fini(struct group_cache *cache) nowait;
 /* *ret_list is shared (group_list_unref); NULL: none known. fresh: do not believe the memory. */
 void groups_get(struct group_cache *cache, int32_t pid, uint32_t uid, uint32_t gid, bool fresh,
                 struct group_list **ret_list, bool *ret_remembered);
+/* The thread's file system user and group, and its parent. false: /proc does not show it. */
+bool process_ids_read(int32_t pid, uint32_t *ret_uid, uint32_t *ret_gid, uint32_t *ret_parent);
+/* Its effective capabilities in its own user namespace, one bit each; 0 if /proc does not tell. */
+uint64_t process_capabilities(int32_t pid);
 /* The thread `pid` will not return to user space any more (SIGKILL is pending, or it is gone). */
 bool process_is_dying(int32_t pid);
 /* SIGKILL is pending for it. *process: whose thread it is; of one that is gone this tells, as an

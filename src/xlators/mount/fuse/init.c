@@ -11,6 +11,7 @@
 #include "xlators/mount/fuse/limit.h"
 #include "xlators/mount/fuse/lock.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/vouch.h"
 
 enum {
     MAJOR = 7,
@@ -75,6 +76,27 @@ static bool volume_has_locks(struct request *req)
         return true;
     log_info(req->fuse->xl, 0, "the volume has no locks translator: locks are local to this mount");
     return false;
+}
+
+/* Bricks never learn a caller's mapped user, so they must honour the kernel's check. Elsewhere the
+ * kernel had better refuse the mapping, and go on naming each request's caller. */
+static bool allows_idmap(struct fuse *fuse)
+{
+    const char *option = fuse->options.idmap;
+    bool is_wanted = true;
+
+    if (!fuse->may_vouch || (option && (option_parse_bool(option, &is_wanted) < 0 || !is_wanted)))
+        return false;
+    if (vouching_of_bricks(fuse) != VOUCHING_HONOURED) {
+        log_info(fuse->xl, 0,
+                 "this mount cannot be id-mapped: a brick squashes users, has manage-gids on, or "
+                 "is older than Mortar 0.5");
+        return false;
+    }
+    thread_cache_probe(&fuse->threads);
+    if (!option && !fuse->threads.has_pidfd_info)
+        log_info(fuse->xl, 0, "on this kernel, id-mapped mounts need the option idmap=on");
+    return option || fuse->threads.has_pidfd_info;
 }
 
 static uint64_t flags_offered(const struct wire_init_in *in)
@@ -163,6 +185,10 @@ int init_run(struct request *req)
     if (fuse->options.acl && !(fuse->flags & FUSE_POSIX_ACL))
         log_warn(fuse->xl, 0,
                  "this kernel does not check ACLs on FUSE: they are shown, not enforced");
+    fuse->may_vouch = fuse->is_made_by_root &&
+                      (!fuse->options.acl || (fuse->flags & FUSE_POSIX_ACL));
+    if ((flags_offered(&in) & WIRE_INIT_ALLOW_IDMAP) && allows_idmap(fuse))
+        fuse->flags |= WIRE_INIT_ALLOW_IDMAP;
     limit_check(fuse);
     init_fill(fuse, &in, &out);
     pages_init_reply(fuse, &out);

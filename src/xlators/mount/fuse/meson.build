@@ -35,8 +35,10 @@ xlator_sources += files(
     'request.c',
     'ring.c',
     'subjects.c',
+    'thread_ids.c',
     'traffic.c',
     'tree.c',
+    'vouch.c',
     'whiteout.c',
     'xattr.c',
 )

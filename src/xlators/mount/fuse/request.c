@@ -15,6 +15,7 @@
 #include "xlators/mount/fuse/export.h"
 #include "xlators/mount/fuse/subjects.h"
 #include "xlators/mount/fuse/tree.h"
+#include "xlators/mount/fuse/vouch.h"
 
 enum {
     NAME_BYTES_MAX = 255,
@@ -349,6 +350,14 @@ void requests_cancel(struct fuse *fuse)
 }
 
 /* --- arrival ---------------------------------------------------------------------------------- */
+static void call_fill_ids(struct request *req)
+{
+    const uint32_t root = (uint32_t)req->fuse->options.uid_map_root;
+
+    req->call.uid = req->in.uid == root && root != UID_UNKNOWN ? 0 : req->in.uid;
+    req->call.gid = req->in.gid;
+}
+
 static void call_fill(struct request *req)
 {
     const struct fuse_options *options = &req->fuse->options;
@@ -359,10 +368,7 @@ static void call_fill(struct request *req)
         call->pid = PID_NO_ROOT_SQUASH;
     if (options->client_pid)
         call->pid = (int32_t)options->client_pid;
-    call->uid = req->in.uid;
-    if (options->uid_map_root && call->uid == (uint32_t)options->uid_map_root)
-        call->uid = 0;
-    call->gid = req->in.gid;
+    call_fill_ids(req);
     call->unique = req->in.unique;
     call->cancel = &req->cancel;
     call->may_defer = call->pid >= 0 || call->pid == PID_NO_ROOT_SQUASH;
@@ -553,7 +559,7 @@ static void groups_fill(struct request *req, bool fresh)
 
 void request_groups(struct request *req)
 {
-    if (!req->groups && req->in.uid && req->in.pid)
+    if (!req->groups && req->in.pid)
         groups_fill(req, false);
 }
 
@@ -564,17 +570,31 @@ static int error_of_inode(const struct request *req, int ret)
     return ret == -ENOENT && (req->operation->flags & OP_INODE) ? -ESTALE : ret;
 }
 
+static bool is_refusal(int ret)
+{
+    return ret == -EACCES || ret == -EPERM;
+}
+
 static int operation_run(struct request *req)
 {
     /* root may do everything anyway, and kernel threads (pid 0) have no /proc entry */
-    bool needs_groups = (req->operation->flags & OP_GROUPS) && req->in.uid && req->in.pid;
+    const bool is_checked = (req->operation->flags & OP_GROUPS) && req->in.uid;
 
-    if (needs_groups)
+    if (is_checked && req->in.pid)
         groups_fill(req, false);
+    if (is_checked && vouch_comes_first(req))
+        (void)!vouch_for(req); /* else the bricks decide alone */
     if (req->operation->flags & OP_CACHED)
         coherence_begin(req);
     int ret = req->operation->run(req);
-    if ((ret == -EACCES || ret == -EPERM) && needs_groups && req->groups_remembered) {
+    if (is_refusal(ret) && is_checked && !req->call.vouched) {
+        const int vouched = vouch_for(req);
+        if (vouched == -ESTALE)
+            ret = vouched;
+        else if (vouched == 0)
+            ret = req->operation->run(req);
+    }
+    if (is_refusal(ret) && is_checked && req->groups_remembered) {
         groups_fill(req, true);
         ret = req->operation->run(req);
     }
@@ -601,12 +621,35 @@ static int operation_pass(struct request *req)
     return ret;
 }
 
+/* No permission of the caller's counts for these, and they are the most frequent. */
+static bool runs_as_opener(const struct request *req)
+{
+    const struct handle *handle = req->subjects.handles[0];
+
+    return handle && handle->inode_state && !(req->operation->flags & OP_GROUPS) &&
+           req->in.opcode != FUSE_FALLOCATE && !req->subjects.handles[1]; /* may clear set-ID */
+}
+
+/* Where id-mapped mounts are allowed, Linux leaves the caller out: see thread_ids.h. */
+static void caller_identify(struct request *req)
+{
+    const struct thread_ids ids = runs_as_opener(req)
+                                      ? req->subjects.handles[0]->opener
+                                      : thread_ids_get(&req->fuse->threads, req->in.pid);
+
+    req->in.uid = ids.uid;
+    req->in.gid = ids.gid;
+    call_fill_ids(req);
+}
+
 static int request_run(struct request *req)
 {
     if (!req->operation)
         return -ENOSYS;
     if (req->body_bytes < req->operation->body_min)
         return -EINVAL;
+    if (req->in.uid == UID_UNKNOWN && (req->fuse->flags & WIRE_INIT_ALLOW_IDMAP))
+        caller_identify(req);
     if (req->operation->flags & OP_EARLY)
         return req->operation->run(req);
     if (reads_directly(req) && fuse_fiber_is_alone(req->fuse))

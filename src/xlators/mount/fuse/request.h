@@ -7,8 +7,8 @@
  *     }
  *
  * A handler runs on a fiber of its own and either answers once or returns -errno, which is then the
- * answer. It may be run again after -EACCES/-EPERM (other groups), so it must fail without a
- * trace. */
+ * answer. It may be run again after -EACCES/-EPERM (other groups, vouch.h), so it must fail
+ * without a trace. */
 #pragma once
 
 #include "core/dict.h"

@@ -19,6 +19,7 @@
 #include "xlators/mount/fuse/fuse_wire.h"
 #include "xlators/mount/fuse/groups.h"
 #include "xlators/mount/fuse/removed.h"
+#include "xlators/mount/fuse/thread_ids.h"
 
 struct inode_state;
 struct request;
@@ -35,6 +36,7 @@ enum {
 
 struct fuse_options {
     char *direct_io_mode; /* NULL: auto */
+    char *idmap;          /* a boolean; NULL: where it is cheap */
     char *mountpoint, *dump_fuse, *mountopts;
     double attribute_timeout, entry_timeout, negative_timeout;
     int64_t client_pid, uid_map_root, gid_timeout;
@@ -66,6 +68,7 @@ struct handle { /* an open file or directory: fh of the protocol */
     _Atomic uint32_t refs; /* the kernel's until RELEASE, and of each request that names it */
     pthread_mutex_t mutex;
     struct handle_owner *owners;
+    struct thread_ids opener;          /* of a regular file */
     _Atomic uint64_t changes, flushed; /* writes, and how many a successful FLUSH has followed */
     struct inode_state *inode_state; /* of a regular file, once its open is counted there */
     struct pages *pages;         /* likewise; it and the next seven belong to pages/ */
@@ -131,6 +134,8 @@ struct fuse {
         DIRECT_ALWAYS,
         DIRECT_NEVER
     } direct;
+    bool is_made_by_root;
+    bool may_vouch;      /* see vouch.h */
     bool is_sole_writer; /* fopen-keep-cache is given and auto-invalidation is off */
     _Atomic bool is_passthrough_refused;
 
@@ -155,6 +160,7 @@ struct fuse {
     bool ring_is_used;
     struct ring_queue *ring_queues; /* one a processor; NULL: not used */
     struct group_cache groups;
+    struct thread_cache threads;
     struct tree tree;
     struct coherence coherence;
     pthread_mutex_t aliases_mutex;

@@ -14,6 +14,7 @@
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/replaced.h"
+#include "xlators/mount/fuse/vouch.h"
 
 enum { XATTR_BYTES_MAX = 65536 };
 
@@ -113,6 +114,8 @@ static int brick_value_reply(struct request *req, uint32_t room, const char *nam
 {
     AUTO(dict) dict = NULL;
     int ret = brick_get(req, name, &dict);
+    if ((ret >= 0 || ret == -ENODATA) && strcmp(name, "system.posix_acl_access") == 0 && !req->way)
+        vouch_note_acl(request_inode(req), dict);
     if (ret < 0)
         return ret;
     struct xattr_value value;
@@ -264,6 +267,8 @@ int setxattr_run(struct request *req)
     int ret = set_check(req, name);
     if (ret == 0)
         ret = xattr_set(req, name, req->body + offset, in->size, in->flags);
+    if (ret == 0 && is_acl(name))
+        vouch_forget_acl(request_inode(req));
     if (ret == 0 && extended && (in->setxattr_flags & FUSE_SETXATTR_ACL_KILL_SGID))
         ret = setgid_drop(req);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
@@ -279,5 +284,7 @@ int removexattr_run(struct request *req)
     int ret = set_check(req, name);
     if (ret == 0)
         ret = xattr_remove(req, name);
+    if (ret == 0 && is_acl(name))
+        vouch_forget_acl(request_inode(req));
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }

@@ -36,7 +36,7 @@ static void fill_cred(const struct remote *remote, const struct call *call, stru
     cred->pid = call->pid;
     cred->uid = call->uid;
     cred->gid = call->gid;
-    cred->flags = call->times;
+    cred->flags = call->times | call->vouched;
     cred->ctime_nsec = call->ctime_nsec;
     cred->ctime_sec = call->ctime_sec;
     cred->group_count = MIN(call->group_count, (uint32_t)RPC_GROUPS_MAX);

@@ -268,6 +268,15 @@ void remote_rest(struct remote *remote)
     remote->is_watched_closely = false;
 }
 
+static enum vouching vouching_of(const struct dict *answer)
+{
+    const char *said = dict_get_str(answer, VOUCHING_KEY);
+
+    if (!said)
+        return VOUCHING_UNSUPPORTED;
+    return strcmp(said, "honoured") == 0 ? VOUCHING_HONOURED : VOUCHING_IGNORED;
+}
+
 /* What the brick has of us. *ret_is_kept: files and locks are as we left them. */
 static void note_session(struct remote *remote, const struct dict *answer, uint32_t generation,
                          bool *ret_is_kept)
@@ -277,6 +286,7 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
     cache_connect(remote->cache, answer, generation);
     *ret_is_kept = remote->life && session && strcmp(session, "resumed") == 0;
     remote->has_session = session != NULL;
+    remote->vouching = vouching_of(answer);
     set_heartbeat(remote);
     if (*ret_is_kept)
         return;
@@ -690,6 +700,7 @@ struct xlator_link remote_link(struct xlator *xl)
     return (struct xlator_link){ .connection = visit.generation, .boot = visit.boot,
                                  .is_mortar = remote->has_session,
                                  .is_local = remote->is_same_host,
+                                 .vouching = remote->vouching,
                                  .is_idle = was_idle || remote->is_idle,
                                  .is_in_grace = cache_is_in_grace(remote->cache) };
 }

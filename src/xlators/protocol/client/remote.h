@@ -124,6 +124,7 @@ struct remote {
     int64_t mount_id;                 /* of the brick's disk; 0: unknown. The connector's */
     gfid_t boot_id;                   /* by which we know. The connector's */
     uint64_t boot_end_ns[BOOTS_KNOWN]; /* when we last saw the host in boot n % BOOTS_KNOWN */
+    _Atomic enum vouching vouching;
     _Atomic bool has_session;         /* the brick keeps ours when a connection ends */
     _Atomic bool uses_locks;
     struct anonymous_slot *_Atomic anonymous_slots; /* leased_io.c; or NULL */

@@ -295,6 +295,9 @@ static int find_former(struct handshake *shake)
     int ret = dict_set_str(shake->out, BOOT_KEY, server->boot);
     if (ret == 0)
         ret = cache_holders_announce(session, shake->out);
+    if (ret == 0)
+        ret = dict_set_str(shake->out, VOUCHING_KEY,
+                           server_honours_vouching(server) ? "honoured" : "ignored");
     return ret < 0 ? ret : dict_set_str(shake->out, SESSION_KEY,
                                         shake->is_resumed ? "resumed" : "new");
 }

@@ -130,6 +130,11 @@ static void login_recheck(struct session *session)
     session->client->trusted = is_valid;
 }
 
+bool server_honours_vouching(const struct server *server)
+{
+    return !server->root_squash && !server->all_squash && !server->manage_gids;
+}
+
 bool session_call(struct session *session, const struct rpc_request *req, struct call *call)
 {
     const struct server *server = session->server->state;
@@ -138,7 +143,9 @@ bool session_call(struct session *session, const struct rpc_request *req, struct
     login_recheck(session);
     *call = (struct call){
         .client = session->client, .pid = cred->pid, .uid = cred->uid, .gid = cred->gid,
-        .group_count = cred->group_count, .groups = cred->groups, .times = cred->flags,
+        .group_count = cred->group_count, .groups = cred->groups,
+        .times = cred->flags & ~(uint32_t)VOUCHED_ALL,
+        .vouched = server_honours_vouching(server) ? cred->flags & VOUCHED_ALL : 0,
         .ctime_sec = cred->ctime_sec, .ctime_nsec = cred->ctime_nsec, .unique = req->xid,
         .owner = { .bytes = cred->lk_owner_bytes },
     };

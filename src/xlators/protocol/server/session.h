@@ -122,6 +122,8 @@ void serve_refused(struct rpc_request *req) nowait;       /* rpc_server_config.r
 stage_fn reply_cache_stage;
 extern const struct rpc_program server_handshake_program; /* handshake.c */
 
+/* false: its options decide who a caller is, whatever the client's kernel has permitted. */
+bool server_honours_vouching(const struct server *server) nowait;
 /* Fills call from the request's credential. true: it was squashed, as the options say, and is in no
  * groups. */
 bool session_call(struct session *session, const struct rpc_request *req, struct call *call) nowait;

@@ -43,7 +43,7 @@ struct birth {
     char temp[UUID_TEXT_SIZE + 4]; /* its name in unlink/, "" for none */
     struct mdata mdata;
     bool has_mdata;
-    bool skips_permissions;   /* the option, read once: it can change meanwhile */
+    bool skips_permissions;   /* a mount vouches, or the option, which can change meanwhile */
 };
 
 static void drop_temp(struct birth *birth)
@@ -96,6 +96,15 @@ static int check_layout(struct birth *birth, struct dict **ret_xdata)
     return -EIO;
 }
 
+/* Whether the client's kernel has checked all that the parent asks of the caller. */
+static bool is_vouched(const struct birth *birth)
+{
+    if (birth->call->vouched != VOUCHED_MODE)
+        return birth->call->vouched == VOUCHED_ALL;
+    ssize_t ret = env_fgetxattr(birth->parent.dir->fd, "system.posix_acl_access", NULL, 0);
+    return ret == -ENODATA || ret == -EOPNOTSUPP;
+}
+
 static int birth_begin(struct birth *birth, struct inode *parent, struct iatt *ret_pre,
                        struct dict **ret_xdata)
 {
@@ -109,6 +118,8 @@ static int birth_begin(struct birth *birth, struct inode *parent, struct iatt *r
         ret = parent_begin(posix, parent, birth->name, &birth->parent, ret_pre);
     if (ret == 0)
         ret = check_layout(birth, ret_xdata);
+    if (ret == 0 && is_vouched(birth))
+        birth->skips_permissions = true;
     return ret;
 }
 
@@ -213,7 +224,7 @@ static int make_node(const struct birth *birth, int dir, const char *name, dev_t
         return env_symlinkat(target, dir, name);
     bool is_whiteout = S_ISCHR(birth->mode) && dev == 0; /* Linux lets anyone create one */
     if ((S_ISCHR(birth->mode) || S_ISBLK(birth->mode)) && birth->call->uid != 0 && !is_whiteout &&
-        birth->call->pid != PID_REBALANCE)
+        birth->call->pid != PID_REBALANCE && !birth->call->vouched)
         return -EPERM;
     return env_mknodat(dir, name, birth->mode, dev);
 }

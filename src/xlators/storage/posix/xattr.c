@@ -83,7 +83,8 @@ bool xattr_is_storable(const char *key)
 
 bool xattr_may_set(const char *key, const struct call *call)
 {
-    return call->uid == 0 || call->pid < 0 || strcmp(key, "security.capability") != 0;
+    return call->uid == 0 || call->pid < 0 || call->vouched ||
+           strcmp(key, "security.capability") != 0;
 }
 
 /* --- creation's dict -------------------------------------------------------------------------- */

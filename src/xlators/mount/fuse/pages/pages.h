@@ -82,6 +82,8 @@ void pages_lock_end(const struct request *req, const struct handle *handle);
 /* Another client has changed the file. */
 void pages_recall(struct fuse *fuse, struct inode *inode) nowait;
 fuse_chore_fn pages_poll;
+/* Whether this mount has the file open for writing. */
+bool pages_have_writer(struct inode *inode) nowait;
 /* Whether the kernel may be writing to the file without us. */
 bool pages_have_passthrough_writer(const struct fuse *fuse, struct inode *inode);
 /* Completes the INIT reply. */

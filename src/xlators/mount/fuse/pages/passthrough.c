@@ -166,7 +166,7 @@ void passthrough_release(struct fuse *fuse, struct handle *handle)
     }
 }
 
-static bool is_open_for_writing(struct inode *inode)
+bool pages_have_writer(struct inode *inode)
 {
     const struct fd *fd;
 
@@ -186,5 +186,5 @@ bool pages_have_passthrough_writer(const struct fuse *fuse, struct inode *inode)
     if (!state)
         return false;
     FLOCK(&state->mutex);
-    return state->backing_id && is_open_for_writing(inode);
+    return state->backing_id && pages_have_writer(inode);
 }
