@@ -6,6 +6,7 @@ import fcntl
 import os
 import pathlib
 import re
+import sys
 import time
 
 from csi_site import MIB, Code, Site, capability
@@ -13,6 +14,9 @@ import cluster
 import harness
 import selection
 import support
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "containers"))
+import callers
 
 ANY, BLOCK = capability(), {"block": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 UNKNOWN = "gone-" + "0" * 24
@@ -204,6 +208,20 @@ def snapshots_and_clones(test, site):
     test.check("csi_" not in site.pool[2].gluster("snapshot", "list"), "no snapshot is left")
 
 
+def pod_with_its_own_users_gets_an_idmapped_mount(test, site):
+    if not callers.kernel_maps_fuse():
+        return test.skip("id-mapped mounts by default need Linux 6.13")
+    key, pod = site.create("mapped"), callers.Container()
+    target = site.attach(key)
+    view = pod.idmapped(target)  # as the container runtime does
+    test.equal(callers.Caller(0, 0, (), callers.ALL, pod).shell(
+        view, "mkdir -m 700 db; chown 999:999 db; echo row >db/f; cat db/f"), "row\n", "its root")
+    os.close(view)
+    test.equal([os.stat(target + name).st_uid for name in ("/db", "/db/f")], [999, 0], "owners")
+    site.detach(key, target)
+    site.call("DeleteVolume", volume_id=key)
+
+
 def static_volume_is_never_deleted(test, site):
     path = pathlib.Path(site.root, "-old data/it's \"here\"")
     path.mkdir(parents=True)
@@ -305,6 +323,7 @@ def all_servers_are_down(test, site):
 def story(test):
     site = Site(test)
     for case in (bad_requests_change_nothing, names_stay_text, claim_is_shared_and_limited,
+                 pod_with_its_own_users_gets_an_idmapped_mount,
                  snapshots_and_clones, static_volume_is_never_deleted, key_can_do_nothing_else,
                  pods_outlive_the_driver, one_server_is_down, all_servers_are_down):
         if test.args.only.takes(case.__name__):
