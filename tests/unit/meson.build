@@ -88,6 +88,11 @@ foreach name : ['brick_process', 'handshake_request', 'health_events', 'settings
         suite: ['unit', 'mgmt'], timeout: 120)
 endforeach
 
+test('mgmt/snapshot_record', executable('unit-mgmt-snapshot_record', 'mgmt' / 'snapshot_record.c',
+        dependencies: [cmocka, mgmt, graph, fop, rpc, core]),
+    args: meson.project_source_root() / 'tests' / 'fuzz' / 'corpus' / 'snapshot_record',
+    suite: ['unit', 'mgmt'], timeout: 120)
+
 # glusterd's commands, over doubles of what they use.
 test('mgmt/commands', executable('unit-mgmt-commands', 'mgmt' / 'commands.c',
         'mgmt' / 'commands_doubles.c',

@@ -32,12 +32,12 @@ static json_t *volume_hint(const struct config *config, const char *name)
 
 static json_t *snapshot_hint(const struct config *config, const char *name)
 {
-    json_auto_t *records = snapshots_all(config, SNAPSHOT_READY);
-    json_auto_t *exact = snapshot_named(config, name);
+    AUTO(snapshot) records = snapshots_all(config, SNAPSHOT_READY);
+    AUTO(snapshot) exact = snapshot_named(config, name);
     struct nearest nearest = { .typed = name };
 
-    for (size_t i = 0; !exact && i < json_array_size(records); i++)
-        offer(&nearest, field(json_array_get(records, i), "name"));
+    for_each_snapshot(record, exact ? NULL : records)
+        offer(&nearest, record->name);
     return suggestion(&nearest);
 }
 
@@ -106,11 +106,11 @@ static json_t *mount_hint(const struct config *config, const char *id)
     AUTO_FREE char *name = strndup(id, strcspn(id, is_snapshot ? "/" : "/."));
     if (!name || (!is_snapshot && config_volume(config, name)))
         return NULL;
-    json_auto_t *record = snapshot_named(config, name);
-    if (record && !command_truth(record, "active"))
+    AUTO(snapshot) record = snapshot_named(config, name);
+    if (record && record->active != ANSWER_YES)
         return json_sprintf("run 'gluster snapshot activate %s' first.", name);
     if (record)
-        return json_sprintf("did you mean /snaps/%s/%s?", name, field(record, "volume"));
+        return json_sprintf("did you mean /snaps/%s/%s?", name, record->volume);
     json_auto_t *other = (is_snapshot ? snapshot_hint : volume_hint)(config, name);
     return json_sprintf("there is no such %s%s%s", is_snapshot ? "snapshot" : "volume",
                         other ? "; " : ".", json_string_value(other) ?: "");

@@ -49,13 +49,12 @@ struct succession {
     gfid_t from, to;
 };
 
-static void entry_hand_over(json_t *entry, const void *arg)
+static void entry_hand_over(struct snapshot_entry *entry, const void *arg)
 {
     const struct succession *succession = arg;
-    const gfid_t node = uuid_field(entry, "node");
 
-    if (gfid_equal(&node, &succession->from))
-        field_put(entry, "node", uuid_to_json(&succession->to));
+    if (gfid_equal(&entry->node, &succession->from))
+        entry->node = succession->to;
 }
 
 /* A new installation under a member's name takes over its bricks, and the snapshots beside them. */

@@ -157,12 +157,9 @@ static int volume_rename_hosts(struct change *change, const char *name)
     return ret;
 }
 
-static void entry_rename(json_t *entry, const void *request)
+static void entry_rename(struct snapshot_entry *entry, const void *request)
 {
-    const char *name = new_name_of(request, field_text(entry, "host"));
-
-    if (name)
-        field_put(entry, "host", json_string(name));
+    entry->host = new_name_of(request, entry->host) ?: entry->host;
 }
 
 static int rename_prepare(struct change *change)

@@ -97,12 +97,12 @@ json_t *bitrot_record(const struct volume *volume)
                : NULL;
 }
 
-int bitrot_inherit(struct volume *volume, const json_t *recorded, const char *scrub)
+int bitrot_inherit(struct volume *volume, const char *recorded, const char *scrub)
 {
     option_set_drop(&volume->others, BITROT_KEPT_LINE);
-    if (!json_is_string(recorded))
+    if (!recorded)
         return 0;
-    int ret = option_set_put(&volume->others, BITROT_KEPT_LINE, json_string_value(recorded));
+    int ret = option_set_put(&volume->others, BITROT_KEPT_LINE, recorded);
     if (ret < 0 || !scrub)
         return ret;
     return volume_set_option(volume, BITROT_OPTION, "on")

@@ -98,33 +98,30 @@ static void task_compare(json_t *events, const struct volume *before, const stru
             now->name);
 }
 
-static bool has_snapshot(const json_t *records, const json_t *record)
+static bool has_snapshot(struct snapshot *records, const char *id)
 {
-    for (size_t i = 0; i < json_array_size(records); i++)
-        if (field_is(json_array_get(records, i), "id", field(record, "id")))
+    for_each_snapshot(record, records)
+        if (strcmp(record->id, id) == 0)
             return true;
     return false;
 }
 
 static void snapshots_compare(json_t *events, const struct volume *before, const struct volume *now)
 {
-    json_auto_t *old = snapshots_of(before, SNAPSHOT_READY);
-    json_auto_t *new = snapshots_of(now, SNAPSHOT_READY);
+    AUTO(snapshot) old = snapshots_of(before, SNAPSHOT_READY);
+    AUTO(snapshot) new = snapshots_of(now, SNAPSHOT_READY);
     const char *restored = option_set_get(&now->others, "restored_from_snap") ?: "";
 
-    for (size_t i = 0; i < json_array_size(new); i++) {
-        const char *name = field(json_array_get(new, i), "name");
-        if (!has_snapshot(old, json_array_get(new, i)))
-            ADD(events, "SNAPSHOT_CREATED", now->name, name, "Snapshot %s of volume %s was taken.",
-                name, now->name);
-    }
-    for (size_t i = 0; i < json_array_size(old); i++) {
-        const json_t *record = json_array_get(old, i);
-        const bool is_restored = field_is(record, "uuid", restored);
-        if (!has_snapshot(new, record))
+    for_each_snapshot(record, new)
+        if (!has_snapshot(old, record->id))
+            ADD(events, "SNAPSHOT_CREATED", now->name, record->name,
+                "Snapshot %s of volume %s was taken.", record->name, now->name);
+    for_each_snapshot(record, old) {
+        const bool is_restored = strcmp(record->uuid, restored) == 0;
+        if (!has_snapshot(new, record->id))
             ADD(events, is_restored ? "SNAPSHOT_RESTORED" : "SNAPSHOT_DELETED", now->name,
-                field(record, "name"), "Snapshot %s of volume %s was %s.", field(record, "name"),
-                now->name, is_restored ? "restored" : "deleted");
+                record->name, "Snapshot %s of volume %s was %s.", record->name, now->name,
+                is_restored ? "restored" : "deleted");
     }
 }
 

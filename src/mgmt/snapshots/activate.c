@@ -14,8 +14,7 @@ enum {
 
 static int active_set(struct operation *operation, bool is_active)
 {
-    if (json_object_set_new(operation->record, "active", json_boolean(is_active)) < 0)
-        return -ENOMEM;
+    operation->record->active = answer_of(is_active);
     return snapshot_put(operation->change.next, operation->record);
 }
 
@@ -38,8 +37,8 @@ static int copies_check(struct activation *activation)
 {
     struct operation *operation = &activation->operation;
     struct change *change = &operation->change;
-    const struct volume *volume = config_volume(change->next, field(operation->record, "volume"));
-    json_auto_t *found = copies_survey(change->glusterd, volume, field(operation->record, "id"));
+    const struct volume *volume = config_volume(change->next, operation->record->volume);
+    json_auto_t *found = copies_survey(change->glusterd, volume, operation->record->id);
     AUTO(inventory) inventory = inventory_take(volume, operation->record, found);
 
     if (!inventory)
@@ -47,7 +46,7 @@ static int copies_check(struct activation *activation)
     inventory_note_losses(inventory);
     quorum_reinstate(change->glusterd, inventory);
     activation->has_offline_disk = false;
-    for_each_in(entry, operation->record, "bricks") {
+    for_each_entry(entry, operation->record) {
         if (inventory->copies[entry_index].state != COPY_OFFLINE)
             continue;
         activation->has_offline_disk = true;
@@ -55,7 +54,7 @@ static int copies_check(struct activation *activation)
         if (inventory->set > 1 &&
             2 * inventory_set_holders(inventory, entry_index, COPIES_LIKELY) <= inventory->set &&
             inventory_set_spare(inventory, entry_index, COPIES_LIKELY) >= 0)
-            field_put(entry, "lost", json_true());
+            entry->is_lost = true;
     }
     if (command_truth(operation->request, "force") ? has_readable_set(inventory)
                                                    : inventory_spare(inventory, COPIES_LIKELY) >= 0)
@@ -72,9 +71,8 @@ static int activate_prepare(struct change *change)
 
     if (ret < 0)
         return ret;
-    if (command_truth(operation->record, "active") && !command_truth(operation->request, "force"))
-        return refuse(change, "Snapshot %s is already activated.",
-                      field(operation->record, "name"));
+    if (operation->record->active == ANSWER_YES && !command_truth(operation->request, "force"))
+        return refuse(change, "Snapshot %s is already activated.", operation->record->name);
     ret = steps_check_support(change)
               ?: copies_check(container_of(operation, struct activation, operation));
     return ret ?: active_set(operation, true);
@@ -85,9 +83,8 @@ static int deactivate_prepare(struct change *change)
     struct operation *operation = operation_in(change);
     int ret = operation_find(operation, ".");
 
-    if (ret == 0 && !command_truth(operation->record, "active"))
-        return refuse(change, "Snapshot %s is already deactivated.",
-                      field(operation->record, "name"));
+    if (ret == 0 && operation->record->active != ANSWER_YES)
+        return refuse(change, "Snapshot %s is already deactivated.", operation->record->name);
     return ret ?: active_set(operation, false);
 }
 
@@ -102,9 +99,9 @@ static int bricks_await(struct operation *operation, char error[BRICKS_ERROR_SIZ
                                env_now_ns() + BRICKS_LIMIT_S * NS_PER_S, error);
 }
 
-static bool has_device(const json_t *entry)
+static bool has_device(const struct snapshot_entry *entry)
 {
-    return *field(entry, "device");
+    return *entry->device;
 }
 
 json_t *snapshot_deactivate(const json_t *request, void *arg)

@@ -14,10 +14,10 @@ bool browse_name_is_valid(const char *name)
 }
 
 /* Without the login, which would be readable in the client's log. */
-static void snapshot_put_volfile(struct volgen *gen, const json_t *record)
+static void snapshot_put_volfile(struct volgen *gen, const struct snapshot *record)
 {
     AUTO(volume) volume = snapshot_volume(gen->config, record);
-    AUTO_FREE char *key = volgen_format(gen, "snapshot.%s", field(record, "name"));
+    AUTO_FREE char *key = volgen_format(gen, "snapshot.%s", record->name);
     AUTO_FREE char *text = NULL;
     char id[UUID_TEXT_SIZE];
     int ret = volume && key
@@ -39,11 +39,11 @@ void browse_volgen(struct volgen *gen)
 
     if (!volgen_is_on(gen, BROWSE_OPTION))
         return;
-    json_auto_t *records = snapshots_of(gen->volume, SNAPSHOT_READY);
+    AUTO(snapshot) records = snapshots_reverse(snapshots_of(gen->volume, SNAPSHOT_READY));
     volgen_layer(gen, "features/snapshots", "snapview-client"); /* Samba sets options by name */
-    for (size_t i = json_array_size(records); i-- > 0;)         /* the text reverses them */
-        if (command_truth(json_array_get(records, i), "active"))
-            snapshot_put_volfile(gen, json_array_get(records, i));
+    for_each_snapshot(record, records)                          /* the text reverses them */
+        if (record->active == ANSWER_YES)
+            snapshot_put_volfile(gen, record);
     if (browse_name_is_valid(directory)) /* earlier releases stored any value */
         volgen_put(gen, "snapshot-directory", "%s", directory);
     volgen_put(gen, "show-snapshot-directory", "%s",

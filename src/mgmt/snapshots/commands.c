@@ -13,7 +13,7 @@ struct operation operation_of(struct glusterd *glusterd, const json_t *request)
 
 void operation_fini(struct operation *operation)
 {
-    json_decref(operation->record);
+    snapshot_free(operation->record);
     change_fini(&operation->change);
 }
 
@@ -28,12 +28,25 @@ int operation_find(struct operation *operation, const char *missing_suffix)
     struct change *change = &operation->change;
     const char *name = field(operation->request, "name");
 
-    json_decref(operation->record);
+    snapshot_free(operation->record);
     operation->record = snapshot_named(change->next, name);
     if (operation->record)
         return 0;
     return refuse_as(change, ERROR_NO_SNAPSHOT,
                      refuse(change, "Snapshot (%s) does not exist%s", name, missing_suffix));
+}
+
+int operation_list(struct operation *operation, const char *name)
+{
+    struct change *change = &operation->change;
+    const struct volume *volume = name ? config_volume(change->next, name) : NULL;
+
+    if (name && !volume)
+        return refuse(change, "Volume (%s) does not exist", name);
+    snapshot_free(operation->record);
+    operation->record = volume ? snapshots_of(volume, SNAPSHOT_READY)
+                               : snapshots_all(change->next, SNAPSHOT_READY);
+    return 0;
 }
 
 int operation_edit_and_view(struct operation *operation, change_fn *edit,
@@ -55,11 +68,10 @@ json_t *operation_answer(struct operation *operation, int ret)
         ret = refuse(&operation->change, "The volume has too many bricks for snapshots");
     if (ret < 0)
         return change_answer(&operation->change, ret);
-    const struct volume *volume = config_volume(operation->change.next,
-                                                field(operation->record, "volume"));
-    return json_pack("{s:i, s:s, s:s, s:s, s:o}", "ret", 0, "name",
-                     field(operation->record, "name"), "uuid", field(operation->record, "uuid"),
-                     "volume", volume->name, "volume-id", uuid_to_json(&volume->id));
+    const struct volume *volume = config_volume(operation->change.next, operation->record->volume);
+    return json_pack("{s:i, s:s, s:s, s:s, s:o}", "ret", 0, "name", operation->record->name, "uuid",
+                     operation->record->uuid, "volume", volume->name, "volume-id",
+                     uuid_to_json(&volume->id));
 }
 
 json_t *snapshot(const json_t *request, void *arg)

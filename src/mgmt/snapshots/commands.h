@@ -17,7 +17,7 @@ enum { /* what --xml shows */
 struct operation {
     struct change change;
     const json_t *request;
-    json_t *record; /* the one that the command is about; owned */
+    struct snapshot *record; /* the one that the command is about, or a list; owned */
 };
 struct operation operation_of(struct glusterd *glusterd, const json_t *request) nowait;
 void operation_fini(struct operation *operation);
@@ -25,6 +25,8 @@ void operation_fini(struct operation *operation);
 #define operation_in(change_) container_of(change_, struct operation, change)
 /* In a prepare function: sets `record` to the snapshot that the request names, or refuses. */
 must_check int operation_find(struct operation *operation, const char *missing_suffix) nowait;
+/* Sets `record` to the list of the ready snapshots of that volume, or with NULL of all. */
+must_check int operation_list(struct operation *operation, const char *volume) nowait;
 /* Runs `edit`, unless that is NULL. Then gets the configuration, and refuses a request's "volume"
  * that it lacks. *ret_only is that volume, or NULL for all. */
 must_check int operation_edit_and_view(struct operation *operation, change_fn *edit,
@@ -42,23 +44,25 @@ command_fn snapshot_config;                               /* limits.c */
 command_fn snapshot_schedule;                             /* schedule.c */
 
 /* quorum.c: refuses unless the entries with a copy hold every acknowledged change. */
-must_check int quorum_check(struct change *change, const json_t *record) nowait;
-/* Whether no copy of the set knows that entry to lack something: true, false, or NULL if a server
- * has not looked. `findings` has the "stale" and "root-version" of each entry. */
-json_t *quorum_is_whole(const json_t *record, const json_t *findings, size_t index) nowait;
+must_check int quorum_check(struct change *change, const struct snapshot *record) nowait;
+/* Takes from a step's reply which replicas the copy knows to be stale, and its root's version. */
+void entry_note_findings(struct snapshot_entry *entry, const json_t *reply) nowait;
+/* Whether, by those, no copy of the set knows that entry to lack something. None: a server has not
+ * looked. */
+enum answer quorum_is_whole(const struct snapshot *record, size_t index) nowait;
 /* Self-heal demotes the other copies of a file that was being written, and makes them equal to one.
  * If that one is lost meanwhile, the whole copies must count again: they have all that was
  * synced. */
 struct inventory;
 void quorum_reinstate(struct glusterd *glusterd, const struct inventory *inventory);
 /* After the copies are finished. */
-must_check int quorum_check_sources(struct change *change, const json_t *record);
-/* If entries are "dropped", drops as many from each set, and lowers the record's replica count. */
-must_check int quorum_narrow(struct change *change, json_t *record) nowait;
+must_check int quorum_check_sources(struct change *change, const struct snapshot *record);
+/* If entries are dropped, drops as many from each set, and lowers the record's replica count. */
+must_check int quorum_narrow(struct change *change, struct snapshot *record) nowait;
 /* The index of the volume's brick that has the entry's ID, or -ENOENT. */
-int brick_with_id(const struct volume *volume, const json_t *entry) nowait;
+int brick_with_id(const struct volume *volume, const struct snapshot_entry *entry) nowait;
 /* Whether, by the standings in the bricks' replies, this one is filled and not rolled back. */
-bool quorum_has_vote(const json_t *record, const json_t *replies, size_t index) nowait;
+bool quorum_has_vote(const struct snapshot *record, const json_t *replies, size_t index) nowait;
 
 /* delete.c: gives up a snapshot that is still being created. */
 must_check int snapshot_abort(struct glusterd *glusterd, const char *id);

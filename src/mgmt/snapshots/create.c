@@ -38,7 +38,6 @@ struct creation {
     int64_t epoch;
     struct volume_task task;
     int64_t pause_us;
-    json_t *finished; /* the entries, with what their servers found in the copies */
     bool may_repeat, must_repeat;
 };
 
@@ -53,10 +52,10 @@ static bool is_down(const json_t *reply)
 
 /* For a clone: an empty brick beside the volume's present one. Without one the clone has fewer
  * replicas, like the volume, or else uses the old disk. */
-static int entry_blank(struct change *change, json_t *record, const json_t *source, size_t index,
-                       const json_t *reply)
+static int entry_blank(struct change *change, struct snapshot *record,
+                       const struct snapshot *source, size_t index, const json_t *reply)
 {
-    const struct volume *volume = config_volume(change->next, field(record, "volume"));
+    const struct volume *volume = config_volume(change->next, record->volume);
     AUTO(inventory) inventory = inventory_take(volume, source, NULL);
     const bool is_unreachable = command_truth(reply, "unreachable");
 
@@ -64,50 +63,48 @@ static int entry_blank(struct change *change, json_t *record, const json_t *sour
         return -ENOMEM;
     const struct copy *copy = &inventory->copies[index];
     if (is_unreachable && !copy->is_stranded)
-        return step_refuse(change, snapshot_entry(record, index), reply);
-    if (copy->home &&
-        json_array_set_new(json_object_get(record, "bricks"), index,
-                           inventory_entry_at_home(inventory, index, field(record, "id"),
-                                                   index + 1)) < 0)
-        return -ENOMEM;
-    json_t *fields = json_pack("{s:s, s:s, s:b}", "method", METHOD_BLANK, "absence",
-                               is_unreachable ? "its copy is on a server that does not respond"
-                                              : "its copy is missing or not running",
-                               "dropped",
-                               !copy->home &&
-                                   (is_unreachable || volume_set_size(volume) < inventory->set));
-    return json_object_update_new(snapshot_entry(record, index), fields) < 0 ? -ENOMEM : 0;
+        return step_refuse(change, &record->entries[index], reply);
+    struct snapshot_entry blank = copy->home
+                                      ? inventory_entry_at_home(inventory, index, record, index + 1)
+                                      : record->entries[index];
+    blank.method = METHOD_BLANK;
+    blank.absence = is_unreachable ? "its copy is on a server that does not respond"
+                                   : "its copy is missing or not running";
+    blank.dropped = answer_of(!copy->home &&
+                              (is_unreachable || volume_set_size(volume) < inventory->set));
+    return snapshot_entry_put(record, index, &blank, NULL);
 }
 
-static int entry_fill(struct change *change, json_t *record, const json_t *replies, size_t index)
+static int entry_fill(struct change *change, struct snapshot *record, const json_t *replies,
+                      size_t index)
 {
     const json_t *reply = json_array_get(replies, index);
-    json_t *entry = snapshot_entry(record, index);
+    struct snapshot_entry *entry = snapshot_entry(record, index);
     const int64_t error = command_number(reply, "errno", 0);
-    json_auto_t *source = snapshot_get(change->next, field(record, "source"));
-    const json_t *original = snapshot_entry(source, index);
+    AUTO(snapshot) source = snapshot_get(change->next, record->source);
+    const struct snapshot_entry *original = snapshot_entry(source, index);
 
-    if (command_truth(original, "filling"))
+    if (original && original->stage == STAGE_FILLING)
         return entry_blank(change, record, source, index, reply);
-    if (command_truth(original, "whole"))
-        field_put(entry, "whole", json_true());
+    if (original && original->whole == ANSWER_YES)
+        entry->whole = ANSWER_YES;
     if (!step_succeeded(reply) && !is_down(reply))
         return refuse_as(change,
                          error == EMEDIUMTYPE || error == EXDEV ? ERROR_NO_METHOD
                                                                 : ERROR_MANAGEMENT,
                          step_refuse(change, entry, reply));
     if (quorum_has_vote(record, replies, index))
-        return json_object_update(entry, json_object_get(reply, "entry")) < 0 ? -ENOMEM : 0;
+        return field_is_known(reply, "entry")
+                   ? snapshot_entry_put(record, index, entry, json_object_get(reply, "entry"))
+                   : -ENOMEM;
     if (source)
         return entry_blank(change, record, source, index, reply);
-    json_object_set_new(entry, "absence",
-                        json_string(is_down(reply) ? "it is not running"
-                                                   : "self-heal has not filled it yet"));
+    entry->absence = is_down(reply) ? "it is not running" : "self-heal has not filled it yet";
     return 0;
 }
 
 /* The replies are not of one instant, so a late one can have a floor above an early one's stamp. */
-static json_t *bricks_probe(struct glusterd *glusterd, const json_t *record)
+static json_t *bricks_probe(struct glusterd *glusterd, const struct snapshot *record)
 {
     json_auto_t *replies = steps_run(glusterd, record, "probe", NULL, PROBE_LIMIT_S);
 
@@ -117,26 +114,35 @@ static json_t *bricks_probe(struct glusterd *glusterd, const json_t *record)
     return TAKE(replies);
 }
 
-static int record_begin(struct creation *creation, const struct volume *source, const char *volume,
-                        json_t *fields)
+/* original: the snapshot that is being cloned and served as `source`, or NULL. */
+static int record_begin(struct creation *creation, const struct volume *source,
+                        const struct snapshot *original)
 {
     struct operation *operation = &creation->operation;
     struct change *change = &operation->change;
+    const char *volume = original ? original->volume : source->name;
+    struct snapshot *record = snapshot_new(source, volume, creation->name, &creation->id);
 
-    json_decref(operation->record);
-    json_t *record = operation->record = snapshot_new(source, volume, creation->name,
-                                                      &creation->id);
-    if (json_object_update_new(record, fields) < 0 ||
-        json_object_set_new(record, "owner", uuid_to_json(&change->next->node)) < 0)
+    snapshot_free(operation->record);
+    operation->record = record;
+    if (!record || !(record->owner = snapshot_keep(record, uuid_to_json(&change->next->node))) ||
+        (original && !(record->source = snapshot_keep(record, json_string(original->id)))))
         return -ENOMEM;
+    if (original) {
+        record->forced = answer_of(original->forced == ANSWER_YES || original->slots > 0);
+    } else {
+        record->forced = answer_of(command_truth(operation->request, "force"));
+        record->description = command_text(operation->request, "description", NULL);
+        record->schedule = command_text(operation->request, "schedule", NULL);
+    }
     int ret = steps_check_support(change);
     json_auto_t *replies = ret < 0 ? NULL : bricks_probe(change->glusterd, record);
-    for (size_t i = 0; i < snapshot_width(record) && ret == 0; i++)
+    for (size_t i = 0; i < record->width && ret == 0; i++)
         ret = replies ? entry_fill(change, record, replies, i) : -ENOMEM;
     ret = ret ?: quorum_check(change, record) ?: quorum_narrow(change, record);
-    for (size_t i = snapshot_width(record); ret == 0 && i-- > 0;)
-        if (command_truth(snapshot_entry(record, i), "dropped"))
-            json_array_remove(json_object_get(record, "bricks"), i);
+    for (size_t i = record->width; ret == 0 && i-- > 0;)
+        if (record->entries[i].dropped == ANSWER_YES)
+            snapshot_entry_remove(record, i);
     return ret ?: snapshot_put(change->next, record);
 }
 
@@ -144,14 +150,12 @@ static int record_begin(struct creation *creation, const struct volume *source, 
 static int check_idle(const struct config *config, const char *volume, const char *source,
                       const char *name)
 {
-    json_auto_t *records = snapshots_all(config, SNAPSHOT_CREATING);
+    AUTO(snapshot) records = snapshots_all(config, SNAPSHOT_CREATING);
 
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        const json_t *record = json_array_get(records, i);
-        if (field_is(record, "name", name) ||
-            (field_is(record, "volume", volume) && field_is(record, "source", source)))
+    for_each_snapshot(record, records)
+        if (strcmp(record->name, name) == 0 ||
+            (strcmp(record->volume, volume) == 0 && strcmp(record->source, source) == 0))
             return -ESTALE;
-    }
     return 0;
 }
 
@@ -186,10 +190,9 @@ static int volume_check(struct change *change, const struct volume *volume, cons
 static int create_prepare(struct change *change)
 {
     struct creation *creation = creation_in(change);
-    const json_t *request = creation->operation.request;
-    const char *name = field(request, "volume");
+    const char *name = field(creation->operation.request, "volume");
     const struct volume *volume = config_volume(change->next, name);
-    json_auto_t *existing = snapshot_named(change->next, creation->name);
+    AUTO(snapshot) existing = snapshot_named(change->next, creation->name);
 
     if (existing)
         return refuse_as(change, ERROR_SNAPSHOT_EXISTS,
@@ -201,23 +204,19 @@ static int create_prepare(struct change *change)
     creation->epoch = volume_topology_epoch(volume);
     creation->task = (struct volume_task){ 0 };
     (void)task_get(volume, &creation->task); /* none: it stays zero */
-    return record_begin(creation, volume, name,
-                        json_pack("{s:s*, s:s*, s:b}", "description",
-                                  command_text(request, "description", NULL), "schedule",
-                                  command_text(request, "schedule", NULL), "force",
-                                  command_truth(request, "force")));
+    return record_begin(creation, volume, NULL);
 }
 
 /* --- the copies ------------------------------------------------------------------------------- */
 
-static bool is_captured(const json_t *entry)
+static bool is_captured(const struct snapshot_entry *entry)
 {
-    return entry_has_copy(entry) && !field_is(entry, "method", METHOD_BLANK);
+    return entry_has_copy(entry) && !entry_uses(entry, METHOD_BLANK);
 }
 
-static bool is_unfinished(const json_t *entry)
+static bool is_unfinished(const struct snapshot_entry *entry)
 {
-    return is_captured(entry) && !command_truth(entry, "finished");
+    return is_captured(entry) && !entry->is_examined;
 }
 
 static int phase_run(struct operation *operation, const char *verb, entry_filter *filter,
@@ -231,13 +230,13 @@ static int phase_run(struct operation *operation, const char *verb, entry_filter
 /* A file system takes its snapshot at one instant, so one brick alone needs no recall. */
 static int writers_recall(struct operation *operation)
 {
-    const json_t *record = operation->record, *first = snapshot_entry(record, 0);
+    const struct snapshot *record = operation->record;
+    const struct snapshot_entry *first = &record->entries[0];
 
-    if (*field(record, "source") ||
-        (snapshot_width(record) == 1 &&
-         (*field(first, "device") || field_is(first, "method", METHOD_BTRFS))))
+    if (*record->source ||
+        (record->width == 1 && (*first->device || entry_uses(first, METHOD_BTRFS))))
         return 0;
-    operation->change.name = field(record, "volume");
+    operation->change.name = record->volume;
     int ret = leases_recall(&operation->change, RECALL_WRITERS);
     operation->change.name = "";
     return ret;
@@ -260,11 +259,11 @@ static bool has_renames_of(const json_t *reply, const json_t *other)
 }
 
 /* Heal treats each directory alone, and would leave the file with both names. */
-static bool splits_rename(const json_t *record, const json_t *held)
+static bool splits_rename(const struct snapshot *record, const json_t *held)
 {
-    const size_t set = (size_t)command_number(record, "set", 1);
+    const size_t set = (size_t)record->set;
 
-    for (size_t i = 0; i < snapshot_width(record); i++)
+    for (size_t i = 0; i < record->width; i++)
         for (size_t j = i - i % set; j < i - i % set + set; j++)
             if (!has_renames_of(json_array_get(held, i), json_array_get(held, j)))
                 return true;
@@ -275,17 +274,17 @@ static bool splits_rename(const json_t *record, const json_t *held)
 static int capture(struct creation *creation)
 {
     struct operation *operation = &creation->operation;
-    const json_t *record = operation->record;
+    const struct snapshot *record = operation->record;
     json_auto_t *held = NULL;
     int ret = phase_run(operation, "hold", is_captured, HOLD_LIMIT_S, &held);
     json_auto_t *released = steps_run(operation->change.glusterd, record, "release", is_captured,
                                       HOLD_LIMIT_S);
 
-    for (size_t i = 0; i < snapshot_width(record) && ret == 0; i++) {
-        const json_t *entry = snapshot_entry(record, i);
+    for (size_t i = 0; i < record->width && ret == 0; i++) {
+        const struct snapshot_entry *entry = snapshot_entry(record, i);
         if (is_captured(entry) && !quorum_has_vote(record, held, i))
-            ret = refuse(&operation->change, "Brick %s:%s has lost its vote meanwhile",
-                         field(entry, "host"), field(entry, "path"));
+            ret = refuse(&operation->change, "Brick %s:%s has lost its vote meanwhile", entry->host,
+                         entry->path);
         creation->pause_us = MAX(creation->pause_us,
                                  command_number(json_array_get(released, i), "pause-us", 0));
     }
@@ -311,15 +310,9 @@ static int copies_finish(struct operation *operation)
                   ? refuse(&operation->change, "glusterd is stopping")
                   : phase_run(operation, "finish", is_unfinished, SYNC_LIMIT_S, &replies);
         is_done = true;
-        for (size_t i = 0; i < snapshot_width(operation->record); i++) {
-            json_t *entry = snapshot_entry(operation->record, i);
-            const json_t *reply = json_array_get(replies, i);
-            if (command_truth(reply, "done") &&
-                json_object_update_new(entry,
-                                       json_pack("{s:b, s:I, s:O*}", "finished", true, "stale",
-                                                 field_number(reply, "stale"), "root-version",
-                                                 json_object_get(reply, "root-version"))) < 0)
-                ret = -ENOMEM;
+        for_each_entry(entry, operation->record) {
+            if (command_truth(json_array_get(replies, entry_index), "done"))
+                entry_note_findings(entry, json_array_get(replies, entry_index));
             is_done &= !is_unfinished(entry);
         }
     }
@@ -327,16 +320,11 @@ static int copies_finish(struct operation *operation)
 }
 
 /* The leader gives a snapshot up when it loses touch with the server that takes it. */
-static int record_reload(struct operation *operation)
+static int record_reload(struct operation *operation, struct snapshot **ret_record)
 {
-    json_t *record = snapshot_get(operation->change.next, field(operation->record, "id"));
-
-    if (!field_is(record, "state", SNAPSHOT_CREATING)) {
-        json_decref(record);
+    *ret_record = snapshot_get(operation->change.next, operation->record->id);
+    if (!snapshot_is(*ret_record, SNAPSHOT_CREATING))
         return refuse(&operation->change, "The pool gave it up, because this server did not reply");
-    }
-    json_decref(operation->record);
-    operation->record = record;
     return 0;
 }
 
@@ -344,24 +332,21 @@ static int ready_prepare(struct change *change)
 {
     struct creation *creation = creation_in(change);
     struct volume_task task = { 0 };
-    int ret = record_reload(&creation->operation);
+    AUTO(snapshot) record = NULL;
+    int ret = record_reload(&creation->operation, &record);
 
     if (ret < 0)
         return ret;
-    json_t *record = creation->operation.record;
-    const struct volume *volume = config_volume(change->next, field(record, "volume"));
+    const struct volume *volume = config_volume(change->next, record->volume);
     if (volume_topology_epoch(volume) != creation->epoch ||
         (task_get(volume, &task) && !gfid_equal(&task.id, &creation->task.id)))
         return refuse(change, "The volume's bricks were changed or rebalanced meanwhile");
-    json_object_del(record, "owner");
-    for_each_in(entry, record, "bricks") {
-        json_t *is_whole = quorum_is_whole(record, creation->finished, entry_index);
-        if (is_whole && entry_has_copy(entry))
-            field_put(entry, "whole", is_whole);
-    }
-    if (json_object_set_new(record, "state", json_string(SNAPSHOT_READY)) < 0 ||
-        json_object_set_new(record, "pause-us", json_integer(creation->pause_us)) < 0)
-        return -ENOMEM;
+    for_each_entry(entry, record)
+        if (entry_has_copy(entry))
+            entry->whole = quorum_is_whole(creation->operation.record, entry_index);
+    record->owner = "";
+    record->state = SNAPSHOT_READY;
+    record->pause_us = creation->pause_us;
     return snapshot_put(change->next, record);
 }
 
@@ -380,10 +365,8 @@ static int attempt_run(struct creation *creation, change_fn *begin, change_fn *e
         ret = phase_run(operation, "prepare", entry_has_copy, SYNC_LIMIT_S, &replies);
     if (ret == 0)
         ret = writers_recall(operation) ?: capture(creation) ?: copies_finish(operation);
-    creation->finished = json_incref(json_object_get(operation->record, "bricks"));
     if (ret == 0)
         ret = change_run(&operation->change, end);
-    json_decref(TAKE(creation->finished));
     running_end(&running);
     if (ret < 0 && has_begun && snapshot_abort(glusterd, running.id) == 0) {
         AUTO_FREE char *problem = NULL; /* the leader goes on with what is left */
@@ -483,23 +466,19 @@ static int clone_prepare(struct change *change)
 {
     struct creation *creation = creation_in(change);
     const char *name = field(creation->operation.request, "snapshot");
-    json_auto_t *source = snapshot_named(change->next, name);
+    AUTO(snapshot) source = snapshot_named(change->next, name);
 
     if (!source)
         return refuse(change, "Failed to find :%s snap", name);
     int ret = clone_name_check(change, creation->name);
-    if (ret == 0 && !command_truth(source, "active"))
+    if (ret == 0 && source->active != ANSWER_YES)
         ret = refuse(change, "Snapshot %s is not activated", name);
     if (ret == 0)
-        ret = check_idle(change->next, field(source, "volume"), field(source, "id"),
-                         creation->name);
+        ret = check_idle(change->next, source->volume, source->id, creation->name);
     AUTO(volume) volume = ret < 0 ? NULL : snapshot_volume(change->next, source);
     if (!volume)
         return ret ?: -ENOMEM;
-    return record_begin(creation, volume, field(source, "volume"),
-                        json_pack("{s:s, s:b}", "source", field(source, "id"), "force",
-                                  command_truth(source, "force") ||
-                                      field_is_known(source, "slots")));
+    return record_begin(creation, volume, source);
 }
 
 static char *secret_make(void)
@@ -511,7 +490,7 @@ static char *secret_make(void)
     return strdup(gfid_format(&secret, text));
 }
 
-static int clone_fill(struct volume *clone, const struct volume *origin, json_t *record)
+static int clone_fill(struct volume *clone, const struct volume *origin, struct snapshot *record)
 {
     clone->id = snapshot_volume_id(record);
     clone->transport = origin->transport;
@@ -522,13 +501,12 @@ static int clone_fill(struct volume *clone, const struct volume *origin, json_t 
         option_set_add(&clone->options, &origin->options) < 0)
         return -ENOMEM;
     volume_drop_origin_options(clone);
-    int ret = volume_take_layout(clone, record)
-                  ?: bitrot_inherit(clone, json_object_get(record, "bitrot"), "Active");
-    for (size_t i = 0; i < snapshot_width(record) && ret == 0; i++) {
-        json_t *entry = snapshot_entry(record, i);
-        const char *suffix = marks_suffix(field(entry, "id"));
+    int ret = volume_take_layout(clone, record) ?: bitrot_inherit(clone, record->bitrot, "Active");
+    for (size_t i = 0; i < record->width && ret == 0; i++) {
+        struct snapshot_entry *entry = &record->entries[i];
+        const char *suffix = marks_suffix(entry->id);
         if (!suffix ||
-            json_object_set_new(entry, "id", json_sprintf("%s%s", clone->name, suffix)) < 0)
+            !(entry->id = snapshot_keep(record, json_sprintf("%s%s", clone->name, suffix))))
             return -EINVAL;
         ret = volume_take_brick(clone, entry, true);
     }
@@ -539,13 +517,14 @@ static int volume_prepare(struct change *change)
 {
     struct creation *creation = creation_in(change);
     char error[STORE_ERROR_SIZE];
-    int ret = record_reload(&creation->operation) ?: clone_name_check(change, creation->name);
-    json_t *record = creation->operation.record;
+    AUTO(snapshot) record = NULL;
+    int ret = record_reload(&creation->operation, &record)
+                  ?: clone_name_check(change, creation->name);
     AUTO(volume) clone = ret < 0 ? NULL : volume_new(creation->name);
 
     if (!clone)
         return ret ?: -ENOMEM;
-    ret = clone_fill(clone, config_volume(change->next, field(record, "volume")), record);
+    ret = clone_fill(clone, config_volume(change->next, record->volume), record);
     if (ret == 0 && store_check(change->next, clone, error) < 0)
         ret = refuse(change, "%s", error);
     return ret ?: snapshot_drop(change->next, record)

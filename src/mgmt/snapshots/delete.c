@@ -26,38 +26,35 @@ struct round {
     const json_t *replies;
 };
 
-static bool is_open(const json_t *entry)
+static bool is_open(const struct snapshot_entry *entry)
 {
-    return !command_truth(entry, "done");
+    return entry->work != WORK_DONE;
 }
 
-static bool has_left(const struct config *config, const json_t *entry)
+static bool has_left(const struct config *config, const struct snapshot_entry *entry)
 {
-    const gfid_t node = uuid_field(entry, "node");
-
-    return !gfid_equal(&node, &config->node) && !members_find(&config->members, &node);
+    return !gfid_equal(&entry->node, &config->node) &&
+           !members_find(&config->members, &entry->node);
 }
 
 /* A restored entry has the old brick in its slot. That is removed only after this commit. */
 static int progress_prepare(struct change *change)
 {
     const struct round *round = container_of(operation_in(change), struct round, operation);
-    json_auto_t *record = snapshot_get(change->next, field(round->operation.record, "id"));
+    AUTO(snapshot) record = snapshot_get(change->next, round->operation.record->id);
     bool is_done = true;
 
     if (!record)
         return 0;
-    assert(field_is(record, "state", SNAPSHOT_DELETING));
-    for (size_t i = 0; i < snapshot_width(record); i++) {
-        json_t *entry = snapshot_entry(record, i);
-        const bool was_restore = command_truth(snapshot_entry(round->operation.record, i),
-                                               "restore");
-        const bool is_gone = has_left(change->next, entry);
-        if (is_gone || step_succeeded(json_array_get(round->replies, i))) {
-            json_object_del(entry, "restore");
-            if (is_gone || !was_restore || *field(entry, "device"))
-                json_object_set_new(entry, "done", json_true());
-        }
+    assert(snapshot_is(record, SNAPSHOT_DELETING));
+    assert(record->width == round->operation.record->width);
+    for_each_entry(entry, record) {
+        const bool was_restore = round->operation.record->entries[entry_index].work == WORK_RESTORE;
+        const bool has_succeeded = step_succeeded(json_array_get(round->replies, entry_index));
+        if (has_left(change->next, entry) || (has_succeeded && (!was_restore || *entry->device)))
+            entry->work = WORK_DONE;
+        else if (has_succeeded && entry->work == WORK_RESTORE)
+            entry->work = WORK_REMOVE;
         is_done &= !is_open(entry);
     }
     return is_done ? snapshot_drop(change->next, record) : snapshot_put(change->next, record);
@@ -68,14 +65,15 @@ static int round_run(struct glusterd *glusterd, const char *id, char **ret_probl
 {
     AUTO(config) config = pool_get(glusterd->pool);
     struct round round = { .operation = operation_of(glusterd, NULL) };
-    const json_t *record = round.operation.record = snapshot_get(config, id);
-    const bool has_work = field_is(record, "state", SNAPSHOT_DELETING);
+    const struct snapshot *record = round.operation.record = snapshot_get(config, id);
+    const bool has_work = snapshot_is(record, SNAPSHOT_DELETING);
     json_auto_t *replies = has_work ? steps_run(glusterd, record, "settle", is_open, STEP_LIMIT_S)
                                     : NULL;
     bool has_progress = false, is_busy = false;
 
     for (size_t i = 0; i < json_array_size(replies); i++) {
-        const json_t *reply = json_array_get(replies, i), *entry = snapshot_entry(record, i);
+        const json_t *reply = json_array_get(replies, i);
+        const struct snapshot_entry *entry = &record->entries[i];
         const int64_t error = command_number(reply, "errno", 0);
         has_progress |= step_succeeded(reply) || (is_open(entry) && has_left(config, entry));
         is_busy |= error == EAGAIN || error == ECANCELED;
@@ -107,24 +105,23 @@ int snapshot_settle(struct glusterd *glusterd, const char *id, uint64_t until_ns
 
 /* --- the commands ----------------------------------------------------------------------------- */
 
-static int deleting_set(struct change *change, json_t *record)
+static int deleting_set(struct change *change, struct snapshot *record)
 {
-    if (json_object_set_new(record, "state", json_string(SNAPSHOT_DELETING)) < 0 ||
-        json_object_set_new(record, "since", json_integer(env_wallclock().tv_sec)) < 0)
-        return -ENOMEM;
-    for (size_t i = 0; i < snapshot_width(record); i++)
-        if (!entry_has_copy(snapshot_entry(record, i)))
-            json_object_set_new(snapshot_entry(record, i), "done", json_true());
+    record->state = SNAPSHOT_DELETING;
+    record->since = env_wallclock().tv_sec;
+    for_each_entry(entry, record)
+        if (!entry_has_copy(entry))
+            entry->work = WORK_DONE;
     return repair_forget(change->next, record) ?: snapshot_put(change->next, record);
 }
 
 static int abort_prepare(struct change *change)
 {
-    json_auto_t *record = snapshot_get(change->next, field(operation_in(change)->request, "id"));
+    AUTO(snapshot) record = snapshot_get(change->next, field(operation_in(change)->request, "id"));
 
-    if (!field_is(record, "state", SNAPSHOT_CREATING))
+    if (!snapshot_is(record, SNAPSHOT_CREATING))
         return 0;
-    json_object_set_new(record, "aborted", json_true());
+    record->is_aborted = true;
     return deleting_set(change, record);
 }
 
@@ -140,21 +137,12 @@ int snapshot_abort(struct glusterd *glusterd, const char *id)
 static int delete_prepare(struct change *change)
 {
     struct operation *operation = operation_in(change);
-    const char *name = command_text(operation->request, "volume", NULL);
-    const struct volume *volume = name ? config_volume(change->next, name) : NULL;
-    int ret = 0;
+    const char *volume = command_text(operation->request, "volume", NULL);
+    int ret = volume || command_truth(operation->request, "all") ? operation_list(operation, volume)
+                                                                 : operation_find(operation, "");
 
-    if (name && !volume)
-        return refuse(change, "Volume (%s) does not exist", name);
-    if (name || command_truth(operation->request, "all")) {
-        json_decref(operation->record);
-        operation->record = volume ? snapshots_of(volume, SNAPSHOT_READY)
-                                   : snapshots_all(change->next, SNAPSHOT_READY);
-    } else if ((ret = operation_find(operation, "")) == 0) {
-        operation->record = json_pack("[o]", operation->record);
-    }
-    for (size_t i = 0; i < json_array_size(operation->record) && ret == 0; i++)
-        ret = deleting_set(change, json_array_get(operation->record, i));
+    for_each_snapshot(record, operation->record)
+        ret = ret ?: deleting_set(change, record);
     return ret;
 }
 
@@ -167,15 +155,14 @@ json_t *snapshot_delete(const json_t *request, void *arg)
     if (ret < 0)
         return operation_answer(&operation, ret);
     json_t *names = json_array(), *details = json_array(), *notes = NULL;
-    for (size_t i = 0; i < json_array_size(operation.record); i++) {
-        const json_t *record = json_array_get(operation.record, i);
+    for_each_snapshot(record, operation.record) {
         AUTO_FREE char *problem = NULL;
-        if (env_now_ns() < until_ns &&
-            snapshot_settle(arg, field(record, "id"), until_ns, &problem) < 0 && problem && !notes)
+        if (env_now_ns() < until_ns && snapshot_settle(arg, record->id, until_ns, &problem) < 0 &&
+            problem && !notes)
             notes = json_sprintf("Some space will be freed later. %s", problem);
-        json_array_append(names, json_object_get(record, "name"));
-        json_array_append_new(details, json_pack("{s:s, s:s}", "name", field(record, "name"),
-                                                 "uuid", field(record, "uuid")));
+        json_array_append_new(names, json_string(record->name));
+        json_array_append_new(details,
+                              json_pack("{s:s, s:s}", "name", record->name, "uuid", record->uuid));
     }
     return json_pack("{s:i, s:o, s:o, s:o*}", "ret", 0, "snapshots", names, "deleted", details,
                      "notes", notes);
@@ -185,18 +172,18 @@ void snapshots_trim(struct glusterd *glusterd, const char *name, const char *sch
 {
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *volume = config_volume(config, name);
-    json_auto_t *records = volume ? snapshots_of(volume, SNAPSHOT_READY) : NULL;
+    AUTO(snapshot)
+    records = volume ? snapshots_reverse(snapshots_of(volume, SNAPSHOT_READY)) : NULL;
     size_t newer = 0;
 
     assert(keep > 0);
-    for (size_t i = json_array_size(records); i-- > 0;) {
-        const json_t *record = json_array_get(records, i);
-        if ((schedule && !field_is(record, "schedule", schedule)) || ++newer <= keep)
+    for_each_snapshot(record, records) {
+        if ((schedule && strcmp(record->schedule ?: "", schedule) != 0) || ++newer <= keep)
             continue;
-        json_auto_t *request = json_pack("{s:s}", "name", field(record, "name"));
+        json_auto_t *request = json_pack("{s:s}", "name", record->name);
         json_auto_t *reply = snapshot_delete(request, glusterd);
-        log_info("snapshot", 0, "deleting %s, because %zu newer ones are kept: %s",
-                 field(record, "name"), keep, command_text(reply, "message", "done"));
+        log_info("snapshot", 0, "deleting %s, because %zu newer ones are kept: %s", record->name,
+                 keep, command_text(reply, "message", "done"));
     }
 }
 
@@ -204,17 +191,17 @@ void snapshots_trim(struct glusterd *glusterd, const char *name, const char *sch
 
 int snapshots_check_none_taken(struct change *change)
 {
-    json_auto_t *creating = snapshots_of(change->volume, SNAPSHOT_CREATING);
+    AUTO(snapshot) creating = snapshots_of(change->volume, SNAPSHOT_CREATING);
 
-    return json_array_size(creating) > 0
+    return creating
                ? refuse(change, "A snapshot of volume %s is being taken. Try again", change->name)
                : 0;
 }
 
 int snapshots_check_volume_delete(struct change *change)
 {
-    json_auto_t *creating = snapshots_of(change->volume, SNAPSHOT_CREATING);
-    const size_t count = snapshot_count(change->volume) + json_array_size(creating);
+    AUTO(snapshot) creating = snapshots_of(change->volume, SNAPSHOT_CREATING);
+    const size_t count = snapshot_count(change->volume) + snapshots_length(creating);
 
     if (count == 0)
         return 0;
@@ -225,26 +212,23 @@ int snapshots_check_volume_delete(struct change *change)
 }
 
 /* Returns whether the record had any. */
-static bool copies_forget(json_t *record, const gfid_t *node)
+static bool copies_forget(struct snapshot *record, const gfid_t *node)
 {
     bool had_any = false;
 
-    for (size_t i = 0; i < snapshot_width(record); i++) {
-        json_t *entry = snapshot_entry(record, i);
-        const gfid_t its = uuid_field(entry, "node");
-        if (!entry_has_copy(entry) || !gfid_equal(&its, node))
+    for_each_entry(entry, record) {
+        if (!entry_has_copy(entry) || !gfid_equal(&entry->node, node))
             continue;
-        json_object_del(entry, "method");
-        json_object_del(entry, "device");
+        entry->method = entry->device = "";
         had_any = true;
     }
     return had_any;
 }
 
-static bool has_enough_copies(struct change *change, const json_t *record)
+static bool has_enough_copies(struct change *change, const struct snapshot *record)
 {
-    const struct volume *volume = config_volume(change->next, field(record, "volume"));
-    json_auto_t *found = copies_survey(change->glusterd, volume, field(record, "id"));
+    const struct volume *volume = config_volume(change->next, record->volume);
+    json_auto_t *found = copies_survey(change->glusterd, volume, record->id);
     AUTO(inventory) inventory = inventory_take(volume, record, found);
 
     return inventory && inventory_spare(inventory, COPIES_LIKELY) >= 0;
@@ -252,12 +236,11 @@ static bool has_enough_copies(struct change *change, const json_t *record)
 
 int snapshots_detach(struct change *change, const gfid_t *node, const char *host)
 {
-    json_auto_t *records = snapshots_all(change->next, SNAPSHOT_READY);
+    AUTO(snapshot) records = snapshots_all(change->next, SNAPSHOT_READY);
     int ret = 0;
 
-    for (size_t i = 0; i < json_array_size(records) && ret == 0; i++) {
-        json_t *record = json_array_get(records, i);
-        if (!copies_forget(record, node))
+    for_each_snapshot(record, records) {
+        if (ret < 0 || !copies_forget(record, node))
             continue;
         if (!command_truth(change->request, "force"))
             return refuse(change,
@@ -268,7 +251,7 @@ int snapshots_detach(struct change *change, const gfid_t *node, const char *host
             return refuse(change,
                           "Snapshot %s cannot do without its copy on %s. Move that with "
                           "'gluster snapshot repair', or delete the snapshot",
-                          field(record, "name"), host);
+                          record->name, host);
         ret = snapshot_put(change->next, record);
     }
     return ret;
@@ -276,18 +259,14 @@ int snapshots_detach(struct change *change, const gfid_t *node, const char *host
 
 static bool has_copy_below(const struct config *config, const char *top)
 {
-    json_auto_t *records = snapshots_all(config, NULL);
+    AUTO(snapshot) records = snapshots_all(config, SNAPSHOT_ANY);
     const size_t bytes = strlen(top);
 
-    for (size_t i = 0; i < json_array_size(records); i++)
-        for (size_t j = 0; j < snapshot_width(json_array_get(records, i)); j++) {
-            const json_t *entry = snapshot_entry(json_array_get(records, i), j);
-            const gfid_t node = uuid_field(entry, "node");
-            if (entry_has_copy(entry) && gfid_equal(&node, &config->node) &&
-                strncmp(field(entry, "copy"), top, bytes) == 0 &&
-                field(entry, "copy")[bytes] == '/')
+    for_each_snapshot(record, records)
+        for_each_entry(entry, record)
+            if (entry_has_copy(entry) && gfid_equal(&entry->node, &config->node) &&
+                strncmp(entry->copy, top, bytes) == 0 && entry->copy[bytes] == '/')
                 return true;
-        }
     return false;
 }
 

@@ -43,7 +43,7 @@ static void leaver_mark(struct glusterd *glusterd, const struct volume *volume, 
 /* A disk that has left before, or is out for a reset, may be erased at any time. */
 static bool is_endangered(struct inventory *inventory, const bool *is_leaving)
 {
-    const bool is_dispersed = field_number(inventory->record, "type") == VOLUME_DISPERSE;
+    const bool is_dispersed = inventory->record->type == VOLUME_DISPERSE;
 
     for (size_t first = 0; first < inventory->width; first += inventory->set) {
         const int before = inventory_set_spare(inventory, first, COPIES_POSSIBLE);
@@ -68,7 +68,7 @@ static bool is_endangered(struct inventory *inventory, const bool *is_leaving)
 static json_t *question_make(struct glusterd *glusterd, const struct volume *volume,
                              const json_t *request)
 {
-    json_auto_t *records = snapshots_of(volume, SNAPSHOT_READY);
+    AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_READY);
     json_auto_t *found = copies_survey(glusterd, volume, NULL);
     json_auto_t *names = json_array();
     bool is_leaving[BRICKS_MAX] = { false };
@@ -76,10 +76,10 @@ static json_t *question_make(struct glusterd *glusterd, const struct volume *vol
     leaver_mark(glusterd, volume, command_text(request, "brick", NULL), is_leaving);
     for_each_in(name, request, "bricks")
         leaver_mark(glusterd, volume, json_string_value(name), is_leaving);
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        AUTO(inventory) inventory = inventory_take(volume, json_array_get(records, i), found);
+    for_each_snapshot(record, records) {
+        AUTO(inventory) inventory = inventory_take(volume, record, found);
         if (!inventory || is_endangered(inventory, is_leaving))
-            json_array_append(names, json_object_get(json_array_get(records, i), "name"));
+            json_array_append_new(names, json_string(record->name));
     }
     if (json_array_size(names) == 0)
         return NULL;
@@ -106,11 +106,11 @@ static void processes_await(struct glusterd *glusterd, const struct config *conf
                             const struct volume *volume)
 {
     const uint64_t until_ns = env_now_ns() + STOP_LIMIT_S * NS_PER_S;
-    json_auto_t *records = snapshots_of(volume, SNAPSHOT_READY);
+    AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_READY);
     char error[BRICKS_ERROR_SIZE] = "";
 
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        AUTO(volume) served = snapshot_volume(config, json_array_get(records, i));
+    for_each_snapshot(record, records) {
+        AUTO(volume) served = snapshot_volume(config, record);
         for (unsigned j = 0; served && j < served->brick_count; j++)
             if (served->status == VOLUME_STARTED && served->bricks[j].is_out &&
                 servers_wait_brick(glusterd, served, j, until_ns, error) < 0)
@@ -127,13 +127,13 @@ static int review_prepare(struct change *change)
 {
     struct review *review = container_of(change, struct review, change);
     AUTO(volume) volume = served_volume(change->next, field(change->request, "volume"));
-    json_auto_t *records = volume ? snapshots_of(volume, SNAPSHOT_READY) : NULL;
+    AUTO(snapshot) records = volume ? snapshots_of(volume, SNAPSHOT_READY) : NULL;
     json_auto_t *found = volume ? copies_survey(change->glusterd, volume, NULL) : NULL;
     int ret = 0;
 
     review->degraded = 0;
-    for (size_t i = 0; i < json_array_size(records) && ret == 0; i++) {
-        AUTO(inventory) inventory = inventory_take(volume, json_array_get(records, i), found);
+    for (struct snapshot *record = records; record && ret == 0; record = record->next) {
+        AUTO(inventory) inventory = inventory_take(volume, record, found);
         bool is_degraded = false;
         if (!inventory)
             return -ENOMEM;

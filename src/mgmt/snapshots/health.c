@@ -32,18 +32,17 @@ static const char *state_of(const struct inventory *inventory)
 {
     bool is_degraded = false, is_stranded = false, is_partial = false, is_unknown = false;
 
-    if (inventory_spare(inventory, COPIES_POSSIBLE) < 0 &&
-        !field_is_known(inventory->record, "repair"))
+    if (inventory_spare(inventory, COPIES_POSSIBLE) < 0 && !inventory->record->repair.is_queued)
         return inventory_has_data(inventory, COPIES_POSSIBLE) ? "doubtful" : "lost";
-    for_each_in(entry, inventory->record, "bricks") {
+    for_each_entry(entry, inventory->record) {
         const struct copy *copy = &inventory->copies[entry_index];
         const bool is_rebuilt = plan_rebuilds(inventory, entry_index);
         is_degraded |= (is_rebuilt && entry_has_copy(entry)) || copy->state == COPY_FILLING;
-        is_partial |= is_rebuilt || json_is_false(json_object_get(entry, "whole"));
+        is_partial |= is_rebuilt || entry->whole == ANSWER_NO;
         is_stranded |= copy->is_stranded;
         is_unknown |= copy->state != COPY_PRESENT;
     }
-    if (field_is_known(inventory->record, "repair"))
+    if (inventory->record->repair.is_queued)
         return "repairing";
     if (is_degraded || plan_surplus(inventory) > 0)
         return "degraded";
@@ -52,22 +51,22 @@ static const char *state_of(const struct inventory *inventory)
     return is_stranded ? "stranded" : is_unknown ? "unknown" : "healthy";
 }
 
-static json_t *redundancy_rows(const struct volume *volume, const json_t *records, json_t *surveys)
+static json_t *redundancy_rows(const struct volume *volume, struct snapshot *records,
+                               json_t *surveys)
 {
     json_auto_t *found = copies_in(surveys, volume);
     json_t *rows = json_array();
 
-    for (size_t i = json_array_size(records); i-- > 0;) {
-        AUTO(inventory) inventory = inventory_take(volume, json_array_get(records, i), found);
+    for_each_snapshot(record, records) {
+        AUTO(inventory) inventory = inventory_take(volume, record, found);
         int present = 0;
         if (!inventory)
             continue;
         for (size_t j = 0; j < inventory->width; j++)
             present += inventory->copies[j].state == COPY_PRESENT;
-        json_array_append_new(rows, json_pack("{s:s, s:s, s:i, s:i, s:i}", "name",
-                                              field(inventory->record, "name"), "state",
-                                              state_of(inventory), "copies", present, "bricks",
-                                              (int)inventory->width, "redundancy",
+        json_array_append_new(rows, json_pack("{s:s, s:s, s:i, s:i, s:i}", "name", record->name,
+                                              "state", state_of(inventory), "copies", present,
+                                              "bricks", (int)inventory->width, "redundancy",
                                               inventory_spare(inventory, COPIES_CERTAIN)));
     }
     return rows;
@@ -75,17 +74,15 @@ static json_t *redundancy_rows(const struct volume *volume, const json_t *record
 
 json_t *snapshots_summary(const struct config *config, const struct volume *volume, json_t *surveys)
 {
-    json_auto_t *records = snapshots_of(volume, SNAPSHOT_READY);
-    const size_t count = json_array_size(records);
+    AUTO(snapshot) records = snapshots_reverse(snapshots_of(volume, SNAPSHOT_READY));
+    const size_t count = snapshots_length(records);
     json_t *recent = json_array();
 
-    for (size_t i = count; i-- > 0 && count - i <= RECENT_MAX;) {
-        const json_t *record = json_array_get(records, i);
-        json_array_append_new(recent,
-                              json_pack("{s:s, s:I, s:b}", "name", field(record, "name"), "time",
-                                        (json_int_t)command_number(record, "time", 0), "active",
-                                        command_truth(record, "active")));
-    }
+    for_each_snapshot(record, records)
+        if (json_array_size(recent) < RECENT_MAX)
+            json_array_append_new(recent, json_pack("{s:s, s:I, s:b}", "name", record->name, "time",
+                                                    (json_int_t)record->time, "active",
+                                                    record->active == ANSWER_YES));
     return json_pack("{s:I, s:I, s:O?, s:o, s:o}", "count", (json_int_t)count, "limit",
                      (json_int_t)limit_hard(config, volume), "latest",
                      json_object_get(json_array_get(recent, 0), "time"), "recent", recent, "all",
@@ -167,32 +164,28 @@ static void limit_reached(struct finding *f)
     finding_fix(f, NULL, "gluster snapshot delete <SNAPSHOT>");
 }
 
-static bool is_unreachable(const struct finding *f, const json_t *entry)
+static bool is_unreachable(const struct finding *f, const struct snapshot_entry *entry)
 {
-    const json_t *servers = json_object_get(f->report, "servers");
+    char node[UUID_TEXT_SIZE];
 
-    for (size_t i = 0; i < json_array_size(servers); i++)
-        if (field_is(json_array_get(servers, i), "uuid", field(entry, "node")))
-            return field_is(json_array_get(servers, i), "state", "unreachable");
+    for_each_in(server, f->report, "servers")
+        if (field_is(server, "uuid", gfid_format(&entry->node, node)))
+            return field_is(server, "state", "unreachable");
     return false;
 }
 
 static void cleanup_pending(struct finding *f)
 {
-    json_auto_t *records = snapshots_of(f->configured, SNAPSHOT_DELETING);
+    AUTO(snapshot) records = snapshots_of(f->configured, SNAPSHOT_DELETING);
 
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        const json_t *record = json_array_get(records, i);
-        const bool is_late = env_wallclock().tv_sec - command_number(record, "since", 0) >
-                             CLEANUP_S;
-        for (size_t j = 0; j < snapshot_width(record); j++) {
-            const json_t *entry = snapshot_entry(record, j);
-            if (command_truth(entry, "done") || !(is_late || is_unreachable(f, entry)))
+    for_each_snapshot(record, records) {
+        const bool is_late = env_wallclock().tv_sec - record->since > CLEANUP_S;
+        for_each_entry(entry, record) {
+            if (entry->work == WORK_DONE || !(is_late || is_unreachable(f, entry)))
                 continue;
             finding_text(f, "Server %s has not yet %s snapshot %s of volume %s, in %s.",
-                         field(entry, "host"),
-                         command_truth(entry, "restore") ? "restored" : "removed",
-                         field(record, "name"), f->name, field(entry, "copy"));
+                         entry->host, entry->work == WORK_RESTORE ? "restored" : "removed",
+                         record->name, f->name, entry->copy);
             return;
         }
     }

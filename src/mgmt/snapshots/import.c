@@ -19,7 +19,7 @@
 struct survey {
     const char *work_dir;
     const struct config *config;
-    json_t *records;              /* to be imported, oldest first */
+    struct snapshot *records;     /* to be imported, oldest first */
     char error[STORE_ERROR_SIZE]; /* of a snapshot that cannot be read */
     const char *name, *info;      /* of the one that is being read */
 };
@@ -41,47 +41,39 @@ static int file_get(const char *name, char **ret_text, void *dir)
     return dir_read(*(int *)dir, name, ret_text);
 }
 
-static void entry_adapt(json_t *entry, const struct volume *volume, unsigned index,
+static void entry_adapt(struct snapshot_entry *entry, const struct volume *volume, unsigned index,
                         const struct volume *origin)
 {
     const struct brick *brick = &volume->bricks[index];
     const char *device = brick_line(volume, index, BRICK_DEVICE);
 
-    json_object_set_new(entry, "copy", json_string(brick->path));
+    entry->copy = brick->path;
     for (unsigned i = 0; i < origin->brick_count; i++)
-        if (origin->bricks[i].id && field_is(entry, "id", origin->bricks[i].id))
-            json_object_set_new(entry, "path", json_string(origin->bricks[i].path));
-    if (device && !brick_line(volume, index, "snap-status")) /* it is kept only if it is not 0 */
-        json_object_update_new(entry, json_pack("{s:s, s:s, s:s}", "method", METHOD_LVM, "device",
-                                                device, "subdir", brick->mount_dir ?: "/"));
+        if (origin->bricks[i].id && strcmp(entry->id, origin->bricks[i].id) == 0)
+            entry->path = origin->bricks[i].path;
+    if (!device || brick_line(volume, index, "snap-status")) /* it is kept only if it is not 0 */
+        return;
+    entry->method = METHOD_LVM;
+    entry->device = device;
+    entry->subdir = brick->mount_dir ?: "/";
 }
 
-static json_t *record_make(const struct survey *survey, const struct volume *volume,
-                           const struct volume *origin)
+static struct snapshot *record_make(const struct survey *survey, const struct volume *volume,
+                                    const struct volume *origin)
 {
-    json_auto_t *record = snapshot_new(volume, origin->name, survey->name, &volume->id);
+    AUTO(snapshot) record = snapshot_new(volume, origin->name, survey->name, &volume->id);
 
-    if (json_object_update_new(record,
-                               json_pack("{s:s, s:o, s:o*, s:I, s:b}", "state", SNAPSHOT_READY,
-                                         "uuid", line_of(survey->info, "snap-id"), "description",
-                                         line_of(survey->info, "desc"), "time",
-                                         (json_int_t)store_text_number(survey->info, "time-stamp"),
-                                         "active", volume->status == VOLUME_STARTED)) < 0)
+    if (!record)
         return NULL;
+    record->state = SNAPSHOT_READY;
+    record->uuid = snapshot_keep(record, line_of(survey->info, "snap-id"));
+    record->description = snapshot_keep(record, line_of(survey->info, "desc"));
+    record->time = (int64_t)store_text_number(survey->info, "time-stamp");
+    record->active = answer_of(volume->status == VOLUME_STARTED);
     for (unsigned i = 0; i < volume->brick_count; i++)
-        entry_adapt(snapshot_entry(record, i), volume, i, origin);
-    AUTO_FREE char *text = json_dumps(record, JSON_COMPACT);
+        entry_adapt(&record->entries[i], volume, i, origin);
+    AUTO_FREE char *text = snapshot_format(record);
     return text ? snapshot_parse(text) : NULL;
-}
-
-static void record_insert(json_t *records, json_t *record)
-{
-    size_t at = 0;
-
-    while (at < json_array_size(records) && command_number(json_array_get(records, at), "time",
-                                                           0) <= command_number(record, "time", 0))
-        at++;
-    json_array_insert(records, at, record);
 }
 
 /* -ECANCELED: the snapshot is gone, and its files can go too. */
@@ -103,12 +95,12 @@ static int volume_visit(int dir, const char *name, bool is_directory, void *arg)
     if (!origin)
         return -ENOENT;
     if (option_set_get(&origin->others, IMPORTED_LINE)) {
-        json_auto_t *known = snapshot_get(survey->config, snapshot_id_format(&volume->id, id));
-        return field_is(known, "state", SNAPSHOT_READY) ? 0 : -ECANCELED;
+        AUTO(snapshot) known = snapshot_get(survey->config, snapshot_id_format(&volume->id, id));
+        return snapshot_is(known, SNAPSHOT_READY) ? 0 : -ECANCELED;
     }
-    json_auto_t *record = record_make(survey, volume, origin);
+    struct snapshot *record = record_make(survey, volume, origin);
     if (record)
-        record_insert(survey->records, record);
+        snapshots_insert(&survey->records, record);
     return record ? 0 : -EBADMSG;
 }
 
@@ -147,13 +139,12 @@ static void survey_run(void *arg)
 
 static int import_prepare(struct change *change)
 {
-    const json_t *records = operation_in(change)->request;
     AUTO(config) before = config_copy(change->next);
     int ret = before ? steps_check_support(change) : -ENOMEM;
 
-    for (size_t i = 0; i < json_array_size(records) && ret == 0; i++) {
-        const json_t *record = json_array_get(records, i);
-        const struct volume *origin = config_volume(before, field(record, "volume"));
+    for (struct snapshot *record = operation_in(change)->record; record && ret == 0;
+         record = record->next) {
+        const struct volume *origin = config_volume(before, record->volume);
         if (!origin || option_set_get(&origin->others, IMPORTED_LINE))
             continue;
         struct volume *volume = config_edit_volume(change->next, origin->name);
@@ -166,21 +157,20 @@ static int import_prepare(struct change *change)
 json_t *snapshots_import(struct glusterd *glusterd)
 {
     AUTO(config) config = pool_get(glusterd->pool);
-    json_auto_t *records = json_array();
-    struct survey survey = { .work_dir = glusterd->paths.work_dir,
-                             .config = config,
-                             .records = records };
+    OPERATION operation = operation_of(glusterd, NULL);
+    struct survey survey = { .work_dir = glusterd->paths.work_dir, .config = config };
 
     hop(pool_default(), survey_run, &survey);
+    operation.record = survey.records;
     if (survey.error[0])
         return json_pack("{s:i, s:i, s:o}", "ret", -1, "errno", ERROR_MANAGEMENT, "message",
                          name_to_json(survey.error));
-    if (json_array_size(records) == 0)
+    if (!operation.record)
         return NULL;
-    OPERATION operation = operation_of(glusterd, records);
     int ret = change_run(&operation.change, import_prepare);
     if (ret < 0)
         return operation_answer(&operation, ret);
-    log_info("snapshot", 0, "took over %zu snapshots of GlusterFS", json_array_size(records));
+    log_info("snapshot", 0, "took over %zu snapshots of GlusterFS",
+             snapshots_length(operation.record));
     return NULL;
 }

@@ -50,12 +50,11 @@ static void homes_assign(struct inventory *inventory)
     const struct volume *volume = inventory->volume;
     struct copy *copies = inventory->copies;
 
-    for_each_in(entry, inventory->record, "bricks") {
-        const gfid_t node = uuid_field(entry, "node");
-        const int same = brick_at(volume, &node, field(entry, "path"));
+    for_each_entry(entry, inventory->record) {
+        const int same = brick_at(volume, &entry->node, entry->path);
         copies[entry_index].home = same < 0 ? NULL : &volume->bricks[same];
     }
-    for_each_in(entry, inventory->record, "bricks") {
+    for_each_entry(entry, inventory->record) {
         const int successor = copies[entry_index].home ? -1 : brick_with_id(volume, entry);
         if (successor >= 0 && !is_taken(inventory, &volume->bricks[successor]))
             copies[entry_index].home = &volume->bricks[successor];
@@ -65,55 +64,56 @@ static void homes_assign(struct inventory *inventory)
 }
 
 /* A brick that was restored from a device has another path on the same storage. */
-static bool is_beside(const json_t *entry, const struct brick *brick)
+static bool is_beside(const struct snapshot_entry *entry, const struct brick *brick)
 {
-    const gfid_t node = uuid_field(entry, "node");
-
-    if (!brick || !gfid_equal(&node, &brick->node))
+    if (!brick || !gfid_equal(&entry->node, &brick->node))
         return false;
-    if (*field(entry, "device"))
-        return field_is(entry, "path", brick->path) || strstr(brick->path, "/snaps/");
-    return snapshot_share_store(field(entry, "path"), brick->path);
+    if (*entry->device)
+        return strcmp(entry->path, brick->path) == 0 || strstr(brick->path, "/snaps/");
+    const size_t bytes = snapshot_store_offset(brick->path);
+    return snapshot_store_offset(entry->path) == bytes &&
+           strncmp(entry->path, brick->path, bytes) == 0;
 }
 
-json_t *inventory_entry_at_home(const struct inventory *inventory, size_t index, const char *id,
-                                size_t number)
+struct snapshot_entry inventory_entry_at_home(const struct inventory *inventory, size_t index,
+                                              struct snapshot *record, size_t number)
 {
     assert(inventory->copies[index].home);
-    json_auto_t *entry = snapshot_entry_new(inventory->copies[index].home, id, number);
-    json_t *brick_id = json_object_get(snapshot_entry(inventory->record, index), "id");
+    struct snapshot_entry entry = snapshot_entry_new(record, inventory->copies[index].home, number);
 
-    return json_object_set(entry, "id", brick_id) < 0 ? NULL : TAKE(entry);
+    entry.id = inventory->record->entries[index].id;
+    return entry;
 }
 
 /* --- states ----------------------------------------------------------------------------------- */
 
-static enum copy_state state_of(const json_t *entry, const json_t *found, bool is_stranded)
+static enum copy_state state_of(const struct snapshot_entry *entry, const json_t *found,
+                                bool is_stranded)
 {
-    const json_t *server = json_object_get(found, field(entry, "node"));
-    const long long state = field_number(server, field(entry, "copy"));
+    char node[UUID_TEXT_SIZE];
+    const json_t *server = json_object_get(found, gfid_format(&entry->node, node));
+    const long long state = field_number(server, entry->copy);
 
     if (!entry_has_copy(entry) || (json_is_null(server) && is_stranded))
         return COPY_MISSING;
     if (state > COPY_UNKNOWN && state <= COPY_OFFLINE)
         return (enum copy_state)state;
-    return command_truth(entry, "lost")      ? COPY_MISSING
-           : command_truth(entry, "filling") ? COPY_FILLING
-                                             : COPY_UNKNOWN;
+    return entry->is_lost                  ? COPY_MISSING
+           : entry->stage == STAGE_FILLING ? COPY_FILLING
+                                           : COPY_UNKNOWN;
 }
 
-struct inventory *inventory_take(const struct volume *volume, const json_t *record,
+struct inventory *inventory_take(const struct volume *volume, const struct snapshot *record,
                                  const json_t *found)
 {
-    const size_t width = snapshot_width(record);
+    const size_t width = record->width;
     struct inventory *inventory = calloc(1, sizeof(*inventory) + width * sizeof(struct copy));
 
     if (!inventory)
         return NULL;
-    *inventory = (struct inventory){ volume, record, width,
-                                     (size_t)command_number(record, "set", 1) };
+    *inventory = (struct inventory){ volume, record, width, (size_t)record->set };
     homes_assign(inventory);
-    for_each_in(entry, record, "bricks") {
+    for_each_entry(entry, record) {
         struct copy *copy = &inventory->copies[entry_index];
         copy->is_stranded = !is_beside(entry, copy->home);
         copy->state = state_of(entry, found, copy->is_stranded);
@@ -123,12 +123,12 @@ struct inventory *inventory_take(const struct volume *volume, const json_t *reco
 
 void inventory_note_losses(const struct inventory *inventory)
 {
-    for_each_in(entry, inventory->record, "bricks") {
+    for_each_entry(entry, inventory->record) {
         const enum copy_state state = inventory->copies[entry_index].state;
         if (state == COPY_MISSING && entry_has_copy(entry))
-            field_put(entry, "lost", json_true());
+            entry->is_lost = true;
         else if (state != COPY_OFFLINE)
-            json_object_del(entry, "lost");
+            entry->is_lost = false;
     }
 }
 
@@ -149,7 +149,7 @@ size_t inventory_set_holders(const struct inventory *inventory, size_t index, un
  * waited for self-heal may all be needed by some file. */
 int inventory_set_spare(const struct inventory *inventory, size_t index, unsigned states)
 {
-    const json_t *record = inventory->record;
+    const struct snapshot *record = inventory->record;
     const size_t first = index - index % inventory->set;
     const int set = (int)inventory->set;
     const int holders = (int)inventory_set_holders(inventory, index, states);
@@ -157,14 +157,14 @@ int inventory_set_spare(const struct inventory *inventory, size_t index, unsigne
     int whole = 0;
 
     for (size_t i = first; i < first + inventory->set; i++) {
-        const json_t *is_whole = json_object_get(snapshot_entry(record, i), "whole");
-        is_unhealed |= json_is_false(is_whole);
-        whole += json_is_true(is_whole) && (STATE_BIT(inventory->copies[i].state) & states) &&
+        is_unhealed |= record->entries[i].whole == ANSWER_NO;
+        whole += record->entries[i].whole == ANSWER_YES &&
+                 (STATE_BIT(inventory->copies[i].state) & states) &&
                  !snapshot_is_arbiter(record, i);
     }
-    if (field_number(record, "type") != VOLUME_DISPERSE)
+    if (record->type != VOLUME_DISPERSE)
         return MAX(whole - 1, holders - (set / 2 + 1));
-    const int spare = holders - (set - (int)field_number(record, "redundancy"));
+    const int spare = holders - (set - (int)record->redundancy);
     return spare < 0 ? -1 : is_unhealed ? 0 : spare;
 }
 
@@ -179,7 +179,7 @@ int inventory_spare(const struct inventory *inventory, unsigned states)
 
 bool inventory_has_data(const struct inventory *inventory, unsigned states)
 {
-    if (field_number(inventory->record, "type") == VOLUME_DISPERSE)
+    if (inventory->record->type == VOLUME_DISPERSE)
         return inventory_spare(inventory, states) >= 0;
     for (size_t first = 0; first < inventory->width; first += inventory->set)
         if (inventory_set_holders(inventory, first, states) == 0)
@@ -189,13 +189,13 @@ bool inventory_has_data(const struct inventory *inventory, unsigned states)
 
 json_t *inventory_explain(const struct inventory *inventory)
 {
-    const char *name = field(inventory->record, "name");
+    const char *name = inventory->record->name;
 
-    for_each_in(entry, inventory->record, "bricks")
+    for_each_entry(entry, inventory->record)
         if (inventory->copies[entry_index].state == COPY_OFFLINE)
             return json_sprintf("Snapshot %s has too few copies without brick %s:%s, whose disk is "
                                 "not mounted or has failed",
-                                name, field(entry, "host"), field(entry, "path"));
+                                name, entry->host, entry->path);
     if (inventory_has_data(inventory, COPIES_LIKELY))
         return json_sprintf("The copy that is left of snapshot %s may have been out of date "
                             "when it was taken. Put an old disk back, or accept that copy with "

@@ -15,7 +15,7 @@
 
 struct inventory {
     const struct volume *volume; /* borrowed, as is the record */
-    const json_t *record;
+    const struct snapshot *record;
     size_t width, set;
     struct copy {
         enum copy_state state;
@@ -25,7 +25,7 @@ struct inventory {
 };
 
 /* found: from copies_survey, or NULL if only the homes matter. NULL: no memory. */
-struct inventory *inventory_take(const struct volume *volume, const json_t *record,
+struct inventory *inventory_take(const struct volume *volume, const struct snapshot *record,
                                  const json_t *found) nowait;
 AUTO_DEFINE(inventory, free)
 
@@ -38,10 +38,10 @@ size_t inventory_set_holders(const struct inventory *inventory, size_t index, un
     nowait;
 /* Whether every set has data, though some of it may be out of date. */
 bool inventory_has_data(const struct inventory *inventory, unsigned states) nowait;
-/* Sets or clears "lost" in the record's entries. A lost copy gets no process. */
+/* Sets or clears is_lost in the record's entries. A lost copy gets no process. */
 void inventory_note_losses(const struct inventory *inventory) nowait;
-/* An entry without a copy for the home of that one, with the same brick ID. */
-json_t *inventory_entry_at_home(const struct inventory *inventory, size_t index, const char *id,
-                                size_t number) nowait;
+/* Like snapshot_entry_new, for the home of that entry and with the same brick ID. */
+struct snapshot_entry inventory_entry_at_home(const struct inventory *inventory, size_t index,
+                                              struct snapshot *record, size_t number) nowait;
 /* A sentence about a snapshot that has too few copies; owned. */
 json_t *inventory_explain(const struct inventory *inventory) nowait;

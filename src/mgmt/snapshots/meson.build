@@ -15,6 +15,7 @@ snapshot_sources = files(
     'marks.c',
     'quorum.c',
     'record.c',
+    'record_format.c',
     'repair' / 'command.c',
     'repair' / 'plan.c',
     'repair' / 'rounds.c',

@@ -38,82 +38,88 @@ static bool is_below_floor(const struct standing *own, const char *brick_id,
     return false;
 }
 
-bool quorum_has_vote(const json_t *record, const json_t *replies, size_t index)
+bool quorum_has_vote(const struct snapshot *record, const json_t *replies, size_t index)
 {
-    const size_t set = (size_t)command_number(record, "set", 1), first = index - index % set;
+    const size_t set = (size_t)record->set, first = index - index % set;
     struct standing own, witness;
 
     if (standing_of(json_array_get(replies, index), &own) < 0)
         return false;
-    if (command_number(record, "type", 0) != VOLUME_REPLICATE)
+    if (record->type != VOLUME_REPLICATE)
         return true;
     for (size_t i = first; i < first + set; i++)
         if (i != index && standing_of(json_array_get(replies, i), &witness) == 0 &&
-            is_below_floor(&own, field(snapshot_entry(record, index), "id"), &witness))
+            is_below_floor(&own, record->entries[index].id, &witness))
             return false;
     return own.state == STANDING_FILLED;
 }
 
-static bool is_usable(const json_t *entry)
+static bool is_usable(const struct snapshot_entry *entry)
 {
-    return entry_has_copy(entry) && !field_is(entry, "method", METHOD_BLANK) &&
-           !command_truth(entry, "dropped");
+    return entry_has_copy(entry) && !entry_uses(entry, METHOD_BLANK) &&
+           entry->dropped != ANSWER_YES;
 }
 
 /* A new snapshot has no whole copies yet, so it needs a majority of data bricks, or all fragments.
  * A set of fragments cannot be narrowed. */
-int quorum_check(struct change *change, const json_t *record)
+int quorum_check(struct change *change, const struct snapshot *record)
 {
-    const bool is_new = field_is(record, "state", SNAPSHOT_CREATING) && !*field(record, "source");
-    const bool is_dispersed = field_number(record, "type") == VOLUME_DISPERSE;
+    const bool is_new = snapshot_is(record, SNAPSHOT_CREATING) && !*record->source;
+    const bool is_dispersed = record->type == VOLUME_DISPERSE;
     AUTO(inventory)
-    inventory = inventory_take(config_volume(change->next, field(record, "volume")), record, NULL);
+    inventory = inventory_take(config_volume(change->next, record->volume), record, NULL);
 
     if (!inventory)
         return -ENOMEM;
-    for_each_in(entry, record, "bricks")
+    for_each_entry(entry, record)
         inventory->copies[entry_index].state = is_usable(entry) ? COPY_PRESENT : COPY_MISSING;
-    for_each_in(entry, record, "bricks") {
+    for_each_entry(entry, record) {
         const bool is_needed = inventory_set_spare(inventory, entry_index, COPIES_CERTAIN) < 0 ||
-                               (is_dispersed && (is_new || command_truth(entry, "dropped")));
+                               (is_dispersed && (is_new || entry->dropped == ANSWER_YES));
         if (is_needed && !is_usable(entry))
             return refuse_as(change, ERROR_BRICK_DOWN,
                              refuse(change, "quorum is not met: brick %s:%s is needed, but %s",
-                                    field(entry, "host"), field(entry, "path"),
-                                    command_text(entry, "absence", "it has no copy")));
+                                    entry->host, entry->path, entry->absence ?: "it has no copy"));
     }
     return 0;
 }
 
-/* A new brick of a dispersed set is blamed by nobody, but its root has no version. */
-json_t *quorum_is_whole(const json_t *record, const json_t *findings, size_t index)
+void entry_note_findings(struct snapshot_entry *entry, const json_t *reply)
 {
-    const size_t set = (size_t)command_number(record, "set", 1), first = index - index % set;
+    entry->is_examined = true;
+    entry->stale = field_number(reply, "stale");
+    entry->root_version = command_number(reply, "root-version", NUMBER_ABSENT);
+}
+
+/* A new brick of a dispersed set is blamed by nobody, but its root has no version. */
+enum answer quorum_is_whole(const struct snapshot *record, size_t index)
+{
+    const size_t set = (size_t)record->set, first = index - index % set;
     bool is_stale = false, has_old_root = false, has_new_root = false;
 
     for (size_t i = first; i < first + set; i++) {
-        const json_t *found = json_array_get(findings, i);
-        if (!field_is_known(found, "stale"))
+        const struct snapshot_entry *entry = &record->entries[i];
+        if (!entry->is_examined)
             continue;
-        if (!field_is_known(found, "root-version"))
-            return NULL;
-        is_stale |= field_number(found, "stale") >> (index % set % MARKS_SET_MAX) & 1;
-        *(field_number(found, "root-version") ? &has_old_root : &has_new_root) = true;
+        if (entry->root_version == NUMBER_ABSENT)
+            return ANSWER_NONE;
+        is_stale |= entry->stale >> (index % set % MARKS_SET_MAX) & 1;
+        *(entry->root_version ? &has_old_root : &has_new_root) = true;
     }
-    return json_boolean(!is_stale && !(has_old_root && has_new_root));
+    return is_stale || (has_old_root && has_new_root) ? ANSWER_NO : ANSWER_YES;
 }
 
 /* A brick without a copy may have the only current version of a file, unless another has all. */
-int quorum_check_sources(struct change *change, const json_t *record)
+int quorum_check_sources(struct change *change, const struct snapshot *record)
 {
-    const size_t set = (size_t)command_number(record, "set", 1);
+    const size_t set = (size_t)record->set;
 
-    for (size_t first = 0; first < snapshot_width(record); first += set) {
-        const json_t *absent = NULL;
+    for (size_t first = 0; first < record->width; first += set) {
+        const struct snapshot_entry *absent = NULL;
         uint64_t stale = 0;
         bool has_source = false;
         for (size_t i = 0; i < set; i++)
-            stale |= (uint64_t)command_number(snapshot_entry(record, first + i), "stale", 0);
+            stale |= (uint64_t)record->entries[first + i].stale;
         for (size_t i = 0; i < set; i++, stale >>= 1)
             if (entry_has_copy(snapshot_entry(record, first + i)))
                 has_source |= !(stale & 1);
@@ -124,15 +130,15 @@ int quorum_check_sources(struct change *change, const json_t *record)
                              refuse(change,
                                     "brick %s:%s is needed, because each of its replicas waits "
                                     "for self-heal, but %s",
-                                    field(absent, "host"), field(absent, "path"),
-                                    command_text(absent, "absence", "it has no copy")));
+                                    absent->host, absent->path,
+                                    absent->absence ?: "it has no copy"));
     }
     return 0;
 }
 
-static bool is_whole(const json_t *entry)
+static bool is_whole(const struct snapshot_entry *entry)
 {
-    return command_truth(entry, "whole");
+    return entry->whole == ANSWER_YES;
 }
 
 /* No heal runs in a set that lacks a brick. After a failure such files give errors. */
@@ -143,54 +149,57 @@ void quorum_reinstate(struct glusterd *glusterd, const struct inventory *invento
     };
     const unsigned absent = STATE_BIT(COPY_MISSING) | STATE_BIT(COPY_OFFLINE);
 
-    if (field_number(inventory->record, "type") != VOLUME_REPLICATE ||
-        !field_is_known(inventory->record, "active"))
+    if (inventory->record->type != VOLUME_REPLICATE || inventory->record->active == ANSWER_NONE)
         return;
-    json_auto_t *record = json_deep_copy(inventory->record);
-    for_each_in(entry, record, "bricks")
+    AUTO(snapshot) record = snapshot_copy(inventory->record);
+    for_each_entry(entry, record)
         if (inventory->copies[entry_index].state != COPY_PRESENT ||
             inventory_set_holders(inventory, entry_index, absent) == 0)
-            json_object_del(entry, "whole");
-    json_decref(steps_run(glusterd, record, "reinstate", is_whole, LIMIT_S));
+            entry->whole = ANSWER_NONE;
+    if (record)
+        json_decref(steps_run(glusterd, record, "reinstate", is_whole, LIMIT_S));
 }
 
-int brick_with_id(const struct volume *volume, const json_t *entry)
+int brick_with_id(const struct volume *volume, const struct snapshot_entry *entry)
 {
     for (unsigned i = 0; i < volume->brick_count; i++)
-        if (volume->bricks[i].id && field_is(entry, "id", volume->bricks[i].id))
+        if (volume->bricks[i].id && strcmp(entry->id, volume->bricks[i].id) == 0)
             return (int)i;
     return -ENOENT;
 }
 
-static size_t dropped_in(const json_t *record, size_t first, size_t set)
+static size_t dropped_in(const struct snapshot *record, size_t first, size_t set)
 {
     size_t count = 0;
 
     for (size_t i = first; i < first + set; i++)
-        count += command_truth(snapshot_entry(record, i), "dropped");
+        count += record->entries[i].dropped == ANSWER_YES;
     return count;
 }
 
 /* remove-brick has taken a brick from every set, so each has one that the volume no longer has. */
-int quorum_narrow(struct change *change, json_t *record)
+int quorum_narrow(struct change *change, struct snapshot *record)
 {
-    const struct volume *volume = config_volume(change->next, field(record, "volume"));
-    const size_t set = (size_t)command_number(record, "set", 1);
+    const struct volume *volume = config_volume(change->next, record->volume);
+    const size_t set = (size_t)record->set;
     size_t count = 0;
 
-    for (size_t first = 0; first < snapshot_width(record); first += set)
+    for (size_t first = 0; first < record->width; first += set)
         count = MAX(count, dropped_in(record, first, set));
     if (count == 0)
         return 0;
-    for (size_t i = snapshot_width(record); i-- > 0;) {
-        json_t *entry = snapshot_entry(record, i);
-        if (dropped_in(record, i - i % set, set) < count && brick_with_id(volume, entry) < 0 &&
-            json_object_update_new(entry, json_pack("{s:b, s:s}", "dropped", true, "absence",
-                                                    "it has left the volume")) < 0)
-            return -ENOMEM;
+    for (size_t i = record->width; i-- > 0;) {
+        struct snapshot_entry *entry = snapshot_entry(record, i);
+        if (dropped_in(record, i - i % set, set) < count && brick_with_id(volume, entry) < 0) {
+            entry->dropped = ANSWER_YES;
+            entry->absence = "it has left the volume";
+        }
         if (i % set == 0 && dropped_in(record, i, set) < count)
             return refuse(change, "A brick without a copy has left the volume, and the other "
                                   "replica sets cannot do without one");
     }
-    return quorum_check(change, record) ?: snapshot_set_replicas(record, set - count);
+    const int ret = quorum_check(change, record);
+    if (ret == 0)
+        snapshot_set_replicas(record, set - count);
+    return ret;
 }

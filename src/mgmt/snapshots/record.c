@@ -26,17 +26,12 @@ char *snapshot_id_format(const gfid_t *id, char text[SNAPSHOT_ID_SIZE])
     return text;
 }
 
-static bool is_id(const char *text)
+gfid_t snapshot_volume_id(const struct snapshot *record)
 {
-    return strspn(text, "0123456789abcdef") == SNAPSHOT_ID_SIZE - 1 && !text[SNAPSHOT_ID_SIZE - 1];
-}
-
-gfid_t snapshot_volume_id(const json_t *record)
-{
-    const char *text = field(record, "id");
+    const char *text = record->id;
     gfid_t id;
 
-    assert(is_id(text));
+    assert(snapshot_id_is_valid(text));
     for (size_t i = 0; i < sizeof(id.bytes); i++)
         id.bytes[i] = (uint8_t)strtoul((char[]){ text[2 * i], text[2 * i + 1], 0 }, NULL, 16);
     return id;
@@ -52,67 +47,18 @@ bool snapshot_name_is_valid(const char *name)
            strlen(name) <= SNAPSHOT_NAME_MAX;
 }
 
-static bool entry_is_valid(const json_t *entry)
-{
-    gfid_t node;
-
-    return *field(entry, "host") && *field(entry, "id") && field(entry, "path")[0] == '/' &&
-           field(entry, "copy")[0] == '/' && gfid_parse(field(entry, "node"), &node) == 0;
-}
-
-static bool layout_is_valid(const json_t *record)
-{
-    const int64_t type = command_number(record, "type", -1);
-    const int64_t set = command_number(record, "set", 0);
-
-    if (type != VOLUME_DISTRIBUTE && type != VOLUME_REPLICATE && type != VOLUME_DISPERSE)
-        return false;
-    return set >= 1 && set <= BRICKS_MAX && snapshot_width(record) > 0 &&
-           (field_is(record, "state", SNAPSHOT_DELETING) ||
-            snapshot_width(record) % (size_t)set == 0);
-}
-
-json_t *snapshot_parse(const char *text)
-{
-    json_auto_t *record = NULL;
-
-    if (command_parse(text, strlen(text), &record) < 0 || !is_id(field(record, "id")) ||
-        !snapshot_name_is_valid(field(record, "name")) || !layout_is_valid(record))
-        return NULL;
-    for_each_in(entry, record, "bricks")
-        if (!entry_is_valid(entry) ||
-            (command_truth(entry, "filling") && field_is(record, "state", SNAPSHOT_READY) &&
-             !entry_is_valid(json_object_get(entry, "former"))))
-            return NULL;
-    return TAKE(record);
-}
-
 /* Copies lie beside the brick. Those of a brick that is a copy itself share its directory. */
-static size_t store_offset(const char *brick)
+size_t snapshot_store_offset(const char *brick)
 {
     return (size_t)((strstr(brick, "/" SNAPSHOT_STORE "/") ?: strrchr(brick, '/')) - brick);
 }
 
-static json_t *copy_path(const char *brick, const char *id, size_t number)
+void snapshot_set_replicas(struct snapshot *record, size_t count)
 {
-    return json_sprintf("%.*s/" SNAPSHOT_STORE "/%s-%zu/brick", (int)store_offset(brick), brick, id,
-                        number);
-}
-
-bool snapshot_share_store(const char *brick, const char *other)
-{
-    return store_offset(brick) == store_offset(other) &&
-           strncmp(brick, other, store_offset(brick)) == 0;
-}
-
-int snapshot_set_replicas(json_t *record, size_t count)
-{
-    json_t *layout = json_pack("{s:i, s:I, s:i}", "type",
-                               count > 1 ? VOLUME_REPLICATE : VOLUME_DISTRIBUTE, "set",
-                               (json_int_t)count, "arbiter", 0);
-
-    assert(count > 0 && field_number(record, "type") == VOLUME_REPLICATE);
-    return json_object_update_new(record, layout) < 0 ? -ENOMEM : 0;
+    assert(count > 0 && record->type == VOLUME_REPLICATE);
+    record->type = count > 1 ? VOLUME_REPLICATE : VOLUME_DISTRIBUTE;
+    record->set = (int64_t)count;
+    record->arbiter = 0;
 }
 
 json_t *snapshot_names_join(const json_t *names, size_t most)
@@ -129,36 +75,36 @@ json_t *snapshot_names_join(const json_t *names, size_t most)
     return text;
 }
 
-json_t *snapshot_entry_new(const struct brick *brick, const char *id, size_t number)
+struct snapshot *snapshot_new(const struct volume *source, const char *volume, const char *name,
+                              const gfid_t *id)
 {
-    return json_pack("{s:s, s:s, s:o, s:s?, s:s*, s:I, s:o}", "host", brick->host, "path",
-                     brick->path, "node", uuid_to_json(&brick->node), "id", brick->id, "mount-dir",
-                     brick->mount_dir, "fsid", (json_int_t)brick->fsid, "copy",
-                     copy_path(brick->path, id, number));
-}
-
-json_t *snapshot_new(const struct volume *source, const char *volume, const char *name,
-                     const gfid_t *id)
-{
-    json_auto_t *bricks = json_array();
-    char text[SNAPSHOT_ID_SIZE];
+    AUTO(snapshot) draft = snapshot_of_json(NULL);
+    json_auto_t *bitrot = bitrot_record(source);
+    char text[SNAPSHOT_ID_SIZE], uuid_text[UUID_TEXT_SIZE];
     gfid_t uuid;
 
-    snapshot_id_format(id, text);
+    if (!draft)
+        return NULL;
     gfid_generate(&uuid);
+    draft->id = snapshot_id_format(id, text);
+    draft->uuid = gfid_format(&uuid, uuid_text);
+    draft->name = name;
+    draft->volume = volume;
+    draft->state = SNAPSHOT_CREATING;
+    draft->time = env_wallclock().tv_sec;
+    draft->type = source->type;
+    draft->set = volume_set_size(source);
+    draft->arbiter = source->arbiter;
+    draft->redundancy = source->redundancy;
+    draft->shard = volume_option(source, "features.shard") ?: "";
+    draft->bitrot = json_string_value(bitrot);
     for (unsigned i = 0; i < source->brick_count; i++) {
-        json_t *entry = snapshot_entry_new(&source->bricks[i], text, i + 1);
-        if (json_array_append_new(bricks, entry) < 0 ||
-            json_object_set_new(entry, "id", heal_brick_id(source, i)) < 0)
+        struct snapshot_entry entry = snapshot_entry_new(draft, &source->bricks[i], i + 1);
+        entry.id = snapshot_keep(draft, heal_brick_id(source, i));
+        if (snapshot_entry_put(draft, i, &entry, NULL) < 0)
             return NULL;
     }
-    return json_pack("{s:s, s:o, s:s, s:s, s:s, s:I, s:i, s:i, s:i, s:i, s:s*, s:o*, s:O}", "id",
-                     text, "uuid", uuid_to_json(&uuid), "name", name, "volume", volume, "state",
-                     SNAPSHOT_CREATING, "time", (json_int_t)env_wallclock().tv_sec, "type",
-                     source->type, "set", volume_set_size(source), "arbiter", source->arbiter,
-                     "redundancy", source->redundancy, "shard",
-                     volume_option(source, "features.shard"), "bitrot", bitrot_record(source),
-                     "bricks", bricks);
+    return snapshot_copy(draft); /* which owns its texts */
 }
 
 /* --- finding them ----------------------------------------------------------------------------- */
@@ -168,12 +114,12 @@ static bool is_line(const char *key)
     return strncmp(key, LINE_PREFIX, strlen(LINE_PREFIX)) == 0;
 }
 
-static json_t *line_parse(const struct volume *volume, const char *key, const char *text)
+static struct snapshot *line_parse(const struct volume *volume, const char *key, const char *text)
 {
-    json_auto_t *record = text ? snapshot_parse(text) : NULL;
+    AUTO(snapshot) record = text ? snapshot_parse(text) : NULL;
 
-    if (!field_is(record, "volume", volume->name) ||
-        !field_is(record, "id", key + strlen(LINE_PREFIX)))
+    if (!record || strcmp(record->volume, volume->name) != 0 ||
+        strcmp(record->id, key + strlen(LINE_PREFIX)) != 0)
         return NULL;
     return TAKE(record);
 }
@@ -186,61 +132,78 @@ bool snapshots_exist(const struct volume *volume)
     return false;
 }
 
-json_t *snapshots_of(const struct volume *volume, const char *state)
+struct snapshot *snapshots_of(const struct volume *volume, enum snapshot_state state)
 {
-    json_t *records = json_array();
+    struct snapshot *list = NULL;
 
-    for (unsigned i = 0; i < volume->others.count; i++) {
+    for (unsigned i = volume->others.count; i-- > 0;) {
         const struct option_pair *pair = &volume->others.pairs[i];
-        json_auto_t *record = is_line(pair->key) ? line_parse(volume, pair->key, pair->value)
-                                                 : NULL;
-        if (record && (!state || field_is(record, "state", state)))
-            json_array_append(records, record);
+        AUTO(snapshot)
+        record = is_line(pair->key) ? line_parse(volume, pair->key, pair->value) : NULL;
+        if (snapshot_is(record, state)) {
+            record->next = list;
+            list = TAKE(record);
+        }
     }
-    return records;
+    return list;
+}
+
+size_t snapshots_length(const struct snapshot *list)
+{
+    size_t count = 0;
+
+    for (; list; list = list->next)
+        count++;
+    return count;
+}
+
+struct snapshot *snapshots_reverse(struct snapshot *list)
+{
+    struct snapshot *reversed = NULL;
+
+    for (struct snapshot *record; (record = list); reversed = record) {
+        list = record->next;
+        record->next = reversed;
+    }
+    return reversed;
 }
 
 size_t snapshot_count(const struct volume *volume)
 {
-    json_auto_t *records = snapshots_of(volume, SNAPSHOT_READY);
+    AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_READY);
 
-    return json_array_size(records);
+    return snapshots_length(records);
+}
+
+struct snapshot **snapshots_insert(struct snapshot **list, struct snapshot *record)
+{
+    while (*list && (*list)->time <= record->time)
+        list = &(*list)->next;
+    record->next = *list;
+    *list = record;
+    return &record->next;
 }
 
 /* Each volume's own order stands, whatever the servers' clocks said. */
-static void merge_by_time(json_t *all, const json_t *more)
+struct snapshot *snapshots_all(const struct config *config, enum snapshot_state state)
 {
-    size_t at = 0;
-
-    for (size_t i = 0; i < json_array_size(more); i++) {
-        json_t *record = json_array_get(more, i);
-        while (at < json_array_size(all) && command_number(json_array_get(all, at), "time", 0) <=
-                                                command_number(record, "time", 0))
-            at++;
-        json_array_insert(all, at++, record);
-    }
-}
-
-json_t *snapshots_all(const struct config *config, const char *state)
-{
-    json_t *all = json_array();
+    struct snapshot *all = NULL;
 
     for (unsigned i = 0; i < config->volume_count; i++) {
-        if (!snapshots_exist(config->volumes[i]))
-            continue;
-        json_auto_t *records = snapshots_of(config->volumes[i], state);
-        merge_by_time(all, records);
+        struct snapshot *list = snapshots_of(config->volumes[i], state), **rest = &all;
+        for (struct snapshot *record; (record = list); rest = snapshots_insert(rest, record))
+            list = record->next;
     }
     return all;
 }
 
-json_t *snapshot_named(const struct config *config, const char *name)
+struct snapshot *snapshot_named(const struct config *config, const char *name)
 {
-    json_auto_t *all = snapshots_all(config, SNAPSHOT_READY);
+    AUTO(snapshot) all = snapshots_all(config, SNAPSHOT_READY);
 
-    for (size_t i = 0; i < json_array_size(all); i++)
-        if (field_is(json_array_get(all, i), "name", name))
-            return json_incref(json_array_get(all, i));
+    for_each_snapshot(record, all)
+        if (strcmp(record->name, name) == 0)
+            return snapshot_of_json((json_t *)record->stored);
     return NULL;
 }
 
@@ -250,12 +213,12 @@ static const char *key_of(const char *id, char key[KEY_SIZE])
     return key;
 }
 
-json_t *snapshot_get(const struct config *config, const char *id)
+struct snapshot *snapshot_get(const struct config *config, const char *id)
 {
     char key[KEY_SIZE];
-    json_t *record = NULL;
+    struct snapshot *record = NULL;
 
-    for (unsigned i = 0; is_id(id) && !record && i < config->volume_count; i++)
+    for (unsigned i = 0; snapshot_id_is_valid(id) && !record && i < config->volume_count; i++)
         record = line_parse(config->volumes[i], key_of(id, key),
                             option_set_get(&config->volumes[i]->others, key_of(id, key)));
     return record;
@@ -271,45 +234,45 @@ struct volume *config_edit_volume(struct config *next, const char *name)
     return volume && config_put_volume(next, volume) == 0 ? volume : NULL;
 }
 
-int snapshot_put(struct config *next, const json_t *record)
+int snapshot_put(struct config *next, const struct snapshot *record)
 {
-    struct volume *volume = config_edit_volume(next, field(record, "volume"));
-    AUTO_FREE char *text = json_dumps(record, JSON_COMPACT | JSON_ENSURE_ASCII);
+    struct volume *volume = config_edit_volume(next, record->volume);
+    AUTO_FREE char *text = snapshot_format(record);
     char key[KEY_SIZE];
 
     if (!volume || !text)
         return -ENOMEM;
     /* Later states add fields, so a new record must leave room. */
-    if (field_is(record, "state", SNAPSHOT_CREATING)
+    if (snapshot_is(record, SNAPSHOT_CREATING)
             ? strlen(text) > RECORD_BYTES_MAX / 4 * 3 || volume->others.count >= LINES_MAX
             : strlen(text) > RECORD_BYTES_MAX)
         return -E2BIG;
-    return option_set_put(&volume->others, key_of(field(record, "id"), key), text);
+    return option_set_put(&volume->others, key_of(record->id, key), text);
 }
 
-int snapshot_drop(struct config *next, const json_t *record)
+int snapshot_drop(struct config *next, const struct snapshot *record)
 {
-    struct volume *volume = config_edit_volume(next, field(record, "volume"));
+    struct volume *volume = config_edit_volume(next, record->volume);
     char key[KEY_SIZE];
 
     if (!volume)
         return -ENOMEM;
-    option_set_drop(&volume->others, key_of(field(record, "id"), key));
+    option_set_drop(&volume->others, key_of(record->id, key));
     return 0;
 }
 
 int snapshots_edit_entries(struct config *next, entry_edit_fn *edit, const void *arg)
 {
-    json_auto_t *records = snapshots_all(next, NULL);
-    int ret = records ? 0 : -ENOMEM;
+    AUTO(snapshot) records = snapshots_all(next, SNAPSHOT_ANY);
+    int ret = 0;
 
-    for (size_t i = 0; i < json_array_size(records) && ret == 0; i++) {
-        for_each_in(entry, json_array_get(records, i), "bricks") {
+    for_each_snapshot(record, records) {
+        for_each_entry(entry, record) {
             edit(entry, arg);
-            if (field_is_known(entry, "former"))
-                edit(json_object_get(entry, "former"), arg);
+            if (entry->former)
+                edit(entry->former, arg);
         }
-        ret = snapshot_put(next, json_array_get(records, i));
+        ret = ret ?: snapshot_put(next, record);
     }
     return ret;
 }

@@ -25,24 +25,20 @@ enum {
 
 struct plan {
     const struct volume *volume; /* as it is now */
-    json_t *record;
-    json_t *targets; /* a record with one entry for each brick of the restored volume */
+    struct snapshot *record;
+    struct snapshot *targets; /* a record with one entry for each brick of the restored volume */
     int64_t stamp;
 };
 
-static bool is_dropped(const json_t *entry)
+static bool is_blank(const struct snapshot_entry *entry)
 {
-    return command_truth(entry, "dropped");
+    return entry_uses(entry, METHOD_BLANK) && entry->dropped != ANSWER_YES;
 }
 
-static bool is_blank(const json_t *entry)
+static int volume_check(struct change *change, const struct volume *volume,
+                        const struct snapshot *record)
 {
-    return field_is(entry, "method", METHOD_BLANK) && !is_dropped(entry);
-}
-
-static int volume_check(struct change *change, const struct volume *volume, const json_t *record)
-{
-    json_auto_t *records = snapshots_of(volume, NULL);
+    AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_ANY);
 
     if (volume->status == VOLUME_STARTED)
         return refuse_as(change, ERROR_STARTED,
@@ -50,16 +46,15 @@ static int volume_check(struct change *change, const struct volume *volume, cons
                                 "Volume (%s) has been started. Volume needs to be stopped before "
                                 "restoring a snapshot.",
                                 volume->name));
-    if (volume->thin_arbiter && command_number(record, "set", 0) != volume->replica)
+    if (volume->thin_arbiter && record->set != volume->replica)
         return refuse(change, "The volume has a thin arbiter, and another replica count now");
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        const json_t *other = json_array_get(records, i);
-        if (field_is(other, "state", SNAPSHOT_CREATING))
+    for_each_snapshot(other, records) {
+        if (other->state == SNAPSHOT_CREATING)
             return -ESTALE;
-        for (size_t j = 0; j < snapshot_width(other); j++)
-            if (command_truth(snapshot_entry(other, j), "restore"))
-                return refuse(change, "The restore of %s is not complete on %s yet",
-                              field(other, "name"), field(snapshot_entry(other, j), "host"));
+        for_each_entry(entry, other)
+            if (entry->work == WORK_RESTORE)
+                return refuse(change, "The restore of %s is not complete on %s yet", other->name,
+                              entry->host);
     }
     return 0;
 }
@@ -70,21 +65,16 @@ static int target_blank(struct plan *plan, const struct inventory *inventory, si
                         const json_t *reply)
 {
     const bool has_home = inventory->copies[index].home;
-    const size_t number = MAX(snapshot_width(plan->record),
-                              (size_t)field_number(plan->record, "slots")) +
-                          index + 1;
-    json_t *blank = has_home ? inventory_entry_at_home(inventory, index, field(plan->record, "id"),
-                                                       number)
-                             : json_copy(snapshot_entry(plan->targets, index));
+    const size_t used = (size_t)MAX((int64_t)plan->record->width, plan->record->slots);
+    struct snapshot_entry blank = plan->targets->entries[index];
 
-    if (json_array_set_new(json_object_get(plan->targets, "bricks"), index, blank) < 0 ||
-        json_object_set_new(blank, "method", json_string(METHOD_BLANK)) < 0 ||
-        json_object_set_new(blank, "dropped", json_boolean(!has_home)) < 0 ||
-        json_object_set_new(blank, "absence",
-                            json_string(command_text(reply, "message", "it has no copy"))) < 0)
-        return -ENOMEM;
-    json_object_del(blank, "device");
-    return 0;
+    if (has_home)
+        blank = inventory_entry_at_home(inventory, index, plan->targets, used + index + 1);
+    blank.method = METHOD_BLANK;
+    blank.device = "";
+    blank.dropped = answer_of(!has_home);
+    blank.absence = command_text(reply, "message", "it has no copy");
+    return snapshot_entry_put(plan->targets, index, &blank, NULL);
 }
 
 static void stamps_note(struct plan *plan, const json_t *replies)
@@ -103,29 +93,29 @@ static int blanks_check(struct change *change, struct plan *plan)
 }
 
 /* Marks on such copies are from a repair, and concern only the copy that it was filling. */
-static bool set_was_whole(const json_t *record, size_t index)
+static bool set_was_whole(const struct snapshot *record, size_t index)
 {
-    const size_t set = (size_t)command_number(record, "set", 1), first = index - index % set;
+    const size_t set = (size_t)record->set, first = index - index % set;
 
     for (size_t i = first; i < first + set; i++)
-        if (command_truth(snapshot_entry(record, i), "whole"))
+        if (record->entries[i].whole == ANSWER_YES)
             return true;
     return false;
 }
 
 /* Some file may need the fragment that is missing. Only self-heal can tell. */
-static int fragments_check(struct change *change, const struct plan *plan, const json_t *replies)
+static int fragments_check(struct change *change, const struct plan *plan)
 {
-    const char *name = field(plan->record, "name");
+    const char *name = plan->record->name;
 
-    for_each_in(target, plan->targets, "bricks")
-        if (field_number(plan->record, "type") == VOLUME_DISPERSE && is_blank(target) &&
+    for_each_entry(target, plan->targets)
+        if (plan->record->type == VOLUME_DISPERSE && is_blank(target) &&
             !set_was_whole(plan->record, target_index) &&
-            !json_is_true(quorum_is_whole(plan->record, replies, target_index)))
+            quorum_is_whole(plan->record, target_index) != ANSWER_YES)
             return refuse(change,
                           "Snapshot %s has no copy for brick %s:%s, and the others wait for "
                           "self-heal. Run 'gluster snapshot repair %s' first",
-                          name, field(target, "host"), field(target, "path"), name);
+                          name, target->host, target->path, name);
     return 0;
 }
 
@@ -137,13 +127,15 @@ static int plan_make(struct change *change, struct plan *plan)
     int ret = replies && inventory && plan->targets ? 0 : -ENOMEM;
 
     stamps_note(plan, replies);
-    for (size_t i = 0; i < snapshot_width(plan->record) && ret == 0; i++) {
+    for (size_t i = 0; i < plan->record->width && ret == 0; i++) {
         const json_t *reply = json_array_get(replies, i);
         inventory->copies[i].state = step_succeeded(reply) ? COPY_PRESENT : COPY_MISSING;
+        if (field_is_known(reply, "stale"))
+            entry_note_findings(&plan->record->entries[i], reply);
         if (!step_succeeded(reply))
             ret = target_blank(plan, inventory, i, reply);
     }
-    ret = ret ?: quorum_check(change, plan->targets) ?: fragments_check(change, plan, replies);
+    ret = ret ?: quorum_check(change, plan->targets) ?: fragments_check(change, plan);
     ret = ret ?: blanks_check(change, plan) ?: quorum_narrow(change, plan->targets);
     if (ret == 0)
         quorum_reinstate(change->glusterd, inventory);
@@ -160,52 +152,48 @@ static int old_devices_add(const struct plan *plan)
         const struct brick *brick = &volume->bricks[i];
         const char *device = brick_line(volume, i, BRICK_DEVICE);
         bool is_replaced = false;
-        for (size_t j = 0; j < snapshot_width(plan->targets); j++)
-            is_replaced |= brick->id && *field(snapshot_entry(plan->targets, j), "device") &&
-                           field_is(snapshot_entry(plan->targets, j), "id", brick->id);
+        for_each_entry(target, plan->targets)
+            is_replaced |= brick->id && *target->device && strcmp(target->id, brick->id) == 0;
         if (!device || !is_replaced || !strstr(brick->path, "/snaps/"))
             continue;
-        json_t *entry = snapshot_entry_new(brick, "", 0);
-        if (json_array_append_new(json_object_get(plan->record, "bricks"), entry) < 0 ||
-            json_object_update_new(entry,
-                                   json_pack("{s:s, s:s, s:s, s:s}", "copy", brick->path, "device",
-                                             device, "subdir", brick->mount_dir ?: "/", "method",
-                                             brick_line(volume, i, BRICK_METHOD) ?: METHOD_LVM)) <
-                0)
-            ret = -ENOMEM;
+        struct snapshot_entry entry = snapshot_entry_new(plan->record, brick, 0);
+        entry.copy = brick->path;
+        entry.method = brick_line(volume, i, BRICK_METHOD) ?: METHOD_LVM;
+        entry.device = device;
+        entry.subdir = brick->mount_dir ?: "/";
+        ret = snapshot_entry_put(plan->record, plan->record->width, &entry, NULL);
     }
     return ret;
 }
 
 static int work_list_make(const struct plan *plan)
 {
-    json_t *record = plan->record;
-    int ret = json_object_update_new(
-        record, json_pack("{s:s, s:I, s:I}", "state", SNAPSHOT_DELETING, "since",
-                          (json_int_t)env_wallclock().tv_sec, "stamp",
-                          (json_int_t)(plan->stamp + (1LL << STAMP_STEP_BITS))));
+    struct snapshot *record = plan->record;
 
-    for (size_t i = 0; i < snapshot_width(plan->targets) && ret == 0; i++) {
-        json_t *target = snapshot_entry(plan->targets, i), *entry = snapshot_entry(record, i);
-        if (!entry_has_copy(entry))
-            ret = json_object_set_new(entry, "done", json_true());
-        if (is_dropped(target))
+    record->state = SNAPSHOT_DELETING;
+    record->since = env_wallclock().tv_sec;
+    record->stamp = plan->stamp + (1LL << STAMP_STEP_BITS);
+    for_each_entry(target, plan->targets) {
+        if (!entry_has_copy(&record->entries[target_index]))
+            record->entries[target_index].work = WORK_DONE;
+        if (target->dropped == ANSWER_YES)
             continue;
-        if (is_blank(target) && ret == 0)
-            ret = json_array_append(json_object_get(record, "bricks"), entry = target);
-        ret = ret ?: json_object_set_new(entry, "restore", json_true());
+        if (is_blank(target) && snapshot_entry_put(record, record->width, target, NULL) < 0)
+            return -ENOMEM;
+        record->entries[is_blank(target) ? record->width - 1 : target_index].work = WORK_RESTORE;
     }
-    return ret < 0 ? -ENOMEM : old_devices_add(plan);
+    return old_devices_add(plan);
 }
 
 /* A brick that stays where it is keeps its lines in the store, such as its device. */
-static int brick_lines_keep(struct volume *restored, const struct volume *old, const json_t *entry)
+static int brick_lines_keep(struct volume *restored, const struct volume *old,
+                            const struct snapshot_entry *entry)
 {
-    const char *id = field(entry, "id");
+    const char *id = entry->id;
     const int index = brick_with_id(old, entry);
     int ret = 0;
 
-    if (index < 0 || *field(entry, "device") || !field_is(entry, "path", old->bricks[index].path))
+    if (index < 0 || *entry->device || strcmp(entry->path, old->bricks[index].path) != 0)
         return 0;
     for (unsigned i = 0; i < old->others.count && ret == 0; i++) {
         const struct option_pair *pair = &old->others.pairs[i];
@@ -226,17 +214,15 @@ static int volume_restore(struct config *next, const struct plan *plan)
         volume_drop_brick(volume, volume->brick_count - 1);
     task_clear(volume);
     int ret = volume_take_layout(volume, plan->targets) ?: volume_topology_restore(volume)
- ?: bitrot_inherit(volume, json_object_get(plan->record, "bitrot"), NULL);
-    for (size_t i = 0; i < snapshot_width(plan->targets) && ret == 0; i++) {
-        const json_t *entry = snapshot_entry(plan->targets, i);
-        if (is_dropped(entry))
+ ?: bitrot_inherit(volume, plan->record->bitrot, NULL);
+    for (size_t i = 0; i < plan->targets->width && ret == 0; i++) {
+        const struct snapshot_entry *entry = snapshot_entry(plan->targets, i);
+        if (entry->dropped == ANSWER_YES)
             continue;
-        ret = volume_take_brick(volume, entry, *field(entry, "device"))
+        ret = volume_take_brick(volume, entry, *entry->device)
                   ?: brick_lines_keep(volume, plan->volume, entry);
     }
-    return ret
-               ?: option_set_put(&volume->others, "restored_from_snap",
-                                 field(plan->record, "uuid"));
+    return ret ?: option_set_put(&volume->others, "restored_from_snap", plan->record->uuid);
 }
 
 static int restore_prepare(struct change *change)
@@ -246,8 +232,8 @@ static int restore_prepare(struct change *change)
 
     if (ret < 0)
         return ret;
-    AUTO(volume) volume = served_volume(change->next, field(operation->record, "volume"));
-    json_auto_t *targets = json_deep_copy(operation->record);
+    AUTO(volume) volume = served_volume(change->next, operation->record->volume);
+    AUTO(snapshot) targets = snapshot_copy(operation->record);
     struct plan plan = { volume, operation->record, targets, 0 };
     ret = volume_check(change, volume, plan.record) ?: steps_check_support(change);
     if (ret == 0)
@@ -266,15 +252,15 @@ static void note_add(json_t *reply, json_t *note)
     json_decref(note);
 }
 
-static bool is_deleted_with(const json_t *record, const struct brick *brick)
+static bool is_deleted_with(const struct snapshot *record, const struct brick *brick)
 {
-    for_each_in(entry, record, "bricks")
-        if (field_is(entry, "copy", brick->path))
+    for_each_entry(entry, record)
+        if (strcmp(entry->copy, brick->path) == 0)
             return true;
     return false;
 }
 
-static void leavers_note(json_t *reply, const json_t *record, const struct volume *old,
+static void leavers_note(json_t *reply, const struct snapshot *record, const struct volume *old,
                          const struct volume *restored)
 {
     for (unsigned i = 0; old && i < old->brick_count; i++) {
@@ -286,10 +272,10 @@ static void leavers_note(json_t *reply, const json_t *record, const struct volum
     }
 }
 
-static void clones_note(json_t *reply, const json_t *record)
+static void clones_note(json_t *reply, const struct snapshot *record)
 {
-    for_each_in(entry, record, "bricks") {
-        if (!command_truth(entry, "restore") || !field_is(entry, "method", METHOD_ZFS))
+    for_each_entry(entry, record) {
+        if (entry->work != WORK_RESTORE || !entry_uses(entry, METHOD_ZFS))
             continue;
         note_add(reply, json_string("The restored bricks are ZFS clones that need their original "
                                     "datasets. Never use 'zfs destroy -R' on those. The guide's "
@@ -308,11 +294,11 @@ json_t *snapshot_restore(const json_t *request, void *arg)
 
     if (ret < 0)
         return reply;
-    const char *name = field(operation.record, "volume");
+    const char *name = operation.record->volume;
     leavers_note(reply, operation.record, config_volume(before, name),
                  config_volume(operation.change.next, name));
     clones_note(reply, operation.record);
-    if (snapshot_settle(arg, field(operation.record, "id"), env_now_ns() + AWAIT_LIMIT_S * NS_PER_S,
+    if (snapshot_settle(arg, operation.record->id, env_now_ns() + AWAIT_LIMIT_S * NS_PER_S,
                         &problem) < 0 &&
         problem)
         note_add(reply, json_sprintf("A server will do its part when it is back. %s", problem));

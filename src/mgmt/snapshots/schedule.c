@@ -23,7 +23,7 @@ enum {
 
 static json_t *schedule_view(const struct volume *volume, const char *name, const char *text)
 {
-    json_auto_t *records = snapshots_of(volume, SNAPSHOT_READY);
+    AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_READY);
     json_auto_t *line = NULL;
     int64_t count = 0;
 
@@ -32,11 +32,11 @@ static json_t *schedule_view(const struct volume *volume, const char *name, cons
         return NULL;
     field_put(line, "at-s", json_integer(field_number(line, "at-s") % DAY_S));
     int64_t last = command_number(line, "since", 0);
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        if (!field_is(json_array_get(records, i), "schedule", name))
+    for_each_snapshot(record, records) {
+        if (strcmp(record->schedule ?: "", name) != 0)
             continue;
         count++;
-        last = MAX(last, command_number(json_array_get(records, i), "time", 0));
+        last = MAX(last, record->time);
     }
     json_object_update_new(line,
                            json_pack("{s:s, s:s, s:I, s:I}", "volume", volume->name, "name", name,
@@ -91,16 +91,18 @@ static int bricks_check(struct change *change, const struct volume *volume)
     gfid_t id;
 
     gfid_generate(&id);
-    json_auto_t *record = snapshot_new(volume, volume->name, "probe", &id);
-    json_auto_t *replies = steps_run(change->glusterd, record, "probe", NULL, PROBE_LIMIT_S);
-    for_each_in(entry, record, "bricks") {
+    AUTO(snapshot) record = snapshot_new(volume, volume->name, "probe", &id);
+    json_auto_t *replies = record
+                               ? steps_run(change->glusterd, record, "probe", NULL, PROBE_LIMIT_S)
+                               : NULL;
+    for_each_entry(entry, record) {
         const json_t *reply = json_array_get(replies, entry_index);
         const long long error = field_number(reply, "errno");
         if (error == EMEDIUMTYPE)
             return refuse(change,
                           "Brick %s:%s cannot share blocks. A schedule needs XFS with reflink=1, "
                           "btrfs, ZFS or a thinly provisioned LV",
-                          field(entry, "host"), field(entry, "path"));
+                          entry->host, entry->path);
         if (error == EXDEV || error == ENAMETOOLONG)
             return step_refuse(change, entry, reply);
     }

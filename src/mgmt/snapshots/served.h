@@ -10,7 +10,7 @@
 #define BRICK_METHOD "mortar-method"
 
 /* The results are references of the caller's. NULL: there is none, or no memory. */
-struct volume *snapshot_volume(const struct config *config, const json_t *record) nowait;
+struct volume *snapshot_volume(const struct config *config, const struct snapshot *record) nowait;
 /* A volume, or the snapshot with that ID. */
 struct volume *served_volume(const struct config *config, const char *name) nowait;
 /* The configuration with every snapshot that may have processes. */
@@ -20,15 +20,16 @@ struct config *served_config(const struct config *config) nowait;
 struct config *served_config_for(const struct config *config, const char *id, char **ret_id) nowait;
 
 /* Whether its processes run: it is activated, or being repaired. */
-bool snapshot_is_served(const json_t *record) nowait;
+bool snapshot_is_served(const struct snapshot *record) nowait;
 bool volume_is_snapshot(const struct volume *volume) nowait;
 /* The name that marks and linkto files on its bricks use. */
 const char *volume_origin_name(const struct volume *volume) nowait;
 
 /* Gives the volume the record's type and sharding. Its bricks are left alone. */
-must_check int volume_take_layout(struct volume *volume, const json_t *record) nowait;
+must_check int volume_take_layout(struct volume *volume, const struct snapshot *record) nowait;
 /* Appends the entry's copy, or the brick that it was taken from. */
-must_check int volume_take_brick(struct volume *volume, const json_t *entry, bool is_copy) nowait;
+must_check int volume_take_brick(struct volume *volume, const struct snapshot_entry *entry,
+                                 bool is_copy) nowait;
 /* Drops options that belong to the origin alone, and its thin arbiter. */
 void volume_drop_origin_options(struct volume *volume) nowait;
 const char *brick_line(const struct volume *volume, unsigned index, const char *key) nowait;

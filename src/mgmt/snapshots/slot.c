@@ -64,8 +64,8 @@ static int folder_lock(int fd)
 /* -EINVAL: the entry's copy is not in a slot of this snapshot. */
 static int slot_name(const struct slot *slot, char parent[PATH_MAX], char name[NAME_MAX + 1])
 {
-    const char *copy = field(slot->entry, "copy");
-    const char *id = command_text(slot->record, "part-of", field(slot->record, "id"));
+    const char *copy = slot->entry->copy;
+    const char *id = slot->record->part_of ?: slot->record->id;
     const char *store = strstr(copy, "/" SNAPSHOT_STORE "/");
     const char *start = store ? store + strlen("/" SNAPSHOT_STORE "/") : "";
     const size_t bytes = strcspn(start, "/");
@@ -122,7 +122,7 @@ static bool has_marker(int root, const struct slot *slot)
     char id[SNAPSHOT_ID_SIZE + 1] = "";
 
     return root >= 0 && env_readlinkat(root, MARKER, id, SNAPSHOT_ID_SIZE) > 0 &&
-           field_is(slot->record, "id", id);
+           strcmp(slot->record->id, id) == 0;
 }
 
 static int marker_set(int root, const struct slot *slot)
@@ -131,17 +131,17 @@ static int marker_set(int root, const struct slot *slot)
 
     if (ret < 0 && ret != -ENOENT)
         return ret;
-    return env_symlinkat(field(slot->record, "id"), root, MARKER);
+    return env_symlinkat(slot->record->id, root, MARKER);
 }
 
 static bool is_replica(const struct slot *slot)
 {
-    return command_number(slot->record, "type", 0) == VOLUME_REPLICATE;
+    return slot->record->type == VOLUME_REPLICATE;
 }
 
 static bool has_redundancy(const struct slot *slot)
 {
-    return command_number(slot->record, "type", 0) != VOLUME_DISTRIBUTE;
+    return slot->record->type != VOLUME_DISTRIBUTE;
 }
 
 static uint64_t root_version_of(int root)
@@ -155,7 +155,7 @@ static uint64_t root_version_of(int root)
 
 int slot_check_disk(struct slot *slot)
 {
-    AUTO_FD brick = folder_open(field(slot->entry, "path"));
+    AUTO_FD brick = folder_open(slot->entry->path);
 
     return has_label(brick, &slot->origin) ? env_fstatvfs(brick, &slot->space) : -ENODEV;
 }
@@ -172,7 +172,7 @@ static int reflink_try(int brick, int parent)
 
 int slot_probe(struct slot *slot)
 {
-    AUTO_FD brick = folder_open(field(slot->entry, "path"));
+    AUTO_FD brick = folder_open(slot->entry->path);
     AUTO_FD parent = brick < 0 ? brick : brick_folder_open(brick, "..");
     struct statx own, above;
     int ret = MIN(parent, 0) ?: env_statx(brick, "", AT_EMPTY_PATH, STATX_MNT_ID, &own)
@@ -209,7 +209,7 @@ static int blank_enlist(const struct slot *slot, int root)
 
 static int blank_make(const struct slot *slot, int place, const gfid_t *label)
 {
-    assert(field_is(slot->entry, "method", METHOD_BLANK) || command_truth(slot->entry, "filling"));
+    assert(entry_uses(slot->entry, METHOD_BLANK) || slot->entry->stage == STAGE_FILLING);
     int ret = tree_remove(place, COPY_NAME, UINT64_MAX) ?: env_mkdirat(place, COPY_NAME, 0755);
     AUTO_FD root = ret ?: brick_folder_open(place, COPY_NAME);
 
@@ -223,17 +223,16 @@ int slot_prepare(struct slot *slot)
 {
     const gfid_t id = snapshot_volume_id(slot->record);
 
-    if (field_is(slot->entry, "method", METHOD_BLANK) && slot->is_configured &&
-        slot_check_disk(slot) < 0)
+    if (entry_uses(slot->entry, METHOD_BLANK) && slot->is_configured && slot_check_disk(slot) < 0)
         return -ENODEV;
-    AUTO_FD place = *field(slot->entry, "device") ? -1 : slot_open(slot, true);
-    if (place < 0 && !*field(slot->entry, "device"))
+    AUTO_FD place = *slot->entry->device ? -1 : slot_open(slot, true);
+    if (place < 0 && !*slot->entry->device)
         return place;
-    if (field_is(slot->entry, "method", METHOD_BLANK))
+    if (entry_uses(slot->entry, METHOD_BLANK))
         return blank_make(slot, place, &id);
-    AUTO_FD brick = folder_open(field(slot->entry, "path"));
+    AUTO_FD brick = folder_open(slot->entry->path);
     int ret = MIN(brick, 0);
-    if (ret == 0 && place >= 0 && !field_is(slot->entry, "method", METHOD_BTRFS))
+    if (ret == 0 && place >= 0 && !entry_uses(slot->entry, METHOD_BTRFS))
         ret = env_mkdirat(place, COPY_NAME, 0700);
     return ret ?: env_syncfs(brick);
 }
@@ -241,7 +240,7 @@ int slot_prepare(struct slot *slot)
 int slot_snapshot_subvolume(struct slot *slot)
 {
     AUTO_FD place = slot_open(slot, false);
-    AUTO_FD brick = place < 0 ? place : folder_open(field(slot->entry, "path"));
+    AUTO_FD brick = place < 0 ? place : folder_open(slot->entry->path);
 
     return brick < 0 ? brick : env_subvolume_snapshot(brick, place, COPY_NAME);
 }
@@ -287,16 +286,14 @@ static int folders_make(int root)
 
 int slot_find_stale(struct slot *slot)
 {
-    const size_t set = (size_t)command_number(slot->record, "set", 1);
+    const size_t set = (size_t)slot->record->set;
     const char *ids[MARKS_SET_MAX];
-    size_t own = 0;
+    const size_t own = (size_t)(slot->entry - slot->record->entries);
 
-    while (own < snapshot_width(slot->record) && snapshot_entry(slot->record, own) != slot->entry)
-        own++;
-    assert(own < snapshot_width(slot->record));
-    if (!has_redundancy(slot) || *field(slot->record, "source"))
+    assert(own < slot->record->width);
+    if (!has_redundancy(slot) || *slot->record->source)
         return 0;
-    AUTO_FD root = folder_open(field(slot->entry, "copy"));
+    AUTO_FD root = folder_open(slot->entry->copy);
     if (root < 0)
         return root;
     slot->root_version = root_version_of(root);
@@ -305,28 +302,28 @@ int slot_find_stale(struct slot *slot)
     if (set > MARKS_SET_MAX)
         return -E2BIG;
     for (size_t i = 0; i < set; i++)
-        ids[i] = field(snapshot_entry(slot->record, own - own % set + i), "id");
+        ids[i] = slot->record->entries[own - own % set + i].id;
     return marks_find_stale(root, ids, set, own % set, &slot->stale);
 }
 
 int slot_seal(struct slot *slot)
 {
     const gfid_t id = snapshot_volume_id(slot->record);
-    AUTO_FD root = folder_open(field(slot->entry, "copy"));
+    AUTO_FD root = folder_open(slot->entry->copy);
     int ret = root < 0 ? root : bookkeeping_drop(root) ?: folders_make(root);
 
-    if (ret == 0 && *field(slot->record, "source"))
-        ret = marks_rename(root, field(slot->record, "name"));
+    if (ret == 0 && *slot->record->source)
+        ret = marks_rename(root, slot->record->name);
     if (ret == 0 && is_replica(slot))
         ret = MIN(standing_found(root), 0);
-    if (ret == 0 && command_number(slot->record, "type", 0) == VOLUME_DISPERSE)
+    if (ret == 0 && slot->record->type == VOLUME_DISPERSE)
         ret = undo_dir_seal(root);
     return ret ?: marker_set(root, slot) ?: label_set(root, &id) ?: env_syncfs(root);
 }
 
 int slot_measure(struct slot *slot)
 {
-    AUTO_FD root = folder_open(field(slot->entry, "copy"));
+    AUTO_FD root = folder_open(slot->entry->copy);
 
     return root < 0 ? root : env_fstatvfs(root, &slot->space);
 }
@@ -335,7 +332,7 @@ int slot_measure(struct slot *slot)
 
 int slot_measure_contents(struct slot *slot)
 {
-    AUTO_FD root = folder_open(field(slot->entry, "copy"));
+    AUTO_FD root = folder_open(slot->entry->copy);
 
     return root < 0 ? root : space_measure(root, slot->until_ns, &slot->size);
 }
@@ -347,13 +344,13 @@ int slot_make_blank(struct slot *slot)
     const int ret = folder_lock(place);
     AUTO_FD root = ret ?: brick_folder_open(place, COPY_NAME);
 
-    assert(command_truth(slot->entry, "filling"));
+    assert(slot->entry->stage == STAGE_FILLING);
     return ret < 0 || has_label(root, &id) ? ret : blank_make(slot, place, &id);
 }
 
 int slot_check_filled(struct slot *slot)
 {
-    AUTO_FD root = folder_open(field(slot->entry, "copy"));
+    AUTO_FD root = folder_open(slot->entry->copy);
     struct standing standing = { 0 };
     const int ret = root < 0 || !is_replica(slot) ? MIN(root, 0) : standing_load(root, &standing);
 
@@ -368,9 +365,9 @@ int slot_check_filled(struct slot *slot)
 
 int slot_reinstate(struct slot *slot)
 {
-    AUTO_FD root = slot_check_copy(slot) ?: folder_open(field(slot->entry, "copy"));
+    AUTO_FD root = slot_check_copy(slot) ?: folder_open(slot->entry->copy);
 
-    assert(command_truth(slot->entry, "whole"));
+    assert(slot->entry->whole == ANSWER_YES);
     return root < 0 ? root : marks_reinstate(root);
 }
 
@@ -378,7 +375,7 @@ int slot_share(struct slot *slot)
 {
     AUTO_FD place = slot_open(slot, false);
     AUTO_FD root = place < 0 ? place : brick_folder_open(place, COPY_NAME);
-    AUTO_FD brick = root < 0 ? root : folder_open(field(slot->entry, "path"));
+    AUTO_FD brick = root < 0 ? root : folder_open(slot->entry->path);
     AUTO_FD neighbour = slot->neighbour ? folder_open(slot->neighbour) : -ENOENT;
 
     if (brick < 0)
@@ -392,7 +389,7 @@ int slot_share(struct slot *slot)
 int slot_check_copy(struct slot *slot)
 {
     const gfid_t id = snapshot_volume_id(slot->record);
-    AUTO_FD root = folder_open(field(slot->entry, "copy"));
+    AUTO_FD root = folder_open(slot->entry->copy);
     gfid_t top = gfid_root;
 
     if (root < 0 || !has_label(root, &id))
@@ -400,7 +397,7 @@ int slot_check_copy(struct slot *slot)
     (void)!env_fgetxattr(root, "trusted.gfid", &top, sizeof(top)); /* a start adds a missing one */
     if (!gfid_is_root(&top))
         return -EUCLEAN;
-    return command_truth(slot->entry, "filling") ? -EINPROGRESS : slot_check_filled(slot);
+    return slot->entry->stage == STAGE_FILLING ? -EINPROGRESS : slot_check_filled(slot);
 }
 
 /* Only the volume's own brick is ever replaced, or a directory with nothing in it. */
@@ -429,12 +426,11 @@ static int mount_check(int brick)
 
 int slot_check_brick(struct slot *slot)
 {
-    AUTO_FD brick = folder_open(field(slot->entry, "path"));
+    AUTO_FD brick = folder_open(slot->entry->path);
     struct standing standing = { 0 };
     int ret = brick_check(slot, brick);
 
-    if (ret == 0 && field_is(slot->entry, "method", METHOD_BLANK) &&
-        !has_label(brick, &slot->origin))
+    if (ret == 0 && entry_uses(slot->entry, METHOD_BLANK) && !has_label(brick, &slot->origin))
         return -ENODEV;
     if (ret == 0 && brick >= 0 && env_kind() != ENV_SIM)
         ret = mount_check(brick);
@@ -446,8 +442,7 @@ int slot_check_brick(struct slot *slot)
 /* The new stamp is above all earlier ones, so that an old image of a disk shows as a rollback. */
 static int copy_adopt(const struct slot *slot, int root)
 {
-    const struct standing standing = { .stamp = (uint64_t)command_number(slot->record, "stamp",
-                                                                         1) };
+    const struct standing standing = { .stamp = (uint64_t)MAX(slot->record->stamp, 1) };
     int ret = is_replica(slot) ? standing_found(root) : 0;
 
     if (ret >= 0 && is_replica(slot))
@@ -458,7 +453,7 @@ static int copy_adopt(const struct slot *slot, int root)
 static int device_restore(const struct slot *slot)
 {
     const gfid_t id = snapshot_volume_id(slot->record);
-    AUTO_FD root = folder_open(field(slot->entry, "copy"));
+    AUTO_FD root = folder_open(slot->entry->copy);
 
     if (has_label(root, &slot->origin))
         return 0;
@@ -475,13 +470,13 @@ static bool is_new_disk(const struct slot *slot, int brick)
 
 static int exchange(const struct slot *slot, int place, int brick)
 {
-    const char *path = field(slot->entry, "path");
+    const char *path = slot->entry->path;
     AUTO_FD copy = brick_folder_open(place, COPY_NAME);
     int ret = folder_lock(copy);
 
     if (ret == 0 && !has_marker(copy, slot))
         return -ENOENT;
-    if (ret == 0 && !field_is(slot->entry, "method", METHOD_BLANK))
+    if (ret == 0 && !entry_uses(slot->entry, METHOD_BLANK))
         ret = copy_adopt(slot, copy);
     if (ret < 0)
         return ret;
@@ -493,16 +488,16 @@ static int exchange(const struct slot *slot, int place, int brick)
 
 int slot_restore(struct slot *slot)
 {
-    const bool is_blank = field_is(slot->entry, "method", METHOD_BLANK);
+    const bool is_blank = entry_uses(slot->entry, METHOD_BLANK);
 
-    assert(command_truth(slot->entry, "restore"));
-    if (*field(slot->entry, "device"))
+    assert(slot->entry->work == WORK_RESTORE);
+    if (*slot->entry->device)
         return device_restore(slot);
-    if (is_blank && env_getxattr(field(slot->entry, "path"), BRICK_LABEL, NULL, 0, true) == -ENOENT)
+    if (is_blank && env_getxattr(slot->entry->path, BRICK_LABEL, NULL, 0, true) == -ENOENT)
         return -ENODEV; /* a slot on the bare mount point would hide those on the disk */
     AUTO_FD place = slot_open(slot, is_blank);
     int ret = folder_lock(place);
-    AUTO_FD brick = folder_open(field(slot->entry, "path"));
+    AUTO_FD brick = folder_open(slot->entry->path);
     if (has_marker(brick, slot))
         return env_syncfs(brick);
     if (place == -ENOENT && is_new_disk(slot, brick))
@@ -521,13 +516,13 @@ int slot_remove(struct slot *slot)
     char name[NAME_MAX + 1];
     AUTO_FD store = store_open(slot, false, name);
 
-    assert(field_is(slot->record, "state", SNAPSHOT_DELETING));
-    assert(!command_truth(slot->entry, "restore"));
-    if (store == -ENOENT && slot->is_configured && *field(slot->entry, "method")) {
-        AUTO_FD brick = folder_open(field(slot->entry, "path"));
+    assert(snapshot_is(slot->record, SNAPSHOT_DELETING));
+    assert(slot->entry->work == WORK_REMOVE);
+    if (store == -ENOENT && slot->is_configured && *slot->entry->method) {
+        AUTO_FD brick = folder_open(slot->entry->path);
         return has_label(brick, &slot->origin) ? 0 : -ENODEV;
     }
-    if (store == -EPERM && !*field(slot->entry, "method"))
+    if (store == -EPERM && !*slot->entry->method)
         return 0;
     AUTO_FD place = store < 0 ? store : brick_folder_open(store, name);
     if (place == -ENOENT)

@@ -16,8 +16,14 @@
 #define METHOD_BTRFS "btrfs"
 #define METHOD_BLANK "blank" /* an empty brick, which self-heal fills */
 
+static inline bool entry_uses(const struct snapshot_entry *entry, const char *method)
+{
+    return strcmp(entry->method, method) == 0;
+}
+
 struct slot {
-    const json_t *record, *entry;
+    const struct snapshot *record;
+    const struct snapshot_entry *entry;
     gfid_t origin;      /* the volume's ID */
     bool is_configured; /* the entry's brick is a brick of the volume now */
     uint64_t until_ns;

@@ -43,27 +43,25 @@ int brick_at(const struct volume *volume, const gfid_t *node, const char *path)
     return -ENOENT;
 }
 
-static int brick_find(const struct volume *volume, const json_t *entry)
+static int brick_find(const struct volume *volume, const struct snapshot_entry *entry)
 {
-    const gfid_t node = uuid_field(entry, "node");
-
-    return brick_at(volume, &node, field(entry, "path"));
+    return brick_at(volume, &entry->node, entry->path);
 }
 
 /* A clone is a snapshot of a snapshot. */
 static struct volume *source_of(const struct step *step)
 {
-    const json_t *record = step->slot.record;
+    const struct snapshot *record = step->slot.record;
 
-    return served_volume(step->config, command_text(record, "source", field(record, "volume")));
+    return served_volume(step->config, *record->source ? record->source : record->volume);
 }
 
 /* Adds the brick's answer to the step's. */
 static int brick_ask(struct step *step, const char *verb)
 {
-    const json_t *entry = step->slot.entry;
-    const bool is_full = field_is(entry, "method", METHOD_FULL);
-    const bool copies = is_full || field_is(entry, "method", METHOD_REFLINK);
+    const struct snapshot_entry *entry = step->slot.entry;
+    const bool is_full = entry_uses(entry, METHOD_FULL);
+    const bool copies = is_full || entry_uses(entry, METHOD_REFLINK);
     const gfid_t id = snapshot_volume_id(step->slot.record);
     const unsigned limit_s = strcmp(verb, "probe") == 0 ? PROBE_LIMIT_S : BRICK_LIMIT_S;
     AUTO(volume) volume = source_of(step);
@@ -71,7 +69,7 @@ static int brick_ask(struct step *step, const char *verb)
     json_auto_t *reply = NULL;
     json_auto_t *request = json_pack("{s:s, s:s, s:s, s:o, s:s*, s:b}", "command", "ask", "what",
                                      "snapshot", "verb", verb, "id", uuid_to_json(&id), "target",
-                                     copies ? field(entry, "copy") : NULL, "full", is_full);
+                                     copies ? entry->copy : NULL, "full", is_full);
 
     if (index < 0 || bricks_ask(step->glusterd->bricks, volume, (unsigned)index, request,
                                 env_now_ns() + limit_s * NS_PER_S, &reply) < 0)
@@ -92,26 +90,26 @@ static int brick_ask(struct step *step, const char *verb)
 
 static bool has_device(const struct step *step)
 {
-    return *field(step->slot.entry, "device");
+    return *step->slot.entry->device;
 }
 
 int step_mount(struct step *step, bool is_wanted)
 {
-    const json_t *entry = step->slot.entry;
-    AUTO_FREE char *point = script_mount_point(field(entry, "copy"), field(entry, "subdir"));
+    const struct snapshot_entry *entry = step->slot.entry;
+    AUTO_FREE char *point = script_mount_point(entry->copy, entry->subdir);
 
     if (!has_device(step))
         return 0;
-    return (is_wanted ? script_mount
-                      : script_unmount)(&step->glusterd->paths, field(entry, "method"),
-                                        field(entry, "device"), point, step->message);
+    return (is_wanted ? script_mount : script_unmount)(&step->glusterd->paths, entry->method,
+                                                       entry->device, point, step->message);
 }
 
 /* --- create ----------------------------------------------------------------------------------- */
 
 static int method_choose(struct step *step)
 {
-    const json_t *entry = step->slot.entry, *record = step->slot.record;
+    const struct snapshot_entry *entry = step->slot.entry;
+    const struct snapshot *record = step->slot.record;
     AUTO(volume) volume = source_of(step);
     const int index = brick_find(volume, entry);
     const bool is_on_device = index >= 0 && brick_line(volume, (unsigned)index, BRICK_DEVICE);
@@ -120,16 +118,15 @@ static int method_choose(struct step *step)
     if (ret < 0 && ret != -EXDEV)
         return ret;
     const bool is_native = ret == 0 && strcmp(step->slot.method, METHOD_FULL) != 0;
-    json_t *found = is_native && !is_on_device
-                        ? NULL
-                        : script_probe(&step->glusterd->paths, field(entry, "path"),
-                                       field(record, "id"), step->index + 1);
+    json_t *found = is_native && !is_on_device ? NULL
+                                               : script_probe(&step->glusterd->paths, entry->path,
+                                                              record->id, step->index + 1);
     if (!found && ret == -EXDEV)
         return step_fail(
             step, -EXDEV,
             "it is the top directory of its file system, so there is no place for a copy "
             "beside it. Use a subdirectory as the brick, or thin LVM or ZFS");
-    if (!found && !is_native && !command_truth(record, "force"))
+    if (!found && !is_native && record->forced != ANSWER_YES)
         return step_fail(step, -EMEDIUMTYPE,
                          "its file system cannot share blocks. Snapshots need XFS with reflink=1, "
                          "btrfs, ZFS or a thinly provisioned LV. Move the brick there with "
@@ -140,9 +137,9 @@ static int method_choose(struct step *step)
 
 static int step_probe(struct step *step)
 {
-    const json_t *entry = step->slot.entry;
+    const struct snapshot_entry *entry = step->slot.entry;
 
-    if (strlen(field(entry, "host")) + strlen(field(entry, "copy")) > STORE_NAME_MAX - NAME_MARGIN)
+    if (strlen(entry->host) + strlen(entry->copy) > STORE_NAME_MAX - NAME_MARGIN)
         return step_fail(step, -ENAMETOOLONG, "its path is too long for the paths of copies");
     return brick_ask(step, "probe") ?: method_choose(step);
 }
@@ -156,20 +153,20 @@ static int step_prepare(struct step *step)
     if (ret == -EPERM)
         return step_fail(step, ret,
                          "the directory " SNAPSHOT_STORE " beside it must be root's alone");
-    if (ret < 0 || field_is(step->slot.entry, "method", METHOD_BLANK))
+    if (ret < 0 || entry_uses(step->slot.entry, METHOD_BLANK))
         return ret;
     return brick_ask(step, "prepare");
 }
 
 static int step_hold(struct step *step)
 {
-    const json_t *entry = step->slot.entry;
+    const struct snapshot_entry *entry = step->slot.entry;
     int ret = brick_ask(step, "hold");
 
     if (ret == 0 && has_device(step))
-        return script_run(&step->glusterd->paths, field(entry, "method"), "create",
-                          field(entry, "path"), field(entry, "device"), step->message);
-    if (ret == 0 && field_is(entry, "method", METHOD_BTRFS))
+        return script_run(&step->glusterd->paths, entry->method, "create", entry->path,
+                          entry->device, step->message);
+    if (ret == 0 && entry_uses(entry, METHOD_BTRFS))
         return slot_run(slot_snapshot_subvolume, &step->slot);
     return ret;
 }
@@ -209,7 +206,7 @@ static int staleness_add(struct step *step)
 /* Replies without "done" if the brick is still copying. */
 static int step_finish(struct step *step)
 {
-    if (!has_device(step) && !field_is(step->slot.entry, "method", METHOD_BTRFS)) {
+    if (!has_device(step) && !entry_uses(step->slot.entry, METHOD_BTRFS)) {
         int ret = copy_await(step);
         if (ret < 0 || !command_truth(step->reply, "done"))
             return ret;
@@ -228,19 +225,19 @@ static int step_unmount(struct step *step)
 
 static int step_reinstate(struct step *step)
 {
-    if (!command_truth(step->slot.entry, "whole"))
+    if (step->slot.entry->whole != ANSWER_YES)
         return -ECANCELED;
     return step_mount(step, true) ?: slot_run(slot_reinstate, &step->slot);
 }
 
 static int usage_add(struct step *step)
 {
-    const json_t *entry = step->slot.entry;
+    const struct snapshot_entry *entry = step->slot.entry;
     char group[128], percent[32], size[32];
 
     if (has_device(step)) {
-        if (script_run(&step->glusterd->paths, field(entry, "method"), "usage",
-                       field(entry, "device"), NULL, step->message) < 0 ||
+        if (script_run(&step->glusterd->paths, entry->method, "usage", entry->device, NULL,
+                       step->message) < 0 ||
             sscanf(step->message, "%127s %31s %31s", group, percent, size) != 3)
             return 0;
     } else {
@@ -248,7 +245,7 @@ static int usage_add(struct step *step)
         if (slot_run(slot_measure, &step->slot) < 0 || fs->f_blocks == 0)
             return 0;
         const double mib = (double)fs->f_blocks * (double)fs->f_frsize / (1 << 20);
-        snprintf(group, sizeof(group), "N/A (%s)", field(entry, "method"));
+        snprintf(group, sizeof(group), "N/A (%s)", entry->method);
         snprintf(percent, sizeof(percent), "%.2f",
                  100.0 * (double)(fs->f_blocks - fs->f_bfree) / (double)fs->f_blocks);
         snprintf(size, sizeof(size), mib < 1024 ? "%.2fm" : "%.2fg", mib < 1024 ? mib : mib / 1024);
@@ -279,7 +276,7 @@ static bool is_below(const char *path, const char *top, size_t bytes)
 
 static bool meets_other_volume(const struct step *step)
 {
-    const char *path = field(step->slot.entry, "path");
+    const char *path = step->slot.entry->path;
 
     for (unsigned i = 0; i < step->config->volume_count; i++) {
         const struct volume *volume = step->config->volumes[i];
@@ -321,7 +318,7 @@ static int step_check_copy(struct step *step)
         return step_fail(step, ret, "its copy has been changed, and cannot serve as a brick");
     if (ret == -EINPROGRESS)
         return step_fail(step, ret, "its copy is still being rebuilt");
-    if (ret == 0 && field_number(step->slot.record, "type") == VOLUME_DISPERSE)
+    if (ret == 0 && step->slot.record->type == VOLUME_DISPERSE)
         ret = staleness_add(step);
     return ret < 0 || has_device(step) ? ret : step_check_brick(step);
 }
@@ -329,12 +326,12 @@ static int step_check_copy(struct step *step)
 /* Whether a brick or another snapshot lies in what is about to be removed. */
 static bool is_in_use(const struct step *step)
 {
-    const json_t *entry = step->slot.entry;
-    const char *top = field(entry, "copy");
-    AUTO_FREE char *point = script_mount_point(top, field(entry, "subdir"));
+    const struct snapshot_entry *entry = step->slot.entry;
+    const char *top = entry->copy;
+    AUTO_FREE char *point = script_mount_point(top, entry->subdir);
     const size_t bytes = has_device(step) && point ? strlen(point)
                                                    : (size_t)(strrchr(top, '/') - top);
-    json_auto_t *records = has_device(step) ? snapshots_all(step->config, SNAPSHOT_READY) : NULL;
+    AUTO(snapshot) records = has_device(step) ? snapshots_all(step->config, SNAPSHOT_READY) : NULL;
 
     for (unsigned i = 0; i < step->config->volume_count; i++)
         for (unsigned j = 0; j < step->config->volumes[i]->brick_count; j++) {
@@ -342,39 +339,36 @@ static bool is_in_use(const struct step *step)
             if (gfid_equal(&brick->node, &step->config->node) && is_below(brick->path, top, bytes))
                 return true;
         }
-    for (size_t i = 0; i < json_array_size(records); i++)
-        for (size_t j = 0; j < snapshot_width(json_array_get(records, i)); j++) {
-            const json_t *other = snapshot_entry(json_array_get(records, i), j);
-            if (entry_has_copy(other) && field_is(other, "node", field(entry, "node")) &&
-                is_below(field(other, "copy"), top, bytes))
+    for_each_snapshot(record, records)
+        for_each_entry(other, record)
+            if (entry_has_copy(other) && gfid_equal(&other->node, &entry->node) &&
+                is_below(other->copy, top, bytes))
                 return true;
-        }
     return false;
 }
 
 /* A brick that has left the volume since is not restored any more. */
 static int entry_restore(struct step *step)
 {
-    const struct volume *volume = config_volume(step->config, field(step->slot.record, "volume"));
-    json_auto_t *place = json_pack("{s:s, s:s}", "node", field(step->slot.entry, "node"), "path",
-                                   field(step->slot.entry, has_device(step) ? "copy" : "path"));
+    const struct volume *volume = config_volume(step->config, step->slot.record->volume);
+    const struct snapshot_entry *entry = step->slot.entry;
 
-    if (brick_find(volume, place) < 0)
+    if (brick_at(volume, &entry->node, has_device(step) ? entry->copy : entry->path) < 0)
         return 0;
     return step_mount(step, true) ?: slot_run(slot_restore, &step->slot);
 }
 
 static int step_settle(struct step *step)
 {
-    const json_t *entry = step->slot.entry;
+    const struct snapshot_entry *entry = step->slot.entry;
 
-    if (command_truth(entry, "restore"))
+    if (entry->work == WORK_RESTORE)
         return entry_restore(step);
-    if (command_truth(entry, "done"))
+    if (entry->work == WORK_DONE)
         return 0;
     if (is_in_use(step))
         return step_fail(step, -EBUSY, "a volume or another snapshot uses its copy");
-    if (command_truth(step->slot.record, "aborted"))
+    if (step->slot.record->is_aborted)
         (void)brick_ask(step, "cancel"); /* a brick that is down copies nothing */
     step->message[0] = '\0';
     if (!has_device(step)) {
@@ -385,8 +379,8 @@ static int step_settle(struct step *step)
     }
     if (step_mount(step, false) < 0)
         return -EAGAIN; /* its brick process is still ending */
-    return script_run(&step->glusterd->paths, field(entry, "method"), "delete",
-                      field(entry, "device"), NULL, step->message);
+    return script_run(&step->glusterd->paths, entry->method, "delete", entry->device, NULL,
+                      step->message);
 }
 
 /* --- serving steps ---------------------------------------------------------------------------- */
@@ -394,9 +388,9 @@ static int step_settle(struct step *step)
 static const struct verb {
     const char *name;
     int (*run)(struct step *step);
-    const char *state; /* that the committed record must have; NULL: the request has the record */
+    enum snapshot_state state; /* of the committed record; ANY: the request has the record */
 } verbs[] = {
-    { "probe", step_probe, NULL },
+    { "probe", step_probe, SNAPSHOT_ANY },
     { "prepare", step_prepare, SNAPSHOT_CREATING },
     { "hold", step_hold, SNAPSHOT_CREATING },
     { "release", step_release, SNAPSHOT_CREATING },
@@ -404,10 +398,10 @@ static const struct verb {
     { "unmount", step_unmount, SNAPSHOT_READY },
     { "status", step_status, SNAPSHOT_READY },
     { "check-copy", step_check_copy, SNAPSHOT_READY },
-    { "check-brick", step_check_brick, NULL },
+    { "check-brick", step_check_brick, SNAPSHOT_ANY },
     { "reinstate", step_reinstate, SNAPSHOT_READY },
     { "measure", step_measure, SNAPSHOT_READY },
-    { "check-space", step_check_space, NULL },
+    { "check-space", step_check_space, SNAPSHOT_ANY },
     { "make-blank", step_make_blank, SNAPSHOT_READY },
     { "heal-state", step_heal_state, SNAPSHOT_READY },
     { "share", step_share, SNAPSHOT_READY },
@@ -422,14 +416,13 @@ static const struct verb *verb_find(const char *name)
     return NULL;
 }
 
-static int step_run(struct step *step, const struct verb *verb, const json_t *record)
+static int step_run(struct step *step, const struct verb *verb, const struct snapshot *record)
 {
-    const struct volume *volume = config_volume(step->config, field(record, "volume"));
-    const json_t *entry = snapshot_entry(record, step->index);
-    const gfid_t node = uuid_field(entry, "node");
+    const struct snapshot_entry *entry = snapshot_entry(record, step->index);
+    const struct volume *volume = entry ? config_volume(step->config, record->volume) : NULL;
 
-    if (!volume || !entry || !gfid_equal(&node, &step->config->node) ||
-        (verb->state && !field_is(record, "state", verb->state)))
+    if (!volume || !gfid_equal(&entry->node, &step->config->node) ||
+        !snapshot_is(record, verb->state))
         return step_fail(step, -ECANCELED, "the snapshot has been changed by another command");
     step->slot = (struct slot){ .record = record,
                                 .entry = entry,
@@ -448,8 +441,9 @@ json_t *snapshot_step_here(const json_t *request, void *arg)
 
     if (!verb || !reply)
         return command_error(-1, EINVAL, "unknown step");
-    json_auto_t *record = verb->state ? snapshot_get(config, field(request, "id"))
-                                      : snapshot_parse(field(request, "record"));
+    AUTO(snapshot)
+    record = verb->state != SNAPSHOT_ANY ? snapshot_get(config, field(request, "id"))
+                                         : snapshot_parse(field(request, "record"));
     step.index = (size_t)command_number(request, "index", 0);
     int ret = step_run(&step, verb, record);
     if (ret == 0)
@@ -462,21 +456,17 @@ json_t *snapshot_step_here(const json_t *request, void *arg)
 
 static int restores_finish(const struct volume *volume, unsigned index)
 {
-    json_auto_t *records = snapshots_of(volume, SNAPSHOT_DELETING);
+    AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_DELETING);
     int ret = 0;
 
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        struct slot slot = { .record = json_array_get(records, i), .origin = volume->id };
-        for (size_t j = 0; j < snapshot_width(slot.record) && ret == 0; j++) {
-            slot.entry = snapshot_entry(slot.record, j);
-            const gfid_t node = uuid_field(slot.entry, "node");
-            if (command_truth(slot.entry, "restore") &&
-                gfid_equal(&node, &volume->bricks[index].node) &&
-                field_is(slot.entry, *field(slot.entry, "device") ? "copy" : "path",
-                         volume->bricks[index].path))
+    for_each_snapshot(record, records)
+        for_each_entry(entry, record) {
+            struct slot slot = { .record = record, .entry = entry, .origin = volume->id };
+            if (ret == 0 && entry->work == WORK_RESTORE &&
+                gfid_equal(&entry->node, &volume->bricks[index].node) &&
+                strcmp(*entry->device ? entry->copy : entry->path, volume->bricks[index].path) == 0)
                 ret = slot_run(slot_restore, &slot);
         }
-    }
     return ret;
 }
 
@@ -545,12 +535,12 @@ static void leg_run(void *arg)
                      ?: command_error(-1, ENOMEM, "out of memory");
 }
 
-json_t *steps_run(struct glusterd *glusterd, const json_t *record, const char *verb,
+json_t *steps_run(struct glusterd *glusterd, const struct snapshot *record, const char *verb,
                   entry_filter *filter, unsigned limit_s)
 {
-    const size_t count = snapshot_width(record);
+    const size_t count = record->width;
     AUTO_FREE struct leg *legs = calloc(count, sizeof(*legs));
-    AUTO_FREE char *text = verb_find(verb)->state ? NULL : json_dumps(record, JSON_COMPACT);
+    AUTO_FREE char *text = verb_find(verb)->state == SNAPSHOT_ANY ? snapshot_format(record) : NULL;
     json_t *replies = legs ? json_array() : NULL;
     struct fgroup group;
 
@@ -560,10 +550,9 @@ json_t *steps_run(struct glusterd *glusterd, const json_t *record, const char *v
             continue;
         legs[i] = (struct leg){
             .glusterd = glusterd,
-            .node = uuid_field(snapshot_entry(record, i), "node"),
+            .node = record->entries[i].node,
             .request = json_pack("{s:s, s:s, s:s, s:s*, s:I}", "command", "snapshot-step", "verb",
-                                 verb, "id", field(record, "id"), "record", text, "index",
-                                 (json_int_t)i),
+                                 verb, "id", record->id, "record", text, "index", (json_int_t)i),
             .until_ns = env_now_ns() + limit_s * NS_PER_S,
         };
         if (fgroup_start(&group, "snapshot step", leg_run, &legs[i]) < 0)
@@ -577,18 +566,12 @@ json_t *steps_run(struct glusterd *glusterd, const json_t *record, const char *v
     return replies;
 }
 
-bool entry_has_copy(const json_t *entry)
+int step_refuse(struct change *change, const struct snapshot_entry *entry, const json_t *reply)
 {
-    return *field(entry, "method");
+    return refuse(change, "Brick %s:%s: %s", entry->host, entry->path, field(reply, "message"));
 }
 
-int step_refuse(struct change *change, const json_t *entry, const json_t *reply)
-{
-    return refuse(change, "Brick %s:%s: %s", field(entry, "host"), field(entry, "path"),
-                  field(reply, "message"));
-}
-
-int steps_check(struct change *change, const json_t *record, const json_t *replies)
+int steps_check(struct change *change, const struct snapshot *record, const json_t *replies)
 {
     for (size_t i = 0; i < json_array_size(replies); i++) {
         const json_t *reply = json_array_get(replies, i);

@@ -66,41 +66,42 @@ static bool is_leader(struct glusterd *glusterd, const struct config *config)
            gfid_equal(&config->members.list[leader - 1].node, &config->node);
 }
 
-static void orphan_abort(struct glusterd *glusterd, const json_t *record)
+static void orphan_abort(struct glusterd *glusterd, const struct snapshot *record)
 {
-    const gfid_t owner = uuid_field(record, "owner");
+    gfid_t owner = gfid_null;
+
+    (void)!gfid_parse(record->owner, &owner); /* without one, nobody runs it */
     json_auto_t *reply = server_call(glusterd, &owner,
                                      json_pack("{s:s, s:s}", "command", "snapshot-running", "id",
-                                               field(record, "id")),
+                                               record->id),
                                      env_now_ns() + ASK_LIMIT_S * NS_PER_S);
 
     if (command_truth(reply, "running"))
         return;
-    int ret = snapshot_abort(glusterd, field(record, "id"));
+    int ret = snapshot_abort(glusterd, record->id);
     if (ret < 0)
-        log_debug("snapshot", ret, "cannot give up %s yet", field(record, "name"));
+        log_debug("snapshot", ret, "cannot give up %s yet", record->name);
 }
 
-static bool needs_leader(const json_t *record)
+static bool needs_leader(const struct snapshot *record)
 {
-    return !field_is(record, "state", SNAPSHOT_READY) || field_is_known(record, "repair");
+    return !snapshot_is(record, SNAPSHOT_READY) || record->repair.is_queued;
 }
 
 bool snapshots_upkeep(struct glusterd *glusterd)
 {
     AUTO(config) config = pool_get(glusterd->pool);
-    json_auto_t *records = snapshots_all(config, NULL);
+    AUTO(snapshot) records = snapshots_all(config, SNAPSHOT_ANY);
     bool has_work = false;
 
-    for (size_t i = 0; i < json_array_size(records) && !upkeep.is_ending; i++) {
-        const json_t *record = json_array_get(records, i);
+    for (struct snapshot *record = records; record && !upkeep.is_ending; record = record->next) {
         AUTO_FREE char *problem = NULL;
         has_work |= needs_leader(record);
-        if (field_is(record, "state", SNAPSHOT_CREATING))
+        if (snapshot_is(record, SNAPSHOT_CREATING))
             orphan_abort(glusterd, record);
-        else if (field_is(record, "state", SNAPSHOT_DELETING) &&
-                 snapshot_settle(glusterd, field(record, "id"), 0, &problem) < 0 && problem)
-            log_debug("snapshot", 0, "%s is not removed yet. %s", field(record, "name"), problem);
+        else if (snapshot_is(record, SNAPSHOT_DELETING) &&
+                 snapshot_settle(glusterd, record->id, 0, &problem) < 0 && problem)
+            log_debug("snapshot", 0, "%s is not removed yet. %s", record->name, problem);
     }
     for (unsigned i = 0; has_work && i < config->volume_count; i++)
         repairs_run(glusterd, config->volumes[i]);
@@ -115,12 +116,12 @@ static bool round_run(struct glusterd *glusterd)
     if (is_leader(glusterd, config))
         return snapshots_upkeep(glusterd);
     for (unsigned i = 0; i < config->volume_count; i++) {
-        json_auto_t *records = snapshots_of(config->volumes[i], NULL);
+        AUTO(snapshot) records = snapshots_of(config->volumes[i], SNAPSHOT_ANY);
         json_auto_t *schedules = schedules_of(config->volumes[i]);
         if (json_array_size(schedules) > 0)
             return true;
-        for (size_t j = 0; j < json_array_size(records); j++)
-            if (needs_leader(json_array_get(records, j)))
+        for_each_snapshot(record, records)
+            if (needs_leader(record))
                 return true;
     }
     return false;

@@ -14,37 +14,34 @@ static json_t *counts_view(const struct config *config, const struct volume *vol
                      "available", (json_int_t)MAX(limit_hard(config, volume) - count, 0));
 }
 
-static json_t *bricks_view(struct glusterd *glusterd, const json_t *record)
+static json_t *bricks_view(struct glusterd *glusterd, const struct snapshot *record)
 {
-    json_auto_t *replies = command_truth(record, "active")
-                               ? steps_run(glusterd, record, "status", entry_has_copy,
-                                           STATUS_LIMIT_S)
-                               : NULL;
+    json_auto_t *replies = record->active == ANSWER_YES ? steps_run(glusterd, record, "status",
+                                                                    entry_has_copy, STATUS_LIMIT_S)
+                                                        : NULL;
     json_t *bricks = json_array();
 
-    for (size_t i = 0; i < snapshot_width(record); i++) {
-        const json_t *entry = snapshot_entry(record, i), *reply = json_array_get(replies, i);
+    for_each_entry(entry, record) {
+        const json_t *reply = json_array_get(replies, entry_index);
         json_array_append_new(bricks, json_pack("{s:s++, s:s, s:O*, s:O*, s:O*, s:O*}", "name",
-                                                field(entry, "host"), ":", field(entry, "copy"),
-                                                "method", field(entry, "method"), "pid",
-                                                json_object_get(reply, "pid"), "group",
-                                                json_object_get(reply, "group"), "percent",
+                                                entry->host, ":", entry->copy, "method",
+                                                entry->method, "pid", json_object_get(reply, "pid"),
+                                                "group", json_object_get(reply, "group"), "percent",
                                                 json_object_get(reply, "percent"), "size",
                                                 json_object_get(reply, "size")));
     }
     return bricks;
 }
 
-static json_t *record_view(const json_t *record)
+static json_t *record_view(const struct snapshot *record)
 {
-    json_t *view = json_object();
-    static const char *const keys[] = { "name", "uuid",   "id",       "volume",  "description",
-                                        "time", "active", "schedule", "pause-us" };
-
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        if (json_object_get(record, keys[i]))
-            json_object_set(view, keys[i], json_object_get(record, keys[i]));
-    return view;
+    return json_pack("{s:s, s:s, s:s, s:s, s:s*, s:I, s:o*, s:s*, s:o*}", "name", record->name,
+                     "uuid", record->uuid, "id", record->id, "volume", record->volume,
+                     "description", record->description, "time", (json_int_t)record->time, "active",
+                     record->active == ANSWER_NONE ? NULL
+                                                   : json_boolean(record->active == ANSWER_YES),
+                     "schedule", record->schedule, "pause-us",
+                     record->pause_us == NUMBER_ABSENT ? NULL : json_integer(record->pause_us));
 }
 
 /* The counts of each volume are worked out once. */
@@ -63,22 +60,22 @@ static json_t *view(struct glusterd *glusterd, const json_t *request, int error,
 
     if (volume && !config_volume(config, volume))
         return command_error(-1, error, "Volume (%s) does not exist", volume);
-    json_auto_t *records = name     ? json_pack("[o]", snapshot_named(config, name))
-                           : volume ? snapshots_of(config_volume(config, volume), SNAPSHOT_READY)
-                                    : snapshots_all(config, SNAPSHOT_READY);
+    AUTO(snapshot)
+    records = name     ? snapshot_named(config, name)
+              : volume ? snapshots_of(config_volume(config, volume), SNAPSHOT_READY)
+                       : snapshots_all(config, SNAPSHOT_READY);
     if (name && !records)
         return command_error(-1, has_bricks ? ERROR_NO_SNAPSHOT : ERROR_MANAGEMENT,
                              "Snapshot (%s) does not exist", name);
     json_auto_t *origins = json_object();
     json_t *names = json_array(), *details = json_array();
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        const json_t *record = json_array_get(records, i);
+    for_each_snapshot(record, records) {
         json_t *one = record_view(record);
-        json_object_set(one, "origin", origin_view(config, origins, field(record, "volume")));
+        json_object_set(one, "origin", origin_view(config, origins, record->volume));
         if (has_bricks)
             json_object_set_new(one, "bricks", bricks_view(glusterd, record));
         json_array_append_new(details, one);
-        json_array_append(names, json_object_get(record, "name"));
+        json_array_append_new(names, json_string(record->name));
     }
     return json_pack("{s:i, s:o, s:o, s:O*}", "ret", 0, "snapshots", names, "details", details,
                      "origin", volume ? origin_view(config, origins, volume) : NULL);

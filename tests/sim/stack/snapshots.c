@@ -252,12 +252,12 @@ void snapshots_plugin_verify(struct app *app)
     (void)app;
     taker_stop();
     for (unsigned i = 0; i < taken_count; i++) {
-        json_auto_t *record = snapshot_named(pool_config, taken[i].name);
+        AUTO(snapshot) record = snapshot_named(pool_config, taken[i].name);
         configs[i] = config_copy(pool_config);
-        json_object_set_new(record, "active", json_true());
-        for_each_in(entry, record, "bricks") /* as `activate` does for a server that was away */
-            if (access(field(entry, "copy"), F_OK) == 0)
-                json_object_del(entry, "lost");
+        record->active = ANSWER_YES;
+        for_each_entry(entry, record) /* as `activate` does for a server that was away */
+            if (access(entry->copy, F_OK) == 0)
+                entry->is_lost = false;
         must(snapshot_put(configs[i], record), "activate a snapshot");
         AUTO(volume) volume = snapshot_volume(configs[i], record);
         bricks_start(&configs[i], volume);

@@ -28,9 +28,9 @@ bool scrub_is_paused(const struct volume *volume) nowait;
 
 /* For a snapshot's record: the generation of its checksums. NULL: it has none. */
 json_t *bitrot_record(const struct volume *volume) nowait;
-/* For a volume that gets a snapshot's bricks. recorded: from bitrot_record.
+/* For a volume that gets a snapshot's bricks. recorded: the text of bitrot_record, or NULL.
  * scrub: the state of the scrubber if bitrot detection is to be turned on for it; or NULL. */
-must_check int bitrot_inherit(struct volume *volume, const json_t *recorded, const char *scrub);
+must_check int bitrot_inherit(struct volume *volume, const char *recorded, const char *scrub);
 
 /* Adds the translator. Its name changes with the option, so that the graph is drained. */
 void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbiter) nowait;

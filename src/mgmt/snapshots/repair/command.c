@@ -14,34 +14,23 @@ enum {
 /* Leaves the list of the records that the request is about in `record`. */
 static int records_select(struct operation *operation)
 {
-    struct change *change = &operation->change;
-    const char *name = command_text(operation->request, "volume", NULL);
-    const struct volume *volume = name ? config_volume(change->next, name) : NULL;
+    const int ret = operation_list(operation, command_text(operation->request, "volume", NULL));
 
-    if (name && !volume)
-        return refuse(change, "Volume (%s) does not exist", name);
-    if (field_is_known(operation->request, "name")) {
-        const int ret = operation_find(operation, "");
-        operation->record = json_pack("[o*]", operation->record);
-        return ret;
-    }
-    json_decref(operation->record);
-    operation->record = volume ? snapshots_of(volume, SNAPSHOT_READY)
-                               : snapshots_all(change->next, SNAPSHOT_READY);
-    return 0;
+    return ret == 0 && field_is_known(operation->request, "name") ? operation_find(operation, "")
+                                                                  : ret;
 }
 
 /* --- plan ------------------------------------------------------------------------------------- */
 
-static json_t *brick_problem(const json_t *entry, const char *text)
+static json_t *brick_problem(const struct snapshot_entry *entry, const char *text)
 {
-    return json_sprintf("Brick %s:%s: %s", field(entry, "host"), field(entry, "path"), text);
+    return json_sprintf("Brick %s:%s: %s", entry->host, entry->path, text);
 }
 
 /* Why a repair cannot begin, or NULL. */
 static json_t *obstacle_find(const struct inventory *inventory, bool is_forced)
 {
-    for_each_in(entry, inventory->record, "bricks") {
+    for_each_entry(entry, inventory->record) {
         const struct copy *copy = &inventory->copies[entry_index];
         if (copy->state == COPY_UNKNOWN)
             return brick_problem(
@@ -61,7 +50,7 @@ static json_t *obstacle_find(const struct inventory *inventory, bool is_forced)
 /* What a repair cannot put right, or NULL. */
 static json_t *remainder_find(const struct inventory *inventory)
 {
-    for_each_in(entry, inventory->record, "bricks") {
+    for_each_entry(entry, inventory->record) {
         if (!inventory->copies[entry_index].is_stranded || plan_rebuilds(inventory, entry_index) ||
             plan_surplus(inventory) > 0)
             continue;
@@ -75,33 +64,35 @@ static json_t *remainder_find(const struct inventory *inventory)
     return NULL;
 }
 
-static bool is_target(const json_t *entry)
+static bool is_target(const struct snapshot_entry *entry)
 {
-    return field_is_known(entry, "bytes") && !entry_has_copy(entry);
+    return entry->bytes != NUMBER_ABSENT && !entry_has_copy(entry);
 }
 
 static int targets_add(struct glusterd *glusterd, const struct inventory *inventory, json_t *row)
 {
-    const json_t *record = inventory->record;
+    const struct snapshot *record = inventory->record;
     json_auto_t *sizes = steps_run(glusterd, record, "measure", entry_has_copy, STEP_LIMIT_S);
-    json_auto_t *targets = json_deep_copy(record);
+    AUTO(snapshot) targets = snapshot_copy(record);
 
+    if (!targets)
+        return -ENOMEM;
     for (size_t i = 0; i < inventory->width; i++) {
         if (!plan_rebuilds(inventory, i))
             continue;
-        json_t *entry = inventory_entry_at_home(inventory, i, field(record, "id"), 0);
-        field_put(entry, "bytes", json_integer(repair_bytes(record, sizes, i)));
-        if (json_array_set_new(json_object_get(targets, "bricks"), i, entry) < 0)
+        struct snapshot_entry entry = inventory_entry_at_home(inventory, i, targets, 0);
+        entry.bytes = repair_bytes(record, sizes, i);
+        if (snapshot_entry_put(targets, i, &entry, NULL) < 0)
             return -ENOMEM;
     }
     json_auto_t *replies = steps_run(glusterd, targets, "check-space", is_target, STEP_LIMIT_S);
-    for_each_in(entry, targets, "bricks") {
+    for_each_entry(entry, targets) {
         const json_t *reply = json_array_get(replies, entry_index);
         if (step_succeeded(reply))
             field_append(row, "copies",
-                         json_pack("{s:s++, s:I, s:I}", "brick", field(entry, "host"), ":",
-                                   field(entry, "path"), "bytes", field_number(entry, "bytes"),
-                                   "free", field_number(reply, "free")));
+                         json_pack("{s:s++, s:I, s:I}", "brick", entry->host, ":", entry->path,
+                                   "bytes", (json_int_t)entry->bytes, "free",
+                                   field_number(reply, "free")));
         else if (is_target(entry))
             json_object_update_new(row, json_pack("{s:b, s:o}", "repairable", false, "problem",
                                                   brick_problem(entry, field(reply, "message"))));
@@ -109,59 +100,57 @@ static int targets_add(struct glusterd *glusterd, const struct inventory *invent
     return 0;
 }
 
-static json_t *plan_row(struct operation *operation, const json_t *record)
+static json_t *plan_row(struct operation *operation, const struct snapshot *record)
 {
     struct glusterd *glusterd = operation->change.glusterd;
-    const struct volume *volume = config_volume(operation->change.next, field(record, "volume"));
-    json_auto_t *found = copies_survey(glusterd, volume, field(record, "id"));
+    const struct volume *volume = config_volume(operation->change.next, record->volume);
+    json_auto_t *found = copies_survey(glusterd, volume, record->id);
     AUTO(inventory) inventory = inventory_take(volume, record, found);
 
     if (!inventory)
         return NULL;
     json_t *obstacle = obstacle_find(inventory, command_truth(operation->request, "force"));
-    const bool is_repairable = !obstacle &&
-                               (plan_has_work(inventory) || field_is_known(record, "repair"));
-    json_auto_t *row = json_pack("{s:s, s:b, s:o?, s:I, s:[]}", "name", field(record, "name"),
-                                 "repairable", is_repairable, "problem",
-                                 obstacle ?: remainder_find(inventory), "dropped-replicas",
-                                 (json_int_t)plan_surplus(inventory), "copies");
+    const bool is_repairable = !obstacle && (plan_has_work(inventory) || record->repair.is_queued);
+    json_auto_t *row = json_pack("{s:s, s:b, s:o?, s:I, s:[]}", "name", record->name, "repairable",
+                                 is_repairable, "problem", obstacle ?: remainder_find(inventory),
+                                 "dropped-replicas", (json_int_t)plan_surplus(inventory), "copies");
     return is_repairable && targets_add(glusterd, inventory, row) < 0 ? NULL : TAKE(row);
 }
 
 /* --- status ----------------------------------------------------------------------------------- */
 
-static bool is_filling(const json_t *entry)
+static bool is_filling(const struct snapshot_entry *entry)
 {
-    return command_truth(entry, "filling");
+    return entry->stage == STAGE_FILLING;
 }
 
-static void progress_add(struct glusterd *glusterd, const json_t *record, json_t *row)
+static void progress_add(struct glusterd *glusterd, const struct snapshot *record, json_t *row)
 {
     json_auto_t *sizes = steps_run(glusterd, record, "measure", is_filling, STEP_LIMIT_S);
     json_auto_t *heals = steps_run(glusterd, record, "heal-state", entry_has_copy, STEP_LIMIT_S);
 
     field_put(row, "state", json_string("healing"));
-    for_each_in(entry, record, "bricks") {
+    for_each_entry(entry, record) {
         const json_t *heal = json_array_get(heals, entry_index);
-        const long long bytes = field_number(entry, "bytes");
+        const long long bytes = MAX(entry->bytes, 0);
         field_add(row, "bytes", bytes);
         field_add(row, "bytes-done",
                   MIN(field_number(json_array_get(sizes, entry_index), "bytes"), bytes));
-        if (command_truth(entry, "unshared"))
+        if (entry->stage == STAGE_UNSHARED)
             field_put(row, "state", json_string("sharing"));
         if (*field(heal, "message") && (!field_is_known(row, "problem") || !step_succeeded(heal)))
             field_put(row, "problem", brick_problem(entry, field(heal, "message")));
     }
 }
 
-static json_t *status_row(struct operation *operation, const json_t *record)
+static json_t *status_row(struct operation *operation, const struct snapshot *record)
 {
-    json_t *error = json_object_get(record, "repair-error");
-    const char *state = field_is_known(record, "repair") ? "queued" : error ? "failed" : "idle";
-    json_t *row = json_pack("{s:s, s:s, s:O?, s:i, s:i}", "name", field(record, "name"), "state",
-                            state, "problem", error, "bytes", 0, "bytes-done", 0);
+    const char *error = record->repair_error;
+    const char *state = record->repair.is_queued ? "queued" : error ? "failed" : "idle";
+    json_t *row = json_pack("{s:s, s:s, s:s?, s:i, s:i}", "name", record->name, "state", state,
+                            "problem", error, "bytes", 0, "bytes-done", 0);
 
-    if (snapshot_is_in_repair(record))
+    if (record->repair.is_running)
         progress_add(operation->change.glusterd, record, row);
     return row;
 }
@@ -181,14 +170,12 @@ static int start_prepare(struct change *change)
     int ret = 0;
 
     for_each_in(name, request, "names") {
-        json_auto_t *record = snapshot_named(change->next, json_string_value(name) ?: "");
+        AUTO(snapshot) record = snapshot_named(change->next, json_string_value(name) ?: "");
         if (!record || ret < 0)
             continue;
-        if (!field_is_known(record, "repair"))
-            field_put(record, "repair", json_object());
-        if (command_truth(request, "force"))
-            field_put(json_object_get(record, "repair"), "force", json_true());
-        json_object_del(record, "repair-error");
+        record->repair.is_queued = true;
+        record->repair.is_forced |= command_truth(request, "force");
+        record->repair_error = NULL;
         ret = snapshot_put(change->next, record);
     }
     return ret;
@@ -200,14 +187,15 @@ static int stop_prepare(struct change *change)
     int ret = records_select(operation);
     bool has_any = false;
 
-    for (size_t i = 0; i < json_array_size(operation->record) && ret == 0; i++) {
-        json_t *record = json_array_get(operation->record, i);
-        json_auto_t *discards = json_array();
-        if (!field_is_known(record, "repair"))
+    for_each_snapshot(record, operation->record) {
+        if (ret < 0 || !record->repair.is_queued)
             continue;
+        AUTO(snapshot) discards = discards_new();
         has_any = true;
-        field_put(record, "repair-error", json_string("The repair was stopped"));
-        ret = plan_abandon(record, discards) ?: repair_put(change->next, record, discards);
+        record->repair_error = "The repair was stopped";
+        ret = discards
+                  ? plan_abandon(record, discards) ?: repair_put(change->next, record, discards)
+                  : -ENOMEM;
     }
     return ret < 0 || has_any ? ret : refuse(change, "No repair is under way");
 }
@@ -226,10 +214,11 @@ json_t *snapshot_repair(const json_t *request, void *arg)
     } else {
         operation.change.next = pool_get(operation.change.glusterd->pool);
         ret = records_select(&operation) ?: is_plan ? support_check(&operation.change) : 0;
-        for (size_t i = json_array_size(operation.record); ret == 0 && i-- > 0;)
-            if (json_array_append_new(rows, (is_plan ? plan_row : status_row)(
-                                                &operation, json_array_get(operation.record, i))) <
-                0)
+        operation.record = snapshots_reverse(operation.record);
+        for_each_snapshot(record, operation.record)
+            if (ret == 0 &&
+                json_array_append_new(rows, (is_plan ? plan_row : status_row)(&operation, record)) <
+                    0)
                 ret = -ENOMEM;
     }
     return ret < 0 ? operation_answer(&operation, ret)

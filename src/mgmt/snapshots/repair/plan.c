@@ -6,18 +6,13 @@
 #include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/slot.h"
 
-static bool is_filling(const json_t *entry)
-{
-    return command_truth(entry, "filling");
-}
-
-static int discard(json_t *discards, json_t *entry)
+int plan_discard(struct snapshot *discards, const struct snapshot_entry *entry)
 {
     if (!entry_has_copy(entry))
         return 0;
-    json_t *copy = json_copy(entry);
-    json_object_del(copy, "former");
-    return json_array_append_new(discards, copy) < 0 ? -ENOMEM : 0;
+    struct snapshot_entry alone = *entry;
+    alone.former = NULL;
+    return snapshot_entry_put(discards, discards->width, &alone, NULL);
 }
 
 /* --- what there is to do ---------------------------------------------------------------------- */
@@ -35,7 +30,7 @@ size_t plan_surplus(const struct inventory *inventory)
         }
         least = MIN(least, homeless);
     }
-    return field_number(inventory->record, "type") == VOLUME_REPLICATE ? least % inventory->set : 0;
+    return inventory->record->type == VOLUME_REPLICATE ? least % inventory->set : 0;
 }
 
 bool plan_covers(const struct inventory *inventory, size_t index)
@@ -58,11 +53,10 @@ bool plan_rebuilds(const struct inventory *inventory, size_t index)
 
 bool plan_has_work(const struct inventory *inventory)
 {
-    for_each_in(entry, inventory->record, "bricks")
+    for_each_entry(entry, inventory->record)
         if (plan_rebuilds(inventory, entry_index) ||
             (plan_covers(inventory, entry_index) &&
-             (!command_truth(entry, "whole") ||
-              inventory->copies[entry_index].state == COPY_FILLING)))
+             (entry->whole != ANSWER_YES || inventory->copies[entry_index].state == COPY_FILLING)))
             return true;
     return plan_surplus(inventory) > 0;
 }
@@ -89,8 +83,7 @@ static bool is_dispensable(struct inventory *inventory, size_t index)
     const enum copy_state state = copy->state;
     const bool has_spare = inventory_set_spare(inventory, index, COPIES_CERTAIN) > 0;
 
-    if (state != COPY_PRESENT || has_spare ||
-        field_number(inventory->record, "type") == VOLUME_DISPERSE)
+    if (state != COPY_PRESENT || has_spare || inventory->record->type == VOLUME_DISPERSE)
         return state != COPY_PRESENT || has_spare;
     copy->state = COPY_MISSING;
     const bool suffices = inventory_set_spare(inventory, index, COPIES_CERTAIN) >= 0;
@@ -99,7 +92,7 @@ static bool is_dispensable(struct inventory *inventory, size_t index)
 }
 
 /* Takes one replica from each set. */
-static int narrow(struct inventory *inventory, json_t *record, json_t *discards)
+static int narrow(struct inventory *inventory, struct snapshot *record, struct snapshot *discards)
 {
     int ret = 0;
 
@@ -108,38 +101,36 @@ static int narrow(struct inventory *inventory, json_t *record, json_t *discards)
             return 0;
     for (size_t end = inventory->width; end > 0 && ret == 0; end -= inventory->set) {
         const size_t index = surplus_choose(inventory, end - inventory->set);
-        json_t *entry = snapshot_entry(record, index);
-        ret = discard(discards, entry) ?: discard(discards, json_object_get(entry, "former"));
-        json_array_remove(json_object_get(record, "bricks"), index);
+        struct snapshot_entry *entry = snapshot_entry(record, index);
+        ret = plan_discard(discards, entry) ?: plan_discard(discards, entry->former);
+        snapshot_entry_remove(record, index);
     }
-    return ret ?: snapshot_set_replicas(record, inventory->set - 1) ?: 1;
+    snapshot_set_replicas(record, inventory->set - 1);
+    return ret ?: 1;
 }
 
 /* --- new copies ------------------------------------------------------------------------------- */
 
-/* The new copy is "lost" until its directory is made. It gets a slot that was never used, so an old
+/* The new copy is lost until its directory is made. It gets a slot that was never used, so an old
  * disk cannot pass an unfinished copy off as a finished one. */
-static int entry_replace(const struct inventory *inventory, json_t *record, size_t index,
-                         json_t *discards)
+static int entry_replace(const struct inventory *inventory, struct snapshot *record, size_t index,
+                         struct snapshot *discards)
 {
-    const long long number = field_number(record, "slots") + 1;
-    json_t *old = snapshot_entry(record, index);
-    json_t *former = is_filling(old) ? json_object_get(old, "former") : old;
-    json_auto_t *entry = inventory_entry_at_home(inventory, index, field(record, "id"),
-                                                 (size_t)number);
+    struct snapshot_entry *old = &record->entries[index];
+    struct snapshot_entry entry = inventory_entry_at_home(inventory, index, record,
+                                                          (size_t)++record->slots);
 
-    if (json_object_update_new(entry, json_pack("{s:s, s:b, s:b, s:O}", "method", METHOD_FULL,
-                                                "filling", true, "lost", true, "former", former)) <
-            0 ||
-        json_object_set_new(record, "slots", json_integer(number)) < 0 ||
-        (is_filling(old) && discard(discards, old) < 0) ||
-        json_array_set(json_object_get(record, "bricks"), index, entry) < 0)
-        return -ENOMEM;
-    return 1;
+    entry.method = METHOD_FULL;
+    entry.stage = STAGE_FILLING;
+    entry.is_lost = true;
+    entry.former = old->stage == STAGE_FILLING ? old->former : old;
+    const int ret = old->stage == STAGE_FILLING ? plan_discard(discards, old) : 0;
+    return ret ?: snapshot_entry_put(record, index, &entry, NULL) ?: 1;
 }
 
 /* Missing copies are rebuilt together. Stranded ones move one at a time, in a complete set. */
-static int set_advance(struct inventory *inventory, json_t *record, size_t first, json_t *discards)
+static int set_advance(struct inventory *inventory, struct snapshot *record, size_t first,
+                       struct snapshot *discards)
 {
     bool is_complete = true;
     int ret = 0;
@@ -148,23 +139,22 @@ static int set_advance(struct inventory *inventory, json_t *record, size_t first
         const struct copy *copy = &inventory->copies[i];
         is_complete &= copy->state == COPY_PRESENT;
         if (plan_rebuilds(inventory, i) &&
-            (is_filling(snapshot_entry(record, i)) ? copy->is_stranded
-                                                   : copy->state == COPY_MISSING))
+            (record->entries[i].stage == STAGE_FILLING ? copy->is_stranded
+                                                       : copy->state == COPY_MISSING))
             ret = entry_replace(inventory, record, i, discards);
     }
     for (size_t i = first; i < first + inventory->set && is_complete && ret == 0; i++)
-        if (plan_rebuilds(inventory, i) && command_truth(snapshot_entry(record, i), "whole") &&
+        if (plan_rebuilds(inventory, i) && record->entries[i].whole == ANSWER_YES &&
             is_dispensable(inventory, i))
             ret = entry_replace(inventory, record, i, discards);
     return ret;
 }
 
-int plan_advance(struct inventory *inventory, json_t *record, json_t *discards)
+int plan_advance(struct inventory *inventory, struct snapshot *record, struct snapshot *discards)
 {
     assert(record == inventory->record);
-    if (!field_is_known(record, "slots") &&
-        json_object_set_new(record, "slots", json_integer((json_int_t)inventory->width)) < 0)
-        return -ENOMEM;
+    if (record->slots == NUMBER_ABSENT)
+        record->slots = (int64_t)inventory->width;
     int ret = plan_surplus(inventory) > 0 ? narrow(inventory, record, discards) : 0;
     if (ret != 0)
         return ret;
@@ -175,31 +165,30 @@ int plan_advance(struct inventory *inventory, json_t *record, json_t *discards)
 
 /* --- the end ---------------------------------------------------------------------------------- */
 
-int plan_complete(const struct inventory *inventory, json_t *discards)
+int plan_complete(const struct inventory *inventory, struct snapshot *discards)
 {
-    for_each_in(entry, inventory->record, "bricks") {
+    for_each_entry(entry, inventory->record) {
         if (!plan_covers(inventory, entry_index))
             continue;
-        assert(entry_has_copy(entry) && !command_truth(entry, "lost"));
-        if (discard(discards, json_object_get(entry, "former")) < 0)
+        assert(entry_has_copy(entry) && !entry->is_lost);
+        if (plan_discard(discards, entry->former) < 0)
             return -ENOMEM;
-        if (is_filling(entry))
-            field_put(entry, "unshared", json_true());
-        field_put(entry, "whole", json_true());
-        json_object_del(entry, "former");
-        json_object_del(entry, "filling");
-        json_object_del(entry, "bytes");
+        free(TAKE(entry->former));
+        if (entry->stage == STAGE_FILLING)
+            entry->stage = STAGE_UNSHARED;
+        entry->whole = ANSWER_YES;
+        entry->bytes = NUMBER_ABSENT;
     }
     return 0;
 }
 
-int plan_abandon(json_t *record, json_t *discards)
+int plan_abandon(struct snapshot *record, struct snapshot *discards)
 {
-    json_object_del(record, "repair");
-    for_each_in(entry, record, "bricks")
-        if (is_filling(entry) && (discard(discards, entry) < 0 ||
-                                  json_array_set(json_object_get(record, "bricks"), entry_index,
-                                                 json_object_get(entry, "former")) < 0))
+    record->repair = (struct snapshot_repair){ 0 };
+    for_each_entry(entry, record)
+        if (entry->stage == STAGE_FILLING &&
+            (plan_discard(discards, entry) < 0 ||
+             snapshot_entry_put(record, entry_index, entry->former, NULL) < 0))
             return -ENOMEM;
     return 0;
 }

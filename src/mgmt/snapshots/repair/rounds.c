@@ -8,60 +8,70 @@
 
 enum {
     STEP_LIMIT_S = 30,
-    ROUNDS_MAX = 8, /* in a row, before schedules and deletions get their turn */
+    ROUNDS_MAX = 8, /* in a row, before schedules and deletions are run */
 };
 
 struct round {
     struct operation operation; /* its record is the next version */
-    const json_t *before;
-    json_t *discards;
+    const struct snapshot *before;
+    struct snapshot *discards;
 };
 
 /* --- records ---------------------------------------------------------------------------------- */
 
-static int discards_put(struct config *next, const json_t *record, json_t *discards)
+struct snapshot *discards_new(void)
 {
+    json_auto_t *json = json_pack("{s:i}", "type", VOLUME_DISTRIBUTE);
+
+    return json ? snapshot_of_json(json) : NULL;
+}
+
+static int discards_put(struct config *next, const struct snapshot *record,
+                        const struct snapshot *discards)
+{
+    struct snapshot work = *discards; /* borrows its entries */
     char text[SNAPSHOT_ID_SIZE];
     gfid_t id;
 
-    if (json_array_size(discards) == 0)
+    if (work.width == 0)
         return 0;
+    for_each_entry(gone, discards)
+        for_each_entry(kept, record)
+            assert(!gfid_equal(&gone->node, &kept->node) || strcmp(gone->copy, kept->copy) != 0);
     gfid_generate(&id);
-    json_auto_t *work = json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:i, s:i, s:O}", "id",
-                                  snapshot_id_format(&id, text), "part-of", field(record, "id"),
-                                  "name", field(record, "name"), "volume", field(record, "volume"),
-                                  "state", SNAPSHOT_DELETING, "since",
-                                  (json_int_t)env_wallclock().tv_sec, "type", VOLUME_DISTRIBUTE,
-                                  "set", 1, "bricks", discards);
-    for_each_in(gone, work, "bricks")
-        for_each_in(kept, record, "bricks")
-            assert(!field_is(gone, "node", field(kept, "node")) ||
-                   !field_is(gone, "copy", field(kept, "copy")));
-    return work ? snapshot_put(next, work) : -ENOMEM;
+    work.id = snapshot_id_format(&id, text);
+    work.part_of = record->id;
+    work.name = record->name;
+    work.volume = record->volume;
+    work.state = SNAPSHOT_DELETING;
+    work.since = env_wallclock().tv_sec;
+    work.set = 1;
+    return snapshot_put(next, &work);
 }
 
-int repair_put(struct config *next, const json_t *record, json_t *discards)
+int repair_put(struct config *next, const struct snapshot *record, struct snapshot *discards)
 {
     return snapshot_put(next, record) ?: discards_put(next, record, discards);
 }
 
-int repair_forget(struct config *next, json_t *record)
+int repair_forget(struct config *next, struct snapshot *record)
 {
-    json_auto_t *discards = json_array();
+    AUTO(snapshot) discards = discards_new();
 
-    json_object_del(record, "repair");
-    for_each_in(entry, record, "bricks") {
-        json_t *former = json_object_get(entry, "former");
-        if (entry_has_copy(former) && json_array_append(discards, former) < 0)
+    if (!discards)
+        return -ENOMEM;
+    record->repair = (struct snapshot_repair){ 0 };
+    for_each_entry(entry, record) {
+        if (plan_discard(discards, entry->former) < 0)
             return -ENOMEM;
-        json_object_del(entry, "former");
+        free(TAKE(entry->former));
     }
     return discards_put(next, record, discards);
 }
 
-long long repair_bytes(const json_t *record, const json_t *sizes, size_t index)
+long long repair_bytes(const struct snapshot *record, const json_t *sizes, size_t index)
 {
-    const size_t set = (size_t)command_number(record, "set", 1), first = index - index % set;
+    const size_t set = (size_t)record->set, first = index - index % set;
     const char *key = snapshot_is_arbiter(record, index) ? "inode-bytes" : "bytes";
     long long bytes = 0;
 
@@ -80,31 +90,31 @@ static json_t *steps(const struct round *round, const char *verb, entry_filter *
 /* Takes the reason. */
 static int give_up(struct round *round, json_t *reason)
 {
-    log_warn("snapshot", 0, "cannot repair %s: %s", field(round->before, "name"),
+    log_warn("snapshot", 0, "cannot repair %s: %s", round->before->name,
              json_string_value(reason) ?: "");
-    field_put(round->operation.record, "repair-error", reason);
+    round->operation.record->repair_error = snapshot_keep(round->operation.record, reason);
     return plan_abandon(round->operation.record, round->discards);
 }
 
-static int give_up_at(struct round *round, const json_t *entry, const json_t *reply)
+static int give_up_at(struct round *round, const struct snapshot_entry *entry, const json_t *reply)
 {
-    return give_up(round, json_sprintf("Brick %s:%s: %s", field(entry, "host"),
-                                       field(entry, "path"), field(reply, "message")));
+    return give_up(round, json_sprintf("Brick %s:%s: %s", entry->host, entry->path,
+                                       field(reply, "message")));
 }
 
-static bool is_unmade(const json_t *entry)
+static bool is_unmade(const struct snapshot_entry *entry)
 {
-    return command_truth(entry, "filling") && command_truth(entry, "lost");
+    return entry->stage == STAGE_FILLING && entry->is_lost;
 }
 
-static bool is_unshared(const json_t *entry)
+static bool is_unshared(const struct snapshot_entry *entry)
 {
-    return command_truth(entry, "unshared");
+    return entry->stage == STAGE_UNSHARED;
 }
 
-static bool any_entry(const json_t *record, entry_filter *filter)
+static bool any_entry(const struct snapshot *record, entry_filter *filter)
 {
-    for_each_in(entry, record, "bricks")
+    for_each_entry(entry, record)
         if (filter(entry))
             return true;
     return false;
@@ -114,10 +124,9 @@ static int sizes_note(struct round *round)
 {
     json_auto_t *sizes = steps(round, "measure", entry_has_copy);
 
-    for_each_in(entry, round->operation.record, "bricks")
-        if (is_unmade(entry) && !field_is_known(entry, "bytes"))
-            field_put(entry, "bytes",
-                      json_integer(repair_bytes(round->before, sizes, entry_index)));
+    for_each_entry(entry, round->operation.record)
+        if (is_unmade(entry) && entry->bytes == NUMBER_ABSENT)
+            entry->bytes = repair_bytes(round->before, sizes, entry_index);
     return 0;
 }
 
@@ -125,10 +134,10 @@ static int blanks_make(struct round *round)
 {
     json_auto_t *replies = steps(round, "make-blank", is_unmade);
 
-    for_each_in(entry, round->operation.record, "bricks") {
+    for_each_entry(entry, round->operation.record) {
         const json_t *reply = json_array_get(replies, entry_index);
         if (step_succeeded(reply))
-            json_object_del(entry, "lost");
+            entry->is_lost = false;
         else if (json_is_object(reply) && !command_truth(reply, "unreachable"))
             return give_up_at(round, entry, reply);
     }
@@ -140,11 +149,11 @@ static int blocks_share(struct round *round)
 {
     json_auto_t *replies = steps(round, "share", is_unshared);
 
-    for_each_in(entry, round->operation.record, "bricks") {
+    for_each_entry(entry, round->operation.record) {
         const json_t *reply = json_array_get(replies, entry_index);
-        if (field_number(reply, "errno") != EAGAIN &&
-            (!command_truth(reply, "unreachable") || command_truth(entry, "lost")))
-            json_object_del(entry, "unshared");
+        if (is_unshared(entry) && field_number(reply, "errno") != EAGAIN &&
+            (!command_truth(reply, "unreachable") || entry->is_lost))
+            entry->stage = STAGE_COMPLETE;
     }
     return 0;
 }
@@ -169,7 +178,7 @@ static int heal_await(struct round *round, const struct inventory *inventory)
 {
     json_auto_t *first = steps(round, "heal-state", entry_has_copy);
 
-    for_each_in(entry, round->before, "bricks")
+    for_each_entry(entry, round->before)
         if (field_number(json_array_get(first, entry_index), "errno") == ENOSPC)
             return give_up_at(round, entry, json_array_get(first, entry_index));
     if (!is_healed(inventory, first))
@@ -180,16 +189,15 @@ static int heal_await(struct round *round, const struct inventory *inventory)
 
 static bool is_enough(const struct inventory *inventory, unsigned states)
 {
-    if (command_truth(json_object_get(inventory->record, "repair"), "force"))
+    if (inventory->record->repair.is_forced)
         return inventory_has_data(inventory, states);
     return inventory_spare(inventory, states) >= 0;
 }
 
 static int round_decide(struct round *round, const struct volume *volume)
 {
-    json_t *record = round->operation.record;
-    json_auto_t *found = copies_survey(round->operation.change.glusterd, volume,
-                                       field(record, "id"));
+    struct snapshot *record = round->operation.record;
+    json_auto_t *found = copies_survey(round->operation.change.glusterd, volume, record->id);
     AUTO(inventory) inventory = inventory_take(volume, record, found);
 
     if (!inventory)
@@ -198,14 +206,14 @@ static int round_decide(struct round *round, const struct volume *volume)
     quorum_reinstate(round->operation.change.glusterd, inventory);
     if (!is_enough(inventory, COPIES_POSSIBLE))
         return give_up(round, json_string("The copies from which it was being rebuilt are gone"));
-    field_put(json_object_get(record, "repair"), "running", json_true());
-    field_put(record, "active", json_boolean(command_truth(record, "active")));
+    record->repair.is_running = true;
+    record->active = answer_of(record->active == ANSWER_YES);
     if (!is_enough(inventory, COPIES_CERTAIN))
         return 0;
     if (any_entry(record, is_unshared))
         return blocks_share(round);
     if (!plan_has_work(inventory)) {
-        log_info("snapshot", 0, "%s is repaired", field(record, "name"));
+        log_info("snapshot", 0, "%s is repaired", record->name);
         return plan_abandon(record, round->discards);
     }
     const int ret = plan_advance(inventory, record, round->discards);
@@ -217,30 +225,31 @@ static int round_decide(struct round *round, const struct volume *volume)
 static int round_prepare(struct change *change)
 {
     struct round *round = container_of(operation_in(change), struct round, operation);
-    json_auto_t *now = snapshot_get(change->next, field(round->before, "id"));
+    AUTO(snapshot) now = snapshot_get(change->next, round->before->id);
 
-    if (!json_equal(now, round->before))
+    if (!now || !snapshot_equal(now, round->before))
         return -ECANCELED;
     int ret = repair_put(change->next, round->operation.record, round->discards);
     if (ret != -E2BIG)
         return ret;
-    json_decref(round->operation.record);
+    snapshot_free(round->operation.record);
     round->operation.record = TAKE(now);
-    json_array_clear(round->discards);
+    while (round->discards->width > 0)
+        snapshot_entry_remove(round->discards, 0);
     ret = give_up(round, json_string("The volume has too many bricks"));
     return ret ?: repair_put(change->next, round->operation.record, round->discards);
 }
 
 /* The one that has begun, or else the newest. */
-static json_t *repair_next(const struct volume *volume)
+static struct snapshot *repair_next(const struct volume *volume)
 {
-    json_auto_t *records = snapshots_of(volume, SNAPSHOT_READY);
-    json_t *next = NULL;
+    AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_READY);
+    const struct snapshot *next = NULL;
 
-    for (size_t i = 0; i < json_array_size(records) && !snapshot_is_in_repair(next); i++)
-        if (field_is_known(json_array_get(records, i), "repair"))
-            next = json_array_get(records, i);
-    return json_incref(next);
+    for_each_snapshot(record, records)
+        if (record->repair.is_queued && !(next && next->repair.is_running))
+            next = record;
+    return snapshot_copy(next);
 }
 
 /* Returns whether it has changed a record. */
@@ -248,13 +257,13 @@ static bool round_run(struct glusterd *glusterd, const char *name)
 {
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *volume = config_volume(config, name);
-    json_auto_t *before = volume ? repair_next(volume) : NULL;
-    json_auto_t *discards = json_array();
+    AUTO(snapshot) before = volume ? repair_next(volume) : NULL;
+    AUTO(snapshot) discards = discards_new();
     struct round round = { operation_of(glusterd, NULL), before, discards };
 
-    round.operation.record = json_deep_copy(before);
+    round.operation.record = discards ? snapshot_copy(before) : NULL;
     const bool has_changed = round.operation.record && round_decide(&round, volume) == 0 &&
-                             !json_equal(before, round.operation.record) &&
+                             !snapshot_equal(before, round.operation.record) &&
                              change_run(&round.operation.change, round_prepare) == 0;
     operation_fini(&round.operation);
     return has_changed;

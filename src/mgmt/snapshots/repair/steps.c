@@ -36,7 +36,7 @@ static long long free_above(const struct statvfs *fs, unsigned percent)
 
 int step_check_space(struct step *step)
 {
-    const long long bytes = field_number(step->slot.entry, "bytes");
+    const long long bytes = MAX(step->slot.entry->bytes, 0);
     const int ret = slot_run(slot_check_disk, &step->slot) ?: slot_run(slot_probe, &step->slot);
     const long long available = MAX(free_above(&step->slot.space, KEPT_FREE_PERCENT), 0);
 
@@ -57,7 +57,7 @@ int step_check_space(struct step *step)
 
 int step_make_blank(struct step *step)
 {
-    if (!command_truth(step->slot.entry, "filling"))
+    if (step->slot.entry->stage != STAGE_FILLING)
         return -ECANCELED;
     return step_check_space(step) ?: slot_run(slot_make_blank, &step->slot);
 }
@@ -81,8 +81,8 @@ static bool has_nothing_to_heal(struct step *step, const struct volume *volume,
 
     if (field_number(figures, "pending") > LISTED_MAX)
         return false;
-    json_t *request = json_pack("{s:s, s:i, s:b}", "brick", field(step->slot.entry, "id"),
-                                "bytes-max", 1, "visits-busy", true);
+    json_t *request = json_pack("{s:s, s:i, s:b}", "brick", step->slot.entry->id, "bytes-max", 1,
+                                "visits-busy", true);
     json_auto_t *listing = heal_service_ask(step->glusterd, volume, "heal-info", request,
                                             HEALER_LIMIT_S);
     return command_number(listing, "error", -1) == 0 && field_count(listing, "entries") == 0;
@@ -101,13 +101,13 @@ int step_heal_state(struct step *step)
     const int ret = slot_run(slot_measure, &step->slot) ?: slot_run(slot_check_filled, &step->slot);
     if (ret < 0 && ret != -EINPROGRESS)
         return ret;
-    if (command_truth(step->slot.entry, "filling") &&
+    if (step->slot.entry->stage == STAGE_FILLING &&
         free_above(&step->slot.space, GIVE_UP_PERCENT) < 0)
         return step_fail(step, -ENOSPC, "its disk has run out of space");
     json_auto_t *progress = heal_service_ask(step->glusterd, volume, "heal-progress",
                                              json_pack("{s:b}", "paths", true), HEALER_LIMIT_S);
     const json_t *figures = json_object_get(json_object_get(progress, "bricks"),
-                                            field(step->slot.entry, "id"));
+                                            step->slot.entry->id);
     if (!figures)
         return step_fail(step, -ENOTCONN, "its heal daemon has not reached it");
     field_put(step->reply, "healed", json_integer(field_number(figures, "healed")));
@@ -123,18 +123,17 @@ int step_heal_state(struct step *step)
 /* Snapshots are repaired from the newest on, so the next newer one has its copy by now. */
 int step_share(struct step *step)
 {
-    const json_t *own = step->slot.entry, *record = step->slot.record;
-    json_auto_t *records = snapshots_of(config_volume(step->config, field(record, "volume")),
-                                        SNAPSHOT_READY);
+    const struct snapshot_entry *own = step->slot.entry;
+    const struct volume *volume = config_volume(step->config, step->slot.record->volume);
+    AUTO(snapshot) records = snapshots_reverse(snapshots_of(volume, SNAPSHOT_READY));
 
-    for (size_t i = json_array_size(records); i-- > 0;) {
-        if (field_is(json_array_get(records, i), "id", field(record, "id")))
+    for_each_snapshot(newer, records) {
+        if (strcmp(newer->id, step->slot.record->id) == 0)
             break;
-        for_each_in(entry, json_array_get(records, i), "bricks")
-            if (entry_has_copy(entry) && !command_truth(entry, "lost") &&
-                field_is(entry, "node", field(own, "node")) &&
-                field_is(entry, "path", field(own, "path")))
-                step->slot.neighbour = field(entry, "copy");
+        for_each_entry(entry, newer)
+            if (entry_has_copy(entry) && !entry->is_lost && gfid_equal(&entry->node, &own->node) &&
+                strcmp(entry->path, own->path) == 0)
+                step->slot.neighbour = entry->copy;
     }
     return slot_run(slot_share, &step->slot);
 }
