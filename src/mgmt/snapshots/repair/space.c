@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "brick/contents.h"
+#include "brick/layout.h"
 #include "core/env.h"
 #include "core/env_clone.h"
 #include "core/uuid.h"
@@ -21,9 +22,11 @@ enum {
 
 static int bucket_open(int root, uint32_t bucket)
 {
-    char path[sizeof(".glusterfs/00/00")];
+    char digits[sizeof("0000")], path[BRICK_HANDLE_PATH_SIZE];
 
-    snprintf(path, sizeof(path), ".glusterfs/%02x/%02x", (uint8_t)(bucket >> 8), (uint8_t)bucket);
+    snprintf(digits, sizeof(digits), "%04x", (uint16_t)bucket);
+    brick_handle_path(digits, path);
+    *strrchr(path, '/') = '\0';
     return brick_folder_open(root, path);
 }
 
@@ -77,7 +80,7 @@ static int level_measure(int dir, const char *name, bool is_directory, void *arg
 int space_measure(int root, uint64_t until_ns, struct copy_size *ret_size)
 {
     struct sample sample = { .until_ns = until_ns };
-    AUTO_FD store = brick_folder_open(root, ".glusterfs");
+    AUTO_FD store = brick_folder_open(root, BRICK_STORE);
     const int ret = store < 0 ? store : dir_each(store, level_measure, &sample);
     const double factor = (double)sample.seen / (double)MAX(sample.measured, 1);
 
