@@ -90,6 +90,14 @@ def idmapped_mount_stores_the_containers_ids(test, site):
     test.equal(site.can_be_mapped(plain), "EINVAL", "with idmap=off")
 
 
+def only_an_access_acl_clears_set_group_id(test, site):
+    data = site.folder("setgid", f"chown {USER.uid}:42 .; chmod 2755 .",
+                       site.pool.mount("v", args=["--acl"]))
+    for kind, expected in (callers.DEFAULT_ACL, stat.S_ISGID), (callers.ACCESS_ACL, 0):
+        test.equal((USER.attempt(data, os.setxattr, ".", kind, callers.acl(7, 5, 5, 5)),
+                    os.stat(data).st_mode & stat.S_ISGID), ("ok", expected), kind)
+
+
 def overlayfs_serves_other_users(test, site):
     layers, home = site.folder("overlay", "mkdir upper work"), test.fresh_dir("overlay")
     site.shell(home, f"""mkdir -p lower/d merged; echo old | tee lower/f lower/g >lower/d/h
@@ -187,6 +195,7 @@ def story(test):
     for case in (container_root_manages_its_users_files,
                  backup_program_reads_but_does_not_write,
                  idmapped_mount_stores_the_containers_ids,
+                 only_an_access_acl_clears_set_group_id,
                  overlayfs_serves_other_users,
                  outdated_cache_grants_nothing,
                  former_owner_cannot_change_the_mode,

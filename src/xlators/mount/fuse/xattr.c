@@ -269,7 +269,8 @@ int setxattr_run(struct request *req)
         ret = xattr_set(req, name, req->body + offset, in->size, in->flags);
     if (ret == 0 && is_acl(name))
         vouch_forget_acl(request_inode(req));
-    if (ret == 0 && extended && (in->setxattr_flags & FUSE_SETXATTR_ACL_KILL_SGID))
+    if (ret == 0 && extended && (in->setxattr_flags & FUSE_SETXATTR_ACL_KILL_SGID) &&
+        strcmp(name, "system.posix_acl_access") == 0) /* Linux says so of a default ACL too */
         ret = setgid_drop(req);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
