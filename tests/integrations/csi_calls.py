@@ -214,8 +214,10 @@ def pod_with_its_own_users_gets_an_idmapped_mount(test, site):
     key, pod = site.create("mapped"), callers.Container()
     target = site.attach(key)
     view = pod.idmapped(target)  # as the container runtime does
-    test.equal(callers.Caller(0, 0, (), callers.ALL, pod).shell(
-        view, "mkdir -m 700 db; chown 999:999 db; echo row >db/f; cat db/f"), "row\n", "its root")
+    script = "mkdir -m 700 db; chown 999:999 db; echo row >db/f; cat db/f"
+    test.equal(test.run(["nsenter", f"--user=/proc/{os.getpid()}/fd/{pod.fd}", "sh", "-ec", script],
+                        cwd=f"/proc/{os.getpid()}/fd/{view}", env={"PWD": "/proc/self/cwd"}).text,
+               "row\n", "its root")
     os.close(view)
     test.equal([os.stat(target + name).st_uid for name in ("/db", "/db/f")], [999, 0], "owners")
     site.detach(key, target)
