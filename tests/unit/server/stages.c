@@ -31,34 +31,36 @@ static const char *route(const struct client *client, enum fop op)
 static void mortar_passes_only_what_it_needs(void **state)
 {
     (void)state;
-    assert_string_equal(route(&mortar, FOP_READV), "epoch fence");
-    assert_string_equal(route(&mortar, FOP_FSYNC), "epoch fence");
-    assert_string_equal(route(&mortar, FOP_ENTRYLK), "epoch fence");
-    assert_string_equal(route(&mortar, FOP_LOOKUP), "epoch cache-grant fence");
-    assert_string_equal(route(&mortar, FOP_IPC), "epoch standing cache-grant fence");
+    assert_string_equal(route(&mortar, FOP_READV), "epoch migration");
+    assert_string_equal(route(&mortar, FOP_FSYNC), "epoch migration");
+    assert_string_equal(route(&mortar, FOP_ENTRYLK), "epoch migration");
+    assert_string_equal(route(&mortar, FOP_LOOKUP), "epoch cache-grant migration");
+    assert_string_equal(route(&mortar, FOP_IPC), "epoch standing cache-grant migration");
     assert_string_equal(route(&mortar, FOP_OPEN),
-                        "lease-recall reply-cache epoch cache-grant fence");
+                        "lease-recall reply-cache epoch cache-grant migration");
     assert_string_equal(route(&mortar, FOP_FSETATTR),
-                        "lease-recall reply-cache epoch standing compound cache-grant fence");
-    assert_string_equal(route(&mortar, FOP_WRITEV),
-                        "reply-cache epoch standing compound cache-grant foreign-readers fence");
+                        "lease-recall reply-cache epoch standing compound cache-grant migration");
+    assert_string_equal(
+        route(&mortar, FOP_WRITEV),
+        "reply-cache epoch standing compound cache-grant foreign-readers migration");
     assert_string_equal(route(&mortar, FOP_RENAME),
-                        "reply-cache epoch standing cache-grant open-retries fence");
+                        "reply-cache epoch standing cache-grant open-retries migration");
 }
 
 static void glusterfs_passes_its_workarounds(void **state)
 {
     (void)state;
-    assert_string_equal(route(&glusterfs, FOP_READV), "epoch block-cuts fence");
-    assert_string_equal(route(&glusterfs, FOP_ENTRYLK), "epoch block-cuts fence placement");
-    assert_string_equal(route(&glusterfs, FOP_LOOKUP),
-                        "epoch block-cuts cache-grant switch-wait open-retries fence placement");
+    assert_string_equal(route(&glusterfs, FOP_READV), "epoch block-cuts migration");
+    assert_string_equal(route(&glusterfs, FOP_ENTRYLK), "epoch block-cuts migration placement");
+    assert_string_equal(
+        route(&glusterfs, FOP_LOOKUP),
+        "epoch block-cuts cache-grant switch-wait open-retries migration placement");
     assert_string_equal(route(&glusterfs, FOP_OPEN),
-                        "lease-recall epoch block-cuts cache-grant open-retries fence");
+                        "lease-recall epoch block-cuts cache-grant open-retries migration");
     assert_string_equal(route(&glusterfs, FOP_WRITEV),
-                        "append-flag epoch standing compound block-cuts cache-grant fence");
+                        "append-flag epoch standing compound block-cuts cache-grant migration");
     assert_string_equal(route(&glusterfs, FOP_UNLINK),
-                        "epoch standing block-cuts cache-grant open-retries fence placement");
+                        "epoch standing block-cuts cache-grant open-retries migration placement");
 }
 
 static void every_repeatable_change_passes_the_reply_cache(void **state)

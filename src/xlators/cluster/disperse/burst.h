@@ -47,14 +47,14 @@ struct disperse_burst {
     /* These change only while no change is in flight. */
     _Atomic brick_set current; /* have every acknowledged change */
     _Atomic brick_set healing; /* take the changes to a file too, and count for nothing */
-    brick_set dropped[PARTS];  /* have left `current` since the part was last fenced */
+    brick_set dropped[PARTS];  /* have left `current` since excludes_stale was last set */
     uint64_t version[PARTS];
-    bool is_fenced[PARTS];   /* no other brick can pass for a current one */
-    bool is_unsynced[PARTS]; /* has changes of names or metadata that need a sync */
-    bool is_changed[PARTS];  /* has had such changes: the version rises at the end */
-    bool has_shrunk;         /* since the last checkpoint: a migration must see the version jump */
-    bool is_verified;        /* self-heal has compared the current bricks */
-    _Atomic bool is_broken;  /* quorum was lost in a change: the marks and logs stay */
+    bool excludes_stale[PARTS]; /* no other brick can pass for a current one */
+    bool is_unsynced[PARTS];    /* has changes of names or metadata that need a sync */
+    bool is_changed[PARTS];     /* has had such changes: the version rises at the end */
+    bool has_shrunk;        /* since the last checkpoint: a migration must see the version jump */
+    bool is_verified;       /* self-heal has compared the current bricks */
+    _Atomic bool is_broken; /* quorum was lost in a change: the marks and logs stay */
     struct fmutex syncing;
 
     /* Changes to a file's data (changes.c), under cluster.mutex. */
@@ -110,12 +110,12 @@ must_check int burst_open(struct claim *claim);
 
 /* Whether these bricks may acknowledge a change. */
 bool burst_is_viable(const struct disperse_burst *burst, brick_set bricks) nowait;
-/* Continues with these bricks only. burst_fence must follow before anything is acknowledged. */
+/* Continues with these bricks only. burst_exclude_stale must follow before anything is acknowledged. */
 void burst_keep(struct disperse_burst *burst, brick_set survivors) nowait;
 /* Durably puts the active bricks ahead of all others, unless they are. -ENOTCONN. */
-must_check int burst_fence(struct disperse_burst *burst, enum part part);
+must_check int burst_exclude_stale(struct disperse_burst *burst, enum part part);
 /* Makes the settled changes to a file durable as its next version, and undoes later ones. */
-must_check int burst_checkpoint(struct disperse_burst *burst, bool fences);
+must_check int burst_checkpoint(struct disperse_burst *burst, bool must_exclude);
 /* Commits the version that these bricks have prepared. Returns where it succeeded. */
 brick_set burst_commit(struct disperse_burst *burst, brick_set targets, bool is_durable);
 /* Makes every change of the burst durable. */

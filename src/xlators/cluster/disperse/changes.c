@@ -66,7 +66,7 @@ static int ticket_take(struct disperse_burst *burst, const struct data_change *c
         fcond_wait(&burst->turn, mutex, "a checkpoint");
     if (burst->is_broken || !burst_is_viable(burst, burst->current))
         return -ENOTCONN;
-    if (!burst->is_fenced[PART_CONTENTS] || burst->sent == UNDO_NUMBER_MAX) {
+    if (!burst->excludes_stale[PART_CONTENTS] || burst->sent == UNDO_NUMBER_MAX) {
         burst->is_settling = true;
         return -EAGAIN;
     }

@@ -25,7 +25,7 @@ void burst_keep(struct disperse_burst *burst, brick_set survivors)
     if (!(burst_active(burst) & ~survivors))
         return;
     for (unsigned part = 0; part < PARTS; part++) {
-        burst->dropped[part] = burst->is_fenced[part] ? 0 : burst->dropped[part];
+        burst->dropped[part] = burst->excludes_stale[part] ? 0 : burst->dropped[part];
         burst->dropped[part] |= burst->current & ~survivors;
     }
     guards_count(GUARD_COPY_BLAMED);
@@ -33,7 +33,7 @@ void burst_keep(struct disperse_burst *burst, brick_set survivors)
         burst_retire(&burst->base);
     burst->current &= survivors;
     burst->healing &= survivors;
-    burst->is_fenced[PART_CONTENTS] = burst->is_fenced[PART_METADATA] = false;
+    burst->excludes_stale[PART_CONTENTS] = burst->excludes_stale[PART_METADATA] = false;
 }
 
 /* Continues with the bricks that have succeeded. Without enough, the burst is over. */
@@ -129,7 +129,7 @@ static int checkpoint_once(struct disperse_burst *burst)
         .version = burst->version[PART_CONTENTS],
         .base_size = burst->base_size,
         .number = burst->settled,
-        .next_version = version_after(burst, !burst->is_fenced[PART_CONTENTS] ||
+        .next_version = version_after(burst, !burst->excludes_stale[PART_CONTENTS] ||
                                                  burst->sent != burst->settled ||
                                                  burst->has_shrunk),
     };
@@ -145,7 +145,7 @@ static int checkpoint_once(struct disperse_burst *burst)
     if (ret < 0)
         return ret;
     start_version(burst, request.next_version, size);
-    const bool is_durable = !burst->is_fenced[PART_CONTENTS];
+    const bool is_durable = !burst->excludes_stale[PART_CONTENTS];
     count_add(&burst->disperse->exclusions, is_durable);
     AUTO(fanout) committed = commit(burst, burst_active(burst), is_durable);
     ret = keep_succeeded(burst, committed);
@@ -153,21 +153,21 @@ static int checkpoint_once(struct disperse_burst *burst)
         return ret;
     burst->state->stepped_epoch = epoch;
     burst->settled = 0;
-    burst->is_fenced[PART_CONTENTS] = burst_active(burst) == asked;
-    if (burst->is_fenced[PART_METADATA])
+    burst->excludes_stale[PART_CONTENTS] = burst_active(burst) == asked;
+    if (burst->excludes_stale[PART_METADATA])
         burst->is_unsynced[PART_METADATA] = false;
     return 0;
 }
 
-/* A brick that drops out of a checkpoint may have its version, so a fence takes another one. */
-int burst_checkpoint(struct disperse_burst *burst, bool fences)
+/* A brick that drops out of a checkpoint may have its version, so excluding it takes another. */
+int burst_checkpoint(struct disperse_burst *burst, bool must_exclude)
 {
     int ret;
 
     assert(burst->type == S_IFREG && !burst->lock.is_shared);
     do
         ret = checkpoint_once(burst);
-    while (ret == 0 && fences && !burst->is_fenced[PART_CONTENTS]);
+    while (ret == 0 && must_exclude && !burst->excludes_stale[PART_CONTENTS]);
     return ret;
 }
 
@@ -191,19 +191,19 @@ static int raise_version(struct disperse_burst *burst, enum part part)
 {
     int ret = 0;
 
-    while (ret == 0 && !burst->is_fenced[part]) {
+    while (ret == 0 && !burst->excludes_stale[part]) {
         const brick_set asked = burst_active(burst);
         count_add(&burst->disperse->exclusions, 1);
         for (unsigned round = 0; round < 3 && ret == 0; round++)
             ret = add_to_version(burst, part, round > 0);
-        burst->is_fenced[part] = ret == 0 && burst_active(burst) == asked;
+        burst->excludes_stale[part] = ret == 0 && burst_active(burst) == asked;
     }
     return ret;
 }
 
-int burst_fence(struct disperse_burst *burst, enum part part)
+int burst_exclude_stale(struct disperse_burst *burst, enum part part)
 {
-    if (burst->is_fenced[part])
+    if (burst->excludes_stale[part])
         return 0;
     if (part == PART_CONTENTS && burst->type == S_IFREG)
         return burst_checkpoint(burst, true);
@@ -263,7 +263,7 @@ static void keep_unsynced(const struct disperse_burst *burst)
     }
     unsynced->holders = burst->current;
     for (unsigned part = 0; part < PARTS; part++)
-        if (!burst->is_fenced[part] &&
+        if (!burst->excludes_stale[part] &&
             (burst->is_unsynced[part] || (part == PART_CONTENTS && burst->settled)))
             unsynced->holders |= burst->dropped[part];
     memcpy(unsynced->version, burst->version, sizeof(burst->version));

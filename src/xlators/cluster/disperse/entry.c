@@ -123,7 +123,7 @@ static int settle(struct entry_txn *txn, brick_set bricks, bool has_run)
             if (!burst_is_viable(burst, bricks))
                 return -ENOTCONN;
             burst_keep(burst, bricks);
-            const int ret = burst_fence(burst, PART_CONTENTS);
+            const int ret = burst_exclude_stale(burst, PART_CONTENTS);
             if (ret < 0)
                 return ret;
         }

@@ -181,7 +181,7 @@ static int finish(struct heal *heal, struct disperse_burst *burst, brick_set sin
     burst->current |= legs_succeeded(fan);
     if (legs_succeeded(fan) == sinks)
         return 0;
-    burst->is_fenced[PART_CONTENTS] = burst->is_fenced[PART_METADATA] = false;
+    burst->excludes_stale[PART_CONTENTS] = burst->excludes_stale[PART_METADATA] = false;
     return legs_error(fan, sinks);
 }
 

@@ -44,7 +44,7 @@ static int change_claimed(struct disperse_burst *burst, struct call *call, enum 
     burst_keep(burst, view_alive(&burst->view));
     if (!burst_is_viable(burst, burst->current))
         return -ENOTCONN;
-    int ret = burst_fence(burst, PART_METADATA);
+    int ret = burst_exclude_stale(burst, PART_METADATA);
     if (ret < 0)
         return ret;
     const struct cluster_view view = burst_view(burst, call);
@@ -59,7 +59,7 @@ static int change_claimed(struct disperse_burst *burst, struct call *call, enum 
     }
     burst->is_changed[PART_METADATA] = burst->is_unsynced[PART_METADATA] = true;
     burst_keep(burst, done);
-    if (burst_fence(burst, PART_METADATA) < 0)
+    if (burst_exclude_stale(burst, PART_METADATA) < 0)
         return -ENOTCONN;
     view_await_old_leases(&view, done);
     ret = fanout_take(fan, bricks_first(done & burst->current), reply);

@@ -220,8 +220,9 @@ static int take_state(struct disperse_burst *burst, const struct survey *survey,
     burst->size = burst->next_size = burst->base_size = verdict->base_size;
     /* A new brick's root has version 0, so a directory must leave that behind before it changes. */
     for (unsigned part = 0; part < PARTS; part++)
-        burst->is_fenced[part] = burst_active(burst) == disperse->cluster.all &&
-                                 (burst->type != S_IFDIR || burst->version[part] >= VERSION_FIRST);
+        burst->excludes_stale[part] = burst_active(burst) == disperse->cluster.all &&
+                                      (burst->type != S_IFDIR ||
+                                       burst->version[part] >= VERSION_FIRST);
     return 0;
 }
 
@@ -234,7 +235,7 @@ static int recover_file(struct disperse_burst *burst, const struct verdict *verd
         burst_keep(burst, ~uncommitted | burst_commit(burst, uncommitted, false));
     burst_keep(burst, burst->logging);
     burst->settled = verdict->number;
-    burst->is_fenced[PART_CONTENTS] = false;
+    burst->excludes_stale[PART_CONTENTS] = false;
     return burst_checkpoint(burst, true);
 }
 
@@ -385,7 +386,7 @@ void burst_adopt_created(struct claim *claim, const struct fanout *fan)
     burst->current = burst->logging = burst->marked;
     for (unsigned part = 0; part < PARTS; part++) {
         burst->version[part] = VERSION_FIRST;
-        burst->is_fenced[part] = true;
+        burst->excludes_stale[part] = true;
         for_each_brick(i, burst->marked)
             burst->dirty[i][part] = DIRTY_RUNNING;
     }

@@ -256,7 +256,7 @@ static int truncate_to(struct update *update, uint64_t size)
                                                 : resize(update, size, true);
     if (ret < 0 || end >= before)
         return ret;
-    burst->is_fenced[PART_CONTENTS] = false; /* the version must jump */
+    burst->excludes_stale[PART_CONTENTS] = false; /* the version must jump */
     return burst_checkpoint(burst, false) < 0 ? -ENOTCONN : 0;
 }
 

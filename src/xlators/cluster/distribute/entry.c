@@ -6,7 +6,7 @@
 #include "core/guards.h"
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
-#include "xlators/cluster/distribute/fence.h"
+#include "xlators/cluster/distribute/name_fence.h"
 #include "xlators/cluster/distribute/replace.h"
 
 enum {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "xlators/cluster/distribute/durable.h"
-#include "xlators/cluster/distribute/fence.h"
+#include "xlators/cluster/distribute/name_fence.h"
 
 bool dht_is_linkto(const struct iatt *stat, const struct dict *xattrs)
 {

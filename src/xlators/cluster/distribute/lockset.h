@@ -24,7 +24,7 @@ struct lockset lockset_init(struct dht *dht) nowait;
 /* Excludes other multi-step operations on the name, and changes of the parent's layout. */
 void lockset_add_name(struct lockset *set, struct subvol *hashed, struct inode *parent,
                       const char *name) nowait;
-/* Covers steps on a subvolume that is not the name's hashed one (fence.h). */
+/* Covers steps on a subvolume that is not the name's hashed one (name_fence.h). */
 void lockset_add_guard(struct lockset *set, struct subvol *subvol, struct inode *parent,
                        const char *name) nowait;
 /* Excludes all of those in the directory, and entry transactions of cluster/replicate. */

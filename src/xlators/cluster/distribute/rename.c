@@ -8,7 +8,7 @@
 #include "fop/rename_flags.h"
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
-#include "xlators/cluster/distribute/fence.h"
+#include "xlators/cluster/distribute/name_fence.h"
 #include "xlators/cluster/distribute/replace.h"
 
 struct renaming {

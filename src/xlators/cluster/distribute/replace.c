@@ -4,7 +4,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/name_hash.h"
 #include "xlators/cluster/distribute/durable.h"
-#include "xlators/cluster/distribute/fence.h"
+#include "xlators/cluster/distribute/name_fence.h"
 
 enum {
     XATTROP_SET = 4

@@ -232,7 +232,7 @@ int suspended_share_error(struct xlator *xl, const struct call *call, enum fop o
 fop_lookup_fn locks_lookup;
 int locks_forward(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply);
 
-/* fence.c: -ENOTCONN if the request names an entry lock that its client does not hold. */
+/* name_fence.c: -ENOTCONN if the request names an entry lock that its client does not hold. */
 must_check int locks_check_fence(struct xlator *xl, const struct call *call,
                                  const struct dict *xdata) nowait;
 

@@ -2,10 +2,10 @@
 xlator_sources += files(
     'attr.c',
     'block.c',
+    'block_fence.c',
     'child.c',
     'delete.c',
     'entry.c',
-    'fence.c',
     'gap.c',
     'leased_read.c',
     'protect.c',

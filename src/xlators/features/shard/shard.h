@@ -359,7 +359,7 @@ int shard_entry(struct shard_op *op, enum fop fop, const void *args, void *reply
 fop_readdir_fn shard_readdir;
 fop_readdirp_fn shard_readdirp;
 
-/* fence.c */
+/* block_fence.c */
 fop_lk_fn shard_lk;
 void shard_release(struct xlator *xl, struct fd *fd, void *state);
 /* The operation changes op->file through fd, which may be NULL. */

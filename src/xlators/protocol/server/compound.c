@@ -139,7 +139,7 @@ static int lock_embedded(struct compound *compound, struct call_mark *mark)
     compound->call.pid = 0;
     compound->call.owner.bytes = owner->bytes;
     memcpy(compound->call.owner.data, owner->data, owner->bytes);
-    compound->call.mark = mark; /* tells the fence whether the file exists */
+    compound->call.mark = mark; /* tells the tracker whether the file exists */
     int ret = copy_pairs(mark->deltas, compound->xdata, COMPOUND_MARK_PREFIX)
                   ?: set_lock(compound, RANGE_WRITE);
     compound->call.mark = NULL;

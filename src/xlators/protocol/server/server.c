@@ -218,7 +218,7 @@ static int server_init(struct xlator *xl)
     if (ret < 0)
         return ret;
     sessions_init(&server->kept);
-    fences_init(&server->fences);
+    trackers_init(&server->trackers);
     open_retries_init(&server->open_retries);
     placement_configure(xl);
     epochs_start(xl);
@@ -323,7 +323,7 @@ static void server_fini(struct xlator *xl)
     server->rpc = NULL;
     later_lanes_fini(server->later);
     sessions_fini(&server->kept);
-    fences_clear(&server->fences);
+    trackers_clear(&server->trackers);
     placement_fini(&server->placement);
     cache_holders_fini(&server->cache);
     dir_holders_fini(&server->delegation);

@@ -15,7 +15,7 @@
 #include "xlators/protocol/server/fdtable.h"
 #include "xlators/protocol/server/later.h"
 #include "xlators/protocol/server/leases/cache_holders.h"
-#include "xlators/protocol/server/migration/fence.h"
+#include "xlators/protocol/server/migration/tracker.h"
 #include "xlators/protocol/server/sessions.h"
 #include "xlators/protocol/server/stages.h"
 #include "xlators/protocol/server/standing.h"
@@ -43,7 +43,7 @@ struct server {
     char boot[UUID_TEXT_SIZE];     /* of this host, for clients */
     struct later_lane later[LANES_MAX]; /* those who wait for locks */
     struct tidings tidings;
-    struct fences fences;
+    struct trackers trackers;
     _Atomic uint32_t glusterfs_sessions; /* until the last request of each has ended */
     struct placement placement;
     struct open_retries open_retries;

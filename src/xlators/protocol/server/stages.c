@@ -42,10 +42,10 @@ static const struct stage_row {
         .any = CHANGES | OP(IPC) },
     [STAGE_COMPOUND] = { "compound", compound_stage,
         .any = OP(XATTROP) | OP(CREATE) | OP(WRITEV) | OP(SETATTR) | OP(FSETATTR) },
-    /* Before the cache and the fence, which must see the data that it writes back. */
+    /* Before the cache and migration, which must see the data that it writes back. */
     [STAGE_BLOCK_CUTS] = { "block-cuts", block_cuts_stage,
         .glusterfs = EVERYTHING },
-    /* Before the fence, so that a freeze does not wait for a recall. */
+    /* Before migration, so that a freeze does not wait for a recall. */
     [STAGE_CACHE_GRANT] = { "cache-grant", cache_grant_stage,
         .any = CHANGES | OP(OPEN) | OP(IPC) | OP(LOOKUP) | OP(STAT) | OP(FSTAT) | OP(READDIRP) },
     [STAGE_SWITCH_WAIT] = { "switch-wait", switch_wait_stage,
@@ -54,9 +54,9 @@ static const struct stage_row {
         .mortar = DATA_CHANGES },
     [STAGE_OPEN_RETRIES] = { "open-retries", open_retries_stage,
         .any = OP(UNLINK) | OP(RENAME), .glusterfs = OP(LOOKUP) | OP(OPEN) | OP(CREATE) },
-    [STAGE_FENCE] = { "fence", fence_stage,
+    [STAGE_MIGRATION] = { "migration", migration_stage,
         .any = EVERYTHING },
-    /* Inside the fence, so that the layout stays the same between the check and the creation. */
+    /* Inside migration, so that the layout stays the same between the check and the creation. */
     [STAGE_PLACEMENT] = { "placement", placement_stage,
         .glusterfs = OP(LOOKUP) | OP(ENTRYLK) | OP(SYMLINK) | OP(MKNOD) | OP(LINK) | OP(UNLINK) },
     /* clang-format on */

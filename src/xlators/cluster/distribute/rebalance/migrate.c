@@ -41,7 +41,7 @@ static bool mentions(const struct fanout *fan, const char *key)
     return false;
 }
 
-/* If this fails, the fence ends with the connection or the freeze's time limit. */
+/* If this fails, the tracker ends with the connection or the freeze's time limit. */
 static void end_tracking(struct migration *migration)
 {
     AUTO(fanout)

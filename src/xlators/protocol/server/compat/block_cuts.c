@@ -134,7 +134,7 @@ static int stored_read(const struct request *request, struct stored *ret_stored)
     struct stat_reply reply = { 0 };
     uint64_t words[SHARD_WORDS];
 
-    const int ret = fence_storage_stat(request->session, request->inode, "trusted.*", &reply);
+    const int ret = tracker_storage_stat(request->session, request->inode, "trusted.*", &reply);
     *ret_stored = (struct stored){
         .stat = reply.stat,
         .is_replica = dict_get(reply.xdata, MARKS_DIRTY_XATTR),
@@ -154,8 +154,8 @@ static int stored_read(const struct request *request, struct stored *ret_stored)
 static int is_later_block(const struct request *request)
 {
     struct stat_reply reply = { 0 };
-    const int ret = fence_storage_stat(request->session, request->inode, SHARD_IS_BLOCK_KEY,
-                                       &reply);
+    const int ret = tracker_storage_stat(request->session, request->inode, SHARD_IS_BLOCK_KEY,
+                                         &reply);
     const bool is_block = dict_get(reply.xdata, SHARD_IS_BLOCK_KEY);
 
     stat_reply_fini(&reply);
@@ -382,7 +382,7 @@ int block_cuts_stage(struct session *session, struct call *call, enum fop op, co
 {
     const union fop_args *in = args;
 
-    if (fence_is_upkeep(call) || !fop_subject(op, args))
+    if (tracker_is_upkeep(call) || !fop_subject(op, args))
         return stage_next(STAGE_BLOCK_CUTS, session, call, op, args, reply);
     const struct request request = { session, call, op, in, reply, fop_subject(op, args) };
     const enum phase phase = phase_of(&request);

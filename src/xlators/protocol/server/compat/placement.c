@@ -182,7 +182,7 @@ static bool may_have_changed(const struct session *session, const struct range *
 static bool is_misplaced(struct session *session, enum fop op, struct inode *dir, const char *name)
 {
     struct stat_reply reply = { 0 };
-    const int ret = fence_storage_stat(session, dir, LAYOUT_XATTR, &reply);
+    const int ret = tracker_storage_stat(session, dir, LAYOUT_XATTR, &reply);
     const struct range range = range_decode(ret < 0 ? NULL : dict_get(reply.xdata, LAYOUT_XATTR));
 
     stat_reply_fini(&reply);
@@ -195,7 +195,7 @@ static bool is_misplaced(struct session *session, enum fop op, struct inode *dir
 static int check_name(struct session *session, const struct call *call, enum fop op,
                       const union fop_args *in)
 {
-    const char *name = fence_is_upkeep(call) ? NULL : placed_name(session, op, in);
+    const char *name = tracker_is_upkeep(call) ? NULL : placed_name(session, op, in);
     char gfid[UUID_TEXT_SIZE];
 
     if (!name || !name[0])

@@ -14,6 +14,6 @@ int switch_wait_stage(struct session *session, struct call *call, enum fop op, c
         return ret;
     AUTO(inode) inode = inode_get(session->server->graph->inodes, &found->gfid);
     if (inode)
-        fence_await(session, call, inode);
+        tracker_await(session, call, inode);
     return ret;
 }

@@ -88,12 +88,12 @@ static int list_users(struct inode *inode, const struct client *owner,
 }
 
 /* With no flags it only counts them. */
-static int notify_users(struct session *session, const struct fence *fence, uint32_t flags,
+static int notify_users(struct session *session, const struct tracker *tracker, uint32_t flags,
                         struct dict *reply)
 {
     AUTO_FREE const struct client **clients = NULL;
-    int count = list_users(fence->inode, fence->owner, &clients);
-    const struct upcall upcall = { .gfid = fence->inode->gfid,
+    int count = list_users(tracker->inode, tracker->owner, &clients);
+    const struct upcall upcall = { .gfid = tracker->inode->gfid,
                                    .flags = flags,
                                    .clients = clients,
                                    .client_count = (unsigned)count };
@@ -105,34 +105,34 @@ static int notify_users(struct session *session, const struct fence *fence, uint
     return dict_set_int(reply, MIGRATION_USERS_KEY, count);
 }
 
-static int set_target(struct fences *fences, struct fence *fence, const char *name)
+static int set_target(struct trackers *trackers, struct tracker *tracker, const char *name)
 {
-    if (!fence->is_frozen || !name || strlen(name) >= sizeof(fence->target))
+    if (!tracker->is_frozen || !name || strlen(name) >= sizeof(tracker->target))
         return -EINVAL;
-    HOLD(&fences->mutex);
-    memcpy(fence->target, name, strlen(name) + 1);
+    HOLD(&trackers->mutex);
+    memcpy(tracker->target, name, strlen(name) + 1);
     return 0;
 }
 
-static void mark_sealed(struct fences *fences, struct fence *fence)
+static void mark_sealed(struct trackers *trackers, struct tracker *tracker)
 {
-    HOLD(&fences->mutex);
-    fence->is_sealed = true;
-    fence->inode->fence &= ~(uint32_t)FENCE_IS_DATA;
+    HOLD(&trackers->mutex);
+    tracker->is_sealed = true;
+    tracker->inode->fence &= ~(uint32_t)TRACKER_IS_DATA;
 }
 
-static int take_changes(struct fences *fences, struct fence *fence, const struct dict *request,
-                        struct dict *reply)
+static int take_changes(struct trackers *trackers, struct tracker *tracker,
+                        const struct dict *request, struct dict *reply)
 {
     int64_t limit;
 
-    HOLD(&fences->mutex);
-    if (!fence->is_frozen && dict_get_int(request, MIGRATION_LIMIT_KEY, &limit) == 0) {
-        fence->dirty_limit = (uint64_t)limit;
-        fence->until_ns = env_now_ns() + LIMIT_NS;
+    HOLD(&trackers->mutex);
+    if (!tracker->is_frozen && dict_get_int(request, MIGRATION_LIMIT_KEY, &limit) == 0) {
+        tracker->dirty_limit = (uint64_t)limit;
+        tracker->until_ns = env_now_ns() + LIMIT_NS;
     }
-    fcond_wake_all(&fences->changed);
-    return dirty_ranges_take(&fence->dirty, reply);
+    fcond_wake_all(&trackers->changed);
+    return dirty_ranges_take(&tracker->dirty, reply);
 }
 
 static int64_t connected_clients(struct server *server)
@@ -146,44 +146,44 @@ static int64_t connected_clients(struct server *server)
     return count;
 }
 
-static int run_pinned(struct session *session, struct call *call, struct fence *fence,
+static int run_pinned(struct session *session, struct call *call, struct tracker *tracker,
                       const struct ipc_args *in, struct ipc_reply *out)
 {
-    struct fences *fences = fences_of(session);
+    struct trackers *trackers = trackers_of(session);
     int ret = 0;
 
     if (in->op == MIGRATION_END)
-        return fence->is_frozen ? notify_users(session, fence, UPCALL_MIGRATED, out->xdata) : 0;
+        return tracker->is_frozen ? notify_users(session, tracker, UPCALL_MIGRATED, out->xdata) : 0;
     if (in->op == MIGRATION_COPY_LOCKS) {
-        ret = set_target(fences, fence, dict_get_str(in->xdata, MIGRATION_LINKTO_KEY));
-        return ret < 0 ? ret : notify_users(session, fence, UPCALL_COPY_LOCKS, out->xdata);
+        ret = set_target(trackers, tracker, dict_get_str(in->xdata, MIGRATION_LINKTO_KEY));
+        return ret < 0 ? ret : notify_users(session, tracker, UPCALL_COPY_LOCKS, out->xdata);
     }
     if (in->op == MIGRATION_SEAL) {
-        if (!fence->is_frozen)
+        if (!tracker->is_frozen)
             return -EINVAL;
-        mark_sealed(fences, fence);
+        mark_sealed(trackers, tracker);
         return export_call(session, call, FOP_IPC, in, out);
     }
     if (in->op == MIGRATION_FREEZE) {
-        ret = fence_freeze(fences, fence);
-        ret = ret < 0 ? ret : check_movable(session, call, fence->inode, in);
-        ret = ret < 0 ? ret : notify_users(session, fence, 0, out->xdata);
+        ret = tracker_freeze(trackers, tracker);
+        ret = ret < 0 ? ret : check_movable(session, call, tracker->inode, in);
+        ret = ret < 0 ? ret : notify_users(session, tracker, 0, out->xdata);
         if (ret == 0 && ((struct server *)session->server->state)->glusterfs_sessions > 0)
             ret = dict_set_int(out->xdata, MIGRATION_FOREIGN_KEY, 1);
     }
-    return ret < 0 ? ret : take_changes(fences, fence, in->xdata, out->xdata);
+    return ret < 0 ? ret : take_changes(trackers, tracker, in->xdata, out->xdata);
 }
 
 static int track(struct session *session, struct call *call, struct inode *inode,
                  const struct ipc_args *in)
 {
-    fences_of(session)->is_distributed = true;
-    int ret = fence_check_data(session, inode, false);
+    trackers_of(session)->is_distributed = true;
+    int ret = tracker_check_data(session, inode, false);
     if (ret == 0)
         ret = await_reclaims(session, call, inode);
     if (ret == 0)
         ret = check_movable(session, call, inode, in);
-    return ret < 0 ? ret : fence_add(fences_of(session), inode, call->client);
+    return ret < 0 ? ret : tracker_add(trackers_of(session), inode, call->client);
 }
 
 static int count_clients(struct server *server, struct ipc_reply *out)
@@ -195,10 +195,10 @@ static int count_clients(struct server *server, struct ipc_reply *out)
                ?: dict_set_int(out->xdata, MIGRATION_FOREIGN_KEY, server->glusterfs_sessions);
 }
 
-int fence_command(struct session *session, struct call *call, const struct ipc_args *in,
-                  struct ipc_reply *out)
+int tracker_command(struct session *session, struct call *call, const struct ipc_args *in,
+                    struct ipc_reply *out)
 {
-    struct fences *fences = fences_of(session);
+    struct trackers *trackers = trackers_of(session);
     gfid_t gfid;
 
     if (in->op == MIGRATION_CLIENTS)
@@ -217,10 +217,10 @@ int fence_command(struct session *session, struct call *call, const struct ipc_a
         return -ENOMEM;
     if (in->op == MIGRATION_TRACK)
         return track(session, call, inode, in);
-    struct fence *fence = fence_pin(fences, inode, call->client);
-    if (!fence)
+    struct tracker *tracker = tracker_pin(trackers, inode, call->client);
+    if (!tracker)
         return -ETIMEDOUT;
-    int ret = run_pinned(session, call, fence, in, out);
-    fence_unpin(fences, fence, ret < 0 || in->op == MIGRATION_END);
+    int ret = run_pinned(session, call, tracker, in, out);
+    tracker_unpin(trackers, tracker, ret < 0 || in->op == MIGRATION_END);
     return ret;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/server/migration/fence.h"
+#include "xlators/protocol/server/migration/tracker.h"
 
 #include <errno.h>
 #include <linux/falloc.h>
@@ -19,120 +19,122 @@
 
 /* --- the list --- */
 
-struct fences *fences_of(const struct session *session)
+struct trackers *trackers_of(const struct session *session)
 {
-    return &((struct server *)session->server->state)->fences;
+    return &((struct server *)session->server->state)->trackers;
 }
 
-void fences_init(struct fences *fences)
+void trackers_init(struct trackers *trackers)
 {
-    pthread_mutex_init(&fences->mutex, NULL);
-    fcond_init(&fences->changed);
-    LIST_INIT(&fences->list);
+    pthread_mutex_init(&trackers->mutex, NULL);
+    fcond_init(&trackers->changed);
+    LIST_INIT(&trackers->list);
 }
 
-static void remove_locked(struct fences *fences, struct fence *fence)
+static void remove_locked(struct trackers *trackers, struct tracker *tracker)
 {
-    LIST_REMOVE(fence, link);
-    fence->inode->fence &= ~(uint32_t)FENCE_EXISTS;
-    inode_unref(fence->inode);
-    client_unref(fence->owner);
-    dirty_ranges_clear(&fence->dirty);
-    free(fence);
-    fcond_wake_all(&fences->changed);
+    LIST_REMOVE(tracker, link);
+    tracker->inode->fence &= ~(uint32_t)TRACKER_EXISTS;
+    inode_unref(tracker->inode);
+    client_unref(tracker->owner);
+    dirty_ranges_clear(&tracker->dirty);
+    free(tracker);
+    fcond_wake_all(&trackers->changed);
 }
 
-void fences_clear(struct fences *fences)
+void trackers_clear(struct trackers *trackers)
 {
-    HOLD(&fences->mutex);
-    for (struct fence *fence = LIST_FIRST(&fences->list), *next; fence; fence = next) {
-        next = LIST_NEXT(fence, link);
-        if (!fence->is_pinned)
-            remove_locked(fences, fence);
+    HOLD(&trackers->mutex);
+    for (struct tracker *tracker = LIST_FIRST(&trackers->list), *next; tracker; tracker = next) {
+        next = LIST_NEXT(tracker, link);
+        if (!tracker->is_pinned)
+            remove_locked(trackers, tracker);
     }
 }
 
-static bool has_ended(const struct fence *fence)
+static bool has_ended(const struct tracker *tracker)
 {
-    return !fence->is_pinned && (fence->owner->gone || fence->owner->is_away ||
-                                 (fence->is_frozen && env_now_ns() >= fence->until_ns));
+    return !tracker->is_pinned && (tracker->owner->gone || tracker->owner->is_away ||
+                                   (tracker->is_frozen && env_now_ns() >= tracker->until_ns));
 }
 
-static struct fence *find_locked(struct fences *fences, const struct inode *inode)
+static struct tracker *find_locked(struct trackers *trackers, const struct inode *inode)
 {
-    for (struct fence *fence = LIST_FIRST(&fences->list), *next; fence; fence = next) {
-        next = LIST_NEXT(fence, link);
-        if (has_ended(fence))
-            remove_locked(fences, fence);
-        else if (fence->inode == inode)
-            return fence;
+    for (struct tracker *tracker = LIST_FIRST(&trackers->list), *next; tracker; tracker = next) {
+        next = LIST_NEXT(tracker, link);
+        if (has_ended(tracker))
+            remove_locked(trackers, tracker);
+        else if (tracker->inode == inode)
+            return tracker;
     }
     return NULL;
 }
 
-int fence_add(struct fences *fences, struct inode *inode, struct client *owner)
+int tracker_add(struct trackers *trackers, struct inode *inode, struct client *owner)
 {
-    HOLD(&fences->mutex);
-    struct fence *fence = find_locked(fences, inode);
+    HOLD(&trackers->mutex);
+    struct tracker *tracker = find_locked(trackers, inode);
 
-    if (fence && fence->is_pinned)
+    if (tracker && tracker->is_pinned)
         return -EBUSY;
-    if (fence)
-        remove_locked(fences, fence);
-    fence = calloc(1, sizeof(*fence));
-    if (!fence)
+    if (tracker)
+        remove_locked(trackers, tracker);
+    tracker = calloc(1, sizeof(*tracker));
+    if (!tracker)
         return -ENOMEM;
-    fence->inode = inode_ref(inode);
-    fence->owner = client_ref(owner);
-    LIST_INSERT_HEAD(&fences->list, fence, link);
-    inode->fence |= FENCE_EXISTS;
+    tracker->inode = inode_ref(inode);
+    tracker->owner = client_ref(owner);
+    LIST_INSERT_HEAD(&trackers->list, tracker, link);
+    inode->fence |= TRACKER_EXISTS;
     return 0;
 }
 
-struct fence *fence_pin(struct fences *fences, struct inode *inode, const struct client *owner)
+struct tracker *tracker_pin(struct trackers *trackers, struct inode *inode,
+                            const struct client *owner)
 {
-    HOLD(&fences->mutex);
-    struct fence *fence = find_locked(fences, inode);
+    HOLD(&trackers->mutex);
+    struct tracker *tracker = find_locked(trackers, inode);
 
-    if (!fence || fence->owner != owner || fence->is_pinned)
+    if (!tracker || tracker->owner != owner || tracker->is_pinned)
         return NULL;
-    fence->is_pinned = true;
-    return fence;
+    tracker->is_pinned = true;
+    return tracker;
 }
 
-void fence_unpin(struct fences *fences, struct fence *fence, bool remove)
+void tracker_unpin(struct trackers *trackers, struct tracker *tracker, bool remove)
 {
-    HOLD(&fences->mutex);
-    fence->is_pinned = false;
+    HOLD(&trackers->mutex);
+    tracker->is_pinned = false;
     if (remove)
-        remove_locked(fences, fence);
+        remove_locked(trackers, tracker);
 }
 
-static void wait_locked(struct fences *fences)
+static void wait_locked(struct trackers *trackers)
 {
     /* The caller checks its condition again, whether woken or not. */
-    (void)!fcond_wait_until(&fences->changed, &fences->mutex, "migration", env_now_ns() + POLL_NS);
+    (void)!fcond_wait_until(&trackers->changed, &trackers->mutex, "migration",
+                            env_now_ns() + POLL_NS);
 }
 
-int fence_freeze(struct fences *fences, struct fence *fence)
+int tracker_freeze(struct trackers *trackers, struct tracker *tracker)
 {
     uint64_t start_ns = env_now_ns();
 
-    HOLD(&fences->mutex);
-    fence->is_frozen = true;
-    fence->until_ns = start_ns + FREEZE_NS;
-    while (fence->inode->fence & FENCE_REQUESTS) {
+    HOLD(&trackers->mutex);
+    tracker->is_frozen = true;
+    tracker->until_ns = start_ns + FREEZE_NS;
+    while (tracker->inode->fence & TRACKER_REQUESTS) {
         if (env_now_ns() >= start_ns + DRAIN_NS)
             return -EBUSY;
-        wait_locked(fences);
+        wait_locked(trackers);
     }
     return 0;
 }
 
 /* --- linkto files --- */
 
-int fence_storage_stat(struct session *session, struct inode *inode, const char *xattr,
-                       struct stat_reply *out)
+int tracker_storage_stat(struct session *session, struct inode *inode, const char *xattr,
+                         struct stat_reply *out)
 {
     AUTO(dict) xdata = xattr ? dict_new() : NULL;
     const struct stat_args args = { .inode = inode, .xdata = xdata };
@@ -154,30 +156,30 @@ int fence_storage_stat(struct session *session, struct inode *inode, const char 
 
 static bool is_distributed(struct session *session)
 {
-    struct fences *fences = fences_of(session);
+    struct trackers *trackers = trackers_of(session);
 
-    if (fences->knows_kind)
-        return fences->is_distributed;
+    if (trackers->knows_kind)
+        return trackers->is_distributed;
     AUTO(inode) root = inode_get(session->server->graph->inodes, &gfid_root);
     struct stat_reply reply = { 0 };
-    if (!root || fence_storage_stat(session, root, LAYOUT_XATTR, &reply) < 0 ||
+    if (!root || tracker_storage_stat(session, root, LAYOUT_XATTR, &reply) < 0 ||
         dict_get(reply.xdata, LAYOUT_XATTR))
-        fences->is_distributed = true;
-    fences->knows_kind = true;
+        trackers->is_distributed = true;
+    trackers->knows_kind = true;
     stat_reply_fini(&reply);
-    return fences->is_distributed;
+    return trackers->is_distributed;
 }
 
-int fence_check_data(struct session *session, struct inode *inode, bool only_sealed)
+int tracker_check_data(struct session *session, struct inode *inode, bool only_sealed)
 {
     const char *xattr = only_sealed ? MIGRATION_XATTR : LINKTO_XATTR;
     struct stat_reply reply = { 0 };
 
-    int ret = fence_storage_stat(session, inode, NULL, &reply);
+    int ret = tracker_storage_stat(session, inode, NULL, &reply);
     if (ret >= 0 && reply.stat.mode != LINKTO_MODE)
-        inode->fence |= FENCE_IS_DATA;
+        inode->fence |= TRACKER_IS_DATA;
     else if (ret >= 0)
-        ret = fence_storage_stat(session, inode, xattr, &reply);
+        ret = tracker_storage_stat(session, inode, xattr, &reply);
     bool is_linkto = ret >= 0 && reply.stat.mode == LINKTO_MODE && dict_get(reply.xdata, xattr);
     stat_reply_fini(&reply);
     if (is_linkto)
@@ -186,7 +188,7 @@ int fence_check_data(struct session *session, struct inode *inode, bool only_sea
     return ret == -ESTALE || ret == -ENOENT ? 0 : MIN(ret, 0);
 }
 
-bool fence_is_upkeep(const struct call *call)
+bool tracker_is_upkeep(const struct call *call)
 {
     return call->pid == PID_REBALANCE || call->pid == PID_SELF_HEAL || call->pid == PID_GLFS_HEAL;
 }
@@ -194,37 +196,38 @@ bool fence_is_upkeep(const struct call *call)
 /* GlusterFS clients recognise linkto files by themselves, and change their owner. */
 static int admit(struct session *session, const struct call *call, struct inode *inode)
 {
-    if ((inode->fence & FENCE_IS_DATA) || S_ISDIR(inode->type) || fence_is_upkeep(call) ||
+    if ((inode->fence & TRACKER_IS_DATA) || S_ISDIR(inode->type) || tracker_is_upkeep(call) ||
         (call->mark && call->mark->is_for_new_file) || !is_distributed(session))
         return 0;
-    return fence_check_data(session, inode, client_is_glusterfs(session->client));
+    return tracker_check_data(session, inode, client_is_glusterfs(session->client));
 }
 
 /* --- requests --- */
 
-static bool must_wait(const struct fence *fence, const struct call *call, enum fop op,
+static bool must_wait(const struct tracker *tracker, const struct call *call, enum fop op,
                       uint64_t since_ns)
 {
-    if (!fence || (fence->owner == call->client && call->pid == PID_REBALANCE))
+    if (!tracker || (tracker->owner == call->client && call->pid == PID_REBALANCE))
         return false;
-    return fence->is_frozen ||
-           (op == FOP_WRITEV && fence->dirty_limit && fence->dirty.bytes > fence->dirty_limit &&
-            env_now_ns() < MIN(fence->until_ns, since_ns + SLOW_DOWN_NS));
+    return tracker->is_frozen || (op == FOP_WRITEV && tracker->dirty_limit &&
+                                  tracker->dirty.bytes > tracker->dirty_limit &&
+                                  env_now_ns() < MIN(tracker->until_ns, since_ns + SLOW_DOWN_NS));
 }
 
-static void enter(struct fences *fences, const struct call *call, enum fop op, struct inode *inode)
+static void enter(struct trackers *trackers, const struct call *call, enum fop op,
+                  struct inode *inode)
 {
-    if (!(inode->fence++ & FENCE_EXISTS))
+    if (!(inode->fence++ & TRACKER_EXISTS))
         return;
     uint64_t since_ns = env_now_ns();
-    HOLD(&fences->mutex);
-    if (!must_wait(find_locked(fences, inode), call, op, since_ns))
+    HOLD(&trackers->mutex);
+    if (!must_wait(find_locked(trackers, inode), call, op, since_ns))
         return;
     inode->fence--;
-    fcond_wake_all(&fences->changed);
+    fcond_wake_all(&trackers->changed);
     call_step_aside(call);
-    while (must_wait(find_locked(fences, inode), call, op, since_ns))
-        wait_locked(fences);
+    while (must_wait(find_locked(trackers, inode), call, op, since_ns))
+        wait_locked(trackers);
     inode->fence++;
 }
 
@@ -268,30 +271,30 @@ static struct migration_range changed_range(enum fop op, const union fop_args *i
     }
 }
 
-static void note_change(struct fences *fences, struct inode *inode, enum fop op, const void *args,
-                        const void *reply)
+static void note_change(struct trackers *trackers, struct inode *inode, enum fop op,
+                        const void *args, const void *reply)
 {
-    if (!inode || !(inode->fence & FENCE_EXISTS))
+    if (!inode || !(inode->fence & TRACKER_EXISTS))
         return;
     struct migration_range range = changed_range(op, args, reply);
-    HOLD(&fences->mutex);
-    struct fence *fence = find_locked(fences, inode);
-    if (fence)
-        dirty_ranges_add(&fence->dirty, range.start, range.end);
+    HOLD(&trackers->mutex);
+    struct tracker *tracker = find_locked(trackers, inode);
+    if (tracker)
+        dirty_ranges_add(&tracker->dirty, range.start, range.end);
 }
 
-static void leave(struct fences *fences, struct inode *inode)
+static void leave(struct trackers *trackers, struct inode *inode)
 {
-    if (!(inode->fence-- & FENCE_EXISTS))
+    if (!(inode->fence-- & TRACKER_EXISTS))
         return;
-    HOLD(&fences->mutex);
-    fcond_wake_all(&fences->changed);
+    HOLD(&trackers->mutex);
+    fcond_wake_all(&trackers->changed);
 }
 
 static int pass_on(struct session *session, struct call *call, enum fop op, const void *args,
                    void *reply)
 {
-    return stage_next(STAGE_FENCE, session, call, op, args, reply);
+    return stage_next(STAGE_MIGRATION, session, call, op, args, reply);
 }
 
 static bool is_unlock(enum fop op, const struct lk_args *in)
@@ -299,38 +302,38 @@ static bool is_unlock(enum fop op, const struct lk_args *in)
     return op == FOP_LK && in->lock.type == RANGE_UNLOCK;
 }
 
-static int call_fenced(struct session *session, struct call *call, struct inode *inode, enum fop op,
-                       const void *args, void *reply)
+static int call_tracked(struct session *session, struct call *call, struct inode *inode,
+                        enum fop op, const void *args, void *reply)
 {
-    struct fences *fences = fences_of(session);
+    struct trackers *trackers = trackers_of(session);
 
-    enter(fences, call, op, inode);
+    enter(trackers, call, op, inode);
     int ret = admit(session, call, inode);
     if (ret == 0)
         ret = pass_on(session, call, op, args, reply);
     else if (is_unlock(op, args)) /* a sealed copy may come back into use */
         pass_on(session, call, op, args, reply);
-    note_change(fences, op == FOP_CREATE ? fop_subject_fd(op, args)->inode : inode, op, args,
+    note_change(trackers, op == FOP_CREATE ? fop_subject_fd(op, args)->inode : inode, op, args,
                 reply);
     if ((op == FOP_SETATTR || op == FOP_FSETATTR) &&
         (ret < 0 || fop_reply_poststat(op, reply)->mode == LINKTO_MODE))
-        inode->fence &= ~(uint32_t)FENCE_IS_DATA;
-    leave(fences, inode);
+        inode->fence &= ~(uint32_t)TRACKER_IS_DATA;
+    leave(trackers, inode);
     return ret;
 }
 
-static int copy_fenced(struct session *session, struct call *call,
-                       const struct copy_file_range_args *in, void *reply)
+static int copy_tracked(struct session *session, struct call *call,
+                        const struct copy_file_range_args *in, void *reply)
 {
     struct inode *source = in->in->inode, *target = in->out->inode;
 
     if (source == target)
-        return call_fenced(session, call, target, FOP_COPY_FILE_RANGE, in, reply);
-    enter(fences_of(session), call, FOP_READV, source);
+        return call_tracked(session, call, target, FOP_COPY_FILE_RANGE, in, reply);
+    enter(trackers_of(session), call, FOP_READV, source);
     int ret = admit(session, call, source);
     if (ret == 0)
-        ret = call_fenced(session, call, target, FOP_COPY_FILE_RANGE, in, reply);
-    leave(fences_of(session), source);
+        ret = call_tracked(session, call, target, FOP_COPY_FILE_RANGE, in, reply);
+    leave(trackers_of(session), source);
     return ret;
 }
 
@@ -338,31 +341,31 @@ static int copy_fenced(struct session *session, struct call *call,
 static int set_layout(struct session *session, struct call *call, const struct setxattr_args *in,
                       void *reply)
 {
-    struct fences *fences = fences_of(session);
+    struct trackers *trackers = trackers_of(session);
 
-    fences->is_distributed = true;
-    int ret = fence_add(fences, in->inode, call->client);
-    struct fence *fence = ret < 0 ? NULL : fence_pin(fences, in->inode, call->client);
-    if (!fence)
+    trackers->is_distributed = true;
+    int ret = tracker_add(trackers, in->inode, call->client);
+    struct tracker *tracker = ret < 0 ? NULL : tracker_pin(trackers, in->inode, call->client);
+    if (!tracker)
         return ret < 0 ? ret : -EBUSY;
-    ret = fence_freeze(fences, fence);
+    ret = tracker_freeze(trackers, tracker);
     if (ret == 0)
         ret = pass_on(session, call, FOP_SETXATTR, in, reply);
     placement_note_layout_set(session);
-    fence_unpin(fences, fence, true);
+    tracker_unpin(trackers, tracker, true);
     return ret;
 }
 
 static int unlink_migrated(struct session *session, struct call *call, const void *args,
                            void *reply)
 {
-    struct fences *fences = fences_of(session);
+    struct trackers *trackers = trackers_of(session);
 
-    fences->leaving++;
+    trackers->leaving++;
     placement_note_migrated(session, args);
     int ret = pass_on(session, call, FOP_UNLINK, args, reply);
-    fences->migrated_ns = env_now_ns();
-    fences->leaving--;
+    trackers->migrated_ns = env_now_ns();
+    trackers->leaving--;
     return ret;
 }
 
@@ -370,8 +373,8 @@ static int list(struct session *session, struct call *call, const struct readdir
                 struct readdirp_reply *out)
 {
     int ret = pass_on(session, call, FOP_READDIRP, in, out);
-    uint64_t migrated_ns = fences_of(session)->leaving ? env_now_ns()
-                                                       : fences_of(session)->migrated_ns;
+    uint64_t migrated_ns = trackers_of(session)->leaving ? env_now_ns()
+                                                         : trackers_of(session)->migrated_ns;
 
     if (ret < 0 || !migrated_ns)
         return ret;
@@ -383,20 +386,20 @@ static int list(struct session *session, struct call *call, const struct readdir
     return ret;
 }
 
-/* Passes a frozen fence, and names the target until the file is sealed. */
+/* Passes a frozen tracker, and names the target until the file is sealed. */
 static int list_own_locks(struct session *session, struct call *call,
                           const struct fgetxattr_args *in, struct fgetxattr_reply *out)
 {
-    struct fences *fences = fences_of(session);
+    struct trackers *trackers = trackers_of(session);
 
     int ret = pass_on(session, call, FOP_FGETXATTR, in, out);
     if (ret < 0 || !out->dict)
         return ret;
-    HOLD(&fences->mutex);
-    const struct fence *fence = find_locked(fences, in->fd->inode);
-    if (!fence || fence->is_sealed || !fence->target[0])
+    HOLD(&trackers->mutex);
+    const struct tracker *tracker = find_locked(trackers, in->fd->inode);
+    if (!tracker || tracker->is_sealed || !tracker->target[0])
         return ret;
-    return dict_set_str(out->dict, MIGRATION_LINKTO_KEY, fence->target);
+    return dict_set_str(out->dict, MIGRATION_LINKTO_KEY, tracker->target);
 }
 
 static bool always_passes(enum fop op, const void *args)
@@ -408,14 +411,14 @@ static bool always_passes(enum fop op, const void *args)
     return op == FOP_LOOKUP || op == FOP_FLUSH || op == FOP_ENTRYLK || op == FOP_FENTRYLK;
 }
 
-void fence_await(struct session *session, const struct call *call, struct inode *inode)
+void tracker_await(struct session *session, const struct call *call, struct inode *inode)
 {
-    enter(fences_of(session), call, FOP_LOOKUP, inode);
-    leave(fences_of(session), inode);
+    enter(trackers_of(session), call, FOP_LOOKUP, inode);
+    leave(trackers_of(session), inode);
 }
 
-int fence_stage(struct session *session, struct call *call, enum fop op, const void *args,
-                void *reply)
+int migration_stage(struct session *session, struct call *call, enum fop op, const void *args,
+                    void *reply)
 {
     const struct ipc_args *ipc = args;
     const struct setxattr_args *setxattr = args;
@@ -423,7 +426,7 @@ int fence_stage(struct session *session, struct call *call, enum fop op, const v
     struct inode *inode = fop_subject(op, args);
 
     if (op == FOP_IPC && is_migration_command(ipc->op))
-        return fence_command(session, call, ipc, reply);
+        return tracker_command(session, call, ipc, reply);
     if (op == FOP_SETXATTR && dict_get(setxattr->dict, LAYOUT_XATTR))
         return set_layout(session, call, setxattr, reply);
     if (op == FOP_UNLINK && dict_get(((const struct unlink_args *)args)->xdata, MIGRATED_KEY))
@@ -433,8 +436,8 @@ int fence_stage(struct session *session, struct call *call, enum fop op, const v
     if (op == FOP_READDIRP)
         return list(session, call, args, reply);
     if (op == FOP_COPY_FILE_RANGE)
-        return copy_fenced(session, call, args, reply);
+        return copy_tracked(session, call, args, reply);
     if (!inode || always_passes(op, args))
         return pass_on(session, call, op, args, reply);
-    return call_fenced(session, call, inode, op, args, reply);
+    return call_tracked(session, call, inode, op, args, reply);
 }

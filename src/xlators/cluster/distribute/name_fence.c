@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/cluster/distribute/fence.h"
+#include "xlators/cluster/distribute/name_fence.h"
 
 #include "fop/keys.h"
 
