@@ -275,7 +275,7 @@ static bool line_enter(struct call *call)
     HOLD(&client->mutex);
     if (call->state == CALL_DONE)
         return false;
-    call->has_turn = false;
+    call->may_read = false;
     TAILQ_INSERT_TAIL(&client->line, call, in_line);
     call->is_in_line = true;
     call->waiter = fiber_here();
@@ -300,14 +300,14 @@ static bool call_is_done(struct call *call)
 }
 
 /* Who has read, or was asked to, and leaves: the next thread goes on, or the reader's fiber. */
-static void turn_pass(struct rpc_client *client, struct link *link)
+static void reading_pass_on(struct rpc_client *client, struct link *link)
 {
     hold_begin(&client->mutex);
     struct call *next = TAILQ_FIRST(&client->line);
     bool is_awaited = client->outstanding > 0;
     if (next) {
         line_leave_locked(next);
-        next->has_turn = true;
+        next->may_read = true;
         fiber_wake(TAKE(next->waiter));
     }
     client_unhold(client);
@@ -318,11 +318,11 @@ static void turn_pass(struct rpc_client *client, struct link *link)
 static void guest_read(struct call *call, struct link *link)
 {
     int ret = 0;
-    call->has_turn = false; /* taken */
+    call->may_read = false; /* taken */
     while (ret == 0 && !call_is_done(call))
         ret = conn_read(&link->conn);
     conn_read_end(&link->conn);
-    turn_pass(call->pub.client, link);
+    reading_pass_on(call->pub.client, link);
 }
 
 /* Reads until the answer is there, or waits while somebody else does. */
@@ -336,8 +336,8 @@ static int guest_wait(struct call *call, struct link *link)
             fiber_park("rpc answer");
         }
     }
-    if (call->has_turn) /* which the answer made needless */
-        turn_pass(call->pub.client, link);
+    if (call->may_read) /* which the answer made needless */
+        reading_pass_on(call->pub.client, link);
     return call->result;
 }
 

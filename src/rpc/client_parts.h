@@ -38,7 +38,7 @@ struct call {
     bool is_cancelled;                   /* before it was entered */
     bool is_late;                        /* its end goes to late */
     TAILQ_ENTRY(call) in_line;           /* of threads: while it has a waiter */
-    bool is_guest, is_in_line, has_turn; /* of a thread; has_turn: it was woken to read */
+    bool is_guest, is_in_line, may_read; /* of a thread; may_read: it was woken to read */
     uint64_t started_ns;
     uint8_t *answer_heap;
     struct conn_message message;
@@ -81,7 +81,7 @@ struct rpc_client {
     uint64_t frame_timeout_ns, ping_timeout_ns, last_ping_ns;
     uint64_t heartbeat_ns, silence_ns, silent_since_ns;
     bool is_connecting, stays_heard, is_resting;
-    TAILQ_HEAD(, call) line; /* threads that wait for an answer, and for their turn to read */
+    TAILQ_HEAD(, call) line; /* threads that wait for an answer, or to become the reader */
     struct fcond link_ended; /* or a late hook */
     struct call *buckets[BUCKETS];
     char peer[112];

@@ -34,7 +34,7 @@ struct rpc_conn {
     struct request *backlog, **backlog_last;
     LIST_HEAD(, request) begun;   /* on its own lane */
     uint64_t word_ns, word_moved; /* the latest that the waiting reader said */
-    unsigned records, records_of_turn;
+    unsigned records, records_since_yield;
     unsigned lane_records; /* its lane's count at the latest sample */
     bool can_move;         /* to another lane */
     struct guest guest;

@@ -18,7 +18,7 @@ enum {
     BODY_COST = 3,            /* times a body's bytes: itself, and what is made of it */
     COST_STEP = 16 * 1024,    /* less than this is not worth correcting */
     GIVING_BACK_MAX = 64,     /* of such requests of a connection pass every limit at a time */
-    RECORDS_PER_TURN = 64,    /* then others run, however fast a peer sends */
+    RECORDS_PER_YIELD = 64,   /* then others run, however fast a peer sends */
     LOCK_RECORDS = 8,         /* a lock is worth so many: it may have to look at all waiters */
     RUNNING_SHARE = 4,
     INSECURE_PORT_MIN = 1024,
@@ -603,9 +603,9 @@ static void server_deliver(struct conn *base, struct conn_landing *landing)
     conn->is_receiving = false;
     bool is_lock = request->verdict == SERVE && request->procedure->flags & RPC_BLOCKING;
     conn->records++;
-    conn->records_of_turn += is_lock ? LOCK_RECORDS : 1;
-    if (conn->records_of_turn >= RECORDS_PER_TURN) {
-        conn->records_of_turn = 0;
+    conn->records_since_yield += is_lock ? LOCK_RECORDS : 1;
+    if (conn->records_since_yield >= RECORDS_PER_YIELD) {
+        conn->records_since_yield = 0;
         fiber_yield();
     }
     if (request->verdict != SERVE)

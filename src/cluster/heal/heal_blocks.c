@@ -6,7 +6,7 @@
 #include "core/env.h"
 
 enum {
-    ROUNDS_MAX = 32,  /* of one sweep, so that other heals get their turn */
+    ROUNDS_MAX = 32,  /* of one sweep, so that other heals can run */
     FAILURES_MAX = 8, /* in a row, in one file; after them only a sample of its blocks is tried */
 };
 

@@ -29,7 +29,7 @@ struct walk {
     const char *index; /* the key of the index that is listed; NULL: a directory of the volume */
     gfid_t listed;
     struct fgroup group;
-    struct fmutex directory_turns[PARALLEL_DIRECTORIES]; /* a directory's heal takes many fibers */
+    struct fmutex directory_locks[PARALLEL_DIRECTORIES]; /* a directory's heal takes many fibers */
     SLIST_HEAD(, directory) unvisited;
     unsigned busy_samples;
     int error;
@@ -65,15 +65,15 @@ static bool is_directory(const struct heal *heal)
 
 static void inode_visit(struct walk *walk, struct heal *heal, int inspected)
 {
-    struct fmutex *turn = &walk->directory_turns[heal->inode->gfid.bytes[0] % PARALLEL_DIRECTORIES];
-    bool takes_turn = is_directory(heal);
+    struct fmutex *lock = &walk->directory_locks[heal->inode->gfid.bytes[0] % PARALLEL_DIRECTORIES];
+    bool is_limited = is_directory(heal);
 
     heal->origin = walk->crawl->brick;
-    if (takes_turn)
-        fmutex_lock(turn);
+    if (is_limited)
+        fmutex_lock(lock);
     walk->crawl->visit(walk->crawl, heal, inspected);
-    if (takes_turn)
-        fmutex_unlock(turn);
+    if (is_limited)
+        fmutex_unlock(lock);
 }
 
 /* Whether its marks are only those of a transaction that is still running. */
@@ -305,7 +305,7 @@ static void walk_begin(struct walk *walk, struct crawl *crawl, bool is_tree)
     *walk = (struct walk){ .crawl = crawl, .listed = gfid_root };
     fgroup_init(&walk->group, PARALLEL_INODES);
     for (unsigned i = 0; i < PARALLEL_DIRECTORIES; i++)
-        fmutex_init(&walk->directory_turns[i]);
+        fmutex_init(&walk->directory_locks[i]);
     graph_enter(crawl->healer->xl->graph);
     walk->error = unindexed_visit(walk, &gfid_root, is_tree || crawl->compares_root, is_tree);
     graph_leave(crawl->healer->xl->graph);
@@ -314,7 +314,7 @@ static void walk_begin(struct walk *walk, struct crawl *crawl, bool is_tree)
 static int walk_end(struct walk *walk)
 {
     for (unsigned i = 0; i < PARALLEL_DIRECTORIES; i++)
-        fmutex_fini(&walk->directory_turns[i]);
+        fmutex_fini(&walk->directory_locks[i]);
     fgroup_fini(&walk->group);
     return walk->crawl->error ? walk->crawl->error : walk->error;
 }

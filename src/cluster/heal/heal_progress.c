@@ -120,7 +120,7 @@ void heal_transfer_begin(struct heal_transfer *transfer)
     HOLD(&healer->mutex);
 
     while (healer->transfer_count >= transfer->heal->settings.large_files_max)
-        fcond_wait(&healer->changed, &healer->mutex, "turn to copy");
+        fcond_wait(&healer->changed, &healer->mutex, "other copies");
     healer->transfer_count++;
     transfer->start_ns = env_now_ns();
     LIST_INSERT_HEAD(&healer->transfers, transfer, link);

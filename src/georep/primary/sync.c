@@ -66,11 +66,11 @@ static void round_run(struct sync *sync)
         blocks_resolve(sync);
     names_run(sync);
     walk_run(sync);
-    for (unsigned turn = 0; !sync->error && (sync->has_staged || sync->work.count > 0); turn++) {
+    for (unsigned pass = 0; !sync->error && (sync->has_staged || sync->work.count > 0); pass++) {
         if (sync->has_staged)
             sync->error = staging_clear(sync) ?: sync->error;
         inodes_run(sync);
-        if (turn == TREE_DEPTH_MAX)
+        if (pass == TREE_DEPTH_MAX)
             sync->error = -ELOOP;
     }
 }

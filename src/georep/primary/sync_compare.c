@@ -102,7 +102,7 @@ static int deletes_decide(struct sync *sync, const struct feed *feed, bool is_em
     const bool is_released = release_is_pending(sync);
     const bool is_forced = sync->settings.may_adopt && !sync->settings.adopted_s &&
                            !sync->settings.was_promoted && !sync->sequence;
-    /* Without a position, or with one from before another server's turn, an old loss looks new. */
+    /* Without a position, or with one from before another server's round, an old loss looks new. */
     const bool is_known_loss = (is_released && !sync->position) ||
                                (sync->held_loss == loss_id(feed) &&
                                 !bricks_have_changed(sync, feed));
@@ -199,7 +199,7 @@ int comparison_begin(struct sync *sync, struct feed *feed)
                ?: deletes_decide(sync, feed, is_emptied);
 }
 
-/* The secondary may be ahead of the position, after an interrupted round or another server's turn.
+/* The secondary may be ahead of the position, after an interrupted round or one of another server.
  * No cursor shows a rollback to a point in between. The comparison waits until all journals have
  * been read to their end, so that a set that is down does not stop the others. */
 static bool must_rule_out_rollback(const struct feed *feed)

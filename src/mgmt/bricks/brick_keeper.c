@@ -24,7 +24,7 @@ extern void __lsan_ignore_object(const void *object) __attribute__((weak));
 
 enum {
     STARTS_MAX = 8,      /* at once */
-    TURN_LIMIT_S = 10,   /* no turn for so long: those who have them hang, and others go on */
+    START_STALL_S = 10,  /* no new start for so long: the running ones hang, and others go on */
     PORTS_TRIED_MAX = 5, /* for one start: somebody may take a port that was free just now */
     STEADY_MS = 1000,    /* who served so long is started again without a pause */
     PAUSE_MS = 250,      /* the first one; doubled with each failure */
@@ -77,7 +77,7 @@ static struct volume *keeper_volume(struct keeper *keeper, unsigned *ret_index)
 
 /* --- up --------------------------------------------------------------------------------------- */
 
-static bool turn_wait(struct keeper *keeper)
+static bool start_slot_take(struct keeper *keeper)
 {
     struct bricks *bricks = keeper->bricks;
     HOLD(&bricks->mutex);
@@ -87,17 +87,18 @@ static bool turn_wait(struct keeper *keeper)
            keeper->is_wanted && !bricks->is_ending)
         fcond_wait(&bricks->changed, &bricks->mutex, "the pool");
     while (bricks->starting >= STARTS_MAX && keeper->is_wanted && !bricks->is_ending &&
-           env_now_ns() < bricks->turn_ns + TURN_LIMIT_S * NS_PER_S)
+           env_now_ns() < bricks->last_start_ns + START_STALL_S * NS_PER_S)
         (void)!fcond_wait_until(&bricks->changed, &bricks->mutex, "other bricks' starts",
-                                bricks->turn_ns + TURN_LIMIT_S * NS_PER_S); /* looked at above */
+                                bricks->last_start_ns +
+                                    START_STALL_S * NS_PER_S); /* looked at above */
     if (!keeper->is_wanted || bricks->is_ending)
         return false;
     bricks->starting++;
-    bricks->turn_ns = env_now_ns();
+    bricks->last_start_ns = env_now_ns();
     return true;
 }
 
-static void turn_end(struct keeper *keeper)
+static void start_slot_free(struct keeper *keeper)
 {
     HOLD(&keeper->bricks->mutex);
 
@@ -152,10 +153,10 @@ static int keeper_renew(struct keeper *keeper, const struct volume *volume, unsi
     const char *path = volume->bricks[index].path;
 
     brick_strays_end(&keeper->files, path);
-    if (!turn_wait(keeper))
+    if (!start_slot_take(keeper))
         return -ECANCELED;
     int ret = keeper_start(keeper, volume, index, error);
-    turn_end(keeper);
+    start_slot_free(keeper);
     *ret_is_new = ret == 0;
     if (ret < 0 && ret != -EIO)
         return ret;

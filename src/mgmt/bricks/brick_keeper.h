@@ -6,7 +6,7 @@
 #include "mgmt/bricks.h"
 
 enum phase {
-    PHASE_STARTING, /* also: waits for its turn */
+    PHASE_STARTING, /* also: waits for other starts */
     PHASE_RUNNING,
     PHASE_PAUSING, /* after a failure: error says which */
 };
@@ -42,7 +42,7 @@ struct bricks {
     gfid_t node;
     enum server_quorum quorum;
     unsigned starting;
-    uint64_t turn_ns; /* when somebody had his turn last */
+    uint64_t last_start_ns; /* when the latest start began */
     bool is_followed, may_start, is_ending;
 };
 

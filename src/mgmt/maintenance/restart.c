@@ -20,7 +20,7 @@ enum {
     STEP_LIMIT_S = PROCESSES_LIMIT_S + 60,
 };
 
-/* --- on the server whose turn it is ----------------------------------------------------------- */
+/* --- on the server that is restarted ---------------------------------------------------------- */
 
 static json_t *daemons_check(struct glusterd *glusterd)
 {
@@ -68,11 +68,11 @@ struct restart {
     json_t *done; /* NULL: none is under way */
 };
 
-static struct fmutex turn;
+static struct fmutex restart_lock;
 
-static void turn_init(void)
+static void restart_lock_init(void)
 {
-    fmutex_init(&turn);
+    fmutex_init(&restart_lock);
 }
 
 static void restart_fini(struct restart *restart)
@@ -162,7 +162,7 @@ static json_t *too_old(const char *server)
                          server);
 }
 
-/* A server that was upgraded again since its turn gets another. */
+/* A server that was upgraded again since its restart gets another. */
 static json_t *begin_run(struct restart *restart)
 {
     if (!restart->done && !(restart->done = json_object()))
@@ -246,8 +246,8 @@ json_t *restart_coordinate_here(const json_t *request, void *arg)
     __attribute__((cleanup(restart_fini))) struct restart restart = { .glusterd = arg };
     static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-    pthread_once(&once, turn_init);
-    FLOCK(&turn);
+    pthread_once(&once, restart_lock_init);
+    FLOCK(&restart_lock);
     restart_survey(&restart);
     if (!restart.report)
         return NULL;

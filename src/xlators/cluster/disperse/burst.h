@@ -67,7 +67,7 @@ struct disperse_burst {
     uint64_t logged_bytes;
     unsigned in_flight;
     bool is_settling;
-    struct fcond turn;
+    struct fcond progress;
     _Atomic uint64_t polled_ns; /* when a write last asked whether others want the lock */
     uint8_t *stripe;            /* the last one that was written in part, or NULL */
     uint64_t stripe_offset;

@@ -32,7 +32,7 @@ static int settle_begin(struct disperse_burst *burst, brick_set survivors)
     {
         HOLD(mutex);
         while (burst->in_flight > 0)
-            fcond_wait(&burst->turn, mutex, "changes in flight");
+            fcond_wait(&burst->progress, mutex, "changes in flight");
     }
     burst_keep(burst, survivors);
     return burst_checkpoint(burst, true);
@@ -42,7 +42,7 @@ static void settle_end(struct disperse_burst *burst)
 {
     HOLD(&burst->base.cluster->mutex);
     burst->is_settling = false;
-    fcond_wake_all(&burst->turn);
+    fcond_wake_all(&burst->progress);
 }
 
 static int settle(struct disperse_burst *burst, brick_set survivors)
@@ -63,7 +63,7 @@ static int ticket_take(struct disperse_burst *burst, const struct data_change *c
     HOLD(mutex);
     while (burst->is_settling ||
            (burst->sent == UNDO_NUMBER_MAX && burst->settled < burst->sent && !burst->is_broken))
-        fcond_wait(&burst->turn, mutex, "a checkpoint");
+        fcond_wait(&burst->progress, mutex, "a checkpoint");
     if (burst->is_broken || !burst_is_viable(burst, burst->current))
         return -ENOTCONN;
     if (!burst->excludes_stale[PART_CONTENTS] || burst->sent == UNDO_NUMBER_MAX) {
@@ -125,17 +125,17 @@ enum fate {
     FATE_UNKNOWN,
 };
 
-static enum fate await_turn(struct disperse_burst *burst, const struct ticket *ticket,
-                            brick_set done, brick_set damaged)
+static enum fate await_earlier(struct disperse_burst *burst, const struct ticket *ticket,
+                               brick_set done, brick_set damaged)
 {
     pthread_mutex_t *mutex = &burst->base.cluster->mutex;
 
     HOLD(mutex);
     burst->in_flight--;
-    fcond_wake_all(&burst->turn);
+    fcond_wake_all(&burst->progress);
     while (burst->is_settling || (!burst->is_broken && burst->generation == ticket->generation &&
                                   burst->settled + 1 != ticket->request.number))
-        fcond_wait(&burst->turn, mutex, "earlier changes");
+        fcond_wait(&burst->progress, mutex, "earlier changes");
     if (burst->is_broken)
         return FATE_UNKNOWN;
     if (burst->generation != ticket->generation)
@@ -150,7 +150,7 @@ static enum fate await_turn(struct disperse_burst *burst, const struct ticket *t
     if (burst->is_settling)
         return FATE_PARTIAL;
     burst->size = ticket->request.size;
-    fcond_wake_all(&burst->turn);
+    fcond_wake_all(&burst->progress);
     return FATE_DONE;
 }
 
@@ -187,7 +187,7 @@ static int run_once(struct disperse_burst *burst, const struct data_change *chan
     const brick_set done = legs_succeeded(fan), damaged = legs_failed_with(fan, -EIO);
     const brick_set reached = ticket.targets & ~legs_failed_with(fan, -ENOTCONN);
     const int error = legs_error(fan, ticket.targets & ~done);
-    switch (await_turn(burst, &ticket, done, damaged)) {
+    switch (await_earlier(burst, &ticket, done, damaged)) {
     case FATE_DONE:
         return take_reply(burst, &ticket, fan, reply);
     case FATE_PARTIAL:

@@ -276,7 +276,7 @@ int heal_fragments(struct heal *heal, struct claim *claim, brick_set sinks)
 
     if (transfer.size < LARGE_FILE_BYTES)
         return rebuild(heal, claim, sinks, &transfer);
-    burst_leave(claim); /* clients go on while it waits for its turn */
+    burst_leave(claim); /* clients go on while it waits to copy */
     heal_transfer_begin(&transfer);
     int ret = claim_join(disperse_of(heal->cluster), claim, ACCESS_WRITE);
     if (ret == 0)

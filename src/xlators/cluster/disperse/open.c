@@ -28,7 +28,7 @@ static void burst_init(struct disperse_burst *burst)
     burst->lock = (struct cluster_lock){ .inode = burst->base.inode, .domain = cluster->xl->name };
     burst->polled_ns = env_now_ns();
     fmutex_init(&burst->syncing);
-    fcond_init(&burst->turn);
+    fcond_init(&burst->progress);
 }
 
 struct cluster_view burst_view(const struct disperse_burst *burst, const struct call *call)

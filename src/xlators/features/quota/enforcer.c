@@ -210,12 +210,12 @@ static int serve_growth(const struct request *request, const struct quota_extent
     struct enforcer *enforcer = request->enforcer;
     const struct quota *quota = enforcer->xl->state;
     CLAIM claim = claim_of(request);
-    struct subject *turn = subject_turn_take(enforcer, extent);
+    struct subject *advancing = subject_advance_begin(enforcer, extent);
     int ret = scope_get(enforcer, request->call, extent->fd->inode, extent->fd, &claim.scope);
 
     if (ret == 0)
         ret = blocks_claim(request, *extent, &claim);
-    subject_turn_end(enforcer, turn);
+    subject_advance_end(enforcer, advancing);
     if (ret < 0)
         return ret;
     if (!claim.is_taken || !quota->has_shards)

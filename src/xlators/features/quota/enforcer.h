@@ -5,7 +5,7 @@
  * the other clients' reservations, and the grant is what then fits below the limit. Of two clients
  * that ask at once, at least one sees the other.
  *
- * Locks: a subject's `turn`, an account's `renewing`, then enforcer->mutex. */
+ * Locks: a subject's `advancing`, an account's `renewing`, then enforcer->mutex. */
 #pragma once
 
 #include "core/sync.h"
@@ -22,9 +22,9 @@ struct subject {
     uint64_t until_ns, epoch; /* how long the scope is valid */
     bool is_unflushed;        /* then the list holds a reference */
     TAILQ_ENTRY(subject) link;
-    struct fmutex turn;  /* see subject_turn_take */
-    unsigned turn_count; /* the writes that have the turn or wait for it */
-    uint64_t turn_end;   /* where the last of them ends */
+    struct fmutex advancing; /* see subject_advance_begin */
+    unsigned advance_count;  /* the writes that hold it or wait for it */
+    uint64_t advance_end;    /* where the last of them ends */
 };
 
 /* One limit. It lives as long as the enforcer, and is under its mutex. */
@@ -82,8 +82,8 @@ struct scope *scope_without(const struct scope *scope, const struct scope *excep
 /* Writes that advance through a file ask for space in order. Otherwise a later one could get the
  * last space and leave a gap, which XFS fills with blocks that nobody has reserved. A write to an
  * earlier place may be an overwrite, so it does not wait, and the result is NULL. */
-struct subject *subject_turn_take(struct enforcer *enforcer, const struct quota_extent *extent);
-void subject_turn_end(struct enforcer *enforcer, struct subject *subject) nowait;
+struct subject *subject_advance_begin(struct enforcer *enforcer, const struct quota_extent *extent);
+void subject_advance_end(struct enforcer *enforcer, struct subject *subject) nowait;
 void subject_written(struct enforcer *enforcer, struct inode *inode) nowait;
 /* Has the usage of the files that were written so far stored on the bricks. */
 void subjects_flush(struct enforcer *enforcer);

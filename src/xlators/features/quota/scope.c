@@ -44,9 +44,9 @@ struct scope *scope_without(const struct scope *scope, const struct scope *excep
 
 void subject_free(struct subject *subject)
 {
-    assert(subject->turn_count == 0);
+    assert(subject->advance_count == 0);
     scope_unref(subject->scope);
-    fmutex_fini(&subject->turn);
+    fmutex_fini(&subject->advancing);
     free(subject);
 }
 
@@ -61,14 +61,14 @@ static struct subject *subject_of(struct enforcer *enforcer, struct inode *inode
     if (!fresh)
         return NULL;
     fresh->inode = inode;
-    fmutex_init(&fresh->turn);
+    fmutex_init(&fresh->advancing);
     subject = slot_add(&inode->slots, enforcer->xl, fresh);
     if (subject != fresh)
         subject_free(fresh);
     return subject;
 }
 
-struct subject *subject_turn_take(struct enforcer *enforcer, const struct quota_extent *extent)
+struct subject *subject_advance_begin(struct enforcer *enforcer, const struct quota_extent *extent)
 {
     struct subject *subject = subject_of(enforcer, extent->fd->inode);
 
@@ -76,23 +76,23 @@ struct subject *subject_turn_take(struct enforcer *enforcer, const struct quota_
         return NULL;
     {
         HOLD(&enforcer->mutex);
-        if (subject->turn_count > 0 && extent->offset < subject->turn_end)
+        if (subject->advance_count > 0 && extent->offset < subject->advance_end)
             return NULL;
-        subject->turn_count++;
-        subject->turn_end = quota_add(extent->offset, extent->bytes);
+        subject->advance_count++;
+        subject->advance_end = quota_add(extent->offset, extent->bytes);
     }
-    fmutex_lock(&subject->turn);
+    fmutex_lock(&subject->advancing);
     return subject;
 }
 
-void subject_turn_end(struct enforcer *enforcer, struct subject *subject)
+void subject_advance_end(struct enforcer *enforcer, struct subject *subject)
 {
     if (!subject)
         return;
-    fmutex_unlock(&subject->turn);
+    fmutex_unlock(&subject->advancing);
     HOLD(&enforcer->mutex);
-    assert(subject->turn_count > 0);
-    subject->turn_count--;
+    assert(subject->advance_count > 0);
+    subject->advance_count--;
 }
 
 /* A grant ends when its limit changes. */

@@ -148,7 +148,7 @@ static bool is_blocked_locked(const struct chunk *chunk)
 }
 
 /* Returns the failure of an earlier chunk, or 0. */
-static int await_turn(struct chunk *chunk)
+static int await_earlier(struct chunk *chunk)
 {
     pthread_mutex_t *mutex = &chunk->wb->mutex;
     struct fcond *changed = &chunk->queue->changed;
@@ -284,7 +284,7 @@ static void chunk_run(void *arg)
     struct chunk *chunk = arg;
     unsigned refusals = 0;
 
-    while (await_turn(chunk) == 0) {
+    while (await_earlier(chunk) == 0) {
         int ret = 0;
         while (ret == 0 && chunk->sent < chunk->bytes)
             ret = send_rest(chunk);
