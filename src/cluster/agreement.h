@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Confirming one brick's listing from the caches of the other bricks. Attributes on which all agree
- * are current, and are leased from all, so that the kernel may keep them. */
+ * are current, and have cache leases from all, so that the kernel may keep them. */
 #pragma once
 
 #include "cluster/cluster.h"

@@ -218,7 +218,7 @@ struct cluster_view view_reachable(struct cluster *cluster) nowait;
 /* The members that are still on the view's connection. */
 brick_set view_alive(const struct cluster_view *view) nowait;
 /* After a change on these bricks: waits until no client can still have the old state cached. */
-void view_await_old_leases(const struct cluster_view *view, brick_set applied);
+void view_await_cache_leases(const struct cluster_view *view, brick_set applied);
 must_check int view_send(const struct cluster_view *view, unsigned child, enum fop op,
                          const void *args, void *reply);
 /* Runs op on the targets in parallel; leg i belongs to child i. A brick that lags far behind a

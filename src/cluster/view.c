@@ -74,8 +74,8 @@ brick_set view_alive(const struct cluster_view *view)
 }
 
 /* Another client may still be reading from its caches of bricks that have restarted or are away.
- * If those are a quorum, no recall has reached it, and its leases must run out. */
-void view_await_old_leases(const struct cluster_view *view, brick_set applied)
+ * If those are a quorum, no recall has reached it, and its cache leases must run out. */
+void view_await_cache_leases(const struct cluster_view *view, brick_set applied)
 {
     const struct cluster *cluster = view->cluster;
     brick_set silent = 0;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* UNLINK, RMDIR and RENAME read the gfid behind the name that they remove or replace. storage/posix
- * shows it to protocol/server first, which must recall leases and would else need a LOOKUP. */
+ * shows it to protocol/server first, which would else need a LOOKUP to recall cache leases. */
 #pragma once
 
 #include <stdbool.h>

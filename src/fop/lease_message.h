@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The packets of a lease channel (docs/spec/mortar-leases.md). They never leave the host, so they
+/* The packets for descriptor leases (docs/spec/mortar-leases.md). They stay on the host, so they
  * are in its byte order.
  *
  *     ret = lease_message_receive(channel, &message, &fd); */

@@ -13,14 +13,14 @@ enum {
     SHORT_MARK_BYTES = 88, /* without the last three words */
     POSITION_SPARE_BYTES = 1024,
     RENEW_MS = 500,
-    TAKEOVER_MS = AGENT_LEASE_MS + 1000,
-    LEASE_POLL_MS = 100,
-    LEASE_PATIENCE_S = 60,
-    LEASE_GRACE_S = 10,
+    TAKEOVER_MS = AGENT_PERMIT_MS + 1000,
+    PERMIT_POLL_MS = 100,
+    PERMIT_PATIENCE_S = 60,
+    PERMIT_GRACE_S = 10,
     BYTES_MAX = 16 << 20,
 };
 
-/* --- the mark and the lease ------------------------------------------------------------------- */
+/* --- the mark and the permit ------------------------------------------------------------------ */
 
 static int mark_decode(const struct dict_value *value, struct agent_mark *ret_mark)
 {
@@ -130,9 +130,9 @@ static int mark_store(struct agent *agent, const struct agent_mark *mark)
     return geo_file_set_xattr(agent->graph, &gfid_root, GEO_MARK_XATTR, bytes, sizeof(bytes));
 }
 
-/* Whoever takes the volume away waits for longer than a lease, counted from before this look.
- * A volume that may have lost changes ends the lease too, so that the next HELLO reports it. */
-static int lease_renew(struct agent *agent)
+/* Whoever takes the volume away waits for longer than a permit, counted from before this look.
+ * A volume that may have lost changes ends the permit too, so that the next HELLO reports it. */
+static int permit_renew(struct agent *agent)
 {
     const uint64_t asked_ns = env_now_ns(), sequence = agent->mark.sequence;
     const int64_t grant = agent->grant(agent->grant_arg);
@@ -145,41 +145,42 @@ static int lease_renew(struct agent *agent)
                         !gfid_equal(&mark.owner, &agent->mark.owner) || mark.sequence < sequence ||
                         geo_volume_epoch(agent->graph) != agent->mark.epoch;
     if (!agent->is_fenced)
-        agent->lease_until_ns = MAX(agent->lease_until_ns, asked_ns + AGENT_LEASE_MS * NS_PER_MS);
+        agent->permit_until_ns = MAX(agent->permit_until_ns,
+                                     asked_ns + AGENT_PERMIT_MS * NS_PER_MS);
     return agent->is_fenced ? -ESHUTDOWN : 0;
 }
 
-static void lease_keep(void *arg)
+static void permit_keep(void *arg)
 {
     struct agent *agent = arg;
 
     while (!agent->is_over && !agent->is_fenced) {
-        for (unsigned i = 0; i < RENEW_MS / LEASE_POLL_MS && !agent->is_over; i++)
-            env_sleep(LEASE_POLL_MS * NS_PER_MS);
-        if (agent->lease_until_ns && !agent->is_over)
-            (void)!lease_renew(agent); /* changes wait until it succeeds */
+        for (unsigned i = 0; i < RENEW_MS / PERMIT_POLL_MS && !agent->is_over; i++)
+            env_sleep(PERMIT_POLL_MS * NS_PER_MS);
+        if (agent->permit_until_ns && !agent->is_over)
+            (void)!permit_renew(agent); /* changes wait until it succeeds */
     }
 }
 
-static int lease_await(struct agent *agent)
+static int permit_await(struct agent *agent)
 {
-    const uint64_t until_ns = env_now_ns() + LEASE_PATIENCE_S * NS_PER_S;
+    const uint64_t until_ns = env_now_ns() + PERMIT_PATIENCE_S * NS_PER_S;
 
-    while (!agent->is_fenced && !agent->is_over && env_now_ns() >= agent->lease_until_ns &&
+    while (!agent->is_fenced && !agent->is_over && env_now_ns() >= agent->permit_until_ns &&
            env_now_ns() < until_ns)
-        env_sleep(LEASE_POLL_MS * NS_PER_MS);
-    return !agent->is_fenced && env_now_ns() < agent->lease_until_ns ? 0 : -ESHUTDOWN;
+        env_sleep(PERMIT_POLL_MS * NS_PER_MS);
+    return !agent->is_fenced && env_now_ns() < agent->permit_until_ns ? 0 : -ESHUTDOWN;
 }
 
 int agent_change(struct agent *agent, enum fop op, const void *args)
 {
-    return lease_await(agent) ?: tree_call(agent->graph, op, args, NULL);
+    return permit_await(agent) ?: tree_call(agent->graph, op, args, NULL);
 }
 
 int agent_set_xattr(struct agent *agent, const gfid_t *gfid, const char *name, const void *value,
                     uint32_t bytes)
 {
-    return lease_await(agent) ?: geo_file_set_xattr(agent->graph, gfid, name, value, bytes);
+    return permit_await(agent) ?: geo_file_set_xattr(agent->graph, gfid, name, value, bytes);
 }
 
 static int bricks_sync(struct agent *agent)
@@ -293,7 +294,7 @@ static int mark_take(struct agent *agent, const struct agent_mark *mark)
     if (ret == 0 && is_contested)
         env_sleep(TAKEOVER_MS * NS_PER_MS);
     agent->boots = boots_of(agent->graph);
-    return ret ?: lease_renew(agent);
+    return ret ?: permit_renew(agent);
 }
 
 /* The files' xattrs are on disk before the mark vouches for them. After a failure every file may
@@ -310,7 +311,7 @@ static void unsent_find(struct agent *agent, const struct geo_message *hello)
     if (ret == 0 && boots_of(agent->graph) != agent->boots)
         ret = -ERESTART;
     mark.flags |= is_empty ? GEO_HAS_NO_UNSENT : GEO_KNOWS_UNSENT;
-    ret = ret ?: lease_renew(agent) ?: mark_store(agent, &mark);
+    ret = ret ?: permit_renew(agent) ?: mark_store(agent, &mark);
     if (ret == 0)
         agent->mark = mark;
     else
@@ -326,7 +327,7 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
     struct agent_mark mark;
     struct lag lag = { 0 };
 
-    if (in->count != GEO_VERSION || agent->lease_until_ns)
+    if (in->count != GEO_VERSION || agent->permit_until_ns)
         return -EPROTONOSUPPORT;
     if (!gfid_equal(&in->stat.gfid, &agent->primary))
         return -EACCES;
@@ -376,7 +377,7 @@ static int serve_commit(struct agent *agent, const struct geo_message *in, struc
     FLOCK(&agent->marking);
     const uint64_t boots = agent->boots;
     struct lag lag = { 0 };
-    int ret = bricks_sync(agent) ?: lease_renew(agent);
+    int ret = bricks_sync(agent) ?: permit_renew(agent);
 
     (void)out;
     ret = ret ?: lag_find(agent->graph, &agent->mark, &lag);
@@ -409,7 +410,8 @@ static int serve_commit(struct agent *agent, const struct geo_message *in, struc
 static int serve_ping(struct agent *agent, const struct geo_message *in, struct geo_message *out)
 {
     (void)in, (void)out;
-    return agent->lease_until_ns && env_now_ns() > agent->lease_until_ns + LEASE_GRACE_S * NS_PER_S
+    return agent->permit_until_ns &&
+                   env_now_ns() > agent->permit_until_ns + PERMIT_GRACE_S * NS_PER_S
                ? -ESHUTDOWN
                : 0;
 }
@@ -441,7 +443,7 @@ static void request_serve(void *arg)
     GEO_MESSAGE out = { 0 };
     int ret = -EOPNOTSUPP;
 
-    if (agent->is_fenced || (!agent->lease_until_ns && request->op > GEO_PING))
+    if (agent->is_fenced || (!agent->permit_until_ns && request->op > GEO_PING))
         ret = -ESHUTDOWN;
     else if (is_private(&request->in))
         ret = -EPERM;
@@ -475,7 +477,7 @@ void agent_run(struct agent *agent)
     agent_init(agent);
     fgroup_init(&requests, GEO_REQUESTS_MAX);
     fgroup_init(&keeper, 0);
-    int ret = fgroup_start(&keeper, "lease", lease_keep, agent);
+    int ret = fgroup_start(&keeper, "permit", permit_keep, agent);
     while (ret == 0) {
         struct request *request = calloc(1, sizeof(*request));
         ret = request ? link_receive(agent->link, &request->id, &request->op, &request->in)
@@ -495,7 +497,7 @@ void agent_run(struct agent *agent)
     fgroup_wait(&keeper, NULL, NULL);
     agent_listings_free(agent);
     struct lag lag;
-    if (agent->lease_until_ns && lease_renew(agent) == 0 &&
+    if (agent->permit_until_ns && permit_renew(agent) == 0 &&
         lag_find(agent->graph, &agent->mark, &lag) == 0 && !lag.is_behind) {
         agent->mark.owner = gfid_null;
         (void)!mark_store(agent, &agent->mark); /* the next agent then waits a little */

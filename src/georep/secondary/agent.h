@@ -12,7 +12,7 @@
 
 enum {
     AGENT_STRIPES = 512,
-    AGENT_LEASE_MS = 3000, /* a promotion or another agent waits for longer */
+    AGENT_PERMIT_MS = 3000, /* a promotion or another agent waits for longer */
 };
 
 /* In an xattr of the secondary's root. */
@@ -39,8 +39,8 @@ struct agent {
 
     struct agent_mark mark;
     struct fmutex marking;
-    uint64_t lease_until_ns; /* 0: before HELLO */
-    uint64_t boots;          /* of the bricks, at the last commit */
+    uint64_t permit_until_ns; /* 0: before HELLO */
+    uint64_t boots;           /* of the bricks, at the last commit */
     bool is_fenced, is_over;
     bool may_fail_back;                        /* as HELLO has said */
     bool lacks_position;                       /* the last one could not be stored */
@@ -70,7 +70,7 @@ typedef int agent_fn(struct agent *agent, const struct geo_message *in, struct g
 agent_fn agent_stat, agent_list, agent_place, agent_remove;  /* agent_names.c */
 agent_fn agent_sums, agent_write, agent_begin, agent_finish; /* agent_data.c */
 
-/* tree_call, unless the lease has run out. */
+/* tree_call, unless the permit has run out. */
 must_check int agent_change(struct agent *agent, enum fop op, const void *args);
 must_check int agent_set_xattr(struct agent *agent, const gfid_t *gfid, const char *name,
                                const void *value, uint32_t bytes);

@@ -67,7 +67,7 @@ int agent_sums(struct agent *agent, const struct geo_message *in, struct geo_mes
 
 static int hole_punch(struct agent *agent, struct fd *fd, uint64_t offset, uint64_t bytes)
 {
-    assert(agent->lease_until_ns && is_range(offset, bytes));
+    assert(agent->permit_until_ns && is_range(offset, bytes));
     int ret = agent_change(agent, FOP_DISCARD,
                            &(struct discard_args){ .fd = fd, .offset = offset, .size = bytes });
 
@@ -140,7 +140,7 @@ static int xattrs_apply(struct agent *agent, const struct geo_message *in,
 static int data_finish(struct agent *agent, struct fd *fd, const struct geo_message *in,
                        const struct iatt *now)
 {
-    assert(agent->lease_until_ns && S_ISREG(now->mode) && S_ISREG(in->stat.mode));
+    assert(agent->permit_until_ns && S_ISREG(now->mode) && S_ISREG(in->stat.mode));
     int ret = now->size != in->stat.size ? resize(agent, fd, in->stat.size) : 0;
 
     if (ret >= 0 && (in->flags & GEO_HAS_WRITTEN))

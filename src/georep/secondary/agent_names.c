@@ -376,7 +376,7 @@ static int remove_locked(struct agent *agent, const struct geo_message *in, stru
         return ret == -ENOENT ? 0 : ret;
     if (!(in->flags & GEO_MAY_DESTROY) && (S_ISDIR(stat.mode) || stat.nlink < 2))
         return -EBUSY;
-    assert(agent->lease_until_ns && !tree_is_private(&in->parent, in->name));
+    assert(agent->permit_until_ns && !tree_is_private(&in->parent, in->name));
     out->flags = GEO_HAS_CHANGED;
     if (S_ISDIR(stat.mode))
         return agent_change(agent, FOP_RMDIR,

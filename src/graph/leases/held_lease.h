@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The client's end of a lease channel, and the leases that it holds. A lease goes back to the brick
+/* The client's end of a lease channel, and its descriptor leases. A lease goes back to the brick
  * when its last reference is dropped, so a recall is acknowledged only after all I/O has ended.
  *
  *     AUTO(held_lease) lease = held_lease_find(top, fd, &query);

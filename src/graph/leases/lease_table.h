@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The leases that the bricks of this process have granted. A lease never times out: it stays in the
- * table until its grantor has verified that it is no longer in use.
+/* The descriptor leases that this process's bricks have granted. One never times out: it stays in
+ * the table until its grantor has verified that it is no longer in use.
  *
  *     granted --> recall wanted --> recall sent --> without a holder --> removed
  *      add           recall           review         return, abandon

@@ -16,7 +16,7 @@
 #define READ_ONLY_OPTION "features.read-only"
 
 enum {
-    AGENTS_END_MS = 4000 /* longer than their lease */
+    AGENTS_END_MS = 4000 /* longer than their permit */
 };
 
 const char *geo_primary_of(const struct volume *volume)

@@ -110,7 +110,7 @@ must_check int burst_open(struct claim *claim);
 
 /* Whether these bricks may acknowledge a change. */
 bool burst_is_viable(const struct disperse_burst *burst, brick_set bricks) nowait;
-/* Continues with these bricks only. burst_exclude_stale must follow before anything is acknowledged. */
+/* Continues with these bricks only. Call burst_exclude_stale before acknowledging anything. */
 void burst_keep(struct disperse_burst *burst, brick_set survivors) nowait;
 /* Durably puts the active bricks ahead of all others, unless they are. -ENOTCONN. */
 must_check int burst_exclude_stale(struct disperse_burst *burst, enum part part);

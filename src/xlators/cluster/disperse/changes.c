@@ -167,7 +167,7 @@ static int take_reply(struct disperse_burst *burst, const struct ticket *ticket,
     marks_scale(burst->disperse, fop_reply_poststat(op, reply), ticket->request.size);
     if (ticket->request.number >= CHANGES_DUE || burst->logged_bytes >= LOGGED_BYTES_DUE)
         burst_retire(&burst->base);
-    view_await_old_leases(&burst->view, legs_succeeded(fan));
+    view_await_cache_leases(&burst->view, legs_succeeded(fan));
     return 0;
 }
 

@@ -238,7 +238,7 @@ static int judge(struct entry_txn *txn, struct fanout *fan, void *reply)
     }
     if (settle(txn, done, true) < 0)
         return leave_open(txn, -ENOTCONN);
-    view_await_old_leases(&txn->view, done);
+    view_await_cache_leases(&txn->view, done);
     return fanout_take(fan, bricks_first(done), reply);
 }
 

@@ -61,7 +61,7 @@ static int change_claimed(struct disperse_burst *burst, struct call *call, enum 
     burst_keep(burst, done);
     if (burst_exclude_stale(burst, PART_METADATA) < 0)
         return -ENOTCONN;
-    view_await_old_leases(&view, done);
+    view_await_cache_leases(&view, done);
     ret = fanout_take(fan, bricks_first(done & burst->current), reply);
     if (fop_reply_poststat(op, reply)) {
         marks_scale(burst->disperse, fop_reply_prestat(op, reply), burst->size);

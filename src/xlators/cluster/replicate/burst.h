@@ -47,7 +47,7 @@ struct replica_inode {
     unsigned dirty_kinds;
     unsigned read_checks; /* in progress */
     uint64_t epoch, checked_ns, rechecked_ns, invalidated_ns;
-    uint64_t lease_until_ns; /* see struct sources_stamp */
+    uint64_t cache_lease_until_ns; /* see struct sources_stamp */
 };
 
 struct burst_times { /* times.h */

@@ -10,9 +10,9 @@
 struct sources_stamp {
     uint64_t epoch; /* 0: do not cache the result */
     uint64_t ns;
-    /* Until then the bricks tell of new blame. 0: they have refused a lease. CACHE_UNLEASED: they
-     * grant none. */
-    uint64_t lease_until_ns;
+    /* Until then the bricks tell of new blame. 0: they have refused a cache lease. CACHE_UNLEASED:
+     * they grant none. */
+    uint64_t cache_lease_until_ns;
 };
 
 struct sources_stamp sources_stamp(const struct replicate *rep) nowait;
@@ -35,8 +35,8 @@ must_check int sources_take_reply(struct replicate *rep, struct fanout *fan, bri
 /* The readable bricks, from the cache if it is at most a second old. fd is optional. */
 must_check int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd,
                            enum mark_kind kind, brick_set *ret_sources);
-/* The bricks that have every write that has returned, on any client. Without a lease or a lock, it
- * asks the bricks each time. */
+/* The bricks that have every write that has returned, on any client. Without a cache lease or a
+ * lock, it asks the bricks each time. */
 must_check int sources_get_current(struct replicate *rep, struct inode *inode, struct fd *fd,
                                    brick_set *ret_sources);
 /* Asks the bricks for the kinds of which one is dirty, as a set of KIND(kind). */

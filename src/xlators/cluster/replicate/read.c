@@ -6,7 +6,7 @@
 #include "graph/bypass.h"
 #include "xlators/cluster/replicate/operations.h"
 
-/* A link's text never changes, and attributes may be a second old without leases. */
+/* A link's text never changes, and attributes may be a second old without cache leases. */
 static int sources_for(struct replicate *rep, enum fop op, const void *args, brick_set *ret_sources)
 {
     struct inode *inode = fop_subject(op, args);

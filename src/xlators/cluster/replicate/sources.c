@@ -135,7 +135,7 @@ static void store(struct replicate *rep, struct replica_inode *state, const stru
     state->lagging = lagging;
     state->dirty_kinds = dirty_kinds;
     state->epoch = stamp.epoch;
-    state->lease_until_ns = stamp.lease_until_ns;
+    state->cache_lease_until_ns = stamp.cache_lease_until_ns;
     state->checked_ns = stamp.ns;
     state->is_large = stat->size > EARLY_WRITE_FILE_BYTES_MAX;
 }
@@ -191,7 +191,8 @@ static uint32_t common_mode(const struct fanout *fan, brick_set holders)
 }
 
 /* Blame may reach only a brick of GlusterFS, or only the thin arbiter, and neither recalls. */
-static uint64_t lease_end(const struct replicate *rep, const struct fanout *fan, brick_set holders)
+static uint64_t cache_lease_end(const struct replicate *rep, const struct fanout *fan,
+                                brick_set holders)
 {
     const struct cache_cover *cover = fan->leg[bricks_first(holders)].call.cover;
     const uint64_t until_ns = cover ? cover->attr_until_ns : 0;
@@ -285,7 +286,7 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set hold
     const unsigned dirty_kinds = dirty_kinds_of(&marks);
     if (state && S_ISREG(any.mode))
         readable[MARK_DATA] = without_missed(rep, state, fan, &marks, stamp, readable[MARK_DATA]);
-    stamp.lease_until_ns = lease_end(rep, fan, holders);
+    stamp.cache_lease_until_ns = cache_lease_end(rep, fan, holders);
     const brick_set contents = readable[MARK_DATA];
     if (holders == rep->cluster.all && (!contents || !readable[MARK_METADATA]))
         apply_split_brain(rep, fan, &any, readable);
@@ -335,9 +336,9 @@ static bool load(struct replicate *rep, const struct replica_inode *state, enum 
     const bool is_ours = burst && (burst->phase == BURST_OPEN || burst->phase == BURST_CLOSING) &&
                          burst->opened_ns < state->checked_ns;
     const uint64_t now_ns = env_now_ns();
-    const bool is_watched = state->lease_until_ns == CACHE_UNLEASED
+    const bool is_watched = state->cache_lease_until_ns == CACHE_UNLEASED
                                 ? freshness == RECENT
-                                : now_ns < state->lease_until_ns;
+                                : now_ns < state->cache_lease_until_ns;
 
     *ret_sources = state->readable[kind];
     if (!is_watched && kind != MARK_METADATA && !is_ours)
@@ -389,7 +390,7 @@ int sources_get(struct replicate *rep, struct inode *inode, struct fd *fd, enum 
     return find(rep, inode, fd, kind, RECENT, ret_sources);
 }
 
-/* Without leases a read needs a check that began after the read did. So it waits for the running
+/* Without cache leases a read needs a check that began after it did. So it waits for the running
  * check, and shares the next one. Returns the sources, or 0 if the caller is to make that check. */
 static brick_set check_share(struct replicate *rep, struct replica_inode *state)
 {
@@ -397,7 +398,8 @@ static brick_set check_share(struct replicate *rep, struct replica_inode *state)
 
     HOLD(&rep->cluster.mutex);
     for (unsigned waits = 0;
-         waits < 2 && state->read_checks > 0 && state->lease_until_ns == CACHE_UNLEASED; waits++) {
+         waits < 2 && state->read_checks > 0 && state->cache_lease_until_ns == CACHE_UNLEASED;
+         waits++) {
         fcond_wait(&state->base.changed, &rep->cluster.mutex, "check of the replicas");
         if (MAX(state->checked_ns, state->rechecked_ns) > MAX(began_ns, state->invalidated_ns) &&
             state->epoch == rep->cluster.epoch && state->readable[MARK_DATA])
@@ -407,7 +409,7 @@ static brick_set check_share(struct replicate *rep, struct replica_inode *state)
     return 0;
 }
 
-/* Whether a recent full check, without leases, found every copy clean. */
+/* Whether a recent full check, without cache leases, found every copy clean. */
 static bool was_clean(struct replicate *rep, const struct replica_inode *state)
 {
     brick_set sources = 0;
@@ -415,7 +417,7 @@ static bool was_clean(struct replicate *rep, const struct replica_inode *state)
     if (!load(rep, state, MARK_DATA, RECENT, &sources))
         return false;
     HOLD(&rep->cluster.mutex);
-    return state->lease_until_ns == CACHE_UNLEASED && !state->dirty_kinds &&
+    return state->cache_lease_until_ns == CACHE_UNLEASED && !state->dirty_kinds &&
            sources == rep->cluster.data_bricks;
 }
 

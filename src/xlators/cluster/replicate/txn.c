@@ -374,7 +374,7 @@ static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
         claim_burst(&txn->claim[i])->changes++;
     times_note(txn, fan, survivors);
     if (txn->rep->quorum_type != QUORUM_NONE && !txn->rep->thin_arbiter_brick)
-        view_await_old_leases(&txn->view, txn->applied);
+        view_await_cache_leases(&txn->view, txn->applied);
 
     if (survivors & txn->view.essential)
         survivors &= txn->view.essential;

@@ -5,7 +5,7 @@
  *           bricks. fsync waits for the file's deferred changes, and that of a directory for all.
  *           A deferred change that fails is logged, is reported to the bricks, and fails the next
  *           fsync of its inode and of the directories above.
- * Keeps:    one lease with its grants, the inodes below them, and a queue of jobs (state.h).
+ * Keeps:    one delegation lease with its grants, the inodes below them, and queued jobs (state.h).
  * Locks:    `renewing` or `tracing` across requests, then one mutex. */
 #include "graph/bypass.h"
 #include "graph/upcall.h"

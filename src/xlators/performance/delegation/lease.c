@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The mount's lease and its grants. A renewal goes to every brick and lists all grants. Whatever
+/* The mount's delegation lease. A renewal goes to every brick and lists all grants. Whatever
  * goes wrong ends the whole lease, and the next MKDIR begins another. */
 #include <limits.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The cache of one brick connection, kept coherent by the brick's leases
+/* The cache of one brick connection, kept coherent by the brick's cache leases
  * (docs/spec/mortar-cache.md). It answers as the brick would, so the translators above need not
  * know of it. */
 #pragma once

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The client's side of the lease protocol. Leases lapse while the client is idle, but the brick
+/* The client's side of cache leases. They lapse while the client is idle, but the brick
  * goes on sending recalls, so one renewal brings the whole cache back into force. */
 #include "core/guards.h"
 #include "xlators/protocol/client/cache/cache_parts.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The mounts to which this brick has delegated directories (docs/spec/mortar-delegation.md).
- * holders.c keeps their leases, and stage.c holds back the requests of other clients.
+ * holders.c keeps their delegation leases, and stage.c holds back the requests of other clients.
  * Locks: `changing`, then `mutex`. */
 #pragma once
 

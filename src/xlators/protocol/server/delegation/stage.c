@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Holds a request until other mounts have returned the directories that it touches, and refuses the
- * deferred changes of a lease that has ended. */
+ * deferred changes of a delegation lease that has ended. */
 #include "fop/fop_codec.h"
 #include "fop/name_hash.h"
 #include "graph/upcall.h"

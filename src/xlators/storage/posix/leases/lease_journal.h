@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* .glusterfs/mortar/leases: one record for each descriptor that is lent. It is written without a
- * sync, since no lease outlives the host. All functions run inside hop. */
+ * sync, since no descriptor lease outlives the host. All functions run inside hop. */
 #pragma once
 
 #include "brick/lease_record.h"
