@@ -170,13 +170,8 @@ static uint64_t expiry_locked(const struct burst *burst)
     return MIN(used_ns + (delay_ns << burst->lingers), burst->opened_ns + AGE_MAX_NS);
 }
 
-enum closer_step {
-    STEP_CLOSE,
-    STEP_SUSPEND,
-    STEP_EXIT /* the burst is the sweeper's again */
-};
-
-static enum closer_step await_step(struct burst *burst)
+/* Waits until the burst is to be suspended or closed. false: it is the sweeper's again. */
+static bool await_step(struct burst *burst)
 {
     pthread_mutex_t *mutex = &burst->cluster->mutex;
 
@@ -186,10 +181,9 @@ static enum closer_step await_step(struct burst *burst)
         if ((burst->phase == BURST_SUSPENDING || burst->phase == BURST_SUSPENDED) &&
             must_end_locked(burst))
             move_locked(burst, ON_RETIRE);
-        if (TAILQ_EMPTY(&burst->claims) && burst_is_closing(burst))
-            return STEP_CLOSE;
-        if (TAILQ_EMPTY(&burst->claims) && burst->phase == BURST_SUSPENDING)
-            return STEP_SUSPEND;
+        if (TAILQ_EMPTY(&burst->claims) &&
+            (burst_is_closing(burst) || burst->phase == BURST_SUSPENDING))
+            return true;
         if (!admits_claims_locked(burst))
             fcond_wait(&burst->closer, mutex, "a burst's operations");
         else if (env_now_ns() < expiry_ns)
@@ -198,7 +192,7 @@ static enum closer_step await_step(struct burst *burst)
             move_locked(burst, burst->is_turn_wanted ? ON_TURN_OVER : ON_RETIRE);
     }
     burst->has_closer = false;
-    return STEP_EXIT;
+    return false;
 }
 
 static void suspend(struct burst *burst)
@@ -225,11 +219,11 @@ static void close_when_due(void *arg)
 {
     struct burst *burst = arg;
     struct cluster *cluster = burst->cluster;
-    enum closer_step step;
+    bool is_due;
 
-    while ((step = await_step(burst)) == STEP_SUSPEND)
+    while ((is_due = await_step(burst)) && !burst_is_closing(burst))
         suspend(burst);
-    if (step == STEP_EXIT)
+    if (!is_due)
         return;
     cluster->ops->burst_close(burst);
     detach(burst);
