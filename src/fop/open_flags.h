@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 enum {
+    OPEN_EXEC = 040, /* the kernel sets it for execve */
     OPEN_VARYING_BITS = 0740000,
     /* O_LARGEFILE as the kernel reports it; a 64-bit libc defines it as 0. */
     OPEN_LARGEFILE = OPEN_VARYING_BITS & ~(O_DIRECT | O_DIRECTORY | O_NOFOLLOW),

@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fop/open_flags.h"
 #include "fop/rename_flags.h"
 #include "graph/fop_call.h"
 #include "xlators/features/access-control/acl.h"
@@ -25,7 +26,7 @@ struct access_control {
     int64_t super_uid; /* live */
 };
 
-enum { OPEN_EXEC = 040, MODE_STICKY = 01000, MODE_SETGID = 02000, MODE_SETUID = 04000 };
+enum { MODE_STICKY = 01000, MODE_SETGID = 02000, MODE_SETUID = 04000 };
 
 /* A mount vouches with root's authority, so only where root is the super-user. */
 static bool is_vouched(const struct xlator *xl, const struct call *call, enum call_vouched what)

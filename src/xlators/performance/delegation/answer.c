@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The operations that are answered without the bricks. Only those that are certain to be permitted
  * qualify; the bricks judge all others. */
-#include <fcntl.h>
 #include <stdlib.h>
 
 #include "fop/fop_codec.h"
+#include "fop/open_flags.h"
 #include "fop/rename_flags.h"
 #include "fop/write_flags.h"
 #include "xlators/performance/delegation/state.h"
@@ -13,7 +13,6 @@ enum {
     SET_ID = S_ISUID | S_ISGID,
     TARGET_BYTES_MAX = 1000, /* XFS refuses longer links */
     SECTOR_BYTES = 512,
-    OPEN_EXEC = 040,
 };
 
 static struct known *usable(struct delegation *state, struct known *node)

@@ -4,15 +4,14 @@
  * A read-only open of a cached inode is not sent. The brick recalls an inode before it removes a
  * name of it, and the deferred opens are sent then, so that open files survive their removal. They
  * are also sent after DEFER_NS, because nobody waits for a client whose leases have lapsed. */
-#include <fcntl.h>
 #include <unistd.h>
 
+#include "fop/open_flags.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
 
 #define DEFER_NS (250 * NS_PER_MS)
 
 enum {
-    OPEN_EXEC = 040, /* the kernel's flag for execve */
     NOT_DEFERRABLE = O_ACCMODE | O_TRUNC | O_DIRECT | O_NOATIME | O_APPEND | OPEN_EXEC,
     CREDIT_PER_READ = 3, /* a brick of a replica set serves only some of the files looked up */
     CREDIT_MAX = 8,
