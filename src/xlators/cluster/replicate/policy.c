@@ -53,21 +53,6 @@ static int confirm_quorum(struct cluster *cluster, brick_set set)
     return -ENOTCONN;
 }
 
-static bool are_current(const struct cluster *cluster)
-{
-    return standings_are_current(replicate_of(cluster));
-}
-
-static void refresh(struct cluster *cluster)
-{
-    standings_refresh(replicate_of(cluster));
-}
-
-static void update(struct cluster *cluster)
-{
-    standings_update(replicate_of(cluster));
-}
-
 static int confirm_lock(const struct cluster_view *view, struct fd *fd)
 {
     struct replicate *rep = replicate_of(view->cluster);
@@ -110,9 +95,9 @@ static int stat_current(struct cluster *cluster, struct call *call, const struct
 }
 
 static const struct standing_ops standing_ops = {
-    .are_current = are_current,
-    .refresh = refresh,
-    .update = update,
+    .are_current = standings_are_current,
+    .refresh = standings_refresh,
+    .update = standings_update,
     .watch = standings_watch,
 };
 

@@ -121,7 +121,7 @@ static int replicate_any(struct xlator *xl, struct call *call, enum fop op, cons
         return -EOPNOTSUPP;
     for (uint64_t until_ns = 0;;) {
         xlator_wake_children(xl);
-        standings_update(rep);
+        standings_update(&rep->cluster);
         int ret = handlers[op](rep, call, op, args, reply);
         if (ret != -ENOTCONN || fop_info[op].modifies != MODIFIES_NOTHING ||
             !cluster_may_retry(&rep->cluster, &until_ns))

@@ -130,8 +130,9 @@ static void apply(struct replicate *rep, const struct standings *standings)
     }
 }
 
-void standings_refresh(struct replicate *rep)
+void standings_refresh(struct cluster *cluster)
 {
+    struct replicate *rep = replicate_of(cluster);
     const uint64_t begun = rep->readings;
     struct standings standings;
 
@@ -143,25 +144,25 @@ void standings_refresh(struct replicate *rep)
     apply(rep, &standings);
 }
 
-bool standings_are_current(const struct replicate *rep)
+bool standings_are_current(const struct cluster *cluster)
 {
-    for_each_brick(i, rep->cluster.all) {
-        struct xlator *child = rep->cluster.xl->children[i];
+    for_each_brick(i, cluster->all) {
+        struct xlator *child = cluster->xl->children[i];
         uint32_t connection = xlator_link(child).connection;
-        if (connection && connection != rep->cluster.checked[i] && child->told == EVENT_CHILD_UP)
+        if (connection && connection != cluster->checked[i] && child->told == EVENT_CHILD_UP)
             return false;
     }
     return true;
 }
 
-void standings_update(struct replicate *rep)
+void standings_update(struct cluster *cluster)
 {
-    if (standings_are_current(rep))
+    if (standings_are_current(cluster))
         return;
-    fmutex_lock(&rep->reading); /* a reading that is under way may be enough */
-    fmutex_unlock(&rep->reading);
-    if (!standings_are_current(rep))
-        standings_refresh(rep);
+    fmutex_lock(&replicate_of(cluster)->reading); /* a reading that is under way may be enough */
+    fmutex_unlock(&replicate_of(cluster)->reading);
+    if (!standings_are_current(cluster))
+        standings_refresh(cluster);
 }
 
 /* --- watching --------------------------------------------------------------------------------- */
@@ -181,7 +182,7 @@ static bool await_need(struct replicate *rep)
     const uint64_t until_ns = env_now_ns() + POLL_NS;
 
     HOLD(&rep->cluster.mutex);
-    while (!rep->cluster.is_stopping && standings_are_current(rep)) {
+    while (!rep->cluster.is_stopping && standings_are_current(&rep->cluster)) {
         if (!is_unsettled(rep))
             fcond_wait(&rep->cluster.changed, &rep->cluster.mutex, "a brick");
         else if (fcond_wait_until(&rep->cluster.changed, &rep->cluster.mutex, "standings",
@@ -197,11 +198,11 @@ void standings_watch(void *arg)
 
     for (unsigned misses = 0; await_need(rep);) {
         graph_enter_to_connect(rep->cluster.xl->graph);
-        if (standings_are_current(rep))
-            standings_refresh(rep);
+        if (standings_are_current(&rep->cluster))
+            standings_refresh(&rep->cluster);
         else
-            standings_update(rep);
-        misses = standings_are_current(rep) ? 0 : misses + 1;
+            standings_update(&rep->cluster);
+        misses = standings_are_current(&rep->cluster) ? 0 : misses + 1;
         graph_leave(rep->cluster.xl->graph);
         if (misses > REPLICAS_MAX) /* more than bricks that connect meanwhile can explain */
             env_sleep(RETRY_NS);

@@ -31,9 +31,9 @@ struct standing_peer standing_peer_of(const struct replicate *rep, const struct 
 uint64_t standings_floor(const struct standings *standings, unsigned brick) nowait;
 
 /* Whether the standing of every connected brick has been read on its present connection. */
-bool standings_are_current(const struct replicate *rep) nowait;
+bool standings_are_current(const struct cluster *cluster) nowait;
 /* Reads and applies the standings; the second only if they are not current. */
-void standings_refresh(struct replicate *rep);
-void standings_update(struct replicate *rep);
+void standings_refresh(struct cluster *cluster);
+void standings_update(struct cluster *cluster);
 /* A fiber that keeps them current until the translator stops; arg is the struct cluster. */
 void standings_watch(void *arg);

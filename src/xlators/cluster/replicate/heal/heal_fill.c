@@ -24,7 +24,7 @@ static void fill_survey(struct fill *fill)
     struct heal *root = NULL;
 
     graph_enter(fill->healer->xl->graph);
-    standings_update(fill->rep);
+    standings_update(&fill->rep->cluster);
     standings_tend(fill->rep, &fill->standings);
     struct cluster_view unfilled = fill->standings.view;
     unfilled.members = fill->standings.filling | fill->standings.suspect;

@@ -50,7 +50,7 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
 
     if (!heal_brick_by_id(root, heal_request_text(request, "brick")))
         return 0;
-    standings_refresh(rep);
+    standings_refresh(&rep->cluster);
     const brick_set voters = rep->cluster.all & ~rep->cluster.unfilled &
                              ~(rep->cluster.dispensable & ~root->up);
     const brick_set staying = voters & ~leaving;

@@ -204,7 +204,7 @@ void standings_tend(struct replicate *rep, struct standings *ret_standings)
         (void)!accept_all(standings); /* a brick that fails is filled later */
     if (((standings->filling | standings->suspect) ^ rep->cluster.unfilled) &
         standings->view.members)
-        standings_refresh(rep);
+        standings_refresh(&rep->cluster);
     /* Without a quorum, the brick that could prove a rollback may be away. */
     if (!cluster_is_quorum(&rep->cluster, standings_filled(standings)))
         return;
@@ -220,7 +220,7 @@ static int accept_loss(struct standings *standings)
 {
     const int ret = accept_all(standings);
 
-    standings_refresh(replicate_of(standings->view.cluster));
+    standings_refresh(standings->view.cluster);
     return ret;
 }
 
@@ -258,7 +258,7 @@ static int accept_once(struct replicate *rep, unsigned brick, bool needs_data, b
         ret = standings_advance(&standings, brick, STANDING_FILLED);
     for_each_brick(i, standings_filled(&standings) & standings.stored)
         ret = ret < 0 ? ret : peers_record(&standings, i, outcasts);
-    standings_refresh(rep);
+    standings_refresh(&rep->cluster);
     return ret;
 }
 
