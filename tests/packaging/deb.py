@@ -5,6 +5,7 @@ purge of what it left, and go without touching a configuration or a brick.
 
 The system is an overlay over this host's, in memory; nothing of the host changes."""
 import contextlib
+import fcntl
 import glob
 import os
 import shutil
@@ -138,10 +139,18 @@ def refusal_keeps_glusterfs(test, system):
     os.rmdir(volume)
 
 
+def build_packages(test):
+    """Returns copies, because other tests build theirs in the same directory."""
+    with open(harness.build_dir() + "/deb.lock", "wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        test.run([MAKE, harness.build_dir()], limit=1400)
+        folder = test.fresh_dir("packages")
+        return [shutil.copy(path, folder) for path in glob.glob(harness.build_dir() + "/deb/*.deb")]
+
+
 def install_build(test, system):
     """What a build of now is, as the guide says it."""
-    test.run([MAKE, harness.build_dir()], limit=1400)
-    packages = glob.glob(harness.build_dir() + "/deb/*.deb")
+    packages = build_packages(test)
     test.equal(len(packages), len(OURS + LIBRARY + INTEGRATIONS), "packages")
     said = test.run(["lintian", "--allow-root", "--fail-on", "error,warning", *packages], limit=600,
                     ok=None)

@@ -5,7 +5,6 @@
 An upgrade leaves the bricks running. A shutdown ends them while the network is up and before their
 disk is unmounted, so a GlusterFS client does not wait for its ping timeout."""
 import contextlib
-import glob
 import os
 import pathlib
 import shutil
@@ -173,8 +172,7 @@ def removal_ends_every_daemon(test, _, server):
 
 def install(test):
     system = deb.System(test)
-    test.run([deb.MAKE, harness.build_dir()], limit=1400)
-    for package in glob.glob(harness.build_dir() + "/deb/*.deb"):
+    for package in deb.build_packages(test):
         shutil.copy(package, system.path("var/tmp"))
     system.run("sh", "-c", " ".join(deb.APT) + " install /var/tmp/mortar-*.deb")
     system.run("service", "glusterd", "stop")
