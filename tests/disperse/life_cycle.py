@@ -5,6 +5,8 @@ replaced and restored bricks, and the commands that it refuses."""
 import errno
 import glob
 import os
+import pathlib
+import re
 import shutil
 import signal
 
@@ -57,10 +59,16 @@ def mounts_agree(volume, other, model):
 
 def other_clients_agree(volume):
     test, data = volume.test, volume.test.random.randbytes(3 * MIB)
-    healing.write(test.scratch + "/image", data)
-    test.run(["qemu-img", "convert", "-O", "raw", test.scratch + "/image",
-              "gluster://s1/v/image"], env=volumes.environment())
-    test.check(healing.read(volume.dir + "/image") == data, "the mount reads what libgfapi wrote")
+    has_qemu = "libasan" not in test.run(["ldd", volumes.library("ours")]).text
+    if has_qemu:
+        healing.write(test.scratch + "/image", data)
+        test.run(["qemu-img", "convert", "-O", "raw", test.scratch + "/image",
+                  "gluster://s1/v/image"], env=volumes.environment())
+        test.check(healing.read(volume.dir + "/image") == data,
+                   "the mount reads what libgfapi wrote")
+    else:
+        test.skip("qemu-img hangs with ASan's runtime, which this libgfapi needs")
+        healing.write(volume.dir + "/image", data)
     volume.command("set", "nfs.disable", "off")
     volume.await_true(lambda: not harness.errno_of(nfs.status, nfs.mount, "s1", "/v")
                       and not nfs.status(nfs.mount, "s1", "/v"), "NFS exports the volume")
@@ -69,8 +77,9 @@ def other_clients_agree(volume):
     client.write(file, b"through NFS", 2040, 2)
     test.check(healing.read(volume.dir + "/image") == data[:2040] + b"through NFS" + data[2051:],
                "the mount reads what NFS wrote")
-    test.run(["qemu-img", "compare", "-fraw", "-Fraw", volume.dir + "/image",
-              "gluster://s1/v/image"], env=volumes.environment())
+    if has_qemu:
+        test.run(["qemu-img", "compare", "-fraw", "-Fraw", volume.dir + "/image",
+                  "gluster://s1/v/image"], env=volumes.environment())
     volume.command("set", "nfs.disable", "on")
 
 
@@ -218,10 +227,23 @@ def run(test):
             empty_bricks_hide_no_blocks(pool)
 
 
+def run_sanitized(test):
+    """glusterd restarts a daemon that a sanitizer has ended, so only its report shows the fault."""
+    reports = pathlib.Path(test.fresh_dir("sanitizers"))
+    for name in "ASAN_OPTIONS", "UBSAN_OPTIONS":
+        os.environ[name] = f"{os.environ.get(name, '')}:log_path={reports}/report"
+    try:
+        run(test)
+    finally:
+        for report in reports.iterdir():
+            if re.search("ERROR: |runtime error", text := report.read_text(errors="replace")):
+                test.fail(text[:8000])
+
+
 def add_arguments(parser):
     parser.add_argument("--data", type=int, default=4)
     parser.add_argument("--redundancy", type=int, default=2)
 
 
 if __name__ == "__main__":
-    harness.main(run, __doc__, add_arguments)
+    harness.main(run_sanitized, __doc__, add_arguments)
