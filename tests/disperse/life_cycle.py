@@ -151,6 +151,10 @@ def bricks_are_rebuilt(volume):
     volume.command("heal", "accept-brick", brick.name)
     volume.command("reset-brick", brick.name, brick.name, "commit", "force")
     volume.await_clients()
+    versions = [one.dir + "/kept/file" for one in (brick, volume.bricks[2])]
+    volume.await_true(lambda: len({os.getxattr(path, "trusted.ec.version")
+                                   for path in versions}) == 1, "the restored brick is healed")
+    volume.await_checked()
     volume.check_rebuilt(volume.dir, expected, [0, 1][-volume.redundancy:])
 
 

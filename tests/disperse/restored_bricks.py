@@ -96,11 +96,6 @@ class Site:
             lambda: self.volume.command("heal", "info", "split-brain").count("split-brain: 3") >= 2,
             "the changed files are listed for the restored bricks")
 
-    def await_checked(self):
-        self.volume.await_true(lambda: not any(
-            healing.read(brick.dir + "/.glusterfs/mortar/standing")[22] & 4
-            for brick in self.bricks), "no brick counts as restored")
-
 
 FAILING = dict.fromkeys(NAMES, "EIO")
 
@@ -120,7 +115,7 @@ def one_restored_brick_is_checked_before_it_counts(pool):
     volume.await_true(lambda: support.marks(site.bricks[0]) == support.marks(site.bricks[1]),
                       "self-heal finds the stale files by itself")
     volume.await_healed()
-    site.await_checked()
+    site.volume.await_checked()
     with volume.without([2]):
         site.check(site.new, "the files, read from the restored brick")
     volume.stop()
@@ -135,7 +130,7 @@ def two_restored_bricks_fail_until_the_old_state_is_chosen(pool):
     site.await_split()
     volume.await_true(lambda: "source-brick" in pool[0].try_gluster("health").text,
                       "health says what to do")
-    site.await_checked()
+    site.volume.await_checked()
     site.bricks[2].server.kill()
     pool.test.equal({site.read(name) for name in NAMES} - {"EIO", "ENOTCONN"}, set(),
                     "without the brick that has the new state")
@@ -163,7 +158,7 @@ def the_original_disk_brings_the_files_back(pool):
     site.swap_disks([1], "latest")
     site.check(site.new, "with one of the original disks")
     site.volume.await_healed()
-    site.await_checked()
+    site.volume.await_checked()
     with site.volume.without([2]):
         site.check(site.new, "read from the brick that was old")
     site.volume.stop()

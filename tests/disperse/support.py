@@ -87,6 +87,12 @@ class Dispersed(healing.Replicas):
         self.test.equal([path for path in sorted(found.keys() | expected.keys())
                          if found.get(path) != expected.get(path)][:5], [], what)
 
+    def await_checked(self):
+        """A restored brick keeps that flag for two crawls after its last file is healed."""
+        self.await_true(lambda: not any(
+            healing.read(brick.dir + "/.glusterfs/mortar/standing")[22] & 4
+            for brick in self.bricks), "no brick counts as restored")
+
     def check_rebuilt(self, root, expected, rebuilt):
         """Reads everything with those bricks and as few others as possible."""
         self.await_healed()
