@@ -50,7 +50,7 @@ struct inode {
     struct inode_table *table;
     _Atomic uint32_t refs;
     _Atomic uint32_t type;      /* S_IFMT bits when known, 0 before */
-    _Atomic uint32_t fence;     /* on a brick: requests in flight, flags (migration/fence.h) */
+    _Atomic uint32_t tracking;  /* on a brick: requests in flight, flags (migration/tracker.h) */
     _Atomic uint64_t lookups; /* a front door's count (FUSE nlookup); it holds one ref while > 0 */
     struct {
         _Atomic uint64_t not_least, most;

@@ -118,7 +118,7 @@ static void mark_sealed(struct trackers *trackers, struct tracker *tracker)
 {
     HOLD(&trackers->mutex);
     tracker->is_sealed = true;
-    tracker->inode->fence &= ~(uint32_t)TRACKER_IS_DATA;
+    tracker->inode->tracking &= ~(uint32_t)TRACKER_IS_DATA;
 }
 
 static int take_changes(struct trackers *trackers, struct tracker *tracker,

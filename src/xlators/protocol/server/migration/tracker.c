@@ -34,7 +34,7 @@ void trackers_init(struct trackers *trackers)
 static void remove_locked(struct trackers *trackers, struct tracker *tracker)
 {
     LIST_REMOVE(tracker, link);
-    tracker->inode->fence &= ~(uint32_t)TRACKER_EXISTS;
+    tracker->inode->tracking &= ~(uint32_t)TRACKER_EXISTS;
     inode_unref(tracker->inode);
     client_unref(tracker->owner);
     dirty_ranges_clear(&tracker->dirty);
@@ -85,7 +85,7 @@ int tracker_add(struct trackers *trackers, struct inode *inode, struct client *o
     tracker->inode = inode_ref(inode);
     tracker->owner = client_ref(owner);
     LIST_INSERT_HEAD(&trackers->list, tracker, link);
-    inode->fence |= TRACKER_EXISTS;
+    inode->tracking |= TRACKER_EXISTS;
     return 0;
 }
 
@@ -123,7 +123,7 @@ int tracker_freeze(struct trackers *trackers, struct tracker *tracker)
     HOLD(&trackers->mutex);
     tracker->is_frozen = true;
     tracker->until_ns = start_ns + FREEZE_NS;
-    while (tracker->inode->fence & TRACKER_REQUESTS) {
+    while (tracker->inode->tracking & TRACKER_REQUESTS) {
         if (env_now_ns() >= start_ns + DRAIN_NS)
             return -EBUSY;
         wait_locked(trackers);
@@ -177,7 +177,7 @@ int tracker_check_data(struct session *session, struct inode *inode, bool only_s
 
     int ret = tracker_storage_stat(session, inode, NULL, &reply);
     if (ret >= 0 && reply.stat.mode != LINKTO_MODE)
-        inode->fence |= TRACKER_IS_DATA;
+        inode->tracking |= TRACKER_IS_DATA;
     else if (ret >= 0)
         ret = tracker_storage_stat(session, inode, xattr, &reply);
     bool is_linkto = ret >= 0 && reply.stat.mode == LINKTO_MODE && dict_get(reply.xdata, xattr);
@@ -196,7 +196,7 @@ bool tracker_is_upkeep(const struct call *call)
 /* GlusterFS clients recognise linkto files by themselves, and change their owner. */
 static int admit(struct session *session, const struct call *call, struct inode *inode)
 {
-    if ((inode->fence & TRACKER_IS_DATA) || S_ISDIR(inode->type) || tracker_is_upkeep(call) ||
+    if ((inode->tracking & TRACKER_IS_DATA) || S_ISDIR(inode->type) || tracker_is_upkeep(call) ||
         (call->mark && call->mark->is_for_new_file) || !is_distributed(session))
         return 0;
     return tracker_check_data(session, inode, client_is_glusterfs(session->client));
@@ -217,18 +217,18 @@ static bool must_wait(const struct tracker *tracker, const struct call *call, en
 static void enter(struct trackers *trackers, const struct call *call, enum fop op,
                   struct inode *inode)
 {
-    if (!(inode->fence++ & TRACKER_EXISTS))
+    if (!(inode->tracking++ & TRACKER_EXISTS))
         return;
     uint64_t since_ns = env_now_ns();
     HOLD(&trackers->mutex);
     if (!must_wait(find_locked(trackers, inode), call, op, since_ns))
         return;
-    inode->fence--;
+    inode->tracking--;
     fcond_wake_all(&trackers->changed);
     call_step_aside(call);
     while (must_wait(find_locked(trackers, inode), call, op, since_ns))
         wait_locked(trackers);
-    inode->fence++;
+    inode->tracking++;
 }
 
 static struct migration_range span(uint64_t offset, uint64_t size)
@@ -274,7 +274,7 @@ static struct migration_range changed_range(enum fop op, const union fop_args *i
 static void note_change(struct trackers *trackers, struct inode *inode, enum fop op,
                         const void *args, const void *reply)
 {
-    if (!inode || !(inode->fence & TRACKER_EXISTS))
+    if (!inode || !(inode->tracking & TRACKER_EXISTS))
         return;
     struct migration_range range = changed_range(op, args, reply);
     HOLD(&trackers->mutex);
@@ -285,7 +285,7 @@ static void note_change(struct trackers *trackers, struct inode *inode, enum fop
 
 static void leave(struct trackers *trackers, struct inode *inode)
 {
-    if (!(inode->fence-- & TRACKER_EXISTS))
+    if (!(inode->tracking-- & TRACKER_EXISTS))
         return;
     HOLD(&trackers->mutex);
     fcond_wake_all(&trackers->changed);
@@ -317,7 +317,7 @@ static int call_tracked(struct session *session, struct call *call, struct inode
                 reply);
     if ((op == FOP_SETATTR || op == FOP_FSETATTR) &&
         (ret < 0 || fop_reply_poststat(op, reply)->mode == LINKTO_MODE))
-        inode->fence &= ~(uint32_t)TRACKER_IS_DATA;
+        inode->tracking &= ~(uint32_t)TRACKER_IS_DATA;
     leave(trackers, inode);
     return ret;
 }

@@ -4,14 +4,14 @@
  * A tracker on a file records what other clients change, and holds them back while it is frozen.
  * It ends with its owner's connection. Requests on a linkto file fail with -ESTALE, so no client
  * can change a copy that is not the authoritative one. Without a tracker a request costs two atomic
- * additions on inode->fence. */
+ * additions on inode->tracking. */
 #pragma once
 
 #include "core/sync.h"
 #include "xlators/protocol/server/migration/dirty_ranges.h"
 #include "xlators/protocol/server/stages.h"
 
-enum tracker_word { /* inode->fence */
+enum tracker_word { /* inode->tracking */
     TRACKER_REQUESTS = (1 << 28) - 1,
     TRACKER_EXISTS = 1 << 28,
     TRACKER_IS_DATA = 1 << 29, /* known not to be a linkto file */
