@@ -59,6 +59,8 @@ unsigned lane_load(const struct lane *lane) nowait;
 /* The calling lane expects an event within that time, and may poll for it instead of sleeping.
  * Waking a sleeping CPU can cost more than the event's own work. No effect in the simulator. */
 void lane_expect_event(uint64_t within_ns) nowait;
+/* The same for a read, with its own budget: a slow disk does not end polling for requests. */
+void lane_expect_read(uint64_t within_ns) nowait;
 /* Makes sure that there are at least n lanes (capped at LANES_MAX); returns how many there are. */
 unsigned lanes_grow(unsigned n) nowait;
 /* One for each processor that we may use, at most 4: more rarely pay. */

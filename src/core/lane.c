@@ -14,7 +14,6 @@
 #include <string.h>
 
 #include "core/env_internal.h"
-#include "core/lane_poll.h"
 #include "core/log.h"
 
 enum {

@@ -3,8 +3,8 @@
 #include <unistd.h>
 
 #include "backends.h"
+#include "core/fiber.h"
 #include "core/lane.h"
-#include "core/lane_poll.h"
 
 enum {
     TRIES = 10 * POLL_PROBE_INTERVAL

@@ -16,8 +16,6 @@ struct utime {
 };
 
 enum {
-    MADE = TIMES_CTIME | TIMES_MTIME | TIMES_ATIME | TIMES_PARENT_CTIME | TIMES_PARENT_MTIME,
-    NAMED = TIMES_CTIME | TIMES_PARENT_CTIME | TIMES_PARENT_MTIME,
     WRITTEN = TIMES_CTIME | TIMES_MTIME,
     ATTRIBUTES = VALID_MODE | VALID_UID | VALID_GID,
 };
@@ -44,9 +42,9 @@ static uint32_t times_of(const struct utime *utime, enum fop op, const void *arg
 {
     switch (op) {
     case FOP_CREATE: case FOP_MKDIR: case FOP_MKNOD: case FOP_SYMLINK:
-        return MADE;
+        return TIMES_OF_NEW;
     case FOP_UNLINK: case FOP_RMDIR: case FOP_RENAME: case FOP_LINK:
-        return NAMED;
+        return TIMES_OF_NAME;
     case FOP_WRITEV: case FOP_TRUNCATE: case FOP_FTRUNCATE: case FOP_COPY_FILE_RANGE: case FOP_PUT:
     case FOP_FALLOCATE: case FOP_ZEROFILL: case FOP_DISCARD:
         return WRITTEN;

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "core/env.h"
-#include "core/lane_poll.h"
 #include "graph/gate.h"
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/coherence.h"

@@ -13,8 +13,6 @@ enum {
     FILE_BYTES_MAX = 1 << 20, /* that are queued for one file */
     LOSSES_KEPT = 1024,
     NAME_BITS = 1 << 23,
-    TIMES_OF_NAME = TIMES_CTIME | TIMES_PARENT_CTIME | TIMES_PARENT_MTIME,
-    TIMES_OF_NEW = TIMES_OF_NAME | TIMES_MTIME | TIMES_ATIME,
 };
 
 /* A delegated directory, with all that this mount has deferred below it. */
