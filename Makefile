@@ -22,6 +22,7 @@ $(BUILD)/build.ninja:
 deps-%:
 	./scripts/install-packages $*
 	$(if $(filter soak,$*),./scripts/build-storage-guest)
+	$(if $(filter soak,$*),./scripts/build-arm64-guest)
 
 # The manual as an offline site, in $(BUILD)/site.
 docs: deps-docs
@@ -32,8 +33,9 @@ docs: deps-docs
 CHECK_MIGRATION = @if [ -d /var/lib/glusterd/vols ] && ! scripts/gluster-migration-check; then \
     echo "The packages are built, but do not install them on this server yet." >&2; exit 1; fi
 
-# Debian packages of Mortar, in $(BUILD)/deb.
+# Debian packages of Mortar, in $(BUILD)/deb. RAFT names a source archive of libraft to link in.
 deb: deps-deb
+	$(if $(RAFT),packaging/debian/set-up-with-raft $(BUILD) "$(RAFT)")
 	$(MAKE) $(BUILD)/build.ninja
 	packaging/debian/make-packages $(BUILD)
 	$(CHECK_MIGRATION)
