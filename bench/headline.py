@@ -3,9 +3,10 @@
 """The headline tables and chart: direct I/O by a client on a server, relative to the local disk.
 
 Mortar and GlusterFS each serve one brick with default options, and replica 3 with the options of
-Mortar's `group virt`. Debian's GlusterFS has no NFS server. NFS writes are stable, and NFS reads
-come from the server's page cache. For latency, all access methods work at once, each on its own
-file at a fixed rate, first on a healthy volume and then while another server's brick is healed."""
+Mortar's `group virt`. One brick is also measured without FUSE passthrough, as before Linux 6.9.
+Debian's GlusterFS has no NFS server. NFS writes are stable, and NFS reads come from the server's
+page cache. For latency, all access methods work at once, each on its own file at a fixed rate,
+first on a healthy volume and then while another server's brick is healed."""
 import argparse
 import dataclasses
 import os
@@ -28,6 +29,8 @@ import volumes  # isort: skip
 ROOT = Path(__file__).resolve().parent.parent
 DEFAULTS = suites.Settings(size_mib=256, seconds=1, rounds=3)
 ONE_BRICK, VM_VOLUME, LOCAL = "One brick", "Replica 3, group virt", "Local"
+NO_PASSTHROUGH = "One brick, kernel-passthrough=off"
+VOLUME_NAMES = {ONE_BRICK: "one", NO_PASSTHROUGH: "plain", VM_VOLUME: "virt"}
 COLORS = {"FUSE": "#08519c", "libgfapi": "#4292c6", "NFS": "#9ecae1",
           "GlusterFS FUSE": "#d94801", "GlusterFS libgfapi": "#fdae6b"}
 LATENCY_LOAD = {"rw": "randrw", "bs": "4k", "rate_iops": 200, "time_based": 1, "runtime": 2}
@@ -71,10 +74,11 @@ def start(pool: Any, title: str) -> tuple[Any, list[Target]]:
     server, is_mortar = pool[0], pool.kind == "ours"
     group = (ROOT / "packaging/groups/virt").read_text().split() if title == VM_VOLUME else []
     options = dict(line.split("=", 1) for line in group + pool.test.args.set)
-    volume = healing.Replicas(pool, "virt" if group else "one",
+    volume = healing.Replicas(pool, VOLUME_NAMES[title],
                               "replica 3" if group else "distribute 1",
                               options | (nfs.EXPORTED if is_mortar else {}), pool.kind)
-    volume.mounts.append(pool.mount(volume.name, pool.kind, on=server))
+    args = ["--kernel-passthrough=off"] if is_mortar and title == NO_PASSTHROUGH else []
+    volume.mounts.append(pool.mount(volume.name, pool.kind, on=server, args=args))
     system = "" if is_mortar else "GlusterFS "
     local = ServerTarget(LOCAL, pool.dir, harness.build_dir() + "/bench",
                          prefix=tuple(server.prefix))
@@ -139,7 +143,7 @@ def print_table(title: str, local_unit: str, digits: int, panel: bar_chart.Panel
 def story(test: Any) -> None:
     settings = cli.settings_of(test.args, DEFAULTS)
     pool = systems.new_pool(test, ["replica 3"])
-    tables: dict[str, list[runner.Table]] = {ONE_BRICK: [], VM_VOLUME: []}
+    tables: dict[str, list[runner.Table]] = {title: [] for title in VOLUME_NAMES}
     latencies: bar_chart.Panel = {}
     for system in "mortar", "glusterfs":
         pool.restart_as(systems.KINDS[system])
@@ -167,7 +171,7 @@ def story(test: Any) -> None:
     print_table("99th percentile of 4 KiB, ms", "", 2, latencies)
     test.args.chart.write_text(bar_chart.draw(
         "Direct I/O on a server, relative to one local file (all replicas share its disk)",
-        speeds, COLORS))
+        {title: speeds[title] for title in (ONE_BRICK, VM_VOLUME)}, COLORS))
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
