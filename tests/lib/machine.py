@@ -143,12 +143,13 @@ class Guest:
     """A process of QEMU, with our libgfapi. A machine that moves from one to the next goes on talking in
     the same file."""
 
-    def __init__(self, test, arguments, console=None, memory="256M", prefix=(), cpus=2):
+    def __init__(self, test, arguments, console=None, memory="256M", prefix=(), cpus=2,
+                 system="x86_64"):
         home = test.fresh_dir("guest")
         self.console, self.control = console or home + "/console", home + "/control"
         with open(self.console, "ab") as out:
             self.process = subprocess.Popen(
-                [*prefix, "qemu-system-x86_64", "-accel", "tcg", "-smp", str(cpus), "-m", memory,
+                [*prefix, "qemu-system-" + system, "-accel", "tcg", "-smp", str(cpus), "-m", memory,
                  "-no-reboot", "-display", "none", "-monitor", "none", "-serial", "stdio",
                  "-qmp", "unix:%s,server=on,wait=off" % self.control, *arguments],
                 env={**os.environ, **volumes.environment()}, stdin=subprocess.PIPE,
