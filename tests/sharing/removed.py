@@ -24,7 +24,13 @@ def ignoring(*errors):
 
 
 def fill(top, *_):
-    directory = top / str(random.randrange(2))
+    entry = top / str(random.randrange(3)) / "entry"
+    ignoring(errno.ENOENT, errno.EEXIST)(entry.parent.mkdir, lambda: entry.write_bytes(b""),
+                                         entry.read_bytes)
+
+
+def fill_and_examine(top, *_):
+    directory = top / str(random.randrange(3))
     entry = directory / "entry"
     ignoring(errno.ENOENT, errno.EEXIST)(
         directory.mkdir, lambda: entry.write_bytes(b"x"), entry.read_bytes, entry.stat,
@@ -33,15 +39,15 @@ def fill(top, *_):
 
 
 def prune(top, *_):
-    directory = top / str(random.randrange(2))
+    directory = top / str(random.randrange(3))
     ignoring(errno.ENOENT, errno.ENOTEMPTY)((directory / "entry").unlink, directory.rmdir)
 
 
 def a_pruned_cache_gives_no_estale(test, volume):
     mounts = [volume.mount().path, volume.mount().path]
-    errors = workers.together([(step, top) for top in mounts for step in (fill, prune)],
-                              test.number(4, 40))
-    test.equal(errors, [set()] * 4, "unexpected errors")
+    steps = fill, fill_and_examine, prune
+    errors = workers.together([(step, top) for top in mounts for step in steps], test.number(4, 40))
+    test.equal(errors, [set()] * 6, "unexpected errors")
 
 
 def replace(top, number, _):

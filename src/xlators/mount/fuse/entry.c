@@ -19,6 +19,10 @@
 #include "xlators/mount/fuse/vouch.h"
 #include "xlators/mount/fuse/whiteout.h"
 
+enum {
+    CREATE_TRIES_MAX = 16
+};
+
 /* --- answers that name an inode --------------------------------------------------------------- */
 /* Counts a look-up. 0: no memory. */
 static uint64_t nodeid_get(const struct request *req, struct inode *inode)
@@ -299,10 +303,13 @@ int create_run(struct request *req)
         return ret;
 
     replaced_over(req);
-    AUTO(fd) fd = fd_new(NULL, fuse_child_flags(req->fuse, in->flags), req->call.pid);
-    if (!fd)
-        return -ENOMEM;
-    ret = create_file(req, name, fd, &stat);
+    AUTO(fd) fd = NULL;
+    unsigned tries = 0;
+    do { /* again if another client's file had the name, and was removed before it was open */
+        fd_unref(fd);
+        fd = fd_new(NULL, fuse_child_flags(req->fuse, in->flags), req->call.pid);
+        ret = fd ? create_file(req, name, fd, &stat) : -ENOMEM;
+    } while (ret == -ESTALE && fd->inode && !req->call.vouched && ++tries < CREATE_TRIES_MAX);
     if (ret < 0)
         return ret;
     struct handle *handle = handle_new(req->fuse, fd);

@@ -29,6 +29,8 @@ static void retry_add_locked(struct retry *retry, const struct inode *inode)
         retry->keys[retry->count++ % RETRY_INODES_MAX] = gfid_key(&inode->gfid);
 }
 
+/* Linux ignores the error of a LOOKUP that verifies an entry, and repeats it within the same
+ * attempt. So a directory does not count as seen because a LOOKUP in it has failed. */
 static void retry_begin(const struct request *req)
 {
     struct retry *retry = retry_slot(req);
@@ -37,6 +39,8 @@ static void retry_begin(const struct request *req)
     retry->thread = req->in.pid;
     retry->count = 0;
     retry->until_ns = env_now_ns() + RETRY_NS;
+    if (req->in.opcode == FUSE_LOOKUP)
+        return;
     for (unsigned i = 0; i < ARRAY_SIZE(req->subjects.inodes); i++)
         retry_add_locked(retry, req->subjects.inodes[i]);
 }
@@ -109,10 +113,8 @@ int removed_result(struct request *req, int ret)
     }
     if (ret != -ESTALE || !has_path)
         return ret;
-    if (has_lost_twice(req)) {
-        retry_end(req);
+    if (has_lost_twice(req))
         return -ENOENT;
-    }
     retry_begin(req);
     replaced_note(req, O_RDONLY); /* an OPEN has noted its own flags already */
     return -ESTALE;
@@ -155,6 +157,7 @@ bool removed_stat(struct request *req, struct iatt *ret_stat)
     if (!state || gfid_is_root(&inode->gfid) ||
         !(is_second_attempt(req, inode) || may_stat_descriptor(req, inode)))
         return false;
+    req->cover.attr_until_ns = 0; /* a path through it must fail here again */
     HOLD(&inode->slots.mutex);
     const struct last_attributes *last = &state->last;
     *ret_stat = (struct iatt){

@@ -21,7 +21,7 @@ struct retry { /* of a thread whose request has failed with ESTALE; under fuse->
     _Atomic uint32_t thread;
     uint32_t count;
     uint64_t until_ns;
-    uint64_t keys[RETRY_INODES_MAX]; /* of that request's inodes, and of those found since */
+    uint64_t keys[RETRY_INODES_MAX]; /* of the inodes that it has met since */
 };
 
 struct last_attributes { /* in an inode_state, under the inode's slots.mutex */
