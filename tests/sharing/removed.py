@@ -113,6 +113,20 @@ def a_removed_working_directory_is_empty(test, volume):
         test.await_true(lambda: not (mount / "d").exists(), "the name is gone")
 
 
+def the_listing_of_a_removed_directory_ends(test, volume):
+    mount, other = volume.mount().path, volume.mount().path
+    for number in range(5):
+        (other / f"{number}/file").parent.mkdir()
+        (other / f"{number}/file").touch()
+        for _ in range(number):     # later listings come from the cache
+            os.listdir(mount / str(number))
+        with os.scandir(mount / str(number)) as entries:
+            next(entries)
+            (other / f"{number}/file").unlink()
+            (other / str(number)).rmdir()
+            test.equal(list(entries), [], "further entries")
+
+
 workers.main([a_pruned_cache_gives_no_estale, a_replaced_name_is_never_missing,
               a_file_that_another_mount_appends_to_can_be_linked, what_is_in_use_answers_fstat,
-              a_removed_working_directory_is_empty], __doc__)
+              a_removed_working_directory_is_empty, the_listing_of_a_removed_directory_ends], __doc__)

@@ -77,6 +77,9 @@ static int listing_seek(struct listing *listing, int fd, uint64_t cookie)
     if (cookie != 0 && cookie == listing->cookie && listing->buffer)
         return 0;
     int64_t ret = env_lseek(fd, (int64_t)cookie, SEEK_SET);
+    struct stat st;
+    if (ret == -EINVAL && env_fstat(fd, &st) == 0 && st.st_nlink == 0)
+        return -ENOENT; /* as getdents would: ext4 rejects the cookies of a removed directory */
     if (ret < 0)
         return (int)ret;
     listing->at = listing->fill = 0;
