@@ -10,10 +10,12 @@
 
 enum {
     TRIES_MAX = 100,
+    PAUSE_MS_MAX = 25,
     /* Linux adds O_LARGEFILE, which has no name here. */
     OPEN_FLAGS = O_ACCMODE | O_APPEND | O_DIRECT | O_SYNC | O_NOATIME | O_NONBLOCK,
 };
 #define WAIT_NS (60 * NS_PER_S) /* for the second look-up: its brick may be away */
+#define REMOVAL_NS (2 * NS_PER_S) /* this mount's own, which may wait for a recall */
 #define KEEP_NS (5 * NS_PER_S)  /* for the OPEN that follows it */
 
 /* Under fuse->mutex. A slot is free when its time is over and it holds nothing. */
@@ -209,7 +211,9 @@ int replaced_lookup(struct request *req, const struct lookup_args *args, struct 
     slot_set_refused(req, &gfid_null);
     if (!S_ISREG(stat->mode) || !slot_wanted(req->fuse, (int32_t)req->in.pid, &stat->gfid, &flags))
         return 0;
+    const uint64_t until_ns = env_now_ns() + REMOVAL_NS;
     for (int i = 0; i < TRIES_MAX && S_ISREG(stat->mode); i++) {
+        const gfid_t tried = stat->gfid;
         int ret = file_open(req, &stat->gfid, flags);
         if (ret != -ESTALE && ret != -ENOENT)
             break; /* open, or refused for a reason that OPEN shall tell */
@@ -219,6 +223,9 @@ int replaced_lookup(struct request *req, const struct lookup_args *args, struct 
         lookup_reply_fini(&out);
         if (ret < 0)
             return ret;
+        /* The cache keeps a name until this mount's removal of it has returned. */
+        if (gfid_equal(&tried, &stat->gfid) && env_now_ns() < until_ns)
+            env_sleep(MIN((uint64_t)i + 1, (uint64_t)PAUSE_MS_MAX) * NS_PER_MS);
     }
     return 0;
 }
