@@ -40,7 +40,7 @@ void *slot_take(struct slots *slots, const struct xlator *xl) nowait;
 
 struct fd;
 
-struct kernel_view { /* the permissions that a mount has given its kernel: mount/fuse/vouch.c */
+struct kernel_view { /* the permissions that the kernel has: mount/fuse/callers/vouch.c */
     _Atomic uint64_t owner;
     _Atomic uint32_t mode, acl, witness;
 };
@@ -52,9 +52,6 @@ struct inode {
     _Atomic uint32_t type;      /* S_IFMT bits when known, 0 before */
     _Atomic uint32_t tracking;  /* on a brick: requests in flight, flags (migration/tracker.h) */
     _Atomic uint64_t lookups; /* a front door's count (FUSE nlookup); it holds one ref while > 0 */
-    struct {
-        _Atomic uint64_t not_least, most;
-    } kernel_size;              /* see mount/fuse/kernel_size.h */
     struct kernel_view kernel_view;
     struct slots slots;         /* ended by xlator_type.forget */
     bool owns_key;              /* fixed: inode_by_key finds it */

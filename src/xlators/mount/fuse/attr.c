@@ -13,13 +13,13 @@
 #include "core/env.h"
 #include "core/guards.h"
 #include "graph/set_id.h"
-#include "xlators/mount/fuse/coherence.h"
+#include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
-#include "xlators/mount/fuse/vouch.h"
 
 enum {
     BLOCK_BYTES = 128 * 1024

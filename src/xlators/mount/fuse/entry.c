@@ -9,15 +9,15 @@
 #include "fop/rename_flags.h"
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/attr.h"
-#include "xlators/mount/fuse/coherence.h"
-#include "xlators/mount/fuse/export.h"
+#include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/file.h"
 #include "xlators/mount/fuse/inode_state.h"
-#include "xlators/mount/fuse/moved.h"
+#include "xlators/mount/fuse/names/coherence.h"
+#include "xlators/mount/fuse/names/export.h"
+#include "xlators/mount/fuse/names/moved.h"
+#include "xlators/mount/fuse/names/whiteout.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
-#include "xlators/mount/fuse/vouch.h"
-#include "xlators/mount/fuse/whiteout.h"
 
 enum {
     CREATE_TRIES_MAX = 16

@@ -11,7 +11,8 @@
  *
  * A request's way: device.c reads it, request.c gives it a fiber and finds its handler (entry.c,
  * attr.c, file.c, dir.c, lock.c, xattr.c, init.c), the handler calls the child and replies. What is
- * below .meta is answered here (tree.c). */
+ * below .meta is answered here (tree.c). pages/ and names/ own what the kernel caches of data and
+ * of names, callers/ finds out who is calling, and process/ has the helper processes. */
 #include "xlators/mount/fuse/fuse.h"
 
 #include <errno.h>
@@ -22,11 +23,11 @@
 #include "core/env.h"
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/device.h"
-#include "xlators/mount/fuse/guard.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/limit.h"
 #include "xlators/mount/fuse/mount.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/process/guard.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/request.h"
 #include "xlators/mount/fuse/traffic.h"

@@ -8,10 +8,10 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/limit.h"
 #include "xlators/mount/fuse/lock.h"
 #include "xlators/mount/fuse/pages/pages.h"
-#include "xlators/mount/fuse/vouch.h"
 
 enum {
     MAJOR = 7,

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "xlators/mount/fuse/fuse_wire.h"
-#include "xlators/mount/fuse/fusermount.h"
+#include "xlators/mount/fuse/process/fusermount.h"
 
 enum {
     DATA_SIZE = 4096

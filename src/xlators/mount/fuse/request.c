@@ -9,12 +9,12 @@
 #include "core/env.h"
 #include "graph/gate.h"
 #include "xlators/mount/fuse/alias.h"
-#include "xlators/mount/fuse/coherence.h"
+#include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/device.h"
-#include "xlators/mount/fuse/export.h"
+#include "xlators/mount/fuse/names/coherence.h"
+#include "xlators/mount/fuse/names/export.h"
 #include "xlators/mount/fuse/subjects.h"
 #include "xlators/mount/fuse/tree.h"
-#include "xlators/mount/fuse/vouch.h"
 
 enum {
     NAME_BYTES_MAX = 255,

@@ -14,12 +14,12 @@
 
 #include "core/buf.h"
 #include "core/sync.h"
-#include "xlators/mount/fuse/coherence.h"
+#include "xlators/mount/fuse/callers/thread_ids.h"
 #include "xlators/mount/fuse/fuse.h"
 #include "xlators/mount/fuse/fuse_wire.h"
 #include "xlators/mount/fuse/groups.h"
-#include "xlators/mount/fuse/removed.h"
-#include "xlators/mount/fuse/thread_ids.h"
+#include "xlators/mount/fuse/names/coherence.h"
+#include "xlators/mount/fuse/names/removed.h"
 
 struct inode_state;
 struct request;

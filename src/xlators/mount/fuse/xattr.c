@@ -12,9 +12,9 @@
 #include "core/env.h"
 #include "graph/xattr.h"
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/replaced.h"
-#include "xlators/mount/fuse/vouch.h"
 
 enum { XATTR_BYTES_MAX = 65536 };
 

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "core/env.h"
-#include "xlators/mount/fuse/caller_syscall.h"
+#include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/pages/state.h"
 

@@ -4,7 +4,7 @@
 #include <fcntl.h>
 
 #include "core/env.h"
-#include "xlators/mount/fuse/caller_syscall.h"
+#include "xlators/mount/fuse/callers/caller_syscall.h"
 
 /* The truncating thread lowers the size after the reply, and gives no sign. This is the time for
  * the reply to reach it, and all that a thread gets which /proc does not show. */

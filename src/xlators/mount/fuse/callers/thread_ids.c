@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/thread_ids.h"
+#include "xlators/mount/fuse/callers/thread_ids.h"
 
 #include <fcntl.h>
 #include <sys/ioctl.h>

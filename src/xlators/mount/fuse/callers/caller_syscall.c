@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/caller_syscall.h"
+#include "xlators/mount/fuse/callers/caller_syscall.h"
 
 #include <fcntl.h>
 #include <stdio.h>

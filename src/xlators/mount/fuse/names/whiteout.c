@@ -2,7 +2,7 @@
 /* Built from MKNOD and two RENAMEs, so that bricks need not know it. The kernel holds both
  * directories' locks, which makes it atomic for this mount; other mounts can see the steps. The
  * whiteout is created first because that step can fail for lack of space. */
-#include "xlators/mount/fuse/whiteout.h"
+#include "xlators/mount/fuse/names/whiteout.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/vouch.h"
+#include "xlators/mount/fuse/callers/vouch.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/removed.h"
+#include "xlators/mount/fuse/names/removed.h"
 
 #include <errno.h>
 #include <fcntl.h>
 
-#include "xlators/mount/fuse/caller_syscall.h"
+#include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/replaced.h"
 

@@ -7,7 +7,7 @@
  * That process is a shell which waits for the end of a pipe. A stuck thread keeps the process's
  * descriptors open, so the pipe belongs to a thread with a descriptor table of its own. A core dump
  * waits for all threads before any of them closes anything, so a crash writes the file itself. */
-#include "xlators/mount/fuse/guard.h"
+#include "xlators/mount/fuse/process/guard.h"
 
 #include <errno.h>
 #include <fcntl.h>

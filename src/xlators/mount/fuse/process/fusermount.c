@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/fusermount.h"
+#include "xlators/mount/fuse/process/fusermount.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/export.h"
+#include "xlators/mount/fuse/names/export.h"
 
 #include <errno.h>
 #include <stdlib.h>

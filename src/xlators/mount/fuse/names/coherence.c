@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/coherence.h"
+#include "xlators/mount/fuse/names/coherence.h"
 
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
