@@ -2,9 +2,11 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What has been removed gives ENOENT by name, and still answers fstat."""
 import contextlib
+import ctypes
 import errno
 import os
 import random
+import shutil
 import stat
 
 import workers
@@ -115,16 +117,18 @@ def a_removed_working_directory_is_empty(test, volume):
 
 def the_listing_of_a_removed_directory_ends(test, volume):
     mount, other = volume.mount().path, volume.mount().path
-    for number in range(5):
-        (other / f"{number}/file").parent.mkdir()
-        (other / f"{number}/file").touch()
-        for _ in range(number):     # later listings come from the cache
-            os.listdir(mount / str(number))
-        with os.scandir(mount / str(number)) as entries:
-            next(entries)
-            (other / f"{number}/file").unlink()
-            (other / str(number)).rmdir()
-            test.equal(list(entries), [], "further entries")
+    libc = ctypes.CDLL(None)
+    (mount / "d").mkdir()
+    for name in "abc":
+        (mount / "d" / name).touch()
+    first, second = (os.open(mount / "d", os.O_RDONLY) for _ in range(2))
+    page = ctypes.create_string_buffer(32)
+    test.require(libc.getdents64(first, page, len(page)) > 0, "one entry is listed")
+    shutil.rmtree(other / "d")
+    os.lseek(second, os.lseek(first, 0, os.SEEK_CUR), os.SEEK_SET)
+    test.equal(os.listdir(second), [], "the entries after it")
+    os.close(first)
+    os.close(second)
 
 
 workers.main([a_pruned_cache_gives_no_estale, a_replaced_name_is_never_missing,
