@@ -414,14 +414,14 @@ static int32_t setattr_read(const struct fuse_setattr_in *in, struct iatt *stat)
 /* truncate(2), whose path may be /proc/PID/fd/N of an unlinked file: see replaced.h. */
 static int size_set_by_path(struct request *req, uint64_t size, struct iatt *ret_stat)
 {
-    enum attempt attempt = replaced_attempt(req);
+    const bool is_by_descriptor = replaced_is_by_descriptor(req);
     AUTO(fd) fd = NULL;
 
     replaced_over(req);
-    int ret = attempt == ATTEMPT_BY_DESCRIPTOR ? replaced_open_unlinked(req, O_WRONLY, &fd) : 0;
+    int ret = is_by_descriptor ? replaced_open_unlinked(req, O_WRONLY, &fd) : 0;
     if (ret == 0)
         ret = size_set(req, fd, size, ret_stat);
-    if (ret == -ESTALE && attempt != ATTEMPT_BY_DESCRIPTOR)
+    if (ret == -ESTALE && !is_by_descriptor)
         replaced_note_refused(req, O_WRONLY | O_TRUNC);
     return ret;
 }

@@ -115,10 +115,8 @@ int lookup_run(struct request *req)
     lookup_reply_fini(&out);
     if (ret >= 0)
         ret = replaced_lookup(req, &args, &stat);
-    if (ret == -ENOENT)
-        replaced_miss(req, &args);
-    else if (ret < 0)
-        replaced_over(req);
+    if (ret < 0)
+        replaced_miss(req);
     if (ret == -ENOENT && !req->way)
         return negative_reply(req, name);
     if (ret >= 0)

@@ -164,18 +164,18 @@ static int open_answer(struct request *req)
 {
     const struct fuse_open_in *in = request_in(req);
     uint32_t flags = fuse_child_flags(req->fuse, in->flags);
-    enum attempt attempt = replaced_attempt(req);
+    const bool is_by_descriptor = replaced_is_by_descriptor(req);
     struct opened_file file = {};
     AUTO(fd) found = replaced_peek(req, request_inode(req));
     AUTO(fd) fd = replaced_take(req, request_inode(req), flags);
     int ret = 0;
 
     if (!fd)
-        ret = attempt == ATTEMPT_BY_DESCRIPTOR ? replaced_open_unlinked(req, flags, &fd)
-                                               : open_new(req, flags, &fd, &file);
+        ret = is_by_descriptor ? replaced_open_unlinked(req, flags, &fd)
+                               : open_new(req, flags, &fd, &file);
     if ((ret == -ESTALE || ret == -ENOENT) && found) /* it was opened with other flags */
         ret = replaced_open_again(req, found->inode, flags, &fd);
-    if (ret == -ESTALE && attempt != ATTEMPT_BY_DESCRIPTOR)
+    if (ret == -ESTALE && !is_by_descriptor)
         replaced_note_refused(req, flags);
     if (ret == -EACCES && fuse_cannot_read(req->fuse, in->flags))
         ret = open_new(req, in->flags, &fd, &file);

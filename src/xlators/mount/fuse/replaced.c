@@ -5,7 +5,6 @@
 #include <fcntl.h>
 
 #include "core/env.h"
-#include "fop/cache_lease.h"
 #include "fop/cluster_keys.h"
 
 enum {
@@ -105,26 +104,10 @@ static bool slot_make(struct fuse *fuse, int32_t pid, uint32_t flags)
     return !fuse->replaced_is_swept && (fuse->replaced_is_swept = true);
 }
 
-/* Returns the former value; 0 without a slot. */
-static uint64_t slot_set_missed(struct request *req, uint64_t missed)
-{
-    if (req->fuse->replaced_count == 0)
-        return 0;
-    HOLD(&req->fuse->mutex);
-    struct replaced *slot = slot_of_locked(req->fuse, (int32_t)req->in.pid);
-    if (!slot)
-        return 0;
-    const uint64_t former = slot->missed;
-    slot->missed = missed;
-    return former;
-}
-
 void replaced_note(struct request *req, uint32_t flags)
 {
     struct fuse *fuse = req->fuse;
 
-    if (slot_set_missed(req, 0)) /* of an earlier open(2) */
-        replaced_over(req);
     /* all threads that the mount's process cannot see have the number 0 */
     if (!req->in.pid || !slot_make(fuse, (int32_t)req->in.pid, flags))
         return;
@@ -190,24 +173,22 @@ static void slot_set_refused(struct request *req, const gfid_t *gfid)
         slot->refused = *gfid;
 }
 
-static uint64_t name_digest(const struct lookup_args *args)
+void replaced_miss(struct request *req)
 {
-    return 1 + (uint64_t)cache_name_hash(&args->parent->gfid, args->name);
-}
-
-void replaced_miss(struct request *req, const struct lookup_args *args)
-{
-    if (slot_set_missed(req, name_digest(args)))
-        replaced_over(req);
+    if (req->fuse->replaced_count == 0)
+        return;
+    HOLD(&req->fuse->mutex);
+    struct replaced *slot = slot_of_locked(req->fuse, (int32_t)req->in.pid);
+    if (!slot)
+        return;
+    slot->refused = gfid_null;
+    slot->until_ns = MIN(slot->until_ns, env_now_ns() + KEEP_NS);
 }
 
 int replaced_lookup(struct request *req, const struct lookup_args *args, struct iatt *stat)
 {
-    const uint64_t missed = slot_set_missed(req, 0);
     uint32_t flags;
 
-    if (missed && missed != name_digest(args))
-        replaced_over(req);
     slot_set_refused(req, &gfid_null);
     if (!S_ISREG(stat->mode) || !slot_wanted(req->fuse, (int32_t)req->in.pid, &stat->gfid, &flags))
         return 0;
@@ -277,16 +258,14 @@ void replaced_over(struct request *req)
     fd_unref(replaced_take(req, NULL, 0));
 }
 
-enum attempt replaced_attempt(struct request *req)
+bool replaced_is_by_descriptor(struct request *req)
 {
     if (req->fuse->replaced_count == 0)
-        return ATTEMPT_FIRST;
+        return false;
     const gfid_t *gfid = &request_inode(req)->gfid;
     HOLD(&req->fuse->mutex);
     const struct replaced *slot = slot_of_locked(req->fuse, (int32_t)req->in.pid);
-    if (!slot || slot->missed)
-        return ATTEMPT_FIRST;
-    return gfid_equal(&slot->refused, gfid) ? ATTEMPT_BY_DESCRIPTOR : ATTEMPT_BY_NAME;
+    return slot && gfid_equal(&slot->refused, gfid);
 }
 
 void replaced_note_refused(struct request *req, uint32_t flags)

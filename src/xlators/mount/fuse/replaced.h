@@ -19,9 +19,8 @@ void replaced_note(struct request *req, uint32_t flags);
  * until the file that *stat shows is open. Otherwise nothing happens. */
 must_check int replaced_lookup(struct request *req, const struct lookup_args *args,
                                struct iatt *stat);
-/* After a look-up that found nothing. That may end the open(2); but if Linux had cached the name,
- * it asks once more, and another file may have the name by then. */
-void replaced_miss(struct request *req, const struct lookup_args *args);
+/* After a look-up that failed. That may end the open(2), or Linux asks again. */
+void replaced_miss(struct request *req) nowait;
 /* Whether the thread's look-ups open what they find. */
 bool replaced_is_noted(const struct request *req) nowait;
 /* The file if a look-up has opened it for the thread, owned; else NULL. */
@@ -37,8 +36,7 @@ void replaced_over(struct request *req);
 /* An unlinked file can be opened through /proc/PID/fd, but must not be through an outdated name.
  * Both arrive as the same request. After ESTALE, Linux looks a name up again; a request that is
  * repeated without a LOOKUP therefore came through a descriptor. */
-enum attempt { ATTEMPT_FIRST, ATTEMPT_BY_NAME, ATTEMPT_BY_DESCRIPTOR };
-enum attempt replaced_attempt(struct request *req) nowait;
+bool replaced_is_by_descriptor(struct request *req) nowait;
 /* A first attempt is about to fail with ESTALE. */
 void replaced_note_refused(struct request *req, uint32_t flags);
 /* Opens a file that this mount has open, and that may have no name. *ret_fd is owned. */

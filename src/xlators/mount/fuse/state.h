@@ -104,7 +104,6 @@ struct replaced {
     uint64_t until_ns; /* 0: free */
     struct fd *fd;     /* of its second try */
     gfid_t refused;    /* the file of its first try, until it looks a name up */
-    uint64_t missed;   /* not 0: stands for a name that its latest lookup did not find */
 };
 
 struct caller { /* see requests_of_killed_end */
