@@ -69,8 +69,8 @@ def an_outdated_replica_gives_only_what_still_matches(test, clinic):
     volume.scrub()
     clinics.plug_disk(outdated)
     volume.gluster("start", "force")
-    volume.await_true(lambda: read(outdated.dir + "/one", 0, 3) == b"new", "repair lets heal go on")
-    check_copies(volume, "one", b"new" + old["one"][3:], 2)
+    volume.await_true(lambda: {read(brick.dir + "/one") for brick in (good, outdated)}
+                      == {b"new" + old["one"][3:]}, "one copy is repaired, and the other healed")
     test.equal(harness.errno_of(read, volume.root + "/other", 0, 3), errno.EIO, "never old data")
     test.equal(read(outdated.dir + "/other"), old["other"], "nor is the bad block copied")
     volume.delete()
