@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Mounts that change the same names wait for an entry's expiry at most once."""
 import contextlib
+import errno
 import os
 import random
 import time
@@ -38,6 +39,16 @@ def mix_in_new_directories(top, number, _):
                        lambda: os.listdir(directory)])()
 
 
+def make_and_remove_directories(top, *_):
+    directory, other = (top / name for name in random.sample("abc", 2))
+    try:
+        random.choice([directory.mkdir, directory.rmdir, lambda: directory.rename(other),
+                       lambda: ((directory / "x").write_bytes(b""), (directory / "x").unlink())])()
+    except OSError as error:
+        if error.errno not in (errno.ENOENT, errno.EEXIST, errno.ENOTEMPTY):
+            raise
+
+
 def case_of(step):
     def case(test, volume):
         mounts = [volume.mount(), volume.mount()]
@@ -51,5 +62,5 @@ def case_of(step):
 
 
 workers.main([case_of(step) for step in (replace_in_place, replace_from_a_private_directory,
-                                         replace_from_new_directories, mix_in_new_directories)],
-             __doc__)
+                                         replace_from_new_directories, mix_in_new_directories,
+                                         make_and_remove_directories)], __doc__)

@@ -31,13 +31,13 @@ static const struct operation operations[] = {
     [FUSE_GETATTR] = { "GETATTR", getattr_run, IN(getattr_in), OP_INODE | OP_CACHED },
     [FUSE_SETATTR] = { "SETATTR", setattr_run, IN(setattr_in), OP_GROUPS | OP_INODE | OP_CACHED },
     [FUSE_READLINK] = { "READLINK", readlink_run, 0, OP_GROUPS | OP_INODE },
-    [FUSE_SYMLINK] = { "SYMLINK", symlink_run, 4, OP_GROUPS | OP_CACHED },
-    [FUSE_MKNOD] = { "MKNOD", mknod_run, IN(mknod_in) + 2, OP_GROUPS | OP_CACHED },
-    [FUSE_MKDIR] = { "MKDIR", mkdir_run, IN(mkdir_in) + 2, OP_GROUPS | OP_CACHED },
-    [FUSE_UNLINK] = { "UNLINK", unlink_run, 2, OP_GROUPS },
-    [FUSE_RMDIR] = { "RMDIR", rmdir_run, 2, OP_GROUPS },
-    [FUSE_RENAME] = { "RENAME", rename_run, IN(rename_in) + 4, OP_GROUPS | OP_CACHED },
-    [FUSE_LINK] = { "LINK", link_run, IN(link_in) + 2, OP_GROUPS | OP_CACHED },
+    [FUSE_SYMLINK] = { "SYMLINK", symlink_run, 4, OP_GROUPS | OP_CACHED | OP_NAMES },
+    [FUSE_MKNOD] = { "MKNOD", mknod_run, IN(mknod_in) + 2, OP_GROUPS | OP_CACHED | OP_NAMES },
+    [FUSE_MKDIR] = { "MKDIR", mkdir_run, IN(mkdir_in) + 2, OP_GROUPS | OP_CACHED | OP_NAMES },
+    [FUSE_UNLINK] = { "UNLINK", unlink_run, 2, OP_GROUPS | OP_NAMES },
+    [FUSE_RMDIR] = { "RMDIR", rmdir_run, 2, OP_GROUPS | OP_NAMES },
+    [FUSE_RENAME] = { "RENAME", rename_run, IN(rename_in) + 4, OP_GROUPS | OP_CACHED | OP_NAMES },
+    [FUSE_LINK] = { "LINK", link_run, IN(link_in) + 2, OP_GROUPS | OP_CACHED | OP_NAMES },
     [FUSE_OPEN] = { "OPEN", open_run, IN(open_in), OP_GROUPS | OP_INODE },
     [FUSE_READ] = { "READ", read_run, IN(read_in), 0 },
     [FUSE_WRITE] = { "WRITE", write_run, IN(write_in), 0 },
@@ -59,7 +59,7 @@ static const struct operation operations[] = {
     [FUSE_SETLK] = { "SETLK", setlk_run, IN(lk_in), 0 },
     [FUSE_SETLKW] = { "SETLKW", setlkw_run, IN(lk_in), OP_SIGNALS },
     [FUSE_ACCESS] = { "ACCESS", access_run, IN(access_in), OP_GROUPS | OP_INODE },
-    [FUSE_CREATE] = { "CREATE", create_run, IN(create_in) + 2, OP_GROUPS | OP_CACHED },
+    [FUSE_CREATE] = { "CREATE", create_run, IN(create_in) + 2, OP_GROUPS | OP_CACHED | OP_NAMES },
     [FUSE_INTERRUPT] = { "INTERRUPT", interrupt_run, IN(interrupt_in), OP_INLINE | OP_NO_REPLY },
     [FUSE_BMAP] = { "BMAP", unsupported_run, 0, OP_EARLY },
     [FUSE_DESTROY] = { "DESTROY", destroy_run, 0, OP_EARLY },
@@ -69,7 +69,8 @@ static const struct operation operations[] = {
                             OP_INLINE | OP_NO_REPLY },
     [FUSE_FALLOCATE] = { "FALLOCATE", fallocate_run, IN(fallocate_in), 0 },
     [FUSE_READDIRPLUS] = { "READDIRPLUS", readdirplus_run, IN(read_in), OP_GROUPS | OP_CACHED },
-    [FUSE_RENAME2] = { "RENAME2", rename2_run, IN(rename2_in) + 4, OP_GROUPS | OP_CACHED },
+    [FUSE_RENAME2] = { "RENAME2", rename2_run, IN(rename2_in) + 4,
+                       OP_GROUPS | OP_CACHED | OP_NAMES },
     [FUSE_LSEEK] = { "LSEEK", lseek_run, IN(lseek_in), OP_SPARE },
     [FUSE_COPY_FILE_RANGE] = { "COPY_FILE_RANGE", copy_file_range_run, IN(copy_file_range_in), 0 },
     [FUSE_SYNCFS] = { "SYNCFS", unsupported_run, 0, OP_EARLY },
@@ -578,6 +579,7 @@ static int operation_run(struct request *req)
 {
     /* root may do everything anyway, and kernel threads (pid 0) have no /proc entry */
     const bool is_checked = (req->operation->flags & OP_GROUPS) && req->in.uid;
+    const uint64_t began_ns = req->operation->flags & OP_NAMES ? env_now_ns() : 0;
 
     if (is_checked && req->in.pid)
         groups_fill(req, false);
@@ -597,6 +599,8 @@ static int operation_run(struct request *req)
         groups_fill(req, true);
         ret = req->operation->run(req);
     }
+    if (began_ns)
+        coherence_note_change(req->fuse, began_ns);
     return removed_result(req, error_of_inode(req, ret));
 }
 

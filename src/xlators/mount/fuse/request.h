@@ -27,6 +27,7 @@ enum operation_flags {
     OP_INODE = 32, /* names no entry: "no such file" is about the inode that the kernel knew */
     OP_ANY_NODEID = 128, /* its nodeid need not name a live inode */
     OP_CACHED = 256,     /* the kernel caches its reply */
+    OP_NAMES = 512,      /* it changes a directory */
     OP_SPARE = 64, /* the kernel does well without it: after ENOSYS it does not ask again */
 };
 

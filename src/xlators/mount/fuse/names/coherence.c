@@ -9,6 +9,7 @@
 #define LATE_NS (10 * NS_PER_S)
 #define WARY_NS (60 * NS_PER_S)
 #define STALL_NS (100 * NS_PER_MS) /* a shorter wait for the lock is an ordinary delay */
+#define SLOW_CHANGE_NS (CACHE_KERNEL_NS / 2)
 #define RETRY_NS (200 * NS_PER_US)
 #define MISS_MEMORY_NS (5 * NS_PER_S)
 
@@ -224,6 +225,15 @@ static void note_stall(struct coherence *coherence, uint64_t until_ns)
     coherence->stall_end_ns = now_ns + CACHE_KERNEL_NS + CACHE_MARGIN_NS + STALL_NS;
 }
 
+/* Otherwise each of the mounts would stall once. */
+void coherence_note_change(struct fuse *fuse, uint64_t began_ns)
+{
+    const uint64_t now_ns = env_now_ns(), recalled_ns = fuse->coherence.name_recalled_ns;
+
+    if (now_ns >= began_ns + SLOW_CHANGE_NS && recalled_ns && now_ns < recalled_ns + CONTENDED_NS)
+        fuse->coherence.wary_until_ns = now_ns + WARY_NS;
+}
+
 static bool name_job_ends_locked(struct name_job *job, uint64_t until_ns)
 {
     while (!job->is_done &&
@@ -276,6 +286,7 @@ static void recall_name(struct fuse *fuse, const struct inode *dir,
     bool has_long_timeouts = !follows_leases(fuse->options.entry_timeout) ||
                              !follows_leases(fuse->options.negative_timeout);
 
+    fuse->coherence.name_recalled_ns = now_ns;
     contend(fuse, &dir->gfid, now_ns);
     if (change->kind == CHANGE_NAME_REMOVED)
         expiry_ns = MAX(expiry_ns,

@@ -23,7 +23,7 @@ enum {
 struct coherence { /* the tables are indexed by hash, and hold env's clock in 2^24 ns units */
     _Atomic uint64_t recalls;
     _Atomic uint64_t stalls, stall_end_ns; /* waits for a name to expire */
-    _Atomic uint64_t wary_until_ns;
+    _Atomic uint64_t wary_until_ns, name_recalled_ns;
     _Atomic uint32_t name_expiry[2][COHERENCE_NAMES]; /* [1]: of missing names */
     _Atomic uint32_t misses[COHERENCE_NAMES];         /* the lowest two bits are their count */
     _Atomic uint32_t dir_expiry[COHERENCE_DIRS];      /* the latest of their names */
@@ -38,6 +38,8 @@ void coherence_begin(struct request *req) nowait;
  * name is an entry of the request's directory, or NULL; mode is 0 if it is missing. */
 double coherence_attr_timeout(const struct request *req) nowait;
 double coherence_name_timeout(const struct request *req, const char *name, uint32_t mode) nowait;
+/* After a change of names, which may have waited for another mount's stall. */
+void coherence_note_change(struct fuse *fuse, uint64_t began_ns) nowait;
 /* Before a rename, which moves the kernel's entry with its timeout. */
 void coherence_note_rename(struct fuse *fuse, const struct rename_args *args, bool is_exchange)
     nowait;
