@@ -127,6 +127,7 @@ def the_listing_of_a_removed_directory_ends(test, volume):
     shutil.rmtree(other / "d")
     os.lseek(second, os.lseek(first, 0, os.SEEK_CUR), os.SEEK_SET)
     test.equal(os.listdir(second), [], "the entries after it")
+    test.equal(harness.errno_of(os.fsync, first), 0, "fsync of the directory")
     os.close(first)
     os.close(second)
 

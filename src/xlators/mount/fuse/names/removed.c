@@ -99,6 +99,18 @@ static bool is_on_the_way(uint32_t opcode)
            opcode == FUSE_READLINK;
 }
 
+/* An open directory that has been removed is empty, and has nothing to sync. */
+static int open_directory_result(struct request *req, int ret)
+{
+    const uint32_t opcode = req->in.opcode;
+    const bool lists = opcode == FUSE_READDIR || opcode == FUSE_READDIRPLUS;
+
+    if ((!lists && opcode != FUSE_FSYNCDIR) || !req->subjects.handles[0] ||
+        !is_gone(req, req->subjects.handles[0]->fd->inode))
+        return ret;
+    return lists ? -ENOENT : request_reply(req, NULL, 0);
+}
+
 int removed_result(struct request *req, int ret)
 {
     const bool has_path = req->subjects.inodes[0] && !req->subjects.handles[0];
@@ -111,8 +123,10 @@ int removed_result(struct request *req, int ret)
         retry_end(req);
         replaced_over(req);
     }
-    if (ret != -ESTALE || !has_path)
+    if (ret != -ESTALE)
         return ret;
+    if (!has_path)
+        return open_directory_result(req, ret);
     if (has_lost_twice(req))
         return -ENOENT;
     retry_begin(req);
