@@ -579,8 +579,9 @@ static int operation_run(struct request *req)
 {
     /* root may do everything anyway, and kernel threads (pid 0) have no /proc entry */
     const bool is_checked = (req->operation->flags & OP_GROUPS) && req->in.uid;
-    const uint64_t began_ns = req->operation->flags & OP_NAMES ? env_now_ns() : 0;
 
+    if (req->operation->flags & OP_NAMES)
+        req->change_began_ns = env_now_ns();
     if (is_checked && req->in.pid)
         groups_fill(req, false);
     if (is_checked && vouch_comes_first(req))
@@ -599,8 +600,7 @@ static int operation_run(struct request *req)
         groups_fill(req, true);
         ret = req->operation->run(req);
     }
-    if (began_ns)
-        coherence_note_change(req->fuse, began_ns);
+    coherence_note_change(req);
     return removed_result(req, error_of_inode(req, ret));
 }
 

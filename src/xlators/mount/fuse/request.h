@@ -53,7 +53,7 @@ struct request {
     struct call call;
     struct call_cancel cancel;
     struct cache_cover cover; /* see coherence.h, as the next */
-    uint64_t recalls_before;
+    uint64_t recalls_before, change_began_ns;
     struct subjects subjects;
     struct group_list *groups;
     struct ring_entry *entry; /* came over io_uring; NULL: over the device */

@@ -122,6 +122,17 @@ static bool is_missed_often(struct fuse *fuse, const gfid_t *dir, const char *na
     return count == MISSES_UNCACHED;
 }
 
+/* Otherwise each of the mounts would stall once. */
+void coherence_note_change(const struct request *req)
+{
+    struct coherence *coherence = &req->fuse->coherence;
+    const uint64_t recalled_ns = coherence->name_recalled_ns;
+    const uint64_t now_ns = req->change_began_ns && recalled_ns ? env_now_ns() : 0;
+
+    if (now_ns >= req->change_began_ns + SLOW_CHANGE_NS && now_ns < recalled_ns + CONTENDED_NS)
+        coherence->wary_until_ns = now_ns + WARY_NS;
+}
+
 double coherence_name_timeout(const struct request *req, const char *name, uint32_t mode)
 {
     struct fuse *fuse = req->fuse;
@@ -138,6 +149,7 @@ double coherence_name_timeout(const struct request *req, const char *name, uint3
             return 0;
         timeout_s = MIN(options->entry_timeout, (double)CACHE_KERNEL_NS / NS_PER_S);
     }
+    coherence_note_change(req);
     const bool is_wary = !S_ISDIR(mode) && now_ns < fuse->coherence.wary_until_ns;
     if (follows_leases(timeout_s) && (is_wary || is_dir_contended(fuse, dir, now_ns)))
         return 0;
@@ -223,15 +235,6 @@ static void note_stall(struct coherence *coherence, uint64_t until_ns)
         return;
     coherence->stalls++;
     coherence->stall_end_ns = now_ns + CACHE_KERNEL_NS + CACHE_MARGIN_NS + STALL_NS;
-}
-
-/* Otherwise each of the mounts would stall once. */
-void coherence_note_change(struct fuse *fuse, uint64_t began_ns)
-{
-    const uint64_t now_ns = env_now_ns(), recalled_ns = fuse->coherence.name_recalled_ns;
-
-    if (now_ns >= began_ns + SLOW_CHANGE_NS && recalled_ns && now_ns < recalled_ns + CONTENDED_NS)
-        fuse->coherence.wary_until_ns = now_ns + WARY_NS;
 }
 
 static bool name_job_ends_locked(struct name_job *job, uint64_t until_ns)

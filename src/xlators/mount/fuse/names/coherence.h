@@ -38,8 +38,8 @@ void coherence_begin(struct request *req) nowait;
  * name is an entry of the request's directory, or NULL; mode is 0 if it is missing. */
 double coherence_attr_timeout(const struct request *req) nowait;
 double coherence_name_timeout(const struct request *req, const char *name, uint32_t mode) nowait;
-/* After a change of names, which may have waited for another mount's stall. */
-void coherence_note_change(struct fuse *fuse, uint64_t began_ns) nowait;
+/* After a request. If it has changed names, it may have waited for another mount's stall. */
+void coherence_note_change(const struct request *req) nowait;
 /* Before a rename, which moves the kernel's entry with its timeout. */
 void coherence_note_rename(struct fuse *fuse, const struct rename_args *args, bool is_exchange)
     nowait;
