@@ -134,4 +134,5 @@ def the_listing_of_a_removed_directory_ends(test, volume):
 
 workers.main([a_pruned_cache_gives_no_estale, a_replaced_name_is_never_missing,
               a_file_that_another_mount_appends_to_can_be_linked, what_is_in_use_answers_fstat,
-              a_removed_working_directory_is_empty, the_listing_of_a_removed_directory_ends], __doc__)
+              a_removed_working_directory_is_empty,
+              the_listing_of_a_removed_directory_ends], __doc__)

@@ -67,11 +67,15 @@ static bool is_second_attempt(const struct request *req, const struct inode *ino
     return false;
 }
 
-/* ESTALE has other causes too, and those must not look like a missing name. */
+/* ESTALE has other causes too, and those must not look like a missing name. A missing root is a
+ * failed brick, not an empty volume. */
 static bool is_gone(struct request *req, struct inode *inode)
 {
     struct stat_args args = { .inode = inode };
     struct stat_reply out = { 0 };
+
+    if (gfid_is_root(&inode->gfid))
+        return false;
     const int ret = fop_stat(fuse_child(req->fuse), &req->call, &args, &out);
     const uint32_t links = out.stat.nlink;
 
