@@ -47,7 +47,9 @@ static void stat_of_an_unchanged_file_costs_nothing(void)
 
     check_equal(size_step_for_stat(&size, 100, OTHER), SIZE_KEEP);
     size_note_open(&size, 100, false);
-    check_equal(size_step_for_stat(&size, 100, OTHER), SIZE_REFRESH);
+    check_equal(size_step_for_stat(&size, 100, OTHER), SIZE_KEEP);
+    size_note_open(&size, 200, false);
+    check_equal(size_step_for_stat(&size, 200, OTHER), SIZE_REFRESH);
 }
 
 static void only_the_writer_knows_that_its_write_is_complete(void)

@@ -42,7 +42,10 @@ void size_note_attributes(struct kernel_size *size, uint64_t bytes)
 void size_note_open(struct kernel_size *size, uint64_t bytes, bool is_settled)
 {
     size->shown = size->given = bytes;
-    size->certain = is_settled ? bytes : 0;
+    if (is_settled)
+        size->certain = bytes;
+    else
+        lower_to(&size->certain, bytes);
 }
 
 void size_note_check(struct kernel_size *size, uint64_t bytes)
