@@ -557,12 +557,6 @@ static void groups_fill(struct request *req, bool fresh)
     req->call.group_count = req->groups ? req->groups->count : 0;
 }
 
-void request_groups(struct request *req)
-{
-    if (!req->groups && req->in.pid)
-        groups_fill(req, false);
-}
-
 /* An inode that went away under its name: with ESTALE the kernel looks the name up anew (it may be
  * another file's by now, as after a rename over it); ENOENT it would pass on. */
 static int error_of_inode(const struct request *req, int ret)
@@ -634,15 +628,24 @@ static bool runs_as_opener(const struct request *req)
 }
 
 /* Where id-mapped mounts are allowed, Linux leaves the caller out: see thread_ids.h. */
-static void caller_identify(struct request *req)
+static void caller_identify(struct request *req, bool is_opener_enough)
 {
-    const struct thread_ids ids = runs_as_opener(req)
+    const struct thread_ids ids = is_opener_enough
                                       ? req->subjects.handles[0]->opener
                                       : thread_ids_get(&req->fuse->threads, req->in.pid);
 
+    req->has_openers_ids = is_opener_enough;
     req->in.uid = ids.uid;
     req->in.gid = ids.gid;
     call_fill_ids(req);
+}
+
+void request_groups(struct request *req)
+{
+    if (req->has_openers_ids && req->in.pid)
+        caller_identify(req, false);
+    if (!req->groups && req->in.pid)
+        groups_fill(req, false);
 }
 
 static int request_run(struct request *req)
@@ -652,7 +655,7 @@ static int request_run(struct request *req)
     if (req->body_bytes < req->operation->body_min)
         return -EINVAL;
     if (req->in.uid == UID_UNKNOWN && (req->fuse->flags & WIRE_INIT_ALLOW_IDMAP))
-        caller_identify(req);
+        caller_identify(req, runs_as_opener(req));
     if (req->operation->flags & OP_EARLY)
         return req->operation->run(req);
     if (reads_directly(req) && fuse_fiber_is_alone(req->fuse))

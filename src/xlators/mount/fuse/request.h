@@ -62,6 +62,7 @@ struct request {
     uint32_t landed_bytes;
     uint32_t body_bytes;
     bool groups_remembered, interrupted;
+    bool has_openers_ids; /* in place of the caller's, until request_groups */
     uint64_t way;         /* 0: by names; see alias.h */
     bool is_abandoned;    /* its caller was killed, and answered by another fiber */
     _Atomic bool replied; /* by its handler, or for a caller that is being killed */
