@@ -67,12 +67,21 @@ static void clones_start(struct fuse *fuse)
     }
 }
 
+static uint64_t threads_forget(struct fuse *fuse)
+{
+    thread_cache_empty(&fuse->threads);
+    replaced_expire(fuse);
+    return 2 * NS_PER_S;
+}
+
 static void chores_start(struct fuse *fuse)
 {
     int ret = fuse_chore_start(fuse, "fuse killed readers", requests_of_killed_end);
 
     if (ret == 0)
         ret = fuse_chore_start(fuse, "fuse open files", pages_poll);
+    if (ret == 0)
+        ret = fuse_chore_start(fuse, "fuse callers", threads_forget);
     if (ret == 0 && fuse->options.lru_limit)
         ret = fuse_chore_start(fuse, "fuse limit", limit_keep);
     if (ret < 0)

@@ -64,59 +64,28 @@ void replaced_drop_all(struct fuse *fuse)
         ;
 }
 
-/* A second later. false: there is nothing to sweep any more, or the mount ends, which drops all. */
-static bool sweeping_goes_on(struct fuse *fuse)
+void replaced_expire(struct fuse *fuse)
 {
-    uint64_t until_ns = env_now_ns() + NS_PER_S;
-
-    HOLD(&fuse->mutex);
-    fuse->replaced_is_swept = fuse->replaced_count > 0;
-    while (fuse->replaced_is_swept && !fuse->stopping &&
-           fcond_wait_until(&fuse->changed, &fuse->mutex, "fuse: replaced", until_ns) == 0)
+    while (fuse->replaced_count > 0 && slot_expire(fuse, env_now_ns()))
         ;
-    return fuse->replaced_is_swept && !fuse->stopping;
-}
-
-static void sweep_run(void *arg)
-{
-    struct fuse *fuse = arg;
-
-    while (sweeping_goes_on(fuse))
-        while (slot_expire(fuse, env_now_ns()))
-            ;
-    fuse_fiber_leave(fuse);
-}
-
-/* true: somebody has to sweep. */
-static bool slot_make(struct fuse *fuse, int32_t pid, uint32_t flags)
-{
-    HOLD(&fuse->mutex);
-    struct replaced *slot = slot_of_locked(fuse, pid);
-    if (slot) { /* noted already */
-        slot->until_ns = env_now_ns() + WAIT_NS;
-        return false;
-    }
-    slot = slot_free_locked(fuse);
-    if (!slot)
-        return false; /* many at once: the others see ESTALE */
-    *slot = (struct replaced){ .pid = pid, .flags = flags, .until_ns = env_now_ns() + WAIT_NS };
-    fuse->replaced_count++;
-    return !fuse->replaced_is_swept && (fuse->replaced_is_swept = true);
 }
 
 void replaced_note(struct request *req, uint32_t flags)
 {
     struct fuse *fuse = req->fuse;
+    const int32_t pid = (int32_t)req->in.pid;
 
-    /* all threads that the mount's process cannot see have the number 0 */
-    if (!req->in.pid || !slot_make(fuse, (int32_t)req->in.pid, flags))
+    if (!pid) /* all threads that the mount's process cannot see have the number 0 */
         return;
-    fuse_fiber_enter(fuse);
-    if (fiber_start("fuse replaced", sweep_run, fuse) == 0)
-        return;
-    fuse_fiber_leave(fuse);
     HOLD(&fuse->mutex);
-    fuse->replaced_is_swept = false; /* by the next one, or at the end of the mount */
+    struct replaced *slot = slot_of_locked(fuse, pid) ?: slot_free_locked(fuse);
+    if (!slot)
+        return; /* many at once: the others see ESTALE */
+    if (!slot->until_ns) {
+        *slot = (struct replaced){ .pid = pid, .flags = flags };
+        fuse->replaced_count++;
+    }
+    slot->until_ns = env_now_ns() + WAIT_NS;
 }
 
 /* Linux looks twice when the name means another file than it thought: what was opened for the first

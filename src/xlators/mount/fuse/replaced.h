@@ -45,5 +45,7 @@ must_check int replaced_open_again(struct request *req, struct inode *inode, uin
 /* -ESTALE unless this mount has the file open. *ret_fd is owned. */
 must_check int replaced_open_unlinked(struct request *req, uint32_t flags, struct fd **ret_fd);
 
+/* Now and then. */
+void replaced_expire(struct fuse *fuse);
 /* At the end of the mount. */
 void replaced_drop_all(struct fuse *fuse);

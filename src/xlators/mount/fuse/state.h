@@ -174,7 +174,6 @@ struct fuse {
     _Atomic unsigned replaced_count;
     struct retry retries[RETRYING_THREADS]; /* by thread */
     struct caller callers[FUSE_CALLERS_KNOWN]; /* of one chore */
-    bool replaced_is_swept;                    /* under mutex */
     _Atomic uint64_t told[FUSE_TOLD_MAX];      /* see attr_is_told */
     _Atomic uint64_t requests, interrupts, bytes_read, bytes_written;
 };

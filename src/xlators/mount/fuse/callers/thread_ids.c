@@ -63,6 +63,15 @@ void thread_cache_probe(struct thread_cache *cache)
                                  st.st_ino == INITIAL_PID_NAMESPACE;
 }
 
+void thread_cache_empty(struct thread_cache *cache)
+{
+    for (int i = 0; i < THREADS_CACHED; i++) {
+        HOLD(&cache->slots[i].mutex);
+        slot_close(&cache->slots[i]);
+        cache->slots[i].thread = 0;
+    }
+}
+
 void thread_cache_fini(struct thread_cache *cache)
 {
     for (int i = 0; i < THREADS_CACHED; i++) {

@@ -37,6 +37,8 @@ struct thread_cache {
 void thread_cache_init(struct thread_cache *cache) nowait;
 /* Finds out what this host offers, before the first thread_ids_get. */
 void thread_cache_probe(struct thread_cache *cache);
+/* Closes the pidfds, most of which belong to threads that have ended. */
+void thread_cache_empty(struct thread_cache *cache) nowait;
 void thread_cache_fini(struct thread_cache *cache) nowait;
 /* Both are UID_UNKNOWN for a thread that is gone or outside our pid namespace, and for a kernel
  * thread, which like nfsd's acts for somebody else. */
