@@ -367,7 +367,8 @@ def make_unwritable(test, disk, mib):
 
 def unwritable_blocks(test):
     # Zeroing the inode table later would punch a hole into the image, which makes room.
-    disk = Disk(test, "ext4", 64, "-b", "4096", "-E", "lazy_itable_init=0")
+    # Blocks reserved for root would stay writable, and could hold the control's 4 MiB.
+    disk = Disk(test, "ext4", 64, "-b", "4096", "-m", "0", "-E", "lazy_itable_init=0")
     brick = disk.brick()
     mount = test.mount("ours", brick, stack="ctime")
     top, kept, more = mount.dir, os.urandom(MIB), os.urandom(4 * MIB)
