@@ -20,7 +20,7 @@ import selection
 # --sample: the three layouts that most sites use. A release runs every program on every layout.
 EVERYWHERE = "sqlite_wal mixed_io"
 SAMPLE = {
-    "replica-a": "sqlite_journal sed_in_place git spool shared_cache",
+    "replica-a": "sqlite_journal sed_in_place git spool",
     "virt-a": "qcow2 rsync",
     "dispersed-a": "lmdb maildir",
 }
