@@ -52,6 +52,30 @@ def a_pruned_cache_gives_no_estale(test, volume):
     test.equal(errors, [set()] * 6, "unexpected errors")
 
 
+def a_name_is_made_in_the_directory_that_the_path_has_now(test, volume):
+    """The kernel keeps an outdated entry here, so that no race is needed."""
+    volume.set("performance.cache-lease", "off")
+    mount = volume.mount(args=["--entry-timeout=600", "--attribute-timeout=600"]).path
+    other = volume.mount().path
+    (mount / "file").touch()
+    calls = {"mkdir": lambda path: os.mkdir(f"{path}/"), "mknod": os.mkfifo,
+             "symlink": lambda path: os.symlink("x", path),
+             "link": lambda path: os.link(mount / "file", path)}
+    for name, make in calls.items():
+        for directory, expected in (f"{name}-replaced", 0), (f"{name}-removed", errno.ENOENT):
+            (other / directory).mkdir()
+            (mount / directory).stat()
+            (other / directory).rmdir()
+            if not expected:
+                (other / directory).mkdir()
+            test.equal(harness.errno_of(make, mount / directory / "new"), expected, directory)
+    (other / "outer").mkdir()
+    (mount / "outer").stat()
+    (other / "outer").rmdir()
+    (other / "outer/inner").mkdir(parents=True)
+    test.equal(harness.errno_of(os.mkdir, mount / "outer/inner/new"), 0, "an outer directory")
+
+
 def replace(top, number, _):
     (top / f"new{number}").write_bytes(b"new")
     (top / f"new{number}").replace(top / "file")
@@ -132,7 +156,8 @@ def the_listing_of_a_removed_directory_ends(test, volume):
     os.close(second)
 
 
-workers.main([a_pruned_cache_gives_no_estale, a_replaced_name_is_never_missing,
+workers.main([a_pruned_cache_gives_no_estale, a_name_is_made_in_the_directory_that_the_path_has_now,
+              a_replaced_name_is_never_missing,
               a_file_that_another_mount_appends_to_can_be_linked, what_is_in_use_answers_fstat,
               a_removed_working_directory_is_empty,
               the_listing_of_a_removed_directory_ends], __doc__)

@@ -9,6 +9,7 @@
 #include "fop/rename_flags.h"
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/file.h"
 #include "xlators/mount/fuse/inode_state.h"
@@ -119,6 +120,9 @@ int lookup_run(struct request *req)
         replaced_miss(req);
     if (ret == -ENOENT && !req->way)
         return negative_reply(req, name);
+    /* Linux would not try the path again. It does when the request that follows gives ESTALE. */
+    if (ret == -ESTALE && caller_creates_name(req, name))
+        return -ENOENT;
     if (ret >= 0)
         moved_lookup(req, &stat);
     return ret < 0 ? ret : entry_reply(req, name, &stat);

@@ -2,6 +2,7 @@
 #include "xlators/mount/fuse/callers/caller_syscall.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -88,6 +89,64 @@ void caller_await_progress(uint32_t pid)
         env_sleep(ASLEEP_POLL_NS);
         ticks = ticks_if_runnable(pid);
     }
+}
+
+/* The argument that has the path to create, or -1. */
+static int new_path_argument(long number)
+{
+    switch (number) {
+#ifdef SYS_mkdir
+    case SYS_mkdir:
+    case SYS_mknod:
+        return 0;
+    case SYS_link:
+    case SYS_symlink:
+#endif
+    case SYS_mkdirat:
+    case SYS_mknodat:
+        return 1;
+    case SYS_symlinkat:
+        return 2;
+    case SYS_linkat:
+        return 3;
+    default:
+        return -1;
+    }
+}
+
+struct caller_path {
+    uint32_t pid;
+    unsigned long address;
+    char text[PATH_MAX + 1]; /* begins as zeros */
+};
+
+static void path_read_hop(void *arg)
+{
+    struct caller_path *caller = arg;
+    const struct iovec iov = { caller->text, PATH_MAX };
+    char path[64];
+
+    snprintf(path, sizeof(path), "/proc/%u/mem", caller->pid);
+    AUTO_FD fd = env_openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
+    if (fd >= 0 && env_preadv(fd, &iov, 1, (off_t)caller->address) < 0)
+        caller->text[0] = '\0';
+}
+
+bool caller_creates_name(const struct request *req, const char *name)
+{
+    unsigned long arguments[ARGUMENTS_READ] = { 0 };
+    const int index = new_path_argument(syscall_of(req, arguments));
+    AUTO_FREE struct caller_path *caller = index < 0 ? NULL : calloc(1, sizeof(*caller));
+
+    if (!caller)
+        return false;
+    caller->pid = req->in.pid;
+    caller->address = arguments[index];
+    hop(pool_default(), path_read_hop, caller);
+    for (size_t end = strlen(caller->text); end > 0 && caller->text[end - 1] == '/'; end--)
+        caller->text[end - 1] = '\0';
+    const char *slash = strrchr(caller->text, '/');
+    return strcmp(slash ? slash + 1 : caller->text, name) == 0;
 }
 
 enum caller_syscall caller_syscall(const struct request *req)

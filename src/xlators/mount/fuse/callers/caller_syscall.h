@@ -14,6 +14,8 @@ enum caller_syscall {
 };
 
 enum caller_syscall caller_syscall(const struct request *req);
+/* Whether the call is mkdir, mknod, symlink or link, and its new path ends with this name. */
+bool caller_creates_name(const struct request *req, const char *name);
 /* Waits until a thread that a reply has woken sleeps again, or has had some CPU time. */
 void caller_await_progress(uint32_t pid);
 /* Whether it runs or waits for a CPU, as far as /proc shows. */
