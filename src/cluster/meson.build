@@ -23,5 +23,6 @@ cluster_sources = files(
     'readdir.c',
     'relock.c',
     'standings.c',
+    'victim.c',
     'view.c',
 )

@@ -3,6 +3,7 @@
  * that are current for all of them. */
 #include <fcntl.h>
 
+#include "cluster/victim.h"
 #include "fop/fop_codec.h"
 #include "fop/migration.h"
 #include "xlators/cluster/disperse/operations.h"
@@ -170,18 +171,31 @@ static int begin_once(struct entry_txn *txn)
     return ret;
 }
 
+static bool has_other_victim(const struct entry_txn *txn, uint64_t searched_ns)
+{
+    const struct victim_search search = { txn->name, searched_ns, txn->victim };
+    const struct claim *claim = txn->claim;
+
+    while (claim->inode != target_parent(txn))
+        claim++;
+    return victim_is_outdated(&search, claim->burst, &txn->view, bricks_first(txn->view.members));
+}
+
 static int begin(struct entry_txn *txn, const void *args)
 {
+    const bool may_remove = txn->op == FOP_RMDIR || txn->op == FOP_RENAME;
     uint64_t until_ns = 0;
 
     for (unsigned attempt = 1;; attempt++) {
-        int ret = txn->op == FOP_RMDIR || txn->op == FOP_RENAME ? find_victim(txn, args) : 0;
+        const uint64_t searched_ns = may_remove ? env_now_ns() : 0;
+        int ret = may_remove ? find_victim(txn, args) : 0;
         if (ret == 0)
             ret = begin_once(txn);
-        if (ret == 0)
+        if (ret == 0 &&
+            !(may_remove && attempt < RACE_ATTEMPTS && has_other_victim(txn, searched_ns)))
             return 0;
         leave_claims(txn);
-        if (!(txn->victim && error_is_absent(ret) && attempt < RACE_ATTEMPTS) &&
+        if (ret < 0 && !(txn->victim && error_is_absent(ret) && attempt < RACE_ATTEMPTS) &&
             !(ret == -ENOTCONN && cluster_may_retry(&txn->disperse->cluster, &until_ns)))
             return ret;
     }

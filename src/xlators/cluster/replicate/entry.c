@@ -3,6 +3,7 @@
  * one directory at the same time and all bricks agree on the winner of a race. */
 #include <fcntl.h>
 
+#include "cluster/victim.h"
 #include "fop/fop_codec.h"
 #include "fop/name_hash.h"
 #include "xlators/cluster/replicate/compound.h"
@@ -96,6 +97,32 @@ static const struct replica_burst *burst_of(const struct txn *txn, const struct 
     while (claim->inode != inode)
         claim++;
     return claim_burst(claim);
+}
+
+static bool has_other_victim(const struct txn *txn, enum fop op, const struct entries *entries,
+                             const struct victim_search *search)
+{
+    const struct replica_burst *burst = burst_of(txn, entries->parent[entries->count - 1]);
+
+    return (op == FOP_RMDIR || op == FOP_RENAME) &&
+           victim_is_outdated(search, &burst->base, &txn->view,
+                              bricks_first(txn->view.members & burst->sources));
+}
+
+static int begin_with_victim(struct txn *txn, struct call *call, enum fop op,
+                             const struct entries *entries, struct inode **victim)
+{
+    for (unsigned attempt = 1;; attempt++) {
+        struct victim_search search = { entries->name[entries->count - 1], env_now_ns(), NULL };
+        const int ret = begin(txn, call, op, entries, victim);
+        search.found = *victim;
+        if (attempt == RACE_ATTEMPTS)
+            return ret;
+        if (ret == 0 && has_other_victim(txn, op, entries, &search))
+            txn_end(txn);
+        else if (!*victim || !error_is_absent(ret))
+            return ret;
+    }
 }
 
 /* In a directory that awaits healing, the operation must find the same name on every brick. */
@@ -237,17 +264,13 @@ int replicate_entry(struct replicate *rep, struct call *call, enum fop op, const
     const struct entries entries = entries_of(op, args);
     struct txn txn = { .rep = rep };
     AUTO(inode) victim = NULL;
-    unsigned attempts = 0;
-    int ret;
 
     for (unsigned i = 0; i < entries.count; i++)
         if (names_is_private(call, entries.parent[i], entries.name[i]))
             return -EPERM;
     if (creates_inode(op) && !dict_get(*fop_args_xdata(op, args), "gfid-req"))
         return -EPERM; /* the bricks would not agree on a gfid */
-    do
-        ret = begin(&txn, call, op, &entries, &victim);
-    while (victim && error_is_absent(ret) && ++attempts < RACE_ATTEMPTS);
+    int ret = begin_with_victim(&txn, call, op, &entries, &victim);
     if (ret < 0)
         return ret;
     ret = run_entry(&txn, &entries, op, args, reply);
