@@ -112,6 +112,8 @@ must_check int burst_open(struct claim *claim);
 bool burst_is_viable(const struct disperse_burst *burst, brick_set bricks) nowait;
 /* Continues with these bricks only. Call burst_exclude_stale before acknowledging anything. */
 void burst_keep(struct disperse_burst *burst, brick_set survivors) nowait;
+/* The same with those that have succeeded. */
+void burst_keep_succeeded(struct disperse_burst *burst, const struct fanout *fan) nowait;
 /* Durably puts the active bricks ahead of all others, unless they are. -ENOTCONN. */
 must_check int burst_exclude_stale(struct disperse_burst *burst, enum part part);
 /* Makes the settled changes to a file durable as its next version, and undoes later ones. */

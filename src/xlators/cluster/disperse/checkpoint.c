@@ -20,20 +20,34 @@ bool burst_is_viable(const struct disperse_burst *burst, brick_set bricks)
            bricks_count(bricks) >= MIN(burst->disperse->quorum_count, burst->base.cluster->count);
 }
 
-void burst_keep(struct disperse_burst *burst, brick_set survivors)
+static void keep(struct disperse_burst *burst, brick_set survivors)
 {
-    if (!(burst_active(burst) & ~survivors))
-        return;
     for (unsigned part = 0; part < PARTS; part++) {
         burst->dropped[part] = burst->excludes_stale[part] ? 0 : burst->dropped[part];
         burst->dropped[part] |= burst->current & ~survivors;
     }
-    guards_count(GUARD_COPY_BLAMED);
     if (burst->current & ~survivors) /* the mark of a running burst is no pending heal */
         burst_retire(&burst->base);
     burst->current &= survivors;
     burst->healing &= survivors;
     burst->excludes_stale[PART_CONTENTS] = burst->excludes_stale[PART_METADATA] = false;
+}
+
+void burst_keep(struct disperse_burst *burst, brick_set survivors)
+{
+    if (!(burst_active(burst) & ~survivors))
+        return;
+    guards_count(GUARD_COPY_BLAMED);
+    keep(burst, survivors);
+}
+
+/* A removal locks only the directory, so it can have reached some bricks during the file's burst.
+ * Those have missed nothing, but they are left behind in case the removal fails. */
+void burst_keep_succeeded(struct disperse_burst *burst, const struct fanout *fan)
+{
+    burst_keep(burst, legs_succeeded(fan) | legs_absent(fan));
+    if (burst_active(burst) & legs_absent(fan))
+        keep(burst, legs_succeeded(fan));
 }
 
 /* Continues with the bricks that have succeeded. Without enough, the burst is over. */
@@ -42,7 +56,7 @@ static int keep_succeeded(struct disperse_burst *burst, const struct fanout *fan
     const brick_set asked = burst_active(burst), done = legs_succeeded(fan);
 
     if (is_decodable(burst->disperse, done & burst->current)) {
-        burst_keep(burst, done);
+        burst_keep_succeeded(burst, fan);
         return 0;
     }
     burst->is_broken = true;

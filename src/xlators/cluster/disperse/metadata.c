@@ -55,12 +55,15 @@ static int change_claimed(struct disperse_burst *burst, struct call *call, enum 
     if (!burst_is_viable(burst, done)) { /* the next burst decides what the attributes are */
         burst->is_broken = true;
         burst_retire(&burst->base);
-        return lost || legs_failed_with(fan, -FOP_OUTDATED) ? -ENOTCONN : -EIO;
+        if (lost || legs_failed_with(fan, -FOP_OUTDATED))
+            return -ENOTCONN;
+        return (done | legs_absent(fan)) == view.members ? -ESTALE : -EIO; /* it is being removed */
     }
     burst->is_changed[PART_METADATA] = burst->is_unsynced[PART_METADATA] = true;
-    burst_keep(burst, done);
-    if (burst_exclude_stale(burst, PART_METADATA) < 0)
-        return -ENOTCONN;
+    burst_keep_succeeded(burst, fan);
+    ret = burst_exclude_stale(burst, PART_METADATA);
+    if (ret < 0)
+        return error_is_absent(ret) ? -ESTALE : -ENOTCONN;
     view_await_cache_leases(&view, done);
     ret = fanout_take(fan, bricks_first(done & burst->current), reply);
     if (fop_reply_poststat(op, reply)) {
