@@ -8,6 +8,8 @@
 #include "fop/lock_keys.h"
 #include "xlators/cluster/disperse/operations.h"
 
+#define REMOVAL_NS (2 * NS_PER_S) /* from its first brick to its last */
+
 unsigned disperse_choose(const struct cluster *cluster, const gfid_t *gfid, brick_set set)
 {
     brick_set local = 0;
@@ -153,8 +155,30 @@ static void note_difference(const struct inquiry *inquiry, const struct survey *
     (void)!marks_request_heal(&view, survey->known & view.members, inode, survey->type); /* later */
 }
 
+int disperse_damage_error(struct disperse *disperse, struct inode *inode, brick_set lacking)
+{
+    const struct call call = { .pid = PID_SELF_HEAL, .fail_fast = true };
+    const struct cluster_view view = view_connected(&disperse->cluster, &call);
+    AUTO(dict) xdata = survey_request(NULL); /* no cache answers it */
+    const struct stat_args in = { .inode = inode, .xdata = xdata };
+
+    if (!xdata || !inode || is_decodable(disperse, disperse->cluster.all & ~lacking))
+        return -EIO;
+    for (uint64_t pause_ns = NS_PER_MS; pause_ns < REMOVAL_NS; pause_ns *= 2) {
+        env_sleep(pause_ns);
+        AUTO(fanout) fan = view_fanout(&view, view.members, FOP_STAT, &in);
+        brick_set gone = legs_absent(fan);
+        for_each_brick(i, legs_succeeded(fan))
+            gone |= stat_of(fan, i)->nlink == 0 ? BRICK_BIT(i) : 0;
+        if (is_decodable(disperse, gone))
+            return -ESTALE;
+    }
+    return -EIO;
+}
+
 /* With every brick at hand, a file that cannot be read must still be found, to be deleted. */
-static int answer_damaged(struct inquiry *inquiry, const struct survey *survey, void *reply)
+static int answer_damaged(struct inquiry *inquiry, struct inode *inode, const struct survey *survey,
+                          void *reply)
 {
     const struct fanout *fan = inquiry->fan;
     const brick_set all = inquiry->disperse->cluster.all;
@@ -163,7 +187,7 @@ static int answer_damaged(struct inquiry *inquiry, const struct survey *survey, 
     if ((legs_succeeded(fan) | legs_absent(fan)) != all)
         return legs_error(fan, all & ~legs_absent(fan));
     if (survey->type == S_IFDIR)
-        return -EIO;
+        return disperse_damage_error(inquiry->disperse, inode, legs_absent(fan));
     for_each_brick(i, survey->known)
         if (survey->of[i].version[PART_CONTENTS] % VERSION_HEALING >
             survey->of[newest].version[PART_CONTENTS] % VERSION_HEALING)
@@ -208,14 +232,14 @@ static int answer(struct inquiry *inquiry, brick_set holders, void *reply)
         if (ret == 0)
             ret = answer_locked(inquiry, &claim, reply);
         burst_leave(&claim);
-        return ret == -EIO ? answer_damaged(inquiry, &survey, reply) : ret;
+        return ret == -EIO ? answer_damaged(inquiry, inode, &survey, reply) : ret;
     }
     const brick_set current = survey_current(disperse, &survey);
     const brick_set sources = attribute_sources(disperse, inquiry->fan, &survey, current);
     if (is_decodable(disperse, holders))
         note_difference(inquiry, &survey, inode);
     if (!current || !sources)
-        return answer_damaged(inquiry, &survey, reply);
+        return answer_damaged(inquiry, inode, &survey, reply);
     take(disperse, inquiry->fan, sources, survey.of[bricks_first(current)].size, reply);
     return 0;
 }
@@ -414,8 +438,9 @@ int disperse_sources(struct disperse *disperse, struct inode *inode, enum part p
                                                              survey_current(disperse, &survey))
                                          : survey_newest(disperse, &survey, part);
     if (!*ret_sources)
-        return (survey.known | legs_absent(fan)) == all ? -EIO
-                                                        : legs_error(fan, all & ~legs_absent(fan));
+        return (survey.known | legs_absent(fan)) == all
+                   ? disperse_damage_error(disperse, inode, legs_absent(fan))
+                   : legs_error(fan, all & ~legs_absent(fan));
     /* After an interrupted burst one brick's listing may lack names that the others have. */
     if (part == PART_METADATA || !(survey_dirty(&survey, DIRTY_RUNNING) & *ret_sources))
         return 0;

@@ -14,6 +14,10 @@ must_check int disperse_restat(struct disperse *disperse, struct iatt *stat);
 /* The bricks from which that part of the inode may be read now. */
 must_check int disperse_sources(struct disperse *disperse, struct inode *inode, enum part part,
                                 brick_set *ret_sources);
+/* The error for an inode that cannot be read although every brick has replied: -EIO, or -ESTALE if
+ * those that lack it were only the first to remove it. May wait two seconds to find that out. */
+must_check int disperse_damage_error(struct disperse *disperse, struct inode *inode,
+                                     brick_set lacking);
 /* One brick of a set that is not empty: a local one, or one by gfid. */
 unsigned disperse_choose(const struct cluster *cluster, const gfid_t *gfid, brick_set set) nowait;
 

@@ -175,7 +175,8 @@ int disperse_on_all(struct disperse *disperse, struct call *call, enum fop op, c
         return fanout_take(fan, bricks_first(done), reply);
     if (is_decodable(disperse, absent))
         return legs_error(fan, absent);
-    return (done | absent) == all ? -EIO : legs_error(fan, all & ~absent);
+    return (done | absent) == all ? disperse_damage_error(disperse, fop_subject(op, args), absent)
+                                  : legs_error(fan, all & ~absent);
 }
 
 /* Fragments have offsets and alignments of their own, and a sync takes a checkpoint. */
