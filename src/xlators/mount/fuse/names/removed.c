@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "fop/cluster_keys.h"
+#include "fop/uncached.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/replaced.h"
@@ -69,15 +69,14 @@ static bool is_second_attempt(const struct request *req, const struct inode *ino
 }
 
 /* ESTALE has other causes too, and those must not look like a missing name. A missing root is a
- * failed brick, not an empty volume. The keys get past the cache, whose recall may be under way. */
+ * failed brick, not an empty volume. The cache's recall may still be under way. */
 static bool is_gone(struct request *req, struct inode *inode)
 {
     AUTO(dict) xdata = dict_new();
     struct stat_args args = { .inode = inode, .xdata = xdata };
     struct stat_reply out = { 0 };
 
-    if (gfid_is_root(&inode->gfid) || !xdata || dict_set_int(xdata, UNLINKED_KEY, 1) < 0 ||
-        dict_set_int(xdata, QUORUM_SUFFICES_KEY, 1) < 0)
+    if (gfid_is_root(&inode->gfid) || !xdata || uncached_request(xdata) < 0)
         return false;
     const int ret = fop_stat(fuse_child(req->fuse), &req->call, &args, &out);
     const uint32_t links = out.stat.nlink;
