@@ -15,6 +15,7 @@ from xml.etree import ElementTree
 
 import application
 import cluster
+import fragments
 import harness
 import healing
 import history
@@ -254,7 +255,16 @@ class Round:
                           for path in sorted(first.keys() | other.keys())
                           if path not in first or path not in other
                           or not is_arbiter and first[path] != other[path]]
+            if is_dispersed(self.kind) and not found:
+                found += [f"the fragments of {path} do not agree on {bricks[0].name}'s set"
+                          for path, (_, data) in sorted(first.items())
+                          if data and not self.fragments_agree(bricks, path)]
         return found
+
+    def fragments_agree(self, bricks, path):
+        redundancy = int(VOLUMES[self.kind][0].split()[-1])
+        return fragments.agree([healing.read(brick.dir + path) for brick in bricks],
+                               len(bricks) - redundancy)
 
     def check_history(self):
         for name, found in self.violations().items():
