@@ -19,6 +19,7 @@ ROTATIONS = {
     "openzfs": 420,
     "posix": 320,
     "sanitized": 260,
+    "upgrades": 470,
     "variants": 300,
 }
 

@@ -19,7 +19,9 @@ import history
 import names
 import rounds
 
-RELEASE = "7d3f4ce"
+RELEASES = {"0.2": "7d3f4ce", "0.4": "ac08ec6e"}
+RELEASE = RELEASES["0.2"]
+KINDS = {"0.2": ("replica", "arbiter", "sharded"), "0.4": ("replica", "dispersed", "sharded")}
 GIT = ["git", "-c", "safe.directory=*", "-C", os.path.join(HERE, "..", "..")]
 BUILD_LIMIT_S = 3000
 QUICK_BUILD = ["-Doptimization=g", "-Ddebug=false", "-Dtests=false", "-Dwerror=false"]
@@ -120,16 +122,15 @@ def upgrade(test, volumes, server):
 
 def main(test):
     with test.step("build the earlier release", limit=2 * BUILD_LIMIT_S):
-        release = test.args.release_build or build_release(test)
+        release = test.args.release_build or build_release(test, RELEASES[test.args.release])
     if test.failed:
         return
     if not release:
-        test.skip(f"commit {RELEASE} is not in this checkout's git history")
+        test.skip(f"release {test.args.release} is not in this checkout's git history")
         return
     with test.step("the earlier release", limit=600), programs_from(release):
         machines = rounds.Machines(test)
-        volumes = [Round(machines, kind, test.seed, PAUSE_S)
-                   for kind in ("replica", "arbiter", "sharded")]
+        volumes = [Round(machines, kind, test.seed, PAUSE_S) for kind in KINDS[test.args.release]]
         for volume in volumes:
             volume.begin(["fuse", "gfapi"])
         await_work(volumes)
@@ -158,6 +159,10 @@ def main(test):
     test.equal(list(machines.crashes()), [], "daemons that crashed")
 
 
+def add_arguments(parser):
+    parser.add_argument("--release", choices=RELEASES, default="0.2")
+    parser.add_argument("--release-build", help="an existing build directory of that release")
+
+
 if __name__ == "__main__":
-    harness.main(main, __doc__, lambda parser: parser.add_argument(
-        "--release-build", help=f"an existing build directory of {RELEASE}"))
+    harness.main(main, __doc__, add_arguments)

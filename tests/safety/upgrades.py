@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Runs the tests that need one earlier release. The first of them builds it.
 
-    upgrades.py 0.2|0.3
+    upgrades.py 0.2|0.3|0.4
 """
 import os
 import subprocess
@@ -13,12 +13,15 @@ PROGRAMS = {
     "0.2": ["journal/earlier_release.py", "safety/rolling_upgrade.py", "health/upgrade.py",
             "shard/older_clients.py"],
     "0.3": ["snapshot/upgrade.py", "safety/upgrade_with_services.py"],
+    "0.4": ["safety/heals_pending.py --other 0.4", "safety/rolling_upgrade.py --release 0.4"],
 }
 
 
 def passes(program):
     print("# " + program, flush=True)
-    status = subprocess.run([sys.executable, os.path.join(TESTS, program)], check=False).returncode
+    path, *arguments = program.split()
+    status = subprocess.run([sys.executable, os.path.join(TESTS, path), *arguments],
+                            check=False).returncode
     if status:
         print("FAIL  " + program, flush=True)
     return status == 0
