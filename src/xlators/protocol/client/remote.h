@@ -207,10 +207,12 @@ must_check int upcall_read(struct reader *body, uint32_t procedure, struct upcal
 /* Remembers that fd is `number` at the brick, opened by call's user; -ENOMEM. */
 must_check int remote_fd_add(struct remote *remote, const struct call *call, struct fd *fd,
                              bool is_dir, int64_t number, uint32_t generation);
-/* Lists fd without opening it. It is opened when that is needed, or by remote_fds_reopen. */
+/* Lists fd without opening it. It is opened when that is needed, or by remote_fds_open_deferred. */
 must_check int remote_fd_defer(struct remote *remote, const struct call *call, struct fd *fd,
                                bool is_dir) nowait;
 /* Whether the brick has never heard of it, and no lock can be involved. */
+/* Its open is sent after all. */
+void remote_fd_undefer(struct remote *remote, struct fd *fd) nowait;
 bool remote_fd_is_deferred(struct remote *remote, struct fd *fd) nowait;
 /* The number by which the brick knows fd on that connection; FD_ANONYMOUS where the operation may
  * do without. -EBADFD: the brick has no such open file, and op needs one. May open it. */
@@ -219,6 +221,8 @@ must_check int remote_fd_number(struct remote *remote, const struct call *call, 
 void remote_fd_release(struct remote *remote, struct remote_fd *rfd);
 /* Opens those that have no number on a fresh connection. -ENOTCONN when it did not last. */
 must_check int remote_fds_reopen(struct remote *remote, uint32_t generation);
+/* The same for deferred opens only. The others have failed already, or are being sent. */
+must_check int remote_fds_open_deferred(struct remote *remote, uint32_t generation);
 /* The numbers that a brick is to keep for this new connection, as bits (server: fdtable_keep); to
  * free. -E2BIG: too many, it has to begin anew. */
 must_check int remote_fds_offer(struct remote *remote, uint32_t generation, uint8_t **ret_bits,

@@ -126,6 +126,13 @@ int remote_fd_defer(struct remote *remote, const struct call *call, struct fd *f
     return 0;
 }
 
+void remote_fd_undefer(struct remote *remote, struct fd *fd)
+{
+    struct remote_fd *rfd = slot_get(&fd->slots, remote->xl);
+    HOLD(&remote->mutex);
+    rfd->is_deferred = false;
+}
+
 bool remote_fd_is_deferred(struct remote *remote, struct fd *fd)
 {
     const struct remote_fd *rfd = slot_get(&fd->slots, remote->xl);
@@ -398,8 +405,8 @@ static void reopen_leg(void *arg)
 }
 
 /* References to all that are to be opened; *ret_list to free. */
-static int collect(struct remote *remote, uint32_t generation, struct remote_fd ***ret_list,
-                   unsigned *ret_count)
+static int collect(struct remote *remote, uint32_t generation, bool only_deferred,
+                   struct remote_fd ***ret_list, unsigned *ret_count)
 {
     struct remote_fd *rfd;
     unsigned count = 0;
@@ -411,7 +418,7 @@ static int collect(struct remote *remote, uint32_t generation, struct remote_fd 
         return -ENOMEM;
     count = 0;
     LIST_FOREACH(rfd, &remote->fds, link)
-        if (!rfd->is_bad && rfd->generation != generation) {
+        if (!rfd->is_bad && rfd->generation != generation && (rfd->is_deferred || !only_deferred)) {
             rfd->refs++;
             list[count++] = rfd;
         }
@@ -432,12 +439,12 @@ static void reopen_start(struct remote *remote, struct fgroup *group, struct rem
     }
 }
 
-int remote_fds_reopen(struct remote *remote, uint32_t generation)
+static int open_unnumbered(struct remote *remote, uint32_t generation, bool only_deferred)
 {
     AUTO_FREE struct remote_fd **list = NULL;
     struct fgroup group;
     unsigned count = 0;
-    int ret = collect(remote, generation, &list, &count);
+    int ret = collect(remote, generation, only_deferred, &list, &count);
     if (ret < 0)
         return ret;
     fgroup_init(&group, REOPENS_AT_ONCE);
@@ -446,4 +453,14 @@ int remote_fds_reopen(struct remote *remote, uint32_t generation)
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
     return rpc_client_generation(remote->rpc) == generation ? 0 : -ENOTCONN;
+}
+
+int remote_fds_reopen(struct remote *remote, uint32_t generation)
+{
+    return open_unnumbered(remote, generation, false);
+}
+
+int remote_fds_open_deferred(struct remote *remote, uint32_t generation)
+{
+    return open_unnumbered(remote, generation, true);
 }

@@ -48,7 +48,7 @@ void cache_open_deferred(struct cache *cache)
     uint32_t generation = cache->remote->generation;
 
     if (generation && atomic_exchange(&cache->has_deferred, false))
-        (void)!remote_fds_reopen(cache->remote, generation); /* else the next connection does it */
+        (void)!remote_fds_open_deferred(cache->remote, generation); /* or after a reconnect */
 }
 
 static bool timer_wait(struct cache *cache)
@@ -118,7 +118,10 @@ int cache_open(struct cache_request *req, enum fop op, const void *args, void *r
     if (ret < 0)
         return ret;
     /* Again, because a recall before the descriptor was listed has not opened it. */
-    return may_defer(req, inode, is_dir, true) ? 0 : CACHE_MISS;
+    if (may_defer(req, inode, is_dir, true))
+        return 0;
+    remote_fd_undefer(req->cache->remote, fd);
+    return CACHE_MISS;
 }
 
 /* --- storing ---------------------------------------------------------------------------------- */
