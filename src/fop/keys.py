@@ -89,14 +89,16 @@ def excluded_from(sections: list[Section], name: str) -> set[str]:
 
 def header(sections: list[Section]) -> Iterator[str]:
     yield f"/* {GENERATED} */\n#pragma once\n"
-    for row in rows_of(sections, "key", "xattr", "file"):
-        if row.name != "-":
-            yield f'#define {row.name} "{os.path.basename(row.value)}"'
     for section in sections:
         if section.kind == "ipc":
             yield f"\nenum {section.enum} {{"
             yield from (f"    {row.name} = {row.value}," for row in section.rows)
             yield "};"
+    # Last, so that a new name moves no line of the preprocessed header, and ccache still hits.
+    yield ""
+    for row in rows_of(sections, "key", "xattr", "file"):
+        if row.name != "-":
+            yield f'#define {row.name} "{os.path.basename(row.value)}"'
 
 
 def rules(sections: list[Section]) -> Iterator[str]:
