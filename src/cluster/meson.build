@@ -15,6 +15,7 @@ cluster_sources = files(
     'heal/heal_place.c',
     'heal/heal_progress.c',
     'heal/heal_rest.c',
+    'heal/heal_scope.c',
     'heal/heal_settings.c',
     'held_locks.c',
     'listing.c',

@@ -5,6 +5,7 @@
 #include <jansson.h>
 
 #include "cluster/heal/heal_job.h"
+#include "cluster/heal/heal_scope.h"
 
 enum {
     CRAWLS_KEPT = 10,
@@ -32,6 +33,7 @@ struct heal_failures {
 /* Of the entries in one brick's index. */
 struct heal_progress {
     _Atomic uint64_t bytes, healed; /* since the healer was created */
+    struct heal_scopes scopes;      /* likewise */
     _Atomic int fill_error;         /* the latest that was logged */
     /* The rest is protected by the healer's mutex. */
     uint64_t streak_start_ns, streak_healed; /* since the last crawl that achieved nothing */

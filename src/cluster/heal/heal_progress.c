@@ -257,6 +257,8 @@ json_t *heal_progress_report(struct heal *root, unsigned brick, bool with_paths)
         dict_get_int(heal_reply(root, brick)->getxattr.dict, key, &pending) < 0)
         return NULL;
     json_t *report = figures_report(root->healer, brick, pending);
+    json_object_set_new(report, "scopes",
+                        heal_scopes_report(&root->healer->progress[brick].scopes));
     if (with_paths) {
         paths_add(root, brick, json_object_get(report, "active"), true);
         paths_add(root, brick, json_object_get(report, "stuck"), true);

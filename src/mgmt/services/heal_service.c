@@ -65,6 +65,54 @@ static void figures_collect(struct glusterd *glusterd, const struct volume *volu
     }
 }
 
+/* Leaves the list of labels open. */
+static void sample_begin(FILE *out, const char *name, const json_t *figures)
+{
+    fprintf(out, "mortar_%s{volume=\"%s\",brick=\"", name, command_text(figures, "volume", ""));
+    metrics_label(out, command_text(figures, "brick", ""));
+    fputc('"', out);
+}
+
+static void partial_heals_write(FILE *out, const json_t *figures)
+{
+    const char *kind;
+    json_t *counts;
+
+    json_object_foreach(json_object_get(figures, "scopes"), kind, counts)
+    {
+        sample_begin(out, "heal_partial_total", figures);
+        fprintf(out, ",kind=\"%s\"} %lld\n", kind, (long long)command_number(counts, "partial", 0));
+    }
+}
+
+static void full_heals_write(FILE *out, const json_t *figures)
+{
+    const char *kind, *reason;
+    json_t *counts, *count;
+
+    json_object_foreach(json_object_get(figures, "scopes"), kind, counts)
+    {
+        json_object_foreach(json_object_get(counts, "full"), reason, count)
+        {
+            sample_begin(out, "heal_full_total", figures);
+            fprintf(out, ",kind=\"%s\",reason=\"%s\"} %lld\n", kind, reason,
+                    (long long)json_integer_value(count));
+        }
+    }
+}
+
+static void scopes_write(FILE *out, const json_t *all)
+{
+    if (json_array_size(all) == 0)
+        return;
+    metrics_family(out, "heal_partial_total", "counter", "Heals of the recorded changes only.");
+    for (size_t i = 0; i < json_array_size(all); i++)
+        partial_heals_write(out, json_array_get(all, i));
+    metrics_family(out, "heal_full_total", "counter", "Heals that compared everything.");
+    for (size_t i = 0; i < json_array_size(all); i++)
+        full_heals_write(out, json_array_get(all, i));
+}
+
 void heal_service_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns)
 {
     static const struct {
@@ -87,10 +135,9 @@ void heal_service_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns)
         metrics_family(out, rows[row].name, rows[row].type, rows[row].help);
         for (size_t i = 0; i < json_array_size(all); i++) {
             const json_t *figures = json_array_get(all, i);
-            fprintf(out, "mortar_%s{volume=\"%s\",brick=\"", rows[row].name,
-                    command_text(figures, "volume", ""));
-            metrics_label(out, command_text(figures, "brick", ""));
-            fprintf(out, "\"} %lld\n", (long long)command_number(figures, rows[row].key, 0));
+            sample_begin(out, rows[row].name, figures);
+            fprintf(out, "} %lld\n", (long long)command_number(figures, rows[row].key, 0));
         }
     }
+    scopes_write(out, all);
 }
