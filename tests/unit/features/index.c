@@ -7,7 +7,11 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
+
+#include "fop/standing.h"
+#include "xlators/features/index/blames.h"
 
 extern const struct xlator_type xlator_features_index;
 
@@ -464,7 +468,172 @@ static void marks_of_one_file_are_seen_in_the_order_of_storing(void)
     index_free(fx);
 }
 
+/* --- long indexes ----------------------------------------------------------------------------- */
+
+#define OTHER_PENDING "trusted.afr.V-client-1"
+
+static _Atomic bool is_reading_held;
+static _Atomic uint32_t flags_added;
+static enum standing_state child_standing;
+
+/* Every stored inode blames brick 1, and has a dirty mark. */
+static int answer_stored(struct fixture *fx, struct call *call, enum fop op, const void *args,
+                         void *reply)
+{
+    static const uint8_t one[12] = { [3] = 1 };
+    struct dict **dict = op == FOP_STAT      ? &((struct stat_reply *)reply)->xdata
+                         : op == FOP_XATTROP ? &((struct xattrop_reply *)reply)->dict
+                                             : NULL;
+
+    (void)fx, (void)call;
+    if (op == FOP_IPC && ((const struct ipc_args *)args)->op == STANDING_GET)
+        return standing_to_dict(&(struct standing){ .state = child_standing },
+                                &((struct ipc_reply *)reply)->xdata);
+    while (op == FOP_STAT && is_reading_held)
+        env_sleep(NS_PER_MS);
+    if (op == FOP_XATTROP) {
+        const uint8_t *delta = dict_get(((const struct xattrop_args *)args)->dict, DIRTY)->data;
+        flags_added += delta[1] == DIRTY_INTERRUPTED >> 16;
+    }
+    if (dict)
+        *dict = dict_new();
+    return dict ? dict_set_bytes(*dict, op == FOP_STAT ? OTHER_PENDING : DIRTY, one, sizeof(one))
+                : 0;
+}
+
+/* As another program would, before a reboot. */
+static void plant(const char *folder, uint32_t count)
+{
+    char name[64], text[UUID_TEXT_SIZE], own[512];
+
+    snprintf(name, sizeof(name), "%s-%s", folder, gfid_format(&gfid_root, text));
+    snprintf(own, sizeof(own), "%s", path_of(folder, name));
+    check_equal(close(open(own, O_CREAT | O_RDONLY, 0)), 0);
+    for (uint32_t n = 0; n < count; n++) {
+        const gfid_t gfid = gfid_of(n);
+        check_equal(link(own, path_of(folder, gfid_format(&gfid, text))), 0);
+    }
+    (void)removexattr(base, BOOT_XATTR);
+}
+
+static int index_start_later(struct xlator *xl)
+{
+    (void)xl;
+    return 0;
+}
+
+/* So that the child answers during the start. */
+static struct fixture *index_open_stored(void)
+{
+    static struct xlator_type type;
+
+    type = xlator_features_index;
+    type.start = index_start_later;
+    struct fixture *fx = fixture_new(
+        &type, (const char *[]){ "index-base", base, "xattrop-dirty-watchlist", DIRTY,
+                                 "xattrop-pending-watchlist", "trusted.afr.V-", NULL });
+    fx->answer = answer_stored;
+    check_equal(xlator_features_index.start(fx->top), 0);
+    return fx;
+}
+
+/* The number of entries that may blame another brick, or -errno. */
+static int64_t pending_except(struct fixture *fx, const char *ids)
+{
+    AUTO(inode) root = fixture_inode(fx, 1);
+    AUTO(dict) xdata = dict_new();
+    struct call call = {};
+    struct getxattr_reply out = {};
+
+    check_equal(dict_set_str(xdata, PENDING_EXCEPT_KEY, ids), 0);
+    int64_t ret = fop_getxattr(
+        fx->top, &call,
+        &(struct getxattr_args){ .inode = root, .name = PENDING_EXCEPT_KEY, .xdata = xdata }, &out);
+    if (ret >= 0)
+        ret = dict_get(out.dict, PENDING_EXCEPT_KEY)->bytes / sizeof(gfid_t);
+    getxattr_reply_fini(&out);
+    return ret;
+}
+
+static void blame_is_listed_by_the_brick_that_it_blames(void)
+{
+    struct fixture *fx = index_new();
+
+    fx->answer = answer;
+    watched_folder = "xattrop";
+    child_answer = 0;
+    check_equal(xattrop(fx, false, 1, PENDING, 1, 1), 0);
+    check_equal(xattrop(fx, false, 2, OTHER_PENDING, 1, 1), 0);
+    check_equal(pending_except(fx, ""), 2);
+    check_equal(pending_except(fx, "V-client-0"), 1);
+    check_equal(pending_except(fx, "V-client-00 V-client"), 2);
+    check_equal(pending_except(fx, " V-client-0 V-client-1 "), 0);
+    child_answer = -EIO; /* it may be stored all the same */
+    check_equal(xattrop(fx, false, 1, OTHER_PENDING, 1, 1), -EIO);
+    child_answer = 0;
+    check_equal(pending_except(fx, "V-client-0"), 2);
+    check_equal(xattrop(fx, false, 2, OTHER_PENDING, 255, 0), 0);
+    check_equal(pending_except(fx, "V-client-0"), 1);
+    index_free(fx);
+}
+
+static void only_what_has_been_read_and_is_tracked_is_listed(void)
+{
+    fixture_free(index_new());
+    plant("xattrop", BLAMES_ENTRIES_MAX + 1);
+    is_reading_held = true;
+    struct fixture *fx = index_open_stored();
+    check_equal(pending_except(fx, "V-client-1"), -EAGAIN);
+    is_reading_held = false;
+    while (pending_except(fx, "V-client-1") == -EAGAIN)
+        env_sleep(10 * NS_PER_MS);
+    check_equal(pending_except(fx, "V-client-1"), 0);
+    check_equal(pending_except(fx, "V-client-0"), -EAGAIN);
+    check_equal(count_of(fx, "glusterfs.xattrop_index_count"), BLAMES_ENTRIES_MAX + 1);
+    fx->answer = answer;
+    watched_folder = "xattrop";
+    check_equal(xattrop(fx, false, 1, PENDING, 1, 1), 0);
+    check_equal(pending_except(fx, "V-client-1"), 1);
+    index_free(fx);
+}
+
+static void standing_set(struct fixture *fx, enum standing_state state)
+{
+    AUTO(dict) xdata = NULL;
+    struct call call = {};
+    struct ipc_reply out = {};
+
+    check_equal(standing_to_dict(&(struct standing){ .state = state }, &xdata), 0);
+    check_equal(
+        fop_ipc(fx->top, &call, &(struct ipc_args){ .op = STANDING_SET, .xdata = xdata }, &out), 0);
+    ipc_reply_fini(&out);
+}
+
+static void a_reboot_is_flagged_before_the_brick_votes(void)
+{
+    fixture_free(index_new());
+    plant("dirty", 100);
+    flags_added = 0;
+    child_standing = STANDING_FILLING;
+    fixture_free(index_open_stored()); /* a restart does not forget the reboot */
+    struct fixture *fx = index_open_stored();
+    standing_set(fx, STANDING_FILLING);
+    check_equal(fixture_count(fx, FOP_XATTROP), 0);
+    standing_set(fx, STANDING_FILLED);
+    check_equal(flags_added, 100);
+    fixture_free(fx);
+
+    (void)removexattr(base, BOOT_XATTR);
+    child_standing = STANDING_FILLED;
+    fx = index_open_stored();
+    check_equal(flags_added, 200);
+    index_free(fx);
+}
+
 static const struct fiber_case cases[] = {
+    FIBER_CASE(blame_is_listed_by_the_brick_that_it_blames, PLAIN_ONLY),
+    FIBER_CASE(only_what_has_been_read_and_is_tracked_is_listed, PLAIN_ONLY),
+    FIBER_CASE(a_reboot_is_flagged_before_the_brick_votes, PLAIN_ONLY),
     FIBER_CASE(a_mark_is_indexed_before_it_is_stored, ALL),
     FIBER_CASE(a_failed_mark_leaves_the_entry, REAL),
     FIBER_CASE(other_keys_are_not_watched, PLAIN_ONLY),

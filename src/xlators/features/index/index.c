@@ -5,7 +5,8 @@
  *           index; after all watched values became zero, it is not. A crash between leaves an entry
  *           too many, never one too few. The index can be listed and cleaned through virtual
  *           directories.
- * Keeps:    indices/xattrop, indices/dirty, indices/entry-changes below index-base.
+ * Keeps:    indices/xattrop, indices/dirty, indices/entry-changes below index-base. In memory, whom
+ *           the pending entries blame (blames.h).
  * Locks:    an inode's fmutex (in its slot) around each xattrop, so that marks are seen in the
  *           order in which they were stored. */
 #include "xlators/features/index/index.h"
@@ -17,6 +18,7 @@
 
 #include "core/env.h"
 #include "core/env_fs.h"
+#include "fop/keys.h"
 
 /* --- what others ask ------------------------------------------------------------------------- */
 struct counting {
@@ -36,7 +38,7 @@ static int put_count(struct kind *kind, struct xlator *backlog_of, const char *k
                      struct dict *dict)
 {
     struct counting counting = { .kind = kind, .backlog_of = backlog_of };
-    if (kind->base_count > 0)
+    if (kind_may_have_links(kind))
         hop(pool_default(), count_links, &counting);
     return counting.count < 0 ? (int)counting.count : dict_set_int(dict, key, counting.count);
 }
@@ -48,7 +50,7 @@ static int index_ask(struct xlator *xl, const char *what, const json_t *request,
 
     if (strcmp(what, "pending-count") != 0)
         return leaving_ask(xl, what, request, answer);
-    if (counting.kind->base_count > 0)
+    if (kind_may_have_links(counting.kind))
         hop(pool_default(), count_links, &counting);
     if (counting.count < 0)
         return (int)counting.count;
@@ -66,6 +68,18 @@ static struct kind *kind_of_key(struct index *index, const char *key, bool *ret_
     return NULL;
 }
 
+static int pending_except(struct index *index, const struct dict *xdata, struct dict **ret_dict)
+{
+    AUTO(dict) dict = dict_new();
+    const int ret = dict ? blames_list(&index->blames,
+                                       dict_get_str(xdata, PENDING_EXCEPT_KEY) ?: "", dict)
+                         : -ENOMEM;
+
+    if (ret == 0)
+        *ret_dict = TAKE(dict);
+    return ret;
+}
+
 static int index_getxattr(struct xlator *xl, struct call *call, const struct getxattr_args *in,
                           struct getxattr_reply *out)
 {
@@ -73,6 +87,8 @@ static int index_getxattr(struct xlator *xl, struct call *call, const struct get
     bool is_count;
     struct kind *kind = kind_of_key(index, in->name, &is_count);
 
+    if (in->name && strcmp(in->name, PENDING_EXCEPT_KEY) == 0)
+        return pending_except(index, in->xdata, &out->dict);
     if (!kind)
         return fop_getxattr(first_child(xl), call, in, out);
     out->dict = dict_new();
@@ -151,6 +167,9 @@ static int index_init(struct xlator *xl)
     memcpy(index->kinds, kinds, sizeof(kinds));
     pthread_mutex_init(&index->post_ops.mutex, NULL);
     pthread_mutex_init(&index->leaving_mutex, NULL);
+    pthread_mutex_init(&index->keeper.mutex, NULL);
+    fcond_init(&index->keeper.changed);
+    blames_init(&index->blames);
     index->base_dir = -1;
     for (int i = 0; i < KINDS; i++)
         index->kinds[i].dir = -1;
@@ -191,7 +210,7 @@ static int index_start(struct xlator *xl)
 {
     struct opening opening = { .xl = xl };
     hop(pool_default(), open_kinds, &opening);
-    return opening.ret;
+    return opening.ret < 0 ? opening.ret : keeper_start(xl);
 }
 
 static void index_fini(struct xlator *xl)
@@ -207,6 +226,8 @@ static void index_fini(struct xlator *xl)
     if (index->base_dir >= 0)
         env_close(index->base_dir);
     pthread_mutex_destroy(&index->post_ops.mutex);
+    pthread_mutex_destroy(&index->keeper.mutex);
+    blames_fini(&index->blames);
     leaving_fini(index);
 }
 
@@ -230,6 +251,7 @@ const struct xlator_type xlator_features_index = {
     .children_max = 1,
     .init = index_init,
     .start = index_start,
+    .stop = keeper_stop,
     .fini = index_fini,
     .ask = index_ask,
     .forget = index_forget,
@@ -247,5 +269,6 @@ const struct xlator_type xlator_features_index = {
         .rmdir = index_rmdir,
         .fstat = index_fstat,
         .lk = leaving_lk,
+        .ipc = index_ipc,
     },
 };

@@ -10,6 +10,7 @@
 #include "core/sync.h"
 #include "graph/fop_call.h"
 #include "xlators/features/index/batch.h"
+#include "xlators/features/index/blames.h"
 
 enum kind_id { KIND_PENDING, KIND_DIRTY, KIND_CHANGES, KINDS };
 enum { BASES_MAX = 256 }; /* each takes 65,000 links or more; what is beyond is not counted */
@@ -24,6 +25,17 @@ struct kind {
     gfid_t base;              /* of the base file that links are made to; null: none yet */
     _Atomic uint32_t base_count;
     gfid_t bases[BASES_MAX];  /* all that have links */
+    /* The search for the base files of earlier processes, which may go on after the start. */
+    _Atomic bool is_searching;
+    _Atomic int64_t found; /* the entries that it has passed */
+    int64_t search_offset;
+};
+
+struct keeper {
+    pthread_mutex_t mutex; /* over the rest; taken after that of struct blames */
+    struct fcond changed;
+    bool is_running, is_woken;
+    _Atomic bool is_stopping;
 };
 
 struct index {
@@ -33,6 +45,9 @@ struct index {
     bool shares_journal; /* the sync of a mark also commits the earlier changes of the indices */
     struct kind kinds[KINDS];
     struct batcher post_ops;
+    struct blames blames;
+    struct keeper keeper;
+    _Atomic bool owes_reboot_flags; /* until the brick gets its vote */
     pthread_mutex_t leaving_mutex;
     struct json_t *leaving; /* ids of the bricks that are about to leave, this one among them */
     _Atomic uint64_t leaving_until_ns;
@@ -44,8 +59,16 @@ must_check int kind_open(struct xlator *xl, int base_dir, struct kind *kind);
 must_check int kind_link(struct xlator *xl, struct kind *kind, const gfid_t *gfid);
 must_check int kind_link_at(struct xlator *xl, struct kind *kind, int dir, const char *text);
 must_check int kind_unlink(struct xlator *xl, struct kind *kind, const gfid_t *gfid);
-/* Links to base files, all of them; -errno. */
+/* Links to base files, all of them; -errno. During the search for those, a lower bound. */
 must_check int64_t kind_count(struct kind *kind);
+bool kind_may_have_links(const struct kind *kind) nowait;
+/* Continues that search for a bounded time. An error ends it. */
+must_check int kind_search(struct kind *kind);
+
+/* keeper.c */
+must_check int keeper_start(struct xlator *xl);
+void keeper_stop(struct xlator *xl);
+void keeper_wake(struct keeper *keeper) nowait;
 
 /* backlog.c: how many entries wait for self-heal, or -errno. On a worker. */
 must_check int64_t backlog_count(struct xlator *xl);
@@ -90,6 +113,7 @@ void leaving_fini(struct index *index) nowait;
 
 /* reboot.c; on a worker, before the brick serves. */
 void index_note_reboot(struct xlator *xl);
+fop_ipc_fn index_ipc;
 
 /* view.c */
 struct view {
@@ -109,6 +133,7 @@ fop_rmdir_fn index_rmdir;
 
 /* watch.c: what a request's or reply's values say about an index. */
 bool watch_is_pending(const struct index *index, const char *key) nowait;
+bool watch_is_zero(const struct dict_value *value) nowait;
 enum watch_says { WATCH_NOTHING, WATCH_ZERO, WATCH_NONZERO };
 enum watch_says watch_values(const struct index *index, enum kind_id kind,
                              const struct dict *values) nowait;

@@ -6,7 +6,7 @@
 
 #include "core/env.h"
 
-enum { BASE_NAME_BYTES = 64, DENTS_BYTES = 4096 };
+enum { BASE_NAME_BYTES = 64, DENTS_BYTES = 4096, SEARCH_READS = 32 };
 
 static void base_name(const struct kind *kind, const gfid_t *base, char name[BASE_NAME_BYTES])
 {
@@ -16,6 +16,9 @@ static void base_name(const struct kind *kind, const gfid_t *base, char name[BAS
 
 static void base_add_locked(struct kind *kind, const gfid_t *base)
 {
+    for (uint32_t i = 0; i < kind->base_count; i++)
+        if (gfid_equal(&kind->bases[i], base))
+            return;
     if (kind->base_count < BASES_MAX)
         kind->bases[kind->base_count++] = *base;
 }
@@ -105,6 +108,7 @@ static int64_t base_links(const struct kind *kind, const gfid_t *base)
 
 int64_t kind_count(struct kind *kind)
 {
+    const int64_t found = kind->is_searching ? kind->found : 0;
     int64_t links = 0;
     gfid_t base;
 
@@ -114,7 +118,12 @@ int64_t kind_count(struct kind *kind)
             return more;
         links += more;
     }
-    return links;
+    return MAX(links, found);
+}
+
+bool kind_may_have_links(const struct kind *kind)
+{
+    return kind->is_searching || kind->base_count > 0;
 }
 
 /* --- opening ---------------------------------------------------------------------------------- */
@@ -131,20 +140,27 @@ static void find_base(struct kind *kind, const char *name)
 }
 
 /* Those of former processes, among perhaps millions of links: once. */
-static int find_bases(struct kind *kind)
+int kind_search(struct kind *kind)
 {
     _Alignas(struct dirent64) char dents[DENTS_BYTES];
-    ssize_t bytes;
     AUTO_FD dir = env_openat(kind->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    int64_t bytes = dir < 0 ? dir : env_lseek(dir, kind->search_offset, SEEK_SET);
+    gfid_t gfid;
 
-    if (dir < 0)
-        return dir;
-    while ((bytes = env_getdents(dir, dents, sizeof(dents))) > 0)
+    for (unsigned reads = 0; bytes >= 0 && (bytes = env_getdents(dir, dents, sizeof(dents))) > 0;) {
         for (ssize_t at = 0; at < bytes;) {
             struct dirent64 *entry = (struct dirent64 *)(void *)(dents + at);
             at += entry->d_reclen;
+            kind->search_offset = entry->d_off;
+            kind->found += gfid_parse(entry->d_name, &gfid) == 0;
             find_base(kind, entry->d_name);
         }
+        if (++reads >= SEARCH_READS && kind->found > 0) {
+            kind->is_searching = true;
+            return 0;
+        }
+    }
+    kind->is_searching = false;
     return (int)bytes;
 }
 
@@ -164,7 +180,7 @@ int kind_open(struct xlator *xl, int base_dir, struct kind *kind)
     }
     pthread_mutex_init(&kind->mutex, NULL);
     gfid_generate(&kind->gfid);
-    ret = find_bases(kind);
+    ret = kind_search(kind);
     if (ret < 0)
         log_error(xl, ret, "cannot list the index directory %s", kind->folder);
     return ret;

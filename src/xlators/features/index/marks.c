@@ -6,6 +6,7 @@
 #include "core/env.h"
 #include "fop/call_mark.h"
 #include "fop/cluster_keys.h"
+#include "fop/fragments.h"
 #include "xlators/features/index/index.h"
 
 #define ENTRY_CREATE_KEY "glusterfs.xattrop-entry-create"
@@ -49,6 +50,7 @@ struct update {
     enum membership wanted[MARK_KINDS]; /* MEMBER_UNKNOWN: leave it */
     const char *name_added, *name_removed;
     bool purges_names, syncs_names;
+    bool is_addition;   /* so the values of the reply are the stored ones */
     bool is_only_dirty; /* a client begins or ends a change, and blames nobody */
     int ret;
 };
@@ -68,6 +70,8 @@ static int update_kind(struct update *update, enum kind_id id)
         ret = kind_link(update->xl, kind, update->gfid);
     if (ret == 0 && wanted == MEMBER_SYNCED)
         ret = env_fsync(kind->dir, false);
+    if (ret == 0 && wanted == MEMBER_ABSENT && id == KIND_PENDING)
+        blames_forget(index, update->gfid);
     *member = ret < 0 ? MEMBER_UNKNOWN : wanted;
     return ret;
 }
@@ -114,7 +118,10 @@ static int update_before(struct update update, const struct dict *deltas, const 
             update.wanted[id] = MEMBER_LINKED;
     }
     update.name_added = dict_get_str(xdata, ENTRY_CREATE_KEY);
-    return update_run(&update);
+    const int ret = update_run(&update);
+    if (update.wanted[KIND_PENDING]) /* after the link, by which a new reading would find it */
+        blames_raise(update.xl->state, update.gfid, deltas);
+    return ret;
 }
 
 /* The index is synced last: on a journalling file system, syncing the values has committed it. */
@@ -143,6 +150,12 @@ static int update_after(struct update update, const struct dict *values, const s
     update.name_removed = dict_get_str(xdata, ENTRY_DELETE_KEY);
     update.syncs_names = is_durable && dict_get(xdata, ENTRY_CREATE_KEY);
     int ret = update_run(&update);
+    if (watch_values(index, KIND_PENDING, values) == WATCH_NONZERO) {
+        if (update.is_addition)
+            blames_settle(update.xl->state, update.gfid, values, xdata);
+        else
+            blames_raise(update.xl->state, update.gfid, values);
+    }
     return is_durable ? ret : 0; /* heal drops an entry that stayed too long */
 }
 
@@ -213,6 +226,7 @@ static int mark(struct xlator *xl, struct call *call, const struct request *requ
         .xl = xl,
         .gfid = &request->inode->gfid,
         .cached = index_inode_get(xl, request->inode),
+        .is_addition = request->type == XATTROP_ADD_32 || request->type == XATTROP_ADD_64,
         .is_only_dirty = request->type == XATTROP_ADD_32 && call->pid >= 0 &&
                          changes_only_dirty(xl->state, request->deltas),
     };

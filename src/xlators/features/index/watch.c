@@ -28,7 +28,7 @@ bool watch_is_pending(const struct index *index, const char *key)
     return listed(index->watch_pending, key);
 }
 
-static bool all_zero(const struct dict_value *value)
+bool watch_is_zero(const struct dict_value *value)
 {
     const uint8_t *bytes = value->data;
     for (uint32_t i = 0; i < value->bytes; i++)
@@ -47,7 +47,7 @@ enum watch_says watch_values(const struct index *index, enum kind_id kind,
     for (uint32_t i = 0; (key = dict_at(values, i, &value)) != NULL; i++) {
         if (value->type != DICT_PTR || !watched(index, kind, key))
             continue;
-        if (!all_zero(value))
+        if (!watch_is_zero(value))
             return WATCH_NONZERO;
         says = WATCH_ZERO;
     }
