@@ -182,22 +182,29 @@ static int silence_show(const struct order *order, int ret)
     return STATUS_FAILED;
 }
 
+/* Only --timeout limits the total time. */
+static int order_ask(const struct order *order, json_t **ret_reply)
+{
+    if (order->kind->flags & ORDER_IS_LONG)
+        return server_await(order->cli, order->request, LONG_TIMEOUT_S, ret_reply);
+    if (order->cli->timeout_s)
+        return server_ask(order->cli, order->request, order->cli->timeout_s, ret_reply);
+    return server_await(order->cli, order->request, TIMEOUT_S, ret_reply);
+}
+
 static int order_send(struct order *order)
 {
-    unsigned limit_s = order->cli->timeout_s;
     json_t *reply = NULL;
 
-    if (order->kind->flags & ORDER_IS_LONG)
-        limit_s = LONG_TIMEOUT_S;
     order_set(order, "can-ask", json_true());
-    int ret = server_ask(order->cli, order->request, limit_s ? limit_s : TIMEOUT_S, &reply);
+    int ret = order_ask(order, &reply);
     if (ret == 0 && *command_text(reply, "question", "")) { /* glusterd has done nothing yet */
         complain("%s", command_text(reply, "question", ""));
         json_decref(TAKE(reply));
         if (!ask(order->cli, "Do you want to continue?"))
             return STATUS_FAILED;
         json_object_del(order->request, "can-ask");
-        ret = server_ask(order->cli, order->request, limit_s ? limit_s : TIMEOUT_S, &reply);
+        ret = order_ask(order, &reply);
     }
     if (ret < 0)
         return silence_show(order, ret);

@@ -2,9 +2,11 @@
 #include "cli/server.h"
 
 #include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
 
 #include "core/env.h"
-#include "rpc/command.h"
+#include "rpc/command_watch.h"
 #include "rpc/mgmt.h"
 
 enum {
@@ -18,6 +20,9 @@ struct question {
     const struct cli *cli;
     const json_t *request; /* NULL: only whether somebody listens */
     unsigned limit_s;
+    bool is_patient; /* the limit is on the time without progress */
+    int64_t steps;   /* of progress */
+    bool has_shown;
     json_t *reply;
     int ret;
 };
@@ -60,6 +65,33 @@ static void fault_complain(const struct cli *cli, struct rpc_client *client)
                  cli->host ? cli->host : cli->socket, why);
 }
 
+/* Only a terminal shows it, on one line that the reply replaces. */
+static bool progress_show(const json_t *reply, void *arg)
+{
+    struct question *question = arg;
+    const int64_t steps = command_number(reply, "steps", 0);
+
+    if (steps <= question->steps)
+        return false;
+    question->steps = steps;
+    if (isatty(STDERR_FILENO)) {
+        fprintf(stderr, "\r%.79s\033[K", command_text(reply, "text", ""));
+        question->has_shown = true;
+    }
+    return true;
+}
+
+static int question_watch(struct question *question, struct rpc_client *client)
+{
+    const struct command_watch watch = { "command-progress", question->limit_s * NS_PER_S,
+                                         progress_show, question };
+    const int ret = command_call_watched(client, question->request, &watch, &question->reply);
+
+    if (question->has_shown)
+        fputs("\r\033[K", stderr);
+    return ret;
+}
+
 static int question_run(struct question *question)
 {
     AUTO(rpc_client) client = NULL;
@@ -73,7 +105,9 @@ static int question_run(struct question *question)
         env_sleep(AGAIN_MS * NS_PER_MS);
         ret = server_connect(question->cli, client);
     }
-    if (ret == 0 && question->request)
+    if (ret == 0 && question->is_patient)
+        ret = question_watch(question, client);
+    else if (ret == 0 && question->request)
         ret = command_call(client, question->request, until_ns, &question->reply);
     if (ret < 0)
         fault_complain(question->cli, client);
@@ -96,14 +130,27 @@ int server_reach(const struct cli *cli, unsigned wait_s)
     return ret < 0 ? ret : question.ret;
 }
 
-int server_ask(const struct cli *cli, const json_t *request, unsigned limit_s, json_t **ret_reply)
+static int question_ask(struct question question, json_t **ret_reply)
 {
-    struct question question = { .cli = cli, .request = request, .limit_s = limit_s };
-
     int ret = lanes_run(question_fiber, &question);
     if (ret == 0)
         ret = question.ret;
     if (ret == 0)
         *ret_reply = question.reply;
     return ret;
+}
+
+int server_ask(const struct cli *cli, const json_t *request, unsigned limit_s, json_t **ret_reply)
+{
+    return question_ask((struct question){ .cli = cli, .request = request, .limit_s = limit_s },
+                        ret_reply);
+}
+
+/* Another host's glusterd runs no long commands for us. */
+int server_await(const struct cli *cli, const json_t *request, unsigned limit_s, json_t **ret_reply)
+{
+    return question_ask(
+        (struct question){
+            .cli = cli, .request = request, .limit_s = limit_s, .is_patient = !cli->host },
+        ret_reply);
 }

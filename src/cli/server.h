@@ -14,3 +14,6 @@ must_check int server_reach(const struct cli *cli, unsigned wait_s);
 /* As command_call. *ret_reply is the caller's. -ETIMEDOUT: no answer after limit_s seconds. */
 must_check int server_ask(const struct cli *cli, const json_t *request, unsigned limit_s,
                           json_t **ret_reply);
+/* The same, but the limit is on the time in which the command makes no progress. */
+must_check int server_await(const struct cli *cli, const json_t *request, unsigned limit_s,
+                            json_t **ret_reply);

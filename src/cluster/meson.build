@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 cluster_sources = files(
     'agreement.c',
+    'brick_ids.c',
     'brick_xattrs.c',
     'burst.c',
     'cluster.c',
@@ -17,6 +18,8 @@ cluster_sources = files(
     'heal/heal_rest.c',
     'heal/heal_scope.c',
     'heal/heal_settings.c',
+    'heal/heal_shortlist.c',
+    'heal/heal_summary.c',
     'held_locks.c',
     'listing.c',
     'lock.c',

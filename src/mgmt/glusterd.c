@@ -14,6 +14,7 @@
 #include "mgmt/brick_process.h"
 #include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/logins.h"
+#include "mgmt/commands/progress.h"
 #include "mgmt/commands/undo.h"
 #include "mgmt/console/console.h"
 #include "mgmt/daemon.h"
@@ -41,8 +42,12 @@ static void command_answer(struct rpc_request *req, struct glusterd *glusterd, b
 {
     struct daemon *daemon = container_of(glusterd, struct daemon, glusterd);
     uint64_t began_ns = env_now_ns();
-    struct command_outcome outcome = command_serve(req, glusterd_commands, glusterd, reads_only);
+    AUTO(rpc_conn) conn = rpc_conn_ref(req->conn);
+    struct progress progress;
 
+    progress_begin(&progress, conn);
+    struct command_outcome outcome = command_serve(req, glusterd_commands, glusterd, reads_only);
+    progress_end(&progress);
     tally_add(daemon->tallies, outcome, env_now_ns() - began_ns);
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "rpc/command_watch.h"
 #include "rpc/json_name.h"
 
 /* --- JSON ------------------------------------------------------------------------------------- */
@@ -166,7 +167,8 @@ int command_call(struct rpc_client *client, const json_t *request, uint64_t unti
         free(text);
         return -ENOMEM;
     }
-    call->until_ns = until_ns;
+    call->is_patient = until_ns == COMMAND_NO_LIMIT;
+    call->until_ns = call->is_patient ? 0 : until_ns;
     writer_opaque(rpc_call_writer(call), text, (uint32_t)strlen(text));
     free(text);
     int ret = rpc_call_run(call);

@@ -10,6 +10,7 @@
 enum {
     CONNECT_WAIT_MS = 3000,
     POLL_MS = 50,
+    PART_MS = 2000, /* of a listing with a cursor */
     ENTRY_OVERHEAD_BYTES = 200
 };
 
@@ -86,29 +87,105 @@ static int listing_add_standing(struct heal_listing *listing, struct heal *root,
     return root->up & BRICK_BIT(brick) ? ret : 0;
 }
 
-int heal_listing_run(struct heal *root, const json_t *request, json_t *answer,
-                     void (*visit)(struct crawl *crawl, struct heal *heal, int inspected))
+static json_int_t number_of(const json_t *object, const char *key)
 {
-    brick_set brick = heal_brick_by_id(root, heal_request_text(request, "brick"));
-    if (!brick)
-        return 0;
+    return json_integer_value(json_object_get(object, key));
+}
 
-    struct heal_listing listing = {
+static struct crawl_position position_parse(const json_t *cursor)
+{
+    const json_int_t stage = number_of(cursor, "stage");
+    struct crawl_position position = {
+        .stage = stage > 0 && stage < CRAWL_END ? (enum crawl_stage)stage : CRAWL_ROOT,
+        .offset = (uint64_t)number_of(cursor, "offset"),
+        .has_all_pending = json_is_true(json_object_get(cursor, "has-all-pending")),
+    };
+
+    if (gfid_parse(heal_request_text(cursor, "gfid"), &position.gfid) < 0)
+        return (struct crawl_position){ 0 };
+    return position;
+}
+
+/* left: the bricks that are not finished. up: those on which the listing so far relies. */
+static json_t *cursor_format(const struct heal_listing *listing, brick_set left, brick_set up)
+{
+    const struct crawl_position *position = listing->crawl.position;
+    char gfid[UUID_TEXT_SIZE];
+
+    return json_pack("{s:i, s:I, s:s, s:b, s:I, s:I, s:I, s:I}", "stage", position->stage, "offset",
+                     (json_int_t)position->offset, "gfid", gfid_format(&position->gfid, gfid),
+                     "has-all-pending", position->has_all_pending, "left", (json_int_t)left, "up",
+                     (json_int_t)up, "bytes-left", listing->bytes_left, "passed",
+                     (json_int_t)listing->crawl.passed);
+}
+
+/* needed: bricks that must stay connected from the first part to the last. */
+static int listing_run(struct heal *root, struct heal_listing *listing, brick_set left,
+                       brick_set needed)
+{
+    const json_t *cursor = json_object_get(listing->request, "cursor");
+    const bool is_first = json_object_size(cursor) == 0;
+    struct crawl_position position = position_parse(cursor);
+    struct crawl *crawl = &listing->crawl;
+    json_t *answer = listing->answer;
+
+    listing->bytes_left = is_first ? number_of(listing->request, "bytes-max")
+                                   : number_of(cursor, "bytes-left");
+    left = is_first ? left : (brick_set)number_of(cursor, "left");
+    needed = is_first ? needed : (brick_set)number_of(cursor, "up");
+    crawl->position = &position;
+    crawl->passed = (uint64_t)number_of(cursor, "passed");
+    crawl->until_ns = cursor ? env_now_ns() + PART_MS * NS_PER_MS : 0;
+    json_object_set_new(answer, "entries", json_array());
+    int ret = (left | needed) & ~root->up ? -ENOTCONN : 0;
+    while (ret == 0 && left && !json_object_get(answer, "last-copy")) {
+        crawl->brick = bricks_first(left);
+        ret = crawl_index(crawl);
+        if (position.stage < CRAWL_END)
+            break;
+        left &= ~BRICK_BIT(crawl->brick);
+        position = (struct crawl_position){ 0 };
+    }
+    if (ret == 0 && left && !json_object_get(answer, "last-copy") &&
+        json_object_set_new(answer, "cursor", cursor_format(listing, left, needed)) < 0)
+        return -ENOMEM;
+    if (is_first && crawl->visit == entry_classify)
+        ret = listing_add_standing(listing, root, ret);
+    return json_object_set_new(answer, "error", json_integer(-ret)) < 0 ? -ENOMEM : 0;
+}
+
+static struct heal_listing listing_of(struct heal *root, const json_t *request, json_t *answer,
+                                      heal_visit_fn *visit)
+{
+    return (struct heal_listing){
         .crawl = { .healer = root->healer,
-                   .brick = bricks_first(brick),
                    .visit = visit,
                    .is_listing = true,
                    .visits_busy = json_is_true(json_object_get(request, "visits-busy")) },
         .request = request,
         .answer = answer,
-        .bytes_left = json_integer_value(json_object_get(request, "bytes-max")),
         .leaving = heal_leaving(root, request),
     };
-    json_object_set_new(answer, "entries", json_array());
-    int ret = root->up & brick ? crawl_index(&listing.crawl) : -ENOTCONN;
-    if (visit == entry_classify)
-        ret = listing_add_standing(&listing, root, ret);
-    return json_object_set_new(answer, "error", json_integer(-ret)) < 0 ? -ENOMEM : 0;
+}
+
+int heal_listing_run(struct heal *root, const json_t *request, json_t *answer, heal_visit_fn *visit)
+{
+    const brick_set brick = heal_brick_by_id(root, heal_request_text(request, "brick"));
+    struct heal_listing listing = listing_of(root, request, answer, visit);
+
+    if (!brick)
+        return 0;
+    listing.crawl.brick = bricks_first(brick);
+    return listing_run(root, &listing, brick, brick);
+}
+
+int heal_listing_search(struct heal *root, const json_t *request, json_t *answer, brick_set bricks,
+                        brick_set ignored, heal_visit_fn *visit)
+{
+    struct heal_listing listing = listing_of(root, request, answer, visit);
+
+    listing.crawl.ignored = ignored;
+    return listing_run(root, &listing, bricks, bricks & ~listing.leaving);
 }
 
 static bool is_being_healed(struct heal *heal, bool is_directory)
@@ -132,6 +209,18 @@ static void entry_classify(struct crawl *crawl, struct heal *heal, int inspected
 
 static int serve_info(struct heal *root, const json_t *request, json_t *answer)
 {
+    const brick_set brick = heal_brick_by_id(root, heal_request_text(request, "brick")) & root->up;
+
+    if (brick && json_is_true(json_object_get(request, "summary")) &&
+        json_object_size(json_object_get(request, "cursor")) == 0) {
+        if (root->cluster->unfilled)
+            cluster_refresh_standings(root->cluster);
+        const int ret = heal_summarize(root, bricks_first(brick), answer);
+        if (ret == 0)
+            json_object_set_new(answer, "unfilled", fill_report(root, bricks_first(brick)));
+        if (ret != -EAGAIN)
+            return ret;
+    }
     return heal_listing_run(root, request, answer, entry_classify);
 }
 

@@ -31,6 +31,8 @@ struct walk {
     struct fgroup group;
     struct fmutex directory_locks[PARALLEL_DIRECTORIES]; /* a directory's heal takes many fibers */
     SLIST_HEAD(, directory) unvisited;
+    struct crawl_position position;
+    struct shortlist shortlist;
     unsigned busy_samples;
     int error;
 };
@@ -187,8 +189,10 @@ static int index_entry_visit(struct walk *walk, const char *name)
                  name, heal->xl->children[crawl->brick]->name);
         return 0;
     }
-    bool was_visited = gfid_is_root(&gfid) || (strcmp(walk->index, INDEX_DIRTY) == 0 &&
-                                               heal->healer->ops->accuses(heal, crawl->brick));
+    bool was_visited = gfid_is_root(&gfid) ||
+                       (strcmp(walk->index, INDEX_DIRTY) == 0 &&
+                        heal->healer->ops->accuses(heal, crawl->brick) &&
+                        (walk->position.has_all_pending || shortlist_has(&walk->shortlist, &gfid)));
     if (!was_visited && (!is_left_alone(crawl, heal) || has_lost_lock(crawl, heal)))
         inode_visit(walk, heal, ret);
     return 0;
@@ -255,12 +259,14 @@ static void item_run(void *arg)
 static void item_start(struct walk *walk, const char *name)
 {
     struct item *item = malloc(sizeof(*item) + strlen(name) + 1);
+    gfid_t gfid;
 
     if (!item) {
         walk->error = -ENOMEM;
         return;
     }
     item->walk = walk;
+    walk->crawl->passed += gfid_parse(name, &gfid) == 0 && !gfid_is_root(&gfid);
     memcpy(item->name, name, strlen(name) + 1);
     if (fgroup_start(&walk->group, "heal", item_run, item) < 0)
         item_run(item);
@@ -279,36 +285,69 @@ static int page_read(struct walk *walk, uint64_t *offset, struct dirents *page)
     return ret < 0 ? ret : heal_list(index ? index : heal, walk->crawl->brick, offset, page);
 }
 
-static void listing_visit(struct walk *walk)
+static bool has_failed(const struct walk *walk)
+{
+    return walk->error < 0 || walk->crawl->error < 0;
+}
+
+static bool must_pause(const struct walk *walk)
+{
+    return walk->crawl->until_ns && env_now_ns() >= walk->crawl->until_ns;
+}
+
+/* Returns whether it has paused at *offset. */
+static bool listing_visit(struct walk *walk, uint64_t *offset)
 {
     struct graph *graph = walk->crawl->healer->xl->graph;
     DIRENTS page = { 0 };
-    uint64_t offset = 0;
     int ret = 1;
 
-    while (ret > 0 && walk->error == 0 && walk->crawl->error == 0) {
+    while (ret > 0 && !has_failed(walk)) {
         graph_enter(graph);
-        ret = page_read(walk, &offset, &page);
+        ret = page_read(walk, offset, &page);
         graph_leave(graph);
         for (const struct dirent_entry *entry = page.first; ret > 0 && entry; entry = entry->next) {
             item_start(walk, entry->name);
-            ret = walk->busy_samples < BUSY_SAMPLES;
+            ret = walk->busy_samples < BUSY_SAMPLES && !walk->crawl->is_satisfied;
         }
+        if (must_pause(walk))
+            break;
     }
     fgroup_wait(&walk->group, NULL, NULL);
     if (ret < 0 && (walk->index || !error_is_absent(ret)))
         walk->error = ret;
+    return ret > 0;
 }
 
-static void walk_begin(struct walk *walk, struct crawl *crawl, bool is_tree)
+/* Returns how many it has visited before a pause. */
+static size_t gfids_visit(struct walk *walk, const gfid_t *gfids, size_t count)
+{
+    char name[UUID_TEXT_SIZE];
+    size_t done = 0;
+
+    assert(!walk->crawl->prunes); /* that needs the gfid of the index */
+    walk->index = INDEX_PENDING;
+    while (done < count && !has_failed(walk) && (done == 0 || !must_pause(walk)))
+        item_start(walk, gfid_format(&gfids[done++], name));
+    fgroup_wait(&walk->group, NULL, NULL);
+    return done;
+}
+
+static void root_visit(struct walk *walk, bool is_tree)
+{
+    graph_enter(walk->crawl->healer->xl->graph);
+    walk->error = unindexed_visit(walk, &gfid_root, is_tree || walk->crawl->compares_root, is_tree);
+    graph_leave(walk->crawl->healer->xl->graph);
+}
+
+static void walk_begin(struct walk *walk, struct crawl *crawl)
 {
     *walk = (struct walk){ .crawl = crawl, .listed = gfid_root };
+    if (crawl->position)
+        walk->position = *crawl->position;
     fgroup_init(&walk->group, PARALLEL_INODES);
     for (unsigned i = 0; i < PARALLEL_DIRECTORIES; i++)
         fmutex_init(&walk->directory_locks[i]);
-    graph_enter(crawl->healer->xl->graph);
-    walk->error = unindexed_visit(walk, &gfid_root, is_tree || crawl->compares_root, is_tree);
-    graph_leave(crawl->healer->xl->graph);
 }
 
 static int walk_end(struct walk *walk)
@@ -316,18 +355,101 @@ static int walk_end(struct walk *walk)
     for (unsigned i = 0; i < PARALLEL_DIRECTORIES; i++)
         fmutex_fini(&walk->directory_locks[i]);
     fgroup_fini(&walk->group);
+    shortlist_fini(&walk->shortlist);
     return walk->crawl->error ? walk->crawl->error : walk->error;
+}
+
+/* --- the stages of the indexes ---------------------------------------------------------------- */
+
+static bool shortlist_is_at_hand(struct walk *walk)
+{
+    const struct crawl *crawl = walk->crawl;
+    struct heal *root = NULL;
+
+    if (!crawl->ignored || walk->position.has_all_pending || walk->position.stage == CRAWL_PENDING)
+        return false;
+    graph_enter(crawl->healer->xl->graph);
+    const int ret = job_new(crawl, &gfid_root, &root)
+                        ?: shortlist_fetch(root, crawl->brick, crawl->ignored, true,
+                                           &walk->shortlist);
+    heal_free(root);
+    graph_leave(crawl->healer->xl->graph);
+    return ret == 0;
+}
+
+static void shortlist_visit(struct walk *walk)
+{
+    const struct shortlist *list = &walk->shortlist;
+    size_t next = shortlist_find(list, &walk->position.gfid);
+
+    next += gfids_visit(walk, list->gfids + next, list->count - next);
+    if (next < list->count)
+        walk->position.gfid = list->gfids[next];
+    else
+        walk->position = (struct crawl_position){ .stage = CRAWL_DIRTY };
+}
+
+/* The gfid of an index differs in each process, so a listing does not outlast a restart. */
+static void index_visit(struct walk *walk)
+{
+    struct crawl_position *at = &walk->position;
+
+    walk->index = at->stage == CRAWL_PENDING ? INDEX_PENDING : INDEX_DIRTY;
+    walk->listed = at->offset ? at->gfid : gfid_root;
+    if (listing_visit(walk, &at->offset)) {
+        at->gfid = walk->listed;
+        return;
+    }
+    at->has_all_pending |= at->stage == CRAWL_PENDING;
+    at->offset = 0;
+    at->stage++;
 }
 
 int crawl_index(struct crawl *crawl)
 {
     struct walk walk;
 
-    walk_begin(&walk, crawl, false);
-    walk.index = INDEX_PENDING;
-    listing_visit(&walk);
-    walk.index = INDEX_DIRTY;
-    listing_visit(&walk);
+    walk_begin(&walk, crawl);
+    const bool has_shortlist = shortlist_is_at_hand(&walk);
+    if (walk.position.stage == CRAWL_ROOT) {
+        root_visit(&walk, false);
+        walk.position.stage = CRAWL_SHORTLIST;
+    }
+    do {
+        if (walk.position.stage == CRAWL_SHORTLIST && has_shortlist)
+            shortlist_visit(&walk);
+        else if (walk.position.stage == CRAWL_SHORTLIST)
+            walk.position = (struct crawl_position){ .stage = CRAWL_PENDING };
+        else if (walk.position.stage < CRAWL_END)
+            index_visit(&walk);
+    } while (walk.position.stage < CRAWL_END && !has_failed(&walk) && !must_pause(&walk));
+    if (crawl->position)
+        *crawl->position = walk.position;
+    return walk_end(&walk);
+}
+
+int crawl_stage(struct crawl *crawl, enum crawl_stage stage)
+{
+    struct walk walk;
+
+    assert(stage != CRAWL_SHORTLIST && stage < CRAWL_END && !crawl->until_ns);
+    walk_begin(&walk, crawl);
+    walk.position = (struct crawl_position){ .stage = stage,
+                                             .has_all_pending = !crawl->visits_twice };
+    if (stage == CRAWL_ROOT)
+        root_visit(&walk, false);
+    else
+        index_visit(&walk);
+    return walk_end(&walk);
+}
+
+int crawl_gfids(struct crawl *crawl, const gfid_t *gfids, size_t count)
+{
+    struct walk walk;
+
+    assert(!crawl->until_ns);
+    walk_begin(&walk, crawl);
+    gfids_visit(&walk, gfids, count);
     return walk_end(&walk);
 }
 
@@ -335,13 +457,14 @@ int crawl_tree(struct crawl *crawl)
 {
     struct walk walk;
 
-    walk_begin(&walk, crawl, true);
+    walk_begin(&walk, crawl);
+    root_visit(&walk, true);
     while (!SLIST_EMPTY(&walk.unvisited)) {
         struct directory *directory = SLIST_FIRST(&walk.unvisited);
         SLIST_REMOVE_HEAD(&walk.unvisited, link);
         walk.listed = directory->gfid;
         free(directory);
-        listing_visit(&walk);
+        listing_visit(&walk, &(uint64_t){ 0 });
     }
     return walk_end(&walk);
 }

@@ -94,8 +94,11 @@ static void entry_heal(struct crawl *crawl, struct heal *heal, int ret)
         heal_progress_lack_source(crawl->healer, crawl->brick);
     if (heal->settings.is_daemon && !heal->settings.is_enabled)
         ret = -ECANCELED;
-    if (ret == 0)
+    if (ret == 0) {
+        crawl->healer->progress[crawl->brick].healing++;
         ret = crawl->heals_ancestry ? heal_run_with_ancestry(heal) : crawl->healer->ops->run(heal);
+        crawl->healer->progress[crawl->brick].healing--;
+    }
     heal_progress_count(heal, ret);
 }
 

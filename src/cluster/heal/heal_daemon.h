@@ -34,6 +34,7 @@ struct heal_failures {
 struct heal_progress {
     _Atomic uint64_t bytes, healed; /* since the healer was created */
     struct heal_scopes scopes;      /* likewise */
+    _Atomic unsigned healing;       /* at this moment */
     _Atomic int fill_error;         /* the latest that was logged */
     /* The rest is protected by the healer's mutex. */
     uint64_t streak_start_ns, streak_healed; /* since the last crawl that achieved nothing */
@@ -161,6 +162,22 @@ void heal_rest_end(struct healer *healer) nowait;
 #define INDEX_PENDING "glusterfs.xattrop_index_gfid"
 #define INDEX_DIRTY "glusterfs.xattrop_dirty_gfid"
 
+enum crawl_stage {
+    CRAWL_ROOT,
+    CRAWL_SHORTLIST, /* in place of the next one, if the brick can tell */
+    CRAWL_PENDING,
+    CRAWL_DIRTY,
+    CRAWL_END
+};
+
+/* Where a crawl of the indexes goes on. All zero: at its beginning. */
+struct crawl_position {
+    enum crawl_stage stage;
+    uint64_t offset;
+    gfid_t gfid;          /* of the index at that offset, or the next one of the shortlist */
+    bool has_all_pending; /* it has passed the whole of that index */
+};
+
 struct crawl {
     struct healer *healer;
     unsigned brick;
@@ -176,10 +193,43 @@ struct crawl {
     bool is_listing;     /* it reports, and heals nothing */
     bool expects_busy;   /* most index entries are likely to be of running transactions */
     bool samples_dirty;  /* leave the dirty index once many of its entries have been such */
+    bool visits_twice;   /* crawl_stage: also the dirty entries that the pending index has */
+    brick_set ignored;   /* pending entries that blame only these bricks may be left out */
+    /* With this, the crawl begins there, and pauses once until_ns has passed. */
+    struct crawl_position *position;
+    uint64_t until_ns;
+    bool is_satisfied; /* visit may set it to end the listing of an index */
+    uint64_t passed;   /* counts the entries of indexes, without the root */
 };
-/* Both are called from outside the gate. */
+/* All are called from outside the gate. */
 must_check int crawl_index(struct crawl *crawl);
+/* One stage of that, but not the shortlist. */
+must_check int crawl_stage(struct crawl *crawl, enum crawl_stage stage);
+/* As if the brick's pending index had these entries. */
+must_check int crawl_gfids(struct crawl *crawl, const gfid_t *gfids, size_t count);
 must_check int crawl_tree(struct crawl *crawl);
+
+/* --- heal_shortlist.c ------------------------------------------------------------------------- */
+
+struct shortlist {
+    gfid_t *gfids; /* sorted */
+    size_t count;
+};
+void shortlist_fini(struct shortlist *list) nowait;
+#define SHORTLIST __attribute__((cleanup(shortlist_fini))) struct shortlist
+/* Adds the brick's pending entries that may blame a brick outside `ignored`. Without with_unknown,
+ * a dispersed brick leaves out those that may blame any, but are not outdated. After an error the
+ * whole index has to be listed. */
+must_check int shortlist_fetch(struct heal *root, unsigned brick, brick_set ignored,
+                               bool with_unknown, struct shortlist *list);
+/* The position of the first gfid that is not below this one. */
+size_t shortlist_find(const struct shortlist *list, const gfid_t *gfid) nowait;
+bool shortlist_has(const struct shortlist *list, const gfid_t *gfid) nowait;
+
+/* --- heal_summary.c --------------------------------------------------------------------------- */
+
+/* Counts a long backlog without inspecting it. -EAGAIN: it is short, or cannot be counted so. */
+must_check int heal_summarize(struct heal *root, unsigned brick, json_t *answer);
 
 /* --- heal_progress.c -------------------------------------------------------------------------- */
 
@@ -219,10 +269,14 @@ const char *heal_request_text(const json_t *request, const char *key) nowait;
 brick_set heal_brick_by_id(const struct heal *root, const char *id) nowait;
 /* The bricks that the request lists under "leaving". */
 brick_set heal_leaving(const struct heal *root, const json_t *request) nowait;
-/* Crawls the index of the request's brick. visit's crawl is that of a struct heal_listing. */
+typedef void heal_visit_fn(struct crawl *crawl, struct heal *heal, int inspected);
+/* Crawls the index of the request's brick. visit's crawl is that of a struct heal_listing. If the
+ * request has a "cursor", it pauses after a few seconds, and the answer has the next one. */
 must_check int heal_listing_run(struct heal *root, const json_t *request, json_t *answer,
-                                void (*visit)(struct crawl *crawl, struct heal *heal,
-                                              int inspected));
+                                heal_visit_fn *visit);
+/* The same for several bricks, until a "last-copy" is listed. `ignored` is that of the crawl. */
+must_check int heal_listing_search(struct heal *root, const json_t *request, json_t *answer,
+                                   brick_set bricks, brick_set ignored, heal_visit_fn *visit);
 void heal_listing_add(struct heal_listing *listing, struct heal *heal, const char *state);
 /* For each brick whose latest crawl only failed: the error, and some of the files. */
 must_check int heal_serve_stalled(struct heal *root, const json_t *request, json_t *answer);

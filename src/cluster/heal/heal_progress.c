@@ -328,9 +328,10 @@ static json_t *rates_report(struct healer *healer, unsigned brick)
     json_int_t left_s = -1;
 
     json_decref(transfers_report_locked(healer, brick, &left_s));
-    return json_pack("{s:i, s:f, s:I, s:b, s:I, s:[O*]}", "stalled", -stall_error_locked(progress),
-                     "rate", (double)progress->streak_healed * NS_PER_S / (double)streak_ns,
-                     "split-brain", (json_int_t)progress->latest.split, "lacks-source",
+    return json_pack("{s:i, s:i, s:f, s:I, s:b, s:I, s:[O*]}", "healing", (int)progress->healing,
+                     "stalled", -stall_error_locked(progress), "rate",
+                     (double)progress->streak_healed * NS_PER_S / (double)streak_ns, "split-brain",
+                     (json_int_t)progress->latest.split, "lacks-source",
                      progress->latest.lacks_source || progress->running.lacks_source,
                      "seconds-left", left_s, "stuck", json_array_get(stuck, 0));
 }

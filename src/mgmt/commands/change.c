@@ -122,6 +122,30 @@ int change_begin(struct change *change)
     return change->volume ? config_put_volume(change->next, change->volume) : -ENOMEM;
 }
 
+void change_check_pause(struct change *change)
+{
+    if (change->is_unlocked)
+        return;
+    change->is_unlocked = true;
+    change->long_checks++;
+    fmutex_unlock(&change->glusterd->changing);
+}
+
+int change_check_end(struct change *change, int ret)
+{
+    if (!change->is_unlocked)
+        return ret;
+    fmutex_lock(&change->glusterd->changing);
+    change->is_unlocked = false;
+    change->checked_version = ret == 0 ? change->volume->version : 0;
+    return ret;
+}
+
+bool change_is_checked(const struct change *change)
+{
+    return change->checked_version && change->checked_version == change->volume->version;
+}
+
 static int change_try(struct change *change, change_fn *prepare, bool is_rehearsal)
 {
     FLOCK(&change->glusterd->changing);
@@ -129,6 +153,7 @@ static int change_try(struct change *change, change_fn *prepare, bool is_rehears
 
     if (ret == 0)
         ret = prepare(change);
+    assert(!change->is_unlocked);
     if (ret == 0)
         ret = topology_change_prepare(change);
     if (ret == 0 && !is_rehearsal)
@@ -222,12 +247,17 @@ void change_note_unreached(const struct change *change, const char *effect, json
 
 static int change_retry(struct change *change, change_fn *prepare, bool is_rehearsal)
 {
-    const uint64_t until_ns = env_now_ns() + RETRY_LIMIT_S * NS_PER_S;
+    uint64_t until_ns = env_now_ns() + RETRY_LIMIT_S * NS_PER_S;
+    unsigned long_checks = change->long_checks;
     uint8_t backoff_ms;
     int ret;
 
-    while ((ret = change_try(change, prepare, is_rehearsal)) == -ESTALE &&
-           env_now_ns() < until_ns) {
+    while ((ret = change_try(change, prepare, is_rehearsal)) == -ESTALE) {
+        if (long_checks != change->long_checks) /* their time does not count */
+            until_ns = env_now_ns() + RETRY_LIMIT_S * NS_PER_S;
+        long_checks = change->long_checks;
+        if (env_now_ns() >= until_ns)
+            break;
         env_random(&backoff_ms, sizeof(backoff_ms));
         env_sleep(backoff_ms % BACKOFF_MS_MAX * NS_PER_MS);
     }

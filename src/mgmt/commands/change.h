@@ -37,6 +37,9 @@ struct change {
     struct brick_dirs dirs; /* of new bricks */
     gfid_t attempt;         /* names them in a pool (brick_pending.h); null: there are none */
     bool has_leavers;       /* bricks were told that they are leaving (replica_member.h) */
+    bool is_unlocked;       /* between change_check_pause and change_check_end */
+    unsigned long_checks;   /* how many have paused */
+    uint64_t checked_version; /* of the volume that has passed such a check; 0: none has */
     json_t *settled;        /* the servers' replies after the commit; NULL: there are no peers */
     char *message;          /* why it is refused */
     int status, error;      /* of the answer: -1 and ERROR_MANAGEMENT unless told otherwise */
@@ -51,6 +54,13 @@ void change_fini(struct change *change);
 must_check int change_run(struct change *change, change_fn *prepare);
 /* Its first part, with glusterd->changing held: fills in next and volume. */
 must_check int change_begin(struct change *change);
+/* For a check that turns out to be long, before prepare has touched any brick: other commands may
+ * run until its end. If one changes anything, the commit fails and prepare is called again. */
+void change_check_pause(struct change *change) nowait;
+/* Returns ret. */
+must_check int change_check_end(struct change *change, int ret);
+/* Whether the volume has passed that long check, and has not changed since. */
+bool change_is_checked(const struct change *change) nowait;
 /* After a change of options: waits until the volume's running bricks have applied them. A brick
  * that takes longer than 3 s applies them when it can. */
 void change_await_bricks(const struct change *change);

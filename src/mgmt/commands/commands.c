@@ -3,6 +3,7 @@
 
 #include "mgmt/commands/hints.h"
 #include "mgmt/commands/history.h"
+#include "mgmt/commands/progress.h"
 #include "mgmt/console/console.h"
 #include "mgmt/data/georep/georep.h"
 #include "mgmt/events/command_events.h"
@@ -128,6 +129,7 @@ const struct command glusterd_commands[] = {
     { "getspec", getspec_hinted, COMMAND_READS },
     { "portmap", portmap, COMMAND_READS },
     { "get-state", get_state_noted, COMMAND_READS },
+    { "command-progress", progress_command, 0 },
     { "console", console_command, 0 },
     { "events", events_list, COMMAND_READS },
     { "webhook", events_webhook, 0 },

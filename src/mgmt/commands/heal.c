@@ -9,6 +9,8 @@
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/copied_brick.h"
+#include "mgmt/commands/heal_listing.h"
+#include "mgmt/commands/progress.h"
 #include "mgmt/commands/quarantine.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/data/support.h"
@@ -17,7 +19,8 @@
 #include "mgmt/services/heal_service.h"
 
 enum {
-    LISTING_LIMIT_S = 570,
+    PART_LIMIT_S = 570, /* of a listing */
+    RATES_LIMIT_MS = 500,
     BRICK_LIST_BYTES_MAX = 2 << 20,
     VOLUME_LIST_BYTES_MAX = 8 << 20
 };
@@ -65,22 +68,31 @@ static json_t *no_such_brick(const char *name)
 
 /* --- this server's daemon --------------------------------------------------------------------- */
 
-static json_t *bricks_list(const struct heal_command *command, const char *what, int only)
+/* view: the word after "info". */
+static json_t *bricks_list(const struct heal_command *command, const char *what, const char *view,
+                           int only)
 {
     const struct volume *volume = command->volume;
+    const bool is_summary = strcmp(view, "summary") == 0, heals = strcmp(what, "heal-info") != 0;
     unsigned bytes_max = MIN(BRICK_LIST_BYTES_MAX, VOLUME_LIST_BYTES_MAX / volume->brick_count);
     json_auto_t *bricks = json_array();
+    char doing[64];
 
     for (unsigned i = 0; i < volume->brick_count; i++) {
         if (only != ALL_BRICKS && only != (int)i)
             continue;
-        json_t *fields = json_pack("{s:o, s:i, s:s}", "brick", heal_brick_id(volume, i),
-                                   "bytes-max",
-                                   word_is(command->request, 2, "summary") ? 0 : bytes_max, "only",
-                                   word_is(command->request, 2, "split-brain") ? "split-brain"
-                                                                               : "");
-        json_auto_t *reply = heal_service_ask(command->glusterd, volume, what, fields,
-                                              LISTING_LIMIT_S);
+        snprintf(doing, sizeof(doing), "%s brick %u of %u", heals ? "Healing from" : "Inspecting",
+                 i + 1, volume->brick_count);
+        const struct listing_request request = {
+            .what = what,
+            .fields = json_pack("{s:o, s:i, s:s, s:b}", "brick", heal_brick_id(volume, i),
+                                "bytes-max", is_summary ? 0 : bytes_max, "only",
+                                strcmp(view, "split-brain") == 0 ? view : "", "summary",
+                                is_summary),
+            .limit_s = heals ? 0 : PART_LIMIT_S, /* one file may take hours */
+            .doing = doing,
+        };
+        json_auto_t *reply = heal_listing_ask(command->glusterd, volume, &request);
         if (is_failure(reply))
             return TAKE(reply);
         json_array_append_new(bricks, brick_row(volume, i,
@@ -89,9 +101,51 @@ static json_t *bricks_list(const struct heal_command *command, const char *what,
     return json_pack("{s:i, s:O}", "ret", 0, "bricks", bricks);
 }
 
+/* What the daemons of a brick's set are working on. */
+static int64_t healing_count(const struct volume *volume, unsigned index, const json_t *replies)
+{
+    const unsigned first = index - index % volume_set_size(volume);
+    int64_t count = 0;
+
+    for (unsigned i = first; i < first + volume_set_size(volume); i++) {
+        json_auto_t *id = heal_brick_id(volume, i);
+        for (size_t j = 0; j < json_array_size(replies); j++)
+            count += command_number(json_object_get(json_object_get(json_array_get(replies, j),
+                                                                    "bricks"),
+                                                    json_string_value(id)),
+                                    "healing", 0);
+    }
+    return count;
+}
+
+/* Entries that were only counted do not show which of them are being healed. */
+static void healing_add(const struct heal_command *command, const json_t *bricks)
+{
+    const struct volume *volume = command->volume;
+    json_auto_t *replies = NULL;
+
+    for (unsigned i = 0; i < json_array_size(bricks); i++) {
+        json_t *row = json_array_get(bricks, i);
+        if (json_object_del(row, "is-counted") < 0)
+            continue;
+        if (!replies)
+            replies = servers_call(command->glusterd, volume,
+                                   json_pack("{s:s, s:s, s:s}", "command", "heal-ask", "volume",
+                                             volume->name, "what", "heal-rates"),
+                                   env_now_ns() + RATES_LIMIT_MS * NS_PER_MS);
+        const int64_t pending = command_number(row, "pending", 0);
+        const int64_t healing = MIN(pending, healing_count(volume, i, replies));
+        json_object_set_new(row, "pending", json_integer(pending - healing));
+        json_object_set_new(row, "healing", json_integer(healing));
+    }
+}
+
 static json_t *info_run(const struct heal_command *command)
 {
-    return bricks_list(command, "heal-info", ALL_BRICKS);
+    json_t *reply = bricks_list(command, "heal-info", word_at(command->request, 2), ALL_BRICKS);
+
+    healing_add(command, json_object_get(reply, "bricks"));
+    return reply;
 }
 
 /* Of the replica sets' results, the one that says most. */
@@ -159,14 +213,15 @@ static json_t *split_brain_run(const struct heal_command *command)
             "The shards of a file would have different states. Put the original disks "
             "back, or empty the bricks that were not restored and restore the others again");
     if (names_brick && json_array_size(json_object_get(request, "words")) == 4)
-        return bricks_list(command, "heal-resolve-all", brick);
+        return bricks_list(command, "heal-resolve-all", "", brick);
     if (!policy || (file[0] != '/' && strncmp(file, "gfid:", strlen("gfid:")) != 0))
         return command_error(-EINVAL, EINVAL,
                              "Name the file by its path from the volume's root, or as gfid:UUID.");
     json_t *fields = json_pack("{s:s, s:s, s:o}", "policy", policy, "file", file, "brick",
                                heal_brick_id(command->volume, (unsigned)brick));
+    progress_wait("Healing the file");
     json_auto_t *reply = heal_service_ask(command->glusterd, command->volume, "heal-resolve",
-                                          fields, LISTING_LIMIT_S);
+                                          fields, 0);
     if (is_failure(reply))
         return TAKE(reply);
     return resolution_reply(file, policy, outcome_of(json_object_get(reply, "results")));
@@ -303,13 +358,14 @@ static json_t *switch_run(const struct heal_command *command)
 
 static bool is_healed(const struct heal_command *command)
 {
-    json_auto_t *reply = info_run(command);
+    static const char *const keys[] = { "error", "pending", "split-brain", "healing" };
+    json_auto_t *reply = bricks_list(command, "heal-info", "summary", ALL_BRICKS);
     const json_t *bricks = json_object_get(reply, "bricks");
 
     for (size_t i = 0; i < json_array_size(bricks); i++)
-        if (command_number(json_array_get(bricks, i), "error", 0) ||
-            json_array_size(json_object_get(json_array_get(bricks, i), "entries")) > 0)
-            return false;
+        for (unsigned j = 0; j < ARRAY_SIZE(keys); j++)
+            if (command_number(json_array_get(bricks, i), keys[j], 0))
+                return false;
     return bricks != NULL;
 }
 

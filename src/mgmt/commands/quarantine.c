@@ -14,7 +14,9 @@
 #include "fop/quarantine.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/progress.h"
 #include "mgmt/commands/servers.h"
+#include "rpc/command_watch.h"
 
 enum {
     LIMIT_S = 570,
@@ -206,8 +208,9 @@ static void batch_restore(const struct quarantine_command *command, unsigned bri
     json_t *request = json_pack("{s:s, s:s, s:o, s:o}", "command", "quarantine-restore", "volume",
                                 command->volume->name, "brick", brick_name(command->volume, brick),
                                 "files", files);
+    progress_wait("Restoring files");
     json_auto_t *reply = server_call(command->glusterd, &command->volume->bricks[brick].node,
-                                     request, command->until_ns);
+                                     request, COMMAND_NO_LIMIT);
     json_array_foreach(batch, at, entry)
     {
         const json_t *result = json_array_get(json_object_get(reply, "results"), at);

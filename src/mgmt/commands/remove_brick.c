@@ -5,12 +5,13 @@
 
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/progress.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/lost_blocks.h"
 
 enum {
-    SCAN_LIMIT_S = 100,
+    SCAN_LIMIT_S = 100, /* of each part */
     CLOSE_LIMIT_S = 20,
 };
 
@@ -132,13 +133,34 @@ static bool is_deleted(const char *file)
     return file && strstr(file, "/.glusterfs/unlink/");
 }
 
+/* A server of an earlier release answers in one part. */
+static json_t *search_once(struct change *change, const struct brick *brick)
+{
+    char text[UUID_TEXT_SIZE];
+    gfid_t id;
+
+    gfid_generate(&id);
+    for (bool continues = false;; continues = true) {
+        json_t *request = json_pack("{s:s, s:s, s:s, s:b}", "command", "brick-leftover", "path",
+                                    brick->path, "search", gfid_format(&id, text), "continues",
+                                    continues);
+        json_auto_t *reply = server_call(change->glusterd, &brick->node, request,
+                                         env_now_ns() + SCAN_LIMIT_S * NS_PER_S);
+        const int ret = progress_note("Checking that the bricks are empty: %lld names so far",
+                                      (long long)command_number(reply, "passed", 0));
+        if (!command_truth(reply, "unfinished"))
+            return TAKE(reply);
+        if (ret < 0)
+            return command_error(-1, -ret, "%s", strerror(-ret));
+        change_check_pause(change);
+    }
+}
+
 /* Servers such as NFS keep a deleted file open for a few seconds. */
-static json_t *search_brick(struct glusterd *glusterd, const struct brick *brick)
+static json_t *search_brick(struct change *change, const struct brick *brick)
 {
     for (uint64_t until_ns = env_now_ns() + CLOSE_LIMIT_S * NS_PER_S;; env_sleep(NS_PER_S)) {
-        json_t *request = json_pack("{s:s, s:s}", "command", "brick-leftover", "path", brick->path);
-        json_t *reply = server_call(glusterd, &brick->node, request,
-                                    env_now_ns() + SCAN_LIMIT_S * NS_PER_S);
+        json_t *reply = search_once(change, brick);
         if (!is_deleted(command_text(reply, "file", NULL)) || env_now_ns() >= until_ns)
             return reply;
         json_decref(reply);
@@ -148,7 +170,7 @@ static json_t *search_brick(struct glusterd *glusterd, const struct brick *brick
 /* The counters are not trusted: the brick's directory is searched. */
 static int check_emptied(struct change *change, const struct brick *brick)
 {
-    json_auto_t *reply = search_brick(change->glusterd, brick);
+    json_auto_t *reply = search_brick(change, brick);
     const char *file = command_text(reply, "file", NULL);
 
     if (command_number(reply, "ret", -1) != 0)
@@ -182,10 +204,10 @@ static int check_commit(struct change *change, const struct selection *named)
     if (status == REBALANCE_FAILED)
         return refuse(change, "use 'force' option as migration has failed. That drops the files "
                               "that were not migrated; to keep them, run 'stop' and 'start' again");
-    for (unsigned i = 0; i < volume->brick_count && ret == 0; i++)
+    for (unsigned i = 0; i < volume->brick_count && ret == 0 && !change_is_checked(change); i++)
         if (named->has[i])
             ret = check_emptied(change, &volume->bricks[i]);
-    return ret;
+    return change_check_end(change, ret);
 }
 
 static int check_force(struct change *change, const struct selection *named)

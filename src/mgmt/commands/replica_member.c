@@ -10,13 +10,15 @@
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/heal_listing.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/services/heal_service.h"
 #include "rpc/human.h"
 
 enum {
-    MEMBER_LIMIT_S = 60,
+    MEMBER_LIMIT_S = 60, /* also of each part of a search */
+    RENEW_S = 20,
     LEAVING_S_MAX = 3600,
     CHECKS_MAX = 3,
     RECONNECT_LIMIT_S = 5,
@@ -183,17 +185,6 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
                   change->name);
 }
 
-static json_t *copies_ask(struct change *change, const json_t *leaving, size_t index,
-                          enum departure departure, bool searches)
-{
-    json_t *fields = json_pack("{s:O, s:O, s:i, s:b, s:b}", "brick", json_array_get(leaving, index),
-                               "leaving", leaving, "bytes-max", 1, "search", searches, "shrinks",
-                               departure == DEPARTURE_REMOVE);
-
-    return heal_service_ask(change->glusterd, change->volume, "heal-last-copies", fields,
-                            MEMBER_LIMIT_S);
-}
-
 /* *states is filled on first need, because a server that hangs delays it. */
 static bool daemon_misses_brick(struct change *change, json_t **states)
 {
@@ -259,12 +250,59 @@ void members_stay(struct change *change)
         leavers_tell(change->glusterd, volume, NULL, 0);
 }
 
-/* Without a search, only the state of the bricks is checked. */
-static int copies_check(struct change *change, const json_t *leaving, enum departure departure,
-                        bool searches)
+struct copies_check {
+    struct change *change;
+    const json_t *leaving;
+    enum departure departure;
+    uint64_t told_ns; /* when the leaving bricks were last told; 0: they are not */
+    bool was_news;
+};
+
+/* For a part of the search and the commit. A brick that misses members_stay waits so long. */
+static void leavers_renew(struct copies_check *check)
 {
-    for (size_t i = 0; i < json_array_size(leaving); i++) {
-        json_auto_t *reply = copies_ask(change, leaving, i, departure, searches);
+    const size_t seconds = MIN((json_array_size(check->leaving) + 1) * MEMBER_LIMIT_S,
+                               (size_t)LEAVING_S_MAX);
+
+    check->change->has_leavers = true;
+    check->told_ns = env_now_ns();
+    check->was_news |= leavers_tell(check->change->glusterd, check->change->volume, check->leaving,
+                                    (unsigned)seconds);
+}
+
+static void search_pause(void *arg)
+{
+    struct copies_check *check = arg;
+
+    change_check_pause(check->change);
+    if (check->told_ns && env_now_ns() >= check->told_ns + RENEW_S * NS_PER_S)
+        leavers_renew(check);
+}
+
+static json_t *copies_ask(struct copies_check *check, size_t index, bool searches)
+{
+    const struct listing_request request = {
+        .what = "heal-last-copies",
+        .fields = json_pack("{s:O, s:O, s:i, s:b, s:b}", "brick",
+                            json_array_get(check->leaving, index), "leaving", check->leaving,
+                            "bytes-max", 1, "search", searches, "shrinks",
+                            check->departure == DEPARTURE_REMOVE),
+        .limit_s = MEMBER_LIMIT_S,
+        .doing = "Checking that the other bricks lack nothing",
+        .between = search_pause,
+        .arg = check,
+    };
+
+    return heal_listing_ask(check->change->glusterd, check->change->volume, &request);
+}
+
+/* Without a search, only the state of the bricks is checked. */
+static int copies_check(struct copies_check *check, bool searches)
+{
+    struct change *change = check->change;
+
+    for (size_t i = 0; i < json_array_size(check->leaving); i++) {
+        json_auto_t *reply = copies_ask(check, i, searches);
         const char *obstacle = command_text(reply, "obstacle", NULL);
         long long count = command_number(reply, "last-copy", 0);
         if (obstacle)
@@ -287,8 +325,30 @@ static int copies_check(struct change *change, const json_t *leaving, enum depar
     return 0;
 }
 
+/* A brick to which its leaving is news has started, and may have taken changes behind a search. */
+static int copies_search(struct copies_check *check)
+{
+    leavers_renew(check);
+    if (!check->was_news && change_is_checked(check->change))
+        return 0;
+    check->change->checked_version = 0;
+    for (unsigned tries = 0; tries < CHECKS_MAX; tries++) {
+        check->was_news = false;
+        const int ret = copies_check(check, true);
+        if (ret < 0)
+            return ret;
+        leavers_renew(check);
+        if (!check->was_news)
+            return 0;
+    }
+    return refuse(check->change,
+                  "Cannot check for pending heals. A brick keeps restarting; try again.");
+}
+
 int member_check_dispensable(struct change *change, const json_t *leaving, enum departure departure)
 {
+    struct copies_check check = { .change = change, .leaving = leaving, .departure = departure };
+
     if (change->volume->status == VOLUME_CREATED)
         return 0;
     if (change->volume->status != VOLUME_STARTED)
@@ -296,28 +356,31 @@ int member_check_dispensable(struct change *change, const json_t *leaving, enum 
                       change->name);
     daemon_await_bricks(change);
     /* Writes that need a leaving brick fail, so a plain refusal comes before it is told. */
-    int ret = copies_check(change, leaving, departure, false);
-    if (ret < 0)
-        return ret;
-    /* For the check and the commit. A brick that misses members_stay waits so long. */
-    const size_t seconds = MIN((json_array_size(leaving) + 1) * MEMBER_LIMIT_S,
-                               (size_t)LEAVING_S_MAX);
-    change->has_leavers = true;
-    leavers_tell(change->glusterd, change->volume, leaving, (unsigned)seconds);
-    for (unsigned tries = 0; tries < CHECKS_MAX; tries++) {
-        /* A brick that has started during the check may have taken changes behind it. */
-        ret = copies_check(change, leaving, departure, true);
-        if (ret < 0 || !leavers_tell(change->glusterd, change->volume, leaving, (unsigned)seconds))
+    return change_check_end(change, copies_check(&check, false) ?: copies_search(&check));
+}
+
+/* The first search spares writers the restriction of the second, if it is refused anyway. */
+static int resettable_search(struct copies_check *check)
+{
+    struct change *change = check->change;
+
+    if (!change_is_checked(change)) {
+        const int ret = change_check_end(change, copies_check(check, true));
+        change->checked_version = 0; /* the brick has not been told */
+        if (ret < 0)
             return ret;
     }
-    return refuse(change, "Cannot check for pending heals. A brick keeps restarting; try again.");
+    return member_check_dispensable(change, check->leaving, DEPARTURE_REPLACE);
 }
 
 int member_check_resettable(struct change *change, unsigned index)
 {
     daemon_await_bricks(change);
     json_auto_t *ids = json_pack("[o]", heal_brick_id(change->volume, index));
-    json_auto_t *reply = ids ? copies_ask(change, ids, 0, DEPARTURE_REPLACE, false) : NULL;
+    struct copies_check check = { .change = change,
+                                  .leaving = ids,
+                                  .departure = DEPARTURE_REPLACE };
+    json_auto_t *reply = ids ? copies_ask(&check, 0, false) : NULL;
     const char *obstacle = command_text(reply, "obstacle", "");
     const bool checks_rot = change->volume->status == VOLUME_STARTED &&
                             volume_has(change->volume, BITROT_OPTION);
@@ -327,10 +390,8 @@ int member_check_resettable(struct change *change, unsigned index)
                       command_text(reply, "message", "Try again."));
     if (!command_truth(reply, "is-connected"))
         return 0;
-    /* The first check spares writers the restriction of the second, if it is refused anyway. */
     if (change->volume->type == VOLUME_DISPERSE || command_truth(reply, "fills-others"))
-        return copies_check(change, ids, DEPARTURE_REPLACE, true)
-                   ?: member_check_dispensable(change, ids, DEPARTURE_REPLACE);
+        return resettable_search(&check);
     return strcmp(obstacle, "incomplete") == 0 || strcmp(obstacle, "rotten") == 0 ||
                    strcmp(obstacle, "unscrubbed") == 0 ||
                    (checks_rot && strcmp(obstacle, "unverified") == 0)

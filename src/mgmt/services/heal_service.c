@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/metrics.h"
+#include "rpc/command_watch.h"
 
 bool heal_service_supports(const struct volume *volume)
 {
@@ -42,7 +43,7 @@ json_t *heal_service_ask(struct glusterd *glusterd, const struct volume *volume,
     if (json_object_update_new(request, json_pack("{s:s, s:s}", "command", "ask", "what", what)) ==
         0)
         ret = services_ask(glusterd->services, "shd", volume, request,
-                           env_now_ns() + limit_s * NS_PER_S, &reply);
+                           limit_s ? env_now_ns() + limit_s * NS_PER_S : COMMAND_NO_LIMIT, &reply);
     if (ret == -ENOTCONN)
         return command_error(-1, ENOTCONN,
                              "Self-heal daemon is not running. Check self-heal daemon log file.");

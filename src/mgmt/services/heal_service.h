@@ -9,7 +9,8 @@
 
 bool heal_service_is_wanted(const struct config *config, const struct volume *volume) nowait;
 bool heal_service_is_enabled(const struct config *config, const struct volume *volume) nowait;
-/* Asks this server's daemon. Takes `fields`; returns the reply or an error reply. */
+/* Asks this server's daemon. Takes `fields`; returns the reply or an error reply. With limit_s 0 it
+ * waits as long as the daemon answers pings. */
 json_t *heal_service_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,
                          json_t *fields, unsigned limit_s);
 /* The name by which daemons and changelogs know a brick. */

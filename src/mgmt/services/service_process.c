@@ -14,11 +14,13 @@
 #include "core/pidfd.h"
 #include "core/process.h"
 #include "mgmt/brick_process.h"
+#include "rpc/command_watch.h"
 #include "rpc/mgmt.h"
 
 enum {
     START_LIMIT_S = 60,
     STOP_LIMIT_S = 10,
+    SILENCE_LIMIT_S = 60, /* during a request without a limit */
     COMMAND_LINE_BYTES_MAX = 16 * 1024
 };
 
@@ -202,12 +204,17 @@ void service_process_stop(struct service_process *process)
 int service_socket_ask(const char *socket, const json_t *request, uint64_t until_ns,
                        json_t **ret_reply)
 {
+    static const struct command_watch pings = { .probe = "ping",
+                                                .silence_ns = SILENCE_LIMIT_S * NS_PER_S };
     AUTO(rpc_client) client = NULL;
     int ret = rpc_client_new(&(struct rpc_client_config){ .name = "management" }, &client);
 
     if (ret == 0)
-        ret = rpc_connect_host(client, socket, 0, AF_UNSPEC, RPC_BIND_ANY, until_ns);
+        ret = rpc_connect_host(client, socket, 0, AF_UNSPEC, RPC_BIND_ANY,
+                               MIN(until_ns, env_now_ns() + pings.silence_ns));
     if (ret == -ENOENT || ret == -ECONNREFUSED)
         return -ENOTCONN;
+    if (ret == 0 && until_ns == COMMAND_NO_LIMIT)
+        return command_call_watched(client, request, &pings, ret_reply);
     return ret < 0 ? ret : command_call(client, request, until_ns, ret_reply);
 }

@@ -11,6 +11,7 @@
 #include "core/log.h"
 #include "mgmt/glusterd.h"
 #include "mgmt/services/service_process.h"
+#include "rpc/command_watch.h"
 #include "rpc/json_name.h"
 
 enum {
@@ -417,7 +418,8 @@ int services_ask(struct services *services, const char *kind, const struct volum
 {
     AUTO_FREE char *socket = NULL;
 
-    services_wait(services, volume, until_ns);
+    services_wait(services, volume,
+                  until_ns == COMMAND_NO_LIMIT ? env_now_ns() + PING_LIMIT_S * NS_PER_S : until_ns);
     if (service_locate(services, kind, volume, &socket) < 0)
         return -ENOTCONN;
     return socket ? service_socket_ask(socket, request, until_ns, ret_reply) : -ENOMEM;

@@ -23,6 +23,7 @@ struct server {
 
 struct config *pool_config;
 void (*pool_changed)(void);
+uint64_t longest_answer_ns;
 
 static struct server servers[MANAGER + 1];
 static struct program healer, rebalancer;
@@ -376,7 +377,10 @@ int __wrap_services_ask(struct services *services, const char *kind, const struc
 
     (void)services, (void)volume, (void)until_ns;
     assert(strcmp(kind, "shd") == 0);
-    return program_ask(program_graph(own) ? own : &healer, request, ret_reply);
+    const uint64_t start_ns = env_now_ns();
+    const int ret = program_ask(program_graph(own) ? own : &healer, request, ret_reply);
+    longest_answer_ns = MAX(longest_answer_ns, env_now_ns() - start_ns);
+    return ret;
 }
 
 /* --- commands --------------------------------------------------------------------------------- */

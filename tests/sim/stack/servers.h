@@ -12,6 +12,8 @@
 extern struct config *pool_config;
 /* Called after each commit. */
 extern void (*pool_changed)(void);
+/* The longest time that a heal daemon has taken for one request of glusterd. */
+extern uint64_t longest_answer_ns;
 
 /* With per_server_healers, each brick's server runs a heal daemon beside the one on HEALER. */
 void servers_begin(bool per_server_healers);

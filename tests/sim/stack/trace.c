@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* When the world is loud, prints each request that a brick serves. It sits between the gate and the
  * brick's top translator by way of the linker, so that the volfiles stay glusterd's. */
+#include "trace.h"
+
 #include <endian.h>
 
 #include "fop/fop_codec.h"
@@ -8,6 +10,9 @@
 #include "xlators/cluster/disperse/disperse.h"
 
 __typeof__(fop_call) __wrap_fop_call, __real_fop_call;
+
+unsigned served[FOP_COUNT];
+void (*before_serving)(const struct call *call, enum fop op, const void *args);
 
 static void print_marks(FILE *out, const struct dict *dict)
 {
@@ -74,6 +79,11 @@ static void print_details(FILE *out, enum fop op, const void *args, const union 
 int __wrap_fop_call(struct xlator *xl, struct call *call, enum fop op, const void *args,
                     void *reply)
 {
+    if (call->client && xl->name[0] == '/') {
+        served[op]++;
+        if (before_serving)
+            before_serving(call, op, args);
+    }
     int ret = __real_fop_call(xl, call, op, args, reply);
     if (!world_is_loud || !call->client || ret == -FOP_LATER || xl->name[0] != '/')
         return ret;

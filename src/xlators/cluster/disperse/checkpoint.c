@@ -5,6 +5,7 @@
  * supply names or metadata, so for those the highest version among k bricks wins. */
 #include <stdlib.h>
 
+#include "cluster/brick_ids.h"
 #include "core/guards.h"
 #include "fop/cluster_keys.h"
 #include "fop/compound.h"
@@ -324,6 +325,19 @@ static struct dict *release_values(const struct disperse_burst *burst, unsigned 
     return TAKE(values);
 }
 
+/* So that the bricks can leave this inode out of a search for what others lack. Without it they
+ * include it. */
+static void name_stale_bricks(const struct disperse_burst *burst, struct dict *xdata)
+{
+    const struct cluster *cluster = burst->base.cluster;
+
+    if (!burst->is_sound || burst->is_broken || burst->current == cluster->all)
+        return;
+    AUTO_FREE char *ids = brick_ids_text(cluster->xl, cluster->all & ~burst->current, "");
+    if (ids)
+        (void)!dict_set_str(xdata, STALE_BRICKS_KEY, ids);
+}
+
 /* A mark that cannot be changed is left to self-heal. */
 void burst_release(struct disperse_burst *burst, uint64_t deltas[][PARTS])
 {
@@ -334,6 +348,8 @@ void burst_release(struct disperse_burst *burst, uint64_t deltas[][PARTS])
 
     const bool unlocks = xdata && dict_set_int(xdata, COMPOUND_START_KEY, 0) == 0 &&
                          dict_set_str(xdata, COMPOUND_UNLOCK_KEY, burst->lock.domain) == 0;
+    if (unlocks)
+        name_stale_bricks(burst, xdata);
     for_each_brick(i, burst->marked) {
         in[i] = (struct xattrop_args){ burst->base.inode, XATTROP_ADD_64,
                                        release_values(burst, i, deltas[i]),

@@ -426,15 +426,14 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
     if (rot)
         return json_object_set_new(answer, "obstacle", json_string(rot)) < 0 ? -ENOMEM : 0;
     json_auto_t *each = json_deep_copy(request);
-    int ret = json_object_set_new(each, "visits-busy", json_true()) < 0 ? -ENOMEM : 0;
-    for_each_brick(i, root->up) {
-        if (ret < 0 || json_object_get(answer, "last-copy") ||
-            json_integer_value(json_object_get(answer, "error")) != 0)
-            break;
-        json_object_set_new(each, "brick", json_string(root->xl->children[i]->name));
-        ret = heal_listing_run(root, each, answer, entry_check_fragments);
-    }
-    return ret;
+    if (json_object_set_new(each, "visits-busy", json_true()) < 0)
+        return -ENOMEM;
+    /* If a file is current on all connected bricks, it is on enough of them. That says nothing of
+     * the blocks that a connected brick could repair, or of a brick that was restored since. */
+    const bool may_skip = !(root->up & leaving) && !disperse_of(root->cluster)->restored;
+    return heal_listing_search(root, each, answer, root->up,
+                               may_skip ? root->settings.all & ~root->up : 0,
+                               entry_check_fragments);
 }
 
 static const struct heal_request requests[] = {

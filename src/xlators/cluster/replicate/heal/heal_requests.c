@@ -91,17 +91,11 @@ static int serve_last_copies(struct heal *root, const json_t *request, json_t *a
         return json_object_set_new(answer, "obstacle", json_string(rot)) < 0 ? -ENOMEM : 0;
     if (json_is_false(json_object_get(request, "search")))
         return 0;
-    json_auto_t *each = json_deep_copy(request);
-    int ret = each ? 0 : -ENOMEM;
-    for_each_brick(i, root->up & voters) {
-        if (ret < 0 || json_object_get(answer, "last-copy"))
-            break;
-        json_object_set_new(each, "brick", json_string(root->xl->children[i]->name));
-        ret = heal_listing_run(root, each, answer, entry_check_copies);
-        if (json_integer_value(json_object_get(answer, "error")) != 0)
-            break;
-    }
-    return ret;
+    /* Blame on a brick that leaves or is away makes no entry a last copy. Whatever else can is in
+     * the shortlist or dirty index of the brick that has the mark, if that brick is searched. */
+    const brick_set ignored = leaving | (rep->cluster.all & ~root->up);
+    return heal_listing_search(root, request, answer, root->up & voters,
+                               root->up & ~voters ? 0 : ignored, entry_check_copies);
 }
 
 static int serve_accept(struct heal *root, const json_t *request, json_t *answer)
