@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Verifies replica.pml with spin, or early_setattr.pml if the settings include SETATTR.
+"""Verifies replica.pml with spin, or the model of OTHER_MODELS that the settings name.
 
     tests/model/check.py              the old rules fail, and the present ones hold
     tests/model/check.py --soak       also larger searches, and each rule switched off alone
@@ -21,6 +21,7 @@ sys.path.insert(1, os.path.join(HERE, "..", "style"))
 import passed
 
 LOST, FENCED, SPLIT = "synced|intact", "refused", "sources"
+OTHER_MODELS = {"SETATTR": "early_setattr.pml", "NAMES": "changed_names.pml"}
 
 # (what the search shows, its settings, the assertion that must fail or None)
 CHECK = [
@@ -31,12 +32,16 @@ CHECK = [
     ("a brick is replaced or restored", "REPLACEMENTS=1 WRITES=1", None),
     ("bursts take turns", "SUSPENSIONS=2 POWER_LOSSES=1 WRITES=1 FAULTS=1", None),
     ("a chmod with its lock races with a chown", "SETATTR", None),
+    ("replicas record changed names", "NAMES", None),
+    ("a dispersed set records changed names", "NAMES DISPERSED=1", None),
 ]
 SOAK = [
     ("old rules: a client writes after losing its lock", "OLD_RULES LOCKS=1 WRITES=1", FENCED),
     ("old rules: heal undoes another client's fsync", "OLD_RULES POWER_LOSSES=1 WRITES=1", LOST),
 ]
 LARGE = [
+    "NAMES EVENTS=5",
+    "NAMES EVENTS=5 DISPERSED=1",
     "SUSPENSIONS=1 WRITES=2",
     "SUSPENSIONS=2 WRITES=1 FAULTS=1 POWER_LOSSES=3",
     "SUSPENSIONS=2 WRITES=1 LOCKS=1",
@@ -69,6 +74,12 @@ NEEDED = {
     "RESUME_READS": ("SUSPENSIONS=1 WRITES=1 FAULTS=3", SPLIT),
     "UNDO": ("SETATTR", "has_mode"),
     "DOUBT": ("SETATTR", FENCED),
+    "FROM_CLEAN": ("NAMES", "is_due"),
+    "EVERY_BRICK": ("NAMES", "is_due"),
+    "VOUCHED": ("NAMES", "is_due"),
+    "NO_ROOM": ("NAMES", "is_due"),
+    "SEALED": ("NAMES", "is_due"),
+    "SAME_VERSION": ("NAMES DISPERSED=1", "is_due|burst"),
     "RANK": ("POWER_LOSSES=1 WRITES=1", LOST),
     "ADOPT": ("POWER_LOSSES=1 WRITES=1", LOST),
     "ADOPT_BLAME": ("POWER_LOSSES=1 WRITES=1 FAULTS=3", LOST),
@@ -86,7 +97,8 @@ def search(settings, level):
             return subprocess.run(argv, cwd=work, text=True, check=True,
                                   stdout=subprocess.PIPE).stdout
 
-        model = "early_setattr.pml" if "SETATTR" in settings else "replica.pml"
+        model = next((OTHER_MODELS[word] for word in settings.split() if word in OTHER_MODELS),
+                     "replica.pml")
         for name in (model, "rules.pml"):
             shutil.copy(os.path.join(HERE, name), work)
         run("spin", *defines, "-a", model)
