@@ -9,6 +9,7 @@ endif
 fuzz_targets = {
     'cache_lease': [fop, rpc, core],
     'change': [mgmt, rpc, core],
+    'changed_names': [xlators, graph, fop, rpc, core],
     'cli_names': [cli_names],
     'command': [rpc, core],
     'compound': [xlators, graph, fop, rpc, core],

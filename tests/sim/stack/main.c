@@ -7,7 +7,8 @@
  *     sim-stack delegated FIRST COUNT   the same with directory delegation, and copies of trees
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
- *                                       "dispersed-scenarios" or "backlog-scenarios"
+ *                                       "dispersed-scenarios", "backlog-scenarios" or
+ *                                       "changed-names"
  *     sim-stack SCENARIO SEED           runs it once and prints every step */
 #include <ctype.h>
 #include <stdlib.h>
@@ -174,6 +175,8 @@ int main(int argc, char **argv)
         run_named(dispersed_scenarios, "dispersed-scenarios", name, first, count);
     if (name)
         run_named(backlog_scenarios, "backlog-scenarios", name, first, count);
+    if (name)
+        run_named(changed_name_scenarios, "changed-names", name, first, count);
     world_close();
     printf("%u passed, %u failed\n", runs - failures, failures);
     return failures || !runs ? 1 : 0;

@@ -221,6 +221,25 @@ void server_boot(unsigned host)
     run_later(chance(chance(2) ? NS_PER_MS : 2 * NS_PER_S), server_apply, &servers[host]);
 }
 
+static void brick_stop(void *graph)
+{
+    graph_ending(graph);
+    graph_stop(graph);
+    graph_fini(graph);
+}
+
+void server_shut_down(unsigned host)
+{
+    tell("host %u shuts down", host);
+    host_call(host, brick_stop, program_await(&servers[host].brick));
+    host_crash(host, true);
+}
+
+struct program *servers_healer(void)
+{
+    return &healer;
+}
+
 /* The replacements that the linker puts in the place of glusterd's lower layers. */
 #define REPLACE(name) __typeof__(name) __wrap_##name
 

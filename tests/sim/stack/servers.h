@@ -32,5 +32,9 @@ bool server_serves(unsigned host);
 bool server_is_current(unsigned host);
 /* Starts a server, HEALER or REBALANCER after a crash. */
 void server_boot(unsigned host);
+/* Stops a server's brick cleanly, and then the server. */
+void server_shut_down(unsigned host);
+/* The heal daemon on HEALER. */
+struct program *servers_healer(void);
 /* Lets the servers that MANAGER can reach apply the committed configuration. */
 void servers_catch_up(void);

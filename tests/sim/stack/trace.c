@@ -76,16 +76,24 @@ static void print_details(FILE *out, enum fop op, const void *args, const union 
     }
 }
 
+request_fn *request_hook;
+
+int request_serve(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply)
+{
+    return __real_fop_call(xl, call, op, args, reply);
+}
+
 int __wrap_fop_call(struct xlator *xl, struct call *call, enum fop op, const void *args,
                     void *reply)
 {
-    if (call->client && xl->name[0] == '/') {
-        served[op]++;
-        if (before_serving)
-            before_serving(call, op, args);
-    }
-    int ret = __real_fop_call(xl, call, op, args, reply);
-    if (!world_is_loud || !call->client || ret == -FOP_LATER || xl->name[0] != '/')
+    const bool is_request = call->client && xl->name[0] == '/';
+
+    served[op] += is_request;
+    if (is_request && before_serving)
+        before_serving(call, op, args);
+    int ret = (is_request && request_hook ? request_hook : request_serve)(xl, call, op, args,
+                                                                          reply);
+    if (!world_is_loud || !is_request || ret == -FOP_LATER)
         return ret;
 
     const struct inode *inode = fop_subject(op, args);

@@ -7,3 +7,10 @@
 extern unsigned served[FOP_COUNT];
 /* Optional: runs on the request's fiber, and may wait. */
 extern void (*before_serving)(const struct call *call, enum fop op, const void *args);
+
+typedef int request_fn(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                       void *reply);
+
+/* Runs on the brick's host in place of request_serve, which it may call. */
+extern request_fn *request_hook;
+request_fn request_serve;

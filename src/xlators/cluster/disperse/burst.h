@@ -163,15 +163,6 @@ must_check int repair_metadata(struct disperse_burst *burst);
  * the sinks current. Returns 1 if that changed something. */
 must_check int repair_directory(struct disperse_burst *burst, brick_set sinks);
 
-struct heal;
-struct name_list {
-    char **names;
-    size_t count;
-};
-
-/* The names on which these bricks differ. Needs no lock. Call name_list_fini in any case. */
-must_check int names_compare(struct heal *dir, brick_set bricks, struct name_list *ret_list);
-/* Repairs them on the current bricks and the sinks. The caller syncs the directory. */
-must_check int names_repair(struct disperse_burst *burst, brick_set sinks, char *const names[],
-                            size_t count);
-void name_list_fini(struct name_list *list) nowait;
+/* Repairs names on the current bricks and the sinks. The caller syncs the directory. */
+must_check int names_repair(struct disperse_burst *burst, brick_set sinks,
+                            const char *const names[], size_t count);

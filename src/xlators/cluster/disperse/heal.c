@@ -7,10 +7,10 @@
 #include "graph/gate.h"
 #include "xlators/cluster/disperse/heal_data.h"
 #include "xlators/cluster/disperse/operations.h"
+#include "xlators/cluster/disperse/repair.h"
 #include "xlators/cluster/disperse/restored.h"
 
 enum {
-    BATCH_NAMES = 64,
     DOMAIN_SIZE = 384,
 };
 
@@ -117,35 +117,13 @@ static int refresh_index(struct heal *heal, brick_set set)
 
 /* --- healing ---------------------------------------------------------------------------------- */
 
-static brick_set sinks_of(const struct heal *heal, const struct disperse_burst *burst)
+/* Copies of one version are taken for equal, unless one of them may be from another history. */
+static bool must_compare_names(const struct heal *heal)
 {
-    brick_set sinks = 0;
-
-    for_each_brick(i, burst->view.members & ~burst->current)
-        sinks |= burst->view.link[i].connection == heal->connection[i] ? BRICK_BIT(i) : 0;
-    return sinks;
-}
-
-/* Most names are repaired in batches, so that the last pass keeps clients waiting only for a
- * listing. */
-static int heal_directory(struct heal *heal, struct claim *claim)
-{
-    __attribute__((cleanup(name_list_fini))) struct name_list list = { 0 };
-    struct disperse *disperse = disperse_of(heal->cluster);
-    const brick_set bricks = claim_burst(claim)->current | sinks_of(heal, claim_burst(claim));
-
-    burst_leave(claim);
-    int ret = names_compare(heal, bricks & heal->up, &list);
-    for (size_t at = 0; ret == 0 && list.count - at > BATCH_NAMES; at += BATCH_NAMES) {
-        ret = heal_must_yield(heal) ? -ECANCELED : claim_join(disperse, claim, ACCESS_WRITE);
-        if (ret == 0) /* the last pass finds the names that fail */
-            (void)!names_repair(claim_burst(claim), sinks_of(heal, claim_burst(claim)),
-                                list.names + at, BATCH_NAMES);
-        burst_leave(claim);
-    }
-    if (ret == 0)
-        ret = claim_join(disperse, claim, ACCESS_WRITE);
-    return ret < 0 ? ret : repair_directory(claim_burst(claim), sinks_of(heal, claim_burst(claim)));
+    for_each_brick(i, heal->present)
+        if (marks_deep(&survey_of(heal)->of[i]))
+            return true;
+    return heal->is_full && !heal->is_sample;
 }
 
 static bool was_requested(const struct survey *survey)
@@ -166,7 +144,7 @@ static int heal_claimed(struct heal *heal, struct claim *claim)
     int ret = 0;
 
     if (burst->type == S_IFDIR)
-        ret = heal_directory(heal, claim);
+        ret = heal_directory(heal, claim, must_compare_names(heal));
     else if (burst->type == S_IFREG && sinks)
         ret = heal_fragments(heal, claim, sinks) ?: 1;
     if (ret < 0)
@@ -354,7 +332,7 @@ static int run(struct heal *heal)
 static int run_name(struct heal *dir, const char *name)
 {
     struct claim claim = { .inode = dir->inode, .end = UINT64_MAX };
-    char *const names[] = { (char *)(uintptr_t)name };
+    const char *const names[] = { name };
 
     if (heal_name_is_private(dir, name))
         return -ENOENT;

@@ -8,6 +8,7 @@ xlator_sources += files(
     'entry.c',
     'heal.c',
     'heal_data.c',
+    'heal_directory.c',
     'lookup.c',
     'marks.c',
     'metadata.c',

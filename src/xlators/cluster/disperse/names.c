@@ -1,122 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Finds the names on which the bricks of a directory differ, and repairs them. */
-#include <stdlib.h>
-#include <xxhash.h>
-
+/* Repairs the names on which the bricks of a directory differ. */
 #include "cluster/heal/heal_daemon.h"
 #include "xlators/cluster/disperse/burst.h"
 
 enum {
-    PAGE_BYTES = 128 * 1024,
-    SLOTS_MIN = 64,
     PARALLEL_NAMES = 16,
 };
-
-/* --- comparing -------------------------------------------------------------------------------- */
-
-struct seen_name {
-    gfid_t gfid;
-    brick_set bricks; /* have the name with that gfid */
-    char name[];
-};
-
-/* Open addressing, at most half full. */
-struct name_table {
-    struct seen_name **slots;
-    size_t size, count;
-    uint64_t seed;
-};
-
-static struct seen_name **slot_of(const struct name_table *table, const char *name)
-{
-    size_t at = XXH3_64bits_withSeed(name, strlen(name), table->seed);
-
-    while (table->slots[at % table->size] &&
-           strcmp(table->slots[at % table->size]->name, name) != 0)
-        at++;
-    return &table->slots[at % table->size];
-}
-
-static int table_grow(struct name_table *table)
-{
-    struct name_table larger = *table;
-
-    larger.size = MAX(2 * table->size, (size_t)SLOTS_MIN);
-    larger.slots = calloc(larger.size, sizeof(*larger.slots));
-    if (!larger.slots)
-        return -ENOMEM;
-    for (size_t i = 0; i < table->size; i++)
-        if (table->slots[i])
-            *slot_of(&larger, table->slots[i]->name) = table->slots[i];
-    free(table->slots);
-    *table = larger;
-    return 0;
-}
-
-static int table_add(struct name_table *table, const struct dirent_entry *entry, unsigned brick)
-{
-    const size_t bytes = strlen(entry->name) + 1;
-
-    if (2 * table->count >= table->size && table_grow(table) < 0)
-        return -ENOMEM;
-    struct seen_name **slot = slot_of(table, entry->name);
-    if (!*slot) {
-        *slot = calloc(1, sizeof(**slot) + bytes);
-        if (!*slot)
-            return -ENOMEM;
-        (*slot)->gfid = entry->stat->gfid;
-        memcpy((*slot)->name, entry->name, bytes);
-        table->count++;
-    }
-    if (gfid_equal(&(*slot)->gfid, &entry->stat->gfid) && !gfid_is_null(&entry->stat->gfid))
-        (*slot)->bricks |= BRICK_BIT(brick);
-    return 0;
-}
-
-static int table_read(struct name_table *table, struct heal *dir, unsigned brick)
-{
-    for (uint64_t offset = 0;;) {
-        int ret = heal_send(dir, BRICK_BIT(brick), FOP_READDIRP, readdirp, .fd = dir->fd,
-                            .offset = offset, .size = PAGE_BYTES);
-        const struct readdirp_reply *page = &heal_reply(dir, brick)->readdirp;
-        if (ret < 0 || page->entries.count == 0)
-            return ret;
-        for (const struct dirent_entry *entry = page->entries.first; entry; entry = entry->next) {
-            offset = entry->off;
-            if (strcmp(entry->name, ".") != 0 && strcmp(entry->name, "..") != 0 &&
-                !heal_name_is_private(dir, entry->name) && table_add(table, entry, brick) < 0)
-                return -ENOMEM;
-        }
-    }
-}
-
-int names_compare(struct heal *dir, brick_set bricks, struct name_list *ret_list)
-{
-    struct name_table table = { 0 };
-    int ret = 0;
-
-    env_random(&table.seed, sizeof(table.seed));
-    for_each_brick(i, bricks)
-        ret = ret < 0 ? ret : table_read(&table, dir, i);
-    *ret_list = (struct name_list){ .names = calloc(table.count + 1, sizeof(char *)) };
-    if (!ret_list->names)
-        ret = -ENOMEM;
-    for (size_t i = 0; i < table.size; i++) {
-        AUTO_FREE struct seen_name *seen = table.slots[i];
-        if (ret == 0 && seen && seen->bricks != bricks &&
-            !(ret_list->names[ret_list->count++] = strdup(seen->name)))
-            ret = -ENOMEM;
-    }
-    free(table.slots);
-    return ret;
-}
-
-void name_list_fini(struct name_list *list)
-{
-    for (size_t i = 0; i < list->count; i++)
-        free(list->names[i]);
-    free(list->names);
-}
 
 /* --- deciding --------------------------------------------------------------------------------- */
 
@@ -172,7 +61,7 @@ struct repair {
     struct disperse_burst *burst;
     struct heal *dir;
     brick_set targets;
-    char *const *names;
+    const char *const *names;
     size_t count;
     _Atomic size_t next;
     _Atomic int error;
@@ -248,7 +137,8 @@ static void repair_some(void *arg)
     }
 }
 
-int names_repair(struct disperse_burst *burst, brick_set sinks, char *const names[], size_t count)
+int names_repair(struct disperse_burst *burst, brick_set sinks, const char *const names[],
+                 size_t count)
 {
     AUTO(heal) dir = NULL;
     struct fgroup group;

@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Makes bricks agree on an inode's metadata and a directory's names, under a burst's lock. Clients
  * do it after an interrupted burst, and the heal daemon for stale bricks. */
+#include "xlators/cluster/disperse/repair.h"
+
 #include "cluster/heal/heal_daemon.h"
-#include "xlators/cluster/disperse/burst.h"
+
+enum {
+    CHUNK_NAMES = 64
+};
 
 /* Of the bricks with the newest version, one that most others match. */
 static unsigned metadata_source(const struct heal *heal, brick_set candidates)
@@ -84,19 +89,87 @@ static int admit(struct disperse_burst *burst, struct heal *dir, brick_set sinks
     return ret;
 }
 
-int repair_directory(struct disperse_burst *burst, brick_set sinks)
+int repair_read_records(struct disperse_burst *burst, struct names_search *search,
+                        struct map *names)
 {
-    __attribute__((cleanup(name_list_fini))) struct name_list list = { 0 };
+    static const uint64_t zeros[PARTS];
+    AUTO(heal) dir = NULL;
+    AUTO(dict) marks = NULL;
+
+    int ret = words_put(&marks, FRAGMENT_DIRTY_XATTR, zeros, sizeof(zeros));
+    if (ret == 0)
+        ret = heal_new_in_view(&burst->view, &burst->base.inode->gfid, &dir);
+    if (ret < 0)
+        return ret;
+    assert(!burst->lock.is_shared && bricks_within(search->compared, burst->view.members));
+    /* A restored brick may have the others' version from another history. */
+    if (burst->disperse->restored && search->since != NAMES_SINCE_POSITION)
+        search->since = NAMES_SINCE_NOW;
+    search->asked = search->compared;
+    search->type = XATTROP_ADD_64;
+    search->zeros = marks;
+    ret = names_recorded(dir, search, names);
+    search->zeros = NULL;
+    return ret;
+}
+
+int repair_names(struct disperse_burst *burst, brick_set sinks, struct map *names, void **next,
+                 size_t count)
+{
+    const char *chunk[CHUNK_NAMES];
+    void *values[CHUNK_NAMES];
+    int error = 0;
+
+    while (*next && count > 0 && error != -ENOTCONN) {
+        unsigned taken = 0;
+        for (; *next && count > 0 && taken < CHUNK_NAMES; count--, taken++) {
+            values[taken] = *next;
+            chunk[taken] = map_key(names, *next);
+            *next = map_next(names, *next);
+        }
+        const int ret = names_repair(burst, sinks, chunk, taken);
+        for (unsigned i = 0; ret == 0 && i < taken; i++)
+            map_remove(names, values[i]);
+        error = ret < 0 ? ret : error;
+    }
+    return error;
+}
+
+int repair_finish(struct disperse_burst *burst, brick_set sinks, struct map *names)
+{
+    const bool differs = names->count > 0 || sinks;
+    void *next = map_next(names, NULL);
     AUTO(heal) dir = NULL;
 
     int ret = heal_new_in_view(&burst->view, &burst->base.inode->gfid, &dir);
     if (ret == 0)
-        ret = names_compare(dir, burst->current | sinks, &list);
-    if (ret == 0)
-        ret = names_repair(burst, sinks, list.names, list.count);
+        ret = repair_names(burst, sinks, names, &next, SIZE_MAX);
+    assert(ret < 0 || names->count == 0);
     if (ret == 0)
         ret = sync_directory(dir, burst->current);
     if (ret == 0 && sinks)
         ret = admit(burst, dir, sinks);
-    return ret < 0 ? ret : list.count > 0 || sinks;
+    return ret < 0 ? ret : differs;
+}
+
+int repair_compare_all(struct disperse_burst *burst, brick_set bricks, struct map *names)
+{
+    AUTO(heal) dir = NULL;
+
+    return heal_new_in_view(&burst->view, &burst->base.inode->gfid, &dir)
+               ?: names_compare(dir, bricks, names);
+}
+
+/* A stale brick may have lost the mark of an interrupted burst without being repaired, so only the
+ * current ones are compared by what they have changed since that burst began. */
+int repair_directory(struct disperse_burst *burst, brick_set sinks)
+{
+    struct names_search search = { .since = sinks ? NAMES_SINCE_CLEAN : NAMES_SINCE_BURST,
+                                   .compared = burst->current | sinks };
+    NAME_SET names = name_set_empty();
+
+    int ret = repair_read_records(burst, &search, &names);
+    if (ret == 0)
+        ret = repair_compare_all(burst, search.compared, &names);
+    return ret < 0 ? ret : repair_finish(burst, sinks, &names);
 }

@@ -2,6 +2,7 @@
 /* Blame means that a brick has missed changes. Only a quorum that includes an up-to-date brick may
  * blame, which is why some brick always stays free of it. */
 #include "core/guards.h"
+#include "fop/changed_names.h"
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/burst.h"
 
@@ -16,10 +17,11 @@ static struct mark_delta blame_of(const struct replica_burst *burst, brick_set b
 {
     struct mark_delta delta = { .is_durable = true };
 
+    delta.names = burst_vouches_for_names(burst) ? NAMES_MARK_BLAME : NAMES_MARK_NONE;
     for_each_brick(i, bricks) {
         delta.pending[i][burst->kind] = count;
         if (burst->kind == MARK_ENTRY && burst->rep->granular_entry_heal)
-            delta.pending[i][MARK_DATA] = count; /* no names are recorded: compare all of them */
+            delta.pending[i][MARK_DATA] = count; /* entry-changes will lack the names */
     }
     return delta;
 }

@@ -108,6 +108,14 @@ static inline struct replica_inode *replica_inode_of(struct replicate *rep, stru
     return (struct replica_inode *)cluster_inode_of(&rep->cluster, inode);
 }
 
+/* Whether the directory's changes are marked before and synced after, so that bricks may record
+ * their names (fop/changed_names.h). */
+static inline bool burst_vouches_for_names(const struct replica_burst *burst)
+{
+    return burst->kind == MARK_ENTRY && burst->rep->ensure_durability &&
+           !burst->has_glusterfs_brick;
+}
+
 /* --- pre_op.c --------------------------------------------------------------------------------- */
 
 /* Chooses the bricks and the lock. */

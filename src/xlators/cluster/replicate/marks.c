@@ -78,7 +78,8 @@ struct fanout *marks_fanout(const struct cluster_view *view, brick_set targets, 
     AUTO(dict) xdata = dict_copy(delta->xdata);
     const struct xattrop_args in = { .inode = inode, .dict = dict, .xdata = xdata };
 
-    if (!dict || !xdata || (delta->is_durable && dict_set_int(xdata, DURABLE_KEY, 1) < 0))
+    if (!dict || !xdata || (delta->is_durable && dict_set_int(xdata, DURABLE_KEY, 1) < 0) ||
+        (delta->names && dict_set_int(xdata, NAMES_MARK_KEY, delta->names) < 0))
         return NULL;
     return view_fanout(view, targets, FOP_XATTROP, &in);
 }

@@ -5,6 +5,7 @@
  * the first change and cleared only after a sync, so it covers the death of the client and the
  * power loss of any brick. */
 #include "cluster/held_locks.h"
+#include "fop/changed_names.h"
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/compound.h"
 #include "xlators/cluster/replicate/operations.h"
@@ -31,7 +32,8 @@ static int mark_dirty(struct replica_burst *burst, struct mark_delta delta, stru
     int ret = marks_add(view, view->members, burst->inode, &delta, ret_marks);
     burst->marked = is_optimistic ? 0 : ret_marks->known;
     if (ret == -ENOSPC) /* deleting must work on a brick that has no room for a mark */
-        ret = marks_add(view, view->members, burst->inode, &(struct mark_delta){ 0 }, ret_marks);
+        ret = marks_add(view, view->members, burst->inode,
+                        &(struct mark_delta){ .names = NAMES_MARK_UNRECORDED }, ret_marks);
     if (cluster_is_quorum(&burst->rep->cluster, ret_marks->known))
         return 0;
     return ret < 0 ? ret : -ENOTCONN;
@@ -95,6 +97,7 @@ static int lock_and_mark(struct replica_burst *burst, struct early_change *early
         env_now_ns() >= atomic_exchange(&burst->state->empty_until_ns, 0))
         delta.is_durable = burst->rep->ensure_durability;
     delta.dirty[burst->kind] = 1;
+    delta.names = burst_vouches_for_names(burst) ? NAMES_MARK_BURST : NAMES_MARK_NONE;
     if (compound_is_possible(&burst->view) && env_now_ns() >= burst->state->shared_until_ns) {
         if (try_compound(burst, &delta, early, ret_marks))
             return 0;

@@ -83,6 +83,7 @@ struct mark_delta {
     int32_t pending[REPLICAS_MAX][MARK_KINDS];
     int32_t dirty[MARK_KINDS];
     bool is_durable;    /* on disk before the reply; GlusterFS bricks ignore this */
+    uint8_t names;      /* enum names_mark */
     struct dict *xdata; /* borrowed, optional */
 };
 

@@ -9,12 +9,6 @@
 #include "core/env.h"
 #include "xlators/features/index/index.h"
 
-bool changes_name_is_valid(const char *name)
-{
-    return name[0] && !strchr(name, '/') && strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
-           strlen(name) <= NAME_MAX;
-}
-
 int changes_open(const struct kind *kind, const gfid_t *directory)
 {
     char text[UUID_TEXT_SIZE];
@@ -27,7 +21,7 @@ int changes_add(struct xlator *xl, struct kind *kind, const gfid_t *directory, c
 {
     char text[UUID_TEXT_SIZE];
 
-    if (!changes_name_is_valid(name))
+    if (!name_is_entry(name))
         return -EINVAL;
     int ret = env_mkdirat(kind->dir, gfid_format(directory, text), 0600);
     if (ret < 0 && ret != -EEXIST)
@@ -38,7 +32,7 @@ int changes_add(struct xlator *xl, struct kind *kind, const gfid_t *directory, c
 
 int changes_remove(const struct kind *kind, const gfid_t *directory, const char *name)
 {
-    if (!changes_name_is_valid(name))
+    if (!name_is_entry(name))
         return -EINVAL;
     AUTO_FD dir = changes_open(kind, directory);
     int ret = dir < 0 ? dir : env_unlinkat(dir, name, 0);

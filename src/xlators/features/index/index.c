@@ -6,7 +6,8 @@
  *           too many, never one too few. The index can be listed and cleaned through virtual
  *           directories.
  * Keeps:    indices/xattrop, indices/dirty, indices/entry-changes below index-base. In memory, whom
- *           the pending entries blame (blames.h).
+ *           the pending entries blame (blames.h), and the changed names of each directory
+ *           that has marks (names/records.h).
  * Locks:    an inode's fmutex (in its slot) around each xattrop, so that marks are seen in the
  *           order in which they were stored. */
 #include "xlators/features/index/index.h"
@@ -170,6 +171,7 @@ static int index_init(struct xlator *xl)
     pthread_mutex_init(&index->keeper.mutex, NULL);
     fcond_init(&index->keeper.changed);
     blames_init(&index->blames);
+    records_init(&index->names);
     index->base_dir = -1;
     for (int i = 0; i < KINDS; i++)
         index->kinds[i].dir = -1;
@@ -198,6 +200,8 @@ static void open_kinds(void *arg)
     opening->ret = open_base(opening->xl);
     for (int i = 0; i < KINDS && opening->ret == 0; i++)
         opening->ret = kind_open(opening->xl, index->base_dir, &index->kinds[i]);
+    if (opening->ret == 0)
+        opening->ret = index_load_names(opening->xl);
     if (opening->ret < 0)
         return;
     index->shares_journal = shares_journal(index);
@@ -217,6 +221,8 @@ static void index_fini(struct xlator *xl)
 {
     struct index *index = xl->state;
 
+    index_save_names(xl);
+    records_fini(&index->names);
     for (int i = 0; i < KINDS; i++) {
         if (index->kinds[i].dir < 0)
             continue;
@@ -259,6 +265,11 @@ const struct xlator_type xlator_features_index = {
         .xattrop = index_xattrop,
         .fxattrop = index_fxattrop,
         .create = index_create,
+        .mkdir = index_mkdir,
+        .mknod = index_mknod,
+        .symlink = index_symlink,
+        .link = index_link,
+        .rename = index_rename,
         .setattr = index_setattr,
         .fsetattr = index_fsetattr,
         .getxattr = index_getxattr,

@@ -11,6 +11,7 @@
 #include "graph/fop_call.h"
 #include "xlators/features/index/batch.h"
 #include "xlators/features/index/blames.h"
+#include "xlators/features/index/names/records.h"
 
 enum kind_id { KIND_PENDING, KIND_DIRTY, KIND_CHANGES, KINDS };
 enum { BASES_MAX = 256 }; /* each takes 65,000 links or more; what is beyond is not counted */
@@ -48,6 +49,7 @@ struct index {
     struct blames blames;
     struct keeper keeper;
     _Atomic bool owes_reboot_flags; /* until the brick gets its vote */
+    struct name_records names;
     pthread_mutex_t leaving_mutex;
     struct json_t *leaving; /* ids of the bricks that are about to leave, this one among them */
     _Atomic uint64_t leaving_until_ns;
@@ -74,7 +76,6 @@ void keeper_wake(struct keeper *keeper) nowait;
 must_check int64_t backlog_count(struct xlator *xl);
 
 /* changes.c: the changed names of a directory. Changes need the directory's order lock. */
-bool changes_name_is_valid(const char *name) nowait;
 must_check int changes_open(const struct kind *kind, const gfid_t *directory); /* a descriptor */
 must_check int changes_add(struct xlator *xl, struct kind *kind, const gfid_t *directory,
                            const char *name);
@@ -101,6 +102,18 @@ fop_fxattrop_fn index_fxattrop;
 fop_create_fn index_create;
 fop_setattr_fn index_setattr;
 fop_fsetattr_fn index_fsetattr;
+
+/* names/record_fops.c */
+/* Passes on an operation that changes names, and records them. */
+must_check int index_change_name(struct xlator *xl, struct call *call, enum fop op,
+                                 const void *args, void *reply);
+fop_mkdir_fn index_mkdir;
+fop_mknod_fn index_mknod;
+fop_symlink_fn index_symlink;
+fop_link_fn index_link;
+fop_rename_fn index_rename;
+must_check int index_load_names(struct xlator *xl); /* on a worker, before the brick serves */
+void index_save_names(struct xlator *xl);           /* after its last request */
 
 /* leaving.c */
 must_check int leaving_ask(struct xlator *xl, const char *what, const struct json_t *request,

@@ -6,6 +6,7 @@
 #include "core/env.h"
 #include "fop/call_mark.h"
 #include "fop/cluster_keys.h"
+#include "fop/fop_codec.h"
 #include "fop/fragments.h"
 #include "xlators/features/index/index.h"
 
@@ -174,6 +175,7 @@ struct request {
     const struct dict *deltas, *xdata;
     struct dict *const *values; /* in the reply */
     uint32_t type;
+    const struct iatt *stat; /* in the reply */
 };
 
 static bool changes_only_dirty(const struct index *index, const struct dict *deltas)
@@ -196,6 +198,18 @@ struct marking {
     int ret;
 };
 
+static void follow_names(struct index *index, const struct request *request, int ret)
+{
+    const struct marks_change change = { &request->inode->gfid, request->type, request->deltas,
+                                         request->xdata, ret < 0 ? NULL : *request->values };
+
+    if (ret == -EINPROGRESS || (ret >= 0 && !S_ISDIR(request->stat->mode)))
+        return;
+    records_note_marks(&index->names, &change);
+    if (ret >= 0)
+        records_answer(&index->names, &change, fop_reply_xdata(request->op, request->reply));
+}
+
 /* On one worker, where the inner hops run in place. Nothing below makes an XATTROP wait. */
 static void mark_work(void *arg)
 {
@@ -206,6 +220,7 @@ static void mark_work(void *arg)
     if (ret == 0)
         ret = fop_call(first_child(marking->update.xl), marking->call, request->op, request->args,
                        request->reply);
+    follow_names(marking->update.xl->state, request, ret);
     if (ret == -ESTALE || ret == -ENOENT)
         update_removed(marking->update);
     marking->ret = ret < 0 ? ret : update_after(marking->update, *request->values, request->xdata);
@@ -250,7 +265,7 @@ int index_xattrop(struct xlator *xl, struct call *call, const struct xattrop_arg
                   struct xattrop_reply *out)
 {
     const struct request request = {
-        FOP_XATTROP, in, out, in->inode, in->dict, in->xdata, &out->dict, in->op,
+        FOP_XATTROP, in, out, in->inode, in->dict, in->xdata, &out->dict, in->op, &out->poststat,
     };
 
     return mark(xl, call, &request);
@@ -260,7 +275,8 @@ int index_fxattrop(struct xlator *xl, struct call *call, const struct fxattrop_a
                    struct fxattrop_reply *out)
 {
     const struct request request = {
-        FOP_FXATTROP, in, out, in->fd->inode, in->dict, in->xdata, &out->dict, in->op,
+        FOP_FXATTROP, in,         out,    in->fd->inode,  in->dict,
+        in->xdata,    &out->dict, in->op, &out->poststat,
     };
 
     return mark(xl, call, &request);
@@ -308,7 +324,7 @@ int index_create(struct xlator *xl, struct call *call, const struct create_args 
                  struct create_reply *out)
 {
     carried_mark_accept(xl, call);
-    return fop_create(first_child(xl), call, in, out);
+    return index_change_name(xl, call, FOP_CREATE, in, out);
 }
 
 int index_setattr(struct xlator *xl, struct call *call, const struct setattr_args *in,

@@ -57,7 +57,7 @@ static bool view_shows(const struct view *view, const char *name)
 {
     gfid_t gfid;
 
-    return view->has_names ? changes_name_is_valid(name) : gfid_parse(name, &gfid) == 0;
+    return view->has_names ? name_is_entry(name) : gfid_parse(name, &gfid) == 0;
 }
 
 static int view_register(struct xlator *xl, const gfid_t *gfid)
@@ -194,7 +194,7 @@ int index_unlink(struct xlator *xl, struct call *call, const struct unlink_args 
     const struct view view = view_of(xl, in->parent);
 
     return view.kind ? view_remove(xl, &view, in->name)
-                     : fop_unlink(first_child(xl), call, in, out);
+                     : index_change_name(xl, call, FOP_UNLINK, in, out);
 }
 
 int index_rmdir(struct xlator *xl, struct call *call, const struct rmdir_args *in,
@@ -202,5 +202,6 @@ int index_rmdir(struct xlator *xl, struct call *call, const struct rmdir_args *i
 {
     const struct view view = view_of(xl, in->parent);
 
-    return view.kind ? view_remove(xl, &view, in->name) : fop_rmdir(first_child(xl), call, in, out);
+    return view.kind ? view_remove(xl, &view, in->name)
+                     : index_change_name(xl, call, FOP_RMDIR, in, out);
 }

@@ -33,7 +33,8 @@ static void each_unlinked(struct posix *posix, unlinked_fn *fn)
             struct dirent64 *entry = (struct dirent64 *)(void *)(buffer.bytes + at);
             if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
                 strcmp(entry->d_name, APPENDS_SEAL) != 0 &&
-                strcmp(entry->d_name, FOREIGN_STAY_SEAL) != 0)
+                strcmp(entry->d_name, FOREIGN_STAY_SEAL) != 0 &&
+                strncmp(entry->d_name, HANDOVER_PREFIX, strlen(HANDOVER_PREFIX)) != 0)
                 fn(posix, entry->d_name);
             at += entry->d_reclen;
         }

@@ -1,25 +1,29 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Heals the names of a directory: those that the bricks recorded as changed and, where the records
- * may be incomplete, all of them. Names are healed in batches, each under one lock. */
+ * may be incomplete, all of them. GlusterFS's clients record names in the entry-changes index
+ * instead. Names are healed in batches, each under one lock. */
 #include <errno.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "cluster/heal/heal_names.h"
 #include "core/env.h"
 #include "xlators/cluster/replicate/heal/heal_job.h"
 
 enum {
     BATCH_NAMES = 64,
     PARALLEL_NAMES = 16,
-    SEEN_SLOTS = 1 << 17
+    SEEN_SLOTS = 1 << 17,
+    XATTROP_ADD = 0,
 };
 
 struct merge {
     struct heal *dir;
-    struct heal *records[REPLICAS_MAX]; /* each brick's list of changed names, or NULL */
+    struct heal *records[REPLICAS_MAX]; /* each brick's entry-changes, or NULL */
     brick_set recorded;                 /* the bricks that have one */
     brick_set sources;
-    uint64_t *seen, seed; /* a cache of the hashes of healed names, to visit most only once */
+    struct name_filter *filter; /* of the names that may differ; NULL: any may */
+    uint64_t *seen, seed;       /* a cache of the hashes of healed names, to visit most only once */
     bool is_sample, has_changed;
     int error; /* of a name; the others are healed regardless */
 };
@@ -48,6 +52,7 @@ static void merge_fini(struct merge *merge)
     for_each_brick(i, merge->recorded)
         heal_free(merge->records[i]);
     free(merge->seen);
+    free(merge->filter);
 }
 
 /* Returns whether the name is new. */
@@ -137,7 +142,8 @@ static int listing_heal(struct merge *merge, struct heal *listed, unsigned brick
 
     while ((ret = heal_list(listed, brick, &offset, &page)) > 0) {
         for (const struct dirent_entry *entry = page.first; entry; entry = entry->next) {
-            if (seen_add(merge, entry->name))
+            if ((!merge->filter || name_filter_passes(merge->filter, entry->name)) &&
+                seen_add(merge, entry->name))
                 tasks[count++] = (struct name_task){ .merge = merge, .name = entry->name };
             if (count == 0 || (count < BATCH_NAMES && entry->next))
                 continue;
@@ -164,6 +170,30 @@ static bool records_suffice(const struct merge *merge)
            !heal_accused(marks, dir->present & ~merge->recorded);
 }
 
+static enum heal_scope reason_for_all(const struct heal *dir)
+{
+    if (dir->is_full && !dir->is_sample)
+        return SCOPE_REQUESTED;
+    if (dir->cluster->unfilled || marks_demoted(&replica_job(dir)->changelog, MARK_ENTRY))
+        return SCOPE_NEW_COPY;
+    return heal_dirty(&replica_job(dir)->marks[MARK_ENTRY]) ? SCOPE_UNFINISHED : SCOPE_NO_RECORD;
+}
+
+/* Listings with attributes show which names need no lookup. That saves nothing on a brick that is
+ * being filled, and `heal full` looks up every name. */
+static int directory_heal(struct merge *merge, enum heal_scope scope)
+{
+    struct heal *dir = merge->dir;
+    int ret = 0;
+
+    if (!merge->is_sample && scope != SCOPE_REQUESTED && !dir->cluster->unfilled &&
+        bricks_within(dir->up, dir->mortar))
+        ret = name_filter_new(dir, dir->up, &merge->filter);
+    for_each_brick(i, dir->up)
+        ret = ret < 0 ? ret : listing_heal(merge, dir, i);
+    return ret;
+}
+
 static int names_heal(struct merge *merge)
 {
     struct heal *dir = merge->dir;
@@ -175,18 +205,75 @@ static int names_heal(struct merge *merge)
         return -ENOMEM;
     for_each_brick(i, dir->up)
         merge->recorded |= records_open(dir, i, &merge->records[i]) == 0 ? BRICK_BIT(i) : 0;
-    brick_set listed = records_suffice(merge) ? 0 : dir->up;
+    const enum heal_scope scope = records_suffice(merge) ? SCOPE_RECORDED : reason_for_all(dir);
+    if (!merge->is_sample)
+        heal_scope_count(dir, HEAL_OF_NAMES, scope);
     for_each_brick(i, merge->recorded)
         ret = ret < 0 ? ret : listing_heal(merge, merge->records[i], i);
-    for_each_brick(i, listed)
-        ret = ret < 0 ? ret : listing_heal(merge, dir, i);
+    if (ret == 0 && scope != SCOPE_RECORDED)
+        ret = directory_heal(merge, scope);
     return ret < 0 ? ret : merge->error;
 }
 
-static bool is_marked(const struct heal *dir)
+static brick_set marked_bricks(const struct heal *dir)
 {
-    return !heal_is_clean(&replica_job(dir)->marks[MARK_ENTRY]) ||
-           !heal_is_clean(&replica_job(dir)->marks[MARK_DATA]);
+    const struct heal_marks *marks = replica_job(dir)->marks;
+    brick_set marked = 0;
+
+    for_each_brick(i, dir->present)
+        if (marks[MARK_ENTRY].dirty[i] || heal_accused(&marks[MARK_ENTRY], BRICK_BIT(i)) ||
+            marks[MARK_DATA].dirty[i] || heal_accused(&marks[MARK_DATA], BRICK_BIT(i)))
+            marked |= BRICK_BIT(i);
+    return marked;
+}
+
+/* For a locked and inspected directory. Returns 1 if its copies differ in no other names: each
+ * brick has no marks, or a record of all changes since it had none. */
+static int changed_names_read(struct heal *dir, struct map *names)
+{
+    AUTO(dict) zeros = marks_encode(replicate_of(dir->cluster), &(struct mark_delta){ 0 });
+    struct names_search search = { .since = NAMES_SINCE_CLEAN,
+                                   .compared = dir->up,
+                                   .asked = marked_bricks(dir),
+                                   .type = XATTROP_ADD,
+                                   .zeros = zeros };
+
+    assert(dir->present == dir->settings.all);
+    if (!search.asked || reason_for_all(dir) == SCOPE_REQUESTED ||
+        reason_for_all(dir) == SCOPE_NEW_COPY || !bricks_within(dir->up, dir->mortar))
+        return 0;
+    return zeros ? names_recorded(dir, &search, names) : -ENOMEM;
+}
+
+static int changed_names_heal(struct merge *merge, const struct map *names)
+{
+    struct name_task tasks[BATCH_NAMES];
+    unsigned count = 0;
+    const void *at;
+
+    heal_scope_count(merge->dir, HEAL_OF_NAMES, SCOPE_RECORDED);
+    map_each(names, at) {
+        tasks[count++] = (struct name_task){ .merge = merge, .name = map_key(names, at) };
+        if (count < BATCH_NAMES && map_next(names, at))
+            continue;
+        const int ret = heal_must_yield(merge->dir) ? -ECANCELED
+                                                    : batch_heal(merge, tasks, count, false);
+        if (ret < 0)
+            return ret;
+        count = 0;
+    }
+    return merge->error;
+}
+
+int heal_end_records(struct heal *dir, brick_set bricks)
+{
+    AUTO(dict) zeros = marks_encode(replicate_of(dir->cluster), &(struct mark_delta){ 0 });
+    AUTO(dict) xdata = dict_new();
+
+    if (!zeros || !xdata || dict_set_int(xdata, NAMES_MARK_KEY, NAMES_MARK_UNRECORDED) < 0)
+        return -ENOMEM;
+    return heal_send(dir, bricks & dir->mortar, FOP_XATTROP, xattrop, .inode = dir->inode,
+                     .op = XATTROP_ADD, .dict = zeros, .xdata = xdata);
 }
 
 static int entries_commit(struct heal *dir, const struct heal_marks *const seen[MARK_KINDS])
@@ -214,28 +301,37 @@ int heal_schedule_merge(struct heal *dir)
     return heal_mark(dir, (const struct heal_marks *[]){ NULL, NULL, &dirty });
 }
 
+/* The first names of each brick show one that has been emptied. Returns 1 if they differ. */
+static int sample_heal(struct heal *dir)
+{
+    __attribute__((cleanup(merge_fini))) struct merge merge = { .dir = dir, .is_sample = true };
+    const int ret = names_heal(&merge);
+
+    return merge.has_changed ? heal_schedule_merge(dir) ?: 1 : ret;
+}
+
 int heal_entries(struct heal *dir)
 {
     __attribute__((cleanup(merge_fini))) struct merge merge = { .dir = dir };
     HEAL_LOCK healer = { .heal = dir, .domain = DOMAIN_HEALER, .is_entry = true };
     HEAL_LOCK whole = { .heal = dir, .is_entry = true };
+    NAME_SET changed = name_set_empty();
 
-    if (!is_marked(dir) && !dir->is_full)
+    if (!marked_bricks(dir) && !dir->is_full)
         return 0;
-    int ret = heal_lock(&healer);
-    if (ret == 0)
-        ret = directory_lock(&whole);
+    int ret = heal_lock(&healer) ?: directory_lock(&whole) ?: changed_names_read(dir, &changed);
     heal_unlock(&whole);
-    bool was_marked = is_marked(dir);
+    const bool is_recorded = ret > 0, was_marked = marked_bricks(dir);
     if (ret < 0 || (!was_marked && !dir->is_full))
         return ret;
+    if (dir->is_sample && !was_marked)
+        return sample_heal(dir);
 
     const struct heal_marks data = replica_job(dir)->marks[MARK_DATA],
                             entry = replica_job(dir)->marks[MARK_ENTRY];
-    merge.is_sample = dir->is_sample && !was_marked;
-    ret = names_heal(&merge);
-    if (merge.is_sample && merge.has_changed)
-        return heal_schedule_merge(dir) ?: 1;
+    ret = is_recorded ? changed_names_heal(&merge, &changed) : names_heal(&merge);
+    if (ret == 0 && is_recorded && dir->is_full)
+        ret = sample_heal(dir); /* a mark that it adds stays */
     if (ret < 0 || (!was_marked && !merge.has_changed))
         return ret;
     ret = entries_commit(dir, (const struct heal_marks *[]){ &data, NULL, &entry });

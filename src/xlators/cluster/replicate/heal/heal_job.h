@@ -112,6 +112,8 @@ must_check int heal_locked_name(const struct heal *dir, const char *name, brick_
 /* -EIO if a name means different files and no brick can be preferred. Copies that name. */
 must_check int heal_check_names(struct heal *dir, unsigned brick, char *name, size_t size);
 must_check int heal_check_name(const struct heal *dir, const char *name, brick_set sources);
+/* For a directory of which a new copy is about to be made: ends these bricks' records of it. */
+must_check int heal_end_records(struct heal *dir, brick_set bricks);
 /* Marks the directory dirty, so that the next sweep compares all names. */
 must_check int heal_schedule_merge(struct heal *dir);
 

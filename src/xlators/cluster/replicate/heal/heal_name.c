@@ -92,7 +92,12 @@ static int sinks_accuse(struct heal *object, const struct heal *seen, brick_set 
             for_each_brick(sink, sinks)
                 delta[type].pending[i][sink] = applies[type] &&
                                                !replica_job(seen)->marks[type].pending[i][sink];
-    return heal_mark(object, (const struct heal_marks *[]){ &delta[0], &delta[1], &delta[2] });
+    const int ret = heal_mark(object,
+                              (const struct heal_marks *[]){ &delta[0], &delta[1], &delta[2] });
+    /* A new mark ends a brick's record by itself. */
+    if (ret < 0 || !S_ISDIR(mode) || !sinks || heal_accused(&delta[MARK_ENTRY], accusers))
+        return ret;
+    return heal_end_records(object, accusers);
 }
 
 /* The new inode is born demoted, in one step with its creation. */
