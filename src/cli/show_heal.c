@@ -250,6 +250,12 @@ static void progress_print(const json_t *brick)
     say("Entries pending: %lld", number_of(brick, "pending"));
     say("Entries healed: %lld", number_of(brick, "healed"));
     say("Data copied: %s", size_text(number_of(brick, "bytes"), size));
+    if (json_object_get(brick, "bytes-left")) /* not from an earlier release */
+        say("Estimated data left: %s", number_of(brick, "bytes-left") < 0
+                                           ? "unknown"
+                                           : size_text(number_of(brick, "bytes-left"), size));
+    if (command_truth(brick, "is-yielding"))
+        say("Yielding to applications");
     say("Estimated time left: %s", time_left_text(brick, left));
     for (size_t i = 0; (file = item_of(brick, "active", i)); i++)
         say("Healing: %s - %.0f%% of %s, time left %s", command_text(file, "path", ""),

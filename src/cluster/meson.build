@@ -13,6 +13,7 @@ cluster_sources = files(
     'heal/heal_job.c',
     'heal/heal_metadata.c',
     'heal/heal_names.c',
+    'heal/heal_pace.c',
     'heal/heal_park.c',
     'heal/heal_place.c',
     'heal/heal_progress.c',

@@ -20,6 +20,7 @@ graph_sources = files(
     'leases/lease_table.c',
     'meta.c',
     'oplist.c',
+    'pacer.c',
     'set_id.c',
     'statedump.c',
     'subdir.c',

@@ -356,6 +356,19 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
 
 /* --- who heals and who rebalances ------------------------------------------------------------- */
 
+/* Only the daemons get these, so that older clients need not know them. */
+static void put_background_rates(struct volgen *gen, const char *type)
+{
+    static const char *const keys[] = { "cluster.background-rate-min",
+                                        "cluster.background-rate-max" };
+
+    for (unsigned i = 0; i < ARRAY_SIZE(keys); i++) {
+        const char *value = volume_option(gen->volume, keys[i]);
+        if (value)
+            volgen_put_each(gen, type, keys[i] + strlen("cluster."), value);
+    }
+}
+
 int volgen_healer(const struct config *config, const struct volume *volume, char **ret_text)
 {
     struct volgen gen;
@@ -367,6 +380,8 @@ int volgen_healer(const struct config *config, const struct volume *volume, char
     volgen_apply_table(&gen);
     volgen_put_each(&gen, "cluster/replicate", "iam-self-heal-daemon", "yes");
     volgen_put_each(&gen, "cluster/disperse", "iam-self-heal-daemon", "yes");
+    put_background_rates(&gen, "cluster/replicate");
+    put_background_rates(&gen, "cluster/disperse");
     if (volgen_is_on(&gen, "features.bitrot")) {
         volgen_put_each(&gen, "cluster/replicate", "repair-bitrot", "on");
         volgen_put_each(&gen, "cluster/disperse", "repair-bitrot", "on");
@@ -394,6 +409,7 @@ int volgen_rebalancer(const struct config *config, const struct volume *volume, 
     volgen_init(&gen, config, volume);
     add_distribute(&gen, add_bricks(&gen, true));
     put_task(&gen);
+    put_background_rates(&gen, "cluster/distribute");
     volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", volume->name);
     volgen_put_logging(&gen, "client");
     volgen_apply_table(&gen);

@@ -65,6 +65,7 @@ xlator_sources = files(
     'performance/write-behind/write-behind.c',
     'protocol/server/answers.c',
     'protocol/server/auth.c',
+    'protocol/server/busy_time.c',
     'protocol/server/compat/append_flag.c',
     'protocol/server/compat/block_copy.c',
     'protocol/server/compat/block_cuts.c',

@@ -17,7 +17,8 @@ NAME = "007"
 NOTE = '<b>"1e3"</b> \\ ü'
 # These need RDMA, XFS, a slow heal or a failing rebalance. Every other key must get a value.
 NOT_PROVOKED = {"process.rdmaPort", "migrationNode.note", "progressBrick.active",
-                "progressBrick.secondsLeft", "disk.inodeBytes", "snapshot.schedule",
+                "progressBrick.secondsLeft", "progressBrick.bytesLeft", "disk.inodeBytes",
+                "snapshot.schedule",
                 *("activeHeal." + key for key in ("path", "gfid", "bytes", "bytesDone",
                                                   "secondsLeft"))}
 

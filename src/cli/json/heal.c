@@ -146,6 +146,8 @@ static const struct view_field progress_brick[] = {
     FIELD(TALLY, "pending", "pending"),
     FIELD(TALLY, "healed", "healed"),
     FIELD(TALLY, "bytesCopied", "bytes"),
+    FIELD(COUNT, "bytesLeft", "bytes-left"),
+    FIELD(BOOL, "yielding", "is-yielding"),
     FIELD(COUNT, "secondsLeft", "seconds-left"),
     NESTED(LIST, "active", "active", active_heal),
     NESTED(LIST, "stuck", "stuck", stuck_heal),

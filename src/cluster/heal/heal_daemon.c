@@ -100,6 +100,8 @@ static void entry_heal(struct crawl *crawl, struct heal *heal, int ret)
         crawl->healer->progress[crawl->brick].healing--;
     }
     heal_progress_count(heal, ret);
+    if (ret > 0 || (ret == 0 && heal->is_full && !heal->is_sample))
+        heal_pace_entries(heal, 1);
 }
 
 static int brick_sweep(struct healer *healer, unsigned brick, struct sweep *sweep)
@@ -210,11 +212,19 @@ static void fiber_ended(struct healer *healer)
     fcond_wake_all(&healer->changed);
 }
 
+static int filling_note(struct heal *root, void *unused)
+{
+    (void)unused;
+    heal_progress_note_filling(root);
+    return 0;
+}
+
 /* Apart from the sweeps, which can take days, and also while healing is disabled. */
 static void filler_run(void *arg)
 {
     struct healer *healer = arg;
     uint64_t pause_ns = FILL_POLL_MS * NS_PER_MS;
+    bool was_filling = false;
 
     await_graph(healer);
     for (;;) {
@@ -224,6 +234,9 @@ static void filler_run(void *arg)
         const bool is_filling = !heal_rest_poll(healer) && healer->ops->fill(healer);
         if (is_filling)
             heal_rest_end(healer);
+        if (is_filling || was_filling)
+            (void)with_root(healer, filling_note, NULL); /* it is only for an estimate */
+        was_filling = is_filling;
         pause_ns = (is_filling ? FILL_POLL_MS : STANDING_POLL_MS) * NS_PER_MS;
     }
     fiber_ended(healer);
@@ -331,6 +344,7 @@ int healer_new(struct cluster *cluster, struct healer **ret_healer)
         return -ENOMEM;
     pthread_mutex_init(&healer->mutex, NULL);
     fcond_init(&healer->changed);
+    pacer_init(&healer->pacer);
     *ret_healer = TAKE(healer);
     return 0;
 }
@@ -341,5 +355,6 @@ void healer_free(struct healer *healer)
         return;
     inode_unref(healer->root);
     pthread_mutex_destroy(&healer->mutex);
+    pacer_fini(&healer->pacer);
     free(healer);
 }

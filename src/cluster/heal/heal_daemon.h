@@ -6,6 +6,7 @@
 
 #include "cluster/heal/heal_job.h"
 #include "cluster/heal/heal_scope.h"
+#include "graph/pacer.h"
 
 enum {
     CRAWLS_KEPT = 10,
@@ -38,6 +39,8 @@ struct heal_progress {
     _Atomic int fill_error;         /* the latest that was logged */
     /* The rest is protected by the healer's mutex. */
     uint64_t streak_start_ns, streak_healed; /* since the last crawl that achieved nothing */
+    uint64_t streak_start_bytes;
+    uint64_t fill_start_ns, fill_start_bytes; /* what it lacked when it was first seen unfilled */
     struct crawl_record running, latest, history[CRAWLS_KEPT];
     unsigned history_count;
     struct heal_failures failing, failed; /* in the running crawl, and in the latest */
@@ -77,7 +80,8 @@ struct heal_ops {
     bool (*accuses)(const struct heal *heal, unsigned brick);  /* it shows another to be stale */
     bool (*is_dirty)(const struct heal *heal, unsigned brick); /* it has an unfinished change */
     bool (*may_be_running)(const struct heal *heal);           /* one burst explains all marks */
-    bool (*lacks_source)(const struct heal *heal); /* unreadable until a brick returns */
+    bool (*lacks_source)(const struct heal *heal);     /* unreadable until a brick returns */
+    bool (*lacks_redundancy)(const struct heal *heal); /* it needs all its current bricks */
     /* Whether it cannot be healed without an administrator. May send requests. */
     bool (*is_split)(struct heal *heal, unsigned brick);
 
@@ -121,6 +125,8 @@ struct healer {
     _Atomic unsigned running_jobs;
     _Atomic bool is_stopping;
     struct heal_rest rest;
+    struct pacer pacer;
+    _Atomic uint64_t unpaced_bytes;
     struct heal_progress progress[CLUSTER_BRICKS_MAX];
 
     pthread_mutex_t mutex; /* protects the rest */
@@ -209,6 +215,15 @@ must_check int crawl_stage(struct crawl *crawl, enum crawl_stage stage);
 must_check int crawl_gfids(struct crawl *crawl, const gfid_t *gfids, size_t count);
 must_check int crawl_tree(struct crawl *crawl);
 
+/* --- heal_pace.c: only the daemon's work is paced. Hold no lock for which a client could wait - */
+
+/* After an entry of an index, or so many names. */
+void heal_pace_entries(struct heal *heal, unsigned count);
+/* After a part of a large file. */
+must_check int heal_pace_data(struct heal *heal, brick_set sinks);
+/* A brick has read or written so many bytes of such a file. This one may be called under locks. */
+void heal_pace_count(struct heal *heal, uint64_t bytes) nowait;
+
 /* --- heal_shortlist.c ------------------------------------------------------------------------- */
 
 struct shortlist {
@@ -242,6 +257,8 @@ struct crawl_record heal_progress_end(struct healer *healer, unsigned brick, boo
 /* Waits while too many large files are being copied. */
 void heal_transfer_begin(struct heal_transfer *transfer);
 void heal_transfer_end(struct heal_transfer *transfer) nowait;
+/* Notes how much the bricks without a vote lack, for estimates. */
+void heal_progress_note_filling(struct heal *root);
 /* One brick's figures (docs/management.md). */
 json_t *heal_progress_report(struct heal *root, unsigned brick, bool with_paths);
 /* Why a heal failed, for an administrator. */

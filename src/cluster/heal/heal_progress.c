@@ -45,6 +45,7 @@ void heal_progress_begin(const struct crawl *crawl, bool is_full)
     if (progress->latest.healed == 0) {
         progress->streak_start_ns = env_now_ns();
         progress->streak_healed = 0;
+        progress->streak_start_bytes = progress->bytes;
     }
 }
 
@@ -230,6 +231,83 @@ static json_t *transfers_report_locked(const struct healer *healer, unsigned bri
     return active;
 }
 
+/* The rest of the large files, and for each other entry what one has needed so far. -1: unknown. */
+static json_int_t bytes_left_locked(const struct healer *healer, unsigned brick, int64_t pending)
+{
+    const struct heal_progress *progress = &healer->progress[brick];
+    uint64_t copied = progress->bytes - progress->streak_start_bytes, left = 0;
+    const struct heal_transfer *transfer;
+
+    LIST_FOREACH(transfer, &healer->transfers, link)
+    {
+        if (transfer->heal->origin != brick)
+            continue;
+        left += transfer->size - transfer->done;
+        copied -= MIN(copied, transfer->done);
+        pending--;
+    }
+    if (pending <= 0)
+        return (json_int_t)left;
+    if (progress->streak_healed == 0)
+        return left ? (json_int_t)left : -1;
+    return (json_int_t)(left + copied / progress->streak_healed * (uint64_t)pending);
+}
+
+static uint64_t used_bytes(const struct heal *root, unsigned brick)
+{
+    const struct fsstat *space = &heal_reply(root, brick)->statfs.statfs;
+
+    return (space->blocks - MIN(space->bfree, space->blocks)) * space->frsize;
+}
+
+/* The indexes of a filling show only the directories that have been reached, so this compares the
+ * disks instead. 0: unknown. */
+static uint64_t fill_bytes_left(struct heal *root, unsigned brick)
+{
+    const brick_set holders = root->up & root->cluster->data_bricks;
+    const brick_set filled = holders & ~root->cluster->unfilled;
+    uint64_t least = UINT64_MAX;
+
+    if (!(holders & ~filled & BRICK_BIT(brick)) || !filled ||
+        heal_send(root, filled | BRICK_BIT(brick), FOP_STATFS, statfs, .inode = root->inode) < 0)
+        return 0;
+    for_each_brick(i, filled)
+        least = MIN(least, used_bytes(root, i));
+    return least - MIN(least, used_bytes(root, brick));
+}
+
+void heal_progress_note_filling(struct heal *root)
+{
+    for_each_brick(i, root->up) {
+        struct heal_progress *progress = &root->healer->progress[i];
+        const bool is_unfilled = root->cluster->unfilled & BRICK_BIT(i);
+        if (is_unfilled && progress->fill_start_ns) /* only this fiber changes it */
+            continue;
+        const uint64_t bytes = fill_bytes_left(root, i);
+        HOLD(&root->healer->mutex);
+        progress->fill_start_ns = is_unfilled ? env_now_ns() : 0;
+        progress->fill_start_bytes = bytes;
+    }
+}
+
+static void left_add(struct heal *root, unsigned brick, int64_t pending, json_t *report)
+{
+    const struct heal_progress *progress = &root->healer->progress[brick];
+    const uint64_t to_fill = fill_bytes_left(root, brick);
+
+    json_object_set_new(report, "is-yielding",
+                        json_boolean(pacer_is_yielding(&root->healer->pacer)));
+    HOLD(&root->healer->mutex);
+    const json_int_t left = bytes_left_locked(root->healer, brick, pending);
+    const bool is_filling = to_fill > 0 && (json_int_t)to_fill > left;
+    const uint64_t filled = progress->fill_start_bytes - MIN(progress->fill_start_bytes, to_fill);
+    json_object_set_new(report, "bytes-left",
+                        json_integer(is_filling ? (json_int_t)to_fill : left));
+    if (is_filling)
+        json_object_set_new(report, "seconds-left",
+                            json_integer(seconds_left(progress->fill_start_ns, filled, to_fill)));
+}
+
 static json_t *figures_report(struct healer *healer, unsigned brick, int64_t pending)
 {
     const struct heal_progress *progress = &healer->progress[brick];
@@ -260,6 +338,7 @@ json_t *heal_progress_report(struct heal *root, unsigned brick, bool with_paths)
     json_object_set_new(report, "scopes",
                         heal_scopes_report(&root->healer->progress[brick].scopes));
     if (with_paths) {
+        left_add(root, brick, pending, report);
         paths_add(root, brick, json_object_get(report, "active"), true);
         paths_add(root, brick, json_object_get(report, "stuck"), true);
     }

@@ -7,8 +7,8 @@
  *     sim-stack delegated FIRST COUNT   the same with directory delegation, and copies of trees
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
- *                                       "dispersed-scenarios", "backlog-scenarios" or
- *                                       "changed-names"
+ *                                       "dispersed-scenarios", "backlog-scenarios",
+ *                                       "changed-names" or "pace-scenarios"
  *     sim-stack SCENARIO SEED           runs it once and prints every step */
 #include <ctype.h>
 #include <stdlib.h>
@@ -177,6 +177,8 @@ int main(int argc, char **argv)
         run_named(backlog_scenarios, "backlog-scenarios", name, first, count);
     if (name)
         run_named(changed_name_scenarios, "changed-names", name, first, count);
+    if (name)
+        run_named(pace_scenarios, "pace-scenarios", name, first, count);
     world_close();
     printf("%u passed, %u failed\n", runs - failures, failures);
     return failures || !runs ? 1 : 0;

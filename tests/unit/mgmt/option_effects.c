@@ -99,6 +99,7 @@ static char *scene_describe(const struct scene *scene)
     file_describe(out, volgen_brick(config, volume, volume->brick_count - 1, &text), &text);
     if (volume->type == VOLUME_REPLICATE)
         file_describe(out, volgen_healer(config, volume, &text), &text);
+    file_describe(out, volgen_rebalancer(config, volume, &text), &text);
     if (nfs_service_is_wanted(config, volume))
         file_describe(out, nfs_service_volfile(config, &text), &text);
     assert_int_equal(fclose(out), 0);

@@ -90,6 +90,11 @@ static bool lacks_source(const struct heal *heal)
            !survey_dirty(survey_of(heal), DIRTY_RUNNING);
 }
 
+static bool lacks_redundancy(const struct heal *heal)
+{
+    return bricks_count(current_of(heal)) <= disperse_of(heal->cluster)->data_count;
+}
+
 /* Otherwise versions decide. A file with too few fragments stays pending, with its reason. */
 static bool is_split(struct heal *heal, unsigned brick)
 {
@@ -452,6 +457,7 @@ const struct heal_ops disperse_heal_ops = {
     .may_be_running = may_be_running,
     .lists_lost_locks = true,
     .lacks_source = lacks_source,
+    .lacks_redundancy = lacks_redundancy,
     .is_split = is_split,
     .run = run,
     .run_name = run_name,

@@ -118,6 +118,7 @@ static void copy_piece(void *arg)
     AUTO(buf) buf = buf_get(bytes);
     const uint8_t *data = buf->data;
 
+    heal_pace_count(piece->heal, bytes / disperse->data_count);
     piece->ret = stripes_fetch(piece->burst, NULL, piece->offset, buf->data, (uint32_t)bytes);
     for (size_t start = 0, stop = 0; piece->ret == 0 && start < bytes; start = stop + page) {
         for (stop = start; stop < bytes && !is_zeros(data + stop, MIN(page, bytes - stop));)
@@ -210,7 +211,7 @@ static int copy(struct heal *heal, struct claim *claim, brick_set sinks,
             return ret < 0 ? ret : finish(heal, burst, sinks);
         transfer->done = MIN(offset, transfer->size);
         burst_leave(claim);
-        ret = claim_join(disperse, claim, ACCESS_WRITE);
+        ret = heal_pace_data(heal, sinks) ?: claim_join(disperse, claim, ACCESS_WRITE);
         if (ret < 0)
             return ret;
     }
@@ -250,7 +251,7 @@ static int check_sources(struct heal *heal, struct claim *claim, brick_set sinks
         if (ret < 0 || offset >= claim_burst(claim)->size)
             return ret == -EIO ? -EREMOTEIO : ret;
         burst_leave(claim);
-        ret = claim_join(disperse, claim, ACCESS_WRITE);
+        ret = heal_pace_data(heal, 0) ?: claim_join(disperse, claim, ACCESS_WRITE);
     }
     return ret;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The options of cluster/disperse. */
+#include "graph/pacer.h"
 #include "xlators/cluster/disperse/operations.h"
 
 /* Self-heal reads these from the option set. */
@@ -40,6 +41,10 @@ const struct option disperse_options[] = {
                 .help = "The longest time between two crawls of the index, in seconds."),
     HEAL_OPTION(OPT_BOOL, "repair-bitrot", .fallback = "off",
                 .help = "The heal daemon rebuilds the blocks that bricks have found bad."),
+    HEAL_OPTION(OPT_SIZE, PACER_RATE_MIN_OPTION, .fallback = PACER_RATE_MIN_DEFAULT,
+                .help = "Bytes a second below which self-heal does not yield to applications."),
+    HEAL_OPTION(OPT_SIZE, PACER_RATE_MAX_OPTION, .fallback = "0",
+                .help = "Limit on the bytes a second of self-heal; 0: none."),
     HEAL_OPTION(OPT_INT, "shd-max-threads", .min = 1, .max = 64,
                 .help = "Large files that are healed in parallel; at least 2."),
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "graph/pacer.h"
 #include "xlators/cluster/distribute/distribute.h"
 
 enum {
@@ -44,6 +45,10 @@ const struct option dht_options[] = {
     HOOKED(OPT_ANY, "decommissioned-bricks", .help = "Subvolumes that are being emptied."),
     HOOKED(OPT_STR, "rebal-throttle", .fallback = "normal",
            .help = "Files migrated at once: lazy, normal, aggressive or a number."),
+    HOOKED(OPT_SIZE, PACER_RATE_MIN_OPTION, .fallback = PACER_RATE_MIN_DEFAULT,
+           .help = "Bytes a second below which rebalance does not yield to applications."),
+    HOOKED(OPT_SIZE, PACER_RATE_MAX_OPTION, .fallback = "0",
+           .help = "Limit on the bytes a second of rebalance; 0: none."),
     HOOKED(OPT_INT, "rebalance-cmd", .help = "Set by glusterd: run a rebalance of this kind."),
     HOOKED(OPT_STR, "rebalance-task", .help = "Set by glusterd: the UUID of that rebalance."),
     HOOKED(OPT_STR, "node-uuid", .help = "Set by glusterd: rebalance this server's bricks."),

@@ -2,6 +2,7 @@
 /* The options of cluster/replicate, and what is derived from them. */
 #include <stdlib.h>
 
+#include "graph/pacer.h"
 #include "xlators/cluster/replicate/operations.h"
 
 void replicate_read_live_options(struct replicate *rep, const struct option_set *set)
@@ -146,6 +147,10 @@ const struct option replicate_options[] = {
     HEAL_OPTION(OPT_STR, "node-uuid", .help = "The server of the heal daemon."),
     HEAL_OPTION(OPT_INT, "heal-timeout", .fallback = "600", .min = 5, .max = INT32_MAX,
                 .help = "The longest time between two crawls of the index, in seconds."),
+    HEAL_OPTION(OPT_SIZE, PACER_RATE_MIN_OPTION, .fallback = PACER_RATE_MIN_DEFAULT,
+                .help = "Bytes a second below which self-heal does not yield to applications."),
+    HEAL_OPTION(OPT_SIZE, PACER_RATE_MAX_OPTION, .fallback = "0",
+                .help = "Limit on the bytes a second of self-heal; 0: none."),
     HEAL_OPTION(OPT_INT, "shd-max-threads", .min = 1, .max = 64,
                 .help = "Large files that are healed in parallel; at least 2."),
     HEAL_OPTION(OPT_STR, "data-self-heal-algorithm", .values = algorithms,

@@ -457,8 +457,8 @@ static bool serving_init(struct serving *serving, struct rpc_request *req, int *
 
 static int serving_call(struct serving *serving)
 {
-    return stages_call(serving->session, &serving->call, serving->op, &serving->args,
-                       &serving->reply);
+    return busy_time_call(serving->session, &serving->call, serving->op, &serving->args,
+                          &serving->reply);
 }
 
 /* --- what was done and is asked for again ----------------------------------------------------- */

@@ -218,6 +218,7 @@ static int server_init(struct xlator *xl)
     if (ret < 0)
         return ret;
     sessions_init(&server->kept);
+    busy_time_init(&server->busy);
     trackers_init(&server->trackers);
     open_retries_init(&server->open_retries);
     placement_configure(xl);

@@ -7,6 +7,7 @@
 #include "graph/fop_call.h"
 #include "rpc/server.h"
 #include "xlators/protocol/server/answers.h"
+#include "xlators/protocol/server/busy_time.h"
 #include "xlators/protocol/server/compat/block_cuts.h"
 #include "xlators/protocol/server/compat/open_retries.h"
 #include "xlators/protocol/server/compat/placement.h"
@@ -49,6 +50,7 @@ struct server {
     struct open_retries open_retries;
     struct epochs epochs;
     struct stamp_clock stamp;
+    struct busy_time busy;
     struct cache_holders cache;
     struct dir_holders delegation;
     struct same_host *same_host;   /* NULL: all clients use the configured transport */

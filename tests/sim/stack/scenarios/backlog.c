@@ -12,15 +12,6 @@ enum {
 
 static const struct shape four_plus_two = { 1, 6, 0, 2 };
 
-static void begin_unhealed(struct shape shape)
-{
-    client_count = 1;
-    begin_without_heal(shape);
-    server_boot(HEALER);
-    sleep_ms(3000);
-    switch_heal(false);
-}
-
 static void stop_bricks(void)
 {
     for (unsigned brick = 0; brick < 3; brick++)

@@ -42,6 +42,15 @@ void switch_heal(bool is_on)
     sleep_ms(1000);
 }
 
+void begin_unhealed(struct shape shape)
+{
+    client_count = 1;
+    begin_without_heal(shape);
+    server_boot(HEALER);
+    sleep_ms(3000);
+    switch_heal(false);
+}
+
 static void file_fill(struct fd *fd, unsigned number, uint64_t bytes)
 {
     static char chunk[CHUNK_BYTES];

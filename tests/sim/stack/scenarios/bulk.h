@@ -10,6 +10,8 @@
 unsigned scaled(unsigned size);
 void set_option(const char *key, const char *value);
 void switch_heal(bool is_on);
+/* With one client, and one heal daemon that is disabled. */
+void begin_unhealed(struct shape shape);
 /* The rows of `volume heal VOLUME VERB VIEW`. */
 json_t *heal_rows(const char *verb, const char *view);
 

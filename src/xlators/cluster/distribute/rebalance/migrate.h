@@ -26,6 +26,8 @@ struct migration {
     struct file_names names; /* at least one */
     bool (*goes_on)(struct migration *migration,
                     uint64_t bytes_copied); /* called during the copy */
+    /* Optional: may pause. Called only in the first pass, while nobody waits for the copy. */
+    int (*pace)(struct migration *migration, uint64_t bytes_copied);
 
     struct call call;
     struct inode *inode;
@@ -36,6 +38,7 @@ struct migration {
     bool has_fragments; /* each brick of the source is copied to the same one of the target */
     uint32_t position;  /* of the brick that is being read */
     uint64_t source_version, target_version; /* of fragments, when the copy began */
+    bool is_first_pass;
     bool is_tracked;
     bool is_decisive; /* the target's copy may be needed, or in use */
     bool has_users;

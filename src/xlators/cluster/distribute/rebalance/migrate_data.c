@@ -103,6 +103,11 @@ static int copy_chunk(struct migration *migration, uint64_t offset, uint32_t siz
     for (uint32_t i = 0; i < fan->count; i++)
         if (fan->leg[i].ret != bytes)
             return fan->leg[i].ret < 0 ? fan->leg[i].ret : -ENOSPC;
+    const int ret = migration->pace && migration->is_first_pass
+                        ? migration->pace(migration, (uint64_t)bytes)
+                        : 0;
+    if (ret < 0)
+        return ret;
     return migration->goes_on(migration, (uint64_t)bytes) ? bytes : -ECANCELED;
 }
 
@@ -227,11 +232,13 @@ int migration_copy(struct migration *migration)
         ret = on_target(migration, FOP_FALLOCATE, &space);
         ret = ret == -EOPNOTSUPP ? 0 : ret;
     }
+    migration->is_first_pass = true;
     for (uint32_t i = 0; i < position_count(migration) && ret == 0; i++) {
         migration->position = i;
         ret = is_dense && size <= CHUNK_BYTES ? copy_bytes(migration, 0, size)
                                               : copy_range(migration, 0, size, 0);
     }
+    migration->is_first_pass = false;
     if (ret == 0)
         ret = resize_target(migration, size);
     int64_t left = ret < 0 ? ret : (int64_t)size;

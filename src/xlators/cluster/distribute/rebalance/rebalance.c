@@ -318,6 +318,7 @@ int dht_rebalance_start(struct dht *dht)
     if (!rebalance)
         return -ENOMEM;
     rebalance->dht = dht;
+    pacer_init(&rebalance->pacer);
     fgroup_init(&rebalance->workers, 0);
     rebalance->state_file = strdup(state_file);
     return rebalance->state_file
@@ -330,6 +331,7 @@ void dht_rebalance_free(struct rebalance *rebalance)
     if (!rebalance)
         return;
     fgroup_fini(&rebalance->workers);
+    pacer_fini(&rebalance->pacer);
     free(rebalance->state_file);
     free(rebalance);
 }

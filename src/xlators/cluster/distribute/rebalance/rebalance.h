@@ -8,6 +8,7 @@
 #pragma once
 
 #include "fop/rebalance_state.h"
+#include "graph/pacer.h"
 #include "xlators/cluster/distribute/rebalance/migrate.h"
 
 enum pass_kind {
@@ -21,6 +22,7 @@ struct rebalance {
     enum rebalance_kind kind;
     struct rebalance_state state;
     bool is_local[SUBVOLS_MAX]; /* by index */
+    struct pacer pacer;
     bool is_running;
     int save_error;
     uint64_t work_total, work_done, moving_since_ns;

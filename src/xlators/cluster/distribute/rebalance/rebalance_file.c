@@ -8,6 +8,7 @@
 
 enum {
     FILE_WORK = 256 * 1024,  /* a file takes about as long as so many bytes */
+    PACE_BYTES = 4 << 20,    /* of a large file between two pauses */
     LINK_NAMES_MAX = 100000, /* collected at once; the rest waits for the next pass */
 };
 
@@ -18,6 +19,7 @@ struct file_job {
     struct dht_entry entry;
     bool is_linkto;
     uint64_t work_left;
+    uint64_t unpaced_bytes;
     char name[];
 };
 
@@ -132,6 +134,44 @@ static bool note_progress(struct migration *migration, uint64_t bytes)
     return rebalance_goes_on(job->rebalance);
 }
 
+/* --- yielding to applications --- */
+
+static bool pause_must_end(void *rebalance)
+{
+    return !rebalance_goes_on(rebalance);
+}
+
+static void job_pause(struct file_job *job)
+{
+    const struct pace pace = { .owner = job->rebalance->dht->xl,
+                               .sets = { job->migration.source->xl, job->migration.target->xl },
+                               .bytes = job->unpaced_bytes,
+                               .must_end = pause_must_end,
+                               .arg = job->rebalance };
+
+    pacer_pause(&job->rebalance->pacer, &pace);
+    job->unpaced_bytes = 0;
+}
+
+/* Without the sync, applications' syncs on the target wait behind the whole file. */
+static int pace_copy(struct migration *migration, uint64_t bytes)
+{
+    struct file_job *job = container_of(migration, struct file_job, migration);
+    const struct fsync_args sync = { .fd = migration->target_fd, .datasync = 1 };
+
+    job->unpaced_bytes += bytes;
+    if (job->unpaced_bytes < PACE_BYTES)
+        return 0;
+    const int ret = pacer_is_yielding(&job->rebalance->pacer)
+                        ? subvol_bricks_run(migration->target, &migration->call, FOP_FSYNC, &sync)
+                        : 0;
+    if (ret == 0)
+        job_pause(job);
+    return ret;
+}
+
+/* --- moving --- */
+
 static double free_share(struct dht *dht, struct subvol *subvol, uint64_t less_bytes)
 {
     struct fsstat space = dht_space(dht, subvol);
@@ -174,6 +214,8 @@ static int move(struct file_job *job)
         rebalance->moved++;
         rebalance->state.files++;
         rebalance->state.bytes += migration->stat.size;
+        job->unpaced_bytes += PACER_ENTRY_BYTES;
+        job_pause(job);
     }
     if (ret == -EMLINK)
         rebalance_note_links(rebalance, job->entry.parent, job->name);
@@ -255,7 +297,8 @@ int rebalance_file(struct rebalance *rebalance, const struct dir_view *dir, stru
         .migration = { .dht = dht,
                        .source = subvol,
                        .stat = *entry->stat,
-                       .goes_on = note_progress },
+                       .goes_on = note_progress,
+                       .pace = pace_copy },
         .entry = { .parent = inode_ref(dir->inode),
                    .name = job->name,
                    .searches_all = is_marked,

@@ -315,6 +315,8 @@ static int window_heal(struct copy *copy)
 
     copy->pages = (unsigned)((MIN(copy->size - copy->window, WINDOW) + PAGE - 1) / PAGE);
     memset(copy->differs, true, sizeof(copy->differs));
+    for (unsigned page = 0; (count = run_next(copy, &page, copy->pages)); page += count)
+        heal_pace_count(copy->heal, (uint64_t)count * PAGE);
     int ret = window_compare(copy);
     if (ret == 0 && run_next(copy, &first, 1))
         ret = lock_and_recheck(copy, &lock);
@@ -337,6 +339,7 @@ static int windows_heal(struct copy *copy)
          copy->window = next_data(copy, copy->window + WINDOW)) {
         transfer.done = copy->window;
         ret = heal_must_yield(heal) ? -ECANCELED : window_heal(copy);
+        ret = ret ?: heal_pace_data(heal, copy->sinks);
     }
     if (ret == 0) /* now, so that little is left to sync once clients are locked out */
         ret = heal_send(heal, copy->sinks, FOP_FSYNC, fsync, .fd = heal->fd);

@@ -150,6 +150,8 @@ static int listing_heal(struct merge *merge, struct heal *listed, unsigned brick
             ret = batch_heal(merge, tasks, count, listed != merge->dir);
             if (ret < 0)
                 return ret;
+            if (!merge->is_sample)
+                heal_pace_entries(merge->dir, count);
             count = 0;
         }
         if (merge->is_sample)

@@ -49,6 +49,18 @@ static bool lacks_source(const struct heal *heal)
             !heal_sources(heal, MARK_DATA));
 }
 
+/* A directory stands for the files in it. */
+static bool lacks_redundancy(const struct heal *heal)
+{
+    const uint32_t mode = heal_stat(heal, bricks_first(heal->present))->mode;
+    const enum mark_kind kind = S_ISREG(mode)   ? MARK_DATA
+                                : S_ISDIR(mode) ? MARK_ENTRY
+                                                : MARK_METADATA;
+
+    return bricks_count(heal_sources(heal, kind) & heal->cluster->data_bricks &
+                        ~heal->cluster->unfilled) <= 1;
+}
+
 static bool is_split(struct heal *heal, unsigned brick)
 {
     return heal_is_split(heal) || heal_check_names(heal, brick, NULL, 0) < 0;
@@ -114,6 +126,7 @@ const struct heal_ops replicate_heal_ops = {
     .is_dirty = is_dirty,
     .may_be_running = may_be_running,
     .lacks_source = lacks_source,
+    .lacks_redundancy = lacks_redundancy,
     .is_split = is_split,
     .run = heal_run,
     .run_name = heal_one_name,

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "graph/pacer.h"
+
+#include <string.h>
+
+#include "fop/keys.h"
+#include "graph/fanout.h"
+
+#define SLICE_NS (50 * NS_PER_MS)
+#define SAMPLE_EVERY_NS (250 * NS_PER_MS)
+#define POLL_NS (100 * NS_PER_MS) /* during a pause, for must_end */
+
+/* Shares of the time are in thousandths. */
+enum {
+    WHOLE = 1000,
+    LOAD_FACTOR = 4, /* the work gives up so many times what applications use */
+    SHARE_MIN = WHOLE / 8,
+    URGENCY_FACTOR = 4, /* for the least share and the minimum rate */
+    YIELDING_LOAD = WHOLE / 50,
+};
+
+enum {
+    BRICKS_MAX = 32 * PACER_SETS_MAX
+};
+
+struct brick_sample {
+    uint64_t at_ns, busy_ns;
+};
+
+void pacer_init(struct pacer *pacer)
+{
+    *pacer = (struct pacer){ .bricks = map_of(sizeof(struct brick_sample)) };
+    pthread_mutex_init(&pacer->mutex, NULL);
+}
+
+void pacer_fini(struct pacer *pacer)
+{
+    map_clear(&pacer->bricks, NULL);
+    pthread_mutex_destroy(&pacer->mutex);
+}
+
+static bool has_been_idle_locked(const struct pacer *pacer)
+{
+    return !pacer->worked_ns ||
+           env_now_ns() > MAX(pacer->worked_ns, pacer->resume_ns) + BUSY_TIME_TERM_NS;
+}
+
+bool pacer_is_yielding(struct pacer *pacer)
+{
+    HOLD(&pacer->mutex);
+
+    return pacer->load >= YIELDING_LOAD && !has_been_idle_locked(pacer);
+}
+
+/* --- what the bricks and the options say ------------------------------------------------------ */
+
+static uint64_t rate_of(const struct xlator *xl, const char *key, const char *fallback)
+{
+    HOLD(&xl->graph->shown);
+    uint64_t rate;
+
+    return option_parse_size(option_set_get(&xl->options, key) ?: fallback, &rate) == 0 ? rate : 0;
+}
+
+struct bricks {
+    struct xlator *list[BRICKS_MAX];
+    unsigned count;
+};
+
+static void bricks_add(struct bricks *bricks, struct xlator *set)
+{
+    while (set->child_count == 1)
+        set = first_child(set);
+    for (unsigned i = 0; i < MAX(set->child_count, 1) && bricks->count < BRICKS_MAX; i++) {
+        struct xlator *brick = set->child_count ? set->children[i] : set;
+        const struct xlator_link link = xlator_link(brick);
+        if (link.connection && link.is_mortar)
+            bricks->list[bricks->count++] = brick;
+    }
+}
+
+static struct fanout *bricks_ask(const struct graph *graph, const struct bricks *bricks)
+{
+    const struct call call = { .pid = PID_SELF_HEAL, .fail_fast = true };
+    AUTO(inode) root = inode_get(graph->inodes, &gfid_root);
+    const struct getxattr_args args = { .inode = root, .name = BUSY_TIME_KEY };
+    struct fanout *fan = root && bricks->count ? fanout_new(&call, bricks->count) : NULL;
+
+    for (unsigned i = 0; fan && i < fan->count; i++)
+        fanout_start(fan, i, bricks->list[i], FOP_GETXATTR, &args);
+    if (fan)
+        fanout_wait(fan);
+    return fan;
+}
+
+/* A brick that does not answer, or that has restarted, counts as idle. */
+static unsigned load_of_locked(struct pacer *pacer, const char *name, const struct fanout_leg *leg)
+{
+    struct brick_sample *sample = map_put(&pacer->bricks, name, strlen(name));
+    int64_t total_ns;
+
+    if (!sample || leg->ret < 0 ||
+        dict_get_int(leg->reply.getxattr.dict, BUSY_TIME_KEY, &total_ns) < 0)
+        return 0;
+    const struct brick_sample before = *sample;
+    *sample = (struct brick_sample){ env_now_ns(), (uint64_t)total_ns };
+    if (!before.at_ns || sample->busy_ns < before.busy_ns)
+        return 0;
+    const uint64_t span_ns = MAX(MIN(sample->at_ns - before.at_ns, BUSY_TIME_TERM_NS), 1);
+    return (unsigned)(MIN(sample->busy_ns - before.busy_ns, span_ns) * WHOLE / span_ns);
+}
+
+static void sample(struct pacer *pacer, const struct pace *pace)
+{
+    const uint64_t rate_min = rate_of(pace->owner, PACER_RATE_MIN_OPTION, PACER_RATE_MIN_DEFAULT);
+    const uint64_t rate_max = rate_of(pace->owner, PACER_RATE_MAX_OPTION, "0");
+    struct bricks bricks = { 0 };
+
+    for (unsigned i = 0; i < PACER_SETS_MAX && pace->sets[i]; i++)
+        bricks_add(&bricks, pace->sets[i]);
+    AUTO(fanout) fan = bricks_ask(pace->owner->graph, &bricks);
+    HOLD(&pacer->mutex);
+    pacer->rate_min = rate_min;
+    pacer->rate_max = rate_max;
+    pacer->load = 0;
+    for (unsigned i = 0; fan && i < fan->count; i++) {
+        const unsigned load = load_of_locked(pacer, bricks.list[i]->name, &fan->leg[i]);
+        pacer->load = MAX(pacer->load, load);
+    }
+    pacer->sampled_ns = env_now_ns();
+    pacer->is_sampling = false;
+}
+
+/* --- slices ----------------------------------------------------------------------------------- */
+
+/* Returns whether the caller has to take a sample. */
+static bool work_add(struct pacer *pacer, const struct pace *pace)
+{
+    const uint64_t now_ns = env_now_ns();
+    HOLD(&pacer->mutex);
+    const bool is_first = has_been_idle_locked(pacer);
+
+    if (is_first || (pacer->resume_ns && now_ns >= pacer->resume_ns)) {
+        pacer->slice_ns = is_first ? now_ns : pacer->resume_ns;
+        pacer->resume_ns = pacer->bytes = 0;
+        pacer->is_urgent = false;
+    }
+    pacer->worked_ns = now_ns;
+    pacer->bytes += pace->bytes;
+    pacer->is_urgent |= pace->is_urgent;
+    if (pacer->is_sampling || (!is_first && now_ns < pacer->sampled_ns + SAMPLE_EVERY_NS))
+        return false;
+    pacer->is_sampling = true;
+    return true;
+}
+
+static uint64_t time_at(uint64_t bytes, double rate)
+{
+    return (uint64_t)((double)bytes * NS_PER_S / rate);
+}
+
+/* Work that was under way when the pause began still belongs to the slice, and prolongs it. */
+static void slice_judge(struct pacer *pacer)
+{
+    HOLD(&pacer->mutex);
+    const unsigned urgency = pacer->is_urgent ? URGENCY_FACTOR : 1;
+    const unsigned share = MAX(WHOLE - MIN(LOAD_FACTOR * pacer->load, WHOLE), urgency * SHARE_MIN);
+    const uint64_t work_ns = pacer->worked_ns - pacer->slice_ns;
+    uint64_t period_ns = work_ns * WHOLE / share;
+
+    if (pacer->rate_min)
+        period_ns = MIN(period_ns, time_at(pacer->bytes, (double)pacer->rate_min * urgency));
+    if (pacer->rate_max)
+        period_ns = MAX(period_ns, time_at(pacer->bytes, (double)pacer->rate_max));
+    if (work_ns >= SLICE_NS || pacer->resume_ns || (pacer->rate_max && period_ns >= SLICE_NS))
+        pacer->resume_ns = pacer->slice_ns + MAX(period_ns, work_ns);
+}
+
+/* A pause can be long, so it follows a change of the limit. */
+static uint64_t pause_left_ns(struct pacer *pacer, const struct pace *pace)
+{
+    const uint64_t rate_max = rate_of(pace->owner, PACER_RATE_MAX_OPTION, "0");
+    const uint64_t now_ns = env_now_ns();
+    HOLD(&pacer->mutex);
+
+    if (rate_max != pacer->rate_max)
+        pacer->resume_ns = MIN(pacer->resume_ns, now_ns);
+    pacer->rate_max = rate_max;
+    return pacer->resume_ns - MIN(pacer->resume_ns, now_ns);
+}
+
+/* What is owed is forgotten. */
+static void pause_end(struct pacer *pacer)
+{
+    HOLD(&pacer->mutex);
+
+    pacer->resume_ns = MIN(pacer->resume_ns, env_now_ns());
+}
+
+void pacer_pause(struct pacer *pacer, const struct pace *pace)
+{
+    if (work_add(pacer, pace))
+        sample(pacer, pace);
+    slice_judge(pacer);
+    for (uint64_t left_ns; (left_ns = pause_left_ns(pacer, pace)) > 0;) {
+        if (pace->must_end(pace->arg))
+            pause_end(pacer);
+        else
+            env_sleep(MIN(left_ns, POLL_NS));
+    }
+}
