@@ -130,6 +130,7 @@ bool heal_must_yield(const struct heal *heal) nowait;
 /* --- heal_metadata.c -------------------------------------------------------------------------- */
 
 bool heal_metadata_matches(const struct heal *heal, unsigned a, unsigned b) nowait;
+bool heal_xattrs_match(const struct heal *heal, unsigned a, unsigned b) nowait;
 /* Copies the owner, mode and xattrs of the inspected inode. */
 must_check int heal_metadata(struct heal *heal, unsigned source, brick_set sinks);
 must_check int heal_times(struct heal *heal, unsigned source, brick_set sinks);

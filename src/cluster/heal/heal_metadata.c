@@ -43,13 +43,17 @@ static bool has_xattrs_of(const struct heal *heal, unsigned brick, unsigned othe
     return true;
 }
 
+bool heal_xattrs_match(const struct heal *heal, unsigned a, unsigned b)
+{
+    return has_xattrs_of(heal, a, b) && has_xattrs_of(heal, b, a);
+}
+
 bool heal_metadata_matches(const struct heal *heal, unsigned a, unsigned b)
 {
     const struct iatt *of_a = heal_stat(heal, a), *of_b = heal_stat(heal, b);
 
-    return a == b ||
-           (of_a->mode == of_b->mode && of_a->uid == of_b->uid && of_a->gid == of_b->gid &&
-            has_xattrs_of(heal, a, b) && has_xattrs_of(heal, b, a));
+    return a == b || (of_a->mode == of_b->mode && of_a->uid == of_b->uid &&
+                      of_a->gid == of_b->gid && heal_xattrs_match(heal, a, b));
 }
 
 int heal_times(struct heal *heal, unsigned source, brick_set sinks)

@@ -8,7 +8,7 @@
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
  *                                       "dispersed-scenarios", "backlog-scenarios",
- *                                       "changed-names" or "pace-scenarios"
+ *                                       "changed-names", "fill-scenarios" or "pace-scenarios"
  *     sim-stack SCENARIO SEED           runs it once and prints every step */
 #include <ctype.h>
 #include <stdlib.h>
@@ -175,6 +175,8 @@ int main(int argc, char **argv)
         run_named(dispersed_scenarios, "dispersed-scenarios", name, first, count);
     if (name)
         run_named(backlog_scenarios, "backlog-scenarios", name, first, count);
+    if (name)
+        run_named(fill_scenarios, "fill-scenarios", name, first, count);
     if (name)
         run_named(changed_name_scenarios, "changed-names", name, first, count);
     if (name)

@@ -20,6 +20,7 @@ xlator_sources += files(
     'heal/heal_requests.c',
     'heal/heal_resolve.c',
     'heal/heal_settings.c',
+    'heal/heal_small_files.c',
     'heal/heal_source.c',
     'heal/heal_standing.c',
     'heal/heal_thin_arbiter.c',

@@ -88,6 +88,8 @@ static int index_getxattr(struct xlator *xl, struct call *call, const struct get
     bool is_count;
     struct kind *kind = kind_of_key(index, in->name, &is_count);
 
+    if (in->name && strcmp(in->name, INDEXES_NEW_KEY) == 0)
+        return (out->dict = dict_new()) ? 0 : -ENOMEM;
     if (in->name && strcmp(in->name, PENDING_EXCEPT_KEY) == 0)
         return pending_except(index, in->xdata, &out->dict);
     if (!kind)

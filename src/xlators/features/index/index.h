@@ -90,6 +90,7 @@ enum membership { MEMBER_UNKNOWN, MEMBER_ABSENT, MEMBER_LINKED, MEMBER_SYNCED };
 struct index_inode { /* in the inode's slot */
     struct fmutex order;
     enum membership member[MARK_KINDS]; /* under order */
+    uint64_t born_ns;                   /* under order: when index_mknod_dirty made it, or 0 */
     _Atomic bool is_view;               /* a virtual directory of changed names */
 };
 
@@ -100,6 +101,7 @@ must_check int index_drop(struct xlator *xl, enum kind_id id, const gfid_t *gfid
 fop_xattrop_fn index_xattrop;
 fop_fxattrop_fn index_fxattrop;
 fop_create_fn index_create;
+fop_mknod_fn index_mknod_dirty; /* with INDEXES_NEW_KEY */
 fop_setattr_fn index_setattr;
 fop_fsetattr_fn index_fsetattr;
 

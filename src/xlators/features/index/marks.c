@@ -13,6 +13,7 @@
 #define ENTRY_CREATE_KEY "glusterfs.xattrop-entry-create"
 #define ENTRY_DELETE_KEY "glusterfs.xattrop-entry-delete"
 #define PURGE_KEY "glusterfs.xattrop-purge-index"
+#define NEWBORN_NS (600 * NS_PER_S)
 
 enum {
     XATTROP_ADD_32 = 0
@@ -341,6 +342,45 @@ int index_fsetattr(struct xlator *xl, struct call *call, const struct fsetattr_a
     return fop_fsetattr(first_child(xl), call, in, out);
 }
 
+/* No other brick blames this one for the file, so the entry must come first, also on the disk. */
+int index_mknod_dirty(struct xlator *xl, struct call *call, const struct mknod_args *in,
+                      struct mknod_reply *out)
+{
+    const struct index *index = xl->state;
+    gfid_t gfid;
+
+    if (dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0 || gfid_is_null(&gfid))
+        return -EINVAL;
+    AUTO(inode) inode = inode_get(xl->graph->inodes, &gfid);
+    struct update update = {
+        .xl = xl,
+        .gfid = &gfid,
+        .cached = inode ? index_inode_get(xl, inode) : NULL,
+        .wanted[KIND_DIRTY] = index->shares_journal ? MEMBER_LINKED : MEMBER_SYNCED,
+    };
+    if (!update.cached)
+        return -ENOMEM;
+    inode_retain(inode);
+    FLOCK(&update.cached->order);
+    update.cached->member[KIND_DIRTY] = MEMBER_UNKNOWN;
+    update.cached->born_ns = env_now_ns();
+    return update_run(&update) ?: index_change_name(xl, call, FOP_MKNOD, in, out);
+}
+
+/* A crawl drops an entry whose file it has not found, and may have looked just before its birth. */
+static bool is_newborn(struct xlator *xl, struct inode *inode, const struct index_inode *cached)
+{
+    struct stat_reply out = { 0 };
+
+    if (!cached->born_ns || env_now_ns() > cached->born_ns + NEWBORN_NS)
+        return false;
+    const int ret = fop_stat(first_child(xl), &(struct call){ .pid = PID_SELF_HEAL },
+                             &(struct stat_args){ .inode = inode }, &out);
+    const bool exists = ret < 0 ? ret != -ENOENT && ret != -ESTALE : out.stat.nlink > 0;
+    stat_reply_fini(&out);
+    return exists;
+}
+
 int index_drop(struct xlator *xl, enum kind_id id, const gfid_t *gfid, const char *name)
 {
     AUTO(inode) inode = inode_get(xl->graph->inodes, gfid);
@@ -357,5 +397,5 @@ int index_drop(struct xlator *xl, enum kind_id id, const gfid_t *gfid, const cha
     if (id != KIND_CHANGES)
         update.wanted[id] = MEMBER_ABSENT;
     FLOCK(&update.cached->order);
-    return update_run(&update);
+    return id == KIND_DIRTY && is_newborn(xl, inode, update.cached) ? 0 : update_run(&update);
 }

@@ -14,6 +14,8 @@ enum {
     CHUNK_BYTES = 128 * 1024,
 };
 
+unsigned bulk_directory = ROOT;
+
 unsigned scaled(unsigned size)
 {
     return world_seed % 2 ? size : 10 * size;
@@ -70,7 +72,7 @@ void bulk_create(unsigned from, unsigned count, uint64_t bytes)
         AUTO(dict) xdata = dict_new();
         char name[32];
         gfid_t gfid;
-        const struct create_args args = { .parent = app_inode(&first, ROOT),
+        const struct create_args args = { .parent = app_inode(&first, bulk_directory),
                                           .name = name,
                                           .fd = fd_new(NULL, O_RDWR, first.call.pid),
                                           .flags = O_RDWR | O_CREAT | O_EXCL,

@@ -15,10 +15,11 @@ void begin_unhealed(struct shape shape);
 /* The rows of `volume heal VOLUME VERB VIEW`. */
 json_t *heal_rows(const char *verb, const char *view);
 
-/* Creates "bulkN" in the root, from N = `from` on, and writes so many bytes to each. */
+extern unsigned bulk_directory; /* an object; at first the root */
+/* Creates "bulkN" there, from N = `from` on, and writes so many bytes to each. */
 void bulk_create(unsigned from, unsigned count, uint64_t bytes);
-/* Puts such files on a stopped brick as another program would, in its index and blaming a brick.
- * Those that exist get the blame in addition. With -1, they are clean. */
+/* Puts such files in a stopped brick's root as another program would, in its index and blaming a
+ * brick. Those that exist get the blame in addition. With -1, they are clean. */
 void bulk_plant(unsigned brick, unsigned from, unsigned count, int blamed);
 /* Heals, and compares the bricks. */
 void bulk_verify(void);

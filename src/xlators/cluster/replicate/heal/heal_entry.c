@@ -8,7 +8,7 @@
 
 #include "cluster/heal/heal_names.h"
 #include "core/env.h"
-#include "xlators/cluster/replicate/heal/heal_job.h"
+#include "xlators/cluster/replicate/heal/heal_small_files.h"
 
 enum {
     BATCH_NAMES = 64,
@@ -115,15 +115,20 @@ static int batch_heal(struct merge *merge, struct name_task *tasks, unsigned cou
     if (ret < 0)
         return ret;
 
+    struct small_files files;
     merge->sources = heal_name_sources(dir);
+    if (!is_recorded)
+        small_files_begin(dir, &files);
     tasks_run(tasks, count, task_heal);
     for (unsigned i = 0; i < count; i++) {
         merge->has_changed |= tasks[i].ret > 0;
         if (tasks[i].ret < 0 && merge->error != -EIO)
             merge->error = tasks[i].ret;
     }
-    if (!is_recorded)
-        return 0;
+    if (!is_recorded) {
+        heal_unlock(&lock);
+        return small_files_end(dir, &files);
+    }
     assert(lock.held && dir->up == dir->settings.all);
     ret = heal_send(dir, dir->up, FOP_FSYNCDIR, fsyncdir, .fd = dir->fd);
     if (ret == 0)

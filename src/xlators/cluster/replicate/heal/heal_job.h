@@ -39,6 +39,7 @@ struct replica_heal {
     enum heal_policy policy;
     unsigned favorite; /* for POLICY_BRICK */
 
+    struct small_files *small_files; /* of a directory, while it heals a batch of names */
     bool skips_names;
     brick_set fills; /* of a name's heal: bricks on which it is part of their filling */
     bool is_dirty;   /* of heal_name, which reads no marks: the directory is dirty */

@@ -7,7 +7,7 @@
 
 #include "fop/migration.h"
 #include "fop/standing.h"
-#include "xlators/cluster/replicate/heal/heal_job.h"
+#include "xlators/cluster/replicate/heal/heal_small_files.h"
 #include "xlators/cluster/replicate/operations.h"
 
 /* In this file, `entry` is a job on the directory whose latest inspection was that of the name. */
@@ -132,6 +132,17 @@ static int object_create(struct heal *object, const struct heal *entry, const ch
     return ret < 0 || !is_demoted ? ret : heal_refresh_index(object, sinks, false);
 }
 
+static int small_file_create(struct heal *object, const struct heal *entry, const char *name,
+                             unsigned winner, brick_set sink)
+{
+    AUTO(dict) xdata = dict_new();
+
+    if (!xdata || dict_set_int(xdata, INDEXES_NEW_KEY, 1) < 0)
+        return -ENOMEM;
+    return demotion_request(object, S_IFREG, xdata)
+               ?: heal_make(object, entry, name, winner, sink, xdata);
+}
+
 /* The general case: the inode may have other names, on any brick. */
 static int name_place(struct heal *object, struct heal *entry, const char *name, unsigned winner,
                       brick_set sources)
@@ -176,6 +187,8 @@ static int name_restore(struct heal *entry, const char *name, unsigned winner, b
         !error_is_absent(
             heal_send(object, sinks, FOP_LOOKUP, lookup, .inode = object->inode, .name = "")))
         return name_place(object, entry, name, winner, sources);
+    if (small_files_add(entry, sinks))
+        return small_file_create(object, entry, name, winner, sinks);
     const brick_set accusers = accusers_among(entry, holders);
     ret = sinks_accuse(object, entry, accusers, sinks, stat->mode);
     return ret < 0 ? ret : object_create(object, entry, name, winner, accusers, sinks);
@@ -206,6 +219,7 @@ int heal_locked_name(const struct heal *dir, const char *name, brick_set sources
     replica_job(entry)->fills = dir->cluster->unfilled &
                                 (replica_job(dir)->fills |
                                  marks_demoted(&replica_job(dir)->changelog, MARK_ENTRY));
+    replica_job(entry)->small_files = replica_job(dir)->small_files;
     int winner = winner_of(dir, entry, sources);
     if (winner == -EIO)
         return winner;

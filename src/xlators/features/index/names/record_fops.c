@@ -24,6 +24,8 @@ int index_mkdir(struct xlator *xl, struct call *call, const struct mkdir_args *i
 int index_mknod(struct xlator *xl, struct call *call, const struct mknod_args *in,
                 struct mknod_reply *out)
 {
+    if (call->pid == PID_SELF_HEAL && dict_get(in->xdata, INDEXES_NEW_KEY))
+        return index_mknod_dirty(xl, call, in, out);
     return index_change_name(xl, call, FOP_MKNOD, in, out);
 }
 

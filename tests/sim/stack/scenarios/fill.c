@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A new brick gets small files in batches. What that costs, and what may happen meanwhile. */
+#include "../compare.h"
+#include "bulk.h"
+#include "fop/fop_codec.h"
+#include "fop/keys.h"
+
+enum {
+    SINK = 2,
+    FILES = 6, /* enough for a shared sync */
+};
+
+static bool is_heal(const struct call *call)
+{
+    return call->pid == PID_SELF_HEAL && strcmp(call->client->kind, "glustershd") == 0;
+}
+
+static void sink_replace(void)
+{
+    sleep_ms(3000);
+    demand(admin_replace_brick(SINK), "replace-brick");
+    sleep_ms(3000);
+}
+
+/* --- the cost --------------------------------------------------------------------------------- */
+
+static unsigned requests, syncs;
+
+/* Those on the root belong to the daemon's routine. */
+static void request_count(const struct call *call, enum fop op, const void *args)
+{
+    const struct inode *inode = fop_subject(op, args)
+                                    ?: op == FOP_LOOKUP ? ((const struct lookup_args *)args)->parent
+                                                        : NULL;
+    const struct dict *xdata = *fop_args_xdata(op, (void *)(uintptr_t)args);
+    const bool is_compound_step = op == FOP_INODELK && dict_get(xdata, COMPOUND_START_KEY);
+
+    if (!is_heal(call))
+        return;
+    requests += !is_compound_step && inode && !gfid_is_root(&inode->gfid);
+    syncs += op == FOP_FSYNC || op == FOP_FSYNCDIR || dict_get(xdata, DURABLE_KEY) ||
+             (op == FOP_IPC && ((const struct ipc_args *)args)->op == SYNC_ALL);
+}
+
+static void a_small_file_takes_few_requests_and_no_sync_of_its_own(void)
+{
+    const unsigned count = scaled(32);
+
+    begin_unhealed(replica_3);
+    bulk_directory = make_directory(ROOT);
+    bulk_create(0, count, 3000);
+    sink_replace();
+    before_serving = request_count;
+    switch_heal(true);
+    sleep_ms(2000);
+    before_serving = NULL;
+    replicas_compare();
+    at_most(requests, 27 * count / 2 + 180, "requests");
+    at_most(syncs, count / 16 + 30, "syncs");
+    bulk_verify();
+}
+
+/* --- disturbances ----------------------------------------------------------------------------- */
+
+static struct {
+    unsigned steps_left; /* of the batch, for the chosen file */
+    gfid_t gfid;
+    void (*run)(void *);
+    bool has_begun;
+} disturbance;
+static struct file *target;
+
+static void disturb_at_step(const struct call *call, enum fop op, const void *args)
+{
+    const struct inode *inode = fop_subject(op, args);
+    const bool is_step = op == FOP_IPC ? ((const struct ipc_args *)args)->op == SYNC_ALL
+                         : op == FOP_MKNOD
+                             ? strcmp(fop_subject_name(op, args), name_texts[NAME_A]) == 0
+                             : op != FOP_INODELK && inode &&
+                                   gfid_equal(&inode->gfid, &disturbance.gfid);
+
+    if (!is_heal(call) || !is_step || disturbance.has_begun || disturbance.steps_left-- > 0)
+        return;
+    disturbance.has_begun = true;
+    run_later(0, disturbance.run, NULL);
+    sleep_ms(chance(2) ? 20 : 3000); /* the client's burst is open or has ended */
+}
+
+/* The seed chooses the step, among the 12 that a file takes with the syncs. */
+static void fill_disturbed(void (*run)(void *), bool is_cut_off)
+{
+    cell_distance = 520;
+    begin_unhealed(world_seed / 12 % 2 ? (struct shape){ 1, 2, 0, 0 } : replica_3);
+    const unsigned object = make_file(ROOT, NAME_A, 1), sink = pool_volume()->replica - 1;
+    bulk_create(0, FILES, 3000);
+    sleep_ms(3000);
+    demand(admin_replace_brick(sink), "replace-brick");
+    sleep_ms(3000);
+    target = file_by_handle(&first, object);
+    if (is_cut_off)
+        network_cut(FIRST_CLIENT, admin_server(sink));
+    sleep_ms(8000);
+    disturbance.steps_left = world_seed % 12 % (9 + sink + 1);
+    disturbance.gfid = objects[object].gfid;
+    disturbance.run = run;
+    before_serving = disturb_at_step;
+    switch_heal(true);
+    sleep_ms(15000);
+    demand(disturbance.has_begun, "reaching the step");
+    if (is_cut_off)
+        network_mend(FIRST_CLIENT, admin_server(sink));
+    bulk_verify();
+    for (unsigned cell = 0; cell <= OWNER; cell++)
+        must(file_read(target, cell), "read");
+}
+
+/* It keeps the size, so that only the marks show the change. */
+static void overwrite(void *unused)
+{
+    (void)unused;
+    if (file_write(target, chance(4) ? 0 : OWNER) >= 0)
+        file_sync(target);
+}
+
+static void sink_lose_power(void *unused)
+{
+    const unsigned host = admin_server(pool_volume()->replica - 1);
+
+    (void)unused;
+    fault_crash(host, true);
+    sleep_ms(1000);
+    server_boot(host);
+}
+
+static void healer_die(void *unused)
+{
+    (void)unused;
+    fault_crash(HEALER, false);
+    sleep_ms(1000);
+    server_boot(HEALER);
+}
+
+static void a_write_at_any_step_reaches_the_new_brick(void)
+{
+    fill_disturbed(overwrite, false);
+}
+
+static void also_from_a_client_that_cannot_reach_it(void)
+{
+    fill_disturbed(overwrite, true);
+}
+
+static void a_power_cut_at_any_step_leaves_no_file_unfilled(void)
+{
+    fill_disturbed(sink_lose_power, false);
+}
+
+static void nor_does_the_death_of_the_daemon(void)
+{
+    fill_disturbed(healer_die, false);
+}
+
+const struct scenario fill_scenarios[] = {
+    { "fill-cost", a_small_file_takes_few_requests_and_no_sync_of_its_own },
+    { "fill-write", a_write_at_any_step_reaches_the_new_brick },
+    { "fill-write-cut-off", also_from_a_client_that_cannot_reach_it },
+    { "fill-power-cut", a_power_cut_at_any_step_leaves_no_file_unfilled },
+    { "fill-daemon-dies", nor_does_the_death_of_the_daemon },
+    { 0 },
+};
