@@ -267,6 +267,7 @@ static int changed_names_heal(struct merge *merge, const struct map *names)
                                                     : batch_heal(merge, tasks, count, false);
         if (ret < 0)
             return ret;
+        heal_pace_entries(merge->dir, count);
         count = 0;
     }
     return merge->error;
