@@ -34,6 +34,7 @@ ROOT_GFID = str(uuid.UUID(int=1))
 OWN = b".glusterfs"
 MORTAR = os.path.join(OWN, b"mortar")   # what only Mortar keeps there, and its seals in unlink/
 SEALS = b"mortar-appends", b"mortar-served"
+KEPT = b"mortar-kept."   # what a clean stop leaves there for the next start
 KINDS = ["root", "gfid", "handle", "dir-handle", "orphan", "nlink", "gfid2path", "stale", "mdata",
          "leftover"]
 BRICK_ONLY = ("trusted.gfid", "trusted.glusterfs.volume-id", "trusted.gfid2path.",
@@ -132,7 +133,7 @@ class Tree:
         found = {start: Object(self.absolute(start), start)}
         for name in sorted(os.listdir(self.absolute(start))):
             relative = os.path.join(start, name)
-            if relative in (OWN, MORTAR) or name in SEALS:
+            if relative in (OWN, MORTAR) or name in SEALS or name.startswith(KEPT):
                 continue
             one = Object(self.absolute(relative), relative)
             found[relative] = one
@@ -157,7 +158,7 @@ class Tree:
         for place in (b"unlink", b"landfill"):
             path = self.absolute(os.path.join(OWN, place))
             for name in os.listdir(path) if os.path.isdir(path) else []:
-                if name in SEALS:
+                if name in SEALS or name.startswith(KEPT):
                     continue
                 self.say("leftover", os.path.join(OWN, place, name), "is still there")
         return self.violations
