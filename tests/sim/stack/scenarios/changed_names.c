@@ -291,7 +291,10 @@ static void source_crashes(bool is_power_loss)
     folder_add(dir, "after");
     folders_heal();
     expect_full_heal(dir);
-    if (dir->lookups >= SMALL * pool_volume()->brick_count / 2 || !heals_counted("no-record"))
+    /* A power cut can bring back the dirty mark of the last burst. */
+    const bool is_counted = heals_counted("no-record") ||
+                            (is_power_loss && heals_counted("unfinished"));
+    if (dir->lookups >= SMALL * pool_volume()->brick_count / 2 || !is_counted)
         wrong("the full heal takes %u lookups, or is not counted", dir->lookups);
 }
 
