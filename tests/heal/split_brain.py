@@ -16,13 +16,13 @@ SCHEMA = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "d
 VERSIONS = (b"older and bigger", b"newer")
 
 
-def split(volume, names, new_names=()):
+def split(volume, names, new_names=(), versions=VERSIONS):
     """Each brick gets its own version of the files, and its own mode of "mode"."""
     for name in (*names, "mode"):
         write(f"{volume.dir}/{name}", b"original")
     volume.await_healed()
     volume.command("heal", "disable")
-    for side, data in enumerate(VERSIONS):
+    for side, data in enumerate(versions):
         with volume.outage(1 - side):
             for name in (*names, *new_names, f"only-on-{side}"):
                 write(f"{volume.dir}/{name}", data)
@@ -99,6 +99,20 @@ def one_brick_can_win_all_that_remain(test, volume):
         check_winner(test, volume, name, side)
 
 
+def a_long_resolution_shows_progress(test, volume):
+    """On a terminal. The limit on the rate makes it long."""
+    split(volume, ["large"], versions=(b"x" * (1 << 20), b"small"))
+    volume.command("set", "cluster.background-rate-max", "200KB")
+    shown = volume.pool[0].run(["script", "-qec", cluster.program("ours", "gluster")
+                                + " volume heal v split-brain bigger-file /large",
+                                "/dev/null"]).text
+    test.check("Healing the file" in shown and "Healed /large." in shown, repr(shown))
+    volume.command("reset", "cluster.background-rate-max")
+    test.equal(volume.command("heal", "split-brain", "source-brick", volume.bricks[0].name, "/mode"),
+               "Healed /mode.\n", "the other split-brain")
+    volume.command("heal", "enable")
+
+
 def a_policy_resolves_it_unattended(test, volume):
     split(volume, ["policy"], ["policy-twins"])
     volume.command("set", "cluster.favorite-child-policy", "ctime")
@@ -134,7 +148,7 @@ def main(test):
         volume = healing.Replicas(cluster.Cluster(test, servers=1), "v", "replica 2")
     for case in (it_is_listed_and_left_alone, bad_requests_are_refused, each_command_picks_its_side,
                  a_mount_can_inspect_and_resolve, one_brick_can_win_all_that_remain,
-                 a_policy_resolves_it_unattended):
+                 a_long_resolution_shows_progress, a_policy_resolves_it_unattended):
         with test.step(case.__name__, limit=300):
             case(test, volume)
     with test.step("distributed", limit=300):

@@ -34,7 +34,7 @@ unit_tests = {
                [fixture, sample, xlators, graph, fop, rpc, core]],
     'mgmt': [['log', 'pool'], [fake_store, mgmt, rpc, core]],
     'nfs': [['server'], [nfs]],
-    'rpc': [['conn', 'dict_wire', 'json_name', 'rdma', 'rpc', 'tls'], [rpc, core]],
+    'rpc': [['command_watch', 'conn', 'dict_wire', 'json_name', 'rdma', 'rpc', 'tls'], [rpc, core]],
     'volume': [['manager'], [volume, rpc, core]],
 }
 

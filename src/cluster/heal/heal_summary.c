@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "cluster/heal/heal_daemon.h"
+#include "core/env.h"
 #include "core/map.h"
 
 enum {
@@ -19,6 +20,14 @@ static int length_get(struct heal *root, unsigned brick, const char *key, int64_
                               .name = key);
 
     return ret < 0 ? ret : dict_get_int(heal_reply(root, brick)->getxattr.dict, key, ret_length);
+}
+
+/* After its start, a brick takes a while to learn the length of a long index. */
+static bool is_still_counting(struct heal *root, unsigned brick)
+{
+    SHORTLIST list = { 0 };
+
+    return shortlist_fetch(root, brick, root->settings.all, false, &list) == -EINPROGRESS;
 }
 
 /* --- split-brain ------------------------------------------------------------------------------ */
@@ -135,6 +144,10 @@ int heal_summarize(struct heal *root, unsigned brick, json_t *answer)
     };
     int64_t pending, dirty;
 
+    if (is_still_counting(root, brick)) { /* an empty cursor makes glusterd ask again */
+        env_sleep(NS_PER_S);
+        return json_object_set_new(answer, "cursor", json_object()) < 0 ? -ENOMEM : 0;
+    }
     if (length_get(root, brick, "glusterfs.xattrop_index_count", &pending) < 0 ||
         length_get(root, brick, "glusterfs.xattrop_dirty_count", &dirty) < 0 ||
         MAX(pending, dirty) <= EXACT_MAX)

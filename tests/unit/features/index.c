@@ -583,6 +583,10 @@ static void only_what_has_been_read_and_is_tracked_is_listed(void)
     plant("xattrop", BLAMES_ENTRIES_MAX + 1);
     is_reading_held = true;
     struct fixture *fx = index_open_stored();
+    check_equal(pending_except(fx, "V-client-1"), -EINPROGRESS);
+    check(count_of(fx, "glusterfs.xattrop_index_count") > 1000);
+    while (pending_except(fx, "V-client-1") == -EINPROGRESS)
+        env_sleep(10 * NS_PER_MS);
     check_equal(pending_except(fx, "V-client-1"), -EAGAIN);
     is_reading_held = false;
     while (pending_except(fx, "V-client-1") == -EAGAIN)

@@ -71,6 +71,8 @@ static struct kind *kind_of_key(struct index *index, const char *key, bool *ret_
 
 static int pending_except(struct index *index, const struct dict *xdata, struct dict **ret_dict)
 {
+    if (index->kinds[KIND_PENDING].is_searching || index->kinds[KIND_DIRTY].is_searching)
+        return -EINPROGRESS;
     AUTO(dict) dict = dict_new();
     const int ret = dict ? blames_list(&index->blames,
                                        dict_get_str(xdata, PENDING_EXCEPT_KEY) ?: "", dict)

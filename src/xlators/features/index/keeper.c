@@ -9,6 +9,7 @@
 #include "graph/gate.h"
 #include "xlators/features/index/index.h"
 
+#define SEARCH_DELAY_NS (2 * NS_PER_S) /* clients reconnect and reopen their files first */
 #define OVERFLOW_POLL_NS (30 * NS_PER_S)
 
 enum {
@@ -59,9 +60,11 @@ static void count_work(void *arg)
 
 static void bases_find(struct xlator *xl, struct kind *kind)
 {
-    const struct index *index = xl->state;
+    struct index *index = xl->state;
     struct kind_job job = { .kind = kind };
 
+    if (kind->is_searching)
+        keeper_pause(&index->keeper, env_now_ns() + SEARCH_DELAY_NS);
     while (kind->is_searching && !index->keeper.is_stopping)
         hop(pool_default(), search_work, &job);
     if (job.result < 0)

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Commands and starts whose cost must not depend on a backlog, and what they must still notice.
  * Even seeds have ten times the backlog of odd ones, and the same limits. */
+#include <fcntl.h>
+#include <unistd.h>
+
 #include "bulk.h"
 #include "core/env_internal.h"
 #include "rpc/command.h"
@@ -175,6 +178,68 @@ static void a_long_check_has_no_limit_and_blocks_no_command(void)
     at_most(served[FOP_LOOKUP], 2 * 3 * 1600, "lookups");
 }
 
+/* --- remove-brick commit ---------------------------------------------------------------------- */
+
+static unsigned slow_jobs;
+static uint64_t job_skew_ns;
+static bool is_in_job;
+
+struct slow_job {
+    hop_fn *fn;
+    void *arg;
+};
+
+/* Within a job, each look at the clock finds it a second later. */
+static uint64_t skewed_now_ns(void)
+{
+    job_skew_ns += is_in_job ? NS_PER_S : 0;
+    return env_sim.now_ns() + (is_in_job ? job_skew_ns : 0);
+}
+
+static void slow_job_run(void *arg)
+{
+    const struct slow_job *job = arg;
+
+    job_skew_ns = 0;
+    is_in_job = true;
+    job->fn(job->arg);
+    is_in_job = false;
+    slow_jobs += job_skew_ns > 0;
+}
+
+static void slow_hop(struct pool *pool, hop_fn *fn, void *arg)
+{
+    if (strcmp(fiber_name(fiber_self()), "call") != 0 || sim_self() == MANAGER)
+        env_sim.hop(pool, fn, arg);
+    else
+        env_sim.hop(pool, slow_job_run, &(struct slow_job){ fn, arg });
+}
+
+static void the_search_of_an_emptied_brick_goes_on_in_parts(void)
+{
+    static struct env_ops ops;
+    char path[512], other[520];
+
+    begin(two_bricks);
+    make_file(ROOT, NAME_A, 0);
+    demand(admin_remove_set(1, "start") && admin_await_task(60), "remove-brick start");
+    snprintf(path, sizeof(path), "%s/.glusterfs/ff/ff", disk_path(admin_server(1)));
+    (void)mkdir(path, 0700);
+    snprintf(path, sizeof(path), "%s/.glusterfs/ff/ff/handle", disk_path(admin_server(1)));
+    demand(close(open(path, O_CREAT | O_WRONLY, 0644)) == 0, "leaving a file");
+    snprintf(other, sizeof(other), "%s2", path);
+    demand(link(path, other) == 0, "giving it a name");
+    ops = env_sim;
+    ops.hop = slow_hop;
+    ops.now_ns = skewed_now_ns;
+    env_ops = &ops;
+    demand(!admin_remove_set(1, "commit"), "the refusal");
+    demand(unlink(path) == 0 && unlink(other) == 0, "removing the file");
+    slow_jobs = 0;
+    demand(admin_remove_set(1, "commit") && slow_jobs > 100, "remove-brick commit");
+    run_verify();
+}
+
 /* --- heal info -------------------------------------------------------------------------------- */
 
 static void summary_expect(unsigned brick, int64_t pending, int64_t split)
@@ -196,7 +261,10 @@ static void a_summary_counts_a_backlog_and_finds_its_split_brains(void)
     for (unsigned brick = 0; brick < 3; brick++)
         bulk_plant(brick, count - split, split, brick == 0 ? 1 : 0);
     bulk_plant(2, count - split, split, 1);
-    start_bricks(2);
+    server_boot(admin_server(1));
+    sleep_ms(5000);
+    server_boot(admin_server(0));
+    sleep_ms(1500); /* it serves, and has not listed a long index yet */
     counting_begin();
     summary_expect(0, count, 0);
     at_most(served[FOP_LOOKUP], 600, "lookups with a brick down");
@@ -288,6 +356,7 @@ const struct scenario backlog_scenarios[] = {
     { "foreign-index", an_index_of_another_program_is_read_once },
     { "foreign-blame", blame_from_another_program_is_found },
     { "long-check", a_long_check_has_no_limit_and_blocks_no_command },
+    { "leftover-in-parts", the_search_of_an_emptied_brick_goes_on_in_parts },
     { "summary", a_summary_counts_a_backlog_and_finds_its_split_brains },
     { "listing-in-parts", a_listing_in_parts_has_each_entry_once },
     { "summary-in-use", files_in_use_are_not_counted },
