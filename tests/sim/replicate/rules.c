@@ -319,6 +319,44 @@ static void reads_go_to_another_brick_after_an_io_error(void)
     }
 }
 
+static bool is_unlocked, has_read;
+
+/* Holds back one reply to this client's unlock. The odd brick then fails writes. */
+static int hold_unlock(struct call *call, enum fop op, const void *args, void *reply)
+{
+    const unsigned brick = sim_self() - FIRST_BRICK;
+
+    if (op == FOP_WRITEV && brick == odd && is_unlocked)
+        return -EIO;
+    const int ret = brick_call(call, op, args, reply);
+    if (op == FOP_INODELK && brick == second && !is_unlocked &&
+        ((const struct inodelk_args *)args)->type == RANGE_UNLOCK)
+        for (is_unlocked = true; !has_read;)
+            env_sleep(NS_PER_MS);
+    return ret;
+}
+
+static void write_as_other(void *text)
+{
+    must(put(&other, others_file, text), "write");
+}
+
+static void a_burst_that_has_unlocked_vouches_for_no_brick(void)
+{
+    char text[TEXT_BYTES] = "";
+
+    must(put(&mine, file, "one"), "write");
+    brick_hook = hold_unlock;
+    while (!is_unlocked) {
+        must(mount_read(&mine, file, text, 3, 0), "read");
+        env_sleep(70 * NS_PER_MS);
+    }
+    run_on(FIRST_CLIENT + 1, write_as_other, "two");
+    must(mount_read(&mine, file, text, 3, 0), "read");
+    has_read = true;
+    expect(strcmp(text, "two") == 0);
+}
+
 /* --- dirty copies ----------------------------------------------------------------------------- */
 
 /* What a client leaves that dies in a write which has reached only the odd brick. */
@@ -536,6 +574,7 @@ static const struct rule {
     RULE(a_reader_with_leases_avoids_a_brick_that_has_just_missed_a_write, 1 << REPLICA_3),
     RULE(a_reader_that_is_cut_off_trusts_no_brick_after_its_lease, 1 << REPLICA_3),
     RULE(a_reader_avoids_a_dirty_copy_that_is_older_than_the_others, 1 << REPLICA_3),
+    RULE(a_burst_that_has_unlocked_vouches_for_no_brick, 1 << REPLICA_3),
     RULE(reads_go_to_another_brick_after_an_io_error, THREE),
     RULE(a_larger_copy_does_not_beat_a_majority, 1 << REPLICA_3),
     RULE(a_newer_copy_does_not_beat_a_majority, 1 << REPLICA_3),

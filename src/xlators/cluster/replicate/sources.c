@@ -327,14 +327,20 @@ enum freshness {
     CURRENT, /* no write can have missed a source since */
 };
 
+/* A closing burst runs its post-op once its claims have left, and may have unlocked by now. */
+static bool holds_lock_locked(const struct burst *burst)
+{
+    return burst->phase == BURST_OPEN ||
+           (burst->phase == BURST_CLOSING && !TAILQ_EMPTY(&burst->claims));
+}
+
 /* Returns whether the result is fresh. */
 static bool load(struct replicate *rep, const struct replica_inode *state, enum mark_kind kind,
                  enum freshness freshness, brick_set *ret_sources)
 {
     HOLD(&rep->cluster.mutex);
     const struct burst *burst = state->base.burst[kind];
-    const bool is_ours = burst && (burst->phase == BURST_OPEN || burst->phase == BURST_CLOSING) &&
-                         burst->opened_ns < state->checked_ns;
+    const bool is_ours = burst && holds_lock_locked(burst) && burst->opened_ns < state->checked_ns;
     const uint64_t now_ns = env_now_ns();
     const bool is_watched = state->cache_lease_until_ns == CACHE_UNLEASED
                                 ? freshness == RECENT
