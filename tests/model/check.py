@@ -20,7 +20,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(1, os.path.join(HERE, "..", "style"))
 import passed
 
-LOST, FENCED, SPLIT = "synced|intact", "refused", "sources"
+LOST, FENCED, SPLIT, UNCOVERED = "synced|intact", "refused", "sources", "record"
 OTHER_MODELS = {"SETATTR": "early_setattr.pml", "NAMES": "changed_names.pml"}
 
 # (what the search shows, its settings, the assertion that must fail or None)
@@ -28,7 +28,7 @@ CHECK = [
     ("old rules: empty bricks outvote the full one", "OLD_RULES GROWN=1 WRITES=1", LOST),
     ("one replica becomes three", "GROWN=1 OLD_CLIENT=1 WRITES=1", None),
     ("a lock changes hands", "LOCKS=1 WRITES=1", None),
-    ("a brick loses power", "POWER_LOSSES=1 WRITES=1", None),
+    ("a brick loses power, and its changed ranges", "POWER_LOSSES=1 WRITES=1 RANGES=1", None),
     ("a brick is replaced or restored", "REPLACEMENTS=1 WRITES=1", None),
     ("bursts take turns", "SUSPENSIONS=2 POWER_LOSSES=1 WRITES=1 FAULTS=1", None),
     ("a chmod with its lock races with a chown", "SETATTR", None),
@@ -49,6 +49,7 @@ LARGE = [
     "WRITES=2 FAULTS=3 POWER_LOSSES=1",
     "WRITES=1 POWER_LOSSES=3",
     "WRITES=2 REPLACEMENTS=2",
+    "WRITES=2 POWER_LOSSES=1 RANGES=1",
     "WRITES=2 GROWN=1",
     "WRITES=1 GROWN=1 LOCKS=1",
     "WRITES=1 FAULTS=1 GROWN=1 POWER_LOSSES=1 REPLACEMENTS=1",
@@ -70,6 +71,10 @@ NEEDED = {
     "LOCK_BURST": ("LOCKS=1 WRITES=1", FENCED),
     "FSYNC_BURST": ("POWER_LOSSES=1 WRITES=1", LOST),
     "SAME_CONNECTION": ("POWER_LOSSES=1 WRITES=1", LOST),
+    "RANGES_OLD_COPY": ("REPLACEMENTS=1 WRITES=2 FAULTS=1 RANGES=1", UNCOVERED),
+    "RANGES_FINISHED": ("POWER_LOSSES=1 WRITES=1 RANGES=1", UNCOVERED),
+    "RANGES_HEAD": ("POWER_LOSSES=1 WRITES=1 RANGES=1", UNCOVERED),
+    "RANGES_CUT": ("POWER_LOSSES=1 WRITES=1 RANGES=1", UNCOVERED),
     "RESUME_PINNED": ("SUSPENSIONS=2 WRITES=1 FAULTS=1 POWER_LOSSES=3", LOST),
     "RESUME_READS": ("SUSPENSIONS=1 WRITES=1 FAULTS=3", SPLIT),
     "UNDO": ("SETATTR", "has_mode"),
@@ -99,7 +104,7 @@ def search(settings, level):
 
         model = next((OTHER_MODELS[word] for word in settings.split() if word in OTHER_MODELS),
                      "replica.pml")
-        for name in (model, "rules.pml"):
+        for name in (model, "rules.pml", "ranges.pml"):
             shutil.copy(os.path.join(HERE, name), work)
         run("spin", *defines, "-a", model)
         run("cc", level, "-w", "-DSAFETY", "-DNOREDUCE", "-DNOFAIR", "-DMEMLIM=8000", "-o", "pan",

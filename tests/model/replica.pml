@@ -67,8 +67,10 @@ hidden byte i, j, unblamed, best, weight[3]; /* within rank_copies */
 #define ACCUSERS(b) (IN(blame[0], b) | IN(blame[1], b) << 1 | IN(blame[2], b) << 2)
 #define SIZE(b) (size_order == 0 -> 0 : (size_order == 1 -> copy[b] : 15 - copy[b]))
 
+#include "ranges.pml"
+
 mtype = { Open, Write, Share, Close, Read, Fsync, Lock, Relock, Heal, Fill, Replace, Power,
-          Suspend, Resume };
+          Suspend, Resume, Early };
 
 inline end_step(step)
 {
@@ -77,6 +79,7 @@ inline end_step(step)
                reached, ok, copy[0], copy[1], copy[2], blame[0], blame[1], blame[2], DIRTY, demoted);
         printf("unfilled %d, burst %d on %d, locks %d %d, synced %d\n", unfilled, owner, members,
                locked[0], locked[1], synced);
+        end_clean_records();
         reached = 0; replied = 0; sources = 0; preferred = 0; chosen = 0; pages = 0; ok = 0
     }
 }
@@ -194,13 +197,14 @@ inline settle()
 inline open_burst(client)
 {
     abandon_burst();
+    begin_records(reached);
     rank_copies(reached);
     ok = QUORUM(reached) && sources && !(FENCE_SET && LOCKS && client == 0 && !LOCK_STANDS(reached));
     if
     :: ok ->
         owner = client; members = reached; marked = reached;
         burst_sources = sources; burst_unfilled = unfilled;
-        was_dirty = SUSPENSIONS && UNFINISHED;
+        was_dirty = (SUSPENSIONS || RANGES) && UNFINISHED;
         chosen = (ADOPT_BLAME -> reached : sources) & ~preferred & ~demoted;
         if
         :: ADOPT && UNFINISHED & sources && chosen ->
@@ -278,6 +282,7 @@ inline write(client)
     if :: client == 0 && is_fenced -> refused = refused | BIT(writes) :: else fi;
     reach(reached, members & SERVING(client));
     EACH(APPLY, reached);
+    note_write(reached);
     if :: replied = reached :: faults < FAULTS -> faults++; replied = 0 fi;
     settle();
     if
@@ -289,6 +294,21 @@ inline write(client)
     :: else
     fi
 }
+
+#if RANGES
+/* A write that travels with its pre-op, and whose client then dies. Bricks with marks refuse it. */
+inline write_early()
+{
+    writes++; faults++;
+    head = head | BIT(writes);
+    choose_subset(reached, ALL);
+    begin_records(reached);
+    replied = reached & ~MARKED;
+    EACH(APPLY, replied);
+    note_write(replied);
+    abandoned = abandoned | reached
+}
+#endif
 
 /* From the bricks in `reached`. pages: the acknowledged writes that it finds. */
 inline read()
@@ -312,7 +332,7 @@ inline read()
 inline fsync(client)
 {
     if
-    :: owner == client -> sync_burst()
+    :: owner == client -> sync_burst(); cut_records()
     :: else ->
         reach(reached, ALL);
         read();
@@ -405,6 +425,12 @@ end:
     :: atomic { owner == self && !is_covered -> shared_sync(); end_step(Share) }
     :: atomic { owner == self -> close_burst(); end_step(Close) }
     :: atomic { owner == self && faults < FAULTS -> faults++; abandon_burst() }
+#if RANGES
+    :: atomic {
+        self == 0 && owner == NOBODY && !KEPT && writes < WRITES && faults < FAULTS ->
+        write_early(); end_step(Early)
+    }
+#endif
 #if SUSPENSIONS
     :: atomic { owner == self && MAY_SUSPEND -> suspend_burst(self); end_step(Suspend) }
     :: atomic { owner == NOBODY && kept_marks[self] -> resume_burst(self); end_step(Resume) }
@@ -447,6 +473,7 @@ inline heal()
     assert(sources); /* no split-brain */
     preferred = (RANK -> preferred : SET_OF(IS_NEWEST, preferred)); /* by ctime */
     choose_brick(chosen, preferred);
+    check_records();
     pages = copy[chosen];
     if
     :: RANK && preferred == ALL -> pages = copy[0] & copy[1] | copy[0] & copy[2] | copy[1] & copy[2]
@@ -460,11 +487,14 @@ inline heal()
         faults < FAULTS -> faults++;
         demoted = demoted | HEAL_DEMOTES * (ALL & ~preferred);
         choose_subset(reached, ALL);
+        note_heal(reached);
         EACH(TAKE, reached);
         EACH(SYNC, reached)
     :: /* It repairs one sink only. */
         faults < FAULTS && !abandoned && sources != ALL -> faults++;
         choose_brick(replied, ALL & ~sources);
+        note_heal(BIT(replied));
+        forget_records(ACCUSERS(replied));
         EACH(TAKE, BIT(replied));
         EACH(SYNC, BIT(replied));
         EACH(FORGIVE, BIT(replied));
@@ -529,6 +559,7 @@ inline replace(b)
     fi;
     disk[b] = copy[b];
     blame[b] = 0;
+    forget_records(BIT(b));
     abandoned = abandoned & ~BIT(b); marked = marked & ~BIT(b); members = members & ~BIT(b);
     DROP(kept_locks, b); DROP(kept_marks, b);
     interrupted = interrupted & ~BIT(b);
@@ -548,6 +579,7 @@ inline lose_power(b)
     members = members & ~BIT(b);
     DROP(kept_locks, b);
     interrupted = interrupted | DIRTY & BIT(b);
+    forget_records(BIT(b));
     intact = 0
 }
 

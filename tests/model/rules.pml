@@ -75,6 +75,18 @@
 #ifndef RESUME_READS /* and finds its sources again */
 #define RESUME_READS 1
 #endif
+#ifndef RANGES_OLD_COPY /* records of changed ranges count only if no copy is demoted or unfilled */
+#define RANGES_OLD_COPY 1
+#endif
+#ifndef RANGES_FINISHED /* a sink may lack its record only if the others have finished their bursts */
+#define RANGES_FINISHED 1
+#endif
+#ifndef RANGES_HEAD /* and then the range of early writes is compared too */
+#define RANGES_HEAD 1
+#endif
+#ifndef RANGES_CUT /* an fsync shortens the records only if the burst's copies are equal */
+#define RANGES_CUT 1
+#endif
 
 /* How many of each event a run may have. */
 #ifndef WRITES
@@ -94,6 +106,9 @@
 #endif
 #ifndef LOCKS /* 1: client 0 writes under a lock, and client 1 may take it away */
 #define LOCKS 0
+#endif
+#ifndef RANGES /* 1: bricks record changed ranges, and clients write early */
+#define RANGES 0
 #endif
 #ifndef GROWN /* 1: the run begins right after one replica has become three */
 #define GROWN 0
