@@ -2,13 +2,15 @@
 #include "core/env_extents.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
 
 enum {
-    BATCH = 256
+    BATCH = 256,
+    PREFETCH_BYTES = 128 * 1024, /* the kernel ignores what exceeds the disk's largest request */
 };
 
 int64_t env_allocated_bytes(int fd, uint64_t start, uint64_t end)
@@ -32,4 +34,11 @@ int64_t env_allocated_bytes(int fd, uint64_t start, uint64_t end)
         }
     } while (map->fm_mapped_extents == BATCH && start < end);
     return (int64_t)bytes;
+}
+
+void env_prefetch(int fd, uint64_t offset, uint64_t bytes)
+{
+    for (uint64_t done = 0; done < bytes; done += PREFETCH_BYTES) /* it is only advice */
+        (void)posix_fadvise(fd, (off_t)(offset + done), (off_t)MIN(bytes - done, PREFETCH_BYTES),
+                            POSIX_FADV_WILLNEED);
 }

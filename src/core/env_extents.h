@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Where a file has blocks. This blocks, so call it inside hop. */
+/* The blocks of a range of a file. These functions block, so call them inside hop. */
 #pragma once
 
 #include "core/auto.h"
@@ -7,3 +7,6 @@
 /* The bytes between two offsets that are written or reserved, also past the end of the file.
  * -EOPNOTSUPP: the file system does not tell. */
 must_check int64_t env_allocated_bytes(int fd, uint64_t start, uint64_t end);
+/* Starts to read exactly these bytes into the page cache, so that a read of them finds no reason to
+ * read ahead. */
+void env_prefetch(int fd, uint64_t offset, uint64_t bytes);

@@ -21,12 +21,12 @@ METRICS_PORT = 9713
 RAW_SOCKETS_CAPABILITY = struct.pack("<5I", 0x2000001, 1 << 13, 0, 0, 0)
 
 
-def metric(volume, name):
+def metric(volume, name, label=""):
     total = 0
     for server in volume.pool.servers:
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with opener.open(f"http://{server.address}:{METRICS_PORT}/metrics") as page:
-            values = re.findall(rf"^mortar_{name}{{.*}} (\d+)$", page.read().decode(), re.M)
+            values = re.findall(rf"^mortar_{name}{{.*{label}}} (\d+)$", page.read().decode(), re.M)
         total += sum(map(int, values))
     return total
 
@@ -50,7 +50,9 @@ def only_changed_pages_are_copied_and_holes_stay(test, volume):
     image = volume.dir + "/image"
     write(image, test.random.randbytes(12 * MIB))
     os.truncate(image, 40 * MIB)
+    volume.await_healed()
     before = metric(volume, "heal_bytes_total")
+    partial = metric(volume, "heal_partial_total", 'kind="data"')
     with volume.outage(1):
         for page in test.random.sample(range(1024, 10240), 40):
             write(image, test.random.randbytes(4096), page * 4096)
@@ -59,6 +61,9 @@ def only_changed_pages_are_copied_and_holes_stay(test, volume):
         expected = healing.snapshot(volume.bricks[0])
     volume.check_healed(expected)
     test.equal(metric(volume, "heal_bytes_total") - before, 40 * 4096, "bytes copied")
+    if len(volume.bricks) > 2:
+        test.check(metric(volume, "heal_partial_total", 'kind="data"') > partial,
+                   "only the recorded ranges were compared")
     used = os.stat(volume.bricks[1].dir + "/tree0/image").st_blocks * 512
     test.check(used < 9 * MIB, f"the healed image is sparse: {used} bytes")
     os.unlink(volume.dir + "/tree0/image")

@@ -6,8 +6,8 @@
 static const char *const reasons[HEAL_SCOPES] = {
     [SCOPE_NO_RECORD] = "no-record", [SCOPE_UNFINISHED] = "unfinished",
     [SCOPE_NEW_COPY] = "new-copy",   [SCOPE_DAMAGED] = "damaged",
-    [SCOPE_NO_QUORUM] = "no-quorum", [SCOPE_NO_SPARE] = "no-spare",
-    [SCOPE_SMALL] = "small",         [SCOPE_REQUESTED] = "requested",
+    [SCOPE_NO_QUORUM] = "no-quorum", [SCOPE_SMALL] = "small",
+    [SCOPE_REQUESTED] = "requested",
 };
 
 void heal_scope_count(const struct heal *heal, enum heal_subject subject, enum heal_scope scope)

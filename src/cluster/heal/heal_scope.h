@@ -23,7 +23,6 @@ enum heal_scope {
     SCOPE_NEW_COPY,   /* a copy is new, restored or demoted */
     SCOPE_DAMAGED,    /* a disk has failed a write, or may have bad blocks */
     SCOPE_NO_QUORUM,  /* the set lets two sides change independently */
-    SCOPE_NO_SPARE,   /* a dispersed set has no more current bricks than it needs */
     SCOPE_SMALL,      /* a record would save nothing */
     SCOPE_REQUESTED,  /* by `heal full` or an option */
     HEAL_SCOPES

@@ -6,6 +6,7 @@
 #include <sys/xattr.h>
 #include <xxhash.h>
 
+#include "brick/layout.h"
 #include "replicas.h"
 
 struct summary {
@@ -14,11 +15,11 @@ struct summary {
     uint64_t hash;
 };
 
+static const char *const keys[] = { "trusted.afr.v-client-0", "trusted.afr.v-client-1",
+                                    "trusted.afr.v-client-2", "trusted.afr.dirty" };
+
 static void check_unmarked(unsigned brick, const char *name, int fd)
 {
-    static const char *const keys[] = { "trusted.afr.v-client-0", "trusted.afr.v-client-1",
-                                        "trusted.afr.v-client-2", "trusted.afr.dirty" };
-
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
         uint32_t mark[3] = { 0 };
         if (fgetxattr(fd, keys[i], mark, sizeof(mark)) > 0 && (mark[0] | mark[1] | mark[2]))
@@ -56,6 +57,32 @@ static void compare_copies(const char *name, unsigned a, unsigned b)
         wrong("%s has different attributes on bricks %u and %u", name, a, b);
     if (has_data && one.hash != other.hash)
         wrong("%s has different data on bricks %u and %u", name, a, b);
+}
+
+static bool is_clean_file(unsigned brick, const char *name)
+{
+    char path[PATH_MAX];
+    struct stat st;
+
+    snprintf(path, sizeof(path), "%s/%s", world_brick_directory(brick), name);
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        uint32_t mark[3] = { 0 };
+        if (lgetxattr(path, keys[i], mark, sizeof(mark)) > 0 && (mark[0] | mark[1] | mark[2]))
+            return false;
+    }
+    return sim_is_alive(FIRST_BRICK + brick) && lstat(path, &st) == 0 && S_ISREG(st.st_mode);
+}
+
+void replicas_compare_if_clean(const gfid_t *gfid)
+{
+    char text[UUID_TEXT_SIZE], name[BRICK_HANDLE_PATH_SIZE];
+
+    brick_handle_path(gfid_format(gfid, text), name);
+    for (unsigned brick = 0; brick < BRICKS; brick++)
+        if (!is_clean_file(brick, name))
+            return;
+    for (unsigned brick = 1; brick < BRICKS; brick++)
+        compare_copies(name, 0, brick);
 }
 
 void replicas_compare(void)

@@ -8,6 +8,8 @@
  *     sim-replicate-faults FIRST COUNT BUG...     passes if each planted bug makes a seed fail */
 #include <stdlib.h>
 
+#include "fop/keys.h"
+#include "fop/standing.h"
 #include "planted.h"
 #include "workload.h"
 
@@ -113,7 +115,12 @@ static int refuse_when_full(struct call *call, enum fop op, const void *args, vo
 
     if (needs_space && full_disks[sim_self() - FIRST_BRICK])
         return -ENOSPC;
-    return (planted ? planted : brick_call)(call, op, args, reply);
+    const int ret = (planted ? planted : brick_call)(call, op, args, reply);
+    /* After each heal, since a later one could hide what it has left out. */
+    if (op == FOP_XATTROP && call->pid == PID_SELF_HEAL &&
+        dict_get(((const struct xattrop_args *)args)->xdata, RANGES_KEY))
+        replicas_compare_if_clean(&fop_subject(op, args)->gfid);
+    return ret;
 }
 
 static void fault_main(void *arg)

@@ -2,6 +2,7 @@
 #include "planted.h"
 
 #include "fop/cluster_keys.h"
+#include "fop/range_record.h"
 #include "replicas.h"
 
 static int drop_blame(struct call *call, enum fop op, const void *args, void *reply)
@@ -30,6 +31,26 @@ static int skip_fsync(struct call *call, enum fop op, const void *args, void *re
     return op == FOP_FSYNC ? 0 : brick_call(call, op, args, reply);
 }
 
+/* Leaves the first page out of each record. */
+static int drop_range(struct call *call, enum fop op, const void *args, void *reply)
+{
+    __attribute__((cleanup(writer_fini))) struct writer w = { 0 };
+    const int ret = brick_call(call, op, args, reply);
+    struct dict *xdata = op == FOP_XATTROP ? ((struct xattrop_reply *)reply)->xdata : NULL;
+    RANGE_RECORD record = { 0 };
+    RANGE_RECORD rest = { 0 };
+
+    if (range_record_get(xdata, &record) < 0)
+        return ret;
+    range_map_sort(&record.map);
+    rest.floor = record.floor;
+    for (uint64_t at = range_map_next(&record.map, 0);
+         at < record.floor * 2 && (at = range_map_next(&record.map, at + RANGE_PAGE)) != RANGE_END;)
+        range_map_add(&rest.map, at, at + RANGE_PAGE, RANGE_SLOTS_MAX);
+    range_record_write(&w, &rest);
+    return dict_set_bytes(xdata, RANGES_KEY, w.data, (uint32_t)w.used) ?: ret;
+}
+
 bool plant_bug(const char *name)
 {
     static const struct {
@@ -41,6 +62,7 @@ bool plant_bug(const char *name)
         { "marks", leave_marks_unsynced, "" },
         { "lock", grant_every_lock, "" },
         { "fsync", skip_fsync, "" },
+        { "range", drop_range, "" },
         { "quorum", NULL, " option quorum-type none\n" },
         { "post-op", NULL, " option ensure-durability off\n" },
     };

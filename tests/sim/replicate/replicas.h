@@ -56,5 +56,7 @@ int mount_rmdir(struct mount *mount, const char *name);
 void replicas_start_healer(void);
 /* Heals until nothing is pending. Fails the seed if that does not happen, as in split-brain. */
 void replicas_heal(void);
+/* Fails the seed if a file has no marks on any brick, and its copies differ. */
+void replicas_compare_if_clean(const gfid_t *gfid);
 /* Fails the seed unless the bricks' directories are identical and carry no marks. */
 void replicas_compare(void);

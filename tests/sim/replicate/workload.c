@@ -61,9 +61,13 @@ static bool succeeded(int ret, const char *what, const char *name)
 
 /* --- files ------------------------------------------------------------------------------------ */
 
+/* Page 0 is for racing writes. The sparse file is large enough for a record of changed ranges, and
+ * in half of the seeds too large for early writes. */
 static uint64_t offset_of(unsigned file, unsigned page)
 {
-    return (uint64_t)(page + 1) * (file ? 36864 : 4096); /* page 0 is for racing writes */
+    const uint64_t start = world_seed / FILES % 2 ? 1 << 20 : 1 << 16;
+
+    return file ? start + (uint64_t)(page + 1) * 36864 : (uint64_t)(page + 1) * 4096;
 }
 
 static unsigned writer_of(unsigned file, unsigned cell)
@@ -342,6 +346,11 @@ static void set_up(void *arg)
     replicas_await_bricks(&app->mount);
     must(mount_create(&app->mount, file_names[file], O_RDWR, &app->fd[file]), "create a file");
     must(mount_write(&app->mount, app->fd[file], "new", 3, 0), "write");
+    if (file == 0)
+        return;
+    must(mount_write(&app->mount, app->fd[file], "end", 3, offset_of(file, 1) + 4), "write");
+    struct xlator *xl = replicas_translator(&app->mount);
+    xl->type->quiesce(xl); /* a record begins with a burst */
 }
 
 static void start(void *arg)

@@ -8,7 +8,7 @@ foreach call : ['mkdirat', 'mknodat', 'symlinkat', 'linkat', 'unlinkat', 'rename
 endforeach
 
 foreach name, link_args : {'operations': ['-Wl,--wrap=env_project', '-Wl,--wrap=env_linkat'],
-                           'races': [], 'holders': [], 'copies': [], 'crash': wrapped,
+                           'races': [], 'holders': [], 'copies': [], 'crash': wrapped, 'ranges': [],
                            'unlinking': ['-Wl,--wrap=env_fstatat'],
                            'times': ['-Wl,--wrap=env_setxattr', '-Wl,--wrap=env_setxattr_at']}
     program = executable('unit-posix-' + name, name + '.c', 'support.c',

@@ -3,9 +3,11 @@
 #pragma once
 
 #include "cluster/burst.h"
+#include "xlators/cluster/replicate/range_cuts.h"
 #include "xlators/cluster/replicate/replicate.h"
 
-/* Only files up to this size get an early write, because one that is cut short needs a heal. */
+/* Only files up to this size get an early write, because one that is cut short needs a heal.
+ * Self-heal relies on no early write ending beyond it, so it can never rise. */
 #define EARLY_WRITE_FILE_BYTES_MAX (1024 * 1024)
 
 /* A WRITE or SETATTR that may travel with the pre-op if it is the first change of a burst. */
@@ -84,6 +86,7 @@ struct replica_burst {
     _Atomic uint64_t changes, synced; /* how many changes need a sync, and how many had one */
     _Atomic uint64_t polled_ns;       /* when a write last asked whether others want the lock */
     _Atomic uint64_t append_offset;   /* the file's size if the latest change was an append, or 0 */
+    struct range_cuts cuts;
 
     /* Under cluster.mutex. */
     struct burst_times times[REPLICAS_MAX];

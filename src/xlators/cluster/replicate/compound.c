@@ -146,7 +146,7 @@ static struct dict *with_pre_op(const struct replica_burst *burst, const struct 
 
     if (!request || !deltas ||
         dict_set_bytes(request, COMPOUND_OWNER_KEY, owner->data, owner->bytes) < 0 ||
-        (delta->is_durable && dict_set_int(request, DURABLE_KEY, 1) < 0))
+        marks_put_xdata(&burst->view, delta, request) < 0)
         return NULL;
     for (uint32_t i = 0; (key = dict_at(deltas, i, &value)); i++)
         if (snprintf(name, sizeof(name), COMPOUND_MARK_PREFIX "%s", key) >= (int)sizeof(name) ||

@@ -71,6 +71,31 @@ struct dict *marks_encode(const struct replicate *rep, const struct mark_delta *
     return ret < 0 ? NULL : TAKE(dict);
 }
 
+/* 0: none, so a change of the data marks ends the records. Only bursts keep their rules. */
+static enum ranges_request ranges_request_of(const struct cluster_view *view,
+                                             const struct mark_delta *delta)
+{
+    const struct replicate *rep = replicate_of(view->cluster);
+    bool changes_data = delta->dirty[MARK_DATA];
+
+    if (view->call.pid == PID_SELF_HEAL || !rep->ensure_durability || rep->has_checksums ||
+        !replicate_has_one_history(rep))
+        return 0;
+    for (unsigned i = 0; i < rep->cluster.count; i++)
+        changes_data |= delta->pending[i][MARK_DATA] != 0;
+    return delta->ranges || !changes_data ? delta->ranges : RANGES_KEEP;
+}
+
+int marks_put_xdata(const struct cluster_view *view, const struct mark_delta *delta,
+                    struct dict *xdata)
+{
+    const enum ranges_request ranges = ranges_request_of(view, delta);
+
+    if (delta->is_durable && dict_set_int(xdata, DURABLE_KEY, 1) < 0)
+        return -ENOMEM;
+    return ranges ? dict_set_int(xdata, RANGES_KEY, ranges) : 0;
+}
+
 struct fanout *marks_fanout(const struct cluster_view *view, brick_set targets, struct inode *inode,
                             const struct mark_delta *delta)
 {
@@ -78,7 +103,7 @@ struct fanout *marks_fanout(const struct cluster_view *view, brick_set targets, 
     AUTO(dict) xdata = dict_copy(delta->xdata);
     const struct xattrop_args in = { .inode = inode, .dict = dict, .xdata = xdata };
 
-    if (!dict || !xdata || (delta->is_durable && dict_set_int(xdata, DURABLE_KEY, 1) < 0) ||
+    if (!dict || !xdata || marks_put_xdata(view, delta, xdata) < 0 ||
         (delta->names && dict_set_int(xdata, NAMES_MARK_KEY, delta->names) < 0))
         return NULL;
     return view_fanout(view, targets, FOP_XATTROP, &in);

@@ -13,6 +13,11 @@ static bool do_quorums_overlap(const struct replicate *rep)
            (rep->quorum_type == QUORUM_FIXED && 2 * rep->quorum_count > rep->cluster.count);
 }
 
+bool replicate_has_one_history(const struct replicate *rep)
+{
+    return do_quorums_overlap(rep) && !rep->thin_arbiter_brick;
+}
+
 static bool is_enough(const struct cluster *cluster, brick_set set)
 {
     struct replicate *rep = replicate_of(cluster);

@@ -31,9 +31,12 @@ static int mark_dirty(struct replica_burst *burst, struct mark_delta delta, stru
     delta.dirty[burst->kind] = !is_optimistic;
     int ret = marks_add(view, view->members, burst->inode, &delta, ret_marks);
     burst->marked = is_optimistic ? 0 : ret_marks->known;
-    if (ret == -ENOSPC) /* deleting must work on a brick that has no room for a mark */
-        ret = marks_add(view, view->members, burst->inode,
-                        &(struct mark_delta){ .names = NAMES_MARK_UNRECORDED }, ret_marks);
+    /* Deleting must work on a brick that has no room for a mark. The marks then no longer show
+     * which bricks an interrupted change may have reached. */
+    const struct mark_delta none = { .names = NAMES_MARK_UNRECORDED,
+                                     .ranges = burst->kind == MARK_DATA ? RANGES_BLOCK : 0 };
+    if (ret == -ENOSPC)
+        ret = marks_add(view, view->members, burst->inode, &none, ret_marks);
     if (cluster_is_quorum(&burst->rep->cluster, ret_marks->known))
         return 0;
     return ret < 0 ? ret : -ENOTCONN;
@@ -98,6 +101,7 @@ static int lock_and_mark(struct replica_burst *burst, struct early_change *early
         delta.is_durable = burst->rep->ensure_durability;
     delta.dirty[burst->kind] = 1;
     delta.names = burst_vouches_for_names(burst) ? NAMES_MARK_BURST : NAMES_MARK_NONE;
+    delta.ranges = burst->kind == MARK_DATA ? RANGES_BEGIN : 0;
     if (compound_is_possible(&burst->view) && env_now_ns() >= burst->state->shared_until_ns) {
         if (try_compound(burst, &delta, early, ret_marks))
             return 0;

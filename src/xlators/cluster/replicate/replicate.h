@@ -17,6 +17,7 @@
 #include <errno.h>
 
 #include "cluster/cluster.h"
+#include "fop/range_record.h"
 
 enum {
     REPLICAS_MAX = 8
@@ -63,6 +64,8 @@ static inline struct replicate *replicate_of(const struct cluster *cluster)
 /* --- policy.c: what the cluster layer leaves to this translator ------------------------------- */
 
 extern const struct cluster_ops replicate_cluster_ops;
+/* Whether two sides can never change a file independently, even without a thin arbiter. */
+bool replicate_has_one_history(const struct replicate *rep) nowait;
 
 /* --- marks.c: the changelog xattrs (docs/spec/disk.md 3.1) ------------------------------------ */
 
@@ -85,6 +88,8 @@ struct mark_delta {
     bool is_durable;    /* on disk before the reply; GlusterFS bricks ignore this */
     uint8_t names;      /* enum names_mark */
     struct dict *xdata; /* borrowed, optional */
+    /* For the bricks' records of changed ranges. 0: RANGES_KEEP if a data mark changes. */
+    enum ranges_request ranges;
 };
 
 /* The bricks that store changes of that kind. An arbiter accepts data without storing it. */
@@ -103,6 +108,9 @@ void marks_from_replies(const struct replicate *rep, const struct fanout *fan,
                         struct marks *ret_marks) nowait;
 /* The dictionary of an XATTROP. NULL: no memory. */
 struct dict *marks_encode(const struct replicate *rep, const struct mark_delta *delta) nowait;
+/* Puts what goes with delta into the xdata of its request. */
+must_check int marks_put_xdata(const struct cluster_view *view, const struct mark_delta *delta,
+                               struct dict *xdata) nowait;
 /* Adds delta on the targets, and returns an error unless all succeeded. In either case
  * ret_marks->known is where it succeeded, with the resulting values. */
 int marks_add(const struct cluster_view *view, brick_set targets, struct inode *inode,

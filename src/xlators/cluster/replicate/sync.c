@@ -48,6 +48,19 @@ static int run_with_metadata(struct txn *txn, const struct fsync_args *in, void 
     return ret;
 }
 
+static int run_with_cut(struct txn *txn, const struct fsync_args *in, void *reply)
+{
+    struct replica_burst *burst = claim_burst(&txn->claim[0]);
+    struct cut_step step = range_cuts_begin(burst, in->xdata);
+    struct fsync_args with_cut = *in;
+
+    if (step.xdata)
+        with_cut.xdata = step.xdata;
+    const int ret = run_with_metadata(txn, &with_cut, reply);
+    range_cuts_end(burst, &step, ret < 0 ? 0 : txn->applied);
+    return ret;
+}
+
 static int run_sync(struct txn *txn, enum fop op, const void *args, void *reply)
 {
     struct replica_burst *burst = claim_burst(&txn->claim[0]);
@@ -57,7 +70,7 @@ static int run_sync(struct txn *txn, enum fop op, const void *args, void *reply)
     if (burst->kind != MARK_METADATA)
         ret = check_metadata(container_of(txn, struct sync, txn), burst, fop_subject_fd(op, args));
     if (ret == 0)
-        ret = burst->kind == MARK_DATA ? run_with_metadata(txn, args, reply)
+        ret = burst->kind == MARK_DATA ? run_with_cut(txn, args, reply)
                                        : txn_run(txn, op, args, reply);
     if (ret >= 0)
         burst->synced = changes; /* if a later sync overtook this one, the post-op syncs again */

@@ -417,8 +417,12 @@ static void assert_sets(const struct txn *txn, bool is_settled)
 
 int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
 {
+    struct range_cuts *cuts = &claim_burst(&txn->claim[0])->cuts;
+
     assert_sets(txn, true);
+    const uint64_t era = range_cuts_enter(cuts);
     const int ret = apply(txn, op, args, reply);
+    range_cuts_leave(cuts, era);
     assert_sets(txn, ret >= 0);
     return ret;
 }

@@ -151,12 +151,15 @@ static void mark_separately(struct compound *compound, struct call_mark *mark)
     AUTO(dict) xdata = dict_new();
     const struct xattrop_args in = { .inode = mark->inode, .dict = mark->deltas, .xdata = xdata };
     struct xattrop_reply out = { 0 };
+    int64_t ranges;
 
     assert(!mark->has_run);
     mark->has_run = true;
     mark->ret = xdata ? 0 : -ENOMEM;
     if (xdata && dict_get(compound->xdata, DURABLE_KEY))
         mark->ret = dict_set_int(xdata, DURABLE_KEY, 1);
+    if (mark->ret == 0 && dict_get_int(compound->xdata, RANGES_KEY, &ranges) == 0)
+        mark->ret = dict_set_int(xdata, RANGES_KEY, ranges);
     if (mark->ret == 0)
         mark->ret = compound->step(compound->session, &compound->call, FOP_XATTROP, &in, &out);
     mark->sums = TAKE(out.dict);

@@ -13,6 +13,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/owner.h"
+#include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/standing.h"
 #include "xlators/storage/posix/unlinked.h"
 
@@ -293,6 +294,10 @@ int brick_attach(struct posix *posix)
         ret = learn_file_system(posix) ?: appends_open(posix);
     if (ret < 0)
         return ret;
+    posix->ranges = ranges_new();
+    if (!posix->ranges)
+        return -ENOMEM;
+    ranges_load(posix);
     geo_void_reset(posix);
     adopt_old_landfill(posix);
     unlinked_settle(posix);
@@ -310,6 +315,7 @@ static void close_one(int *fd)
 
 void brick_detach(struct posix *posix)
 {
+    ranges_free(TAKE(posix->ranges));
     appends_close(posix);
     block_estimates_free(TAKE(posix->estimates));
     owner_end(posix);

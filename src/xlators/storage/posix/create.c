@@ -24,6 +24,7 @@
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/migration/migration.h"
 #include "xlators/storage/posix/migration/seal.h"
 #include "xlators/storage/posix/unlinked.h"
@@ -645,6 +646,7 @@ static int truncate_existing(struct xlator *xl, struct call *call, const struct 
     struct truncate_reply named_reply = {};
     int ret;
 
+    ranges_note(xl->state, FOP_TRUNCATE, &named);
     if ((in->flags & O_ACCMODE) != O_RDONLY) {
         ret = brick_ftruncate(xl, call, &opened, &opened_reply);
         out->stat = opened_reply.poststat;

@@ -21,6 +21,7 @@
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration/migration.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
+#include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/write_edges.h"
 #include "xlators/storage/posix/writeback.h"
@@ -566,8 +567,10 @@ int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *i
     if (ret < 0)
         return ret;
     ret = stat_before(posix, &io, &out->prestat); /* also notices leased writes */
-    if (ret == 0)
-        ret = sync_file(posix, &io, in);
+    if (ret < 0)
+        return ret;
+    ranges_cut(posix, &io.node->inode->gfid, in->xdata, out->prestat.size);
+    ret = sync_file(posix, &io, in);
     return ret < 0 ? ret : stat_after(posix, &io, &out->poststat);
 }
 
@@ -929,6 +932,8 @@ static int rchecksum_work(struct posix *posix, struct call *call, const struct r
     AUTO_FREE void *owned = bytes;
     struct iovec iov = { bytes, in->size };
     writeback_drop_doubted(io.node, io.fd, in->offset, in->size);
+    if (dict_get(in->xdata, RANGES_KEY))
+        env_prefetch(io.fd, in->offset, in->size);
     ssize_t count = env_preadv(io.fd, &iov, 1, in->offset);
     if (count > 0)
         count = env_readv_rest(io.fd, &iov, 1, in->offset, (size_t)count, 0);

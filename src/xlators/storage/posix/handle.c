@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/unlinked.h"
 
 void handle_path(const gfid_t *gfid, char path[HANDLE_PATH_SIZE])
@@ -289,6 +290,7 @@ int handle_unlink(struct posix *posix, const gfid_t *gfid)
 {
     char path[HANDLE_PATH_SIZE];
 
+    ranges_forget(posix, gfid);
     handle_path(gfid, path);
     int ret = env_unlinkat(handle_dir_fd(posix, gfid), path, 0);
     return ret == -ENOENT ? 0 : ret;

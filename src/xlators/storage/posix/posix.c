@@ -27,7 +27,8 @@
  *   fdstate.c  open files               unlinked.c without a name        appends.c  ... done once
  *   health.c   disk, reserve, landfill  holders.c  who may lock again
  *   owner.c    one process a brick      simple.c   the rest
- *   quarantine/    what self-heal discards                  snapshot/   snapshots */
+ *   quarantine/    what self-heal discards                  snapshot/   snapshots
+ *   ranges/        what self-heal has to compare */
 #include "xlators/storage/posix/posix.h"
 
 #include <errno.h>
@@ -43,6 +44,7 @@
 #include "xlators/storage/posix/leases/lend.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
+#include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/snapshot/capture.h"
 #include "xlators/storage/posix/unlinked.h"
 
@@ -253,6 +255,11 @@ static void close_brick_hop(void *arg)
     unlinked_stop(arg);
 }
 
+static void save_ranges_hop(void *posix)
+{
+    ranges_save(posix);
+}
+
 /* Whoever still watches the disk gets a few seconds: a dead disk must not keep the process. */
 static bool fibers_ended(struct posix *posix)
 {
@@ -293,6 +300,7 @@ static void posix_stop(struct xlator *xl)
         lend_stop(posix);
     files_closed(posix);
     hop(pool_default(), close_brick_hop, posix);
+    hop(pool_default(), save_ranges_hop, posix);
     nodes_drop(posix);
 }
 
@@ -499,6 +507,7 @@ static bool may_change(enum fop op, const void *args)
     {                                                                                              \
         if (!may_change(FOP_##OP, in))                                                             \
             return brick_##op(xl, call, in, out);                                                  \
+        ranges_note(xl->state, FOP_##OP, in);                                                      \
         int ret = capture_enter(xl->state, call, FOP_##OP, in) ?: brick_##op(xl, call, in, out);   \
         capture_note(xl->state, call, FOP_##OP, in, ret);                                          \
         capture_leave(xl->state);                                                                  \

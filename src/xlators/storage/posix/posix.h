@@ -88,6 +88,7 @@ struct posix {
     struct appends *appends;             /* appends.c */
     struct capture capture;
     struct quarantine *quarantine;       /* quarantine.c */
+    struct ranges *ranges;               /* ranges/ */
     struct loans *loans;                 /* lend.c; NULL: it lends no descriptors */
     _Atomic bool has_peers;              /* replicate or disperse has sent it an xattrop */
     _Atomic bool is_sole;                /* nobody else serves this directory */

@@ -15,6 +15,7 @@
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/writeback.h"
 #include "xlators/storage/posix/xattr.h"
 #include "xlators/storage/posix/xattr_room.h"
@@ -37,6 +38,7 @@ struct operation {
     const char *names;         /* of the object's xattrs, under the inode's lock; NULL: not known */
     size_t names_bytes;
     bool may_have_grown;       /* an xattr was added or resized, which can take a block */
+    struct marks_seen seen;
 };
 
 static bool is_64(enum xattrop_type type)
@@ -191,6 +193,7 @@ static int operate(struct operation *operation, const char *key, const uint8_t *
     }
     if (ret < 0)
         return ret;
+    ranges_see_mark(&operation->seen, key, before, stored, bytes);
     if (is_size(key, bytes))
         compat_after_size_change(operation->call, operation->node, before, stored);
     return dict_set_bytes(operation->ret_dict, key,
@@ -235,9 +238,27 @@ static int operate_all(struct operation *operation, struct dict **ret_dict)
     return ret;
 }
 
+static struct marked_file marked_file_of(const struct operation *operation, const struct iatt *stat)
+{
+    return (struct marked_file){ operation->node, &operation->seen, operation->xdata,
+                                 operation->before, stat };
+}
+
+/* Returns ret. After a failure, some of the marks may have changed. */
+static int marks_changed(const struct operation *operation, const struct iatt *stat, int ret)
+{
+    const struct marked_file file = marked_file_of(operation, stat);
+
+    if (ret < 0)
+        ranges_forget(operation->posix, &operation->node->inode->gfid);
+    else
+        ranges_follow_marks(operation->posix, &file);
+    return ret;
+}
+
 static int store_carried(struct call_mark *mark, void *operation)
 {
-    return operate_all(operation, &mark->sums);
+    return marks_changed(operation, NULL, operate_all(operation, &mark->sums));
 }
 
 bool xattrop_run_carried(struct posix *posix, struct call *call, struct node *node,
@@ -293,11 +314,16 @@ static int operate_and_reply(struct operation *operation, struct dict **ret_dict
         mdata_align(operation->posix, operation->node, operation->xdata);
     if (ret == 0)
         ret = stat_afterwards(operation, ret_stat);
+    ret = marks_changed(operation, ret_stat, ret);
     if (ret == 0 && dict_get(operation->xdata, DURABLE_KEY))
         ret = sync_values(operation->posix, operation->node, operation->object, ret_stat->mode);
     if (ret == 0)
         ret = xattr_answer(operation->posix, operation->call, operation->node, operation->object,
                            operation->xdata, ret_xdata);
+    if (ret == 0) {
+        const struct marked_file file = marked_file_of(operation, ret_stat);
+        ret = ranges_answer(operation->posix, &file, *ret_xdata);
+    }
     if (ret < 0 || !dict_get(operation->xdata, "dht-get-iatt-in-xattr"))
         return ret;
     iatt_to_wire(ret_stat, wire);

@@ -3,7 +3,8 @@
  *
  * A window is compared without a lock. That is safe because a client's write either reaches the
  * sink too or accuses it again, and the bytes that nobody writes do not change. Only a window that
- * differs is locked, and only its differing pages are copied. Pages of zeros become holes. */
+ * differs is locked, and only its differing pages are copied. Pages of zeros become holes.
+ * If the bricks' records show which pages have changed (heal_ranges.c), only those are compared. */
 #include <errno.h>
 #include <fcntl.h>
 
@@ -25,8 +26,9 @@ struct copy {
     struct heal *heal;
     const struct heal_verdict *verdict;
     unsigned source;
-    brick_set sinks;  /* the sinks that hold data */
-    brick_set spares; /* the other bricks with the source's data */
+    brick_set sinks;                 /* the sinks that hold data */
+    brick_set spares;                /* the other bricks with the source's data */
+    const struct range_map *changed; /* NULL: the copies may differ anywhere */
     uint64_t size;
     uint32_t read_bytes;
     bool is_sparse, sinks_were_empty;
@@ -119,7 +121,8 @@ static int window_compare(struct copy *copy)
     env_random(&seed, sizeof(seed));
     int ret = xdata ? dict_set_uint(xdata, BLOCK_SEED_KEY, seed) : -ENOMEM;
     if (ret == 0)
-        ret = window_narrow(copy, COARSE_BLOCK, xdata);
+        ret = copy->changed ? dict_set_int(xdata, RANGES_KEY, RANGES_KEEP)
+                            : window_narrow(copy, COARSE_BLOCK, xdata);
     return ret < 0 ? ret : window_narrow(copy, PAGE, xdata);
 }
 
@@ -142,6 +145,22 @@ static uint64_t next_data(const struct copy *copy, uint64_t offset)
             return offset;
     }
     return MAX(offset, next - next % PAGE);
+}
+
+static uint64_t next_change(const struct copy *copy, uint64_t offset)
+{
+    return copy->changed ? range_map_next(copy->changed, offset) : offset;
+}
+
+/* Looking for holes pays only in a long run of changes, such as a truncate leaves. */
+static uint64_t next_window(const struct copy *copy, uint64_t offset)
+{
+    const uint64_t found = next_change(copy, offset);
+
+    if (found >= copy->size)
+        return found;
+    const uint64_t start = found - found % PAGE;
+    return next_change(copy, start + WINDOW) == start + WINDOW ? next_data(copy, start) : start;
 }
 
 /* --- copying ---------------------------------------------------------------------------------- */
@@ -314,7 +333,10 @@ static int window_heal(struct copy *copy)
     unsigned first = 0, count;
 
     copy->pages = (unsigned)((MIN(copy->size - copy->window, WINDOW) + PAGE - 1) / PAGE);
-    memset(copy->differs, true, sizeof(copy->differs));
+    for (unsigned page = 0; page < copy->pages; page++) {
+        const uint64_t offset = copy->window + (uint64_t)page * PAGE;
+        copy->differs[page] = next_change(copy, offset) < offset + PAGE;
+    }
     for (unsigned page = 0; (count = run_next(copy, &page, copy->pages)); page += count)
         heal_pace_count(copy->heal, (uint64_t)count * PAGE);
     int ret = window_compare(copy);
@@ -335,8 +357,8 @@ static int windows_heal(struct copy *copy)
 
     if (copy->size > LARGE_FILE)
         heal_transfer_begin(&transfer);
-    for (copy->window = next_data(copy, 0); copy->window < copy->size && ret == 0;
-         copy->window = next_data(copy, copy->window + WINDOW)) {
+    for (copy->window = next_window(copy, 0); copy->window < copy->size && ret == 0;
+         copy->window = next_window(copy, copy->window + WINDOW)) {
         transfer.done = copy->window;
         ret = heal_must_yield(heal) ? -ECANCELED : window_heal(copy);
         ret = ret ?: heal_pace_data(heal, copy->sinks);
@@ -401,6 +423,7 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
         .is_sparse = stat->blocks * 512 < stat->size,
         .sinks_were_empty = true,
     };
+    __attribute__((cleanup(range_map_clear))) struct range_map changed = { 0 };
     bool is_small = copy.size <= SMALL_FILE;
     brick_set resized = 0;
 
@@ -413,7 +436,11 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
         if (!is_small || size > copy.size || (size < copy.size && copy.is_sparse))
             resized |= BRICK_BIT(sink);
     }
-    const int ret = file_heal(&copy, resized, whole);
+    int ret = heal_find_ranges(heal, verdict, &changed);
+    if (ret < 0)
+        return ret;
+    copy.changed = ret > 0 ? &changed : NULL;
+    ret = file_heal(&copy, resized, whole);
     /* ENOSPC also stands for a short write. */
     const bool may_be_unreadable = ret == -EIO || ret == -EREMOTEIO || ret == -ENOSPC;
     return may_be_unreadable && sinks_cut_unreadable_end(&copy, whole) ? -EAGAIN : ret;

@@ -77,6 +77,9 @@ must_check int heal_demote(struct heal *heal, const brick_set losers[MARK_KINDS]
 /* Adds nothing, which makes the bricks drop index entries that are out of date. */
 must_check int heal_refresh_index(struct heal *heal, brick_set set, bool is_durable);
 
+/* An XATTROP that adds nothing. The replies are in heal->fan. */
+must_check int heal_ask_ranges(struct heal *heal, brick_set set, enum ranges_request request);
+
 /* --- heal_source.c: decisions from the latest inspection -------------------------------------- */
 
 /* The bricks that have missed no acknowledged change. Empty: split-brain. */
@@ -94,6 +97,13 @@ brick_set heal_name_sources(const struct heal *heal) nowait;
 
 /* Repairs the brick's bad blocks, as far as it can. */
 void heal_bitrot(struct heal *root, unsigned brick);
+
+/* --- heal_ranges.c ---------------------------------------------------------------------------- */
+
+/* For a locked and inspected file. 1: the copies are equal outside `changed`, which is then sorted.
+ * 0: they may differ anywhere. The map starts empty, and the caller clears it. */
+must_check int heal_find_ranges(struct heal *heal, const struct heal_verdict *verdict,
+                                struct range_map *changed);
 
 /* --- heal_data.c ------------------------------------------------------------------------------ */
 

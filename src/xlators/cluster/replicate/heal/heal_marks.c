@@ -154,6 +154,9 @@ int heal_unmark(struct heal *heal, const struct heal_marks *const seen[MARK_KIND
 {
     AUTO(dict) xdata = xattrop_request(true, seen[MARK_ENTRY] != NULL);
 
+    /* Marks that remain are from bursts during the heal, which the records cover too. */
+    if (xdata && dict_set_int(xdata, RANGES_KEY, RANGES_KEEP) < 0)
+        return -ENOMEM;
     if (replica_job(heal)->has_thin_arbiter)
         return unmark_in_order(heal, seen, xdata);
     return delta_send(heal, seen, UINT32_MAX, 0, xdata);
@@ -164,6 +167,16 @@ int heal_refresh_index(struct heal *heal, brick_set set, bool is_durable)
     static const struct heal_marks *const nothing[MARK_KINDS];
     AUTO(dict) xdata = xattrop_request(is_durable, false);
 
+    return delta_send(heal, nothing, 0, set, xdata);
+}
+
+int heal_ask_ranges(struct heal *heal, brick_set set, enum ranges_request request)
+{
+    static const struct heal_marks *const nothing[MARK_KINDS];
+    AUTO(dict) xdata = dict_new();
+
+    if (!xdata || dict_set_int(xdata, RANGES_KEY, request) < 0)
+        return -ENOMEM;
     return delta_send(heal, nothing, 0, set, xdata);
 }
 

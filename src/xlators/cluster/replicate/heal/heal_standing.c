@@ -224,6 +224,20 @@ static int accept_loss(struct standings *standings)
     return ret;
 }
 
+/* The accepted copy may be older than the others' records of changed ranges. */
+static int ranges_forget_all(const struct standings *standings)
+{
+    const struct cluster_view *view = &standings->view;
+    AUTO(inode) root = inode_get(view->cluster->xl->graph->inodes, &gfid_root);
+    AUTO(dict) xdata = dict_new();
+
+    if (!root || !xdata || dict_set_int(xdata, RANGES_KEY, RANGES_FORGET_ALL) < 0)
+        return -ENOMEM;
+    const brick_set targets = standings->stored;
+    AUTO(fanout) fan = marks_fanout(view, targets, root, &(struct mark_delta){ .xdata = xdata });
+    return legs_succeeded(fan) == targets ? 0 : legs_error(fan, targets);
+}
+
 /* -ESTALE: another daemon has changed a standing meanwhile. */
 static int accept_once(struct replicate *rep, unsigned brick, bool needs_data, bool *has_begun)
 {
@@ -253,7 +267,9 @@ static int accept_once(struct replicate *rep, unsigned brick, bool needs_data, b
 
     log_warn(rep->cluster.xl, 0, "an administrator has accepted %s as complete",
              rep->cluster.xl->children[brick]->name);
-    int ret = standing_update_after_loss(&standings.view, brick, &standings.of[brick], *own);
+    int ret = is_suspect ? ranges_forget_all(&standings) : 0;
+    if (ret == 0)
+        ret = standing_update_after_loss(&standings.view, brick, &standings.of[brick], *own);
     if (ret == 0 && is_suspect)
         ret = standings_advance(&standings, brick, STANDING_FILLED);
     for_each_brick(i, standings_filled(&standings) & standings.stored)

@@ -10,6 +10,7 @@
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/leases/lease_journal.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/snapshot/capture.h"
 
 #define REAP_INTERVAL_NS (100 * NS_PER_MS)
@@ -79,6 +80,8 @@ static int loan_add(struct posix *posix, const struct lease_entry *entry, uint32
             node->backing_mtime = (struct iatt_time){ backing_mtime.sec,
                                                       (uint32_t)backing_mtime.nsec };
     }
+    if (entry->rights & BYPASS_WRITE)
+        ranges_forget(posix, &entry->inode->gfid);
     lease_table_add(&loan->entry);
     loan_push(posix, loan);
     return 0;

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/cluster/replicate/range_cuts.h"
+
+#include "fop/fragments.h"
+#include "fop/range_record.h"
+#include "xlators/cluster/replicate/burst.h"
+
+#define CUT_INTERVAL_NS NS_PER_S
+
+uint64_t range_cuts_enter(struct range_cuts *cuts)
+{
+    for (;;) {
+        const uint64_t era = cuts->era;
+        cuts->running[era % 2]++;
+        if (cuts->era == era)
+            return era;
+        cuts->running[era % 2]--;
+    }
+}
+
+void range_cuts_leave(struct range_cuts *cuts, uint64_t era)
+{
+    cuts->running[era % 2]--;
+}
+
+/* Whether every brick has every change that has ended, and has not restarted since. */
+static bool are_copies_equal(const struct replica_burst *burst)
+{
+    const struct cluster *cluster = &burst->rep->cluster;
+    const brick_set current = burst->sources | ~cluster->data_bricks;
+
+    return (current & burst->active & burst->marked & view_alive(&burst->view) &
+            ~cluster->unfilled) == cluster->all &&
+           !burst->was_dirty && !burst->may_differ && !burst->is_ahead &&
+           !burst->has_glusterfs_brick;
+}
+
+static bool cut_prepare(const struct replica_burst *burst, const struct dict *xdata,
+                        struct cut_step *step)
+{
+    struct ranges_cut cut = { .settled = burst->cuts.settled };
+
+    if (env_now_ns() < MAX(burst->cuts.cut_ns, burst->base.opened_ns) + CUT_INTERVAL_NS)
+        return false;
+    AUTO(dict) request = dict_copy(xdata);
+    env_random(&cut.id, sizeof(cut.id));
+    if (!cut.id || !request || words_put(&request, RANGES_CUT_KEY, &cut, sizeof(cut)) < 0)
+        return false;
+    step->id = cut.id;
+    step->xdata = TAKE(request);
+    return true;
+}
+
+struct cut_step range_cuts_begin(struct replica_burst *burst, const struct dict *xdata)
+{
+    struct range_cuts *cuts = &burst->cuts;
+    struct cut_step step = { 0 };
+
+    if (atomic_exchange(&cuts->is_taken, true))
+        return step;
+    if (are_copies_equal(burst))
+        step.is_taken = cuts->open ? cuts->running[(cuts->era - 1) % 2] == 0
+                                   : cut_prepare(burst, xdata, &step);
+    cuts->is_taken = step.is_taken;
+    return step;
+}
+
+void range_cuts_end(struct replica_burst *burst, struct cut_step *step, brick_set done)
+{
+    struct range_cuts *cuts = &burst->cuts;
+
+    if (!step->is_taken)
+        return;
+    dict_unref(TAKE(step->xdata));
+    if (done == burst->rep->cluster.all && are_copies_equal(burst)) {
+        cuts->settled = cuts->open;
+        cuts->open = step->id;
+    }
+    if (step->id && cuts->open) {
+        cuts->era++;
+        cuts->cut_ns = env_now_ns();
+    }
+    cuts->is_taken = false;
+}
