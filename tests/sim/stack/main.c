@@ -8,7 +8,8 @@
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
  *                                       "dispersed-scenarios", "backlog-scenarios",
- *                                       "changed-names", "fill-scenarios" or "pace-scenarios"
+ *                                       "changed-names", "changed-ranges", "fill-scenarios" or
+ *                                       "pace-scenarios"
  *     sim-stack SCENARIO SEED           runs it once and prints every step */
 #include <ctype.h>
 #include <stdlib.h>
@@ -171,6 +172,8 @@ int main(int argc, char **argv)
         run_named(variants, "variants", name, first, count);
     for (size_t i = 0; name && i < ARRAY_SIZE(tables); i++)
         run_named(tables[i], "scenarios", name, first, count);
+    if (name)
+        run_named(changed_range_scenarios, "changed-ranges", name, first, count);
     if (name)
         run_named(dispersed_scenarios, "dispersed-scenarios", name, first, count);
     if (name)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A sink gets the current version with VERSION_HEALING. Clients then send it every change, or leave
  * it behind like any other brick. So if it still has the current version when the copy has reached
- * the end of the file, it is complete. */
+ * the end of the file, it is complete. The copy leaves out what the sink is known to have. */
 #include "xlators/cluster/disperse/heal_data.h"
 
 #include <endian.h>
@@ -10,12 +10,19 @@
 #include "cluster/heal/heal_daemon.h"
 #include "fop/cluster_keys.h"
 #include "fop/holes.h"
+#include "xlators/cluster/disperse/heal_ranges.h"
 #include "xlators/cluster/disperse/stripes.h"
 
 #define LARGE_FILE_BYTES (UINT64_C(16) << 20)
 
 enum {
     PARALLEL_PIECES = 4 /* of a large file; small files are healed in parallel */
+};
+
+/* What the sinks lack, by offsets in a fragment. A zeroed one stands for everything. */
+struct lack {
+    const struct range_map *changed; /* NULL: everything */
+    uint64_t blank_from;             /* they have only zeros from here on */
 };
 
 /* The query makes the brick notice that its undo log is about another version. */
@@ -50,22 +57,37 @@ static int reset_marks(struct heal *heal, struct disperse_burst *burst,
                      .op = XATTROP_GET_AND_SET, .dict = size);
 }
 
-static int reset(struct heal *heal, struct disperse_burst *burst, brick_set sinks)
+static int survey_sinks(const struct disperse_burst *burst, brick_set sinks,
+                        struct survey *ret_survey)
+{
+    const int ret = burst_survey(burst, ret_survey);
+
+    return ret == 0 && (sinks & ~ret_survey->known) ? -ENOTCONN : ret;
+}
+
+/* Keeps what the sink has of its old version, up to that offset. */
+static int sink_cut(struct heal *heal, const struct brick_marks *old, unsigned sink, uint64_t most)
+{
+    const unsigned data_count = disperse_of(heal->cluster)->data_count;
+    const uint64_t kept = most ? MIN(most, fragment_length(old->size, data_count)) : 0;
+
+    if (old->length == 0)
+        return 0;
+    return heal_send(heal, BRICK_BIT(sink), FOP_FTRUNCATE, ftruncate, .fd = heal->fd,
+                     .offset = kept);
+}
+
+static int reset(struct heal *heal, struct disperse_burst *burst, const struct survey *survey,
+                 brick_set sinks, const struct lack *lack)
 {
     const uint64_t length = fragment_length(burst->size, burst->disperse->data_count);
-    struct survey survey;
-    brick_set filled = 0;
+    int ret = 0;
 
     assert(!(sinks & burst->current) && burst->sent == 0);
-    int ret = burst_survey(burst, &survey);
-    if (ret == 0 && (sinks & ~survey.known))
-        ret = -ENOTCONN;
-    for_each_brick(i, sinks) {
-        ret = ret < 0 ? ret : reset_marks(heal, burst, &survey.of[i], i);
-        filled |= survey.of[i].length ? BRICK_BIT(i) : 0;
-    }
-    if (ret == 0)
-        ret = heal_send(heal, filled, FOP_FTRUNCATE, ftruncate, .fd = heal->fd);
+    for_each_brick(i, sinks)
+        ret = ret < 0 ? ret : reset_marks(heal, burst, &survey->of[i], i);
+    for_each_brick(i, sinks)
+        ret = ret < 0 ? ret : sink_cut(heal, &survey->of[i], i, MIN(lack->blank_from, length));
     if (ret == 0 && length > 0)
         ret = heal_send(heal, sinks, FOP_FTRUNCATE, ftruncate, .fd = heal->fd, .offset = length);
     if (ret == 0)
@@ -103,13 +125,36 @@ struct piece {
     struct heal *heal;
     struct disperse_burst *burst;
     brick_set sinks;
+    const struct lack *lack;
     uint64_t offset;
     size_t bytes;
     bool has_data;
     int ret;
 };
 
-/* Where the data is zeros, a sink has a hole or the zeros that a client wrote. */
+/* Where a sink is blank, it has a hole or the zeros that a client wrote. Pieces run in parallel, so
+ * each needs a fan-out of its own. */
+static int zeros_store(const struct piece *piece, uint64_t offset, const uint8_t *zeros,
+                       size_t bytes)
+{
+    struct heal *heal = piece->heal;
+    const struct disperse *disperse = piece->burst->disperse;
+    const struct discard_args in = { .fd = heal->fd,
+                                     .offset = offset / disperse->data_count,
+                                     .size = bytes / disperse->data_count };
+
+    if (in.offset >= piece->lack->blank_from)
+        return 0;
+    AUTO(fanout) fan = fanout_new(&heal->call, disperse->cluster.count);
+    if (!fan)
+        return -ENOMEM;
+    for_each_brick(i, piece->sinks)
+        heal_start(heal, fan, i, FOP_DISCARD, &in);
+    fanout_wait(fan);
+    const brick_set left = piece->sinks & ~legs_succeeded(fan);
+    return left ? write_run(heal, disperse, left, offset, zeros, bytes) : 0;
+}
+
 static void copy_piece(void *arg)
 {
     struct piece *piece = arg;
@@ -120,22 +165,48 @@ static void copy_piece(void *arg)
 
     heal_pace_count(piece->heal, bytes / disperse->data_count);
     piece->ret = stripes_fetch(piece->burst, NULL, piece->offset, buf->data, (uint32_t)bytes);
-    for (size_t start = 0, stop = 0; piece->ret == 0 && start < bytes; start = stop + page) {
-        for (stop = start; stop < bytes && !is_zeros(data + stop, MIN(page, bytes - stop));)
+    for (size_t start = 0, stop = 0; piece->ret == 0 && start < bytes; start = stop) {
+        const bool is_hole = is_zeros(data + start, MIN(page, bytes - start));
+        while (stop < bytes && is_zeros(data + stop, MIN(page, bytes - stop)) == is_hole)
             stop = MIN(stop + page, bytes);
-        if (stop > start && piece->sinks)
+        piece->has_data |= !is_hole;
+        if (is_hole)
+            piece->ret = zeros_store(piece, piece->offset + start, data + start, stop - start);
+        else if (piece->sinks)
             piece->ret = write_run(piece->heal, disperse, piece->sinks, piece->offset + start,
                                    data + start, stop - start);
-        piece->has_data |= stop > start;
     }
+}
+
+/* The first offset in the file from `offset` on that the sinks lack, or else `end`. */
+static uint64_t next_lacking(const struct disperse_burst *burst, const struct lack *lack,
+                             uint64_t offset, uint64_t end)
+{
+    const unsigned data_count = burst->disperse->data_count;
+
+    if (!lack->changed || offset >= end)
+        return offset;
+    const uint64_t found = range_map_next(lack->changed, offset / data_count);
+    return found < end / data_count ? MAX(offset, (found - found % RANGE_PAGE) * data_count) : end;
+}
+
+static size_t piece_bytes(const struct disperse_burst *burst, const struct lack *lack,
+                          uint64_t offset, uint64_t end)
+{
+    const size_t page = (size_t)RANGE_PAGE * burst->disperse->data_count;
+    const size_t most = MIN(end - offset, BUF_BYTES_MAX / page * page);
+    size_t bytes = page;
+
+    while (bytes < most && next_lacking(burst, lack, offset + bytes, end) == offset + bytes)
+        bytes += page;
+    return MIN(bytes, most);
 }
 
 /* Advances *offset. Without sinks it only reads. */
 static int copy_pieces(struct heal *heal, struct disperse_burst *burst, brick_set sinks,
-                       uint64_t *offset)
+                       const struct lack *lack, uint64_t *offset)
 {
     const struct disperse *disperse = burst->disperse;
-    const size_t page = (size_t)BUF_BYTES_MIN * disperse->data_count;
     const uint64_t end = fragment_length(burst->size, disperse->data_count) * disperse->data_count;
     const unsigned most = burst->size < LARGE_FILE_BYTES ? 1 : PARALLEL_PIECES;
     struct piece pieces[PARALLEL_PIECES];
@@ -143,12 +214,15 @@ static int copy_pieces(struct heal *heal, struct disperse_burst *burst, brick_se
     unsigned count = 0;
 
     assert(*offset < end && !(sinks & burst->current));
+    *offset = next_lacking(burst, lack, *offset, end);
+    if (*offset == end)
+        return 0;
     fgroup_init(&group, 0);
     do {
         struct piece *piece = &pieces[count++];
-        *piece = (struct piece){ heal, burst, sinks, *offset,
-                                 .bytes = MIN(end - *offset, BUF_BYTES_MAX / page * page) };
-        *offset += piece->bytes;
+        *piece = (struct piece){ heal, burst,   sinks,
+                                 lack, *offset, .bytes = piece_bytes(burst, lack, *offset, end) };
+        *offset = next_lacking(burst, lack, *offset + piece->bytes, end);
         if (count == most || fgroup_start(&group, "heal piece", copy_piece, piece) < 0)
             copy_piece(piece);
     } while (count < most && *offset < end);
@@ -157,7 +231,8 @@ static int copy_pieces(struct heal *heal, struct disperse_burst *burst, brick_se
     for (unsigned i = 0; i < count; i++)
         if (pieces[i].ret < 0)
             return pieces[i].ret;
-    if (pieces[count - 1].has_data || *offset == end)
+    if (pieces[count - 1].has_data || *offset == end ||
+        *offset / disperse->data_count < lack->blank_from)
         return 0;
     return stripes_seek(burst, false, *offset, offset);
 }
@@ -196,7 +271,7 @@ static brick_set still_following(const struct heal *heal, const struct disperse_
     return sinks & burst->healing;
 }
 
-static int copy(struct heal *heal, struct claim *claim, brick_set sinks,
+static int copy(struct heal *heal, struct claim *claim, brick_set sinks, const struct lack *lack,
                 struct heal_transfer *transfer)
 {
     struct disperse *disperse = disperse_of(heal->cluster);
@@ -206,7 +281,7 @@ static int copy(struct heal *heal, struct claim *claim, brick_set sinks,
         sinks = still_following(heal, burst, sinks);
         if (!sinks || heal_must_yield(heal))
             return sinks ? -ECANCELED : -EAGAIN;
-        int ret = offset < burst->size ? copy_pieces(heal, burst, sinks, &offset) : 0;
+        int ret = offset < burst->size ? copy_pieces(heal, burst, sinks, lack, &offset) : 0;
         if (ret < 0 || offset >= burst->size)
             return ret < 0 ? ret : finish(heal, burst, sinks);
         transfer->done = MIN(offset, transfer->size);
@@ -217,7 +292,7 @@ static int copy(struct heal *heal, struct claim *claim, brick_set sinks,
     }
 }
 
-/* The stale fragments that still have their data. ret_lengths may be NULL. */
+/* The stale fragments that still have their data. */
 static int with_old_data(const struct disperse_burst *burst, brick_set *ret_bricks,
                          uint64_t ret_lengths[CLUSTER_BRICKS_MAX])
 {
@@ -228,26 +303,38 @@ static int with_old_data(const struct disperse_burst *burst, brick_set *ret_bric
     for_each_brick(i, ret < 0 ? 0 : survey.known & ~burst->current)
         if (survey.of[i].length > 0 && !(survey.of[i].version[PART_CONTENTS] & VERSION_HEALING))
             *ret_bricks |= BRICK_BIT(i);
-    for_each_brick(i, ret_lengths ? *ret_bricks : 0)
+    for_each_brick(i, *ret_bricks)
         ret_lengths[i] = survey.of[i].length;
     return ret;
 }
 
 /* Without a spare source, or if sources can have bad blocks, a stale fragment may have a block that
- * is needed. So the whole file is read before one is emptied. That also makes the bricks list their
- * bad blocks. */
-static int check_sources(struct heal *heal, struct claim *claim, brick_set sinks)
+ * is needed. So may one whose partial heal was interrupted. */
+static bool needs_check(const struct heal *heal, const struct disperse_burst *burst,
+                        const struct survey *survey, brick_set sinks)
 {
+    const bool has_spare = bricks_count(burst->current) > burst->disperse->data_count;
+
+    for_each_brick(i, sinks) {
+        const bool is_old = !(survey->of[i].version[PART_CONTENTS] & VERSION_HEALING);
+        if (survey->of[i].length > 0 && (heal_repairs_bitrot(heal) ? is_old : !has_spare))
+            return true;
+    }
+    return false;
+}
+
+/* Reads the whole file before such a fragment is emptied. That also makes the bricks list their bad
+ * blocks. */
+static int check_sources(struct heal *heal, struct claim *claim)
+{
+    static const struct lack everything;
     struct disperse *disperse = disperse_of(heal->cluster);
-    brick_set old = 0;
     int ret = 0;
 
-    if (bricks_count(claim_burst(claim)->current) == disperse->data_count ||
-        heal_repairs_bitrot(heal))
-        ret = with_old_data(claim_burst(claim), &old, NULL);
-    for (uint64_t offset = 0; ret == 0 && (old & sinks) && offset < claim_burst(claim)->size;) {
-        ret = heal_must_yield(heal) ? -ECANCELED
-                                    : copy_pieces(heal, claim_burst(claim), 0, &offset);
+    for (uint64_t offset = 0; ret == 0 && offset < claim_burst(claim)->size;) {
+        ret = heal_must_yield(heal)
+                  ? -ECANCELED
+                  : copy_pieces(heal, claim_burst(claim), 0, &everything, &offset);
         if (ret < 0 || offset >= claim_burst(claim)->size)
             return ret == -EIO ? -EREMOTEIO : ret;
         burst_leave(claim);
@@ -256,19 +343,41 @@ static int check_sources(struct heal *heal, struct claim *claim, brick_set sinks
     return ret;
 }
 
-static int rebuild(struct heal *heal, struct claim *claim, brick_set sinks,
-                   struct heal_transfer *transfer)
+/* The sinks must still be stale members on the job's connections. */
+static int sinks_confirm(const struct heal *heal, const struct disperse_burst *burst,
+                         brick_set sinks)
 {
-    int ret = check_sources(heal, claim, sinks);
-    if (ret < 0)
-        return ret;
-    struct disperse_burst *burst = claim_burst(claim);
     for_each_brick(i, sinks)
         if (!(burst->view.members & ~burst->current & BRICK_BIT(i)) ||
             burst->view.link[i].connection != heal->connection[i])
             return -EAGAIN;
-    ret = reset(heal, burst, sinks);
-    return ret < 0 ? ret : copy(heal, claim, sinks, transfer);
+    return 0;
+}
+
+static int rebuild(struct heal *heal, struct claim *claim, brick_set sinks,
+                   struct heal_transfer *transfer)
+{
+    __attribute__((cleanup(range_map_clear))) struct range_map changed = { 0 };
+    struct lack lack = { 0 };
+    struct survey survey;
+
+    int ret = sinks_confirm(heal, claim_burst(claim), sinks)
+                  ?: survey_sinks(claim_burst(claim), sinks, &survey);
+    if (ret < 0)
+        return ret;
+    const enum heal_scope scope = fragments_find_ranges(heal, claim_burst(claim), &survey, sinks,
+                                                        &changed);
+    heal_scope_count(heal, HEAL_OF_DATA, scope);
+    if (scope == SCOPE_RECORDED)
+        lack = (struct lack){ &changed, changed.has_tail ? changed.tail - changed.tail % RANGE_PAGE
+                                                         : RANGE_END };
+    else if (needs_check(heal, claim_burst(claim), &survey, sinks))
+        ret = check_sources(heal, claim)
+                  ?: sinks_confirm(heal, claim_burst(claim), sinks)
+                  ?: survey_sinks(claim_burst(claim), sinks, &survey);
+    if (ret == 0)
+        ret = reset(heal, claim_burst(claim), &survey, sinks, &lack);
+    return ret < 0 ? ret : copy(heal, claim, sinks, &lack, transfer);
 }
 
 int heal_fragments(struct heal *heal, struct claim *claim, brick_set sinks)

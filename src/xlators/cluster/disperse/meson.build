@@ -9,6 +9,7 @@ xlator_sources += files(
     'heal.c',
     'heal_data.c',
     'heal_directory.c',
+    'heal_ranges.c',
     'lookup.c',
     'marks.c',
     'metadata.c',

@@ -18,6 +18,7 @@
 #include "fop/fop_codec.h"
 #include "fop/holes.h"
 #include "fop/lock_keys.h"
+#include "fop/range_record.h"
 #include "graph/client.h"
 
 enum {
@@ -218,6 +219,28 @@ static int undo_stat(struct xlator *xl, struct call *call, const struct stat_arg
     return report_log(xl, in->inode, &request, &out->stat, &out->xdata);
 }
 
+/* GlusterFS's heal daemon may have cleared the dirty mark of a fragment with a log. The record of
+ * changed ranges that this XATTROP has begun would then lack the log's changes. */
+static int ranges_check(struct xlator *xl, const struct xattrop_args *in,
+                        const struct xattrop_reply *out)
+{
+    uint64_t added[2], dirty[2];
+    struct undo_report report;
+
+    if (words_get(out->xdata, UNDO_KEY, &report, sizeof(report)) < 0 || !report.has_log ||
+        words_get(in->dict, FRAGMENT_DIRTY_XATTR, added, sizeof(added)) < 0 ||
+        words_get(out->dict, FRAGMENT_DIRTY_XATTR, dirty, sizeof(dirty)) < 0 ||
+        dirty[0] != added[0])
+        return 0;
+    const struct fragment *fragment = fragment_of(xl, in->inode);
+    AUTO(dict) nothing = dict_new();
+    AUTO(dict) xdata = dict_new();
+    if (!fragment || !nothing || !xdata || dict_set_int(xdata, RANGES_KEY, RANGES_FORGET) < 0)
+        return -ENOMEM;
+    return fragment_run(fragment, FOP_XATTROP,
+                        &(struct xattrop_args){ in->inode, XATTROP_ADD_64, nothing, xdata });
+}
+
 static int undo_xattrop(struct xlator *xl, struct call *call, const struct xattrop_args *in,
                         struct xattrop_reply *out)
 {
@@ -244,7 +267,8 @@ static int undo_xattrop(struct xlator *xl, struct call *call, const struct xattr
     }
     if (ret < 0 || request.step != UNDO_QUERY)
         return ret;
-    return report_log(xl, in->inode, &request, &out->poststat, &out->xdata);
+    return report_log(xl, in->inode, &request, &out->poststat, &out->xdata)
+               ?: ranges_check(xl, in, out);
 }
 
 static int undo_fsync(struct xlator *xl, struct call *call, const struct fsync_args *in,

@@ -286,6 +286,7 @@ static void source_crashes(bool is_power_loss)
 {
     begin_with_names(SMALL);
     miss_changes();
+    sim_disk_sync(admin_server(SOURCE)); /* or its last dirty mark may come back */
     fault_crash(admin_server(SOURCE), is_power_loss);
     boot_brick(SOURCE);
     folder_add(dir, "after");
