@@ -95,7 +95,8 @@ applications: deps-check
 bench: deps-soak
 	$(MAKE) build
 	set -e; for name in headline.py bench.py everyday_table.py "everyday_table.py --cluster" \
-	    latency.py qemu_table.py gfapi.py streams.py replicate.py heal.py distribute.py shard.py \
+	    latency.py qemu_table.py gfapi.py streams.py replicate.py heal.py heal_guest.py \
+	    distribute.py shard.py \
 	    disperse.py journal_services.py nfs_servers.py commands.py server_cpu.py \
 	    console_cost.py replica_streams.py copied_trees.py "copied_trees.py --round-trip-ms 1"; do \
 	    MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/$$name; done
