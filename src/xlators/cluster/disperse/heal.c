@@ -350,6 +350,12 @@ static int run_name(struct heal *dir, const char *name)
 
 /* --- bricks that leave ------------------------------------------------------------------------ */
 
+#define LOOK_PAUSE_NS (50 * NS_PER_MS)
+
+enum {
+    LOOKS_MAX = 5
+};
+
 /* The versions of a file that is being written do not show a checkpoint that is under way. */
 static brick_set current_under_lock(struct heal *heal)
 {
@@ -361,27 +367,43 @@ static brick_set current_under_lock(struct heal *heal)
     return error_is_absent(ret) ? heal->settings.all : current;
 }
 
-/* Lists an entry if the bricks that stay have too few of its fragments. */
-static void entry_check_fragments(struct crawl *crawl, struct heal *heal, int inspected)
+/* Whether the bricks that stay have too few of its fragments. */
+static bool needs_leaving_bricks(struct heal_listing *listing, struct heal *heal, int inspected)
 {
-    struct heal_listing *listing = container_of(crawl, struct heal_listing, crawl);
     const struct disperse *disperse = disperse_of(heal->cluster);
     brick_set current = current_of(heal);
 
     if (is_decodable(disperse, heal->up & ~heal->present) && inspected == 0)
-        return; /* it has been deleted */
+        return false; /* it has been deleted */
     if (!current && heal->up == heal->settings.all &&
         !survey_dirty(survey_of(heal), DIRTY_RUNNING) && !is_split(heal, 0))
-        return; /* it is lost already */
+        return false; /* it is lost already */
     if (is_decodable(disperse, current & ~listing->leaving) && survey_of(heal)->type == S_IFREG &&
         survey_dirty(survey_of(heal), DIRTY_RUNNING))
         current = current_under_lock(heal);
     /* An outdated fragment can repair a block too. A directory stands for the files below it. */
     const bool has_blocks = survey_of(heal)->type == S_IFREG || survey_of(heal)->type == S_IFDIR;
-    if (!is_decodable(disperse, current & ~listing->leaving) ||
-        (has_blocks && (heal->present & listing->leaving) &&
-         heal_rot_judge(listing->answer, current & ~listing->leaving, disperse->data_count)))
-        heal_listing_add(listing, heal, "last-copy");
+    return !is_decodable(disperse, current & ~listing->leaving) ||
+           (has_blocks && (heal->present & listing->leaving) &&
+            heal_rot_judge(listing->answer, current & ~listing->leaving, disperse->data_count));
+}
+
+/* Without a lock, a creation, removal or checkpoint can be seen on some bricks only. So the entry
+ * that would cause a refusal is inspected again. */
+static void entry_check_fragments(struct crawl *crawl, struct heal *heal, int inspected)
+{
+    struct heal_listing *listing = container_of(crawl, struct heal_listing, crawl);
+    const struct disperse *disperse = disperse_of(heal->cluster);
+
+    for (unsigned look = 1; needs_leaving_bricks(listing, heal, inspected); look++) {
+        if (look == LOOKS_MAX || json_object_get(listing->answer, "last-copy") ||
+            is_decodable(disperse, current_of(heal) & ~listing->leaving)) {
+            heal_listing_add(listing, heal, "last-copy");
+            return;
+        }
+        env_sleep(look * LOOK_PAUSE_NS);
+        inspected = heal_inspect(heal, NULL);
+    }
 }
 
 static int serve_last_copies(struct heal *root, const json_t *request, json_t *answer)
