@@ -100,15 +100,17 @@ def one_brick_can_win_all_that_remain(test, volume):
 
 
 def a_long_resolution_shows_progress(test, volume):
-    """On a terminal. The limit on the rate makes it long."""
+    """On a terminal. The limit on the rate makes it long, even with the credit for the ten seconds
+    since the previous heal."""
+    volume.command("set", "cluster.background-rate-max", "64KB")
     split(volume, ["large"], versions=(b"x" * (1 << 20), b"small"))
-    volume.command("set", "cluster.background-rate-max", "200KB")
     shown = volume.pool[0].run(["script", "-qec", cluster.program("ours", "gluster")
                                 + " volume heal v split-brain bigger-file /large",
                                 "/dev/null"]).text
     test.check("Healing the file" in shown and "Healed /large." in shown, repr(shown))
     volume.command("reset", "cluster.background-rate-max")
-    test.equal(volume.command("heal", "split-brain", "source-brick", volume.bricks[0].name, "/mode"),
+    source = volume.bricks[0].name
+    test.equal(volume.command("heal", "split-brain", "source-brick", source, "/mode"),
                "Healed /mode.\n", "the other split-brain")
     volume.command("heal", "enable")
 

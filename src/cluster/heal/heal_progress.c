@@ -250,7 +250,8 @@ static json_int_t bytes_left_locked(const struct healer *healer, unsigned brick,
         return (json_int_t)left;
     if (progress->streak_healed == 0)
         return left ? (json_int_t)left : -1;
-    return (json_int_t)(left + copied / progress->streak_healed * (uint64_t)pending);
+    left += copied / progress->streak_healed * (uint64_t)pending;
+    return (json_int_t)left;
 }
 
 static uint64_t used_bytes(const struct heal *root, unsigned brick)
