@@ -28,7 +28,7 @@ GROUP = Path(__file__).resolve().parent.parent / "packaging/groups/virt"
 LIMIT_S, HEALTHY_S, OUTAGE_S = 3600, 5, 5
 GUEST = ["fio", "--name=guest", "--output-format=json", "--direct=1", "--ioengine=libaio",
          "--rw=randwrite", "--bs=4k", "--rate_iops=200", "--randrepeat=0", "--time_based",
-         f"--runtime={LIMIT_S}"]
+         "--thread", f"--runtime={LIMIT_S}"]
 
 
 def timed(work: Callable[[], None]) -> float:
@@ -45,7 +45,7 @@ def with_guest(volume: Any, title: str, work: Callable[[], None]) -> dict[str, f
             seconds = timed(work)
         finally:
             guest.send_signal(signal.SIGINT)
-        text = guest.communicate()[0]
+            text = guest.communicate()[0]
     writes = json.loads(text[text.index("{"):])["jobs"][0]["write"]
     return {f"{title}: seconds": seconds, f"{title}: writes a second": writes["iops"],
             f"{title}: 99th percentile, ms": writes["clat_ns"]["percentile"]["99.000000"] / 1e6}
@@ -73,6 +73,7 @@ def start_brick(volume: Any) -> None:
 def empty_brick(volume: Any) -> None:
     stop_brick(volume)
     shutil.rmtree(volume.bricks[-1].dir)
+    os.mkdir(volume.bricks[-1].dir)
     os.sync()
 
 
