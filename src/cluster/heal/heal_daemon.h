@@ -223,6 +223,8 @@ void heal_pace_entries(struct heal *heal, unsigned count);
 must_check int heal_pace_data(struct heal *heal, brick_set sinks);
 /* A brick has read or written so many bytes of such a file. This one may be called under locks. */
 void heal_pace_count(struct heal *heal, uint64_t bytes) nowait;
+/* Whether applications are using the bricks, so that the work should come in small pieces. */
+bool heal_is_yielding(const struct heal *heal) nowait;
 
 /* --- heal_shortlist.c ------------------------------------------------------------------------- */
 

@@ -22,6 +22,11 @@ static void heal_pause(struct heal *heal, uint64_t bytes)
         pacer_pause(&heal->healer->pacer, &pace);
 }
 
+bool heal_is_yielding(const struct heal *heal)
+{
+    return pacer_is_yielding(&heal->healer->pacer);
+}
+
 void heal_pace_count(struct heal *heal, uint64_t bytes)
 {
     heal->healer->unpaced_bytes += bytes;
@@ -36,7 +41,7 @@ void heal_pace_entries(struct heal *heal, unsigned count)
  * behind them. */
 int heal_pace_data(struct heal *heal, brick_set sinks)
 {
-    const int ret = pacer_is_yielding(&heal->healer->pacer)
+    const int ret = heal_is_yielding(heal)
                         ? heal_send(heal, sinks, FOP_FSYNC, fsync, .fd = heal->fd)
                         : 0;
 

@@ -120,7 +120,8 @@ void heal_transfer_begin(struct heal_transfer *transfer)
     struct healer *healer = transfer->heal->healer;
     HOLD(&healer->mutex);
 
-    while (healer->transfer_count >= transfer->heal->settings.large_files_max)
+    while (healer->transfer_count >=
+           (heal_is_yielding(transfer->heal) ? 1 : transfer->heal->settings.large_files_max))
         fcond_wait(&healer->changed, &healer->mutex, "other copies");
     healer->transfer_count++;
     transfer->start_ns = env_now_ns();

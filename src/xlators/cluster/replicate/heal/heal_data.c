@@ -18,6 +18,7 @@ enum {
     PAGE = 4096,
     COARSE_BLOCK = 128 * 1024,
     WINDOW = 4 << 20,
+    YIELDING_WINDOW = 1 << 20, /* an application's sync may have to wait for that of a window */
     SMALL_FILE = 128 * 1024, /* copied whole, under one lock */
     LARGE_FILE = 1 << 20,    /* above this, only a few files are copied at a time */
 };
@@ -327,12 +328,12 @@ static int lock_and_recheck(const struct copy *copy, struct heal_lock *lock)
     return is_still_current(copy, copy->source) ? 0 : -EAGAIN;
 }
 
-static int window_heal(struct copy *copy)
+static int window_heal(struct copy *copy, uint64_t bytes)
 {
-    HEAL_LOCK lock = { .heal = copy->heal, .start = copy->window, .length = WINDOW };
+    HEAL_LOCK lock = { .heal = copy->heal, .start = copy->window, .length = bytes };
     unsigned first = 0, count;
 
-    copy->pages = (unsigned)((MIN(copy->size - copy->window, WINDOW) + PAGE - 1) / PAGE);
+    copy->pages = (unsigned)((MIN(copy->size - copy->window, bytes) + PAGE - 1) / PAGE);
     for (unsigned page = 0; page < copy->pages; page++) {
         const uint64_t offset = copy->window + (uint64_t)page * PAGE;
         copy->differs[page] = next_change(copy, offset) < offset + PAGE;
@@ -353,14 +354,16 @@ static int windows_heal(struct copy *copy)
 {
     struct heal *heal = copy->heal;
     struct heal_transfer transfer = { .heal = heal, .size = copy->size };
+    uint64_t bytes = 0;
     int ret = 0;
 
     if (copy->size > LARGE_FILE)
         heal_transfer_begin(&transfer);
     for (copy->window = next_window(copy, 0); copy->window < copy->size && ret == 0;
-         copy->window = next_window(copy, copy->window + WINDOW)) {
+         copy->window = next_window(copy, copy->window + bytes)) {
+        bytes = !copy->changed && heal_is_yielding(heal) ? YIELDING_WINDOW : WINDOW;
         transfer.done = copy->window;
-        ret = heal_must_yield(heal) ? -ECANCELED : window_heal(copy);
+        ret = heal_must_yield(heal) ? -ECANCELED : window_heal(copy, bytes);
         ret = ret ?: heal_pace_data(heal, copy->sinks);
     }
     if (ret == 0) /* now, so that little is left to sync once clients are locked out */
