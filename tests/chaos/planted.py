@@ -64,8 +64,8 @@ PLANTS = {
 
 
 @contextlib.contextmanager
-def running(machines, clients):
-    round_ = rounds.Round(machines, "replica", machines.test.seed, PAUSE_S)
+def running(machines, clients, kind="replica"):
+    round_ = rounds.Round(machines, kind, machines.test.seed, PAUSE_S)
     round_.begin(clients)
     yield round_
     round_.end(keeps_evidence=machines.test.failed)
@@ -99,6 +99,23 @@ def corruptions_are_found(test, machines):
             test.check(any(text in line for line in found[name]), f"{name}: '{text}' is reported")
 
 
+def what_a_heal_leaves_out_is_found(test, machines):
+    """One brick keeps an old range, or lacks a name, although its marks are those of the others."""
+    for kind in "replica", "dispersed-wide":
+        with running(machines, ["fuse"], kind) as round_:
+            image = round_.clients[0].mount.dir + "/image"
+            healing.write(image, test.random.randbytes(1 << 20))
+            round_.settle()
+            round_.clients.pop().kill()
+            round_.command("stop")
+            copy = round_.layout().sets[0][-1].dir + "/image"
+            test.equal(round_.differences(), [], f"{kind}: differences before")
+            healing.write(copy, bytes(4096), 65536)
+            test.equal(len(round_.differences()), 1, f"{kind}: a dropped range")
+            os.unlink(copy)
+            test.check("/image differs" in round_.differences()[0], f"{kind}: a dropped name")
+
+
 def ignored_locks_are_found(test, machines):
     with running(machines, ["fuse", "fuse-without-locks"]) as round_:
         round_.await_true(
@@ -109,7 +126,8 @@ def ignored_locks_are_found(test, machines):
 
 def main(test):
     machines = rounds.Machines(test)
-    for scenario in (corruptions_are_found, ignored_locks_are_found):
+    for scenario in (corruptions_are_found, what_a_heal_leaves_out_is_found,
+                     ignored_locks_are_found):
         with test.step(scenario.__name__, limit=600):
             scenario(test, machines)
 
