@@ -366,7 +366,7 @@ static bool shortlist_is_at_hand(struct walk *walk)
     const struct crawl *crawl = walk->crawl;
     struct heal *root = NULL;
 
-    if (!crawl->ignored || walk->position.has_all_pending || walk->position.stage == CRAWL_PENDING)
+    if (!crawl->ignored || walk->position.has_all_pending)
         return false;
     graph_enter(crawl->healer->xl->graph);
     const int ret = job_new(crawl, &gfid_root, &root)
@@ -411,6 +411,9 @@ int crawl_index(struct crawl *crawl)
 
     walk_begin(&walk, crawl);
     const bool has_shortlist = shortlist_is_at_hand(&walk);
+    /* A brick that has just started gives one sooner than its whole index can be inspected. */
+    if (has_shortlist && walk.position.stage == CRAWL_PENDING)
+        walk.position = (struct crawl_position){ .stage = CRAWL_SHORTLIST };
     if (walk.position.stage == CRAWL_ROOT) {
         root_visit(&walk, false);
         walk.position.stage = CRAWL_SHORTLIST;
