@@ -104,7 +104,7 @@ def measure(test: Any, pool: Any) -> dict[str, float]:
 
 
 def main(test: Any) -> None:
-    builds = [harness.build_dir(), *test.args.base]
+    builds = [harness.build_dir(), *map(os.path.abspath, test.args.base)]
     rows: dict[str, dict[str, list[float]]] = collections.defaultdict(dict)
     with test.step("heal", limit=LIMIT_S):
         pool = cluster.Cluster(test, probe=False)
@@ -121,8 +121,7 @@ def main(test: Any) -> None:
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--image-mib", type=int, default=1024)
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--base", nargs=1, default=[], type=os.path.abspath,
-                        help="the build directory of another commit")
+    parser.add_argument("--base", nargs=1, default=[], help="the build directory of another commit")
 
 
 harness.main(main, __doc__, add_arguments)

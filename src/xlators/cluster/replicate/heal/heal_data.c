@@ -19,8 +19,8 @@ enum {
     COARSE_BLOCK = 128 * 1024,
     WINDOW = 4 << 20,
     YIELDING_WINDOW = 1 << 20, /* an application's sync may have to wait for that of a window */
-    SMALL_FILE = 128 * 1024, /* copied whole, under one lock */
-    LARGE_FILE = 1 << 20,    /* above this, only a few files are copied at a time */
+    SMALL_FILE = 128 * 1024,   /* copied whole, under one lock */
+    LARGE_FILE = 1 << 20,      /* above this, only a few files are copied at a time */
 };
 
 struct copy {
