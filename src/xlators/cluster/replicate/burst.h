@@ -168,11 +168,6 @@ bool burst_has_unsynced(struct replicate *rep, struct inode *inode, enum mark_ki
 /* Leaves the burst's changes to the next one, which adopts them. dirty: by the marks it found. */
 void unsynced_hand_on(struct replica_burst *burst, brick_set holders) nowait;
 must_check int unsynced_adopt(struct replica_burst *burst, brick_set dirty);
-/* Whether a brick is back that holds changes which could not be synced. */
-bool unsynced_can_settle(const struct replicate *rep) nowait;
-/* Opens a burst for each inode whose holders are all back, so that it is synced. Otherwise a holder
- * that goes away much later could not be told from one that has lost the changes. */
-void unsynced_settle(struct replicate *rep);
 void unsynced_report_loss(struct replica_burst *burst, int error);
 
 /* --- shared_sync.c ---------------------------------------------------------------------------- */

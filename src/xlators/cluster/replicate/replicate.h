@@ -53,7 +53,6 @@ struct replicate {
     _Atomic uint64_t readings;
     _Atomic brick_set needed; /* suspect, and waiting for an administrator */
 
-    _Atomic brick_set awaited_holders; /* of unsynced changes; see unsynced_settle */
     _Atomic uint64_t blames;
 };
 

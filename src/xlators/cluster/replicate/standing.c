@@ -182,8 +182,7 @@ static bool await_need(struct replicate *rep)
     const uint64_t until_ns = env_now_ns() + POLL_NS;
 
     HOLD(&rep->cluster.mutex);
-    while (!rep->cluster.is_stopping && standings_are_current(&rep->cluster) &&
-           !unsynced_can_settle(rep)) {
+    while (!rep->cluster.is_stopping && standings_are_current(&rep->cluster)) {
         if (!is_unsettled(rep))
             fcond_wait(&rep->cluster.changed, &rep->cluster.mutex, "a brick");
         else if (fcond_wait_until(&rep->cluster.changed, &rep->cluster.mutex, "standings",
@@ -204,7 +203,6 @@ void standings_watch(void *arg)
         else
             standings_update(&rep->cluster);
         misses = standings_are_current(&rep->cluster) ? 0 : misses + 1;
-        unsynced_settle(rep);
         graph_leave(rep->cluster.xl->graph);
         if (misses > REPLICAS_MAX) /* more than bricks that connect meanwhile can explain */
             env_sleep(RETRY_NS);

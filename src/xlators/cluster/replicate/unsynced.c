@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Acknowledged changes that outlive their burst unsynced. The next burst judges and syncs them. */
 #include "core/guards.h"
-#include "xlators/cluster/replicate/txn.h"
+#include "xlators/cluster/replicate/burst.h"
 
 void unsynced_report_loss(struct replica_burst *burst, int error)
 {
@@ -26,51 +26,6 @@ void unsynced_hand_on(struct replica_burst *burst, brick_set holders)
         if (!burst->view.link[i].connection)
             unsynced->holders &= ~BRICK_BIT(i);
     }
-    const brick_set away = unsynced->holders & ~view_alive(&burst->view);
-    burst->rep->awaited_holders |= away;
-    if (away)
-        fcond_wake_all(&burst->rep->cluster.changed);
-}
-
-bool unsynced_can_settle(const struct replicate *rep)
-{
-    if (!rep->awaited_holders)
-        return false;
-    const brick_set connected = cluster_connected(&rep->cluster);
-    return (rep->awaited_holders & connected) && cluster_is_quorum(&rep->cluster, connected);
-}
-
-static brick_set holders_of(struct replicate *rep, struct inode *inode, enum mark_kind kind)
-{
-    const struct replica_inode *state = slot_get(&inode->slots, rep->cluster.xl);
-
-    HOLD(&rep->cluster.mutex);
-    return state && !rep->cluster.is_stopping ? state->unsynced[kind].holders : 0;
-}
-
-static void settle_inode(struct inode *inode, void *arg)
-{
-    struct replicate *rep = arg;
-
-    for (unsigned kind = 0; kind < MARK_KINDS; kind++) {
-        const brick_set holders = holders_of(rep, inode, kind);
-        const brick_set away = holders ? holders & ~cluster_connected(&rep->cluster) : 0;
-        struct txn txn = { .rep = rep };
-        rep->awaited_holders |= away;
-        if (!holders || away)
-            continue;
-        txn_claim(&txn, inode, kind, 0, 0);
-        (void)!txn_begin(&txn, &(struct call){ 0 }); /* else the next operation does it */
-        txn_end(&txn);
-    }
-}
-
-void unsynced_settle(struct replicate *rep)
-{
-    if (!unsynced_can_settle(rep))
-        return;
-    rep->awaited_holders = 0;
-    inode_table_each(rep->cluster.xl->graph->inodes, settle_inode, rep);
 }
 
 /* A holder that is back after a reboot has lost the changes, and self-heal may have copied the loss
