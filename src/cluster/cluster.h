@@ -74,6 +74,8 @@ struct cluster_ops {
     /* Optional: a further condition on a quorum, which may send requests. -ENOTCONN. */
     int (*confirm_quorum)(struct cluster *cluster, brick_set set);
     const struct standing_ops *standings; /* NULL: every brick votes */
+    /* Optional: a fiber that waits on cluster.changed, and returns once the cluster is stopping. */
+    void (*watch)(void *cluster);
 
     /* Of the translator's structs that begin with struct cluster_inode and struct burst. */
     size_t inode_bytes, burst_bytes;

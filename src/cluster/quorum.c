@@ -161,6 +161,8 @@ static void announce(void *arg)
     ret = fgroup_start(&helpers, "relock", relock_run, cluster);
     if (ret < 0)
         log_error(cluster->xl, ret, "bricks that return will not get the locks of open files");
+    if (cluster->ops->watch) /* without it, operations do its work */
+        (void)!fgroup_start(&helpers, "watch", cluster->ops->watch, cluster);
     for (int event; (event = next_announcement(cluster));) {
         unsigned count = bricks_count(cluster_connected(cluster));
         if (event != EVENT_CHILD_UP)

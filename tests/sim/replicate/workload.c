@@ -382,6 +382,8 @@ static void finish_bursts(void *mount)
 {
     struct xlator *xl = replicas_translator(mount);
 
+    replicas_await_bricks(mount);
+    env_sleep(100 * NS_PER_MS); /* a brick's return opens bursts for unsynced changes */
     xl->type->quiesce(xl);
 }
 

@@ -168,6 +168,9 @@ bool burst_has_unsynced(struct replicate *rep, struct inode *inode, enum mark_ki
 /* Leaves the burst's changes to the next one, which adopts them. dirty: by the marks it found. */
 void unsynced_hand_on(struct replica_burst *burst, brick_set holders) nowait;
 must_check int unsynced_adopt(struct replica_burst *burst, brick_set dirty);
+/* A fiber that syncs such changes as soon as their holders are back. Otherwise a holder that goes
+ * away much later could not be told from one that has lost them. */
+void unsynced_watch(void *cluster);
 void unsynced_report_loss(struct replica_burst *burst, int error);
 
 /* --- shared_sync.c ---------------------------------------------------------------------------- */

@@ -110,6 +110,7 @@ const struct cluster_ops replicate_cluster_ops = {
     .is_enough = is_enough,
     .confirm_quorum = confirm_quorum,
     .standings = &standing_ops,
+    .watch = unsynced_watch,
     .inode_bytes = sizeof(struct replica_inode),
     .burst_bytes = sizeof(struct replica_burst),
     .burst_open = pre_op_run,

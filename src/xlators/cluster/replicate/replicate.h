@@ -53,6 +53,7 @@ struct replicate {
     _Atomic uint64_t readings;
     _Atomic brick_set needed; /* suspect, and waiting for an administrator */
 
+    _Atomic brick_set awaited_holders; /* of unsynced changes; see unsynced_watch */
     _Atomic uint64_t blames;
 };
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Acknowledged changes that outlive their burst unsynced. The next burst judges and syncs them. */
 #include "core/guards.h"
-#include "xlators/cluster/replicate/burst.h"
+#include "graph/gate.h"
+#include "xlators/cluster/replicate/txn.h"
 
 void unsynced_report_loss(struct replica_burst *burst, int error)
 {
@@ -26,6 +27,65 @@ void unsynced_hand_on(struct replica_burst *burst, brick_set holders)
         if (!burst->view.link[i].connection)
             unsynced->holders &= ~BRICK_BIT(i);
     }
+    const brick_set away = unsynced->holders & ~view_alive(&burst->view);
+    burst->rep->awaited_holders |= away;
+    if (away)
+        fcond_wake_all(&burst->rep->cluster.changed);
+}
+
+static brick_set holders_of(struct replicate *rep, struct inode *inode, enum mark_kind kind)
+{
+    const struct replica_inode *state = slot_get(&inode->slots, rep->cluster.xl);
+
+    HOLD(&rep->cluster.mutex);
+    return state && !rep->cluster.is_stopping ? state->unsynced[kind].holders : 0;
+}
+
+static void settle(struct replicate *rep, struct inode *inode, enum mark_kind kind)
+{
+    const brick_set holders = holders_of(rep, inode, kind);
+    const brick_set away = holders ? holders & ~cluster_connected(&rep->cluster) : 0;
+    struct txn txn = { .rep = rep };
+
+    rep->awaited_holders |= away;
+    if (!holders || away)
+        return;
+    txn_claim(&txn, inode, kind, 0, 0);
+    if (txn_begin(&txn, &(struct call){ 0 }) == 0) /* else the next operation does it */
+        burst_retire(txn.claim[0].burst);
+    txn_end(&txn);
+}
+
+static void settle_inode(struct inode *inode, void *arg)
+{
+    struct replicate *rep = arg;
+
+    graph_enter(rep->cluster.xl->graph);
+    for (unsigned kind = 0; kind < MARK_KINDS; kind++)
+        settle(rep, inode, kind);
+    graph_leave(rep->cluster.xl->graph);
+}
+
+/* false: the translator is stopping. */
+static bool await_holder(struct replicate *rep)
+{
+    HOLD(&rep->cluster.mutex);
+    while (!rep->cluster.is_stopping) {
+        const brick_set connected = rep->awaited_holders ? cluster_connected(&rep->cluster) : 0;
+        if ((rep->awaited_holders & connected) && cluster_is_quorum(&rep->cluster, connected))
+            break;
+        fcond_wait(&rep->cluster.changed, &rep->cluster.mutex, "a brick with unsynced changes");
+    }
+    rep->awaited_holders = 0;
+    return !rep->cluster.is_stopping;
+}
+
+void unsynced_watch(void *cluster)
+{
+    struct replicate *rep = replicate_of(cluster);
+
+    while (await_holder(rep))
+        inode_table_each(rep->cluster.xl->graph->inodes, settle_inode, rep);
 }
 
 /* A holder that is back after a reboot has lost the changes, and self-heal may have copied the loss
