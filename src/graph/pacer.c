@@ -8,6 +8,7 @@
 
 #define SLICE_NS (50 * NS_PER_MS)
 #define SAMPLE_EVERY_NS (250 * NS_PER_MS)
+#define YIELDING_TERM_NS NS_PER_S  /* after the latest sample that showed load */
 #define POLL_NS (100 * NS_PER_MS) /* during a pause, for must_end */
 
 /* Shares of the time are in thousandths. */
@@ -20,7 +21,8 @@ enum {
 };
 
 enum {
-    BRICKS_MAX = 32 * PACER_SETS_MAX
+    BRICKS_MAX = 32 * PACER_SETS_MAX,
+    SAMPLES_NEEDED = 2, /* the load is the difference between two */
 };
 
 struct brick_sample {
@@ -45,11 +47,25 @@ static bool has_been_idle_locked(const struct pacer *pacer)
            env_now_ns() > MAX(pacer->worked_ns, pacer->resume_ns) + BUSY_TIME_TERM_NS;
 }
 
+static bool is_yielding_locked(const struct pacer *pacer)
+{
+    return pacer->loaded_ns && pacer->sampled_ns < pacer->loaded_ns + YIELDING_TERM_NS &&
+           !has_been_idle_locked(pacer);
+}
+
 bool pacer_is_yielding(struct pacer *pacer)
 {
     HOLD(&pacer->mutex);
 
-    return pacer->load >= YIELDING_LOAD && !has_been_idle_locked(pacer);
+    return is_yielding_locked(pacer);
+}
+
+bool pacer_may_hurry(struct pacer *pacer)
+{
+    HOLD(&pacer->mutex);
+
+    return pacer->samples >= SAMPLES_NEEDED && !has_been_idle_locked(pacer) &&
+           !is_yielding_locked(pacer);
 }
 
 /* --- what the bricks and the options say ------------------------------------------------------ */
@@ -128,6 +144,9 @@ static void sample(struct pacer *pacer, const struct pace *pace)
         pacer->load = MAX(pacer->load, load);
     }
     pacer->sampled_ns = env_now_ns();
+    pacer->samples++;
+    if (pacer->load >= YIELDING_LOAD)
+        pacer->loaded_ns = pacer->sampled_ns;
     pacer->is_sampling = false;
 }
 
@@ -148,7 +167,10 @@ static bool work_add(struct pacer *pacer, const struct pace *pace)
     pacer->worked_ns = now_ns;
     pacer->bytes += pace->bytes;
     pacer->is_urgent |= pace->is_urgent;
-    if (pacer->is_sampling || (!is_first && now_ns < pacer->sampled_ns + SAMPLE_EVERY_NS))
+    if (is_first)
+        pacer->samples = 0;
+    const uint64_t gap_ns = pacer->samples < SAMPLES_NEEDED ? SLICE_NS : SAMPLE_EVERY_NS;
+    if (pacer->is_sampling || (!is_first && now_ns < pacer->sampled_ns + gap_ns))
         return false;
     pacer->is_sampling = true;
     return true;

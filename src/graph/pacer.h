@@ -35,7 +35,8 @@ struct pacer {
     uint64_t rate_min, rate_max;
     unsigned load; /* of the busiest brick, in thousandths of the time */
     bool is_sampling;
-    uint64_t sampled_ns;
+    uint64_t sampled_ns, loaded_ns; /* of the latest sample, and of the latest that showed load */
+    uint64_t samples;               /* since the work began */
     struct map bricks; /* the latest sample of each, by its name */
 };
 
@@ -53,4 +54,6 @@ void pacer_init(struct pacer *pacer) nowait;
 void pacer_fini(struct pacer *pacer) nowait;
 /* Whether work is going on, and applications use the bricks. */
 bool pacer_is_yielding(struct pacer *pacer) nowait;
+/* Whether they are known not to. That takes one slice of work to find out. */
+bool pacer_may_hurry(struct pacer *pacer) nowait;
 void pacer_pause(struct pacer *pacer, const struct pace *pace);

@@ -223,8 +223,8 @@ void heal_pace_entries(struct heal *heal, unsigned count);
 must_check int heal_pace_data(struct heal *heal, brick_set sinks);
 /* A brick has read or written so many bytes of such a file. This one may be called under locks. */
 void heal_pace_count(struct heal *heal, uint64_t bytes) nowait;
-/* Whether applications are using the bricks, so that the work should come in small pieces. */
-bool heal_is_yielding(const struct heal *heal) nowait;
+/* Whether no application uses the bricks. Otherwise the work should come in small pieces. */
+bool heal_may_hurry(const struct heal *heal) nowait;
 
 /* --- heal_shortlist.c ------------------------------------------------------------------------- */
 
@@ -258,6 +258,8 @@ struct crawl_record heal_progress_end(struct healer *healer, unsigned brick, boo
     nowait;
 /* Waits while too many large files are being copied. */
 void heal_transfer_begin(struct heal_transfer *transfer);
+/* If applications have become busy since, only the oldest transfer goes on. */
+void heal_transfer_await_turn(const struct heal *heal);
 void heal_transfer_end(struct heal_transfer *transfer) nowait;
 /* Notes how much the bricks without a vote lack, for estimates. */
 void heal_progress_note_filling(struct heal *root);

@@ -22,9 +22,9 @@ static void heal_pause(struct heal *heal, uint64_t bytes)
         pacer_pause(&heal->healer->pacer, &pace);
 }
 
-bool heal_is_yielding(const struct heal *heal)
+bool heal_may_hurry(const struct heal *heal)
 {
-    return pacer_is_yielding(&heal->healer->pacer);
+    return !heal->settings.is_daemon || pacer_may_hurry(&heal->healer->pacer);
 }
 
 void heal_pace_count(struct heal *heal, uint64_t bytes)
@@ -41,11 +41,13 @@ void heal_pace_entries(struct heal *heal, unsigned count)
  * behind them. */
 int heal_pace_data(struct heal *heal, brick_set sinks)
 {
-    const int ret = heal_is_yielding(heal)
+    const int ret = pacer_is_yielding(&heal->healer->pacer)
                         ? heal_send(heal, sinks, FOP_FSYNC, fsync, .fd = heal->fd)
                         : 0;
 
-    if (ret == 0)
-        heal_pause(heal, 0);
-    return ret;
+    if (ret < 0)
+        return ret;
+    heal_pause(heal, 0);
+    heal_transfer_await_turn(heal);
+    return 0;
 }

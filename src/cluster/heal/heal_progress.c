@@ -115,14 +115,38 @@ struct crawl_record heal_progress_end(struct healer *healer, unsigned brick, boo
     return progress->latest;
 }
 
+/* The end of the applications' load wakes nobody. */
+static void await_transfers_locked(struct healer *healer)
+{
+    (void)!fcond_wait_until(&healer->changed, &healer->mutex, "other copies",
+                            env_now_ns() + 100 * NS_PER_MS);
+}
+
+static bool follows_other_transfer_locked(const struct heal *heal)
+{
+    const struct heal_transfer *transfer = LIST_FIRST(&heal->healer->transfers);
+
+    while (transfer && transfer->heal != heal)
+        transfer = LIST_NEXT(transfer, link);
+    return transfer && LIST_NEXT(transfer, link);
+}
+
+void heal_transfer_await_turn(const struct heal *heal)
+{
+    HOLD(&heal->healer->mutex);
+
+    while (follows_other_transfer_locked(heal) && !heal_may_hurry(heal))
+        await_transfers_locked(heal->healer);
+}
+
 void heal_transfer_begin(struct heal_transfer *transfer)
 {
     struct healer *healer = transfer->heal->healer;
     HOLD(&healer->mutex);
 
     while (healer->transfer_count >=
-           (heal_is_yielding(transfer->heal) ? 1 : transfer->heal->settings.large_files_max))
-        fcond_wait(&healer->changed, &healer->mutex, "other copies");
+           (heal_may_hurry(transfer->heal) ? transfer->heal->settings.large_files_max : 1))
+        await_transfers_locked(healer);
     healer->transfer_count++;
     transfer->start_ns = env_now_ns();
     LIST_INSERT_HEAD(&healer->transfers, transfer, link);

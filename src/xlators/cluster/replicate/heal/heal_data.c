@@ -361,7 +361,7 @@ static int windows_heal(struct copy *copy)
         heal_transfer_begin(&transfer);
     for (copy->window = next_window(copy, 0); copy->window < copy->size && ret == 0;
          copy->window = next_window(copy, copy->window + bytes)) {
-        bytes = !copy->changed && heal_is_yielding(heal) ? YIELDING_WINDOW : WINDOW;
+        bytes = copy->changed || heal_may_hurry(heal) ? WINDOW : YIELDING_WINDOW;
         transfer.done = copy->window;
         ret = heal_must_yield(heal) ? -ECANCELED : window_heal(copy, bytes);
         ret = ret ?: heal_pace_data(heal, copy->sinks);
