@@ -14,6 +14,7 @@ enum {
     PARALLEL_INODES = 32,
     PARALLEL_DIRECTORIES = 4,
     BUSY_SAMPLES = 32,
+    SHORTLIST_POLL_MS = 100,
     LOCK_LOOKS = 4,
     LOCK_LOOK_PAUSE_MS = 30,
 };
@@ -361,20 +362,34 @@ static int walk_end(struct walk *walk)
 
 /* --- the stages of the indexes ---------------------------------------------------------------- */
 
-static bool shortlist_is_at_hand(struct walk *walk)
+static int shortlist_ask(struct walk *walk)
 {
     const struct crawl *crawl = walk->crawl;
     struct heal *root = NULL;
 
     if (!crawl->ignored || walk->position.has_all_pending)
-        return false;
+        return -EAGAIN;
     graph_enter(crawl->healer->xl->graph);
     const int ret = job_new(crawl, &gfid_root, &root)
                         ?: shortlist_fetch(root, crawl->brick, crawl->ignored, true,
                                            &walk->shortlist);
     heal_free(root);
     graph_leave(crawl->healer->xl->graph);
-    return ret == 0;
+    return ret;
+}
+
+/* A brick that has just started reads its marks much faster than they can be inspected from here,
+ * and inspections would slow it down. -ETIMEDOUT: the next part of the listing goes on waiting. */
+static int shortlist_await(struct walk *walk)
+{
+    for (;;) {
+        const int ret = shortlist_ask(walk);
+        if ((ret != -EINPROGRESS && ret != -EALREADY) || !walk->crawl->until_ns)
+            return ret;
+        if (must_pause(walk))
+            return -ETIMEDOUT;
+        env_sleep(SHORTLIST_POLL_MS * NS_PER_MS);
+    }
 }
 
 static void shortlist_visit(struct walk *walk)
@@ -410,8 +425,10 @@ int crawl_index(struct crawl *crawl)
     struct walk walk;
 
     walk_begin(&walk, crawl);
-    const bool has_shortlist = shortlist_is_at_hand(&walk);
-    /* A brick that has just started gives one sooner than its whole index can be inspected. */
+    const int awaited = shortlist_await(&walk);
+    if (awaited == -ETIMEDOUT && must_pause(&walk))
+        return walk_end(&walk);
+    const bool has_shortlist = awaited == 0;
     if (has_shortlist && walk.position.stage == CRAWL_PENDING)
         walk.position = (struct crawl_position){ .stage = CRAWL_SHORTLIST };
     if (walk.position.stage == CRAWL_ROOT) {

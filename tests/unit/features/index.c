@@ -587,9 +587,9 @@ static void only_what_has_been_read_and_is_tracked_is_listed(void)
     check(count_of(fx, "glusterfs.xattrop_index_count") > 1000);
     while (pending_except(fx, "V-client-1") == -EINPROGRESS)
         env_sleep(10 * NS_PER_MS);
-    check_equal(pending_except(fx, "V-client-1"), -EAGAIN);
+    check_equal(pending_except(fx, "V-client-1"), -EALREADY);
     is_reading_held = false;
-    while (pending_except(fx, "V-client-1") == -EAGAIN)
+    while (pending_except(fx, "V-client-1") == -EALREADY)
         env_sleep(10 * NS_PER_MS);
     check_equal(pending_except(fx, "V-client-1"), 0);
     check_equal(pending_except(fx, "V-client-0"), -EAGAIN);

@@ -201,11 +201,12 @@ void blames_reset(struct blames *blames)
     map_clear(&blames->entries, NULL);
 }
 
-void blames_complete(struct blames *blames)
+void blames_end_reading(struct blames *blames, bool has_succeeded)
 {
     HOLD(&blames->mutex);
 
-    blames->is_complete = true;
+    blames->is_complete = has_succeeded;
+    blames->has_failed = !has_succeeded;
 }
 
 bool blames_have_overflowed(struct blames *blames)
@@ -222,8 +223,10 @@ int blames_list(struct blames *blames, const char *ignored_ids, struct dict *rep
     HOLD(&blames->mutex);
     const uint64_t wanted = ~bits_of_ids(blames, ignored_ids, bit_find_locked);
 
-    if (!blames->is_complete || (blames->untracked & wanted))
+    if (blames->has_failed || (blames->untracked & wanted))
         return -EAGAIN;
+    if (!blames->is_complete)
+        return -EALREADY;
     AUTO_FREE gfid_t *gfids = malloc((blames->entries.count + 1) * sizeof(*gfids));
     if (!gfids)
         return -ENOMEM;

@@ -24,6 +24,7 @@ struct blames {
     struct map entries; /* a set of bits for each gfid */
     uint64_t untracked;
     bool is_complete; /* the entries of earlier processes have been read */
+    bool has_failed;  /* the latest attempt at that */
 };
 
 struct index;
@@ -43,8 +44,8 @@ void blames_suspect(struct index *index, const gfid_t *gfid) nowait;
 
 /* Around a reading of all entries. */
 void blames_reset(struct blames *blames);
-void blames_complete(struct blames *blames) nowait;
+void blames_end_reading(struct blames *blames, bool has_succeeded) nowait;
 bool blames_have_overflowed(struct blames *blames) nowait;
 
-/* Answers PENDING_EXCEPT_KEY. -EAGAIN: it cannot tell. */
+/* Answers PENDING_EXCEPT_KEY. -EAGAIN: it cannot tell. -EALREADY: it is still reading. */
 must_check int blames_list(struct blames *blames, const char *ignored_ids, struct dict *reply);

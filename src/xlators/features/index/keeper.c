@@ -11,9 +11,10 @@
 
 #define SEARCH_DELAY_NS (2 * NS_PER_S) /* clients reconnect and reopen their files first */
 #define OVERFLOW_POLL_NS (30 * NS_PER_S)
+#define BATCH_NS (50 * NS_PER_MS) /* a graph edit waits for it */
 
 enum {
-    BATCH_ENTRIES = 64
+    BATCH_ENTRIES = 256
 };
 
 void keeper_wake(struct keeper *keeper)
@@ -74,22 +75,6 @@ static void bases_find(struct xlator *xl, struct kind *kind)
 
 /* --- blame ------------------------------------------------------------------------------------ */
 
-struct batch_of_entries {
-    struct dir_reader reader;
-    unsigned count;
-    gfid_t gfids[BATCH_ENTRIES];
-};
-
-static void batch_read(void *arg)
-{
-    struct batch_of_entries *batch = arg;
-    const struct dirent64 *entry;
-
-    batch->count = 0;
-    while (batch->count < BATCH_ENTRIES && (entry = dir_reader_next(&batch->reader)))
-        batch->count += gfid_parse(entry->d_name, &batch->gfids[batch->count]) == 0;
-}
-
 static int entry_read(struct xlator *xl, const gfid_t *gfid, struct dict *request)
 {
     AUTO(inode) inode = inode_get(xl->graph->inodes, gfid);
@@ -109,6 +94,32 @@ static int entry_read(struct xlator *xl, const gfid_t *gfid, struct dict *reques
     return 0;
 }
 
+struct reading {
+    struct xlator *xl;
+    struct dict *request;
+    struct dir_reader reader;
+    bool has_ended;
+    int ret;
+};
+
+static void batch_read(void *arg)
+{
+    struct reading *reading = arg;
+    const uint64_t until_ns = env_now_ns() + BATCH_NS;
+    gfid_t gfid;
+
+    for (unsigned i = 0; i < BATCH_ENTRIES && reading->ret == 0 && env_now_ns() < until_ns; i++) {
+        const struct dirent64 *entry = dir_reader_next(&reading->reader);
+        if (!entry) {
+            reading->has_ended = true;
+            reading->ret = reading->reader.error;
+            return;
+        }
+        if (gfid_parse(entry->d_name, &gfid) == 0)
+            reading->ret = entry_read(reading->xl, &gfid, reading->request);
+    }
+}
+
 /* What is linked behind the listing gets into the record by its own XATTROP. The disk is left to
  * others half of the time. */
 static int blames_read(struct xlator *xl)
@@ -116,27 +127,24 @@ static int blames_read(struct xlator *xl)
     struct index *index = xl->state;
     AUTO_FD dir = env_openat(index->kinds[KIND_PENDING].dir, ".",
                              O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    struct batch_of_entries batch = { .reader.fd = dir };
     AUTO(dict) request = dict_new();
-    int ret = request ? dict_set_uint(request, "list-xattr", 1) : -ENOMEM;
+    struct reading reading = { .xl = xl, .request = request, .reader.fd = dir };
 
+    reading.ret = request ? dict_set_uint(request, "list-xattr", 1) : -ENOMEM;
     blames_reset(&index->blames);
-    while (ret == 0) {
+    while (reading.ret == 0 && !reading.has_ended) {
         const uint64_t start_ns = env_now_ns();
-        hop(pool_default(), batch_read, &batch);
-        for (unsigned i = 0; i < batch.count && ret == 0; i++) {
-            graph_enter(xl->graph);
-            ret = index->keeper.is_stopping ? -ECANCELED : entry_read(xl, &batch.gfids[i], request);
-            graph_leave(xl->graph);
-        }
-        if (batch.count < BATCH_ENTRIES)
-            break;
-        keeper_pause(&index->keeper, 2 * env_now_ns() - start_ns);
+        graph_enter(xl->graph);
+        if (index->keeper.is_stopping)
+            reading.ret = -ECANCELED;
+        else
+            hop(pool_default(), batch_read, &reading);
+        graph_leave(xl->graph);
+        if (!reading.has_ended)
+            keeper_pause(&index->keeper, 2 * env_now_ns() - start_ns);
     }
-    ret = ret ?: batch.reader.error;
-    if (ret == 0)
-        blames_complete(&index->blames);
-    return ret;
+    blames_end_reading(&index->blames, reading.ret == 0);
+    return reading.ret;
 }
 
 static bool has_shrunk(struct index *index)
@@ -174,7 +182,7 @@ int keeper_start(struct xlator *xl)
     struct index *index = xl->state;
 
     if (index->kinds[KIND_PENDING].found == 0)
-        blames_complete(&index->blames);
+        blames_end_reading(&index->blames, true);
     HOLD(&index->keeper.mutex);
     const int ret = fiber_start("index keeper", keeper_run, xl);
     index->keeper.is_running = ret == 0;

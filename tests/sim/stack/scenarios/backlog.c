@@ -129,6 +129,15 @@ static void an_index_of_another_program_is_read_once(void)
     replace_cheaply(2);
 }
 
+static void a_check_waits_for_bricks_that_have_just_started(void)
+{
+    plant_backlog(scaled(500));
+    for (unsigned brick = 0; brick < 2; brick++)
+        server_boot(admin_server(brick));
+    sleep_ms(1500);
+    replace_cheaply(2);
+}
+
 /* Another program adds blame to an entry that Mortar has seen before. */
 static void blame_from_another_program_is_found(void)
 {
@@ -354,6 +363,7 @@ const struct scenario backlog_scenarios[] = {
     { "last-copy-in-backlog", a_last_copy_is_found_within_the_backlog },
     { "last-fragment-in-backlog", a_last_fragment_is_found_within_the_backlog },
     { "foreign-index", an_index_of_another_program_is_read_once },
+    { "replace-after-start", a_check_waits_for_bricks_that_have_just_started },
     { "foreign-blame", blame_from_another_program_is_found },
     { "long-check", a_long_check_has_no_limit_and_blocks_no_command },
     { "leftover-in-parts", the_search_of_an_emptied_brick_goes_on_in_parts },
