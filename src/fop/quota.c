@@ -175,13 +175,13 @@ static int figure_compare(const void *one, const void *other)
 
 /* Fragments blame nobody, but k bricks have each change, and fewer than k can be stale. So if k are
  * current, the k-th smallest figure is theirs. With fewer replies it is the largest. */
-static uint64_t current_figure(const struct quota_replies *replies, size_t offset)
+static uint64_t current_figure(const struct quota_replies *replies, uint64_t unfit, size_t offset)
 {
     uint64_t figures[QUOTA_REPLICAS_MAX];
     size_t count = 0;
 
     for (size_t i = 0; i < replies->count; i++)
-        if (!(replies->reports[i].flags & (QUOTA_UNCOUNTED | QUOTA_UNFILLED)))
+        if (!(replies->reports[i].flags & unfit))
             memcpy(&figures[count++], (const char *)&replies->reports[i] + offset,
                    sizeof(figures[0]));
     assert(count > 0);
@@ -189,16 +189,18 @@ static uint64_t current_figure(const struct quota_replies *replies, size_t offse
     return figures[MIN(count, replies->data_bricks) - 1];
 }
 
-/* A majority includes a brick of every quorum, so it knows who has missed what. */
-bool quota_replies_usage(const struct quota_replies *replies, struct quota_report *ret_usage)
+/* A majority includes a brick of every quorum, so it knows who has missed what. Bricks with one
+ * of the `unsure` flags are left out. If the others do not tell, the result has QUOTA_UNCOUNTED. */
+static bool usage_without(const struct quota_replies *replies, uint64_t unsure,
+                          struct quota_report *ret_usage)
 {
-    const uint64_t unfit = QUOTA_UNCOUNTED | QUOTA_UNFILLED;
+    const uint64_t unfit = unsure | QUOTA_UNFILLED;
     size_t uncounted = 0;
     uint16_t blamed = 0;
 
     for (size_t i = 0; i < replies->count; i++) {
         const uint64_t flags = replies->reports[i].flags;
-        uncounted += (flags & unfit) == QUOTA_UNCOUNTED;
+        uncounted += (flags & unsure) && !(flags & QUOTA_UNFILLED);
         if (!(flags & unfit))
             blamed |= (uint16_t)(flags >> QUOTA_BLAMES_SHIFT) & (uint16_t)~replies->bits[i];
     }
@@ -206,9 +208,9 @@ bool quota_replies_usage(const struct quota_replies *replies, struct quota_repor
     if (has_witnesses && replies_merge(replies, unfit, blamed, ret_usage) > 0) {
         memset(ret_usage->reserved, 0, sizeof(ret_usage->reserved));
         if (replies->data_bricks > 1) {
-            ret_usage->bytes = current_figure(replies, offsetof(struct quota_report, bytes));
-            ret_usage->files = current_figure(replies, offsetof(struct quota_report, files));
-            ret_usage->dirs = current_figure(replies, offsetof(struct quota_report, dirs));
+            ret_usage->bytes = current_figure(replies, unfit, offsetof(struct quota_report, bytes));
+            ret_usage->files = current_figure(replies, unfit, offsetof(struct quota_report, files));
+            ret_usage->dirs = current_figure(replies, unfit, offsetof(struct quota_report, dirs));
         }
         return true;
     }
@@ -217,4 +219,12 @@ bool quota_replies_usage(const struct quota_replies *replies, struct quota_repor
     const size_t count = replies_merge(replies, QUOTA_UNFILLED, 0, ret_usage);
     ret_usage->flags |= QUOTA_UNCOUNTED;
     return count > 0;
+}
+
+bool quota_replies_usage(const struct quota_replies *replies, struct quota_report *ret_usage)
+{
+    if (usage_without(replies, QUOTA_UNCOUNTED | QUOTA_ESTIMATED, ret_usage) &&
+        !(ret_usage->flags & QUOTA_UNCOUNTED))
+        return true;
+    return usage_without(replies, QUOTA_UNCOUNTED, ret_usage);
 }

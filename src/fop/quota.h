@@ -15,6 +15,7 @@ enum {
     QUOTA_LIMITS_MAX = 3000,     /* directories of one volume */
     QUOTA_BOUNDS_CACHE_MS = 100, /* a client uses a reply of QUOTA_BOUNDS_XATTR for so long */
     QUOTA_RESERVATION_S = 10,    /* a brick keeps a reservation that is not renewed */
+    QUOTA_SETTLING_S = 2,        /* the longest wait for a count */
     QUOTA_REPLICAS_MAX = 64,
     QUOTA_BLAME_BITS = 16,
     QUOTA_SOFT_DEFAULT = -1,
@@ -41,8 +42,9 @@ struct quota_bound {
 enum quota_report_flags {
     QUOTA_SETTLING = 1, /* a recount has just begun, and is worth waiting for */
     QUOTA_ARBITER = 2,
-    QUOTA_UNCOUNTED = 4,    /* the figures may be too low until a recount ends */
+    QUOTA_UNCOUNTED = 4,    /* of earlier releases: clients wait until a recount ends */
     QUOTA_UNFILLED = 8,     /* the replica has no vote yet */
+    QUOTA_ESTIMATED = 16,   /* the figures may be far off until a count ends */
     QUOTA_RECORD_SHIFT = 8, /* five bits: log2 of what a write into a hole takes, or 0 */
     QUOTA_RECORD_MASK = 31,
     QUOTA_BLAMES_SHIFT = 16, /* the quota_replica_bit of those that have missed a change here */

@@ -90,11 +90,21 @@ uint32_t census_charge_records(struct census *census) nowait;
  * by hand. */
 uint64_t census_repairs(struct census *census) nowait;
 
+/* Carries totals over the brick's inodes from a clean stop, after the last change, to the next
+ * start. The result is the caller's, and NULL if the inodes may have changed in between. */
+must_check int census_totals_put(struct census *census, const void *data, size_t bytes);
+uint8_t *census_totals_take(struct census *census, size_t *ret_bytes) nowait;
+
 struct census_walker {
     const _Atomic bool *is_cancelled;
-    /* Called for each name that the disk has no space to record. */
+    /* census_complete calls it for each name that the disk has no space to record. */
     void (*unrecorded)(void *arg, const gfid_t *parent, const char *name);
+    /* census_list calls it for each entry, until it fails. */
+    int (*found)(void *arg, const gfid_t *gfid, bool was_repaired);
     void *arg;
 };
 /* Walks the tree, and adds the handles and the records of names that are missing. */
 must_check int census_complete(struct census *census, const struct census_walker *walker);
+/* The same for the entries of one directory. -ENOENT: it does not exist. */
+must_check int census_list(struct census *census, const gfid_t *dir,
+                           const struct census_walker *walker);

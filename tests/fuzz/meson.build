@@ -28,7 +28,7 @@ fuzz_targets = {
     'georep': [georep],
     'georep_import': [mgmt, graph, fop, rpc, core],
     'journal': [fop, rpc, core],
-    'quota': [fop, rpc, core],
+    'quota': [xlators, graph, fop, rpc, core],
     'range_record': [xlators, graph, fop, rpc, core],
     'rdma_frame': [rpc, core],
     'rpc_record': [graph, fop, rpc, core],

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Limits, bounds and reports are either refused, or the same when written and read again. */
+/* Limits, bounds, reports and saved records are refused, or the same when written again. */
 #include "fop/quota.h"
 
 #include <stdlib.h>
+
+#include "xlators/features/quota/saved_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -19,6 +21,17 @@ static void limit_try(const char *text)
     assert(memcmp(&limit, &again, sizeof(limit)) == 0);
 }
 
+static void saved_try(const uint8_t *data, size_t size)
+{
+    struct reader r = reader_of((uint8_t *)data, size);
+    struct writer w = { 0 };
+
+    for (struct saved_record record; saved_record_read(&r, &record) == 0;)
+        saved_record_write(&w, &record);
+    assert(w.used == 0 || memcmp(w.data, data, w.used) == 0);
+    writer_fini(&w);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     AUTO_FREE char *text = strndup((const char *)data, size);
@@ -31,6 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         dict_set_bytes(dict, QUOTA_RESERVE_XATTR, data, (uint32_t)size) < 0)
         return 0;
     limit_try(text);
+    saved_try(data, size);
     for (size_t i = 0; quota_bound_get(dict, QUOTA_RESERVE_XATTR, i, &bound); i++) {
         assert(quota_bounds_put(again, QUOTA_BOUNDS_XATTR, &bound, 1) == 0);
         assert(memcmp(dict_get(again, QUOTA_BOUNDS_XATTR)->data, data + i * sizeof(bound),

@@ -105,8 +105,7 @@ def a_long_recount_is_provisional(test, clinic, volume):
     handles = volume.bricks[0].dir + "/.glusterfs/7f/"
     obstacle = handles + min({f"{number:02x}" for number in range(256)} - set(os.listdir(handles)))
     harness.write_text(obstacle, "")
-    os.mkdir(volume.root + "/e/moved")
-    os.rename(volume.root + "/e/moved", volume.root + "/d/moved")
+    volume.restart(volume.bricks[:1])
     finding = clinic.see("QUOTA_RECOUNT", "healthy")
     test.check("/d: the usage is provisional" in volume.quota("list"), "list says so")
     os.unlink(obstacle)

@@ -8,6 +8,7 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[1:1] = [os.path.join(HERE, "..", name) for name in ("lib", "gfapi", "chaos")]
+import cluster
 import harness
 
 KIB, MIB = 1 << 10, 1 << 20
@@ -117,6 +118,13 @@ class Volume:
             return all(brick.dir in os.getxattr(self.root, PATHINFO).decode() for brick in bricks)
 
         self.test.await_true(is_connected, "the mount reaches the bricks")
+
+    def restart(self, bricks):
+        """Kills them, and glusterd starts them again."""
+        old = {pid for brick in bricks for pid in brick.server.pids(brick.dir)}
+        cluster.kill(old)
+        harness.comes_true(lambda: all(set(brick.server.pids(brick.dir)) - old for brick in bricks))
+        self.await_bricks(self.bricks)
 
     def is_healed(self):
         return self.gluster("heal", "info").count("Number of entries: 0\n") == len(self.bricks)

@@ -99,30 +99,29 @@ def ordinary_work_starts_no_recount(test, volume):
         test.check(volume.usage("/"), "the usage is not provisional")
 
 
-def restart(volume, bricks):
-    old = {pid for brick in bricks for pid in brick.server.pids(brick.dir)}
-    cluster.kill(old)
-    harness.comes_true(lambda: all(set(brick.server.pids(brick.dir)) - old for brick in bricks))
-    volume.await_bricks(volume.bricks)
-
-
 def limits_hold_during_long_recounts(test, volume):
     def is_reported():
         return "QUOTA_RECOUNT" in volume.pool[0].try_gluster("health", "--json").text
 
+    def is_saved(brick):
+        xattr = brick.dir + "/recounted", "trusted.glusterfs.quota.mortar-usage"
+        return (not harness.errno_of(os.getxattr, *xattr) and
+                int.from_bytes(os.getxattr(*xattr)[:8], "big") == 4 * MIB + KIB)
+
     directory = volume.limited("/recounted", "6MB")
     write(directory + "/doomed", KIB)
     write(directory + "/first", 3 * MIB)
-    with concurrent.futures.ThreadPoolExecutor() as threads:
-        with recounts_stalled(volume.bricks):
-            restart(volume, volume.bricks[:1])
-            write(directory + "/first", MIB, os.O_APPEND)       # the other two know the usage
-            restart(volume, volume.bricks[1:])
-            writer = threads.submit(refuses, write, directory + "/first", 4 * MIB, os.O_APPEND)
-            test.await_true(is_reported, "health reports the recount")
-            os.unlink(directory + "/doomed")
-            test.check(not concurrent.futures.wait([writer], 1).done, "a writer waits")
-        test.check(writer.result(), "and then stops at the limit")
+    with recounts_stalled(volume.bricks):
+        volume.restart(volume.bricks[:1])
+        write(directory + "/first", MIB, os.O_APPEND)       # the other two know the usage
+        test.await_true(lambda: all(map(is_saved, volume.bricks[1:])), "they save it")
+        volume.restart(volume.bricks[1:])
+        test.await_true(is_reported, "health reports the recount")
+        os.unlink(directory + "/doomed")
+        write(directory + "/first", MIB, os.O_APPEND)
+        test.check(refuses(write, directory + "/first", 4 * MIB, os.O_APPEND),
+                   "a writer goes on, and stops at the limit")
+        test.equal(volume.usage("/recounted"), None, "while the usage is provisional")
     volume.check_usage("/recounted")
     test.check(volume.usage("/recounted")[0] <= 6 * MIB, "which is not exceeded")
 

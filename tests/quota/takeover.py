@@ -59,6 +59,12 @@ def main(test):
                            before[0])
         test.equal(volume.quota(*lines[0]), before[0], "it rebuilds its sums")
         test.check("1.0MB" in volume.quota("list", "/theirs"), "and has Mortar's limit")
+    with test.step("Mortar does not trust the counters of its clean stop", limit=180):
+        write(volume.root + "/bytes/later", 100 * KIB)
+        switch(volume, "ours")
+        test.await_true(lambda: '"imported": true' in pool[0].try_gluster("health", "--json").text,
+                        "the limits are there")
+        volume.check_usage("/bytes")
 
 
 if __name__ == "__main__":

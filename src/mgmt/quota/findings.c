@@ -63,6 +63,6 @@ const struct finding_kind quota_findings[] = {
     { "QUOTA_FULL", SEVERITY_NOTICE, SCOPE_VOLUME, quota_full, WHICH },
     { "QUOTA_SOFT_LIMIT", SEVERITY_NOTICE, SCOPE_VOLUME, quota_soft_limit, WHICH },
     { "QUOTA_RECOUNT", SEVERITY_NOTICE, SCOPE_VOLUME, quota_recount,
-      "Until it ends, requests that need space there may wait." },
+      "Until it ends, the limits there can be exceeded." },
     { 0 },
 };

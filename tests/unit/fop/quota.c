@@ -32,6 +32,10 @@ static const struct {
     { "one recounts", 3, { 9, 5, 5 }, { QUOTA_UNCOUNTED }, 5, 0 },
     { "and one is down", 3, { 1, 5, DOWN }, { QUOTA_UNCOUNTED }, WAIT, 0 },
     { "the only brick recounts", 1, { 1 }, { QUOTA_UNCOUNTED }, WAIT, 0 },
+    { "exact figures beat an estimate", 3, { 9, 5, 5 }, { QUOTA_ESTIMATED }, 5, 0 },
+    { "unless they are a minority", 3, { 9, 5, DOWN }, { QUOTA_ESTIMATED }, 9, 0 },
+    { "only estimates", 2, { 4, 5 }, { QUOTA_ESTIMATED, QUOTA_ESTIMATED }, 5, 0 },
+    { "a blamed estimate", 2, { 9, 5 }, { QUOTA_ESTIMATED, BLAMES(0) }, 5, 0 },
     { "one is being filled", 2, { 9, 5 }, { QUOTA_UNFILLED | QUOTA_UNCOUNTED }, 5, 0 },
 };
 

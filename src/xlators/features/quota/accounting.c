@@ -160,6 +160,19 @@ struct fmutex *name_stripe(struct ledger *ledger, const gfid_t *parent, const ch
     return &ledger->names[hash % NAME_STRIPES];
 }
 
+int name_changes_await(struct ledger *ledger)
+{
+    for (size_t i = 0; i < NAME_STRIPES; i++) {
+        while (!fmutex_trylock(&ledger->names[i])) {
+            if (ledger->is_stopping)
+                return -ECANCELED;
+            env_sleep(NS_PER_MS);
+        }
+        fmutex_unlock(&ledger->names[i]);
+    }
+    return 0;
+}
+
 struct item *item_named(struct ledger *ledger, struct inode *parent, const char *name)
 {
     struct iatt stat;

@@ -43,7 +43,8 @@ static int old_refuse_locked(const struct admission *admission)
 }
 
 /* -EAGAIN: it may fit in a moment. */
-static int counter_check_locked(const struct admission *admission, struct counter *counter)
+static int counter_check_locked(const struct admission *admission, struct counter *counter,
+                                bool may_wait)
 {
     const struct quota *quota = admission->ledger->xl->state;
     const int64_t used[QUOTA_KINDS] = { counter->used.bytes,
@@ -61,16 +62,16 @@ static int counter_check_locked(const struct admission *admission, struct counte
             continue;
         if (is_old(admission) && quota->is_partial)
             return old_refuse_locked(admission);
-        if (need > unused && !counter->awaited_recount)
+        const bool awaits_count = may_wait && counter_is_settling(counter);
+        if (need > unused && !(is_old(admission) ? awaits_count : counter_is_estimate(counter)))
             return -EDQUOT;
-        if (is_old(admission) &&
-            (counter->awaited_recount || quota_add(need, promised[kind]) > unused))
+        if (is_old(admission) && (awaits_count || quota_add(need, promised[kind]) > unused))
             ret = -EAGAIN;
     }
     return ret;
 }
 
-static int take_once(struct admission *admission)
+static int take_once(struct admission *admission, bool may_wait)
 {
     struct ledger *ledger = admission->ledger;
     const struct gfids *limits = &admission->limits;
@@ -78,7 +79,7 @@ static int take_once(struct admission *admission)
     HOLD(&ledger->mutex);
     for (size_t i = 0; i < limits->count; i++) {
         struct counter *counter = counter_find_locked(ledger, &limits->list[i]);
-        int ret = counter ? counter_check_locked(admission, counter) : 0;
+        int ret = counter ? counter_check_locked(admission, counter, may_wait) : 0;
         if (ret < 0)
             return ret;
     }
@@ -98,8 +99,10 @@ static int take(struct admission *admission, uint64_t bytes, uint64_t objects)
 
     admission->need[QUOTA_BYTES] = bytes;
     admission->need[QUOTA_OBJECTS] = objects;
-    while ((ret = take_once(admission)) == -EAGAIN && env_now_ns() < until_ns)
+    while ((ret = take_once(admission, true)) == -EAGAIN && env_now_ns() < until_ns)
         env_sleep(POLL_NS);
+    if (ret == -EAGAIN)
+        ret = take_once(admission, false);
     return ret < 0 ? -EDQUOT : 0;
 }
 

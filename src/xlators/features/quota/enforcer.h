@@ -36,6 +36,7 @@ struct account {
     uint64_t spent[QUOTA_KINDS], room[QUOTA_KINDS];  /* since the last renewal, and then free */
     uint64_t until_ns, used_ns;
     uint64_t held, held_ns; /* the held bytes that refused the last renewal, and since when */
+    uint64_t settling_ns;   /* since when the bricks have asked to wait for a count; or 0 */
     bool is_reserved;       /* the bricks may have a reservation */
     bool is_tight;          /* the last renewal was refused */
     struct fmutex renewing;

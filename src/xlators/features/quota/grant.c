@@ -224,7 +224,7 @@ enum verdict {
     RESERVED, /* by requests in flight or by other clients, or a recount is about to end */
     HELD,     /* by files that may be gone in a moment */
     FULL,
-    UNCOUNTED, /* nobody knows until a recount ends */
+    UNCOUNTED, /* bricks of an earlier release are recounting */
 };
 
 static bool account_spend_locked(struct account *account, const uint64_t need[QUOTA_KINDS])
@@ -290,6 +290,21 @@ static enum verdict verdict_of(const struct quota_report *report, const uint64_t
     return report->flags & QUOTA_SETTLING ? RESERVED : verdict;
 }
 
+/* A stream of directory renames starts one count after another, and must not starve a writer. */
+static void settling_limit(struct enforcer *enforcer, struct account *account,
+                           struct quota_report *report)
+{
+    const uint64_t now_ns = env_now_ns();
+
+    HOLD(&enforcer->mutex);
+    if (!(report->flags & QUOTA_SETTLING))
+        account->settling_ns = 0;
+    else if (!account->settling_ns || now_ns > account->settling_ns + WAIT_NS)
+        account->settling_ns = now_ns;
+    else if (now_ns > account->settling_ns + QUOTA_SETTLING_S * NS_PER_S)
+        report->flags &= ~(uint64_t)QUOTA_SETTLING;
+}
+
 /* Returns an enum verdict or -errno. */
 static int account_renew(struct enforcer *enforcer, struct account *account,
                          const uint64_t need[QUOTA_KINDS])
@@ -303,8 +318,10 @@ static int account_renew(struct enforcer *enforcer, struct account *account,
     for (int kind = 0; kind < QUOTA_KINDS; kind++)
         amount[kind] = quota_add(size[kind], flying[kind]);
     int ret = bricks_reserve(enforcer, account, amount, &report);
-    if (ret == 0)
+    if (ret == 0) {
+        settling_limit(enforcer, account, &report);
         ret = (int)verdict_of(&report, need, flying, quota->has_shards, room);
+    }
     if (ret != GRANTED)
         (void)!account_return(enforcer, account, NULL); /* else it expires */
     HOLD(&enforcer->mutex);

@@ -15,29 +15,6 @@ enum {
     SECTOR_BYTES = 512,
 };
 
-static struct usage charge_of(const struct census_record *record)
-{
-    struct usage charge = { 0 };
-
-    if (!record->type || record->is_linkto || record->is_unlinked)
-        return charge;
-    charge.dirs = S_ISDIR(record->type);
-    charge.files = !charge.dirs;
-    charge.bytes = (int64_t)record->bytes;
-    for (unsigned bit = 0; record->blames >> bit; bit++)
-        charge.blames[bit] = record->blames >> bit & 1;
-    return charge;
-}
-
-static void usage_add(struct usage *sum, struct usage usage, int sign)
-{
-    sum->bytes += sign * usage.bytes;
-    sum->files += sign * usage.files;
-    sum->dirs += sign * usage.dirs;
-    for (unsigned bit = 0; bit < QUOTA_BLAME_BITS; bit++)
-        sum->blames[bit] += sign * usage.blames[bit];
-}
-
 static bool is_open(struct inode *inode)
 {
     HOLD(&inode->slots.mutex);
@@ -56,7 +33,7 @@ static bool is_held(const struct item *item)
 static void list_set_locked(struct ledger *ledger, struct item *item, enum item_list list,
                             bool is_on)
 {
-    if (item->is_on[list] == is_on || (is_on && ledger->is_stopping))
+    if (item->is_on[list] == is_on || (is_on && ledger->has_stopped))
         return;
     item->is_on[list] = is_on;
     if (is_on) {
@@ -91,9 +68,10 @@ static size_t list_length(struct ledger *ledger, enum item_list list)
 
 void items_refresh(struct ledger *ledger, enum item_list list)
 {
-    for (size_t left = list_length(ledger, list); left > 0; left--) {
+    for (size_t left = list_length(ledger, list); left > 0 && !ledger->is_stopping; left--) {
         AUTO(item) item = list_rotate(ledger, list, true);
-        item_refresh(ledger, item, NULL, NULL);
+        AUTO(item) loaded = item ? item_get(ledger, &item->inode->gfid, false) : NULL;
+        item_refresh(ledger, loaded, NULL, NULL);
     }
 }
 
@@ -154,6 +132,20 @@ static struct item *item_of(struct ledger *ledger, const gfid_t *gfid)
     return item;
 }
 
+int item_keep(struct ledger *ledger, const gfid_t *gfid, uint64_t bytes)
+{
+    AUTO(item) item = item_of(ledger, gfid);
+
+    if (!item)
+        return -ENOMEM;
+    HOLD(&ledger->mutex);
+    assert(!item->is_loaded);
+    item->is_kept = true;
+    item->record.bytes = bytes;
+    list_set_locked(ledger, item, LIST_SETTLING, true);
+    return 0;
+}
+
 static bool is_passed_locked(const struct ledger *ledger, const gfid_t *gfid)
 {
     return ledger->is_recounting && memcmp(gfid, &ledger->cursor, sizeof(*gfid)) <= 0;
@@ -163,7 +155,10 @@ static bool is_passed_locked(const struct ledger *ledger, const gfid_t *gfid)
 static bool item_adopt(struct ledger *ledger, struct item *item, const struct census_record *record)
 {
     HOLD(&ledger->mutex);
+    const uint64_t charged = item->record.bytes;
     item->record = *record;
+    if (item->is_kept && S_ISREG(record->type))
+        item->record.bytes = charged;
     item->is_loaded = true;
     if (is_passed_locked(ledger, &item->inode->gfid))
         item->recount = ledger->recount;
@@ -214,6 +209,11 @@ static int gfids_add_all(struct gfids *to, const struct gfids *from)
     return ret;
 }
 
+static bool is_boundary_locked(const struct ledger *ledger, const gfid_t *dir)
+{
+    return counter_find_locked(ledger, dir) || transfers_have_root_locked(ledger, dir);
+}
+
 /* Adds what a directory contributes. Returns 1 if its parent, then in *at, has more. */
 static int ancestor_visit(struct ledger *ledger, const struct item *dir, struct gfids *limits,
                           gfid_t *at)
@@ -223,7 +223,7 @@ static int ancestor_visit(struct ledger *ledger, const struct item *dir, struct 
         return 0;
     if (dir->generation == ledger->generation)
         return gfids_add_all(limits, &dir->limits);
-    int ret = counter_find_locked(ledger, at) ? gfids_add(limits, at) : 0;
+    int ret = is_boundary_locked(ledger, at) ? gfids_add(limits, at) : 0;
     if (ret < 0 || dir->record.name_count == 0)
         return ret;
     *at = dir->record.names[0].parent;
@@ -248,7 +248,7 @@ static int own_limit_add(struct ledger *ledger, const struct census_record *reco
     *ret_generation = ledger->generation;
     if (ledger->count == 0)
         return 0;
-    if (S_ISDIR(record->type) && counter_find_locked(ledger, &record->gfid) &&
+    if (S_ISDIR(record->type) && is_boundary_locked(ledger, &record->gfid) &&
         gfids_add(limits, &record->gfid) < 0)
         return -ENOMEM;
     return 1;
@@ -268,25 +268,61 @@ static int limits_resolve(struct ledger *ledger, const struct census_record *rec
     return MIN(ret, 0);
 }
 
+static bool is_in_transfer(struct ledger *ledger, const struct gfids *limits)
+{
+    HOLD(&ledger->mutex);
+    return transfers_cover_locked(ledger, limits);
+}
+
+/* Exchanges the item's limits for the given ones, unless those are outdated. */
+static void limits_commit(struct ledger *ledger, struct item *item, struct gfids *limits,
+                          const struct gfids *by_name, uint64_t generation)
+{
+    HOLD(&ledger->mutex);
+    if (generation != ledger->generation)
+        return;
+    const struct gfids outdated = item->limits;
+    item->limits = *limits;
+    item->generation = generation;
+    *limits = outdated;
+    transfers_apply_locked(ledger, item, by_name);
+}
+
+static int item_resolve_once(struct ledger *ledger, struct item *item)
+{
+    __attribute__((cleanup(gfids_fini))) struct gfids limits = { 0 };
+    const struct census_record *record = &item->record;
+    AUTO_FREE struct gfids *by_name = NULL;
+    uint64_t generation;
+
+    int ret = limits_resolve(ledger, record, &limits, &generation);
+    if (ret == 0 && record->name_count > 1 && is_in_transfer(ledger, &limits)) {
+        by_name = calloc(record->name_count, sizeof(*by_name));
+        ret = by_name ? 0 : -ENOMEM;
+    }
+    for (uint32_t i = 0; ret == 0 && by_name && i < record->name_count; i++)
+        ret = ancestors_visit(ledger, record->names[i].parent, &by_name[i]);
+    if (ret == 0)
+        limits_commit(ledger, item, &limits, by_name, generation);
+    for (uint32_t i = 0; by_name && i < record->name_count; i++)
+        gfids_fini(&by_name[i]);
+    return ret;
+}
+
+static bool item_is_resolved(struct ledger *ledger, const struct item *item)
+{
+    HOLD(&ledger->mutex);
+    return item->generation == ledger->generation;
+}
+
 /* Makes item->limits current, as far as a caller without ledger->mutex can know. */
 static int item_resolve(struct ledger *ledger, struct item *item)
 {
-    __attribute__((cleanup(gfids_fini))) struct gfids limits = { 0 };
-    uint64_t generation;
-    {
-        HOLD(&ledger->mutex);
-        if (item->generation == ledger->generation)
-            return 0;
-    }
-    int ret = limits_resolve(ledger, &item->record, &limits, &generation);
-    if (ret < 0)
-        return ret;
-    HOLD(&ledger->mutex);
-    struct gfids outdated = item->limits;
-    item->limits = limits;
-    item->generation = generation;
-    limits = outdated;
-    return 0;
+    int ret = 0;
+
+    while (ret == 0 && !item_is_resolved(ledger, item))
+        ret = item_resolve_once(ledger, item);
+    return ret;
 }
 
 int item_limits(struct ledger *ledger, struct item *item, struct gfids *ret_limits)
@@ -299,30 +335,13 @@ int item_limits(struct ledger *ledger, struct item *item, struct gfids *ret_limi
 /* --- changes ---------------------------------------------------------------------------------- */
 
 static void limits_charge_locked(struct ledger *ledger, const struct gfids *limits,
-                                 struct usage charge, int sign, int recount_sign)
+                                 const struct census_record *record, int sign, int recount_sign)
 {
     for (size_t i = 0; i < limits->count; i++) {
         struct counter *counter = counter_find_locked(ledger, &limits->list[i]);
-        assert(counter);
-        usage_add(&counter->used, charge, sign);
-        usage_add(&counter->recounted, charge, recount_sign);
+        if (counter)
+            counter_charge_locked(ledger, counter, record, sign, recount_sign);
     }
-}
-
-/* Doubts the limits that only the first set has. Returns whether there are any. */
-static bool limits_doubt_locked(struct ledger *ledger, const struct gfids *these,
-                                const struct gfids *except,
-                                void (*doubt)(struct ledger *, struct counter *))
-{
-    bool differs = false;
-
-    for (size_t i = 0; i < these->count; i++) {
-        if (gfids_contain(except, &these->list[i]))
-            continue;
-        doubt(ledger, counter_find_locked(ledger, &these->list[i]));
-        differs = true;
-    }
-    return differs;
 }
 
 static void counters_move_locked(struct ledger *ledger, struct item *item,
@@ -333,17 +352,12 @@ static void counters_move_locked(struct ledger *ledger, struct item *item,
     bool is_included = ledger->is_recounting && census_bucket_of(gfid) < ledger->horizon;
 
     is_included |= was_included;
-    limits_charge_locked(ledger, &item->limits, charge_of(&item->record), -1, -was_included);
-    limits_charge_locked(ledger, limits, charge_of(next), 1, is_included);
+    limits_charge_locked(ledger, &item->limits, &item->record, -1, -was_included);
+    limits_charge_locked(ledger, limits, next, 1, is_included);
     if (is_included)
         item->recount = ledger->recount;
     if (is_included && !is_passed_locked(ledger, gfid))
         list_set_locked(ledger, item, LIST_AHEAD, true);
-    if (!S_ISDIR(item->record.type) || !S_ISDIR(next->type))
-        return;
-    bool has_left = limits_doubt_locked(ledger, &item->limits, limits, counter_doubt_locked);
-    if (limits_doubt_locked(ledger, limits, &item->limits, counter_invalidate_locked) || has_left)
-        ledger->generation++; /* what is below the directory has moved with it */
 }
 
 /* Bricks report no more blocks than the size needs, so only a sparse file's count can drift. */
@@ -381,6 +395,9 @@ static bool item_commit(struct ledger *ledger, struct item *item, struct census_
     item->limits = *limits;
     *next = record;
     *limits = old_limits;
+    transfers_skip_locked(ledger, item);
+    if (S_ISDIR(record.type) && S_ISDIR(item->record.type))
+        transfers_follow_locked(ledger, &item->inode->gfid, &old_limits, &item->limits);
     lists_update_locked(ledger, item);
     return true;
 }
@@ -548,7 +565,7 @@ static bool item_grow(struct ledger *ledger, struct item *item, const struct iat
     struct census_record next = item->record;
     next.size = MAX(next.size, quota_in_file(ledger->xl->state, stat->size));
     next.bytes = MAX(next.bytes, quota_in_file(ledger->xl->state, stat->blocks * SECTOR_BYTES));
-    next.is_estimate = quota_may_be_compressed(stat);
+    next.is_estimate = quota_may_be_compressed(stat) || quota_in_file(ledger->xl->state, 1) > 1;
     counters_move_locked(ledger, item, &next, &item->limits);
     item->record = next;
     lists_update_locked(ledger, item);
@@ -589,11 +606,12 @@ static enum inclusion record_include(struct ledger *ledger, const struct census_
     AUTO(inode) inode = inode_find(ledger->xl->graph->inodes, &record->gfid);
     const struct item *item = inode ? slot_get(&inode->slots, ledger->xl) : NULL;
 
-    if (record->lacks_names || record->is_estimate || (item && item->is_loaded))
+    if (record->lacks_names || record->is_estimate ||
+        (item && (item->is_loaded || item->is_kept)) || transfers_cover_locked(ledger, limits))
         return NEEDS_ITEM;
     if (generation != ledger->generation)
         return NEEDS_LIMITS;
-    limits_charge_locked(ledger, limits, charge_of(record), 0, 1);
+    limits_charge_locked(ledger, limits, record, 0, 1);
     ledger->cursor = record->gfid;
     return INCLUDED;
 }

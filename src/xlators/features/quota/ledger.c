@@ -7,6 +7,10 @@
 
 #include "core/env.h"
 
+enum {
+    UNSAVED_PARTS = 100 /* a counter is saved early when it has moved by this part of its limit */
+};
+
 bool gfids_contain(const struct gfids *gfids, const gfid_t *gfid)
 {
     for (size_t i = 0; i < gfids->count; i++)
@@ -66,11 +70,76 @@ struct counter *counter_find_locked(const struct ledger *ledger, const gfid_t *g
     return found ? *found : NULL;
 }
 
+bool counter_next(struct ledger *ledger, bool (*is_wanted)(struct counter *counter),
+                  struct counter *at)
+{
+    HOLD(&ledger->mutex);
+    for (size_t i = 0; i < ledger->count; i++) {
+        struct counter *counter = ledger->counters[i];
+        if (memcmp(&counter->limit.gfid, &at->limit.gfid, sizeof(gfid_t)) > 0 &&
+            is_wanted(counter)) {
+            *at = *counter;
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct usage charge_of(const struct census_record *record)
+{
+    struct usage charge = { 0 };
+
+    if (!record->type || record->is_linkto || record->is_unlinked)
+        return charge;
+    charge.dirs = S_ISDIR(record->type);
+    charge.files = !charge.dirs;
+    charge.bytes = (int64_t)record->bytes;
+    for (unsigned bit = 0; record->blames >> bit; bit++)
+        charge.blames[bit] = record->blames >> bit & 1;
+    return charge;
+}
+
+static void usage_add(struct usage *sum, struct usage usage, int sign)
+{
+    sum->bytes += sign * usage.bytes;
+    sum->files += sign * usage.files;
+    sum->dirs += sign * usage.dirs;
+    for (unsigned bit = 0; bit < QUOTA_BLAME_BITS; bit++)
+        sum->blames[bit] += sign * usage.blames[bit];
+}
+
+static bool is_far(int64_t change, uint64_t hard)
+{
+    return hard && (uint64_t)llabs(change) > hard / UNSAVED_PARTS;
+}
+
+void counter_charge_locked(struct ledger *ledger, struct counter *counter,
+                           const struct census_record *record, int sign, int recount_sign)
+{
+    const struct usage charge = charge_of(record), *used = &counter->used, *saved = &counter->saved;
+    const uint64_t *hard = counter->limit.hard;
+
+    usage_add(&counter->used, charge, sign);
+    usage_add(&counter->recounted, charge, recount_sign);
+    if (sign > 0 && !ledger->must_save &&
+        (is_far(used->bytes - saved->bytes, hard[QUOTA_BYTES]) ||
+         is_far(used->files + used->dirs - saved->files - saved->dirs, hard[QUOTA_OBJECTS]))) {
+        ledger->must_save = true;
+        fcond_wake_all(&ledger->changed);
+    }
+}
+
+bool counter_is_settling(const struct counter *counter)
+{
+    return !counter_is_exact(counter) &&
+           env_now_ns() < counter->provisional_ns + QUOTA_SETTLING_S * NS_PER_S;
+}
+
 void counter_doubt_locked(struct ledger *ledger, struct counter *counter)
 {
-    if (!counter->doubted_ns)
-        counter->doubted_ns = env_now_ns() + 1;
-    counter->is_disturbed = true;
+    if (counter_is_exact(counter))
+        counter->provisional_ns = env_now_ns();
+    counter->is_doubted = counter->is_disturbed = true;
     ledger->has_work = true;
     fcond_wake_all(&ledger->changed);
 }
@@ -154,12 +223,23 @@ static int counters_parse(const char *text, struct counter **counters, size_t *c
         struct counter *counter = calloc(1, sizeof(*counter));
         if (!counter)
             return -ENOMEM;
-        *counter = (struct counter){ .limit = limit, .is_new = true };
+        *counter = (struct counter){ .limit = limit };
         counters[(*count)++] = counter;
         text += UUID_TEXT_SIZE + used;
         text += *text == ',';
     }
     return 0;
+}
+
+static void counter_begin_locked(struct ledger *ledger, struct counter *counter)
+{
+    const struct gfids none = { 0 }, own = { &counter->limit.gfid, 1 };
+
+    counter->generation = ledger->generation;
+    if (ledger->census)
+        transfer_begin_locked(ledger, &counter->limit.gfid, &none, &own, true);
+    else
+        counter_invalidate_locked(ledger, counter);
 }
 
 /* The counters that stay move into the new table, and their fresh twins into the old one. */
@@ -183,12 +263,12 @@ static void counters_exchange(struct ledger *ledger, struct counter ***counters,
         old[i] = *twin;
         *twin = kept;
     }
-    for (size_t i = 0; i < fresh_count; i++)
-        if (fresh[i]->is_new)
-            counter_invalidate_locked(ledger, fresh[i]);
     ledger->counters = fresh;
     ledger->count = fresh_count;
     ledger->generation++;
+    for (size_t i = 0; i < fresh_count; i++)
+        if (!fresh[i]->generation)
+            counter_begin_locked(ledger, fresh[i]);
     ledger->has_work = true;
     fcond_wake_all(&ledger->changed);
     *counters = old;
@@ -228,6 +308,7 @@ int ledger_new(struct xlator *xl, struct ledger **ret_ledger)
         fmutex_init(&ledger->names[i]);
     for (size_t i = 0; i < ITEM_LISTS; i++)
         TAILQ_INIT(&ledger->lists[i]);
+    TAILQ_INIT(&ledger->transfers);
     int ret = ledger_configure(ledger, &xl->options);
     if (ret < 0)
         ledger_free(ledger);
@@ -240,6 +321,7 @@ void ledger_free(struct ledger *ledger)
 {
     if (!ledger)
         return;
+    transfers_free(ledger);
     counters_free(ledger->counters, ledger->count);
     gfids_fini(&ledger->withdrawn);
     for (size_t i = 0; i < NAME_STRIPES; i++)

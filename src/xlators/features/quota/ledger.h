@@ -6,7 +6,7 @@
  * of its names. An inode without an item is charged what the disk shows.
  *
  * A recount adds up all inodes in gfid order. Changes to those that it has included go to its
- * counters as well, so it is exact under load.
+ * counters as well, so it is exact under load. A transfer counts only one subtree (transfer.c).
  *
  * Locks: names[] (two in address order), an item's mutex, those of its ancestors, ledger->mutex. */
 #pragma once
@@ -35,15 +35,28 @@ struct counter {
     struct quota_limit limit;
     struct usage used, recounted, saved;
     int64_t correction[QUOTA_KINDS]; /* by the latest recount */
-    uint64_t doubted_ns;             /* since when `used` is only an estimate; 0: it is exact */
-    uint64_t awaited_recount;        /* until this one ends, it may be far too low; 0: none */
+    uint64_t generation;             /* the first one that has this limit */
+    uint64_t provisional_ns;         /* when it last ceased to be exact */
+    uint64_t awaited_recount;        /* until this one ends, it may be far off; 0: none */
+    unsigned transfers;              /* that have yet to correct it */
+    bool is_doubted;                 /* it needs a recount */
     bool is_in_recount;              /* the running recount will give it a value */
     bool is_disturbed;               /* but not an exact one */
-    bool is_new;                     /* nobody has looked whether the directory is empty */
     bool is_published;               /* the directory has GlusterFS's xattrs for this limit */
     uint64_t admitted[QUOTA_KINDS];  /* for running requests of clients that do not reserve */
     LIST_HEAD(, reservation) reservations;
 };
+
+static inline bool counter_is_exact(const struct counter *counter)
+{
+    return !counter->is_doubted && counter->transfers == 0;
+}
+
+/* Whether it may be wrong by whole trees. */
+static inline bool counter_is_estimate(const struct counter *counter)
+{
+    return counter->awaited_recount || counter->transfers > 0;
+}
 
 struct gfids {
     gfid_t *list;
@@ -65,8 +78,9 @@ struct item {
     struct inode *inode;
     struct fmutex mutex;
     bool is_loaded;
+    bool is_kept; /* before it is loaded, record.bytes is what the previous process charged */
     struct census_record record;
-    struct gfids limits; /* above its names, as of this generation */
+    struct gfids limits; /* and roots of transfers above its names, as of this generation */
     uint64_t generation;
     _Atomic uint64_t reads; /* from the disk */
     uint64_t recount;       /* the latest one that includes it */
@@ -89,16 +103,22 @@ struct ledger {
     TAILQ_HEAD(, item) lists[ITEM_LISTS];
     size_t lengths[ITEM_LISTS];
 
+    TAILQ_HEAD(, transfer) transfers;
+    size_t transfer_count, transferred; /* the latter: the inodes that they remember */
+    uint64_t transferred_ever;
+
+    uint64_t repairs; /* the census_repairs that the counters or their doubts reflect */
     uint64_t recount; /* the number of the latest */
     bool is_recounting;
     gfid_t cursor;      /* it has passed the gfids up to this one */
     uint32_t horizon;   /* and may be reading the buckets below this one */
     bool must_complete; /* the next one begins with census_complete */
     bool is_completing;
-    bool has_work, is_running;
+    bool has_work, must_save;
+    unsigned fibers;
     char refused[sizeof(((struct client *)0)->address)]; /* the latest client that was too old */
     uint64_t refused_ns;
-    _Atomic bool is_stopping;
+    _Atomic bool is_stopping, has_stopped;
     struct fcond changed;
 };
 
@@ -107,9 +127,17 @@ must_check int ledger_new(struct xlator *xl, struct ledger **ret_ledger);
 void ledger_free(struct ledger *ledger);
 must_check int ledger_configure(struct ledger *ledger, const struct option_set *set);
 struct counter *counter_find_locked(const struct ledger *ledger, const gfid_t *gfid) nowait;
+/* Copies the first counter after *at for which is_wanted holds, and moves *at to it. */
+bool counter_next(struct ledger *ledger, bool (*is_wanted)(struct counter *counter),
+                  struct counter *at) nowait;
+/* Whether a count has just begun, and is worth waiting for. */
+bool counter_is_settling(const struct counter *counter) nowait;
+/* Adds an inode's charge, with these factors, to `used` and to `recounted`. */
+void counter_charge_locked(struct ledger *ledger, struct counter *counter,
+                           const struct census_record *record, int sign, int recount_sign) nowait;
 /* Marks the counter as an estimate, and asks for a recount. */
 void counter_doubt_locked(struct ledger *ledger, struct counter *counter) nowait;
-/* The same if it lacks whole trees. Nothing is granted from it until then. */
+/* The same if it may be wrong by whole trees. */
 void counter_invalidate_locked(struct ledger *ledger, struct counter *counter) nowait;
 /* Doubts all. With must_complete, the recount first looks for unrecorded names. */
 void ledger_doubt(struct ledger *ledger, bool must_complete) nowait;
@@ -126,6 +154,8 @@ void gfids_fini(struct gfids *gfids) nowait;
 struct item *item_get(struct ledger *ledger, const gfid_t *gfid, bool is_new);
 void item_put(struct item *item) nowait;
 AUTO_DEFINE(item, item_put)
+/* At the start: a file whose block count may have changed since it was charged these bytes. */
+must_check int item_keep(struct ledger *ledger, const gfid_t *gfid, uint64_t bytes) nowait;
 void item_free(struct item *item) nowait;
 /* Reads it again. The names, which may be NULL, are those that it has just gained and lost. */
 void item_refresh(struct ledger *ledger, struct item *item, const struct census_name *gained,
@@ -144,7 +174,7 @@ void item_written(struct ledger *ledger, struct item *item, uint64_t reads,
 void item_extend(struct ledger *ledger, struct item *item, uint64_t offset, uint64_t end);
 /* Whether it is a block of a sharded file. */
 bool item_is_shard_locked(const struct item *item) nowait;
-/* A copy of its limits. */
+/* A copy of its limits. Those without a counter are to be ignored. */
 must_check int item_limits(struct ledger *ledger, struct item *item, struct gfids *ret_limits);
 /* Adds an inode from census_scan to the running recount. */
 must_check int record_recount(struct ledger *ledger, const struct census_record *record);
@@ -177,8 +207,37 @@ struct item *item_named(struct ledger *ledger, struct inode *parent, const char 
 must_check int ledger_serve(struct ledger *ledger, struct call *call, enum fop op, const void *args,
                             void *reply);
 struct fmutex *name_stripe(struct ledger *ledger, const gfid_t *parent, const char *name) nowait;
+/* Waits for the running changes of names to reach their items. */
+must_check int name_changes_await(struct ledger *ledger);
 
-/* recount.c: the background fiber */
+/* transfer.c */
+/* The inodes below `root` have moved from the limits `from` to the limits `to`, with the generation
+ * that has just begun. is_new_limit: otherwise the root itself has been charged. */
+void transfer_begin_locked(struct ledger *ledger, const gfid_t *root, const struct gfids *from,
+                           const struct gfids *to, bool is_new_limit) nowait;
+/* After the limits above a directory have been replaced. */
+void transfers_follow_locked(struct ledger *ledger, const gfid_t *dir, const struct gfids *from,
+                             const struct gfids *to) nowait;
+bool transfers_have_root_locked(const struct ledger *ledger, const gfid_t *dir) nowait;
+bool transfers_cover_locked(const struct ledger *ledger, const struct gfids *limits) nowait;
+/* Applies those that have not met this item, whose limits are current. by_name: the limits above
+ * each of its names, if it has several. */
+void transfers_apply_locked(struct ledger *ledger, const struct item *item,
+                            const struct gfids *by_name) nowait;
+/* The item has been charged to its present limits, so no transfer may move it. */
+void transfers_skip_locked(struct ledger *ledger, const struct item *item) nowait;
+/* Runs until the ledger stops. */
+void transfers_run(struct ledger *ledger);
+void transfers_free(struct ledger *ledger) nowait;
+
+/* saved.c */
+/* Before the brick serves, and after it has ceased to. */
+void counters_load(struct ledger *ledger);
+void counters_hand_over(struct ledger *ledger);
+/* Runs until the ledger stops. */
+void estimates_run(struct ledger *ledger);
+
+/* recount.c: the background fibers */
 must_check int recount_start(struct ledger *ledger);
 /* A translator that an edit adds starts early. It counts from when operations pass through it. */
 void recount_resume(struct ledger *ledger) nowait;

@@ -9,4 +9,7 @@ xlator_sources += files(
     'quota.c',
     'recount.c',
     'report.c',
-    'scope.c')
+    'saved.c',
+    'saved_format.c',
+    'scope.c',
+    'transfer.c')

@@ -4,7 +4,7 @@
  * the bricks of a replica set never disagree about a request.
  * Promises: unless a recount is pending, a limit's usage is what du reports for its files. A
  *           request that would exceed a limit fails with -EDQUOT and reaches no brick.
- * Keeps:    counters in memory, which every start of the brick rebuilds. */
+ * Keeps:    counters in memory, which outlast a clean stop (saved.c). */
 #include "xlators/features/quota/quota.h"
 
 #include <errno.h>
@@ -13,6 +13,7 @@
 
 #include "fop/write_flags.h"
 #include "graph/bypass.h"
+#include "graph/dump.h"
 #include "xlators/features/quota/enforcer.h"
 #include "xlators/features/quota/ledger.h"
 
@@ -236,6 +237,17 @@ static int quota_ask(struct xlator *xl, const char *what, const struct json_t *r
     return quota->ledger ? ledger_ask(quota->ledger, what, request, answer) : -EOPNOTSUPP;
 }
 
+static void quota_dump(struct xlator *xl, struct dump *dump)
+{
+    struct ledger *ledger = ((struct quota *)xl->state)->ledger;
+
+    if (!ledger)
+        return;
+    HOLD(&ledger->mutex);
+    dump_value(dump, "recounts", "%llu", (unsigned long long)ledger->recount);
+    dump_value(dump, "transferred_inodes", "%llu", (unsigned long long)ledger->transferred_ever);
+}
+
 #define FIXED "it decides what the translator is"
 #define BY_GLUSTERD "Used by glusterd."
 #define EXACT "Usage is not cached."
@@ -287,6 +299,7 @@ const struct xlator_type xlator_features_quota = {
     .forget = quota_forget,
     .client_gone = quota_client_gone,
     .client_free = quota_client_free,
+    .dump = quota_dump,
     .ask = quota_ask,
     .bypass = quota_bypass,
     .any = quota_any,

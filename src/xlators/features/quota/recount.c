@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The brick's background fiber: recounts, and what is stored on the limited directories. */
+/* The brick's background fibers: recounts, and the limits that GlusterFS would read. */
 #include <endian.h>
 #include <errno.h>
 
@@ -9,28 +9,10 @@
 
 #define TICK_NS (5 * NS_PER_S)
 #define ESTIMATES_NS (20 * NS_PER_S)
-#define SAVE_NS (60 * NS_PER_S)
 
 enum {
-    STRIPE_TRIES_MAX = 200,
     BATCH_BUCKETS = 4096,
 };
-
-/* Copies the first counter after *at for which is_wanted holds, and moves *at to it. */
-static bool counter_next(struct ledger *ledger, bool (*is_wanted)(struct counter *counter),
-                         struct counter *at)
-{
-    HOLD(&ledger->mutex);
-    for (size_t i = 0; i < ledger->count; i++) {
-        struct counter *counter = ledger->counters[i];
-        if (memcmp(&counter->limit.gfid, &at->limit.gfid, sizeof(gfid_t)) > 0 &&
-            is_wanted(counter)) {
-            *at = *counter;
-            return true;
-        }
-    }
-    return false;
-}
 
 /* --- xattrs ----------------------------------------------------------------------------------- */
 
@@ -74,98 +56,6 @@ static void limits_publish(struct ledger *ledger)
         limit_publish(ledger, &at.limit);
 }
 
-static bool take_unsaved(struct counter *counter)
-{
-    if (counter->doubted_ns || memcmp(&counter->used, &counter->saved, sizeof(counter->used)) == 0)
-        return false;
-    counter->saved = counter->used;
-    return true;
-}
-
-static void counters_save(struct ledger *ledger)
-{
-    for (struct counter at = { 0 }; counter_next(ledger, take_unsaved, &at);) {
-        const uint64_t value[3] = { htobe64((uint64_t)at.used.bytes),
-                                    htobe64((uint64_t)at.used.files),
-                                    htobe64((uint64_t)at.used.dirs) };
-        /* A failure only makes the next estimate worse. */
-        (void)!census_set_xattr(ledger->census, &at.limit.gfid, USAGE_XATTR, value, sizeof(value));
-    }
-}
-
-static int64_t saved_word(uint64_t word)
-{
-    return (int64_t)MIN(be64toh(word), (uint64_t)1 << 60);
-}
-
-/* Before the brick serves. */
-static void counters_load(struct ledger *ledger)
-{
-    uint64_t value[3];
-
-    for (size_t i = 0; i < ledger->count; i++) {
-        struct counter *counter = ledger->counters[i];
-        if (census_get_xattr(ledger->census, &counter->limit.gfid, USAGE_XATTR, value,
-                             sizeof(value)) == 0)
-            counter->used = (struct usage){ .bytes = saved_word(value[0]),
-                                            .files = saved_word(value[1]),
-                                            .dirs = saved_word(value[2]) };
-        counter->saved = counter->used;
-    }
-}
-
-/* --- a new limit on an empty directory needs no recount --------------------------------------- */
-
-/* Returns how many it has. It gives up soon, since a barrier may hold one for minutes. */
-static size_t stripes_lock(struct ledger *ledger)
-{
-    size_t held = 0;
-
-    for (unsigned tries = 0; held < NAME_STRIPES && tries < STRIPE_TRIES_MAX;) {
-        if (fmutex_trylock(&ledger->names[held])) {
-            held++;
-            continue;
-        }
-        env_sleep(NS_PER_MS / 4);
-        tries++;
-    }
-    return held;
-}
-
-static bool take_new(struct counter *counter)
-{
-    bool was_new = counter->is_new;
-
-    counter->is_new = false;
-    return was_new;
-}
-
-static void counter_settle_if_empty(struct ledger *ledger, const gfid_t *dir)
-{
-    if (census_is_empty(ledger->census, dir) != 1)
-        return;
-    AUTO(item) item = item_get(ledger, dir, false);
-    size_t held = item ? stripes_lock(ledger) : 0;
-    if (held == NAME_STRIPES && census_is_empty(ledger->census, dir) == 1) {
-        HOLD(&ledger->mutex);
-        struct counter *counter = counter_find_locked(ledger, dir);
-        if (counter && !item->record.blames) {
-            counter->used = (struct usage){ .dirs = 1 };
-            counter->doubted_ns = counter->awaited_recount = 0;
-            counter->is_in_recount = false;
-        }
-    }
-    while (held > 0)
-        fmutex_unlock(&ledger->names[--held]);
-}
-
-static void limits_follow(struct ledger *ledger)
-{
-    for (struct counter at = { 0 }; counter_next(ledger, take_new, &at);)
-        counter_settle_if_empty(ledger, &at.limit.gfid);
-    limits_publish(ledger);
-}
-
 /* --- recounts --------------------------------------------------------------------------------- */
 
 static void name_remember(void *arg, const gfid_t *parent, const char *name)
@@ -185,7 +75,9 @@ static void name_remember(void *arg, const gfid_t *parent, const char *name)
 /* If it is due. The names that it finds change what inodes are charged to, so all is in doubt. */
 static int names_complete(struct ledger *ledger)
 {
-    const struct census_walker walker = { &ledger->is_stopping, name_remember, ledger };
+    const struct census_walker walker = { .is_cancelled = &ledger->is_stopping,
+                                          .unrecorded = name_remember,
+                                          .arg = ledger };
     {
         HOLD(&ledger->mutex);
         ledger->is_completing = ledger->must_complete;
@@ -229,7 +121,7 @@ static void recount_end(struct ledger *ledger, bool is_complete)
                 counter->awaited_recount = 0;
         }
         if (is_complete && counter->is_in_recount && !counter->is_disturbed)
-            counter->doubted_ns = 0;
+            counter->is_doubted = false;
         counter->is_in_recount = false;
     }
 }
@@ -268,31 +160,18 @@ static int recount_step(struct ledger *ledger, uint32_t *bucket)
 
 /* A removal that the scan has seen on the disk must reach its item before the recount ends.
  * Otherwise it would be subtracted from a total that never had the inode. */
-static int removals_await(struct ledger *ledger)
-{
-    for (size_t i = 0; i < NAME_STRIPES; i++) {
-        while (!fmutex_trylock(&ledger->names[i])) {
-            if (ledger->is_stopping)
-                return -ECANCELED;
-            env_sleep(NS_PER_MS);
-        }
-        fmutex_unlock(&ledger->names[i]);
-    }
-    return 0;
-}
-
-static int recount_run(struct ledger *ledger, uint64_t *ret_repairs)
+static int recount_run(struct ledger *ledger)
 {
     int ret = names_complete(ledger);
 
-    *ret_repairs = census_repairs(ledger->census);
+    ledger->repairs = census_repairs(ledger->census);
     recount_begin(ledger);
     for (uint32_t bucket = 0; ret == 0 && bucket < CENSUS_BUCKETS;) {
         ret = ledger->is_stopping ? -ECANCELED : recount_step(ledger, &bucket);
-        limits_follow(ledger);
+        limits_publish(ledger);
     }
     if (ret == 0)
-        ret = removals_await(ledger);
+        ret = name_changes_await(ledger);
     recount_end(ledger, ret == 0);
     items_release(ledger, LIST_AHEAD);
     return ret;
@@ -302,7 +181,7 @@ static int recount_run(struct ledger *ledger, uint64_t *ret_repairs)
 
 static bool is_doubted(struct counter *counter)
 {
-    return counter->doubted_ns != 0;
+    return counter->is_doubted;
 }
 
 /* false: the brick stops. */
@@ -317,20 +196,54 @@ static bool work_await(struct ledger *ledger, uint64_t until_ns, bool has_failed
     return !ledger->is_stopping;
 }
 
+static void repairs_check(struct ledger *ledger)
+{
+    const uint64_t repairs = census_repairs(ledger->census);
+
+    if (repairs != ledger->repairs)
+        ledger_doubt(ledger, false);
+    ledger->repairs = repairs;
+}
+
+static void background_end(struct ledger *ledger)
+{
+    HOLD(&ledger->mutex);
+    ledger->fibers--;
+    fcond_wake_all(&ledger->changed);
+}
+
+static int background_start(struct ledger *ledger, const char *name, fiber_fn *fn)
+{
+    HOLD(&ledger->mutex);
+    const int ret = fiber_start(name, fn, ledger);
+    ledger->fibers += ret == 0;
+    return ret;
+}
+
+static void transfer_fiber(void *ledger)
+{
+    transfers_run(ledger);
+    background_end(ledger);
+}
+
+static void estimate_fiber(void *ledger)
+{
+    estimates_run(ledger);
+    background_end(ledger);
+}
+
 static void recount_fiber(void *arg)
 {
     struct ledger *ledger = arg;
-    uint64_t tick_ns = env_now_ns() + TICK_NS, save_ns = env_now_ns() + SAVE_NS;
-    uint64_t repairs = 0, estimates_ns = 0;
+    uint64_t tick_ns = env_now_ns() + TICK_NS;
+    uint64_t estimates_ns = 0;
 
     for (int ret = 0; work_await(ledger, tick_ns, ret < 0);) {
-        limits_follow(ledger);
+        limits_publish(ledger);
         if (env_now_ns() >= tick_ns) {
             items_refresh(ledger, LIST_HELD);
             items_refresh(ledger, LIST_SETTLING);
-            if (repairs != census_repairs(ledger->census))
-                ledger_doubt(ledger, false);
-            repairs = census_repairs(ledger->census);
+            repairs_check(ledger);
             tick_ns = env_now_ns() + TICK_NS;
         }
         if (env_now_ns() >= estimates_ns) {
@@ -339,21 +252,13 @@ static void recount_fiber(void *arg)
         }
         const int previous = ret;
         bool is_due = counter_next(ledger, is_doubted, &(struct counter){ 0 });
-        ret = is_due ? recount_run(ledger, &repairs) : 0;
+        ret = is_due ? recount_run(ledger) : 0;
         if (ret < 0 && ret != -ECANCELED && ret != previous)
             log_warn(ledger->xl, ret, "cannot recount quota usage; trying again every 5 s");
-        if (env_now_ns() >= save_ns) {
-            counters_save(ledger);
-            save_ns = env_now_ns() + SAVE_NS;
-        }
     }
-    if (ledger->census) {
+    if (ledger->census)
         limits_publish(ledger);
-        counters_save(ledger);
-    }
-    HOLD(&ledger->mutex);
-    ledger->is_running = false;
-    fcond_wake_all(&ledger->changed);
+    background_end(ledger);
 }
 
 void recount_resume(struct ledger *ledger)
@@ -378,9 +283,9 @@ int recount_start(struct ledger *ledger)
         recount_resume(ledger);
         counters_load(ledger);
     }
-    int ret = fiber_start("quota-recount", recount_fiber, ledger);
-    ledger->is_running = ret == 0;
-    return ret;
+    return background_start(ledger, "quota-recount", recount_fiber)
+               ?: background_start(ledger, "quota-transfer", transfer_fiber)
+               ?: background_start(ledger, "quota-estimate", estimate_fiber);
 }
 
 void recount_stop(struct ledger *ledger)
@@ -389,9 +294,14 @@ void recount_stop(struct ledger *ledger)
         HOLD(&ledger->mutex);
         ledger->is_stopping = true;
         fcond_wake_all(&ledger->changed);
-        while (ledger->is_running)
+        while (ledger->fibers > 0)
             fcond_wait(&ledger->changed, &ledger->mutex, "the end of a quota recount");
     }
+    if (ledger->census && ledger->xl->graph->is_stopping) {
+        repairs_check(ledger);
+        counters_hand_over(ledger);
+    }
+    ledger->has_stopped = true;
     for (int list = 0; list < ITEM_LISTS; list++)
         items_release(ledger, list);
 }

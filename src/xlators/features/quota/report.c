@@ -10,7 +10,6 @@
 #include "fop/quarantine.h"
 #include "xlators/features/quota/ledger.h"
 
-#define SETTLING_NS (2 * NS_PER_S)  /* readers wait for a recount until it is this old */
 #define REFUSED_NS (600 * NS_PER_S) /* a refusal of an old client is reported for so long */
 
 char *limit_xattr(enum quota_kind kind, const char *version, char name[LIMIT_XATTR_SIZE])
@@ -23,17 +22,11 @@ char *limit_xattr(enum quota_kind kind, const char *version, char name[LIMIT_XAT
     return name;
 }
 
-static bool is_settling(const struct counter *counter)
-{
-    return counter->doubted_ns && env_now_ns() < counter->doubted_ns + SETTLING_NS;
-}
-
-/* Clients that do not know QUOTA_UNCOUNTED wait for QUOTA_SETTLING. */
 static uint64_t flags_of(const struct ledger *ledger, const struct counter *counter)
 {
     const struct quota *quota = ledger->xl->state;
-    uint64_t flags = (is_settling(counter) ? QUOTA_SETTLING : 0) |
-                     (counter->awaited_recount ? QUOTA_SETTLING | QUOTA_UNCOUNTED : 0) |
+    uint64_t flags = (counter_is_settling(counter) ? QUOTA_SETTLING : 0) |
+                     (counter_is_estimate(counter) ? QUOTA_ESTIMATED : 0) |
                      (quota->is_arbiter ? QUOTA_ARBITER : 0) |
                      (ledger->census && !census_is_filled(ledger->census) ? QUOTA_UNFILLED : 0);
 
@@ -47,7 +40,7 @@ static uint64_t flags_of(const struct ledger *ledger, const struct counter *coun
 /* What a running recount has found so far is a lower bound. */
 static struct quota_report report_of(const struct ledger *ledger, const struct counter *counter)
 {
-    const bool is_estimate = counter->doubted_ns != 0;
+    const bool is_estimate = counter->is_doubted;
     const struct usage floor = is_estimate && counter->is_in_recount ? counter->recounted
                                                                      : (struct usage){ 0 };
 
@@ -202,8 +195,8 @@ static json_t *usage_of(struct ledger *ledger, const gfid_t *gfid)
                      (json_int_t)counter->correction[QUOTA_BYTES], "objects-corrected",
                      (json_int_t)counter->correction[QUOTA_OBJECTS], "bytes",
                      (json_int_t)report.bytes, "files", (json_int_t)report.files, "dirs",
-                     (json_int_t)report.dirs, "exact", !counter->doubted_ns, "settling",
-                     is_settling(counter), "flags", (json_int_t)report.flags);
+                     (json_int_t)report.dirs, "exact", counter_is_exact(counter), "settling",
+                     counter_is_settling(counter), "flags", (json_int_t)report.flags);
 }
 
 static int path_add(struct ledger *ledger, const gfid_t *gfid, json_t *row)

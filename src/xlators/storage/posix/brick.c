@@ -8,6 +8,7 @@
 
 #include "brick/mount_id.h"
 #include "xlators/storage/posix/appends.h"
+#include "xlators/storage/posix/census/census.h"
 #include "xlators/storage/posix/foreign_stay.h"
 #include "xlators/storage/posix/geo_void.h"
 #include "xlators/storage/posix/handle.h"
@@ -291,7 +292,7 @@ int brick_attach(struct posix *posix)
     if (ret == 0)
         ret = geo_void_check(posix, &evidence) ?: foreign_stay_note(posix, &evidence);
     if (ret == 0)
-        ret = learn_file_system(posix) ?: appends_open(posix);
+        ret = learn_file_system(posix) ?: appends_open(posix) ?: census_totals_load(posix);
     if (ret < 0)
         return ret;
     posix->ranges = ranges_new();
@@ -315,6 +316,7 @@ static void close_one(int *fd)
 
 void brick_detach(struct posix *posix)
 {
+    free(TAKE(posix->totals));
     ranges_free(TAKE(posix->ranges));
     appends_close(posix);
     block_estimates_free(TAKE(posix->estimates));

@@ -5,6 +5,7 @@ xlator_sources += files(
     'attr.c',
     'brick.c',
     'census/census.c',
+    'census/census_totals.c',
     'census/census_walk.c',
     'claim.c',
     'compat/hooks.c',

@@ -89,6 +89,8 @@ struct posix {
     struct capture capture;
     struct quarantine *quarantine;       /* quarantine.c */
     struct ranges *ranges;               /* ranges/ */
+    uint8_t *totals;                     /* census/census_totals.c, as the next */
+    size_t totals_bytes;
     struct loans *loans;                 /* lend.c; NULL: it lends no descriptors */
     _Atomic bool has_peers;              /* replicate or disperse has sent it an xattrop */
     _Atomic bool is_sole;                /* nobody else serves this directory */

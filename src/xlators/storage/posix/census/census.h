@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* What census.c and census_walk.c share. */
+/* What the files of the census share. */
 #pragma once
 
 #include "graph/census.h"
@@ -9,6 +9,9 @@ static inline struct posix *census_posix(struct census *census)
 {
     return (struct posix *)census;
 }
+
+/* At the start, inside hop, before the seals are renewed. After an error the brick must not run. */
+must_check int census_totals_load(struct posix *posix);
 
 /* These run inside hop. The first returns a descriptor for listing the directory. */
 must_check int census_dir_open(struct posix *posix, const gfid_t *gfid);
