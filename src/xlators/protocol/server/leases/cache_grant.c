@@ -3,6 +3,8 @@
  * granted before the change is on the clock, and so recalled, or refused by the clock. */
 #include "xlators/protocol/server/leases/cache_grant.h"
 
+#include <fcntl.h>
+
 #include "fop/call_victim.h"
 #include "fop/fop_codec.h"
 #include "graph/footprint.h"
@@ -69,6 +71,7 @@ static bool grant_inode_locked(struct session *session, const struct iatt *stat,
                                 lease_table_writers_ended() != began->write_leases_ended))
         return false;
     cache_holder_grant_locked(session->cache, &stat->gfid, false);
+    new_inode_note_grant(&holders->new_inodes, &stat->gfid, session->cache);
     return true;
 }
 
@@ -193,6 +196,48 @@ static int remove_recalled(struct name_claim *claim, struct call *call, enum fop
     return stage_next(STAGE_CACHE_GRANT, claim->session, call, op, args, reply);
 }
 
+/* Whether the operation is to make an inode in a bucket that another client has leased. Heal,
+ * migration and MKNOD may give a name to an inode that exists. */
+static bool expect_new(const struct name_claim *claim, const struct call *call, enum fop op,
+                       const void *args, gfid_t *ret_gfid)
+{
+    struct cache_holders *holders = cache_holders_of(claim->session);
+
+    if ((op != FOP_CREATE && op != FOP_MKDIR && op != FOP_SYMLINK) || call->pid < 0 ||
+        dict_get_gfid(*fop_args_xdata(op, args), "gfid-req", ret_gfid) < 0)
+        return false;
+    HOLD(&holders->mutex);
+    if (!cache_holders_have_inode_locked(claim->session, ret_gfid))
+        return false;
+    new_inode_expect(&holders->new_inodes, ret_gfid, claim->session->cache, claim);
+    return true;
+}
+
+/* Only O_EXCL proves that a file is new: a resent CREATE opens the one that it has made before. */
+static int apply_noting_new(struct name_claim *claim, struct call *call, enum fop op,
+                            const void *args, void *reply)
+{
+    struct cache_holders *holders = cache_holders_of(claim->session);
+    union fop_args in;
+    gfid_t gfid;
+
+    if (!expect_new(claim, call, op, args, &gfid))
+        return stage_next(STAGE_CACHE_GRANT, claim->session, call, op, args, reply);
+    memcpy(&in, args, fop_info[op].args_size);
+    const bool may_open = op == FOP_CREATE && !(in.create.flags & O_EXCL);
+    if (may_open)
+        in.create.flags |= O_EXCL;
+    const int ret = stage_next(STAGE_CACHE_GRANT, claim->session, call, op, &in, reply);
+    if (ret == -EEXIST && may_open) {
+        fop_reply_fini(op, reply);
+        return stage_next(STAGE_CACHE_GRANT, claim->session, call, op, args, reply);
+    }
+    HOLD(&holders->mutex);
+    if (ret >= 0 && gfid_equal(&fop_reply_stat(op, reply)->gfid, &gfid))
+        new_inode_confirm(&holders->new_inodes, &gfid, claim);
+    return ret;
+}
+
 static void grant_changed_locked(struct session *session, const struct name_claim *claim,
                                  enum fop op, void *reply, const struct moment *began)
 {
@@ -266,7 +311,7 @@ static int change_names(struct session *session, struct call *call, enum fop op,
     struct moment began = moment_now(holders);
     int ret = footprint->removes && !claim.is_blind
                   ? remove_recalled(&claim, call, op, args, reply)
-                  : stage_next(STAGE_CACHE_GRANT, session, call, op, args, reply);
+                  : apply_noting_new(&claim, call, op, args, reply);
     if (!has_changed_nothing(ret))
         list_changes(&claim, fop_reply_stat(op, reply), &changes);
     {

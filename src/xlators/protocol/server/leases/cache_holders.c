@@ -169,12 +169,14 @@ static int send_locked(struct cache_holder *holder, uint32_t procedure, struct w
     return ret;
 }
 
-static void select_held(const struct cache_holder *holder, const struct cache_recall *changes,
-                        struct cache_recall *ret_held)
+static void select_held(struct cache_holders *holders, const struct cache_holder *holder,
+                        const struct cache_recall *changes, struct cache_recall *ret_held)
 {
     ret_held->count = 0;
     for (uint32_t i = 0; i < changes->count; i++) {
         struct cache_change change = changes->change[i];
+        if (!change.name && new_inode_is_unknown_to(&holders->new_inodes, &change.gfid, holder))
+            continue;
         change.gfid = *as_seen_by(holder, &change.gfid);
         uint32_t lease = cache_lease_of(&change);
         if (holder->leases[lease / 64] & 1ULL << lease % 64)
@@ -184,12 +186,12 @@ static void select_held(const struct cache_holder *holder, const struct cache_re
 
 bool cache_holders_have_inode_locked(const struct session *session, const gfid_t *gfid)
 {
-    const struct cache_holders *holders = cache_holders_of(session);
+    struct cache_holders *holders = cache_holders_of(session);
     const struct cache_recall changes = { .count = 1, .change[0].gfid = *gfid };
     struct cache_recall held;
 
     for (struct cache_holder *one = LIST_FIRST(&holders->list); one; one = LIST_NEXT(one, link)) {
-        select_held(one, &changes, &held);
+        select_held(holders, one, &changes, &held);
         if (held.count > 0 && strcmp(one->session_id, session->identity.uuid) != 0)
             return true;
     }
@@ -234,7 +236,7 @@ static bool notify_all(struct session *session, const struct cache_recall *chang
     for (struct cache_holder *one = LIST_FIRST(&holders->list); one; one = LIST_NEXT(one, link)) {
         if (one == session->cache)
             continue;
-        select_held(one, changes, &held);
+        select_held(holders, one, changes, &held);
         if (held.count == 0 || strcmp(one->session_id, session->identity.uuid) == 0)
             continue;
         held.id = holders->started_ns + ++holders->recalls; /* unlike any earlier brick's */

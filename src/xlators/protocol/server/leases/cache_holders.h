@@ -10,6 +10,7 @@
 #include "core/sync.h"
 #include "fop/cache_lease.h"
 #include "graph/change_clock.h"
+#include "xlators/protocol/server/leases/new_inodes.h"
 
 struct call;
 struct dict;
@@ -40,6 +41,7 @@ struct cache_holders {
     unsigned blind_changes;
     uint64_t started_ns;
     uint64_t recalls, expiries;
+    struct new_inodes new_inodes;
 };
 
 void cache_holders_init(struct cache_holders *holders) nowait;
